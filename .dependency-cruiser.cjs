@@ -68,10 +68,10 @@ module.exports = {
           "/drills/sandbox\\.ts$",
         ],
       },
-      to: { path: "^src/runtimes/(docker|kubernetes|linux-hosts|local|watch)/" },
+      to: { path: "^src/runtimes/(docker|kubernetes|hosts|local|watch-only)/" },
     },
     {
-      name: "operation-imports-the-control-host",
+      name: "operation-imports-the-control-plane",
       comment: "Use the Runtime interface. Only commands and supervisor tasks may use the host directly.",
       severity: "error",
       from: {
@@ -83,7 +83,7 @@ module.exports = {
           "^src/features/hosts/",
         ],
       },
-      to: { path: "^src/runtimes/host/" },
+      to: { path: "^src/runtimes/control-plane/" },
     },
   ],
   options: {

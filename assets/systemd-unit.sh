@@ -8,7 +8,7 @@
 #       reboot, so systemd starts the process again without Vedette.
 # stop  ExecStop. Records that the stop was deliberate. A master first moves its role to a replica.
 #
-# src/runtimes/linux-hosts/unit-launcher.ts reads the files that this script writes.
+# src/runtimes/hosts/unit-launcher.ts reads the files that this script writes.
 set -u
 umask 077
 

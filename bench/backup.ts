@@ -3,7 +3,7 @@ import { readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { parseBackupManifest, type BackupManifest } from "../src/features/backup/backup-manifest.ts";
-import { resolvePackageFile } from "../src/runtimes/host/package-files.ts";
+import { resolvePackageFile } from "../src/runtimes/control-plane/package-files.ts";
 import { createMeasurement, type Measurement } from "./measurement.ts";
 import { measureLatencies, computeP99 } from "./latencies.ts";
 import { ManagedCluster } from "./managed-cluster.ts";

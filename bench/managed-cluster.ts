@@ -2,8 +2,8 @@ import { execFile, spawnSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import type { Secrets } from "../src/runtimes/credentials.ts";
-import { ensureSecrets, readSecrets } from "../src/runtimes/host/cluster-secrets.ts";
+import type { Secrets } from "../src/runtimes/interface/credentials.ts";
+import { ensureSecrets, readSecrets } from "../src/runtimes/control-plane/secrets/cluster-secrets.ts";
 import { listConvergenceIssues } from "../src/cluster/convergence.ts";
 import type { AuxServiceStatus, Snapshot } from "../src/cluster/snapshot.ts";
 import { createContext, type Context } from "../src/engine/context.ts";
@@ -11,7 +11,7 @@ import { observeCluster } from "../src/engine/observe-cluster.ts";
 import { connect } from "../src/redis/connection.ts";
 import { reservePorts } from "../src/runtimes/local/port-reservation.ts";
 import { createLocalRuntime } from "../src/runtimes/local/local-runtime.ts";
-import { resolvePackageFile } from "../src/runtimes/host/package-files.ts";
+import { resolvePackageFile } from "../src/runtimes/control-plane/package-files.ts";
 import { loadTopology } from "../src/config/load-topology.ts";
 import { listAllNodes, type NodeId, type Topology } from "../src/config/topology.ts";
 import { listAuxServices } from "../src/config/aux-services.ts";
@@ -19,7 +19,7 @@ import { measureTimeUntil } from "./unmanaged-cluster.ts";
 import type { WriteLoad } from "./write-load.ts";
 import type { CleanupStack } from "./cleanup-stack.ts";
 import type { SupervisableRuntime } from "../src/runtimes/runtime.ts";
-import { inspectAuxServices } from "../src/runtimes/aux-service-host.ts";
+import { inspectAuxServices } from "../src/runtimes/interface/aux-service-host.ts";
 
 /** The number of ports that one cluster uses: four for Redis nodes, followed by three for Sentinels. */
 export const PORTS_PER_CLUSTER = 7;

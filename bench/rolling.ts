@@ -2,7 +2,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { NO_CREDENTIALS } from "../src/redis/access.ts";
 import { reservePorts } from "../src/runtimes/local/port-reservation.ts";
-import { requireBinary } from "../src/runtimes/host/binaries.ts";
+import { requireBinary } from "../src/runtimes/control-plane/processes/binaries.ts";
 import { installFakeNextVersion } from "../test/support/fake-next-version.ts";
 import { StandaloneServer } from "../test/support/standalone-server.ts";
 import { createMeasurement, type Measurement } from "./measurement.ts";

@@ -10,7 +10,7 @@ import { computeRestartOrder } from "../src/features/lifecycle/plan-restart.ts";
 import { queryInfo, withConnection, type RedisConnection } from "../src/redis/connection.ts";
 import { getPersistenceInfo, getReplicationInfo } from "../src/redis/info.ts";
 import { parseMasterAddress } from "../src/redis/sentinel-replies.ts";
-import { requireBinary } from "../src/runtimes/host/binaries.ts";
+import { requireBinary } from "../src/runtimes/control-plane/processes/binaries.ts";
 import type { CleanupStack } from "./cleanup-stack.ts";
 import { ManagedCluster } from "./managed-cluster.ts";
 import { buildStockServers, UnmanagedCluster } from "./unmanaged-cluster.ts";

@@ -6,7 +6,7 @@ import { MAX_TIMER_MS, pollUntil, systemClock } from "../src/base/clock.ts";
 import { describeError } from "../src/base/errors.ts";
 import { getSwitchoverCooldownMs } from "../src/cluster/switchover-preconditions.ts";
 import { withConnection } from "../src/redis/connection.ts";
-import { resolvePackageFile } from "../src/runtimes/host/package-files.ts";
+import { resolvePackageFile } from "../src/runtimes/control-plane/package-files.ts";
 import { reservePorts } from "../src/runtimes/local/port-reservation.ts";
 import { StickyLoad } from "../test/support/sticky-load.ts";
 import type { BenchContext, CleanupStack } from "./cleanup-stack.ts";

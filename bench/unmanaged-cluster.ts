@@ -7,7 +7,7 @@ import { systemClock, pollUntil } from "../src/base/clock.ts";
 import { collectSnapshot } from "../src/cluster/collect-snapshot.ts";
 import type { NodeProcess, Snapshot } from "../src/cluster/snapshot.ts";
 import { listAllNodes, type Topology } from "../src/config/topology.ts";
-import { requireBinary } from "../src/runtimes/host/binaries.ts";
+import { requireBinary } from "../src/runtimes/control-plane/processes/binaries.ts";
 import type { CleanupStack } from "./cleanup-stack.ts";
 
 /** A Redis or Sentinel server to start: its working directory and the text of its configuration file. */

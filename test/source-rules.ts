@@ -115,8 +115,9 @@ const IMPURE_FILES = [
 const PURE_FILES = [
   /^src\/(config|render|cluster)\//,
   /^src\/base\/(free-memory|node-options|paths|shell-quote|time-window|typo-suggestions|units)\.ts$/,
-  /^src\/runtimes\/(access-settings|address-rewrite|auth-config|data-format|node-records|orphaned-data)\.ts$/,
-  /^src\/runtimes\/(working-config|logs\/log-errors|logs\/log-lines)\.ts$/,
+  /^src\/runtimes\/interface\/node-records\.ts$/,
+  /^src\/runtimes\/shared\/node-config\/(access-settings|address-rewrite|auth-config|working-config)\.ts$/,
+  /^src\/runtimes\/shared\/(node-data\/(data-format|orphaned-data)|logs\/log-(errors|lines))\.ts$/,
   /^src\/engine\/common-steps\.ts$/,
   /^src\/features\/.*\/(plan-[^/]*|[^/]*-checks)\.ts$/,
   /^src\/features\/backup\/restore\/(capacity-problems|data-files|load-settings|rollback-source)\.ts$/,

@@ -57,7 +57,7 @@ should_retry_in_container() { [ -n "${IN_POD:-}" ] && [ -z "$terminating" ] && [
 # wait_before_retry EXIT_CODE SECONDS: waits after a server has run for SECONDS and failed. The delay doubles from 1 s up
 # to 60 s, because a server that is loading looks alive to the Sentinels. As in Kubernetes, a run of ten minutes resets
 # it. `vedette start` ends the wait by deleting the file `failed`.
-# Sets `retry_delay`. src/runtimes/logs/log-errors.ts matches the log line.
+# Sets `retry_delay`. src/runtimes/shared/logs/log-errors.ts matches the log line.
 wait_before_retry() {
   [ "$2" -lt 600 ] || retry_delay=1
   rm -f "$ready_file"

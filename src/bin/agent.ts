@@ -6,20 +6,20 @@ import { getBackupDir, type Topology } from "../config/topology.ts";
 import { ErrorDeduplicator } from "../engine/supervisor-task.ts";
 import { createHostBackupFiles } from "../features/backup/store/host-backup-files.ts";
 import { collectOwnSupportFiles } from "../features/diagnostics/support-bundle/collect-cluster-hosts.ts";
-import { readAvailableSecrets } from "../runtimes/host/cluster-secrets.ts";
-import type { AgentApi } from "../runtimes/linux-hosts/agent-api.ts";
-import { AgentLocks } from "../runtimes/linux-hosts/agent-locks.ts";
-import { createAgentService } from "../runtimes/linux-hosts/agent-service.ts";
+import { readAvailableSecrets } from "../runtimes/control-plane/secrets/cluster-secrets.ts";
+import type { AgentApi } from "../runtimes/hosts/agent-api.ts";
+import { AgentLocks } from "../runtimes/hosts/agent-locks.ts";
+import { createAgentService } from "../runtimes/hosts/agent-service.ts";
 import {
   createAgentKeyReader,
   createAgentServer,
   listenOnBindEntry,
-} from "../runtimes/linux-hosts/agent-transport.ts";
-import { DrillFaultReverter } from "../runtimes/linux-hosts/drill-fault-reverter.ts";
-import { HostGroup } from "../runtimes/linux-hosts/host-group.ts";
-import { StateReplica } from "../runtimes/linux-hosts/state-replica.ts";
+} from "../runtimes/hosts/agent-transport.ts";
+import { DrillFaultReverter } from "../runtimes/hosts/drill-fault-reverter.ts";
+import { HostGroup } from "../runtimes/hosts/host-group.ts";
+import { StateReplica } from "../runtimes/hosts/state-replica.ts";
 import { getLockHolder } from "../state/file-locks.ts";
-import { deleteOldUploads, UPLOAD_RETENTION_MS } from "../runtimes/work-dir.ts";
+import { deleteOldUploads, UPLOAD_RETENTION_MS } from "../runtimes/shared/node-data/work-dir.ts";
 import { ensureLogDir } from "../state/log-files.ts";
 import { getStatePaths } from "../state/state-paths.ts";
 import { createFileWriter, createProcessLogger, writeToStdout } from "../terminal/process-logger.ts";

@@ -3,7 +3,7 @@ import { describeError } from "../base/errors.ts";
 import { serveConsole } from "../console/console-server.ts";
 import { createContext } from "../engine/context.ts";
 import { createLocalRuntime } from "../runtimes/local/local-runtime.ts";
-import { readAvailableSecrets } from "../runtimes/host/cluster-secrets.ts";
+import { readAvailableSecrets } from "../runtimes/control-plane/secrets/cluster-secrets.ts";
 import { loadTopology } from "../config/load-topology.ts";
 import { createConsoleDependencies } from "../console/console-dependencies.ts";
 import { createProcessLogger } from "../terminal/process-logger.ts";

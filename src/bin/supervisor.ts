@@ -11,15 +11,18 @@ import {
   createReloadingSecrets,
   readMountedSecrets,
   getTrustedServerUids,
-} from "../runtimes/host/cluster-secrets.ts";
-import { getSupervisorLockName, startSupervisorHeartbeat } from "../runtimes/host/supervisor-process.ts";
-import { createSupervisorFileAccessors } from "../runtimes/host/supervisor-files.ts";
+} from "../runtimes/control-plane/secrets/cluster-secrets.ts";
+import {
+  getSupervisorLockName,
+  startSupervisorHeartbeat,
+} from "../runtimes/control-plane/supervisor/supervisor-process.ts";
+import { createSupervisorFileAccessors } from "../runtimes/control-plane/supervisor/supervisor-files.ts";
 import {
   SUPERVISOR_RESTART_SIGNAL,
   isKubernetesRuntime,
   type KubernetesRuntime,
 } from "../runtimes/kubernetes/kubernetes-runtime.ts";
-import { createWatchOnlyRuntime } from "../runtimes/watch/watch-only-runtime.ts";
+import { createWatchOnlyRuntime } from "../runtimes/watch-only/watch-only-runtime.ts";
 import { RunawayScriptGuard } from "../supervisor/guards/runaway-script-guard.ts";
 import { ScriptCacheGuard, SentinelMemoryGuard } from "../supervisor/guards/memory-guards.ts";
 import { DataNodeApplicationBlocker } from "../supervisor/guards/application-blocker.ts";
@@ -53,7 +56,7 @@ import { ScheduledSwitchoverLauncher } from "../features/failover/switchover/run
 import { startPrometheusMetricsPublisher } from "../features/monitoring/metrics-task.ts";
 import { createSlowLogMetricsTask } from "../features/monitoring/slowlog-metrics-task.ts";
 import { ErrorDeduplicator, type SupervisorTask } from "../engine/supervisor-task.ts";
-import type { NodeObserver } from "../runtimes/node-host.ts";
+import type { NodeObserver } from "../runtimes/interface/node-host.ts";
 import type { SupervisableRuntime } from "../runtimes/runtime.ts";
 import type { Reporter } from "../base/reporter.ts";
 

@@ -7,7 +7,7 @@ import {
 } from "../../test/support/cluster-builder.ts";
 import type { NodeProcess } from "../cluster/snapshot.ts";
 import { toNodeInfoReplyJson, type NodeInfoReply } from "../features/diagnostics/status/node-info.ts";
-import { mergeLogsByTime, parseLogLine } from "../runtimes/logs/log-lines.ts";
+import { mergeLogsByTime, parseLogLine } from "../runtimes/shared/logs/log-lines.ts";
 import {
   formatMonitoredCommandJson,
   formatSlowlogEventJson,

@@ -3,7 +3,7 @@ import { CommanderError } from "commander";
 import { getErrorCode, describeError, UsageError, VedetteError } from "../base/errors.ts";
 import { describeMissingConfigFile, mentionsConfigFile } from "../config/config-file-note.ts";
 import { MustRunAsClusterOwnerError } from "../config/file-ownership.ts";
-import { resolvePackageFile } from "../runtimes/host/package-files.ts";
+import { resolvePackageFile } from "../runtimes/control-plane/package-files.ts";
 import { sanitizeOutput } from "../terminal/colors.ts";
 import { RemoteExecutionRequired, type Invocation, type CommandHandler } from "../terminal/command.ts";
 import { type Io, isStartedByMake } from "../terminal/io.ts";

@@ -7,7 +7,7 @@ import { VedetteError } from "../base/errors.ts";
 import { MustRunAsClusterOwnerError } from "../config/file-ownership.ts";
 import { RUNTIME_TRAITS } from "../config/runtime-traits.ts";
 import { isOnWorkstation } from "../config/topology.ts";
-import { findOnPath, getEnvWithBinariesPath } from "../runtimes/host/binaries.ts";
+import { findOnPath, getEnvWithBinariesPath } from "../runtimes/control-plane/processes/binaries.ts";
 import { loadTopologyWithRuntime } from "../terminal/open-runtime.ts";
 
 /** Timeout for `--version` of a Redis binary, in ms, so that a hanging binary does not block the command. */

@@ -1,4 +1,4 @@
-import { NO_SECRETS } from "../runtimes/credentials.ts";
+import { NO_SECRETS } from "../runtimes/interface/credentials.ts";
 import type { Runtime } from "../runtimes/runtime.ts";
 import { Redis } from "ioredis";
 import { expect, it } from "vitest";

@@ -9,7 +9,7 @@ import { listAllNodes, createNatMap, type NodeId } from "../config/topology.ts";
 import { requireNode, type Context, createContext } from "../engine/context.ts";
 import { observeCluster, requireMaster } from "../engine/observe-cluster.ts";
 import { probeAvailability } from "../engine/probe-availability.ts";
-import { readSecrets } from "../runtimes/host/cluster-secrets.ts";
+import { readSecrets } from "../runtimes/control-plane/secrets/cluster-secrets.ts";
 import { loadTopologyWithRuntime, openRuntime } from "../terminal/open-runtime.ts";
 import type { Cluster, Master } from "./cluster-api.ts";
 import { createClientOptions, type ClientOptions } from "./connector/sentinel-connector.ts";

@@ -8,7 +8,7 @@ import { reservePorts, type PortBlock } from "../runtimes/local/port-reservation
 import { createLocalRuntime } from "../runtimes/local/local-runtime.ts";
 import { TemporaryCluster } from "../runtimes/local/temporary-cluster.ts";
 import { removeTree } from "../state/state-files.ts";
-import { ensureSecrets, readSecrets } from "../runtimes/host/cluster-secrets.ts";
+import { ensureSecrets, readSecrets } from "../runtimes/control-plane/secrets/cluster-secrets.ts";
 import { loadTopology, parseTopology } from "../config/load-topology.ts";
 import { addMissingConfigKeys, setConfigKeys } from "../config/edit-config.ts";
 import type { RunningCluster } from "./cluster-api.ts";

@@ -2,7 +2,7 @@ import { readFileSync } from "node:fs";
 import { gzipSync } from "node:zlib";
 import type { Hono } from "hono";
 import { readBaseCss } from "../html/html.ts";
-import { resolvePackageFile } from "../runtimes/host/package-files.ts";
+import { resolvePackageFile } from "../runtimes/control-plane/package-files.ts";
 
 /** The content types of the files that scripts/build.mjs bundles from `browser/`. */
 const CONTENT_TYPES = {

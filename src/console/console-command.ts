@@ -1,8 +1,8 @@
 import { requiresLogin } from "./console-auth.ts";
 import { serveConsole } from "./console-server.ts";
 import { UsageError } from "../base/errors.ts";
-import { resetConsolePassword } from "../runtimes/host/aux-service-secrets.ts";
-import { listHostAddresses } from "../runtimes/host-addresses.ts";
+import { resetConsolePassword } from "../runtimes/control-plane/secrets/aux-service-secrets.ts";
+import { listHostAddresses } from "../runtimes/shared/os/host-addresses.ts";
 import { getProcessIdentity } from "../state/process-identity.ts";
 import {
   CONSOLE_ID,
@@ -17,7 +17,7 @@ import { deriveShareLinkToken, createConsoleDependencies } from "./console-depen
 import { createStopAbortSignal, type Io } from "../terminal/io.ts";
 import { openPasswordOptionalContext } from "../terminal/open-context.ts";
 import { openInBrowser } from "../terminal/open-in-browser.ts";
-import { inspectAuxServices } from "../runtimes/aux-service-host.ts";
+import { inspectAuxServices } from "../runtimes/interface/aux-service-host.ts";
 
 /**
  * Implements `vedette console`: prints the URL of the cluster's running console and opens it in a browser. If

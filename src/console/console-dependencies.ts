@@ -13,8 +13,8 @@ import {
 } from "./jobs.ts";
 import { IMPACT_AREAS } from "../engine/operation.ts";
 import { VedetteError } from "../base/errors.ts";
-import { getConsolePassword } from "../runtimes/host/aux-service-secrets.ts";
-import { ConsoleJobFileStore } from "../runtimes/host/job-files.ts";
+import { getConsolePassword } from "../runtimes/control-plane/secrets/aux-service-secrets.ts";
+import { ConsoleJobFileStore } from "../runtimes/control-plane/job-files.ts";
 import { readText } from "../state/state-files.ts";
 import { getOwnProcessIdentity, type ProcessIdentity } from "../state/process-identity.ts";
 import {

@@ -6,7 +6,7 @@ import {
 } from "../../test/support/cluster-builder.ts";
 import { createDestructiveImpact, createDisruptiveImpact, type Impact } from "../engine/operation.ts";
 import type { Html } from "../html/html.ts";
-import type { ConsoleJobStatus } from "../runtimes/host/job-files.ts";
+import type { ConsoleJobStatus } from "../runtimes/control-plane/job-files.ts";
 import { renderJobPreview, renderJobProgress, renderNodeActions } from "./job-pages.ts";
 
 const toText = async (page: Html) =>

@@ -4,7 +4,7 @@ import { listAllNodes, type NodeId, type Topology } from "../config/topology.ts"
 import { IMPACT_AREAS, type Impact } from "../engine/operation.ts";
 import { isActingMaster } from "../features/lifecycle/lifecycle-impacts.ts";
 import { LIVE_UPDATE_SCRIPT_TAG, renderHtmlDocument, STALE_NOTICE, type Html } from "../html/html.ts";
-import type { ConsoleJobStatus } from "../runtimes/host/job-files.ts";
+import type { ConsoleJobStatus } from "../runtimes/control-plane/job-files.ts";
 import type { ConsolePageModel } from "./cluster-watcher.ts";
 import { listJobResultFacts, parseJobLog, type JobFailure } from "./job-output.ts";
 import {

@@ -1,6 +1,6 @@
 import { findNode, type Topology } from "../config/topology.ts";
 import { parseDuration } from "../base/units.ts";
-import type { ConsoleJobStatus } from "../runtimes/host/job-files.ts";
+import type { ConsoleJobStatus } from "../runtimes/control-plane/job-files.ts";
 import type { ConfirmationPrompt, Impact, OperationPreview } from "../engine/operation.ts";
 
 /** The names of the fields that a job form can contain. */

@@ -2,8 +2,8 @@ import { execFile, type StdioOptions } from "node:child_process";
 import { closeSync, readFileSync } from "node:fs";
 import { promisify } from "node:util";
 import { getErrorCode } from "../base/errors.ts";
-import { spawnDetached } from "../runtimes/host/detached-process.ts";
-import { resolvePackageFile } from "../runtimes/host/package-files.ts";
+import { spawnDetached } from "../runtimes/control-plane/processes/detached-process.ts";
+import { resolvePackageFile } from "../runtimes/control-plane/package-files.ts";
 import type { Topology } from "../config/topology.ts";
 import { openLogFile } from "../state/log-files.ts";
 

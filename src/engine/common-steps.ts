@@ -1,7 +1,7 @@
 import { isProxyServiceId, PROXY_ID } from "../config/settings/proxy-settings.ts";
 import type { NodeId } from "../config/topology.ts";
-import type { PendingAuxServiceChange } from "../runtimes/aux-service-host.ts";
-import type { StopMode } from "../runtimes/node-host.ts";
+import type { PendingAuxServiceChange } from "../runtimes/interface/aux-service-host.ts";
+import type { StopMode } from "../runtimes/interface/node-host.ts";
 import type { Step } from "./steps.ts";
 
 /** How long an operation waits for the cluster to settle before it reports what is missing. */

@@ -9,7 +9,7 @@ import { ConnectionPool } from "../redis/connection-pool.ts";
 import type { Lease, ExclusiveTask } from "../state/cluster-store.ts";
 import { EXTERNAL_MASTER_RECORD } from "../state/state-records.ts";
 import type { ObservingRuntime, Runtime } from "../runtimes/runtime.ts";
-import { getUserConnectionCredentials, type Secrets } from "../runtimes/credentials.ts";
+import { getUserConnectionCredentials, type Secrets } from "../runtimes/interface/credentials.ts";
 import { listAuxServices } from "../config/aux-services.ts";
 import {
   getConnectTarget,
@@ -22,7 +22,7 @@ import {
 } from "../config/topology.ts";
 import type { AclUser } from "../config/acl-users.ts";
 import type { HistoryEvent } from "../state/history-file.ts";
-import type { EffectiveAccess } from "../runtimes/access-settings.ts";
+import type { EffectiveAccess } from "../runtimes/shared/node-config/access-settings.ts";
 import type { Reporter } from "../base/reporter.ts";
 
 /**

@@ -1,6 +1,6 @@
 import { text } from "node:stream/consumers";
 import { getDirectiveValue, type RedisNode } from "../config/topology.ts";
-import type { NodeDataFileManager } from "../runtimes/node-data.ts";
+import type { NodeDataFileManager } from "../runtimes/interface/node-data.ts";
 
 /** The start script's record of the AOF's state; see assets/lib/file-evidence.sh. */
 const AOF_STATE_FILE = "vedette-aof-state";

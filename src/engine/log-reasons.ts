@@ -7,8 +7,8 @@ import type {
   Snapshot,
 } from "../cluster/snapshot.ts";
 import { canBeRunning } from "../cluster/host-status.ts";
-import { LogReader } from "../runtimes/logs/log-reader.ts";
-import type { LogLine } from "../runtimes/logs/log-lines.ts";
+import { LogReader } from "../runtimes/shared/logs/log-reader.ts";
+import type { LogLine } from "../runtimes/shared/logs/log-lines.ts";
 import {
   findAofWriteError,
   findAuxServiceError,
@@ -17,7 +17,7 @@ import {
   describeLoggedCrash,
   findReplicationError,
   findRdbSaveError,
-} from "../runtimes/logs/log-errors.ts";
+} from "../runtimes/shared/logs/log-errors.ts";
 import type { ObservingRuntime } from "../runtimes/runtime.ts";
 import type { NodeId, ClusterNode } from "../config/topology.ts";
 

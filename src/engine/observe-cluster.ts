@@ -46,7 +46,7 @@ import {
 } from "./context.ts";
 import { readLastWriteTime } from "./last-write-time.ts";
 import { addNodeLogErrorsToSnapshot } from "./log-reasons.ts";
-import { inspectAuxServices } from "../runtimes/aux-service-host.ts";
+import { inspectAuxServices } from "../runtimes/interface/aux-service-host.ts";
 
 /**
  * Observes the entire cluster once and returns a snapshot. Nodes that are down do not cause an error. For a

@@ -5,7 +5,7 @@ import type {
   SlowCommand,
   AclUserDiagnostics,
 } from "../cluster/diagnostic-data.ts";
-import { formatPasswordHashRule } from "../runtimes/auth-config.ts";
+import { formatPasswordHashRule } from "../runtimes/shared/node-config/auth-config.ts";
 import { parseSlowlog } from "../redis/diagnostic-replies.ts";
 import { isPasswordSetting } from "../config/reserved-directives.ts";
 import { ACL_USERS, getAclUserName } from "../config/acl-users.ts";

@@ -14,7 +14,7 @@ import {
 import type { RedisStatus, Snapshot } from "../cluster/snapshot.ts";
 import { NOT_LISTENING_YET_REASON } from "../cluster/failure-cause.ts";
 import type { ConfChange } from "../render/redis/conf-merge.ts";
-import { needsAccessMigration } from "../runtimes/access-settings.ts";
+import { needsAccessMigration } from "../runtimes/shared/node-config/access-settings.ts";
 import { UsageError, VedetteError, createRefusalError } from "../base/errors.ts";
 import { APPLY_LIVE_ADVICE } from "../config/drift-advice.ts";
 import { canKeepLegacyAccess, describeNetworkExposure } from "../config/exposure.ts";

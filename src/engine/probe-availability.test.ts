@@ -10,7 +10,7 @@ import { classifyQueryFailure } from "../cluster/failure-cause.ts";
 import type { RedisStatus } from "../cluster/snapshot.ts";
 import { mapNodes } from "../config/topology.ts";
 import { RedisError } from "../redis/redis-error.ts";
-import { NO_SECRETS } from "../runtimes/credentials.ts";
+import { NO_SECRETS } from "../runtimes/interface/credentials.ts";
 import type { Runtime } from "../runtimes/runtime.ts";
 import { createContext, withIdleTimeout } from "./context.ts";
 import { probeWriteAvailability } from "./probe-availability.ts";

@@ -3,7 +3,7 @@ import { getReplicationInfo, getServerInfo } from "../redis/info.ts";
 import type { Address } from "../cluster/snapshot.ts";
 import { getProxyClientHost } from "../config/settings/proxy-settings.ts";
 import { isOnLocalHost } from "../config/topology.ts";
-import { inspectAuxServices } from "../runtimes/aux-service-host.ts";
+import { inspectAuxServices } from "../runtimes/interface/aux-service-host.ts";
 import type { Context } from "./context.ts";
 
 const PROXY_QUERY_TIMEOUT_MS = 1_000;

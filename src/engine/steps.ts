@@ -1,9 +1,9 @@
 import type { Address } from "../cluster/snapshot.ts";
 import type { FailoverPauseRecord } from "../state/state-records.ts";
 import type { LegacyAccess } from "../state/legacy-access-record.ts";
-import type { InitialMaster, StopMode } from "../runtimes/node-host.ts";
+import type { InitialMaster, StopMode } from "../runtimes/interface/node-host.ts";
 import type { OwnedResource, DesiredNodeState } from "../runtimes/runtime.ts";
-import type { FileToInstall } from "../runtimes/node-data.ts";
+import type { FileToInstall } from "../runtimes/interface/node-data.ts";
 import type { NodeId } from "../config/topology.ts";
 import type { AclUser } from "../config/acl-users.ts";
 import { formatDuration } from "../base/units.ts";

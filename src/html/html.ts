@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { tryGetContext } from "hono/context-storage";
 import { html, raw } from "hono/html";
-import { resolvePackageFile } from "../runtimes/host/package-files.ts";
+import { resolvePackageFile } from "../runtimes/control-plane/package-files.ts";
 
 /** An HTML fragment that is safe to insert into a page. Only `html` templates create one. */
 export type Html = ReturnType<typeof html>;

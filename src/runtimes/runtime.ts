@@ -4,9 +4,9 @@ import type { ConfChange } from "../render/redis/conf-merge.ts";
 import type { ClusterNode, NodeId } from "../config/topology.ts";
 import type { AclUser } from "../config/acl-users.ts";
 import type { ClusterStore, Lease, LeaseWaitOptions } from "../state/cluster-store.ts";
-import type { AuxServiceHost } from "./aux-service-host.ts";
-import type { HostInspector } from "./host-inspector.ts";
-import type { NodeDataFileManager } from "./node-data.ts";
+import type { AuxServiceHost } from "./interface/aux-service-host.ts";
+import type { HostInspector } from "./interface/host-inspector.ts";
+import type { NodeDataFileManager } from "./interface/node-data.ts";
 import type {
   NodeResourceConflictFinder,
   EffectiveConfigReader,
@@ -17,13 +17,13 @@ import type {
   NodeRecordReader,
   NodeProcessMonitor,
   RestartHolds,
-} from "./node-host.ts";
+} from "./interface/node-host.ts";
 import type { StatePaths } from "../state/state-paths.ts";
 import type { OwnBackupOrigin } from "../state/backup-origin.ts";
-import type { ConfigValidationSandbox } from "./validation-sandbox.ts";
-import type { EffectiveAccess } from "./access-settings.ts";
+import type { ConfigValidationSandbox } from "./interface/validation-sandbox.ts";
+import type { EffectiveAccess } from "./shared/node-config/access-settings.ts";
 import type { CertificateInfo } from "../certificates/pem.ts";
-import type { BackupHost } from "./backup-hosts.ts";
+import type { BackupHost } from "./interface/backup-hosts.ts";
 
 /** A resource that `clean` deletes. */
 export interface OwnedResource {

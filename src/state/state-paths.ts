@@ -20,7 +20,7 @@ export function getStatePaths(topology: Topology) {
   return {
     root,
     run,
-    /** The log directory, or a symbolic link to `logs.dir`; see runtimes/host/log-directory.ts. */
+    /** The log directory, or a symbolic link to `logs.dir`; see runtimes/control-plane/log-directory.ts. */
     logs: getLogDir(root),
     /** The empty standard input of the cluster's processes, which identifies them; see `findClusterByPid`. */
     stdin: join(run, STDIN_FILE),

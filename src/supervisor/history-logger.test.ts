@@ -6,7 +6,7 @@ import { buildDefaultCluster } from "../../test/support/cluster-builder.ts";
 import { systemClock } from "../base/clock.ts";
 import type { LogFields } from "../base/reporter.ts";
 import { createContext } from "../engine/context.ts";
-import { NO_SECRETS } from "../runtimes/credentials.ts";
+import { NO_SECRETS } from "../runtimes/interface/credentials.ts";
 import { createLocalRuntime } from "../runtimes/local/local-runtime.ts";
 import type { HistoryEvent } from "../state/history-file.ts";
 import { HistoryLogger } from "./history-logger.ts";

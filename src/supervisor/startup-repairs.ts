@@ -1,6 +1,6 @@
 import type { RedisStatus, Snapshot } from "../cluster/snapshot.ts";
 import { getSentinelMajority, type NodeId, type RedisNode, type Topology } from "../config/topology.ts";
-import type { RestartHolds } from "../runtimes/node-host.ts";
+import type { RestartHolds } from "../runtimes/interface/node-host.ts";
 import { describePromotionEviction, estimatePromotionEviction } from "../cluster/eviction.ts";
 
 /**

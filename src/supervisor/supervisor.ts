@@ -10,7 +10,7 @@ import { createSelfRepairingAuxLauncher } from "../engine/actions/aux-service-st
 import { concludeAbandonedSwitchover } from "../features/failover/switchover/conclude-switchover.ts";
 import { shortenInfoPeriod } from "../engine/actions/sentinel-periods.ts";
 import { readAuxServiceExitReason, readNodeExitReason } from "../engine/log-reasons.ts";
-import type { ReplicationPositions } from "../runtimes/node-records.ts";
+import type { ReplicationPositions } from "../runtimes/interface/node-records.ts";
 import { isLeadSupervisor } from "../cluster/lead-supervisor.ts";
 import { findNodeByAddress, isOnLocalHost, type NodeId } from "../config/topology.ts";
 import {

@@ -1,8 +1,12 @@
 import { loadContextForRunningNodes, createContext, type Context } from "../engine/context.ts";
 import { tryOrNull, VedetteError } from "../base/errors.ts";
-import { NO_SECRETS, type Secrets } from "../runtimes/credentials.ts";
-import { ensureSecrets, readSecrets, readAvailableSecrets } from "../runtimes/host/cluster-secrets.ts";
-import { ensureSharedSecrets } from "../runtimes/linux-hosts/hosts-runtime.ts";
+import { NO_SECRETS, type Secrets } from "../runtimes/interface/credentials.ts";
+import {
+  ensureSecrets,
+  readSecrets,
+  readAvailableSecrets,
+} from "../runtimes/control-plane/secrets/cluster-secrets.ts";
+import { ensureSharedSecrets } from "../runtimes/hosts/hosts-runtime.ts";
 import { getStatePaths } from "../state/state-paths.ts";
 import { assertStateDirUsable } from "../state/state-marker.ts";
 import { PARTIAL_ACCESS_MIGRATION_MESSAGE } from "../config/drift-advice.ts";

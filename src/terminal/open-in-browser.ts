@@ -1,5 +1,5 @@
 import { spawn } from "node:child_process";
-import { findOnPath } from "../runtimes/host/binaries.ts";
+import { findOnPath } from "../runtimes/control-plane/processes/binaries.ts";
 
 /**
  * Opens a URL in the default browser. Does nothing over SSH or without a display, so the caller must also

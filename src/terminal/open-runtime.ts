@@ -2,12 +2,12 @@ import type { SupervisableRuntime } from "../runtimes/runtime.ts";
 import { createDockerRuntime } from "../runtimes/docker/docker-runtime.ts";
 import { createKubernetesRuntime } from "../runtimes/kubernetes/kubernetes-runtime.ts";
 import { createLocalRuntime } from "../runtimes/local/local-runtime.ts";
-import { createHostsRuntime } from "../runtimes/linux-hosts/hosts-runtime.ts";
+import { createHostsRuntime } from "../runtimes/hosts/hosts-runtime.ts";
 import { UsageError } from "../base/errors.ts";
-import type { Secrets } from "../runtimes/credentials.ts";
+import type { Secrets } from "../runtimes/interface/credentials.ts";
 import { getStatePaths } from "../state/state-paths.ts";
 import { assertStateFormatSupported, readStateDirMarker } from "../state/state-marker.ts";
-import { assertStateDirNotHijackable } from "../runtimes/host/reserved-path.ts";
+import { assertStateDirNotHijackable } from "../runtimes/control-plane/reserved-path.ts";
 import { POD_NAMESPACE_ENV, loadTopology } from "../config/load-topology.ts";
 import {
   isOnWorkstation,

@@ -5,8 +5,8 @@ import { describe, expect, it } from "vitest";
 import { parseTestTopology } from "../../test/support/topology-text.ts";
 import { createRedactor } from "../features/diagnostics/support-bundle/redact.ts";
 import { sanitizeLog } from "../features/diagnostics/support-bundle/collect-logs.ts";
-import { findAuxServiceError } from "../runtimes/logs/log-errors.ts";
-import { parseLogLine } from "../runtimes/logs/log-lines.ts";
+import { findAuxServiceError } from "../runtimes/shared/logs/log-errors.ts";
+import { parseLogLine } from "../runtimes/shared/logs/log-lines.ts";
 import { createFileWriter, createProcessLogger } from "./process-logger.ts";
 
 function setUpLogger(settings: string) {

@@ -6,7 +6,7 @@ import type { LogSettings } from "../config/settings/log-settings.ts";
 import type { Topology } from "../config/topology.ts";
 import { escapeControlChars } from "./text-format.ts";
 
-// The log of the long-running processes. `runtimes/logs/log-lines.ts` parses both formats.
+// The log of the long-running processes. `runtimes/shared/logs/log-lines.ts` parses both formats.
 
 /** Receives one complete log line, including the newline. Must not throw on a system error. */
 export type LogWriter = (line: string) => void;

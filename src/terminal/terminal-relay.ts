@@ -8,7 +8,7 @@ import picocolors from "picocolors";
 import { tryOrNull, VedetteError } from "../base/errors.ts";
 import { tryReadText } from "../base/file-reads.ts";
 import { shellQuote } from "../base/shell-quote.ts";
-import { spawnDetached } from "../runtimes/host/detached-process.ts";
+import { spawnDetached } from "../runtimes/control-plane/processes/detached-process.ts";
 import { RAW_MODE_ON, RELAY_ENV, RELAY_FD, type RelaySettings } from "./relayed-process.ts";
 
 // Root's side of a command that runs as another user. That user can control the command, and a process that has root's

@@ -10,7 +10,7 @@ import {
 } from "../support/http-flood.ts";
 import { reserveTestPorts, LiveCluster } from "../support/live-cluster.ts";
 import { useSharedCluster } from "../support/shared-cluster.ts";
-import { inspectAuxServices } from "../../src/runtimes/aux-service-host.ts";
+import { inspectAuxServices } from "../../src/runtimes/interface/aux-service-host.ts";
 
 // Authentication is off so that the attacker reaches every route. No supervisor runs, so a crashed console stays down.
 const shared = useSharedCluster(async () =>

@@ -5,7 +5,7 @@ import { pollUntil } from "../../src/base/clock.ts";
 import { createContext } from "../../src/engine/context.ts";
 import { PortForwarders } from "../../src/features/security/access-migration/port-forwarders.ts";
 import type { Runtime } from "../../src/runtimes/runtime.ts";
-import { NO_SECRETS } from "../../src/runtimes/credentials.ts";
+import { NO_SECRETS } from "../../src/runtimes/interface/credentials.ts";
 import { parseTopology } from "../../src/config/load-topology.ts";
 import { reserveTestPorts } from "../support/live-cluster.ts";
 

@@ -18,7 +18,7 @@ import {
   SMALL_CLUSTER_YAML,
 } from "../support/docker-setup.ts";
 import { reserveTestPorts, type LiveCluster } from "../support/live-cluster.ts";
-import { inspectAuxServices } from "../../src/runtimes/aux-service-host.ts";
+import { inspectAuxServices } from "../../src/runtimes/interface/aux-service-host.ts";
 
 const kinds = ["exporter", "prometheus", "alertmanager", "proxy"] as const;
 const isBinaryMissing = kinds.some((kind) => "missing" in findAuxServiceBinary(kind, process.env));

@@ -5,7 +5,7 @@ import { createInterface } from "node:readline";
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished, vi } from "vitest";
 import { pollUntil, systemClock } from "../../src/base/clock.ts";
 import { getBackupDir } from "../../src/config/topology.ts";
-import { LOCK_TTL_MS } from "../../src/runtimes/linux-hosts/agent-locks.ts";
+import { LOCK_TTL_MS } from "../../src/runtimes/hosts/agent-locks.ts";
 import type { LostWrites } from "../../src/state/lost-writes-store.ts";
 import { HostsCluster } from "../support/hosts-cluster.ts";
 import {

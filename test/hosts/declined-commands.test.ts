@@ -2,7 +2,7 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from "vitest";
 import { shellQuote } from "../../src/base/shell-quote.ts";
-import { resolvePackageFile } from "../../src/runtimes/host/package-files.ts";
+import { resolvePackageFile } from "../../src/runtimes/control-plane/package-files.ts";
 import { HostsCluster, readProvisionedState } from "../support/hosts-cluster.ts";
 import { HAS_HOSTS, HOST_NAMES, runScriptOnHost } from "../support/test-hosts.ts";
 

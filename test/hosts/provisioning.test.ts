@@ -4,7 +4,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished, vi } from "vitest";
 import { pollUntil } from "../../src/base/clock.ts";
-import { resolvePackageFile } from "../../src/runtimes/host/package-files.ts";
+import { resolvePackageFile } from "../../src/runtimes/control-plane/package-files.ts";
 import { HostsCluster, readProvisionedState } from "../support/hosts-cluster.ts";
 import { HAS_HOSTS, HOST_NAMES, runOnHost, runScriptOnHost, SSH_CONFIG } from "../support/test-hosts.ts";
 import { WaitTimeoutError } from "../support/wait-timeout.ts";

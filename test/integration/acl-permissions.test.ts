@@ -7,7 +7,7 @@ import { afterEach, describe, expect, it } from "vitest";
 import { pollUntil } from "../../src/base/clock.ts";
 import { connect, type RedisConnection } from "../../src/redis/connection.ts";
 import { formatConfLine } from "../../src/render/redis/conf-syntax.ts";
-import { renderAuthLines } from "../../src/runtimes/auth-config.ts";
+import { renderAuthLines } from "../../src/runtimes/shared/node-config/auth-config.ts";
 import { parseTopology } from "../../src/config/load-topology.ts";
 import {
   getDataNodeAclRules,

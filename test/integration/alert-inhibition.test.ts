@@ -10,7 +10,7 @@ import { parseTopology } from "../../src/config/load-topology.ts";
 import { ALERT_TEMPLATES } from "../../src/render/monitoring/alert-rules.ts";
 import { INHIBIT_RULES, type InhibitRule } from "../../src/render/monitoring/inhibit-rules.ts";
 import { renderPrometheusRules } from "../../src/render/monitoring/prometheus-config.ts";
-import { findOnPath } from "../../src/runtimes/host/binaries.ts";
+import { findOnPath } from "../../src/runtimes/control-plane/processes/binaries.ts";
 import { describeExtended } from "../support/extended-tests.ts";
 
 /** True if `promtool` is not installed. Never true in CI, where a skipped test would go unnoticed. */

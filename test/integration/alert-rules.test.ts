@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, describe, expect, it } from "vitest";
 import { Document, parse, stringify } from "yaml";
 import { renderPrometheusRules } from "../../src/render/monitoring/prometheus-config.ts";
-import { findOnPath } from "../../src/runtimes/host/binaries.ts";
+import { findOnPath } from "../../src/runtimes/control-plane/processes/binaries.ts";
 import type { AlertName } from "../../src/config/settings/alert-defaults.ts";
 import { parseTopology } from "../../src/config/load-topology.ts";
 

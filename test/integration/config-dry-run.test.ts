@@ -4,10 +4,10 @@ import { join } from "node:path";
 import { afterAll, describe, expect, it, onTestFinished, vi } from "vitest";
 import { runConfigDryRun } from "../../src/features/configuration/dry-run/config-dry-run.ts";
 import { createLocalValidationSandbox } from "../../src/runtimes/local/local-binaries.ts";
-import type { ConfigValidationSandbox } from "../../src/runtimes/validation-sandbox.ts";
-import { requireRedisBinaries } from "../../src/runtimes/host/binaries.ts";
+import type { ConfigValidationSandbox } from "../../src/runtimes/interface/validation-sandbox.ts";
+import { requireRedisBinaries } from "../../src/runtimes/control-plane/processes/binaries.ts";
 import { removeTree } from "../../src/state/state-files.ts";
-import { readSecrets } from "../../src/runtimes/host/cluster-secrets.ts";
+import { readSecrets } from "../../src/runtimes/control-plane/secrets/cluster-secrets.ts";
 import { parseTopology } from "../../src/config/load-topology.ts";
 import { formatConfigProblem } from "../../src/config/config-problems.ts";
 

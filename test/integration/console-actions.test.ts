@@ -5,7 +5,10 @@ import { deriveShareLinkToken, CliJobRunner } from "../../src/console/console-de
 import { JOB_DEFINITIONS } from "../../src/console/jobs.ts";
 import { prepareSwitchover } from "../../src/features/failover/switchover/switchover.ts";
 import type { RedisConnection } from "../../src/redis/connection.ts";
-import { getConsolePassword, resetConsolePassword } from "../../src/runtimes/host/aux-service-secrets.ts";
+import {
+  getConsolePassword,
+  resetConsolePassword,
+} from "../../src/runtimes/control-plane/secrets/aux-service-secrets.ts";
 import { getProcessIdentity } from "../../src/state/process-identity.ts";
 import { withBackgroundLoad } from "../support/background-load.ts";
 import {

@@ -2,7 +2,7 @@ import { request } from "node:http";
 import type { Page } from "playwright-core";
 import { beforeEach, describe, expect, it } from "vitest";
 import { pollUntil } from "../../src/base/clock.ts";
-import { getConsolePassword } from "../../src/runtimes/host/aux-service-secrets.ts";
+import { getConsolePassword } from "../../src/runtimes/control-plane/secrets/aux-service-secrets.ts";
 import { shouldSkipBrowserTests, readHeading, useBrowserPage, waitForHeading } from "../support/browser.ts";
 import { withBackgroundLoad } from "../support/background-load.ts";
 import { runVedetteSync, runVedetteInProcess } from "../support/cli.ts";

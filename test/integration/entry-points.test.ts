@@ -1,7 +1,7 @@
 import { spawnSync } from "node:child_process";
 import { expect, it } from "vitest";
-import { getHelperProcessEnv } from "../../src/runtimes/host/child-environment.ts";
-import { resolvePackageFile } from "../../src/runtimes/host/package-files.ts";
+import { getHelperProcessEnv } from "../../src/runtimes/control-plane/processes/child-environment.ts";
+import { resolvePackageFile } from "../../src/runtimes/control-plane/package-files.ts";
 
 const SIGNAL_AND_REPORT = `process.kill(process.pid, "SIGUSR1");
   setTimeout(() => console.log(require("node:inspector").url(), process.env.NODE_TLS_REJECT_UNAUTHORIZED), 500)`;

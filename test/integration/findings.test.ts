@@ -11,7 +11,7 @@ import { StandaloneServer } from "../support/standalone-server.ts";
 import { DoctorHarness } from "../support/doctor-harness.ts";
 import { shouldSkipForMissingBinary } from "../support/monitored-cluster.ts";
 import { itExtended } from "../support/extended-tests.ts";
-import { inspectAuxServices } from "../../src/runtimes/aux-service-host.ts";
+import { inspectAuxServices } from "../../src/runtimes/interface/aux-service-host.ts";
 
 // Covers the findings that the remediation and `doctor` tests do not. Each test injects a fault, expects the
 // matching finding, and verifies that the recommended action resolves it.

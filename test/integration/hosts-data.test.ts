@@ -9,7 +9,7 @@ import { getBackupDir } from "../../src/config/topology.ts";
 import { queryNode, requireNode, withNodeConnection } from "../../src/engine/context.ts";
 import { observeCluster } from "../../src/engine/observe-cluster.ts";
 import type { RedisConnection } from "../../src/redis/connection.ts";
-import { getSupervisorLock } from "../../src/runtimes/host/supervisor-process.ts";
+import { getSupervisorLock } from "../../src/runtimes/control-plane/supervisor/supervisor-process.ts";
 import { readFailoverLog, updateFailoverLog } from "../../src/state/failover-log.ts";
 import { readLostWrites } from "../../src/state/lost-writes-store.ts";
 import { getStatePaths } from "../../src/state/state-paths.ts";

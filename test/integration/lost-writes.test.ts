@@ -10,7 +10,7 @@ import { replayLostWritesOperation } from "../../src/features/lost-writes/replay
 import { connect } from "../../src/redis/connection.ts";
 import { readFailoverLog } from "../../src/state/failover-log.ts";
 import { readLostWrites } from "../../src/state/lost-writes-store.ts";
-import type { NodeDataFileManager } from "../../src/runtimes/node-data.ts";
+import type { NodeDataFileManager } from "../../src/runtimes/interface/node-data.ts";
 import { LostWritesRecorder } from "../../src/features/lost-writes/lost-writes-recorder.ts";
 import { getConnectTarget, type NodeId } from "../../src/config/topology.ts";
 import { runVedetteInProcess } from "../support/cli.ts";

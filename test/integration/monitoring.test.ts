@@ -18,7 +18,7 @@ import {
 import { buildRecordingRules } from "../../src/render/monitoring/recording-rules.ts";
 import { WRITE_COMMANDS } from "../../src/render/monitoring/write-commands.ts";
 import { WRITE_FAILURE_SERIES } from "../../src/render/monitoring/write-failure-rules.ts";
-import { findOnPath } from "../../src/runtimes/host/binaries.ts";
+import { findOnPath } from "../../src/runtimes/control-plane/processes/binaries.ts";
 import { ALERT_NAMES } from "../../src/config/settings/alert-defaults.ts";
 import { runVedetteInProcess } from "../support/cli.ts";
 import { LiveCluster } from "../support/live-cluster.ts";
@@ -29,7 +29,7 @@ import {
   waitForAlertsToResolve,
   createMonitoredCluster,
 } from "../support/monitored-cluster.ts";
-import { inspectAuxServices } from "../../src/runtimes/aux-service-host.ts";
+import { inspectAuxServices } from "../../src/runtimes/interface/aux-service-host.ts";
 import { waitFor } from "../support/wait-timeout.ts";
 
 describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus"))("a monitored cluster", () => {

@@ -7,7 +7,7 @@ import { afterEach, expect, it, onTestFinished } from "vitest";
 import { pollUntil } from "../../src/base/clock.ts";
 import type { NodeId } from "../../src/config/topology.ts";
 import { waitForCompleteAof } from "../../src/engine/actions/persist-before-stop.ts";
-import { requireRedisBinaries } from "../../src/runtimes/host/binaries.ts";
+import { requireRedisBinaries } from "../../src/runtimes/control-plane/processes/binaries.ts";
 import { itExtended } from "../support/extended-tests.ts";
 import type { LiveCluster } from "../support/live-cluster.ts";
 import { useHealthySharedCluster } from "../support/shared-cluster.ts";

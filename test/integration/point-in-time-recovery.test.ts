@@ -10,7 +10,7 @@ import { readAofChainCatalog } from "../../src/features/backup/archive/chain-sto
 import { createBackup } from "../../src/features/backup/create-backup.ts";
 import { loadBackupOwnerIdentity } from "../../src/features/backup/catalog/backup-ownership.ts";
 import { DirectoryBackupStore } from "../../src/features/backup/store/directory-store.ts";
-import { getTaskHardLinkDir } from "../../src/runtimes/node-data.ts";
+import { getTaskHardLinkDir } from "../../src/runtimes/interface/node-data.ts";
 import { runVedetteSync, runVedetteInProcess } from "../support/cli.ts";
 import { LiveCluster, ONE_SENTINEL_YAML } from "../support/live-cluster.ts";
 import { itExtended } from "../support/extended-tests.ts";

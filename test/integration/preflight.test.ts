@@ -4,9 +4,9 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vites
 import { pollUntil } from "../../src/base/clock.ts";
 import { awaitAdoptionInitialSync } from "../../src/features/adopt/initial-sync.ts";
 import { connect } from "../../src/redis/connection.ts";
-import { formatPasswordHashRule } from "../../src/runtimes/auth-config.ts";
+import { formatPasswordHashRule } from "../../src/runtimes/shared/node-config/auth-config.ts";
 import { EXTERNAL_MASTER_RECORD } from "../../src/state/state-records.ts";
-import { requireBinary } from "../../src/runtimes/host/binaries.ts";
+import { requireBinary } from "../../src/runtimes/control-plane/processes/binaries.ts";
 import { readAllTypes, writeAllTypes } from "../support/all-types.ts";
 import { runVedetteInProcess } from "../support/cli.ts";
 import { CURRENT_SERVERS, REDIS_8, VALKEY_9, type CurrentServer } from "../support/current-servers.ts";

@@ -22,7 +22,7 @@ import { LOW_MAXCLIENTS_YAML, reserveTestPorts, LiveCluster } from "../support/l
 import { listClusterSecrets } from "../support/access-probes.ts";
 import { IS_EXTENDED_RUN, itExtended } from "../support/extended-tests.ts";
 import { shouldSkipForMissingBinary } from "../support/monitored-cluster.ts";
-import { inspectAuxServices } from "../../src/runtimes/aux-service-host.ts";
+import { inspectAuxServices } from "../../src/runtimes/interface/aux-service-host.ts";
 
 const POLL_OPTIONS = { timeoutMs: 30_000, intervalMs: 50 };
 

@@ -11,7 +11,7 @@ import { buildCertificateReports } from "../../src/features/security/certificate
 import type { AclUserReport } from "../../src/features/security/acl-report.ts";
 import { connect } from "../../src/redis/connection.ts";
 import { NO_CREDENTIALS } from "../../src/redis/access.ts";
-import { getConsolePassword } from "../../src/runtimes/host/aux-service-secrets.ts";
+import { getConsolePassword } from "../../src/runtimes/control-plane/secrets/aux-service-secrets.ts";
 import { CONSOLE_ID } from "../../src/config/settings/console-settings.ts";
 import { listAllNodes, getConnectTarget, type ClusterNode } from "../../src/config/topology.ts";
 import { ACL_USERS } from "../../src/config/acl-users.ts";

@@ -4,9 +4,12 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vites
 import { withNodeConnection } from "../../src/engine/context.ts";
 import { runConfigDryRun } from "../../src/features/configuration/dry-run/config-dry-run.ts";
 import { createLocalValidationSandbox } from "../../src/runtimes/local/local-binaries.ts";
-import type { ConfigValidationSandbox } from "../../src/runtimes/validation-sandbox.ts";
-import { requireRedisBinaries, getEnvWithBinariesPath } from "../../src/runtimes/host/binaries.ts";
-import { NO_SECRETS } from "../../src/runtimes/credentials.ts";
+import type { ConfigValidationSandbox } from "../../src/runtimes/interface/validation-sandbox.ts";
+import {
+  requireRedisBinaries,
+  getEnvWithBinariesPath,
+} from "../../src/runtimes/control-plane/processes/binaries.ts";
+import { NO_SECRETS } from "../../src/runtimes/interface/credentials.ts";
 import { parseTopology } from "../../src/config/load-topology.ts";
 import { readAllTypes, writeAllTypes, type CommandClient } from "../support/all-types.ts";
 import { runVedetteInProcess } from "../support/cli.ts";

@@ -16,7 +16,7 @@ import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import type { SupportBundleManifest } from "../../src/features/diagnostics/support-bundle/bundle-manifest.ts";
 import { connect } from "../../src/redis/connection.ts";
 import { listAllNodes, getConnectTarget } from "../../src/config/topology.ts";
-import { formatPasswordHashRule } from "../../src/runtimes/auth-config.ts";
+import { formatPasswordHashRule } from "../../src/runtimes/shared/node-config/auth-config.ts";
 import { getLostCommandsBlob, saveKeyDigests } from "../../src/state/lost-writes-store.ts";
 import { runVedetteSync, spawnVedette } from "../support/cli.ts";
 import { reserveTestPorts, LiveCluster } from "../support/live-cluster.ts";

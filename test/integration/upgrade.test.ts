@@ -13,7 +13,7 @@ import { dirname, join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
 import { pollUntil } from "../../src/base/clock.ts";
 import { upgradeOperation } from "../../src/features/upgrade/upgrade.ts";
-import { requireBinary } from "../../src/runtimes/host/binaries.ts";
+import { requireBinary } from "../../src/runtimes/control-plane/processes/binaries.ts";
 import { freezeForFirstObservation } from "../support/transient-hang.ts";
 import { runVedetteInProcess, spawnVedette } from "../support/cli.ts";
 import { LiveCluster } from "../support/live-cluster.ts";

@@ -4,7 +4,7 @@ import { pollUntil } from "../../src/base/clock.ts";
 import { CONSOLE_ID } from "../../src/config/settings/console-settings.ts";
 import { openBrowser } from "../support/browser.ts";
 import { reserveTestPorts, LiveCluster } from "../support/live-cluster.ts";
-import { inspectAuxServices } from "../../src/runtimes/aux-service-host.ts";
+import { inspectAuxServices } from "../../src/runtimes/interface/aux-service-host.ts";
 
 const minutes = Number(process.env["SOAK_CONSOLE"] ?? 0);
 

@@ -1,7 +1,7 @@
 import { once } from "node:events";
 import { expect } from "vitest";
 import { pollUntil } from "../../src/base/clock.ts";
-import { getConsolePassword } from "../../src/runtimes/host/aux-service-secrets.ts";
+import { getConsolePassword } from "../../src/runtimes/control-plane/secrets/aux-service-secrets.ts";
 import { spawnVedette } from "./cli.ts";
 import { CONSOLE_PAGE_PATHS } from "./console-fixtures.ts";
 import { createAnonymousLogin, probeAccess, findLeakedLogins } from "./access-probe.ts";

@@ -1,7 +1,7 @@
 import { execFileSync } from "node:child_process";
 import { cpSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { requireBinary } from "../../src/runtimes/host/binaries.ts";
+import { requireBinary } from "../../src/runtimes/control-plane/processes/binaries.ts";
 
 /**
  * Installs a fake next patch release of Redis in the new directory `dir` and returns its version.

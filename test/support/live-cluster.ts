@@ -13,12 +13,12 @@ import { openRuntime } from "../../src/terminal/open-runtime.ts";
 import { reservePorts } from "../../src/runtimes/local/port-reservation.ts";
 import { listContainerAuxServices } from "../../src/config/aux-services.ts";
 import { removeTree } from "../../src/state/state-files.ts";
-import { ensureSecrets, readSecrets } from "../../src/runtimes/host/cluster-secrets.ts";
+import { ensureSecrets, readSecrets } from "../../src/runtimes/control-plane/secrets/cluster-secrets.ts";
 import { loadTopology } from "../../src/config/load-topology.ts";
 import { listAllNodes, type NodeId, type RuntimeKind, type Topology } from "../../src/config/topology.ts";
 import { WaitTimeoutError } from "./wait-timeout.ts";
 import type { SupervisableRuntime } from "../../src/runtimes/runtime.ts";
-import { inspectAuxServices } from "../../src/runtimes/aux-service-host.ts";
+import { inspectAuxServices } from "../../src/runtimes/interface/aux-service-host.ts";
 import { formatLogTail } from "../../src/runtimes/local/start-files.ts";
 
 /**

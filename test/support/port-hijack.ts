@@ -5,7 +5,7 @@ import { createServer } from "node:tls";
 import { pollUntil } from "../../src/base/clock.ts";
 import { requireNode } from "../../src/engine/context.ts";
 import { connect } from "../../src/redis/connection.ts";
-import { probeListen } from "../../src/runtimes/host/port-probes.ts";
+import { probeListen } from "../../src/runtimes/control-plane/processes/port-probes.ts";
 import { getConnectTarget } from "../../src/config/topology.ts";
 import { RogueMaster } from "./rogue-master.ts";
 import { probeAccess, findLeakedLogins, type LoginAttempt } from "./access-probe.ts";

@@ -2,7 +2,7 @@ import { once } from "node:events";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
-import { requireBinary } from "../../src/runtimes/host/binaries.ts";
+import { requireBinary } from "../../src/runtimes/control-plane/processes/binaries.ts";
 import type { Topology } from "../../src/config/topology.ts";
 import { spawnVedette } from "./cli.ts";
 import { startDockerCluster } from "./docker-setup.ts";

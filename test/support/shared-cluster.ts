@@ -1,6 +1,6 @@
 import { afterAll, beforeEach } from "vitest";
 import { CONSOLE_ID } from "../../src/config/settings/console-settings.ts";
-import { inspectAuxServices } from "../../src/runtimes/aux-service-host.ts";
+import { inspectAuxServices } from "../../src/runtimes/interface/aux-service-host.ts";
 import { LiveCluster, NO_AUTH_YAML, reserveTestPorts } from "./live-cluster.ts";
 
 /**

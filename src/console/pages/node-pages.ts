@@ -5,7 +5,7 @@ import { formatNodeOrAddress } from "../../cluster/cluster-view.ts";
 import type { Address, RedisStatus, SentinelStatus } from "../../cluster/snapshot.ts";
 import { findNode, type Topology } from "../../config/topology.ts";
 import { createNumberCell, renderHeaderRow, renderTableRow, type Html } from "../../html/html.ts";
-import { parseLogLine } from "../../runtimes/logs/log-lines.ts";
+import { parseLogLine } from "../../runtimes/shared/logs/log-lines.ts";
 import { getLoadedValue } from "../background-data.ts";
 import type { ConsolePageModel } from "../cluster-watcher.ts";
 import { renderNodeActions } from "../job-pages.ts";

@@ -5,7 +5,7 @@ import { isVirtualIpUnassigned } from "../../cluster/checks/aux-service-checks.t
 import type { AuxServiceStatus } from "../../cluster/snapshot.ts";
 import { describeError, VedetteError } from "../../base/errors.ts";
 import { formatDuration } from "../../base/units.ts";
-import { inspectAuxServices, type AuxServiceHost } from "../../runtimes/aux-service-host.ts";
+import { inspectAuxServices, type AuxServiceHost } from "../../runtimes/interface/aux-service-host.ts";
 import type { NodeId } from "../../config/topology.ts";
 import { READY_PATHS } from "../../config/aux-services.ts";
 import { isProxyServiceId, PROXY_ID } from "../../config/settings/proxy-settings.ts";
@@ -101,7 +101,7 @@ async function isProxyRunning({ runtime }: Context): Promise<boolean> {
 
 /**
  * Applies the temporary overrides that were recorded since the running proxy read its configuration; see
- * `runtimes/host/proxy-overrides.ts`.
+ * `runtimes/control-plane/aux-services/proxy-overrides.ts`.
  */
 export async function applyProxyOverrides(ctx: Context): Promise<void> {
   const { auxServices } = ctx.runtime;

@@ -4,7 +4,7 @@ import { FakeRedis } from "../../../test/support/fake-redis.ts";
 import { systemClock } from "../../base/clock.ts";
 import type { NodeProcess } from "../../cluster/snapshot.ts";
 import type { Runtime } from "../../runtimes/runtime.ts";
-import { NO_SECRETS } from "../../runtimes/credentials.ts";
+import { NO_SECRETS } from "../../runtimes/interface/credentials.ts";
 import { createContext } from "../context.ts";
 import { persistBeforeStop, waitForCompleteAof } from "./persist-before-stop.ts";
 

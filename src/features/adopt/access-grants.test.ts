@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
 import type { RedisConnection } from "../../redis/connection.ts";
-import { formatPasswordHashRule } from "../../runtimes/auth-config.ts";
+import { formatPasswordHashRule } from "../../runtimes/shared/node-config/auth-config.ts";
 import { ACL_USERS } from "../../config/acl-users.ts";
 import { planExternalAclGrant, buildAclGrantCommands, buildAclRevokeCommands } from "./access-grants.ts";
 

@@ -1,6 +1,6 @@
 import { VedetteError } from "../../base/errors.ts";
 import type { RedisConnection } from "../../redis/connection.ts";
-import { renderAuthLines } from "../../runtimes/auth-config.ts";
+import { renderAuthLines } from "../../runtimes/shared/node-config/auth-config.ts";
 import type { AccessGrantedOnExternalServer } from "../../state/state-records.ts";
 import type { ConfLine } from "../../config/conf-parser.ts";
 import { ACL_USERS, type AclUser } from "../../config/acl-users.ts";

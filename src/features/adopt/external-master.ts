@@ -5,7 +5,7 @@ import type { ConnectionCredentials } from "../../redis/access.ts";
 import { connect, queryInfo, type RedisConnection } from "../../redis/connection.ts";
 import { getKeyspaceInfo, getMemoryInfo, getReplicationInfo } from "../../redis/info.ts";
 import { findServerUid } from "../../redis/socket-owner.ts";
-import { renderAuthLines } from "../../runtimes/auth-config.ts";
+import { renderAuthLines } from "../../runtimes/shared/node-config/auth-config.ts";
 import {
   EXTERNAL_MASTER_RECORD,
   EXTERNAL_MASTER_LOGIN_RECORD,

@@ -8,7 +8,10 @@ import { queryNode, withNodeConnection, type Context } from "../../engine/contex
 import { observeCluster } from "../../engine/observe-cluster.ts";
 import { createImpactConfirmationPrompt, type Operation } from "../../engine/operation.ts";
 import { runSteps } from "../../engine/step-runner.ts";
-import { listTopologyAclUsers, formatPasswordHashRule } from "../../runtimes/auth-config.ts";
+import {
+  listTopologyAclUsers,
+  formatPasswordHashRule,
+} from "../../runtimes/shared/node-config/auth-config.ts";
 import type { Lease, StateRecord } from "../../state/cluster-store.ts";
 import { PASSWORD_ROTATION_RECORD, type PasswordRotationRecord } from "../../state/rotation-record.ts";
 import { EXTERNAL_MASTER_RECORD } from "../../state/state-records.ts";

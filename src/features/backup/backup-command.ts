@@ -1,7 +1,7 @@
 import { UsageError } from "../../base/errors.ts";
 import type { Topology } from "../../config/topology.ts";
 import { isStartedBySupervisor } from "../../engine/cli-subprocess.ts";
-import { resolvePackageFile } from "../../runtimes/host/package-files.ts";
+import { resolvePackageFile } from "../../runtimes/control-plane/package-files.ts";
 import type { Invocation } from "../../terminal/command.ts";
 import { createInterruptAbortSignal, printJson } from "../../terminal/io.ts";
 import { openContext, loadTopologyFromOptions } from "../../terminal/open-context.ts";

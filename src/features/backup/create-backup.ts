@@ -19,7 +19,7 @@ import { formatOriginName, getClusterBackupOrigin } from "./catalog/backup-owner
 import { sumKeyCounts, serializeManifest, type BackupManifest } from "./backup-manifest.ts";
 import { verifyNewBackup, type NewBackupVerification } from "./verification/verify-rdb.ts";
 import { assertSpaceForBackup } from "./free-space.ts";
-import { withPrivateTempDir } from "../../runtimes/work-dir.ts";
+import { withPrivateTempDir } from "../../runtimes/shared/node-data/work-dir.ts";
 import { getRequestedBackupSourceNode, chooseBackupSourceNode } from "./backup-source.ts";
 import type { BackupStore } from "./store/backup-store.ts";
 

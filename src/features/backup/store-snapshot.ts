@@ -10,7 +10,7 @@ import {
 } from "./encoding/backup-encoding.ts";
 import { isStoreNameTaken, type BackupStore } from "./store/backup-store.ts";
 import { startBackgroundSave, type RdbSnapshotMetadata, type BackgroundSaveRequest } from "./rdb-snapshot.ts";
-import { getTaskHardLinkDir } from "../../runtimes/node-data.ts";
+import { getTaskHardLinkDir } from "../../runtimes/interface/node-data.ts";
 import type { NodeId } from "../../config/topology.ts";
 import type { Context } from "../../engine/context.ts";
 import type { BackupOrigin } from "../../state/backup-origin.ts";

@@ -8,7 +8,7 @@ import {
   type BackupVerification,
 } from "./backup-manifest.ts";
 import type { BackupStore } from "./store/backup-store.ts";
-import { withPrivateTempDir } from "../../runtimes/work-dir.ts";
+import { withPrivateTempDir } from "../../runtimes/shared/node-data/work-dir.ts";
 import { DamagedBackupError, fetchRdb, type FetchRdbRequest } from "./verification/fetch-rdb.ts";
 import { isComparableDigest, verifyRdb } from "./verification/verify-rdb.ts";
 import { createMissingAgeIdentityError } from "./encoding/backup-encoding.ts";

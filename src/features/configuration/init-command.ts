@@ -2,7 +2,7 @@ import { existsSync } from "node:fs";
 import { dirname, relative, resolve } from "node:path";
 import { UsageError, VedetteError } from "../../base/errors.ts";
 import { createFileIfAbsent, writePublicFileAtomic } from "../../engine/write-files.ts";
-import { resolvePackageFile } from "../../runtimes/host/package-files.ts";
+import { resolvePackageFile } from "../../runtimes/control-plane/package-files.ts";
 import { renderConfigTemplate, renderHostsConfigTemplate } from "../../config/config-template.ts";
 import type { RuntimeKind } from "../../config/topology.ts";
 import { parseRuntimeKind } from "../../terminal/open-runtime.ts";

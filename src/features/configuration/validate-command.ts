@@ -4,15 +4,15 @@ import { runConfigDryRun } from "./dry-run/config-dry-run.ts";
 import { createDockerValidationSandbox } from "../../runtimes/docker/container-binaries.ts";
 import { DockerEngine, resolveDockerSocket } from "../../runtimes/docker/docker-engine.ts";
 import { createLocalValidationSandbox } from "../../runtimes/local/local-binaries.ts";
-import type { Secrets } from "../../runtimes/credentials.ts";
-import type { ConfigValidationSandbox } from "../../runtimes/validation-sandbox.ts";
+import type { Secrets } from "../../runtimes/interface/credentials.ts";
+import type { ConfigValidationSandbox } from "../../runtimes/interface/validation-sandbox.ts";
 import {
   requireRedisBinaries,
   getEnvWithBinariesPath,
   UntrustedBinariesError,
-} from "../../runtimes/host/binaries.ts";
-import { checkUserCertificates } from "../../runtimes/host/certificate-files.ts";
-import { readSecrets } from "../../runtimes/host/cluster-secrets.ts";
+} from "../../runtimes/control-plane/processes/binaries.ts";
+import { checkUserCertificates } from "../../runtimes/control-plane/secrets/certificate-files.ts";
+import { readSecrets } from "../../runtimes/control-plane/secrets/cluster-secrets.ts";
 import { loadTopologyWithProblems, formatDisplayPath } from "../../config/load-topology.ts";
 import { isOnWorkstation, type ResolvedTopology, type Topology } from "../../config/topology.ts";
 import { RUNTIME_TRAITS } from "../../config/runtime-traits.ts";

@@ -3,7 +3,7 @@ import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
 import { FakeRedis } from "../../../test/support/fake-redis.ts";
 import { createUniformPasswords } from "../../../test/support/security-fixtures.ts";
 import type { Runtime } from "../../runtimes/runtime.ts";
-import { NO_SECRETS } from "../../runtimes/credentials.ts";
+import { NO_SECRETS } from "../../runtimes/interface/credentials.ts";
 import type { SentinelNode, Topology } from "../../config/topology.ts";
 import { createContext } from "../../engine/context.ts";
 import { probeAdvertisedAddresses } from "./advertised-addresses.ts";

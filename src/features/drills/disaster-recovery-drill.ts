@@ -6,7 +6,7 @@ import { loadBackupOwnerIdentity } from "../backup/catalog/backup-ownership.ts";
 import { hasPassedVerification } from "../backup/backup-manifest.ts";
 import { readAgeIdentities } from "../backup/encoding/backup-encoding.ts";
 import { DirectoryBackupStore } from "../backup/store/directory-store.ts";
-import { withPrivateTempDir } from "../../runtimes/work-dir.ts";
+import { withPrivateTempDir } from "../../runtimes/shared/node-data/work-dir.ts";
 import { withNodeConnection, type Context } from "../../engine/context.ts";
 import { observeCluster } from "../../engine/observe-cluster.ts";
 import { prepareRestoreSource } from "../backup/restore/prepare-restore-source.ts";

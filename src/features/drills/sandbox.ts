@@ -7,7 +7,7 @@ import { bringClusterUp } from "../lifecycle/up.ts";
 import { findAuxServiceBinary } from "../../runtimes/local/aux-service-binaries.ts";
 import { reservePorts, type PortBlock } from "../../runtimes/local/port-reservation.ts";
 import { createLocalRuntime } from "../../runtimes/local/local-runtime.ts";
-import { ensureSecrets, readSecrets } from "../../runtimes/host/cluster-secrets.ts";
+import { ensureSecrets, readSecrets } from "../../runtimes/control-plane/secrets/cluster-secrets.ts";
 import { mountSmallTmpfs, TemporaryCluster } from "../../runtimes/local/temporary-cluster.ts";
 import { loadTopology } from "../../config/load-topology.ts";
 import type { Topology } from "../../config/topology.ts";

@@ -10,7 +10,7 @@ import type {
   ReplicationPosition,
   RedisOnDiskState,
   ClusterOnDiskState,
-} from "../../runtimes/node-records.ts";
+} from "../../runtimes/interface/node-records.ts";
 import {
   updateReplicationPositions,
   haveReplicationPositionsChanged,

@@ -5,7 +5,7 @@ import type {
   ReplicationPosition,
   ReplicationPositions,
   ClusterOnDiskState,
-} from "../../runtimes/node-records.ts";
+} from "../../runtimes/interface/node-records.ts";
 import { getSentinelMajority, type NodeId, type RedisNode, type Topology } from "../../config/topology.ts";
 import { estimatePromotionEviction } from "../../cluster/eviction.ts";
 

@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
 import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
 import { EventReorderBuffer, parseSentinelLogEvents, type ClusterEvent } from "./cluster-event.ts";
-import { parseLogLine } from "../../runtimes/logs/log-lines.ts";
+import { parseLogLine } from "../../runtimes/shared/logs/log-lines.ts";
 
 const createEvent = (time: number): ClusterEvent => ({
   time,

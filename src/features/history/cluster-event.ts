@@ -1,7 +1,7 @@
 import type { SentinelEvent } from "../../redis/sentinel-events.ts";
 import type { NodeId, Topology } from "../../config/topology.ts";
 import type { HistoryEvent } from "../../state/history-file.ts";
-import type { LogLine } from "../../runtimes/logs/log-lines.ts";
+import type { LogLine } from "../../runtimes/shared/logs/log-lines.ts";
 import { toHistoryEventJson } from "./history-entries.ts";
 import { parseSentinelLogEvent } from "./failover-logs.ts";
 import { isEventForCluster } from "./sentinel-subscription.ts";

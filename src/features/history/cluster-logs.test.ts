@@ -5,7 +5,7 @@ import { describe, expect, it, onTestFinished } from "vitest";
 import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
 import { UsageError } from "../../base/errors.ts";
 import type { Context } from "../../engine/context.ts";
-import { parseLogLine } from "../../runtimes/logs/log-lines.ts";
+import { parseLogLine } from "../../runtimes/shared/logs/log-lines.ts";
 import { formatLogLineJson, inferTimeZoneShiftMs, searchLogs, selectLogs } from "./cluster-logs.ts";
 
 const HOUR_MS = 3_600_000;

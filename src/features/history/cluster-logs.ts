@@ -3,9 +3,13 @@ import { setImmediate } from "node:timers/promises";
 import { UsageError, VedetteError, getErrorCode } from "../../base/errors.ts";
 import { findNode, type NodeId, type Topology } from "../../config/topology.ts";
 import type { Context } from "../../engine/context.ts";
-import { mergeLogsByTime, parseLogLine, type LogLine } from "../../runtimes/logs/log-lines.ts";
-import { findEndOfLastLine, LogReader, readLineBlocksBackward } from "../../runtimes/logs/log-reader.ts";
-import { listLogSources } from "../../runtimes/logs/log-sources.ts";
+import { mergeLogsByTime, parseLogLine, type LogLine } from "../../runtimes/shared/logs/log-lines.ts";
+import {
+  findEndOfLastLine,
+  LogReader,
+  readLineBlocksBackward,
+} from "../../runtimes/shared/logs/log-reader.ts";
+import { listLogSources } from "../../runtimes/shared/logs/log-sources.ts";
 
 /** How often followed logs are checked for new lines. */
 const POLL_INTERVAL_MS = 250;

@@ -6,7 +6,7 @@ import {
   type ReconstructedFailover,
 } from "./failover-history.ts";
 import type { HistoryEvent } from "../../state/history-file.ts";
-import { parseLogLine, type LogLine } from "../../runtimes/logs/log-lines.ts";
+import { parseLogLine, type LogLine } from "../../runtimes/shared/logs/log-lines.ts";
 
 const { topology } = buildDefaultCluster();
 const LOG_DAY_START = new Date(2026, 10, 23).getTime();

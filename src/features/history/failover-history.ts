@@ -15,7 +15,7 @@ import {
   type FailoverTimes,
 } from "./failover-times.ts";
 import type { HistoryEvent } from "../../state/history-file.ts";
-import type { LogLine } from "../../runtimes/logs/log-lines.ts";
+import type { LogLine } from "../../runtimes/shared/logs/log-lines.ts";
 import { parseNodeFailoverLogEvents, parseSentinelFailovers } from "./failover-logs.ts";
 
 /**

@@ -1,7 +1,7 @@
 import { formatNodeOrAddress } from "../../cluster/cluster-view.ts";
 import { parseSentinelEvent, type SentinelEvent } from "../../redis/sentinel-events.ts";
 import type { NodeId, Topology } from "../../config/topology.ts";
-import type { LogLine } from "../../runtimes/logs/log-lines.ts";
+import type { LogLine } from "../../runtimes/shared/logs/log-lines.ts";
 
 /**
  * One failover as recorded in the log of one Sentinel. Times are Unix timestamps in ms; a field is null if

@@ -1,5 +1,5 @@
 import { UsageError } from "../../base/errors.ts";
-import type { LogLine } from "../../runtimes/logs/log-lines.ts";
+import type { LogLine } from "../../runtimes/shared/logs/log-lines.ts";
 import type { Colors } from "../../terminal/colors.ts";
 import type { Invocation } from "../../terminal/command.ts";
 import { createStopAbortSignal } from "../../terminal/io.ts";

@@ -1,4 +1,4 @@
-import { LogReader } from "../../runtimes/logs/log-reader.ts";
+import { LogReader } from "../../runtimes/shared/logs/log-reader.ts";
 import type { NodeId, ClusterNode } from "../../config/topology.ts";
 import type { Context } from "../../engine/context.ts";
 import { searchLogs } from "./cluster-logs.ts";

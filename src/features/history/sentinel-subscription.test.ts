@@ -3,7 +3,7 @@ import { rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
-import { NO_SECRETS } from "../../runtimes/credentials.ts";
+import { NO_SECRETS } from "../../runtimes/interface/credentials.ts";
 import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
 import { FakeRedis } from "../../../test/support/fake-redis.ts";
 import type { SentinelNode } from "../../config/topology.ts";

@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
 import { parseTestTopology } from "../../../test/support/topology-text.ts";
 import type { Context } from "../../engine/context.ts";
-import { parseLogLine } from "../../runtimes/logs/log-lines.ts";
+import { parseLogLine } from "../../runtimes/shared/logs/log-lines.ts";
 import { selectLogs } from "./cluster-logs.ts";
 import { LogHostMonitor } from "./unreachable-host-logs.ts";
 

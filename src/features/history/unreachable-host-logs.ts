@@ -1,7 +1,7 @@
 import type { NodeId } from "../../config/topology.ts";
 import type { Context } from "../../engine/context.ts";
-import type { LogLine } from "../../runtimes/logs/log-lines.ts";
-import { listLogSources } from "../../runtimes/logs/log-sources.ts";
+import type { LogLine } from "../../runtimes/shared/logs/log-lines.ts";
+import { listLogSources } from "../../runtimes/shared/logs/log-sources.ts";
 
 /** How often the hosts are checked while logs are followed, in ms. */
 const CHECK_INTERVAL_MS = 2_000;

@@ -1,5 +1,5 @@
-import { NO_SECRETS } from "../../runtimes/credentials.ts";
-import { LockHeldError } from "../../runtimes/linux-hosts/hosts-store.ts";
+import { NO_SECRETS } from "../../runtimes/interface/credentials.ts";
+import { LockHeldError } from "../../runtimes/hosts/hosts-store.ts";
 import type { Invocation } from "../../terminal/command.ts";
 import { createCliContext, loadTopologyFromOptions } from "../../terminal/open-context.ts";
 import { HEARTBEAT_TIMEOUT_S } from "./ssh-session.ts";

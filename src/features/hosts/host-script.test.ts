@@ -14,7 +14,7 @@ import {
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { describe, expect, it, onTestFinished } from "vitest";
-import { readStandaloneScript } from "../../runtimes/host/package-files.ts";
+import { readStandaloneScript } from "../../runtimes/control-plane/package-files.ts";
 import { parseHostFacts } from "./host-facts.ts";
 import { formatCall } from "./host-script.ts";
 

@@ -1,6 +1,6 @@
 import { shellQuote } from "../../base/shell-quote.ts";
 import type { HostFile } from "../../render/systemd/host-units.ts";
-import { readStandaloneScript } from "../../runtimes/host/package-files.ts";
+import { readStandaloneScript } from "../../runtimes/control-plane/package-files.ts";
 import type { SshSession } from "./ssh-session.ts";
 
 /** Formats a line of a host script: a command, or a function from assets/provision-host.sh, with its arguments. */

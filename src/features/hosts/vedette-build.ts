@@ -4,7 +4,7 @@ import { createReadStream, existsSync, readdirSync, readFileSync, statSync } fro
 import { dirname, join } from "node:path";
 import { VERSION } from "../../base/version.ts";
 import { BUILDS_DIR } from "../../render/systemd/host-layout.ts";
-import { resolvePackageFile } from "../../runtimes/host/package-files.ts";
+import { resolvePackageFile } from "../../runtimes/control-plane/package-files.ts";
 import type { HostFacts } from "./host-facts.ts";
 import { changeHost, formatCall } from "./host-script.ts";
 import type { SshSession } from "./ssh-session.ts";

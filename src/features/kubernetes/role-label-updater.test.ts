@@ -6,7 +6,7 @@ import { systemClock } from "../../base/clock.ts";
 import { mapNodes } from "../../config/topology.ts";
 import { createContext } from "../../engine/context.ts";
 import { parseSentinelEvent } from "../../redis/sentinel-events.ts";
-import { NO_SECRETS } from "../../runtimes/credentials.ts";
+import { NO_SECRETS } from "../../runtimes/interface/credentials.ts";
 import { RoleLabelUpdater } from "./role-label-updater.ts";
 
 const cluster = createClusterBuilder().master("redis-0").replica("redis-1").sentinels(3);

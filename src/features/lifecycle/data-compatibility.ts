@@ -3,7 +3,7 @@ import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describeError } from "../../base/errors.ts";
-import type { ClusterOnDiskState } from "../../runtimes/node-records.ts";
+import type { ClusterOnDiskState } from "../../runtimes/interface/node-records.ts";
 import { getDirectiveValue, type NodeId } from "../../config/topology.ts";
 import type { Context } from "../../engine/context.ts";
 import {

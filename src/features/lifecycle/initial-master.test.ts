@@ -4,7 +4,7 @@ import type {
   ClusterOnDiskState,
   RedisOnDiskState,
   SentinelOnDiskState,
-} from "../../runtimes/node-records.ts";
+} from "../../runtimes/interface/node-records.ts";
 import { chooseInitialMaster, isInitialMasterRefusal } from "./initial-master.ts";
 
 const { topology } = buildDefaultCluster();

@@ -1,6 +1,6 @@
 import type { Address } from "../../cluster/snapshot.ts";
-import type { ClusterOnDiskState, RedisOnDiskState } from "../../runtimes/node-records.ts";
-import type { InitialMaster } from "../../runtimes/node-host.ts";
+import type { ClusterOnDiskState, RedisOnDiskState } from "../../runtimes/interface/node-records.ts";
+import type { InitialMaster } from "../../runtimes/interface/node-host.ts";
 import {
   getSentinelMajority,
   findNodeByAddress,

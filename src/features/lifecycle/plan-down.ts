@@ -3,7 +3,7 @@ import { RUNTIME_TRAITS } from "../../config/runtime-traits.ts";
 import { isPersistenceDisabled, type NodeId, type Topology } from "../../config/topology.ts";
 import { listAuxServices } from "../../config/aux-services.ts";
 import type { Step } from "../../engine/steps.ts";
-import type { ClusterOnDiskState } from "../../runtimes/node-records.ts";
+import type { ClusterOnDiskState } from "../../runtimes/interface/node-records.ts";
 import { createRefusalError } from "../../base/errors.ts";
 import { createStopStep } from "../../engine/common-steps.ts";
 

@@ -1,6 +1,6 @@
 import prettyBytes from "pretty-bytes";
 import type { Snapshot } from "../../cluster/snapshot.ts";
-import type { DataDiskUsage } from "../../runtimes/node-data.ts";
+import type { DataDiskUsage } from "../../runtimes/interface/node-data.ts";
 import type { NodeId, Topology } from "../../config/topology.ts";
 import type { Step } from "../../engine/steps.ts";
 import { createStopStep } from "../../engine/common-steps.ts";

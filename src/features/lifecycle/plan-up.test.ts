@@ -6,7 +6,7 @@ import {
   buildDefaultCluster,
 } from "../../../test/support/cluster-builder.ts";
 import { VedetteError } from "../../base/errors.ts";
-import type { ClusterOnDiskState } from "../../runtimes/node-records.ts";
+import type { ClusterOnDiskState } from "../../runtimes/interface/node-records.ts";
 import type { Topology } from "../../config/topology.ts";
 import { planUp, type UpPlanInputs } from "./plan-up.ts";
 import type { Step } from "../../engine/steps.ts";

@@ -1,9 +1,9 @@
 import { isExternalMaster } from "../../cluster/external-master.ts";
 import type { Address, AuxServiceStatus, NodeProcess } from "../../cluster/snapshot.ts";
 import { UsageError, VedetteError } from "../../base/errors.ts";
-import type { PendingAuxServiceChange } from "../../runtimes/aux-service-host.ts";
-import type { ClusterOnDiskState } from "../../runtimes/node-records.ts";
-import type { InitialMaster } from "../../runtimes/node-host.ts";
+import type { PendingAuxServiceChange } from "../../runtimes/interface/aux-service-host.ts";
+import type { ClusterOnDiskState } from "../../runtimes/interface/node-records.ts";
+import type { InitialMaster } from "../../runtimes/interface/node-host.ts";
 import { findNodeByAddress, type ClusterNode, type NodeId, type Topology } from "../../config/topology.ts";
 import { chooseInitialMaster, isInitialMasterRefusal } from "./initial-master.ts";
 import { planSentinelReset } from "../failover/plan-sentinel-reset.ts";

@@ -1,6 +1,6 @@
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import { describeError, VedetteError, createRefusalError } from "../../base/errors.ts";
-import type { DataDiskUsage } from "../../runtimes/node-data.ts";
+import type { DataDiskUsage } from "../../runtimes/interface/node-data.ts";
 import type { NodeId } from "../../config/topology.ts";
 import {
   assertHostsAvailable,

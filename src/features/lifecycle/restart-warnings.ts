@@ -3,7 +3,7 @@ import prettyMs from "pretty-ms";
 import type { Context } from "../../engine/context.ts";
 import type { RedisStatus, Snapshot } from "../../cluster/snapshot.ts";
 import { getDirectiveValue, type NodeId, type RedisNode } from "../../config/topology.ts";
-import { LogReader } from "../../runtimes/logs/log-reader.ts";
+import { LogReader } from "../../runtimes/shared/logs/log-reader.ts";
 
 /**
  * A start that takes at least this long, which is longer than a failover, triggers a warning before a

@@ -15,8 +15,12 @@ import {
   uninstallServiceOperation,
 } from "./systemd-service.ts";
 import { renderSystemdUnit, getSystemdUnitName } from "./systemd-unit.ts";
-import { requireRedisBinaries, requireBinary, getEnvWithBinariesPath } from "../../runtimes/host/binaries.ts";
-import { resolvePackageFile } from "../../runtimes/host/package-files.ts";
+import {
+  requireRedisBinaries,
+  requireBinary,
+  getEnvWithBinariesPath,
+} from "../../runtimes/control-plane/processes/binaries.ts";
+import { resolvePackageFile } from "../../runtimes/control-plane/package-files.ts";
 import { loadUntrustedTopology } from "../../config/load-topology.ts";
 import { MustRunAsClusterOwnerError } from "../../config/file-ownership.ts";
 import type { Topology } from "../../config/topology.ts";

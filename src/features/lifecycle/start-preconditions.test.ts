@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
 import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
-import type { OnDiskDataFormat } from "../../runtimes/data-format.ts";
+import type { OnDiskDataFormat } from "../../runtimes/shared/node-data/data-format.ts";
 import { assertDataFormatSupported, type LoadableDataFormats } from "./start-preconditions.ts";
 
 const { topology } = buildDefaultCluster();

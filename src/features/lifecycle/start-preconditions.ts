@@ -1,9 +1,9 @@
 import type { NodeProcess } from "../../cluster/snapshot.ts";
 import { UsageError, VedetteError } from "../../base/errors.ts";
-import type { ClusterOnDiskState, RedisOnDiskState } from "../../runtimes/node-records.ts";
-import type { DataOrphaningSettingChange } from "../../runtimes/orphaned-data.ts";
+import type { ClusterOnDiskState, RedisOnDiskState } from "../../runtimes/interface/node-records.ts";
+import type { DataOrphaningSettingChange } from "../../runtimes/shared/node-data/orphaned-data.ts";
 import type { NodeId, Topology, RuntimeKind } from "../../config/topology.ts";
-import type { OnDiskDataFormat } from "../../runtimes/data-format.ts";
+import type { OnDiskDataFormat } from "../../runtimes/shared/node-data/data-format.ts";
 
 /**
  * Refuses to start nodes that would not load their existing data because a setting has changed. This applies

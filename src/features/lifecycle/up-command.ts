@@ -5,8 +5,8 @@ import type { Step } from "../../engine/steps.ts";
 import {
   getAlertmanagerPasswordFile,
   getGrafanaPasswordFile,
-} from "../../runtimes/host/aux-service-secrets.ts";
-import { usesExpiringS3Credentials } from "../../runtimes/host/child-environment.ts";
+} from "../../runtimes/control-plane/secrets/aux-service-secrets.ts";
+import { usesExpiringS3Credentials } from "../../runtimes/control-plane/processes/child-environment.ts";
 import type { Colors } from "../../terminal/colors.ts";
 import type { Invocation } from "../../terminal/command.ts";
 import { isStartedByMake } from "../../terminal/io.ts";

@@ -45,7 +45,7 @@ import {
   type Operation,
 } from "../../engine/operation.ts";
 import { securityExecutors } from "../security/security-executors.ts";
-import { inspectAuxServices } from "../../runtimes/aux-service-host.ts";
+import { inspectAuxServices } from "../../runtimes/interface/aux-service-host.ts";
 import {
   findSentinelsWithRemovedHosts,
   planRemovedHostCleanup,

@@ -2,7 +2,7 @@ import { setImmediate } from "node:timers/promises";
 import { expect, it, vi } from "vitest";
 import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
 import { createContext } from "../../engine/context.ts";
-import { NO_SECRETS } from "../../runtimes/credentials.ts";
+import { NO_SECRETS } from "../../runtimes/interface/credentials.ts";
 import type { Runtime } from "../../runtimes/runtime.ts";
 import type { MasterMoveMeasurements, SwitchoverRecord } from "../failover/switchover/switchover-record.ts";
 import { classifyMasterChangeWriteLoss, LostWritesRecorder } from "./lost-writes-recorder.ts";

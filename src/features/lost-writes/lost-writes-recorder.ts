@@ -7,7 +7,7 @@ import type { ObservingContext } from "../../engine/context.ts";
 import { ErrorDeduplicator, type SupervisorTask } from "../../engine/supervisor-task.ts";
 import { getReplicationInfo } from "../../redis/info.ts";
 import { encodeRespCommand, type ReplicationRange } from "../../redis/replication-stream.ts";
-import type { ReplicationPositions } from "../../runtimes/node-records.ts";
+import type { ReplicationPositions } from "../../runtimes/interface/node-records.ts";
 import {
   getSavedReplicationStreamBlob,
   readFailoverLog,

@@ -2,7 +2,7 @@ import { buffer } from "node:stream/consumers";
 import type { NodeId } from "../../config/topology.ts";
 import type { Context } from "../../engine/context.ts";
 import { parseAofManifest } from "../../redis/aof-format.ts";
-import { getTaskHardLinkDir, type DataFile } from "../../runtimes/node-data.ts";
+import { getTaskHardLinkDir, type DataFile } from "../../runtimes/interface/node-data.ts";
 import type { AofLayout } from "./locate-divergence.ts";
 
 /** The directory of the preserved files, relative to a node's data directory. */

@@ -1,4 +1,4 @@
-import type { AlertNotificationFailure } from "../../runtimes/logs/notification-failures.ts";
+import type { AlertNotificationFailure } from "../../runtimes/shared/logs/notification-failures.ts";
 import type { AlertChannel, AlertChannelKind } from "../../config/settings/monitoring-settings.ts";
 import type { NotificationCounters, NotificationCountersByKind } from "./alertmanager-api.ts";
 

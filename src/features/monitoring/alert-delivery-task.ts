@@ -2,11 +2,11 @@ import type { Snapshot } from "../../cluster/snapshot.ts";
 import type { AlertDeliveryFailures } from "../../cluster/maintenance-status.ts";
 import { AlertmanagerApi, type NotificationCountersByKind } from "./alertmanager-api.ts";
 import { findFailingAlertChannelKinds } from "./alert-deliveries.ts";
-import { findAlertNotificationFailures } from "../../runtimes/logs/notification-failures.ts";
-import { LogReader } from "../../runtimes/logs/log-reader.ts";
+import { findAlertNotificationFailures } from "../../runtimes/shared/logs/notification-failures.ts";
+import { LogReader } from "../../runtimes/shared/logs/log-reader.ts";
 import { FAILED_ALERT_DELIVERIES_RECORD } from "../../state/state-records.ts";
 import type { Runtime } from "../../runtimes/runtime.ts";
-import { getAlertmanagerPassword } from "../../runtimes/host/aux-service-secrets.ts";
+import { getAlertmanagerPassword } from "../../runtimes/control-plane/secrets/aux-service-secrets.ts";
 import { isOnLocalHost, type Topology } from "../../config/topology.ts";
 import {
   listAlertChannels,

@@ -1,4 +1,4 @@
-import { getAlertmanagerPassword } from "../../runtimes/host/aux-service-secrets.ts";
+import { getAlertmanagerPassword } from "../../runtimes/control-plane/secrets/aux-service-secrets.ts";
 import type { Colors } from "../../terminal/colors.ts";
 import type { Invocation } from "../../terminal/command.ts";
 import { createInterruptAbortSignal, printJson } from "../../terminal/io.ts";

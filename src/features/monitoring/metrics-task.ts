@@ -13,9 +13,12 @@ import { usesBridgeNetwork, type Topology } from "../../config/topology.ts";
 import { captureCliOutput } from "../../engine/cli-subprocess.ts";
 import { HTTP_SERVER_OPTIONS, serveWithLimits, type HttpHandler } from "../../engine/http-limits.ts";
 import type { SupervisorTask } from "../../engine/supervisor-task.ts";
-import { findHostAddressInSubnet } from "../../runtimes/host-addresses.ts";
-import { ensureMetricsToken, getMetricsTokenFile } from "../../runtimes/host/aux-service-secrets.ts";
-import { describePortHolder } from "../../runtimes/host/port-probes.ts";
+import { findHostAddressInSubnet } from "../../runtimes/shared/os/host-addresses.ts";
+import {
+  ensureMetricsToken,
+  getMetricsTokenFile,
+} from "../../runtimes/control-plane/secrets/aux-service-secrets.ts";
+import { describePortHolder } from "../../runtimes/control-plane/processes/port-probes.ts";
 import type { ClusterStore } from "../../state/cluster-store.ts";
 import { getBackupOrigin } from "../../state/state-marker.ts";
 import { getStatePaths } from "../../state/state-paths.ts";

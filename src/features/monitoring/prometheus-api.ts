@@ -8,7 +8,7 @@ import { listLocalAuxServices, getMonitoringUrl } from "../../config/aux-service
 import type { RuntimeKind } from "../../config/topology.ts";
 import type { Context } from "../../engine/context.ts";
 import { tryParseJson } from "../../base/file-reads.ts";
-import { inspectAuxServices } from "../../runtimes/aux-service-host.ts";
+import { inspectAuxServices } from "../../runtimes/interface/aux-service-host.ts";
 
 const REQUEST_TIMEOUT_MS = 5_000;
 /** Limits the response size, because another program may be listening on the Prometheus port. */

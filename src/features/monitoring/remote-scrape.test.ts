@@ -8,7 +8,7 @@ import { reserveTestPorts } from "../../../test/support/live-cluster.ts";
 import { createMemoryStore } from "../../../test/support/memory-store.ts";
 import { parseTestTopology } from "../../../test/support/topology-text.ts";
 import type { Reporter } from "../../base/reporter.ts";
-import { listHostAddresses } from "../../runtimes/host-addresses.ts";
+import { listHostAddresses } from "../../runtimes/shared/os/host-addresses.ts";
 import { startPrometheusMetricsPublisher } from "./metrics-task.ts";
 
 const HOST_ADDRESS = listHostAddresses().find((address) => !address.includes(":"));

@@ -6,8 +6,8 @@ import { getScrapeIntervalMs } from "../../render/monitoring/rule-timing.ts";
 import {
   findAlertNotificationFailures,
   type AlertNotificationFailure,
-} from "../../runtimes/logs/notification-failures.ts";
-import { LogReader } from "../../runtimes/logs/log-reader.ts";
+} from "../../runtimes/shared/logs/notification-failures.ts";
+import { LogReader } from "../../runtimes/shared/logs/log-reader.ts";
 import { TEST_ALERT_RECORD } from "../../state/state-records.ts";
 import { requireMonitoring } from "../../config/aux-services.ts";
 import { getHostProcessId } from "../../config/settings/host-settings.ts";

@@ -4,7 +4,7 @@ import { createFakeRuntime } from "../../../test/support/fake-runtime.ts";
 import { createMemoryStore } from "../../../test/support/memory-store.ts";
 import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
 import { createContext } from "../../engine/context.ts";
-import { NO_SECRETS } from "../../runtimes/credentials.ts";
+import { NO_SECRETS } from "../../runtimes/interface/credentials.ts";
 import { LEGACY_ACCESS_RECORD } from "../../state/legacy-access-record.ts";
 import {
   listLegacyUserClients,

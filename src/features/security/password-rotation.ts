@@ -25,7 +25,7 @@ import {
   type PreRotationConnection,
 } from "./old-password-clients.ts";
 import { securityExecutors } from "./security-executors.ts";
-import { inspectAuxServices } from "../../runtimes/aux-service-host.ts";
+import { inspectAuxServices } from "../../runtimes/interface/aux-service-host.ts";
 import { assertHostsAvailable } from "../../engine/preconditions.ts";
 
 /** How long to watch for failed authentications after the old password is removed, in ms. */

@@ -1,6 +1,6 @@
 import { describeError } from "../../base/errors.ts";
 import { parseDirectiveName, type ConfChange } from "../../render/redis/conf-merge.ts";
-import { formatPasswordHashRule, renderAuthLines } from "../../runtimes/auth-config.ts";
+import { formatPasswordHashRule, renderAuthLines } from "../../runtimes/shared/node-config/auth-config.ts";
 import type { ClusterNode, NodeId, Topology } from "../../config/topology.ts";
 import {
   getDataNodeAclRules,

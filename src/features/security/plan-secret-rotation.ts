@@ -2,7 +2,7 @@ import { listAllNodes, type NodeId, type Topology } from "../../config/topology.
 import type { AclUser } from "../../config/acl-users.ts";
 import type { Step } from "../../engine/steps.ts";
 import type { AuxServiceStatus, Snapshot } from "../../cluster/snapshot.ts";
-import type { PendingAuxServiceChange, AuxServiceHost } from "../../runtimes/aux-service-host.ts";
+import type { PendingAuxServiceChange, AuxServiceHost } from "../../runtimes/interface/aux-service-host.ts";
 import {
   planAuxServiceUpdate,
   NODE_STOP_TIMEOUT_MS,

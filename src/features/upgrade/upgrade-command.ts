@@ -10,7 +10,7 @@ import {
 } from "../lifecycle/server-version.ts";
 import { upgradeOperation, type UpgradeResult, type UpgradePlan } from "./upgrade.ts";
 import { PREVIOUS_BINARY_RECORD } from "../../state/state-records.ts";
-import { findOnPath, assertTrustedBinaries } from "../../runtimes/host/binaries.ts";
+import { findOnPath, assertTrustedBinaries } from "../../runtimes/control-plane/processes/binaries.ts";
 import { runOperationInCli } from "../../terminal/run-operation.ts";
 import type { Invocation } from "../../terminal/command.ts";
 import { createCliContext, openContextForPlan, withGeneratedSecrets } from "../../terminal/open-context.ts";

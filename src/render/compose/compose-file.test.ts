@@ -8,7 +8,7 @@ import type { Topology } from "../../config/topology.ts";
 import { renderComposeFile, renderComposeOverride } from "./compose-file.ts";
 import { renderDockerFiles } from "./docker-config-files.ts";
 import { ENGINE_IMAGES } from "../../config/settings/default-images.ts";
-import { readStandaloneScript } from "../../runtimes/host/package-files.ts";
+import { readStandaloneScript } from "../../runtimes/control-plane/package-files.ts";
 
 interface Service {
   entrypoint?: string[];

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, it } from "vitest";
-import { findOnPath } from "../../runtimes/host/binaries.ts";
+import { findOnPath } from "../../runtimes/control-plane/processes/binaries.ts";
 import { parseTopology } from "../../config/load-topology.ts";
 import type { Topology } from "../../config/topology.ts";
 import { ACL_USERS, type UserPasswords } from "../../config/acl-users.ts";

@@ -36,18 +36,18 @@ import {
 } from "../../state/state-files.ts";
 import { readStateDirMarker } from "../../state/state-marker.ts";
 import type { StatePaths } from "../../state/state-paths.ts";
-import { renderAuthLines } from "../auth-config.ts";
-import type { Secrets } from "../credentials.ts";
-import { getHostAddressForContainers } from "../host-addresses.ts";
+import { renderAuthLines } from "../shared/node-config/auth-config.ts";
+import type { Secrets } from "../interface/credentials.ts";
+import { getHostAddressForContainers } from "../shared/os/host-addresses.ts";
 import {
   createHttpProxyResolver,
   getAlertmanagerPassword,
   getGrafanaPassword,
-} from "../host/aux-service-secrets.ts";
-import { getHelperProcessEnv } from "../host/child-environment.ts";
-import { findClusterByPath } from "../host/other-clusters.ts";
-import { readRunbooks, readStandaloneScript } from "../host/package-files.ts";
-import { withProxyTopologyOverrides } from "../host/proxy-overrides.ts";
+} from "../control-plane/secrets/aux-service-secrets.ts";
+import { getHelperProcessEnv } from "../control-plane/processes/child-environment.ts";
+import { findClusterByPath } from "../control-plane/other-clusters.ts";
+import { readRunbooks, readStandaloneScript } from "../control-plane/package-files.ts";
+import { withProxyTopologyOverrides } from "../control-plane/aux-services/proxy-overrides.ts";
 import type { DockerContainer } from "./container-status.ts";
 
 const COMPOSE_FILE = "docker-compose.yml";

@@ -8,10 +8,10 @@ import {
 import { getDockerNetworkName } from "../../config/settings/docker-settings.ts";
 import { usesBridgeNetwork, type Topology } from "../../config/topology.ts";
 import { buildRedisCliTlsArgs, getEngineBinaryName } from "../../render/node-start-env.ts";
-import { requireBinary } from "../host/binaries.ts";
-import { resolvePackageFile } from "../host/package-files.ts";
+import { requireBinary } from "../control-plane/processes/binaries.ts";
+import { resolvePackageFile } from "../control-plane/package-files.ts";
 import type { BinaryInvocation, BinaryRunOptions, RedisBinaryName } from "../runtime.ts";
-import { configValidationCache, type ConfigValidationSandbox } from "../validation-sandbox.ts";
+import { configValidationCache, type ConfigValidationSandbox } from "../interface/validation-sandbox.ts";
 import type { DockerEngine } from "./docker-engine.ts";
 import { getImageId } from "./docker-images.ts";
 import { runScriptInTempContainer } from "./docker-volumes.ts";

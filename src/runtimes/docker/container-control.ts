@@ -3,10 +3,15 @@ import { VedetteError } from "../../base/errors.ts";
 import { DockerEngineError, type DockerEngine } from "./docker-engine.ts";
 import { getContainerName } from "../../config/settings/docker-settings.ts";
 import type { ClusterNode, Topology, NodeId } from "../../config/topology.ts";
-import { createUnsavedDataError, type ProcessFault, type StopMode, type StopResult } from "../node-host.ts";
+import {
+  createUnsavedDataError,
+  type ProcessFault,
+  type StopMode,
+  type StopResult,
+} from "../interface/node-host.ts";
 import { disconnectContainer, reconnectContainer } from "./docker-network.ts";
 import { pollUntil, type Clock } from "../../base/clock.ts";
-import { findServerPid, readLoadOrSaveProgress } from "../process-progress.ts";
+import { findServerPid, readLoadOrSaveProgress } from "../shared/os/process-progress.ts";
 import { CONTAINER_PID_FILE } from "../../render/node-start-env.ts";
 import { createContainerShell } from "./container-shell.ts";
 import type { DockerContainer } from "./container-status.ts";

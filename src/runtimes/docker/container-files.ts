@@ -2,8 +2,8 @@ import { dirname } from "node:path/posix";
 import { Readable } from "node:stream";
 import { buffer } from "node:stream/consumers";
 import { extract, pack } from "tar-stream";
-import { FILE_HEAD_BYTES } from "../data-format.ts";
-import type { FileContents, NodeDiskAccess } from "../node-files.ts";
+import { FILE_HEAD_BYTES } from "../shared/node-data/data-format.ts";
+import type { FileContents, NodeDiskAccess } from "../shared/node-config/node-files.ts";
 import { nullIfNotFound, type DockerEngine } from "./docker-engine.ts";
 
 /** The owner of files that Vedette writes to a volume: the server's user in the official images. */

@@ -3,8 +3,16 @@ import { describeError, VedetteError } from "../../base/errors.ts";
 import { getContainerName } from "../../config/settings/docker-settings.ts";
 import { listAllNodes, type ClusterNode, type NodeId, type Topology } from "../../config/topology.ts";
 import type { ContainerAuxService } from "../../config/aux-services.ts";
-import { findClusterByPath, formatOwningClusterSuffix, type OtherCluster } from "../host/other-clusters.ts";
-import { describePortHolder, findPortConflicts, describePortConflict } from "../host/port-probes.ts";
+import {
+  findClusterByPath,
+  formatOwningClusterSuffix,
+  type OtherCluster,
+} from "../control-plane/other-clusters.ts";
+import {
+  describePortHolder,
+  findPortConflicts,
+  describePortConflict,
+} from "../control-plane/processes/port-probes.ts";
 import { findNetworkRecreationBlockers, findSubnetConflicts } from "./docker-network.ts";
 import type { ContainerStateCache } from "./container-cache.ts";
 import { inspectContainer, type DockerContainer } from "./container-status.ts";

@@ -1,7 +1,7 @@
 import { Readable } from "node:stream";
 import * as z from "zod";
 import { VedetteError } from "../../base/errors.ts";
-import type { ContainerShell } from "../shell-node-data.ts";
+import type { ContainerShell } from "../shared/node-data/shell-node-data.ts";
 import { SERVER_FILE_OWNER } from "./container-files.ts";
 import { dockerCreateResponseSchema, type DockerEngine } from "./docker-engine.ts";
 import { decodeDockerFrames } from "./multiplexed-stream.ts";

@@ -3,7 +3,7 @@ import { DOCKER_LABELS } from "../../render/compose/compose-node-service.ts";
 import { nullIfNotFound, type DockerEngine } from "./docker-engine.ts";
 import type { NodeProcess } from "../../cluster/snapshot.ts";
 import type { NodeId } from "../../config/topology.ts";
-import { getCrashLoopStatus, type RestartState } from "../host/supervisor-records.ts";
+import { getCrashLoopStatus, type RestartState } from "../control-plane/supervisor/supervisor-records.ts";
 
 /** A container's state as reported by the Docker engine. */
 export type DockerContainer = ReturnType<typeof parseContainer>;

@@ -1,10 +1,13 @@
 import { CONTAINER_TLS_DIR } from "../../config/container-view.ts";
 import type { Topology } from "../../config/topology.ts";
 import type { RuntimeAccessMigrator } from "../runtime.ts";
-import { explainProxyBindMigrationBlocker } from "../host/address-changes.ts";
+import { explainProxyBindMigrationBlocker } from "../control-plane/address-changes.ts";
 import type { StatePaths } from "../../state/state-paths.ts";
 import { readStateDirMarker } from "../../state/state-marker.ts";
-import { withPendingMigrationCache, startRecoveryProcess } from "../host/access-migration-helpers.ts";
+import {
+  withPendingMigrationCache,
+  startRecoveryProcess,
+} from "../control-plane/access-migration-helpers.ts";
 import type { ContainerStateCache } from "./container-cache.ts";
 import type { ComposeProject } from "./compose-project.ts";
 

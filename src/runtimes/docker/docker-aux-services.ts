@@ -16,8 +16,8 @@ import {
   type AuxServiceKind,
   type ContainerAuxService,
 } from "../../config/aux-services.ts";
-import { createHttpProxyResolver } from "../host/aux-service-secrets.ts";
-import type { PendingAuxServiceChange, AuxServiceHost } from "../aux-service-host.ts";
+import { createHttpProxyResolver } from "../control-plane/secrets/aux-service-secrets.ts";
+import type { PendingAuxServiceChange, AuxServiceHost } from "../interface/aux-service-host.ts";
 import {
   getPendingAuxServiceChange,
   computeAuxServiceFingerprint,
@@ -25,16 +25,20 @@ import {
   recordAuxServiceReload,
   getAuxServiceStatuses,
   type AuxServiceFingerprint,
-} from "../host/aux-service-fingerprints.ts";
-import { AuxServicePortChecker } from "../host/aux-service-ports.ts";
+} from "../control-plane/aux-services/aux-service-fingerprints.ts";
+import { AuxServicePortChecker } from "../control-plane/aux-services/aux-service-ports.ts";
 import type { StatePaths } from "../../state/state-paths.ts";
-import { withProxyTopologyOverrides } from "../host/proxy-overrides.ts";
-import { clearRestartState, readRestartState, readDesiredState } from "../host/supervisor-records.ts";
+import { withProxyTopologyOverrides } from "../control-plane/aux-services/proxy-overrides.ts";
+import {
+  clearRestartState,
+  readRestartState,
+  readDesiredState,
+} from "../control-plane/supervisor/supervisor-records.ts";
 import type { ContainerProvisioner } from "./container-provisioner.ts";
 import type { ContainerStateCache } from "./container-cache.ts";
 import { getContainerProcessStatus, type DockerContainer } from "./container-status.ts";
 import type { DockerEngine } from "./docker-engine.ts";
-import { getHostAddressForContainers } from "../host-addresses.ts";
+import { getHostAddressForContainers } from "../shared/os/host-addresses.ts";
 import type { ComposeProject } from "./compose-project.ts";
 import { signalContainer, startContainer } from "./container-control.ts";
 import { runScriptOnVolume, getVolumeAccessParams } from "./docker-volumes.ts";

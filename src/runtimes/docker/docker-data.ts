@@ -8,11 +8,11 @@ import { VedetteError } from "../../base/errors.ts";
 import { getContainerName } from "../../config/settings/docker-settings.ts";
 import { CONTAINER_DATA_DIR, CONTAINER_NODE_DIR } from "../../config/container-view.ts";
 import type { ClusterNode, NodeId, Topology } from "../../config/topology.ts";
-import type { FileToInstall, NodeDataFileManager } from "../node-data.ts";
+import type { FileToInstall, NodeDataFileManager } from "../interface/node-data.ts";
 import { openContainerFile, SERVER_FILE_OWNER, createContainerDiskAccess } from "./container-files.ts";
 import { inspectContainer } from "./container-status.ts";
 import type { DockerEngine } from "./docker-engine.ts";
-import { getConfFileName } from "../node-files.ts";
+import { getConfFileName } from "../shared/node-config/node-files.ts";
 import { runScriptOnVolume, getVolumeAccessParams } from "./docker-volumes.ts";
 import {
   assertVolumeEmpty,
@@ -20,7 +20,7 @@ import {
   type ContainerShellDataAccess,
   type ContainerShell,
   type ShellVolume,
-} from "../shell-node-data.ts";
+} from "../shared/node-data/shell-node-data.ts";
 import { createContainerShell } from "./container-shell.ts";
 
 /** Creates the access to node data in Docker volumes. */

@@ -6,7 +6,7 @@ import {
   describeExitCode,
   type DockerContainer,
 } from "./container-status.ts";
-import { parseLogLinesAfter } from "../logs/log-mirrors.ts";
+import { parseLogLinesAfter } from "../shared/logs/log-mirrors.ts";
 import { demultiplex } from "./multiplexed-stream.ts";
 import { getComposeProjectName } from "./compose-project.ts";
 

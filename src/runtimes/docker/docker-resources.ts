@@ -8,7 +8,7 @@ import { inspectContainer, listContainerIds, type DockerContainer } from "./cont
 import type { DockerEngine } from "./docker-engine.ts";
 import { inspectNetwork } from "./docker-network.ts";
 import { listVolumes } from "./docker-volumes.ts";
-import { listLogDirResources } from "../host/log-directory.ts";
+import { listLogDirResources } from "../control-plane/log-directory.ts";
 
 /**
  * Lists a cluster's resources in a valid deletion order. Omits the volumes and the network if a foreign

@@ -5,9 +5,9 @@ import type { ConfChange } from "../../render/redis/conf-merge.ts";
 import { getContainerName } from "../../config/settings/docker-settings.ts";
 import { listAllNodes, findNode, type NodeId, type Topology } from "../../config/topology.ts";
 import { hasNodeOrAuxService } from "../../config/aux-services.ts";
-import { ContainerNodeConfigFiles, type NodeDiskAccess } from "../node-files.ts";
-import { readLoadOrSaveProgress, readProcessUsage, findServerPid } from "../process-progress.ts";
-import type { Secrets } from "../credentials.ts";
+import { ContainerNodeConfigFiles, type NodeDiskAccess } from "../shared/node-config/node-files.ts";
+import { readLoadOrSaveProgress, readProcessUsage, findServerPid } from "../shared/os/process-progress.ts";
+import type { Secrets } from "../interface/credentials.ts";
 import type {
   EffectiveConfigReader,
   NodeConfigManager,
@@ -22,7 +22,7 @@ import type {
   StopMode,
   StopResult,
   ProcessUsage,
-} from "../node-host.ts";
+} from "../interface/node-host.ts";
 import { formatRestartHold, isRestartHoldActive } from "../../render/node-start-env.ts";
 import type {
   CertificateManager,
@@ -36,8 +36,8 @@ import type {
   BinaryRunOptions,
   RedisBinaryName,
 } from "../runtime.ts";
-import { needsCheckBeforeApply } from "../working-config.ts";
-import type { WorkingConfig } from "../working-config.ts";
+import { needsCheckBeforeApply } from "../shared/node-config/working-config.ts";
+import type { WorkingConfig } from "../shared/node-config/working-config.ts";
 import {
   applyConfiguredNodeAddresses,
   createCertificateManager,
@@ -50,7 +50,7 @@ import {
   readRecordedNodeAddresses,
   requireNode,
   type ControlHostState,
-} from "../host/control-plane.ts";
+} from "../control-plane/control-plane.ts";
 import { readText, replaceWorldReadableFile } from "../../state/state-files.ts";
 import { listLogFiles } from "../../state/log-files.ts";
 import {
@@ -58,7 +58,7 @@ import {
   readRestartState,
   readDesiredState,
   clearRestartState,
-} from "../host/supervisor-records.ts";
+} from "../control-plane/supervisor/supervisor-records.ts";
 import { createContainerDiskAccess } from "./container-files.ts";
 import { listDockerResources } from "./docker-resources.ts";
 import { removeStaleNetworkResources } from "./docker-network.ts";
@@ -68,7 +68,7 @@ import { inspectContainer, getContainerProcessStatus, type DockerContainer } fro
 import { createDockerAuxServices } from "./docker-aux-services.ts";
 import { createDockerDataFileManager } from "./docker-data.ts";
 import { createDockerValidationSandbox, buildContainerBinaryInvocation } from "./container-binaries.ts";
-import { ContainerLogMirrors } from "../logs/log-mirrors.ts";
+import { ContainerLogMirrors } from "../shared/logs/log-mirrors.ts";
 import { stopContainer, stopRestartLoop, injectContainerFault, startContainer } from "./container-control.ts";
 import { resolveDockerSocket, DockerEngine, removeDockerResource } from "./docker-engine.ts";
 import { ensureImage, pinContainerImage } from "./docker-images.ts";
@@ -78,8 +78,8 @@ import { NodeVolumeFileAccess } from "./docker-volumes.ts";
 import { SentinelSuspender } from "./suspended-sentinels.ts";
 import { ComposeProject } from "./compose-project.ts";
 import { collectDockerInfo } from "./docker-environment-info.ts";
-import { readTemporaryConfigOverrides } from "../temporary-overrides.ts";
-import { deleteLogs } from "../host/log-directory.ts";
+import { readTemporaryConfigOverrides } from "../shared/node-config/temporary-overrides.ts";
+import { deleteLogs } from "../control-plane/log-directory.ts";
 
 /** The host's state and the access to the cluster's containers, which the parts of the runtime share. */
 interface DockerCluster extends ControlHostState {

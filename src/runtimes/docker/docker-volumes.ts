@@ -5,10 +5,14 @@ import { CONTAINER_DATA_DIR } from "../../config/container-view.ts";
 import { getVolumeName } from "../../config/settings/docker-settings.ts";
 import { type Topology, type NodeId, listAllNodes, type ClusterNode } from "../../config/topology.ts";
 import { DOCKER_LABELS } from "../../render/compose/compose-node-service.ts";
-import type { NodeAddress } from "../address-rewrite.ts";
-import type { FileContents, NodeDiskAccess, ContainerNodeConfigFiles } from "../node-files.ts";
-import type { ClusterOnDiskState } from "../node-records.ts";
-import { EMPTY_WORKING_CONFIG, type WorkingConfig } from "../working-config.ts";
+import type { NodeAddress } from "../shared/node-config/address-rewrite.ts";
+import type {
+  FileContents,
+  NodeDiskAccess,
+  ContainerNodeConfigFiles,
+} from "../shared/node-config/node-files.ts";
+import type { ClusterOnDiskState } from "../interface/node-records.ts";
+import { EMPTY_WORKING_CONFIG, type WorkingConfig } from "../shared/node-config/working-config.ts";
 import { writeContainerFiles, createContainerDiskAccess } from "./container-files.ts";
 import type { DockerContainer } from "./container-status.ts";
 import { nullIfNotFound, dockerCreateResponseSchema, type DockerEngine } from "./docker-engine.ts";

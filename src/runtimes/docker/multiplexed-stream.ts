@@ -1,5 +1,5 @@
 import type { NodeId } from "../../config/topology.ts";
-import { CONTAINER_LOG_LIMITS } from "../logs/log-mirrors.ts";
+import { CONTAINER_LOG_LIMITS } from "../shared/logs/log-mirrors.ts";
 import { nullIfNotFound, type DockerEngine } from "./docker-engine.ts";
 
 /**

@@ -2,8 +2,12 @@ import { existsSync, rmSync } from "node:fs";
 import { pollUntil, type Clock } from "../../base/clock.ts";
 import type { NodeProcess } from "../../cluster/snapshot.ts";
 import type { ClusterNode, NodeId } from "../../config/topology.ts";
-import type { TemporaryConfigOverrides } from "../temporary-overrides.ts";
-import type { FileContents, NodeDiskAccess, ContainerNodeConfigFiles } from "../node-files.ts";
+import type { TemporaryConfigOverrides } from "../shared/node-config/temporary-overrides.ts";
+import type {
+  FileContents,
+  NodeDiskAccess,
+  ContainerNodeConfigFiles,
+} from "../shared/node-config/node-files.ts";
 import { readText, replaceWorldReadableFile } from "../../state/state-files.ts";
 import type { DockerEngine } from "./docker-engine.ts";
 import type { ComposeProject } from "./compose-project.ts";

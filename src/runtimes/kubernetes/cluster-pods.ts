@@ -9,10 +9,10 @@ import {
   formatLabelSelector,
   SUPERVISOR_COMPONENT,
 } from "../../render/kubernetes/object-helpers.ts";
-import { probeConnect } from "../host/port-probes.ts";
-import { CONTAINER_LOG_LIMITS } from "../logs/log-mirrors.ts";
-import { isServerNotRunningLine } from "../logs/log-errors.ts";
-import { MAX_LINE_LENGTH, parseLogLine, type LogLine } from "../logs/log-lines.ts";
+import { probeConnect } from "../control-plane/processes/port-probes.ts";
+import { CONTAINER_LOG_LIMITS } from "../shared/logs/log-mirrors.ts";
+import { isServerNotRunningLine } from "../shared/logs/log-errors.ts";
+import { MAX_LINE_LENGTH, parseLogLine, type LogLine } from "../shared/logs/log-lines.ts";
 import { KubernetesApi, nullOnHttpStatus, type PodShell } from "./kubernetes-api.ts";
 
 /** The timeout of a label update, in ms. It is short, because a new master's label waits for that update. */

@@ -4,7 +4,7 @@ import { request } from "node:https";
 import { Readable } from "node:stream";
 import { text } from "node:stream/consumers";
 import { VedetteError } from "../../base/errors.ts";
-import type { ContainerShell } from "../shell-node-data.ts";
+import type { ContainerShell } from "../shared/node-data/shell-node-data.ts";
 import type { PodExecStdin } from "./pod-exec.ts";
 import { tryParseJson } from "../../base/file-reads.ts";
 

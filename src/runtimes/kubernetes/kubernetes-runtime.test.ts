@@ -1,7 +1,7 @@
 import { afterEach, expect, it, vi } from "vitest";
 import { systemClock } from "../../base/clock.ts";
 import { parseTopology } from "../../config/load-topology.ts";
-import { NO_SECRETS } from "../credentials.ts";
+import { NO_SECRETS } from "../interface/credentials.ts";
 import { getPodProcessStatus, ClusterPods } from "./cluster-pods.ts";
 import { createKubernetesRuntime } from "./kubernetes-runtime.ts";
 

@@ -13,9 +13,9 @@ import {
 } from "../../config/topology.ts";
 import { isIpAddress } from "../../config/names-and-addresses.ts";
 import type { UserPasswords, AclUser } from "../../config/acl-users.ts";
-import { readTemporaryConfigOverrides } from "../temporary-overrides.ts";
-import { ContainerLogMirrors } from "../logs/log-mirrors.ts";
-import { ContainerNodeConfigFiles, type NodeDiskAccess } from "../node-files.ts";
+import { readTemporaryConfigOverrides } from "../shared/node-config/temporary-overrides.ts";
+import { ContainerLogMirrors } from "../shared/logs/log-mirrors.ts";
+import { ContainerNodeConfigFiles, type NodeDiskAccess } from "../shared/node-config/node-files.ts";
 import {
   type EffectiveConfigReader,
   type NodeConfigManager,
@@ -30,7 +30,7 @@ import {
   type StartResult,
   type StopMode,
   type StopResult,
-} from "../node-host.ts";
+} from "../interface/node-host.ts";
 import {
   createCertificateManager,
   createEffectiveConfigReader,
@@ -41,8 +41,8 @@ import {
   readRecordedNodeAddresses,
   requireNode,
   type ControlHostState,
-} from "../host/control-plane.ts";
-import type { ClusterOnDiskState } from "../node-records.ts";
+} from "../control-plane/control-plane.ts";
+import type { ClusterOnDiskState } from "../interface/node-records.ts";
 import type {
   ObservingRuntime,
   PasswordRotator,
@@ -51,10 +51,10 @@ import type {
   SupervisorControl,
   DesiredNodeState,
 } from "../runtime.ts";
-import type { Secrets } from "../credentials.ts";
+import type { Secrets } from "../interface/credentials.ts";
 import { listLogFiles } from "../../state/log-files.ts";
-import { readRecordedPositions, readDesiredState } from "../host/supervisor-records.ts";
-import { readSecrets } from "../host/cluster-secrets.ts";
+import { readRecordedPositions, readDesiredState } from "../control-plane/supervisor/supervisor-records.ts";
+import { readSecrets } from "../control-plane/secrets/cluster-secrets.ts";
 import { writeStateDirMarker } from "../../state/state-marker.ts";
 import { KubernetesApi } from "./kubernetes-api.ts";
 import { KubernetesClusterStore } from "./kubernetes-store.ts";

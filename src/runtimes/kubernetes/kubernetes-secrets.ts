@@ -13,7 +13,7 @@ import {
   getUsersSecretName,
   type KubernetesObject,
 } from "../../render/kubernetes/object-helpers.ts";
-import { generatePassword } from "../host/password-source.ts";
+import { generatePassword } from "../control-plane/secrets/password-source.ts";
 import type { KubectlOperation } from "./kubectl.ts";
 
 /**

@@ -14,7 +14,7 @@ import {
 import { getKubernetesObjectName } from "../../config/settings/kubernetes-settings.ts";
 import type { Topology } from "../../config/topology.ts";
 import type { Lease, LeaseWaitOptions, StateRecord } from "../../state/cluster-store.ts";
-import { FileClusterStore } from "../host/file-store.ts";
+import { FileClusterStore } from "../control-plane/file-store.ts";
 import { readText, replaceFile } from "../../state/state-files.ts";
 import { assertStateFormatSupported } from "../../state/state-marker.ts";
 import type { StatePaths } from "../../state/state-paths.ts";

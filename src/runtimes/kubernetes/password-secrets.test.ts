@@ -5,8 +5,11 @@ import { describe, expect, it, onTestFinished } from "vitest";
 import { parseTopology } from "../../config/load-topology.ts";
 import { listPasswordSecretKeys } from "../../render/kubernetes/object-helpers.ts";
 import { getStatePaths } from "../../state/state-paths.ts";
-import { readSecrets } from "../host/cluster-secrets.ts";
-import { createNextPasswordFiles, promoteNextPasswordFiles } from "../host/password-rotation-files.ts";
+import { readSecrets } from "../control-plane/secrets/cluster-secrets.ts";
+import {
+  createNextPasswordFiles,
+  promoteNextPasswordFiles,
+} from "../control-plane/secrets/password-rotation-files.ts";
 import { copyMountedPasswordsToStateDir, PasswordSecrets } from "./password-secrets.ts";
 
 type Values = Record<string, string>;

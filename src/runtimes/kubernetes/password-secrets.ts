@@ -22,8 +22,8 @@ import {
   previewPromotedPasswordFiles,
   requirePasswordFile,
   stripNewline,
-} from "../host/password-rotation-files.ts";
-import { validatePassword } from "../host/password-source.ts";
+} from "../control-plane/secrets/password-rotation-files.ts";
+import { validatePassword } from "../control-plane/secrets/password-source.ts";
 import type { PasswordSecret } from "../runtime.ts";
 import { nullOnHttpStatus, type KubernetesApi } from "./kubernetes-api.ts";
 

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { parseTestTopology } from "../../../test/support/topology-text.ts";
-import { requireBinary } from "../host/binaries.ts";
+import { requireBinary } from "../control-plane/processes/binaries.ts";
 import { formatModuleList, replaceModulePaths } from "./pod-binaries.ts";
 
 it("lists each module with an absolute path once, without its arguments", () => {

@@ -2,10 +2,10 @@ import { existsSync } from "node:fs";
 import { posix } from "node:path";
 import type { Topology } from "../../config/topology.ts";
 import { POD_MODULES_DIR } from "../../render/kubernetes/pod-paths.ts";
-import type { ControlHostState } from "../host/control-plane.ts";
+import type { ControlHostState } from "../control-plane/control-plane.ts";
 import { createLocalBinaryProvider } from "../local/local-binaries.ts";
 import type { RedisBinaryProvider } from "../runtime.ts";
-import type { SandboxFiles } from "../validation-sandbox.ts";
+import type { SandboxFiles } from "../interface/validation-sandbox.ts";
 
 /**
  * Creates the access to the server's binaries and modules in the supervisor's pod. An init container copies

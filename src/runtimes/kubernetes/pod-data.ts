@@ -4,7 +4,7 @@ import { text } from "node:stream/consumers";
 import { pipeline } from "node:stream/promises";
 import { POD_DATA, POD_NODE, POD_VEDETTE_DIR } from "../../render/kubernetes/pod-paths.ts";
 import type { ClusterNode, NodeId } from "../../config/topology.ts";
-import type { DataDiskUsage, FileToInstall, NodeDataFileManager } from "../node-data.ts";
+import type { DataDiskUsage, FileToInstall, NodeDataFileManager } from "../interface/node-data.ts";
 import type { PodShell } from "./kubernetes-api.ts";
 import type { ClusterPods } from "./cluster-pods.ts";
 import {
@@ -12,9 +12,9 @@ import {
   createContainerShellDataMethods,
   type ContainerShellDataAccess,
   type ShellVolume,
-} from "../shell-node-data.ts";
-import { FILE_HEAD_BYTES } from "../data-format.ts";
-import type { NodeDiskAccess } from "../node-files.ts";
+} from "../shared/node-data/shell-node-data.ts";
+import { FILE_HEAD_BYTES } from "../shared/node-data/data-format.ts";
+import type { NodeDiskAccess } from "../shared/node-config/node-files.ts";
 
 /**
  * Creates the access to the data files of nodes in pods. A pod keeps running while its node is stopped, so

@@ -6,7 +6,7 @@ import {
   POD_UPLOADS_DIR,
 } from "../../render/kubernetes/pod-paths.ts";
 import type { Reporter } from "../../base/reporter.ts";
-import { deleteOldUploads, UPLOAD_RETENTION_MS } from "../work-dir.ts";
+import { deleteOldUploads, UPLOAD_RETENTION_MS } from "../shared/node-data/work-dir.ts";
 
 /** The heartbeat interval in ms. Several heartbeats fit between two liveness probes. */
 const HEARTBEAT_INTERVAL_MS = 5_000;

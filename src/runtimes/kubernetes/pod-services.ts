@@ -4,8 +4,8 @@ import { createServer, type Server, type Socket } from "node:net";
 import { systemClock } from "../../base/clock.ts";
 import { describeError } from "../../base/errors.ts";
 import type { Reporter } from "../../base/reporter.ts";
-import { CONSOLE_NODE_FLAGS, describeProcessExit } from "../host/detached-process.ts";
-import { resolvePackageFile } from "../host/package-files.ts";
+import { CONSOLE_NODE_FLAGS, describeProcessExit } from "../control-plane/processes/detached-process.ts";
+import { resolvePackageFile } from "../control-plane/package-files.ts";
 import { formatViewerLine, VIEWER_PORT } from "./viewer-protocol.ts";
 
 /** The path of the console's password. The chart sets this variable if `console.enabled` is true. */

@@ -26,22 +26,22 @@ import { isIpAddress } from "../../config/names-and-addresses.ts";
 import { createPrivateDir, readNonEmptyText, readText, replaceFile } from "../../state/state-files.ts";
 import { assertStateFormatSupported } from "../../state/state-marker.ts";
 import { getStatePaths } from "../../state/state-paths.ts";
-import { parseSentinelOnDiskState } from "../node-records.ts";
+import { parseSentinelOnDiskState } from "../interface/node-records.ts";
 import {
   hasOutdatedAddresses,
   hasRemovedNodes,
   rewriteNodeAddresses,
   withAddressComments,
-} from "../address-rewrite.ts";
-import { readRotationPasswordFiles } from "../host/password-rotation-files.ts";
-import { resolvePackageFile } from "../host/package-files.ts";
-import { readSecrets } from "../host/cluster-secrets.ts";
+} from "../shared/node-config/address-rewrite.ts";
+import { readRotationPasswordFiles } from "../control-plane/secrets/password-rotation-files.ts";
+import { resolvePackageFile } from "../control-plane/package-files.ts";
+import { readSecrets } from "../control-plane/secrets/cluster-secrets.ts";
 import { formatModuleList } from "./pod-binaries.ts";
 import {
   buildUpdatedWorkingConfig,
   buildWorkingConfigTemplate,
   listPendingConfChanges,
-} from "../working-config.ts";
+} from "../shared/node-config/working-config.ts";
 import { copyMountedPasswordsToStateDir } from "./password-secrets.ts";
 import {
   assertPeersCompatible,

@@ -7,7 +7,7 @@ import { VERSION } from "../../base/version.ts";
 import type { Topology } from "../../config/topology.ts";
 import { buildChartValues } from "../../render/kubernetes/chart-values.ts";
 import type { KubernetesObject } from "../../render/kubernetes/object-helpers.ts";
-import { resolvePackageFile } from "../host/package-files.ts";
+import { resolvePackageFile } from "../control-plane/package-files.ts";
 
 /**
  * Renders the Helm chart for a topology with `helm template`. The result has no passwords and no namespace, and

@@ -1,7 +1,7 @@
 import type { Deployment, StatefulSet } from "kubernetes-types/apps/v1.d.ts";
 import type { ContainerStatus, Event, Pod } from "kubernetes-types/core/v1.d.ts";
-import { describeExitReason, isServerNotRunningLine } from "../logs/log-errors.ts";
-import { parseLogLine } from "../logs/log-lines.ts";
+import { describeExitReason, isServerNotRunningLine } from "../shared/logs/log-errors.ts";
+import { parseLogLine } from "../shared/logs/log-lines.ts";
 
 /** The rollout status of a cluster's pods. */
 export interface RolloutStatus {

@@ -4,7 +4,7 @@ import { expect, it, onTestFinished } from "vitest";
 import { parseTestTopology } from "../../../test/support/topology-text.ts";
 import { mapNodes } from "../../config/topology.ts";
 import { NO_CREDENTIALS, type ConnectionCredentials } from "../../redis/access.ts";
-import { NO_SECRETS, type Secrets } from "../credentials.ts";
+import { NO_SECRETS, type Secrets } from "../interface/credentials.ts";
 import {
   assertPeersCompatible,
   assertPodKeepsKeys,

@@ -4,7 +4,7 @@ import { listAllNodes, type ClusterNode, type Topology } from "../../config/topo
 import { NO_CREDENTIALS, type ConnectionCredentials } from "../../redis/access.ts";
 import { withConnection } from "../../redis/connection.ts";
 import { RedisError, type RedisErrorKind } from "../../redis/redis-error.ts";
-import { getUserConnectionCredentials, type Secrets } from "../credentials.ts";
+import { getUserConnectionCredentials, type Secrets } from "../interface/credentials.ts";
 import {
   describeEviction,
   selectLargestMaster,

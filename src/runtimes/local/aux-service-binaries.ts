@@ -1,6 +1,6 @@
 import { execFileSync } from "node:child_process";
 import type { ContainerAuxService } from "../../config/aux-services.ts";
-import { findOnPath } from "../host/binaries.ts";
+import { findOnPath } from "../control-plane/processes/binaries.ts";
 import { tryOrNull } from "../../base/errors.ts";
 
 /**

@@ -42,17 +42,17 @@ import {
 import { acquireLock } from "../../state/file-locks.ts";
 import { createPrivateDir, readText, replaceFileIfChanged } from "../../state/state-files.ts";
 import type { StatePaths } from "../../state/state-paths.ts";
-import type { PendingAuxServiceChange, AuxServiceHost } from "../aux-service-host.ts";
-import type { Secrets } from "../credentials.ts";
+import type { PendingAuxServiceChange, AuxServiceHost } from "../interface/aux-service-host.ts";
+import type { Secrets } from "../interface/credentials.ts";
 import {
   getPendingAuxServiceChange,
   computeAuxServiceFingerprint,
   saveAuxServiceFingerprint,
   getAuxServiceStatuses,
   type AuxServiceFingerprint,
-} from "../host/aux-service-fingerprints.ts";
-import { CONSOLE_NODE_FLAGS } from "../host/detached-process.ts";
-import { AuxServicePortChecker } from "../host/aux-service-ports.ts";
+} from "../control-plane/aux-services/aux-service-fingerprints.ts";
+import { CONSOLE_NODE_FLAGS } from "../control-plane/processes/detached-process.ts";
+import { AuxServicePortChecker } from "../control-plane/aux-services/aux-service-ports.ts";
 import {
   getAlertmanagerPassword,
   assertServiceFilesReadable,
@@ -62,12 +62,16 @@ import {
   getGrafanaPasswordFile,
   getMetricsTokenFile,
   createHttpProxyResolver,
-} from "../host/aux-service-secrets.ts";
-import { getSupervisorEnv } from "../host/child-environment.ts";
-import { getPackageDocsDir, resolvePackageFile } from "../host/package-files.ts";
-import { withProxyTopologyOverrides } from "../host/proxy-overrides.ts";
-import { getSupervisorLockName } from "../host/supervisor-process.ts";
-import { clearRestartState, readRestartState, readDesiredState } from "../host/supervisor-records.ts";
+} from "../control-plane/secrets/aux-service-secrets.ts";
+import { getSupervisorEnv } from "../control-plane/processes/child-environment.ts";
+import { getPackageDocsDir, resolvePackageFile } from "../control-plane/package-files.ts";
+import { withProxyTopologyOverrides } from "../control-plane/aux-services/proxy-overrides.ts";
+import { getSupervisorLockName } from "../control-plane/supervisor/supervisor-process.ts";
+import {
+  clearRestartState,
+  readRestartState,
+  readDesiredState,
+} from "../control-plane/supervisor/supervisor-records.ts";
 import { findAuxServiceBinary, type FoundAuxServiceBinary } from "./aux-service-binaries.ts";
 import { releasePidFile, findLiveProcess, getLocalProcessStatus, signalProcess } from "./pid-files.ts";
 import { formatLogTail, type ProcessLauncher } from "./start-files.ts";

@@ -23,18 +23,18 @@ import type { Topology } from "../../config/topology.ts";
 import { buildRedisCliTlsArgs } from "../../render/node-start-env.ts";
 import { createPrivateDir, withFileErrorAdvice, removeTree } from "../../state/state-files.ts";
 import type { StatePaths } from "../../state/state-paths.ts";
-import type { Secrets } from "../credentials.ts";
+import type { Secrets } from "../interface/credentials.ts";
 import {
   requireRedisBinaries,
   requireBinary,
   findOnPath,
   getEnvWithBinariesPath,
   type RedisBinaries,
-} from "../host/binaries.ts";
-import { getServerEnv } from "../host/child-environment.ts";
-import type { ControlHostState } from "../host/control-plane.ts";
-import { spawnDetached } from "../host/detached-process.ts";
-import { resolvePackageFile } from "../host/package-files.ts";
+} from "../control-plane/processes/binaries.ts";
+import { getServerEnv } from "../control-plane/processes/child-environment.ts";
+import type { ControlHostState } from "../control-plane/control-plane.ts";
+import { spawnDetached } from "../control-plane/processes/detached-process.ts";
+import { resolvePackageFile } from "../control-plane/package-files.ts";
 import type {
   RedisBinaryProvider,
   BinaryInfo,
@@ -46,7 +46,7 @@ import {
   configValidationCache,
   type ConfigValidationSandbox,
   type SandboxFiles,
-} from "../validation-sandbox.ts";
+} from "../interface/validation-sandbox.ts";
 import { findAuxServiceBinary, AUX_SERVICE_BINARIES } from "./aux-service-binaries.ts";
 
 /** The timeout for a version query, in ms, so that a hung binary cannot block the result. */

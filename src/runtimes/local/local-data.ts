@@ -19,7 +19,7 @@ import type { ClusterNode, NodeId, RedisNode, Topology } from "../../config/topo
 import { readText, createPrivateDir, readJson, replaceJson } from "../../state/state-files.ts";
 import { isInsideDir, readStateDirMarker, resolveRealPath } from "../../state/state-marker.ts";
 import type { StatePaths } from "../../state/state-paths.ts";
-import { findClusterByPath, formatOwningClusterSuffix } from "../host/other-clusters.ts";
+import { findClusterByPath, formatOwningClusterSuffix } from "../control-plane/other-clusters.ts";
 import {
   getTaskHardLinkDir,
   type DataFile,
@@ -28,7 +28,7 @@ import {
   type FileSizes,
   type FileToInstall,
   type NodeDataFileManager,
-} from "../node-data.ts";
+} from "../interface/node-data.ts";
 import { findLiveProcess } from "./pid-files.ts";
 
 /** A server does not rewrite its AOF this many times in quick succession. */

@@ -5,7 +5,7 @@ import { beforeEach, describe, expect, it } from "vitest";
 import { createClusterBuilder } from "../../../test/support/cluster-builder.ts";
 import type { Topology } from "../../config/topology.ts";
 import { getStatePaths, type StatePaths } from "../../state/state-paths.ts";
-import { computeReachedEpoch } from "../node-records.ts";
+import { computeReachedEpoch } from "../interface/node-records.ts";
 import { readLocalClusterOnDiskState, aofContainsCommand } from "./local-records.ts";
 
 let topology: Topology;

@@ -2,17 +2,21 @@ import { readdirSync, statSync, existsSync, readSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { getErrorCode } from "../../base/errors.ts";
 import type { NodeId, RedisNode, SentinelNode, Topology, ClusterNode } from "../../config/topology.ts";
-import { FILE_HEAD_BYTES } from "../data-format.ts";
-import { buildRedisOnDiskState, parseSentinelOnDiskState, type ClusterOnDiskState } from "../node-records.ts";
-import type { NodeAddress } from "../address-rewrite.ts";
+import { FILE_HEAD_BYTES } from "../shared/node-data/data-format.ts";
+import {
+  buildRedisOnDiskState,
+  parseSentinelOnDiskState,
+  type ClusterOnDiskState,
+} from "../interface/node-records.ts";
+import type { NodeAddress } from "../shared/node-config/address-rewrite.ts";
 import { readText } from "../../state/state-files.ts";
 import type { StatePaths } from "../../state/state-paths.ts";
-import { readRecordedPositions } from "../host/supervisor-records.ts";
+import { readRecordedPositions } from "../control-plane/supervisor/supervisor-records.ts";
 import { getPreviousStateDir, readStateDirMarker, resolveRealPath } from "../../state/state-marker.ts";
 import { withOpenFile, readBytesAt } from "../../base/file-reads.ts";
 import { LocalWorkingConfig } from "./local-working-copy.ts";
-import { NO_SECRETS } from "../credentials.ts";
-import type { DataFileProbes } from "../orphaned-data.ts";
+import { NO_SECRETS } from "../interface/credentials.ts";
+import type { DataFileProbes } from "../shared/node-data/orphaned-data.ts";
 
 const LOCAL_FILE_PROBES: DataFileProbes = {
   getSize: getPathSize,

@@ -2,7 +2,7 @@ import { chmodSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, wr
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { NO_SECRETS } from "../credentials.ts";
+import { NO_SECRETS } from "../interface/credentials.ts";
 import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
 import { pollUntil } from "../../base/clock.ts";
 import type { Topology } from "../../config/topology.ts";

@@ -5,8 +5,8 @@ import { tryOrNull, VedetteError } from "../../base/errors.ts";
 import type { ConfChange } from "../../render/redis/conf-merge.ts";
 import { listAllNodes, findNode, type NodeId, type Topology } from "../../config/topology.ts";
 import { hasNodeOrAuxService } from "../../config/aux-services.ts";
-import type { Secrets } from "../credentials.ts";
-import { readLoadOrSaveProgress, readProcessUsage } from "../process-progress.ts";
+import type { Secrets } from "../interface/credentials.ts";
+import { readLoadOrSaveProgress, readProcessUsage } from "../shared/os/process-progress.ts";
 import type { Lease, LeaseWaitOptions } from "../../state/cluster-store.ts";
 import {
   type NodeResourceConflictFinder,
@@ -23,11 +23,11 @@ import {
   type StopMode,
   type StopResult,
   type ProcessUsage,
-} from "../node-host.ts";
+} from "../interface/node-host.ts";
 import { formatRestartHold, isRestartHoldActive } from "../../render/node-start-env.ts";
 import type { StateDirectoryBinding, SupervisableRuntime } from "../runtime.ts";
-import { readTemporaryConfigOverrides } from "../temporary-overrides.ts";
-import { needsCheckBeforeApply } from "../working-config.ts";
+import { readTemporaryConfigOverrides } from "../shared/node-config/temporary-overrides.ts";
+import { needsCheckBeforeApply } from "../shared/node-config/working-config.ts";
 import {
   applyConfiguredNodeAddresses,
   createCertificateManager,
@@ -40,12 +40,20 @@ import {
   requireNode,
   type NodeAddressUpdater,
   type ControlHostState,
-} from "../host/control-plane.ts";
+} from "../control-plane/control-plane.ts";
 import { readText, removeTree, replaceFile } from "../../state/state-files.ts";
 import { listLogFiles } from "../../state/log-files.ts";
-import { describePortHolder, describePortConflict, findPortConflicts } from "../host/port-probes.ts";
+import {
+  describePortHolder,
+  describePortConflict,
+  findPortConflicts,
+} from "../control-plane/processes/port-probes.ts";
 import { getPreviousStateDir } from "../../state/state-marker.ts";
-import { clearRestartState, readRestartState, readDesiredState } from "../host/supervisor-records.ts";
+import {
+  clearRestartState,
+  readRestartState,
+  readDesiredState,
+} from "../control-plane/supervisor/supervisor-records.ts";
 import {
   listOwnedDirs,
   markDataDirOwnerCluster,
@@ -78,7 +86,7 @@ import {
   collectLocalBinaryInfo,
 } from "./local-binaries.ts";
 import { LocalWorkingConfig } from "./local-working-copy.ts";
-import { deleteLogs, listLogDirResources } from "../host/log-directory.ts";
+import { deleteLogs, listLogDirResources } from "../control-plane/log-directory.ts";
 
 /**
  * The bootstrap period, in ms: how long `up`'s observation that the cluster has no data stays valid. It only

@@ -2,7 +2,7 @@ import { mkdtempSync, readFileSync, statSync, writeFileSync, existsSync } from "
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { beforeEach, describe, expect, it } from "vitest";
-import { NO_SECRETS, type AcceptedPasswords } from "../credentials.ts";
+import { NO_SECRETS, type AcceptedPasswords } from "../interface/credentials.ts";
 import { createUniformPasswords } from "../../../test/support/security-fixtures.ts";
 import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
 import { VedetteError } from "../../base/errors.ts";

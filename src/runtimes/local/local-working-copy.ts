@@ -1,5 +1,5 @@
 import { join } from "node:path";
-import type { AcceptedPasswords } from "../credentials.ts";
+import type { AcceptedPasswords } from "../interface/credentials.ts";
 import { applyConfChanges, type ConfChange } from "../../render/redis/conf-merge.ts";
 import { renderRedisConf } from "../../render/redis/redis-conf.ts";
 import { renderSentinelConf } from "../../render/redis/sentinel-conf.ts";
@@ -10,11 +10,14 @@ import {
   withAddressComments,
   type NodeConfAndStartRecord,
   type NodeAddress,
-} from "../address-rewrite.ts";
-import type { InitialMaster } from "../node-host.ts";
+} from "../shared/node-config/address-rewrite.ts";
+import type { InitialMaster } from "../interface/node-host.ts";
 import { createPrivateDir, readNonEmptyText, readText, replaceFile } from "../../state/state-files.ts";
 import type { StatePaths } from "../../state/state-paths.ts";
-import { applyTemporaryConfigOverrides, type TemporaryConfigOverrides } from "../temporary-overrides.ts";
+import {
+  applyTemporaryConfigOverrides,
+  type TemporaryConfigOverrides,
+} from "../shared/node-config/temporary-overrides.ts";
 import {
   buildConfigWithRoleReset,
   buildUpdatedWorkingConfig,
@@ -23,7 +26,7 @@ import {
   listPendingConfChanges,
   buildWorkingConfigTemplate,
   type WorkingConfig,
-} from "../working-config.ts";
+} from "../shared/node-config/working-config.ts";
 import { ensureLogDir } from "../../state/log-files.ts";
 
 /** The topology, paths and passwords needed to manage a local node's configuration file. */

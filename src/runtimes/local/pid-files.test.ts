@@ -6,7 +6,11 @@ import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
 import { PROXY_ID } from "../../config/settings/proxy-settings.ts";
 import { getOwnProcessIdentity } from "../../state/process-identity.ts";
 import { getStatePaths, type StatePaths } from "../../state/state-paths.ts";
-import { clearRestartState, readRestartState, readDesiredState } from "../host/supervisor-records.ts";
+import {
+  clearRestartState,
+  readRestartState,
+  readDesiredState,
+} from "../control-plane/supervisor/supervisor-records.ts";
 import { findLiveProcess, listNodesWithPidFile, getLocalProcessStatus } from "./pid-files.ts";
 
 const { topology } = buildDefaultCluster();

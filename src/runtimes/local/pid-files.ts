@@ -4,9 +4,9 @@ import type { NodeId } from "../../config/topology.ts";
 import { PROXY_ID } from "../../config/settings/proxy-settings.ts";
 import { readText } from "../../state/state-files.ts";
 import { isProcessAlive, type ProcessIdentity } from "../../state/process-identity.ts";
-import { isProcessOfOriginalCluster } from "../host/other-clusters.ts";
+import { isProcessOfOriginalCluster } from "../control-plane/other-clusters.ts";
 import type { StatePaths } from "../../state/state-paths.ts";
-import { getCrashLoopStatus, type RestartState } from "../host/supervisor-records.ts";
+import { getCrashLoopStatus, type RestartState } from "../control-plane/supervisor/supervisor-records.ts";
 import type { Clock } from "../../base/clock.ts";
 import { getErrorCode, VedetteError } from "../../base/errors.ts";
 

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { VedetteError } from "../../base/errors.ts";
 import { tryAcquireLock, isLockAcquired, type FileLock } from "../../state/file-locks.ts";
 import { createPrivateDir } from "../../state/state-files.ts";
-import { probeListen } from "../host/port-probes.ts";
+import { probeListen } from "../control-plane/processes/port-probes.ts";
 
 /** A reserved block of consecutive ports on 127.0.0.1. */
 export interface PortBlock {

@@ -15,13 +15,20 @@ import { replaceFile, replaceFileIfChanged, readText } from "../../state/state-f
 import { readStateDirMarker } from "../../state/state-marker.ts";
 import type { StatePaths } from "../../state/state-paths.ts";
 import { EXTERNAL_MASTER_RECORD } from "../../state/state-records.ts";
-import type { Secrets } from "../credentials.ts";
-import { withPendingMigrationCache, startRecoveryProcess } from "../host/access-migration-helpers.ts";
-import { explainProxyBindMigrationBlocker } from "../host/address-changes.ts";
-import { requireRedisBinaries, getEnvWithBinariesPath, type RedisBinaries } from "../host/binaries.ts";
-import { getServerEnv } from "../host/child-environment.ts";
-import { spawnLogged, describeProcessExit } from "../host/detached-process.ts";
-import { readStandaloneScript } from "../host/package-files.ts";
+import type { Secrets } from "../interface/credentials.ts";
+import {
+  withPendingMigrationCache,
+  startRecoveryProcess,
+} from "../control-plane/access-migration-helpers.ts";
+import { explainProxyBindMigrationBlocker } from "../control-plane/address-changes.ts";
+import {
+  requireRedisBinaries,
+  getEnvWithBinariesPath,
+  type RedisBinaries,
+} from "../control-plane/processes/binaries.ts";
+import { getServerEnv } from "../control-plane/processes/child-environment.ts";
+import { spawnLogged, describeProcessExit } from "../control-plane/processes/detached-process.ts";
+import { readStandaloneScript } from "../control-plane/package-files.ts";
 import type { RuntimeAccessMigrator } from "../runtime.ts";
 import { LocalWorkingConfig, type WorkingConfigContext } from "./local-working-copy.ts";
 import { removeCopiedPidFile, findLiveProcess } from "./pid-files.ts";

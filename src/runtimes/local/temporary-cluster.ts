@@ -7,9 +7,9 @@ import { listAuxServices } from "../../config/aux-services.ts";
 import { removeTree } from "../../state/state-files.ts";
 import type { PortBlock } from "./port-reservation.ts";
 import { VedetteError } from "../../base/errors.ts";
-import { getServerEnv } from "../host/child-environment.ts";
-import { spawnDetached } from "../host/detached-process.ts";
-import { resolvePackageFile } from "../host/package-files.ts";
+import { getServerEnv } from "../control-plane/processes/child-environment.ts";
+import { spawnDetached } from "../control-plane/processes/detached-process.ts";
+import { resolvePackageFile } from "../control-plane/package-files.ts";
 import type { StatePaths } from "../../state/state-paths.ts";
 import type { SupervisableRuntime } from "../runtime.ts";
 

@@ -1,7 +1,7 @@
 import type { RedisStatus, Snapshot } from "../../cluster/snapshot.ts";
 import { queryNode, appendHistory, type ObservingContext } from "../../engine/context.ts";
 import type { ConnectionPool } from "../../redis/connection-pool.ts";
-import { DENY_SCRIPTING_RULE } from "../../runtimes/temporary-overrides.ts";
+import { DENY_SCRIPTING_RULE } from "../../runtimes/shared/node-config/temporary-overrides.ts";
 import { SCRIPTS_DISABLED_RECORD } from "../../state/state-records.ts";
 import type { NodeId } from "../../config/topology.ts";
 import { addApplicationAclRule } from "../live-config.ts";

@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
 import type { RedisStatus, Snapshot } from "../../cluster/snapshot.ts";
 import type { Context } from "../../engine/context.ts";
-import type { ProcessUsage } from "../../runtimes/node-host.ts";
+import type { ProcessUsage } from "../../runtimes/interface/node-host.ts";
 import { StuckNodeKiller } from "./stuck-node-killer.ts";
 import { runTasks } from "../../../test/support/supervisor-tasks.ts";
 

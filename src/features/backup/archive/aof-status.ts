@@ -11,7 +11,7 @@ import {
   getServerInfo,
   type ParsedInfo,
 } from "../../../redis/info.ts";
-import type { DataFile } from "../../../runtimes/node-data.ts";
+import type { DataFile } from "../../../runtimes/interface/node-data.ts";
 import type { AofArchivePosition } from "../../../state/state-records.ts";
 import type { ArchiveChain } from "./archive-chain.ts";
 

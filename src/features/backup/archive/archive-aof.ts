@@ -1,6 +1,6 @@
 import { describeError, VedetteError } from "../../../base/errors.ts";
 import type { RedisNode } from "../../../config/topology.ts";
-import { getTaskHardLinkDir } from "../../../runtimes/node-data.ts";
+import { getTaskHardLinkDir } from "../../../runtimes/interface/node-data.ts";
 import { loadBackupOwnerIdentity, getClusterBackupOrigin } from "../catalog/backup-ownership.ts";
 import { chooseBackupSourceNode } from "../backup-source.ts";
 import { isStoreUnreachableError } from "../store/s3/s3-errors.ts";

@@ -1,7 +1,7 @@
 import { join, dirname } from "node:path";
 import { createReadStream } from "node:fs";
 import type { Readable } from "node:stream";
-import { getTaskHardLinkDir } from "../../../runtimes/node-data.ts";
+import { getTaskHardLinkDir } from "../../../runtimes/interface/node-data.ts";
 import type { BackupOrigin } from "../../../state/backup-origin.ts";
 import { VedetteError, getErrorCode } from "../../../base/errors.ts";
 import { isStoreNameTaken, type BackupStore } from "../store/backup-store.ts";
@@ -28,7 +28,7 @@ import type { Snapshot } from "../../../cluster/snapshot.ts";
 import type { RedisNode } from "../../../config/topology.ts";
 import { formatTimestampedId } from "../backup-manifest.ts";
 import { parseRdbCreationTime, isRdbCheckOk } from "../verification/verify-rdb.ts";
-import { withPrivateTempDir } from "../../../runtimes/work-dir.ts";
+import { withPrivateTempDir } from "../../../runtimes/shared/node-data/work-dir.ts";
 import { runBinary } from "../../../engine/run-binary.ts";
 import { ChecksumStream, pipeWithCleanup } from "../encoding/checksum-stream.ts";
 import { encodeBackupStream, getEncodingSuffix } from "../encoding/backup-encoding.ts";

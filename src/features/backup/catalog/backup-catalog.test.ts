@@ -7,7 +7,7 @@ import { createManifestFixture } from "../../../../test/support/backup-manifest.
 import { buildDefaultCluster } from "../../../../test/support/cluster-builder.ts";
 import { VedetteError } from "../../../base/errors.ts";
 import type { BackupOrigin } from "../../../state/backup-origin.ts";
-import { NO_SECRETS } from "../../../runtimes/credentials.ts";
+import { NO_SECRETS } from "../../../runtimes/interface/credentials.ts";
 import { createContext } from "../../../engine/context.ts";
 import type { BackupManifest } from "../backup-manifest.ts";
 import { DirectoryBackupStore } from "../store/directory-store.ts";

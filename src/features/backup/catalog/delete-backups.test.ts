@@ -8,7 +8,7 @@ import { buildDefaultCluster } from "../../../../test/support/cluster-builder.ts
 import { createMemoryStore } from "../../../../test/support/memory-store.ts";
 import { VedetteError } from "../../../base/errors.ts";
 import type { Runtime } from "../../../runtimes/runtime.ts";
-import { NO_SECRETS } from "../../../runtimes/credentials.ts";
+import { NO_SECRETS } from "../../../runtimes/interface/credentials.ts";
 import { createContext } from "../../../engine/context.ts";
 import { DirectoryBackupStore } from "../store/directory-store.ts";
 import { assertBackupsDeleted, deleteBackups } from "./delete-backups.ts";

@@ -2,7 +2,7 @@ import { expect, it } from "vitest";
 import { buildDefaultCluster } from "../../../../test/support/cluster-builder.ts";
 import { createFakeRuntime } from "../../../../test/support/fake-runtime.ts";
 import { createContext } from "../../../engine/context.ts";
-import { NO_SECRETS } from "../../../runtimes/credentials.ts";
+import { NO_SECRETS } from "../../../runtimes/interface/credentials.ts";
 import { assertDataSetFits } from "./assert-capacity.ts";
 
 it("refuses if a disk cannot be measured, unless the capacity check is overridden", async () => {

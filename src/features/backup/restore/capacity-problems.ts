@@ -1,7 +1,7 @@
 import prettyBytes from "pretty-bytes";
 import { formatList } from "../../../cluster/cluster-view.ts";
 import { describeFreeMemory, type FreeMemory } from "../../../base/free-memory.ts";
-import type { DataDiskUsage } from "../../../runtimes/node-data.ts";
+import type { DataDiskUsage } from "../../../runtimes/interface/node-data.ts";
 import { getMaxMemory, type NodeId, type RedisNode } from "../../../config/topology.ts";
 import { getDatabaseCount } from "./load-settings.ts";
 

@@ -1,5 +1,5 @@
 import { basename } from "node:path";
-import type { FileSizes, FileToInstall } from "../../../runtimes/node-data.ts";
+import type { FileSizes, FileToInstall } from "../../../runtimes/interface/node-data.ts";
 import type { ConfLine } from "../../../config/conf-parser.ts";
 import type { RedisNode } from "../../../config/topology.ts";
 

@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
 import { createClusterBuilder } from "../../../../test/support/cluster-builder.ts";
-import type { ClusterOnDiskState } from "../../../runtimes/node-records.ts";
+import type { ClusterOnDiskState } from "../../../runtimes/interface/node-records.ts";
 import { describeStep, type Step } from "../../../engine/steps.ts";
 import { parseRedisConf } from "../../../config/conf-parser.ts";
 import { planRdbInstallFiles, getStartupDataPath, selectLoadedFiles } from "./data-files.ts";

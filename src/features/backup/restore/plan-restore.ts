@@ -1,5 +1,5 @@
 import type { Snapshot } from "../../../cluster/snapshot.ts";
-import type { ClusterOnDiskState } from "../../../runtimes/node-records.ts";
+import type { ClusterOnDiskState } from "../../../runtimes/interface/node-records.ts";
 import { listAllNodes, type NodeId, type RedisNode, type Topology } from "../../../config/topology.ts";
 import { createStopStep } from "../../../engine/common-steps.ts";
 import type { Step } from "../../../engine/steps.ts";

@@ -5,8 +5,8 @@ import { findNodeByAddress, type NodeId, type RedisNode, type Topology } from ".
 import { SLOW_QUERY_TIMEOUT_MS, withNodeConnection, type Context } from "../../../engine/context.ts";
 import { observeCluster } from "../../../engine/observe-cluster.ts";
 import { queryInfo } from "../../../redis/connection.ts";
-import type { FileSizes } from "../../../runtimes/node-data.ts";
-import type { ClusterOnDiskState } from "../../../runtimes/node-records.ts";
+import type { FileSizes } from "../../../runtimes/interface/node-data.ts";
+import type { ClusterOnDiskState } from "../../../runtimes/interface/node-records.ts";
 import type { PreviousData, RestoreRecord } from "../../../state/restore-record.ts";
 import { chooseInitialMaster, isInitialMasterRefusal } from "../../lifecycle/initial-master.ts";
 import { sumKeyCounts } from "../backup-manifest.ts";

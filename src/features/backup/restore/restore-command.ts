@@ -3,7 +3,7 @@ import prettyMs from "pretty-ms";
 import { UsageError } from "../../../base/errors.ts";
 import { formatBytes } from "../../../base/units.ts";
 import { withTaskLock, type Context } from "../../../engine/context.ts";
-import { withPrivateTempDir } from "../../../runtimes/work-dir.ts";
+import { withPrivateTempDir } from "../../../runtimes/shared/node-data/work-dir.ts";
 import type { Colors } from "../../../terminal/colors.ts";
 import type { Invocation } from "../../../terminal/command.ts";
 import { createInterruptAbortSignal, type Io } from "../../../terminal/io.ts";

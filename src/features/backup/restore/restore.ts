@@ -4,7 +4,7 @@ import type { Snapshot } from "../../../cluster/snapshot.ts";
 import type { KeyCountBaseline } from "../../../cluster/maintenance-status.ts";
 import { describeError, createRefusalError, UsageError, VedetteError } from "../../../base/errors.ts";
 import { getKeyspaceInfo } from "../../../redis/info.ts";
-import type { ClusterOnDiskState } from "../../../runtimes/node-records.ts";
+import type { ClusterOnDiskState } from "../../../runtimes/interface/node-records.ts";
 import { isRestoreComplete, RESTORE_RECORD, type RestoreRecord } from "../../../state/restore-record.ts";
 import type { Lease } from "../../../state/cluster-store.ts";
 import type { NodeId, RedisNode } from "../../../config/topology.ts";

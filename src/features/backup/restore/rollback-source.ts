@@ -1,5 +1,5 @@
 import type { NodeId } from "../../../config/topology.ts";
-import type { FileSizes } from "../../../runtimes/node-data.ts";
+import type { FileSizes } from "../../../runtimes/interface/node-data.ts";
 import type { PreviousData, RestoreRecord } from "../../../state/restore-record.ts";
 
 /** The node whose copy of the previous data a rollback loads. */

@@ -1,6 +1,6 @@
 import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
-import type { BackupFileCopy, HostBackupFiles } from "../../../runtimes/backup-hosts.ts";
+import type { BackupFileCopy, HostBackupFiles } from "../../../runtimes/interface/backup-hosts.ts";
 import { requireStoreFileName } from "./backup-store.ts";
 import { DirectoryBackupStore } from "./directory-store.ts";
 import { statRegularFile } from "./regular-file.ts";

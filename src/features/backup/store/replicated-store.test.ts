@@ -12,7 +12,7 @@ import { join } from "node:path";
 import { Readable } from "node:stream";
 import { text } from "node:stream/consumers";
 import { afterEach, beforeEach, expect, it } from "vitest";
-import type { HostBackupFiles } from "../../../runtimes/backup-hosts.ts";
+import type { HostBackupFiles } from "../../../runtimes/interface/backup-hosts.ts";
 import { createHostBackupFiles } from "./host-backup-files.ts";
 import { ReplicatedBackupStore } from "./replicated-store.ts";
 

@@ -2,7 +2,7 @@ import { PassThrough, type Readable } from "node:stream";
 import prettyBytes from "pretty-bytes";
 import { describeError, VedetteError } from "../../../base/errors.ts";
 import { tryParseJson } from "../../../base/file-reads.ts";
-import type { BackupFileCopy, BackupHost } from "../../../runtimes/backup-hosts.ts";
+import type { BackupFileCopy, BackupHost } from "../../../runtimes/interface/backup-hosts.ts";
 import {
   RESERVED_DISK_BYTES,
   type BackupFileDeleteOutcome,

@@ -16,8 +16,8 @@ import {
 } from "../../../redis/command-table.ts";
 import { connect, type RedisConnection } from "../../../redis/connection.ts";
 import { formatConfLine } from "../../../render/redis/conf-syntax.ts";
-import { describeExitReason } from "../../../runtimes/logs/log-errors.ts";
-import { parseLogLine } from "../../../runtimes/logs/log-lines.ts";
+import { describeExitReason } from "../../../runtimes/shared/logs/log-errors.ts";
+import { parseLogLine } from "../../../runtimes/shared/logs/log-lines.ts";
 import type { BinaryInvocation } from "../../../runtimes/runtime.ts";
 import { selectSharedDataLoadingSettings } from "../restore/load-settings.ts";
 import { RUNTIME_TRAITS } from "../../../config/runtime-traits.ts";

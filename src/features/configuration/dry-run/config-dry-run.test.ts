@@ -1,4 +1,4 @@
-import { NO_SECRETS } from "../../../runtimes/credentials.ts";
+import { NO_SECRETS } from "../../../runtimes/interface/credentials.ts";
 import { expect, it } from "vitest";
 import { parseTopology } from "../../../config/load-topology.ts";
 import { findFailingSettings, type ConfigTestRunner } from "./config-dry-run.ts";

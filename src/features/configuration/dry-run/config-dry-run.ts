@@ -16,8 +16,8 @@ import { formatDisplayPath } from "../../../config/load-topology.ts";
 import { isSensitiveDirective } from "../../../config/reserved-directives.ts";
 import { listAllNodes, type Topology, type Directive } from "../../../config/topology.ts";
 import type { Context } from "../../../engine/context.ts";
-import type { AcceptedPasswords } from "../../../runtimes/credentials.ts";
-import type { ConfigValidationSandbox } from "../../../runtimes/validation-sandbox.ts";
+import type { AcceptedPasswords } from "../../../runtimes/interface/credentials.ts";
+import type { ConfigValidationSandbox } from "../../../runtimes/interface/validation-sandbox.ts";
 import { checkAnnouncedNames } from "./announced-names.ts";
 import {
   CONFIG_FAILURE_KINDS,

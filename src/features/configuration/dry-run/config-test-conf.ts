@@ -1,9 +1,9 @@
-import type { AcceptedPasswords } from "../../../runtimes/credentials.ts";
+import type { AcceptedPasswords } from "../../../runtimes/interface/credentials.ts";
 import { formatConfLine } from "../../../render/redis/conf-syntax.ts";
 import type { ConfLine } from "../../../config/conf-parser.ts";
 import { listRedisConfLines } from "../../../render/redis/redis-conf.ts";
 import { listSentinelConfLines } from "../../../render/redis/sentinel-conf.ts";
-import { renderAuthLines } from "../../../runtimes/auth-config.ts";
+import { renderAuthLines } from "../../../runtimes/shared/node-config/auth-config.ts";
 import type { ClusterNode, Directive, Topology } from "../../../config/topology.ts";
 
 /**

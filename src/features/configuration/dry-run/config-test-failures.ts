@@ -1,5 +1,5 @@
-import { findLoggedExitReason, type LoggedExitReason } from "../../../runtimes/logs/log-errors.ts";
-import { parseLogLine } from "../../../runtimes/logs/log-lines.ts";
+import { findLoggedExitReason, type LoggedExitReason } from "../../../runtimes/shared/logs/log-errors.ts";
+import { parseLogLine } from "../../../runtimes/shared/logs/log-lines.ts";
 import { listImpairedFeatures } from "./required-commands.ts";
 import { CONFIG_PARSE_END_MARKER } from "./config-test-conf.ts";
 

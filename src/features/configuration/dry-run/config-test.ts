@@ -1,4 +1,4 @@
-import type { AcceptedPasswords } from "../../../runtimes/credentials.ts";
+import type { AcceptedPasswords } from "../../../runtimes/interface/credentials.ts";
 import { formatConfLine } from "../../../render/redis/conf-syntax.ts";
 import type { ConfLine } from "../../../config/conf-parser.ts";
 import {

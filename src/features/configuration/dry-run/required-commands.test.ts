@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { Redis } from "ioredis";
 import { expect, it } from "vitest";
-import { NO_SECRETS } from "../../../runtimes/credentials.ts";
+import { NO_SECRETS } from "../../../runtimes/interface/credentials.ts";
 import { parseTopology } from "../../../config/load-topology.ts";
 import { listImpairedFeatures } from "./required-commands.ts";
 import { renderConfigTestFiles, listConfigTests } from "./config-test.ts";

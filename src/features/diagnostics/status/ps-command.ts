@@ -1,6 +1,6 @@
 import { formatBytes } from "../../../base/units.ts";
-import { inspectAuxServices } from "../../../runtimes/aux-service-host.ts";
-import type { HostInspector } from "../../../runtimes/host-inspector.ts";
+import { inspectAuxServices } from "../../../runtimes/interface/aux-service-host.ts";
+import type { HostInspector } from "../../../runtimes/interface/host-inspector.ts";
 import { getProcessUsage } from "../../../runtimes/local/process-usage.ts";
 import type { Colors } from "../../../terminal/colors.ts";
 import type { Invocation } from "../../../terminal/command.ts";

@@ -4,8 +4,8 @@ import { isPlainRelativePath } from "../../../base/paths.ts";
 import type { NodeProcess, Snapshot } from "../../../cluster/snapshot.ts";
 import type { Topology } from "../../../config/topology.ts";
 import type { Context } from "../../../engine/context.ts";
-import type { Secrets } from "../../../runtimes/credentials.ts";
-import type { HostInspector, HostSupportFiles } from "../../../runtimes/host-inspector.ts";
+import type { Secrets } from "../../../runtimes/interface/credentials.ts";
+import type { HostInspector, HostSupportFiles } from "../../../runtimes/interface/host-inspector.ts";
 import {
   collectOrReportMissing,
   createJsonBundleFile,

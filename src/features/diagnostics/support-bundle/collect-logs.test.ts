@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { buildDefaultCluster } from "../../../../test/support/cluster-builder.ts";
-import { NO_SECRETS } from "../../../runtimes/credentials.ts";
+import { NO_SECRETS } from "../../../runtimes/interface/credentials.ts";
 import { createContext } from "../../../engine/context.ts";
 import { collectLogFile, sanitizeLog } from "./collect-logs.ts";
 import { createFakeRuntime } from "../../../../test/support/fake-runtime.ts";

@@ -3,7 +3,7 @@ import { getErrorCode } from "../../../base/errors.ts";
 import { findNode, type NodeId } from "../../../config/topology.ts";
 import { inferTimeZoneShiftMs } from "../../history/cluster-logs.ts";
 import type { Context } from "../../../engine/context.ts";
-import { decodeJsonLogLine, parseLogLine } from "../../../runtimes/logs/log-lines.ts";
+import { decodeJsonLogLine, parseLogLine } from "../../../runtimes/shared/logs/log-lines.ts";
 import {
   toMissingBundleFileResult,
   toCollectedBundleFiles,

@@ -3,7 +3,7 @@ import { readdirSync, readFileSync } from "node:fs";
 import { homedir } from "node:os";
 import { join } from "node:path";
 import { getErrorCode, describeError } from "../../../base/errors.ts";
-import type { Secrets } from "../../../runtimes/credentials.ts";
+import type { Secrets } from "../../../runtimes/interface/credentials.ts";
 import type { Topology } from "../../../config/topology.ts";
 import { AGENT_KEY_FILE } from "../../../config/settings/host-settings.ts";
 import { getSecretFilePath } from "../../../config/settings/security-settings.ts";

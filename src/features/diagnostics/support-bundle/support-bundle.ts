@@ -22,7 +22,7 @@ import {
 import { isShortSecret, createRedactor } from "./redact.ts";
 import type { Snapshot } from "../../../cluster/snapshot.ts";
 import { listAllNodes, type ResolvedTopology } from "../../../config/topology.ts";
-import { listLogSources, type LogSource } from "../../../runtimes/logs/log-sources.ts";
+import { listLogSources, type LogSource } from "../../../runtimes/shared/logs/log-sources.ts";
 import { collectClusterHostFiles } from "./collect-cluster-hosts.ts";
 import { collectDoctorFiles, collectHistoryFile, collectStatusFiles } from "./collect-cluster.ts";
 import { collectLogFile } from "./collect-logs.ts";

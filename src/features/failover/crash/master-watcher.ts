@@ -19,7 +19,7 @@ import {
   type FastFailoverDecision,
   type MasterProcessExit,
 } from "./fast-failover-decision.ts";
-import type { RestartHolds } from "../../../runtimes/node-host.ts";
+import type { RestartHolds } from "../../../runtimes/interface/node-host.ts";
 
 /**
  * The result of reacting to a master's exit: the promotion, or the reason why the failover was left to

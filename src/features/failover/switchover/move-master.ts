@@ -9,7 +9,7 @@ import { connect } from "../../../redis/connection.ts";
 import {
   PING_PERIOD_DIRECTIVE,
   SWITCHOVER_PING_PERIOD_SECONDS,
-} from "../../../runtimes/temporary-overrides.ts";
+} from "../../../runtimes/shared/node-config/temporary-overrides.ts";
 import {
   resolveConnectTarget,
   findNode,

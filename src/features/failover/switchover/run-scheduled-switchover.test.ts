@@ -9,7 +9,7 @@ import type { SwitchoverSchedule } from "../../../cluster/maintenance-status.ts"
 import type { Snapshot } from "../../../cluster/snapshot.ts";
 import { SWITCHOVER_GRACE_MS } from "../../../cluster/switchover-schedule.ts";
 import { createContext } from "../../../engine/context.ts";
-import { NO_SECRETS } from "../../../runtimes/credentials.ts";
+import { NO_SECRETS } from "../../../runtimes/interface/credentials.ts";
 import { SWITCHOVER_SCHEDULE_RECORD } from "../../../state/state-records.ts";
 import type { SwitchoverPlan } from "./plan-switchover.ts";
 import { runSwitchoverIfDue, ScheduledSwitchoverLauncher } from "./run-scheduled-switchover.ts";

@@ -5,7 +5,7 @@ import type { NewerKeptFiles } from "../../../cluster/maintenance-status.ts";
 import type { Snapshot } from "../../../cluster/snapshot.ts";
 import type { NodeId } from "../../../config/topology.ts";
 import type { SupervisorTask } from "../../../engine/supervisor-task.ts";
-import { getTaskHardLinkDir, type DataFile } from "../../../runtimes/node-data.ts";
+import { getTaskHardLinkDir, type DataFile } from "../../../runtimes/interface/node-data.ts";
 import type { Runtime } from "../../../runtimes/runtime.ts";
 import { NEWER_KEPT_FILES_RECORD } from "../../../state/state-records.ts";
 import {

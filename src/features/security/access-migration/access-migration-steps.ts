@@ -12,7 +12,7 @@ import {
   describeAccessSettings,
   type LegacyAccess,
 } from "../../../state/legacy-access-record.ts";
-import { isAccessChange } from "../../../runtimes/access-settings.ts";
+import { isAccessChange } from "../../../runtimes/shared/node-config/access-settings.ts";
 import type { NodeId, RedisNode } from "../../../config/topology.ts";
 import {
   toContextForRunningNodes,

@@ -11,7 +11,10 @@ import {
   describeAccessSettings,
 } from "../../../state/legacy-access-record.ts";
 import { PASSWORD_ROTATION_RECORD } from "../../../state/rotation-record.ts";
-import { needsAccessMigration, type EffectiveAccess } from "../../../runtimes/access-settings.ts";
+import {
+  needsAccessMigration,
+  type EffectiveAccess,
+} from "../../../runtimes/shared/node-config/access-settings.ts";
 import { APPLY_BY_RESTART_ADVICE, RESTART_REQUIRED_MESSAGE } from "../../../config/drift-advice.ts";
 import type { ClusterNode, ServerEndpoint, Topology } from "../../../config/topology.ts";
 import { listDesiredAclUsers } from "./legacy-access-steps.ts";

@@ -1,6 +1,6 @@
 import { VedetteError } from "../../../base/errors.ts";
-import { renderAuthLines, formatPasswordHashRule } from "../../../runtimes/auth-config.ts";
-import { DENY_SCRIPTING_RULE } from "../../../runtimes/temporary-overrides.ts";
+import { renderAuthLines, formatPasswordHashRule } from "../../../runtimes/shared/node-config/auth-config.ts";
+import { DENY_SCRIPTING_RULE } from "../../../runtimes/shared/node-config/temporary-overrides.ts";
 import { SCRIPTS_DISABLED_RECORD } from "../../../state/state-records.ts";
 import {
   toClosingLegacyAccess,

@@ -8,7 +8,7 @@ import { createContext } from "../../../engine/context.ts";
 import { LegacyAddressRewriter } from "./port-forwarders.ts";
 import { LEGACY_ACCESS_CLIENTS_RECORD } from "../../../state/legacy-access-record.ts";
 import type { Runtime } from "../../../runtimes/runtime.ts";
-import { NO_SECRETS } from "../../../runtimes/credentials.ts";
+import { NO_SECRETS } from "../../../runtimes/interface/credentials.ts";
 import { parseTopology } from "../../../config/load-topology.ts";
 import { LegacyAccessTracker } from "./legacy-access-tasks.ts";
 import { runTasks } from "../../../../test/support/supervisor-tasks.ts";

@@ -39,7 +39,7 @@ import { NO_CREDENTIALS } from "../../../../redis/access.ts";
 import { withConnection } from "../../../../redis/connection.ts";
 import { RedisError } from "../../../../redis/redis-error.ts";
 import { parseSentinelMaster } from "../../../../redis/sentinel-replies.ts";
-import { collectHostDiagnostics } from "../../../../runtimes/kernel-settings.ts";
+import { collectHostDiagnostics } from "../../../../runtimes/shared/os/kernel-settings.ts";
 import { collectBackupDiagnostics } from "../../../backup/backup-diagnostics.ts";
 import { SYSTEM_UNIT_DIR, getUserUnitDir } from "../../../lifecycle/systemd-service.ts";
 import {

@@ -19,7 +19,7 @@ import {
   parseAclUsers,
 } from "../../../../engine/parse-diagnostics.ts";
 import type { RedisConnection } from "../../../../redis/connection.ts";
-import { listTopologyAclUsers } from "../../../../runtimes/auth-config.ts";
+import { listTopologyAclUsers } from "../../../../runtimes/shared/node-config/auth-config.ts";
 import { openLogs } from "../../../history/cluster-logs.ts";
 import { findBigKeys } from "../../../monitoring/key-sample.ts";
 import { allowsAdminCommands, findExcessAclPermissions, type AclCategories } from "../acl-excess.ts";

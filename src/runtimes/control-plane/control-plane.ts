@@ -1,0 +1,392 @@
+import { readFileSync, existsSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { systemClock, type Clock } from "../../base/clock.ts";
+import { UsageError, VedetteError } from "../../base/errors.ts";
+import type { OperationKind, SupervisorStatus } from "../../cluster/snapshot.ts";
+import { parseRedisConf } from "../../config/conf-parser.ts";
+import {
+  PARTIAL_ACCESS_MIGRATION_MESSAGE,
+  RESTART_REQUIRED_MESSAGE,
+  getAddressOrAccessDriftAdvice,
+} from "../../config/drift-advice.ts";
+import {
+  CLIENT_CERT_MODES,
+  getTlsFiles,
+  type TlsFiles,
+  type TlsSettings,
+} from "../../config/settings/security-settings.ts";
+import {
+  findNode,
+  isOnLocalHost,
+  listAllNodes,
+  type ClusterNode,
+  type NodeId,
+  type RedisNode,
+  type Topology,
+} from "../../config/topology.ts";
+import { TLS_AUTH_CLIENTS_VALUES } from "../../render/redis/conf-layout.ts";
+import type { OwnBackupOrigin } from "../../state/backup-origin.ts";
+import type { ClusterStore, Lease, LeaseWaitOptions } from "../../state/cluster-store.ts";
+import { ACCESS_MIGRATION_RECORD } from "../../state/legacy-access-record.ts";
+import { readText } from "../../state/state-files.ts";
+import {
+  assertStateDirUsable,
+  findAbandonedStateDir,
+  listChangedAddresses,
+  describeSecurityDrift,
+  getBackupOrigin,
+  readStateDirMarker,
+  writeStateDirMarker,
+  type StateDirMarker,
+} from "../../state/state-marker.ts";
+import { getStatePaths, type StatePaths } from "../../state/state-paths.ts";
+import { FAILOVER_PAUSE_RECORD } from "../../state/state-records.ts";
+import { type EffectiveAccess, findVedetteCredentials } from "../shared/node-config/access-settings.ts";
+import type { NodeAddress } from "../shared/node-config/address-rewrite.ts";
+import type { Secrets } from "../interface/credentials.ts";
+import type { NodeDataFileManager } from "../interface/node-data.ts";
+import type { EffectiveConfigReader, NodeObserver } from "../interface/node-host.ts";
+import { parsePersistenceMode } from "../shared/node-data/orphaned-data.ts";
+import { isAppendingToAof, findServerPid } from "../shared/os/process-progress.ts";
+import type {
+  CertificateManager,
+  PasswordRotator,
+  StateDirectoryBinding,
+  SupervisorControl,
+} from "../runtime.ts";
+import { listRestartOnlyAddressChanges } from "./address-changes.ts";
+import { ensureCertificates, readCertificates } from "./secrets/certificate-files.ts";
+import { getHelperProcessEnv } from "./processes/child-environment.ts";
+import { loadClientTls, getTrustedServerUids } from "./secrets/cluster-secrets.ts";
+import { spawnLogged } from "./processes/detached-process.ts";
+import { FileClusterStore, readStateRecord } from "./file-store.ts";
+import { applyLogDirSettings, assertLogDirUsable } from "./log-directory.ts";
+import { resolvePackageFile } from "./package-files.ts";
+import {
+  promoteNextPasswordFiles,
+  deletePreviousPasswordFiles,
+  createNextPasswordFiles,
+  getManagedPasswordFile,
+} from "./secrets/password-rotation-files.ts";
+import {
+  getSupervisorHangTime,
+  killHungSupervisorProcess,
+  killSupervisorProcess,
+  startSupervisorProcess,
+  getSupervisorLock,
+  stopSupervisorProcess,
+} from "./supervisor/supervisor-process.ts";
+import {
+  updateDesiredState,
+  readRestartState,
+  SUPERVISOR_OWN_PROBLEMS_KEY,
+} from "./supervisor/supervisor-records.ts";
+
+// The parts of a runtime that work on the host where commands run, regardless of where the nodes run.
+
+/** A cluster's settings and its state directory, from which the parts of a runtime are created. */
+export interface ControlHostState {
+  readonly topology: Topology;
+  readonly secrets: Secrets;
+  readonly paths: StatePaths;
+  readonly store: ClusterStore;
+  readonly clock: Clock;
+}
+
+/** Rewrites the saved state of the stopped nodes with each other's current addresses. */
+export type NodeAddressUpdater = (previousAddresses: readonly NodeAddress[]) => Promise<void>;
+
+/** Opens a cluster's state directory with a file-based store. Throws if the directory is not usable. */
+export function openControlHostState(
+  topology: Topology,
+  secrets: Secrets,
+  clock: Clock = systemClock,
+): ControlHostState {
+  const paths = getStatePaths(topology);
+  assertStateDirUsable(topology, paths);
+  return { topology, secrets, paths, clock, store: new FileClusterStore(topology, paths, clock) };
+}
+
+/**
+ * Creates the part that checks the state directory's marker against the topology.
+ * @param updateAddresses null if `bind` does not need to update the nodes' saved state
+ */
+export function createStateDirectoryBinding(
+  host: ControlHostState,
+  nodes: NodeObserver,
+  updateAddresses: NodeAddressUpdater | null,
+): StateDirectoryBinding {
+  const { topology, paths, store } = host;
+
+  async function describeAddressDrift(): Promise<string | null> {
+    const migration = await store.read(ACCESS_MIGRATION_RECORD);
+    if (migration !== null && (await nodes.inspect()).some(({ pid }) => pid !== null))
+      return PARTIAL_ACCESS_MIGRATION_MESSAGE;
+    // On plain hosts, each host checks only its own nodes: a peer with a new address may have been replaced.
+    const ownNodes = listAllNodes(topology).filter((node) => isOnLocalHost(topology, node));
+    const restartOnly = listRestartOnlyAddressChanges(topology, readStateDirMarker(paths), ownNodes);
+    const moved = restartOnly.length > 0 ? restartOnly : listChangedAddresses(topology, paths, ownNodes);
+    const security = describeSecurityDrift(topology, paths);
+    if (moved.length === 0 && security === null) return null;
+    if ((await nodes.inspect()).every(({ pid, state }) => pid === null && state !== "unknown")) return null;
+    const [first, ...others] = moved;
+    if (first === undefined) return security;
+    const more = others.length === 0 ? "" : `, ${others.length} more`;
+    const drift = `the addresses in vedette.yaml have changed (${first}${more}), but the cluster is still running with the old addresses`;
+    return restartOnly.length > 0 ? `${drift}; ${RESTART_REQUIRED_MESSAGE}` : drift;
+  }
+
+  async function assertNoAddressDrift(action: string): Promise<void> {
+    const drift = await describeAddressDrift();
+    if (drift === null) return;
+    throw new UsageError(`${action} (cluster ${topology.name}): ${drift}`, {
+      next: getAddressOrAccessDriftAdvice(drift),
+    });
+  }
+
+  return {
+    describeAddressDrift,
+    assertLogDirUsable: () => assertLogDirUsable(topology.logs, paths),
+
+    wasStarted(): boolean {
+      return readStateDirMarker(paths) !== null;
+    },
+
+    async bind(): Promise<void> {
+      const previousDir = findAbandonedStateDir(topology, paths);
+      if (previousDir !== null) {
+        throw new UsageError(`opening ${paths.root}: the cluster's state and data are in ${previousDir}`, {
+          next: "stop the cluster if it is running and move that directory to the new path (mv), or revert the change to stateDir",
+        });
+      }
+      if (listChangedAddresses(topology, paths).length > 0)
+        await assertNoAddressDrift("opening the state directory");
+      await applyConfiguredNodeAddresses(host, updateAddresses);
+      applyLogDirSettings(topology.logs, paths);
+    },
+
+    async getOrigin(): Promise<OwnBackupOrigin | null> {
+      return getBackupOrigin(topology, paths);
+    },
+
+    async acquireLease(name: string, kind: OperationKind, wait?: LeaseWaitOptions): Promise<Lease> {
+      // A stop acts on processes, so their addresses do not matter.
+      if (kind !== "stop" && kind !== "access-migration") await assertNoAddressDrift(`starting ${name}`);
+      return store.acquireLease(name, kind, wait);
+    },
+  };
+}
+
+/** Makes the configured addresses effective: updates the nodes' saved state and the state marker. */
+export async function applyConfiguredNodeAddresses(
+  { topology, paths }: ControlHostState,
+  updateAddresses: NodeAddressUpdater | null,
+): Promise<void> {
+  if (updateAddresses !== null && listChangedAddresses(topology, paths).length > 0)
+    await updateAddresses(readRecordedNodeAddresses(paths));
+  writeStateDirMarker(topology, paths);
+}
+
+/** Returns the node addresses from the last `up`. */
+export function readRecordedNodeAddresses(paths: StatePaths): NodeAddress[] {
+  return readStateDirMarker(paths)?.nodes ?? [];
+}
+
+/** Creates the part that reads the effective settings from the nodes' own configuration files. */
+export function createEffectiveConfigReader(
+  host: ControlHostState,
+  nodes: NodeObserver,
+  data: Pick<NodeDataFileManager, "readConfig">,
+): EffectiveConfigReader {
+  const { topology } = host;
+  return {
+    async getAccess(nodeId?: NodeId): Promise<EffectiveAccess | null> {
+      const running = await nodes.inspect();
+      const node = topology.redis.nodes.find(
+        ({ id }) =>
+          (nodeId === undefined || nodeId === id) &&
+          running.some((each) => each.node === id && each.state === "running"),
+      );
+      return node === undefined ? null : readEffectiveAccess(host, await data.readConfig(node));
+    },
+
+    async persistsOnShutdown(id: NodeId): Promise<boolean> {
+      const pid = (await nodes.inspect()).find(({ node }) => node === id)?.pid ?? null;
+      const { aofName, hasSavePoints } = parsePersistenceMode(
+        (await data.readConfig(requireRedisNode(topology, id))) ?? "",
+      );
+      return aofName === null
+        ? hasSavePoints
+        : pid !== null && isAppendingToAof(findServerPid(pid) ?? pid, aofName);
+    },
+
+    async startsFromAof(id: NodeId): Promise<boolean> {
+      const node = requireRedisNode(topology, id);
+      const conf = await data.readConfig(node);
+      return conf === null ? node.appendOnly : parsePersistenceMode(conf).aofName !== null;
+    },
+  };
+}
+
+/**
+ * Returns the effective access settings, or null if the cluster was never started.
+ * @param conf the configuration file as a running node has rewritten it
+ */
+export function readEffectiveAccess(
+  { topology, paths }: ControlHostState,
+  conf: string | null,
+): EffectiveAccess | null {
+  const marker = readStateDirMarker(paths);
+  return marker === null ? null : readEffectiveAccessSettings(topology, paths, marker, conf ?? "");
+}
+
+/** Creates the part that runs the supervisor and the pause timer as detached processes on this host. */
+export function createSupervisorControl({
+  topology,
+  secrets,
+  paths,
+  clock,
+}: ControlHostState): SupervisorControl {
+  return {
+    async getStatus(): Promise<SupervisorStatus> {
+      const lock = getSupervisorLock(paths);
+      if (lock === null) return { running: false, pid: null, startedAt: null };
+      const hungSince = getSupervisorHangTime(paths, lock, clock.now());
+      if (hungSince !== null) return { running: false, pid: lock.pid, startedAt: lock.since, hungSince };
+      const unserved = readRestartState(paths)[SUPERVISOR_OWN_PROBLEMS_KEY]?.reason ?? null;
+      return { running: true, pid: lock.pid, startedAt: lock.since, metricsError: unserved };
+    },
+
+    start: async () => startSupervisorProcess(topology, secrets, paths),
+    stop: async (timeoutMs) => stopSupervisorProcess(paths, timeoutMs),
+    kill: async () => killSupervisorProcess(paths),
+    killIfHung: async () => killHungSupervisorProcess(paths, clock),
+    setDesiredState: async (desired) => updateDesiredState(paths, desired),
+    startPauseTimer: async () => startPauseTimer(topology, paths),
+  };
+}
+
+/** Creates the part that rotates the password files in the state directory. */
+export function createPasswordRotator({ topology }: ControlHostState): PasswordRotator {
+  return {
+    generateNext: async (users, given) => createNextPasswordFiles(topology, users, given),
+    activateNext: async (users) => promoteNextPasswordFiles(topology, users),
+    deletePrevious: async (users) => deletePreviousPasswordFiles(topology, users),
+  };
+}
+
+/** Creates the part that manages the certificate files on this host. */
+export function createCertificateManager({ topology, clock }: ControlHostState): CertificateManager {
+  return {
+    read: () => readCertificates(topology),
+    async renew(): Promise<void> {
+      await ensureCertificates(topology, clock.now(), { renew: true });
+    },
+  };
+}
+
+/** Returns the node with the given name. Throws if the topology has none. */
+export function requireNode(topology: Topology, id: NodeId): ClusterNode {
+  const node = findNode(topology, id);
+  if (node === null)
+    throw new VedetteError(`looking up node ${id}: cluster ${topology.name} has no node with that name`);
+  return node;
+}
+
+function requireRedisNode(topology: Topology, id: NodeId): RedisNode {
+  const node = requireNode(topology, id);
+  if (node.kind === "redis") return node;
+  throw new VedetteError(`accessing the data of ${id}: the node is a Sentinel and stores no data`);
+}
+
+/**
+ * Starts `assets/pause-timer.sh` detached from this process and its terminal.
+ *
+ * Passes the script as an argument, because a shell reads a script file incrementally and the package may be
+ * upgraded during a long pause.
+ */
+function startPauseTimer(topology: Topology, paths: StatePaths): void {
+  const record = readStateRecord(paths.root, FAILOVER_PAUSE_RECORD);
+  if (record === null) return;
+  const fileArgs = topology.file === null ? [] : ["-f", topology.file];
+  const resume = [
+    process.execPath,
+    resolvePackageFile("dist/vedette.js"),
+    "resume",
+    "--expired",
+    ...fileArgs,
+  ];
+  const script = readFileSync(resolvePackageFile("assets/pause-timer.sh"), "utf8");
+  const child = spawnLogged("sh", ["-c", script, "pause-timer", paths.pause, record.id, ...resume], {
+    cwd: topology.baseDir,
+    log: paths.log("pause"),
+    paths,
+    env: getHelperProcessEnv(),
+  });
+  child.on("error", () => {}); // `sh` is missing; the supervisor and every command also end an expired pause
+}
+
+/**
+ * Returns the node addresses, credentials and TLS settings that the running cluster uses, which may differ
+ * from `vedette.yaml`.
+ * @param conf the configuration file as a running node has rewritten it
+ */
+function readEffectiveAccessSettings(
+  topology: Topology,
+  paths: StatePaths,
+  marker: StateDirMarker,
+  conf: string,
+): EffectiveAccess {
+  const files = resolveTlsFiles(topology, marker);
+  const nodes = marker.nodes.map(({ id, host, port, connectAddress = { host, port } }) => {
+    return [id, { host, port, connectAddress }] as const;
+  });
+  const login = findVedetteCredentials(conf, listKnownPasswords(topology, paths));
+  const tls = files && loadClientTls(files).options;
+  const access = { ...login, tls, trustedUids: getTrustedServerUids(topology) };
+  return { nodes: new Map(nodes), access, tls: files && inferTlsSettings(topology, files, conf) };
+}
+
+/**
+ * Reconstructs the TLS settings that the cluster was started with, from Vedette's client certificate files
+ * and a node's configuration.
+ */
+function inferTlsSettings({ stateDir }: Topology, files: TlsFiles, conf: string): TlsSettings {
+  const authClients = parseRedisConf(conf).find(({ name }) => name === "tls-auth-clients")?.args[0];
+  const clients =
+    CLIENT_CERT_MODES.find((each) => TLS_AUTH_CLIENTS_VALUES[each] === authClients) ?? "required";
+  return {
+    clients,
+    providedFiles: files.cert === join(stateDir, "tls", "client.crt") ? null : files,
+    dir: dirname(files.cert),
+  };
+}
+
+/**
+ * Returns the TLS files recorded in the state marker. Falls back to the configured paths if none were
+ * recorded or the files moved with the state directory.
+ */
+function resolveTlsFiles(
+  { security: { tls } }: Topology,
+  { tls: recorded }: StateDirMarker,
+): TlsFiles | null {
+  if (recorded === null || (recorded !== undefined && existsSync(recorded.ca))) return recorded;
+  return tls && getTlsFiles(tls, "client");
+}
+
+/**
+ * Lists the candidate operator passwords. Includes those that nodes and containers were started with, because
+ * the password file may have been regenerated since.
+ */
+function listKnownPasswords(topology: Topology, paths: StatePaths): string[] {
+  const operatorFile = getManagedPasswordFile(topology, "operator");
+  const nodeSecretFiles = topology.redis.nodes.map(({ id }) => join(paths.redis(id), "secret"));
+  const files = [
+    operatorFile,
+    `${operatorFile}.previous`,
+    `${operatorFile}.next`,
+    ...nodeSecretFiles,
+    join(paths.root, "docker", "secret"),
+  ];
+  return files.flatMap((file) => readText(file)?.trim() ?? []);
+}

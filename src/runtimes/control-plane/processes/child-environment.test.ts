@@ -1,0 +1,26 @@
+import { afterEach, expect, it, vi } from "vitest";
+import { parseTopology } from "../../../config/load-topology.ts";
+import { usesExpiringS3Credentials, getServerEnv } from "./child-environment.ts";
+
+const parseBackupConfig = (backup: string) =>
+  parseTopology(`backup: { ${backup} }\n`, "/srv/vedette.yaml", "vedette.yaml").topology;
+const sessionEnv = { AWS_SESSION_TOKEN: "x" };
+
+it("reports expiring credentials only if the supervisor uses them for S3 backups", () => {
+  const nightly = parseBackupConfig('s3: { url: s3://bucket/redis }, schedule: "0 2 * * *"');
+  expect(usesExpiringS3Credentials(nightly, sessionEnv)).toBe(true);
+  expect(usesExpiringS3Credentials(nightly, { AWS_ACCESS_KEY_ID: "x" })).toBe(false);
+  expect(usesExpiringS3Credentials(parseBackupConfig("s3: { url: s3://bucket/redis }"), sessionEnv)).toBe(
+    false,
+  );
+  expect(usesExpiringS3Credentials(parseBackupConfig('schedule: "0 2 * * *"'), sessionEnv)).toBe(false);
+});
+
+afterEach(() => vi.unstubAllEnvs());
+
+it("passes the caller's OpenSSL policy to servers, but no secrets", () => {
+  vi.stubEnv("OPENSSL_CONF", "/etc/company/openssl.cnf");
+  vi.stubEnv("AWS_SECRET_ACCESS_KEY", "x");
+  expect(getServerEnv()).toMatchObject({ OPENSSL_CONF: "/etc/company/openssl.cnf" });
+  expect(getServerEnv()).not.toHaveProperty("AWS_SECRET_ACCESS_KEY");
+});

@@ -1,0 +1,70 @@
+import { existsSync } from "node:fs";
+import { listAllNodes, type NodeId, type Topology } from "../../../config/topology.ts";
+import type { ReplicationPositions } from "../../interface/node-records.ts";
+import { getLockHolder } from "../../../state/file-locks.ts";
+import { replaceJsonWithoutFsync, replaceJson } from "../../../state/state-files.ts";
+import { ensureLogDir, rotateLog, shareLogFile } from "../../../state/log-files.ts";
+import {
+  readRecordedPositions,
+  clearRestartState,
+  readRestartState,
+  SUPERVISOR_OWN_PROBLEMS_KEY,
+} from "./supervisor-records.ts";
+import type { SupervisableRuntime } from "../../runtime.ts";
+
+/**
+ * Size at which the history file is rotated, in bytes. Holds tens of thousands of events; one rotated file is
+ * kept.
+ */
+const HISTORY_MAX_BYTES = 10_000_000;
+
+/**
+ * Returns the supervisor's accessors for the files that later commands and supervisors read. State is written
+ * only while `token` still holds the supervisor lock.
+ */
+export function createSupervisorFileAccessors(
+  topology: Topology,
+  runtime: Pick<SupervisableRuntime, "paths" | "processMonitor">,
+  token: number,
+) {
+  const { paths } = runtime;
+  const holdsLock = () => getLockHolder(paths.lockDir("supervisor"))?.token === token;
+  return {
+    holdsLock,
+    describeExit: (node: NodeId, pid: number | null) =>
+      runtime.processMonitor?.getExitReason(node, pid) ?? null,
+    readPositions: () => readRecordedPositions(paths),
+    writePositions: (positions: ReplicationPositions) => {
+      if (holdsLock()) replaceJsonWithoutFsync(paths.positions, positions);
+    },
+    recordCrashLoop: (node: NodeId, reason: string, nextRetryAt: number | null) => {
+      if (!holdsLock()) return;
+      const record = { isCrashLooping: true, reason, nextRetryAt };
+      replaceJson(paths.restartState, { ...readRestartState(paths), [node]: record });
+    },
+    clearCrashLoop: (node: NodeId) => {
+      if (holdsLock()) clearRestartState(node, paths);
+    },
+    /** Records why the supervisor's metrics endpoint is unavailable; null clears the record. */
+    noteUnserved: (reason: string | null) => {
+      if (!holdsLock()) return;
+      if (reason === null) return clearRestartState(SUPERVISOR_OWN_PROBLEMS_KEY, paths);
+      replaceJson(paths.restartState, {
+        ...readRestartState(paths),
+        [SUPERVISOR_OWN_PROBLEMS_KEY]: { isCrashLooping: false, reason },
+      });
+    },
+    rotateLogs: () => {
+      if (holdsLock()) ensureLogDir(paths.logs);
+      const { maxBytes, keep } = topology.logs;
+      for (const name of [...listAllNodes(topology).map(({ id }) => id), "supervisor", "agent"]) {
+        const log = paths.log(name);
+        // Also share an existing log, because its writer recreates it if a user deletes it.
+        if (rotateLog(log, maxBytes, keep) || existsSync(log)) shareLogFile(log);
+      }
+      // Only the supervisor rotates the history. With two concurrent rotations, the second would delete the
+      // file that the first just renamed.
+      rotateLog(paths.history, HISTORY_MAX_BYTES, 1);
+    },
+  };
+}

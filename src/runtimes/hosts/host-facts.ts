@@ -1,0 +1,62 @@
+import { execFile } from "node:child_process";
+import { createHash } from "node:crypto";
+import { existsSync } from "node:fs";
+import { freemem } from "node:os";
+import { readDiskSpace } from "../../base/disk-space.ts";
+import { readOpenFileLimit } from "../../base/file-limit.ts";
+import { tryReadText } from "../../base/file-reads.ts";
+import { computeFreeMemory } from "../../base/free-memory.ts";
+import { VERSION } from "../../base/version.ts";
+import { isOnLocalHost, type Topology } from "../../config/topology.ts";
+import { getStatePaths } from "../../state/state-paths.ts";
+import { collectHostDiagnostics } from "../shared/os/kernel-settings.ts";
+import { resolvePackageFile } from "../control-plane/package-files.ts";
+import { findLiveProcess } from "../local/pid-files.ts";
+import { getProcessUsage } from "../local/process-usage.ts";
+import type { AgentApi } from "./agent-api.ts";
+import { getHostTargetName } from "../../render/systemd/host-layout.ts";
+
+const SYSTEMCTL_TIMEOUT_MS = 5_000;
+
+/** Creates the agent's methods that describe this host. */
+export function createHostFactsReader(topology: Topology): AgentApi["host"] {
+  // Hash the files now: the agent keeps running with this content even if they are replaced.
+  const build = `${VERSION} (${hashFile(resolvePackageFile("dist/agent.js"))})`; // contains the hash of the bundle
+  const configHash = hashFile(topology.file ?? "");
+  const node = topology.redis.nodes.find((each) => isOnLocalHost(topology, each));
+  return {
+    async getFacts() {
+      const server = node === undefined ? null : findLiveProcess(node.id, getStatePaths(topology));
+      return {
+        ...collectHostDiagnostics("/"),
+        build,
+        configHash,
+        fileLimit: server && (await readOpenFileLimit(server.pid, "/")),
+        disk: await readDiskSpace(node?.dataDir ?? topology.stateDir),
+        bootState: await readUnitFileState(getHostTargetName(topology.name)),
+        time: Date.now(),
+      };
+    },
+    getProcessUsage: async (pid) => getProcessUsage(pid),
+    // The agent's cgroup is not that of the data node, so its limits do not apply.
+    getFreeMemory: async (exiting) => computeFreeMemory(() => null, freemem(), exiting),
+  };
+}
+
+function hashFile(file: string): string {
+  const text = tryReadText(file) ?? "";
+  return createHash("sha256").update(text).digest("hex").slice(0, 12);
+}
+
+/** Returns the output of `systemctl is-enabled`, or null if it is unavailable. */
+async function readUnitFileState(unit: string): Promise<string | null> {
+  if (!existsSync("/run/systemd/system")) return null;
+  // With --root, systemctl reads the files itself. An unprivileged user would otherwise need D-Bus.
+  const args = ["--root=/", "is-enabled", unit];
+  return new Promise((resolve) => {
+    // The exit code is 1 for a disabled unit.
+    execFile("systemctl", args, { timeout: SYSTEMCTL_TIMEOUT_MS }, (_, stdout) =>
+      resolve(stdout.trim() || null),
+    );
+  });
+}

@@ -1,0 +1,110 @@
+import { createReadStream, createWriteStream } from "node:fs";
+import { pipeline } from "node:stream/promises";
+import { isPlainFileName } from "../../base/paths.ts";
+import type { NodeId, Topology } from "../../config/topology.ts";
+import type { BackupHost } from "../interface/backup-hosts.ts";
+import { getTaskHardLinkDir, type FileToInstall, type NodeDataFileManager } from "../interface/node-data.ts";
+import type { HostAgent } from "./host-group.ts";
+
+/**
+ * Creates the access to the nodes' data files through the agents of their hosts.
+ * @param local accesses the files of this host directly, which avoids copying them
+ */
+export function createHostsDataFileManager(
+  getHost: (id: NodeId) => HostAgent,
+  localHost: HostAgent,
+  local: Pick<NodeDataFileManager, "fetch" | "install">,
+): NodeDataFileManager {
+  const getData = (id: NodeId) => getHost(id).api.data;
+  return {
+    async getDiskUsage(id) {
+      const usage = await getData(id).getDiskUsage(id);
+      return { ...usage, disk: `${getHost(id).name}:${usage.disk}` };
+    },
+    listFileSizes: async (id, stamp) => getData(id).listFileSizes(id, stamp),
+    setAside: async (id, stamp) => getData(id).setAside(id, stamp),
+    linkAside: async (id, stamp) => getData(id).linkAside(id, stamp),
+    restoreAside: async (id, stamp) => getData(id).restoreAside(id, stamp),
+    deleteAside: async (id, stamp) => getData(id).deleteAside(id, stamp),
+    deleteCurrent: async (id) => getData(id).deleteCurrent(id),
+    list: async (id, dir) =>
+      (await getHost(id).callQuickly((api) => api.data.list(id, dir))).filter(({ name }) =>
+        isPlainFileName(name),
+      ),
+    read: async (id, path, start, end) => getData(id).read(id, path, start, end),
+    pinFile: async (id, task, path) => getData(id).pinFile(id, task, path),
+    pinAofFiles: async (id, task, dir, prefix) => getData(id).pinAofFiles(id, task, dir, prefix),
+    unpinFiles: async (id, task, names) => getData(id).unpinFiles(id, task, names),
+    readConfig: async (node) => getData(node.id).readConfig(node),
+
+    async fetch(id, name, to) {
+      if (getHost(id) === localHost) return local.fetch(id, name, to);
+      await pipeline(
+        await getData(id).read(id, name, 0),
+        createWriteStream(to, { flags: "wx", mode: 0o600 }),
+      );
+    },
+
+    async install(id, files) {
+      if (getHost(id) === localHost) return local.install(id, files);
+      const { uploads, data } = getHost(id).api;
+      try {
+        const uploaded: FileToInstall[] = [];
+        for (const { path, content } of files) {
+          const isText = "text" in content;
+          uploaded.push({
+            path,
+            content: isText ? content : { from: await uploads.create(createReadStream(content.from)) },
+          });
+        }
+        await data.install(id, uploaded);
+      } finally {
+        await uploads.deleteAll().catch(() => {}); // keep the first error; the next installation deletes the files
+      }
+    },
+  };
+}
+
+/** Lists the hosts that run a data node, this host first, so that reads prefer it. */
+export function listBackupHosts(
+  { redis, localHost }: Topology,
+  getHost: (id: NodeId) => HostAgent,
+): BackupHost[] {
+  const hosts = redis.nodes.map(({ id, hostName = "" }): BackupHost => {
+    const getBackups = () => getHost(id).api.backups;
+    return {
+      name: hostName,
+      backups: {
+        // Every access to the store starts with a listing, so a lost host must not delay it.
+        list: async (names) => getHost(id).callQuickly((api) => api.backups.list(names)),
+        prepare: async (...args) => getBackups().prepare(...args),
+        getFreeBytes: async () => getBackups().getFreeBytes(),
+        read: async (...args) => getBackups().read(...args),
+        open: async (...args) => getBackups().open(...args),
+        create: async (...args) => getBackups().create(...args),
+        replace: async (...args) => getBackups().replace(...args),
+        delete: async (...args) => getBackups().delete(...args),
+      },
+    };
+  });
+  return hosts.toSorted((a, b) => Number(b.name === localHost) - Number(a.name === localHost));
+}
+
+/**
+ * Returns a `pinAofFiles` for an agent that keeps the first complete set of links with a prefix. Every supervisor
+ * pins the files of a replaced master, and a late one would replace them with the files of its full resync.
+ */
+export function createSingleAofPinner(
+  data: Pick<NodeDataFileManager, "list" | "pinAofFiles">,
+): NodeDataFileManager["pinAofFiles"] {
+  let previous: Promise<unknown> = Promise.resolve();
+  return (id, task, dir, prefix) => {
+    const pinning = previous.then(async () => {
+      const pinned = await data.list(id, getTaskHardLinkDir(task));
+      if (!pinned.some(({ name }) => name.startsWith(prefix) && name.endsWith(".manifest")))
+        await data.pinAofFiles(id, task, dir, prefix);
+    });
+    previous = pinning.catch(() => {});
+    return pinning;
+  };
+}

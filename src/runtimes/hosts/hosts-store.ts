@@ -1,0 +1,242 @@
+import { readdirSync, existsSync, writeSync } from "node:fs";
+import { join } from "node:path";
+import type { Clock } from "../../base/clock.ts";
+import { tryOrNull, VedetteError } from "../../base/errors.ts";
+import type { OperationKind } from "../../cluster/snapshot.ts";
+import type { Topology } from "../../config/topology.ts";
+import {
+  BlobUnreachableError,
+  type ExclusiveTask,
+  type HistoryReader,
+  type Lease,
+  type LeaseWaitOptions,
+  type Lock,
+  type StateRecord,
+  type StoredBlob,
+} from "../../state/cluster-store.ts";
+import type { LockRecord } from "../../state/file-locks.ts";
+import type { HistoryEvent } from "../../state/history-file.ts";
+import { readText } from "../../state/state-files.ts";
+import type { StatePaths } from "../../state/state-paths.ts";
+import {
+  FileClusterStore,
+  LEASE_TIMEOUT_MS,
+  REPAIR_WAIT_TIMEOUT_MS,
+  WAIT_NOTICE_DELAY_MS,
+} from "../control-plane/file-store.ts";
+import { LOCK_TTL_MS } from "./agent-locks.ts";
+import type { HostAgent, HostGroup } from "./host-group.ts";
+import { HostsLock, type HostsLockTarget } from "./hosts-lock.ts";
+
+/** The directories in the state directory whose files all hosts need. */
+const SECRET_DIRS = ["secrets", "tls"];
+
+const LOCK_RETRY_INTERVAL_MS = 100;
+
+/** How long a command waits for another one, in ms. If that one was killed, its lock expires within this time. */
+const COMMAND_WAIT_MS = LOCK_TTL_MS + LEASE_TIMEOUT_MS;
+
+/** Another process holds the lease or lock, and did not release it in time. */
+export class LockHeldError extends VedetteError {}
+
+/**
+ * The cluster store on plain hosts. It reads this host's copy of the state, and writes through this host's agent,
+ * which replicates it (see `StateReplica`).
+ */
+export class HostsClusterStore extends FileClusterStore {
+  /** @param onLockLost must stop this process's work; an operation must be recoverable after an exit at any point */
+  constructor(
+    topology: Topology,
+    paths: StatePaths,
+    clock: Clock,
+    private readonly group: HostGroup,
+    private readonly onLockLost: (error: VedetteError) => void = exitWithError,
+  ) {
+    super(topology, paths, clock);
+  }
+
+  /** A repair needs only a majority of the hosts, because it usually follows the loss of one. */
+  override async acquireLease(
+    name: string,
+    kind: OperationKind,
+    wait: LeaseWaitOptions = {},
+  ): Promise<Lease> {
+    if (kind === "repair") return this.acquire({ name, kind }, "majority", () => LEASE_TIMEOUT_MS, wait);
+    const getTimeoutMs = (holder: LockRecord) =>
+      holder.kind === "repair" ? REPAIR_WAIT_TIMEOUT_MS : COMMAND_WAIT_MS;
+    const lease = await this.acquire({ name, kind }, "all", getTimeoutMs, wait);
+    const hostNames = this.group.members.map((host) => host.name);
+    return releaseOnFailure(lease, this.group.local.api.replica.synchronize(hostNames));
+  }
+
+  override async acquireLock(task: ExclusiveTask): Promise<Lock> {
+    const lock = await this.acquire({ name: `the ${task} task`, task }, "majority", () => 0, {});
+    return releaseOnFailure(lock, this.group.local.api.replica.refresh());
+  }
+
+  /** Fails without a majority of the hosts, so that an isolated host cannot overwrite a newer value later. */
+  override async update<T>(record: StateRecord<T>, change: (before: T | null) => T | null): Promise<void> {
+    const target = { name: `the update of ${record.name}`, task: "records" } as const;
+    const lock = await this.acquire(target, "majority", () => COMMAND_WAIT_MS, {});
+    try {
+      await this.group.local.api.replica.refresh();
+      await this.write(record, change(await this.read(record)));
+    } finally {
+      await lock.release();
+    }
+  }
+
+  override async write<T>(
+    { name }: StateRecord<T>,
+    value: T | null,
+    { synced } = { synced: true },
+  ): Promise<void> {
+    const content = value === null ? null : `${JSON.stringify(value, null, 2)}\n`;
+    await this.group.local.api.replica.publish({ [`${name}.json`]: content }, { synced });
+  }
+
+  /** Sends this host's passwords and certificates to the others. Call it while holding the lease. */
+  async publishSecrets(): Promise<void> {
+    const { root } = this.paths;
+    const names = SECRET_DIRS.filter((dir) => existsSync(join(root, dir))).flatMap((dir) =>
+      readdirSync(join(root, dir)).map((name) => `${dir}/${name}`),
+    );
+    const files = Object.fromEntries(names.map((name) => [name, readText(join(root, name))]));
+    await this.group.local.api.replica.publish(files, { synced: true, replacedDirs: SECRET_DIRS });
+  }
+
+  /** A blob is too large to replicate. It stays on the host that wrote it, and the others read it from there. */
+  override getBlob(name: string): StoredBlob {
+    const local = super.getBlob(name);
+    const { group, topology } = this;
+    const findPeerCopies = async () => {
+      const results = await group.observe((api) => api.blobs.exists(name), group.peers);
+      const replies = results.filter((result) => "value" in result);
+      const checked = [group.local.name, ...replies.map(({ hostName }) => hostName)];
+      return {
+        holders: replies.filter(({ value }) => value).map(({ hostName }) => group.get(hostName)),
+        unchecked: topology.hosts.map((host) => host.name).filter((each) => !checked.includes(each)),
+      };
+    };
+    /** Returns the other hosts that have the blob. Throws if only an unreachable host can have it. */
+    const listHolders = async (hasLocalCopy: boolean) => {
+      const { holders, unchecked } = await findPeerCopies();
+      if (hasLocalCopy || holders.length > 0 || unchecked.length === 0) return holders;
+      throw new BlobUnreachableError(
+        `looking for ${name}: it may be on host ${unchecked.join(" or ")}, which is unreachable or excluded`,
+        {
+          next: "bring the host back; if it is lost for good, remove it from vedette.yaml and run `vedette up`",
+        },
+      );
+    };
+    const deleteOn = async (holders: readonly HostAgent[]) =>
+      void (await Promise.all(holders.map((host) => host.callQuickly((api) => api.blobs.delete(name)))));
+    return {
+      exists: async () => (await local.exists()) || (await listHolders(false)).length > 0,
+      async *read() {
+        const [peer] = (await local.exists()) ? [] : await listHolders(false);
+        yield* peer === undefined ? local.read() : await peer.api.blobs.read(name);
+      },
+      write: async (chunks, options) => {
+        // Delete only the copies that this one replaces. Concurrent writers would otherwise delete each other's.
+        const { holders: outdated } = await findPeerCopies();
+        await local.write(chunks, options);
+        await deleteOn(outdated);
+      },
+      delete: async () => {
+        const hadLocalCopy = await local.exists();
+        await local.delete();
+        await deleteOn(await listHolders(hadLocalCopy));
+      },
+    };
+  }
+
+  override async readHistory(): Promise<HistoryEvent[]> {
+    return mergeHostEvents(await super.readHistory(), new Set());
+  }
+
+  override followHistory(): HistoryReader {
+    const reader = super.followHistory();
+    const seenFailovers = new Set<string>();
+    return {
+      tail: async (count) => mergeHostEvents(await reader.tail(count), seenFailovers),
+      readNew: async () => mergeHostEvents(await reader.readNew(), seenFailovers),
+    };
+  }
+
+  private async acquire(
+    target: HostsLockTarget,
+    needs: "all" | "majority",
+    getTimeoutMs: (holder: LockRecord) => number,
+    { onWait, signal }: LeaseWaitOptions,
+  ): Promise<Lease> {
+    const { clock } = this;
+    const startedAt = clock.monotonic();
+    for (let isReported = false; ;) {
+      const lock = new HostsLock(this.group, target, clock, this.onLockLost);
+      const holder = await lock.tryAcquire(needs);
+      if (holder === null) return lock;
+      const waitedMs = clock.monotonic() - startedAt;
+      if (waitedMs >= getTimeoutMs(holder))
+        throw new LockHeldError(
+          `starting ${target.name}: ${describeHolder(holder)} is in progress on cluster ${this.topology.name}`,
+          {
+            next: `wait for it to finish, or stop it; if it was killed or its host failed, its lock expires after ${LOCK_TTL_MS / 1000} s`,
+          },
+        );
+      if (waitedMs >= WAIT_NOTICE_DELAY_MS && !isReported) {
+        isReported = true;
+        onWait?.(describeHolder(holder));
+      }
+      await clock.sleep(LOCK_RETRY_INTERVAL_MS, signal);
+      signal?.throwIfAborted();
+    }
+  }
+}
+
+/**
+ * Sorts the events of several hosts by time, and keeps one event per failover. After a crash, the supervisors of the
+ * old and the new master both record it. The event of the one that requested it has more detail, and is preferred.
+ *
+ * @param seenFailovers identifies the failovers that earlier calls returned; this call adds to it
+ */
+export function mergeHostEvents(events: readonly HistoryEvent[], seenFailovers: Set<string>): HistoryEvent[] {
+  const isRequested = ({ requestedAt }: HistoryEvent) => Number(requestedAt !== undefined);
+  const isFirstReport = ({ kind, by, from, to, epoch, time }: HistoryEvent) => {
+    if (kind !== "failover" || by !== "supervisor") return true;
+    // A restore resets the epoch, so the same failover can occur again later.
+    const minute = Math.floor(time / 60_000);
+    const getKey = (offset: number) => `${from} ${to} ${epoch} ${minute + offset}`;
+    if ([-1, 0, 1].some((offset) => seenFailovers.has(getKey(offset)))) return false;
+    seenFailovers.add(getKey(0));
+    return true;
+  };
+  return events
+    .toSorted((a, b) => isRequested(b) - isRequested(a))
+    .filter(isFirstReport)
+    .toSorted((a, b) => a.time - b.time);
+}
+
+/** Returns the lock once `preparation` has succeeded. Otherwise releases the lock and throws. */
+async function releaseOnFailure<T extends Lock>(lock: T, preparation: Promise<void>): Promise<T> {
+  try {
+    await preparation;
+    return lock;
+  } catch (error) {
+    await lock.release();
+    throw error;
+  }
+}
+
+function describeHolder({ name, remoteHolder }: LockRecord): string {
+  return remoteHolder === undefined
+    ? `\`${name}\``
+    : `\`${name}\` (pid ${remoteHolder.pid} on host ${remoteHolder.hostName})`;
+}
+
+/** Exits immediately, because another process may get the lock. systemd restarts a supervisor. */
+function exitWithError({ message, next }: VedetteError): never {
+  // A buffered write would be lost. The write fails if the workstation's connection is gone.
+  tryOrNull(() => writeSync(2, `vedette: ${message}\n  ${next}\n`));
+  process.exit(1);
+}

@@ -1,0 +1,81 @@
+import { existsSync, rmSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { pollUntil } from "../../base/clock.ts";
+import { syncToDisk } from "../../base/disk-sync.ts";
+import { shellQuote } from "../../base/shell-quote.ts";
+import { findNode, type NodeId, type Topology } from "../../config/topology.ts";
+import { isProcessAlive } from "../../state/process-identity.ts";
+import { replaceFileIfChanged } from "../../state/state-files.ts";
+import type { StatePaths } from "../../state/state-paths.ts";
+import { readStandaloneScript } from "../control-plane/package-files.ts";
+import { findLiveProcess, readPidFile } from "../local/pid-files.ts";
+import type { ProcessLauncher, StartScriptSpec } from "../local/start-files.ts";
+
+/** How long a unit may take to start its process, in ms. An idle unit looks for its launch file every second. */
+const LAUNCH_TIMEOUT_MS = 5_000;
+
+/**
+ * Starts and stops processes through their systemd units, without privileges. Each unit runs
+ * assets/systemd-unit.sh, which executes the process's launch file whenever that file exists.
+ */
+export class UnitLauncher implements ProcessLauncher {
+  constructor(
+    private readonly topology: Topology,
+    private readonly paths: StatePaths,
+  ) {}
+
+  async launch({ id, script, dir, env = {} }: StartScriptSpec): Promise<number | null> {
+    const isDataNode = findNode(this.topology, id)?.kind === "redis";
+    this.writeLaunchFile(
+      id,
+      ["sh", ...(isDataNode ? [this.installNodeRunner(), dir, "serve"] : script)],
+      dir,
+      env,
+    );
+    const getPid = async () => findLiveProcess(id, this.paths)?.pid ?? null;
+    return pollUntil(getPid, { timeoutMs: LAUNCH_TIMEOUT_MS, intervalMs: 10 });
+  }
+
+  /** Makes the unit of `id` run a command, now and after every exit or reboot. Does not affect a running process. */
+  writeLaunchFile(id: string, command: readonly string[], dir: string, env: Record<string, string>): void {
+    const lines = [
+      ...Object.entries(env).map(([name, value]) => `export ${name}=${shellQuote(value)}`),
+      `cd ${shellQuote(dir)} && exec ${command.map(shellQuote).join(" ")}`,
+    ];
+    replaceFileIfChanged(this.getFile(id, "launch"), `${lines.join("\n")}\n`);
+  }
+
+  async cancelRestarts(id: NodeId): Promise<void> {
+    if (!(await this.deleteLaunchFile(id))) return;
+    // The unit may have read the file already. Wait until its process appears, so that the caller can stop it.
+    const isSettled = async () => {
+      const launched = readPidFile(this.getFile(id, "launched"));
+      return launched === null || !isProcessAlive(launched) || findLiveProcess(id, this.paths) !== null;
+    };
+    await pollUntil(isSettled, { timeoutMs: LAUNCH_TIMEOUT_MS, intervalMs: 10 });
+  }
+
+  /** Deletes a launch file durably. Returns false if there was none. */
+  async deleteLaunchFile(id: string): Promise<boolean> {
+    if (!existsSync(this.getFile(id, "launch"))) return false;
+    rmSync(this.getFile(id, "launch"), { force: true });
+    await syncToDisk(this.paths.run);
+    return true;
+  }
+
+  /** Returns true if systemd has stopped the unit on request, as in `systemctl stop` or a shutdown. */
+  isUnitStopped(id: string): boolean {
+    return existsSync(this.getFile(id, "halted"));
+  }
+
+  /** Copies the script next to the start script, which it runs, so that an upgrade of Vedette cannot remove it. */
+  private installNodeRunner(): string {
+    const file = join(dirname(this.paths.startScript), "node-runner.sh");
+    replaceFileIfChanged(file, readStandaloneScript("node-runner.sh"));
+    return file;
+  }
+
+  private getFile(id: string, kind: "launch" | "launched" | "halted"): string {
+    return join(this.paths.run, `${id}.${kind}`);
+  }
+}

@@ -1,0 +1,186 @@
+import type { Address } from "../../cluster/snapshot.ts";
+import { detectOnDiskDataFormat, type OnDiskDataFormat } from "../shared/node-data/data-format.ts";
+import {
+  findDataOrphaningSettingChange,
+  type DataOrphaningSettingChange,
+  type DataFileProbes,
+} from "../shared/node-data/orphaned-data.ts";
+import { getDirectiveValue, type NodeId, type RedisNode } from "../../config/topology.ts";
+
+/**
+ * The cluster state that is persisted on disk and can be read while the cluster is down. It excludes live
+ * replication offsets, because they restart at 1.
+ */
+export interface ClusterOnDiskState {
+  redis: RedisOnDiskState[];
+  sentinels: SentinelOnDiskState[];
+  positions: ReplicationPositions | null;
+  /** The nodes whose files could not be read. Their records are empty, although they may have state and data. */
+  unknownNodes?: NodeId[];
+}
+
+export interface RedisOnDiskState {
+  node: NodeId;
+  /** False if the node has never been prepared or its state was wiped. */
+  hasConfig: boolean;
+  /** The master in the node's `replicaof` directive, or null if the node is configured as master. */
+  replicaOf: Address | null;
+  hasData: boolean;
+  /** Data that the node has written but would not load with its current settings. */
+  orphanedData: DataOrphaningSettingChange | null;
+  /** The format of the node's data, or null if it has none. */
+  format: OnDiskDataFormat | null;
+  /**
+   * The ID of the data set in the node's directory, which changes after a wipe. Null before the first start.
+   */
+  dataId: string | null;
+  /**
+   * A lower bound on the config epoch that this node has reached. Null if its start record is empty or
+   * corrupt.
+   */
+  epoch: number | null;
+}
+
+export interface SentinelOnDiskState {
+  node: NodeId;
+  hasConfig: boolean;
+  master: Address | null;
+  epoch: number;
+}
+
+/** The replication positions of all nodes, which the supervisor records periodically. */
+export interface ReplicationPositions {
+  /** When the positions were recorded (Unix ms). */
+  at: number;
+  epoch: number;
+  /** The master that a majority of the Sentinels reported. */
+  master: NodeId | null;
+  nodes: Record<NodeId, ReplicationPosition>;
+}
+
+export interface ReplicationPosition {
+  at: number;
+  role: "master" | "replica";
+  replId: string;
+  /** The replication offset, in bytes. */
+  offset: number;
+  /** The number of keys in all databases. */
+  keys: number;
+  dataId: string | null;
+  /** For a master, the AOF size at that time and the size after its last rewrite, in bytes. */
+  aofSize?: { bytes: number; baseBytes: number };
+}
+
+/** The contents of the files in a Redis node's directories. A missing file is null. */
+export interface RedisNodeFileContents extends DataFileProbes {
+  conf: string | null;
+  /** The configuration that the node would start with now. Null if `conf` is null. */
+  nextConf: string | null;
+  startRecord: string | null;
+  dataId: string | null;
+}
+
+/** Builds a Redis node's record of its role and data from its files. */
+export function buildRedisOnDiskState(
+  node: RedisNode,
+  { conf, nextConf, startRecord, dataId, ...probes }: RedisNodeFileContents,
+): RedisOnDiskState {
+  const replicaOf = conf === null ? null : parseReplicaOf(conf);
+  return {
+    node: node.id,
+    hasConfig: conf !== null,
+    replicaOf,
+    hasData: listDataFileNames(node).some((name) => probes.getSize(`${node.dataDir}/${name}`) > 0),
+    orphanedData:
+      conf === null || nextConf === null ? null : findDataOrphaningSettingChange(conf, nextConf, probes),
+    format: conf === null ? null : detectOnDiskDataFormat(conf, probes),
+    dataId: dataId?.trim() || null,
+    epoch: computeReachedEpoch(startRecord, replicaOf),
+  };
+}
+
+/**
+ * Parses the master and config epoch from a Sentinel's rewritten configuration. `cluster` is the master name.
+ */
+export function parseSentinelOnDiskState(
+  node: NodeId,
+  cluster: string,
+  conf: string | null,
+): SentinelOnDiskState {
+  const monitor = /^sentinel monitor (\S+) (\S+) (\d+) \d+/m.exec(stripQuotes(conf ?? ""));
+  const epoch = /^sentinel config-epoch \S+ (\d+)/m.exec(stripQuotes(conf ?? ""));
+  const host = monitor?.[2];
+  return {
+    node,
+    hasConfig: conf !== null,
+    master: monitor?.[1] === cluster && host !== undefined ? { host, port: Number(monitor[3]) } : null,
+    epoch: Number(epoch?.[1] ?? 0),
+  };
+}
+
+/** Returns the record of a Redis node that has no files. */
+export function createEmptyRedisOnDiskState(node: NodeId): RedisOnDiskState {
+  return {
+    node,
+    hasConfig: false,
+    replicaOf: null,
+    hasData: false,
+    orphanedData: null,
+    format: null,
+    dataId: null,
+    epoch: 0,
+  };
+}
+
+/** Returns the record of a Sentinel that has no files. */
+export function createEmptySentinelOnDiskState(node: NodeId): SentinelOnDiskState {
+  return { node, hasConfig: false, master: null, epoch: 0 };
+}
+
+const START_RECORD_PATTERN = /^(0|[1-9]\d*) (master|forced|replica)(?: (\S+) (\d+))? *\n/;
+
+/** Formats a start record that holds an epoch and no role, so that it is valid with any configuration. */
+export function formatEpochOnlyStartRecord(epoch: number): string {
+  return `${epoch} forced \n`;
+}
+
+/**
+ * Returns a lower bound on the config epoch that a node has reached: the epoch in its start record, plus one
+ * if its role or master has changed since. Returns null if the record is corrupt.
+ *
+ * Must match `read_min_epoch` in assets/lib/node-data.sh, which writes the `started` file as "EPOCH ROLE [HOST
+ * PORT]".
+ */
+export function computeReachedEpoch(startRecord: string | null, replicaOf: Address | null): number | null {
+  if (startRecord === null) return 0;
+  const [, epoch, role, host, port] = START_RECORD_PATTERN.exec(startRecord) ?? [];
+  if (epoch === undefined) return null;
+  if (role === "forced") return Number(epoch);
+  const unchanged =
+    role === "master" ? replicaOf === null : replicaOf?.host === host && String(replicaOf?.port) === port;
+  return Number(epoch) + (unchanged ? 0 : 1);
+}
+
+/**
+ * Returns the names of a node's data files. With `appendonly` on, Redis loads only the AOF, so a `dump.rdb`
+ * next to it does not count as data (trap T1).
+ */
+function listDataFileNames(node: RedisNode): string[] {
+  const getSetting = (name: string, fallback: string) => getDirectiveValue(node, name) ?? fallback;
+  if (!node.appendOnly) return [getSetting("dbfilename", "dump.rdb")];
+  return [getSetting("appendfilename", "appendonly.aof"), getSetting("appenddirname", "appendonlydir")];
+}
+
+/**
+ * Returns the master in a configuration's last `replicaof` directive, or null if the node is configured as
+ * master.
+ */
+export function parseReplicaOf(conf: string): Address | null {
+  const line = [...stripQuotes(conf).matchAll(/^(?:replicaof|slaveof) (\S+) (\d+)\s*$/gm)].at(-1);
+  return line?.[1] === undefined ? null : { host: line[1], port: Number(line[2]) };
+}
+
+/** Removes the quotes that Redis adds around some arguments. Names and addresses never contain a quote. */
+function stripQuotes(conf: string): string {
+  return conf.replaceAll('"', "");
+}

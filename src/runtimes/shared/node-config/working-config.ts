@@ -1,0 +1,241 @@
+import type { AcceptedPasswords } from "../../interface/credentials.ts";
+import { VedetteError } from "../../../base/errors.ts";
+import { formatConfLine } from "../../../render/redis/conf-syntax.ts";
+import { applyConfChanges, diffConfTemplates, type ConfChange } from "../../../render/redis/conf-merge.ts";
+import { findNodeByAddress, type ClusterNode, type Topology } from "../../../config/topology.ts";
+import { renderAuthLines } from "./auth-config.ts";
+import { parseSentinelOnDiskState } from "../../interface/node-records.ts";
+import type { InitialMaster } from "../../interface/node-host.ts";
+import { restoreAccessSettings } from "./access-settings.ts";
+import { affectsDataLoading } from "../node-data/orphaned-data.ts";
+import { EVICTION_SETTINGS } from "../../../cluster/eviction.ts";
+
+/**
+ * A node's working configuration (`live`), which Redis or Sentinel rewrites, and the template that was last
+ * applied to it.
+ */
+export interface WorkingConfig {
+  live: string | null;
+  appliedTemplate: string | null;
+}
+
+export const EMPTY_WORKING_CONFIG: WorkingConfig = { live: null, appliedTemplate: null };
+
+/**
+ * Returns a rendered configuration with the runtime's own directives and the authentication directives
+ * appended.
+ */
+export function buildWorkingConfigTemplate(
+  topology: Topology,
+  node: ClusterNode,
+  rendered: string,
+  runtimeLines: readonly string[],
+  secrets: AcceptedPasswords,
+): string {
+  const lines = [...runtimeLines, ...renderAuthLines(topology, node, secrets).map(formatConfLine)];
+  return lines.length === 0 ? rendered : `${rendered}\n# Added by the runtime.\n${lines.join("\n")}\n`;
+}
+
+/** Returns the changes in `template` since it was last applied. Returns none if there is no working copy. */
+export function listPendingConfChanges(
+  { live, appliedTemplate }: WorkingConfig,
+  template: string,
+): ConfChange[] {
+  return live === null || appliedTemplate === null ? [] : diffConfTemplates(appliedTemplate, template);
+}
+
+/**
+ * Returns true if one of the changes can lose data, so that only a command that has checked it may apply it. The
+ * supervisor's `vedette.yaml` may have an edit that the operator has declined, or lack one that is already applied.
+ */
+export function needsCheckBeforeApply(changes: readonly ConfChange[]): boolean {
+  return affectsDataLoading(changes) || changes.some(({ name }) => EVICTION_SETTINGS.has(name));
+}
+
+/**
+ * Returns the working copy's text with all pending template changes applied, or null if there is no working
+ * copy.
+ */
+export function previewNextConfig(copy: WorkingConfig, template: string): string | null {
+  const changes = listPendingConfChanges(copy, template);
+  return copy.live === null || changes.length === 0 ? copy.live : applyConfChanges(copy.live, changes);
+}
+
+/**
+ * Returns the text of a new working copy, or of the existing one with the template's changes applied.
+ * Preserves what Redis or Sentinel has written.
+ *
+ * @throws {VedetteError} if there is neither a working copy nor an initial master
+ */
+export function buildUpdatedWorkingConfig(
+  topology: Topology,
+  node: ClusterNode,
+  copy: WorkingConfig,
+  template: string,
+  initialMaster: InitialMaster | null,
+): string {
+  const stale =
+    copy.live !== null &&
+    (hasNoMonitoredMaster(node, copy.live) || isMasterOverridden(topology, node, copy.live, initialMaster));
+  if (copy.live !== null && !stale) {
+    const [live, changes] = [withRedisNames(copy.live), listPendingConfChanges(copy, template)];
+    const text = changes.length === 0 ? live : applyConfChanges(live, changes);
+    return restoreDirDirective(
+      template,
+      restoreSavePoints(template, restoreAccessSettings(template, removeInvalidUsers(template, text))),
+    );
+  }
+  if (initialMaster === null) throw createMissingConfigError(node);
+  return buildConfigWithRoleReset(topology, node, copy, template, initialMaster);
+}
+
+/**
+ * Returns the working copy's text with its role, epochs and known Sentinels reset, so that the node starts
+ * with the given initial master. A Redis node keeps all other settings.
+ */
+export function buildConfigWithRoleReset(
+  topology: Topology,
+  node: ClusterNode,
+  copy: WorkingConfig,
+  template: string,
+  initialMaster: InitialMaster,
+): string {
+  const base = node.kind === "redis" ? (previewNextConfig(copy, template) ?? template) : template;
+  const text = applyInitialMaster(topology, node, base, initialMaster);
+  // Keep the Sentinel's ID. With a new one, its peers would count it twice, and the old entry would never
+  // vote.
+  const id = node.kind === "redis" ? null : /^sentinel myid .*$/m.exec(copy.live ?? "");
+  return id === null ? text : `${text}${id[0]}\n`;
+}
+
+/**
+ * Returns true if a Sentinel monitors an unmanaged server while the initial master is a managed node. That
+ * means an operator has overridden it with `--force-master`.
+ */
+function isMasterOverridden(
+  topology: Topology,
+  node: ClusterNode,
+  conf: string,
+  initialMaster: InitialMaster | null,
+): boolean {
+  const { master } = parseSentinelOnDiskState(node.id, topology.name, node.kind === "sentinel" ? conf : null);
+  const isManaged = (address: InitialMaster["master"]) =>
+    findNodeByAddress(topology, address.host, address.port) !== null;
+  return master !== null && !isManaged(master) && initialMaster !== null && isManaged(initialMaster.master);
+}
+
+/**
+ * Returns true for a Sentinel that monitors no master, because it persisted a `SENTINEL REMOVE`. It would not
+ * start with the remaining directives for that master.
+ */
+function hasNoMonitoredMaster({ kind }: ClusterNode, conf: string): boolean {
+  return kind === "sentinel" && !/^sentinel monitor /m.test(conf);
+}
+
+/**
+ * Maps the directives that Valkey has renamed to their Redis names. Valkey reads both, but writes its own
+ * names when it rewrites its configuration.
+ */
+const VALKEY_TO_REDIS_DIRECTIVES = new Map([
+  ["primaryauth", "masterauth"],
+  ["primaryuser", "masteruser"],
+  ["commandlog-execution-slower-than", "slowlog-log-slower-than"],
+  ["commandlog-slow-execution-max-len", "slowlog-max-len"],
+]);
+
+/**
+ * Replaces Valkey directive names with the Redis names, which the template uses and Redis needs after a
+ * rollback from Valkey.
+ */
+function withRedisNames(conf: string): string {
+  return conf.replaceAll(/^[a-z-]+(?= )/gm, (name) => VALKEY_TO_REDIS_DIRECTIVES.get(name) ?? name);
+}
+
+/**
+ * Restores the template's save points if the configuration has `save ""`. A stopping node is configured to
+ * skip the RDB save when it has an AOF (skip-save.ts), and a Sentinel's `CONFIG REWRITE` at that moment would
+ * make this permanent.
+ */
+function restoreSavePoints(template: string, conf: string): string {
+  const noSavePattern = /^save ""$/m;
+  if (!noSavePattern.test(conf) || noSavePattern.test(template)) return conf;
+  const saves = template.split("\n").filter((line) => line.startsWith("save "));
+  return [...conf.split("\n").filter((line) => !noSavePattern.test(line) && line !== ""), ...saves, ""].join(
+    "\n",
+  );
+}
+
+/**
+ * Restores the template's `dir` directive if it is missing. A server whose directory was deleted omits it
+ * when it rewrites its configuration (config.c, `rewriteConfigDirOption`), and would then write to whichever
+ * directory it is started in.
+ */
+function restoreDirDirective(template: string, conf: string): string {
+  const dirPattern = /^dir .*$/m;
+  const [line] = dirPattern.exec(template) ?? [];
+  return line === undefined || dirPattern.test(conf) ? conf : `${conf.trimEnd()}\n${line}\n`;
+}
+
+/**
+ * Removes the `user` lines that Redis has persisted but must not start with:
+ * - Rules that restrict the `default` user, which all components use here. Rules set at runtime would
+ *   otherwise survive every restart. The password is also in `requirepass`.
+ * - All users if an `aclfile` is set, because the server refuses to start with both.
+ */
+function removeInvalidUsers(template: string, conf: string): string {
+  if (/^user default /m.test(template)) return conf;
+  const passwordRule = /^requirepass /m.test(conf) ? "#[0-9a-f]+" : "nopass";
+  const unrestrictedDefault = new RegExp(
+    `^user default on (?:sanitize-payload )?${passwordRule} (?:sanitize-payload )?~\\* &\\* \\+@all$`,
+  );
+  const hasAclFile = /^aclfile (?!""$)/m.test(conf);
+  const shouldKeep = (line: string) =>
+    !line.startsWith("user ") ||
+    (!hasAclFile && (!line.startsWith("user default ") || unrestrictedDefault.test(line.trim())));
+  const lines = conf.split("\n");
+  const kept = lines.filter(shouldKeep);
+  return kept.length === lines.length ? conf : kept.join("\n");
+}
+
+function applyInitialMaster(
+  topology: Topology,
+  node: ClusterNode,
+  text: string,
+  initialMaster: InitialMaster,
+): string {
+  const { host, port } = initialMaster.master;
+  const isMaster = node.host === host && node.port === port;
+  if (node.kind === "redis") {
+    const withoutMaster = text.replace(/^(replicaof|slaveof) .*\n/gm, "");
+    return isMaster
+      ? withoutMaster
+      : `${withoutMaster}${formatDirective("replicaof", [host, String(port)])}\n`;
+  }
+  const monitor = formatDirective("sentinel", [
+    "monitor",
+    topology.name,
+    host,
+    String(port),
+    String(topology.sentinel.quorum),
+  ]);
+  const epochs =
+    initialMaster.epoch > 0
+      ? [
+          formatDirective("sentinel", ["config-epoch", topology.name, String(initialMaster.epoch)]),
+          formatDirective("sentinel", ["leader-epoch", topology.name, String(initialMaster.epoch)]),
+          formatDirective("sentinel", ["current-epoch", String(initialMaster.epoch)]),
+        ]
+      : [];
+  return `${text.replace(/^sentinel monitor .*$/m, () => monitor)}${epochs.join("\n")}\n`;
+}
+
+/** Formats a configuration directive from its name and arguments. */
+export function formatDirective(name: string, args: string[]): string {
+  return formatConfLine({ name, args });
+}
+
+function createMissingConfigError(node: ClusterNode): VedetteError {
+  return new VedetteError(`starting ${node.id}: the node has no configuration in the state directory yet`, {
+    next: "run `vedette up`, which checks the records of all nodes before it creates the configuration",
+  });
+}

@@ -1,0 +1,38 @@
+import { existsSync } from "node:fs";
+import { mkdir, mkdtemp, readdir, rm, stat } from "node:fs/promises";
+import { join } from "node:path";
+import type { Topology } from "../../../config/topology.ts";
+
+/**
+ * Runs `work` with a private temporary directory for unencrypted data. The directory is next to the nodes'
+ * data, so their files can be hard-linked into it. Leftovers of a killed run are deleted first, so the caller
+ * must hold the given lock.
+ */
+export async function withPrivateTempDir<T>(
+  { stateDir }: Topology,
+  lock: "backup" | "archive",
+  work: (dir: string) => Promise<T>,
+): Promise<T> {
+  const root = join(stateDir, lock === "archive" ? "archive-work" : "work");
+  await rm(root, { recursive: true, force: true });
+  await mkdir(root, { recursive: true, mode: 0o700 });
+  const dir = await mkdtemp(join(root, "rdb-"));
+  try {
+    return await work(dir);
+  } finally {
+    await rm(root, { recursive: true, force: true });
+  }
+}
+
+/**
+ * How long the files of a forwarded command are kept, in ms. This exceeds any command's duration, because an
+ * interrupted restore reads its file again and a report may be downloaded later.
+ */
+export const UPLOAD_RETENTION_MS = 24 * 3_600_000;
+
+/** Deletes the entries of `dir` that were last modified before `before` (Unix ms). */
+export async function deleteOldUploads(dir: string, before: number): Promise<void> {
+  if (!existsSync(dir)) return; // no command has uploaded a file yet
+  for (const entry of (await readdir(dir)).map((name) => join(dir, name)))
+    if ((await stat(entry)).mtimeMs < before) await rm(entry, { recursive: true, force: true });
+}
