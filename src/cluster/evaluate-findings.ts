@@ -1,11 +1,5 @@
 import type { Topology } from "../config/topology.ts";
-import {
-  FINDING_CODES,
-  createSeverityComparator,
-  type Finding,
-  type FindingCode,
-  type Severity,
-} from "./finding.ts";
+import { compareBySeriousness, type Finding, type FindingCode, type Severity } from "./finding.ts";
 import {
   checkAnonymousAccess,
   checkScriptingDisabled,
@@ -97,7 +91,7 @@ function runChecks(topology: Topology, snapshot: Snapshot): Finding[] {
   return mergeDuplicateFindings(all)
     .filter((finding) => shouldReportFinding(snapshot, finding) && !isCausedByUnreachableHost(view, finding))
     .filter((finding) => !isCausedByAdoptedMaster(view, finding))
-    .sort(createSeverityComparator(FINDING_CODES));
+    .sort(compareBySeriousness);
 }
 
 /**

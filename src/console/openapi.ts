@@ -1,6 +1,6 @@
 import * as z from "zod";
 import type { StatusJson } from "../cluster/status-json.ts";
-import { FINDING_CODES } from "../cluster/finding.ts";
+import { FINDING_CODES } from "../cluster/finding-codes/finding-table.ts";
 import { WRITE_FAILURE_CAUSES } from "../cluster/availability.ts";
 import { AUX_SERVICE_KINDS } from "../config/aux-services.ts";
 

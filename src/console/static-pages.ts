@@ -1,6 +1,6 @@
 import { html } from "hono/html";
 import { formatBytes } from "../base/units.ts";
-import { getFindingCatalogEntry } from "../features/diagnostics/finding-catalog/finding-catalog.ts";
+import { FINDINGS, isFindingCode } from "../cluster/finding-codes/finding-table.ts";
 import type { KeyPrefixReport } from "../features/monitoring/key-sample.ts";
 import {
   createNumberCell,
@@ -38,9 +38,8 @@ export function renderMemoryPage({ node, sampled, prefixes }: KeyPrefixReport): 
 
 /** Renders the help page that explains a finding and its remediation. Returns null for an unknown code. */
 export function renderFindingHelpPage(code: string): Html | null {
-  const entry = getFindingCatalogEntry(code);
-  if (entry === null) return null;
-  const { severities, meaning, action } = entry;
+  if (!isFindingCode(code)) return null;
+  const { severities, meaning, action } = FINDINGS[code];
   const paragraphs = [`Severity: ${severities.join(" or ")}.`, meaning, `What to do: ${action}`];
   return renderStaticConsolePage(code, html`${paragraphs.map(renderParagraph)}`);
 }

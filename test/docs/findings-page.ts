@@ -1,7 +1,5 @@
-import {
-  FINDING_TOPICS,
-  getFindingCatalogEntry,
-} from "../../src/features/diagnostics/finding-catalog/finding-catalog.ts";
+import type { FindingDefinition } from "../../src/cluster/finding-codes/finding-definition.ts";
+import { FINDING_TOPICS } from "../../src/cluster/finding-codes/finding-table.ts";
 import { formatCode, joinBlocks } from "./markdown-builders.ts";
 
 const INTRODUCTION = `# Findings
@@ -20,18 +18,19 @@ backups. For problems by symptom, see [Troubleshooting](../guides/troubleshootin
 A finding that is only a consequence of another is omitted. In the commands below, replace \`NODE\` with the node or
 Sentinel that the finding names.`;
 
-/** Renders the findings reference from the finding catalog. */
+/** Renders the findings reference from the table of codes. */
 export function renderFindingsPage(): string {
   const topics = Object.entries(FINDING_TOPICS).map(([title, findings]) =>
-    joinBlocks(`## ${title}`, ...Object.keys(findings).map(renderFinding)),
+    joinBlocks(`## ${title}`, ...Object.entries(findings).map(renderFinding)),
   );
   return joinBlocks(INTRODUCTION, ...topics);
 }
 
-function renderFinding(code: string): string {
-  const entry = getFindingCatalogEntry(code);
-  if (entry === null) throw new Error(`${code} is not in the finding catalog`);
-  const { severities, commands, meaning, action } = entry;
+function renderFinding([code, { severities, reportedBy, meaning, action }]: [
+  string,
+  FindingDefinition,
+]): string {
+  const commands = reportedBy === "status" ? ["status", "health", "doctor"] : ["doctor"];
   return joinBlocks(
     `### ${code}`,
     `Severity: ${severities.join(" or ")}. Reported by ${commands.map(formatCode).join(", ")}.`,

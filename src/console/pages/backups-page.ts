@@ -1,7 +1,7 @@
 import { html } from "hono/html";
 import { formatBytes, pluralize } from "../../base/units.ts";
 import { describeFailover, describeLostWrites } from "../../cluster/checks/lost-writes-checks.ts";
-import { STATUS_FINDINGS } from "../../cluster/finding.ts";
+import { FINDINGS } from "../../cluster/finding-codes/finding-table.ts";
 import type { BackupList } from "../../features/backup/catalog/backup-coverage.ts";
 import { findLastRestoreDrillTime } from "../../features/diagnostics/doctor/last-verified.ts";
 import { createNumberCell, renderHeaderRow, renderTableRow, renderTile, type Html } from "../../html/html.ts";
@@ -26,7 +26,7 @@ const MAX_ACTIVITY_ROWS = 10;
 /** Renders the recovery window, the list of backups, and recent backups and restores including failed ones. */
 export function renderBackupsPage(input: PageInput): Html {
   const { topology, view, canRunJobs } = input;
-  const findings = view.findings.filter(({ code }) => STATUS_FINDINGS[code].group === "backups");
+  const findings = view.findings.filter(({ code }) => FINDINGS[code].group === "backups");
   const activity = listHistoryEntries(input).filter(
     (entry) => "event" in entry && /^(?:backup|restore)/.test(entry.event.kind),
   );

@@ -6,7 +6,7 @@ import {
 } from "../../../test/support/cluster-builder.ts";
 import { fetchPage, FAILOVER, LOADED_DATA, WRITES_FAILING } from "../../../test/support/console-fixtures.ts";
 import { describeFailoverForecast } from "../../cluster/failover-candidates.ts";
-import { FINDING_CODES } from "../../cluster/finding.ts";
+import { FINDING_CODES } from "../../cluster/finding-codes/finding-table.ts";
 import { renderMonthlyAvailabilityReport } from "../../features/history/monthly-report-page.ts";
 import { createPeriodEvent } from "../../../test/support/availability-history.ts";
 import {

@@ -1,11 +1,7 @@
 import type { RedisNode, Topology } from "../../../config/topology.ts";
 import type { ClusterDiagnostics } from "../../../cluster/diagnostic-data.ts";
-import {
-  FINDING_CODES,
-  STATUS_FINDINGS,
-  createSeverityComparator,
-  type Finding,
-} from "../../../cluster/finding.ts";
+import { FINDINGS } from "../../../cluster/finding-codes/finding-table.ts";
+import { compareBySeriousness, type Finding } from "../../../cluster/finding.ts";
 import { evaluateFindings, shouldReportFinding } from "../../../cluster/evaluate-findings.ts";
 import { adaptAdvice } from "../../../cluster/runtime-advice.ts";
 import type { Snapshot } from "../../../cluster/snapshot.ts";
@@ -13,7 +9,6 @@ import { diagnoseAccess, diagnoseAclUsers } from "./doctor-access-checks.ts";
 import { diagnoseBackups, diagnoseMissingDataFiles } from "./doctor-backup-checks.ts";
 import {
   createDoctorContext,
-  DOCTOR_FINDING_CODES,
   type DoctorContext,
   type Diagnosis,
   type DoctorFix,
@@ -53,7 +48,7 @@ export function diagnoseCluster(
     .map((finding) => withCause(ctx, finding));
   return [...withCauses, ...doctorFindings.filter((each) => !isConsequenceOf(each, withCauses))]
     .filter((each) => shouldReportFinding(snapshot, each))
-    .sort(createSeverityComparator([...FINDING_CODES, ...DOCTOR_FINDING_CODES]));
+    .sort(compareBySeriousness);
 }
 
 /**
@@ -84,7 +79,12 @@ function runDoctorChecks(ctx: DoctorContext): Diagnosis[] {
     ...diagnoseHost(ctx),
     ...diagnoseServerVersions(ctx),
     ...diagnoseBackups(ctx),
-  ].map((result) => ({ ...result, evidence: result.evidence ?? {}, fix: result.fix ?? null }));
+  ].map((result) => ({
+    ...result,
+    risk: result.risk ?? FINDINGS[result.code].risk,
+    evidence: result.evidence ?? {},
+    fix: result.fix ?? null,
+  }));
 }
 
 /** Returns true if a doctor diagnosis identifies the cause of a regular finding and therefore replaces it. */
@@ -119,7 +119,7 @@ function withCause(ctx: DoctorContext, finding: Finding): Diagnosis {
     ...finding,
     message: finding.message + cause,
     action: remedy === null ? finding.action : "vedette doctor --fix",
-    risk: STATUS_FINDINGS[finding.code].risk,
+    risk: FINDINGS[finding.code].risk,
     evidence: {},
     fix: remedy,
   };

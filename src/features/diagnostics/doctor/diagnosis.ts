@@ -1,5 +1,6 @@
 import type { NodeId, RedisNode, Topology } from "../../../config/topology.ts";
-import type { Finding, FindingCode, Severity } from "../../../cluster/finding.ts";
+import type { Finding, Severity } from "../../../cluster/finding.ts";
+import type { AnyFindingCode, DoctorFindingCode } from "../../../cluster/finding-codes/finding-table.ts";
 import { toInContainerTopology } from "../../../config/container-view.ts";
 import type { ClusterDiagnostics, NodeDiagnostics } from "../../../cluster/diagnostic-data.ts";
 import type { RedisStatus, Snapshot } from "../../../cluster/snapshot.ts";
@@ -18,7 +19,7 @@ export type DoctorFix =
  * there is one.
  */
 export interface Diagnosis extends Omit<Finding, "code"> {
-  code: FindingCode | DoctorFindingCode;
+  code: AnyFindingCode;
   /** The risk of ignoring the problem. */
   risk: string;
   /**
@@ -29,8 +30,8 @@ export interface Diagnosis extends Omit<Finding, "code"> {
   fix: DoctorFix | null;
 }
 
-/** A diagnosis as a doctor check returns it, with the evidence and the fix optional. */
-export type DoctorFinding = Omit<Diagnosis, "evidence" | "fix"> & Partial<Diagnosis>;
+/** A diagnosis as a doctor check returns it. A check sets `risk` only to be more specific than the table of codes. */
+export type DoctorFinding = Omit<Diagnosis, "risk" | "evidence" | "fix"> & Partial<Diagnosis>;
 
 /** Creates a finding that only `vedette doctor` reports. */
 export function createDoctorFinding(
@@ -49,58 +50,6 @@ export interface FindingCause {
   cause?: string;
   remedy?: DoctorFix | null;
 }
-
-/**
- * The codes of the findings that only `vedette doctor` reports, most serious first. Like other finding codes,
- * they are a stable interface.
- */
-export const DOCTOR_FINDING_CODES = [
-  "PLAINTEXT_PORT_OPEN",
-  "NODE_FILES_DELETED",
-  "SYNC_LOOP",
-  "REPLICATION_AUTH_MISMATCH",
-  "PASSWORD_NOT_APPLIED",
-  "USERS_DIFFER",
-  "USER_UNMANAGED",
-  "CONFIG_UNSAVED",
-  "DISK_SPACE",
-  "ADDRESS_UNREACHABLE",
-  "PROXY_NOT_ROUTING",
-  "SENTINEL_SETTING",
-  "MASTER_PRIORITY_ZERO",
-  "SETTING_DRIFT",
-  "WRITES_AT_REPLICA",
-  "BACKLOG_SMALL",
-  "MEMORY_OVERCOMMITTED",
-  "FRAGMENTED",
-  "KEYS_EVICTED",
-  "CLIENTS_EVICTED",
-  "CONNECTION_CHURN",
-  "SLOW_COMMANDS",
-  "BIG_KEYS",
-  "ACL_DENIALS",
-  "DISK_SLOW",
-  "CLOCK_SKEW",
-  "FILE_LIMIT",
-  "HEALTH_CHECK_INEFFECTIVE",
-  "VERSION_OUTDATED",
-  "VERSION_UNVERIFIED",
-  "UPGRADE_DUE",
-  "HOSTS_DIFFER",
-  "UNITS_DISABLED",
-  "SERVICE_BROKEN",
-  "OUTSIDE_SERVICE",
-  "BACKUP_IN_FUTURE",
-  "BACKUP_UNVERIFIED",
-  "BACKUP_OLD",
-  "NO_BACKUP",
-  "NO_WRITE_FENCE",
-  "OVERCOMMIT_OFF",
-  "HUGE_PAGES",
-  "SOMAXCONN_LOW",
-] as const;
-
-export type DoctorFindingCode = (typeof DOCTOR_FINDING_CODES)[number];
 
 /** The input of all doctor checks: the topology, the snapshot and the collected diagnostics. */
 export interface DoctorContext {

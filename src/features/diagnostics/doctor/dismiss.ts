@@ -1,5 +1,4 @@
-import { DOCTOR_FINDING_CODES } from "./diagnosis.ts";
-import { FINDING_CODES } from "../../../cluster/finding.ts";
+import { isFindingCode } from "../../../cluster/finding-codes/finding-table.ts";
 import type { FindingDismissal } from "../../../cluster/maintenance-status.ts";
 import { evaluateFindings } from "../../../cluster/evaluate-findings.ts";
 import { UsageError, VedetteError } from "../../../base/errors.ts";
@@ -7,8 +6,6 @@ import { DISMISSED_FINDINGS_RECORD } from "../../../state/state-records.ts";
 import type { Context } from "../../../engine/context.ts";
 import { observeCluster } from "../../../engine/observe-cluster.ts";
 import type { Operation } from "../../../engine/operation.ts";
-
-const KNOWN_FINDING_CODES: readonly string[] = [...FINDING_CODES, ...DOCTOR_FINDING_CODES];
 
 export interface DismissFindingRequest {
   code: string;
@@ -29,7 +26,7 @@ export interface DismissFindingResult {
 export const dismissFindingOperation: Operation<DismissFindingRequest, object, DismissFindingResult> = {
   propose: async (ctx, { code, reason }) => {
     const activity = `dismissing ${code}`;
-    if (!KNOWN_FINDING_CODES.includes(code))
+    if (!isFindingCode(code))
       throw new UsageError(`${activity}: unknown finding code`, {
         next: "run `vedette doctor` to see the finding codes (shown in uppercase)",
       });

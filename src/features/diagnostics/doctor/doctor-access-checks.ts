@@ -32,7 +32,6 @@ function checkPlaintextPorts({ topology, nodes }: DoctorContext): DoctorFinding[
       createDoctorFinding("PLAINTEXT_PORT_OPEN", "error", id, {
         message: `${id} also accepts plaintext connections on port ${diagnostics.settings["port"] ?? ""}, although security.tls is on`,
         action: "vedette doctor --fix",
-        risk: "passwords and data sent to that port can be intercepted",
         evidence: { port: diagnostics.settings["port"] ?? "" },
         fix: { do: "set-config", node: id, settings: [["port", "0"]] },
       }),
@@ -51,7 +50,6 @@ function checkMasterAuth({ nodes, snapshot }: DoctorContext): DoctorFinding[] {
       createDoctorFinding("REPLICATION_AUTH_MISMATCH", "warning", id, {
         message: `${id} has ${diagnostics.settings["masterauth"] === "" ? "no password" : "invalid credentials"} for authenticating to a master (masterauth, masteruser)`,
         action: "vedette doctor --fix",
-        risk: `after the next failover, ${id} cannot replicate from the new master: its data becomes stale and the cluster has one replica fewer`,
         evidence: { masterauth: diagnostics.settings["masterauth"] ?? "" },
         fix: { do: "use-passwords", node: id },
       }),
@@ -72,7 +70,6 @@ function checkApplicationPassword({ topology, nodes, snapshot }: DoctorContext):
   return createDoctorFinding("PASSWORD_NOT_APPLIED", "error", null, {
     message: `${names} ${rejecting.length === 1 ? "rejects" : "reject"} the password of user ${application.name} from ${describeSecretSource(password)}: the password was changed there but not applied to the nodes`,
     action: `run vedette up to apply it, which invalidates the previous password immediately; or restore the previous password and run vedette rotate password --user ${application.name}, which changes it without rejecting clients`,
-    risk: "clients that use the new password cannot authenticate",
   });
 }
 
@@ -117,7 +114,6 @@ function checkRecentDenials(
     action:
       suggestChannelSetting(ctx, recent) ??
       `correct the client's password or ACL rules (see vedette acl), then run vedette connect ${id} -- ACL LOG RESET`,
-    risk: "a client is failing because of an outdated password or missing permissions, or an attacker is guessing passwords",
     evidence: { refused: count, users: users.join(", "), reason: last.reason },
   });
 }
@@ -168,7 +164,6 @@ function findUnmanagedUsers(
       message: `the nodes have users that are not in vedette.yaml: ${formatList(names)}${admins.length > 0 ? `; ${formatList(admins)} can run administrative commands` : ""}`,
       action:
         "define your own users in redis.config.user; to remove any other user, run ACL DELUSER and CONFIG REWRITE on every node, then run vedette rotate password",
-      risk: "these users keep their access when passwords are rotated",
       evidence: { users: names.join(", ") },
     }),
   ];
@@ -214,7 +209,6 @@ function checkUserDrift(
           ]
         : []),
     ].join("; "),
-    risk: "after a failover, clients may be rejected or have more permissions than intended",
     evidence: Object.fromEntries(
       Object.entries(mismatches).map(([kind, userNames]) => [kind, userNames.join(", ")]),
     ),

@@ -33,7 +33,6 @@ export function diagnoseBackups({ topology, diagnostics: { backups }, now }: Doc
       createDoctorFinding("BACKUP_IN_FUTURE", "warning", null, {
         message: `backup ${first.id} has a creation time in the future (${new Date(first.time).toISOString()})${futureDated.length === 1 ? "" : `, as ${futureDated.length === 2 ? "does" : "do"} ${futureDated.length - 1} more`}`,
         action: `correct this host's clock if it is wrong; otherwise find out who created the backup, then run vedette backup delete ${first.id}`,
-        risk: "a clock was wrong when the backup was created, or an attacker wants it to appear as the newest; Vedette never selects it as the latest backup or prunes other backups because of it",
         evidence: { count: futureDated.length },
       }),
     );
@@ -46,7 +45,6 @@ export function diagnoseBackups({ topology, diagnostics: { backups }, now }: Doc
           expectedIntervalMs === null
             ? 'run vedette backup; to schedule backups, set backup.schedule: "0 2 * * *" in vedette.yaml, then run vedette up'
             : "vedette backup",
-        risk: "data that is deleted by mistake cannot be recovered, because deletions are replicated",
       }),
     ];
   if (!newest.isVerified)
@@ -54,7 +52,6 @@ export function diagnoseBackups({ topology, diagnostics: { backups }, now }: Doc
       createDoctorFinding("BACKUP_UNVERIFIED", "warning", null, {
         message: `the newest backup (${formatTimeAgo(newest.time, now)}, ${prettyBytes(newest.bytes)}) has not been verified${newestVerified === null ? ", and there is no other verified backup" : `; the newest verified backup was created ${formatTimeAgo(newestVerified.time, now)}`}`,
         action: "run vedette backup verify --all, or run vedette backup to create a new backup",
-        risk: "an unverified backup may fail to load when you need to restore it",
         evidence: { newest: new Date(newest.time).toISOString() },
       }),
     );
@@ -86,7 +83,6 @@ export function diagnoseMissingDataFiles({ nodes, snapshot }: DoctorContext): Do
       message: `the data files of ${node.id} are missing from ${node.node.dataDir}: its data exists only in memory`,
       action:
         node.status.role === "master" ? suggestMasterRebuild(node.id, replicas) : `vedette reinit ${node.id}`,
-      risk: "the node will be empty after its next start; if all nodes are affected, all data will be lost",
     }),
   );
 }

@@ -67,7 +67,6 @@ function checkOvercommitSetting({ nodes, diagnostics, now }: DoctorContext): Doc
     message: `vm.overcommit_memory is ${mode}: the fork for a save or a full resync fails if free memory is less than the node's memory usage${hasForkFailed ? "; a fork failed in the last 24 hours" : ""}`,
     action:
       "run sysctl vm.overcommit_memory=1 as root, and add the setting to /etc/sysctl.d/ to make it permanent",
-    risk: "saves and full resyncs can fail even when there is enough memory to complete them",
     evidence: {
       "vm.overcommit_memory": mode,
       largestNodeBytes,
@@ -101,7 +100,6 @@ function checkPendingUpgrade(
   return createDoctorFinding("UPGRADE_DUE", "info", null, {
     message: `${installed.product} ${installed.product === first.product ? formatBuildName(installed, first) : installed.version} is installed${formatHostSuffix(topology, first.node)}, but ${first.node}${more} run${outdated.length === 1 ? "s" : ""} ${formatBuildName(first, installed)}`,
     action: "vedette upgrade",
-    risk: "a node that restarts will run a different server version than the others; fixes in the installed version, including security fixes, do not apply until the nodes restart",
     evidence: { installed: installed.version ?? "", running: first.version ?? "", nodes: outdated.length },
   });
 }
@@ -116,7 +114,6 @@ function checkServiceExecutables({ diagnostics: { service } }: DoctorContext): D
   return createDoctorFinding("SERVICE_BROKEN", "warning", null, {
     message: `${service.file} starts the cluster with ${missing}, which does not exist; an upgrade may have moved it`,
     action: service.user ? "vedette service install --user" : "sudo vedette service install",
-    risk: "the cluster will not start when this host boots",
   });
 }
 
@@ -135,7 +132,6 @@ function checkServiceCgroup({ diagnostics: { service } }: DoctorContext): Doctor
   return createDoctorFinding("OUTSIDE_SERVICE", "warning", null, {
     message: `processes run outside the systemd unit ${unit}: ${outside.join(", ")}`,
     action: `${stopSupervisor}${systemctl} start ${unit} && ${systemctl} restart ${unit} (a rolling restart)`,
-    risk: "at shutdown they all receive SIGTERM at once instead of stopping in order, which can cause a failover and lose writes",
   });
 }
 
@@ -146,7 +142,6 @@ function checkHugePages({ diagnostics }: DoctorContext): DoctorFinding | null {
       "transparent huge pages are set to always: after a fork, even a one-byte write copies a 2 MiB page",
     action:
       "run echo madvise > /sys/kernel/mm/transparent_hugepage/enabled as root, and repeat it at every boot",
-    risk: "latency and memory usage increase during saves and full resyncs",
     evidence: { transparent_hugepage: "always" },
   });
 }
@@ -161,7 +156,6 @@ function checkSomaxconn({ nodes, diagnostics }: DoctorContext): DoctorFinding | 
   return createDoctorFinding("SOMAXCONN_LOW", "info", null, {
     message: `net.core.somaxconn is ${limit}, below tcp-backlog ${tcpBacklog}: at most ${limit} connections can wait to be accepted`,
     action: `run sysctl net.core.somaxconn=${tcpBacklog} as root and add the setting to /etc/sysctl.d/, then run vedette restart for each node`,
-    risk: "some connections are refused when all clients connect at once, for example after a failover",
     evidence: { somaxconn: limit, tcpBacklog },
   });
 }
@@ -209,7 +203,6 @@ function checkClockSkew(
     message: `the clock of ${subject} is ${formatCoarseDuration(Math.abs(clockAheadMs))} ${direction} ${reference}`,
     action:
       "enable time synchronization (chrony or systemd-timesyncd) on both hosts: run timedatectl set-ntp true as root",
-    risk: "keys expire too early or too late after a failover, and checks of certificate validity and backup age give wrong results",
     evidence: { clockAheadMs },
   });
 }
@@ -224,7 +217,6 @@ function checkDiskSpace(
     message: `the disk of ${id}${formatHostSuffix(topology, id)} has ${formatBytes(disk.freeBytes)} of ${formatBytes(disk.totalBytes)} free; a save or an AOF rewrite may need ${formatBytes(needed)}`,
     action:
       "free up space or enlarge the disk (vedette backup prune lists the backups that can be deleted); see docs/runbooks/disk-full.md",
-    risk: "the AOF grows until the disk is full, and then the node does not accept writes",
     evidence: { freeBytes: disk.freeBytes, neededBytes: needed },
   });
 }
@@ -238,7 +230,6 @@ function checkSlowFsync(
   return createDoctorFinding("DISK_SLOW", "warning", id, {
     message: `fsync on ${id} took more than 2 s ${slowFsyncs === 1 ? "once" : `${slowFsyncs} times`} in the last 10 min (${metrics["aof_delayed_fsync"] ?? 0} delayed fsyncs since the node started)`,
     action: `check for other disk activity${formatHostSuffix(topology, id)} (iostat -x 1), or move the nodes to a dedicated disk; if AOF rewrites are the cause, set no-appendfsync-on-rewrite yes under redis.config`,
-    risk: "the node blocks during a slow fsync, and up to 2 s of writes are lost if the host crashes",
     evidence: { slowFsyncs, delayedFsyncs: metrics["aof_delayed_fsync"] ?? 0 },
   });
 }
@@ -264,7 +255,6 @@ function checkContainerHealthCheck({
     message: `the health check of ${id} passes on any reply, even an error: ${healthCheck.join(" ")}`,
     action:
       "remove the health check from your Compose file, or use redis-cli -e and compare the reply with PONG; then run docker compose up -d",
-    risk: "a node that rejects all clients is reported as healthy",
     evidence: { healthCheck: healthCheck.join(" ") },
   });
 }
@@ -294,7 +284,6 @@ function checkConfigSaved(
   return createDoctorFinding("CONFIG_UNSAVED", "error", node, {
     message: `${node} cannot save its configuration: ${line.message}`,
     action: `make sure that its configuration directory (under the state directory${formatHostSuffix(topology, node)}) is writable and that the disk has free space, then run vedette restart ${node}`,
-    risk: "after a restart, it uses an outdated configuration, such as a former master or an old config epoch",
     evidence: { log: line.message },
   });
 }

@@ -43,7 +43,6 @@ function checkSlowCommands(
   return createDoctorFinding("SLOW_COMMANDS", isNearDownAfter ? "warning" : "info", id, {
     message: `${id} was blocked by ${slow.length} slow ${slow.length === 1 ? "command" : "commands"} in the last hour; the slowest was ${longest.command} (${Math.round(longest.ms)} ms, ${formatTimeAgo(longest.time, now)})${failoverHint}`,
     action: `run vedette slowlog to list them; use commands that do less work per call (SCAN instead of KEYS, UNLINK instead of DEL); then run vedette connect ${id} -- SLOWLOG RESET`,
-    risk: "a slow command blocks all other clients, and a very slow one causes a failover of a healthy master",
     evidence: { slowCommands: slow.length, longestMs: Math.round(longest.ms), command: longest.command },
   });
 }
@@ -55,7 +54,6 @@ function checkBigKeys({ id, diagnostics: { bigKeys: scan } }: DoctorNodeContext)
   return createDoctorFinding("BIG_KEYS", "info", id, {
     message: `${bigKeys.length} of ${scan.sampled} sampled keys ${bigKeys.length === 1 ? "is" : "are"} larger than ${formatBytes(BIG_KEY_BYTES)}; the largest is ${JSON.stringify(biggest.key)} in db${biggest.database} (${formatBytes(biggest.bytes)})`,
     action: "split big keys into several smaller keys, and use UNLINK to delete them",
-    risk: "deleting, copying or expiring a big key blocks the node, and reading it fills client output buffers",
     evidence: { sampled: scan.sampled, bigKeys: bigKeys.length, biggestBytes: biggest.bytes },
   });
 }
@@ -66,7 +64,6 @@ function checkConnectionChurn({ id, diagnostics: { rates } }: DoctorNodeContext)
   return createDoctorFinding("CONNECTION_CHURN", "warning", id, {
     message: `clients open ${Math.round(rate)} connections per second to ${id}, so they are not using a connection pool`,
     action: "use a persistent connection or a connection pool in the client; see vedette connect-info",
-    risk: "each new connection costs a round trip, a port and, with TLS, CPU time for the handshake; a load peak can exhaust the ports",
     evidence: { connectionsPerSecond: Math.round(rate) },
   });
 }

@@ -42,7 +42,6 @@ function checkTotalMaxMemory({ nodes, diagnostics }: DoctorContext): DoctorFindi
   return createDoctorFinding("MEMORY_OVERCOMMITTED", "warning", null, {
     message: `the nodes on ${diagnostics.hosts === undefined ? "this" : "the"} host can use ${formatBytes(totalBytes)} in total (maxmemory), and the host has ${formatBytes(memoryBytes)}: more than ${MAX_MEMORY_FRACTION * 100}% leaves too little memory for forks and buffers`,
     action: `set maxmemory to ${perNodeMb}mb or less under redis.config in vedette.yaml, then run vedette up`,
-    risk: "the kernel kills a node when memory runs out, most likely during a save or a full resync",
     evidence: { maxmemorySumBytes: totalBytes, hostMemoryBytes: memoryBytes },
   });
 }
@@ -76,7 +75,6 @@ function checkFragmentation({
   return createDoctorFinding("FRAGMENTED", "warning", id, {
     message: `${id} wastes ${formatBytes(wasted)} of memory due to fragmentation (ratio ${ratio})`,
     action: `run ${switchoverStep}vedette restart ${id}; if fragmentation returns, set activedefrag yes under redis.config (requires a Redis build with the bundled jemalloc)`,
-    risk: "the node uses more of the host's memory than maxmemory suggests",
     evidence: { allocatorFragRatio: ratio, allocatorFragBytes: wasted },
   });
 }
@@ -105,7 +103,6 @@ function checkEvictedClients(
     message: `${id} evicted ${evicted.length} ${evicted.length === 1 ? "client" : "clients"} in the last hour: the memory limit for all clients is ${formatBytes(limit)} (maxmemory-clients), and user ${user} from ${from} used ${formatBytes(usedBytes)}`,
     action:
       "if this usage is expected, raise maxmemory-clients under redis.config in vedette.yaml (for example to 50%), then run vedette up",
-    risk: "commands with values or replies of this size fail, and the node closes the connection each time",
     evidence: { evictedClients: evicted.length, limitBytes: limit, largestClientBytes: usedBytes },
   });
 }
@@ -146,7 +143,6 @@ function checkKeyEviction(ctx: DoctorContext): DoctorFinding[] {
         message: `${id} is evicting ${Math.ceil(rates?.evicted ?? 0)} keys per second to stay below maxmemory ${formatBytes(status.maxMemoryBytes ?? 0)} (${policy})${describeLargeBacklog(ctx, id)}`,
         action:
           "raise maxmemory under redis.config in vedette.yaml, then run vedette up; if keys must never be evicted, set profile: store",
-        risk: "keys are deleted from all nodes, and clients get no error",
         evidence: { evictedPerSecond: Math.ceil(rates?.evicted ?? 0), policy },
       });
     });

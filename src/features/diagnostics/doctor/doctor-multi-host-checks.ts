@@ -57,7 +57,6 @@ function checkHostsMatch(
   return createDoctorFinding("HOSTS_DIFFER", "warning", null, {
     message: `the hosts ${difference}: ${values.join("; ")}`,
     action: "run vedette up from a workstation",
-    risk: "the result of a command or a repair depends on the host that runs it",
   });
 }
 
@@ -70,7 +69,6 @@ function checkStartsAtBoot(
   return createDoctorFinding("UNITS_DISABLED", "warning", null, {
     message: `${target} is ${bootState} on host ${name}`,
     action: `on host ${name}, run ${bootState === "masked" ? `sudo systemctl unmask ${target} && ` : ""}sudo systemctl enable ${target}`,
-    risk: "the host's node and Sentinel do not start after a reboot",
   });
 }
 

@@ -59,7 +59,6 @@ function checkBacklogSize(ctx: DoctorContext): DoctorFinding | null {
   return createDoctorFinding("BACKLOG_SMALL", severity, master.id, {
     message: `the replication backlog of ${master.id} is ${formatBytes(size)}${coverageText}${resyncText}`,
     action: `set repl-backlog-size ${Math.ceil(suggestedBytes / 2 ** 20)}mb under redis.config in vedette.yaml, then run vedette up (the backlog counts toward maxmemory)`,
-    risk: "a replica that is disconnected for longer than the backlog covers needs a full resync, which costs the master a fork and network bandwidth",
     evidence: { backlogBytes: size, writtenBytesPerSecond: Math.round(rate), fullResyncs },
   });
 }
@@ -70,7 +69,6 @@ function checkAnnouncedAddresses({ diagnostics }: DoctorContext): DoctorFinding[
       message: `the Sentinels announce ${host}:${port} for ${node}, but that address is unreachable from this host: ${reason}`,
       action:
         "run vedette addresses; set announce in vedette.yaml to an address that clients can reach, or configure a natMap in the clients (vedette connect-info); for clients without that option, see docs/guides/proxy.md",
-      risk: "clients on this host may discover a master that they cannot connect to",
       evidence: { address: `${host}:${port}` },
     }),
   );
@@ -89,7 +87,6 @@ function checkProxyRouting(ctx: DoctorContext): DoctorFinding[] {
     createDoctorFinding("PROXY_NOT_ROUTING", "error", proxy.node, {
       message: `${proxy.node} is running at ${proxy.url} but does not route connections to the master`,
       action: `fix the other findings first; then run kill -9 ${proxy.pid ?? "on its process"}${proxy.hostName === undefined ? "" : ` on host ${proxy.hostName}`}, and the supervisor restarts the proxy; see vedette logs ${proxy.node}`,
-      risk: "clients that connect only through the proxy cannot reach Redis",
     }),
   );
 }
@@ -111,7 +108,6 @@ function checkWritesToReplicas({ nodes }: DoctorContext): DoctorFinding[] {
         message: `clients are writing to ${id}, which is a replica and rejects the writes (${formatRate(rates?.readOnlyErrors)} READONLY errors per second)${formatClientList(misdirectedWriters)}`,
         action:
           "configure the clients to discover the master through Sentinel and to reconnect on READONLY errors; see vedette connect-info",
-        risk: "writes from these clients have failed since the last failover, and the clients will not recover automatically",
         evidence: { readOnlyErrorsPerSecond: formatRate(rates?.readOnlyErrors) },
       }),
     );
@@ -205,7 +201,6 @@ function checkSyncLoop(ctx: DoctorContext, node: DoctorNodeContext): DoctorFindi
     message: `${node.id} cannot complete a full resync: ${master.id} closed the replication link ${closed.length === 1 ? "once" : `${closed.length} times`} in the last 10 min because buffered writes exceeded client-output-buffer-limit (replica ${replicaLimit})`,
     action:
       "raise client-output-buffer-limit for replicas in vedette.yaml (for example replica 512mb 256mb 120), then run vedette up",
-    risk: "the replica never gets in sync, and each attempt costs the master a fork and a transfer of the entire data set",
     evidence: { closed: closed.length, "client-output-buffer-limit": limit },
   });
 }

@@ -36,7 +36,6 @@ function checkMasterPriority(
     action: isDrift
       ? "vedette doctor --fix"
       : `run vedette switchover if ${id} should not be master; otherwise set a priority for it in vedette.yaml`,
-    risk: "once another node becomes master, no failover will promote this node again",
     evidence: { priority: 0 },
     fix: isDrift
       ? { do: "set-config", node: id, settings: [["replica-priority", String(node.priority)]] }

@@ -73,7 +73,6 @@ function checkServer(inputs: Inputs, server: Server, nodes: string[]): DoctorFin
     return createDoctorFinding("VERSION_UNVERIFIED", "info", null, {
       message: `cannot determine whether ${name} has the known security fixes: ${unverifiable}`,
       action: "check the vendor's security advisories, and keep the package or image updated",
-      risk: "the server may have known vulnerabilities",
       evidence: { product, version },
     });
   const minimum = target?.version ?? "";
@@ -84,7 +83,6 @@ function checkServer(inputs: Inputs, server: Server, nodes: string[]): DoctorFin
     action: RUNTIME_TRAITS[inputs.topology.runtime].usesImages
       ? `vedette upgrade --to ${minimum}, or a later patch release`
       : `install ${PRODUCT_NAMES[product]} ${minimum} or a later patch release, then run vedette upgrade`,
-    risk: "a client may be able to crash the server or run code on its host",
     evidence: { product, version, minimum },
   });
 }

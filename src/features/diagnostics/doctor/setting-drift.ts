@@ -41,7 +41,6 @@ export function checkSettingDrift(ctx: DoctorContext, node: DoctorNodeContext): 
   return createDoctorFinding("SETTING_DRIFT", "warning", node.id, {
     message: `${node.id} ${parts.join(", and ")}`,
     action: listDriftActions(node.id, { fixable, configDrift, peerDrift, evictedBytes }).join("; "),
-    risk: "the cluster behaves differently after a failover, and the next restart may revert the changed settings",
     evidence: Object.fromEntries(
       differences.flatMap(({ name, actual, expected }) => [
         [name, actual],

@@ -7,7 +7,8 @@ import {
   buildDefaultCluster,
 } from "../../../../test/support/cluster-builder.ts";
 import { createScheduleFixture } from "../../../../test/support/switchover-schedule.ts";
-import { STATUS_FINDINGS, isHealthy, type Finding } from "../../../cluster/finding.ts";
+import { FINDING_CODES } from "../../../cluster/finding-codes/finding-table.ts";
+import { isHealthy, type Finding } from "../../../cluster/finding.ts";
 import { evaluateFindings } from "../../../cluster/evaluate-findings.ts";
 import { buildHealthChecks } from "./health-checks.ts";
 
@@ -26,7 +27,7 @@ const listFailedChecks = (builder: ClusterBuilder) =>
 describe("health checks", () => {
   it("fails a check for every finding code, even for components that are not configured", () => {
     const { topology, snapshot, availability } = buildDefaultCluster();
-    const unreported = (Object.keys(STATUS_FINDINGS) as Finding["code"][]).filter((code) => {
+    const unreported = FINDING_CODES.filter((code) => {
       const warning: Finding = { code, severity: "warning", node: "redis-master", message: "", action: "" };
       return !buildHealthChecks(topology, snapshot, [warning], availability).some(
         ({ ok, detail }) => !ok && detail.includes(code),

@@ -6,7 +6,9 @@ import {
   type WriteAvailability,
 } from "../../../cluster/availability.ts";
 import type { Topology } from "../../../config/topology.ts";
-import { STATUS_FINDINGS, isHealthy, type HealthCheckGroup, type Finding } from "../../../cluster/finding.ts";
+import type { HealthCheckGroup } from "../../../cluster/finding-codes/finding-definition.ts";
+import { FINDINGS } from "../../../cluster/finding-codes/finding-table.ts";
+import { isHealthy, type Finding } from "../../../cluster/finding.ts";
 import { isExternalMaster } from "../../../cluster/external-master.ts";
 import { formatHostNames } from "../../../cluster/host-status.ts";
 import type { RedisStatus, SentinelStatus, Snapshot } from "../../../cluster/snapshot.ts";
@@ -41,7 +43,7 @@ export function buildHealthChecks(
 ): HealthCheck[] {
   const problems = findings.filter((finding) => finding.severity !== "info");
   const getGroup = ({ code, node }: Finding) =>
-    STATUS_FINDINGS[code].group === "node" && node === null ? "cluster" : STATUS_FINDINGS[code].group;
+    FINDINGS[code].group === "node" && node === null ? "cluster" : FINDINGS[code].group;
   const listProblems = (group: HealthCheckGroup) => problems.filter((each) => getGroup(each) === group);
   const failoverCheck = toAnswerCheck("failover", failover, "the Sentinels can promote a replica");
   // Without a warning, the user has chosen to have no failover, for example with a pause or with no replicas.

@@ -1,6 +1,4 @@
-import { STATUS_FINDINGS } from "../../../cluster/finding.ts";
-import type { Diagnosis } from "../doctor/diagnosis.ts";
-import type { FindingDescription, FindingTopic } from "./finding-description.ts";
+import type { FindingTopic } from "./finding-definition.ts";
 import { BACKUP_FINDINGS } from "./backup-findings.ts";
 import { CLIENT_FINDINGS } from "./client-findings.ts";
 import { CLUSTER_FINDINGS } from "./cluster-findings.ts";
@@ -11,7 +9,7 @@ import { SECURITY_FINDINGS } from "./security-findings.ts";
 import { SENTINEL_FINDINGS } from "./sentinel-findings.ts";
 import { SERVICE_FINDINGS } from "./service-findings.ts";
 
-/** The descriptions by topic, in the order of docs/reference/findings.md. */
+/** The definitions by topic, in the order of docs/reference/findings.md. */
 export const FINDING_TOPICS: Record<string, FindingTopic> = {
   "Cluster state and configuration": CLUSTER_FINDINGS,
   "Linux hosts": HOST_FINDINGS,
@@ -24,8 +22,8 @@ export const FINDING_TOPICS: Record<string, FindingTopic> = {
   "Backups and restore": BACKUP_FINDINGS,
 };
 
-/** The type makes a code without a description a compile error. */
-const FINDING_CATALOG: Record<Diagnosis["code"], FindingDescription> = {
+/** Every finding code. The codes are a stable interface: scripts and alerts refer to them. */
+export const FINDINGS = {
   ...CLUSTER_FINDINGS,
   ...HOST_FINDINGS,
   ...REPLICATION_FINDINGS,
@@ -37,22 +35,24 @@ const FINDING_CATALOG: Record<Diagnosis["code"], FindingDescription> = {
   ...BACKUP_FINDINGS,
 };
 
-export interface FindingCatalogEntry extends FindingDescription {
-  /** The commands that report the finding, such as `doctor`. */
-  commands: readonly string[];
-}
+/** A code that `vedette status` or `vedette doctor` reports. */
+export type AnyFindingCode = keyof typeof FINDINGS;
 
-/**
- * Returns the catalog entry of a finding code of `status` or `doctor`, or null for an unknown code.
- *
- * The checks do not import the catalog, so that commands start without evaluating it.
- */
-export function getFindingCatalogEntry(code: string): FindingCatalogEntry | null {
-  if (!isCatalogCode(code)) return null;
-  const commands = code in STATUS_FINDINGS ? ["status", "health", "doctor"] : ["doctor"];
-  return { ...FINDING_CATALOG[code], commands };
-}
+/** A code that only `vedette doctor` reports. */
+export type DoctorFindingCode = {
+  [Code in AnyFindingCode]: (typeof FINDINGS)[Code]["reportedBy"] extends "doctor" ? Code : never;
+}[AnyFindingCode];
 
-function isCatalogCode(code: string): code is Diagnosis["code"] {
-  return Object.hasOwn(FINDING_CATALOG, code);
+/** A code that `vedette status` reports. */
+export type FindingCode = Exclude<AnyFindingCode, DoctorFindingCode>;
+
+/** The codes that `vedette status` reports, most serious first. */
+export const FINDING_CODES: readonly FindingCode[] = Object.keys(FINDINGS)
+  .filter(isFindingCode)
+  .filter((code): code is FindingCode => FINDINGS[code].reportedBy === "status")
+  .sort((one, other) => FINDINGS[one].rank - FINDINGS[other].rank);
+
+/** Returns true if the table has this code. */
+export function isFindingCode(code: string): code is AnyFindingCode {
+  return Object.hasOwn(FINDINGS, code);
 }

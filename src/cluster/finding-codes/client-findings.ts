@@ -1,68 +1,102 @@
-import type { FindingTopic } from "./finding-description.ts";
+import type { FindingTopic } from "./finding-definition.ts";
 
 export const CLIENT_FINDINGS = {
   CLIENT_LIMIT_REACHED: {
+    rank: 240,
+    reportedBy: "status",
+    group: "node",
     severities: ["error"],
+    risk: "new connections are rejected, including those of Sentinels and replicas that reconnect",
     meaning:
       "A node or Sentinel has reached `maxclients` and rejects new connections, including those of replicas and Sentinels that reconnect.",
     action:
       "Close unneeded connections. Alternatively, raise `redis.config.maxclients` and run `vedette up`. For a Sentinel, raise `sentinel.config.maxclients` and run `vedette restart NODE`.",
   },
   CLIENT_LIMIT_NEAR: {
+    rank: 250,
+    reportedBy: "status",
+    group: "node",
     severities: ["warning"],
+    risk: "all clients reconnect during a failover, and those above the limit are rejected",
     meaning:
       "A node or Sentinel uses more than 80% of `maxclients`. The remaining slots fill quickly when a failover makes all clients reconnect.",
     action:
       "Close unneeded connections. Alternatively, raise `redis.config.maxclients` and run `vedette up`. For a Sentinel, raise `sentinel.config.maxclients` and run `vedette restart NODE`.",
   },
   APPLICATION_OVERLOAD: {
+    rank: 230,
+    reportedBy: "status",
+    group: "application",
     severities: ["error"],
+    risk: "one client can cause an outage or evict every key",
     meaning:
       "Client load endangers the cluster. The message gives the cause: scripts that had to be killed, commands that blocked data nodes, more than 64 MiB of cached scripts on a node, or a Sentinel that uses more than 512 MB. The finding clears when the script cache shrinks, or 5 minutes after the last event.",
     action:
       "Stop or fix the client. For a large script cache, run `SCRIPT FLUSH` on the node. To let the supervisor intervene, set `supervisor.restrictApplication: on`.",
   },
   SCRIPTS_DISABLED: {
+    rank: 220,
+    reportedBy: "status",
+    group: "cluster",
     severities: ["error"],
+    risk: "your application's scripts fail",
     meaning:
       "The supervisor has blocked the application user from running scripts, because runaway scripts repeatedly blocked data nodes. This happens only with `supervisor.restrictApplication: on`.",
     action: "Fix the script, then run `vedette acl --allow-scripts`. A restart does not lift the block.",
   },
   ADDRESS_UNREACHABLE: {
+    rank: 1000,
+    reportedBy: "doctor",
     severities: ["warning"],
+    risk: "clients on this host may discover a master that they cannot connect to",
     meaning:
       "The Sentinels announce a node at an address that is unreachable from this host, so clients here may be unable to connect.",
     action:
       "Run `vedette addresses`. Set `announce` to an address that clients can reach, configure a NAT map in the clients, or enable the proxy.",
   },
   WRITES_AT_REPLICA: {
+    rank: 1050,
+    reportedBy: "doctor",
     severities: ["warning"],
+    risk: "writes from these clients have failed since the last failover, and the clients will not recover automatically",
     meaning:
       "Clients are sending writes to a replica, which rejects them. They do not use Sentinel, or kept their connection after a failover.",
     action:
       "Configure the clients to discover the master through Sentinel and to reconnect on `READONLY` errors. `vedette connect-info` shows the settings.",
   },
   CLIENTS_EVICTED: {
+    rank: 1100,
+    reportedBy: "doctor",
     severities: ["warning"],
+    risk: "commands with values or replies of this size fail, and the node closes the connection each time",
     meaning:
       "In the last hour, a node disconnected clients whose buffers exceeded `maxmemory-clients`. Large values, unread replies and long transactions cause this.",
     action:
       "If the usage is expected, raise `maxmemory-clients` under `redis.config`, for example to `50%`, and run `vedette up`. Otherwise, fix the client.",
   },
   CONNECTION_CHURN: {
+    rank: 1110,
+    reportedBy: "doctor",
     severities: ["warning"],
+    risk: "each new connection costs a round trip, a port and, with TLS, CPU time for the handshake; a load peak can exhaust the ports",
     meaning: "Clients open 20 or more connections per second to a node.",
     action: "Use persistent connections or a connection pool.",
   },
   SLOW_COMMANDS: {
+    rank: 1120,
+    reportedBy: "doctor",
     severities: ["info", "warning"],
+    risk: "a slow command blocks all other clients, and a very slow one causes a failover of a healthy master",
     meaning:
       "A command blocked a node for 100 ms or more in the last hour. The finding is a warning from half of `sentinel.downAfter`, because a slower command can cause a failover.",
     action:
       "Run `vedette slowlog` to list the commands, and replace them with ones that do less work per call, such as `SCAN` instead of `KEYS`. Then run `vedette connect NODE -- SLOWLOG RESET`.",
   },
   BIG_KEYS: {
+    rank: 1130,
+    reportedBy: "doctor",
     severities: ["info"],
+    risk: "deleting, copying or expiring a big key blocks the node, and reading it fills client output buffers",
     meaning:
       "A sample of the keys contains keys of 10 MiB or more. Deleting, copying or expiring such a key blocks the node.",
     action: "Split these keys into smaller ones, and delete them with `UNLINK`.",

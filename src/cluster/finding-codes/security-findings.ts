@@ -1,99 +1,151 @@
-import type { FindingTopic } from "./finding-description.ts";
+import { RISK_NO_FAILOVER, type FindingTopic } from "./finding-definition.ts";
 
 export const SECURITY_FINDINGS = {
   NODE_AUTH: {
+    rank: 190,
+    reportedBy: "status",
+    group: "node",
     severities: ["error"],
+    risk: "Vedette cannot monitor or repair this node",
     meaning: "A data node rejects the configured password, so Vedette cannot monitor or repair it.",
     action:
       "Run `vedette restart NODE` to apply the configured password. If all nodes reject it, restore the previous password or run `vedette restart --all-at-once`.",
   },
   SENTINEL_AUTH: {
+    rank: 490,
+    reportedBy: "status",
+    group: "node",
     severities: ["error"],
+    risk: RISK_NO_FAILOVER,
     meaning: "A Sentinel rejects the configured password.",
     action:
       "Run `vedette restart NODE` to apply the configured password. If all nodes reject it, restore the previous password or run `vedette restart --all-at-once`.",
   },
   ANONYMOUS_ACCESS: {
+    rank: 200,
+    reportedBy: "status",
+    group: "node",
     severities: ["error"],
+    risk: "anyone who can reach the port can read and delete all data, or make the node replicate from another server",
     meaning:
       "A node or Sentinel accepts unauthenticated clients, although `security.auth` requires a password.",
     action:
       "Run `vedette restart NODE`. If disabling legacy access was interrupted, run `vedette up --commit` instead.",
   },
   PLAINTEXT_PORT_OPEN: {
+    rank: 910,
+    reportedBy: "doctor",
     severities: ["error"],
+    risk: "passwords and data sent to that port can be intercepted",
     meaning: "A node accepts plaintext connections, although `security.tls` is on.",
     action: "Run `vedette doctor --fix` to close the port.",
   },
   CERTIFICATE_EXPIRES: {
+    rank: 470,
+    reportedBy: "status",
+    group: "node",
     severities: ["warning", "error"],
+    risk: "after the certificate expires, clients, replicas and Sentinels cannot connect",
     meaning:
       "The certificate of a node or Sentinel expires within 30 days. The finding is an error within 3 days and after expiry, when all new connections fail.",
     action:
       "Run `vedette certs renew`, or `vedette restart --all-at-once` if the certificate has already expired. If you use your own certificates, replace their files first.",
   },
   REPLICATION_AUTH_MISMATCH: {
+    rank: 940,
+    reportedBy: "doctor",
     severities: ["warning"],
+    risk: "after the next failover, the node cannot replicate from the new master: its data becomes stale and the cluster has one replica fewer",
     meaning:
       "A node has the wrong `masteruser` or `masterauth`. It will be unable to replicate after the next failover.",
     action: "Run `vedette doctor --fix`.",
   },
   PASSWORD_NOT_APPLIED: {
+    rank: 950,
+    reportedBy: "doctor",
     severities: ["error"],
+    risk: "clients that use the new password cannot authenticate",
     meaning:
       "The application password was changed in its file, variable or command, but the nodes still require the previous one.",
     action:
       "Run `vedette up`, which invalidates the previous password immediately. To avoid rejecting clients, restore the previous password and run `vedette rotate password --user app` instead.",
   },
   USERS_DIFFER: {
+    rank: 960,
+    reportedBy: "doctor",
     severities: ["warning", "error"],
+    risk: "after a failover, clients may be rejected or have more permissions than intended",
     meaning:
       "The ACL users of a node differ from `vedette.yaml` or from most other nodes. The finding is an error if a user needs no password, rejects its configured password, or has more permissions than configured.",
     action:
       "Run `vedette doctor --fix` to reset the configured users. Define any other user on every node (`ACL SETUSER`) or on none (`ACL DELUSER`).",
   },
   USER_UNMANAGED: {
+    rank: 970,
+    reportedBy: "doctor",
     severities: ["info", "warning"],
+    risk: "these users keep their access when passwords are rotated",
     meaning:
       "The nodes have an ACL user that is not in `vedette.yaml`, and password rotation does not affect it. The finding is a warning if the user can run administrative commands.",
     action:
       "If the user is yours, define it in `redis.config.user`. Otherwise, run `ACL DELUSER` and `CONFIG REWRITE` on every node, then `vedette rotate password`.",
   },
   ACL_DENIALS: {
+    rank: 1140,
+    reportedBy: "doctor",
     severities: ["warning"],
+    risk: "a client is failing because of an outdated password or missing permissions, or an attacker is guessing passwords",
     meaning:
       "A node denied authentication attempts or commands in the last hour. A client has an outdated password or lacks a permission, or an attacker is guessing passwords.",
     action:
       "Correct the client's password or permissions, which `vedette acl` shows. Then run `vedette connect NODE -- ACL LOG RESET`.",
   },
   ROTATION_UNFINISHED: {
+    rank: 810,
+    reportedBy: "status",
+    group: "cluster",
     severities: ["info"],
+    risk: "anyone who knows the old password can still authenticate",
     meaning: "A password rotation is in progress, so both the old and the new passwords are valid.",
     action: "Update your clients to the new password, then run `vedette rotate --commit`.",
   },
   PASSWORD_SECRET_CHANGED: {
+    rank: 820,
+    reportedBy: "status",
+    group: "cluster",
     severities: ["warning"],
+    risk: "an application that reads its password from the Secret may fail to authenticate",
     meaning:
       "On Kubernetes, the password Secret differs from the passwords that the nodes accept, or one of its keys is missing or unusable. The cluster keeps using the old passwords, also in new pods.",
     action:
       "Run `vedette rotate password --from-secret` to switch to the new passwords without downtime, or restore the Secret.",
   },
   LEGACY_ACCESS_OPEN: {
+    rank: 830,
+    reportedBy: "status",
+    group: "cluster",
     severities: ["info", "error"],
+    risk: "the previous access settings still work; if TLS was enabled, plaintext traffic can still be intercepted",
     meaning:
       "After a change of ports, authentication or TLS, clients can still connect with the previous settings. The message says whether any client does. The finding is an error if disabling this access was interrupted.",
     action:
       "Update the clients with the settings from `vedette connect-info`, then run `vedette up --commit` to disable the previous settings. A plain `vedette up` also disables them once they have been unused for 10 minutes.",
   },
   VERSION_OUTDATED: {
+    rank: 1190,
+    reportedBy: "doctor",
     severities: ["warning"],
+    risk: "a client may be able to crash the server or run code on its host",
     meaning:
       "A node or Sentinel runs a version that lacks published security fixes, or whose release line is no longer maintained. The check knows only the advisories that were published before your Vedette release.",
     action:
       "Install the latest patch release and run `vedette upgrade`. For containers, run `vedette upgrade --to VERSION`.",
   },
   VERSION_UNVERIFIED: {
+    rank: 1200,
+    reportedBy: "doctor",
     severities: ["info"],
+    risk: "the server may have known vulnerabilities",
     meaning:
       "Vedette cannot determine whether the server has the known security fixes. Distribution packages and third-party images may contain backported fixes, or the release line is newer than any that Vedette knows.",
     action: "Check the vendor's security advisories, and keep the package or image updated.",

@@ -1,76 +1,120 @@
-import type { FindingTopic } from "./finding-description.ts";
+import type { FindingTopic } from "./finding-definition.ts";
 
 export const BACKUP_FINDINGS = {
   RESTORE_UNFINISHED: {
+    rank: 40,
+    reportedBy: "status",
+    group: "cluster",
     severities: ["error"],
+    risk: "the nodes hold a mix of old and restored data, so no node is allowed to start",
     meaning:
       "A restore is in progress or was interrupted. The nodes may hold a mix of old and restored data, so they cannot be started.",
     action:
       "Wait for a running restore to finish. After an interruption, run `vedette restore --resume` to continue, or `vedette restore --rollback` to return to the old data.",
   },
   RESTORE_NOT_COMMITTED: {
+    rank: 800,
+    reportedBy: "status",
+    group: "cluster",
     severities: ["info"],
+    risk: "the old data uses disk space, and no other restore can start",
     meaning:
       "A restore is complete, and the previous data is still on disk. No other restore can start until you commit or roll back this one.",
     action:
       "Check the restored data. Then run `vedette restore --commit` to delete the old data, or `vedette restore --rollback` to return to it.",
   },
   KEY_COUNT_DROP: {
+    rank: 720,
+    reportedBy: "status",
+    group: "backups",
     severities: ["warning", "info"],
+    risk: "keys deleted by mistake stay missing, and restoring them discards all writes since the backup",
     meaning:
       "More than half of the keys that a database had in the last backup are missing, not counting expired keys. That backup is pinned, so it is not pruned. The finding is informational once the key count has recovered.",
     action:
       "Run `vedette restore ID` to recover the keys, which discards all writes since that backup. If the keys were deleted on purpose, run `vedette backup release ID`.",
   },
   BACKUP_FAILED: {
+    rank: 730,
+    reportedBy: "status",
+    group: "backups",
     severities: ["warning"],
+    risk: "a restore would have to use an older backup",
     meaning:
       "The last scheduled backup failed. A manual backup does not clear the finding, because it may use different credentials.",
     action: "Fix the cause in the message, then run `vedette backup --scheduled`.",
   },
   PRUNE_FAILED: {
+    rank: 740,
+    reportedBy: "status",
+    group: "backups",
     severities: ["warning"],
+    risk: "backups accumulate until there is no space for the next one",
     meaning: "The scheduled backup succeeded, but old backups could not be deleted.",
     action:
       "Fix the cause in the message, then run `vedette backup --scheduled`. With S3 Object Lock, set `backup.keep` to keep backups for longer than the lock.",
   },
   ARCHIVE_BEHIND: {
+    rank: 750,
+    reportedBy: "status",
+    group: "backups",
     severities: ["warning"],
+    risk: "point-in-time recovery cannot restore the most recent writes",
     meaning:
       "The AOF archive is behind by more than three times `backup.archiveInterval` and more than 15 seconds. Point-in-time recovery cannot restore the most recent writes.",
     action: "Run `vedette backup archive` to retry and see the error.",
   },
   ARCHIVE_GAP: {
+    rank: 760,
+    reportedBy: "status",
+    group: "backups",
     severities: ["warning", "info"],
+    risk: "point-in-time recovery cannot restore a time inside the gap",
     meaning:
       "The AOF archive does not cover a time range within `backup.archiveRetention`, for example because the archived node restarted or the cluster was stopped. The finding is a warning if a gap exceeds `backup.archiveInterval` by more than 15 seconds.",
     action:
       "Run `vedette backup list` to see the time ranges that can be restored. The finding clears when the gap leaves the retention period, or when a node that did not respond provides the missing writes.",
   },
   DRILL_FAILED: {
+    rank: 770,
+    reportedBy: "status",
+    group: "backups",
     severities: ["warning"],
+    risk: "a restore may fail when it is needed",
     meaning:
       "The last scheduled restore drill failed, so a real restore may fail too. The finding clears when a scheduled drill passes.",
     action: "Run `vedette drill restore --sandbox` to repeat the drill and see each step.",
   },
   NO_BACKUP: {
+    rank: 1290,
+    reportedBy: "doctor",
     severities: ["info", "warning"],
+    risk: "data that is deleted by mistake cannot be recovered, because deletions are replicated",
     meaning: "The cluster has no backup. The finding is a warning if the backup location cannot be accessed.",
     action: "Run `vedette backup`, and set `backup.schedule`. `vedette backup list` shows an access error.",
   },
   BACKUP_OLD: {
+    rank: 1280,
+    reportedBy: "doctor",
     severities: ["warning", "info"],
+    risk: "a restore would lose all writes since that backup",
     meaning:
       "The newest verified backup is older than two intervals of `backup.schedule`. Without a schedule, the finding is informational and the limit is 7 days.",
     action: "Run `vedette backup`. Run `vedette logs supervisor` to see why no scheduled backup was created.",
   },
   BACKUP_UNVERIFIED: {
+    rank: 1270,
+    reportedBy: "doctor",
     severities: ["warning"],
+    risk: "an unverified backup may fail to load when you need to restore it",
     meaning: "The newest backup has not been verified, so it may fail to load.",
     action: "Run `vedette backup verify --all`, or create a new backup with `vedette backup`.",
   },
   BACKUP_IN_FUTURE: {
+    rank: 1260,
+    reportedBy: "doctor",
     severities: ["warning"],
+    risk: "a clock was wrong when the backup was created, or an attacker wants it to appear as the newest; Vedette never selects it as the latest backup or prunes other backups because of it",
     meaning:
       "A backup has a creation time in the future. A clock was wrong, or an attacker wants the backup to appear as the newest. Vedette never selects it as `latest`.",
     action:
