@@ -157,10 +157,6 @@ supervisor:
   # restarts it with increasing delays, until the node stays up for a full window.
   restarts: 5
   window: 60s
-  # If the application overloads the cluster, the supervisor raises a finding and an alert. When this is on,
-  # it may also revoke the application's scripting permission, flush scripts, close the application's
-  # connections and block it temporarily. See docs/guides/security.md.
-  restrictApplication: off
 
 # Log files. See docs/guides/logs.md.
 logs:

@@ -24,14 +24,12 @@ import {
 } from "../runtimes/kubernetes/kubernetes-runtime.ts";
 import { createWatchOnlyRuntime } from "../runtimes/watch-only/watch-only-runtime.ts";
 import { RunawayScriptGuard } from "../supervisor/guards/runaway-script-guard.ts";
-import { ScriptCacheGuard, SentinelMemoryGuard } from "../supervisor/guards/memory-guards.ts";
-import { DataNodeApplicationBlocker } from "../supervisor/guards/application-blocker.ts";
+import { SentinelMemoryGuard } from "../supervisor/guards/sentinel-memory-guard.ts";
 import {
   LegacyAccessCloser,
   LegacyAccessTracker,
 } from "../features/security/access-migration/legacy-access-tasks.ts";
 import { ApplicationOverloadRecorder } from "../supervisor/guards/overload-recorder.ts";
-import { SentinelApplicationBlocker } from "../supervisor/guards/sentinel-access-blocker.ts";
 import { createRoleLabelTask } from "../supervisor/role-label-task.ts";
 import { Supervisor } from "../supervisor/supervisor.ts";
 import { ConnectionSlotGuard } from "../supervisor/guards/connection-slot-guard.ts";
@@ -155,20 +153,16 @@ async function runSupervisor(args: string[], signal: AbortSignal): Promise<numbe
   return 0;
 }
 
-/** Creates the tasks that protect the nodes and Sentinels from overload. */
+/** Creates the tasks that detect an overload, free connection slots and restart stuck nodes. */
 function createGuardTasks(ctx: ObservingContext, pool: ConnectionPool): SupervisorTask[] {
   const overloads = new ApplicationOverloadRecorder(ctx);
   const runawayScripts = new RunawayScriptGuard(ctx, pool, overloads);
-  const dataNodeBlocker = new DataNodeApplicationBlocker(ctx, overloads);
   const onNodesKilled = async (nodes: readonly NodeId[], snapshot: Snapshot) => {
     await runawayScripts.onNodesKilled(nodes);
-    await dataNodeBlocker.onNodesKilled(nodes, snapshot);
+    await overloads.onNodesKilled(snapshot);
   };
   return [
     ...new ConnectionSlotGuard(ctx, pool).tasks,
-    new ScriptCacheGuard(ctx),
-    ...new SentinelApplicationBlocker(ctx).tasks,
-    dataNodeBlocker,
     new SentinelMemoryGuard(ctx, overloads),
     ...(canControlNodes(ctx) ? [new StuckNodeKiller(ctx, onNodesKilled)] : []),
     runawayScripts,

@@ -39,10 +39,7 @@ export const SECURITY_COMMANDS = defineCommandGroup("Security", [
   {
     usage: "acl",
     summary: "show the ACL users and their permissions on nodes and Sentinels",
-    options: [
-      ["--allow-scripts", "let the application run scripts again after it was blocked for runaway scripts"],
-      JSON_OPTION,
-    ],
+    options: [JSON_OPTION],
     load: async () => (await import("../features/security/acl-command.ts")).runAclCommand,
   },
 ]);

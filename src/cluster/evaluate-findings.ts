@@ -2,7 +2,6 @@ import type { Topology } from "../config/topology.ts";
 import { compareBySeriousness, type Finding, type FindingCode, type Severity } from "./finding.ts";
 import {
   checkAnonymousAccess,
-  checkScriptingDisabled,
   checkClusterWideAuthFailure,
   checkLegacyAccess,
   checkPasswordSecret,
@@ -64,7 +63,6 @@ function runChecks(topology: Topology, snapshot: Snapshot): Finding[] {
     ...checkUnreachableHosts(view),
     ...checkMaster(view),
     ...checkAnonymousAccess(view),
-    checkScriptingDisabled(view),
     ...checkApplicationOverload(view),
     ...checkCertificateExpiry(view),
     ...checkDataNodes(view),

@@ -77,15 +77,10 @@ export function describeMasterStopImpact(topology: Topology, snapshot: Snapshot,
  * A Sentinel reads all pending client input before it checks its nodes again (aeProcessEvents). When a flood
  * of requests makes that take 2 s, it enters TILT mode and neither votes nor leads a failover while the load
  * lasts.
- *
- * @param masterlessMs how long the cluster has had no master
  */
-export function areSentinelsStalled(topology: Topology, snapshot: Snapshot, masterlessMs: number): boolean {
+export function areSentinelsStalled(topology: Topology, snapshot: Snapshot): boolean {
   const { nodes, sentinels } = snapshot;
   if (hasMaster(snapshot)) return false;
-  // An unresponsive node may be a master that is only slow, so wait for down-after as the Sentinels do.
-  const hasUnresponsiveNode = nodes.some(({ state }) => state === "unreachable" || state === "loading");
-  if (hasUnresponsiveNode && masterlessMs <= topology.sentinel.downAfterMs) return false;
   // A node that is waiting in safe start also depends on a reply from the Sentinels.
   const hasCandidate = nodes.some(
     ({ state, role, priority }) =>

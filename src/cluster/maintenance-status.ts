@@ -110,15 +110,7 @@ export interface UnknownLossStatus {
   reason: string;
 }
 
-/** Records that the application is blocked from running scripts because too many of them had to be killed. */
-export interface ScriptingDisabledStatus {
-  /** When the block started (wall clock ms). */
-  since: number;
-  /** The number of scripts that had to be killed within a few minutes. */
-  killedScripts: number;
-}
-
-/** The most recent time that the supervisor detected one kind of overload and did not restrict the application. */
+/** The most recent time that the supervisor detected one kind of overload. */
 export interface OverloadEvent {
   cause: "endless-scripts" | "blocked-nodes" | "sentinel-memory";
   /** Null if the overload concerns several nodes. */
@@ -246,8 +238,6 @@ export interface RecordedOperationsAndIncidents {
   rotation?: PasswordRotationStatus | null;
   /** Null or absent unless the Kubernetes password Secret differs from the active passwords. */
   passwordSecret?: PasswordSecretChanges | null;
-  /** Null or absent unless the application is blocked from running scripts. */
-  scriptBlock?: ScriptingDisabledStatus | null;
   /** The last overload of each kind, however old. Null or absent if none was ever recorded. */
   overloads?: OverloadEvent[] | null;
   /** Null or absent if no adoption is in progress. */

@@ -6,19 +6,14 @@ import { areSentinelsStalled } from "./failover-readiness.ts";
 const BUSY = { up: false };
 const STOPPED = { up: false, pid: null };
 
-function isStalled(
-  master: Partial<RedisStatus>,
-  sentinels: Partial<SentinelStatus>[],
-  masterlessMs = 0,
-): boolean {
+function isStalled(master: Partial<RedisStatus>, sentinels: Partial<SentinelStatus>[]): boolean {
   const { topology, snapshot } = buildDefaultCluster();
   Object.assign(snapshot.nodes[0]!, master);
   sentinels.forEach((overrides, index) => Object.assign(snapshot.sentinels[index]!, overrides));
-  return areSentinelsStalled(topology, snapshot, masterlessMs);
+  return areSentinelsStalled(topology, snapshot);
 }
 
 const exited: Partial<RedisStatus> = { state: "down", role: null, pid: null };
-const unreachable: Partial<RedisStatus> = { state: "unreachable", role: null };
 
 it("reports stalled Sentinels when they run but cannot act and there is no master", () => {
   expect(isStalled(exited, [BUSY, BUSY])).toBe(true);
@@ -35,12 +30,7 @@ it("reports a stall only if a node can become master, including one waiting in s
   const { topology, snapshot } = buildDefaultCluster();
   for (const node of snapshot.nodes) Object.assign(node, exited);
   for (const sentinel of snapshot.sentinels) Object.assign(sentinel, BUSY);
-  expect(areSentinelsStalled(topology, snapshot, 0)).toBe(false);
+  expect(areSentinelsStalled(topology, snapshot)).toBe(false);
   Object.assign(snapshot.nodes[1]!, { state: "waiting" });
-  expect(areSentinelsStalled(topology, snapshot, 0)).toBe(true);
-});
-
-it("waits for down-after before reporting a stall when the master is only unreachable", () => {
-  expect(isStalled(unreachable, [BUSY, BUSY], 4_000)).toBe(false);
-  expect(isStalled(unreachable, [BUSY, BUSY], 6_000)).toBe(true);
+  expect(areSentinelsStalled(topology, snapshot)).toBe(true);
 });

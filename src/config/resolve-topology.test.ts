@@ -46,7 +46,7 @@ describe("defaults", () => {
       stateDir: "/nowhere/.vedette/mymaster",
       backup: { dir: "/nowhere/backups" },
       security: { auth: "off", password: null, tls: null },
-      supervisor: { restarts: 5, windowMs: 60_000, restrictApplication: false },
+      supervisor: { restarts: 5, windowMs: 60_000 },
       logs: { maxBytes: 10_485_760, keep: 5 },
     });
     expect(advice).toEqual([]);

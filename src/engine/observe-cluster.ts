@@ -28,7 +28,6 @@ import {
   FAILOVER_PAUSE_RECORD,
   getScheduledRunRecord,
   PASSWORD_SECRET_CHANGES_RECORD,
-  SCRIPTS_DISABLED_RECORD,
   FAILED_ALERT_DELIVERIES_RECORD,
   SWITCHOVER_SCHEDULE_RECORD,
 } from "../state/state-records.ts";
@@ -195,7 +194,6 @@ async function collectRuntimeFacts(ctx: ObservingContext): Promise<ProcessAndSto
     restore: readRestoreStatus(ctx),
     rotation: readRotationStatus(ctx),
     passwordSecret: runtime.store.read(PASSWORD_SECRET_CHANGES_RECORD),
-    scriptBlock: runtime.store.read(SCRIPTS_DISABLED_RECORD),
     overloads: runtime.store.read(APPLICATION_OVERLOAD_RECORD),
     externalMaster: runtime.store.read(EXTERNAL_MASTER_RECORD),
     legacyAccess: readOldPortsAndUsersKeptOpen(runtime.store),

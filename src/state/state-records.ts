@@ -7,7 +7,6 @@ import type {
   OverloadEvent,
   ScheduledTaskStatus,
   PasswordSecretChanges,
-  ScriptingDisabledStatus,
   AlertDeliveryFailures,
   SwitchoverSchedule,
 } from "../cluster/maintenance-status.ts";
@@ -56,56 +55,13 @@ export const SWITCHOVER_SCHEDULE_RECORD: StateRecord<SwitchoverSchedule> = {
   }),
 };
 
-const sentinelBlockSchema = z.object({
-  /** When the block began (Unix ms). */
-  since: z.number(),
-  /** The Sentinels on which the application user may be disabled. */
-  sentinels: z.array(z.string()),
-});
-export type AppUserBlockOnSentinels = z.infer<typeof sentinelBlockSchema>;
-
-/**
- * Records that the application user is temporarily blocked on the Sentinels. It is written before the first
- * Sentinel is changed, so that the next supervisor can lift the block if this one dies.
- */
-export const APP_USER_SENTINEL_BLOCK_RECORD: StateRecord<AppUserBlockOnSentinels> = {
-  name: "run/sentinel-block",
-  schema: sentinelBlockSchema,
-};
-
-const dataNodeBlockSchema = z.object({
-  /** When the block began (Unix ms). */
-  since: z.number(),
-  /** The data nodes on which the application user may be disabled. */
-  nodes: z.array(z.string()),
-});
-export type AppUserBlockOnDataNodes = z.infer<typeof dataNodeBlockSchema>;
-
-/**
- * Records that the application user is temporarily blocked on data nodes that were killed because the
- * application made all of them unresponsive. It is written before the first node is killed.
- */
-export const APP_USER_DATA_NODE_BLOCK_RECORD: StateRecord<AppUserBlockOnDataNodes> = {
-  name: "run/node-block",
-  schema: dataNodeBlockSchema,
-};
-
-/**
- * Records that scripting was disabled for the application user after repeated endless scripts: since when
- * (Unix ms), and how many scripts were killed. Only an operator enables it again.
- */
-export const SCRIPTS_DISABLED_RECORD: StateRecord<ScriptingDisabledStatus> = {
-  name: "run/scripts-disabled",
-  schema: z.object({ since: z.number(), killedScripts: z.number() }),
-};
-
 /** The supervisor's latest comparison of the Kubernetes password Secret. Absent if it found no changes. */
 export const PASSWORD_SECRET_CHANGES_RECORD: StateRecord<PasswordSecretChanges> = {
   name: "run/password-secret",
   schema: z.object({ secret: z.string(), users: z.array(z.enum(ACL_USERS)), problems: z.array(z.string()) }),
 };
 
-/** The latest overload of each cause and node that the supervisor reported without restricting the application. */
+/** The latest overload of each cause and node that the supervisor has detected. */
 export const APPLICATION_OVERLOAD_RECORD: StateRecord<OverloadEvent[]> = {
   name: "run/overloads",
   schema: z.array(

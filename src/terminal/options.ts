@@ -53,7 +53,6 @@ export interface CliOptions {
   events?: boolean;
   section?: string;
   out?: string;
-  allowScripts?: boolean;
   /** Used by `init`. */
   security?: string;
   /** A flag, except for `adopt`, where it lists replica addresses. */

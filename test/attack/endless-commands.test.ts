@@ -1,5 +1,7 @@
 import { expect, it, onTestFinished } from "vitest";
 import { pollUntil } from "../../src/base/clock.ts";
+import type { OverloadEvent } from "../../src/cluster/maintenance-status.ts";
+import type { Snapshot } from "../../src/cluster/snapshot.ts";
 import { requireNode } from "../../src/engine/context.ts";
 import { connect } from "../../src/redis/connection.ts";
 import { getConnectTarget } from "../../src/config/topology.ts";
@@ -8,13 +10,15 @@ import { startCommandFlood } from "../support/command-flood.ts";
 import { useSharedCluster } from "../support/shared-cluster.ts";
 
 const shared = useSharedCluster(() =>
-  LiveCluster.createAndStart(
-    `${SHORT_DOWN_AFTER_YAML}security: { auth: acl }\nsupervisor: { restrictApplication: on }\n`,
-    { supervisor: true },
-  ),
+  LiveCluster.createAndStart(`${SHORT_DOWN_AFTER_YAML}security: { auth: acl }\n`, { supervisor: true }),
 );
 
-it("with restrictApplication, recovers while an application repeatedly blocks all nodes with slow commands", async () => {
+async function waitForOverload(cluster: LiveCluster, expected: OverloadEvent["cause"]): Promise<void> {
+  const isRecorded = ({ overloads }: Snapshot) => (overloads ?? []).some(({ cause }) => cause === expected);
+  await cluster.waitFor(`the overload ${expected} is recorded`, isRecorded, 120_000);
+}
+
+it("reports an application that blocks all nodes with slow commands, and recovers after it stops", async () => {
   const cluster = shared();
   await cluster.waitForConvergence();
   const access = cluster.ctx.getAccess("application");
@@ -31,9 +35,10 @@ it("with restrictApplication, recovers while an application repeatedly blocks al
   await cluster.waitFor("all nodes are unresponsive", ({ nodes }) =>
     nodes.every(({ state }) => state !== "up"),
   );
+  await waitForOverload(cluster, "blocked-nodes");
+  attacks.forEach((each) => each());
   await cluster.waitForConvergence(180_000);
   await cluster.writeReplicated("shop:1", "one");
-  attacks.forEach((each) => each());
   const writeAsApplication = async () => {
     const node = requireNode(cluster.topology, await cluster.getMaster());
     const connection = await connect({ ...getConnectTarget(node), ...access, timeoutMs: 2_000 });
@@ -45,7 +50,7 @@ it("with restrictApplication, recovers while an application repeatedly blocks al
   ).toBe("OK");
 });
 
-it("with restrictApplication, recovers while an application repeatedly sends endless scripts to all nodes", async () => {
+it("reports an application that repeatedly sends endless scripts to all nodes, and recovers after it stops", async () => {
   const cluster = shared();
   await cluster.waitForConvergence();
   const attacks = cluster.topology.redis.nodes.map((node) =>
@@ -60,6 +65,8 @@ it("with restrictApplication, recovers while an application repeatedly sends end
   await cluster.waitFor("all nodes are unresponsive", ({ nodes }) =>
     nodes.every(({ state }) => state !== "up"),
   );
+  await waitForOverload(cluster, "endless-scripts");
+  attacks.forEach((each) => each());
   await cluster.waitForConvergence(120_000);
   await cluster.writeReplicated("shop:1", "one");
 });

@@ -11,7 +11,7 @@ import { useSharedCluster } from "../support/shared-cluster.ts";
  */
 const LONG_CHANNEL_NAME = "x".repeat(7 * 1024 * 1024);
 const shared = useSharedCluster(() =>
-  LiveCluster.createAndStart("security: { auth: acl }\nsupervisor: { restrictApplication: on }\n", {
+  LiveCluster.createAndStart("security: { auth: acl }\n", {
     supervisor: true,
   }),
 );
@@ -27,7 +27,7 @@ async function subscribe(socket: Socket, channel: string): Promise<void> {
   await pollUntil(isDone, { timeoutMs: 20_000, intervalMs: 5 });
 }
 
-it("with restrictApplication, disconnects an application that fills a Sentinel's memory with channel names", async () => {
+it("reports an application that fills a Sentinel's memory with channel names", async () => {
   const cluster = shared();
   await cluster.waitForConvergence();
   const { host, port } = getConnectTarget(cluster.topology.sentinel.nodes[0]);
@@ -39,7 +39,7 @@ it("with restrictApplication, disconnects an application that fills a Sentinel's
   socket.write(`AUTH ${username} ${password}\r\n`);
   for (let count = 100; count < 200 && !socket.closed; count += 1)
     await subscribe(socket, `${count}${LONG_CHANNEL_NAME}`);
-  expect(await pollUntil(async () => socket.closed, { timeoutMs: 20_000 }), cluster.collectLogs()).toBe(true);
-  const isLogged = async () => cluster.collectLogs().includes("Pub/Sub connections of user app");
-  expect(await pollUntil(isLogged, { timeoutMs: 10_000 }), cluster.collectLogs()).toBe(true);
+  await cluster.waitFor("the overload is recorded", ({ overloads }) =>
+    (overloads ?? []).some(({ cause }) => cause === "sentinel-memory"),
+  );
 });

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { pollUntil } from "../../src/base/clock.ts";
+import { evaluateFindings } from "../../src/cluster/evaluate-findings.ts";
 import { connect } from "../../src/redis/connection.ts";
 import { getConnectTarget } from "../../src/config/topology.ts";
 import { LiveCluster } from "../support/live-cluster.ts";
@@ -7,13 +7,10 @@ import { useSharedCluster } from "../support/shared-cluster.ts";
 
 const MB = 1024 * 1024;
 const shared = useSharedCluster(() =>
-  LiveCluster.createAndStart(
-    "security: on\nsupervisor: { restrictApplication: on }\nredis: { port: BASE, replicas: 1 }\n",
-    { supervisor: true },
-  ),
+  LiveCluster.createAndStart("security: on\nredis: { port: BASE, replicas: 1 }\n", { supervisor: true }),
 );
 
-it("with restrictApplication, flushes the script cache when an application fills it", async () => {
+it("reports each node whose script cache an application has filled", async () => {
   const cluster = shared();
   await cluster.waitForConvergence();
   for (const node of cluster.topology.redis.nodes) {
@@ -24,10 +21,10 @@ it("with restrictApplication, flushes the script cache when an application fills
     });
     for (let count = 0; count < 12; count += 1)
       await app.call("SCRIPT", "LOAD", `--${count}${"x".repeat(8 * MB)}`);
-    const getScriptMemory = async () =>
-      Number(/^used_memory_scripts:(\d+)/m.exec(String(await app.call("INFO", "memory")))?.[1]);
-    const isFlushed = async () => (await getScriptMemory()) < 64 * MB;
-    expect(await pollUntil(isFlushed, { timeoutMs: 20_000, intervalMs: 200 }), node.id).not.toBeNull();
     app.close();
   }
+  const overloaded = evaluateFindings(cluster.topology, await cluster.observe())
+    .filter(({ code }) => code === "APPLICATION_OVERLOAD")
+    .map(({ node }) => node);
+  expect(overloaded).toEqual(cluster.topology.redis.nodes.map(({ id }) => id));
 });

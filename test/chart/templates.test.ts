@@ -194,7 +194,7 @@ describe.skipIf(HELM_SKIP_REASON !== null)("Helm chart", () => {
     const render = (on: unknown, off: unknown) =>
       renderTemplates({
         auth: { existingSecret: "passwords" },
-        config: { failover: { onCrash: off }, supervisor: { restrictApplication: on } },
+        config: { failover: { onCrash: off } },
         metrics: { enabled: true, alerts: { RedisLowHitRate: off, RedisMemoryHigh: on } },
       });
     const [unquoted, quoted] = await Promise.all([render(true, false), render("on", "off")]);

@@ -74,7 +74,6 @@ describe("vedette doctor on a healthy cluster", () => {
       limits: "pass",
       pooling: "pass",
       logs: "unverified",
-      "application-overload": "unverified",
     });
     expect((await runVedetteInProcess(cluster.dir, "doctor", "--production", "--fix")).code).toBe(2);
   });

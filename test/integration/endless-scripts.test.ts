@@ -10,13 +10,12 @@ import { useSharedCluster } from "../support/shared-cluster.ts";
 const SHORT_SCRIPT_LIMIT = "redis: { port: BASE, replicas: 2, config: { lua-time-limit: 1000 } }\n";
 
 const getCluster = useSharedCluster(() =>
-  LiveCluster.createAndStart(
-    `${SHORT_SCRIPT_LIMIT}${SHORT_DOWN_AFTER_YAML}security: { auth: acl }\nsupervisor: { restrictApplication: on }\n`,
-    { supervisor: true },
-  ),
+  LiveCluster.createAndStart(`${SHORT_SCRIPT_LIMIT}${SHORT_DOWN_AFTER_YAML}security: { auth: acl }\n`, {
+    supervisor: true,
+  }),
 );
 
-it("revokes scripting on every node after endless scripts when restrictApplication is on, until acl --allow-scripts is run", async () => {
+it("reports repeated endless scripts as an overload, and leaves the application's permissions unchanged", async () => {
   const cluster = getCluster();
   await cluster.waitForConvergence();
   const { nodes } = cluster.topology.redis;
@@ -28,24 +27,10 @@ it("revokes scripting on every node after endless scripts when restrictApplicati
   const readStatusJson = async () => (await runVedetteInProcess(cluster.dir, "status", "--json")).out;
 
   await Promise.allSettled(nodes.map((node) => evalAsApplication(node, "while true do end")));
-  const isRefused = async () => {
-    const results = await Promise.allSettled(nodes.map((node) => evalAsApplication(node, "return 1")));
-    return results.every((each) => each.status === "rejected" && /NOPERM/.test(String(each.reason)));
-  };
-  expect(await pollUntil(isRefused, { timeoutMs: 60_000, intervalMs: 200 }), cluster.collectLogs()).toBe(
+  const isReported = async () => (await readStatusJson()).includes("APPLICATION_OVERLOAD");
+  expect(await pollUntil(isReported, { timeoutMs: 60_000, intervalMs: 500 }), cluster.collectLogs()).toBe(
     true,
   );
   await cluster.waitForConvergence();
-  expect(await readStatusJson()).toContain("SCRIPTS_DISABLED");
-
-  const [node] = nodes;
-  await cluster.kill(node.id);
-  await cluster.waitForConvergence(); // the supervisor has restarted the node
-  await expect(evalAsApplication(node, "return 1")).rejects.toThrow(/NOPERM/);
-  const up = await runVedetteInProcess(cluster.dir, "up", "--dry-run");
-  expect(up.out).not.toMatch(/user/);
-
-  expect(await runVedetteInProcess(cluster.dir, "acl", "--allow-scripts")).toMatchObject({ code: 0 });
-  for (const each of nodes) expect(await evalAsApplication(each, "return 1")).toBe(1);
-  expect(await readStatusJson()).not.toContain("SCRIPTS_DISABLED");
+  for (const node of nodes) expect(await evalAsApplication(node, "return 1")).toBe(1);
 });

@@ -37,16 +37,13 @@ const run = (...args: string[]) => runVedetteInProcess(cluster.dir, ...args);
  * Registers hooks that start a shared cluster with the given `security` setting. Each test starts once the
  * proxy routes to the master.
  */
-function setUpProxyCluster(security: string, moreYaml = ""): void {
+function setUpProxyCluster(security: string): void {
   beforeAll(async () => {
     port = await reserveTestPorts(2);
     const proxy = `proxy: { writePort: ${port}, readPort: ${port + 1}, checkInterval: 1s }`;
-    cluster = await LiveCluster.createAndStart(
-      `${LOW_MAXCLIENTS_YAML}security: ${security}\n${proxy}\n${moreYaml}`,
-      {
-        supervisor: true,
-      },
-    );
+    cluster = await LiveCluster.createAndStart(`${LOW_MAXCLIENTS_YAML}security: ${security}\n${proxy}\n`, {
+      supervisor: true,
+    });
   }, 60_000);
   afterAll(async () => cluster?.destroy());
   beforeEach(async () => {
@@ -231,30 +228,7 @@ describe.skipIf(shouldSkipForMissingBinary("proxy"))("proxy with ACL users and T
 // These tests do not depend on TLS, so only the full suite enables it. With TLS, each health check needs a
 // handshake with every node and Sentinel, which would dominate their cost.
 describe.skipIf(shouldSkipForMissingBinary("proxy"))("proxy with ACL users", () => {
-  setUpProxyCluster(
-    IS_EXTENDED_RUN ? TLS_SECURITY : "{ auth: acl }",
-    "supervisor: { restrictApplication: on }\n",
-  );
-
-  it("frees connection slots for operators when an application uses all slots of a node", async () => {
-    const [, before = ""] = (await cluster.call(masterId, "CONFIG", "GET", "maxclients")) as string[];
-    await cluster.call(masterId, "CONFIG", "SET", "maxclients", "60");
-    const redisPort = await getMasterPort();
-    const attempts = await Promise.allSettled(Array.from({ length: 60 }, () => connectTo(redisPort)));
-    expect(attempts.map(({ status }) => status)).toContain("rejected");
-    // Wait for the supervisor's log line. A finished proxy health check also frees a slot, but that is not
-    // the behavior under test.
-    const hasFreedSlots = async () =>
-      /closed \d+ connections to free up connection slots/.test(cluster.collectLogs());
-    expect(await pollUntil(hasFreedSlots, POLL_OPTIONS)).toBe(true);
-    const operator = await pollUntil(
-      () => connectTo(redisPort, cluster.ctx.access).catch(() => null),
-      POLL_OPTIONS,
-    );
-    expect(await operator?.call("CONFIG", "SET", "maxclients", before)).toBe("OK");
-    operator?.close();
-    for (const attempt of attempts) if (attempt.status === "fulfilled") attempt.value.close();
-  });
+  setUpProxyCluster(IS_EXTENDED_RUN ? TLS_SECURITY : "{ auth: acl }");
 
   itExtended(
     "rejects only new connections at its file descriptor limit, and keeps running health checks",

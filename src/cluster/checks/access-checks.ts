@@ -18,22 +18,6 @@ export function checkAnonymousAccess(view: SnapshotWithTopology): Finding[] {
     );
 }
 
-/**
- * Reports that the supervisor has blocked the application from running scripts. An operator must fix the
- * script and lift the block.
- */
-export function checkScriptingDisabled({
-  topology,
-  snapshot: { scriptBlock },
-}: SnapshotWithTopology): Finding | null {
-  if (!scriptBlock) return null;
-  const { since, killedScripts } = scriptBlock;
-  return createFinding("SCRIPTS_DISABLED", "error", null, {
-    message: `user ${topology.security.application.name} has been blocked from running scripts since ${new Date(since).toISOString()}: ${killedScripts} runaway scripts blocked data nodes within a few minutes`,
-    action: "fix the script, then run vedette acl --allow-scripts",
-  });
-}
-
 /** Reports that another tool has changed the Kubernetes password Secret. The nodes still use the old passwords. */
 export function checkPasswordSecret({
   topology: { name, security },

@@ -40,40 +40,31 @@ export function describeOverload({ cause, node }: OverloadEvent): string {
  * Returns true if the node's Lua script cache, which counts toward `maxmemory`, exceeds
  * `SCRIPT_CACHE_LIMIT_BYTES`.
  */
-export function hasLargeScriptCache({ scriptBytes }: RedisStatus): boolean {
+function hasLargeScriptCache({ scriptBytes }: RedisStatus): boolean {
   return (scriptBytes ?? 0) > SCRIPT_CACHE_LIMIT_BYTES;
 }
 
-/**
- * Reports the conditions that the supervisor acts on only with `supervisor.restrictApplication: on`. All are errors, so that
- * VedetteFindingError alerts the operator.
- */
+/** Reports an application that overloads the cluster. All findings are errors, so that VedetteFindingError alerts the operator. */
 export function checkApplicationOverload(view: SnapshotWithTopology): Finding[] {
   return [...checkRecordedOverloads(view), ...checkScriptCaches(view), ...checkSentinelLoad(view)];
 }
 
-function checkRecordedOverloads({
-  topology,
-  snapshot: { overloads, observedAt },
-}: SnapshotWithTopology): Finding[] {
+function checkRecordedOverloads({ snapshot: { overloads, observedAt } }: SnapshotWithTopology): Finding[] {
   // The absolute value keeps a record from staying visible after the clock is set back.
   const recent = (overloads ?? []).filter(({ at }) => Math.abs(observedAt - at) < OVERLOAD_VISIBLE_MS);
   return recent.map((event) =>
     createFinding("APPLICATION_OVERLOAD", "error", event.node, {
       message: `${describeOverload(event)} (last seen ${new Date(event.at).toISOString()})`,
-      action: withOptInHint(topology, OVERLOADS[event.cause].fix),
+      action: OVERLOADS[event.cause].fix,
     }),
   );
 }
 
-function checkScriptCaches({ topology, snapshot }: SnapshotWithTopology): Finding[] {
+function checkScriptCaches({ snapshot }: SnapshotWithTopology): Finding[] {
   return snapshot.nodes.filter(hasLargeScriptCache).map(({ node, scriptBytes }) =>
     createFinding("APPLICATION_OVERLOAD", "error", node, {
       message: `${node} caches ${formatBytes(scriptBytes ?? 0)} of Lua scripts (limit ${formatBytes(SCRIPT_CACHE_LIMIT_BYTES)}), which count toward maxmemory`,
-      action: withOptInHint(
-        topology,
-        `run SCRIPT FLUSH on ${node}, and pass values to scripts as arguments instead of generating scripts`,
-      ),
+      action: `run SCRIPT FLUSH on ${node}, and pass values to scripts as arguments instead of generating scripts`,
     }),
   );
 }
@@ -84,21 +75,14 @@ function checkSentinelLoad({ topology, snapshot }: SnapshotWithTopology): Findin
     ({ authError, foreignListener }) => authError || foreignListener !== null,
   );
   if (topology.security.auth !== "acl" || isExpected || hasOtherCause) return [];
-  // One snapshot does not show how long the master has been missing. A report needs no grace period.
-  if (!areSentinelsStalled(topology, snapshot, Infinity)) return [];
+  if (!areSentinelsStalled(topology, snapshot)) return [];
   return [
     createFinding("SENTINELS_UNRESPONSIVE", "error", null, {
       message:
         "there is no master, and too many Sentinels are running but unresponsive or in TILT mode; clients may be flooding them with requests",
-      action: withOptInHint(topology, "stop clients that flood the Sentinels, or block them with a firewall"),
+      action: "stop clients that flood the Sentinels, or block them with a firewall",
     }),
   ];
-}
-
-function withOptInHint({ supervisor }: Topology, fix: string): string {
-  return supervisor.restrictApplication
-    ? fix
-    : `${fix}; to let the supervisor intervene, set supervisor.restrictApplication: on`;
 }
 
 /**

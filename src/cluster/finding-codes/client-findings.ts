@@ -31,18 +31,7 @@ export const CLIENT_FINDINGS = {
     risk: "one client can cause an outage or evict every key",
     meaning:
       "Client load endangers the cluster. The message gives the cause: scripts that had to be killed, commands that blocked data nodes, more than 64 MiB of cached scripts on a node, or a Sentinel that uses more than 512 MB. The finding clears when the script cache shrinks, or 5 minutes after the last event.",
-    action:
-      "Stop or fix the client. For a large script cache, run `SCRIPT FLUSH` on the node. To let the supervisor intervene, set `supervisor.restrictApplication: on`.",
-  },
-  SCRIPTS_DISABLED: {
-    rank: 220,
-    reportedBy: "status",
-    group: "cluster",
-    severities: ["error"],
-    risk: "your application's scripts fail",
-    meaning:
-      "The supervisor has blocked the application user from running scripts, because runaway scripts repeatedly blocked data nodes. This happens only with `supervisor.restrictApplication: on`.",
-    action: "Fix the script, then run `vedette acl --allow-scripts`. A restart does not lift the block.",
+    action: "Stop or fix the client. For a large script cache, run `SCRIPT FLUSH` on the node.",
   },
   ADDRESS_UNREACHABLE: {
     rank: 1000,

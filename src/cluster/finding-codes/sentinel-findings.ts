@@ -20,8 +20,7 @@ export const SENTINEL_FINDINGS = {
     risk: "writes fail until the Sentinels can run a failover",
     meaning:
       "There is no master, and too many Sentinels are running but unresponsive or in TILT mode. Clients may be flooding them, or the host is overloaded. Reported only with `security.auth: acl`.",
-    action:
-      "Stop the clients, or block them with a firewall. To let the supervisor intervene, set `supervisor.restrictApplication: on`.",
+    action: "Stop the clients, or block them with a firewall.",
   },
   SENTINEL_DOWN: {
     rank: 500,

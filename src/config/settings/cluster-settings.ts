@@ -140,10 +140,6 @@ const KEYS = {
         "The number of restarts within the window after which a node is reported as crash-looping",
       ),
       windowMs: defineDurationKey("window", "60s", "The time window in which restarts are counted"),
-      restrictApplication: defineOnOffKey(
-        "off",
-        "Allow the supervisor to block, disconnect or disable scripting for an application that overloads the cluster",
-      ),
     },
     "The background process that restarts nodes and runs scheduled jobs",
   ),

@@ -3,8 +3,6 @@ import { RedisError } from "../../redis/redis-error.ts";
 import type { NodeId, ClusterNode } from "../../config/topology.ts";
 import { requireNode, withNodeConnection, queryNode, type Context } from "../context.ts";
 import { listTopologyAclUsers } from "../../runtimes/shared/node-config/auth-config.ts";
-import { DENY_SCRIPTING_RULE } from "../../runtimes/shared/node-config/temporary-overrides.ts";
-import { SCRIPTS_DISABLED_RECORD } from "../../state/state-records.ts";
 import { TLS_AUTH_CLIENTS_VALUES } from "../../render/redis/conf-layout.ts";
 import type { RedisConnection } from "../../redis/connection.ts";
 
@@ -59,8 +57,6 @@ export async function setNodeAclUsers(ctx: Context, id: NodeId): Promise<void> {
   const users = listTopologyAclUsers(ctx.topology, node, ctx.secrets);
   await withNodeConnection(ctx, node, async (redis) => {
     for (const user of users) await redis.call(...buildSetUserCommand(user));
-    if (node.kind === "redis" && (await ctx.runtime.store.read(SCRIPTS_DISABLED_RECORD)) !== null)
-      await redis.call("ACL", "SETUSER", ctx.topology.security.application.name, DENY_SCRIPTING_RULE);
     await persistNodeConfig(redis, node);
   });
 }

@@ -1,27 +1,16 @@
 import { VedetteError } from "../../base/errors.ts";
-import { allowScriptsOperation, buildAclUserReports, type AclUserReport } from "./acl-report.ts";
+import { buildAclUserReports, type AclUserReport } from "./acl-report.ts";
 import { getAddressOrAccessDriftAdvice } from "../../config/drift-advice.ts";
 import type { AclUser } from "../../config/acl-users.ts";
-import { runOperationInCli } from "../../terminal/run-operation.ts";
 import type { Invocation } from "../../terminal/command.ts";
 import { printJson } from "../../terminal/io.ts";
 import { openContext } from "../../terminal/open-context.ts";
 import type { Colors } from "../../terminal/colors.ts";
 import { renderTable, TERMINAL_WIDTH, wrapText } from "../../terminal/table.ts";
 
-/**
- * Implements `vedette acl`: shows the ACL users and their permissions. With `--allow-scripts`, restores the
- * application user's permission to run scripts.
- */
-export async function runAclCommand(invocation: Invocation): Promise<number> {
-  const { io, options } = invocation;
+/** Implements `vedette acl`: shows the ACL users and their permissions. */
+export async function runAclCommand({ io, options }: Invocation): Promise<number> {
   const ctx = openContext(io, options);
-  const { application } = ctx.topology.security;
-  if (options.allowScripts === true)
-    return runOperationInCli(invocation, ctx, allowScriptsOperation, null, {
-      result: ({ changed }) =>
-        `${application.name} ${changed ? "can run scripts again" : "already has the permissions configured in vedette.yaml"}`,
-    });
   const addressDrift = await ctx.runtime.stateDirectory.describeAddressDrift();
   if (addressDrift !== null)
     throw new VedetteError(`reading the ACL permissions of ${ctx.topology.name}: ${addressDrift}`, {

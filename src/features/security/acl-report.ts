@@ -7,12 +7,8 @@ import {
   getAclUserName,
   type AclUser,
 } from "../../config/acl-users.ts";
-import { requireNode, withNodeConnection, withLease, type Context } from "../../engine/context.ts";
+import { requireNode, withNodeConnection, type Context } from "../../engine/context.ts";
 import { observeCluster } from "../../engine/observe-cluster.ts";
-import { SCRIPTS_DISABLED_RECORD } from "../../state/state-records.ts";
-import { assertManagedCluster } from "../../engine/preconditions.ts";
-import { runSteps } from "../../engine/step-runner.ts";
-import type { Operation } from "../../engine/operation.ts";
 
 /** Whether a node allows a user to run a command, according to `ACL DRYRUN`, which does not execute it. */
 export interface CommandPermission {
@@ -104,26 +100,4 @@ async function probePermissions(ctx: Context): Promise<Map<AclUser, CommandPermi
     if (error instanceof RedisError) return null;
     throw error;
   }
-}
-
-/**
- * Re-enables Lua scripts for the application user. A node that is down applies the change at its next start.
- */
-export const allowScriptsOperation: Operation<null, object, { changed: boolean }> = {
-  propose: async () => ({ plan: {}, question: null }),
-  run: async (ctx) => ({ changed: await allowScripts(ctx) }),
-};
-
-/** Re-enables scripts on the running nodes. Returns false if they were already allowed. */
-async function allowScripts(ctx: Context): Promise<boolean> {
-  await assertManagedCluster(ctx, `re-enabling scripts for the application user of ${ctx.topology.name}`);
-  const operation = "acl --allow-scripts";
-  return withLease(ctx, operation, "change", async (lease) => {
-    if ((await ctx.runtime.store.read(SCRIPTS_DISABLED_RECORD)) === null) return false;
-    await ctx.runtime.store.write(SCRIPTS_DISABLED_RECORD, null);
-    const { nodes } = await observeCluster(ctx);
-    const up = nodes.filter(({ state }) => state === "up").map(({ node }) => node);
-    await runSteps(ctx, operation, lease, [{ do: "set-users", nodes: up }]);
-    return true;
-  });
 }

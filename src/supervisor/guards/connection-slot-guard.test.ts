@@ -21,32 +21,19 @@ describe("freeing connection slots", () => {
   });
 
   it("closes unauthenticated clients after a grace period, which is shorter on a nearly full node", () => {
-    expect(selectClientsToKill(LIST, "acl", "app", { clients: 60, maxClients: 100 })).toEqual(["3"]);
-    expect(selectClientsToKill(LIST, "acl", "app", { clients: 99, maxClients: 100 })).toEqual(["3", "4"]);
+    expect(selectClientsToKill(LIST, "acl", { clients: 60, maxClients: 100 })).toEqual(["3"]);
+    expect(selectClientsToKill(LIST, "acl", { clients: 99, maxClients: 100 })).toEqual(["3", "4"]);
   });
 
   it("closes only clients that never sent a command with a shared password, and none without authentication", () => {
-    expect(selectClientsToKill(LIST, "password", "app", { clients: 99, maxClients: 100 })).toEqual(["3"]);
-    expect(selectClientsToKill(LIST, "off", "app", { clients: 99, maxClients: 100 })).toEqual([]);
+    expect(selectClientsToKill(LIST, "password", { clients: 99, maxClients: 100 })).toEqual(["3"]);
+    expect(selectClientsToKill(LIST, "off", { clients: 99, maxClients: 100 })).toEqual([]);
   });
 
-  it("closes the application's longest-idle clients on a full node", () => {
-    const client = (id: number, user: string, flags = "N") =>
-      `id=${id} addr=127.0.0.1:${id} name= age=900 idle=${id} flags=${flags} db=0 cmd=subscribe user=${user} redir=-1 resp=2`;
-    const apps = Array.from({ length: 96 }, (_, index) => client(index, "app", index % 2 ? "P" : "N"));
-    const clusterClients = [
-      client(201, "sentinel"),
-      client(202, "replication", "S"),
-      client(203, "(superuser)", "M"),
-    ];
-    const list = [...apps, ...clusterClients].join("\n");
-    expect(selectClientsToKill(list, "acl", "app", { clients: 99, maxClients: 100 })).toEqual([
-      "95",
-      "94",
-      "93",
-      "92",
-    ]);
-    expect(selectClientsToKill(list, "acl", "app", { clients: 99, maxClients: 110 })).toEqual([]);
-    expect(selectClientsToKill(list, "password", "app", { clients: 99, maxClients: 100 })).toEqual([]);
+  it("keeps the application's clients and the replication links of a full node", () => {
+    const client = (id: number, user: string, flags: string) =>
+      `id=${id} addr=127.0.0.1:${id} name= age=900 idle=900 flags=${flags} db=0 cmd=get user=${user} redir=-1 resp=2`;
+    const list = [client(1, "app", "N"), client(2, "default", "S"), client(3, "default", "M")].join("\n");
+    expect(selectClientsToKill(list, "acl", { clients: 3, maxClients: 3 })).toEqual([]);
   });
 });

@@ -11,13 +11,10 @@ const ROUND_INTERVAL_MS = 500;
 const KILL_BATCH_SIZE = 500;
 
 /**
- * Closes unauthenticated connections before they use up the connection slots of a node or Sentinel, and
- * application connections that take the last slots.
+ * Closes unauthenticated connections before they use up the connection slots of a node or Sentinel.
  *
  * An attacker needs no credentials to open connections, and a full node refuses replicas, Sentinels and
  * operators. The guard therefore uses the supervisor's pooled connections.
- *
- * The application's connections are closed only with `supervisor.restrictApplication: on`.
  */
 export class ConnectionSlotGuard {
   /** One task per node, because a cleanup lasts as long as the attack and must not delay the other nodes. */
@@ -79,7 +76,6 @@ export class ConnectionSlotGuard {
     slots: ConnectionSlots,
   ): Promise<{ clients: number; killed: number }> {
     const { topology, access } = this.ctx;
-    const { auth, application } = topology.security;
     const options = {
       ...getConnectTarget(requireNode(topology, id)),
       ...access,
@@ -87,12 +83,7 @@ export class ConnectionSlotGuard {
     };
     const { connection } = await this.pool.get(options);
     const list = String(await connection.call("CLIENT", "LIST"));
-    const ids = selectClientsToKill(
-      list,
-      auth,
-      topology.supervisor.restrictApplication ? application.name : null,
-      slots,
-    );
+    const ids = selectClientsToKill(list, topology.security.auth, slots);
     for (let offset = 0; offset < ids.length; offset += KILL_BATCH_SIZE)
       await connection.callPipelined(
         ids.slice(offset, offset + KILL_BATCH_SIZE).map((each) => ["CLIENT", "KILL", "ID", each] as const),
@@ -115,15 +106,8 @@ const INSPECT_THRESHOLD = 0.5;
 /** Fraction of `maxclients` above which the next replica, Sentinel or Vedette connection may be refused. */
 const NEARLY_FULL_THRESHOLD = 0.9;
 
-/**
- * Above the first fraction of `maxclients`, application connections are closed until usage is down to the
- * second.
- */
-const FULL_THRESHOLD = 0.97;
-const TARGET_USAGE = 0.95;
-
 /** Matches one line of CLIENT LIST. No field before the captured ones can contain a space. */
-const CLIENT_LINE = /^id=(\d+) .*? age=(\d+) idle=(\d+) flags=(\S+) .*? cmd=(\S+) (?:.*? )?user=(\S*)/gm;
+const CLIENT_LINE = /^id=(\d+) .*? age=(\d+) idle=\d+ flags=(\S+) .*? cmd=(\S+) (?:.*? )?user=(\S*)/gm;
 
 /**
  * How long a connection may stay unauthenticated, in whole seconds. A TLS handshake on a busy host can take
@@ -141,42 +125,21 @@ function areSlotsNearlyFull({ clients, maxClients }: ConnectionSlots): boolean {
 }
 
 /**
- * Returns the IDs of the clients in a `CLIENT LIST` reply that should be closed to keep slots free for the
+ * Returns the IDs of the unauthenticated clients in a `CLIENT LIST` reply that should be closed to keep slots free for the
  * cluster's own connections.
  *
- * Unauthenticated clients come first. Redis does not report whether a client has authenticated
+ * Redis does not report whether a client has authenticated
  * (`catClientInfoString`). With ACLs, such a client is still the disabled `default` user. With a shared
  * password, every client is `default`, so only one that has never sent a command counts.
- *
- * If the node is still full, the application's longest-idle clients follow, since they are affected least. An
- * application that leaks connections would otherwise prevent Sentinels and replicas from reconnecting.
- *
- * @param application the application's user name, or null if its connections must stay open
  */
-export function selectClientsToKill(
-  list: string,
-  auth: AuthMode,
-  application: string | null,
-  slots: ConnectionSlots,
-): string[] {
+export function selectClientsToKill(list: string, auth: AuthMode, slots: ConnectionSlots): string[] {
   if (auth === "off") return [];
   const graceSeconds = areSlotsNearlyFull(slots) ? AUTH_GRACE_SECONDS.nearlyFull : AUTH_GRACE_SECONDS.scarce;
   const unauthenticated: string[] = [];
-  const applicationClients: { id: string; idle: number }[] = [];
-  let count = 0;
-  for (const [, id = "", age, idle, flags = "", cmd, user] of list.matchAll(CLIENT_LINE)) {
-    count += 1;
+  for (const [, id = "", age, flags = "", cmd, user] of list.matchAll(CLIENT_LINE)) {
     if (/[MS]/.test(flags)) continue; // never close a replication link
     const isUnauthenticated = auth === "acl" ? user === "default" : cmd === "NULL";
     if (isUnauthenticated && Number(age) >= graceSeconds) unauthenticated.push(id);
-    else if (auth === "acl" && user === application) applicationClients.push({ id, idle: Number(idle) });
   }
-  const remaining = count - unauthenticated.length;
-  const maxClients = slots.maxClients ?? Infinity;
-  if (remaining <= FULL_THRESHOLD * maxClients) return unauthenticated;
-  const byIdleTime = applicationClients.toSorted((one, other) => other.idle - one.idle);
-  return [
-    ...unauthenticated,
-    ...byIdleTime.slice(0, Math.ceil(remaining - TARGET_USAGE * maxClients)).map(({ id }) => id),
-  ];
+  return unauthenticated;
 }

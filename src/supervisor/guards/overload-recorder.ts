@@ -1,14 +1,13 @@
 import { OVERLOAD_REFRESH_MS, describeOverload } from "../../cluster/checks/application-load-checks.ts";
+import { hasMaster } from "../../cluster/cluster-view.ts";
+import type { Snapshot } from "../../cluster/snapshot.ts";
 import type { OverloadEvent } from "../../cluster/maintenance-status.ts";
 import { describeError } from "../../base/errors.ts";
 import type { ObservingContext } from "../../engine/context.ts";
 import { APPLICATION_OVERLOAD_RECORD } from "../../state/state-records.ts";
 import type { NodeId } from "../../config/topology.ts";
 
-/**
- * Records an overload that only the supervisor can detect, so that every interface reports the same finding. It takes the place of
- * the automatic action while `supervisor.restrictApplication` is off.
- */
+/** Records an overload that only the supervisor can detect, so that every interface reports the same finding. */
 export class ApplicationOverloadRecorder {
   /** Serializes updates: all causes share one state record. */
   private queue: Promise<void> = Promise.resolve();
@@ -28,6 +27,11 @@ export class ApplicationOverloadRecorder {
     return this.queue;
   }
 
+  /** Called before hung nodes are killed. Records an overload if they have left the cluster without a master. */
+  async onNodesKilled(snapshot: Snapshot): Promise<void> {
+    if (this.ctx.topology.security.auth === "acl" && !hasMaster(snapshot)) await this.record("blocked-nodes");
+  }
+
   private async write(event: OverloadEvent): Promise<void> {
     const { runtime, report } = this.ctx;
     const events = (await runtime.store.read(APPLICATION_OVERLOAD_RECORD)) ?? [];
@@ -37,9 +41,6 @@ export class ApplicationOverloadRecorder {
       ...events.filter((each) => each !== previous),
       event,
     ]);
-    report(
-      `${describeOverload(event)}; the application is not restricted (supervisor.restrictApplication is off)`,
-      { level: "warn", ...(event.node !== null && { node: event.node }) },
-    );
+    report(describeOverload(event), { level: "warn", ...(event.node !== null && { node: event.node }) });
   }
 }

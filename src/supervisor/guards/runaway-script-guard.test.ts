@@ -5,7 +5,7 @@ import { createMemoryStore } from "../../../test/support/memory-store.ts";
 import type { Context } from "../../engine/context.ts";
 import { NO_CREDENTIALS } from "../../redis/access.ts";
 import { ConnectionPool } from "../../redis/connection-pool.ts";
-import { APPLICATION_OVERLOAD_RECORD, SCRIPTS_DISABLED_RECORD } from "../../state/state-records.ts";
+import { APPLICATION_OVERLOAD_RECORD } from "../../state/state-records.ts";
 import { getConnectTarget } from "../../config/topology.ts";
 import { RunawayScriptGuard } from "./runaway-script-guard.ts";
 import { ApplicationOverloadRecorder } from "./overload-recorder.ts";
@@ -21,7 +21,7 @@ const unreachable = {
  * Creates a guard that has observed a healthy cluster, after which each node has killed one script. One fake
  * server acts as all nodes.
  */
-async function setUpGuard(restrictApplication = true) {
+async function setUpGuard() {
   let [kills, now] = [0, 0];
   const server = await FakeRedis.start((command) =>
     command === "INFO" ? `cmdstat_script|kill:calls=${kills},usec=1,failed_calls=0\r\n` : "OK",
@@ -33,7 +33,6 @@ async function setUpGuard(restrictApplication = true) {
     ...defaults,
     redis: { ...defaults.redis, nodes },
     security: { ...defaults.security, auth: "acl" },
-    supervisor: { restrictApplication },
   };
   const store = createMemoryStore();
   const clock = { monotonic: () => now, now: () => 1 };
@@ -51,27 +50,26 @@ async function setUpGuard(restrictApplication = true) {
     (await pool.get({ ...getConnectTarget(nodes[0]!), ...NO_CREDENTIALS, timeoutMs: 5_000 })).reused;
   return {
     scripts,
-    store,
     isConnectionPooled,
-    readDenial: () => store.read(SCRIPTS_DISABLED_RECORD),
+    readOverloads: () => store.read(APPLICATION_OVERLOAD_RECORD),
     advanceClock: (ms: number) => (now += ms),
   };
 }
 
 it("counts killed scripts as soon as the nodes respond again", async () => {
-  const { scripts, readDenial } = await setUpGuard();
+  const { scripts, readOverloads } = await setUpGuard();
   await runTasks([scripts], unreachable);
   await runTasks([scripts], healthy);
-  expect(await readDenial()).not.toBeNull();
+  expect(await readOverloads()).toEqual([{ cause: "endless-scripts", node: null, at: 1 }]);
 });
 
 it("counts scripts killed between two observations by polling at an interval", async () => {
-  const { scripts, readDenial, advanceClock } = await setUpGuard();
+  const { scripts, readOverloads, advanceClock } = await setUpGuard();
   await runTasks([scripts], healthy);
-  expect(await readDenial()).toBeNull();
+  expect(await readOverloads()).toBeNull();
   advanceClock(10_000);
   await runTasks([scripts], healthy);
-  expect(await readDenial()).not.toBeNull();
+  expect(await readOverloads()).toEqual([{ cause: "endless-scripts", node: null, at: 1 }]);
 });
 
 it("polls over the pooled observation connections, because a full node would refuse new ones", async () => {
@@ -79,14 +77,4 @@ it("polls over the pooled observation connections, because a full node would ref
   advanceClock(10_000);
   await runTasks([scripts], healthy);
   expect(await isConnectionPooled()).toBe(true);
-});
-
-it("records the overload and keeps the scripting permission when restrictApplication is off", async () => {
-  const { scripts, store, readDenial } = await setUpGuard(false);
-  await runTasks([scripts], unreachable);
-  await runTasks([scripts], healthy);
-  expect(await readDenial()).toBeNull();
-  expect(await store.read(APPLICATION_OVERLOAD_RECORD)).toEqual([
-    { cause: "endless-scripts", node: null, at: 1 },
-  ]);
 });

@@ -1,15 +1,12 @@
 import type { RedisStatus, Snapshot } from "../../cluster/snapshot.ts";
-import { queryNode, appendHistory, type ObservingContext } from "../../engine/context.ts";
+import { queryNode, type ObservingContext } from "../../engine/context.ts";
 import type { ConnectionPool } from "../../redis/connection-pool.ts";
-import { DENY_SCRIPTING_RULE } from "../../runtimes/shared/node-config/temporary-overrides.ts";
-import { SCRIPTS_DISABLED_RECORD } from "../../state/state-records.ts";
 import type { NodeId } from "../../config/topology.ts";
-import { addApplicationAclRule } from "../live-config.ts";
 import type { ApplicationOverloadRecorder } from "./overload-recorder.ts";
 import type { SupervisorTask } from "../../engine/supervisor-task.ts";
 
 /**
- * Number of script kills within `KILL_WINDOW_MS` that revokes the application's scripting permission. One
+ * Number of script kills within `KILL_WINDOW_MS` that counts as an overload. One
  * faulty script plus one client retry stays below it.
  */
 const SCRIPT_KILL_THRESHOLD = 3;
@@ -27,17 +24,13 @@ interface NodeScriptState {
   killCount: number;
   /** When to poll the kill count next (monotonic ms). Reset to 0 when the node is unresponsive. */
   dueAt: number;
-  /** True if the node denies scripts to the application. */
-  scriptsDenied: boolean;
 }
 
 /**
- * Revokes the application's permission to run scripts after repeated runaway scripts.
+ * Records an overload after repeated runaway scripts.
  *
  * The Sentinels and the supervisor kill each such script, but no replica can be promoted while every node is
- * busy in one. An operator restores the permission after finding the faulty script.
- *
- * Without `supervisor.restrictApplication: on`, only records the overload.
+ * busy in one.
  */
 export class RunawayScriptGuard implements SupervisorTask {
   readonly name = "runaway-scripts";
@@ -65,9 +58,8 @@ export class RunawayScriptGuard implements SupervisorTask {
       ...this.killTimes.filter((at) => now - at < KILL_WINDOW_MS),
       ...Array<number>(count).fill(now),
     ];
-    if (count === 0 || this.killTimes.length < SCRIPT_KILL_THRESHOLD) return;
-    if (!this.ctx.topology.supervisor.restrictApplication) await this.overloads.record("endless-scripts");
-    else if (!(await this.areScriptsDenied())) await this.denyScripts();
+    if (count > 0 && this.killTimes.length >= SCRIPT_KILL_THRESHOLD)
+      await this.overloads.record("endless-scripts");
   }
 
   observe({ nodes }: Pick<Snapshot, "nodes">): void {
@@ -83,11 +75,7 @@ export class RunawayScriptGuard implements SupervisorTask {
   async run({ nodes }: Pick<Snapshot, "nodes">): Promise<void> {
     if (this.ctx.topology.security.auth !== "acl") return;
     const responsive = nodes.filter(({ state }) => state === "up");
-    // A node that is unreachable again gets the rule when it responds, or from its configuration at its
-    // next start (`applyTemporaryConfigOverrides`).
     await Promise.allSettled(responsive.map((status) => this.pollKillCount(status)));
-    const scriptsDenied = await this.areScriptsDenied();
-    await Promise.allSettled(responsive.map(({ node }) => this.applyToNode(node, scriptsDenied)));
   }
 
   private async pollKillCount({ node, runId }: RedisStatus): Promise<void> {
@@ -104,29 +92,7 @@ export class RunawayScriptGuard implements SupervisorTask {
       runId,
       killCount,
       dueAt: now + COUNT_INTERVAL_MS,
-      scriptsDenied: isSameProcess && state.scriptsDenied,
     });
-  }
-
-  private async areScriptsDenied(): Promise<boolean> {
-    return (await this.ctx.runtime.store.read(SCRIPTS_DISABLED_RECORD)) !== null;
-  }
-
-  private async denyScripts(): Promise<void> {
-    const { clock, runtime, topology, report } = this.ctx;
-    const killCount = this.killTimes.length;
-    this.killTimes = [];
-    await runtime.store.write(SCRIPTS_DISABLED_RECORD, { since: clock.now(), killedScripts: killCount });
-    const cause = `user ${topology.security.application.name} is no longer allowed to run scripts: ${killCount} runaway scripts had to be killed within minutes`;
-    await appendHistory(this.ctx, { kind: "config", cause, by: "supervisor" });
-    report(cause, { level: "warn", task: this.name });
-  }
-
-  private async applyToNode(id: NodeId, scriptsDenied: boolean): Promise<void> {
-    const state = this.nodeStates.get(id);
-    if (state === undefined) return;
-    if (scriptsDenied && !state.scriptsDenied) await addApplicationAclRule(this.ctx, id, DENY_SCRIPTING_RULE);
-    state.scriptsDenied = scriptsDenied;
   }
 }
 

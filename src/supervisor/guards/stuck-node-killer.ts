@@ -34,7 +34,7 @@ export class StuckNodeKiller implements SupervisorTask {
 
   constructor(
     private readonly ctx: Context,
-    /** Called before the nodes are killed, so that their start configuration can be changed first. */
+    /** Called before the nodes are killed. */
     private readonly onStuck: (nodes: readonly NodeId[], snapshot: Snapshot) => Promise<void>,
   ) {}
 

@@ -46,14 +46,6 @@ it("accepts a webhook URL in a file as an alert receiver", () => {
   expect(evaluateItem("alerts", yaml, () => ({ auxServices }) as Partial<Snapshot>)?.result).toBe("pass");
 });
 
-it.each([
-  ["security: on", "unverified"],
-  ["security: on\nsupervisor: { restrictApplication: on }", "pass"],
-  ["supervisor: { restrictApplication: on }", "fail"],
-])("rates the overload policy of %j as %s", (yaml, result) => {
-  expect(evaluateItem("application-overload", yaml, () => ({}))?.result).toBe(result);
-});
-
 it("fails the partition check when the nodes do not run with the configured min-replicas-to-write", () => {
   expect(evaluateItem("writes", "durability: fenced", () => ({}))?.result).toBe("fail");
 });

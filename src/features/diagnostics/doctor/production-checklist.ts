@@ -91,7 +91,6 @@ const CHECKLIST: readonly (readonly [
   ["failover-tested", "Failover test", checkFailoverTested],
   ["runbooks", "Incident runbooks", checkRunbooks],
   ["limits", "Resource limits", checkResourceLimits],
-  ["application-overload", "Overload protection", checkOverloadPolicy],
   ["logs", "Log collection", checkLogCollection],
   ["pooling", "Connection pooling", checkConnectionPooling],
   ["restore-tested", "Restore test", checkRestoreTested],
@@ -296,26 +295,6 @@ function checkResourceLimits({ topology, diagnostics }: ChecklistInputs): Checkl
       "set resources.memory and resources.cpus in vedette.yaml, then run vedette up",
     );
   return pass("maxmemory and the containers' memory and CPU limits are set");
-}
-
-/**
- * Rates `supervisor.restrictApplication`. Reporting an overload without acting is a valid choice, so the
- * default does not fail the checklist.
- */
-function checkOverloadPolicy({ topology: { supervisor, security } }: ChecklistInputs): ChecklistResult {
-  if (!supervisor.restrictApplication)
-    return {
-      result: "unverified",
-      observed: "the supervisor only reports an overload; an outage lasts until an operator stops the client",
-      action:
-        "make sure that an operator responds to alerts, or set supervisor.restrictApplication: on (docs/guides/security.md)",
-    };
-  return security.auth === "acl"
-    ? pass("the supervisor restricts the application (supervisor.restrictApplication: on)")
-    : fail(
-        "supervisor.restrictApplication is on, but without ACL users the supervisor can only flush scripts",
-        "set security.auth: acl in vedette.yaml, then run vedette up",
-      );
 }
 
 function checkLogCollection({ topology }: ChecklistInputs): ChecklistResult {

@@ -1,7 +1,5 @@
 import { VedetteError } from "../../../base/errors.ts";
 import { renderAuthLines, formatPasswordHashRule } from "../../../runtimes/shared/node-config/auth-config.ts";
-import { DENY_SCRIPTING_RULE } from "../../../runtimes/shared/node-config/temporary-overrides.ts";
-import { SCRIPTS_DISABLED_RECORD } from "../../../state/state-records.ts";
 import {
   toClosingLegacyAccess,
   LEGACY_ACCESS_CLIENTS_RECORD,
@@ -17,16 +15,11 @@ import { persistNodeConfig, buildSetUserCommand } from "../../../engine/actions/
  * first is always `default`.
  */
 export async function listDesiredAclUsers(ctx: Context, kind: ClusterNode["kind"]): Promise<string[][]> {
-  const { topology, secrets, runtime } = ctx;
+  const { topology, secrets } = ctx;
   const [node] = topology[kind].nodes;
-  const users = renderAuthLines(topology, node, secrets).flatMap(({ name, args }) =>
+  const configured = renderAuthLines(topology, node, secrets).flatMap(({ name, args }) =>
     name === "user" ? [args] : [],
   );
-  const { name } = topology.security.application;
-  const areScriptsBlocked = kind === "redis" && (await runtime.store.read(SCRIPTS_DISABLED_RECORD)) !== null;
-  const configured = areScriptsBlocked
-    ? users.map((rules) => (rules[0] === name ? [...rules, DENY_SCRIPTING_RULE] : rules))
-    : users;
   if (configured.some(([user]) => user === "default")) return configured;
   const { passwords } = secrets;
   const password = passwords === null ? "nopass" : formatPasswordHashRule(passwords.application);

@@ -1,15 +1,7 @@
 import { getEffectiveDownAfterMs, withDownAfter } from "../../../render/redis/down-after.ts";
 import type { ClusterNode, Topology } from "../../../config/topology.ts";
 import type { ClusterStore } from "../../../state/cluster-store.ts";
-import {
-  APP_USER_DATA_NODE_BLOCK_RECORD,
-  FAILOVER_PAUSE_RECORD,
-  SCRIPTS_DISABLED_RECORD,
-  APP_USER_SENTINEL_BLOCK_RECORD,
-  type AppUserBlockOnDataNodes,
-  type FailoverPauseRecord,
-  type AppUserBlockOnSentinels,
-} from "../../../state/state-records.ts";
+import { FAILOVER_PAUSE_RECORD, type FailoverPauseRecord } from "../../../state/state-records.ts";
 import {
   LEGACY_ACCESS_RECORD,
   addPreMigrationUsersToConf,
@@ -24,27 +16,9 @@ export interface TemporaryConfigOverrides {
   /** The current time (Unix ms). */
   now: number;
   pause: FailoverPauseRecord | null;
-  /** Set while the application user is blocked on the Sentinels. */
-  sentinelBlock: AppUserBlockOnSentinels | null;
-  /** Set while the application user is blocked on data nodes. */
-  dataNodeBlock: AppUserBlockOnDataNodes | null;
-  /** True if the application user may not run scripts. */
-  scriptsDisabled: boolean;
   /** The legacy access that clients may still use. */
   legacyAccess: LegacyAccess | null;
 }
-
-/**
- * The age in ms after which a block of the application user is ignored. The supervisor normally lifts the
- * block much earlier. The limit covers a supervisor that died and was not restarted.
- */
-const MAX_BLOCK_AGE_MS = 60_000;
-
-/**
- * The ACL rule that denies scripts, functions and their management commands. It goes after the application
- * user's other rules.
- */
-export const DENY_SCRIPTING_RULE = "-@scripting";
 
 export const PING_PERIOD_DIRECTIVE = "repl-ping-replica-period";
 /** The ping period, in seconds, that is set on the old master during a switchover. */
@@ -71,9 +45,6 @@ export async function readTemporaryConfigOverrides(
   return {
     now,
     pause: await store.read(FAILOVER_PAUSE_RECORD),
-    sentinelBlock: await store.read(APP_USER_SENTINEL_BLOCK_RECORD),
-    dataNodeBlock: await store.read(APP_USER_DATA_NODE_BLOCK_RECORD),
-    scriptsDisabled: (await store.read(SCRIPTS_DISABLED_RECORD)) !== null,
     legacyAccess: await store.read(LEGACY_ACCESS_RECORD),
   };
 }
@@ -88,27 +59,12 @@ export function applyTemporaryConfigOverrides(
   text: string,
   overrides: TemporaryConfigOverrides,
 ): string {
-  const { name, security, sentinel } = topology;
-  const { id, kind } = node;
+  const { name, sentinel } = topology;
   const conf = addPreMigrationUsersToConf(restorePingPeriod(node, text), node, overrides.legacyAccess);
-  const appUserPrefix = `user ${security.application.name} `;
-  const isBlockActive = (record: AppUserBlockOnDataNodes | AppUserBlockOnSentinels | null) => {
-    const ageMs = overrides.now - (record?.since ?? -Infinity);
-    return ageMs >= 0 && ageMs <= MAX_BLOCK_AGE_MS;
-  };
-  const disableAppUser = (text: string) => text.replace(`\n${appUserPrefix}on `, `\n${appUserPrefix}off `);
-  if (kind === "redis") {
-    const denyScripts = (line: string) =>
-      line.startsWith(appUserPrefix) ? `${line} ${DENY_SCRIPTING_RULE}` : line;
-    const next = overrides.scriptsDisabled ? conf.split("\n").map(denyScripts).join("\n") : conf;
-    return overrides.dataNodeBlock?.nodes.includes(id) && isBlockActive(overrides.dataNodeBlock)
-      ? disableAppUser(next)
-      : next;
-  }
-  const updated = withDownAfter(
+  if (node.kind === "redis") return conf;
+  return withDownAfter(
     conf,
     name,
     getEffectiveDownAfterMs(sentinel.startDownAfterMs, overrides.pause, overrides.now),
   );
-  return isBlockActive(overrides.sentinelBlock) ? disableAppUser(updated) : updated;
 }
