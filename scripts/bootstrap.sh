@@ -2,8 +2,8 @@
 # Installs missing dependencies and builds Vedette, and reports each step with its reason. Prints nothing if everything
 # is up to date.
 #
-#   scripts/bootstrap.sh runtime     for `make up`: Redis and its tools, npm packages and the build
-#   scripts/bootstrap.sh docker      for `make up RUNTIME=docker`: Docker and Compose instead of Redis
+#   scripts/bootstrap.sh runtime     for `./vedette up`: Redis and its tools, npm packages and the build
+#   scripts/bootstrap.sh docker      for `./vedette up --runtime docker`: Docker and Compose instead of Redis
 #   scripts/bootstrap.sh test        for `make test`: everything; Docker only as root on Debian
 #   scripts/bootstrap.sh monitoring  Prometheus and the exporter, unless vedette.yaml has `monitoring: off`;
 #                                    Alertmanager and HAProxy if configured. A failed installation is not an error.
@@ -13,8 +13,8 @@
 # The script calls itself with `install-redis MANAGER PACKAGES` or `install-docker PACKAGES` for the steps that need
 # root. `install-redis` installs any packages without starting their services, not only Redis.
 #
-# All messages go to stderr, so that `make status ARGS=--json | jq` also works on the first run. The script runs before
-# every make target, so it uses POSIX sh and starts as few processes as possible. All variables are global; "Sets" in a
+# All messages go to stderr, so that `./vedette status --json | jq` also works on the first run. The script runs before
+# every command, so it uses POSIX sh and starts as few processes as possible. All variables are global; "Sets" in a
 # function's comment lists the results that other functions read.
 set -eu
 
@@ -87,7 +87,7 @@ install_npm_packages() {
   # All packages are development dependencies, because they are bundled. Without --include=dev, NODE_ENV=production
   # would skip them.
   npm ci --include=dev --no-audit --no-fund --loglevel=error >&2 ||
-    die 'npm ci failed (see above). Check that the package registry is reachable, then run the same make command again.'
+    die 'npm ci failed (see above). Check that the package registry is reachable, then run the same command again.'
   touch "$lock"
 }
 
@@ -198,7 +198,7 @@ install_redis() {
   explanation="Vedette requires these Redis binaries, which are missing: $missing."
   if [ "$manager" = brew ]; then
     # Homebrew refuses to run as root, and does not start services.
-    [ "$uid" -ne 0 ] || die "$explanation Run this command as a non-root user, then run make again:" "$install_command"
+    [ "$uid" -ne 0 ] || die "$explanation Run this command as a non-root user, then try again:" "$install_command"
     log_message "$explanation Running: $install_command"
     brew install redis >&2 || die "brew install redis failed (see above)."
   elif [ "$uid" -eq 0 ]; then
@@ -212,7 +212,7 @@ install_redis() {
       sh "$self" install-redis "$manager" "$packages" || exit 1
   else
     log_message "$explanation"
-    log_message 'Installing them requires root access. Run this command, then run the same make command again:'
+    log_message 'Installing them requires root access. Run this command, then try again:'
     log_message ''
     log_message "    $install_command"
     log_message ''
@@ -267,7 +267,7 @@ install_docker() {
     sudo -n sh "$self" install-docker "$packages" || exit 1
   else
     log_message "$explanation"
-    log_message 'Installing them requires root access. Run this command, then run the same make command again:'
+    log_message 'Installing them requires root access. Run this command, then try again:'
     log_message ''
     log_message "    $install_command"
     log_message ''
@@ -410,10 +410,10 @@ prepare_for_tests() {
 # includes only the services that vedette.yaml enables.
 find_packages_for_monitoring() {
   packages=
-  [ "$1" = all ] || ! grep -qs '^monitoring: *off' vedette.yaml || return 0
+  [ "$1" = all ] || ! grep -qs '^monitoring: *off' "$project_dir/vedette.yaml" || return 0
   has_command prometheus || packages=prometheus
   has_command redis_exporter || has_command prometheus-redis-exporter || packages="$packages prometheus-redis-exporter"
-  if [ "$1" = all ] || grep -qs '^[^#]*alertmanager: *\($\|{\|#\)' vedette.yaml; then
+  if [ "$1" = all ] || grep -qs '^[^#]*alertmanager: *\($\|{\|#\)' "$project_dir/vedette.yaml"; then
     has_command alertmanager || has_command prometheus-alertmanager || packages="$packages prometheus-alertmanager"
   fi
   packages=${packages# }
@@ -423,7 +423,7 @@ find_packages_for_monitoring() {
 # proxy.
 find_packages_for_proxy() {
   packages=
-  [ "$1" = all ] || { grep -qs '^proxy:' vedette.yaml && ! grep -qs '^proxy: *off' vedette.yaml; } || return 0
+  [ "$1" = all ] || { grep -qs '^proxy:' "$project_dir/vedette.yaml" && ! grep -qs '^proxy: *off' "$project_dir/vedette.yaml"; } || return 0
   has_command haproxy || packages=haproxy
 }
 
@@ -461,10 +461,10 @@ install_optional() {
   hash -r
 }
 
-# uses_docker: succeeds if the cluster in this directory was started in Docker, or vedette.yaml selects that runtime.
+# uses_docker: succeeds if the cluster in `project_dir` was started in Docker, or vedette.yaml selects that runtime.
 uses_docker() {
-  grep -qs '"runtime": "docker"' .vedette/*/cluster.json ||
-    grep -qs '^runtime: *docker' vedette.yaml
+  grep -qs '"runtime": "docker"' "$project_dir"/.vedette/*/cluster.json ||
+    grep -qs '^runtime: *docker' "$project_dir/vedette.yaml"
 }
 
 # --- Steps that run as root ------------------------------------------------------------------------------------
@@ -573,8 +573,10 @@ install_docker_as_root() {
 
 # --- Main ------------------------------------------------------------------------------------------------------
 
+# The cluster's files are in the caller's directory, which may be outside the checkout.
+project_dir=$PWD
 case $0 in */*) script_dir=${0%/*} ;; *) script_dir=. ;; esac
-cd "$script_dir/.."
+CDPATH='' cd "$script_dir/.."
 self=$PWD/scripts/bootstrap.sh
 
 case ${1:-} in

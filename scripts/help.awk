@@ -1,6 +1,6 @@
-# Prints the targets of a Makefile by group. Reads lines such as `up: | ready ## Lifecycle: Start the cluster`.
+# Prints the targets of a Makefile by group. Reads lines such as `up: ## Lifecycle: Start the cluster`.
 BEGIN {
-  print "Vedette: highly available Redis with Sentinel. make TARGET [FILE=vedette.yaml] [ARGS=\"...\"]"
+  print "Vedette: highly available Redis with Sentinel. make TARGET [VARIABLE=VALUE]"
 }
 
 /^[a-z][a-z0-9%-]*:.* ## / {
@@ -18,5 +18,6 @@ BEGIN {
 }
 
 END {
-  print "\nVariables: FILE= configuration file, NODE= node name, ARGS= extra arguments, YES=1 skip confirmation, RUNTIME= local, docker or kubernetes"
+  print "\nVariables: FILE= configuration file, ARGS= extra arguments, YES=1 skip confirmation, RUNTIME= local, docker or kubernetes"
+  print "All other commands: ./vedette --help"
 }

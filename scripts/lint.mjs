@@ -27,7 +27,7 @@ const CHECKS = [
   ["node", "scripts/check-terms.mjs"],
   ["depcruise", "src"],
   // The files in assets/lib share variables, so they are checked as part of each script that sources them.
-  ["shellcheck", "--check-sourced", ".ci/run", "config/docker/node-start.sh", ...SHELL_SCRIPTS],
+  ["shellcheck", "--check-sourced", ".ci/run", "vedette", "config/docker/node-start.sh", ...SHELL_SCRIPTS],
 ];
 
 /** Runs one tool, prints its output when it exits, and resolves to true if it passed. */

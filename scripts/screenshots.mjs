@@ -77,8 +77,8 @@ async function captureConsole() {
   }
 }
 
-// Show `vedette` commands instead of make targets.
-delete process.env.VEDETTE_VIA;
+// Show `vedette` commands instead of `./vedette`.
+delete process.env.VEDETTE_PROGRAM;
 writeFileSync(join(dir, "vedette.yaml"), CONFIG);
 try {
   runVedette("up");

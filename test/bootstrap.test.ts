@@ -93,7 +93,7 @@ async function createFakeHost(options: { redis: boolean; all?: boolean }): Promi
     },
     run(...modes) {
       const args = [join(checkout, "scripts/bootstrap.sh"), ...(modes.length > 0 ? modes : ["runtime"])];
-      const result = spawnSync("/bin/sh", args, { env: environment(), encoding: "utf8" });
+      const result = spawnSync("/bin/sh", args, { cwd: checkout, env: environment(), encoding: "utf8" });
       return { code: result.status, output: result.stdout + result.stderr };
     },
   };

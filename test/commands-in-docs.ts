@@ -17,7 +17,7 @@ export function findInvocations(executable: string, code: readonly CodeSnippet[]
     .flatMap(splitShellCommands)
     .flatMap((argv) => {
       const [first, ...args] = argv.slice(argv.findIndex((word) => !isCommandPrefix(word)));
-      return first === executable ? [args] : [];
+      return first === executable || first === `./${executable}` ? [args] : [];
     });
 }
 
@@ -52,5 +52,5 @@ function splitShellCommands(line: string): string[][] {
  * wrapper such as `sudo`.
  */
 function isCommandPrefix(word: string): boolean {
-  return /^[A-Z_][A-Z0-9_]*=/.test(word) || ["npx", "sudo", "do", "then", "time"].includes(word);
+  return /^[A-Z_][A-Z0-9_]*=/.test(word) || ["sudo", "do", "then", "time"].includes(word);
 }

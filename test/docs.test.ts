@@ -87,8 +87,7 @@ async function checkMakeArgs(args: readonly string[]): Promise<string | null> {
       cwd: repoRoot,
       env,
     });
-    const text = stdout.replaceAll("node dist/vedette.js", "vedette");
-    return (await findInvalidCommands([{ language: "sh", text }])).at(0) ?? null;
+    return (await findInvalidCommands([{ language: "sh", text: stdout }])).at(0) ?? null;
   } catch (error) {
     return `${command}: ${error instanceof Error ? error.message : String(error)}`;
   }
@@ -180,8 +179,7 @@ describe("documentation checks", () => {
   });
 
   test("detects unknown make targets and variables, and invalid commands in their recipes", async () => {
-    const good =
-      "make up RUNTIME=docker\nmake connect-slave-2\nmake pause ARGS='--for 30m --reason \"new kernel\"'";
+    const good = "make up RUNTIME=docker\nmake connect-slave-2\nmake logs ARGS='--lines 5'";
     expect(await findInvalidTargets([createShellBlock(good)])).toEqual([]);
     expect(
       await findInvalidTargets([

@@ -237,19 +237,33 @@ describe("the Makefile", () => {
     // Suffix that suppresses make's own error line when a status command runs in a terminal.
     const terminalSuffix = / \|\| \{ code=.*$/;
     expect(dryRunMake(target).map((line) => line.replace(terminalSuffix, ""))).toEqual([
-      "scripts/bootstrap.sh runtime",
-      ...(target === "up" ? ["scripts/bootstrap.sh monitoring"] : []),
-      `node dist/vedette.js ${command}`,
+      `./vedette ${command}`,
     ]);
+  });
+
+  test("has no other shortcuts for commands", () => {
+    const shortcuts = readRepoFile("Makefile").match(/^[\w%-]+(?=:.* ## (?!Development))/gm);
+    const documented = documentedTargets.map(([target]) => target.replace(/\d$/, "%"));
+    expect(new Set(shortcuts)).toEqual(new Set(documented));
+  });
+
+  test.each(["restore", "config"])("suggests the launcher for make %s", (target) => {
+    const env = { ...process.env, MAKEFLAGS: "" };
+    const { status, stderr } = spawnSync("make", [target, "ARGS=x"], {
+      cwd: repoRoot,
+      env,
+      encoding: "utf8",
+    });
+    expect([status, stderr]).toEqual([2, expect.stringContaining(`Run \`./vedette ${target} x\``)]);
   });
 
   test("fails outside a terminal when the status command reports an unhealthy cluster", () => {
     const bin = mkdtempSync(join(tmpdir(), "vedette-make-"));
     try {
-      writeFileSync(join(bin, "node"), "#!/bin/sh\nexit 1\n", { mode: 0o755 });
-      const env = { ...process.env, PATH: `${bin}:${process.env["PATH"]}` };
-      const { status, stderr } = spawnSync("make", ["-o", "ready", "status"], {
-        cwd: repoRoot,
+      writeFileSync(join(bin, "vedette"), "#!/bin/sh\nexit 1\n", { mode: 0o755 });
+      const env = { ...process.env, MAKEFLAGS: "" };
+      const { status, stderr } = spawnSync("make", ["-f", join(repoRoot, "Makefile"), "status"], {
+        cwd: bin,
         env,
         encoding: "utf8",
       });
@@ -278,22 +292,13 @@ describe("the Makefile", () => {
     },
   );
 
-  test("passes FILE, NODE, YES, RUNTIME and ARGS to the CLI with shell quoting", () => {
-    const line = dryRunMake(
-      "restart",
-      "FILE=it's mine.yaml",
-      "NODE=redis-slave-1",
-      "YES=1",
-      "RUNTIME=local",
-      "ARGS=--json",
-    );
-    expect(line.at(-1)).toBe(
-      `node dist/vedette.js restart 'redis-slave-1' -f 'it'\\''s mine.yaml' --runtime 'local' --yes --json`,
-    );
+  test("passes FILE, YES, RUNTIME and ARGS to the CLI with shell quoting", () => {
+    const line = dryRunMake("restart", "FILE=it's mine.yaml", "YES=1", "RUNTIME=local", "ARGS=--json");
+    expect(line.at(-1)).toBe(`./vedette restart -f 'it'\\''s mine.yaml' --runtime 'local' --yes --json`);
   });
 
-  test("ignores NODE and YES from the environment", () => {
-    const env = { ...process.env, NODE: "/usr/bin/node", YES: "1", MAKEFLAGS: "" };
+  test("ignores FILE and YES from the environment", () => {
+    const env = { ...process.env, FILE: "/usr/bin/file", YES: "1", MAKEFLAGS: "" };
     const output = execFileSync("make", ["-n", "clean", "logs"], { cwd: repoRoot, env, encoding: "utf8" });
     expect(output).not.toMatch(/--yes|usr.bin/);
   });
@@ -303,7 +308,7 @@ describe("the Makefile", () => {
     const help = execFileSync("make", ["--no-print-directory"], { cwd: repoRoot, env, encoding: "utf8" });
     const listed = new Set([...help.matchAll(/^ {2}(\S+) {2,}\S/gm)].map(([, name]) => name));
     expect(listed).toEqual(new Set([...makeTargets].map((name) => name.replace("%", "1..3"))));
-    expect(listed.size).toBeGreaterThan(30);
+    expect(listed.size).toBeGreaterThan(20);
   });
 });
 

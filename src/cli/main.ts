@@ -6,7 +6,7 @@ import { MustRunAsClusterOwnerError } from "../config/file-ownership.ts";
 import { resolvePackageFile } from "../runtimes/control-plane/package-files.ts";
 import { sanitizeOutput } from "../terminal/colors.ts";
 import { RemoteExecutionRequired, type Invocation, type CommandHandler } from "../terminal/command.ts";
-import { type Io, isStartedByMake } from "../terminal/io.ts";
+import { type Io, getProgramName } from "../terminal/io.ts";
 import type { CliOptions } from "../terminal/options.ts";
 import { buildArgumentParser, splitArguments, toUsageError } from "./argument-parser.ts";
 import { COMMANDS } from "./commands.ts";
@@ -21,7 +21,7 @@ export async function runCli(argv: readonly string[], terminal: Io): Promise<num
   const io = withSanitizedOutput(terminal, (text) => {
     if (!isHumanReadableOutput(args)) return text;
     wasConfigFileMentioned ||= mentionsConfigFile(text);
-    return isStartedByMake() ? prefixCommandsWithNpx(text) : text;
+    return text.replace(SUGGESTED_COMMAND, getProgramName);
   });
   let code = 0;
   let options: CliOptions | undefined; // stays undefined if no command runs, as with --help
@@ -53,7 +53,8 @@ function printConfigFileNote(io: Io, options: CliOptions): void {
 }
 
 /** The variables that root passes to another user. Any other variable may hold one of root's secrets. */
-const PRESERVED_VARIABLES = /^(?:PATH|LANG|LC_\w+|TZ|TERM|COLORTERM|NO_COLOR|FORCE_COLOR|VEDETTE_VIA)$/;
+const PRESERVED_VARIABLES =
+  /^(?:PATH|LANG|LC_\w+|TZ|TERM|COLORTERM|NO_COLOR|FORCE_COLOR|VEDETTE_VIA|VEDETTE_PROGRAM)$/;
 
 /** Runs a command. If root opens another user's cluster, runs it again as that user, in a process without root's terminal. */
 async function runAsOwner(
@@ -152,14 +153,6 @@ function reportError(io: Io, error: unknown, debug: boolean): number {
 const COMMAND_NAMES = [...new Set(COMMANDS.map(({ usage }) => usage.split(" ")[0] ?? ""))].join("|");
 /** Matches `vedette` in a suggested command, but not in an attribution such as `by vedette up`. */
 const SUGGESTED_COMMAND = new RegExp(
-  String.raw`(?<!by |npx |[\w./-])vedette(?=\s+(?:${COMMAND_NAMES})(?![\w-]))`,
+  String.raw`(?<!by |[\w./-])vedette(?=\s+(?:${COMMAND_NAMES})(?![\w-]))`,
   "g",
 );
-
-/**
- * Prefixes the suggested commands in a message with `npx`, because in a source checkout `vedette` is not on
- * PATH.
- */
-export function prefixCommandsWithNpx(text: string): string {
-  return text.replace(SUGGESTED_COMMAND, "npx vedette");
-}

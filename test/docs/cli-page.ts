@@ -38,18 +38,15 @@ const ENVIRONMENT_VARIABLES = `## Environment variables
 
 const MAKE_VARIABLES = `## Make targets
 
-In a clone of the repository, most commands have a make target, which first installs missing dependencies and builds
-Vedette. Each command below shows its target. If a command fails, make always exits with 2.
+In a clone of the repository, \`./vedette COMMAND\` installs missing dependencies, builds Vedette and runs the command. The
+most common commands also have a make target, which is shown below. If a command fails, make always exits with 2.
 
 | Variable | Effect | Example |
 | --- | --- | --- |
 | \`ARGS\` | Adds arguments and options. | \`make status ARGS=--watch\` |
-| \`NODE\` | Selects a node. | \`make logs NODE=redis-master\` |
-| \`SCENARIO\` | Selects a drill. | \`make drill SCENARIO=kill\` |
 | \`FILE\` | Sets \`--file\`. | \`make up FILE=staging.yaml\` |
 | \`RUNTIME\` | Sets \`--runtime\`. | \`make up RUNTIME=docker\` |
-| \`YES\` | Sets \`--yes\`. | \`make clean YES=1\` |
-| \`ALL_AT_ONCE\` | Sets \`--all-at-once\`. | \`make restart ALL_AT_ONCE=1\` |`;
+| \`YES\` | Sets \`--yes\`. | \`make clean YES=1\` |`;
 
 /** Renders the CLI reference from the command table and the Makefile. */
 export function renderCliPage(): string {
@@ -105,16 +102,16 @@ export function getCommandName(commandLine: string): string {
 }
 
 interface MakeTarget {
-  /** An example that runs the target, such as `make start NODE=redis-slave-1`. */
+  /** An example that runs the target, such as `make connect-slave-1`. */
   call: string;
   /** The name of the Vedette command that the target runs. */
   command: string;
 }
 
 function listMakeTargets(): MakeTarget[] {
-  const rule = /^([a-z%-]+):.*\n(\t\$\(needs_node\)\n)?\t@\$\(call (?:vedette|screen),(.*)\)$/gm;
-  return [...readRepoFile("Makefile").matchAll(rule)].map(([, target = "", needsNode, commandLine = ""]) => ({
-    call: `make ${target.replace("%", "1")}${needsNode === undefined ? "" : " NODE=redis-slave-1"}`,
+  const rule = /^([a-z%-]+):.*\n\t@\$\(call (?:vedette|screen),(.*)\)$/gm;
+  return [...readRepoFile("Makefile").matchAll(rule)].map(([, target = "", commandLine = ""]) => ({
+    call: `make ${target.replace("%", "1")}`,
     command: getCommandName(commandLine),
   }));
 }

@@ -1,6 +1,6 @@
 /** @module-tag extended */
 import { execFile as execFileCallback } from "node:child_process";
-import { existsSync, mkdtempSync, rmSync, symlinkSync } from "node:fs";
+import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
@@ -16,7 +16,7 @@ const SEPARATOR = "--- end of block ---";
 /** Defines the pages' commands so that they confirm every prompt, and neither install nor build anything. */
 const PRELUDE = `
 vedette() { node "$REPO/dist/vedette.js" --yes "$@"; }
-make() { MAKEFLAGS= command make -f "$REPO/Makefile" -o ready -o ready-monitoring YES=1 "$@"; }
+make() { MAKEFLAGS= command make -f "$REPO/Makefile" YES=1 "$@"; }
 `;
 
 /** Masks what differs between runs: numbers, node names and column widths. */
@@ -50,7 +50,8 @@ async function runPage(page: string, clusterDir: string): Promise<string> {
     if (existsSync(join(path, "vedette.yaml"))) await LiveCluster.open(path).destroy();
     rmSync(dir, { recursive: true, force: true });
   });
-  symlinkSync(join(repoRoot, "dist"), join(dir, "dist")); // for the Makefile's recipes
+  // Replaces the launcher, which would install packages.
+  writeFileSync(join(dir, "vedette"), '#!/bin/sh\nexec node "$REPO/dist/vedette.js" "$@"\n', { mode: 0o755 });
 
   const port = await reserveTestPorts(10);
   const settings = `redis: { port: ${port} }\nsentinel: { port: ${port + 5} }\nmonitoring: off\nconsole: off`;

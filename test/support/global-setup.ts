@@ -16,7 +16,7 @@ export function setup({ vitest }: TestProject): () => void {
   const cacheDir = mkdtempSync(join(tmpdir(), "vedette-test-cache-"));
   process.env["XDG_CACHE_HOME"] = cacheDir;
   // Tests expect the messages for direct CLI use, even under make.
-  delete process.env["VEDETTE_VIA"];
+  delete process.env["VEDETTE_PROGRAM"];
   // Helm, promtool and Docker are short-lived Go programs that spend a fifth of their time on garbage collection.
   process.env["GOGC"] ??= "300";
 

@@ -6,12 +6,12 @@ import { NO_COLORS } from "../../terminal/colors.ts";
 
 const { topology, snapshot } = buildDefaultCluster();
 const renderSummary = (steps: readonly Step[]) =>
-  renderUpSummary(topology, snapshot, { steps, ms: 1_500, colors: NO_COLORS, via: "make" });
+  renderUpSummary(topology, snapshot, { steps, ms: 1_500, colors: NO_COLORS, program: "./vedette" });
 const startSteps = topology.redis.nodes.map(({ id }): Step => ({ do: "start", node: id, force: false }));
 
 it("shows addresses and suggested commands after starting the cluster", () => {
   expect(renderSummary(startSteps)).toMatch(
-    /mymaster is up after 1\.5 s\n[^]*master +redis-master +127[^]*make status/,
+    /mymaster is up after 1\.5 s\n[^]*master +redis-master +127[^]*\.\/vedette status/,
   );
 });
 

@@ -9,7 +9,7 @@ import {
 import { usesExpiringS3Credentials } from "../../runtimes/control-plane/processes/child-environment.ts";
 import type { Colors } from "../../terminal/colors.ts";
 import type { Invocation } from "../../terminal/command.ts";
-import { isStartedByMake } from "../../terminal/io.ts";
+import { getProgramName } from "../../terminal/io.ts";
 import { openContext, openContextForPlan, withGeneratedSecrets } from "../../terminal/open-context.ts";
 import {
   type MonitoringPasswordFiles,
@@ -46,7 +46,7 @@ export async function runUpCommand(invocation: Invocation): Promise<number> {
         steps,
         ms,
         colors,
-        via: isStartedByMake() ? "make" : "vedette",
+        program: getProgramName(),
         passwords: getPasswordFiles(ctx.topology),
       }),
   });
@@ -71,16 +71,16 @@ export function renderUpSummary(
     steps: readonly Step[];
     ms: number;
     colors: Colors;
-    via: "make" | "vedette";
+    program: string;
     passwords?: MonitoringPasswordFiles;
   },
 ): string {
-  const { steps, ms, colors, via } = options;
+  const { steps, ms, colors, program } = options;
   const headline = `${colors.bold(topology.name)} is up after ${(ms / 1000).toFixed(1)} s`;
   if (!needsFullSummary(topology, steps))
     return `${headline}${steps.some(isChangeStep) ? "" : ": no nodes needed to be started or changed"}\n`;
   const formatSuggestion = (command: string, description: string) =>
-    `  ${`${via} ${command}`.padEnd(24)}  ${description}`;
+    `  ${program} ${command.padEnd(16)}  ${description}`;
   const master = snapshot.nodes.find((server) => server.node === snapshot.master?.node);
   const replicas = snapshot.nodes.filter((server) => server.node !== master?.node);
   const nameWidth = Math.max(17, ...snapshot.sentinels.map(({ node }) => node.length));
