@@ -78,7 +78,7 @@ describe("step runner", () => {
     ]);
     expect(readJournal()).toMatchObject({ state: "done", steps: [{ done: true }, { done: true }] });
     expect(readHistoryFile(join(dir, "history.jsonl"))).toMatchObject([
-      { kind: "operation", cause: "up: done" },
+      { kind: "operation", operation: "up", ok: true, cause: "up: done" },
     ]);
   });
 

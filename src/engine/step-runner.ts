@@ -96,6 +96,8 @@ async function recordOutcome(ctx: Context, journal: Journal): Promise<void> {
   await ctx.runtime.store.appendEvent({
     time: now,
     kind: "operation",
+    operation: journal.operation,
+    ok: journal.error === null,
     cause: journal.error === null ? `${journal.operation}: done` : `${journal.operation}: ${journal.error}`,
     durationsMs: { total: now - journal.startedAt },
     by: `vedette ${journal.operation}`,

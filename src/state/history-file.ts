@@ -65,8 +65,20 @@ export interface HistoryEvent {
   from?: NodeId | null;
   to?: NodeId | null;
   epoch?: number | null;
-  /** The reason for the event, as a sentence. */
+  /** The reason for the event, as a sentence. It is only for display: code reads the other fields. */
   cause?: string;
+  /** For an operation or a drill, whether it succeeded. */
+  ok?: boolean;
+  /** For an operation, its name, such as `up`. */
+  operation?: string;
+  /** For a drill, its scenario. */
+  scenario?: string;
+  /** The backup that was created. */
+  backup?: { id: string; bytes: number; isVerified: boolean };
+  /** For a failover that the supervisor propagated, the Sentinel that led it. */
+  leader?: NodeId;
+  /** For a failover, set if the supervisor only saw the new master, and knows nothing about the cause. */
+  isUnexplained?: true;
   /**
    * For a failover, the time of each phase in ms since `HistoryEvent.faultAt`, or since
    * `HistoryEvent.requestedAt` if no fault was injected.
@@ -78,7 +90,7 @@ export interface HistoryEvent {
   requestedAt?: number;
   /** The replicas that could be promoted, as last observed before the promotion. */
   candidates?: RecordedPromotionCandidate[];
-  /** For a failover, set if an operator had explicitly stopped the old master. */
+  /** Set if an operator had explicitly stopped the node or, in a failover, the old master. */
   onRequest?: true;
   /** For a switchover, set if the new master was verified to have every write. */
   lossless?: true;

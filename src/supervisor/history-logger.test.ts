@@ -73,12 +73,12 @@ it("logs a new cause of failing writes as an error only after `up` has ended", (
 
 it.each<[Partial<HistoryEvent>, string]>([
   [{ kind: "node-down", cause: "killed by SIGKILL" }, "warn"],
-  [{ kind: "node-down", cause: "stopped on request" }, "info"],
+  [{ kind: "node-down", onRequest: true }, "info"],
   [{ kind: "failover", onRequest: true }, "info"],
   [{ kind: "flush" }, "warn"],
   [{ kind: "flush", by: "vedette flush-all" }, "info"],
-  [{ kind: "operation", cause: "up: done" }, "info"],
-  [{ kind: "operation", cause: "up: timed out" }, "warn"],
+  [{ kind: "operation", ok: true }, "info"],
+  [{ kind: "operation", ok: false }, "warn"],
 ])("logs %j at level %s", (event, level) => {
   const { logger, entries } = setUpLogger();
   logger.logNow({ time: 1_000, kind: "config", by: "supervisor", ...event });

@@ -4,7 +4,6 @@ import type { ObservingContext } from "../engine/context.ts";
 import type { SupervisorTask } from "../engine/supervisor-task.ts";
 import type { HistoryReader } from "../state/cluster-store.ts";
 import type { HistoryEvent } from "../state/history-file.ts";
-import { STOPPED_ON_REQUEST } from "./process-restarter.ts";
 
 /** The most events that are expected between two runs. */
 const MAX_RECENT_EVENTS = 100;
@@ -67,7 +66,7 @@ export class HistoryLogger implements SupervisorTask {
   }
 
   private logEvent(event: HistoryEvent): void {
-    const { time, kind, cause, candidates: _, periods, ...fields } = event;
+    const { time, kind, cause, candidates: _, backup: __, periods, ...fields } = event;
     // `up` starts the supervisor before the master. During a slow start, writes fail for several causes in turn.
     const followsNoSuccess = periods?.every(({ ok }) => !ok) === true;
     const isStartup =
@@ -86,9 +85,9 @@ function getEventKey({ time, kind, node }: HistoryEvent): string {
   return `${time} ${kind} ${node}`;
 }
 
-function getEventLevel({ kind, by, cause, onRequest }: HistoryEvent): LogLevel {
+function getEventLevel({ kind, by, ok, onRequest }: HistoryEvent): LogLevel {
   // The supervisor records a flush only if it did not come from a Vedette command.
   if (kind === "flush" && by === "supervisor") return "warn";
-  if (kind === "operation" && cause?.endsWith(": done") === false) return "warn";
-  return onRequest === true || cause === STOPPED_ON_REQUEST ? "info" : (EVENT_LEVELS[kind] ?? "info");
+  if (kind === "operation" && ok === false) return "warn";
+  return onRequest === true ? "info" : (EVENT_LEVELS[kind] ?? "info");
 }

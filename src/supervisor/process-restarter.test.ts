@@ -66,7 +66,7 @@ beforeEach(() => {
   restarter = new ProcessRestarter(
     ctx,
     {
-      onDown: (node, cause) => events.push(`down ${node}: ${cause}`),
+      onDown: (node, { cause }) => events.push(`down ${node}: ${cause}`),
       onUp: (node, pid) => events.push(`up ${node} ${pid}`),
       onCrashLoop: (node, reason, { nextRetryAt, isFirstReport }) => {
         const when = nextRetryAt === null ? "runs" : `again after ${nextRetryAt - now} ms`;

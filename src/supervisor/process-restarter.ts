@@ -5,6 +5,7 @@ import { describeError } from "../base/errors.ts";
 import type { Context } from "../engine/context.ts";
 import { isOnLocalHost, type NodeId } from "../config/topology.ts";
 import { decideRestart } from "./restart-policy.ts";
+import type { HistoryEvent } from "../state/history-file.ts";
 
 /** A set of processes that can be inspected and started: the nodes or the auxiliary services. */
 export interface StartableProcesses {
@@ -12,12 +13,9 @@ export interface StartableProcesses {
   start(node: NodeId): Promise<unknown>;
 }
 
-/** The cause of an exit that an operator asked for. */
-export const STOPPED_ON_REQUEST = "stopped on request";
-
 /** Callbacks through which the restarter reports events for the supervisor to record. */
 export interface ProcessRestarterEvents {
-  onDown(node: NodeId, cause: string): void;
+  onDown(node: NodeId, exit: Pick<HistoryEvent, "cause" | "onRequest">): void;
   onUp(node: NodeId, pid: number): void;
   /** Called when a node is crash-looping, and again whenever its next retry time changes. */
   onCrashLoop(node: NodeId, reason: string, status: CrashLoopUpdate): void;
@@ -109,10 +107,11 @@ export class ProcessRestarter {
     // A changed PID also counts as an exit, because Docker can restart a container between two passes.
     if (previousPid === null || pid === previousPid || (pid !== null && !this.ctx.runtime.autoRestarts))
       return;
-    if (!shouldRun && pid === null) return this.events.onDown(node, STOPPED_ON_REQUEST);
+    if (!shouldRun && pid === null)
+      return this.events.onDown(node, { cause: "stopped on request", onRequest: true });
     const reason = await this.exitInfo.readExitReason(process);
     const exitStatus = this.exitInfo.describeExit(node, previousPid) ?? "the process no longer exists";
-    this.events.onDown(node, reason === null ? exitStatus : `${exitStatus}: ${reason}`);
+    this.events.onDown(node, { cause: reason === null ? exitStatus : `${exitStatus}: ${reason}` });
   }
 
   private updateWatched(process: NodeProcess): WatchedProcess {

@@ -330,6 +330,7 @@ export class Supervisor {
       ...change,
       epoch,
       cause: DEFAULT_FAILOVER_CAUSE,
+      isUnexplained: true,
       ...(candidates && { candidates }),
     });
   }
@@ -413,8 +414,8 @@ export class Supervisor {
   }
 
   private recordPropagatedFailover({ leader, from, to, epoch, durationsMs }: PropagatedFailover): void {
-    const cause = `the Sentinels promoted a new master (leader: ${leader}), and the supervisor propagated the change immediately`;
-    this.recordEvent({ kind: "failover", from, to, epoch, durationsMs, cause });
+    const cause = `${DEFAULT_FAILOVER_CAUSE}, and the supervisor propagated the change immediately`;
+    this.recordEvent({ kind: "failover", from, to, epoch, leader, durationsMs, cause });
     this.requestObservation();
   }
 
@@ -424,7 +425,8 @@ export class Supervisor {
 
   private createRestarterCallbacks() {
     return {
-      onDown: (node: NodeId, cause: string) => this.recordEvent({ kind: "node-down", node, cause }),
+      onDown: (node: NodeId, exit: Pick<HistoryEvent, "cause" | "onRequest">) =>
+        this.recordEvent({ kind: "node-down", node, ...exit }),
       onUp: (node: NodeId, pid: number) => this.recordEvent({ kind: "node-up", node, cause: `pid ${pid}` }),
       onCrashLoop: (node: NodeId, reason: string, { nextRetryAt, isFirstReport }: CrashLoopUpdate) => {
         if (isFirstReport) this.recordEvent({ kind: "crash-loop", node, cause: reason });

@@ -180,6 +180,7 @@ async function appendBackupHistory(
     kind: "backup",
     node: source.node,
     epoch,
+    backup: { id, bytes, isVerified: verified?.ok === true },
     cause: `${id} to ${store.location}: ${sumKeyCounts(expected.keys)} keys, ${bytes} bytes, ${status}`,
     durationsMs,
     by: "vedette backup",

@@ -229,8 +229,16 @@ export async function appendSandboxDrillHistory(
   { scenarios }: DrillSuiteResult,
 ): Promise<void> {
   for (const run of scenarios.flatMap(({ runs }) => runs)) {
-    const { time, kind, cause, durationsMs, by } = toHistoryEntry(run, ctx.clock.now());
-    await ctx.runtime.store.appendEvent({ time, kind, cause, durationsMs, by: `${by} --sandbox` });
+    const { time, kind, scenario, ok, cause, durationsMs, by } = toHistoryEntry(run, ctx.clock.now());
+    await ctx.runtime.store.appendEvent({
+      time,
+      kind,
+      scenario,
+      ok,
+      cause,
+      durationsMs,
+      by: `${by} --sandbox`,
+    });
   }
 }
 
@@ -241,6 +249,8 @@ function toHistoryEntry(run: DrillRunResult, time: number) {
   return {
     time,
     kind: "drill" as const,
+    scenario: run.scenario,
+    ok: run.ok,
     from: run.before.master,
     to: run.after.master,
     epoch: run.after.epoch,

@@ -197,6 +197,7 @@ async function appendFailoverHistory(
     from: before,
     to: after,
     epoch: epochAfter,
+    ok,
     cause: `test-failover (${fault}): ${ok ? "" : "FAILED, "}${writes.lost ?? "unknown"} of ${writes.acknowledged} acknowledged writes lost`,
     faultAt: Math.round(startedAt + faultAt - monotonicStart),
     durationsMs: toHistoryDurations({ ...timings, writeGapMs: writes.gapMs }),

@@ -22,7 +22,8 @@ const writes = (from: number, to: number, reason?: string) =>
 const operation = (name: string, from: number, to: number, result = "done"): HistoryEvent => ({
   time: to * 1000,
   kind: "operation",
-  cause: `${name}: ${result}`,
+  operation: name,
+  ok: result === "done",
   durationsMs: { total: (to - from) * 1000 },
   by: `vedette ${name}`,
 });

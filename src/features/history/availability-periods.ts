@@ -135,7 +135,7 @@ export function findFirstStartup(
   now: number,
   recorded: readonly RecordedPeriod[] = listRecordedPeriods(history, null),
 ): TimeSpan | null {
-  const up = history.find((event) => isOperation(event, "up"));
+  const up = history.find((event) => event.operation === "up");
   if (up === undefined) return null;
   const fromMs = getOperationStart(up);
   if (fromMs > findHistoryStart(history, recorded)) return null;
@@ -149,7 +149,7 @@ export function findShutdownPeriods(
   recorded: readonly RecordedPeriod[] = listRecordedPeriods(history, null),
 ): TimeSpan[] {
   return history.flatMap((event, index) => {
-    if (!isOperation(event, "down") || event.cause?.startsWith("down: done") !== true) return [];
+    if (event.operation !== "down" || event.ok !== true) return [];
     const toMs = findRestartTime(event.time, history.slice(index), recorded, now);
     return [{ fromMs: getOperationStart(event), toMs }];
   });
@@ -179,13 +179,8 @@ function findRestartTime(
   recorded: readonly RecordedPeriod[],
   now: number,
 ): number {
-  const start = laterEvents.find((event) => event.kind === "restore" || isOperation(event, "up"));
+  const start = laterEvents.find((event) => event.kind === "restore" || event.operation === "up");
   return recorded
     .filter(({ check, ok, fromMs }) => check === "writes" && ok && fromMs >= stoppedAt)
     .reduce((earliest, { fromMs }) => Math.min(earliest, fromMs), start?.time ?? now);
-}
-
-/** Returns true if the event ends the given command, also one run on behalf of a user (`vedette up for Anna`). */
-function isOperation({ kind, by }: HistoryEvent, command: "up" | "down"): boolean {
-  return kind === "operation" && (by === `vedette ${command}` || by.startsWith(`vedette ${command} for `));
 }

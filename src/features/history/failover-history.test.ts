@@ -111,8 +111,15 @@ const createFailoverEvent = (time: string, overrides: Partial<HistoryEvent> = {}
   to: "redis-slave-1",
   epoch: 1,
   cause: "the Sentinels promoted a new master",
+  isUnexplained: true,
   by: "supervisor",
   ...overrides,
+});
+
+it("takes the leader of a propagated failover from the history if no Sentinel log is available", () => {
+  const events = [createFailoverEvent("09:00:00.000", { leader: "redis-sentinel-3" })];
+  const failovers = reconstructFailovers(topology, { events, sentinels: [], nodes: [] });
+  expect(failovers).toMatchObject([{ leader: "redis-sentinel-3" }]);
 });
 
 it("matches Sentinel logs from before a port change to the switchover with the same epoch", () => {

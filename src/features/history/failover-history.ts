@@ -89,7 +89,7 @@ function buildFailoverRecord(
     epoch,
     initiator,
     cause: describeFailoverCause(group, initiator),
-    leader: leader?.sentinel ?? null,
+    leader: leader?.sentinel ?? events.find((each) => each.leader !== undefined)?.leader ?? null,
     attempts: leader?.attempts ?? null,
     durationsMs: toRelativeTimes(time, times),
     writeGapMs: findWriteGapMs(events),
@@ -145,8 +145,7 @@ function describeCauseAndInitiator({ cause, initiator, attempts, leader }: Recon
       : initiator === "unknown"
         ? "; requested from outside Vedette"
         : `; requested by ${initiator}`;
-  // The supervisor names the leader in the cause of a failover that it propagated.
-  const leaderText = leader === null || cause.includes(`leader: ${leader})`) ? "" : `; led by ${leader}`;
+  const leaderText = leader === null ? "" : `; led by ${leader}`;
   return `${cause}${initiatorText}${leaderText}${attempts !== null && attempts > 1 ? `, on attempt ${attempts}` : ""}`;
 }
 

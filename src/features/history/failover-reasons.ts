@@ -51,8 +51,8 @@ export function describeFailoverCause(
   { events, sentinelLogs, from }: CorrelatedFailoverRecords,
   initiator: string | null,
 ): string {
-  const recordedCauses = events.flatMap(({ cause }) =>
-    cause === undefined || cause === DEFAULT_FAILOVER_CAUSE ? [] : [getFirstLine(cause)],
+  const recordedCauses = events.flatMap(({ cause, isUnexplained }) =>
+    cause === undefined || isUnexplained === true ? [] : [getFirstLine(cause)],
   );
   if (events.some(isFailoverRequest)) return [...new Set(recordedCauses)].join("; ");
   const quorumVotes = sentinelLogs.find((each) => each.isLeader)?.quorumVotes ?? null;

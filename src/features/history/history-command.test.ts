@@ -13,7 +13,15 @@ import { NO_COLORS } from "../../terminal/colors.ts";
 const START_TIME = new Date(2026, 10, 23, 9, 30, 0).getTime();
 
 const EVENTS: HistoryEvent[] = [
-  { time: START_TIME, kind: "operation", cause: "up: done", durationsMs: { total: 2412 }, by: "vedette up" },
+  {
+    time: START_TIME,
+    kind: "operation",
+    operation: "up",
+    ok: true,
+    cause: "up: done",
+    durationsMs: { total: 2412 },
+    by: "vedette up",
+  },
   {
     time: START_TIME + 60_000,
     kind: "node-down",
@@ -143,15 +151,6 @@ it("shows the known details and the timeline of each failover", async () => {
   await expect(renderFailoverHistory([TEST_FAILOVER, OBSERVED_FAILOVER], NO_COLORS)).toMatchFileSnapshot(
     "../../../test/golden/history-failovers.txt",
   );
-});
-
-it("names the leader of a propagated failover only once", () => {
-  const cause = "the Sentinels promoted a new master (leader: redis-sentinel-3)";
-  const text = renderFailoverHistory(
-    [{ ...OBSERVED_FAILOVER, cause, leader: "redis-sentinel-3" }],
-    NO_COLORS,
-  );
-  expect(text.match(/redis-sentinel-3/g)).toHaveLength(1);
 });
 
 it("renders the history in the documented JSON format", async () => {

@@ -64,9 +64,7 @@ export function buildMonthlyAvailabilityReport(
   const periods = getAvailabilityPeriods(snapshot, history, span);
   const monthEvents = history.filter(({ time }) => time >= span.fromMs && time < span.toMs);
   const timelines = buildRoleTimelines(snapshot, history, span.fromMs);
-  const backups = monthEvents.filter(
-    ({ kind, cause }) => kind === "backup" && cause?.startsWith("dump-") === true,
-  );
+  const backups = monthEvents.flatMap(({ backup }) => backup ?? []);
   return {
     cluster: snapshot.cluster,
     month: formatMonth(span.fromMs),
@@ -75,12 +73,12 @@ export function buildMonthlyAvailabilityReport(
     ...sumAvailability(periods),
     gaps: listWriteGaps(periods),
     failovers: failovers.filter(({ time }) => time >= span.fromMs && time < span.toMs),
-    drills: monthEvents.flatMap(({ kind, time, cause = "" }) =>
-      kind === "drill" ? [{ time, summary: cause, ok: cause.includes(": passed") }] : [],
+    drills: monthEvents.flatMap(({ kind, time, ok = false, cause = "" }) =>
+      kind === "drill" ? [{ time, summary: cause, ok }] : [],
     ),
     backups: {
       created: backups.length,
-      verified: backups.filter(({ cause }) => cause?.includes(", verified")).length,
+      verified: backups.filter(({ isVerified }) => isVerified).length,
       failed: monthEvents.filter(({ kind }) => kind === "backup-failed").length,
     },
     // An entry for replayed writes has no epoch, and is not counted.

@@ -48,7 +48,7 @@ it("shows all nodes as stopped while the cluster is stopped on request, and thei
   const history = [
     createEvent(20, { kind: "node-down", node: "redis-slave-1" }),
     createMonitoredEvent(60, 10),
-    createEvent(10, { kind: "operation", cause: "down: done", by: "vedette down for Anna" }),
+    createEvent(10, { kind: "operation", operation: "down", ok: true, by: "vedette down for Anna" }),
   ];
   const stopped = {
     ...snapshot,

@@ -234,9 +234,9 @@ describe("backup without an origin", () => {
 
   it("matches the history by ID and size, except in a copy of the cluster's directory", async () => {
     const { topology } = buildDefaultCluster();
-    const cause = `${old.id} to /srv/backups: 1 keys, ${old.bytes} bytes, verified`;
+    const backup = { id: old.id, bytes: old.bytes, isVerified: true };
     const store = createMemoryStore();
-    await store.appendEvent({ time: 1, kind: "backup", cause, by: "vedette backup" });
+    await store.appendEvent({ time: 1, kind: "backup", backup, by: "vedette backup" });
     const loadOwner = async (hasOwnHistory: boolean) => {
       const runtime = createFakeRuntime({
         stateDirectory: { getOrigin: async () => ({ ...createOrigin("a"), hasOwnHistory }) },

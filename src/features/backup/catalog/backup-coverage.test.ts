@@ -50,16 +50,17 @@ it("uses only verified backups and ignores future timestamps", () => {
 });
 
 it("returns the time of the last restore drill that passed", () => {
-  const createDrillEvent = (time: number, cause: string): HistoryEvent => ({
+  const createDrillEvent = (time: number, scenario: string, ok: boolean): HistoryEvent => ({
     time,
     kind: "drill",
-    cause,
+    scenario,
+    ok,
     by: "x",
   });
   const history = [
-    createDrillEvent(1, "restore: passed, 0 lost"),
-    createDrillEvent(2, "restore: FAILED"),
-    createDrillEvent(3, "kill: passed"),
+    createDrillEvent(1, "restore", true),
+    createDrillEvent(2, "restore", false),
+    createDrillEvent(3, "kill", true),
   ];
   expect(findLastRestoreDrillTime(history)).toBe(1);
   expect(findLastRestoreDrillTime(history.slice(1))).toBeNull();

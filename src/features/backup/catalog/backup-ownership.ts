@@ -47,7 +47,10 @@ export async function loadBackupOwnerIdentity({
     (await runtime.store.read(IMPORTED_BACKUP_ORIGINS_RECORD)) ?? [],
   ];
   const history = origin?.hasOwnHistory === true ? await runtime.store.readHistory() : [];
-  const createdBackups = new Set(history.map(({ cause = "" }) => parseBackupIdAndSize(cause)));
+  // The ID alone is ambiguous, because two clusters with the same schedule create backups in the same second.
+  const createdBackups = new Set(
+    history.flatMap(({ backup }) => (backup ? `${backup.id} ${backup.bytes}` : [])),
+  );
   const isInHistory: BackupOwnerIdentity["isInHistory"] = ({ id, bytes }) =>
     createdBackups.has(`${id} ${bytes}`);
   return { cluster: topology.name, origin, imported, isInHistory, now: clock.now() };
@@ -59,15 +62,6 @@ export async function loadBackupOwnerIdentity({
 export async function getClusterBackupOrigin({ runtime }: Context): Promise<BackupOrigin | null> {
   const origin = await runtime.stateDirectory.getOrigin();
   return origin === null ? null : { id: origin.id, host: origin.host, directory: origin.directory };
-}
-
-/**
- * Returns the ID and size of the backup that a history entry describes. The ID alone is ambiguous, because
- * two clusters with the same schedule create backups in the same second.
- */
-function parseBackupIdAndSize(cause: string): string {
-  const [, id = "", bytes = ""] = /^(dump-\S+) to .*: \d+ keys, (\d+) bytes,/.exec(cause) ?? [];
-  return `${id} ${bytes}`;
 }
 
 /** Returns true if the owner has created or imported the backup or chain. */

@@ -107,7 +107,7 @@ export async function deleteBackups(
     }
     result[outcome].push(backup);
     const cause = `backup ${id} ${outcome === "hidden" ? "hidden by a delete marker in" : "deleted from"} ${store.location}`;
-    await appendHistory(ctx, { kind: "operation", cause, by: "vedette backup" });
+    await appendHistory(ctx, { kind: "operation", ok: true, cause, by: "vedette backup" });
   }
   return result;
 }

@@ -14,13 +14,10 @@ export async function findLastSuccessfulDrills(store: ClusterStore): Promise<Las
   };
 }
 
-function isSuccessfulFailoverTest({ kind, cause, by, from, to }: HistoryEvent): boolean {
-  if (by === "vedette test-failover") return kind === "failover" && cause?.includes("FAILED") === false;
-  const [, scenario] = /^([\w-]+): passed/.exec(cause ?? "") ?? [];
+function isSuccessfulFailoverTest({ kind, ok, scenario = "", from, to }: HistoryEvent): boolean {
+  if (kind === "failover") return ok === true;
   // The history entry of a sandbox drill has no node names, so check the scenario as well.
-  return (
-    kind === "drill" && scenario !== undefined && (to !== from || ["kill", "stop", "hang"].includes(scenario))
-  );
+  return kind === "drill" && ok === true && (to !== from || ["kill", "stop", "hang"].includes(scenario));
 }
 
 /**
@@ -28,7 +25,7 @@ function isSuccessfulFailoverTest({ kind, cause, by, from, to }: HistoryEvent): 
  * none.
  */
 export function findLastRestoreDrillTime(history: readonly HistoryEvent[]): number | null {
-  const isPassedRestoreDrill = ({ kind, cause }: HistoryEvent) =>
-    kind === "drill" && cause?.startsWith("restore: passed") === true;
+  const isPassedRestoreDrill = ({ kind, scenario, ok }: HistoryEvent) =>
+    kind === "drill" && scenario === "restore" && ok === true;
   return history.findLast(isPassedRestoreDrill)?.time ?? null;
 }
