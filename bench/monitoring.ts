@@ -1,7 +1,7 @@
 import { systemClock } from "../src/base/clock.ts";
 import { requirePrometheus } from "../src/features/monitoring/prometheus-api.ts";
 import { reservePorts } from "../src/runtimes/local/port-reservation.ts";
-import { getProcessUsage } from "../src/runtimes/local/process-usage.ts";
+import { getProcessUsage } from "./process-usage.ts";
 import { listAuxServices, getMonitoringUrl } from "../src/config/aux-services.ts";
 import { DEFAULT_SCRAPE_INTERVAL_MS } from "../src/config/settings/monitoring-settings.ts";
 import { startWebhookSink } from "../test/support/notification-sinks.ts";

@@ -1,5 +1,5 @@
 import { systemClock } from "../src/base/clock.ts";
-import { getProcessUsage } from "../src/runtimes/local/process-usage.ts";
+import { getProcessUsage } from "./process-usage.ts";
 import { createMeasurement, type Measurement } from "./measurement.ts";
 import { ManagedCluster } from "./managed-cluster.ts";
 import type { BenchContext } from "./cleanup-stack.ts";

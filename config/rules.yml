@@ -168,7 +168,7 @@ groups:
           severity: warning
         annotations:
           summary: the exporter of {{ $labels.instance }} ({{ $labels.cluster }}) is not responding
-          description: The node's metrics are missing until its exporter is back. Check `vedette ps`, and run `vedette up` to start the missing processes.
+          description: The node's metrics are missing until its exporter is back. Check `vedette status`, and run `vedette up` to start the missing processes.
           runbook_url: http://127.0.0.1:9092/user/runbooks/RedisExporterDown.md
       - alert: RedisReplicaLinkDown
         expr: redis_master_link_up{job="redis"} == 0
@@ -359,7 +359,7 @@ groups:
           severity: warning
         annotations:
           summary: the host {{ with $labels.host }}{{ . }} {{ end }}of {{ $labels.cluster }} has only {{ $value | humanizePercentage }} of its memory available
-          description: When memory runs out, saves fail and then the kernel kills the largest process, which is often the master. Run `vedette ps` to see the memory usage of each process. The cause may be a process outside the cluster.
+          description: When memory runs out, saves fail and then the kernel kills the largest process, which is often the master. Run `top -o %MEM` on the host to see the memory usage of each process. The cause may be a process outside the cluster.
           runbook_url: http://127.0.0.1:9092/user/runbooks/VedetteMemoryLow.md
       - alert: VedetteCertificateExpires
         expr: max by (cluster, node) (vedette_findings{job="vedette", code="CERTIFICATE_EXPIRES"}) > 0

@@ -151,12 +151,12 @@ describe("documentation checks", () => {
   });
 
   test("extracts commands and ignores output and comments", () => {
-    const output = { language: "text", text: "$ vedette ps\nvedette nonsense" };
+    const output = { language: "text", text: "$ vedette acl\nvedette nonsense" };
     const lines =
       "cd x && A=1 vedette up --yes > log  # vedette no\nsudo vedette logs -n 5 \\\n  redis-master | less";
     expect(
       findInvocations("vedette", [createShellBlock(lines), output, createInlineCode("vedette")]),
-    ).toEqual([["up", "--yes"], ["logs", "-n", "5", "redis-master"], ["ps"], []]);
+    ).toEqual([["up", "--yes"], ["logs", "-n", "5", "redis-master"], ["acl"], []]);
   });
 
   test("detects invalid commands, options and arguments", async () => {

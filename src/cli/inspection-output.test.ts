@@ -5,7 +5,6 @@ import {
   FIXTURE_NOW,
   buildDefaultCluster,
 } from "../../test/support/cluster-builder.ts";
-import type { NodeProcess } from "../cluster/snapshot.ts";
 import { toNodeInfoReplyJson, type NodeInfoReply } from "../features/diagnostics/status/node-info.ts";
 import { mergeLogsByTime, parseLogLine } from "../runtimes/shared/logs/log-lines.ts";
 import {
@@ -17,10 +16,8 @@ import { parseInfo } from "../redis/info.ts";
 import { parseTopology } from "../config/load-topology.ts";
 import { listAllNodes } from "../config/topology.ts";
 import { formatLogLineJson } from "../features/history/cluster-logs.ts";
-import { toProcessListJson, buildProcessRows } from "../features/diagnostics/status/process-list.ts";
 import { renderNodeInfoReplies } from "../features/diagnostics/status/info-command.ts";
 import { createLogFormatter } from "../features/history/logs-command.ts";
-import { renderProcessTable } from "../features/diagnostics/status/ps-command.ts";
 import { createSlowEventFormatter } from "../features/monitoring/slowlog-command.ts";
 import { createColors, NO_COLORS, type Colors } from "../terminal/colors.ts";
 
@@ -88,93 +85,6 @@ describe("vedette logs output", () => {
       }),
     );
     expect(formatLogLineJson(parseLogLine("redis-master", "no time", null))).toContain('"time":null');
-  });
-});
-
-describe("vedette ps output", () => {
-  const getUsage = (pid: number) =>
-    pid === 900 ? { rssBytes: 70_000_000, cpuMs: 3_723_000 } : { rssBytes: pid * 20_000, cpuMs: pid * 10 };
-  const createProcess = (node: string, overrides: Partial<NodeProcess>): NodeProcess => ({
-    node,
-    state: "running",
-    pid: 701,
-    startedAt: FIXTURE_NOW - 93_784_000,
-    reason: null,
-    shouldRun: true,
-    isInBackoff: false,
-    ...overrides,
-  });
-  const stopped = { state: "stopped", pid: null, startedAt: null } as const;
-  const buildRows = () => {
-    const { topology, snapshot } = buildDefaultCluster();
-    const processes = [
-      createProcess("redis-master", {}),
-      createProcess("redis-slave-1", {
-        pid: 702,
-        state: "waiting",
-        startedAt: FIXTURE_NOW - 2000,
-        reason: "only 1 of 3 Sentinels are responding; 2 are required to identify the master",
-      }),
-      createProcess("redis-slave-2", {
-        ...stopped,
-        isInBackoff: true,
-        reason: "it exited 6 times within 60 s, most recently with SIGSEGV",
-      }),
-      createProcess("redis-slave-3", { ...stopped, shouldRun: false }),
-      createProcess("redis-sentinel-1", { pid: 800 }),
-      createProcess("redis-sentinel-2", { ...stopped }),
-      createProcess("redis-sentinel-3", { pid: 802 }),
-    ];
-    return buildProcessRows(topology, processes, snapshot.supervisor, getUsage);
-  };
-
-  it("matches the golden file, with the same text in color", async () => {
-    const output = renderProcessTable(buildRows(), FIXTURE_NOW, NO_COLORS);
-    await expect(output).toMatchFileSnapshot(getGoldenPath("ps"));
-    expect(stripVTControlCharacters(renderProcessTable(buildRows(), FIXTURE_NOW, createColors(true)))).toBe(
-      output,
-    );
-  });
-
-  it("reports the processes as JSON, in seconds and bytes", () => {
-    const { processes } = toProcessListJson("mymaster", buildRows(), FIXTURE_NOW);
-    expect(processes[0]).toEqual({
-      node: "redis-master",
-      kind: "redis",
-      hostName: null,
-      ports: [6379],
-      pid: 701,
-      state: "running",
-      reason: null,
-      shouldRun: true,
-      isInBackoff: false,
-      startedAt: new Date(FIXTURE_NOW - 93_784_000).toISOString(),
-      uptimeSeconds: 93_784,
-      rssBytes: 14_020_000,
-      cpuSeconds: 7.01,
-    });
-    expect(processes.at(-1)).toMatchObject({
-      node: "supervisor",
-      kind: "supervisor",
-      shouldRun: true,
-      pid: 900,
-    });
-  });
-
-  it("does not expect a supervisor if no node should be running", () => {
-    const { topology } = createClusterBuilder().master("redis-master").sentinels(1);
-    const rows = buildProcessRows(
-      topology,
-      [createProcess("redis-master", { ...stopped, shouldRun: false })],
-      { running: false, pid: null, startedAt: null },
-      getUsage,
-    );
-    expect(rows.at(-1)).toMatchObject({
-      node: "supervisor",
-      state: "stopped",
-      shouldRun: false,
-      rssBytes: null,
-    });
   });
 });
 

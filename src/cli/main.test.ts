@@ -41,7 +41,7 @@ function stubCommand(
 it("escapes terminal control characters in all output and keeps an error on one line", async () => {
   const untrusted = "\u001b[2J\u202e\u009b1m";
   const escaped = String.raw`\u001b[2J\u202e\u009b1m`;
-  stubCommand("ps", async ({ io: commandIo }) => {
+  stubCommand("sentinel-status", async ({ io: commandIo }) => {
     commandIo.out(untrusted);
     commandIo.log(untrusted);
     printJson(commandIo, { theirs: untrusted });
@@ -50,7 +50,7 @@ it("escapes terminal control characters in all output and keeps an error on one 
       next: untrusted,
     });
   });
-  expect(await runCli(["ps"], io)).toBe(1);
+  expect(await runCli(["sentinel-status"], io)).toBe(1);
   expect(stdout).toBe(`${escaped}\n{\n  "theirs": "${escaped}"\n}\n`);
   expect(stderr).toBe(`${escaped}\nvedette: querying the node: no${escaped} mymaster is up\n  ${escaped}\n`);
   stderr = "";
@@ -137,32 +137,32 @@ describe("exit codes", () => {
 
 describe("error output", () => {
   const stubFailure = (error: Error) =>
-    stubCommand("ps", async () => {
+    stubCommand("sentinel-status", async () => {
       throw error;
     });
 
   it("prints the error and the next step to stderr and nothing to stdout", async () => {
     stubFailure(new VedetteError("starting a: it failed", { cause: new Error("no disk"), next: "buy one" }));
-    expect(await runCli(["ps", "--json"], io)).toBe(1);
+    expect(await runCli(["sentinel-status", "--json"], io)).toBe(1);
     expect(stderr).toBe("vedette: starting a: it failed: no disk\n  buy one\n");
     expect(stdout).toBe("");
   });
 
   it("reports an unexpected error as a bug, but not a system error", async () => {
     stubFailure(new TypeError("x is not a function"));
-    expect(await runCli(["ps"], io)).toBe(1);
+    expect(await runCli(["sentinel-status"], io)).toBe(1);
     expect(stderr).toContain("this is a bug in vedette");
     stderr = "";
     stubFailure(Object.assign(new Error("EACCES: permission denied"), { code: "EACCES" }));
-    expect(await runCli(["ps"], io)).toBe(1);
+    expect(await runCli(["sentinel-status"], io)).toBe(1);
     expect(stderr).toBe("vedette: EACCES: permission denied\n");
   });
 
   it("prints the stack trace only with --debug", async () => {
     stubFailure(new VedetteError("it failed"));
-    await runCli(["ps"], io);
+    await runCli(["sentinel-status"], io);
     expect(stderr).not.toContain("main.test.ts");
-    await runCli(["ps", "--debug"], io);
+    await runCli(["sentinel-status", "--debug"], io);
     expect(stderr).toContain("main.test.ts");
   });
 });
@@ -247,7 +247,7 @@ describe("advice that mentions vedette.yaml", () => {
   beforeEach(() => {
     dir = mkdtempSync(join(tmpdir(), "vedette-advice-"));
     process.chdir(dir);
-    stubCommand("ps", async ({ io: commandIo }) => {
+    stubCommand("sentinel-status", async ({ io: commandIo }) => {
       commandIo.out("set profile: store in vedette.yaml");
       throw new VedetteError("failed", { next: "set stateDir in vedette.yaml" });
     });
@@ -258,18 +258,18 @@ describe("advice that mentions vedette.yaml", () => {
   });
 
   it("ends with one note on how to create the file if it does not exist", async () => {
-    await runCli(["ps"], io);
+    await runCli(["sentinel-status"], io);
     expect(stderr).toMatch(/^vedette: failed\n.*\nnote: vedette\.yaml does not exist.*`vedette init`\.\n$/);
   });
 
   it("names the selected file if it has another name", async () => {
-    await runCli(["ps", "-f", "shop.yaml"], io);
+    await runCli(["sentinel-status", "-f", "shop.yaml"], io);
     expect(stderr).toContain("uses shop.yaml instead of vedette.yaml");
   });
 
   it("adds no note if the file exists", async () => {
     writeFileSync("vedette.yaml", "");
-    await runCli(["ps"], io);
+    await runCli(["sentinel-status"], io);
     expect(stderr).not.toContain("note:");
   });
 

@@ -1,6 +1,6 @@
 import { JSON_OPTION, defineCommandGroup } from "../terminal/command.ts";
 
-/** The commands that inspect the cluster: status, diagnostics, logs and metrics. */
+/** The commands that inspect the cluster: status, diagnostics, alerts and logs. */
 export const MONITORING_COMMANDS = defineCommandGroup("Monitoring", [
   {
     usage: "status",
@@ -58,12 +58,6 @@ export const MONITORING_COMMANDS = defineCommandGroup("Monitoring", [
       (await import("../features/diagnostics/status/status-command.ts")).runSentinelStatusCommand,
   },
   {
-    usage: "addresses",
-    summary: "test the addresses that the Sentinels give to clients, from this host",
-    options: [JSON_OPTION],
-    load: async () => (await import("../features/connect/addresses-command.ts")).runAddressesCommand,
-  },
-  {
     usage: "info [node]",
     summary: "show INFO for all nodes or for one node",
     argument: "node or Sentinel to query (default: all)",
@@ -72,18 +66,6 @@ export const MONITORING_COMMANDS = defineCommandGroup("Monitoring", [
       JSON_OPTION,
     ],
     load: async () => (await import("../features/diagnostics/status/info-command.ts")).runInfoCommand,
-  },
-  {
-    usage: "ps",
-    summary: "list the processes with their PID, uptime, memory and desired state",
-    options: [JSON_OPTION],
-    load: async () => (await import("../features/diagnostics/status/ps-command.ts")).runPsCommand,
-  },
-  {
-    usage: "metrics",
-    summary: "show key metrics: throughput, hit rate, memory, lag, clients",
-    options: [["--prefixes", "show memory usage by key prefix, based on a sample"], JSON_OPTION],
-    load: async () => (await import("../features/monitoring/metrics-command.ts")).runMetricsCommand,
   },
   {
     usage: "alerts",

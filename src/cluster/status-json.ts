@@ -65,7 +65,15 @@ export interface HostJson {
   supervisor: "running" | "stopped" | "hung" | "unknown";
 }
 
-export interface NodeJson {
+/** The process of a data node or Sentinel. */
+interface ProcessJson {
+  pid: number | null;
+  /** True if the user started the process and has not stopped it since. */
+  shouldRun: boolean;
+  uptimeSeconds: number | null;
+}
+
+export interface NodeJson extends ProcessJson {
   node: NodeId;
   /** The name of the node's entry in `hosts`. Null with other runtimes. */
   hostName: string | null;
@@ -83,12 +91,11 @@ export interface NodeJson {
   clients: number | null;
   opsPerSecond: number | null;
   version: string | null;
-  uptimeSeconds: number | null;
   /** Null unless the node is loading, syncing or saving its data set. */
   progress: Progress | null;
 }
 
-export interface SentinelJson {
+export interface SentinelJson extends ProcessJson {
   node: NodeId;
   hostName: string | null;
   host: string;
@@ -216,7 +223,7 @@ function toNodeJson(topology: Topology, node: RedisStatus): NodeJson {
     clients: node.clients,
     opsPerSecond: node.opsPerSecond,
     version: node.version,
-    uptimeSeconds: node.uptimeSeconds,
+    ...toProcessJson(node),
     progress: node.progress,
   };
 }
@@ -231,7 +238,12 @@ function toSentinelJson(topology: Topology, sentinel: SentinelStatus): SentinelJ
     master: sentinel.master === null ? null : toNamedAddress(topology, sentinel.master),
     epoch: sentinel.epoch,
     flags: sentinel.flags,
+    ...toProcessJson(sentinel),
   };
+}
+
+function toProcessJson({ pid, shouldRun, uptimeSeconds }: RedisStatus | SentinelStatus): ProcessJson {
+  return { pid, shouldRun, uptimeSeconds };
 }
 
 function toNamedAddress(topology: Topology, { host, port }: Address): NamedAddress {

@@ -202,7 +202,7 @@ function requireServiceIn<Of extends AuxService>(
   const service = services.find((entry) => entry.id === id);
   if (service !== undefined) return service;
   throw new UsageError(`looking up ${id}: cluster ${topology.name} has no service with that name`, {
-    next: "run `vedette ps` to list the nodes and services",
+    next: "run `vedette status` to list the nodes and services",
   });
 }
 

@@ -28,6 +28,12 @@ const hostSchema = z.strictObject({
   supervisor: z.enum(["running", "stopped", "hung", "unknown"]),
 });
 
+const PROCESS_FIELDS = {
+  pid: nullableNumberSchema,
+  shouldRun: z.boolean(),
+  uptimeSeconds: nullableNumberSchema,
+};
+
 const nodeSchema = z.strictObject({
   node: stringSchema,
   hostName: stringSchema.nullable(),
@@ -44,7 +50,7 @@ const nodeSchema = z.strictObject({
   clients: nullableNumberSchema,
   opsPerSecond: nullableNumberSchema,
   version: stringSchema.nullable(),
-  uptimeSeconds: nullableNumberSchema,
+  ...PROCESS_FIELDS,
   progress: progressSchema.nullable(),
 });
 
@@ -57,6 +63,7 @@ const sentinelSchema = z.strictObject({
   master: namedAddressSchema,
   epoch: nullableNumberSchema,
   flags: z.array(stringSchema),
+  ...PROCESS_FIELDS,
 });
 
 const findingSchema = z.strictObject({

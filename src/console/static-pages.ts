@@ -29,8 +29,7 @@ export function renderMemoryPage({ node, sampled, prefixes }: KeyPrefixReport): 
     html` ${prefixes.length === 0 ? html`<p>There are no keys.</p>` : renderHtmlTable(header, rows)}
       <p class="soft">
         Keys are grouped by the prefix up to the first colon, based on a sample of ${sampled} keys from
-        ${node}. Rare prefixes are not listed separately. <code>vedette metrics --prefixes</code> shows the
-        same data.
+        ${node}. Rare prefixes are not listed separately.
       </p>
       <p><a href="/metrics">Back to the metrics</a></p>`,
   );

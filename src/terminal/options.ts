@@ -106,8 +106,6 @@ export interface CliOptions {
   /** Used by `doctor`. */
   fix?: boolean;
   production?: boolean;
-  /** Used by `metrics`. */
-  prefixes?: boolean;
   /** Used by `connect-info`. */
   client?: string;
   node?: string;

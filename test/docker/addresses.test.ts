@@ -83,13 +83,10 @@ describe.skipIf(dockerSkipReason !== null)(`container addresses (${dockerSkipRea
       }
     });
 
-    it("lists every address in `vedette addresses` and probes it from the host", async () => {
-      const result = runVedetteSync(cluster.dir, "addresses");
-      expect(result.code).toBe(0);
-      expect(result.out).toMatch(/Clients on this host can reach every address/);
+    it("reaches every announced address from the host", async () => {
       const addressList = await probeAdvertisedAddresses(cluster.ctx);
       expect(addressList.addresses).toHaveLength(6);
-      expect(addressList.addresses.every(({ node, pingMs }) => node !== null && pingMs !== null)).toBe(true);
+      expect(addressList.addresses.every(({ error }) => error === null)).toBe(true);
     });
 
     it("reports ADDRESS_UNREACHABLE when a node is reachable only through its published port", async () => {
@@ -110,20 +107,19 @@ describe.skipIf(dockerSkipReason !== null)(`container addresses (${dockerSkipRea
       await withFirewallRule(`${rule} -j REJECT --reject-with tcp-reset`, async () => {
         const [finding, ...others] = listUnreachable();
         expect([finding?.node, others]).toEqual(["redis-slave-1", []]);
-        expect(finding?.action).toContain("vedette addresses");
-        expect(runVedetteAsGroup(group, cluster.dir, "addresses").out).toContain("natMap");
+        expect(finding?.action).toContain("vedette connect-info");
+        expect(runVedetteAsGroup(group, cluster.dir, "connect-info", "--json").out).toContain("natMap");
       });
       expect(listUnreachable()).toEqual([]);
     });
 
-    it("fails `vedette addresses` and names the node when an address is unreachable from the host", async () => {
+    it("names an announced address that is unreachable from the host in connect-info", async () => {
       const master = await cluster.getMaster();
       const replica = cluster.listDataNodeIds().find((node) => node !== master) ?? "";
       expect(runVedetteSync(cluster.dir, "stop", replica).code).toBe(0);
-      const failed = runVedetteSync(cluster.dir, "addresses", "--json");
-      expect(failed.code).toBe(1);
-      const { addresses } = JSON.parse(failed.out) as { addresses: { node: string; error: string | null }[] };
-      expect(addresses.find(({ node }) => node === replica)?.error).toMatch(/refused|timed out|unreachable/i);
+      const { out } = runVedetteSync(cluster.dir, "connect-info", "--json");
+      const node = cluster.topology.redis.nodes.find(({ id }) => id === replica);
+      expect(JSON.parse(out)).toMatchObject({ unreachable: [`${node?.host}:${node?.port}`] });
       expect(runVedetteSync(cluster.dir, "start", replica).code).toBe(0);
     });
   });
@@ -271,7 +267,7 @@ describe.skipIf(dockerSkipReason !== null)(`container addresses (${dockerSkipRea
         expect(snapshot.nodes.every(({ host }) => host === lanAddress)).toBe(true);
         expect(snapshot.nodes.filter(({ replicaOf }) => replicaOf?.host === lanAddress)).toHaveLength(1);
         const { addresses } = await probeAdvertisedAddresses(cluster.ctx);
-        expect(addresses.every(({ host, pingMs }) => host === lanAddress && pingMs !== null)).toBe(true);
+        expect(addresses.every(({ host, error }) => host === lanAddress && error === null)).toBe(true);
       } finally {
         await cluster.destroy();
         rmSync(dir, { recursive: true, force: true });

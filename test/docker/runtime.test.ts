@@ -179,9 +179,8 @@ describe.skipIf(dockerSkipReason !== null)(`Docker runtime (${dockerSkipReason ?
     for (const args of [
       ["status"],
       ["health"],
-      ["ps"],
       ["sentinel-status"],
-      ["addresses"],
+      ["connect-info"],
       ["info"],
       ["logs", "-n", "3"],
     ]) {
@@ -202,9 +201,6 @@ describe.skipIf(dockerSkipReason !== null)(`Docker runtime (${dockerSkipReason ?
     expect((await runVedetteInProcess(cluster.dir, "logs", "-n", "400")).out).toMatch(
       /redis-slave-1 .* S \*/,
     );
-    const ps = (await runVedetteInProcess(cluster.dir, "ps")).out;
-    expect(ps.match(/running/g)).toHaveLength(7);
-    expect(ps).toMatch(/redis-master .* \d+\.?\d* MiB/); // the server's memory, not that of Docker's init process
   });
 
   itExtended("shows a container's log in the console, and runs a job from there", async () => {

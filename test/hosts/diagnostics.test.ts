@@ -34,14 +34,6 @@ describe.runIf(HAS_HOSTS)("diagnostics and drills", () => {
     await runScriptOnHost(other, `systemctl stop ${getHostUnitName(cluster.name, component)}`);
   }
 
-  it("reports the memory use of the processes on every host", async () => {
-    const { processes } = JSON.parse(await cluster.vedette("ps", "--json")) as {
-      processes: { hostName: string; rssBytes: number | null }[];
-    };
-    expect(new Set(processes.map(({ hostName }) => hostName))).toEqual(new Set(HOST_NAMES));
-    expect(processes.filter(({ rssBytes }) => rssBytes === null)).toEqual([]);
-  });
-
   it("reports another host whose target is disabled", async () => {
     onTestFinished(async () => void (await runScriptOnHost(other, `systemctl enable ${target}`)));
     await runScriptOnHost(other, `systemctl disable ${target}`);

@@ -70,7 +70,7 @@ describe("when another directory's cluster runs at the same addresses", () => {
     expect(await cluster.call(await cluster.getMaster(), "GET", "kept")).toBe("1");
   });
 
-  it.each([["status"], ["health"], ["sentinel-status"], ["info"], ["addresses"], ["history --events"]])(
+  it.each([["status"], ["health"], ["sentinel-status"], ["info"], ["history --events"]])(
     "%s names the directory that owns the cluster",
     async (command) => {
       const result = await runVedetteInProcess(otherDir, ...command.split(" "));

@@ -137,7 +137,6 @@ describe("generated password", () => {
       ["config", "show"],
       ["health"],
       ["history"],
-      ["ps"],
       ["backup", "list"],
       ["validate"],
     ];

@@ -36,15 +36,13 @@ async function waitUntil(description: string, condition: () => Promise<boolean>)
 }
 
 it("lists the processes and logs of every host", async () => {
-  const { processes } = JSON.parse(await runOk("ps", "--json")) as {
-    processes: { node: string; hostName: string; rssBytes: number | null }[];
-  };
+  const { nodes, sentinels } = await getStatus();
+  const processes = [...nodes, ...sentinels];
   expect(processes.filter(({ hostName }) => hostName === "c").map(({ node }) => node)).toEqual([
     "redis-c",
     "redis-sentinel-c",
-    "supervisor-c",
   ]);
-  expect(processes.filter(({ rssBytes }) => rssBytes === null)).toEqual([]);
+  expect(processes.filter(({ pid }) => pid === null)).toEqual([]);
   const logs = await runOk("logs", "supervisor", "--lines", "all");
   for (const name of hosts.names) expect(logs).toContain(`supervisor-${name} `);
 });

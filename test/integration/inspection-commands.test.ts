@@ -16,6 +16,7 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import type { Readable } from "node:stream";
 import { afterAll, afterEach, beforeEach, describe, expect, it } from "vitest";
+import type { StatusJson } from "../../src/cluster/status-json.ts";
 import { pollUntil } from "../../src/base/clock.ts";
 import { runVedetteSync, runVedetteInProcess, spawnVedette } from "../support/cli.ts";
 import { LiveCluster, THREE_REPLICAS_YAML } from "../support/live-cluster.ts";
@@ -30,17 +31,14 @@ let cluster: LiveCluster;
 const runInSubprocess = (...args: string[]) => runVedetteSync(cluster.dir, ...args);
 const runInline = (...args: string[]) => runVedetteInProcess(cluster.dir, ...args);
 
+async function listProcesses() {
+  const { nodes, sentinels } = JSON.parse((await runInline("status", "--json")).out) as StatusJson;
+  return [...nodes, ...sentinels];
+}
+
 /** The fields of the commands' JSON output that these tests read. */
 interface CommandJson {
   nodes: { node: string; role: string | null; info: Record<string, Record<string, string>> }[];
-  processes: {
-    node: string;
-    pid: number;
-    state: string;
-    shouldRun: boolean;
-    rssBytes: number;
-    uptimeSeconds: number;
-  }[];
   config: unknown[];
   time: string | null;
   node: string;
@@ -151,16 +149,13 @@ describe("info", () => {
   });
 });
 
-describe("ps", () => {
-  it("lists every process with its PID, memory usage and uptime", async () => {
-    const { processes } = parseJson((await runInline("ps", "--json")).out);
-    expect(processes).toHaveLength(8);
-    for (const { node, pid, state, shouldRun, rssBytes, uptimeSeconds } of processes) {
-      expect({ node, state, shouldRun }).toEqual({ node, state: "running", shouldRun: true });
-      expect(readFileSync(`/proc/${pid}/cmdline`, "utf8")).toMatch(
-        node === "supervisor" ? /supervisor\.js/ : /redis-server/,
-      );
-      expect(rssBytes).toBeGreaterThan(1_000_000);
+describe("status", () => {
+  it("lists the PID and uptime of every node and Sentinel", async () => {
+    const processes = await listProcesses();
+    expect(processes).toHaveLength(7);
+    for (const { node, pid, shouldRun, uptimeSeconds } of processes) {
+      expect({ node, shouldRun }).toEqual({ node, shouldRun: true });
+      expect(readFileSync(`/proc/${pid}/cmdline`, "utf8")).toMatch(/redis-server/);
       expect(uptimeSeconds).toBeLessThan(600);
     }
   });
@@ -351,12 +346,10 @@ describe("slowlog", () => {
 });
 
 describe("stopped node", () => {
-  it("is reported by ps, info and connect, and its log can be followed before the file exists", async () => {
+  it("is reported by status, info and connect, and its log can be followed before the file exists", async () => {
     expect((await runInline("stop", "redis-slave-2")).code).toBe(0);
-    expect(
-      parseJson((await runInline("ps", "--json")).out).processes.find(({ node }) => node === "redis-slave-2"),
-    ).toMatchObject({
-      state: "stopped",
+    expect((await listProcesses()).find(({ node }) => node === "redis-slave-2")).toMatchObject({
+      state: "down",
       pid: null,
       shouldRun: false,
     });

@@ -8,7 +8,6 @@ import type { AuxServiceStatus } from "../../src/cluster/snapshot.ts";
 import { readHistoryFile } from "../../src/state/history-file.ts";
 import { withNodeConnection } from "../../src/engine/context.ts";
 import { requirePrometheus } from "../../src/features/monitoring/prometheus-api.ts";
-import { collectMetricsSummary } from "../../src/features/monitoring/key-metrics.ts";
 import { switchover } from "../../src/features/failover/switchover/switchover.ts";
 import { buildAlertRules } from "../../src/render/monitoring/alert-rules.ts";
 import {
@@ -221,16 +220,6 @@ describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus"))("a monitor
     const { name } = cluster.topology;
     for (const instance of ["redis-slave-1", "redis-sentinel-1", "supervisor"])
       expect(federated).toMatch(new RegExp(`\\{[^}]*cluster="${name}"[^}]*instance="${instance}"`));
-  });
-
-  it("reports key metrics from Prometheus that match the nodes", async () => {
-    const metrics = await collectMetricsSummary(cluster.ctx);
-    expect(metrics.source).toBe("prometheus");
-    const snapshot = await cluster.observe();
-    expect(metrics.nodes.map(({ node, role }) => [node, role])).toEqual(
-      snapshot.nodes.map(({ node, role }) => [node, role]),
-    );
-    expect(metrics.totals).toMatchObject({ masters: 1, replicas: 2, quorum: true });
   });
 
   it("shows the same values on the overview dashboard as vedette status", async () => {

@@ -268,16 +268,7 @@ describe("cluster with ACL users and TLS", () => {
     // The private keys are one per node, plus those of the client, the console and the CA.
     expect(secrets.length).toBe(ACL_USERS.length + listNodes().length + 3 + 1);
     const containsSecret = (text: string) => secrets.some((secret) => text.includes(secret));
-    for (const args of [
-      "status",
-      "config show",
-      "health",
-      "history",
-      "ps",
-      "acl",
-      "certs show",
-      "validate",
-    ]) {
+    for (const args of ["status", "config show", "health", "history", "acl", "certs show", "validate"]) {
       const { out, err } = await run(...args.split(" "), "--json");
       expect(containsSecret(out + err), args).toBe(false);
     }

@@ -112,7 +112,7 @@ describe("cluster on Kubernetes", () => {
     // Follow the log now. Reading it later with `--previous` can fail, because the kubelet may have removed
     // the container.
     const supervisorLog = cluster.kubectl("logs", "--follow", "cache-supervisor-0", "-c", "supervisor");
-    await cluster.vedette("ps");
+    await cluster.vedette("history");
     await setLeaseHolder("another pod");
     expect(await waiting).toBe("killed");
     await setLeaseHolder("");

@@ -71,7 +71,7 @@ function getConnectivityHint(node: string, master: string, logError: string): st
   if (
     /refused|time(?:d |)out|no route|unreachable|host is down|reset by peer|assign requested/i.test(logError)
   )
-    return `run vedette addresses, and check why ${node} cannot reach ${master} (firewall, routing or a wrong address)`;
+    return `check why ${node} cannot reach ${master} (firewall, routing or a wrong address)`;
   return null;
 }
 

@@ -41,7 +41,7 @@ export const CLIENT_FINDINGS = {
     meaning:
       "The Sentinels announce a node at an address that is unreachable from this host, so clients here may be unable to connect.",
     action:
-      "Run `vedette addresses`. Set `announce` to an address that clients can reach, configure a NAT map in the clients, or enable the proxy.",
+      "Set `announce` to an address that clients can reach, configure a NAT map in the clients, or enable the proxy.",
   },
   WRITES_AT_REPLICA: {
     rank: 1050,

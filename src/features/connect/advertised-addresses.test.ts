@@ -40,9 +40,9 @@ it("sends no password to an advertised address that is not in the topology", asy
   const secrets = { ...NO_SECRETS, passwords: createUniformPasswords("secret") };
   const { addresses } = await probeAdvertisedAddresses(createContext(testTopology, {} as Runtime, secrets));
 
-  expect(addresses.map(({ role, node, error }) => [role, node, error])).toEqual([
-    ["master", null, null],
-    ["replica", null, null],
+  expect(addresses.map(({ role, error }) => [role, error])).toEqual([
+    ["master", null],
+    ["replica", null],
   ]);
   expect(received).toEqual(["PING", "PING"]);
 });

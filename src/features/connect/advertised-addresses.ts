@@ -22,12 +22,9 @@ export type AdvertisedAddressRole = "master" | "replica" | "sentinel";
 
 /** An address that Sentinels advertise to clients, and the result of probing it from this host. */
 export interface AdvertisedAddressProbe extends Address {
-  /** The node at this address, or null if the address is not in the topology. */
-  node: NodeId | null;
   role: AdvertisedAddressRole;
   advertisedBy: NodeId[];
-  /** Time to connect and receive a reply to PING, in ms, or null if the probe failed. */
-  pingMs: number | null;
+  /** Why the address does not reply to PING, or null if it does. */
   error: string | null;
   /**
    * Another address of the same node that is reachable from this host. Set only if the advertised address is
@@ -37,8 +34,8 @@ export interface AdvertisedAddressProbe extends Address {
 }
 
 export interface AdvertisedAddressReport {
-  /** For each Sentinel, the address at which it was queried and the error if it did not reply. */
-  sentinels: { node: NodeId; address: Address; error: string | null }[];
+  /** For each Sentinel, the error if it did not reply. */
+  sentinels: { error: string | null }[];
   addresses: AdvertisedAddressProbe[];
 }
 
@@ -57,7 +54,7 @@ export async function probeAdvertisedAddresses(ctx: Context): Promise<Advertised
   const advertised = replies.flatMap((reply) => reply.advertised);
   const distinct = new Map(advertised.map((each) => [`${each.role} ${each.host} ${each.port}`, each]));
   return {
-    sentinels: replies.map(({ node, address, error }) => ({ node, address, error })),
+    sentinels: replies.map(({ error }) => ({ error })),
     addresses: await Promise.all([...distinct.values()].map((each) => probeAddress(ctx, each, advertised))),
   };
 }
@@ -76,7 +73,6 @@ export function getRequiredNatMap(
 
 async function querySentinelAddresses(ctx: Context, node: SentinelNode) {
   const { name } = ctx.topology;
-  const sentinel = { node: node.id, address: node.connectAddress };
   try {
     const [master, replicas, peers] = await withNodeConnection(ctx, node, (redis) =>
       redis.callPipelined([
@@ -93,7 +89,6 @@ async function querySentinelAddresses(ctx: Context, node: SentinelNode) {
       sentinel: node.id,
     });
     return {
-      ...sentinel,
       error: null,
       advertised: [
         ...(masterAddress === null ? [] : [toAdvertised("master", masterAddress)]),
@@ -102,7 +97,7 @@ async function querySentinelAddresses(ctx: Context, node: SentinelNode) {
       ],
     };
   } catch (error) {
-    return { ...sentinel, error: describeError(error), advertised: [] };
+    return { error: describeError(error), advertised: [] };
   }
 }
 
@@ -112,18 +107,17 @@ async function probeAddress(
   advertised: readonly AdvertisedAddress[],
 ): Promise<AdvertisedAddressProbe> {
   const node = findNodeByAddress(ctx.topology, host, port);
-  const probe = await ping(ctx, { host, port });
+  const error = await ping(ctx, { host, port });
   const matching = advertised.filter(
     (each) => each.role === role && each.host === host && each.port === port,
   );
   return {
     host,
     port,
-    node: node?.id ?? null,
     role,
     advertisedBy: matching.map(({ sentinel }) => sentinel),
-    ...probe,
-    fallbackAddress: probe.error === null || node === null ? null : await findFallbackAddress(ctx, node),
+    error,
+    fallbackAddress: error === null || node === null ? null : await findFallbackAddress(ctx, node),
   };
 }
 
@@ -132,14 +126,11 @@ async function findFallbackAddress(
   { host, port, connectAddress }: ClusterNode,
 ): Promise<Address | null> {
   if (connectAddress.host === host && connectAddress.port === port) return null;
-  return (await ping(ctx, connectAddress)).error === null ? connectAddress : null;
+  return (await ping(ctx, connectAddress)) === null ? connectAddress : null;
 }
 
-async function ping(
-  ctx: Context,
-  address: Address,
-): Promise<{ pingMs: number | null; error: string | null }> {
-  const startedAt = ctx.clock.monotonic();
+/** Returns why an address does not reply to PING, or null if it does. */
+async function ping(ctx: Context, address: Address): Promise<string | null> {
   try {
     const access = getCredentialsForAddress(ctx.topology, address, ctx.access);
     await withConnection({ ...address, ...access, timeoutMs: QUERY_TIMEOUT_MS }, (redis) =>
@@ -149,8 +140,8 @@ async function ping(
         if (access === ctx.access || !(error instanceof RedisError) || error.kind !== "auth") throw error;
       }),
     );
-    return { pingMs: ctx.clock.monotonic() - startedAt, error: null };
+    return null;
   } catch (error) {
-    return { pingMs: null, error: describeError(error) };
+    return describeError(error);
   }
 }

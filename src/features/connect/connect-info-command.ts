@@ -119,7 +119,7 @@ export function getConnectInfoWarnings(
     ...(unreachable.length === 0
       ? []
       : [
-          `unreachable from ${localHost ?? "this host"}: ${unreachable.join(", ")}; run \`vedette addresses\` for details`,
+          `unreachable from ${localHost ?? "this host"}: ${unreachable.join(", ")}; run \`vedette doctor\` for details`,
         ]),
   ];
 }

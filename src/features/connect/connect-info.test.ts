@@ -17,21 +17,19 @@ const [master, replica] = topology.redis.nodes.map(({ id, host, port, connectAdd
 if (master === undefined || replica === undefined) throw new Error("expected two nodes");
 
 const createAddressStatus = (
-  { id, host, port }: typeof master,
+  { host, port }: typeof master,
   overrides: Partial<AdvertisedAddressProbe>,
 ): AdvertisedAddressProbe => ({
   host,
   port,
-  node: id,
   role: "master",
   advertisedBy: ["redis-sentinel-1"],
-  pingMs: 1,
   error: null,
   fallbackAddress: null,
   ...overrides,
 });
 const createSentinelResults = (error: string | null): AdvertisedAddressReport["sentinels"] =>
-  topology.sentinel.nodes.map(({ id, connectAddress }) => ({ node: id, address: connectAddress, error }));
+  topology.sentinel.nodes.map(() => ({ error }));
 
 describe("client addresses", () => {
   it("uses the advertised addresses if they are reachable from this host", () => {
@@ -42,7 +40,7 @@ describe("client addresses", () => {
   });
 
   it("maps every address if one node is reachable only through a fallback address", () => {
-    const viaFallback = { pingMs: null, error: "timed out", fallbackAddress: replica.connectAddress };
+    const viaFallback = { error: "timed out", fallbackAddress: replica.connectAddress };
     const addresses = [
       createAddressStatus(replica, viaFallback),
       createAddressStatus(master, { role: "replica" }),
@@ -67,7 +65,7 @@ describe("client addresses", () => {
   });
 
   it("returns no master if it is a foreign server, so that no client sends it a password", () => {
-    const addresses = [createAddressStatus({ ...master, host: "10.9.9.9" }, { node: null })];
+    const addresses = [createAddressStatus({ ...master, host: "10.9.9.9" }, {})];
     expect(
       resolveClientAddresses(topology, { sentinels: createSentinelResults(null), addresses }).master,
     ).toBeNull();

@@ -49,8 +49,8 @@ export async function fetchConnectInfo(ctx: Context): Promise<ConnectInfo> {
     reachableSentinels: report.sentinels.filter(({ error }) => error === null).length,
     unreachable: report.addresses
       .filter(
-        ({ pingMs, fallbackAddress, role }) =>
-          pingMs === null && fallbackAddress === null && role !== "sentinel",
+        ({ error, fallbackAddress, role }) =>
+          error !== null && fallbackAddress === null && role !== "sentinel",
       )
       .map(({ host, port }) => `${host}:${port}`),
     proxy: getProxyAddresses(ctx.topology),

@@ -119,7 +119,7 @@ async function assertProxyReachesMaster(ctx: Context, action: string): Promise<v
     return;
   throw createRefusalError(
     `${action}: the proxy is not routing connections to the master`,
-    "run `vedette ps` and `vedette logs redis-proxy` to check the proxy",
+    "run `vedette status` and `vedette logs redis-proxy` to check the proxy",
   );
 }
 

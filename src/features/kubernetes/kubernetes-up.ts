@@ -1,4 +1,6 @@
 import { parseImageRelease } from "../../cluster/version-compatibility.ts";
+import type { StatusJson } from "../../cluster/status-json.ts";
+import { tryParseJson } from "../../base/file-reads.ts";
 import { pollUntil } from "../../base/clock.ts";
 import { createRefusalError, describeError, VedetteError } from "../../base/errors.ts";
 import {
@@ -9,7 +11,11 @@ import {
   type DeployedImages,
 } from "../../runtimes/kubernetes/deployment-checks.ts";
 import { deployToKubernetes, renderDeployableObjects } from "../../runtimes/kubernetes/deploy.ts";
-import { runInSupervisorPod, succeedsInSupervisorPod } from "../../runtimes/kubernetes/supervisor-pod.ts";
+import {
+  runInSupervisorPod,
+  succeedsInSupervisorPod,
+  tryRunInSupervisorPod,
+} from "../../runtimes/kubernetes/supervisor-pod.ts";
 import type { NodeId, Topology } from "../../config/topology.ts";
 import type { Context } from "../../engine/context.ts";
 import { resolveUpgradeImage, prepareServerVersionChange } from "../lifecycle/server-version.ts";
@@ -133,9 +139,13 @@ async function applyMemorySettings({ topology, report }: KubectlContext): Promis
  * rollout would wait for it.
  */
 async function startStoppedNodes(topology: Topology, report: (line: string) => void): Promise<void> {
-  const output = await runInSupervisorPod(topology, "checking for stopped nodes", "ps", "--json");
-  const { processes } = JSON.parse(output) as { processes: { node: NodeId; shouldRun: boolean }[] };
-  for (const { node } of processes.filter(({ shouldRun }) => !shouldRun)) {
+  const action = "checking for stopped nodes";
+  // `status` exits with 1 while the cluster is unhealthy, and still prints its result.
+  const { stdout, stderr } = await tryRunInSupervisorPod(topology, action, "status", "--json");
+  const { nodes, sentinels } = (tryParseJson(stdout) ?? {}) as Partial<StatusJson>;
+  if (nodes === undefined || sentinels === undefined)
+    throw new VedetteError(`${action}: ${stderr || stdout}`);
+  for (const { node } of [...nodes, ...sentinels].filter(({ shouldRun }) => !shouldRun)) {
     report(`starting ${node}`);
     await runInSupervisorPod(topology, `starting ${node}`, "start", node);
   }

@@ -134,13 +134,4 @@ export function createPodTransferTarget(invocation: OutOfClusterInvocation): Tra
 }
 
 /** The read-only commands that do not need the supervisor's state. */
-const STATELESS_COMMANDS = new Set([
-  "status",
-  "health",
-  "sentinel-status",
-  "info",
-  "ps",
-  "logs",
-  "addresses",
-  "connect-info",
-]);
+const STATELESS_COMMANDS = new Set(["status", "health", "sentinel-status", "info", "logs", "connect-info"]);

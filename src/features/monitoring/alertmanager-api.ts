@@ -54,7 +54,7 @@ export class AlertmanagerApi {
     } catch (cause) {
       throw new VedetteError(`${action}: ${describeError(cause)}`, {
         cause,
-        next: "run `vedette up`, then check with `vedette ps` that Alertmanager is running",
+        next: "run `vedette up`, then check with `vedette status` that Alertmanager is running",
       });
     }
   }

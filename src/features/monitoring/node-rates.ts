@@ -1,18 +1,10 @@
 import { queryNodeBatch } from "../../cluster/batch-query.ts";
-import type { Snapshot } from "../../cluster/snapshot.ts";
-import type { NodeId, RedisNode } from "../../config/topology.ts";
+import type { RedisNode } from "../../config/topology.ts";
 import { QUERY_TIMEOUT_MS, type Context } from "../../engine/context.ts";
-import { observeCluster } from "../../engine/observe-cluster.ts";
 import { parseInfo } from "../../redis/info.ts";
 
 /** The per-second rates of a node's counters. `commandMicros` counts the time spent running commands, in µs. */
 export type NodeCounterRates = Record<keyof typeof COUNTER_FIELDS | "commandMicros", number>;
-
-export interface CounterRateMeasurement {
-  snapshot: Snapshot;
-  seconds: number;
-  rates: Map<NodeId, NodeCounterRates>;
-}
 
 const COUNTER_FIELDS = {
   commands: "total_commands_processed",
@@ -24,31 +16,7 @@ const COUNTER_FIELDS = {
   expired: "expired_keys",
 } as const;
 
-/** Time between the two samples from which rates are computed. */
-const SAMPLE_INTERVAL_MS = 1_000;
-
 export type NodeCounters = Record<keyof NodeCounterRates, number>;
-
-/**
- * Measures the rates of every node by sampling its counters twice, one second apart. A node that does not
- * reply both times has no rates.
- */
-export async function measureCounterRates(ctx: Context): Promise<CounterRateMeasurement> {
-  const { nodes } = ctx.topology.redis;
-  const sampleAllNodes = () => Promise.all(nodes.map((node) => fetchNodeCounters(ctx, node)));
-  const first = await sampleAllNodes();
-  const startedAt = ctx.clock.monotonic();
-  await ctx.clock.sleep(SAMPLE_INTERVAL_MS); // allow-sleep: rates are measured over this interval
-  const second = await sampleAllNodes();
-  const seconds = (ctx.clock.monotonic() - startedAt) / 1000;
-  const snapshot = await observeCluster(ctx);
-  const rates = new Map<NodeId, NodeCounterRates>();
-  for (const [i, { id }] of nodes.entries()) {
-    const [before, after] = [first[i], second[i]];
-    if (before && after) rates.set(id, computeNodeCounterRates(before, after, seconds));
-  }
-  return { snapshot, seconds, rates };
-}
 
 /**
  * Fetches a node's counters from `INFO`. Returns null if the node is down or loading, which the snapshot

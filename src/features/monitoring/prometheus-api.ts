@@ -117,7 +117,7 @@ export class PrometheusApi {
     } catch (cause) {
       throw new VedetteError(action, {
         cause,
-        next: "run `vedette ps` to check whether Prometheus is running, and `vedette up` to start it",
+        next: "run `vedette status` to check whether Prometheus is running, and `vedette up` to start it",
       });
     }
     if (page.status === 503)

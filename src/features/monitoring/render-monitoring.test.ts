@@ -1,13 +1,11 @@
 import { stripVTControlCharacters } from "node:util";
 import { describe, expect, it } from "vitest";
-import type { ClusterMetricsSummary } from "./key-metrics.ts";
 import type { ActiveAlert } from "./prometheus-api.ts";
 import { buildAlertRules } from "../../render/monitoring/alert-rules.ts";
 import type { AlertName } from "../../config/settings/alert-defaults.ts";
 import { parseTopology } from "../../config/load-topology.ts";
 import { sanitizeOutput, createColors, NO_COLORS } from "../../terminal/colors.ts";
 import { renderAlerts, renderAlertDeliveries } from "./alerts-command.ts";
-import { renderMetricsSummary } from "./metrics-command.ts";
 
 const getGoldenPath = (name: string) => new URL(`../../../test/golden/${name}.txt`, import.meta.url).pathname;
 const NOW = Date.parse("2026-11-27T09:00:00Z");
@@ -79,46 +77,5 @@ describe("vedette alerts", () => {
 
   it("prints a message when no alert is firing", () => {
     expect(renderAlerts([], NOW, NO_COLORS)).toBe("no alerts are firing");
-  });
-});
-
-describe("vedette metrics", () => {
-  const createNodeMetrics = (name: string, role: "master" | "replica" | null, lagBytes: number | null) => ({
-    node: name,
-    role,
-    commandsPerSecond: role === null ? null : 1234.5,
-    hitRatio: role === "master" ? 0.987 : null,
-    inBytesPerSecond: role === null ? null : 52_300,
-    outBytesPerSecond: role === null ? null : 1_250_000,
-    memoryBytes: role === null ? null : 3_670_016,
-    maxMemoryBytes: role === "master" ? 4_194_304 : 0,
-    lagBytes,
-    clients: role === null ? null : 12,
-  });
-  const metrics: ClusterMetricsSummary = {
-    source: "prometheus",
-    windowSeconds: 60,
-    totals: { commandsPerSecond: 2469, hitRatio: 0.987, masters: 1, replicas: 1, quorum: true },
-    nodes: [
-      createNodeMetrics("redis-master", "master", null),
-      createNodeMetrics("redis-slave-1", "replica", 140),
-      createNodeMetrics("redis-slave-2", null, null),
-    ],
-  };
-
-  it("matches the golden file, with the same text in color", async () => {
-    const output = renderMetricsSummary(metrics, NO_COLORS);
-    await expect(`${output}\n`).toMatchFileSnapshot(getGoldenPath("metrics"));
-    expect(stripVTControlCharacters(renderMetricsSummary(metrics, createColors(true)))).toBe(output);
-  });
-
-  it("highlights two masters and a lost quorum, and names the source of the metrics", () => {
-    const totals = { ...metrics.totals, masters: 2, quorum: false, replicas: null };
-    const output = sanitizeOutput(
-      renderMetricsSummary({ ...metrics, source: "nodes", totals }, createColors(true)),
-    );
-    expect(output).toContain("\u001B[31m2 found, expected 1\u001B[39m");
-    expect(output).toContain("\u001B[31mno quorum, failover is not possible\u001B[39m");
-    expect(output).toContain("Source: the nodes");
   });
 });

@@ -102,7 +102,7 @@ export const REDIS_ALERTS: Record<Extract<AlertName, `Redis${string}`>, AlertTem
       `unless on (cluster, host) ${UNSCRAPED_HOSTS_EXPR}`,
     summary: "the exporter of {{ $labels.instance }} ({{ $labels.cluster }}) is not responding",
     description:
-      "The node's metrics are missing until its exporter is back. Check `vedette ps`, and run `vedette up` to start the missing processes.",
+      "The node's metrics are missing until its exporter is back. Check `vedette status`, and run `vedette up` to start the missing processes.",
   },
   RedisReplicaLinkDown: {
     expr: () => 'redis_master_link_up{job="redis"} == 0',

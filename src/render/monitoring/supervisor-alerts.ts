@@ -56,7 +56,7 @@ export const VEDETTE_ALERTS: Record<Extract<AlertName, `Vedette${string}`>, Aler
     summary:
       "the host {{ with $labels.host }}{{ . }} {{ end }}of {{ $labels.cluster }} has only {{ $value | humanizePercentage }} of its memory available",
     description:
-      "When memory runs out, saves fail and then the kernel kills the largest process, which is often the master. Run `vedette ps` to see the memory usage of each process. The cause may be a process outside the cluster.",
+      "When memory runs out, saves fail and then the kernel kills the largest process, which is often the master. Run `top -o %MEM` on the host to see the memory usage of each process. The cause may be a process outside the cluster.",
   },
   VedetteCertificateExpires: {
     expr: () => 'max by (cluster, node) (vedette_findings{job="vedette", code="CERTIFICATE_EXPIRES"}) > 0',

@@ -12,7 +12,6 @@ import { getStatePaths } from "../../state/state-paths.ts";
 import { collectHostDiagnostics } from "../shared/os/kernel-settings.ts";
 import { resolvePackageFile } from "../control-plane/package-files.ts";
 import { findLiveProcess } from "../local/pid-files.ts";
-import { getProcessUsage } from "../local/process-usage.ts";
 import type { AgentApi } from "./agent-api.ts";
 import { getHostTargetName } from "../../render/systemd/host-layout.ts";
 
@@ -37,7 +36,6 @@ export function createHostFactsReader(topology: Topology): AgentApi["host"] {
         time: Date.now(),
       };
     },
-    getProcessUsage: async (pid) => getProcessUsage(pid),
     // The agent's cgroup is not that of the data node, so its limits do not apply.
     getFreeMemory: async (exiting) => computeFreeMemory(() => null, freemem(), exiting),
   };

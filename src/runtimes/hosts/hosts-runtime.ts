@@ -269,7 +269,6 @@ function createDiagnostics({ topology, group }: HostsCluster): RuntimeDiagnostic
     getHealthCheckCommands: null,
     inspectHost: (name) => ({
       getFacts: async () => group.get(name).callQuickly((api) => api.host.getFacts()),
-      getProcessUsage: async (pid) => group.get(name).callQuickly((api) => api.host.getProcessUsage(pid)),
       getFreeMemory: async (exiting) => group.get(name).api.host.getFreeMemory(exiting),
       collectSupportFiles: async () => group.get(name).api.support.collectSupportFiles(),
     }),

@@ -4,8 +4,6 @@ import type { HostFacts } from "../../cluster/diagnostic-data.ts";
 /** Reads what only a process on one of the cluster's hosts can see. Every PID refers to that host. */
 export interface HostInspector {
   getFacts(): Promise<HostFacts>;
-  /** Returns the resident memory and the CPU time of a process, or null if it has exited. */
-  getProcessUsage(pid: number): Promise<{ rssBytes: number; cpuMs: number } | null>;
   /** Returns the memory that will be free once these processes have exited. */
   getFreeMemory(exiting: readonly ExitingProcess[]): Promise<FreeMemory>;
   collectSupportFiles(): Promise<HostSupportFiles>;

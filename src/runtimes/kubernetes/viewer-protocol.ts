@@ -12,15 +12,7 @@ import * as z from "zod";
 export const VIEWER_PORT = 6490;
 
 /** The commands that viewers may run. None of them changes the cluster or prints a secret, a key or a raw log. */
-export const VIEWER_COMMANDS = [
-  "status",
-  "health",
-  "sentinel-status",
-  "info",
-  "ps",
-  "history",
-  "console",
-] as const;
+export const VIEWER_COMMANDS = ["status", "health", "sentinel-status", "info", "history", "console"] as const;
 
 /** The options that viewers may pass. `--file` is not among them, because its errors would quote any file in the pod. */
 const VIEWER_OPTIONS = [

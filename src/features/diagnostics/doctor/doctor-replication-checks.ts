@@ -68,7 +68,7 @@ function checkAnnouncedAddresses({ diagnostics }: DoctorContext): DoctorFinding[
     createDoctorFinding("ADDRESS_UNREACHABLE", "warning", node, {
       message: `the Sentinels announce ${host}:${port} for ${node}, but that address is unreachable from this host: ${reason}`,
       action:
-        "run vedette addresses; set announce in vedette.yaml to an address that clients can reach, or configure a natMap in the clients (vedette connect-info); for clients without that option, see docs/guides/proxy.md",
+        "set announce in vedette.yaml to an address that clients can reach, or configure a natMap in the clients (vedette connect-info); for clients without that option, see docs/guides/proxy.md",
       evidence: { address: `${host}:${port}` },
     }),
   );

@@ -1,6 +1,6 @@
 import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
-import { tryOrNull } from "../../base/errors.ts";
+import { tryOrNull } from "../src/base/errors.ts";
 
 /** Memory and CPU time used by a process. */
 export interface ProcessUsage {
@@ -34,7 +34,7 @@ function resolveServerPid(pid: number): number {
 }
 
 /** Parses the CPU time from `/proc/PID/stat` and the memory from `/proc/PID/status` (VmRSS, always in kB). */
-export function parseProcUsage(stat: string, status: string): ProcessUsage | null {
+function parseProcUsage(stat: string, status: string): ProcessUsage | null {
   // The command name is in parentheses and may contain spaces and parentheses, so the fields start after the
   // last ")".
   const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
@@ -53,7 +53,7 @@ function readUsageFromPs(pid: number): ProcessUsage | null {
  * Parses a `ps` line such as `3456 1-02:03:04.56`: RSS in kB, then CPU time as
  * [[days-]hours:]minutes:seconds.
  */
-export function parsePsUsage(line: string): ProcessUsage | null {
+function parsePsUsage(line: string): ProcessUsage | null {
   const [, kilobytes, days = "0", clock = ""] = /^\s*(\d+)\s+(?:(\d+)-)?([\d:.]+)\s*$/.exec(line) ?? [];
   if (kilobytes === undefined) return null;
   const seconds = clock.split(":").reduce((sum, part) => sum * 60 + Number(part), 0);
