@@ -203,7 +203,7 @@ export interface OldPortsAndUsersKeptOpen {
 }
 
 /** Files that a node has kept after an unclean stop, and that have writes which a later master lacked. */
-export interface NewerKeptFiles {
+export interface KeptFiles {
   node: NodeId;
   /** Their directory, relative to the node's data directory. */
   dir: string;
@@ -258,7 +258,7 @@ export interface RecordedOperationsAndIncidents {
   /** Null or absent before AOF archiving has run for the first time. */
   archive?: AofArchiveStatus | null;
   /** Null or absent unless a node has kept files that are newer than the master's data. */
-  newerKeptFiles?: NewerKeptFiles[] | null;
+  keptFiles?: KeptFiles[] | null;
   /** Null or absent if no alert delivery is known to have failed. */
   alertDeliveryFailures?: AlertDeliveryFailures | null;
   /**

@@ -3,7 +3,7 @@ import { ACL_USERS } from "../config/acl-users.ts";
 import type {
   FindingDismissal,
   KeyCountBaseline,
-  NewerKeptFiles,
+  KeptFiles,
   OverloadEvent,
   ScheduledTaskStatus,
   PasswordSecretChanges,
@@ -284,8 +284,8 @@ export const KEY_COUNT_BASELINE_RECORD: StateRecord<KeyCountBaseline> = {
 };
 
 /** The kept files that the supervisor has found to be newer than the master's data. */
-export const NEWER_KEPT_FILES_RECORD: StateRecord<NewerKeptFiles[]> = {
-  name: "run/newer-kept-files",
+export const KEPT_FILES_RECORD: StateRecord<KeptFiles[]> = {
+  name: "run/kept-files",
   schema: z.array(
     z.object({
       node: z.string(),

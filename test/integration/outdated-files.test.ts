@@ -63,7 +63,7 @@ for (const server of SERVERS)
         expect(await cluster.getMaster()).toBe(MASTER);
         await expectKeysEverywhere(cluster, 100 + round * 100);
         await cluster.waitFor("no files are kept", () => listKeptSets(cluster).length === 0);
-        expect((await cluster.observe()).newerKeptFiles).toBeNull();
+        expect((await cluster.observe()).keptFiles).toBeNull();
       }
     });
 
@@ -212,12 +212,12 @@ for (const server of SERVERS)
         await expectKeysEverywhere(cluster, 200);
         await cluster.waitFor(
           "the finding has ended",
-          (each) => each.newerKeptFiles?.[0]?.isSetAside === true,
+          (each) => each.keptFiles?.[0]?.isSetAside === true,
         );
         await runOrFail(cluster, "restore", "--rollback", "--yes");
         await waitForFinding(cluster, ({ code }) => code === "NEWER_DATA_KEPT");
         execSync(finding.action.replace(/.* to discard them, run /, ""));
-        await cluster.waitFor("the finding has ended", ({ newerKeptFiles }) => newerKeptFiles === null);
+        await cluster.waitFor("the finding has ended", ({ keptFiles }) => keptFiles === null);
       },
     );
   });

@@ -7,11 +7,11 @@ import type { RedisNode, Topology } from "../../config/topology.ts";
 import { HOST_USER } from "../../render/systemd/host-layout.ts";
 import { findRedisNodeConfig, type SnapshotWithTopology } from "../cluster-view.ts";
 import { createFinding, type Finding } from "../finding.ts";
-import type { NewerKeptFiles } from "../maintenance-status.ts";
+import type { KeptFiles } from "../maintenance-status.ts";
 
 /** Reports files that a node has kept after an unclean stop, and that have writes which the cluster lacks. */
 export function checkKeptFiles(view: SnapshotWithTopology): Finding[] {
-  return (view.snapshot.newerKeptFiles ?? []).flatMap((kept) => {
+  return (view.snapshot.keptFiles ?? []).flatMap((kept) => {
     const node = findRedisNodeConfig(view, kept.node);
     if (node === null || kept.isSetAside) return [];
     const { restore, remove } = buildCommands(view.topology, node, kept);
@@ -26,7 +26,7 @@ export function checkKeptFiles(view: SnapshotWithTopology): Finding[] {
 function buildCommands(
   { runtime, name }: Topology,
   node: RedisNode,
-  { dir, rdbFile }: NewerKeptFiles,
+  { dir, rdbFile }: KeptFiles,
 ): { restore: string; remove: string } {
   const getSource = (path: string) => shellQuoteIfNeeded(rdbFile === null ? path : `${path}/${rdbFile}`);
   const [path, containerPath] = [`${node.dataDir}/${dir}`, `${CONTAINER_DATA_DIR}/${dir}`];

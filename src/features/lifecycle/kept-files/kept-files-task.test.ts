@@ -7,7 +7,7 @@ import { createMemoryStore } from "../../../../test/support/memory-store.ts";
 import type { Snapshot } from "../../../cluster/snapshot.ts";
 import { LocalNodeDataFileManager } from "../../../runtimes/local/local-data.ts";
 import { getStatePaths } from "../../../state/state-paths.ts";
-import { NEWER_KEPT_FILES_RECORD } from "../../../state/state-records.ts";
+import { KEPT_FILES_RECORD } from "../../../state/state-records.ts";
 import { KeptFilesMonitor } from "./kept-files-task.ts";
 
 const REPLICA = "redis-slave-1";
@@ -31,10 +31,10 @@ function setUpCluster() {
   const store = createMemoryStore();
   const data = new LocalNodeDataFileManager(topology, getStatePaths(topology));
   const check = async (fields: Partial<Snapshot> = {}) => {
-    const newerKeptFiles = await store.read(NEWER_KEPT_FILES_RECORD);
-    await new KeptFilesMonitor({ store, data }).run({ ...snapshot, newerKeptFiles, ...fields });
+    const keptFiles = await store.read(KEPT_FILES_RECORD);
+    await new KeptFilesMonitor({ store, data }).run({ ...snapshot, keptFiles, ...fields });
     const isKept = existsSync(join(root, REPLICA, "held/unclean-stop/1"));
-    return { isKept, olderMasters: (await store.read(NEWER_KEPT_FILES_RECORD))?.map(({ master }) => master) };
+    return { isKept, olderMasters: (await store.read(KEPT_FILES_RECORD))?.map(({ master }) => master) };
   };
   return { snapshot, write, check };
 }

@@ -1,13 +1,13 @@
 import { buffer } from "node:stream/consumers";
 import { isDeepStrictEqual } from "node:util";
 import { isWritableMaster } from "../../../cluster/cluster-view.ts";
-import type { NewerKeptFiles } from "../../../cluster/maintenance-status.ts";
+import type { KeptFiles } from "../../../cluster/maintenance-status.ts";
 import type { Snapshot } from "../../../cluster/snapshot.ts";
 import type { NodeId } from "../../../config/topology.ts";
 import type { SupervisorTask } from "../../../engine/supervisor-task.ts";
 import { getTaskHardLinkDir, type DataFile } from "../../../runtimes/interface/node-data.ts";
 import type { Runtime } from "../../../runtimes/runtime.ts";
-import { NEWER_KEPT_FILES_RECORD } from "../../../state/state-records.ts";
+import { KEPT_FILES_RECORD } from "../../../state/state-records.ts";
 import {
   hasNewerData,
   parseFilesDescription,
@@ -47,12 +47,12 @@ export class KeptFilesMonitor implements SupervisorTask {
 
   constructor(private readonly runtime: Pick<Runtime, "store" | "data">) {}
 
-  async run({ nodes, master, operation, observedAt, newerKeptFiles, restore }: Snapshot): Promise<void> {
+  async run({ nodes, master, operation, observedAt, keptFiles, restore }: Snapshot): Promise<void> {
     const running = nodes.filter(({ state }) => state === "up");
     const current = running.find((each) => each.node === master?.node && isWritableMaster(each));
     if (current === undefined || operation !== null) return;
     const runIds = running.map(({ runId }) => runId).join();
-    const reported = newerKeptFiles ?? [];
+    const reported = keptFiles ?? [];
     const isRecheckDue = reported.length > 0 && Math.abs(observedAt - this.checked.at) >= RECHECK_INTERVAL_MS;
     if (runIds === this.checked.runIds && !isRecheckDue) return;
 
@@ -76,7 +76,7 @@ export class KeptFilesMonitor implements SupervisorTask {
     const missing = reported.filter((each) => !newer.some((other) => isSameSet(each, other)));
     if (restore) newer.push(...missing.map((each) => ({ ...each, isSetAside: true })));
     if (!isDeepStrictEqual(newer, reported))
-      await this.runtime.store.write(NEWER_KEPT_FILES_RECORD, newer.length === 0 ? null : newer);
+      await this.runtime.store.write(KEPT_FILES_RECORD, newer.length === 0 ? null : newer);
     for (const { node, name } of canDelete ? starts : [])
       if (name !== "loaded") await this.runtime.data.unpinFiles(node, "unclean-stop", [name]);
     this.checked = { runIds, at: observedAt };
@@ -104,7 +104,7 @@ export class KeptFilesMonitor implements SupervisorTask {
   private async compareWithMasters(
     { node, dir, kept }: { node: NodeId; dir: string; kept: FilesDescription },
     starts: readonly MasterStart[],
-  ): Promise<NewerKeptFiles | null> {
+  ): Promise<KeptFiles | null> {
     const { incr, lastWriteAt, rdbFile } = kept;
     const aofEnd =
       incr === null
@@ -138,6 +138,6 @@ export class KeptFilesMonitor implements SupervisorTask {
   }
 }
 
-function isSameSet(a: NewerKeptFiles, b: Pick<NewerKeptFiles, "node" | "dir" | "lastWriteAt">): boolean {
+function isSameSet(a: KeptFiles, b: Pick<KeptFiles, "node" | "dir" | "lastWriteAt">): boolean {
   return a.node === b.node && a.dir === b.dir && a.lastWriteAt === b.lastWriteAt;
 }
