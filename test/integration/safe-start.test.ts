@@ -13,6 +13,7 @@ import {
 import { waitForKeyInAof, waitForRecordedPositions } from "../support/persisted-state.ts";
 import { WriteProber } from "../support/write-prober.ts";
 import { restartMasterDuringFailover } from "../support/restart-during-failover.ts";
+import { runVedetteInProcess } from "../support/cli.ts";
 import { itExtended } from "../support/extended-tests.ts";
 import { useHealthySharedCluster } from "../support/shared-cluster.ts";
 import { TrackingWriter } from "../support/tracking-writer.ts";
@@ -359,6 +360,35 @@ describe("safe start after a second fault", () => {
       expect(await pollUntil(acceptsWrites, { timeoutMs: 60_000, intervalMs: 200 })).toBe("OK");
       // The script takes about 12 s in this case, including its query timeouts.
       expect(performance.now() - fencedAt).toBeGreaterThan(12_000);
+    },
+  );
+
+  itExtended(
+    "promotes a running replica with `start NODE --force-master` if no replica is eligible",
+    async () => {
+      cluster = await LiveCluster.createAndStart(FSYNC_ALWAYS_YAML);
+      const forced = "redis-slave-2";
+      await cluster.call("redis-master", "SET", "precious", "1");
+      await expect.poll(() => cluster.call(forced, "GET", "precious"), { timeout: 20_000 }).toBe("1");
+      await cluster.killAll();
+      wipeData("redis-master");
+      // Without a master to sync from, the replicas keep priority 0, so the Sentinels promote neither.
+      await cluster.start(...cluster.listSentinelIds(), ...listOtherRedisNodes("redis-master"));
+      await cluster.waitFor(
+        "the replicas are up",
+        ({ nodes }) => nodes.filter(({ state }) => state === "up").length === 2,
+      );
+      const { code, out, err } = await runVedetteInProcess(
+        cluster.dir,
+        "start",
+        forced,
+        "--force-master",
+        "--yes",
+      );
+      expect(code, out + err).toBe(0);
+      expect((await cluster.observe()).master?.node).toBe(forced);
+      expect(await cluster.call(forced, "SET", "forced", "1")).toBe("OK");
+      expect(await cluster.call(forced, "GET", "precious")).toBe("1");
     },
   );
 

@@ -5,6 +5,8 @@ import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { NO_SECRETS } from "../interface/credentials.ts";
 import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
 import { pollUntil } from "../../base/clock.ts";
+import { tryOrNull } from "../../base/errors.ts";
+import { readText } from "../../state/state-files.ts";
 import type { Topology } from "../../config/topology.ts";
 import { createLocalRuntime } from "./local-runtime.ts";
 import type { SupervisableRuntime } from "../runtime.ts";
@@ -145,6 +147,22 @@ describe("stop", () => {
     expect(await runtime.control.stop(SENTINEL, "graceful", 300)).toMatchObject({ outcome: "killed" });
     expect(await getState(SENTINEL)).toBe("stopped");
   });
+
+  it.each(["graceful", "kill"] as const)(
+    "also kills the start script's helper processes (%s)",
+    async (mode) => {
+      // The script's own helpers exit within seconds of the server, so the stub adds one that does not.
+      writeStub("redis-server", 'sleep 60 & echo $! >"${0%/*}/helper"; exec sleep 60');
+      await start(NODE, { force: true });
+      const readHelperPid = async () => Number(readText(join(dir, "bin/helper"))) || null;
+      const pid = await pollUntil(readHelperPid, { timeoutMs: 10_000 });
+      const isHelperRunning = () =>
+        /\(sleep\) [^Z]/.test(tryOrNull(() => readFileSync(`/proc/${pid}/stat`, "utf8")) ?? "");
+      await expect.poll(isHelperRunning, { timeout: 5_000 }).toBe(true);
+      await runtime.control.stop(NODE, mode, 5_000);
+      await expect.poll(isHelperRunning, { timeout: 5_000 }).toBe(false);
+    },
+  );
 
   it("stops a hung process gracefully", async () => {
     await start(SENTINEL);
