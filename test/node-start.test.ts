@@ -3,6 +3,7 @@ import { once } from "node:events";
 import {
   chmodSync,
   existsSync,
+  linkSync,
   mkdirSync,
   mkdtempSync,
   readdirSync,
@@ -988,6 +989,17 @@ describe("evidence that the AOF is current", () => {
     expect(readFileSync(getDataPath("held/unclean-stop/1/description"), "utf8")).toMatch(
       /^outdated yes 0 - - 4 appendonly.aof.1.incr.aof\ndata$/,
     );
+  });
+
+  it("does not replace a set that has the only link to a temporary AOF", async () => {
+    const getKeptPath = (name: string) => getDataPath(`held/unclean-stop/${name}`);
+    mkdirSync(getKeptPath("1"), { recursive: true });
+    linkSync(getDataPath("appendonlydir/appendonly.aof.manifest"), getKeptPath("1/appendonly.aof.manifest"));
+    for (const name of ["description", "temp-appendonly.aof.incr"])
+      writeFileSync(getKeptPath(`1/${name}`), "earlier");
+    expect(await startNode(NODE)).toBe(FENCED_MASTER_ARGS);
+    expect(readdirSync(getKeptPath("1"))).toContain("temp-appendonly.aof.incr");
+    expect(readdirSync(getKeptPath("2"))).toContain("description");
   });
 
   it("never replaces kept files with those of a later unclean stop", async () => {

@@ -893,7 +893,7 @@ remove_null_tail() {
 
 # describe_files FILE EVIDENCE [LATER_FILE]: writes the description of the node's files that the supervisor compares. The
 # first line is "EVIDENCE REBOOTED ACTIVE_AT REPLICATION_ID OFFSET INCR_BYTES NAME", with "-" for a value that does not apply.
-# NAME is the last incremental file, or the RDB file. The last 64 bytes of the AOF follow. The modification time is that of
+# NAME is the last incremental file, or the RDB file. The last 64 KiB of the AOF follow. The modification time is that of
 # the node's last write to the files that it loads, or to LATER_FILE if that has content.
 describe_files() {
   rdb_repl_id=- rdb_offset=- newest_file=$DATA_DIR/$RDB_FILE last_incr='' incr_bytes=- rebooted=no
@@ -919,7 +919,7 @@ describe_files() {
   fi
   {
     printf '%s\n' "$2 $rebooted $seen_active_at $rdb_repl_id $rdb_offset $incr_bytes ${described_name:--}"
-    [ -z "$last_incr" ] || tail -c 64 "$last_incr"
+    [ -z "$last_incr" ] || tail -c 65536 "$last_incr"
   } >"$1.tmp.$$" || return 1
   if [ -s "$newest_file" ]; then touch -r "$newest_file" "$1.tmp.$$"; else touch -t 197001020000 "$1.tmp.$$"; fi &&
     mv -f "$1.tmp.$$" "$1"
@@ -932,7 +932,8 @@ has_keys_on_disk() {
 }
 
 # keep_files EVIDENCE: hard-links the node's files into a free set. The description is written last, and marks the set as
-# complete. Two sets bound the disk space; a third unclean stop never replaces files that may be the last copy.
+# complete. Two sets bound the disk space; a third unclean stop never replaces files that may be the last copy. The
+# supervisor reports KEPT_FILES_FULL while both sets exist.
 keep_files() {
   if loads_aof; then main_file=$DATA_DIR/$AOF_DIR/$AOF_FILE.manifest; else main_file=$DATA_DIR/$RDB_FILE; fi
   free_set=''
@@ -940,8 +941,8 @@ keep_files() {
     # shellcheck disable=SC3013 # dash and BusyBox support -ef
     if [ ! -e "$kept_set/description" ]; then
       free_set=$kept_set
-    elif [ "$main_file" -ef "$kept_set/${main_file##*/}" ]; then
-      free_set=$kept_set # an earlier start has linked these same files
+    elif [ "$main_file" -ef "$kept_set/${main_file##*/}" ] && [ ! -s "$kept_set/${temp_aof_file##*/}" ]; then
+      free_set=$kept_set # an earlier start has linked these same files, and no other
       break
     fi
   done

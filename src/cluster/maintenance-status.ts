@@ -202,7 +202,10 @@ export interface OldPortsAndUsersKeptOpen {
   lastUsedAt: number;
 }
 
-/** Files that a node has kept after an unclean stop, and that have writes which a later master lacked. */
+/** The sets of files that a node can keep; see `keep_files` in assets/lib/kept-files.sh. */
+export const KEPT_SET_NAMES = ["1", "2"];
+
+/** Files that a node has kept after an unclean stop, and that may have writes which a later master lacked. */
 export interface KeptFiles {
   node: NodeId;
   /** Their directory, relative to the node's data directory. */
@@ -211,8 +214,10 @@ export interface KeptFiles {
   rdbFile: string | null;
   /** When the node last wrote to them (Unix ms). */
   lastWriteAt: number;
-  /** The node that became master with older data. */
-  master: NodeId;
+  /** Whether they have such writes. `pending` means that the comparison waits for a node that is down. */
+  verdict: "newer" | "unknown" | "pending";
+  /** The node whose start as master led to the verdict. Null while it is pending. */
+  master: NodeId | null;
   /** True while an uncommitted restore has moved them aside. A rollback brings them back. */
   isSetAside: boolean;
 }
@@ -257,7 +262,7 @@ export interface RecordedOperationsAndIncidents {
   drill?: ScheduledTaskStatus | null;
   /** Null or absent before AOF archiving has run for the first time. */
   archive?: AofArchiveStatus | null;
-  /** Null or absent unless a node has kept files that are newer than the master's data. */
+  /** Null or absent unless a node has kept files that may be newer than the master's data. */
   keptFiles?: KeptFiles[] | null;
   /** Null or absent if no alert delivery is known to have failed. */
   alertDeliveryFailures?: AlertDeliveryFailures | null;

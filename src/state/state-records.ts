@@ -283,7 +283,7 @@ export const KEY_COUNT_BASELINE_RECORD: StateRecord<KeyCountBaseline> = {
   }),
 };
 
-/** The kept files that the supervisor has found to be newer than the master's data. */
+/** The kept files that the supervisor cannot delete, because they may be newer than the master's data. */
 export const KEPT_FILES_RECORD: StateRecord<KeptFiles[]> = {
   name: "run/kept-files",
   schema: z.array(
@@ -292,7 +292,8 @@ export const KEPT_FILES_RECORD: StateRecord<KeptFiles[]> = {
       dir: z.string().regex(/^held\/unclean-stop\/\d$/),
       rdbFile: z.string().nullable(),
       lastWriteAt: z.number(),
-      master: z.string(),
+      verdict: z.enum(["newer", "unknown", "pending"]),
+      master: z.string().nullable(),
       isSetAside: z.boolean(),
     }),
   ),

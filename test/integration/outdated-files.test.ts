@@ -210,10 +210,7 @@ for (const server of SERVERS)
         expect(reinit.err).toContain("it has kept files that are newer");
         await runOrFail(cluster, "restore", path, "--yes");
         await expectKeysEverywhere(cluster, 200);
-        await cluster.waitFor(
-          "the finding has ended",
-          (each) => each.keptFiles?.[0]?.isSetAside === true,
-        );
+        await cluster.waitFor("the finding has ended", (each) => each.keptFiles?.[0]?.isSetAside === true);
         await runOrFail(cluster, "restore", "--rollback", "--yes");
         await waitForFinding(cluster, ({ code }) => code === "NEWER_DATA_KEPT");
         execSync(finding.action.replace(/.* to discard them, run /, ""));

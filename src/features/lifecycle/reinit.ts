@@ -80,7 +80,7 @@ async function prepareReinit(ctx: Context, request: ReinitRequest, snapshot: Sna
   const node = requireNode(ctx.topology, request.node);
   await assertHostsAvailable(ctx, activity, [request.node]);
   assertOperationAllowed(ctx, snapshot, { operation: "reinit", node: request.node }, activity);
-  if (snapshot.keptFiles?.some((kept) => kept.node === request.node))
+  if (snapshot.keptFiles?.some((kept) => kept.node === request.node && kept.verdict === "newer"))
     throw new VedetteError(`${activity}: it has kept files that are newer than the master's data`, {
       next: "run `vedette status`, and restore or delete those files first",
     });

@@ -1,9 +1,20 @@
 import { describe, expect, it } from "vitest";
-import { hasNewerData, parseFilesDescription, type ServedFiles } from "./compare-files.ts";
+import {
+  compareKeptFiles,
+  parseFilesDescription,
+  type Comparison,
+  type KeptSet,
+  type ServedFiles,
+} from "./compare-files.ts";
 
 const CRASHED_AT = 100_000;
 
+/** Builds an AOF in which each letter is a write of 64 bytes. */
+const buildAof = (writes: string) =>
+  Buffer.from(writes.replaceAll(/./g, (letter) => `*${letter.repeat(63)}`));
+
 const describeFiles = (fields: Partial<ServedFiles>): ServedFiles => ({
+  node: "master",
   startedAt: CRASHED_AT + 60_000,
   lastWriteAt: CRASHED_AT,
   isCurrent: true,
@@ -12,7 +23,7 @@ const describeFiles = (fields: Partial<ServedFiles>): ServedFiles => ({
   rdbFile: null,
   position: null,
   incr: { name: "appendonly.aof.1.incr.aof", bytes: 1 },
-  tail: Buffer.from("B"),
+  tail: buildAof("AB"),
   ...fields,
 });
 
@@ -36,40 +47,89 @@ describe("parseFilesDescription", () => {
   });
 });
 
-describe("hasNewerData", () => {
-  // Each letter of the kept AOF is a write. The master's last write is B.
-  it.each<[string, aof: string, leadMs: number, master: Partial<ServedFiles>, boolean]>([
-    ["ends with the same write", "AB", 5, {}, false],
-    ["caught up long after the master's last write", "AB", 20_000, {}, false],
-    ["ends with the same command as an earlier snapshot", "AB", 20_000, { activeAt: CRASHED_AT }, true],
-    ["was lagging", "A", 5, {}, false],
-    ["stopped earlier, after a similar write", "BA", -20_000, {}, false],
-    ["continues after the master's last write", "ABC", 5, {}, true],
-    ["repeats the master's last write, so that its position is unknown", "BABA", 5, {}, false],
-    ["was written much later", "XYZ", 20_000, {}, true],
-    ["has writes while the master has none", "A", 5, { tail: Buffer.alloc(0) }, true],
-    ["lost less than the master in a power cut", "ABC", 900, { isAfterPowerCut: true }, false],
-    ["is much newer after a power cut", "ABC", 20_000, { isAfterPowerCut: true }, true],
-    ["was written after that master had started", "XYZ", 60_001, {}, false],
+describe("compareKeptFiles", () => {
+  const compare = (aof: string, leadMs: number, master: Partial<ServedFiles>, kept: Partial<KeptSet> = {}) =>
+    compareKeptFiles(
+      {
+        ...describeFiles({ node: "replica", lastWriteAt: CRASHED_AT + leadMs }),
+        ...(aof === "" && { incr: null }),
+        aofEnd: buildAof(aof),
+        hasTempAof: false,
+        ...kept,
+      },
+      describeFiles(master),
+    );
+  const BUSY = { activeAt: CRASHED_AT };
+  const UNOBSERVED = { activeAt: null };
+  const POWER_CUT = { isAfterPowerCut: true, activeAt: null };
+  const NO_WRITES = { incr: null, tail: buildAof("") };
+
+  // The master's AOF is AB. Unless it is BUSY, it was idle for its last 30 s.
+  it.each<[string, aof: string, leadMs: number, master: Partial<ServedFiles>, Comparison]>([
+    ["ends with the same write", "AB", 5, BUSY, "not-newer"],
+    ["ends with the same write after a power cut", "AB", 5, POWER_CUT, "not-newer"],
+    ["caught up long after the master's last write", "AB", 20_000, {}, "not-newer"],
+    ["ends with the same command as an earlier snapshot", "AB", 20_000, BUSY, "newer"],
+    ["ends with the same command much later than an unobserved master", "AB", 20_000, UNOBSERVED, "unknown"],
+    ["ends with the same repeated command as a busy master", "ABB", 5, BUSY, "unknown"],
+    ["ends with the same repeated command as an idle master", "ABB", 5, {}, "not-newer"],
+    ["was lagging", "A", 5, BUSY, "not-newer"],
+    ["ends with a command that the master repeats", "A", 5, { tail: buildAof("AAB") }, "unknown"],
+    ["shares no write with the master", "XYZ", 5, {}, "unknown"],
+    ["stopped earlier, after a similar write", "BA", -20_000, BUSY, "not-newer"],
+    [
+      "stopped before a master without evidence wrote its files",
+      "XYZ",
+      -20_000,
+      { isCurrent: false },
+      "unknown",
+    ],
+    ["continues after the master's last write", "ABC", 5, {}, "newer"],
+    ["continues after that write, on a host whose clock is behind", "ABC", -500, {}, "unknown"],
+    ["repeats the master's last write, so that its position is unknown", "BABA", 5, {}, "unknown"],
+    ["was written much later", "XYZ", 20_000, {}, "newer"],
+    ["has writes while the master has none", "A", 5, NO_WRITES, "newer"],
+    ["was written just before the master's rewrite", "A", -5, { ...NO_WRITES, ...BUSY }, "unknown"],
+    ["lost less than the master in a power cut", "ABC", 900, POWER_CUT, "unknown"],
+    ["is much newer after a power cut", "ABC", 20_000, POWER_CUT, "newer"],
+    ["was rewritten while the master was idle", "", 20_000, {}, "not-newer"],
+    ["was rewritten just before the crash", "", 5, BUSY, "unknown"],
+    ["was rewritten later than the files of an unobserved master", "", 20_000, UNOBSERVED, "unknown"],
+    [
+      "was rewritten later than the files of a master without evidence",
+      "",
+      20_000,
+      { isCurrent: false },
+      "newer",
+    ],
   ])("compares a kept AOF that %s", (_, aof, leadMs, master, expected) => {
-    const kept = describeFiles({ lastWriteAt: CRASHED_AT + leadMs });
-    expect(hasNewerData(kept, Buffer.from(aof), describeFiles(master))).toBe(expected);
+    expect(compare(aof, leadMs, master)).toBe(expected);
   });
 
-  it.each([true, false])(
-    "counts a later rewrite only against a master without evidence (current: %s)",
-    (isCurrent) => {
-      const kept = describeFiles({ lastWriteAt: CRASHED_AT + 20_000, incr: null });
-      expect(hasNewerData(kept, Buffer.alloc(0), describeFiles({ isCurrent }))).toBe(!isCurrent);
+  it.each([
+    [CRASHED_AT + 61_000, "not-newer"],
+    [CRASHED_AT, "unknown"],
+    [null, "unknown"],
+  ])(
+    "trusts a write after the master's start only if the node was in sync since (%s)",
+    (activeAt, expected) => {
+      expect(compare("XYZ", 60_001, {}, { activeAt })).toBe(expected);
     },
   );
 
   it.each([
-    [50, false],
-    [51, true],
+    [false, "not-newer"],
+    [true, "unknown"],
+  ])("recognizes the master's own files unless they have a temporary AOF (%s)", (hasTempAof, expected) => {
+    expect(compare("AB", 0, { isCurrent: false }, { node: "master", hasTempAof })).toBe(expected);
+    expect(compare("", 0, { isCurrent: false }, { node: "master", hasTempAof })).toBe(expected);
+  });
+
+  it.each([
+    [50, "not-newer"],
+    [51, "newer"],
   ])("compares RDB files of one history by offset (%i)", (offset, expected) => {
-    const kept = describeFiles({ lastWriteAt: CRASHED_AT + 20_000, position: { replId: "a", offset } });
-    const master = describeFiles({ isCurrent: false, position: { replId: "a", offset: 50 } });
-    expect(hasNewerData(kept, Buffer.alloc(0), master)).toBe(expected);
+    const master = { isCurrent: false, position: { replId: "a", offset: 50 } };
+    expect(compare("", 20_000, master, { position: { replId: "a", offset } })).toBe(expected);
   });
 });

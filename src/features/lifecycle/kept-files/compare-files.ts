@@ -1,4 +1,5 @@
 import { LAST_WRITE_TOLERANCE_MS } from "../../../cluster/data-choice.ts";
+import type { NodeId } from "../../../config/topology.ts";
 
 /** The files that a node loaded at a start, as `describe_files` in assets/lib/kept-files.sh records them. */
 export interface FilesDescription {
@@ -21,7 +22,7 @@ export interface FilesDescription {
 }
 
 /** The files with which a node became master, and the time of that start (Unix ms). */
-export type ServedFiles = FilesDescription & { startedAt: number };
+export type ServedFiles = FilesDescription & { node: NodeId; startedAt: number };
 
 /** The longest time between two observations of a node (ms); see `watch_files` in assets/lib/file-evidence.sh. */
 const OBSERVATION_INTERVAL_MS = 3_000;
@@ -30,6 +31,9 @@ const OBSERVATION_INTERVAL_MS = 3_000;
  * synced to disk, so a power cut can lose those of the last half minute.
  */
 const OBSERVATION_TOLERANCE_MS = { crash: OBSERVATION_INTERVAL_MS + 1_000, powerCut: 60_000 };
+
+/** How many bytes at the end of one AOF are searched for in another. */
+const PROBE_BYTES = 64;
 
 const HEADER_PATTERN = /^(current|outdated) (yes|no) (\d+) (\w+|-) (\d+|-) (\d+|-) ([^/\n]+)\n/;
 
@@ -53,38 +57,82 @@ export function parseFilesDescription(content: Buffer, lastWriteAt: number): Fil
   };
 }
 
-/**
- * Returns true if kept files have writes that a master lacked when it started from its own files. Only such a start
- * can take the cluster back in time: a replica that is promoted from memory continues the same history.
- *
- * Two RDB files of one history are compared by offset. All nodes append the same commands to their AOF, so the kept AOF
- * is newer if it continues after the master's last bytes. Otherwise the times of the last writes decide. After a power
- * cut, a difference within `LAST_WRITE_TOLERANCE_MS` is the documented loss of `appendfsync everysec`.
- *
- * @param keptAofEnd the end of the kept `incr` file; empty without one
- */
-export function hasNewerData(kept: FilesDescription, keptAofEnd: Buffer, master: ServedFiles): boolean {
-  if (kept.lastWriteAt >= master.startedAt) return false; // written after it had synced with that master
-  if (kept.position !== null && kept.position.replId === master.position?.replId)
-    return kept.position.offset > master.position.offset;
-  const leadMs = kept.lastWriteAt - master.lastWriteAt;
-  const isClearlyLater = leadMs > LAST_WRITE_TOLERANCE_MS;
-  if (isClearlyLater && !wasCurrentAtLastWrite(master, kept)) return true;
-  // A rewrite or a late catch-up makes files look recent without adding a write, so only the commands count from here on.
-  if (kept.incr === null || leadMs < 0 || (master.isAfterPowerCut && !isClearlyLater)) return false;
-  if (master.tail.length === 0) return leadMs > 0;
-  const [first, last] = [keptAofEnd.indexOf(master.tail), keptAofEnd.lastIndexOf(master.tail)];
-  if (last !== -1 && last + master.tail.length === keptAofEnd.length) return false;
-  return isClearlyLater || (first !== -1 && first === last);
+/** A set of kept files. */
+export interface KeptSet extends FilesDescription {
+  node: NodeId;
+  /** The end of `incr`. Empty without one. */
+  aofEnd: Buffer;
+  /** True if the set has the temporary file of an unfinished first AOF rewrite, whose writes follow those of `incr`. */
+  hasTempAof: boolean;
 }
 
-/** Returns true if a master's files are known to have been current when the kept files received their last write. */
-function wasCurrentAtLastWrite(
+/** Whether kept files have writes that a master lacked. Only `not-newer` allows their deletion. */
+export type Comparison = "newer" | "not-newer" | "unknown";
+
+/**
+ * Compares kept files with the files from which a master started. Only such a start can take the cluster back in time: a
+ * replica that is promoted from memory continues the same history.
+ *
+ * Two RDB files of one history are compared by offset. Other files are compared by their last commands, because all nodes
+ * append the same commands to their AOF, and by their times. Both `newer` and `not-newer` need evidence.
+ */
+export function compareKeptFiles(kept: KeptSet, master: ServedFiles): Comparison {
+  const isOwnStart = kept.node === master.node;
+  if (kept.lastWriteAt >= master.startedAt)
+    // A node can also save or rewrite its previous data before it has synced with that master.
+    return isOwnStart || (kept.activeAt ?? 0) >= master.startedAt ? "not-newer" : "unknown";
+  if (isOwnStart && kept.lastWriteAt === master.lastWriteAt && !kept.hasTempAof) return "not-newer"; // the same files
+  if (kept.position !== null && kept.position.replId === master.position?.replId)
+    return kept.position.offset > master.position.offset ? "newer" : "not-newer";
+  if (hasEvidenceOfNewerData(kept, master)) return "newer";
+  return hasEvidenceOfNoNewerData(kept, master) ? "not-newer" : "unknown";
+}
+
+function hasEvidenceOfNewerData(kept: KeptSet, master: ServedFiles): boolean {
+  const leadMs = kept.lastWriteAt - master.lastWriteAt;
+  const isClearlyLater = leadMs > LAST_WRITE_TOLERANCE_MS;
+  if (isClearlyLater && wasOutdatedAtLastWrite(master, kept)) return true;
+  // A rewrite or a late catch-up makes files look recent without adding a write, so only the commands count from here on.
+  if (kept.incr === null || leadMs < 0) return false;
+  // This is the documented loss of `appendfsync everysec`, which is not an error.
+  if (master.isAfterPowerCut && !isClearlyLater) return false;
+  if (master.tail.length === 0) return leadMs > 0;
+  const { count, isAtEnd } = findLastBytes(master.tail, kept.aofEnd);
+  return !isAtEnd && (isClearlyLater || count === "one");
+}
+
+function hasEvidenceOfNoNewerData(kept: KeptSet, master: ServedFiles): boolean {
+  const leadMs = kept.lastWriteAt - master.lastWriteAt;
+  // With the delay of the disk, current files have every write from before this time.
+  const completeUntil =
+    master.isCurrent && master.activeAt !== null ? master.activeAt - LAST_WRITE_TOLERANCE_MS : -Infinity;
+  const wasMasterCompleteLater = kept.lastWriteAt <= completeUntil;
+  if (leadMs < -LAST_WRITE_TOLERANCE_MS && wasMasterCompleteLater) return true;
+  if (kept.incr === null || kept.hasTempAof || master.incr === null) return wasMasterCompleteLater;
+  const { count, isAtEnd } = findLastBytes(master.tail, kept.aofEnd);
+  if (isAtEnd && wasMasterCompleteLater) return true;
+  // A command can repeat, so it identifies a position only if it is unique and the times agree.
+  if (leadMs > LAST_WRITE_TOLERANCE_MS) return false;
+  if (count === "none") return findLastBytes(kept.aofEnd, master.tail).count === "one"; // the kept AOF was lagging
+  return isAtEnd && count === "one";
+}
+
+/** Searches `other` for the last bytes of `aof`, which must not be empty. */
+function findLastBytes(aof: Buffer, other: Buffer): { count: "none" | "one" | "many"; isAtEnd: boolean } {
+  const probe = aof.subarray(-PROBE_BYTES);
+  const [first, last] = [other.indexOf(probe), other.lastIndexOf(probe)];
+  if (first === -1) return { count: "none", isAtEnd: false };
+  return { count: first === last ? "one" : "many", isAtEnd: last + probe.length === other.length };
+}
+
+/** Returns true if a master's files lack evidence, or if it had stopped well before the last write to the kept files. */
+function wasOutdatedAtLastWrite(
   { isCurrent, activeAt, isAfterPowerCut }: FilesDescription,
   kept: FilesDescription,
 ): boolean {
-  if (!isCurrent || activeAt === null) return isCurrent;
+  if (!isCurrent) return true;
+  if (activeAt === null) return false;
   // A node that has lost its master receives no write, although it may still save its files.
   const writtenAt = Math.min(kept.lastWriteAt, (kept.activeAt ?? Infinity) + OBSERVATION_INTERVAL_MS);
-  return writtenAt - activeAt <= OBSERVATION_TOLERANCE_MS[isAfterPowerCut ? "powerCut" : "crash"];
+  return writtenAt - activeAt > OBSERVATION_TOLERANCE_MS[isAfterPowerCut ? "powerCut" : "crash"];
 }

@@ -1,9 +1,10 @@
-import { existsSync, mkdirSync, mkdtempSync, rmSync, utimesSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, utimesSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
 import { buildDefaultCluster } from "../../../../test/support/cluster-builder.ts";
 import { createMemoryStore } from "../../../../test/support/memory-store.ts";
+import { evaluateFindings } from "../../../cluster/evaluate-findings.ts";
 import type { Snapshot } from "../../../cluster/snapshot.ts";
 import { LocalNodeDataFileManager } from "../../../runtimes/local/local-data.ts";
 import { getStatePaths } from "../../../state/state-paths.ts";
@@ -34,17 +35,27 @@ function setUpCluster() {
     const keptFiles = await store.read(KEPT_FILES_RECORD);
     await new KeptFilesMonitor({ store, data }).run({ ...snapshot, keptFiles, ...fields });
     const isKept = existsSync(join(root, REPLICA, "held/unclean-stop/1"));
-    return { isKept, olderMasters: (await store.read(KEPT_FILES_RECORD))?.map(({ master }) => master) };
+    const record = await store.read(KEPT_FILES_RECORD);
+    return { isKept, verdicts: record?.map(({ verdict, master }) => `${verdict} ${master}`) };
   };
-  return { snapshot, write, check };
+  const listFindings = async () =>
+    evaluateFindings(topology, { ...snapshot, keptFiles: await store.read(KEPT_FILES_RECORD) })
+      .filter(({ code }) => code.includes("KEPT"))
+      .map(({ severity, code, node }) => `${severity} ${code} ${node}`);
+  const keepSecondSet = () => write(REPLICA, "2/description", "current no 0 - - - dump.rdb\n");
+  const nodesWithOneDown = snapshot.nodes.map((each) =>
+    each.node === "redis-slave-2" ? { ...each, state: "down" as const } : each,
+  );
+  return { root, store, nodesWithOneDown, write, keepSecondSet, check, listFindings };
 }
 
 const [SAME_DATA, OLDER_DATA] = ["current no 0 - - 3 a.aof\nC", "current no 0 - - 2 a.aof\nB"];
 
 it("deletes kept files if the master started with the same data", async () => {
-  const { write, check } = setUpCluster();
+  const { root, write, check } = setUpCluster();
   write("redis-master", "served.1", SAME_DATA);
   expect(await check()).toEqual({ isKept: false });
+  expect(readdirSync(join(root, "redis-master/held/unclean-stop"))).toEqual([]);
 });
 
 it.each([
@@ -54,7 +65,7 @@ it.each([
 ])("reports kept files if %s was master with older data (%s)", async (node, name) => {
   const { write, check } = setUpCluster();
   write(node, name, OLDER_DATA, 99);
-  expect(await check()).toEqual({ isKept: true, olderMasters: [node] });
+  expect(await check()).toEqual({ isKept: true, verdicts: [`newer ${node}`] });
 });
 
 it("keeps reporting the files after the master has restarted with later writes", async () => {
@@ -62,26 +73,59 @@ it("keeps reporting the files after the master has restarted with later writes",
   write("redis-master", "served.1", OLDER_DATA, 99);
   await check();
   write("redis-master", "served.1", "current no 0 - - 3 a.aof\nX", 300);
-  expect(await check()).toEqual({ isKept: true, olderMasters: ["redis-master"] });
+  expect(await check()).toEqual({ isKept: true, verdicts: ["newer redis-master"] });
 });
 
 it("reports kept files although the master has restarted before the first check", async () => {
   const { write, check } = setUpCluster();
   write("redis-master", "served.1", OLDER_DATA, 99);
   write("redis-master", "served.2", "current no 0 - - 3 a.aof\nX", 300);
-  expect(await check()).toEqual({ isKept: true, olderMasters: ["redis-master"] });
+  expect(await check()).toEqual({ isKept: true, verdicts: ["newer redis-master"] });
 });
 
-it("deletes nothing while a node is down", async () => {
-  const { snapshot, check } = setUpCluster();
-  const nodes = snapshot.nodes.map((each) =>
-    each.node === "redis-slave-2" ? { ...each, state: "down" as const } : each,
-  );
-  expect(await check({ nodes })).toEqual({ isKept: true });
+it("keeps reporting the files after their record was lost", async () => {
+  const { store, write, check } = setUpCluster();
+  write("redis-master", "served.1", OLDER_DATA, 99);
+  await check();
+  await store.write(KEPT_FILES_RECORD, null);
+  expect(await check()).toEqual({ isKept: true, verdicts: ["newer redis-master"] });
 });
 
-it("deletes nothing if the description of a master's files is damaged", async () => {
-  const { write, check } = setUpCluster();
+it("deletes and reports nothing until all nodes are up", async () => {
+  const { nodesWithOneDown, check, listFindings } = setUpCluster();
+  expect(await check({ nodes: nodesWithOneDown })).toEqual({ isKept: true, verdicts: ["pending null"] });
+  expect(await listFindings()).toEqual([]);
+  expect(await check()).toEqual({ isKept: false });
+});
+
+it.each([
+  ["the AOFs share no write", "redis-master", "served.1", "current no 0 - - 3 a.aof\nX"],
+  ["the master's description is damaged", "redis-master", "served.1", ""],
+  ["the master could not describe a start", "redis-master", "served.2.at", ""],
+  ["their own description is damaged", REPLICA, "1/description", ""],
+  ["they have a temporary AOF", REPLICA, "1/temp-a.incr", "D"],
+])("keeps the files, with an informational finding, if %s", async (_, node, name, content) => {
+  const { write, check, listFindings } = setUpCluster();
+  write("redis-master", "served.1", SAME_DATA);
+  write(node, name, content);
+  for (const _ of [1, 2]) expect(await check()).toEqual({ isKept: true, verdicts: ["unknown redis-master"] });
+  expect(await listFindings()).toEqual([`info KEPT_FILES_UNVERIFIED ${REPLICA}`]);
+});
+
+it("reports that a node has both sets, until one is deleted", async () => {
+  const { root, write, keepSecondSet, check, listFindings } = setUpCluster();
+  keepSecondSet();
   write("redis-master", "served.1", "");
-  expect(await check()).toEqual({ isKept: true });
+  await check();
+  expect(await listFindings()).toContain(`info KEPT_FILES_FULL ${REPLICA}`);
+  rmSync(join(root, REPLICA, "held/unclean-stop/2"), { recursive: true });
+  await check();
+  expect(await listFindings()).toEqual([`info KEPT_FILES_UNVERIFIED ${REPLICA}`]);
+});
+
+it("reports that both sets wait for a node that is down", async () => {
+  const { nodesWithOneDown, keepSecondSet, check, listFindings } = setUpCluster();
+  keepSecondSet();
+  await check({ nodes: nodesWithOneDown });
+  expect(await listFindings()).toEqual([`info KEPT_FILES_FULL ${REPLICA}`]);
 });

@@ -1,7 +1,7 @@
 import { buffer } from "node:stream/consumers";
 import { isDeepStrictEqual } from "node:util";
 import { isWritableMaster } from "../../../cluster/cluster-view.ts";
-import type { KeptFiles } from "../../../cluster/maintenance-status.ts";
+import { KEPT_SET_NAMES, type KeptFiles } from "../../../cluster/maintenance-status.ts";
 import type { Snapshot } from "../../../cluster/snapshot.ts";
 import type { NodeId } from "../../../config/topology.ts";
 import type { SupervisorTask } from "../../../engine/supervisor-task.ts";
@@ -9,20 +9,22 @@ import { getTaskHardLinkDir, type DataFile } from "../../../runtimes/interface/n
 import type { Runtime } from "../../../runtimes/runtime.ts";
 import { KEPT_FILES_RECORD } from "../../../state/state-records.ts";
 import {
-  hasNewerData,
+  compareKeptFiles,
   parseFilesDescription,
   type FilesDescription,
   type ServedFiles,
 } from "./compare-files.ts";
 
 const KEPT_DIR = getTaskHardLinkDir("unclean-stop");
-/** The sets of kept files; see `keep_files` in assets/lib/kept-files.sh. */
-const SET_NAMES = ["1", "2"];
-const MAX_DESCRIPTION_BYTES = 1024;
+/** The header, and the end of the AOF; see `describe_files` in assets/lib/kept-files.sh. */
+const MAX_DESCRIPTION_BYTES = 1024 + 65_536;
 /** How much of a kept AOF is searched for the master's last bytes. */
 const AOF_SEARCH_BYTES = 8 * 1024 ** 2;
-/** How often reported files are checked again, so that the finding ends once an operator has deleted them (ms). */
-const RECHECK_INTERVAL_MS = 5_000;
+/**
+ * How often recorded files are checked again, so that a finding ends once an operator has deleted them (ms). Files that are
+ * not known to be newer may stay for long, and a check starts several processes in each container.
+ */
+const RECHECK_INTERVAL_MS = { newer: 5_000, other: 30_000 };
 
 /** The files with which a node became master, without having synced from another node first. */
 interface MasterStart {
@@ -33,9 +35,17 @@ interface MasterStart {
   files: ServedFiles | null;
 }
 
+/** A set of kept files on a node's disk. */
+interface StoredSet {
+  location: Pick<KeptFiles, "node" | "dir" | "rdbFile" | "lastWriteAt">;
+  /** Null if it is damaged. */
+  description: FilesDescription | null;
+  hasTempAof: boolean;
+}
+
 /**
- * A supervisor task that decides about the files that nodes keep after an unclean stop. It deletes them if no master has
- * started with older data since, and otherwise records them for the finding `NEWER_DATA_KEPT`.
+ * A supervisor task that decides about the files that nodes keep after an unclean stop. It deletes them if it has evidence
+ * that no master has started with older data since, and otherwise records them for `checkKeptFiles`.
  *
  * It deletes nothing until every data node is up, because any of them may have been that master.
  */
@@ -52,33 +62,33 @@ export class KeptFilesMonitor implements SupervisorTask {
     const current = running.find((each) => each.node === master?.node && isWritableMaster(each));
     if (current === undefined || operation !== null) return;
     const runIds = running.map(({ runId }) => runId).join();
-    const reported = keptFiles ?? [];
-    const isRecheckDue = reported.length > 0 && Math.abs(observedAt - this.checked.at) >= RECHECK_INTERVAL_MS;
+    const recorded = keptFiles ?? [];
+    const interval =
+      RECHECK_INTERVAL_MS[recorded.some(({ verdict }) => verdict === "newer") ? "newer" : "other"];
+    const isRecheckDue = recorded.length > 0 && Math.abs(observedAt - this.checked.at) >= interval;
     if (runIds === this.checked.runIds && !isRecheckDue) return;
 
     const ids = running.map(({ node }) => node);
     const starts = await this.readMasterStarts(ids, current.node);
-    const canDelete = ids.length === nodes.length && starts.every(({ files }) => files !== null);
-    const newer = reported.filter(({ node }) => !ids.includes(node));
+    const areAllUp = ids.length === nodes.length;
+    const remaining = recorded.filter(({ node }) => !ids.includes(node));
     for (const node of ids)
-      for (const set of SET_NAMES) {
-        const dir = `${KEPT_DIR}/${set}`;
-        const files = await this.runtime.data.list(node, dir);
-        const kept = await this.readDescription(node, dir, files, "description");
-        if (kept === null) continue;
-        // A verdict is final, because the description that it rests on is deleted below.
-        const verdict =
-          reported.find((each) => isSameSet(each, { node, dir, lastWriteAt: kept.lastWriteAt })) ??
-          (await this.compareWithMasters({ node, dir, kept }, starts));
-        if (verdict !== null) newer.push({ ...verdict, isSetAside: false });
-        else if (canDelete) await this.runtime.data.unpinFiles(node, "unclean-stop", [set]);
+      for (const name of KEPT_SET_NAMES) {
+        const set = await this.readSet(node, `${KEPT_DIR}/${name}`);
+        if (set === null) continue;
+        // A verdict is final, because the description that it rests on can be replaced or lost with its node.
+        const earlier = recorded.find((each) => isSameSet(each, set.location) && each.verdict !== "pending");
+        const result = earlier ?? (await this.compareWithMasters(set, starts, areAllUp));
+        if (result === null) await this.runtime.data.unpinFiles(node, "unclean-stop", [name]);
+        else remaining.push({ ...set.location, ...result, isSetAside: false });
       }
-    const missing = reported.filter((each) => !newer.some((other) => isSameSet(each, other)));
-    if (restore) newer.push(...missing.map((each) => ({ ...each, isSetAside: true })));
-    if (!isDeepStrictEqual(newer, reported))
-      await this.runtime.store.write(KEPT_FILES_RECORD, newer.length === 0 ? null : newer);
-    for (const { node, name } of canDelete ? starts : [])
-      if (name !== "loaded") await this.runtime.data.unpinFiles(node, "unclean-stop", [name]);
+    const missing = recorded.filter((each) => !remaining.some((other) => isSameSet(each, other)));
+    if (restore) remaining.push(...missing.map((each) => ({ ...each, isSetAside: true })));
+    if (!isDeepStrictEqual(remaining, recorded))
+      await this.runtime.store.write(KEPT_FILES_RECORD, remaining.length === 0 ? null : remaining);
+    // The descriptions stay as long as any set does, so that a lost record cannot cause its deletion.
+    for (const { node, name } of areAllUp && remaining.length === 0 ? starts : [])
+      if (name !== "loaded") await this.runtime.data.unpinFiles(node, "unclean-stop", [`${name}.at`, name]);
     this.checked = { runIds, at: observedAt };
   }
 
@@ -86,26 +96,46 @@ export class KeptFilesMonitor implements SupervisorTask {
     const starts: MasterStart[] = [];
     for (const node of nodes) {
       const listing = await this.runtime.data.list(node, KEPT_DIR);
-      // The start script renames `loaded` up to a second after a promotion.
-      const isStart = (name: string) => /^served\.\d$/.test(name) || (name === "loaded" && node === master);
-      for (const { name } of listing.filter((each) => isStart(each.name))) {
+      const isLoaded = listing.some(({ name }) => name === "loaded");
+      // The start script renames `loaded` up to a second after a promotion. Otherwise, `served.N.at` without its
+      // description shows a start that the script could not describe, as on a full disk.
+      const names = listing.flatMap(
+        ({ name }) => (isLoaded ? /^served\.\d$/ : /^served\.\d(?=$|\.at$)/).exec(name) ?? [],
+      );
+      for (const name of new Set(isLoaded && node === master ? [...names, "loaded"] : names)) {
         const files = await this.readDescription(node, KEPT_DIR, listing, name);
         const startedAt = listing.find((each) => each.name === `${name}.at`)?.modifiedAtMs;
         starts.push({
           node,
           name,
-          files: files === null || startedAt === undefined ? null : { ...files, startedAt },
+          files: files === null || startedAt === undefined ? null : { ...files, node, startedAt },
         });
       }
     }
     return starts;
   }
 
+  /** Returns null if the start script regards the set as free. */
+  private async readSet(node: NodeId, dir: string): Promise<StoredSet | null> {
+    const files = await this.runtime.data.list(node, dir);
+    const lastWriteAt = files.find(({ name }) => name === "description")?.modifiedAtMs;
+    if (lastWriteAt === undefined) return null;
+    const description = await this.readDescription(node, dir, files, "description");
+    const rdbFile =
+      description !== null
+        ? description.rdbFile
+        : (files.find(({ name }) => /(?<!\.base)\.rdb$/.test(name))?.name ?? null);
+    const hasTempAof = files.some(({ name, bytes }) => /^temp-.*\.incr$/.test(name) && bytes > 0);
+    return { location: { node, dir, rdbFile, lastWriteAt }, description, hasTempAof };
+  }
+
+  /** Returns null if the set can be deleted. */
   private async compareWithMasters(
-    { node, dir, kept }: { node: NodeId; dir: string; kept: FilesDescription },
+    { location: { node, dir }, description, hasTempAof }: StoredSet,
     starts: readonly MasterStart[],
-  ): Promise<KeptFiles | null> {
-    const { incr, lastWriteAt, rdbFile } = kept;
+    areAllUp: boolean,
+  ): Promise<Pick<KeptFiles, "verdict" | "master"> | null> {
+    const incr = starts.length === 0 ? null : (description?.incr ?? null);
     const aofEnd =
       incr === null
         ? Buffer.alloc(0)
@@ -115,9 +145,15 @@ export class KeptFilesMonitor implements SupervisorTask {
             Math.max(0, incr.bytes - AOF_SEARCH_BYTES),
             incr.bytes,
           );
-    const older = starts.find((start) => start.files !== null && hasNewerData(kept, aofEnd, start.files));
-    if (older === undefined) return null;
-    return { node, dir, rdbFile, lastWriteAt, master: older.node, isSetAside: false };
+    const compare = ({ files }: MasterStart) =>
+      description === null || files === null
+        ? "unknown"
+        : compareKeptFiles({ ...description, node, aofEnd, hasTempAof }, files);
+    const older = starts.find((start) => compare(start) === "newer");
+    if (older !== undefined) return { verdict: "newer", master: older.node };
+    if (!areAllUp) return { verdict: "pending", master: null };
+    const uncertain = starts.find((start) => compare(start) === "unknown");
+    return uncertain === undefined ? null : { verdict: "unknown", master: uncertain.node };
   }
 
   /** Returns null if `files` has no such description, or if it is damaged. */
