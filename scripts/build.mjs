@@ -2,7 +2,7 @@
 //
 //   --force  rebuild even if dist/ is up to date
 //   --types  also write dist/types/*.d.ts, which `npm pack` includes
-//   --dev    also write source maps
+//   --dev    do not minify the programs, and write source maps for the library
 import { createHash } from "node:crypto";
 import { execFileSync } from "node:child_process";
 import { chmod, mkdir, readdir, readFile, rename, rm, utimes, writeFile } from "node:fs/promises";
@@ -15,9 +15,7 @@ const dist = join(root, "dist");
 // scripts/bootstrap.sh compares this file's modification time with the sources, and skips this script if none is newer.
 const stampFile = join(dist, ".stamp");
 
-// All programs share one bundle, which Node.js reads completely at startup. A rebuild or upgrade therefore cannot
-// remove code that a running supervisor needs. Each program initializes only the modules that it imports. A program
-// that runs to completion exports a promise, which its loader in `bundlePrograms` awaits.
+// All programs share one bundle, from which src/bin/entry-point.ts loads only the chunks that a process imports.
 const programs = {
   vedette: "src/bin/vedette.ts",
   "kubectl-vedette": "src/bin/kubectl-vedette.ts",
@@ -40,7 +38,6 @@ const COMMONJS_OPTIONS = {
   format: "cjs",
   supported: { "dynamic-import": false },
   define: { "import.meta.url": "__url" },
-  banner: { js: '"use strict"; const __url = require("node:url").pathToFileURL(__filename).href;' },
 };
 
 /** Returns the sorted paths of the files that affect the build, relative to the repository. */
@@ -99,8 +96,8 @@ const ioredisStartupPlugin = {
 
 /**
  * Escapes the non-ASCII characters that esbuild leaves in tagged templates, regular expressions and comments. One such
- * character makes V8 store the whole source with two bytes per character, which costs the supervisor 5 MB. Only
- * `String.raw` can tell the difference.
+ * character makes V8 store the whole source with two bytes per character, and the entry points read the bundle as
+ * ASCII. Only `String.raw` can tell the difference.
  */
 function escapeNonAscii(source) {
   return source.replace(
@@ -130,7 +127,7 @@ async function bundle(options, { dev, version }) {
   });
   const files = result.outputFiles.map(({ path, text }) => ({
     path,
-    text: path.endsWith(".js") ? escapeNonAscii(text) : text,
+    text: /\.m?js$/.test(path) ? escapeNonAscii(text) : text,
   }));
   const inputs = Object.values(result.metafile.outputs)
     .flatMap((output) => Object.entries(output.inputs))
@@ -142,16 +139,15 @@ async function bundle(options, { dev, version }) {
 function bundleLibrary(settings) {
   const entryPoints = { index: "src/index.ts" };
   const banner = { js: requireBanner };
-  return bundle(
-    { entryPoints, format: "esm", splitting: true, chunkNames: "library-[hash]", banner },
-    settings,
-  );
+  const output = { entryPoints, chunkNames: "library-[hash]", outExtension: { ".js": ".mjs" } };
+  return bundle({ ...output, format: "esm", splitting: true, banner }, settings);
 }
 
 /** Builds the library as one CommonJS file, for Jest, which cannot load ES modules by default. */
 function bundleCommonJsLibrary(settings) {
   const output = { entryPoints: { index: "src/index.ts" }, outExtension: { ".js": ".cjs" } };
-  return bundle({ ...output, ...COMMONJS_OPTIONS }, settings);
+  const banner = { js: '"use strict"; const __url = require("node:url").pathToFileURL(__filename).href;' };
+  return bundle({ ...output, ...COMMONJS_OPTIONS, banner }, settings);
 }
 
 /** Builds the console's stylesheet and scripts, which `src/console/browser-assets.ts` serves. */
@@ -161,48 +157,54 @@ function bundleBrowserAssets(settings) {
   return bundle({ ...output, platform: "browser", target: "es2023" }, settings);
 }
 
-/**
- * Returns the source of a program's entry point. It uses `require`, because `import` would make Node.js scan the whole
- * bundle for named exports first.
- *
- * A listener for SIGUSR1 keeps that signal from opening the inspector; see also src/base/node-options.ts.
- * NODE_TLS_REJECT_UNAUTHORIZED=0 would turn off the verification of every TLS server.
- */
-function renderEntryPoint(name, script) {
-  return `#!/usr/bin/env node
-import { createRequire } from "node:module";
-const require = createRequire(import.meta.url);
-process.on("SIGUSR1", () => {});
-if (process.features.inspector) require("node:inspector").close();
-delete process.env.NODE_TLS_REJECT_UNAUTHORIZED;
-await require("./${script}")["${name}"]();
-`;
+/** Splits the programs into CommonJS chunks at every dynamic import. esbuild can only split ES modules. */
+async function buildChunks(settings) {
+  const { transform } = await import("esbuild");
+  const options = {
+    entryPoints: programs,
+    format: "esm",
+    splitting: true,
+    chunkNames: "[hash]",
+    sourcemap: false,
+  };
+  const { files, inputs } = await bundle(options, settings);
+  // Keep the names for stack traces, and limit the line length because Node.js prints the source line of a crash.
+  const minify = settings.dev ? {} : { minifyWhitespace: true, lineLimit: 200 };
+  const chunks = await Promise.all(
+    files.map(async ({ path, text }) => {
+      const { code } = await transform(text, { ...COMMONJS_OPTIONS, ...minify, target: "node20" });
+      return { name: `./${basename(path)}`, code: `"use strict";${escapeNonAscii(code)}\n` };
+    }),
+  );
+  return { chunks, inputs };
 }
 
-/** Builds the shared bundle and one entry point for each program in it. */
+/** Builds the shared bundle, which is the concatenation of all chunks, and one entry point for each program in it. */
 async function bundlePrograms(settings) {
-  const loaders = Object.entries(programs).map(
-    ([name, file]) => `"${name}": async () => (await import("./${file}")).ended`,
-  );
-  const { files, inputs } = await bundle(
-    {
-      stdin: { contents: `module.exports = { ${loaders.join(", ")} };`, resolveDir: root },
-      ...COMMONJS_OPTIONS,
-      // Minify whitespace, because every process keeps the source in memory. Keep the names for stack traces, and limit
-      // the line length because Node.js prints the source line of a crash.
-      minifyWhitespace: true,
-      lineLimit: 200,
-    },
+  const { chunks, inputs } = await buildChunks(settings);
+  const locations = {};
+  let [text, line] = ["", 0];
+  for (const { name, code } of chunks) {
+    locations[name] = [text.length, code.length, line];
+    text += code;
+    line += code.split("\n").length - 1;
+  }
+  const name = `programs-${createHash("sha256").update(text).digest("hex").slice(0, 16)}.bundle`;
+  const loader = await bundle(
+    { entryPoints: ["src/bin/entry-point.ts"], format: "cjs", sourcemap: false },
     settings,
   );
-  const { text } = files.find(({ path }) => path.endsWith(".js"));
-  const maps = files.filter(({ path }) => path.endsWith(".map"));
-  const script = `programs-${createHash("sha256").update(text).digest("hex").slice(0, 16)}.cjs`;
-  const entryPoints = Object.keys(programs).map((name) => ({
-    path: join(dist, `${name}.js`),
-    text: renderEntryPoint(name, script),
-  }));
-  return { files: [{ path: join(dist, script), text }, ...maps, ...entryPoints], inputs };
+  const entryPoints = Object.keys(programs).map((program) => {
+    const constant = JSON.stringify({ bundle: name, main: `./${program}.js`, chunks: locations });
+    return {
+      path: join(dist, `${program}.js`),
+      text: `#!/usr/bin/env node\n"use strict";\nconst PROGRAM = ${constant};\n${loader.files[0].text}`,
+    };
+  });
+  // The ES module loader would add a third to the startup time of Node.js. This file also applies to dist/types/: both
+  // module systems can import CommonJS declarations, but CommonJS cannot import those of an ES module.
+  const manifest = { path: join(dist, "package.json"), text: '{ "type": "commonjs" }\n' };
+  return { files: [{ path: join(dist, name), text }, manifest, ...entryPoints], inputs };
 }
 
 /**
@@ -210,7 +212,7 @@ async function bundlePrograms(settings) {
  * or the new program.
  */
 async function writeOutputs(files) {
-  const getWriteOrder = ({ path }) => (/^(?:library|programs)-/.test(basename(path)) ? 0 : 1);
+  const getWriteOrder = ({ path }) => (/^(?:library-|programs-|package\.json)/.test(basename(path)) ? 0 : 1);
   for (const { path, text } of files.toSorted((a, b) => getWriteOrder(a) - getWriteOrder(b))) {
     const temporary = `${path}.${process.pid}.tmp`;
     await writeFile(temporary, text);
@@ -229,8 +231,6 @@ async function removeStaleOutputs(keep) {
 async function emitTypes() {
   const tsc = join(root, "node_modules", "typescript", "bin", "tsc");
   execFileSync(process.execPath, [tsc, "-p", "tsconfig.types.json"], { cwd: root, stdio: "inherit" });
-  // Both module systems can import CommonJS declarations, but CommonJS cannot import those of an ES module.
-  await writeFile(join(dist, "types", "package.json"), '{ "type": "commonjs" }\n');
 }
 
 async function main() {

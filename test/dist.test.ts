@@ -1,5 +1,13 @@
-import { execFileSync } from "node:child_process";
-import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { execFileSync, spawnSync } from "node:child_process";
+import {
+  appendFileSync,
+  existsSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { afterEach, beforeEach, expect, it } from "vitest";
@@ -21,18 +29,38 @@ const runNode = (...args: string[]) =>
   execFileSync(process.execPath, args, { encoding: "utf8", stdio: "pipe" });
 
 it("loads every module of the built bundles, which most other tests do not use", () => {
-  const [script = ""] = findDistFiles(/^programs-\w+\.cjs$/);
-  const text = readFileSync(script, "latin1");
-  // Match esbuild's lazy module initializers. Skip the entry points, because initializing them would run
-  // them.
-  const modules = [...text.matchAll(/(init_\w+)=\s*__esm\(\s*\{\s*"src\/(?!bin\/)/g)];
-  expect(modules.length).toBeGreaterThan(500);
-  const initCalls = modules.map(([, initializer]) => `${initializer}();`).join("");
-  writeFileSync(script, `${text}\n${initCalls}console.log("all");`);
-  expect(runNode(vedette, "--version")).toMatch(/^all\n/);
-  const chunks = findDistFiles(/^(?:index|library-\w+)\.js$/);
+  // Chunks are named after a hash or a module. Skip those of the programs, because loading them would run them.
+  const programs = JSON.stringify(readdirSync(dist).map((name) => `./${name}`));
+  const loadAll = `console.log(Object.keys(PROGRAM.chunks).filter((name) => !${programs}.includes(name)).map(requireChunk).length);`;
+  appendFileSync(vedette, loadAll);
+  const chunkCount = /^\d+$/m.exec(runNode(vedette, "--version"))?.[0];
+  expect(Number(chunkCount)).toBeGreaterThan(100);
+  const chunks = findDistFiles(/^(?:index|library-\w+)\.mjs$/);
   expect(chunks.length).toBeGreaterThan(1);
   runNode("--input-type=module", "-e", chunks.map((file) => `import ${JSON.stringify(file)};`).join(""));
+});
+
+/** Runs the CLI after a preload script, in a directory without a cluster. */
+function runWithPreload(script: string, args: readonly string[]) {
+  const preload = join(dir, "preload.cjs");
+  writeFileSync(preload, script);
+  return spawnSync(process.execPath, ["-r", preload, vedette, ...args], { cwd: dir, encoding: "utf8" });
+}
+
+it("loads a command's code after dist/ has been deleted under the running process", () => {
+  const deleteBeforeFirstChunk = `const vm = require("node:vm"), { compileFunction } = vm;
+    vm.compileFunction = (...args) => {
+      require("node:fs").rmSync(${JSON.stringify(dist)}, { recursive: true, force: true });
+      return compileFunction(...args);
+    };`;
+  const { stdout, stderr } = runWithPreload(deleteBeforeFirstChunk, ["config", "show"]);
+  expect(existsSync(dist)).toBe(false);
+  expect(stdout, stderr).toContain("redis.port");
+});
+
+it("fails if a program runs out of work before it has finished", () => {
+  const neverFinish = `require("node:vm").compileFunction = () => (chunk) => (chunk.exports.ended = new Promise(() => {}));`;
+  expect(runWithPreload(neverFinish, []).status).toBe(13);
 });
 
 it("exports the same names to `require` as to `import`, without loading an ES module", () => {
@@ -59,8 +87,7 @@ it("writes nothing to the installation directory when a command runs", () => {
 });
 
 it("escapes the non-ASCII text of `html` templates instead of replacing it", () => {
-  const [script = ""] = findDistFiles(/^programs-\w+\.cjs$/);
-  const text = readFileSync(script, "utf8");
+  const text = readFileSync(findDistFiles(/^programs-/)[0]!, "utf8");
   // The monthly report has an arrow between the old and the new master.
   expect(/<small>\$\{\s*failover\w*\.from[^}]*\} (\S+) /.exec(text)?.[1]).toBe("\\u2192");
   expect(Buffer.byteLength(text)).toBe(text.length);

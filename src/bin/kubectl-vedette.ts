@@ -2,7 +2,7 @@ import { runAsProcess } from "../terminal/io.ts";
 import { runKubectlPlugin } from "../cli/kubectl-plugin.ts";
 
 /**
- * Runs the `kubectl-vedette` plugin, which kubectl finds on PATH. The launcher in scripts/build.mjs awaits
+ * Runs the `kubectl-vedette` plugin, which kubectl finds on PATH. `entry-point.ts` awaits
  * this export by name.
  */
 export const ended = runAsProcess(runKubectlPlugin);

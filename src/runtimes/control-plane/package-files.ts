@@ -23,7 +23,7 @@ export function resolvePackageFile(relative: string): string {
 
 /** Returns the absolute path of the package's documentation. Some installations, such as the image, omit it. */
 export function getPackageDocsDir(): string {
-  return join(dirname(resolvePackageFile("package.json")), "docs");
+  return join(dirname(resolvePackageFile("assets")), "docs");
 }
 
 /** Returns the runbooks, with paths relative to the package. Empty if the documentation is not installed. */
