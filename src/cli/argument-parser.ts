@@ -1,8 +1,8 @@
 import { Command, Help, Option, type CommanderError } from "commander";
 import { UsageError } from "../base/errors.ts";
 import { COMMANDS } from "./commands.ts";
-import { assertCommandWorksHere } from "./pod-refusals.ts";
-import type { CliCommandSpec, Invocation, CommandHandler } from "../terminal/command.ts";
+import { runRoutedCommand } from "./route-command.ts";
+import type { CliCommandSpec, Invocation } from "../terminal/command.ts";
 import type { Io } from "../terminal/io.ts";
 import type { CliOptions } from "../terminal/options.ts";
 import { VERSION } from "../base/version.ts";
@@ -13,8 +13,10 @@ import { VERSION } from "../base/version.ts";
  */
 const CONNECT_ALIAS = /^connect-((?:slave|sentinel)-\d+)$/;
 
-/** Runs the handler of the parsed command. */
-type Dispatch = (run: CommandHandler, invocation: Invocation) => Promise<void>;
+/** Runs the parsed command, given its complete command line. */
+export type CommandRunner = (invocation: Invocation, argv: readonly string[]) => Promise<number>;
+
+type Dispatch = (run: CommandRunner, invocation: Invocation) => Promise<void>;
 
 /**
  * Builds the commander parser for all commands.
@@ -101,8 +103,7 @@ function addCommand(
   for (const flag of spec.hiddenFlags ?? []) command.addOption(new Option(flag).hideHelp());
   command.action(async () => {
     const options = command.optsWithGlobals<CliOptions>();
-    await assertCommandWorksHere(spec.usage.replace(/ [<[].*/, ""), options);
-    const run = await spec.load();
+    const run: CommandRunner = (invocation, argv) => runRoutedCommand(spec, invocation, argv);
     const args = command.processedArgs.flat().filter(isString);
     await dispatch(run, { io, args, options, passthroughArgs });
   });

@@ -1,4 +1,5 @@
 import { DRY_RUN_OPTION, JSON_OPTION, defineCommandGroup } from "../terminal/command.ts";
+import { BACKUP_ROUTES, IN_CLUSTER_WITH_BACKUPS, RESTORE_ROUTES } from "./command-routes.ts";
 
 const TO_OPTION = [
   "--to <location>",
@@ -26,6 +27,7 @@ export const BACKUP_COMMANDS = defineCommandGroup("Data", [
     ],
     // Passed by the console.
     hiddenFlags: ["--progress"],
+    runs: BACKUP_ROUTES,
     load: async () => (await import("../features/backup/backup-command.ts")).runBackupCommand,
   },
   {
@@ -36,12 +38,14 @@ export const BACKUP_COMMANDS = defineCommandGroup("Data", [
       TO_OPTION,
       JSON_OPTION,
     ],
+    runs: IN_CLUSTER_WITH_BACKUPS,
     load: async () => (await import("../features/backup/backup-catalog-commands.ts")).runBackupListCommand,
   },
   {
     usage: "backup archive",
     summary: "archive new AOF data now (the supervisor does this continuously)",
     options: [TO_OPTION, JSON_OPTION],
+    runs: IN_CLUSTER_WITH_BACKUPS,
     load: async () => (await import("../features/backup/backup-archive-command.ts")).runBackupArchiveCommand,
   },
   {
@@ -49,6 +53,7 @@ export const BACKUP_COMMANDS = defineCommandGroup("Data", [
     summary: "show the source and contents of a backup (`latest`: the newest verified one)",
     argument: "backup ID, or `latest`",
     options: [TO_OPTION, JSON_OPTION],
+    runs: IN_CLUSTER_WITH_BACKUPS,
     load: async () => (await import("../features/backup/backup-catalog-commands.ts")).runBackupShowCommand,
   },
   {
@@ -56,12 +61,14 @@ export const BACKUP_COMMANDS = defineCommandGroup("Data", [
     summary: "load backups into a temporary server and compare them with their source",
     argument: "backup IDs, or `latest`; required unless --all is given",
     options: [["--all", "verify all backups"], FULL_OPTION, IDENTITY_OPTION, TO_OPTION, JSON_OPTION],
+    runs: IN_CLUSTER_WITH_BACKUPS,
     load: async () => (await import("../features/backup/backup-command.ts")).runBackupVerifyCommand,
   },
   {
     usage: "backup prune",
     summary: "show which backups can be deleted, and why the others are kept",
     options: [["--apply", "delete the backups that are not kept"], TO_OPTION, JSON_OPTION],
+    runs: IN_CLUSTER_WITH_BACKUPS,
     load: async () => (await import("../features/backup/backup-catalog-commands.ts")).runBackupPruneCommand,
   },
   {
@@ -69,6 +76,7 @@ export const BACKUP_COMMANDS = defineCommandGroup("Data", [
     summary: "delete backups, except the last verified one",
     argument: "IDs of the backups to delete",
     options: [["--force", "allow deleting the last verified backup"], TO_OPTION, JSON_OPTION],
+    runs: IN_CLUSTER_WITH_BACKUPS,
     load: async () => (await import("../features/backup/backup-catalog-commands.ts")).runBackupDeleteCommand,
   },
   {
@@ -76,6 +84,7 @@ export const BACKUP_COMMANDS = defineCommandGroup("Data", [
     summary: "allow pruning of backups that were pinned after a large drop in key count",
     argument: "IDs of the pinned backups",
     options: [TO_OPTION, JSON_OPTION],
+    runs: IN_CLUSTER_WITH_BACKUPS,
     load: async () => (await import("../features/backup/backup-catalog-commands.ts")).runBackupReleaseCommand,
   },
   {
@@ -83,6 +92,7 @@ export const BACKUP_COMMANDS = defineCommandGroup("Data", [
     summary: "import the backups of a lost cluster (use the name that `backup list` shows)",
     argument: "name of the other cluster's backups in `backup list`",
     options: [TO_OPTION, JSON_OPTION],
+    runs: IN_CLUSTER_WITH_BACKUPS,
     load: async () => (await import("../features/backup/backup-catalog-commands.ts")).runBackupImportCommand,
   },
   {
@@ -115,6 +125,7 @@ export const BACKUP_COMMANDS = defineCommandGroup("Data", [
       DRY_RUN_OPTION,
       JSON_OPTION,
     ],
+    runs: RESTORE_ROUTES,
     load: async () => (await import("../features/backup/restore/restore-command.ts")).runRestoreCommand,
   },
 ]);

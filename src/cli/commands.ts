@@ -9,6 +9,21 @@ import {
 import { SECURITY_COMMANDS } from "./security-commands.ts";
 import { TESTING_COMMANDS } from "./testing-commands.ts";
 import { MONITORING_COMMANDS } from "./monitoring-commands.ts";
+import {
+  ADOPT_ROUTES,
+  CLEAN_ROUTES,
+  DOWN_ROUTES,
+  INIT_ROUTES,
+  IN_CLUSTER,
+  IN_CLUSTER_WITHOUT_STATE,
+  ON_WORKSTATION,
+  RENDER_ROUTES,
+  RESTART_ROUTES,
+  SERVICE_INSTALL_ROUTES,
+  SERVICE_UNINSTALL_ROUTES,
+  UPGRADE_ROUTES,
+  UP_ROUTES,
+} from "./command-routes.ts";
 
 const LIFECYCLE_COMMANDS = defineCommandGroup("Lifecycle", [
   {
@@ -28,6 +43,7 @@ const LIFECYCLE_COMMANDS = defineCommandGroup("Lifecycle", [
     ],
     // Passed by the recovery process after an interrupted `up`. Does nothing if the cluster was stopped since.
     hiddenFlags: ["--recover", ...CONSOLE_JOB_FLAGS],
+    runs: UP_ROUTES,
     load: async () => (await import("../features/lifecycle/up-command.ts")).runUpCommand,
   },
   {
@@ -39,6 +55,7 @@ const LIFECYCLE_COMMANDS = defineCommandGroup("Lifecycle", [
       DRY_RUN_OPTION,
       JSON_OPTION,
     ],
+    runs: DOWN_ROUTES,
     load: async () => (await import("../features/lifecycle/down-command.ts")).runDownCommand,
   },
   {
@@ -55,6 +72,7 @@ const LIFECYCLE_COMMANDS = defineCommandGroup("Lifecycle", [
     // The workstation passes --reboot-phase to a host during `restart --reboot`, and --eviction-checked after it has
     // stopped the cluster.
     hiddenFlags: ["--reboot-phase <phase>", "--eviction-checked", ...CONSOLE_JOB_FLAGS],
+    runs: RESTART_ROUTES,
     load: async () => (await import("../features/lifecycle/restart-command.ts")).runRestartCommand,
   },
   {
@@ -70,6 +88,7 @@ const LIFECYCLE_COMMANDS = defineCommandGroup("Lifecycle", [
       DRY_RUN_OPTION,
       JSON_OPTION,
     ],
+    runs: UPGRADE_ROUTES,
     load: async () => (await import("../features/upgrade/upgrade-command.ts")).runUpgradeCommand,
   },
   {
@@ -82,6 +101,7 @@ const LIFECYCLE_COMMANDS = defineCommandGroup("Lifecycle", [
       JSON_OPTION,
     ],
     hiddenFlags: CONSOLE_JOB_FLAGS,
+    runs: IN_CLUSTER,
     load: async () => (await import("../features/lifecycle/start-stop-command.ts")).runStartCommand,
   },
   {
@@ -94,6 +114,7 @@ const LIFECYCLE_COMMANDS = defineCommandGroup("Lifecycle", [
       JSON_OPTION,
     ],
     hiddenFlags: CONSOLE_JOB_FLAGS,
+    runs: IN_CLUSTER,
     load: async () => (await import("../features/lifecycle/start-stop-command.ts")).runStopCommand,
   },
   {
@@ -106,6 +127,7 @@ const LIFECYCLE_COMMANDS = defineCommandGroup("Lifecycle", [
       JSON_OPTION,
     ],
     hiddenFlags: CONSOLE_JOB_FLAGS,
+    runs: IN_CLUSTER,
     load: async () => (await import("../features/failover/pause/pause-command.ts")).runPauseCommand,
   },
   {
@@ -114,6 +136,7 @@ const LIFECYCLE_COMMANDS = defineCommandGroup("Lifecycle", [
     options: [DRY_RUN_OPTION, JSON_OPTION],
     // Passed by the pause timer. Ends the pause only if it has expired.
     hiddenFlags: ["--expired", ...CONSOLE_JOB_FLAGS],
+    runs: IN_CLUSTER,
     load: async () => (await import("../features/failover/pause/pause-command.ts")).runResumeCommand,
   },
   {
@@ -125,6 +148,7 @@ const LIFECYCLE_COMMANDS = defineCommandGroup("Lifecycle", [
       DRY_RUN_OPTION,
       JSON_OPTION,
     ],
+    runs: IN_CLUSTER,
     load: async () => (await import("../features/lifecycle/reinit-command.ts")).runReinitCommand,
   },
   {
@@ -135,6 +159,7 @@ const LIFECYCLE_COMMANDS = defineCommandGroup("Lifecycle", [
       DRY_RUN_OPTION,
       JSON_OPTION,
     ],
+    runs: IN_CLUSTER,
     load: async () =>
       (await import("../features/failover/sentinel-reset-command.ts")).runSentinelResetCommand,
   },
@@ -152,6 +177,7 @@ const LIFECYCLE_COMMANDS = defineCommandGroup("Lifecycle", [
     ],
     // The supervisor passes --if-due, which runs the scheduled switchover only if its time has come.
     hiddenFlags: ["--if-due", ...CONSOLE_JOB_FLAGS],
+    runs: IN_CLUSTER,
     load: async () =>
       (await import("../features/failover/switchover/switchover-command.ts")).runSwitchoverCommand,
   },
@@ -169,12 +195,14 @@ const LIFECYCLE_COMMANDS = defineCommandGroup("Lifecycle", [
       DRY_RUN_OPTION,
       JSON_OPTION,
     ],
+    runs: ADOPT_ROUTES,
     load: async () => (await import("../features/adopt/adopt-command.ts")).runAdoptCommand,
   },
   {
     usage: "clean",
     summary: "stop the cluster and delete all data and state",
     options: [DRY_RUN_OPTION, JSON_OPTION],
+    runs: CLEAN_ROUTES,
     load: async () => (await import("../features/lifecycle/down-command.ts")).runCleanCommand,
   },
   {
@@ -185,12 +213,14 @@ const LIFECYCLE_COMMANDS = defineCommandGroup("Lifecycle", [
       ["--user", "install a systemd user unit"],
       ["-o, --out <dir>", "only write the unit to this directory (for images and packages)"],
     ],
+    runs: SERVICE_INSTALL_ROUTES,
     load: async () => (await import("../features/lifecycle/service-command.ts")).runServiceInstallCommand,
   },
   {
     usage: "service uninstall",
     summary: "remove the cluster's systemd unit; the cluster keeps running and keeps its data",
     options: [DRY_RUN_OPTION, JSON_OPTION],
+    runs: SERVICE_UNINSTALL_ROUTES,
     load: async () => (await import("../features/lifecycle/service-command.ts")).runServiceUninstallCommand,
   },
 ]);
@@ -201,12 +231,14 @@ const CONNECTION_COMMANDS = defineCommandGroup("Connecting", [
     summary: "open redis-cli on a node, or run the command given after `--`",
     argument: "node or Sentinel to connect to; required unless --role is given",
     options: [["--role <role>", "connect to the `master`, or to the `replica` with the least lag"]],
+    runs: IN_CLUSTER,
     load: async () => (await import("../features/connect/connect-command.ts")).runConnectCommand,
   },
   {
     usage: "connect-master",
     summary: "open redis-cli on the current master",
     common: true,
+    runs: IN_CLUSTER,
     load: async () => (await import("../features/connect/connect-command.ts")).runConnectMasterCommand,
   },
   {
@@ -219,6 +251,7 @@ const CONNECTION_COMMANDS = defineCommandGroup("Connecting", [
       ],
       JSON_OPTION,
     ],
+    runs: IN_CLUSTER_WITHOUT_STATE,
     load: async () => (await import("../features/connect/connect-info-command.ts")).runConnectInfoCommand,
   },
 ]);
@@ -235,12 +268,14 @@ const DATA_COMMANDS = defineCommandGroup("Data", [
       ["--delete", "close the entries and delete their saved writes and preserved files"],
       JSON_OPTION,
     ],
+    runs: IN_CLUSTER,
     load: async () => (await import("../features/lost-writes/lost-writes-command.ts")).runLostWritesCommand,
   },
   {
     usage: "flush-all",
     summary: "delete all keys",
     options: [JSON_OPTION],
+    runs: IN_CLUSTER,
     load: async () => (await import("../features/lifecycle/flush-all-command.ts")).runFlushAllCommand,
   },
 ]);
@@ -257,36 +292,42 @@ const CONFIGURATION_COMMANDS = defineCommandGroup("Configuration", [
       ],
       ["--force", "overwrite an existing file"],
     ],
+    runs: INIT_ROUTES,
     load: async () => (await import("../features/configuration/init-command.ts")).runInitCommand,
   },
   {
     usage: "validate",
     summary: "validate vedette.yaml and test it on a temporary Redis server",
     options: [JSON_OPTION],
+    runs: ON_WORKSTATION,
     load: async () => (await import("../features/configuration/validate-command.ts")).runValidateCommand,
   },
   {
     usage: "render",
     summary: "write the generated configuration files to config/ for review",
     options: [["-o, --out <dir>", "output directory (default config)"], DRY_RUN_OPTION],
+    runs: RENDER_ROUTES,
     load: async () => (await import("./render-command.ts")).runRenderCommand,
   },
   {
     usage: "config show",
     summary: "show the effective value and source of every setting",
     options: [JSON_OPTION],
+    runs: ON_WORKSTATION,
     load: async () => (await import("../features/configuration/config-show-command.ts")).runConfigShowCommand,
   },
   {
     usage: "version",
     summary: "show the versions of Vedette, Node.js and Redis",
     options: [JSON_OPTION],
+    runs: ON_WORKSTATION,
     load: async () => (await import("./version-command.ts")).runVersionCommand,
   },
   {
     usage: "completion [shell]",
     summary: "print a tab completion script for bash, zsh, fish or powershell",
     argument: "shell to print the script for (default: the shell in SHELL)",
+    runs: ON_WORKSTATION,
     load: async () => (await import("./completion-command.ts")).runCompletionScriptCommand,
   },
 ]);

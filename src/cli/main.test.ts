@@ -170,8 +170,8 @@ describe("error output", () => {
 describe("argument parsing", () => {
   it("accepts global options before and after the command", async () => {
     const calls = stubCommand("down");
-    await runCli(["-f", "a.yaml", "down", "--yes", "--json"], io);
-    expect(calls[0]?.options).toMatchObject({ file: "a.yaml", yes: true, json: true });
+    await runCli(["--runtime", "local", "down", "--yes", "--json"], io);
+    expect(calls[0]?.options).toMatchObject({ runtime: "local", yes: true, json: true });
   });
 
   it("passes the arguments after `--` through unchanged", async () => {
@@ -263,6 +263,7 @@ describe("advice that mentions vedette.yaml", () => {
   });
 
   it("names the selected file if it has another name", async () => {
+    writeFileSync("shop.yaml", "");
     await runCli(["sentinel-status", "-f", "shop.yaml"], io);
     expect(stderr).toContain("uses shop.yaml instead of vedette.yaml");
   });

@@ -5,10 +5,10 @@ import { describeMissingConfigFile, mentionsConfigFile } from "../config/config-
 import { MustRunAsClusterOwnerError } from "../config/file-ownership.ts";
 import { resolvePackageFile } from "../runtimes/control-plane/package-files.ts";
 import { sanitizeOutput } from "../terminal/colors.ts";
-import { RemoteExecutionRequired, type Invocation, type CommandHandler } from "../terminal/command.ts";
+import type { Invocation } from "../terminal/command.ts";
 import { type Io, getProgramName } from "../terminal/io.ts";
 import type { CliOptions } from "../terminal/options.ts";
-import { buildArgumentParser, splitArguments, toUsageError } from "./argument-parser.ts";
+import { type CommandRunner, buildArgumentParser, splitArguments, toUsageError } from "./argument-parser.ts";
 import { COMMANDS } from "./commands.ts";
 
 /**
@@ -26,7 +26,7 @@ export async function runCli(argv: readonly string[], terminal: Io): Promise<num
   let code = 0;
   let options: CliOptions | undefined; // stays undefined if no command runs, as with --help
   try {
-    const dispatch = async (run: CommandHandler, invocation: Invocation) => {
+    const dispatch = async (run: CommandRunner, invocation: Invocation) => {
       options = invocation.options;
       code = await runAsOwner(run, invocation, argv);
     };
@@ -58,7 +58,7 @@ const PRESERVED_VARIABLES =
 
 /** Runs a command. If root opens another user's cluster, runs it again as that user, in a process without root's terminal. */
 async function runAsOwner(
-  run: CommandHandler,
+  run: CommandRunner,
   invocation: Invocation,
   argv: readonly string[],
 ): Promise<number> {
@@ -66,7 +66,7 @@ async function runAsOwner(
   const name = io.switchedUser;
   if (name !== null && options.json !== true) io.log(`running as user ${name}, the owner of this cluster`);
   try {
-    return await runLocallyOrRemotely(run, invocation, argv);
+    return await run(invocation, argv);
   } catch (error) {
     if (name !== null && describeError(error).includes("EACCES"))
       io.log(
@@ -79,41 +79,6 @@ async function runAsOwner(
     const command = [process.execPath, resolvePackageFile("dist/vedette.js"), ...argv];
     return runWithoutOwnTerminal(command, Object.fromEntries(env), error.uid);
   }
-}
-
-async function runLocallyOrRemotely(
-  run: CommandHandler,
-  invocation: Invocation,
-  argv: readonly string[],
-): Promise<number> {
-  try {
-    return await run(invocation);
-  } catch (error) {
-    if (!(error instanceof RemoteExecutionRequired)) throw error;
-    return runRemotely({ ...invocation, topology: error.topology }, argv);
-  }
-}
-
-/** Runs a command for a cluster on Kubernetes or on hosts, from a workstation. */
-async function runRemotely(
-  invocation: Invocation & Pick<RemoteExecutionRequired, "topology">,
-  localArgv: readonly string[],
-): Promise<number> {
-  const { addUtcOffsets } = await import("../terminal/time-options.ts");
-  const { argv, changed } = addUtcOffsets(localArgv, invocation.options);
-  // The user may have copied the time from the output of a command that ran in another time zone.
-  if (changed.toTime !== undefined)
-    invocation.io.log(
-      `note: --to-time is in your time zone (${changed.toTime}), but \`history\`, \`logs\` and \`lost-writes\` print times in the time zone of the pod or host`,
-    );
-  // A read-only user's request is built from the options, not from the command line.
-  const remote = { ...invocation, options: { ...invocation.options, ...changed } };
-  if (remote.topology.hosts.length > 0) {
-    const { runHostsCommand } = await import("../features/hosts/remote-command.ts");
-    return runHostsCommand(remote, argv);
-  }
-  const { runKubernetesCommand } = await import("../features/kubernetes/remote-command.ts");
-  return runKubernetesCommand(remote, argv);
 }
 
 /**

@@ -1,4 +1,5 @@
 import { JSON_OPTION, defineCommandGroup } from "../terminal/command.ts";
+import { CONSOLE_ROUTES, IN_CLUSTER, IN_CLUSTER_WITHOUT_STATE } from "./command-routes.ts";
 
 /** The commands that inspect the cluster: status, diagnostics, alerts and logs. */
 export const MONITORING_COMMANDS = defineCommandGroup("Monitoring", [
@@ -7,6 +8,7 @@ export const MONITORING_COMMANDS = defineCommandGroup("Monitoring", [
     summary: "show the state of the cluster, with problems and suggested fixes",
     common: true,
     options: [["-w, --watch [seconds]", "refresh every second, or at the given interval"], JSON_OPTION],
+    runs: IN_CLUSTER_WITHOUT_STATE,
     load: async () => (await import("../features/diagnostics/status/status-command.ts")).runStatusCommand,
   },
   {
@@ -16,6 +18,7 @@ export const MONITORING_COMMANDS = defineCommandGroup("Monitoring", [
       ["--port <port>", "run an additional console on this port until Ctrl-C (0: any free port)"],
       ["--new-password", "generate a new console password and sign out all sessions"],
     ],
+    runs: CONSOLE_ROUTES,
     load: async () => (await import("../console/console-command.ts")).runConsoleCommand,
   },
   {
@@ -26,6 +29,7 @@ export const MONITORING_COMMANDS = defineCommandGroup("Monitoring", [
       ["--wait <duration>", "wait up to this long for the cluster to become healthy, such as 60s"],
       JSON_OPTION,
     ],
+    runs: IN_CLUSTER_WITHOUT_STATE,
     load: async () => (await import("../features/diagnostics/status/health-command.ts")).runHealthCommand,
   },
   {
@@ -37,6 +41,7 @@ export const MONITORING_COMMANDS = defineCommandGroup("Monitoring", [
       ["--production", "run the production readiness checklist instead"],
       JSON_OPTION,
     ],
+    runs: IN_CLUSTER,
     load: async () => (await import("../features/diagnostics/doctor/doctor-command.ts")).runDoctorCommand,
   },
   {
@@ -48,12 +53,14 @@ export const MONITORING_COMMANDS = defineCommandGroup("Monitoring", [
       ["--undo", "report the finding again"],
       JSON_OPTION,
     ],
+    runs: IN_CLUSTER,
     load: async () => (await import("../features/diagnostics/doctor/dismiss-command.ts")).runDismissCommand,
   },
   {
     usage: "sentinel-status",
     summary: "show each Sentinel's view of the cluster",
     options: [JSON_OPTION],
+    runs: IN_CLUSTER_WITHOUT_STATE,
     load: async () =>
       (await import("../features/diagnostics/status/status-command.ts")).runSentinelStatusCommand,
   },
@@ -65,12 +72,14 @@ export const MONITORING_COMMANDS = defineCommandGroup("Monitoring", [
       ["--section <name>", "show only this section: replication, memory, persistence, …"],
       JSON_OPTION,
     ],
+    runs: IN_CLUSTER_WITHOUT_STATE,
     load: async () => (await import("../features/diagnostics/status/info-command.ts")).runInfoCommand,
   },
   {
     usage: "alerts",
     summary: "show the firing alerts, with explanations and suggested fixes",
     options: [["--test", "send a test alert to all receivers and report which ones got it"], JSON_OPTION],
+    runs: IN_CLUSTER,
     load: async () => (await import("../features/monitoring/alerts-command.ts")).runAlertsCommand,
   },
   {
@@ -86,6 +95,7 @@ export const MONITORING_COMMANDS = defineCommandGroup("Monitoring", [
       ],
       JSON_OPTION,
     ],
+    runs: IN_CLUSTER_WITHOUT_STATE,
     load: async () => (await import("../features/history/logs-command.ts")).runLogsCommand,
   },
   {
@@ -99,6 +109,7 @@ export const MONITORING_COMMANDS = defineCommandGroup("Monitoring", [
       ["-n, --lines <count>", "number of entries to show, or `all` (default 50)"],
       JSON_OPTION,
     ],
+    runs: IN_CLUSTER,
     load: async () => (await import("../features/history/history-command.ts")).runHistoryCommand,
   },
   {
@@ -106,6 +117,7 @@ export const MONITORING_COMMANDS = defineCommandGroup("Monitoring", [
     summary: "show a monthly report: availability, failovers, drills, backups",
     argument: "month in the format YYYY-MM (default: the current month)",
     options: [["-o, --output <file>", "write the report as a printable HTML page"], JSON_OPTION],
+    runs: IN_CLUSTER,
     load: async () => (await import("../features/history/report-command.ts")).runReportCommand,
   },
   {
@@ -119,6 +131,7 @@ export const MONITORING_COMMANDS = defineCommandGroup("Monitoring", [
       ],
       JSON_OPTION,
     ],
+    runs: IN_CLUSTER,
     load: async () =>
       (await import("../features/diagnostics/support-bundle/support-bundle-command.ts"))
         .runSupportBundleCommand,
@@ -128,6 +141,7 @@ export const MONITORING_COMMANDS = defineCommandGroup("Monitoring", [
     summary: "stream slow commands and latency events",
     argument: "data node to watch (default: all); required with --raw",
     options: [["--raw", "stream every command (MONITOR); this halves the server's throughput"], JSON_OPTION],
+    runs: IN_CLUSTER,
     load: async () => (await import("../features/monitoring/slowlog-command.ts")).runSlowlogCommand,
   },
 ]);

@@ -16,7 +16,7 @@ import { renderHostUnits } from "../render/systemd/host-units.ts";
 import { isOnWorkstation, type Topology, type RuntimeKind } from "../config/topology.ts";
 import type { Invocation } from "../terminal/command.ts";
 import { createUnsupportedOnKubernetesError } from "../features/kubernetes/pod-exec.ts";
-import { loadTopologyFromOptions } from "../terminal/open-context.ts";
+import { loadTopologyFromOptions } from "../terminal/select-topology.ts";
 
 /**
  * Implements `vedette render`: writes the Redis configuration or Compose files, or prints the Kubernetes

@@ -1,4 +1,5 @@
 import { DRY_RUN_OPTION, JSON_OPTION, defineCommandGroup } from "../terminal/command.ts";
+import { IN_CLUSTER } from "./command-routes.ts";
 
 /** The commands that manage certificates, passwords and ACLs. */
 export const SECURITY_COMMANDS = defineCommandGroup("Security", [
@@ -6,12 +7,14 @@ export const SECURITY_COMMANDS = defineCommandGroup("Security", [
     usage: "certs show",
     summary: "show the certificates and their expiry dates",
     options: [JSON_OPTION],
+    runs: IN_CLUSTER,
     load: async () => (await import("../features/security/certs-command.ts")).runCertsShowCommand,
   },
   {
     usage: "certs renew",
     summary: "renew the certificates and load them while the cluster runs",
     options: [DRY_RUN_OPTION, JSON_OPTION],
+    runs: IN_CLUSTER,
     load: async () => (await import("../features/security/certs-command.ts")).runCertsRenewCommand,
   },
   {
@@ -22,6 +25,7 @@ export const SECURITY_COMMANDS = defineCommandGroup("Security", [
       ["--force", "with --commit: revoke them even if clients may still use them"],
       JSON_OPTION,
     ],
+    runs: IN_CLUSTER,
     load: async () => (await import("./rotate-command.ts")).runRotateCommitCommand,
   },
   {
@@ -34,12 +38,14 @@ export const SECURITY_COMMANDS = defineCommandGroup("Security", [
       DRY_RUN_OPTION,
       JSON_OPTION,
     ],
+    runs: IN_CLUSTER,
     load: async () => (await import("./rotate-command.ts")).runRotatePasswordCommand,
   },
   {
     usage: "acl",
     summary: "show the ACL users and their permissions on nodes and Sentinels",
     options: [JSON_OPTION],
+    runs: IN_CLUSTER,
     load: async () => (await import("../features/security/acl-command.ts")).runAclCommand,
   },
 ]);

@@ -1,4 +1,5 @@
 import { JSON_OPTION, defineCommandGroup } from "../terminal/command.ts";
+import { DRILL_ROUTES, IN_CLUSTER } from "./command-routes.ts";
 
 /** The commands that test replication, failover and performance. */
 export const TESTING_COMMANDS = defineCommandGroup("Testing", [
@@ -6,6 +7,7 @@ export const TESTING_COMMANDS = defineCommandGroup("Testing", [
     usage: "test-replication",
     summary: "write to the master and measure how long each replica takes to receive the write",
     options: [JSON_OPTION],
+    runs: IN_CLUSTER,
     load: async () =>
       (await import("../features/drills/test-replication-command.ts")).runTestReplicationCommand,
   },
@@ -13,6 +15,7 @@ export const TESTING_COMMANDS = defineCommandGroup("Testing", [
     usage: "test-failover",
     summary: "make the master fail and verify that the Sentinels promote a replica",
     options: [["--fault <fault>", "fault to inject: kill, stop or hang (default kill)"], JSON_OPTION],
+    runs: IN_CLUSTER,
     load: async () => (await import("../features/drills/test-failover-command.ts")).runTestFailoverCommand,
   },
   {
@@ -30,6 +33,7 @@ export const TESTING_COMMANDS = defineCommandGroup("Testing", [
         "write all results as JSON; use - for standard output (see docs/reference/json-output.md)",
       ],
     ],
+    runs: DRILL_ROUTES,
     load: async () => (await import("../features/drills/drill-command.ts")).runDrillCommand,
   },
   {
@@ -44,6 +48,7 @@ export const TESTING_COMMANDS = defineCommandGroup("Testing", [
       ["-t, --tests <names>", "set,get,incr,lpush,rpush,hset,sadd,ping (default set,get)"],
       JSON_OPTION,
     ],
+    runs: IN_CLUSTER,
     load: async () => (await import("../features/drills/benchmark/benchmark-command.ts")).runBenchmarkCommand,
   },
 ]);

@@ -14,6 +14,59 @@ export interface Invocation {
 /** The function that implements a command. Returns the exit code. */
 export type CommandHandler = (invocation: Invocation) => Promise<number>;
 
+/** A command for a cluster on hosts or Kubernetes that was started outside the cluster. */
+export interface WorkstationInvocation extends Invocation {
+  topology: Topology;
+}
+
+/**
+ * Runs a command from a workstation, through SSH or kubectl. Returns the exit code.
+ *
+ * @param argv the command line for a host or pod, without the options that select the cluster
+ */
+export type WorkstationHandler = (
+  invocation: WorkstationInvocation,
+  argv: readonly string[],
+) => Promise<number>;
+
+/** Why a command does not run, and what to do instead. */
+export interface CommandRefusal {
+  /** Continues a sentence whose subject is the command: `cannot run inside a pod`. */
+  reason: string;
+  next: string;
+}
+
+/**
+ * What happens to a command that is started on a workstation:
+ *
+ * - `workstation`: its ordinary handler runs there.
+ * - `cluster`: the loaded function runs it on a host or in a pod.
+ * - `remote-control`: the loaded function implements it on the workstation, through SSH or kubectl.
+ * - `refused`: it fails.
+ */
+export type CommandRoute = (
+  | { kind: "workstation" }
+  | { kind: "cluster" | "remote-control"; load: () => Promise<WorkstationHandler> }
+  | { kind: "refused"; refusal: CommandRefusal }
+) & {
+  /** Refuses the command if it is started on a host or in a pod, where its ordinary handler otherwise runs. */
+  refusalInCluster?: CommandRefusal;
+};
+
+/** The runtimes whose state and passwords are not on the workstation. */
+export type RemoteRuntimeKind = "hosts" | "kubernetes";
+
+/** Where a command runs for a remote cluster. For any other cluster, its ordinary handler runs. */
+export interface CommandRouting extends Record<RemoteRuntimeKind, CommandRoute> {
+  /** The routes that apply instead if an option is given. The first match wins. */
+  withOption?: { [Option in keyof CliOptions]?: Partial<Record<RemoteRuntimeKind, CommandRoute>> };
+  /**
+   * Root does not switch to the cluster's owner (see `loadTopologyKeepingRoot`). The topology is then untrusted, so no
+   * route may reach the cluster.
+   */
+  keepsRoot?: true;
+}
+
 type CommandGroup =
   | "Lifecycle"
   | "Monitoring"
@@ -39,6 +92,7 @@ export interface CliCommandSpec {
   options?: readonly (readonly [flags: string, description: string])[];
   /** Flags that only Vedette's own processes pass. They are omitted from the help and from shell completion. */
   hiddenFlags?: readonly string[];
+  runs: CommandRouting;
   /**
    * Imports the handler. Handlers load lazily, so that `--version` and other commands do not load modules
    * they do not need.
@@ -60,13 +114,3 @@ export const DRY_RUN_OPTION = ["--dry-run", "show the steps without changing any
 
 /** The hidden flags that the console passes to an operation. See `CliOptions`. */
 export const CONSOLE_JOB_FLAGS = ["--confirmed <impacts>", "--progress"] as const;
-
-/**
- * Thrown when a command opens a cluster from a workstation, which has neither its state nor its passwords. The
- * CLI catches it and runs the command through kubectl or SSH.
- */
-export class RemoteExecutionRequired extends Error {
-  constructor(readonly topology: Topology) {
-    super(`cluster ${topology.name} does not run on this host`);
-  }
-}

@@ -10,25 +10,15 @@ import { ensureSharedSecrets } from "../runtimes/hosts/hosts-runtime.ts";
 import { getStatePaths } from "../state/state-paths.ts";
 import { assertStateDirUsable } from "../state/state-marker.ts";
 import { PARTIAL_ACCESS_MIGRATION_MESSAGE } from "../config/drift-advice.ts";
-import { isInSupervisorPod, loadTopology } from "../config/load-topology.ts";
-import type { ResolvedTopology, Topology } from "../config/topology.ts";
-import { RUNTIME_TRAITS } from "../config/runtime-traits.ts";
+import type { Topology } from "../config/topology.ts";
 import type { Io } from "./io.ts";
-import { loadTopologyWithRuntime, openRuntime, parseRuntimeKind } from "./open-runtime.ts";
+import { openRuntime } from "./open-runtime.ts";
 import type { CliOptions } from "./options.ts";
-import { RemoteExecutionRequired, type Invocation } from "./command.ts";
+import type { Invocation } from "./command.ts";
 import type { SupervisableRuntime } from "../runtimes/runtime.ts";
 import { assertHostsAvailable } from "../engine/preconditions.ts";
 import type { Operation } from "../engine/operation.ts";
-
-/**
- * Loads the topology from the configuration file that the options select. Throws one error that lists all
- * problems in the file.
- */
-export function loadTopologyFromOptions(options: CliOptions): ResolvedTopology {
-  const { file = null, runtime } = options;
-  return loadTopology(file, process.cwd(), runtime === undefined ? undefined : parseRuntimeKind(runtime));
-}
+import { selectTopology } from "./select-topology.ts";
 
 /**
  * Creates the context that an operation needs. Progress goes to stderr unless the output is JSON.
@@ -41,7 +31,7 @@ export function openContext(
   options: CliOptions,
   warn: (line: string) => void = () => {},
 ): ManagedClusterContext {
-  return createCliContext(io, options, resolveTopology(options, warn));
+  return createCliContext(io, options, selectTopology(options, warn));
 }
 
 /**
@@ -56,7 +46,7 @@ export function openPasswordOptionalContext(
   warn: (line: string) => void = () => {},
   warnUnreadable: (line: string) => void = (line) => io.log(line),
 ): ManagedClusterContext {
-  const topology = resolveTopology(options, warn);
+  const topology = selectTopology(options, warn);
   return createCliContext(io, options, topology, readAvailableSecrets(topology, warnUnreadable));
 }
 
@@ -107,7 +97,7 @@ export async function openContextForStart(
   options: CliOptions,
   warn: (line: string) => void = () => {},
 ): Promise<ManagedClusterContext> {
-  return createContextForStart(io, options, resolveTopology(options, warn));
+  return createContextForStart(io, options, selectTopology(options, warn));
 }
 
 /**
@@ -120,7 +110,7 @@ export async function openContextForPlan(
   options: CliOptions,
   warn: (line: string) => void = () => {},
 ): Promise<ManagedClusterContext> {
-  const topology = resolveTopology(options, warn);
+  const topology = selectTopology(options, warn);
   assertStateDirUsable(topology, getStatePaths(topology));
   const secrets = topology.localHost === null ? tryOrNull(() => readSecrets(topology)) : null;
   return secrets === null
@@ -161,20 +151,9 @@ async function createContextForStart(
  * before `openContextForStart`, whose error would suggest `--exclude-host`.
  */
 export async function assertAllHostsAvailable(io: Io, options: CliOptions, activity: string): Promise<void> {
-  const topology = resolveTopology(options, () => {});
+  const topology = selectTopology(options, () => {});
   if (topology.hosts.length > 0)
     await assertHostsAvailable(createCliContext(io, options, topology, NO_SECRETS), activity, "all");
-}
-
-function resolveTopology(options: CliOptions, warn: (line: string) => void): Topology {
-  const { topology } = loadTopologyWithRuntime(options.file ?? null, options.runtime, warn);
-  if (
-    RUNTIME_TRAITS[topology.runtime].runsCommandsInCluster &&
-    !isInSupervisorPod() &&
-    topology.localHost === null
-  )
-    throw new RemoteExecutionRequired(topology);
-  return topology;
 }
 
 export type ManagedClusterContext = Context & { runtime: SupervisableRuntime };

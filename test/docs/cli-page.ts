@@ -1,9 +1,10 @@
 import { buildArgumentParser } from "../../src/cli/argument-parser.ts";
 import { COMMANDS } from "../../src/cli/commands.ts";
-import type { CliCommandSpec } from "../../src/terminal/command.ts";
+import { type CommandRoute, type CommandRouting, type CliCommandSpec } from "../../src/terminal/command.ts";
 import { readRepoFile } from "../repo-files.ts";
 import { createSilentIo } from "../support/cli.ts";
 import { formatCode, formatSentence, joinBlocks, renderTable } from "./markdown-builders.ts";
+import { formatOptionFlag } from "../../src/cli/route-command.ts";
 
 const INTRODUCTION = `# CLI reference
 
@@ -11,6 +12,18 @@ This page lists every command of \`vedette\`. In a terminal, \`vedette --help --
 \`vedette status --help\` shows the options of one. Arguments in angle brackets are required, and those in square
 brackets are optional. Commands that open redis-cli pass it the arguments after \`--\`. \`vedette connect-slave-1\` and
 \`vedette connect-sentinel-1\` are aliases that connect to the node with that number.`;
+
+const ROUTES = `## Where commands run
+
+With the local and Docker runtimes, a command runs where you start it. For a cluster on [hosts](../guides/hosts.md) or
+[Kubernetes](../guides/kubernetes.md), each command below shows what happens when you start it on a workstation:
+
+| Route | Meaning |
+| --- | --- |
+| on the workstation | The command needs nothing but the configuration file. |
+| on a host, in a pod | Vedette runs the command in the cluster, and copies its input and output files. |
+| through SSH, through kubectl | The command runs on the workstation, and changes the hosts or the Kubernetes objects. |
+| refused | The command fails with exit code 2, and names an alternative. |`;
 
 const EXIT_CODES = `## Exit codes
 
@@ -65,6 +78,7 @@ export function renderCliPage(): string {
       "Option",
       options.map(({ flags, description }) => [flags, description]),
     ),
+    ROUTES,
     EXIT_CODES,
     ENVIRONMENT_VARIABLES,
     MAKE_VARIABLES,
@@ -82,11 +96,31 @@ function renderCommand(spec: CliCommandSpec, targets: readonly MakeTarget[]): st
     `### vedette ${name}`,
     formatSentence(spec.summary),
     `Usage: ${formatCode(`vedette ${spec.usage}`)}${calls.length === 0 ? "" : `. With make: ${calls.join(", ")}`}`,
+    renderRouting(spec.runs),
     renderOptions(argument.length === 0 ? "Option" : "Argument or option", [
       ...argument,
       ...(spec.options ?? []),
     ]),
   );
+}
+
+const ROUTE_TERMS = {
+  hosts: { title: "Hosts", cluster: "on a host", "remote-control": "through SSH" },
+  kubernetes: { title: "Kubernetes", cluster: "in a pod", "remote-control": "through kubectl" },
+};
+
+function renderRouting(routing: CommandRouting): string {
+  const sentences = (["hosts", "kubernetes"] as const).map((runtime) => {
+    const terms = { ...ROUTE_TERMS[runtime], workstation: "on the workstation", refused: "refused" };
+    const describe = ({ kind, refusalInCluster }: CommandRoute) =>
+      terms[kind] +
+      (refusalInCluster === undefined || kind === "refused" ? "" : ` (refused ${terms.cluster})`);
+    const variants = Object.entries(routing.withOption ?? {}).flatMap(([option, { [runtime]: route }]) =>
+      route === undefined ? [] : [`with ${formatCode(formatOptionFlag(option))}, ${describe(route)}`],
+    );
+    return `${terms.title}: ${[describe(routing[runtime]), ...variants].join("; ")}.`;
+  });
+  return sentences.join(" ");
 }
 
 function renderOptions(title: string, options: NonNullable<CliCommandSpec["options"]>): string {

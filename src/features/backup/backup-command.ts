@@ -4,7 +4,7 @@ import { isStartedBySupervisor } from "../../engine/cli-subprocess.ts";
 import { resolvePackageFile } from "../../runtimes/control-plane/package-files.ts";
 import type { Invocation } from "../../terminal/command.ts";
 import { createInterruptAbortSignal, printJson } from "../../terminal/io.ts";
-import { openContext, loadTopologyFromOptions } from "../../terminal/open-context.ts";
+import { openContext } from "../../terminal/open-context.ts";
 import { ProgressBar } from "../../terminal/progress-bar.ts";
 import { formatUnitCommand } from "../../render/systemd/unit-syntax.ts";
 import {
@@ -20,6 +20,7 @@ import { openLowPriorityBackupContext } from "./open-backups.ts";
 import { renderBackupResult, toDisplayPath, renderBackupTable } from "./render-backups.ts";
 import { triggerScheduledBackup, recordScheduledBackupSuccess } from "./scheduled-backup.ts";
 import { verifyBackups } from "./verify-backups.ts";
+import { loadTopologyFromOptions } from "../../terminal/select-topology.ts";
 
 /** Implements `vedette backup --scheduled`: asks the supervisor to run the scheduled backup now. */
 async function requestScheduledBackup({ io, options }: Invocation): Promise<number> {
@@ -57,10 +58,6 @@ export async function runBackupCommand(invocation: Invocation): Promise<number> 
   const { io, options } = invocation;
   if (options.cron === true) {
     const { topology } = loadTopologyFromOptions(options);
-    if (topology.hosts.length > 0)
-      throw new UsageError("printing a cron job: a job on one host would stop when that host fails", {
-        next: "set backup.schedule in vedette.yaml and run `vedette up`; the supervisors then run the backups",
-      });
     io.out(
       renderBackupCronAndSystemdUnits(topology, process.execPath, resolvePackageFile("dist/vedette.js")),
     );

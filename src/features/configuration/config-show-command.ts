@@ -1,8 +1,8 @@
 import { listEffectiveSettings } from "../../config/effective-config.ts";
 import type { Invocation } from "../../terminal/command.ts";
 import { printJson } from "../../terminal/io.ts";
-import { loadTopologyFromOptions } from "../../terminal/open-context.ts";
 import { renderTable } from "../../terminal/table.ts";
+import { loadTopologyFromOptions } from "../../terminal/select-topology.ts";
 
 /** Implements `vedette config show`: prints the value and origin of every configuration key. */
 export async function runConfigShowCommand({ io, options }: Invocation): Promise<number> {

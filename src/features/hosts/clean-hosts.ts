@@ -7,13 +7,13 @@ import {
   inspectHost,
   openHostSessions,
   type ConnectedHost,
-  type WorkstationInvocation,
 } from "./host-inspection.ts";
 import { withClusterLease, withProvisioningLock } from "./host-locks.ts";
 import { changeHost, formatCall, runOnAllHosts } from "./host-script.ts";
 import { listUnitNames } from "./plan-deployment.ts";
 import { checkCleanup } from "./preflight-checks.ts";
 import type { SshSession } from "./ssh-session.ts";
+import type { WorkstationInvocation } from "../../terminal/command.ts";
 
 /** What `clean` deletes on one host. */
 interface HostCleanup {

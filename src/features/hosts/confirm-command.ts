@@ -12,10 +12,10 @@ import {
 import { createUpPrompt } from "../lifecycle/up.ts";
 import { parseDeployedConfig } from "./deployed-config.ts";
 import { runOnHost } from "./forward-command.ts";
-import type { WorkstationInvocation } from "./host-inspection.ts";
 import { listClusterMembers } from "./plan-membership.ts";
 import type { Preflight } from "./preflight.ts";
 import type { SshSession } from "./ssh-session.ts";
+import type { WorkstationInvocation } from "../../terminal/command.ts";
 
 // A host runs a command only after the deployment. These functions obtain its questions and refusals before that.
 

@@ -2,8 +2,8 @@ import { expect, it } from "vitest";
 import { createHostFacts, createTestDeployment } from "../../../test/support/host-facts.ts";
 import type { CliOptions } from "../../terminal/options.ts";
 import { confirmS3Credentials } from "./deploy-command.ts";
-import type { WorkstationInvocation } from "./host-inspection.ts";
 import type { Preflight } from "./preflight.ts";
+import type { WorkstationInvocation } from "../../terminal/command.ts";
 
 const S3_WARNING = "replaces the S3 credentials on hosts a, b, c";
 

@@ -4,12 +4,7 @@ import { createImpactConfirmationPrompt } from "../../engine/operation.ts";
 import { confirmAction, printJson } from "../../terminal/io.ts";
 import { parseRestartRequest } from "../lifecycle/restart-command.ts";
 import { runOnHost } from "./forward-command.ts";
-import {
-  connectToHosts,
-  createHostProblemsError,
-  openHostSessions,
-  type WorkstationInvocation,
-} from "./host-inspection.ts";
+import { connectToHosts, createHostProblemsError, openHostSessions } from "./host-inspection.ts";
 import { withProvisioningLock } from "./host-locks.ts";
 import { describeHostPlan } from "./plan-deployment.ts";
 import type { HostProblem } from "./preflight-checks.ts";
@@ -46,6 +41,7 @@ import {
   type Confirmation,
 } from "./confirm-command.ts";
 import { findPreviousDeployment, revertDeployment } from "./revert-deployment.ts";
+import type { WorkstationInvocation } from "../../terminal/command.ts";
 
 /** A command that deploys `vedette.yaml` before it runs on a host. */
 export interface DeployingCommand {

@@ -9,14 +9,10 @@ import { getHostConfigPath, getLauncherPath } from "../../render/systemd/host-la
 import { LAUNCHER_EXEC_OPTION } from "../../render/systemd/host-units.ts";
 import { getCurrentUser } from "../../terminal/current-user.ts";
 import { parseDeployedConfig, renderDeployedConfig } from "./deployed-config.ts";
-import {
-  createHostProblemsError,
-  openHostSessions,
-  toHostProblem,
-  type WorkstationInvocation,
-} from "./host-inspection.ts";
+import { createHostProblemsError, openHostSessions, toHostProblem } from "./host-inspection.ts";
 import type { HostProblem } from "./preflight-checks.ts";
 import { HEARTBEAT_TIMEOUT_S, SSH_FAILURE_CODE, waitForSsh, type SshSession } from "./ssh-session.ts";
+import type { WorkstationInvocation } from "../../terminal/command.ts";
 
 const STDERR_FD = 2;
 
@@ -213,13 +209,4 @@ export async function runOnHost(
 
 async function relayLines(input: Readable | null, onLine: (line: string) => void): Promise<void> {
   if (input !== null) for await (const line of createInterface({ input })) onLine(line);
-}
-
-/** Removes `--file` and `--runtime` from a command line, because the launcher on the host selects the cluster. */
-export function stripClusterOptions(argv: readonly string[]): string[] {
-  const end = argv.includes("--") ? argv.indexOf("--") : argv.length;
-  const takesValue = (word = "") => ["-f", "--file", "--runtime"].includes(word);
-  const isClusterOption = (word: string, index: number) =>
-    takesValue(word) || takesValue(argv[index - 1]) || /^(?:--file=|--runtime=|-f.)/.test(word);
-  return argv.filter((word, index) => index >= end || !isClusterOption(word, index));
 }

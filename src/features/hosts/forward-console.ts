@@ -6,7 +6,7 @@ import type { Io } from "../../terminal/io.ts";
 import { openInBrowser } from "../../terminal/open-in-browser.ts";
 import { ConsoleTunnel } from "./console-tunnel.ts";
 import { runOnHost, selectCommandHost } from "./forward-command.ts";
-import type { WorkstationInvocation } from "./host-inspection.ts";
+import type { WorkstationInvocation } from "../../terminal/command.ts";
 
 /** How long the console may take to respond through the tunnel before the user gets a warning, in ms. */
 const TUNNEL_TIMEOUT_MS = 30_000;

@@ -1,8 +1,9 @@
 import { NO_SECRETS } from "../../runtimes/interface/credentials.ts";
 import { LockHeldError } from "../../runtimes/hosts/hosts-store.ts";
 import type { Invocation } from "../../terminal/command.ts";
-import { createCliContext, loadTopologyFromOptions } from "../../terminal/open-context.ts";
+import { createCliContext } from "../../terminal/open-context.ts";
 import { HEARTBEAT_TIMEOUT_S } from "./ssh-session.ts";
+import { loadTopologyFromOptions } from "../../terminal/select-topology.ts";
 
 /**
  * Implements the hidden command `hold-lease`, which a workstation runs on a host: holds the operation lease until

@@ -3,16 +3,11 @@ import { describeError, UsageError, VedetteError } from "../../base/errors.ts";
 import { LOCAL_HOST_FILE, type ClusterHost } from "../../config/settings/host-settings.ts";
 import { getMajority, type Topology } from "../../config/topology.ts";
 import { getHostConfigPath } from "../../render/systemd/host-layout.ts";
-import type { Invocation } from "../../terminal/command.ts";
+import type { WorkstationInvocation } from "../../terminal/command.ts";
 import { parseDeployedConfig } from "./deployed-config.ts";
 import { readHostFacts, type InspectedHost } from "./host-facts.ts";
 import type { HostProblem } from "./preflight-checks.ts";
 import { SshSession } from "./ssh-session.ts";
-
-/** A command for a cluster on plain hosts that was started on a workstation. */
-export interface WorkstationInvocation extends Invocation {
-  topology: Topology;
-}
 
 /** An inspected host with its SSH session. */
 export interface ConnectedHost extends InspectedHost {

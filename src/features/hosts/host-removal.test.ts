@@ -1,11 +1,11 @@
 import { expect, it, onTestFinished, vi } from "vitest";
 import { createHostFacts, createTestDeployment } from "../../../test/support/host-facts.ts";
 import { VedetteError } from "../../base/errors.ts";
-import type { WorkstationInvocation } from "./host-inspection.ts";
 import { planHostRemoval } from "./host-removal.ts";
 import { planMembershipChange } from "./plan-membership.ts";
 import type { Preflight } from "./preflight.ts";
 import { SshSession } from "./ssh-session.ts";
+import type { WorkstationInvocation } from "../../terminal/command.ts";
 
 it.each([
   [["a"], 0],

@@ -6,7 +6,7 @@ import { createImpactConfirmationPrompt } from "../../engine/operation.ts";
 import { getLauncherPath } from "../../render/systemd/host-layout.ts";
 import { confirmAction } from "../../terminal/io.ts";
 import { runOnHost } from "./forward-command.ts";
-import { inspectHost, type ConnectedHost, type WorkstationInvocation } from "./host-inspection.ts";
+import { inspectHost, type ConnectedHost } from "./host-inspection.ts";
 import { withClusterLease } from "./host-locks.ts";
 import { changeHost, formatCall } from "./host-script.ts";
 import {
@@ -21,6 +21,7 @@ import {
 } from "./plan-membership.ts";
 import type { Preflight } from "./preflight.ts";
 import { SshSession } from "./ssh-session.ts";
+import type { WorkstationInvocation } from "../../terminal/command.ts";
 
 /** What `up` does before and after it deploys a file that has fewer hosts or fewer data nodes. */
 export interface HostRemoval {

@@ -1,12 +1,10 @@
-import { UsageError } from "../../base/errors.ts";
 import { shellQuoteIfNeeded } from "../../base/shell-quote.ts";
 import { HOST_USER } from "../../render/systemd/host-layout.ts";
 import { getStatePaths } from "../../state/state-paths.ts";
-import type { CliOptions } from "../../terminal/options.ts";
 import type { TransferTarget } from "../file-transfer/file-transfer.ts";
 import { runOnHost } from "./forward-command.ts";
-import type { WorkstationInvocation } from "./host-inspection.ts";
 import type { SshSession } from "./ssh-session.ts";
+import type { WorkstationInvocation } from "../../terminal/command.ts";
 
 /** Returns a host as the target of file transfers. Its agent deletes leftover files. */
 export function createHostTransferTarget(
@@ -35,26 +33,4 @@ export function createHostTransferTarget(
     formatDownloadCommand: (remotePath, name) =>
       `${session.formatLoginCommand()} sudo -u ${HOST_USER} cat ${shellQuoteIfNeeded(remotePath)} >${shellQuoteIfNeeded(name)}`,
   };
-}
-
-/**
- * Rejects the options that name a path on the workstation which cannot be transferred.
- * @throws {UsageError}
- */
-export function assertTransferableOptions(command: string | undefined, { into, to }: CliOptions): void {
-  if (into !== undefined)
-    throw new UsageError(
-      "`vedette restore --into` is not supported from a workstation; nothing was changed",
-      {
-        next: "copy the backup from a host, then pass the file to `vedette restore` for the other cluster",
-      },
-    );
-  const usesStore = command === "backup" || command === "restore";
-  if (usesStore && to !== undefined && !to.startsWith("/") && !to.includes("://"))
-    throw new UsageError(
-      `reading --to ${to}: the command runs on a host, which cannot access this directory`,
-      {
-        next: "use an S3 bucket, or the absolute path of a directory on the hosts",
-      },
-    );
 }

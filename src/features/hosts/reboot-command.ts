@@ -5,13 +5,9 @@ import { getLauncherPath } from "../../render/systemd/host-layout.ts";
 import { runOperationInCli } from "../../terminal/run-operation.ts";
 import type { RebootPlan } from "../lifecycle/plan-reboot.ts";
 import { selectCommandHost } from "./forward-command.ts";
-import {
-  connectToHosts,
-  createHostProblemsError,
-  openHostSessions,
-  type WorkstationInvocation,
-} from "./host-inspection.ts";
+import { connectToHosts, createHostProblemsError, openHostSessions } from "./host-inspection.ts";
 import { SSH_FAILURE_CODE, waitForSsh, type SshSession } from "./ssh-session.ts";
+import type { WorkstationInvocation } from "../../terminal/command.ts";
 
 /** How long a host may take to stop its data node and boot again, in ms. The unit allows 20 minutes for the save. */
 const REBOOT_TIMEOUT_MS = 30 * 60_000;
@@ -19,7 +15,14 @@ const BOOT_POLL_INTERVAL_MS = 1_000;
 
 /** Implements `vedette restart --reboot` on a workstation: reboots the hosts one at a time while clients are served. */
 export async function runRollingRebootCommand(invocation: WorkstationInvocation): Promise<number> {
-  const { options, topology } = invocation;
+  const { args, options, topology } = invocation;
+  if (args.length > 0 || options.allAtOnce === true || options.wait !== undefined)
+    throw new UsageError(
+      "--reboot reboots every host in turn and cannot be combined with a node, --all-at-once or --wait",
+      {
+        next: "to reboot one host, run `sudo reboot` on it; a master switches over first",
+      },
+    );
   if (options.excludeHost !== undefined)
     throw new UsageError("--reboot needs every host and cannot be combined with --exclude-host", {
       next: "bring the host back, or remove it from vedette.yaml and run `vedette up`",

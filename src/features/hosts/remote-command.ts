@@ -1,50 +1,49 @@
-import {
-  findCommandName,
-  runWithExternalPassword,
-  runWithFileTransfers,
-} from "../file-transfer/file-transfer.ts";
-import { runHostsCleanCommand } from "./clean-hosts.ts";
+import { UsageError } from "../../base/errors.ts";
+import { type WorkstationHandler, type WorkstationInvocation } from "../../terminal/command.ts";
+import { runWithExternalPassword, runWithFileTransfers } from "../file-transfer/file-transfer.ts";
+import { parseRestartRequest } from "../lifecycle/restart-command.ts";
 import { runDeployingCommand } from "./deploy-command.ts";
-import { selectCommandHost, stripClusterOptions } from "./forward-command.ts";
-import { serveConsoleOverSsh } from "./forward-console.ts";
-import type { WorkstationInvocation } from "./host-inspection.ts";
-import { assertTransferableOptions, createHostTransferTarget } from "./host-transfers.ts";
-import { runRollingRebootCommand } from "./reboot-command.ts";
+import { selectCommandHost } from "./forward-command.ts";
+import { createHostTransferTarget } from "./host-transfers.ts";
 import { runUpgradeToTargetCommand } from "./upgrade-target-command.ts";
 
-/**
- * Runs a command for a cluster on plain hosts from a workstation. Commands that change the hosts' files run here,
- * through SSH. All others are forwarded to one host, which has the cluster's state and passwords.
- *
- * @param argv the complete command line
- */
-export async function runHostsCommand(
-  invocation: WorkstationInvocation,
-  argv: readonly string[],
-): Promise<number> {
-  const { reboot, to, rollback } = invocation.options;
-  const hostArgs = stripClusterOptions(argv);
-  const command = findCommandName(hostArgs);
-  const selectTarget = async () => createHostTransferTarget(invocation, await selectCommandHost(invocation));
-  switch (command) {
-    case "up":
-      return runDeployingCommand(invocation, { argv: hostArgs, isUp: true });
-    case "restart":
-      return reboot === true
-        ? runRollingRebootCommand(invocation)
-        : runDeployingCommand(invocation, { argv: hostArgs });
-    case "upgrade":
-      return to !== undefined || rollback === true
-        ? runUpgradeToTargetCommand(invocation, hostArgs)
-        : runDeployingCommand(invocation, { argv: hostArgs });
-    case "console":
-      return serveConsoleOverSsh(invocation);
-    case "clean":
-      return runHostsCleanCommand(invocation);
-    case "adopt":
-      return runWithExternalPassword(hostArgs, await selectTarget());
-    default:
-      assertTransferableOptions(command, invocation.options);
-      return runWithFileTransfers(invocation, hostArgs, await selectTarget());
-  }
+/** Runs a command on one host, and transfers the files that it names. */
+export const forwardToHost: WorkstationHandler = async (invocation, argv) =>
+  runWithFileTransfers(invocation, argv, await selectTransferTarget(invocation));
+
+/** Like `forwardToHost`, but rejects a backup location on the workstation, which cannot be transferred. */
+export const forwardBackupCommandToHost: WorkstationHandler = async (invocation, argv) => {
+  const { to } = invocation.options;
+  if (to !== undefined && !to.startsWith("/") && !to.includes("://"))
+    throw new UsageError(
+      `reading --to ${to}: the command runs on a host, which cannot access this directory`,
+      {
+        next: "use an S3 bucket, or the absolute path of a directory on the hosts",
+      },
+    );
+  return forwardToHost(invocation, argv);
+};
+
+/** Runs `vedette adopt` on one host, with the external master's password. */
+export const forwardAdoptToHost: WorkstationHandler = async (invocation, argv) =>
+  runWithExternalPassword(argv, await selectTransferTarget(invocation));
+
+/** Implements `vedette up` on a workstation. */
+export const runHostsUpCommand: WorkstationHandler = (invocation, argv) =>
+  runDeployingCommand(invocation, { argv, isUp: true });
+
+/** Implements `vedette restart` on a workstation. */
+export const runHostsRestartCommand: WorkstationHandler = async (invocation, argv) => {
+  parseRestartRequest(invocation); // rejects invalid options before a host is changed
+  return runDeployingCommand(invocation, { argv });
+};
+
+/** Implements `vedette upgrade` on a workstation. */
+export const runHostsUpgradeCommand: WorkstationHandler = (invocation, argv) =>
+  invocation.options.to !== undefined || invocation.options.rollback === true
+    ? runUpgradeToTargetCommand(invocation, argv)
+    : runDeployingCommand(invocation, { argv });
+
+async function selectTransferTarget(invocation: WorkstationInvocation) {
+  return createHostTransferTarget(invocation, await selectCommandHost(invocation));
 }

@@ -4,8 +4,8 @@ import { isPlainRelativePath } from "../../base/paths.ts";
 import { prepareServerVersionChange } from "../lifecycle/server-version.ts";
 import { runDeployingCommand } from "./deploy-command.ts";
 import { runOnHost, selectCommandHost } from "./forward-command.ts";
-import type { WorkstationInvocation } from "./host-inspection.ts";
 import { confirmRemotePlan, planOnHost } from "./confirm-command.ts";
+import type { WorkstationInvocation } from "../../terminal/command.ts";
 
 /**
  * Implements `upgrade --to` and `upgrade --rollback` on a workstation. A host checks the target and plans the upgrade.

@@ -15,19 +15,16 @@ import { renderRestartResult, renderRestartPlan, parseRestartRequest } from "../
 import { assertSingleUpgradeTarget } from "../upgrade/upgrade-command.ts";
 import { printJson } from "../../terminal/io.ts";
 import { formatPreflight, reportPreflightRefusal } from "../upgrade/preflight/render-preflight.ts";
-import {
-  runInSupervisorPod,
-  createUnsupportedOnKubernetesError,
-  type OutOfClusterInvocation,
-} from "./pod-exec.ts";
+import { runInSupervisorPod, createUnsupportedOnKubernetesError } from "./pod-exec.ts";
 import { getEvictionConsent } from "../lifecycle/eviction-check.ts";
+import type { WorkstationInvocation } from "../../terminal/command.ts";
 
 /**
  * Implements `vedette up` on Kubernetes: applies the cluster's objects and prints its status. Returns 1 if
  * the cluster does not become healthy.
  */
 
-export async function runKubernetesUpCommand(invocation: OutOfClusterInvocation): Promise<number> {
+export async function runKubernetesUpCommand(invocation: WorkstationInvocation): Promise<number> {
   const { io, topology, options } = invocation;
   if (typeof options.forceMaster === "string")
     throw createUnsupportedOnKubernetesError(
@@ -59,12 +56,13 @@ export async function runKubernetesUpCommand(invocation: OutOfClusterInvocation)
   const statusCode = await runInSupervisorPod(
     invocation,
     options.json === true ? ["status", "--json"] : ["status"],
+    { isStateless: true },
   );
   return isHealthy ? statusCode : 1;
 }
 
 /** Implements `vedette upgrade` on Kubernetes: moves the pods to another Redis image. */
-export function runKubernetesUpgradeCommand(invocation: OutOfClusterInvocation): Promise<number> {
+export function runKubernetesUpgradeCommand(invocation: WorkstationInvocation): Promise<number> {
   const { options } = invocation;
   assertSingleUpgradeTarget(options);
   const request = { to: options.to ?? null, rollback: options.rollback === true };
@@ -87,12 +85,7 @@ export function runKubernetesUpgradeCommand(invocation: OutOfClusterInvocation):
 }
 
 /** Implements `vedette restart` on Kubernetes: restarts one pod, or all pods in turn. */
-export function runKubernetesRestartCommand(invocation: OutOfClusterInvocation): Promise<number> {
-  if (invocation.options.allAtOnce === true)
-    throw createUnsupportedOnKubernetesError(
-      "restart --all-at-once",
-      "run `vedette down`, then `vedette up`",
-    );
+export function runKubernetesRestartCommand(invocation: WorkstationInvocation): Promise<number> {
   return runOperationInCli(
     invocation,
     createRemoteContext(invocation),
@@ -109,7 +102,7 @@ export function runKubernetesRestartCommand(invocation: OutOfClusterInvocation):
 }
 
 /** Implements `vedette down` on Kubernetes: stops all pods and keeps their persistent volumes. */
-export function runKubernetesDownCommand(invocation: OutOfClusterInvocation): Promise<number> {
+export function runKubernetesDownCommand(invocation: WorkstationInvocation): Promise<number> {
   if (invocation.options.force === true)
     throw createUnsupportedOnKubernetesError(
       "down --force",
@@ -124,7 +117,7 @@ export function runKubernetesDownCommand(invocation: OutOfClusterInvocation): Pr
 }
 
 /** Implements `vedette clean` on Kubernetes: deletes all of the cluster's objects. */
-export function runKubernetesCleanCommand(invocation: OutOfClusterInvocation): Promise<number> {
+export function runKubernetesCleanCommand(invocation: WorkstationInvocation): Promise<number> {
   const { name } = invocation.topology;
   return runOperationInCli(
     invocation,
@@ -140,7 +133,7 @@ export function runKubernetesCleanCommand(invocation: OutOfClusterInvocation): P
   );
 }
 
-function createRemoteContext({ io, topology }: OutOfClusterInvocation): KubectlContext {
+function createRemoteContext({ io, topology }: WorkstationInvocation): KubectlContext {
   return { topology, report: (line) => io.log(`  ${line} ...`) };
 }
 

@@ -9,15 +9,10 @@ import {
 } from "../../runtimes/kubernetes/pod-availability.ts";
 import { buildPodExecArgs, getSupervisorPodName } from "../../runtimes/kubernetes/supervisor-pod.ts";
 import type { Topology } from "../../config/topology.ts";
-import type { Invocation } from "../../terminal/command.ts";
+import type { WorkstationInvocation } from "../../terminal/command.ts";
 import type { Io } from "../../terminal/io.ts";
 import { findCommandName, type TransferTarget } from "../file-transfer/file-transfer.ts";
 import { runAsViewer } from "./viewer-client.ts";
-
-/** A command for a Kubernetes cluster that was started outside the cluster, with the cluster's topology. */
-export interface OutOfClusterInvocation extends Invocation {
-  topology: Topology;
-}
 
 /**
  * Creates the error for an option that is not supported on Kubernetes and would otherwise be silently
@@ -29,21 +24,29 @@ export function createUnsupportedOnKubernetesError(commandText: string, next: st
   });
 }
 
+interface PodCommandOptions {
+  /** A wrapper command to run it with. */
+  wrapper?: readonly string[] | undefined;
+  /**
+   * Rewrites each output line, so the output must be text. Not applied to stdout on a terminal, where the command
+   * prompts and draws.
+   */
+  rewriteLine?: ((line: string) => string) | undefined;
+  /** True for a read-only command that does not need the supervisor's state. */
+  isStateless?: boolean;
+}
+
 /**
  * Runs a command in the supervisor's pod, attached to this process's input and output, and returns its exit
  * code. For a user without `pods/exec`, read-only commands use the viewer port. If the supervisor is unavailable,
  * one-shot commands that need no state run in the role labeler's pod instead.
  *
- * @param wrapper a wrapper command to run it with
- * @param rewriteLine rewrites each output line, so the output must be text. Not applied to stdout on a
- *   terminal, where the command prompts and draws.
  * @throws {VedetteError} if no pod can run the command, with the reasons that Kubernetes reports
  */
 export async function runInSupervisorPod(
-  invocation: OutOfClusterInvocation,
+  invocation: WorkstationInvocation,
   argv: readonly string[],
-  wrapper: readonly string[] = [],
-  rewriteLine?: (line: string) => string,
+  { wrapper = [], rewriteLine, isStateless = false }: PodCommandOptions = {},
 ): Promise<number> {
   const { io, topology, options } = invocation;
   const terminal = io.terminal && io.interactive ? ["--tty"] : [];
@@ -62,7 +65,7 @@ export async function runInSupervisorPod(
   const command = findCommandName(argv);
   // A long-running command would not notice that the supervisor is back.
   const isLongRunning = [options.wait, options.watch, options.follow].some((option) => option !== undefined);
-  const canUseRoleLabeler = STATELESS_COMMANDS.has(command ?? "") && !isLongRunning;
+  const canUseRoleLabeler = isStateless && !isLongRunning;
   const outcome = await execInPod();
   if (outcome === KILLED_EXIT_CODE && !canUseRoleLabeler)
     throw new VedetteError("the command was killed: the supervisor's container exited or ran out of memory", {
@@ -116,7 +119,7 @@ function printPodProblems(io: Io, availability: PodAvailability | null): void {
 }
 
 /** Returns the supervisor's pod as the target of file transfers. The supervisor deletes leftover files. */
-export function createPodTransferTarget(invocation: OutOfClusterInvocation): TransferTarget {
+export function createPodTransferTarget(invocation: WorkstationInvocation): TransferTarget {
   const kubectl = new Kubectl(invocation.topology.kubernetes);
   const pod = getSupervisorPodName(invocation.topology);
   const execArgs = ["exec", "--stdin", pod, "--container", SUPERVISOR_COMPONENT, "--"];
@@ -127,11 +130,9 @@ export function createPodTransferTarget(invocation: OutOfClusterInvocation): Tra
     run: (activity, command, input) => kubectl.run(activity, [...execArgs, ...command], input),
     runToStream: (activity, command, output) =>
       kubectl.runToStream(activity, [...execArgs, ...command], output),
-    runVedette: (argv, wrapper, rewriteLine) => runInSupervisorPod(invocation, argv, wrapper, rewriteLine),
+    runVedette: (argv, wrapper, rewriteLine) =>
+      runInSupervisorPod(invocation, argv, { wrapper, rewriteLine }),
     formatDownloadCommand: (remotePath, name) =>
       ["kubectl", ...kubectl.globalArgs, "cp", `${pod}:${remotePath}`, name].join(" "),
   };
 }
-
-/** The read-only commands that do not need the supervisor's state. */
-const STATELESS_COMMANDS = new Set(["status", "health", "sentinel-status", "info", "logs", "connect-info"]);

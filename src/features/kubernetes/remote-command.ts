@@ -4,63 +4,32 @@ import { buildPodExecArgs, getSupervisorPodName } from "../../runtimes/kubernete
 import { createStopAbortSignal } from "../../terminal/io.ts";
 import { openInBrowser } from "../../terminal/open-in-browser.ts";
 import {
+  runInSupervisorPod,
   createExecError,
   createPodTransferTarget,
   createUnsupportedOnKubernetesError,
-  type OutOfClusterInvocation,
 } from "./pod-exec.ts";
 import { runWithExternalPassword, runWithFileTransfers } from "../file-transfer/file-transfer.ts";
-import {
-  runKubernetesCleanCommand,
-  runKubernetesDownCommand,
-  runKubernetesRestartCommand,
-  runKubernetesUpCommand,
-  runKubernetesUpgradeCommand,
-} from "./lifecycle-commands.ts";
 import { serveViewerConsole } from "./viewer-client.ts";
+import { type WorkstationHandler, type WorkstationInvocation } from "../../terminal/command.ts";
 
-/**
- * Runs a command for a Kubernetes cluster whose nodes are not reachable from this host. Commands that create
- * or delete Kubernetes objects run locally through kubectl. All others are forwarded to the supervisor's pod,
- * which can reach the nodes and has their passwords.
- *
- * @param argv the complete command line
- */
-export async function runKubernetesCommand(
-  invocation: OutOfClusterInvocation,
-  argv: readonly string[],
-): Promise<number> {
-  const podArgs = stripClusterOptions(argv);
-  switch (podArgs.find((word) => !word.startsWith("-"))) {
-    case "up":
-      return runKubernetesUpCommand(invocation);
-    case "down":
-      return runKubernetesDownCommand(invocation);
-    case "clean":
-      return runKubernetesCleanCommand(invocation);
-    case "restart":
-      return runKubernetesRestartCommand(invocation);
-    case "console":
-      return serveConsoleViaPortForward(invocation);
-    case "adopt":
-      return runWithExternalPassword(podArgs, createPodTransferTarget(invocation));
-    case "upgrade":
-      return runKubernetesUpgradeCommand(invocation);
-    default:
-      if (invocation.options.into !== undefined)
-        throw createUnsupportedOnKubernetesError(
-          "restore --into",
-          "download the backup, then pass the file to `vedette restore` for the other cluster",
-        );
-      return runWithFileTransfers(invocation, podArgs, createPodTransferTarget(invocation));
-  }
-}
+/** Runs a command in the supervisor's pod, and transfers the files that it names. */
+export const forwardToPod: WorkstationHandler = (invocation, argv) =>
+  runWithFileTransfers(invocation, argv, createPodTransferTarget(invocation));
+
+/** Runs a command that needs no state and no files, in the role labeler's pod if the supervisor is unavailable. */
+export const forwardToAnyPod: WorkstationHandler = (invocation, argv) =>
+  runInSupervisorPod(invocation, argv, { isStateless: true });
+
+/** Runs `vedette adopt` in the supervisor's pod, with the external master's password. */
+export const forwardAdoptToPod: WorkstationHandler = (invocation, argv) =>
+  runWithExternalPassword(argv, createPodTransferTarget(invocation));
 
 /**
  * Runs the console in the supervisor's pod until this command exits, and exposes it locally with
  * `kubectl port-forward`. A user without `pods/exec` gets a read-only console.
  */
-async function serveConsoleViaPortForward(invocation: OutOfClusterInvocation): Promise<number> {
+export async function serveConsoleViaPortForward(invocation: WorkstationInvocation): Promise<number> {
   const { io, topology, options } = invocation;
   const port = options.port ?? String(CONSOLE_PORT);
   if (port === "0")
@@ -137,17 +106,3 @@ const EXIT_ON_STDIN_CLOSE = [
   'exec 3<&0; "$@" & page=$!; { cat <&3 >/dev/null; kill "$page"; } & wait "$page"',
   "vedette",
 ];
-
-/**
- * Removes `--file` and `--runtime` from a command line. They are not needed in the pod, which has only one
- * cluster.
- */
-function stripClusterOptions(argv: readonly string[]): string[] {
-  const clusterFlags = new Set(["-f", "--file", "--runtime"]);
-  return argv.filter(
-    (word, index) =>
-      !clusterFlags.has(word) &&
-      !clusterFlags.has(argv[index - 1] ?? "") &&
-      !/^--(?:file|runtime)=/.test(word),
-  );
-}

@@ -18,13 +18,11 @@ import {
   viewerMessageSchema,
   type ViewerRequest,
 } from "../../runtimes/kubernetes/viewer-protocol.ts";
-import type { Invocation } from "../../terminal/command.ts";
+import type { WorkstationInvocation } from "../../terminal/command.ts";
 import { createProcessIo, createStopAbortSignal, type Io } from "../../terminal/io.ts";
 import { openInBrowser } from "../../terminal/open-in-browser.ts";
 
 /** Runs commands for users without `pods/exec`, through `kubectl port-forward` to the supervisor's viewer port. */
-
-type ViewerInvocation = Invocation & { topology: Topology };
 
 /** Matches the link of a read-only console in the pod, with its port and path. */
 const SHARE_LINK = /^http:\/\/127\.0\.0\.1:(\d+)(\/share\/[\w-]+)$/;
@@ -38,7 +36,7 @@ const RESPONSE_TIMEOUT_MS = 30_000;
  * @throws {VedetteError} if viewers may not run the command, or the supervisor is unavailable
  */
 export async function runAsViewer(
-  { io, topology, args, options }: ViewerInvocation,
+  { io, topology, args, options }: WorkstationInvocation,
   commandName: string | undefined,
 ): Promise<number> {
   const command = toViewerCommand(commandName);
@@ -58,7 +56,7 @@ export async function runAsViewer(
  * @throws {VedetteError} if the port is in use, or the supervisor is unavailable
  */
 export async function serveViewerConsole(
-  { io, topology, options }: ViewerInvocation,
+  { io, topology, options }: WorkstationInvocation,
   localPort: string,
 ): Promise<number> {
   if (options.newPassword === true) throw createNotAllowedError("console --new-password");

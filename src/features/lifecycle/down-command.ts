@@ -1,5 +1,4 @@
 import { existsSync } from "node:fs";
-import { UsageError } from "../../base/errors.ts";
 import { downOperation, cleanOperation } from "./down.ts";
 import { runOperationInCli } from "../../terminal/run-operation.ts";
 import type { Invocation } from "../../terminal/command.ts";
@@ -24,14 +23,7 @@ export async function runDownCommand(invocation: Invocation): Promise<number> {
 export async function runCleanCommand(invocation: Invocation): Promise<number> {
   const { io, options } = invocation;
   const ctx = openPasswordOptionalContext(io, options);
-  const { name, backup, localHost } = ctx.topology;
-  if (localHost !== null)
-    throw new UsageError(
-      `deleting cluster ${name}: this needs root on every host, and hosts have no SSH keys for each other`,
-      {
-        next: "run `vedette clean` from a workstation",
-      },
-    );
+  const { name, backup } = ctx.topology;
   const backupNotice = existsSync(backup.dir) ? `Backups in ${backup.dir} are kept.\n` : "";
   const request = { wasStarted: ctx.runtime.stateDirectory.wasStarted() };
   return runOperationInCli(invocation, ctx, cleanOperation, request, {

@@ -3,12 +3,7 @@ import { restartOperation, type RestartResult, type RestartRequest } from "./res
 import type { RestartPlan } from "./plan-restart.ts";
 import { runOperationInCli } from "../../terminal/run-operation.ts";
 import type { Invocation } from "../../terminal/command.ts";
-import {
-  loadTopologyFromOptions,
-  openContext,
-  openContextForPlan,
-  withGeneratedSecrets,
-} from "../../terminal/open-context.ts";
+import { openContext, openContextForPlan, withGeneratedSecrets } from "../../terminal/open-context.ts";
 import { parseWaitOption } from "../../terminal/options.ts";
 import { createInterruptAbortSignal, printJson } from "../../terminal/io.ts";
 import { drainLocalHost, prepareRollingReboot, waitForLocalHostRejoin } from "./reboot-phases.ts";
@@ -17,7 +12,7 @@ import { drainLocalHost, prepareRollingReboot, waitForLocalHostRejoin } from "./
 export async function runRestartCommand(invocation: Invocation): Promise<number> {
   const { io, options } = invocation;
   if (options.rebootPhase !== undefined) return runRebootPhase(invocation);
-  if (options.reboot === true) assertRebootPossible(invocation);
+  if (options.reboot === true) throw new UsageError("--reboot applies only to a cluster with `hosts`");
   const request = parseRestartRequest(invocation);
   const ctx = await openContextForPlan(io, options);
   return runOperationInCli(invocation, ctx, withGeneratedSecrets(invocation, restartOperation), request, {
@@ -30,23 +25,6 @@ export async function runRestartCommand(invocation: Invocation): Promise<number>
         describeInterruptHandling(plan),
       ),
   });
-}
-
-/** Throws a `UsageError` unless this is the workstation of a cluster on plain hosts, which runs `--reboot` itself. */
-function assertRebootPossible({ args, options }: Invocation): void {
-  if (args.length > 0 || options.allAtOnce === true || options.wait !== undefined)
-    throw new UsageError(
-      "--reboot reboots every host in turn and cannot be combined with a node, --all-at-once or --wait",
-      {
-        next: "to reboot one host, run `sudo reboot` on it; a master switches over first",
-      },
-    );
-  const { hosts, localHost } = loadTopologyFromOptions(options).topology;
-  if (hosts.length === 0) throw new UsageError("--reboot applies only to a cluster with `hosts`");
-  if (localHost !== null)
-    throw new UsageError("--reboot needs SSH access to every host, which a host does not have", {
-      next: "run the command on a workstation",
-    });
 }
 
 /** Runs one phase of a rolling reboot on this host, for the workstation that coordinates it. */

@@ -21,15 +21,11 @@ import {
   getEnvWithBinariesPath,
 } from "../../runtimes/control-plane/processes/binaries.ts";
 import { resolvePackageFile } from "../../runtimes/control-plane/package-files.ts";
-import { loadUntrustedTopology } from "../../config/load-topology.ts";
-import { MustRunAsClusterOwnerError } from "../../config/file-ownership.ts";
 import type { Topology } from "../../config/topology.ts";
 import type { Invocation } from "../../terminal/command.ts";
 import type { Io } from "../../terminal/io.ts";
-import { parseRuntimeKind } from "../../terminal/open-runtime.ts";
-import { loadTopologyFromOptions } from "../../terminal/open-context.ts";
 import { runOperationInCli } from "../../terminal/run-operation.ts";
-import type { CliOptions } from "../../terminal/options.ts";
+import { loadTopologyKeepingRoot } from "../../terminal/select-topology.ts";
 
 /**
  * Implements `vedette service install`: writes and enables a systemd unit that starts the cluster at boot.
@@ -37,8 +33,7 @@ import type { CliOptions } from "../../terminal/options.ts";
  * directory.
  */
 export async function runServiceInstallCommand({ io, options }: Invocation): Promise<number> {
-  const { topology, owner } = openForService(options);
-  assertNotOnHosts(topology, "install", "run `vedette up`, which installs them on every host");
+  const { topology, owner } = loadTopologyKeepingRoot(options);
   const user = options.user === true;
   const unit = getSystemdUnitName(topology);
   const text = renderSystemdUnit(topology, {
@@ -68,12 +63,7 @@ export async function runServiceInstallCommand({ io, options }: Invocation): Pro
 
 /** Implements `vedette service uninstall`: disables and deletes the cluster's system unit or user unit. */
 export async function runServiceUninstallCommand(invocation: Invocation): Promise<number> {
-  const { topology } = openForService(invocation.options);
-  assertNotOnHosts(
-    topology,
-    "uninstall",
-    "run `vedette down` to keep the cluster from starting at boot, or `vedette clean` to delete it",
-  );
+  const { topology } = loadTopologyKeepingRoot(invocation.options);
   const locations = [
     { directory: SYSTEM_UNIT_DIR, user: false },
     { directory: getUserUnitDir(), user: true },
@@ -95,29 +85,6 @@ export async function runServiceUninstallCommand(invocation: Invocation): Promis
         ? noUnitText
         : `deleted ${deleted.join(" and ")}\nNo process was stopped and no data was deleted. To stop the cluster, run \`vedette down\`.${sudoNote}`,
   });
-}
-
-function assertNotOnHosts({ hosts, name }: Topology, action: string, next: string): void {
-  if (hosts.length > 0)
-    throw new UsageError(
-      `\`vedette service ${action}\` does not apply with hosts: cluster ${name} always runs in systemd units`,
-      { next },
-    );
-}
-
-/**
- * Opens the topology, and returns its owner if root opened another user's cluster. Changing a system unit needs root and executes
- * nothing that the topology names, so these commands keep their privileges. The unit runs as that owner.
- */
-function openForService(options: CliOptions): { topology: Topology; owner?: number } {
-  try {
-    return { topology: loadTopologyFromOptions(options).topology };
-  } catch (error) {
-    if (!(error instanceof MustRunAsClusterOwnerError) || options.user === true) throw error;
-    const runtime = options.runtime === undefined ? undefined : parseRuntimeKind(options.runtime);
-    const { topology } = loadUntrustedTopology(options.file ?? null, process.cwd(), runtime);
-    return { topology, owner: error.uid };
-  }
 }
 
 /**

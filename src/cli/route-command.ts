@@ -1,0 +1,121 @@
+import { UsageError } from "../base/errors.ts";
+import type { RuntimeKind, Topology } from "../config/topology.ts";
+import type {
+  CliCommandSpec,
+  CommandRefusal,
+  CommandRoute,
+  Invocation,
+  RemoteRuntimeKind,
+  WorkstationHandler,
+} from "../terminal/command.ts";
+import type { CliOptions } from "../terminal/options.ts";
+
+/** The route of each runtime in the command table, or null if its commands always run where they are started. */
+const ROUTE_NAMES: Record<RuntimeKind, RemoteRuntimeKind | null> = {
+  local: null,
+  docker: null,
+  hosts: "hosts",
+  kubernetes: "kubernetes",
+};
+
+/**
+ * Runs a command where its entry in the command table says, and returns its exit code. Loads only the handler that
+ * runs, and reads the configuration only if the route depends on it.
+ *
+ * @param argv the complete command line
+ * @throws {UsageError} if the command is refused here
+ * @throws {MustRunAsClusterOwnerError} before a handler is loaded, if root selects another user's cluster
+ */
+export async function runRoutedCommand(
+  spec: CliCommandSpec,
+  invocation: Invocation,
+  argv: readonly string[],
+): Promise<number> {
+  const { options } = invocation;
+  const routes = {
+    hosts: selectRoute(spec, options, "hosts"),
+    kubernetes: selectRoute(spec, options, "kubernetes"),
+  };
+  await assertAllowedInPod(routes.kubernetes);
+  const runHere = async () => (await spec.load())(invocation);
+  const isSameEverywhere = Object.values(routes).every(({ kind }) => kind === "workstation");
+  if (isSameEverywhere && routes.hosts.refusalInCluster === undefined) return runHere();
+
+  const { isRemoteCluster, loadTopologyKeepingRoot, preloadTopology } =
+    await import("../terminal/select-topology.ts");
+  const topology = spec.runs.keepsRoot ? loadTopologyKeepingRoot(options).topology : preloadTopology(options);
+  const routeName = ROUTE_NAMES[topology.runtime];
+  if (routeName === null) return runHere();
+  const route = routes[routeName];
+  if (!isRemoteCluster(topology)) {
+    if (route.refusalInCluster !== undefined) throw createRefusalError(route, route.refusalInCluster);
+    return runHere();
+  }
+  switch (route.kind) {
+    case "workstation":
+      return runHere();
+    case "refused":
+      throw createRefusalError(route, route.refusal);
+    case "cluster":
+    case "remote-control":
+      return runFromWorkstation(await route.load(), invocation, topology, argv);
+  }
+}
+
+/** A route, and the words of the command line that have selected it, such as `restart --reboot`. */
+type SelectedRoute = CommandRoute & { commandText: string };
+
+function selectRoute(
+  { usage, runs }: CliCommandSpec,
+  options: CliOptions,
+  runtime: RemoteRuntimeKind,
+): SelectedRoute {
+  const name = usage.replace(/ [<[].*/, "");
+  for (const [option, { [runtime]: route }] of Object.entries(runs.withOption ?? {}))
+    if (route !== undefined && option in options)
+      return { ...route, commandText: `${name} ${formatOptionFlag(option)}` };
+  return { ...runs[runtime], commandText: name };
+}
+
+/** Returns the flag of a property of `CliOptions`, such as `--all-at-once` for `allAtOnce`. */
+export function formatOptionFlag(option: string): string {
+  return `--${option.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)}`;
+}
+
+/** Applies a pod's refusal without reading the configuration, which `init` must not need. */
+async function assertAllowedInPod(route: SelectedRoute): Promise<void> {
+  if (route.refusalInCluster === undefined) return;
+  const { isInSupervisorPod } = await import("../config/load-topology.ts");
+  if (isInSupervisorPod()) throw createRefusalError(route, route.refusalInCluster);
+}
+
+function createRefusalError({ commandText }: SelectedRoute, { reason, next }: CommandRefusal): UsageError {
+  return new UsageError(`\`vedette ${commandText}\` ${reason}; nothing was changed`, { next });
+}
+
+async function runFromWorkstation(
+  run: WorkstationHandler,
+  invocation: Invocation,
+  topology: Topology,
+  localArgv: readonly string[],
+): Promise<number> {
+  const { addUtcOffsets } = await import("../terminal/time-options.ts");
+  const { argv, changed } = addUtcOffsets(localArgv, invocation.options);
+  // The user may have copied the time from the output of a command that ran in another time zone.
+  if (changed.toTime !== undefined)
+    invocation.io.log(
+      `note: --to-time is in your time zone (${changed.toTime}), but \`history\`, \`logs\` and \`lost-writes\` print times in the time zone of the pod or host`,
+    );
+  // A read-only user's request is built from the options, not from the command line.
+  const options = { ...invocation.options, ...changed };
+  return run({ ...invocation, options, topology }, stripClusterOptions(argv));
+}
+
+/** Removes `--file` and `--runtime` from a command line, because a pod or a host's launcher selects the cluster. */
+function stripClusterOptions(argv: readonly string[]): string[] {
+  const end = argv.includes("--") ? argv.indexOf("--") : argv.length;
+  const takesValue = (word = "") => ["-f", "--file", "--runtime"].includes(word);
+  const isClusterOption = (word: string, index: number) =>
+    takesValue(word) || takesValue(argv[index - 1]) || /^(?:--file=|--runtime=|-f.)/.test(word);
+  return argv.filter((word, index) => index >= end || !isClusterOption(word, index));
+}
