@@ -30,7 +30,7 @@ runtime: local
 # The port on which each host's agent accepts requests from the other hosts. The default is redis.port + 10000.
 # agentPort: 16379
 # The directory that contains redis-server and redis-cli, for the local runtime. By default, they are looked
-# up on PATH. `vedette upgrade --to` sets this key.
+# up on PATH. `vedette upgrade --target` sets this key.
 # binaries: /opt/redis-8/bin
 
 # Set to true on a production cluster. Failure drills then require you to type the cluster name to confirm.

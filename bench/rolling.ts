@@ -115,7 +115,7 @@ async function measureUpgrades(bench: BenchContext, cluster: ManagedCluster): Pr
   const [installed, next] = [dirname(requireBinary("redis-server", process.env)), join(cluster.dir, "next")];
   installFakeNextVersion(next);
   return repeatRuns(bench, (run) =>
-    measureUnderLoad(bench, cluster, ["upgrade", "--to", run % 2 === 0 ? next : installed]),
+    measureUnderLoad(bench, cluster, ["upgrade", "--target", run % 2 === 0 ? next : installed]),
   );
 }
 

@@ -69,7 +69,9 @@ async function findInvalidCommands(code: MarkdownPage["code"]): Promise<string[]
     "vedette",
     code.filter((snippet) => !isUsage(snippet)),
   );
-  return omitNulls(await Promise.all(calls.filter((args) => args.length > 0).map(checkVedetteArgs)));
+  return omitNulls(
+    await Promise.all(calls.filter(([first = "COMMAND"]) => first !== "COMMAND").map(checkVedetteArgs)),
+  );
 }
 
 /**

@@ -1,8 +1,8 @@
 import { DRY_RUN_OPTION, JSON_OPTION, defineCommandGroup } from "../terminal/command.ts";
 import { BACKUP_ROUTES, IN_CLUSTER_WITH_BACKUPS, RESTORE_ROUTES } from "./command-routes.ts";
 
-const TO_OPTION = [
-  "--to <location>",
+const STORE_OPTION = [
+  "--store <location>",
   "use this backup location instead of the one in vedette.yaml: a directory or s3://bucket/folder",
 ] as const;
 const IDENTITY_OPTION = [
@@ -19,7 +19,7 @@ export const BACKUP_COMMANDS = defineCommandGroup("Data", [
     common: true,
     options: [
       ["--from <node>", "back up this node"],
-      TO_OPTION,
+      STORE_OPTION,
       FULL_OPTION,
       ["--scheduled", "run the scheduled backup now, in the supervisor and with its credentials"],
       ["--cron", "only print crontab lines and systemd units for scheduling backups"],
@@ -35,7 +35,7 @@ export const BACKUP_COMMANDS = defineCommandGroup("Data", [
     summary: "list backups with their size, age and verification status",
     options: [
       ["--skip-hidden", "do not search a versioned bucket for backups behind delete markers"],
-      TO_OPTION,
+      STORE_OPTION,
       JSON_OPTION,
     ],
     runs: IN_CLUSTER_WITH_BACKUPS,
@@ -44,7 +44,7 @@ export const BACKUP_COMMANDS = defineCommandGroup("Data", [
   {
     usage: "backup archive",
     summary: "archive new AOF data now (the supervisor does this continuously)",
-    options: [TO_OPTION, JSON_OPTION],
+    options: [STORE_OPTION, JSON_OPTION],
     runs: IN_CLUSTER_WITH_BACKUPS,
     load: async () => (await import("../features/backup/backup-archive-command.ts")).runBackupArchiveCommand,
   },
@@ -52,7 +52,7 @@ export const BACKUP_COMMANDS = defineCommandGroup("Data", [
     usage: "backup show <id>",
     summary: "show the source and contents of a backup (`latest`: the newest verified one)",
     argument: "backup ID, or `latest`",
-    options: [TO_OPTION, JSON_OPTION],
+    options: [STORE_OPTION, JSON_OPTION],
     runs: IN_CLUSTER_WITH_BACKUPS,
     load: async () => (await import("../features/backup/backup-catalog-commands.ts")).runBackupShowCommand,
   },
@@ -60,14 +60,14 @@ export const BACKUP_COMMANDS = defineCommandGroup("Data", [
     usage: "backup verify [ids...]",
     summary: "load backups into a temporary server and compare them with their source",
     argument: "backup IDs, or `latest`; required unless --all is given",
-    options: [["--all", "verify all backups"], FULL_OPTION, IDENTITY_OPTION, TO_OPTION, JSON_OPTION],
+    options: [["--all", "verify all backups"], FULL_OPTION, IDENTITY_OPTION, STORE_OPTION, JSON_OPTION],
     runs: IN_CLUSTER_WITH_BACKUPS,
     load: async () => (await import("../features/backup/backup-command.ts")).runBackupVerifyCommand,
   },
   {
     usage: "backup prune",
     summary: "show which backups can be deleted, and why the others are kept",
-    options: [["--apply", "delete the backups that are not kept"], TO_OPTION, JSON_OPTION],
+    options: [["--apply", "delete the backups that are not kept"], STORE_OPTION, JSON_OPTION],
     runs: IN_CLUSTER_WITH_BACKUPS,
     load: async () => (await import("../features/backup/backup-catalog-commands.ts")).runBackupPruneCommand,
   },
@@ -75,7 +75,7 @@ export const BACKUP_COMMANDS = defineCommandGroup("Data", [
     usage: "backup delete <ids...>",
     summary: "delete backups, except the last verified one",
     argument: "IDs of the backups to delete",
-    options: [["--force", "allow deleting the last verified backup"], TO_OPTION, JSON_OPTION],
+    options: [["--force", "allow deleting the last verified backup"], STORE_OPTION, JSON_OPTION],
     runs: IN_CLUSTER_WITH_BACKUPS,
     load: async () => (await import("../features/backup/backup-catalog-commands.ts")).runBackupDeleteCommand,
   },
@@ -83,7 +83,7 @@ export const BACKUP_COMMANDS = defineCommandGroup("Data", [
     usage: "backup release <ids...>",
     summary: "allow pruning of backups that were pinned after a large drop in key count",
     argument: "IDs of the pinned backups",
-    options: [TO_OPTION, JSON_OPTION],
+    options: [STORE_OPTION, JSON_OPTION],
     runs: IN_CLUSTER_WITH_BACKUPS,
     load: async () => (await import("../features/backup/backup-catalog-commands.ts")).runBackupReleaseCommand,
   },
@@ -91,7 +91,7 @@ export const BACKUP_COMMANDS = defineCommandGroup("Data", [
     usage: "backup import <name>",
     summary: "import the backups of a lost cluster (use the name that `backup list` shows)",
     argument: "name of the other cluster's backups in `backup list`",
-    options: [TO_OPTION, JSON_OPTION],
+    options: [STORE_OPTION, JSON_OPTION],
     runs: IN_CLUSTER_WITH_BACKUPS,
     load: async () => (await import("../features/backup/backup-catalog-commands.ts")).runBackupImportCommand,
   },
@@ -111,7 +111,7 @@ export const BACKUP_COMMANDS = defineCommandGroup("Data", [
         "--node <node>",
         "load the data on this node and make it the master; with --rollback, load this node's copy",
       ],
-      ["--parallel <n>", "number of replicas that resync at the same time (default: all)"],
+      ["--parallel <count>", "number of replicas that resync at the same time (default: all)"],
       ["--keep-expired", "also restore keys that have expired since the backup, without their TTL"],
       [
         "--force",
@@ -120,7 +120,7 @@ export const BACKUP_COMMANDS = defineCommandGroup("Data", [
       ["--ignore-capacity", "restore even if the estimated memory or disk space is not available"],
       ["--into <file>", "restore into the cluster that this configuration file defines"],
       ["--inspect", "open redis-cli on a temporary server with the backup; no cluster is changed"],
-      TO_OPTION,
+      STORE_OPTION,
       IDENTITY_OPTION,
       DRY_RUN_OPTION,
       JSON_OPTION,

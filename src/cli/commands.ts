@@ -32,7 +32,7 @@ const LIFECYCLE_COMMANDS = defineCommandGroup("Lifecycle", [
     common: true,
     options: [
       ["--force-master <node>", "start with this node as master, ignoring the recorded state"],
-      ["--accept <risk>", "`eviction`: apply a maxmemory or eviction policy that evicts existing keys"],
+      ["--accept <risks>", "`eviction`: apply a maxmemory or eviction policy that evicts existing keys"],
       ["--no-supervisor", "do not start the supervisor"],
       [
         "--commit",
@@ -80,11 +80,11 @@ const LIFECYCLE_COMMANDS = defineCommandGroup("Lifecycle", [
     summary: "upgrade the nodes to the installed Redis version, one at a time",
     options: [
       [
-        "--to <target>",
+        "--target <version>",
         "a directory with redis-server, an image, or an image version; it is saved in vedette.yaml",
       ],
       ["--rollback", "return to the version from before the last upgrade"],
-      ["--accept <names>", "continue despite these risks from the preflight report (comma-separated)"],
+      ["--accept <risks>", "continue despite these risks from the preflight report (comma-separated)"],
       DRY_RUN_OPTION,
       JSON_OPTION,
     ],
@@ -96,7 +96,7 @@ const LIFECYCLE_COMMANDS = defineCommandGroup("Lifecycle", [
     summary: "start one node",
     argument: "node or Sentinel to start",
     options: [
-      ["--force-master", "start the node as master, even if the Sentinels disagree"],
+      ["--as-master", "force the node to start as master, even if the Sentinels disagree"],
       DRY_RUN_OPTION,
       JSON_OPTION,
     ],
@@ -191,7 +191,7 @@ const LIFECYCLE_COMMANDS = defineCommandGroup("Lifecycle", [
       ["--replicas <addresses>", "the server's replicas (HOST:PORT,...); required if it has any"],
       ["--rollback", "undo the last step: make the server master again, or detach from it"],
       ["--commit", "complete the migration after the server has been permanently stopped"],
-      ["--accept <names>", "continue despite these risks, which a refusal has named (comma-separated)"],
+      ["--accept <risks>", "continue despite these risks, which a refusal has named (comma-separated)"],
       DRY_RUN_OPTION,
       JSON_OPTION,
     ],
@@ -210,8 +210,8 @@ const LIFECYCLE_COMMANDS = defineCommandGroup("Lifecycle", [
     summary: "install a systemd unit that starts the cluster at boot (without root: print it)",
     options: [
       ["--print", "print the unit without installing it"],
-      ["--user", "install a systemd user unit"],
-      ["-o, --out <dir>", "only write the unit to this directory (for images and packages)"],
+      ["--user-unit", "install a systemd user unit"],
+      ["-o, --out <path>", "only write the unit to this directory (for images and packages)"],
     ],
     runs: SERVICE_INSTALL_ROUTES,
     load: async () => (await import("../features/lifecycle/service-command.ts")).runServiceInstallCommand,
@@ -285,7 +285,7 @@ const CONFIGURATION_COMMANDS = defineCommandGroup("Configuration", [
     usage: "init",
     summary: "write a commented vedette.yaml",
     options: [
-      ["-o, --out <file>", "output file (default vedette.yaml)"],
+      ["-o, --out <path>", "output file (default vedette.yaml)"],
       [
         "--security <mode>",
         "on: generate users, passwords and TLS certificates; off (default): for local access only",
@@ -305,7 +305,7 @@ const CONFIGURATION_COMMANDS = defineCommandGroup("Configuration", [
   {
     usage: "render",
     summary: "write the generated configuration files to config/ for review",
-    options: [["-o, --out <dir>", "output directory (default config)"], DRY_RUN_OPTION],
+    options: [["-o, --out <path>", "output directory (default config)"], DRY_RUN_OPTION],
     runs: RENDER_ROUTES,
     load: async () => (await import("./render-command.ts")).runRenderCommand,
   },

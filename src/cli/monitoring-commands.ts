@@ -116,7 +116,7 @@ export const MONITORING_COMMANDS = defineCommandGroup("Monitoring", [
     usage: "report [month]",
     summary: "show a monthly report: availability, failovers, drills, backups",
     argument: "month in the format YYYY-MM (default: the current month)",
-    options: [["-o, --output <file>", "write the report as a printable HTML page"], JSON_OPTION],
+    options: [["-o, --out <path>", "write the report as a printable HTML page"], JSON_OPTION],
     runs: IN_CLUSTER,
     load: async () => (await import("../features/history/report-command.ts")).runReportCommand,
   },
@@ -124,10 +124,10 @@ export const MONITORING_COMMANDS = defineCommandGroup("Monitoring", [
     usage: "support-bundle",
     summary: "collect diagnostics into one archive for support, without secrets or data",
     options: [
-      ["-o, --output <file>", "output file (default vedette-support-CLUSTER-TIME.tar.gz)"],
+      ["-o, --out <path>", "output file (default vedette-support-CLUSTER-TIME.tar.gz)"],
       [
-        "--since <duration>",
-        "include logs and history from this period, such as 90m, 12h or 2d (default: the end of each log)",
+        "--since <time>",
+        "include logs and history since a duration ago (12h) or a time (default: the end of each log)",
       ],
       JSON_OPTION,
     ],

@@ -18,16 +18,16 @@ export async function runRotatePasswordCommand(invocation: Invocation): Promise<
     throw new UsageError("rotate password does not accept --commit or --force", {
       next: "to complete a rotation, run vedette rotate --commit",
     });
-  if (options.fromSecret === true && (options.user !== undefined || options.from !== undefined))
-    throw new UsageError("rotate password --from-secret does not accept --user or --from", {
+  if (options.fromSecret === true && (options.user !== undefined || options.fromFile !== undefined))
+    throw new UsageError("rotate password --from-secret does not accept --user or --from-file", {
       next: "omit them; the command rotates every password that has changed in the Secret",
     });
   const reopen = () => openContext(io, options);
   const ctx = reopen();
   const request = {
     fromSecret: options.fromSecret === true,
-    users: typeof options.user === "string" ? options.user.split(",") : [],
-    passwordFile: options.from === undefined ? null : resolve(options.from),
+    users: options.user?.split(",") ?? [],
+    passwordFile: options.fromFile === undefined ? null : resolve(options.fromFile),
     reloadContext: reopen,
   };
   return runOperationInCli(invocation, ctx, rotatePasswordOperation, request, {

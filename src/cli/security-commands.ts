@@ -32,8 +32,8 @@ export const SECURITY_COMMANDS = defineCommandGroup("Security", [
     usage: "rotate password",
     summary: "rotate the passwords of Vedette's users; the application user also needs `rotate --commit`",
     options: [
-      ["--user <names>", "users whose passwords to rotate (comma-separated)"],
-      ["--from <file>", "read the new application password from this file instead of generating one"],
+      ["--user <name>", "user whose password to rotate; separate several with commas"],
+      ["--from-file <file>", "read the new application password from this file instead of generating one"],
       ["--from-secret", "on Kubernetes, switch to the passwords that another tool has put into the Secret"],
       DRY_RUN_OPTION,
       JSON_OPTION,

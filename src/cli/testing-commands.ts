@@ -28,10 +28,7 @@ export const TESTING_COMMANDS = defineCommandGroup("Testing", [
       ["--through <route>", "how clients find the master: sentinels (default) or proxy"],
       ["--sandbox", "run on a temporary copy of the cluster, on free ports"],
       ["--report <file>", "write a report as a single HTML file"],
-      [
-        "--json <file>",
-        "write all results as JSON; use - for standard output (see docs/reference/json-output.md)",
-      ],
+      JSON_OPTION,
     ],
     runs: DRILL_ROUTES,
     load: async () => (await import("../features/drills/drill-command.ts")).runDrillCommand,
@@ -40,8 +37,8 @@ export const TESTING_COMMANDS = defineCommandGroup("Testing", [
     usage: "benchmark",
     summary: "run redis-benchmark on the master, and delete its test keys afterwards",
     options: [
-      ["--replicas", "measure reads on the replicas too"],
-      ["-n, --requests <count>", "requests per test (default 100000)"],
+      ["--read-replicas", "measure reads on the replicas too"],
+      ["--requests <count>", "requests per test (default 100000)"],
       ["-c, --clients <count>", "number of connections (default 50)"],
       ["-d, --data-size <bytes>", "value size (default 64)"],
       ["-P, --pipeline <count>", "commands per round trip (default 1)"],

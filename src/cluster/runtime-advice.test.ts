@@ -15,7 +15,7 @@ const FIND_CAUSE = `kubectl describe ${PODS} to see why a pod is not ready, or v
 it.each([
   ["vedette up", FIND_CAUSE],
   ["vedette up; the node continues starting", `${FIND_CAUSE}; the node continues starting`],
-  ["run vedette up --force-master NODE, where", "run vedette start NODE --force-master, where"],
+  ["run vedette up --force-master NODE, where", "run vedette start NODE --as-master, where"],
   ["then vedette restart --all-at-once", `then kubectl delete ${PODS}`],
 ])("rewrites `%s` for every cluster on Kubernetes, and for no other", (action, expected) => {
   const adapted = [LOCAL, KUBERNETES, HELM].map((topology) => adaptAdvice(topology, { action }).action);
@@ -39,7 +39,7 @@ it.each([
     "set sentinel.replicas to 3 in the Helm values, then run helm upgrade shop CHART",
   ],
   [
-    "vedette upgrade --to 7.4.6, or a later patch release",
+    "vedette upgrade --target 7.4.6, or a later patch release",
     "helm upgrade shop CHART with the value image.tag: 7.4.6, or a later patch release",
   ],
   ["run vedette upgrade to move all nodes", "run helm upgrade shop CHART to move all nodes"],

@@ -38,9 +38,9 @@ function listKubernetesReplacements(topology: Topology): Replacement[] {
   return [
     [
       /vedette down, then vedette up --force-master NODE/g,
-      "vedette stop NODE, then vedette start NODE --force-master",
+      "vedette stop NODE, then vedette start NODE --as-master",
     ],
-    [/vedette up --force-master ([\w-]+)/g, "vedette start $1 --force-master"],
+    [/vedette up --force-master ([\w-]+)/g, "vedette start $1 --as-master"],
     [/vedette restart --all-at-once/g, `kubectl delete ${pods}${dataLossWarning}`],
     // Without a preceding change, `vedette up` stands for "start what is not running".
     [
@@ -67,7 +67,7 @@ function listHelmReplacements(release: string, action: string): Replacement[] {
   return [
     ...CHART_VALUES,
     [/(?<![\w./-])vedette\.yaml/g, hasOwnValue ? "the Helm values" : "the Helm value config"],
-    [/vedette upgrade --to ([\w.]+)/g, `${upgrade} with the value image.tag: $1`],
+    [/vedette upgrade --target ([\w.]+)/g, `${upgrade} with the value image.tag: $1`],
     [/vedette up(?:grade)?\b(?! --)/g, upgrade],
   ];
 }

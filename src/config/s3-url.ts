@@ -16,7 +16,7 @@ export interface S3Settings {
   pathStyle: boolean;
 }
 
-/** Formats a bucket and prefix as an `s3://` URL, for display and for `--to`. */
+/** Formats a bucket and prefix as an `s3://` URL, for display and for `--store`. */
 export function formatS3Url({ bucket, prefix }: Pick<S3Settings, "bucket" | "prefix">): string {
   return `s3://${bucket}${prefix === "" ? "" : `/${prefix}`}`;
 }

@@ -276,7 +276,7 @@ export function requireMajorityMasterNode(ctx: Context, snapshot: Snapshot, acti
 }
 
 /**
- * Refuses `--force-master` where it would create a second master. The option is only for a cluster without a
+ * Refuses to force a master where that would create a second one. Forcing is only for a cluster without a
  * live master.
  * @throws {VedetteError} if a master exists or the node is a Sentinel
  */
@@ -296,6 +296,6 @@ export async function assertForceMasterAllowed(ctx: Context, forcedNode: NodeId)
   if (master === undefined || !isWritableMaster(master)) return;
   throw new VedetteError(
     `${activity}: ${master.node} is already running as master; forcing another master would lose its recent writes`,
-    { next: "omit --force-master; to change the master, run `vedette switchover --to NODE`" },
+    { next: "to change the master without losing writes, run `vedette switchover --to NODE`" },
   );
 }

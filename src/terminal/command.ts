@@ -1,4 +1,5 @@
 import type { Topology } from "../config/topology.ts";
+import type { Flag } from "./flags.ts";
 import type { Io } from "./io.ts";
 import type { CliOptions } from "./options.ts";
 
@@ -88,10 +89,10 @@ export interface CliCommandSpec {
   argument?: string;
   /** True for the few common commands that `--help` lists without `--all`. */
   common?: true;
-  /** The command's options, as `[flags, description]` pairs. */
-  options?: readonly (readonly [flags: string, description: string])[];
+  /** The command's options, as `[flag, description]` pairs. */
+  options?: readonly (readonly [flag: Flag, description: string])[];
   /** Flags that only Vedette's own processes pass. They are omitted from the help and from shell completion. */
-  hiddenFlags?: readonly string[];
+  hiddenFlags?: readonly Flag[];
   runs: CommandRouting;
   /**
    * Imports the handler. Handlers load lazily, so that `--version` and other commands do not load modules
@@ -112,5 +113,5 @@ export function defineCommandGroup(
 export const JSON_OPTION = ["--json", "print JSON (see docs/reference/json-output.md)"] as const;
 export const DRY_RUN_OPTION = ["--dry-run", "show the steps without changing anything"] as const;
 
-/** The hidden flags that the console passes to an operation. See `CliOptions`. */
+/** The hidden flags that the console passes to an operation. See `FLAGS`. */
 export const CONSOLE_JOB_FLAGS = ["--confirmed <impacts>", "--progress"] as const;

@@ -23,7 +23,7 @@ export function loadTopologyKeepingRoot(options: CliOptions): { topology: Topolo
   try {
     return { topology: loadTopologyFromOptions(options).topology };
   } catch (error) {
-    if (!(error instanceof MustRunAsClusterOwnerError) || options.user === true) throw error;
+    if (!(error instanceof MustRunAsClusterOwnerError) || options.userUnit === true) throw error;
     const runtime = options.runtime === undefined ? undefined : parseRuntimeKind(options.runtime);
     const { topology } = loadUntrustedTopology(options.file ?? null, process.cwd(), runtime);
     return { topology, owner: error.uid };

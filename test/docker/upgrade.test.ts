@@ -30,7 +30,7 @@ describe.skipIf(dockerSkipReason !== null)(`upgrade in Docker (${dockerSkipReaso
     const writer = new TrackingWriter(cluster).start();
     try {
       await writer.waitForWrite();
-      const result = await runVedetteInProcess(cluster.dir, "upgrade", "--to", nextVersion, "--yes");
+      const result = await runVedetteInProcess(cluster.dir, "upgrade", "--target", nextVersion, "--yes");
       expect([result.code, await listVersions()], result.err).toEqual([0, [nextVersion, nextVersion]]);
       const rollback = await runVedetteInProcess(cluster.dir, "upgrade", "--rollback", "--yes");
       expect([rollback.code, await listVersions()], rollback.err).toEqual([0, before]);
@@ -53,7 +53,7 @@ describe.skipIf(dockerSkipReason !== null)(`upgrade in Docker (${dockerSkipReaso
     };
     process.env["PATH"] = `${binDir}:${PATH}`;
     await importRedisImage(dockerEnv.engine(), "redis:moving").finally(() => (process.env["PATH"] = PATH));
-    await runUpgrade("--to", "redis:moving");
+    await runUpgrade("--target", "redis:moving");
     const newer = await listVersions();
     await importRedisImage(dockerEnv.engine(), "redis:moving");
     await runUpgrade();

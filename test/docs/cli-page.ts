@@ -123,7 +123,7 @@ function renderRouting(routing: CommandRouting): string {
   return sentences.join(" ");
 }
 
-function renderOptions(title: string, options: NonNullable<CliCommandSpec["options"]>): string {
+function renderOptions(title: string, options: readonly (readonly [string, string])[]): string {
   return renderTable(
     [title, "Description"],
     options.map(([flags, description]) => [formatCode(flags), formatSentence(description)]),

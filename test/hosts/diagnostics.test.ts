@@ -1,4 +1,3 @@
-import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from "vitest";
 import { pollUntil } from "../../src/base/clock.ts";
@@ -81,7 +80,7 @@ describe.runIf(HAS_HOSTS)("diagnostics and drills", () => {
 
   it("puts every host's files into the support bundle, without the agent key", async () => {
     const archive = join(cluster.dir, "bundle.tar.gz");
-    await cluster.vedette("support-bundle", "--output", archive);
+    await cluster.vedette("support-bundle", "--out", archive);
     const files = unpackArchive(archive, cluster.dir);
     const key = await runScriptOnHost(other, `cat ${getHostConfigPath(cluster.name, "agent.key")}`);
     for (const host of HOST_NAMES) expect([...files.keys()]).toContain(`hosts/${host}/host.json`);
@@ -89,9 +88,8 @@ describe.runIf(HAS_HOSTS)("diagnostics and drills", () => {
   });
 
   it("passes every drill that applies", async () => {
-    const report = join(cluster.dir, "drills.json");
-    await cluster.vedette("drill", "all", "--yes", "--json", report);
-    const { scenarios } = JSON.parse(readFileSync(report, "utf8")) as {
+    const report = await cluster.vedette("drill", "all", "--yes", "--json");
+    const { scenarios } = JSON.parse(report) as {
       scenarios: { id: string; ok: boolean | null }[];
     };
     expect(scenarios.filter(({ ok }) => ok !== true).map(({ id }) => id)).toEqual([

@@ -118,11 +118,11 @@ describe.runIf(CAN_INJECT_FAULTS && SPARE_HOST !== undefined)("membership and ro
       readOnEachHost(`readlink /proc/$(cut -d' ' -f1 ${stateDir}/run/redis-sentinel-*.pid)/exe`);
     await runScriptOnHost(third, `rm -rf ${dir}`);
     for (const host of [first, second]) await runScriptOnHost(host, install);
-    expect((await cluster.run("upgrade", "--to", dir, "--yes")).err).toContain(`(on host ${third})`);
+    expect((await cluster.run("upgrade", "--target", dir, "--yes")).err).toContain(`(on host ${third})`);
     expect(cluster.topology.binaries).toBeNull();
 
     await runScriptOnHost(third, install);
-    await runWithoutLoss("upgrade", "--to", dir);
+    await runWithoutLoss("upgrade", "--target", dir);
     expect(cluster.topology.binaries).toBe(dir);
     expect(await listServers()).toEqual(cluster.hosts.map(() => `${dir}/redis-server`));
 

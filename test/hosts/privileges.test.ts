@@ -82,7 +82,7 @@ describe.runIf(HAS_HOSTS)("an unprivileged attacker on a host", () => {
   });
 
   it("does not keep a command with a file transfer from cleaning up", async () => {
-    await cluster.vedette("support-bundle", "--output", "bundle.tar.gz");
+    await cluster.vedette("support-bundle", "--out", "bundle.tar.gz");
     expect(await runScriptOnHost(FIRST, `find ${STATE_DIR}/transfers -type f`)).toBe("");
   });
 

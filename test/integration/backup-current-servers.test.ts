@@ -43,7 +43,7 @@ for (const server of CURRENT_SERVERS)
     const createClient = (node: string): CommandClient => ({
       call: (command, ...args) => cluster.call(node, command, ...args.map(String)),
     });
-    const runOnStore = (...args: string[]) => run(cluster, ...args, "--to", storeDir);
+    const runOnStore = (...args: string[]) => run(cluster, ...args, "--store", storeDir);
     /**
      * Writes a marker key and waits for it to replicate, which implies that all earlier writes have
      * replicated.
@@ -177,7 +177,7 @@ for (const server of CURRENT_SERVERS)
         "backup",
         "verify",
         manifest.id,
-        "--to",
+        "--store",
         storeDir,
       );
       expect([code, out]).toEqual([1, expect.stringContaining("VERIFICATION FAILED")]);
@@ -191,7 +191,7 @@ for (const server of CURRENT_SERVERS)
       // Redis 7.0 prints this score as 0.10000000000000001, and later versions print 0.1.
       await old.call(oldMaster, "ZADD", "scores", "0.1", "member");
       await old.writeReplicated("replicated", "1");
-      const { id } = JSON.parse(await run(old, "backup", "--json", "--to", storeDir)) as BackupManifest;
+      const { id } = JSON.parse(await run(old, "backup", "--json", "--store", storeDir)) as BackupManifest;
       await restore(id);
       expect(await master.call("ZSCORE", "scores", "member")).toBe("0.1");
     });

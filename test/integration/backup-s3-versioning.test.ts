@@ -42,7 +42,7 @@ describe("backups in a bucket with versioning", EXTENDED, () => {
 
   const openStore = () => openS3Store(createS3Settings({ endpoint: getFixture().swift.endpoint, prefix }));
   const tryRun = (...args: string[]) =>
-    runVedetteInProcess(cluster.dir, ...args, "--to", `s3://${TEST_BUCKET}/${prefix}`);
+    runVedetteInProcess(cluster.dir, ...args, "--store", `s3://${TEST_BUCKET}/${prefix}`);
 
   async function run(...args: string[]): Promise<string> {
     const { code, out, err } = await tryRun(...args);

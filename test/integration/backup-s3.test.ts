@@ -67,11 +67,11 @@ describe.skipIf(shouldSkipSwiftTests())("backups in an S3 bucket", () => {
     ]);
     expect(refused.err).not.toContain("wrong-secret");
     stubAwsCredentials();
-    expect(await run("backup", "--to", "s3://no-such-bucket/x")).toMatchObject({
+    expect(await run("backup", "--store", "s3://no-such-bucket/x")).toMatchObject({
       code: 1,
       err: expect.stringContaining("no-such-bucket"),
     });
-    expect(await run("backup", "--to", "ftp://x")).toMatchObject({ code: 2 });
+    expect(await run("backup", "--store", "ftp://x")).toMatchObject({ code: 2 });
     expect(await run("restore", "latest", "--yes")).toMatchObject({
       code: 1,
       err: expect.stringContaining("no verified backup"),

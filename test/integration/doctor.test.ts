@@ -230,7 +230,7 @@ describe("host problems", () => {
     const before = process.env["XDG_CONFIG_HOME"];
     const home = join(cluster.dir, "config");
     const units = join(home, "systemd", "user");
-    const install = () => runVedetteSync(cluster.dir, "service", "install", "--user", "--out", units);
+    const install = () => runVedetteSync(cluster.dir, "service", "install", "--user-unit", "--out", units);
     process.env["XDG_CONFIG_HOME"] = home;
     try {
       mkdirSync(units, { recursive: true });

@@ -68,7 +68,6 @@ describe("vedette drill --sandbox", () => {
       "kill",
       "--sandbox",
       "--json",
-      "-",
       "--report",
       "report.html",
     );
@@ -86,9 +85,9 @@ describe("vedette drill --sandbox", () => {
   });
 
   itExtended("fills only the sandbox's disk in the disk-full scenario", async () => {
-    const { said: output, ended: exited } = startDrill("disk-full", "--sandbox", "--json", "disk-full.json");
+    const { said: output, ended: exited } = startDrill("disk-full", "--sandbox", "--json");
     expect(await exited, output.err + output.out).toBe(0);
-    const [scenario] = JSON.parse(readFileSync(join(dir, "disk-full.json"), "utf8")).scenarios;
+    const [scenario] = JSON.parse(output.out).scenarios;
     const isRoot = process.getuid?.() === 0;
     expect(scenario.ok === true || !isRoot).toBe(true);
     const alert = { name: "RedisPersistenceFailing", state: "fired" };
@@ -97,7 +96,7 @@ describe("vedette drill --sandbox", () => {
   });
 
   itExtended("recovers the backed-up data after a total loss in the restore scenario", async () => {
-    const { said: output, ended: exited } = startDrill("restore", "--sandbox", "--json", "-");
+    const { said: output, ended: exited } = startDrill("restore", "--sandbox", "--json");
     expect(await exited, output.err + output.out).toBe(0);
     const [run] = JSON.parse(output.out).scenarios[0].runs;
     expect(run).toMatchObject({ scenario: "restore", ok: true, writes: { lostOnDisk: 0 } });

@@ -56,7 +56,7 @@ it("puts every host's files into the support bundle, and no secret of any host",
   appendFileSync(join(paths.root, "secrets", "unshared"), "secret-only-on-c\n");
   appendFileSync(paths.log("supervisor"), `leaked ${agentKey} and ${password} and secret-only-on-c\n`);
   const archive = join(hosts.dir, "bundle.tar.gz");
-  await runOk("support-bundle", "--output", archive);
+  await runOk("support-bundle", "--out", archive);
   const files = unpackArchive(archive, hosts.dir);
   for (const name of hosts.names)
     for (const file of ["facts.json", "host.json", "state/files.txt", "state/cluster-id.json"])

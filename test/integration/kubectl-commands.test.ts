@@ -204,7 +204,7 @@ it.each([
   const result = runWithFakeKubectl(
     createChangingReply(createRedisStatefulSet("redis:7.4.2", 4), later),
     "upgrade",
-    "--to",
+    "--target",
     "8.0.1",
     "--yes",
   );
@@ -212,7 +212,7 @@ it.each([
   expect(result.calls().match(/^(?!.*\bget\b).+$/gm)).toBeNull();
 });
 
-it.each([["upgrade", "--to", "valkey/valkey:9.1", "--yes"], ["up"]])(
+it.each([["upgrade", "--target", "valkey/valkey:9.1", "--yes"], ["up"]])(
   "refuses an image that cannot load the running image's data in %s",
   (...args) => {
     const running = createRedisStatefulSet("redis:8.8.0", 4);

@@ -167,7 +167,7 @@ describe("password rotation for Vedette's internal users", () => {
         code: 2,
         err: expect.stringContaining("specify one of these users: app, operator"),
       });
-      expect(run("rotate", "password", "--from", "x")).toMatchObject({
+      expect(run("rotate", "password", "--from-file", "x")).toMatchObject({
         code: 2,
         err: expect.stringContaining("add --user app"),
       });
@@ -273,7 +273,7 @@ itExtended("rotates a password in passwordFile, but refuses to rotate one from p
     writeFileSync(join(dir, "own"), "first-password\n", { mode: 0o600 });
     writeFileSync(join(dir, "new"), "second-password\n", { mode: 0o600 });
     await startSecuredCluster(`{ passwordFile: ${dir}/own }`);
-    expect(run("rotate", "password", "--from", join(dir, "new")).code).toBe(0);
+    expect(run("rotate", "password", "--from-file", join(dir, "new")).code).toBe(0);
     const result = run("rotate", "--commit", "--force");
     expect(result.code, result.err).toBe(0);
     expect(readFileSync(join(dir, "own"), "utf8")).toBe("second-password\n");

@@ -163,7 +163,7 @@ describe("AOF archive", () => {
     runVedetteSync(
       cluster.dir,
       "restore",
-      "--to",
+      "--store",
       store.location,
       "--to-time",
       formatTime(time),

@@ -93,7 +93,8 @@ describe("on a cluster with ACL users", () => {
   it("upgrade refuses to lose a setting that exists only in the running master", async () => {
     const next = join(cluster.dir, "next");
     installFakeNextVersion(next);
-    const upgrade = () => runVedetteInProcess(cluster.dir, "upgrade", "--to", next, "--dry-run", "--json");
+    const upgrade = () =>
+      runVedetteInProcess(cluster.dir, "upgrade", "--target", next, "--dry-run", "--json");
     expect(JSON.parse((await upgrade()).out).preflight).toMatchObject({
       rdbCompatible: true,
       settings: [],
@@ -112,7 +113,7 @@ describe("on a cluster with ACL users", () => {
     for (const name of ["redis-server", "redis-cli"])
       writeFileSync(join(dir, name), `#!/bin/sh\n: >${marker}\n`, { mode: 0o755 });
     const run = (...args: string[]) => runVedetteInProcess(cluster.dir, ...args);
-    const results = [await run("upgrade", "--to", dir, "--dry-run")];
+    const results = [await run("upgrade", "--target", dir, "--dry-run")];
 
     const file = join(cluster.dir, "vedette.yaml");
     const original = readFileSync(file, "utf8");
@@ -265,7 +266,7 @@ it.skipIf(REDIS_8.isSkipped || VALKEY_9.isSkipped).each([
   const original = readFileSync(file, "utf8");
   const listPids = async () => (await cluster.runtime.nodes.inspect()).map(({ pid }) => pid);
   const pids = await listPids();
-  const refused = await runVedetteInProcess(cluster.dir, "upgrade", "--to", to.binDir, "--yes");
+  const refused = await runVedetteInProcess(cluster.dir, "upgrade", "--target", to.binDir, "--yes");
   expect(refused).toMatchObject({ code: 1, err: expect.stringMatching(reason) });
   expect([await listPids(), readFileSync(file, "utf8")]).toEqual([pids, original]);
 

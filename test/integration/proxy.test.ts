@@ -320,7 +320,7 @@ describe.skipIf(shouldSkipForMissingBinary("proxy"))("proxy with ACL users", () 
   });
 
   it("passes the kill drill without losing writes", async () => {
-    const result = await run("drill", "kill", "--through", "proxy", "--yes", "--json", "-");
+    const result = await run("drill", "kill", "--through", "proxy", "--yes", "--json");
     expect(result.code, result.err).toBe(0);
     const suite = JSON.parse(result.out) as { through: string; scenarios: { runs: { writes: object }[] }[] };
     expect(suite.through).toBe("proxy");

@@ -221,7 +221,7 @@ describe("restore", () => {
     const path = join(store, `${backupId}.json`);
     const manifest = JSON.parse(readFileSync(path, "utf8")) as BackupManifest;
     for (const sample of manifest.expected.samples.slice(0, 1)) sample.digest = "other";
-    const args = ["restore", backupId, "--to", store, "--yes"];
+    const args = ["restore", backupId, "--store", store, "--yes"];
 
     writeFileSync(path, JSON.stringify({ ...manifest, sha256: "other" }));
     expect(await run(...args, "--force")).toMatchObject({

@@ -364,7 +364,7 @@ describe("safe start after a second fault", () => {
   );
 
   itExtended(
-    "promotes a running replica with `start NODE --force-master` if no replica is eligible",
+    "promotes a running replica with `start NODE --as-master` if no replica is eligible",
     async () => {
       cluster = await LiveCluster.createAndStart(FSYNC_ALWAYS_YAML);
       const forced = "redis-slave-2";

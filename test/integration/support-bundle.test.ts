@@ -47,7 +47,7 @@ describe("support bundle of a cluster with ACL users and TLS, one dead replica a
     await plantSensitiveData();
     await cluster.kill("redis-slave-2");
     await cluster.runtime.control.injectFault("redis-sentinel-3", "hang");
-    const { code, out: text, err } = runSupportBundle("--output", outputDir, "--json");
+    const { code, out: text, err } = runSupportBundle("--out", outputDir, "--json");
     expect(code, err).toBe(0);
     bundle = JSON.parse(text) as BundleResult;
     files = unpackArchive(bundle.file, cluster.dir);
@@ -209,7 +209,7 @@ describe("support bundle of a cluster with ACL users and TLS, one dead replica a
 
   it("refuses to overwrite an existing file", () => {
     const before = statSync(bundle.file);
-    const again = runSupportBundle("--output", bundle.file);
+    const again = runSupportBundle("--out", bundle.file);
     expect([again.code, again.err]).toEqual([2, expect.stringContaining("the path already exists")]);
     expect(statSync(bundle.file).mtimeMs).toBe(before.mtimeMs);
   });
@@ -217,7 +217,7 @@ describe("support bundle of a cluster with ACL users and TLS, one dead replica a
   it("leaves no files behind when interrupted", async () => {
     const empty = join(cluster.dir, "interrupted");
     mkdirSync(empty);
-    const child = spawnVedette(cluster.dir, "support-bundle", "--output", empty);
+    const child = spawnVedette(cluster.dir, "support-bundle", "--out", empty);
     let err = "";
     child.stderr?.setEncoding("utf8").on("data", (text: string) => {
       const before = err;
@@ -260,7 +260,7 @@ monitoring: { alertmanager: { webhook: "${WEBHOOK}" } }
           "support-bundle",
           "--runtime",
           runtime,
-          "--output",
+          "--out",
           `${runtime}.tar.gz`,
           "--json",
         );

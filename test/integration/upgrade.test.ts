@@ -109,7 +109,7 @@ it("rolls back and upgrades to binaries in another directory, and updates vedett
   const file = join(cluster.dir, "vedette.yaml");
   const before = readFileSync(file, "utf8");
   const [newerVersion] = await getNodeVersions();
-  expect(await runVedetteInProcess(cluster.dir, "upgrade", "--to", cluster.dir)).toMatchObject({
+  expect(await runVedetteInProcess(cluster.dir, "upgrade", "--target", cluster.dir)).toMatchObject({
     code: 2,
     err: expect.stringContaining("redis-server was not found at this path"),
   });
@@ -132,7 +132,7 @@ it("rolls back and upgrades to binaries in another directory, and updates vedett
   const installed = await runVedetteInProcess(
     cluster.dir,
     "upgrade",
-    "--to",
+    "--target",
     join(cluster.dir, "installed"),
     "--yes",
   );
@@ -160,7 +160,7 @@ it("stops at a node that fails to restart, keeps the others serving, and can be 
   renameSync(join(broken, "redis-server"), join(broken, "real-server"));
   installFailingServer(broken, join(broken, "real-server"), cluster, replica);
 
-  const failed = await runVedetteInProcess(cluster.dir, "upgrade", "--to", broken, "--yes");
+  const failed = await runVedetteInProcess(cluster.dir, "upgrade", "--target", broken, "--yes");
   expect(failed).toMatchObject({
     code: 1,
     err: expect.stringMatching(`${replica}: the process exited during startup[^]*upgrade --rollback`),
@@ -206,7 +206,7 @@ itExtended(
       isAnyDown(ownCluster.listDataNodeIds()),
       isMovingMaster,
     ]) {
-      const upgrading = spawnVedette(ownCluster.dir, "upgrade", "--to", installed, "--yes");
+      const upgrading = spawnVedette(ownCluster.dir, "upgrade", "--target", installed, "--yes");
       const closed = once(upgrading, "close");
       let stderr = "";
       upgrading.stderr?.on("data", (part) => (stderr += part));
@@ -217,7 +217,7 @@ itExtended(
       expect(await closed, stderr).toEqual([null, "SIGKILL"]);
       await writer.waitForWrite();
     }
-    const upgraded = await runVedetteInProcess(ownCluster.dir, "upgrade", "--to", installed, "--yes");
+    const upgraded = await runVedetteInProcess(ownCluster.dir, "upgrade", "--target", installed, "--yes");
     expect(upgraded.code, upgraded.err).toBe(0);
     await writer.stop();
     const { nodes, sentinels } = await ownCluster.waitForConvergence();
@@ -235,7 +235,7 @@ describe.each(CURRENT_SERVERS)("upgrade to $name", (server) => {
       const ownCluster = await LiveCluster.createAndStart("redis: { port: BASE, replicas: 2 }\n");
       onTestFinished(() => ownCluster.destroy());
       await ownCluster.waitForConvergence();
-      const unconfirmed = await runVedetteInProcess(ownCluster.dir, "upgrade", "--to", newBinDir);
+      const unconfirmed = await runVedetteInProcess(ownCluster.dir, "upgrade", "--target", newBinDir);
       expect(unconfirmed).toMatchObject({
         code: 2,
         err: expect.stringContaining("there is no verified backup"),
@@ -245,7 +245,7 @@ describe.each(CURRENT_SERVERS)("upgrade to $name", (server) => {
       const upgraded = await runVedetteInProcess(
         ownCluster.dir,
         "upgrade",
-        "--to",
+        "--target",
         newBinDir,
         "--yes",
         "--json",
@@ -278,7 +278,7 @@ describe.each(CURRENT_SERVERS)("upgrade to $name", (server) => {
         string,
       ];
       installFailingServer(broken, join(newBinDir, "redis-server"), ownCluster, failingReplica);
-      const failed = await runVedetteInProcess(ownCluster.dir, "upgrade", "--to", broken, "--yes");
+      const failed = await runVedetteInProcess(ownCluster.dir, "upgrade", "--target", broken, "--yes");
       expect(failed).toMatchObject({
         code: 1,
         err: expect.stringContaining(`${failingReplica}: the process exited during startup`),

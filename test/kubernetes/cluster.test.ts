@@ -224,10 +224,10 @@ describe("cluster on Kubernetes", () => {
   it("upgrades the master last, and checks RDB compatibility before a rollback", async () => {
     const before = cluster.topology.images.redis;
     if ((await cluster.getMaster()) === "redis-0") await cluster.ensureMaster("redis-1");
-    expect(runVedetteSync(cluster.dir, "upgrade", "--to", NEXT_IMAGE).code).toBe(2); // requires confirmation
+    expect(runVedetteSync(cluster.dir, "upgrade", "--target", NEXT_IMAGE).code).toBe(2); // requires confirmation
     expect(cluster.topology.images.redis).toBe(before);
     const first = await cluster.getMaster();
-    await expectGracefulSwitchover(() => cluster.vedette("upgrade", "--to", NEXT_IMAGE, "--yes"));
+    await expectGracefulSwitchover(() => cluster.vedette("upgrade", "--target", NEXT_IMAGE, "--yes"));
     const moves = (await cluster.vedette("history")).match(
       /(?<=(?:switchover|failover) +)redis-\d → redis-\d/g,
     );

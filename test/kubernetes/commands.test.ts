@@ -43,17 +43,16 @@ it("copies output files to the workstation and leaves none in the pod", async ()
   expect(bundle.out).toContain(JSON.stringify(toLocalPath(bundleName)));
   expect(await execForOutput("tar", ["-tzf", toLocalPath(bundleName)])).toContain("MANIFEST.json");
   expect(statSync(toLocalPath(bundleName)).mode & 0o077).toBe(0);
-  await cluster.vedette(
+  const drill = await cluster.vedette(
     "drill",
     "switchover",
     "--yes",
     "--report",
     toLocalPath("a.html"),
     "--json",
-    toLocalPath("a.json"),
   );
   expect(readFileSync(toLocalPath("a.html"), "utf8")).toContain("</html>");
-  expect(JSON.parse(readFileSync(toLocalPath("a.json"), "utf8"))).toMatchObject({ schema: 1 });
+  expect(JSON.parse(drill)).toMatchObject({ schema: 1 });
   expect(await cluster.kubectl("exec", "cache-supervisor-0", "--", "ls", "uploads")).toBe("");
 });
 
@@ -66,7 +65,7 @@ it("reads a password file and a dump from the workstation", async () => {
     "password",
     "--user",
     "app",
-    "--from",
+    "--from-file",
     "password",
     "--yes",
   );

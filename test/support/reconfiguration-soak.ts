@@ -237,7 +237,7 @@ class ReconfigSoak {
     const next = join(this.dir, "next");
     if (!existsSync(next)) installFakeNextVersion(next);
     const to = binaries === next ? dirname(requireBinary("redis-server", process.env)) : next;
-    return { description: "upgrade", command: ["upgrade", "--to", to] };
+    return { description: "upgrade", command: ["upgrade", "--target", to] };
   }
 
   /**

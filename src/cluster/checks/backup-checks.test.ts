@@ -55,7 +55,7 @@ it("reports a key-count drop immediately and names the backup that has the keys"
   const inOtherStore = { ...snapshot, keyBaseline: { ...baseline, location: "s3://other" }, ...withKeys({}) };
   expect(
     evaluateFindings(topology, inOtherStore).find(({ code }) => code === "KEY_COUNT_DROP")?.action,
-  ).toContain("vedette restore dump-1 --to s3://other to recover");
+  ).toContain("vedette restore dump-1 --store s3://other to recover");
   const drop = { time: observedAt, keys: 0 };
   expect(listBackupFindings({ keyBaseline: { ...baseline, drop }, ...withKeys({ db0: 1000 }) })).toEqual([
     expect.stringMatching(

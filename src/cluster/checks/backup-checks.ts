@@ -32,7 +32,7 @@ function checkKeyCountDrop({ topology, snapshot }: SnapshotWithTopology): Findin
   const backupArgs =
     location === (backup.s3 === null ? getBackupDir(topology) : formatS3Url(backup.s3))
       ? id
-      : `${id} --to ${location}`;
+      : `${id} --store ${location}`;
   const backupLabel = `${id} (${new Date(time).toISOString()})`;
   // Still report a drop after the count has recovered, because the new keys may not be the lost ones.
   const severity = currentDrop === null ? "info" : "warning";

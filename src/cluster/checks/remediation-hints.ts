@@ -262,6 +262,6 @@ export function getSafeStartWaitHint(view: SnapshotWithTopology, { node, reason 
   // An empty node that became master would erase the data on all other nodes.
   const forceHint = /data directory is empty/.test(reason ?? "")
     ? "run vedette up --force-master NODE, where NODE is the node that has the data"
-    : `run vedette start ${node} --force-master, but only if ${node} has the data that you want to keep`;
+    : `run vedette start ${node} --as-master, but only if ${node} has the data that you want to keep`;
   return `vedette sentinel-status; if the node keeps waiting, ${forceHint}`;
 }

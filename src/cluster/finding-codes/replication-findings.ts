@@ -177,7 +177,7 @@ export const REPLICATION_FINDINGS = {
     meaning:
       "Safe start is delaying a node until its role is certain. The message gives the reason, which is usually that too few Sentinels are reachable or agree.",
     action:
-      "Follow the advice in the finding, and check the Sentinels with `vedette sentinel-status`. Use `--force-master` only if the cluster has no master.",
+      "Follow the advice in the finding, and check the Sentinels with `vedette sentinel-status`. Force a master only if the cluster has no master.",
   },
   NODE_LOADING: {
     rank: 300,

@@ -139,7 +139,7 @@ export const SECURITY_FINDINGS = {
     meaning:
       "A node or Sentinel runs a version that lacks published security fixes, or whose release line is no longer maintained. The check knows only the advisories that were published before your Vedette release.",
     action:
-      "Install the latest patch release and run `vedette upgrade`. For containers, run `vedette upgrade --to VERSION`.",
+      "Install the latest patch release and run `vedette upgrade`. For containers, run `vedette upgrade --target VERSION`.",
   },
   VERSION_UNVERIFIED: {
     rank: 1200,

@@ -19,7 +19,7 @@ export const SERVICE_FINDINGS = {
     risk: "the cluster will not start when this host boots",
     meaning:
       "The systemd unit refers to a Node.js or Vedette executable that no longer exists, so the cluster will not start at boot.",
-    action: "Run `sudo vedette service install`, or `vedette service install --user` for a user unit.",
+    action: "Run `sudo vedette service install`, or `vedette service install --user-unit` for a user unit.",
   },
   OUTSIDE_SERVICE: {
     rank: 1250,

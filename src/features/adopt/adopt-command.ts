@@ -36,13 +36,10 @@ export async function runAdoptCommand(invocation: Invocation): Promise<number> {
   // Read the password from the environment, as redis-cli does, because every user on the host can read a
   // process's arguments.
   const password = process.env["REDISCLI_AUTH"] || null;
-  const username = password === null || typeof options.user !== "string" ? null : options.user;
+  const username = password === null ? null : (options.user ?? null);
   const peers = {
     sentinels: parseAddressList("--sentinels", options.sentinels),
-    replicas: parseAddressList(
-      "--replicas",
-      typeof options.replicas === "string" ? options.replicas : undefined,
-    ),
+    replicas: parseAddressList("--replicas", options.replicas),
   };
   if (action !== "copy" && peers.sentinels.length + peers.replicas.length > 0)
     throw new UsageError("--sentinels and --replicas apply only to vedette adopt HOST:PORT");

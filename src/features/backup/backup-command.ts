@@ -24,7 +24,7 @@ import { loadTopologyFromOptions } from "../../terminal/select-topology.ts";
 
 /** Implements `vedette backup --scheduled`: asks the supervisor to run the scheduled backup now. */
 async function requestScheduledBackup({ io, options }: Invocation): Promise<number> {
-  const conflicting = [options.from && "--from", options.to && "--to", options.full && "--full"].filter(
+  const conflicting = [options.from && "--from", options.store && "--store", options.full && "--full"].filter(
     Boolean,
   );
   if (conflicting.length > 0)

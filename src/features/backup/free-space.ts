@@ -55,6 +55,6 @@ function assertFreeSpace(action: string, location: string, free: number | null, 
   if (free === null || free >= needed + RESERVED_DISK_BYTES) return;
   throw new VedetteError(
     `${action}: ${location} has ${prettyBytes(free)} free, but the backup needs up to ${prettyBytes(needed)} plus a reserve of ${prettyBytes(RESERVED_DISK_BYTES)}`,
-    { next: "free up disk space (`vedette backup prune`), or back up to another location with --to" },
+    { next: "free up disk space (`vedette backup prune`), or back up to another location with --store" },
   );
 }

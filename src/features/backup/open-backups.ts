@@ -12,7 +12,7 @@ export async function openBackupContext(
   options: CliOptions,
 ): Promise<BackupRepository & { ctx: Context }> {
   const ctx = openContext(io, options);
-  const store = await openBackupStore(ctx, options.to ?? null, process.cwd(), (line) => io.log(line));
+  const store = await openBackupStore(ctx, options.store ?? null, process.cwd(), (line) => io.log(line));
   return { ctx, store, owner: await loadBackupOwnerIdentity(ctx) };
 }
 

@@ -51,7 +51,7 @@ describe("vedette drill", () => {
     for (const { id, title } of DRILL_SCENARIOS) expect(stdout).toMatch(new RegExp(`^${id} +${title}$`, "m"));
     expect(Math.max(...stdout.split("\n").map((line) => line.length))).toBeLessThanOrEqual(100);
     stdout = "";
-    expect(await runDrillCli("", "--list", "--json", "-")).toBe(0);
+    expect(await runDrillCli("", "--list", "--json")).toBe(0);
     expect(JSON.parse(stdout).scenarios).toHaveLength(DRILL_SCENARIOS.length);
   });
 

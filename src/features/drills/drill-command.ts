@@ -4,7 +4,6 @@ import type { DrillClientRouting } from "./drill-results.ts";
 import type { DrillScenario } from "./drill-scenario.ts";
 import { findDrillScenario, DRILL_SCENARIOS } from "./drill-scenarios.ts";
 import {
-  toDrillSuiteJson,
   createDrillOperation,
   appendSandboxDrillHistory,
   type DrillRequest,
@@ -69,7 +68,7 @@ export async function runDrillCommand(invocation: Invocation): Promise<number> {
 }
 
 /**
- * Runs the requested drills, prints their results and writes the requested report files.
+ * Runs the requested drills, prints their results and writes the requested report.
  * @param original if `ctx` is a sandbox, the original cluster, in whose history the drills are recorded
  */
 async function runDrills(
@@ -85,15 +84,13 @@ async function runDrills(
     names = { ...names, voters };
     return createDrillListener(io, names, request.runs, options);
   });
-  // `--json` may also name a file, which `writeDrillReports` writes.
-  const terminalInvocation = { ...invocation, options: { ...options, json: options.json === "-" } };
-  return runOperationInCli(terminalInvocation, ctx, operation, request, {
+  return runOperationInCli(invocation, ctx, operation, request, {
     ...interruption,
     result: renderDrillSuite,
     // The results have already been printed when this runs.
     afterResult: async (suite) => {
       if (original !== null) await appendSandboxDrillHistory(original, suite);
-      await writeDrillReports(io, suite, names, options);
+      await writeDrillReport(io, suite, names, options);
     },
     hasFailed: ({ ok }) => !ok,
   });
@@ -104,9 +101,9 @@ function createDrillListener(
   io: Io,
   names: EventNodeNameLookup,
   runs: number,
-  { json: target }: CliOptions,
+  { json }: CliOptions,
 ): DrillSuiteListener {
-  const printResult = (text: string) => (target === "-" ? io.log(text) : io.out(text));
+  const printResult = (text: string) => (json === true ? io.log(text) : io.out(text));
   return {
     onRunStart: (scenario, run) => io.log(renderDrillTitle(scenario, run, runs, io.colors)),
     onSkip: ({ id }, reason) => io.log(`\ndrill ${id}: skipped: ${reason}`),
@@ -116,15 +113,13 @@ function createDrillListener(
   };
 }
 
-/** Writes the JSON and HTML reports that `--json` and `--report` request. */
-async function writeDrillReports(
+/** Writes the HTML report that `--report` requests. */
+async function writeDrillReport(
   io: Io,
   suite: DrillSuiteResult,
   names: EventNodeNameLookup,
-  { json: target, report }: CliOptions,
+  { report }: CliOptions,
 ) {
-  if (typeof target === "string" && target !== "-")
-    writeOutputFile(io, target, `${JSON.stringify(toDrillSuiteJson(suite), null, 2)}\n`);
   if (report === undefined) return;
   const { renderDrillReportPage } = await import("./report/drill-report-page.ts");
   writeOutputFile(
@@ -134,14 +129,14 @@ async function writeDrillReports(
   );
 }
 
-function listDrills(io: Io, { json: target }: CliOptions): number {
+function listDrills(io: Io, { json }: CliOptions): number {
   const scenarios = DRILL_SCENARIOS.map(({ id, title, description, alert }) => ({
     id,
     title,
     description,
     alert,
   }));
-  if (target === undefined) io.out(renderScenarioList(DRILL_SCENARIOS, io.colors));
+  if (json !== true) io.out(renderScenarioList(DRILL_SCENARIOS, io.colors));
   else printJson(io, { schema: 1, scenarios });
   return 0;
 }

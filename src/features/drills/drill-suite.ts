@@ -118,7 +118,7 @@ function getRequiredReplicas({ durability, redis }: Topology): number {
 }
 
 /** Returns the JSON output for a drill suite; see docs/reference/json-output.md. */
-export function toDrillSuiteJson(suite: DrillSuiteResult) {
+function toDrillSuiteJson(suite: DrillSuiteResult) {
   return {
     schema: 1,
     ...suite,

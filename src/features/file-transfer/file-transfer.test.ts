@@ -21,17 +21,16 @@ it("maps local input and output files to pod paths with the same names", () => {
   expect(rewriteForPod(`restore --identity ${key} ${dump} --inspect -- GET a`, { identity: key }, dump)).toBe(
     `restore --identity ${key} /state/uploads/v/0/dump.rdb.age --inspect --identity /tmp/uploads/v/1/key -- GET a`,
   );
-  expect(rewriteForPod("support-bundle", {})).toBe("support-bundle --output /state/uploads/v/0/");
-  expect(rewriteForPod("drill kill", { report: join(dir, "a.html"), json: key })).toBe(
-    "drill kill --report /state/uploads/v/0/a.html --json /state/uploads/v/1/key",
+  expect(rewriteForPod("support-bundle", {})).toBe("support-bundle --out /state/uploads/v/0/");
+  expect(rewriteForPod("drill kill", { report: join(dir, "a.html") })).toBe(
+    "drill kill --report /state/uploads/v/0/a.html",
   );
 });
 
 it.each<[string, CliOptions]>([
   ["restore /state/backups/no-such.rdb", {}],
-  [`restore latest --to ${dir}`, { to: dir }],
+  [`restore latest --store ${dir}`, { store: dir }],
   [`backup --from ${key}`, { from: key }],
-  ["drill kill --json -", { json: "-" }],
   ["report --json", { json: true }],
 ])("does not rewrite a command line without local files: %s", (line, options) => {
   expect(rewriteForPod(line, options, line.split(" ")[1] ?? "")).toBe(line);

@@ -164,16 +164,15 @@ export function findCommandName(argv: readonly string[]): string | undefined {
 
 function listFileArguments(argv: readonly string[], { args, options }: ParsedArguments): FileArgument[] {
   const command = findCommandName(argv);
-  const { output, report, json, identity, from } = options;
+  const { out, report, identity, fromFile } = options;
   const candidates: [flag: string | null, path: unknown, use: FileArgument["use"]][] = [
     [null, command === "restore" && args.find(isRestorePath), "dump"],
     ["--identity", identity, "secret"],
-    ["--from", command === "rotate" && from, "secret"],
-    ["--output", command === "support-bundle" && (output ?? "./"), "new-output"],
-    ["--output", command === "report" && output, "output"],
+    ["--from-file", fromFile, "secret"],
+    ["--out", command === "support-bundle" && (out ?? "./"), "new-output"],
+    ["--out", command === "report" && out, "output"],
     ["--export", options.export, "new-output"],
     ["--report", report, "output"],
-    ["--json", json !== "-" && json, "output"],
   ];
   return candidates
     .flatMap(([flag, path, use]) => (typeof path === "string" ? [{ flag, path, use }] : []))
@@ -196,7 +195,7 @@ function planFileTransfer(file: FileArgument, remoteDir: string, targetName: str
     });
   }
   const isDir = path.endsWith("/") || (exists && statSync(path).isDirectory());
-  const choosesName = use === "new-output" && flag === "--output" && isDir;
+  const choosesName = use === "new-output" && flag === "--out" && isDir;
   if (!choosesName && (isDir || (use === "new-output" && exists)))
     throw new UsageError(`writing ${path}: the path already exists`, {
       next: "choose a different file name",

@@ -32,10 +32,10 @@ export async function runReportCommand({ io, args, options }: Invocation): Promi
   const [snapshot, history] = [await observeCluster(ctx), await ctx.runtime.store.readHistory()];
   const failovers = await readFailovers(ctx, history, range.fromMs);
   const summary = buildMonthlyAvailabilityReport(snapshot, history, failovers, range);
-  if (options.output !== undefined)
-    writeOutputFile(io, options.output, await renderMonthlyAvailabilityReport(summary));
+  if (options.out !== undefined)
+    writeOutputFile(io, options.out, await renderMonthlyAvailabilityReport(summary));
   if (options.json) printJson(io, toMonthlyAvailabilityReportJson(summary));
-  else if (options.output === undefined) io.out(renderMonthSummary(summary));
+  else if (options.out === undefined) io.out(renderMonthSummary(summary));
   return 0;
 }
 

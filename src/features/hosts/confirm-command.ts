@@ -26,7 +26,7 @@ export type Confirmation = string[] | number;
 export interface RemotePlan {
   question: ConfirmationPrompt | null;
   output: string;
-  /** The value that `upgrade --to` or `--rollback` selects. */
+  /** The value that `upgrade --target` or `--rollback` selects. */
   binaries?: string | null;
 }
 
@@ -66,7 +66,7 @@ export async function confirmUp(
   eviction: string | null,
 ): Promise<Confirmation> {
   const { io, options, topology } = invocation;
-  const force = typeof options.forceMaster === "string" ? options.forceMaster : null;
+  const force = options.forceMaster ?? null;
   const question = createUpPrompt(topology, { force, eviction: getEvictionConsent(invocation) }, eviction);
   if (question === null) return [];
   if (!(await confirmAction(io, options.yes === true, question, topology.name))) return 1;

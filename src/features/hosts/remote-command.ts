@@ -13,10 +13,10 @@ export const forwardToHost: WorkstationHandler = async (invocation, argv) =>
 
 /** Like `forwardToHost`, but rejects a backup location on the workstation, which cannot be transferred. */
 export const forwardBackupCommandToHost: WorkstationHandler = async (invocation, argv) => {
-  const { to } = invocation.options;
-  if (to !== undefined && !to.startsWith("/") && !to.includes("://"))
+  const { store } = invocation.options;
+  if (store !== undefined && !store.startsWith("/") && !store.includes("://"))
     throw new UsageError(
-      `reading --to ${to}: the command runs on a host, which cannot access this directory`,
+      `reading --store ${store}: the command runs on a host, which cannot access this directory`,
       {
         next: "use an S3 bucket, or the absolute path of a directory on the hosts",
       },
@@ -40,7 +40,7 @@ export const runHostsRestartCommand: WorkstationHandler = async (invocation, arg
 
 /** Implements `vedette upgrade` on a workstation. */
 export const runHostsUpgradeCommand: WorkstationHandler = (invocation, argv) =>
-  invocation.options.to !== undefined || invocation.options.rollback === true
+  invocation.options.target !== undefined || invocation.options.rollback === true
     ? runUpgradeToTargetCommand(invocation, argv)
     : runDeployingCommand(invocation, { argv });
 

@@ -8,7 +8,7 @@ import { confirmRemotePlan, planOnHost } from "./confirm-command.ts";
 import type { WorkstationInvocation } from "../../terminal/command.ts";
 
 /**
- * Implements `upgrade --to` and `upgrade --rollback` on a workstation. A host checks the target and plans the upgrade.
+ * Implements `upgrade --target` and `upgrade --rollback` on a workstation. A host checks the target and plans the upgrade.
  * After the confirmation, `binaries` is deployed and saved in the workstation's file, and the host runs the upgrade.
  *
  * @param argv the command line for the host
@@ -18,18 +18,18 @@ export async function runUpgradeToTargetCommand(
   argv: readonly string[],
 ): Promise<number> {
   const { io, options, topology } = invocation;
-  if (options.to !== undefined && !isAbsolute(options.to))
+  if (options.target !== undefined && !isAbsolute(options.target))
     throw new UsageError(
-      `upgrading to ${options.to}: --to must be the absolute path of a directory on the hosts`,
+      `upgrading to ${options.target}: --target must be the absolute path of a directory on the hosts`,
       {
-        next: "pass a directory such as /opt/redis-8/bin, or upgrade the package on every host and omit --to",
+        next: "pass a directory such as /opt/redis-8/bin, or upgrade the package on every host and omit --target",
       },
     );
   const session = await selectCommandHost(invocation);
   if (options.dryRun === true) return runOnHost(invocation, session, argv);
   const plan = await planOnHost(invocation, session, argv);
   if (typeof plan === "number") return plan;
-  if (!isExpectedBinaryDir(plan.binaries, options.to))
+  if (!isExpectedBinaryDir(plan.binaries, options.target))
     throw new VedetteError(
       `upgrading ${topology.name}: host ${session.host.name} selected the unexpected directory ${JSON.stringify(plan.binaries)}; nothing was changed`,
       { next: "set `binaries` in vedette.yaml yourself, and run `vedette upgrade`" },
@@ -55,7 +55,7 @@ export async function runUpgradeToTargetCommand(
 
 /**
  * Returns true if a host's value for `binaries` may be saved in the workstation's file and deployed to all hosts.
- * @param to the value of `--to`, which names the directory or a file in it; undefined for a rollback
+ * @param to the value of `--target`, which names the directory or a file in it; undefined for a rollback
  */
 export function isExpectedBinaryDir(binaries: unknown, to: string | undefined): boolean {
   if (typeof binaries !== "string") return binaries === null;

@@ -292,6 +292,6 @@ function resolveTargetImage(
   if (!rollback) return topology.images.redis;
   if (previous !== null) return previous;
   throw new VedetteError(`rolling back ${topology.name}: no previous upgrade is recorded`, {
-    next: "run `vedette upgrade --to IMAGE` with the previous image",
+    next: "run `vedette upgrade --target IMAGE` with the previous image",
   });
 }

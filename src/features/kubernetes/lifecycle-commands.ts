@@ -26,10 +26,10 @@ import type { WorkstationInvocation } from "../../terminal/command.ts";
 
 export async function runKubernetesUpCommand(invocation: WorkstationInvocation): Promise<number> {
   const { io, topology, options } = invocation;
-  if (typeof options.forceMaster === "string")
+  if (options.forceMaster !== undefined)
     throw createUnsupportedOnKubernetesError(
       "up --force-master",
-      `once the pods exist, run \`vedette start ${options.forceMaster} --force-master\``,
+      `once the pods exist, run \`vedette start ${options.forceMaster} --as-master\``,
     );
   if (options.supervisor === false)
     throw createUnsupportedOnKubernetesError(
@@ -65,7 +65,7 @@ export async function runKubernetesUpCommand(invocation: WorkstationInvocation):
 export function runKubernetesUpgradeCommand(invocation: WorkstationInvocation): Promise<number> {
   const { options } = invocation;
   assertSingleUpgradeTarget(options);
-  const request = { to: options.to ?? null, rollback: options.rollback === true };
+  const request = { to: options.target ?? null, rollback: options.rollback === true };
   const command = runOperationInCli(
     invocation,
     createRemoteContext(invocation),

@@ -13,7 +13,7 @@ it.each([
     "registry.example:5000/valkey/valkey:8.1-alpine",
   ],
   ["redis:7.4.2", "valkey/valkey:8.0.2", "valkey/valkey:8.0.2"],
-])("with the image %s configured, resolves --to %s to %s", (current, to, expected) => {
+])("with the image %s configured, resolves --target %s to %s", (current, to, expected) => {
   const text = `images: { redis: "${current}" }\n`;
   expect(resolveUpgradeImage(parseTopology(text, "/srv/vedette.yaml", "vedette.yaml").topology, to)).toBe(
     expected,

@@ -34,7 +34,7 @@ import { loadTopologyKeepingRoot } from "../../terminal/select-topology.ts";
  */
 export async function runServiceInstallCommand({ io, options }: Invocation): Promise<number> {
   const { topology, owner } = loadTopologyKeepingRoot(options);
-  const user = options.user === true;
+  const user = options.userUnit === true;
   const unit = getSystemdUnitName(topology);
   const text = renderSystemdUnit(topology, {
     node: process.execPath,

@@ -11,7 +11,7 @@ import {
 export async function runStartCommand(invocation: Invocation): Promise<number> {
   const { io, args, options } = invocation;
   const [node = ""] = args;
-  const request = { node, force: options.forceMaster === true };
+  const request = { node, force: options.asMaster === true };
   const ctx = await openContextForPlan(io, options);
   return runOperationInCli(invocation, ctx, withGeneratedSecrets(invocation, startOperation), request, {
     ...(options.dryRun === true && { plan: () => `start ${node}` }),

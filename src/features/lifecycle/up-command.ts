@@ -30,7 +30,7 @@ export async function runUpCommand(invocation: Invocation): Promise<number> {
     options.dryRun || isRecovery
       ? openContext(io, options, warn)
       : await openContextForPlan(io, options, warn);
-  const force = typeof options.forceMaster === "string" ? options.forceMaster : null;
+  const force = options.forceMaster ?? null;
   // A recovery continues an `up` that was already confirmed.
   const eviction = isRecovery ? "accepted" : getEvictionConsent(invocation);
   const request = { force, supervisor: options.supervisor !== false, commit, isRecovery, eviction };

@@ -136,7 +136,7 @@ async function listUsersChangedInSecret({ topology, runtime }: Context): Promise
   const { secret } = runtime.passwords;
   if (secret === undefined)
     throw new UsageError(`${action}: --from-secret works only on Kubernetes`, {
-      next: "use --from FILE to set the application's password",
+      next: "use --from-file FILE to set the application's password",
     });
   const changes = await secret.findChanges();
   if (changes === null)
@@ -195,9 +195,9 @@ async function rotatePasswords(
 ): Promise<PasswordRotationOutcome> {
   if (passwordFile !== null && (users.length > 1 || users[0] !== "application"))
     throw new UsageError(
-      `rotating the passwords of ${ctx.topology.name}: --from can set only the application user's password`,
+      `rotating the passwords of ${ctx.topology.name}: --from-file can set only the application user's password`,
       {
-        next: `add --user ${ctx.topology.security.application.name}, or omit --from`,
+        next: `add --user ${ctx.topology.security.application.name}, or omit --from-file`,
       },
     );
   await planRotationStart(ctx, users);

@@ -19,7 +19,7 @@ import { createInterruptAbortSignal } from "../../terminal/io.ts";
 import { formatPreflight, parseAcceptedRisks, reportPreflightRefusal } from "./preflight/render-preflight.ts";
 
 /**
- * Implements `vedette upgrade`: restarts the nodes one at a time on another Redis version. With `--to` or
+ * Implements `vedette upgrade`: restarts the nodes one at a time on another Redis version. With `--target` or
  * `--rollback`, also updates the configuration file.
  */
 export async function runUpgradeCommand(invocation: Invocation): Promise<number> {
@@ -32,7 +32,7 @@ export async function runUpgradeCommand(invocation: Invocation): Promise<number>
     createSignal: () => createInterruptAbortSignal(io, `upgrading ${ctx.topology.name}`, interruptMessage),
   };
   const request = { isRollback: options.rollback === true, accept: parseAcceptedRisks(options) };
-  if (options.to === undefined && !request.isRollback)
+  if (options.target === undefined && !request.isRollback)
     return reportPreflightRefusal(
       invocation,
       ctx.topology.name,
@@ -80,17 +80,17 @@ export async function runUpgradeCommand(invocation: Invocation): Promise<number>
   return reportPreflightRefusal(invocation, topology.name, command);
 }
 
-/** Throws a `UsageError` if both `--to` and `--rollback` are given. */
-export function assertSingleUpgradeTarget({ to, rollback }: CliOptions): void {
-  if (to !== undefined && rollback === true)
-    throw new UsageError("--to and --rollback cannot be used together");
+/** Throws a `UsageError` if both `--target` and `--rollback` are given. */
+export function assertSingleUpgradeTarget({ target, rollback }: CliOptions): void {
+  if (target !== undefined && rollback === true)
+    throw new UsageError("--target and --rollback cannot be used together");
 }
 
 /**
  * Returns the binary directory or Docker image to write to the configuration file, or null to use the
  * binaries on PATH.
  */
-async function resolveUpgradeTarget(ctx: Context, { to }: CliOptions): Promise<string | null> {
+async function resolveUpgradeTarget(ctx: Context, { target: to }: CliOptions): Promise<string | null> {
   const { topology, runtime } = ctx;
   if (to !== undefined) {
     switch (topology.runtime) {
@@ -125,7 +125,7 @@ function resolveBinaryDirectory(to: string): string {
     return directory;
   }
   throw new UsageError(`upgrading to ${to}: redis-server was not found at this path`, {
-    next: `${VERSION_TAG_PATTERN.test(to) ? "install that version, then run `vedette upgrade`; or " : ""}pass the directory that contains redis-server, such as /opt/redis-8/bin; omit --to to use the installed version`,
+    next: `${VERSION_TAG_PATTERN.test(to) ? "install that version, then run `vedette upgrade`; or " : ""}pass the directory that contains redis-server, such as /opt/redis-8/bin; omit --target to use the installed version`,
   });
 }
 

@@ -50,7 +50,7 @@ export interface UpgradePlan extends Pick<RestartPlan, "order" | "switchoverFrom
   rebuilt: NodeId[];
   /** The preflight report, or null if there is nothing to do. */
   preflight: PreflightReport | null;
-  /** On plain hosts, the value of `binaries` that `--to` or `--rollback` selects. */
+  /** On plain hosts, the value of `binaries` that `--target` or `--rollback` selects. */
   binaries?: string | null;
 }
 

@@ -257,7 +257,7 @@ async function resumeRestore(invocation: Invocation, ctx: Context): Promise<numb
     ...options,
     keepExpired,
     force,
-    ...(storeLocation !== null && options.to === undefined && { to: storeLocation }),
+    ...(storeLocation !== null && options.store === undefined && { store: storeLocation }),
   };
   return withRestoreSource({ io, ctx, sourceName, options: sourceOptions, signal }, continueRestore);
 }

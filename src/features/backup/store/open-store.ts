@@ -36,7 +36,7 @@ export async function openBackupStore(
 function resolveBucketSettings(to: string, configured: S3Settings | null): S3Settings {
   const location = parseS3Url(to);
   if (location === null)
-    throw new UsageError(`reading --to ${to}: the value must be a directory or s3://bucket/folder`);
+    throw new UsageError(`reading --store ${to}: the value must be a directory or s3://bucket/folder`);
   const { endpoint = null, region = null, pathStyle = false } = configured ?? {};
   return { ...location, endpoint, region, pathStyle };
 }

@@ -113,7 +113,7 @@ function checkServiceExecutables({ diagnostics: { service } }: DoctorContext): D
   if (service === null || missing === undefined) return null;
   return createDoctorFinding("SERVICE_BROKEN", "warning", null, {
     message: `${service.file} starts the cluster with ${missing}, which does not exist; an upgrade may have moved it`,
-    action: service.user ? "vedette service install --user" : "sudo vedette service install",
+    action: service.user ? "vedette service install --user-unit" : "sudo vedette service install",
   });
 }
 

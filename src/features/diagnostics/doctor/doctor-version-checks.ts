@@ -81,7 +81,7 @@ function checkServer(inputs: Inputs, server: Server, nodes: string[]): DoctorFin
   return createDoctorFinding("VERSION_OUTDATED", "warning", null, {
     message: `${name} on ${formatList(nodes)} lacks security fixes: ${reason}`,
     action: RUNTIME_TRAITS[inputs.topology.runtime].usesImages
-      ? `vedette upgrade --to ${minimum}, or a later patch release`
+      ? `vedette upgrade --target ${minimum}, or a later patch release`
       : `install ${PRODUCT_NAMES[product]} ${minimum} or a later patch release, then run vedette upgrade`,
     evidence: { product, version, minimum },
   });

@@ -47,10 +47,10 @@ it("does not overwrite a file that existed before or was created during the writ
   expect(readFileSync(join(dir, "c.tar.gz"), "utf8")).toBe("mine");
 });
 
-it("fails immediately and suggests --output when the path is not writable", () => {
+it("fails immediately and suggests --out when the path is not writable", () => {
   const attempt = () => openArchive("not/there.tar.gz");
   expect(attempt).toThrow(VedetteError);
-  expect(attempt).toThrow(expect.objectContaining({ next: expect.stringContaining("--output") }));
+  expect(attempt).toThrow(expect.objectContaining({ next: expect.stringContaining("--out") }));
 });
 
 it("fails instead of hanging when the disk is full", () => {

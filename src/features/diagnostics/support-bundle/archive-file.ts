@@ -6,11 +6,11 @@ import { pack, type Pack } from "tar-stream";
 import { getErrorCode, UsageError, VedetteError } from "../../../base/errors.ts";
 
 const HINTS_BY_ERROR_CODE: Record<string, string> = {
-  EACCES: "choose a writable path with --output FILE",
-  EPERM: "choose a writable path with --output FILE",
-  EROFS: "choose a writable path with --output FILE",
-  ENOENT: "create the directory, or choose a different path with --output FILE",
-  ENOSPC: "free up disk space, or choose a path on another disk with --output FILE",
+  EACCES: "choose a writable path with --out FILE",
+  EPERM: "choose a writable path with --out FILE",
+  EROFS: "choose a writable path with --out FILE",
+  ENOENT: "create the directory, or choose a different path with --out FILE",
+  ENOSPC: "free up disk space, or choose a path on another disk with --out FILE",
 };
 
 /**
@@ -114,6 +114,6 @@ function createWriteError(path: string, cause: unknown): VedetteError {
 
 function createFileExistsError(path: string): UsageError {
   return new UsageError(`writing ${path}: the path already exists and was not overwritten`, {
-    next: "move the existing file, or choose a different path with --output FILE",
+    next: "move the existing file, or choose a different path with --out FILE",
   });
 }

@@ -12,6 +12,7 @@ import { openPasswordOptionalContext } from "../../../terminal/open-context.ts";
 import { loadTopologyWithRuntime } from "../../../terminal/open-runtime.ts";
 import { escapeControlChars } from "../../../terminal/text-format.ts";
 import type { MissingSupportBundleFile } from "./bundle-file.ts";
+import { parseTimeArgument } from "../../../terminal/time-options.ts";
 import { BUNDLE_PRIVACY_WARNINGS } from "./bundle-manifest.ts";
 import { toSupportBundleJson, createSupportBundle, type SupportBundle } from "./support-bundle.ts";
 
@@ -20,13 +21,13 @@ import { toSupportBundleJson, createSupportBundle, type SupportBundle } from "./
  * because missing data is itself diagnostic information.
  */
 export async function runSupportBundleCommand({ io, options }: Invocation): Promise<number> {
-  const since = parseSinceDuration(options.since, Date.now());
+  const since = parseSinceOption(options.since, Date.now());
   let secretsWarning: string | null = null;
   const ctx = openPasswordOptionalContext(io, options, undefined, (line) => (secretsWarning = line));
   const signal = createInterruptAbortSignal(io, `collecting a support bundle for ${ctx.topology.name}`);
   const request = {
     resolved: loadTopologyWithRuntime(options.file ?? null, options.runtime, () => {}),
-    ...resolveOutputPath(options.output),
+    ...resolveOutputPath(options.out),
     since,
     version: VERSION,
     secretsError: secretsWarning,
@@ -39,7 +40,7 @@ export async function runSupportBundleCommand({ io, options }: Invocation): Prom
 }
 
 /**
- * Resolves `--output` to a directory and file path. If it names a directory, the path is null and the bundle
+ * Resolves `--out` to a directory and file path. If it names a directory, the path is null and the bundle
  * gets its default file name.
  */
 function resolveOutputPath(output: string | undefined): { output: string | null; dir: string } {
@@ -54,11 +55,13 @@ function resolveOutputPath(output: string | undefined): { output: string | null;
   return { output: isDir ? null : path, dir };
 }
 
-function parseSinceDuration(text: string | undefined, now: number): number | null {
+function parseSinceOption(text: string | undefined, now: number): number | null {
   if (text === undefined) return null;
-  const duration = parseDuration(text);
-  if (duration !== null) return now - duration;
-  throw new UsageError(`reading --since ${text}: the value must be a duration such as 90m, 12h or 2d`);
+  const time = parseTimeArgument(text, now);
+  if (time !== null) return time;
+  throw new UsageError(
+    `reading --since ${text}: the value must be a duration such as 12h, or a time such as 2026-11-23T09:30`,
+  );
 }
 
 /**

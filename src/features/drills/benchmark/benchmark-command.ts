@@ -9,7 +9,7 @@ import { runBenchmark, type BenchmarkReport } from "./benchmark.ts";
 
 /** Implements `vedette benchmark`: runs redis-benchmark against the cluster and prints the results. */
 export async function runBenchmarkCommand({ io, options }: Invocation): Promise<number> {
-  const settings = parseBenchmarkSettings({ ...options, replicas: options.replicas === true });
+  const settings = parseBenchmarkSettings({ ...options, replicas: options.readReplicas === true });
   const ctx = openContext(io, options);
   const result = await runBenchmark(
     ctx,

@@ -64,7 +64,7 @@ export async function runBenchmark(
     : [];
   if (settings.replicas && replicas.length === 0) {
     throw new VedetteError(`${action}: no replica is connected to the master`, {
-      next: "omit --replicas to benchmark only the master",
+      next: "omit --read-replicas to benchmark only the master",
     });
   }
   const program = await ctx.runtime.binaries.resolve("redis-benchmark");
@@ -257,7 +257,7 @@ async function seedBenchmarkKeys(
   if (acknowledged >= replicas) return;
   throw new VedetteError(
     `writing the benchmark keys: only ${acknowledged} of ${replicas} replicas received them within ${REPLICATION_TIMEOUT_MS / 1000} s`,
-    { next: "run `vedette status` to find the lagging replica, or omit --replicas" },
+    { next: "run `vedette status` to find the lagging replica, or omit --read-replicas" },
   );
 }
 

@@ -108,7 +108,7 @@ function findReleaseBlocker(
   const [from, to] = [formatRdbVersion(source), formatRdbVersion(target)];
   const fix =
     kind === "adopt"
-      ? `run ${formatRelease(source)} or a later release in the cluster first: use \`vedette upgrade --to\`, or \`vedette clean\` and then \`vedette up\``
+      ? `run ${formatRelease(source)} or a later release in the cluster first: use \`vedette upgrade --target\`, or \`vedette clean\` and then \`vedette up\``
       : `stay on ${formatRelease(source)} or a later release, or restore a backup that ${formatRelease(target)} can load into a new cluster`;
   if (canLoad === false) return { accept: null, reason: `${to} cannot load the data of ${from}`, fix };
   if (canLoad === null)

@@ -1,0 +1,130 @@
+/**
+ * Every flag, in commander's syntax, with the one meaning that it has in all commands. A command can declare only
+ * these, and describes what the flag does there. If no meaning fits, add a flag with another name.
+ */
+export const FLAGS = [
+  // Global
+  "-f, --file <file>", // the configuration file
+  "--runtime <name>",
+  "--exclude-host <name>", // a host that an operation may ignore; repeatable
+  "-y, --yes", // confirm without a prompt
+  "--debug",
+
+  // Shared by several commands
+  "--accept <risks>", // continue despite these named risks, separated by commas
+  "--all", // act on every item instead of a selection
+  "--apply", // make the changes that the command otherwise only shows
+  "--commit", // give up the previous state, and with it the rollback
+  "--dry-run", // show the plan, change nothing and take no lock
+  "-F, --follow", // stream new entries
+  "--force", // skip the command's safeguard: a clean shutdown, or a refusal
+  "--full", // compare all keys instead of a sample
+  "--identity <file>", // the age identity that decrypts backups
+  "--json", // print the result as JSON on stdout
+  "-n, --lines <count>", // the number of most recent entries
+  "-o, --out <path>", // where to write the command's files
+  "--reason <text>", // a note for other operators
+  "--rollback", // return to the state before the operation
+  "--since <time>", // a time, or a duration before now
+  "--store <location>", // the backup store: a directory or an S3 URL
+  "--user <name>", // a Redis ACL user
+  "--wait <duration>", // the longest time to wait for the result
+
+  // Used by one command
+  "--all-at-once",
+  "--as-master",
+  "--at <time>",
+  "--cancel",
+  "--client <name>",
+  "-c, --clients <count>",
+  "--cron",
+  "-d, --data-size <bytes>",
+  "--delete",
+  "--events",
+  "--export <file>",
+  "--failovers",
+  "--fault <fault>",
+  "--fix",
+  "--for <duration>",
+  "--force-master <node>",
+  "--from <node>",
+  "--from-file <file>",
+  "--from-secret",
+  "--ignore-capacity",
+  "--inspect",
+  "--into <file>",
+  "--keep-expired",
+  "--list",
+  "--new-password",
+  "--no-keep",
+  "--no-supervisor",
+  "--node <node>",
+  "--parallel <count>",
+  "-P, --pipeline <count>",
+  "--port <port>",
+  "--print",
+  "--production",
+  "--raw",
+  "--read-replicas",
+  "--reboot",
+  "--replicas <addresses>",
+  "--report <file>",
+  "--requests <count>",
+  "--resume",
+  "--role <role>",
+  "--runs <count>",
+  "--sandbox",
+  "--scheduled",
+  "--section <name>",
+  "--security <mode>",
+  "--sentinels <addresses>",
+  "--serving",
+  "--skip-hidden",
+  "--target <version>",
+  "--test",
+  "-t, --tests <names>",
+  "--through <route>",
+  "--to <node>",
+  "--to-time <time>",
+  "--undo",
+  "--user-unit",
+  "--values",
+  "-w, --watch [seconds]",
+
+  // Hidden, and passed only by Vedette's own processes
+  "--confirmed <impacts>", // the impacts that the user confirmed in the console, one per line
+  "--eviction-checked",
+  "--expired",
+  "--if-due",
+  "--progress", // report progress on stderr even with --json
+  "--reboot-phase <phase>",
+  "--recover",
+] as const;
+
+export type Flag = (typeof FLAGS)[number];
+
+type LongName<F> = F extends `${string}--${infer Name} ${string}`
+  ? Name
+  : F extends `${string}--${infer Name}`
+    ? Name
+    : never;
+
+/** The property that commander derives from a long name: `dry-run` sets `dryRun`, and `no-keep` clears `keep`. */
+type PropertyName<Name> = Name extends `no-${infer Negated}` ? CamelCase<Negated> : CamelCase<Name>;
+
+type CamelCase<Name> = Name extends `${infer Head}-${infer Tail}`
+  ? `${Head}${Capitalize<CamelCase<Tail>>}`
+  : Name & string;
+
+type FlagValue<F> = F extends `--exclude-host ${string}`
+  ? string[]
+  : F extends `--reboot-phase ${string}`
+    ? "plan" | "drain" | "rejoin"
+    : F extends `${string}>`
+      ? string
+      : F extends `${string}]`
+        ? string | boolean
+        : boolean;
+
+/** The parsed flags, by property name. */
+export type FlagValues = { [F in Flag as PropertyName<LongName<F>>]?: FlagValue<F> };
