@@ -60,7 +60,7 @@ clean_stop_file=${CLEAN_STOP_FILE:-$node_dir/clean-stop}
 create_working_config() {
   if [ -s "$CONF" ] || [ -z "${TEMPLATE:-}" ]; then return 0; fi
   if ! [ -r "$TEMPLATE" ]; then
-    log_message "cannot read $TEMPLATE: user $(id -u) needs read access to the file and execute access to its directory"
+    log_event fatal "cannot read $TEMPLATE: user $(id -u) needs read access to the file and execute access to its directory"
     exit 1
   fi
   run_or_exit "cannot write $CONF" install_template
@@ -97,7 +97,7 @@ trap mark_starting EXIT # the script exits only after it has logged an error
 create_working_config
 # With an empty configuration the server would start as a master on the default port, without a password.
 if [ -e "$CONF" ] && [ ! -s "$CONF" ]; then
-  log_message "$CONF is empty; run vedette up to regenerate it"
+  log_event fatal "$CONF is empty; run vedette up to regenerate it"
   exit 1
 fi
 case $KIND in

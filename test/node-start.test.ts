@@ -21,11 +21,12 @@ import { getBootId, getProcessIdentity } from "../src/state/process-identity.ts"
 import { getStatePaths, type StatePaths } from "../src/state/state-paths.ts";
 import { renderStartEnv } from "../src/runtimes/local/start-files.ts";
 import { canSentinelsReplaceMaster } from "../src/cluster/failover-readiness.ts";
-import { isWaitingForRemovedMaster } from "../src/cluster/checks/remediation-hints.ts";
-import { classifyNodeError } from "../src/cluster/failure-cause.ts";
 import type { Snapshot } from "../src/cluster/snapshot.ts";
 import type { RedisNode, Topology } from "../src/config/topology.ts";
 import { buildDefaultCluster } from "./support/cluster-builder.ts";
+import { parseWaitFile } from "../src/runtimes/shared/logs/script-events.ts";
+import { findExitError } from "../src/runtimes/shared/logs/log-errors.ts";
+import { parseLogLine } from "../src/runtimes/shared/logs/log-lines.ts";
 
 // Tests safe start with stub binaries: `redis-cli` replies from files, and `redis-server` records its
 // arguments and sleeps. The name of the test directory contains characters that need quoting in shells and
@@ -293,7 +294,11 @@ function getLastStartArgs(): string | null {
 }
 
 function readWaitReason(id: string): string | null {
-  return existsSync(paths.wait(id)) ? `waits: ${readFileSync(paths.wait(id), "utf8").trim()}` : null;
+  return existsSync(paths.wait(id)) ? `waits: ${readWait(id).reason}` : null;
+}
+
+function readWait(id: string) {
+  return parseWaitFile(readFileSync(paths.wait(id), "utf8"));
 }
 
 /**
@@ -1072,8 +1077,8 @@ describe("in a pod", () => {
     const removed = { masterPort: 7000, epoch: 1 };
     writeRedisConf("redis-master", removed.masterPort);
     setSentinelViews(removed, removed, removed);
-    const reason = await startNode("redis-master", { IN_POD: "yes" });
-    expect(isWaitingForRemovedMaster({ reason })).toBe(true);
+    await startNode("redis-master", { IN_POD: "yes" });
+    expect(readWait("redis-master").cause).toBe("master-removed");
   });
 });
 
@@ -1685,6 +1690,7 @@ describe("starting a Sentinel", () => {
       encoding: "utf8",
       env: { PATH: `${join(dir, "bin")}:${process.env["PATH"]}`, TEMPLATE: join(dir, "template") },
     });
-    expect([result.status, classifyNodeError(result.stdout)]).toEqual([1, cause]);
+    const log = [parseLogLine(sentinel.id, result.stdout.trim(), null)];
+    expect([result.status, findExitError(log)?.cause]).toEqual([1, cause]);
   });
 });

@@ -117,7 +117,7 @@ const PURE_FILES = [
   /^src\/base\/(free-memory|node-options|paths|shell-quote|time-window|typo-suggestions|units)\.ts$/,
   /^src\/runtimes\/interface\/node-records\.ts$/,
   /^src\/runtimes\/shared\/node-config\/(access-settings|address-rewrite|auth-config|working-config)\.ts$/,
-  /^src\/runtimes\/shared\/(node-data\/(data-format|orphaned-data)|logs\/log-(errors|lines))\.ts$/,
+  /^src\/runtimes\/shared\/(node-data\/(data-format|orphaned-data)|logs\/(log-(errors|lines)|script-events))\.ts$/,
   /^src\/engine\/common-steps\.ts$/,
   /^src\/features\/.*\/(plan-[^/]*|[^/]*-checks)\.ts$/,
   /^src\/features\/backup\/restore\/(capacity-problems|data-files|load-settings|rollback-source)\.ts$/,

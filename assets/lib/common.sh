@@ -9,11 +9,15 @@ nl='
 # log_message TEXT...: prints a log line with a timestamp and the node name.
 log_message() { printf '%s vedette[%s]: %s\n' "$(LC_ALL=C date '+%d %b %Y %H:%M:%S')" "$NODE" "$*"; }
 
+# log_event TOKEN MESSAGE: logs a line that Vedette acts on. It reads only TOKEN, which must be listed in
+# src/runtimes/shared/logs/script-events.ts.
+log_event() { log_message "[$1] $2"; }
+
 # Exists from just before a Redis server starts until it has loaded its data. No client can write to the log in that time
 # (redis.log), so Vedette believes a logged startup error only while this file exists (src/engine/log-reasons.ts).
 starting_file=${WAIT_FILE:+$WAIT_FILE.starting}
 
-# mark_starting: creates `starting_file`. Call it only after a log_message, which separates the earlier lines.
+# mark_starting: creates `starting_file`. Call it only after a log_event, which separates the earlier lines.
 mark_starting() { [ -z "$starting_file" ] || true 2>/dev/null >"$starting_file"; }
 
 # run_or_exit MESSAGE COMMAND...: runs COMMAND in a subshell. If it fails, logs MESSAGE with the system's error text, and
@@ -21,7 +25,7 @@ mark_starting() { [ -z "$starting_file" ] || true 2>/dev/null >"$starting_file";
 run_or_exit() {
   error=$(shift && export LC_ALL=C && "$@" 2>&1) && return
   error=${error%%"$nl"*}
-  log_message "$1${error:+: ${error##*: }}"
+  log_event fatal "$1${error:+: ${error##*: }}"
   exit 1
 }
 

@@ -50,7 +50,7 @@ is_stale_pid_file() {
 acquire_pid_file() {
   read_identity $$
   printf '%s %s %s\n' "$$" "$identity" "$boot_id" >"$PID_FILE.$$" || {
-    log_message "cannot write $PID_FILE.$$"
+    log_event fatal "cannot write $PID_FILE.$$"
     rm -f "$PID_FILE.$$"
     exit 1
   }

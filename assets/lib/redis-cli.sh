@@ -21,7 +21,7 @@ enable_listener_check() {
   [ -s "$secret_file" ] || return 0
   if [ ! -r "$proc_net/tcp" ]; then
     [ "$(uname)" = Linux ] || return 0
-    log_message "cannot read $proc_net/tcp, which shows whether a local port may receive the password; make it readable for user $(id -u)"
+    log_event fatal "cannot read $proc_net/tcp, which shows whether a local port may receive the password; make it readable for user $(id -u)"
     exit 1
   fi
   # shellcheck disable=SC2012 # stat differs between platforms

@@ -57,13 +57,13 @@ should_retry_in_container() { [ -n "${IN_POD:-}" ] && [ -z "$terminating" ] && [
 # wait_before_retry EXIT_CODE SECONDS: waits after a server has run for SECONDS and failed. The delay doubles from 1 s up
 # to 60 s, because a server that is loading looks alive to the Sentinels. As in Kubernetes, a run of ten minutes resets
 # it. `vedette start` ends the wait by deleting the file `failed`.
-# Sets `retry_delay`. src/runtimes/shared/logs/log-errors.ts matches the log line.
+# Sets `retry_delay`.
 wait_before_retry() {
   [ "$2" -lt 600 ] || retry_delay=1
   rm -f "$ready_file"
   true >"$failed_file"
-  if [ -e "$starting_file" ]; then phase=' during startup'; else phase=''; fi
-  log_message "the server is not running: it failed with exit code $1$phase, and the next attempt is in $retry_delay s"
+  if [ -e "$starting_file" ]; then token=server-failed:startup phase=' during startup'; else token=server-failed phase=''; fi
+  log_event "$token" "it failed with exit code $1$phase, and the next attempt is in $retry_delay s"
   seconds_left=$retry_delay
   while [ -z "$terminating" ] && [ ! -e "$stopped_file" ] && [ "$seconds_left" -gt 0 ]; do
     sleep 1 &
@@ -78,7 +78,7 @@ wait_before_retry() {
 # wait_while_stopped: waits until the file `stopped` is deleted or the runner is terminating.
 wait_while_stopped() {
   [ -e "$stopped_file" ] || return 0
-  [ -z "${IN_POD:-}" ] || log_message 'the server is not running: it was stopped on request'
+  [ -z "${IN_POD:-}" ] || log_event server-stopped 'it was stopped on request'
   retry_delay=1
   while [ -e "$stopped_file" ] && [ -z "$terminating" ]; do
     sleep 0.2 &

@@ -8,15 +8,16 @@
 
 # State of wait_with_reason.
 last_reason='' wait_count=0
-# wait_with_reason REASON: sleeps before the next start attempt, for 0.2 s at first and 0.5 s after 100 attempts. When
-# REASON changes, logs it and writes it to WAIT_FILE for `vedette status`.
+# wait_with_reason REASON [TOKEN]: sleeps before the next start attempt, for 0.2 s at first and 0.5 s after 100 attempts.
+# When REASON changes, logs it and writes it to WAIT_FILE for `vedette status`. TOKEN is that of log_event.
 # Sets `last_reason` and `wait_count`.
 wait_with_reason() {
   if [ "$1" != "$last_reason" ]; then
     last_reason=$1
-    log_message "waits: $1"
+    wait_token=${2:-waiting}
+    log_event "$wait_token" "$1"
     # Make the file world-readable: outside the container, the cluster's owner reads it as a different user.
-    write_file "$WAIT_FILE" "$1" && chmod 644 "$WAIT_FILE"
+    write_file "$WAIT_FILE" "[$wait_token] $1" && chmod 644 "$WAIT_FILE"
   fi
   wait_count=$((wait_count + 1))
   if [ "$wait_count" -lt 100 ]; then sleep 0.2; else sleep 0.5; fi
@@ -145,9 +146,10 @@ can_sentinels_fail_over() {
 }
 
 # can_start_as_master: succeeds if it is safe for this node, which the Sentinels report as master, to start in that
-# role. Sets `reason` to the cause of a refusal, or to an empty string. May also set the variables of poll_peers.
+# role. Sets `reason` to the cause of a refusal, or to an empty string, and `reason_token` for wait_with_reason.
+# May also set the variables of poll_peers.
 can_start_as_master() {
-  reason=''
+  reason='' reason_token=''
   if is_hold_active; then
     reason="a restart hold prevents it from starting as master: $hold_reason"
     return 1
@@ -170,13 +172,16 @@ can_start_as_master() {
   if ! has_data || [ "$evidence" = outdated ] || may_lack_last_writes || has_suspect_sentinels; then poll_peers; fi
   if ! has_data; then
     if [ -n "$peer_with_data" ]; then
+      reason_token=waiting:empty-data
       reason="its data directory is empty but $peer_with_data, and starting as master would erase the data on every replica; the Sentinels must promote a node that has the data"
     elif has_only_ignored_rdb; then
       reason=$ignored_rdb_reason
     elif [ "$epoch" -gt 0 ] && [ -z "${EPHEMERAL_STORAGE:-}" ]; then
       # A persistent volume may come back, whereas ephemeral data is gone once all nodes are empty.
+      reason_token=waiting:empty-data
       reason="its data directory is empty, but config epoch $epoch shows that the cluster had data before"
     elif [ "$peer_replies" -lt "$peer_count" ]; then
+      reason_token=waiting:empty-data
       reason="its data directory is empty, and $((peer_count - peer_replies)) of $peer_count other nodes have not yet confirmed that they are empty too"
     fi
   elif [ "$evidence" = outdated ] && [ -n "$newer_peer" ]; then
@@ -245,14 +250,14 @@ start_redis() {
     elif [ -e "$FORCE_FILE" ]; then
       poll_sentinels
       if [ "$epoch" -lt 0 ]; then epoch=$(read_min_epoch); fi
-      log_message 'starts as master without confirmation from the Sentinels (--force-master)'
+      log_event starting 'starts as master without confirmation from the Sentinels (--force-master)'
       exec_redis forced '' "${epoch:-0}" --replica-priority "$PRIORITY" --min-replicas-to-write "$MIN_REPLICAS" --min-replicas-max-lag "$MIN_REPLICAS_MAX_LAG"
       continue
     fi
     poll_sentinels
     min_epoch=$(read_min_epoch)
     if [ "$reply_count" -lt "$MAJORITY" ] && [ "$password_rejected" = yes ]; then
-      wait_with_reason "the Sentinels reject this node's password"
+      wait_with_reason "the Sentinels reject this node's password" waiting:password-rejected
     elif [ "$reply_count" -lt "$MAJORITY" ]; then
       wait_with_reason "only $reply_count of $SENTINEL_COUNT Sentinels are responding; $MAJORITY are required to identify the master"
     elif [ "$votes" -lt "$MAJORITY" ] && ! is_last_resort_master; then
@@ -262,11 +267,11 @@ start_redis() {
     elif [ -n "$min_epoch" ] && [ "$epoch" -lt "$min_epoch" ] && [ "$reported_master" != "$(read_configured_master)" ]; then
       wait_with_reason "the Sentinels are at config epoch $epoch, but this node has already seen epoch $min_epoch; the Sentinels have lost their state, and their view is older than this node's data"
     elif is_master_removed; then
-      wait_with_reason "the master $reported_master is not running and is no longer a node of this cluster, and this node may lack its last writes; restore the previous number of replicas"
+      wait_with_reason "the master $reported_master is not running and is no longer a node of this cluster, and this node may lack its last writes; restore the previous number of replicas" waiting:master-removed
     elif ! is_trusted_master "$reported_master"; then
       wait_with_reason "the Sentinels report $reported_master as master, but that address is not a node of this cluster; replicating from it would disclose the password"
     elif [ "$reported_master" != "$ADDRESS" ]; then
-      log_message "starts as a replica of $reported_master (config epoch $epoch); not eligible for promotion until it is in sync"
+      log_event starting "starts as a replica of $reported_master (config epoch $epoch); not eligible for promotion until it is in sync"
       preserve_aof
       exec_redis replica "$reported_master" "$epoch" --replica-priority 0 --min-replicas-to-write "$MIN_REPLICAS" --min-replicas-max-lag "$MIN_REPLICAS_MAX_LAG"
     elif [ "$failover_pending" = yes ]; then
@@ -277,18 +282,18 @@ start_redis() {
       sleep "$restart_grace"
       restart_grace=''
     elif [ -z "$reason" ]; then
-      log_message "starts as master (config epoch $epoch); writes are rejected until the Sentinels confirm it as master"
+      log_event starting "starts as master (config epoch $epoch); writes are rejected until the Sentinels confirm it as master"
       # shellcheck disable=SC2086 # two options with a value each
       exec_redis master '' "$epoch" --replica-priority "$PRIORITY" $fence_options
     elif [ "$failover_finishing" = yes ] && find_peer_with_data; then
       # The Sentinel that leads the failover accepts no new failover request until this node is up. Starting as a
       # replica is safe: the Sentinels see that the node is not a master, and promote one that has the data.
-      log_message "$reason; starting as a replica of $data_peer_address so that the Sentinels can fail over"
+      log_event starting "$reason; starting as a replica of $data_peer_address so that the Sentinels can fail over"
       preserve_aof
       # shellcheck disable=SC2086 # three options with a value each
       exec_redis replica "$data_peer_address" "$epoch" --replica-priority 0 --min-replicas-to-write "$MIN_REPLICAS" --min-replicas-max-lag "$MIN_REPLICAS_MAX_LAG"
     else
-      wait_with_reason "$reason"
+      wait_with_reason "$reason" "$reason_token"
     fi
   done
 }

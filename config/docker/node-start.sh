@@ -54,11 +54,15 @@ nl='
 # log_message TEXT...: prints a log line with a timestamp and the node name.
 log_message() { printf '%s vedette[%s]: %s\n' "$(LC_ALL=C date '+%d %b %Y %H:%M:%S')" "$NODE" "$*"; }
 
+# log_event TOKEN MESSAGE: logs a line that Vedette acts on. It reads only TOKEN, which must be listed in
+# src/runtimes/shared/logs/script-events.ts.
+log_event() { log_message "[$1] $2"; }
+
 # Exists from just before a Redis server starts until it has loaded its data. No client can write to the log in that time
 # (redis.log), so Vedette believes a logged startup error only while this file exists (src/engine/log-reasons.ts).
 starting_file=${WAIT_FILE:+$WAIT_FILE.starting}
 
-# mark_starting: creates `starting_file`. Call it only after a log_message, which separates the earlier lines.
+# mark_starting: creates `starting_file`. Call it only after a log_event, which separates the earlier lines.
 mark_starting() { [ -z "$starting_file" ] || true 2>/dev/null >"$starting_file"; }
 
 # run_or_exit MESSAGE COMMAND...: runs COMMAND in a subshell. If it fails, logs MESSAGE with the system's error text, and
@@ -66,7 +70,7 @@ mark_starting() { [ -z "$starting_file" ] || true 2>/dev/null >"$starting_file";
 run_or_exit() {
   error=$(shift && export LC_ALL=C && "$@" 2>&1) && return
   error=${error%%"$nl"*}
-  log_message "$1${error:+: ${error##*: }}"
+  log_event fatal "$1${error:+: ${error##*: }}"
   exit 1
 }
 
@@ -193,7 +197,7 @@ is_stale_pid_file() {
 acquire_pid_file() {
   read_identity $$
   printf '%s %s %s\n' "$$" "$identity" "$boot_id" >"$PID_FILE.$$" || {
-    log_message "cannot write $PID_FILE.$$"
+    log_event fatal "cannot write $PID_FILE.$$"
     rm -f "$PID_FILE.$$"
     exit 1
   }
@@ -236,7 +240,7 @@ enable_listener_check() {
   [ -s "$secret_file" ] || return 0
   if [ ! -r "$proc_net/tcp" ]; then
     [ "$(uname)" = Linux ] || return 0
-    log_message "cannot read $proc_net/tcp, which shows whether a local port may receive the password; make it readable for user $(id -u)"
+    log_event fatal "cannot read $proc_net/tcp, which shows whether a local port may receive the password; make it readable for user $(id -u)"
     exit 1
   fi
   # shellcheck disable=SC2012 # stat differs between platforms
@@ -1220,15 +1224,16 @@ finish_start() {
 
 # State of wait_with_reason.
 last_reason='' wait_count=0
-# wait_with_reason REASON: sleeps before the next start attempt, for 0.2 s at first and 0.5 s after 100 attempts. When
-# REASON changes, logs it and writes it to WAIT_FILE for `vedette status`.
+# wait_with_reason REASON [TOKEN]: sleeps before the next start attempt, for 0.2 s at first and 0.5 s after 100 attempts.
+# When REASON changes, logs it and writes it to WAIT_FILE for `vedette status`. TOKEN is that of log_event.
 # Sets `last_reason` and `wait_count`.
 wait_with_reason() {
   if [ "$1" != "$last_reason" ]; then
     last_reason=$1
-    log_message "waits: $1"
+    wait_token=${2:-waiting}
+    log_event "$wait_token" "$1"
     # Make the file world-readable: outside the container, the cluster's owner reads it as a different user.
-    write_file "$WAIT_FILE" "$1" && chmod 644 "$WAIT_FILE"
+    write_file "$WAIT_FILE" "[$wait_token] $1" && chmod 644 "$WAIT_FILE"
   fi
   wait_count=$((wait_count + 1))
   if [ "$wait_count" -lt 100 ]; then sleep 0.2; else sleep 0.5; fi
@@ -1357,9 +1362,10 @@ can_sentinels_fail_over() {
 }
 
 # can_start_as_master: succeeds if it is safe for this node, which the Sentinels report as master, to start in that
-# role. Sets `reason` to the cause of a refusal, or to an empty string. May also set the variables of poll_peers.
+# role. Sets `reason` to the cause of a refusal, or to an empty string, and `reason_token` for wait_with_reason.
+# May also set the variables of poll_peers.
 can_start_as_master() {
-  reason=''
+  reason='' reason_token=''
   if is_hold_active; then
     reason="a restart hold prevents it from starting as master: $hold_reason"
     return 1
@@ -1382,13 +1388,16 @@ can_start_as_master() {
   if ! has_data || [ "$evidence" = outdated ] || may_lack_last_writes || has_suspect_sentinels; then poll_peers; fi
   if ! has_data; then
     if [ -n "$peer_with_data" ]; then
+      reason_token=waiting:empty-data
       reason="its data directory is empty but $peer_with_data, and starting as master would erase the data on every replica; the Sentinels must promote a node that has the data"
     elif has_only_ignored_rdb; then
       reason=$ignored_rdb_reason
     elif [ "$epoch" -gt 0 ] && [ -z "${EPHEMERAL_STORAGE:-}" ]; then
       # A persistent volume may come back, whereas ephemeral data is gone once all nodes are empty.
+      reason_token=waiting:empty-data
       reason="its data directory is empty, but config epoch $epoch shows that the cluster had data before"
     elif [ "$peer_replies" -lt "$peer_count" ]; then
+      reason_token=waiting:empty-data
       reason="its data directory is empty, and $((peer_count - peer_replies)) of $peer_count other nodes have not yet confirmed that they are empty too"
     fi
   elif [ "$evidence" = outdated ] && [ -n "$newer_peer" ]; then
@@ -1457,14 +1466,14 @@ start_redis() {
     elif [ -e "$FORCE_FILE" ]; then
       poll_sentinels
       if [ "$epoch" -lt 0 ]; then epoch=$(read_min_epoch); fi
-      log_message 'starts as master without confirmation from the Sentinels (--force-master)'
+      log_event starting 'starts as master without confirmation from the Sentinels (--force-master)'
       exec_redis forced '' "${epoch:-0}" --replica-priority "$PRIORITY" --min-replicas-to-write "$MIN_REPLICAS" --min-replicas-max-lag "$MIN_REPLICAS_MAX_LAG"
       continue
     fi
     poll_sentinels
     min_epoch=$(read_min_epoch)
     if [ "$reply_count" -lt "$MAJORITY" ] && [ "$password_rejected" = yes ]; then
-      wait_with_reason "the Sentinels reject this node's password"
+      wait_with_reason "the Sentinels reject this node's password" waiting:password-rejected
     elif [ "$reply_count" -lt "$MAJORITY" ]; then
       wait_with_reason "only $reply_count of $SENTINEL_COUNT Sentinels are responding; $MAJORITY are required to identify the master"
     elif [ "$votes" -lt "$MAJORITY" ] && ! is_last_resort_master; then
@@ -1474,11 +1483,11 @@ start_redis() {
     elif [ -n "$min_epoch" ] && [ "$epoch" -lt "$min_epoch" ] && [ "$reported_master" != "$(read_configured_master)" ]; then
       wait_with_reason "the Sentinels are at config epoch $epoch, but this node has already seen epoch $min_epoch; the Sentinels have lost their state, and their view is older than this node's data"
     elif is_master_removed; then
-      wait_with_reason "the master $reported_master is not running and is no longer a node of this cluster, and this node may lack its last writes; restore the previous number of replicas"
+      wait_with_reason "the master $reported_master is not running and is no longer a node of this cluster, and this node may lack its last writes; restore the previous number of replicas" waiting:master-removed
     elif ! is_trusted_master "$reported_master"; then
       wait_with_reason "the Sentinels report $reported_master as master, but that address is not a node of this cluster; replicating from it would disclose the password"
     elif [ "$reported_master" != "$ADDRESS" ]; then
-      log_message "starts as a replica of $reported_master (config epoch $epoch); not eligible for promotion until it is in sync"
+      log_event starting "starts as a replica of $reported_master (config epoch $epoch); not eligible for promotion until it is in sync"
       preserve_aof
       exec_redis replica "$reported_master" "$epoch" --replica-priority 0 --min-replicas-to-write "$MIN_REPLICAS" --min-replicas-max-lag "$MIN_REPLICAS_MAX_LAG"
     elif [ "$failover_pending" = yes ]; then
@@ -1489,18 +1498,18 @@ start_redis() {
       sleep "$restart_grace"
       restart_grace=''
     elif [ -z "$reason" ]; then
-      log_message "starts as master (config epoch $epoch); writes are rejected until the Sentinels confirm it as master"
+      log_event starting "starts as master (config epoch $epoch); writes are rejected until the Sentinels confirm it as master"
       # shellcheck disable=SC2086 # two options with a value each
       exec_redis master '' "$epoch" --replica-priority "$PRIORITY" $fence_options
     elif [ "$failover_finishing" = yes ] && find_peer_with_data; then
       # The Sentinel that leads the failover accepts no new failover request until this node is up. Starting as a
       # replica is safe: the Sentinels see that the node is not a master, and promote one that has the data.
-      log_message "$reason; starting as a replica of $data_peer_address so that the Sentinels can fail over"
+      log_event starting "$reason; starting as a replica of $data_peer_address so that the Sentinels can fail over"
       preserve_aof
       # shellcheck disable=SC2086 # three options with a value each
       exec_redis replica "$data_peer_address" "$epoch" --replica-priority 0 --min-replicas-to-write "$MIN_REPLICAS" --min-replicas-max-lag "$MIN_REPLICAS_MAX_LAG"
     else
-      wait_with_reason "$reason"
+      wait_with_reason "$reason" "$reason_token"
     fi
   done
 }
@@ -1591,7 +1600,7 @@ install_next_config() { replace_file "$CONF$1" <"$SUSPEND_FILE.next$1"; }
 create_working_config() {
   if [ -s "$CONF" ] || [ -z "${TEMPLATE:-}" ]; then return 0; fi
   if ! [ -r "$TEMPLATE" ]; then
-    log_message "cannot read $TEMPLATE: user $(id -u) needs read access to the file and execute access to its directory"
+    log_event fatal "cannot read $TEMPLATE: user $(id -u) needs read access to the file and execute access to its directory"
     exit 1
   fi
   run_or_exit "cannot write $CONF" install_template
@@ -1628,7 +1637,7 @@ trap mark_starting EXIT # the script exits only after it has logged an error
 create_working_config
 # With an empty configuration the server would start as a master on the default port, without a password.
 if [ -e "$CONF" ] && [ ! -s "$CONF" ]; then
-  log_message "$CONF is empty; run vedette up to regenerate it"
+  log_event fatal "$CONF is empty; run vedette up to regenerate it"
   exit 1
 fi
 case $KIND in

@@ -52,6 +52,18 @@ export function describeError(error: unknown): string {
   return message.includes(cause) ? message : `${message}: ${cause}`;
 }
 
+/** Lists an error and its causes, outermost first. */
+export function listErrorChain(error: unknown): unknown[] {
+  return error instanceof Error && error.cause !== undefined
+    ? [error, ...listErrorChain(error.cause)]
+    : [error];
+}
+
+/** Returns the first error of a class among `error` and its causes, or null. */
+export function findErrorInChain<T>(error: unknown, type: abstract new (...args: never[]) => T): T | null {
+  return listErrorChain(error).find((each): each is T => each instanceof type) ?? null;
+}
+
 /** Returns the `code` of a Node.js system error (`ENOENT`, `ECONNREFUSED`, …), or null. */
 export function getErrorCode(error: unknown): string | null {
   if (typeof error !== "object" || error === null || !("code" in error)) return null;

@@ -117,7 +117,7 @@ async function runSupervisor(args: string[], signal: AbortSignal): Promise<numbe
       runtime.store,
       watchOnly,
       log,
-      (reason) => environment.noteUnserved(reason),
+      (error) => environment.noteUnserved(error),
     );
     const createLeadTasks = () => [
       ...createGuardTasks(ctx, pool),

@@ -94,11 +94,7 @@ describe("the answers for writes, discovery and failover", () => {
     ["a stopped cluster", build([DOWN, DOWN, DOWN], [STOPPED, STOPPED, STOPPED]), [false, false, false]],
     ["a master that rejects Vedette", build([DENIED]), [null, true, true]],
     ["a foreign listener", build([{ ...DOWN, foreignListener: "another process" }]), [null, true, true]],
-    [
-      "a master at maxclients",
-      build([{ ...HUNG, reason: "ERR max number of clients reached" }]),
-      [null, true, true],
-    ],
+    ["a master at maxclients", build([{ ...HUNG, cause: "max-clients" }]), [null, true, true]],
     ["replicas that reject Vedette", build([MASTER, DENIED, DENIED]), [true, true, null]],
     ["Sentinels that reject Vedette", build([MASTER], [REJECTING, REJECTING, REJECTING]), [true, null, null]],
     ["no reply at all", build([HUNG, HUNG, HUNG], [FROZEN, FROZEN, FROZEN]), [null, null, null]],

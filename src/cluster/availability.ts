@@ -289,7 +289,7 @@ export function explainWriteError(snapshot: Snapshot, node: string, error: Redis
   if (cause === "min-replicas" && status?.fenced === true) return createFencedWrites(node);
   if (cause !== undefined) return createFailedWrites(node, cause);
   const failure = classifyQueryFailure(error);
-  if (failure === "inconclusive" || isAtMaxClients({ reason: error.message }))
+  if (failure === "inconclusive" || error.detail === "max-clients")
     return createUnknownWrites(node, `the write probe could not run on ${node} (${error.message})`);
   if (failure === "rejected") return createFailedWrites(node, "down");
   // If no server replies, this process may be the one that has lost its network.

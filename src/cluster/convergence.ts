@@ -3,21 +3,32 @@ import type { RedisStatus, SentinelStatus, Snapshot } from "./snapshot.ts";
 import { formatNodeOrAddress, isSameNode } from "./cluster-view.ts";
 import { describePromotionEviction } from "./eviction.ts";
 
+/** A condition that keeps the cluster from being fully healthy. */
+export interface ConvergenceIssue {
+  message: string;
+  /** The nodes and Sentinels that it concerns. */
+  nodes: readonly NodeId[];
+}
+
+/** Lists the messages of `findConvergenceIssues`. */
+export function listConvergenceIssues(topology: Topology, snapshot: Snapshot): string[] {
+  return findConvergenceIssues(topology, snapshot).map(({ message }) => message);
+}
+
 /**
- * Lists the conditions that keep the cluster from being fully healthy, one message each. The list is empty
- * once the cluster has converged.
+ * Returns the conditions that keep the cluster from being fully healthy, or none once it has converged.
  *
  * A converged cluster would survive the immediate loss of its master: every Sentinel is reachable, agrees
  * with the others, and has polled every replica and found it eligible. A Sentinel that has not polled yet
  * replies `NOGOODSLAVE`. The nodes of excluded hosts are ignored, unless one of them is the master.
  */
-export function listConvergenceIssues(topology: Topology, observed: Snapshot): string[] {
+export function findConvergenceIssues(topology: Topology, observed: Snapshot): ConvergenceIssue[] {
   const snapshot = withoutExcludedNodes(observed);
   const master = snapshot.master;
   if (master === null)
     return [
       ...snapshot.sentinels.flatMap(listReachabilityIssues),
-      "no master is reported by a majority of the Sentinels yet",
+      { message: "no master is reported by a majority of the Sentinels yet", nodes: [] },
     ];
   // Progress messages show only the first issue, and the master's usually causes the others.
   const nodes = snapshot.nodes.toSorted(
@@ -63,39 +74,51 @@ export function listNodeConvergenceIssues(topology: Topology, snapshot: Snapshot
   const { nodes, sentinels } = snapshot;
   const sentinel = sentinels.find(({ node }) => node === id);
   if (sentinel !== undefined)
-    return [...listReachabilityIssues(sentinel), ...listPendingPeerLinks(topology, sentinel, sentinels)];
+    return [...listReachabilityIssues(sentinel), ...listPendingPeerLinks(topology, sentinel, sentinels)].map(
+      ({ message }) => message,
+    );
   const status = nodes.find(({ node }) => node === id);
-  return status === undefined ? [] : listDataNodeIssues(topology, status, snapshot);
+  return status === undefined
+    ? []
+    : listDataNodeIssues(topology, status, snapshot).map(({ message }) => message);
 }
 
-/** Returns true if the message contains one of the node IDs as a complete word. */
-export function doesMentionNode(message: string, nodes: readonly NodeId[]): boolean {
-  const words = new Set(message.split(/[\s:,]+/));
-  return nodes.some((node) => words.has(node));
+/** Returns true if the issue concerns one of the nodes. */
+export function isIssueAbout(issue: ConvergenceIssue, nodes: readonly NodeId[]): boolean {
+  return issue.nodes.some((node) => nodes.includes(node));
 }
 
-function listDataNodeIssues(topology: Topology, status: RedisStatus, snapshot: Snapshot): string[] {
+/** Creates an issue whose message is the first node's name, followed by `predicate`. */
+function createIssue(node: NodeId, predicate: string, ...others: NodeId[]): ConvergenceIssue {
+  return { message: `${node} ${predicate}`, nodes: [node, ...others] };
+}
+
+function listDataNodeIssues(topology: Topology, status: RedisStatus, snapshot: Snapshot): ConvergenceIssue[] {
   const { master } = snapshot;
   if (status.state !== "up")
-    return [`${status.node} is ${status.state}${status.reason === null ? "" : `: ${status.reason}`}`];
+    return [
+      createIssue(status.node, `is ${status.state}${status.reason === null ? "" : `: ${status.reason}`}`),
+    ];
   if (status.node === master?.node) {
     if (status.role !== "master")
-      return [`${status.node} is still a replica, although the Sentinels report it as master`];
+      return [createIssue(status.node, "is still a replica, although the Sentinels report it as master")];
     return status.fenced
-      ? [`${status.node} does not accept writes until the Sentinels confirm it as master`]
+      ? [createIssue(status.node, "does not accept writes until the Sentinels confirm it as master")]
       : [];
   }
-  if (status.role !== "replica") return [`${status.node} is not a replica yet`];
+  if (status.role !== "replica") return [createIssue(status.node, "is not a replica yet")];
   if (status.link !== "up") {
-    const detail = status.logErrors.link === undefined ? "" : `: ${status.logErrors.link}`;
-    return [`${status.node} is not in sync with its master yet${detail}`];
+    const detail = status.logErrors.link === undefined ? "" : `: ${status.logErrors.link.message}`;
+    return [createIssue(status.node, `is not in sync with its master yet${detail}`)];
   }
   // A chained replica stops receiving data when the intermediate replica exits.
-  if (master !== null && status.replicaOf !== null && !isSameNode(topology, status.replicaOf, master))
-    return [`${status.node} still replicates from ${formatNodeOrAddress(topology, status.replicaOf)}`];
+  if (master !== null && status.replicaOf !== null && !isSameNode(topology, status.replicaOf, master)) {
+    const source = formatNodeOrAddress(topology, status.replicaOf);
+    return [createIssue(status.node, `still replicates from ${source}`, source)];
+  }
   const configuredPriority = topology.redis.nodes.find((node) => node.id === status.node)?.priority ?? 0;
   return status.priority === 0 && configuredPriority > 0 && !wouldEvictKeys(snapshot, status)
-    ? [`${status.node} is not eligible for promotion yet`]
+    ? [createIssue(status.node, "is not eligible for promotion yet")]
     : [];
 }
 
@@ -104,20 +127,27 @@ function wouldEvictKeys(snapshot: Snapshot, status: RedisStatus): boolean {
   return describePromotionEviction(snapshot, status) !== null;
 }
 
-function listSentinelIssues(topology: Topology, status: SentinelStatus, snapshot: Snapshot): string[] {
+function listSentinelIssues(
+  topology: Topology,
+  status: SentinelStatus,
+  snapshot: Snapshot,
+): ConvergenceIssue[] {
   if (!status.up) return listReachabilityIssues(status);
   if (status.masterNode !== snapshot.master?.node || status.epoch !== snapshot.epoch) {
-    return [`${status.node} does not agree with the other Sentinels yet`];
+    return [createIssue(status.node, "does not agree with the other Sentinels yet")];
   }
   const failureFlags = getFailureFlags(status);
-  if (failureFlags.length > 0) return [`${status.node} reports ${failureFlags.join(", ")}`];
+  if (failureFlags.length > 0) return [createIssue(status.node, `reports ${failureFlags.join(", ")}`)];
   if (status.quorumOk === false)
-    return [`${status.node} cannot reach a quorum: ${status.quorumMessage ?? ""}`];
+    return [createIssue(status.node, `cannot reach a quorum: ${status.quorumMessage ?? ""}`)];
   const expectedPeers =
     topology.sentinel.nodes.filter(({ id }) => !snapshot.excludedNodes?.has(id)).length - 1;
   if (status.otherSentinels !== null && status.otherSentinels < expectedPeers) {
     return [
-      `${status.node} has discovered only ${status.otherSentinels} of ${expectedPeers} other Sentinels`,
+      createIssue(
+        status.node,
+        `has discovered only ${status.otherSentinels} of ${expectedPeers} other Sentinels`,
+      ),
     ];
   }
   return [
@@ -156,11 +186,11 @@ function listPendingPeerLinks(
   topology: Topology,
   status: SentinelStatus,
   others: readonly SentinelStatus[],
-): string[] {
+): ConvergenceIssue[] {
   if (!isSentinelJustStarted(status)) return [];
   return others
     .filter((other) => isPeerLinkDown(topology, other, status))
-    .map(({ node }) => `${node} has not connected to ${status.node} yet`);
+    .map(({ node }) => createIssue(node, `has not connected to ${status.node} yet`, status.node));
 }
 
 function getFailureFlags({ flags }: SentinelStatus): string[] {
@@ -171,7 +201,11 @@ function getFailureFlags({ flags }: SentinelStatus): string[] {
  * Lists the replicas that the Sentinel does not yet consider eligible. Skips replicas that are not up,
  * because they are reported separately.
  */
-function listIneligibleReplicas(topology: Topology, status: SentinelStatus, snapshot: Snapshot): string[] {
+function listIneligibleReplicas(
+  topology: Topology,
+  status: SentinelStatus,
+  snapshot: Snapshot,
+): ConvergenceIssue[] {
   const expected = snapshot.nodes.filter((node) => node.state === "up" && !wouldEvictKeys(snapshot, node));
   const up = new Set(expected.map(({ node }) => node));
   return topology.redis.nodes
@@ -184,12 +218,14 @@ function listIneligibleReplicas(topology: Topology, status: SentinelStatus, snap
           (entry.priority > 0 || node.priority === 0) &&
           !entry.flags.some((flag) => flag === "s_down" || flag === "disconnected"),
       );
-      return isEligible ? [] : [`${status.node} does not consider ${node.id} eligible for promotion yet`];
+      return isEligible
+        ? []
+        : [createIssue(status.node, `does not consider ${node.id} eligible for promotion yet`, node.id)];
     });
 }
 
-function listReachabilityIssues(status: SentinelStatus): string[] {
+function listReachabilityIssues(status: SentinelStatus): ConvergenceIssue[] {
   return status.up
     ? []
-    : [`${status.node} is not responding${status.reason === null ? "" : `: ${status.reason}`}`];
+    : [createIssue(status.node, `is not responding${status.reason === null ? "" : `: ${status.reason}`}`)];
 }

@@ -120,10 +120,7 @@ describe("master findings", () => {
   });
 
   it("reports a master at maxclients as full instead of down", () => {
-    const full = createUnreachableStatus(
-      "unreachable",
-      "INFO 127.0.0.1:6379: ERR max number of clients reached",
-    );
+    const full = { ...createUnreachableStatus("unreachable"), cause: "max-clients" } as const;
     const builder = withMaster(full, { directives: { maxclients: ["60"] } });
     expect(listProblems(builder)).toEqual(["CLIENT_LIMIT_REACHED redis-master"]);
     expect(requireFinding(builder, "CLIENT_LIMIT_REACHED").message).toContain("(maxclients 60)");
@@ -288,7 +285,11 @@ describe("node findings", () => {
     ["is loading", { state: "loading", link: "down" }, ["NODE_LOADING"]],
     ["has lost its replication link", { link: "down", lagSeconds: 12 }, ["REPLICA_LINK_DOWN"]],
     ["is syncing", { link: "sync", priority: 0 }, ["REPLICA_SYNCING"]],
-    ["fails to sync", { link: "sync", logErrors: { link: "NOAUTH" } }, ["REPLICA_LINK_DOWN"]],
+    [
+      "fails to sync",
+      { link: "sync", logErrors: { link: { message: "NOAUTH", cause: "wrong password" } } },
+      ["REPLICA_LINK_DOWN"],
+    ],
     ["lags by 10 MB", { lagBytes: 10_000_000 }, []],
     ["lags by more than 10 MB", { lagBytes: 10_000_001 }, ["REPLICA_LAGS"]],
     ["has received nothing for 10 s", { lagSeconds: 10 }, []],

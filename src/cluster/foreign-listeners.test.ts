@@ -96,7 +96,11 @@ describe("a cluster whose addresses are used by another cluster", () => {
   });
 
   it("suggests the Docker runtime when docker-proxy holds the ports", () => {
-    const proxy = { ...createUnreachableStatus("down"), foreignListener: "/usr/sbin/docker-proxy (pid 9)" };
+    const proxy = {
+      ...createUnreachableStatus("down"),
+      foreignListener: "X",
+      foreignListenerKind: "docker-proxy" as const,
+    };
     const { topology, snapshot } = createClusterBuilder().master("redis-master", proxy).sentinels(1);
     expect(evaluateFindings(topology, snapshot)[0]?.action).toContain("add --runtime docker");
   });
@@ -105,6 +109,7 @@ describe("a cluster whose addresses are used by another cluster", () => {
     const otherUsersProcess = {
       ...createUnreachableStatus("down"),
       foreignListener: "nc (pid 9) of another user (uid 1001)",
+      foreignListenerKind: "other-user" as const,
     };
     const { topology, snapshot } = createClusterBuilder()
       .master("redis-master")

@@ -4,15 +4,13 @@ import type { RedisStatus, SentinelStatus, Snapshot } from "./snapshot.ts";
 const FOREIGN_LISTENER_HINT =
   "if the process belongs to another cluster, run the command in that cluster's directory, or change redis.port and sentinel.port in this vedette.yaml to run both; otherwise stop the process";
 
-/**
- * Returns advice for resolving an address conflict with a foreign process.
- *
- * @param foreign the runtime's description of the process that listens on a node's address
- */
-export function getForeignListenerHint(foreign: string | null | undefined): string {
+/** Returns advice for a node whose address is in use by a foreign process. */
+export function getForeignListenerHint(
+  displaced: Pick<RedisStatus, "foreignListenerKind"> | undefined,
+): string {
   // Docker serves published ports through docker-proxy, so this may be the same cluster started directly with
   // Compose.
-  return foreign?.includes("docker-proxy")
+  return displaced?.foreignListenerKind === "docker-proxy"
     ? "a container is using these ports: if it is this cluster, started directly with Compose, add --runtime docker; otherwise change redis.port and sentinel.port in vedette.yaml"
     : FOREIGN_LISTENER_HINT;
 }
@@ -27,8 +25,8 @@ export function canHaveLeakedPasswords(
   { security }: Topology,
   displaced: readonly (RedisStatus | SentinelStatus)[],
 ): boolean {
-  const isOwnedByAnotherUser = ({ foreignListener }: RedisStatus | SentinelStatus) =>
-    foreignListener?.includes("another user") === true;
+  const isOwnedByAnotherUser = ({ foreignListenerKind }: RedisStatus | SentinelStatus) =>
+    foreignListenerKind === "other-user";
   return security.auth !== "off" && security.tls === null && displaced.some(isOwnedByAnotherUser);
 }
 

@@ -62,7 +62,7 @@ export function checkNoForeignListeners({
   if (displaced.length === 0) return null;
   return {
     reason: `${describeForeignListeners(displaced)}, not by ${topology.name} (state directory ${topology.stateDir})`,
-    next: getForeignListenerHint(displaced[0]?.foreignListener),
+    next: getForeignListenerHint(displaced[0]),
   };
 }
 

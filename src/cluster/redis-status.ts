@@ -18,7 +18,7 @@ import type { RedisError } from "../redis/redis-error.ts";
 import { START_FENCE_MIN_REPLICAS } from "../config/settings/durability.ts";
 import type { NodeId, RedisNode } from "../config/topology.ts";
 import type { NodeBatchResult } from "./batch-query.ts";
-import { classifyQueryFailure, NOT_LISTENING_YET_REASON } from "./failure-cause.ts";
+import { classifyQueryFailure } from "./failure-cause.ts";
 import type { NodeProcess, NodeState, Progress, RedisStatus } from "./snapshot.ts";
 import type { MasterMemory } from "./memory-change.ts";
 
@@ -94,8 +94,9 @@ function buildUnavailableStatus(node: RedisNode, process: NodeProcess, error: Re
     host: node.host,
     port: node.port,
     state,
-    reason:
-      state === "waiting" || state === "down" ? process.reason : describeUnreachableReason(process, error),
+    ...(state === "waiting" || state === "down"
+      ? explainProcessState(process)
+      : explainQueryError(process, error)),
     queryFailure: classifyQueryFailure(error),
     logErrors: {},
     ...(error.reply === "BUSY" && { isInScript: true }),
@@ -154,12 +155,21 @@ export function buildProcessStatus(
   };
 }
 
-/**
- * Returns the reason why a node did not reply. A running process that refuses connections is reported as
- * still starting.
- */
-export function describeUnreachableReason({ state }: NodeProcess, error: RedisError): string {
-  return state === "running" && error.kind === "refused" ? NOT_LISTENING_YET_REASON : error.message;
+type Explanation = Pick<RedisStatus, "reason" | "cause">;
+
+/** Returns why a process is waiting or stopped. */
+export function explainProcessState({ reason, cause }: NodeProcess): Explanation {
+  return { reason, ...(cause !== undefined && { cause }) };
+}
+
+/** Returns why a node did not reply. A running process that refuses connections is reported as still starting. */
+export function explainQueryError(
+  { state }: NodeProcess,
+  { kind, message, detail }: RedisError,
+): Explanation {
+  if (state === "running" && kind === "refused")
+    return { reason: "the process has just started and is not listening yet", cause: "starting" };
+  return { reason: message, ...(detail !== null && { cause: detail }) };
 }
 
 /**

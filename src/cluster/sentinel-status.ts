@@ -12,7 +12,7 @@ import {
 import type { SentinelNode, Topology } from "../config/topology.ts";
 import { isFlaggedUnreachable } from "./sentinel-entries.ts";
 import type { NodeBatchResult } from "./batch-query.ts";
-import { describeUnreachableReason, buildProcessStatus } from "./redis-status.ts";
+import { buildProcessStatus, explainProcessState, explainQueryError } from "./redis-status.ts";
 import { classifyQueryFailure } from "./failure-cause.ts";
 import type { NodeProcess, SentinelStatus } from "./snapshot.ts";
 import { findRedisNodeIdAt } from "./cluster-view.ts";
@@ -93,8 +93,9 @@ function buildUnavailableStatus(node: SentinelNode, process: NodeProcess, error:
     host: node.host,
     port: node.port,
     up: false,
-    reason:
-      isStopped || process.state === "waiting" ? process.reason : describeUnreachableReason(process, error),
+    ...(isStopped || process.state === "waiting"
+      ? explainProcessState(process)
+      : explainQueryError(process, error)),
     queryFailure: classifyQueryFailure(error),
     logErrors: {},
     authError: error.kind === "auth",

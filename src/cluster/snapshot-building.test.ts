@@ -3,7 +3,6 @@ import { createClusterBuilder, buildDefaultCluster } from "../../test/support/cl
 import { RedisError, type RedisErrorKind } from "../redis/redis-error.ts";
 import { assembleSnapshot } from "./assemble-snapshot.ts";
 import { buildRedisStatus } from "./redis-status.ts";
-import { NOT_LISTENING_YET_REASON } from "./failure-cause.ts";
 import { buildSentinelStatus } from "./sentinel-status.ts";
 import type { NodeProcess, RedisStatus, SentinelStatus } from "./snapshot.ts";
 
@@ -41,9 +40,23 @@ describe("status of a data node that did not reply", () => {
     expect(status).toMatchObject({ state: expected, authError: kind === "auth", role: null, lagBytes: null });
     const usesProcessReason = expected === "down" || expected === "waiting";
     const isStarting = expected === "unreachable" && kind === "refused";
-    expect(status.reason).toBe(
-      usesProcessReason ? "why" : isStarting ? NOT_LISTENING_YET_REASON : `INFO 127.0.0.1:6379: ${kind}!`,
+    expect(status.cause).toBe(isStarting ? "starting" : undefined);
+    expect(status.reason).toContain(
+      usesProcessReason ? "why" : isStarting ? "not listening yet" : `INFO 127.0.0.1:6379: ${kind}!`,
     );
+  });
+
+  it.each<[RedisErrorKind, string, RedisStatus["cause"]]>([
+    ["reply", "ERR max number of clients reached", "max-clients"],
+    ["tls", "certificate has expired", "certificate-expired"],
+  ])("gives the %s error %j the cause %s", (kind, text, cause) => {
+    const error = new RedisError(kind, "INFO", text);
+    expect(buildRedisStatus(node, createProcess("running", "why"), { error }).cause).toBe(cause);
+  });
+
+  it("reports the cause for which the process waits", () => {
+    const process = { ...createProcess("waiting", "why"), cause: "empty-data" } as const;
+    expect(buildRedisStatus(node, process, createErrorReply("refused")).cause).toBe("empty-data");
   });
 });
 

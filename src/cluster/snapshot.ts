@@ -2,6 +2,7 @@ import type { RecordedOperationsAndIncidents } from "./maintenance-status.ts";
 import type { NodeId } from "../config/topology.ts";
 import type { SentinelPeriods } from "../config/settings/failover-profiles.ts";
 import type { AuxServiceKind } from "../config/aux-services.ts";
+import type { LoggedError, PortOwner, UnavailableCause, WaitCause } from "./node-causes.ts";
 
 /** The host and TCP port of a server. */
 
@@ -31,6 +32,8 @@ export interface NodeProcess {
   startedAt: number | null;
   /** Why the process is waiting, how it exited, or that the supervisor gave up restarting it. */
   reason: string | null;
+  /** The cause of a wait, if it is one that code must tell apart. */
+  cause?: WaitCause;
   /** True if the user started the node (`up`, `start`) and has not stopped it since. */
   shouldRun: boolean;
   /** True if the process is down and in a crash loop. */
@@ -99,10 +102,10 @@ export interface Progress {
  * or failed to write its AOF. A field is absent if the log has no such message.
  */
 export interface NodeLogErrors {
-  exit?: string;
-  link?: string;
-  save?: string;
-  aofWrite?: string;
+  exit?: LoggedError;
+  link?: LoggedError;
+  save?: LoggedError;
+  aofWrite?: LoggedError;
 }
 
 /**
@@ -120,6 +123,8 @@ interface ServerStatus extends Address {
   node: NodeId;
   /** Why the server is not up: the reason it is waiting, or the query error. Null while it is up. */
   reason: string | null;
+  /** The cause behind `reason`, if it is one that code must tell apart. `reason` is only for display. */
+  cause?: UnavailableCause | undefined;
   /** Absent if the server replied. */
   queryFailure?: QueryFailure;
   logErrors: NodeLogErrors;
@@ -132,6 +137,7 @@ interface ServerStatus extends Address {
    * field contains data from that process.
    */
   foreignListener: string | null;
+  foreignListenerKind?: PortOwner["kind"];
   clients: number | null;
   /** `maxclients`, or null if the server does not report it. */
   maxClients: number | null;
@@ -304,6 +310,8 @@ export interface SupervisorStatus {
   hungSince?: number;
   /** Why Prometheus cannot scrape the supervisor's metrics. Null or absent if it can. */
   metricsError?: string | null;
+  /** True if the cause of `metricsError` is that `monitoring.metricsBind` is not an address of the host. */
+  isMetricsBindMissing?: boolean;
   /** The host of this supervisor, if each host has one. */
   hostName?: string;
   /** See `NodeProcess.isUnitStopped`. */

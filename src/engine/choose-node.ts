@@ -97,7 +97,7 @@ function isReachable(status: RedisStatus | SentinelStatus): boolean {
 
 function suggestNextStep(status: RedisStatus | SentinelStatus): string {
   const { node, authError, pid, foreignListener, isProcessUnknown, isUnitStopped } = status;
-  if (foreignListener !== null) return getForeignListenerHint(foreignListener);
+  if (foreignListener !== null) return getForeignListenerHint(status);
   if (authError)
     return "the node's password differs from the one configured in vedette.yaml; run `vedette restart --all-at-once` to apply the configured password to all nodes";
   if (isProcessUnknown === true || isUnitStopped === true) return "run `vedette status` to check its host";

@@ -36,7 +36,7 @@ async function observeWithPids(...pids: (number | null)[]) {
     supervisor: { getStatus: async () => ({ running: false, pid: null, startedAt: null }) },
     store: createMemoryStore(),
     stateDirectory: { describeAddressDrift: async () => null },
-    conflicts: { describePortOwner: async () => "another program" },
+    conflicts: { findPortOwner: async () => ({ description: "another program" }) },
   });
   return (await observeCluster(createContext(topology, runtime, NO_SECRETS))).nodes[0];
 }

@@ -7,15 +7,16 @@ import { readNodeExitReason } from "./log-reasons.ts";
 const START = "oO0OoO0OoO0Oo Redis is starting oO0OoO0OoO0Oo";
 const BAD_AOF = "Bad file format reading the append only file appendonly.aof.1.incr.aof";
 
-function readReason(messages: readonly string[], hasFailedToStart: boolean): Promise<string | null> {
+async function readReason(messages: readonly string[], hasFailedToStart: boolean): Promise<string | null> {
   const dir = mkdtempSync(join(tmpdir(), "vedette-reasons-"));
   onTestFinished(() => rmSync(dir, { recursive: true }));
   const file = join(dir, "log");
   writeFileSync(file, messages.map((message) => `7:M 19 Dec 2026 19:05:57.413 # ${message}\n`).join(""));
-  return readNodeExitReason({ logs: { listFiles: async () => [file] } }, "redis", {
+  const error = await readNodeExitReason({ logs: { listFiles: async () => [file] } }, "redis", {
     node: "a",
     hasFailedToStart,
   });
+  return error?.message ?? null;
 }
 
 it("quotes the log of a data node that exited before it had loaded its data", async () => {
@@ -24,7 +25,7 @@ it("quotes the log of a data node that exited before it had loaded its data", as
 
 it.each([
   [[START, BAD_AOF], null],
-  [["cannot load the AOF"], null],
+  [["\n19 Dec 2026 19:05:57 vedette[a]: [fatal] No space left on device"], null],
   [["*** FATAL CONFIG FILE ERROR", "", ">>> 'x'", "RDB"], null],
   [["Redis 7.0.15 crashed by signal: 11, corrupt AOF"], "its log reports a crash by signal 11"],
   [["Guru Meditation: RDB"], "its log reports an internal error"],

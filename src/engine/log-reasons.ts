@@ -13,13 +13,15 @@ import {
   findAofWriteError,
   findAuxServiceError,
   findCorruptFilesInAuxServiceLog,
-  describeExitReason,
+  findExitError,
   describeLoggedCrash,
   findReplicationError,
   findRdbSaveError,
 } from "../runtimes/shared/logs/log-errors.ts";
 import type { ObservingRuntime } from "../runtimes/runtime.ts";
 import type { NodeId, ClusterNode } from "../config/topology.ts";
+import { parseLinkError, parseSystemError } from "../cluster/failure-cause.ts";
+import type { LoggedError } from "../cluster/node-causes.ts";
 
 type LogSource = Pick<ObservingRuntime, "logs">;
 
@@ -78,7 +80,7 @@ export async function readNodeExitReason(
   source: LogSource,
   kind: ClusterNode["kind"],
   process: ExitedProcess,
-): Promise<string | null> {
+): Promise<LoggedError | null> {
   return findExitReason(await readLogTail(source, process.node), kind, process);
 }
 
@@ -92,10 +94,10 @@ function findExitReason(
   lines: readonly LogLine[],
   kind: ClusterNode["kind"],
   { hasFailedToStart }: ExitedProcess,
-): string | null {
-  return kind === "sentinel" || hasFailedToStart === true
-    ? describeExitReason(lines)
-    : describeLoggedCrash(lines);
+): LoggedError | null {
+  if (kind === "sentinel" || hasFailedToStart === true) return findExitError(lines);
+  const message = describeLoggedCrash(lines);
+  return message === null ? null : { message, cause: null };
 }
 
 /**
@@ -113,12 +115,18 @@ export async function findCorruptAuxServiceFiles(source: LogSource, service: Nod
 
 const ERROR_EXTRACTORS: Record<
   Exclude<keyof NodeLogErrors, "exit">,
-  (lines: readonly LogLine[]) => string | null
+  [find: (lines: readonly LogLine[]) => string | null, parse: (text: string) => LoggedError]
 > = {
-  link: findReplicationError,
-  save: findRdbSaveError,
-  aofWrite: findAofWriteError,
+  link: [findReplicationError, parseLinkError],
+  save: [findRdbSaveError, parseSystemError],
+  aofWrite: [findAofWriteError, parseSystemError],
 };
+
+function findLoggedError(lines: readonly LogLine[], kind: keyof typeof ERROR_EXTRACTORS): LoggedError | null {
+  const [find, parse] = ERROR_EXTRACTORS[kind];
+  const text = find(lines);
+  return text === null ? null : parse(text);
+}
 
 /** Returns the kinds of failure of a node that its log may explain. */
 function listFailureKinds(node: RedisStatus): (keyof NodeLogErrors)[] {
@@ -150,13 +158,12 @@ async function addNodeLogErrors<T extends RedisStatus | SentinelStatus>(
   const lines = await readLogTail(source, status.node);
   const logErrors: NodeLogErrors = {};
   for (const kind of kinds) {
-    const message =
-      kind === "exit" ? findExitReason(lines, serverKind, status) : ERROR_EXTRACTORS[kind](lines);
-    if (message !== null) logErrors[kind] = message;
+    const error = kind === "exit" ? findExitReason(lines, serverKind, status) : findLoggedError(lines, kind);
+    if (error !== null) logErrors[kind] = error;
   }
   // Prefer the logged error to an exit code or a connection error. Keep the existing reason if the supervisor
   // has already quoted that error in it.
-  const { exit } = logErrors;
+  const exit = logErrors.exit?.message;
   const reason = exit === undefined || status.reason?.includes(exit) ? status.reason : exit;
   return { ...status, logErrors, reason };
 }

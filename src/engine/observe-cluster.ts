@@ -124,7 +124,9 @@ async function addLoadProgress(ctx: ObservingContext, snapshot: Snapshot): Promi
   const addNodeProgress = async (status: RedisStatus): Promise<RedisStatus> => {
     const progress = needsProgress(status) ? await processMonitor.getProgress(status.node) : null;
     if (progress === null) return status;
-    return progress.work === "load" ? { ...status, progress, ...LOADING_STATE } : { ...status, progress };
+    return progress.work === "load"
+      ? { ...status, progress, ...LOADING_STATE, cause: undefined }
+      : { ...status, progress };
   };
   return { ...snapshot, nodes: await Promise.all(snapshot.nodes.map(addNodeProgress)) };
 }
@@ -147,11 +149,14 @@ async function addLastWriteTimes(
 async function addForeignPortOwners(ctx: ObservingContext, snapshot: Snapshot): Promise<Snapshot> {
   const addOwner = async <T extends RedisStatus | SentinelStatus>(status: T): Promise<T> => {
     if (status.foreignListener === null) return status;
-    const foreign = (await ctx.runtime.conflicts?.describePortOwner(status.node)) ?? "another process";
+    const owner = await ctx.runtime.conflicts?.findPortOwner(status.node);
+    const foreign = owner?.description ?? "another process";
     return {
       ...status,
       foreignListener: foreign,
+      ...(owner?.kind !== undefined && { foreignListenerKind: owner.kind }),
       reason: `${status.host}:${status.port} is in use by ${foreign}`,
+      cause: undefined,
     };
   };
   const [nodes, sentinels] = await Promise.all([

@@ -12,7 +12,6 @@ import {
   describeForeignListeners,
 } from "../cluster/foreign-listeners.ts";
 import type { RedisStatus, Snapshot } from "../cluster/snapshot.ts";
-import { NOT_LISTENING_YET_REASON } from "../cluster/failure-cause.ts";
 import type { ConfChange } from "../render/redis/conf-merge.ts";
 import { needsAccessMigration } from "../runtimes/shared/node-config/access-settings.ts";
 import { UsageError, VedetteError, createRefusalError } from "../base/errors.ts";
@@ -100,7 +99,7 @@ export function assertStopTargetsManagedNodes(
   if (foreign.length === 0 || isRunning) return;
   const target = only ?? `cluster ${topology.name}`;
   const message = `stopping ${target}: ${target} is not running; ${describeForeignListeners(foreign)}; nothing was changed`;
-  throw new VedetteError(message, { next: getForeignListenerHint(foreign[0]?.foreignListener) });
+  throw new VedetteError(message, { next: getForeignListenerHint(foreign[0]) });
 }
 
 /**
@@ -111,7 +110,7 @@ export async function observeBeforeStop(ctx: Context): Promise<Snapshot> {
   const running = await loadContextForRunningNodes(ctx);
   let snapshot = await observeCluster(running);
   const areAllListening = async () => {
-    if (snapshot.nodes.every(({ reason }) => reason !== NOT_LISTENING_YET_REASON)) return true;
+    if (snapshot.nodes.every(({ cause }) => cause !== "starting")) return true;
     snapshot = await observeCluster(running);
     return false;
   };

@@ -1,12 +1,13 @@
 import { evaluateFindings } from "../cluster/evaluate-findings.ts";
 import {
-  doesMentionNode,
   summarizeConvergenceWait,
-  listConvergenceIssues,
   withoutExcludedNodes,
+  findConvergenceIssues,
+  isIssueAbout,
+  type ConvergenceIssue,
 } from "../cluster/convergence.ts";
 import type { RedisStatus, Snapshot, SentinelStatus } from "../cluster/snapshot.ts";
-import { isDataLoadFailure, classifyNodeError } from "../cluster/failure-cause.ts";
+import { isDataLoadFailure } from "../cluster/failure-cause.ts";
 import { VedetteError } from "../base/errors.ts";
 import { awaitCluster } from "./actions/await-cluster.ts";
 import { requireNode, type Context } from "./context.ts";
@@ -28,10 +29,11 @@ export async function waitForCondition(
   stallTimeoutMs: number,
 ): Promise<void> {
   const startedAt = ctx.clock.monotonic();
+  const findIssues = (current: Snapshot) => listUnmetConditions(ctx, condition, current);
   const { snapshot, missing } = await awaitCluster(ctx, {
-    missing: (current) => listUnmetConditions(ctx, condition, current),
+    missing: (current) => findIssues(current).map(({ message }) => message),
     stallTimeoutMs,
-    shouldGiveUp: isWaitFutile,
+    shouldGiveUp: (current) => isWaitFutile(current, findIssues(current)),
     reportProgress: true,
     summarize: (current) =>
       condition === "settled" ? summarizeConvergenceWait(ctx.topology, current) : null,
@@ -39,11 +41,11 @@ export async function waitForCondition(
   if (missing.length === 0) return;
   const seconds = Math.round((ctx.clock.monotonic() - startedAt) / 1000);
   const stallText =
-    !isWaitFutile(snapshot, missing) && seconds > stallTimeoutMs / 1000
+    !isWaitFutile(snapshot, findIssues(snapshot)) && seconds > stallTimeoutMs / 1000
       ? ` (no progress in the last ${stallTimeoutMs / 1000} s)`
       : "";
   const lines = missing.map((line) => `\n  ${line}`).join("");
-  const remediations = suggestRemediations(ctx, snapshot, missing);
+  const remediations = suggestRemediations(ctx, snapshot, findIssues(snapshot));
   throw new VedetteError(
     `waiting for cluster ${ctx.topology.name}: not ready after ${seconds} s${stallText}${lines}`,
     {
@@ -52,14 +54,21 @@ export async function waitForCondition(
   );
 }
 
-function listUnmetConditions(ctx: Context, condition: AwaitCondition, snapshot: Snapshot): string[] {
-  if (condition === "settled") return listConvergenceIssues(ctx.topology, snapshot);
+function listUnmetConditions(
+  ctx: Context,
+  condition: AwaitCondition,
+  snapshot: Snapshot,
+): ConvergenceIssue[] {
+  if (condition === "settled") return findConvergenceIssues(ctx.topology, snapshot);
   if (condition === "rediscovered") {
     const sentinels = snapshot.sentinels.map((each) => ({ ...each, quorumOk: null }));
-    return listConvergenceIssues(ctx.topology, { ...snapshot, sentinels });
+    return findConvergenceIssues(ctx.topology, { ...snapshot, sentinels });
   }
   const unreachable = withoutExcludedNodes(snapshot).sentinels.filter((each) => !each.up);
-  return unreachable.map((each) => `${each.node}: ${each.reason ?? "not responding"}`);
+  return unreachable.map(({ node, reason }) => ({
+    message: `${node}: ${reason ?? "not responding"}`,
+    nodes: [node],
+  }));
 }
 
 /**
@@ -75,12 +84,12 @@ const UNHELPFUL_ACTION_PATTERN = /^vedette (?:status --watch|logs \S+|sentinel-s
 function suggestRemediations(
   { topology }: Context,
   snapshot: Snapshot,
-  missing: readonly string[],
+  missing: readonly ConvergenceIssue[],
 ): string[] {
   const actions = evaluateFindings(topology, snapshot)
     .filter(
       ({ node, severity }) =>
-        severity === "error" || missing.some((line) => doesMentionNode(line, [node ?? ""])),
+        severity === "error" || missing.some((issue) => isIssueAbout(issue, [node ?? ""])),
     )
     .map(({ action }) => action);
   return [...new Set(actions.filter((action) => !UNHELPFUL_ACTION_PATTERN.test(action)))];
@@ -90,12 +99,12 @@ function suggestRemediations(
  * Returns true if waiting is pointless: all data nodes are failing, or only failing nodes are missing. A node
  * in a crash loop is restarted too late for the caller.
  */
-function isWaitFutile({ nodes, sentinels }: Snapshot, missing: readonly string[]): boolean {
-  const isFailing = ({ isInBackoff, state, reason }: RedisStatus) =>
-    isInBackoff || (state === "down" && isDataLoadFailure(classifyNodeError(reason)));
+function isWaitFutile({ nodes, sentinels }: Snapshot, missing: readonly ConvergenceIssue[]): boolean {
+  const isFailing = ({ isInBackoff, state, logErrors }: RedisStatus) =>
+    isInBackoff || (state === "down" && isDataLoadFailure(logErrors.exit));
   const failing = [...nodes.filter(isFailing), ...sentinels.filter(({ isInBackoff }) => isInBackoff)];
   const names = failing.map(({ node }) => node);
-  return nodes.every(isFailing) || missing.every((line) => doesMentionNode(line, names));
+  return nodes.every(isFailing) || missing.every((issue) => isIssueAbout(issue, names));
 }
 
 /**

@@ -32,13 +32,21 @@ export class RedisError extends VedetteError {
   readonly kind: RedisErrorKind;
   /** The first word of the error reply, such as `NOAUTH` or `READONLY`. Null if the server sent no reply. */
   readonly reply: string | null;
+  /** Set for the failures that only the text from the server or from OpenSSL identifies. */
+  readonly detail: "max-clients" | "certificate-expired" | null;
 
   constructor(kind: RedisErrorKind, action: string, reason: string, cause?: unknown) {
     super(`${action}: ${toSingleLine(reason)}`, { cause });
     this.kind = kind;
     this.reply =
       kind === "auth" || kind === "loading" || kind === "reply" ? (reason.split(" ")[0] ?? null) : null;
+    this.detail = parseErrorDetail(reason);
   }
+}
+
+function parseErrorDetail(text: string): RedisError["detail"] {
+  if (text.includes("max number of clients")) return "max-clients";
+  return text.includes("certificate has expired") ? "certificate-expired" : null;
 }
 
 /** An error reply with more characters than this is shortened to its first sentence. */

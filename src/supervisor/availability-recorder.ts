@@ -1,6 +1,5 @@
 import prettyMs from "pretty-ms";
 import type { Availability, AvailabilityAnswer } from "../cluster/availability.ts";
-import { NOT_LISTENING_YET_REASON } from "../cluster/failure-cause.ts";
 import {
   MAX_PROBE_GAP_MS,
   type RecordedCheck,
@@ -93,8 +92,8 @@ export class AvailabilityRecorder {
   }
 }
 
-function toResponsiveness({ state, reason, authError }: RedisStatus): Answer {
-  const isUnresponsive = state === "unreachable" && !authError && reason !== NOT_LISTENING_YET_REASON;
+function toResponsiveness({ state, reason, cause, authError }: RedisStatus): Answer {
+  const isUnresponsive = state === "unreachable" && !authError && cause !== "starting";
   return { ok: isUnresponsive ? false : state === "up" ? true : null, reason };
 }
 

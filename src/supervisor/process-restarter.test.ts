@@ -8,6 +8,7 @@ import { createContext, type Context } from "../engine/context.ts";
 import { ProcessRestarter } from "./process-restarter.ts";
 import { createMemoryStore } from "../../test/support/memory-store.ts";
 import { createFakeRuntime } from "../../test/support/fake-runtime.ts";
+import { parseExitError } from "../cluster/failure-cause.ts";
 
 let now: number;
 let table: Map<string, NodeProcess>;
@@ -86,7 +87,7 @@ beforeEach(() => {
     },
     {
       describeExit: (node) => (node === "redis-master" ? "killed by SIGKILL" : null),
-      readExitReason: async () => exitReason,
+      readExitReason: async () => (exitReason === null ? null : parseExitError(exitReason)),
     },
   );
 });

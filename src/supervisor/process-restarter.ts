@@ -6,6 +6,7 @@ import type { Context } from "../engine/context.ts";
 import { isOnLocalHost, type NodeId } from "../config/topology.ts";
 import { decideRestart } from "./restart-policy.ts";
 import type { HistoryEvent } from "../state/history-file.ts";
+import type { LoggedError } from "../cluster/node-causes.ts";
 
 /** A set of processes that can be inspected and started: the nodes or the auxiliary services. */
 export interface StartableProcesses {
@@ -36,7 +37,7 @@ export interface ProcessExitDescriber {
   /** Describes the exit code or signal. */
   describeExit(node: NodeId, pid: number | null): string | null;
   /** Returns the exit reason from the process's log. */
-  readExitReason(process: NodeProcess): Promise<string | null>;
+  readExitReason(process: NodeProcess): Promise<LoggedError | null>;
 }
 
 interface WatchedProcess {
@@ -111,7 +112,7 @@ export class ProcessRestarter {
       return this.events.onDown(node, { cause: "stopped on request", onRequest: true });
     const reason = await this.exitInfo.readExitReason(process);
     const exitStatus = this.exitInfo.describeExit(node, previousPid) ?? "the process no longer exists";
-    this.events.onDown(node, { cause: reason === null ? exitStatus : `${exitStatus}: ${reason}` });
+    this.events.onDown(node, { cause: reason === null ? exitStatus : `${exitStatus}: ${reason.message}` });
   }
 
   private updateWatched(process: NodeProcess): WatchedProcess {

@@ -5,6 +5,7 @@ import {
   getCrashLoopDelayMs,
   type RestartPolicyInput,
 } from "./restart-policy.ts";
+import { parseExitError } from "../cluster/failure-cause.ts";
 
 function createInput(overrides: Partial<RestartPolicyInput> = {}): RestartPolicyInput {
   return {
@@ -41,9 +42,9 @@ describe("decideRestart", () => {
   it("reports a crash loop only if too many exits fall within the window, and still retries", () => {
     expect(decide(FREQUENT_RESTARTS)).toEqual({ after: 10_000, failing: "it exited 6 times within 60 s" });
     expect(decide({ restarts: [30_000, ...FREQUENT_RESTARTS.restarts.slice(1)] }).failing).toBeNull();
-    const exitReason = "bind: Address already in use";
+    const exitReason = parseExitError("bind: Address already in use");
     expect(decide({ ...FREQUENT_RESTARTS, exitReason }).failing).toBe(
-      `it exited 6 times within 60 s: ${exitReason}`,
+      `it exited 6 times within 60 s: ${exitReason.message}`,
     );
   });
 
@@ -58,9 +59,10 @@ describe("decideRestart", () => {
 
   it.each([CORRUPT_AOF, "Can't handle RDB format version 12"])(
     "immediately reports a node that cannot load its data, even a replaceable master: %s",
-    (exitReason) => {
-      expect(decide({ exitReason })).toEqual({ after: 300_000, failing: exitReason });
-      expect(decide({ exitReason, isMaster: true })).toEqual({ after: 300_000, failing: exitReason });
+    (message) => {
+      const exitReason = parseExitError(message);
+      expect(decide({ exitReason })).toEqual({ after: 300_000, failing: message });
+      expect(decide({ exitReason, isMaster: true })).toEqual({ after: 300_000, failing: message });
     },
   );
 

@@ -1,4 +1,5 @@
-import { isDataLoadFailure, classifyNodeError } from "../cluster/failure-cause.ts";
+import { isDataLoadFailure } from "../cluster/failure-cause.ts";
+import type { LoggedError } from "../cluster/node-causes.ts";
 
 /**
  * The inputs of the policy that decides when an exited node is restarted.
@@ -20,7 +21,7 @@ export interface RestartPolicyInput {
   /** When the exit was detected (monotonic ms). */
   exitedAt: number;
   /** The exit reason from `readNodeExitReason`, which contains no text from a client; null if there is none. */
-  exitReason: string | null;
+  exitReason: LoggedError | null;
   /** Times of the node's earlier restarts (monotonic ms), oldest first. */
   restarts: readonly number[];
   /** Number of restarts since the node was reported as crash-looping; null if it is not crash-looping. */
@@ -55,7 +56,7 @@ export function decideRestart(facts: RestartPolicyInput): RestartDecision {
   const backoffMs =
     crashLoopReason === null
       ? getRestartBackoffMs(recent)
-      : isDataLoadFailure(classifyNodeError(exitReason))
+      : isDataLoadFailure(exitReason)
         ? MAX_CRASH_LOOP_DELAY_MS
         : getCrashLoopDelayMs(crashLoopRetries ?? 0);
   const failoverWaitMs = facts.isMaster && facts.replaceable ? facts.failoverWaitMs : 0;
@@ -66,13 +67,13 @@ function getCrashLoopReason(
   { exitReason, crashLoopRetries, limit }: RestartPolicyInput,
   recent: number,
 ): string | null {
-  if (exitReason !== null && isDataLoadFailure(classifyNodeError(exitReason))) return exitReason;
+  if (exitReason !== null && isDataLoadFailure(exitReason)) return exitReason.message;
   if (crashLoopRetries === null && recent < limit.restarts) return null;
   const frequency =
     crashLoopRetries === null || crashLoopRetries === 0
       ? `it exited ${recent + 1} times within ${limit.windowMs / 1000} s`
       : `it has exited ${limit.restarts + 1 + crashLoopRetries} times`;
-  return exitReason === null ? frequency : `${frequency}: ${exitReason}`;
+  return exitReason === null ? frequency : `${frequency}: ${exitReason.message}`;
 }
 
 /** Returns the delay in ms after a number of recent restarts: 0, 0.5, 1, 2, 4 … s, up to 30 s. */

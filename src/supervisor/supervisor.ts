@@ -145,7 +145,10 @@ export class Supervisor {
     };
     const auxServiceExits = {
       describeExit,
-      readExitReason: ({ node }: NodeProcess) => readAuxServiceExitReason(runtime, node),
+      readExitReason: async ({ node }: NodeProcess) => {
+        const message = await readAuxServiceExitReason(runtime, node);
+        return message === null ? null : { message, cause: null };
+      },
     };
     const managed = canControlNodes(ctx) ? ctx : null;
     this.nodeRestarter = managed && new ProcessRestarter(managed, this.createRestarterCallbacks(), nodeExits);

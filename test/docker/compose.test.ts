@@ -177,7 +177,7 @@ monitoring: off
       await compose("stop", ...cluster.listSentinelIds());
       await docker("restart", getContainerName(replica));
       const isWaitLogged = async () =>
-        /waits: only 0 of 3 Sentinels are responding/.test(
+        /\[waiting\] only 0 of 3 Sentinels are responding/.test(
           await docker("logs", "--tail", "5", getContainerName(replica)),
         );
       expect(await pollUntil(isWaitLogged, { timeoutMs: 20_000, intervalMs: 100 })).not.toBeNull();

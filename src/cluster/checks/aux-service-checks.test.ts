@@ -119,12 +119,12 @@ describe("auxiliary service checks", () => {
   });
 
   it.each([
-    ["10.9.9.9:9120: listen EADDRNOTAVAIL", "AUX_SERVICE_DOWN", "monitoring.metricsBind"],
-    ["10.9.9.9:9120: listen EADDRINUSE", "AUX_SERVICE_PORT_CONFLICT", "monitoring.supervisor.port"],
-  ])("reports the listen error %s as %s and names %s", (error, code, key) => {
+    [true, "AUX_SERVICE_DOWN", "monitoring.metricsBind"],
+    [false, "AUX_SERVICE_PORT_CONFLICT", "monitoring.supervisor.port"],
+  ])("reports a listen error (missing address: %s) as %s and names %s", (isMetricsBindMissing, code, key) => {
     const { topology, snapshot } = buildDefaultCluster();
     const monitoring = { ...topology.monitoring!, metricsBind: "10.9.9.9" };
-    const supervisor = { ...snapshot.supervisor, metricsError: `cannot serve metrics on ${error}` };
+    const supervisor = { ...snapshot.supervisor, metricsError: "cannot serve metrics", isMetricsBindMissing };
     const findings = evaluateFindings({ ...topology, monitoring }, { ...snapshot, supervisor });
     expect(findings.filter((each) => each.code.startsWith("AUX_"))).toMatchObject([
       { code, action: expect.stringContaining(key) },

@@ -77,12 +77,12 @@ function checkVirtualIp({ name, proxy }: Topology, { auxServices, master }: Snap
  */
 function checkSupervisorMetrics(
   topology: Topology,
-  { running, metricsError: reason }: SupervisorStatus,
+  { running, metricsError: reason, isMetricsBindMissing }: SupervisorStatus,
 ): Finding | null {
   if (!running || reason == null) return null;
   const bind = topology.monitoring?.metricsBind ?? null;
   // The supervisor listens on loopback separately, so the local Prometheus is not affected.
-  if (bind !== null && reason.includes(` on ${bind}:`) && reason.includes("EADDRNOTAVAIL"))
+  if (bind !== null && isMetricsBindMissing === true)
     return createFinding("AUX_SERVICE_DOWN", "warning", null, {
       message: `other hosts cannot scrape metrics: monitoring.metricsBind is ${bind}, which is not an address of this host`,
       action: "set monitoring.metricsBind to an address of this host or to 0.0.0.0, then run vedette up",

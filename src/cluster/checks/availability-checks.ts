@@ -13,7 +13,7 @@ import type {
 import type { SnapshotWithTopology } from "../cluster-view.ts";
 import { getPasswordMismatchHint } from "./access-checks.ts";
 import { formatProgressPercent } from "../node-progress.ts";
-import { isAtMaxClients, NOT_LISTENING_YET_REASON } from "../failure-cause.ts";
+import { isAtMaxClients } from "../failure-cause.ts";
 import { canBeRunning, getNodeSupervisor } from "../host-status.ts";
 import {
   formatReasonSuffix,
@@ -88,18 +88,18 @@ function createWaitingFinding(view: SnapshotWithTopology, status: RedisStatus): 
 }
 
 function createUnreachableFinding(view: SnapshotWithTopology, status: RedisStatus): Finding {
-  const { node, reason } = status;
+  const { node, reason, cause, isInScript } = status;
   const message = `${formatProcessLabel(view, status)} is not responding${formatReasonSuffix(reason)}`;
-  if (reason === NOT_LISTENING_YET_REASON)
+  if (cause === "starting")
     return createFinding("NODE_UNREACHABLE", "warning", node, { message, action: "vedette status --watch" });
-  const isBusyWithScript = reason?.includes("BUSY ") === true;
   return createFinding("NODE_UNREACHABLE", "error", node, {
     message,
-    action: isBusyWithScript
-      ? `vedette restart ${node}; this kills the script, or the server process if the script has already written data`
-      : (getHostRecoveryHint(view, status) ??
-        getNodeExitHint(view, status) ??
-        `vedette logs ${node}, then vedette restart ${node}`),
+    action:
+      isInScript === true
+        ? `vedette restart ${node}; this kills the script, or the server process if the script has already written data`
+        : (getHostRecoveryHint(view, status) ??
+          getNodeExitHint(view, status) ??
+          `vedette logs ${node}, then vedette restart ${node}`),
   });
 }
 
@@ -111,11 +111,11 @@ function formatProcessLabel(
 }
 
 function createSentinelHungFinding(view: SnapshotWithTopology, status: SentinelStatus): Finding {
-  const { node, reason } = status;
+  const { node, reason, cause } = status;
   return createFinding("SENTINEL_DOWN", "warning", node, {
     message: `${formatProcessLabel(view, status)} is not responding${formatReasonSuffix(reason)}`,
     action:
-      reason === NOT_LISTENING_YET_REASON
+      cause === "starting"
         ? "vedette status --watch"
         : (getHostRecoveryHint(view, status) ?? `vedette logs ${node}, then vedette restart ${node}`),
   });

@@ -15,8 +15,6 @@ export const CERTIFICATE_EXPIRY_WARNING_MS = 30 * DAY_MS;
  */
 const CERTIFICATE_EXPIRY_ERROR_MS = 3 * DAY_MS;
 
-const EXPIRED_ERROR_PATTERN = /certificate has expired/;
-
 /**
  * Reports certificates that have expired or will soon. After expiry, no client can connect, including
  * replicas and Sentinels.
@@ -25,8 +23,8 @@ export function checkCertificateExpiry({ topology, snapshot }: SnapshotWithTopol
   const { nodes, sentinels, observedAt } = snapshot;
   const { tls } = topology.security;
   if (tls === null) return [];
-  return [...nodes, ...sentinels].flatMap(({ node, certificateExpiresAt, reason }): Finding[] => {
-    if (EXPIRED_ERROR_PATTERN.test(reason ?? "")) return [createExpiredFinding(node, tls)];
+  return [...nodes, ...sentinels].flatMap(({ node, certificateExpiresAt, cause }): Finding[] => {
+    if (cause === "certificate-expired") return [createExpiredFinding(node, tls)];
     const remainingMs = (certificateExpiresAt ?? Infinity) - observedAt;
     if (remainingMs > CERTIFICATE_EXPIRY_WARNING_MS) return [];
     const expiresAt = new Date(observedAt + remainingMs).toISOString();
@@ -51,7 +49,7 @@ export function checkCertificateExpiry({ topology, snapshot }: SnapshotWithTopol
 export function checkAllCertificatesExpired({ topology, snapshot }: SnapshotWithTopology): Finding | null {
   const { tls } = topology.security;
   const running = [...snapshot.nodes, ...snapshot.sentinels].filter(({ pid }) => pid !== null);
-  const areAllExpired = running.every(({ reason }) => EXPIRED_ERROR_PATTERN.test(reason ?? ""));
+  const areAllExpired = running.every(({ cause }) => cause === "certificate-expired");
   if (tls === null || running.length < 2 || !areAllExpired) return null;
   return {
     ...createExpiredFinding("every node", tls),

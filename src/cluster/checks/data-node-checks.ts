@@ -71,7 +71,7 @@ function createLinkDownFinding(
     (uptimeSeconds ?? 0) < LINK_STARTUP_GRACE_SECONDS ? "vedette status --watch" : `vedette logs ${node}`;
   const durationText = lagSeconds === null ? "" : ` for ${lagSeconds} s`;
   return createFinding("REPLICA_LINK_DOWN", "warning", node, {
-    message: `${node} has been disconnected from ${master?.node ?? "its master"}${durationText}${formatReasonSuffix(logErrors.link)}`,
+    message: `${node} has been disconnected from ${master?.node ?? "its master"}${durationText}${formatReasonSuffix(logErrors.link?.message)}`,
     action: getLinkDownHint(node, master?.node ?? "its master", logErrors.link) ?? defaultAction,
   });
 }
@@ -193,7 +193,7 @@ export function getConfiguredEvictionPolicy(view: SnapshotWithTopology, node: st
 function checkLastSave({ node, persistence, logErrors }: RedisStatus): Finding | null {
   if (persistence === null || persistence.lastSaveOk) return null;
   return createFinding("SAVE_FAILING", "error", node, {
-    message: `the last snapshot (RDB) of ${node} failed, and the node may reject writes until a snapshot succeeds${formatReasonSuffix(logErrors.save)}`,
+    message: `the last snapshot (RDB) of ${node} failed, and the node may reject writes until a snapshot succeeds${formatReasonSuffix(logErrors.save?.message)}`,
     action:
       getDiskWriteHint(node, logErrors.save) ??
       `check free disk space and memory, then run vedette logs ${node}`,
@@ -231,7 +231,7 @@ function checkAofWrites({ node, persistence, logErrors }: RedisStatus): Finding 
       persistence.lastAofWriteOk
         ? `the last rewrite of ${node}'s append-only file failed, and the file keeps growing`
         : `${node} cannot write its append-only file and rejects writes`
-    }${formatReasonSuffix(logErrors.aofWrite)}`,
+    }${formatReasonSuffix(logErrors.aofWrite?.message)}`,
     action:
       getDiskWriteHint(node, logErrors.aofWrite) ?? `check free disk space, then run vedette logs ${node}`,
   });

@@ -33,7 +33,7 @@ export function checkForeignListeners(view: SnapshotWithTopology): Finding[] {
   const mayHavePasswords = canHaveLeakedPasswords(view.topology, displaced);
   const hint = isMistakenForReplica
     ? "stop that process or move it to another port immediately"
-    : getForeignListenerHint(first.foreignListener);
+    : getForeignListenerHint(first);
   return [
     createFinding("FOREIGN_LISTENER", "error", another === undefined ? first.node : null, {
       message: `${describeForeignListeners(displaced)}${consequence}${mayHavePasswords ? "; Sentinels and replicas send their passwords to it" : ""}`,

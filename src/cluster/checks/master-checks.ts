@@ -10,7 +10,7 @@ import {
 } from "../external-master.ts";
 import { isFlaggedUnreachable } from "../sentinel-entries.ts";
 import { describeFailoverPause } from "../failover-pause.ts";
-import { classifyNodeError, isAtMaxClients, NOT_LISTENING_YET_REASON } from "../failure-cause.ts";
+import { isAtMaxClients } from "../failure-cause.ts";
 import { selectFailoverCandidate } from "../failover-candidates.ts";
 import { listConnectedReplicas } from "../preconditions.ts";
 import {
@@ -24,7 +24,6 @@ import {
   getHostRecoveryHint,
   getNodeExitHint,
   getSafeStartWaitHint,
-  isWaitingForRemovedMaster,
   REMOVED_MASTER_HINT,
 } from "./remediation-hints.ts";
 import { getForcedFailoverCommand } from "./foreign-server-checks.ts";
@@ -74,7 +73,7 @@ function checkUnmanagedMaster(view: SnapshotWithTopology): Finding | null {
   const candidate = selectFailoverCandidate(view) ?? listConnectedReplicas(view)[0]?.node ?? null;
   return createFinding("MASTER_UNKNOWN", "error", null, {
     message: `the Sentinels report ${master.host}:${master.port} as master, which is not a node of this cluster`,
-    action: view.snapshot.nodes.some(isWaitingForRemovedMaster)
+    action: view.snapshot.nodes.some(({ cause }) => cause === "master-removed")
       ? REMOVED_MASTER_HINT
       : candidate === null
         ? "vedette down, then vedette up --force-master NODE, where NODE is the node whose data you want to keep"
@@ -172,12 +171,12 @@ function checkWaitingForMasterHost({ master, masterUp, snapshot }: SnapshotWithT
 function checkDataChoice(view: SnapshotWithTopology): Finding | null {
   const { master, snapshot } = view;
   if (master === null || snapshot.pause !== null || !needsDataChoice(snapshot)) return null;
-  if (master.state !== "waiting" && classifyNodeError(master.logErrors.exit) !== "corrupt data") return null;
+  if (master.state !== "waiting" && master.logErrors.exit?.cause !== "corrupt data") return null;
   const excluded = [...(snapshot.unreachableHosts?.keys() ?? [])].map((host) => ` --exclude-host ${host}`);
   const force = `vedette up --force-master ${suggestNewestNode(snapshot)}${excluded.join("")}`;
   const absent = snapshot.nodes.find(
     ({ node, state, logErrors }) =>
-      node !== master.node && state !== "up" && classifyNodeError(logErrors.exit) !== "corrupt data",
+      node !== master.node && state !== "up" && logErrors.exit?.cause !== "corrupt data",
   );
   const start =
     absent?.state === "loading" ? "vedette status --watch" : absent && getNodeRecoveryHint(view, absent);
@@ -227,8 +226,8 @@ function checkMasterDown(view: SnapshotWithTopology): Finding | null {
  * safe start, because its process is already running.
  */
 function getNodeRecoveryHint(view: SnapshotWithTopology, status: RedisStatus): string {
-  const { node, state, reason } = status;
-  if (reason === NOT_LISTENING_YET_REASON) return "vedette status --watch";
+  const { node, state, cause } = status;
+  if (cause === "starting") return "vedette status --watch";
   if (state === "waiting") return getSafeStartWaitHint(view, status);
   return (
     getHostRecoveryHint(view, status) ?? `vedette ${state === "unreachable" ? "restart" : "start"} ${node}`

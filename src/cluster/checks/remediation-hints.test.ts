@@ -1,6 +1,7 @@
 import { describe, expect, it } from "vitest";
 import { createClusterBuilder, createUnreachableStatus } from "../../../test/support/cluster-builder.ts";
 import { evaluateFindings } from "../evaluate-findings.ts";
+import { parseExitError } from "../failure-cause.ts";
 
 /**
  * Returns the suggested actions for a node that keeps exiting with this log error: first as a replica of a
@@ -11,7 +12,11 @@ function getActions(
   runtime: "local" | "docker" | "kubernetes" = "local",
   appendOnly = true,
 ) {
-  const status = { ...createUnreachableStatus("down"), isInBackoff: true, logErrors: { exit: exitError } };
+  const status = {
+    ...createUnreachableStatus("down"),
+    isInBackoff: true,
+    logErrors: { exit: parseExitError(exitError) },
+  };
   const withHealthyMaster = createClusterBuilder()
     .master("redis-master")
     .replica("redis-slave-1", status, { appendOnly })
@@ -120,7 +125,7 @@ it("suggests restoring the quorum instead of forcing a master when Sentinels are
 
 it("does not suggest forcing an empty node to be master", () => {
   const empty = createClusterBuilder()
-    .master("redis-master", createWaitingStatus("its data directory is empty but redis-slave-1 has 10 keys"))
+    .master("redis-master", { ...createWaitingStatus("it has no data"), cause: "empty-data" })
     .replica("redis-slave-1", { priority: 0 })
     .sentinels(3);
   expect(getAction(empty, "MASTER_DOWN")).toBe("vedette up --force-master redis-slave-1");

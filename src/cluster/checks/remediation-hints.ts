@@ -9,9 +9,10 @@ import { RUNTIME_TRAITS } from "../../config/runtime-traits.ts";
 import { canSentinelsReplaceMaster } from "../failover-readiness.ts";
 import { listUnreachableHosts, type UnreachableHost } from "../host-status.ts";
 import type { RedisStatus, SentinelStatus } from "../snapshot.ts";
-import { classifyNodeError, isAtMaxClients, NOT_LISTENING_YET_REASON } from "../failure-cause.ts";
+import { isAtMaxClients } from "../failure-cause.ts";
 import { findRedisNodeConfig, type SnapshotWithTopology } from "../cluster-view.ts";
 import { getHostTargetName } from "../../render/systemd/host-layout.ts";
+import type { LoggedError } from "../node-causes.ts";
 
 /**
  * Returns the suggested fix for a node that exited, based on the error in its log. Returns null if the cause
@@ -22,13 +23,14 @@ export function getNodeExitHint(
   { node, port, logErrors }: RedisStatus | SentinelStatus,
 ): string | null {
   const onHost = formatHostSuffix(view.topology, node);
-  switch (classifyNodeError(logErrors.exit)) {
+  const { exit } = logErrors;
+  switch (exit?.cause) {
     case "newer data":
     case "missing module":
     case "too few databases":
-      return getIncompatibleDataHint(view, logErrors.exit ?? "");
+      return getIncompatibleDataHint(view, exit);
     case "corrupt data":
-      return getCorruptDataHint(view, node, logErrors.exit ?? "");
+      return getCorruptDataHint(view, node, exit);
     case "port in use":
       return `stop the process that listens on port ${port}${onHost}, then run vedette up`;
     case "full disk":
@@ -46,31 +48,29 @@ export function getNodeExitHint(
  * Returns the suggested fix for a replica whose replication link is down, based on the error in its log.
  * Returns null if the cause is not recognized.
  */
-export function getLinkDownHint(node: string, master: string, logError: string | undefined): string | null {
-  if (classifyNodeError(logError) === "wrong password")
+export function getLinkDownHint(
+  node: string,
+  master: string,
+  logError: LoggedError | undefined,
+): string | null {
+  if (logError?.cause === "wrong password")
     return `vedette restart ${node}, so that it authenticates with the password configured in vedette.yaml`;
-  // A master that cannot write to disk returns this error to all clients, including its replicas.
-  const isMasterError = /\b(?:from master|MASTER aborted|MISCONF)\b/.test(logError ?? "");
+  const isMasterError = logError?.isFromMaster === true;
   const affectedNode = isMasterError ? master : node;
   return (
     getDiskWriteHint(affectedNode, logError) ??
-    getConnectivityHint(node, master, logError ?? "") ??
+    getConnectivityHint(node, master, logError?.cause ?? null) ??
     (isMasterError ? `vedette logs ${master}` : null)
   );
 }
 
-/**
- * Returns the suggested fix when a replica cannot connect to its master, based on the error messages of
- * replication.c.
- */
-function getConnectivityHint(node: string, master: string, logError: string): string | null {
-  if (/DENIED|protected mode/i.test(logError))
+/** Returns the suggested fix when a replica cannot connect to its master. */
+function getConnectivityHint(node: string, master: string, cause: LoggedError["cause"]): string | null {
+  if (cause === "protected mode")
     return "set security: on in vedette.yaml, then run vedette restart --all-at-once; without a password, a node accepts only local connections (protected mode)";
-  if (/\bSSL\b|certificate/i.test(logError))
+  if (cause === "tls")
     return "run vedette certs show; if a certificate is expired or untrusted, run vedette certs renew";
-  if (
-    /refused|time(?:d |)out|no route|unreachable|host is down|reset by peer|assign requested/i.test(logError)
-  )
+  if (cause === "network")
     return `check why ${node} cannot reach ${master} (firewall, routing or a wrong address)`;
   return null;
 }
@@ -79,9 +79,9 @@ function getConnectivityHint(node: string, master: string, logError: string): st
  * Returns the suggested fix for a running node that cannot write its data files, or null if the cause is not
  * recognized.
  */
-export function getDiskWriteHint(node: string, logError: string | undefined): string | null {
+export function getDiskWriteHint(node: string, logError: LoggedError | undefined): string | null {
   const retryStep = `then run vedette connect ${node} -- BGSAVE`; // otherwise Redis retries only at the next `save` point
-  switch (classifyNodeError(logError)) {
+  switch (logError?.cause) {
     case "full disk":
       return `free up space on the data disk of ${node}, ${retryStep}`;
     case "permission denied":
@@ -95,26 +95,25 @@ export function getDiskWriteHint(node: string, logError: string | undefined): st
  * Returns the suggested fix for intact data that this server cannot load. The fix must never replace that
  * data.
  */
-function getIncompatibleDataHint({ topology }: SnapshotWithTopology, logError: string): string {
+function getIncompatibleDataHint({ topology }: SnapshotWithTopology, logError: LoggedError): string {
   const restartStep = "then run vedette up; the data is intact";
-  const [, module] = /(?:module|module type) '([^']+)'/.exec(logError) ?? [];
-  if (classifyNodeError(logError) === "missing module")
-    return `load the module that provides ${module ?? "the stored data types"} (loadmodule under redis.config), ${restartStep}`;
-  if (classifyNodeError(logError) === "too few databases")
+  const { requires } = logError;
+  if (logError.cause === "missing module")
+    return `load the module that provides ${requires ?? "the stored data types"} (loadmodule under redis.config), ${restartStep}`;
+  if (logError.cause === "too few databases")
     return `set redis.config.databases back to its previous value, ${restartStep}`;
-  const [, command] = /^Unknown command '([^']*)'/.exec(logError) ?? [];
   const upgradeStep = RUNTIME_TRAITS[topology.runtime].usesImages
     ? "set images.redis to the newer Redis version"
     : "reinstall the newer Redis version";
-  return command === undefined
+  return requires === undefined
     ? `${upgradeStep} that wrote the data, ${restartStep}`
-    : `${upgradeStep} that supports ${command}, or load the module that provides it, ${restartStep}`;
+    : `${upgradeStep} that supports ${requires}, or load the module that provides it, ${restartStep}`;
 }
 
 /**
  * Returns the suggested fix for corrupt data. Prefers a reinit from another node, because that loses nothing.
  */
-function getCorruptDataHint(view: SnapshotWithTopology, id: string, logError: string): string | null {
+function getCorruptDataHint(view: SnapshotWithTopology, id: string, logError: LoggedError): string | null {
   const { topology, snapshot, master, masterUp } = view;
   const node = findRedisNodeConfig(view, id);
   if (node === null) return null;
@@ -133,9 +132,13 @@ function getCorruptDataHint(view: SnapshotWithTopology, id: string, logError: st
  * An AOF starts with an RDB base file, which cannot be repaired by truncation. Every suggestion copies the
  * files first, because they may be the only copy of the data.
  */
-function getFileRepairHint({ topology }: SnapshotWithTopology, node: RedisNode, logError: string): string {
+function getFileRepairHint(
+  { topology }: SnapshotWithTopology,
+  node: RedisNode,
+  logError: LoggedError,
+): string {
   const dataDir = RUNTIME_TRAITS[topology.runtime].usesImages ? CONTAINER_DATA_DIR : node.dataDir;
-  if (!node.appendOnly || /\bRDB\b|base/.test(logError))
+  if (!node.appendOnly || logError.isInRdb === true)
     return `run vedette restore latest, which keeps a copy of the corrupt data; if there is no backup, copy ${dataDir}${formatHostSuffix(topology, node.id)} before you attempt a repair`;
   // Try the manifest first, because older checkers mistake an incremental file with a key such as "file:1"
   // for a manifest.
@@ -230,38 +233,31 @@ export function getQuorumHint(view: SnapshotWithTopology): string {
 }
 
 function isHung(sentinel: SentinelStatus): boolean {
-  const { up, pid, authError, reason } = sentinel;
-  return (
-    !up && pid !== null && !authError && !isAtMaxClients(sentinel) && reason !== NOT_LISTENING_YET_REASON
-  );
+  const { up, pid, authError, cause } = sentinel;
+  return !up && pid !== null && !authError && !isAtMaxClients(sentinel) && cause !== "starting";
 }
 
 /** The advice for a cluster whose master was removed by a scale-down. */
 export const REMOVED_MASTER_HINT =
   "deploy the previous number of replicas, wait until the cluster is healthy, and then scale down again";
 
-/** Returns true if a node waits because of `is_master_removed` in assets/lib/start-redis.sh. */
-export function isWaitingForRemovedMaster({ reason }: Pick<RedisStatus, "reason">): boolean {
-  return reason?.includes("is no longer a node of this cluster") === true;
-}
-
 /**
  * Returns the suggested fix for a node that safe start is holding back. A plain `vedette start` would do
  * nothing, because its process is already running.
  */
-export function getSafeStartWaitHint(view: SnapshotWithTopology, { node, reason }: RedisStatus): string {
+export function getSafeStartWaitHint(view: SnapshotWithTopology, { node, cause }: RedisStatus): string {
   const { quorum } = view.snapshot;
   if (quorum.reachable < quorum.needed)
     return `${getQuorumHint(view)}; the node continues starting automatically when the Sentinels respond`;
-  if (isWaitingForRemovedMaster({ reason })) return REMOVED_MASTER_HINT;
+  if (cause === "master-removed") return REMOVED_MASTER_HINT;
   // Forcing a master while one is up would create a second master. A failover gives the Sentinels an epoch
   // that every node trusts.
-  if (/reject this node's password/.test(reason ?? ""))
-    return `vedette restart ${node}, to give it the current passwords`;
+  if (cause === "password-rejected") return `vedette restart ${node}, to give it the current passwords`;
   if (view.masterUp) return "vedette sentinel-status; if the node keeps waiting, run vedette switchover";
   // An empty node that became master would erase the data on all other nodes.
-  const forceHint = /data directory is empty/.test(reason ?? "")
-    ? "run vedette up --force-master NODE, where NODE is the node that has the data"
-    : `run vedette start ${node} --as-master, but only if ${node} has the data that you want to keep`;
+  const forceHint =
+    cause === "empty-data"
+      ? "run vedette up --force-master NODE, where NODE is the node that has the data"
+      : `run vedette start ${node} --as-master, but only if ${node} has the data that you want to keep`;
   return `vedette sentinel-status; if the node keeps waiting, ${forceHint}`;
 }

@@ -1,5 +1,5 @@
 import { pollLastValue, pollUntil } from "../../base/clock.ts";
-import { doesMentionNode, listConvergenceIssues } from "../../cluster/convergence.ts";
+import { listConvergenceIssues, findConvergenceIssues, isIssueAbout } from "../../cluster/convergence.ts";
 import type { Address, Snapshot } from "../../cluster/snapshot.ts";
 import { formatNodeOrAddress } from "../../cluster/cluster-view.ts";
 import { describeError, VedetteError } from "../../base/errors.ts";
@@ -228,9 +228,9 @@ export class DrillStepRunner {
     try {
       ({ missing } = await awaitCluster(ctx, {
         missing: (now) =>
-          listConvergenceIssues(ctx.topology, now).filter(
-            (line) => !doesMentionNode(line, initiallyUnhealthy),
-          ),
+          findConvergenceIssues(ctx.topology, now)
+            .filter((issue) => !isIssueAbout(issue, initiallyUnhealthy))
+            .map(({ message }) => message),
         stallTimeoutMs: SETTLE_TIMEOUT_MS,
         signal: this.signal,
       }));

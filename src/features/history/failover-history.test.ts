@@ -111,7 +111,7 @@ const createFailoverEvent = (time: string, overrides: Partial<HistoryEvent> = {}
   to: "redis-slave-1",
   epoch: 1,
   cause: "the Sentinels promoted a new master",
-  isUnexplained: true,
+  ...(overrides.cause === undefined && { isUnexplained: true }),
   by: "supervisor",
   ...overrides,
 });

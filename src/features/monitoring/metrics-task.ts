@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from "node:util";
 import { createServer, type Server } from "node:http";
 import type { AddressInfo, Socket } from "node:net";
 import { freemem, totalmem } from "node:os";
@@ -35,6 +36,7 @@ import {
 } from "./remote-scrape.ts";
 import { findLastMasterChange, SupervisorMetrics } from "./supervisor-metrics.ts";
 import type { Reporter } from "../../base/reporter.ts";
+import type { MetricsListenError } from "../../runtimes/control-plane/supervisor/supervisor-records.ts";
 
 /**
  * The interval between checks for a new backup in a directory, in ms. Backups are infrequent, so this is
@@ -70,7 +72,7 @@ export async function startPrometheusMetricsPublisher(
   store: ClusterStore,
   listenOnAllInterfaces: boolean,
   report: Reporter,
-  onServerErrorChange: (reason: string | null) => void = () => {},
+  onServerErrorChange: (error: MetricsListenError | null) => void = () => {},
 ): Promise<PrometheusMetricsPublisher | null> {
   const { monitoring } = topology;
   if (monitoring === null) return null;
@@ -87,7 +89,7 @@ export async function startPrometheusMetricsPublisher(
     describePortHolder,
   );
   server.ensureListening();
-  let serverError: string | null | undefined;
+  let serverError: MetricsListenError | null | undefined;
   let isClosed = false;
   const task: SupervisorTask = {
     name: "metrics",
@@ -103,7 +105,7 @@ export async function startPrometheusMetricsPublisher(
       metrics.recordTestAlert(test !== null && test.until > observedAt ? test.id : null);
       if (isClosed) return;
       server.ensureListening();
-      if (server.getListenError() !== serverError)
+      if (!isDeepStrictEqual(server.getListenError(), serverError))
         onServerErrorChange((serverError = server.getListenError()));
     },
     close() {
@@ -249,7 +251,7 @@ export class MetricsServer {
   private readonly servers = new Map<string, Server>();
   private readonly reported = new Set<string>();
   /** The listen error for each unavailable address. */
-  private readonly listenErrors = new Map<string, string>();
+  private readonly listenErrors = new Map<string, MetricsListenError>();
   private portOwner: { description: string | null; foundAt: number } | null = null;
 
   constructor(
@@ -266,7 +268,7 @@ export class MetricsServer {
   }
 
   /** Returns the error for the first address that is not served, or null if all are. */
-  getListenError(): string | null {
+  getListenError(): MetricsListenError | null {
     return [...this.listenErrors.values()][0] ?? null;
   }
 
@@ -314,8 +316,13 @@ export class MetricsServer {
     serveWithLimits(server, MAX_CONNECTIONS, handleRequest);
     server.once("error", (error) => {
       this.servers.delete(host);
-      const owner = getErrorCode(error) === "EADDRINUSE" ? this.getPortOwner() : null;
-      this.recordListenError(host, owner === null ? describeError(error) : `the port is in use by ${owner}`);
+      const code = getErrorCode(error);
+      const owner = code === "EADDRINUSE" ? this.getPortOwner() : null;
+      this.recordListenError(
+        host,
+        owner === null ? describeError(error) : `the port is in use by ${owner}`,
+        code,
+      );
     });
     server.once("listening", () => this.listenErrors.delete(host));
     this.servers.set(host, server);
@@ -331,9 +338,10 @@ export class MetricsServer {
   }
 
   /** Records a listen error and reports it only once across retries. */
-  private recordListenError(host: string, reason: string): void {
+  private recordListenError(host: string, reason: string, code: string | null): void {
     const message = `cannot serve metrics on ${host}:${this.options.port}: ${reason}`;
-    this.listenErrors.set(host, message);
+    const isBindMissing = code === "EADDRNOTAVAIL" && !isLoopback(host);
+    this.listenErrors.set(host, { message, isBindMissing });
     if (!this.reported.has(message)) this.report(message, { level: "error" });
     this.reported.add(message);
   }

@@ -192,7 +192,7 @@ describe("metrics server", () => {
     }
     expect(messages).toHaveLength(1);
     expect(messages[0]).toContain("192.0.2.1");
-    expect(server.getListenError()).toBe(messages[0]);
+    expect(server.getListenError()).toEqual({ message: messages[0], isBindMissing: true });
   });
 
   const hostAddress = Object.values(networkInterfaces())

@@ -253,8 +253,14 @@ export function createSupervisorControl({
       if (lock === null) return { running: false, pid: null, startedAt: null };
       const hungSince = getSupervisorHangTime(paths, lock, clock.now());
       if (hungSince !== null) return { running: false, pid: lock.pid, startedAt: lock.since, hungSince };
-      const unserved = readRestartState(paths)[SUPERVISOR_OWN_PROBLEMS_KEY]?.reason ?? null;
-      return { running: true, pid: lock.pid, startedAt: lock.since, metricsError: unserved };
+      const unserved = readRestartState(paths)[SUPERVISOR_OWN_PROBLEMS_KEY];
+      return {
+        running: true,
+        pid: lock.pid,
+        startedAt: lock.since,
+        metricsError: unserved?.reason ?? null,
+        ...(unserved?.isBindMissing === true && { isMetricsBindMissing: true }),
+      };
     },
 
     start: async () => startSupervisorProcess(topology, secrets, paths),

@@ -9,7 +9,7 @@ import {
   type OtherCluster,
 } from "../control-plane/other-clusters.ts";
 import {
-  describePortHolder,
+  findPortOwner,
   findPortConflicts,
   describePortConflict,
 } from "../control-plane/processes/port-probes.ts";
@@ -19,6 +19,7 @@ import { inspectContainer, type DockerContainer } from "./container-status.ts";
 import type { DockerEngine } from "./docker-engine.ts";
 import { ensureImage, getImageId } from "./docker-images.ts";
 import type { ComposeProject } from "./compose-project.ts";
+import type { PortOwner } from "../../cluster/node-causes.ts";
 
 /** Creates missing and outdated containers through Compose. Never changes a running container. */
 export class ContainerProvisioner {
@@ -133,12 +134,12 @@ export class ContainerProvisioner {
     ];
   }
 
-  /** Describes the container or process that uses the port of a node that is not running. */
-  async describePortOwner({ id, port }: ClusterNode): Promise<string> {
+  /** Identifies the container or process that uses the port of a node that is not running. */
+  async findPortOwner({ id, port }: ClusterNode): Promise<PortOwner> {
     const container = await inspectContainer(this.engine, getContainerName(this.topology.name, id));
     if (container !== null && !this.project.isManaged(container))
-      return `container ${container.name}${describeContainerOwner(container)}`;
-    return describePortHolder(port) ?? "another process";
+      return { description: `container ${container.name}${describeContainerOwner(container)}` };
+    return findPortOwner(port);
   }
 
   /**

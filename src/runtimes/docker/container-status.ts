@@ -4,6 +4,7 @@ import { nullIfNotFound, type DockerEngine } from "./docker-engine.ts";
 import type { NodeProcess } from "../../cluster/snapshot.ts";
 import type { NodeId } from "../../config/topology.ts";
 import { getCrashLoopStatus, type RestartState } from "../control-plane/supervisor/supervisor-records.ts";
+import { parseWaitFile } from "../shared/logs/script-events.ts";
 
 /** A container's state as reported by the Docker engine. */
 export type DockerContainer = ReturnType<typeof parseContainer>;
@@ -131,10 +132,8 @@ export function getContainerProcessStatus(
     state: pid === null ? "stopped" : waitReason === null ? "running" : "waiting",
     pid,
     startedAt: container?.startedAt ?? null,
-    reason:
-      pid === null
-        ? (nodeRestartState?.reason ?? describeStopReason(container, exitReason))
-        : (waitReason?.trim() ?? null),
+    reason: pid === null ? (nodeRestartState?.reason ?? describeStopReason(container, exitReason)) : null,
+    ...(pid !== null && waitReason !== null && parseWaitFile(waitReason)),
     shouldRun: wanted[node] === true,
     ...getCrashLoopStatus(nodeRestartState, pid),
     // A running container owns its address: the engine has published the port, so no other process can listen

@@ -181,7 +181,7 @@ describe("multiplexed stream", () => {
 describe("container log", () => {
   const log = [
     "2026-11-26T09:02:05.100000000Z 7:M 26 Nov 2026 09:02:05.100 * Ready",
-    "2026-11-26T09:02:06.200000000Z 26 Nov 2026 09:02:06 vedette[redis-master]: waits: x",
+    "2026-11-26T09:02:06.200000000Z 26 Nov 2026 09:02:06 vedette[redis-master]: [waiting] x",
     "2026-11-26T09:02:06.200000001Z === REDIS BUG REPORT START",
     "",
   ].join("\n");
@@ -193,7 +193,7 @@ describe("container log", () => {
     const clock = `${padTwoDigits(local.getHours())}:${padTwoDigits(local.getMinutes())}`;
     expect(redis?.text).toBe(`7:M ${padTwoDigits(local.getDate())} Nov 2026 ${clock}:05.100 * Ready`);
     expect(script?.text).toBe(
-      `${padTwoDigits(local.getDate())} Nov 2026 ${clock}:06 vedette[redis-master]: waits: x`,
+      `${padTwoDigits(local.getDate())} Nov 2026 ${clock}:06 vedette[redis-master]: [waiting] x`,
     );
     expect(report?.text).toBe("=== REDIS BUG REPORT START");
   });

@@ -125,7 +125,7 @@ export function createDockerRuntime(
     conflicts: {
       findStartBlockers: async (ids) =>
         provisioner.findStartBlockers(ids.map((id) => requireNode(topology, id))),
-      describePortOwner: async (id) => provisioner.describePortOwner(requireNode(topology, id)),
+      findPortOwner: async (id) => provisioner.findPortOwner(requireNode(topology, id)),
     },
     auxServices: createDockerAuxServices(topology, docker),
     control: createNodeControl(docker, effectiveConfig),

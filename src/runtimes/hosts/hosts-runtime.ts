@@ -94,7 +94,7 @@ export function createHostsRuntime(
       getExitReason: () => null,
     },
     conflicts: {
-      describePortOwner: async (id) => getHost(id).api.conflicts.describePortOwner(id),
+      findPortOwner: async (id) => getHost(id).api.conflicts.findPortOwner(id),
       findStartBlockers: async (ids) =>
         (await Promise.all(ids.map((id) => getHost(id).api.conflicts.findStartBlockers([id])))).flat(),
     },

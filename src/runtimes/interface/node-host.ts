@@ -4,6 +4,7 @@ import type { NodeId } from "../../config/topology.ts";
 import type { ClusterOnDiskState } from "./node-records.ts";
 import { VedetteError } from "../../base/errors.ts";
 import type { EffectiveAccess } from "../shared/node-config/access-settings.ts";
+import type { PortOwner } from "../../cluster/node-causes.ts";
 
 // The parts of a runtime that act on nodes. Most arguments and results are JSON, so the nodes' host may be
 // remote. test/support/host-contract.ts defines the required behavior and runs it against processes and
@@ -189,11 +190,8 @@ export interface EffectiveConfigReader {
 
 /** Finds other users of the ports, directories and names that the nodes need. */
 export interface NodeResourceConflictFinder {
-  /**
-   * Describes the foreign process that listens on a node's address, as
-   * `command (pid N) of cluster NAME in DIRECTORY`.
-   */
-  describePortOwner(node: NodeId): Promise<string>;
+  /** Identifies the foreign process that listens on a node's address. */
+  findPortOwner(node: NodeId): Promise<PortOwner>;
   /**
    * Returns one sentence for each problem that prevents these nodes from starting, such as a port that is in
    * use.

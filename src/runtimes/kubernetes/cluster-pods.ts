@@ -11,9 +11,9 @@ import {
 } from "../../render/kubernetes/object-helpers.ts";
 import { probeConnect } from "../control-plane/processes/port-probes.ts";
 import { CONTAINER_LOG_LIMITS } from "../shared/logs/log-mirrors.ts";
-import { isServerNotRunningLine } from "../shared/logs/log-errors.ts";
 import { MAX_LINE_LENGTH, parseLogLine, type LogLine } from "../shared/logs/log-lines.ts";
 import { KubernetesApi, nullOnHttpStatus, type PodShell } from "./kubernetes-api.ts";
+import { isServerAbsence, parseScriptEvent, toWait } from "../shared/logs/script-events.ts";
 
 /** The timeout of a label update, in ms. It is short, because a new master's label waits for that update. */
 const LABEL_TIMEOUT_MS = 2_000;
@@ -87,17 +87,17 @@ export class ClusterPods {
         // Skip reading the log right after an exit: the node is not waiting yet, and its clients need a new
         // master quickly.
         const hasJustExited = Date.now() - (this.exitedAt.get(id) ?? 0) < RECENT_EXIT_MS;
-        const lastLine = hasJustExited ? null : await this.readLastLogLine(id);
-        if (lastLine !== null && isServerNotRunningLine(lastLine))
+        const event = hasJustExited ? null : parseScriptEvent(await this.readLastLogLine(id));
+        if (event !== null && isServerAbsence(event))
           return {
             ...stopped,
-            reason: lastLine.message.replace(/^.*?: /, ""),
-            ...(lastLine.message.includes(" during startup") && { hasFailedToStart: true }),
+            reason: event.text,
+            ...(event.token === "server-failed:startup" && { hasFailedToStart: true }),
           };
-        const waitReason = /(?<=^waits: ).*/.exec(lastLine?.message ?? "")?.[0] ?? null;
-        if (waitReason === null && status.state !== "waiting")
+        const wait = toWait(event);
+        if (wait === null && status.state !== "waiting")
           return { ...stopped, reason: "the server process exited" };
-        return { ...status, state: "waiting", reason: waitReason };
+        return { ...status, state: "waiting", reason: null, ...wait };
       }),
     );
   }

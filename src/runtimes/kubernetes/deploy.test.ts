@@ -78,12 +78,12 @@ it("reports and replaces an outdated pod only if its log shows that the server h
 Reading the configuration file, at line 9
 >>> 'hz many'
 argument couldn't be parsed into an integer
-${prefix} the server is not running: it failed with exit code 1, and the next attempt is in 8 s
+${prefix} [server-failed] it failed with exit code 1, and the next attempt is in 8 s
 `;
   const logs: Record<string, string> = {
     "shop-redis-0": failure,
-    "shop-redis-1": `${failure}${prefix} waits: only 1 of 3 Sentinels are responding\n`,
-    "shop-redis-2": `${prefix} the server is not running: it was stopped on request\n`,
+    "shop-redis-1": `${failure}${prefix} [waiting] only 1 of 3 Sentinels are responding\n`,
+    "shop-redis-2": `${prefix} [server-stopped] it was stopped on request\n`,
     "shop-redis-3": failure, // forged by a client
   };
   const running = { startedAt: new Date(0).toISOString() };

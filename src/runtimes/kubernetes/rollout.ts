@@ -1,7 +1,8 @@
 import type { Deployment, StatefulSet } from "kubernetes-types/apps/v1.d.ts";
 import type { ContainerStatus, Event, Pod } from "kubernetes-types/core/v1.d.ts";
-import { describeExitReason, isServerNotRunningLine } from "../shared/logs/log-errors.ts";
+import { findExitError } from "../shared/logs/log-errors.ts";
 import { parseLogLine } from "../shared/logs/log-lines.ts";
+import { isServerFailure, parseScriptEvent } from "../shared/logs/script-events.ts";
 
 /** The rollout status of a cluster's pods. */
 export interface RolloutStatus {
@@ -106,9 +107,8 @@ export function describeServerFailure(log: string): string | null {
     .trimEnd()
     .split("\n")
     .map((text) => parseLogLine("", text, null));
-  const last = lines.at(-1);
-  if (last === undefined || !isServerNotRunningLine(last) || !last.message.includes("failed")) return null;
-  return `the server cannot start: ${describeExitReason(lines) ?? "its log gives no reason"}`;
+  if (!isServerFailure(parseScriptEvent(lines.at(-1)))) return null;
+  return `the server cannot start: ${findExitError(lines)?.message ?? "its log gives no reason"}`;
 }
 
 /** How long a `FailedCreate` event counts as current, in ms. Kubernetes repeats it with a growing delay. */

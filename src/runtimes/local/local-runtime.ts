@@ -44,7 +44,7 @@ import {
 import { readText, removeTree, replaceFile } from "../../state/state-files.ts";
 import { listLogFiles } from "../../state/log-files.ts";
 import {
-  describePortHolder,
+  findPortOwner,
   describePortConflict,
   findPortConflicts,
 } from "../control-plane/processes/port-probes.ts";
@@ -242,8 +242,8 @@ function createConflictFinder({ topology, paths }: ControlHostState): NodeResour
       return [...findDataDirConflicts(topology, paths), ...ports.map(describePortConflict)];
     },
 
-    async describePortOwner(id: NodeId): Promise<string> {
-      return describePortHolder(requireNode(topology, id).port) ?? "another process";
+    async findPortOwner(id: NodeId) {
+      return findPortOwner(requireNode(topology, id).port);
     },
   };
 }

@@ -9,6 +9,7 @@ import type { StatePaths } from "../../state/state-paths.ts";
 import { getCrashLoopStatus, type RestartState } from "../control-plane/supervisor/supervisor-records.ts";
 import type { Clock } from "../../base/clock.ts";
 import { getErrorCode, VedetteError } from "../../base/errors.ts";
+import { parseWaitFile } from "../shared/logs/script-events.ts";
 
 /** Caches the last live process of each PID file. The file cannot change while its process is alive. */
 const liveProcessCache = new Map<string, ProcessIdentity>();
@@ -87,7 +88,7 @@ export function getLocalProcessStatus(
     state: process === null ? "stopped" : waitReason === null ? "running" : "waiting",
     pid: process?.pid ?? null,
     startedAt: process === null ? null : getModifiedTime(paths.pid(node.id)),
-    reason: waitReason?.trim() ?? nodeRestartState?.reason ?? null,
+    ...(waitReason === null ? { reason: nodeRestartState?.reason ?? null } : parseWaitFile(waitReason)),
     shouldRun: desired[node.id] === true,
     ...getCrashLoopStatus(nodeRestartState, process?.pid ?? null),
     ...(process === null && existsSync(paths.starting(node.id)) && { hasFailedToStart: true }),

@@ -1,13 +1,13 @@
 import { pollUntil } from "../../../base/clock.ts";
 import type { SentinelStatus, Snapshot } from "../../../cluster/snapshot.ts";
-import { isAtMaxClients } from "../../../cluster/failure-cause.ts";
-import { describeError, VedetteError } from "../../../base/errors.ts";
+import { VedetteError, findErrorInChain } from "../../../base/errors.ts";
 import { requireNode, withNodeConnection, connectNode, type ObservingContext } from "../../context.ts";
 import { parseSentinelEvent } from "../../../redis/sentinel-events.ts";
 import { parseMasterAddress, parseSentinelMaster } from "../../../redis/sentinel-replies.ts";
 import type { ClusterNode, NodeId, RedisNode } from "../../../config/topology.ts";
 import { RolePoller, FAILOVER_COMMAND_TIMEOUT_MS, propagateFailover } from "./propagate-failover.ts";
 import type { RedisConnection } from "../../../redis/connection.ts";
+import { RedisError } from "../../../redis/redis-error.ts";
 
 /** The result of a requested failover. Durations are in ms since the request. */
 export interface RequestedFailoverResult {
@@ -159,7 +159,7 @@ async function retryWhileFull<T>(ctx: ObservingContext, query: () => Promise<T>)
     try {
       return { answer: await query() };
     } catch (error) {
-      if (!isAtMaxClients({ reason: describeError(error) })) throw error;
+      if (findErrorInChain(error, RedisError)?.detail !== "max-clients") throw error;
       refusal = error;
       return null;
     }

@@ -16,7 +16,7 @@ import {
 } from "../../../redis/command-table.ts";
 import { connect, type RedisConnection } from "../../../redis/connection.ts";
 import { formatConfLine } from "../../../render/redis/conf-syntax.ts";
-import { describeExitReason } from "../../../runtimes/shared/logs/log-errors.ts";
+import { findExitError } from "../../../runtimes/shared/logs/log-errors.ts";
 import { parseLogLine } from "../../../runtimes/shared/logs/log-lines.ts";
 import type { BinaryInvocation } from "../../../runtimes/runtime.ts";
 import { selectSharedDataLoadingSettings } from "../restore/load-settings.ts";
@@ -201,7 +201,9 @@ export function createScratchExitError(
       },
     );
   if (/Can't load module from|FATAL CONFIG FILE ERROR/.test(output)) {
-    const reason = describeExitReason(output.split("\n").map((line) => parseLogLine("", line, null)));
+    const reason =
+      findExitError(output.split("\n").map((line) => parseLogLine("", line, null)))?.message ??
+      "unknown reason";
     return new IncompatibleSettingsError(
       `${action}: the server fails to start with the nodes' settings: ${reason}`,
       {

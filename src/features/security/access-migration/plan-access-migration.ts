@@ -1,4 +1,4 @@
-import { doesMentionNode, listConvergenceIssues } from "../../../cluster/convergence.ts";
+import { isIssueAbout, findConvergenceIssues } from "../../../cluster/convergence.ts";
 import type { Snapshot } from "../../../cluster/snapshot.ts";
 import type { ForwardedOldNodeAddress } from "../../../cluster/maintenance-status.ts";
 import type { LegacyAccess } from "../../../state/legacy-access-record.ts";
@@ -74,7 +74,9 @@ function findClusterStateBlocker(running: Topology, snapshot: Snapshot): string 
 export function findClusterUnsettledReason(running: Topology, snapshot: Snapshot): string | null {
   const members = [...snapshot.nodes, ...snapshot.sentinels];
   const stopped = members.filter(({ pid, shouldRun }) => pid === null && !shouldRun).map(({ node }) => node);
-  return listConvergenceIssues(running, snapshot).find((line) => !doesMentionNode(line, stopped)) ?? null;
+  return (
+    findConvergenceIssues(running, snapshot).find((issue) => !isIssueAbout(issue, stopped))?.message ?? null
+  );
 }
 
 /**

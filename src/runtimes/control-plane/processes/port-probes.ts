@@ -7,6 +7,7 @@ import { findClusterByPid, formatOwningClusterSuffix, type OtherCluster } from "
 import { tryReadText } from "../../../base/file-reads.ts";
 import { listOpenFiles } from "../../shared/os/process-progress.ts";
 import { listPortListeners } from "../../../redis/socket-owner.ts";
+import type { PortOwner } from "../../../cluster/node-causes.ts";
 
 /** A node or service, with the addresses and port that it listens on. */
 export interface Listener {
@@ -91,10 +92,23 @@ export function describePortConflict({ node, host, owner, error }: PortConflict)
  */
 export function describePortHolder(port: number): string | null {
   const holder = findPortHolder(port);
-  return holder === null ? null : `${holder.process}${formatOwningClusterSuffix(holder.cluster)}`;
+  return holder === null ? null : describeHolder(holder);
+}
+
+/** Identifies the foreign process on a node's port. */
+export function findPortOwner(port: number): PortOwner {
+  const holder = findPortHolder(port);
+  if (holder === null) return { description: "another process" };
+  const { kind } = holder;
+  return { description: describeHolder(holder), ...(kind !== undefined && { kind }) };
+}
+
+function describeHolder({ process, cluster }: PortHolder): string {
+  return `${process}${formatOwningClusterSuffix(cluster)}`;
 }
 
 export interface PortHolder {
+  kind?: PortOwner["kind"];
   /** A description of the process, such as `command (pid N)`. */
   process: string;
   /** True if the process was identified, false if only its user is known. */
@@ -113,15 +127,27 @@ function findHolderViaProc(port: number): PortHolder | null {
   const inodes = new Set(sockets.map(({ inode }) => inode));
   const uid = sockets[0]?.uid;
   if (uid === undefined) return null;
+  const isOtherUser = uid !== 0 && uid !== process.getuid?.();
   for (const pid of readdirSync("/proc").filter((name) => /^\d+$/.test(name))) {
     if (!listSocketInodes(pid).some((inode) => inodes.has(inode))) continue;
-    const userSuffix = uid === 0 || uid === process.getuid?.() ? "" : ` of ${describeOtherUser(uid)}`;
+    const userSuffix = isOtherUser ? ` of ${describeOtherUser(uid)}` : "";
     const cluster = findClusterByPid(Number(pid));
-    return { process: `${getCommandName(pid)} (pid ${pid})${userSuffix}`, identified: true, cluster };
+    const command = getCommandName(pid);
+    const kind = isOtherUser ? "other-user" : getCommandKind(command);
+    return { process: `${command} (pid ${pid})${userSuffix}`, kind, identified: true, cluster };
   }
   // For another user's process, the kernel reveals only the UID.
   const user = uid === 0 ? "root" : describeOtherUser(uid);
-  return { process: `a process of ${user}`, identified: false, cluster: null };
+  return {
+    process: `a process of ${user}`,
+    kind: uid === 0 ? undefined : "other-user",
+    identified: false,
+    cluster: null,
+  };
+}
+
+function getCommandKind(command: string): PortOwner["kind"] {
+  return command.includes("docker-proxy") ? "docker-proxy" : undefined;
 }
 
 function describeOtherUser(uid: number): string {

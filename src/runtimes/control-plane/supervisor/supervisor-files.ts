@@ -9,6 +9,7 @@ import {
   clearRestartState,
   readRestartState,
   SUPERVISOR_OWN_PROBLEMS_KEY,
+  type MetricsListenError,
 } from "./supervisor-records.ts";
 import type { SupervisableRuntime } from "../../runtime.ts";
 
@@ -46,12 +47,16 @@ export function createSupervisorFileAccessors(
       if (holdsLock()) clearRestartState(node, paths);
     },
     /** Records why the supervisor's metrics endpoint is unavailable; null clears the record. */
-    noteUnserved: (reason: string | null) => {
+    noteUnserved: (error: MetricsListenError | null) => {
       if (!holdsLock()) return;
-      if (reason === null) return clearRestartState(SUPERVISOR_OWN_PROBLEMS_KEY, paths);
+      if (error === null) return clearRestartState(SUPERVISOR_OWN_PROBLEMS_KEY, paths);
       replaceJson(paths.restartState, {
         ...readRestartState(paths),
-        [SUPERVISOR_OWN_PROBLEMS_KEY]: { isCrashLooping: false, reason },
+        [SUPERVISOR_OWN_PROBLEMS_KEY]: {
+          isCrashLooping: false,
+          reason: error.message,
+          isBindMissing: error.isBindMissing,
+        },
       });
     },
     rotateLogs: () => {

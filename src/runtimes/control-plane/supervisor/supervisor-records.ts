@@ -10,6 +10,13 @@ import type { ReplicationPositions } from "../../interface/node-records.ts";
 /** The key under which the supervisor records its own problems. */
 export const SUPERVISOR_OWN_PROBLEMS_KEY = "supervisor";
 
+/** Why the supervisor cannot serve its metrics on an address. */
+export interface MetricsListenError {
+  message: string;
+  /** True if the address is not one of this host. */
+  isBindMissing: boolean;
+}
+
 /** The supervisor's restart state per node, read by every observation of the cluster. */
 const RestartState = z.record(
   z.string(),
@@ -19,6 +26,7 @@ const RestartState = z.record(
     isCrashLooping: z.boolean(),
     reason: z.string().nullable(),
     nextRetryAt: z.number().nullish(),
+    isBindMissing: z.boolean().optional(),
   }),
 );
 export type RestartState = z.infer<typeof RestartState>;

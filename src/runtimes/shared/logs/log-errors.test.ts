@@ -3,7 +3,7 @@ import {
   findAofWriteError,
   findAuxServiceError,
   findCorruptFilesInAuxServiceLog,
-  describeExitReason,
+  findExitError,
   findReplicationError,
   findRdbSaveError,
 } from "./log-errors.ts";
@@ -11,7 +11,7 @@ import { parseLogLine } from "./log-lines.ts";
 
 const logLine = (text: string, role = "M") => `77:${role} 19 Dec 2026 19:05:57.413 ${text}`;
 const START = logLine("# oO0OoO0OoO0Oo Redis is starting oO0OoO0OoO0Oo", "C");
-const SCRIPT = "19 Dec 2026 19:05:57 vedette[redis-master]: starts as master (config epoch 3)";
+const SCRIPT = "19 Dec 2026 19:05:57 vedette[redis-master]: [starting] starts as master (config epoch 3)";
 const MODE = logLine("* Running mode=standalone, port=7498.");
 const FULL = logLine("# Error writing to the AOF file: No space left on device");
 const WARNED = logLine("# WARNING Memory overcommit must be enabled! Without it, a background save may fail");
@@ -20,7 +20,7 @@ const READY = logLine("* Ready to accept connections");
 const BYE = logLine("# Redis is now ready to exit, bye bye...");
 
 const parseLines = (lines: readonly string[]) => lines.map((line) => parseLogLine("a", line, null));
-const describeExit = (...lines: string[]) => describeExitReason(parseLines(lines));
+const describeExit = (...lines: string[]) => findExitError(parseLines(lines))?.message ?? null;
 
 // Messages captured from Redis 7.0.15.
 it.each([
@@ -120,7 +120,7 @@ it.each([
     [
       START,
       READY,
-      "19 Dec 2026 19:05:57 vedette[redis-master]: cannot write /x/redis.conf: No space left on device",
+      "19 Dec 2026 19:05:57 vedette[redis-master]: [fatal] cannot write /x/redis.conf: No space left on device",
     ],
     "cannot write /x/redis.conf: No space left on device",
   ],
@@ -198,6 +198,21 @@ it.each([
   ["has no log", []],
 ])("finds no exit reason for a server that %s", (_, lines) => {
   expect(describeExit(...lines)).toBeNull();
+});
+
+it.each([
+  [[START, MODE, logLine(`# ${BAD}`)], "corrupt data"],
+  [
+    [SCRIPT, "*** FATAL CONFIG FILE ERROR", "at line 9", ">>> 'dbfilename RDB'", "invalid"],
+    "wrong configuration",
+  ],
+  [
+    [SCRIPT, "*** FATAL CONFIG FILE ERROR", "at line 9", ">>> 'dir /x'", "Permission denied"],
+    "permission denied",
+  ],
+  [["19 Dec 2026 19:05:57 vedette[a]: [fatal] cannot write /AOF/redis.conf"], null],
+])("finds the cause of the exit in %j", (lines, cause) => {
+  expect(findExitError(parseLines(lines))?.cause).toBe(cause);
 });
 
 it("reports a replication error only until the next resync or restart", () => {

@@ -1,21 +1,17 @@
 import type { LogLine } from "./log-lines.ts";
+import { isServerAbsence, parseScriptEvent } from "./script-events.ts";
+import { parseExitError, parseSystemError } from "../../../cluster/failure-cause.ts";
+import type { LoggedError } from "../../../cluster/node-causes.ts";
 
 /** Maximum length of an extracted message, in characters. A server message can be a whole paragraph. */
 const MAX_MESSAGE_LENGTH = 300;
 
-/**
- * Matches a server's first log line, or the last line that the start script logs before it executes the
- * server.
- */
-const START_PATTERN = /^oO0OoO0OoO0Oo|^starts as /;
 const SHUTDOWN_PATTERN = /ready to exit, bye bye/;
 const READY_PATTERN = /^(?:Ready to accept|Sentinel ID is)/;
 /** Header of a configuration error, which Redis prints before it opens its log. */
 const FATAL_CONFIG_HEADER = "*** FATAL CONFIG FILE ERROR";
-/** Matches a fatal error of the start script, or of a Sentinel that has not logged its start yet. */
-const PRE_START_ERROR = /^(?:cannot |Sentinel (?:config file|needs config))/;
-/** Matches the lines that a pod logs while its container runs without a server (assets/lib/run-server.sh). */
-const SERVER_NOT_RUNNING = /^the server is not running: /;
+/** Matches a fatal error of a Sentinel that has not logged its start yet. */
+const PRE_START_ERROR = /^Sentinel (?:config file|needs config)/;
 /** Matches common warnings that do not prevent a server from starting. */
 const HARMLESS_WARNING =
   /^(?:WARNING|Redis version|Configuration loaded|Server initialized|You requested maxclients|Received SIG|User requested|!!! |AOF .*loaded anyway|Revert incomplete)/;
@@ -28,18 +24,17 @@ const GENERIC_FAILURE =
  */
 const FATAL_MESSAGE =
   /abort|exiting|terminating|fatal|unrecoverable|bad file format|unexpected (?:end of file|EOF)|unable to obtain|invalid AOF|wrong signature|can't (?:open|load|handle)|unknown command/i;
-/**
- * Matches a server start or a replica's full or partial resync. Replication errors before such a line are
- * outdated.
- */
-const LINK_RESET_PATTERN =
-  /^oO0OoO0OoO0Oo|^starts as |^Full resync from master|^MASTER <-> REPLICA sync: (?:receiving|Fin|Succ|Master accepted)/;
+/** Matches a replica's full or partial resync. */
+const RESYNC_PATTERN =
+  /^Full resync from master|^MASTER <-> REPLICA sync: (?:receiving|Fin|Succ|Master accepted)/;
 
 /** The reason that a server logged for exiting. */
 export interface LoggedExitReason {
   message: string;
   /** The configuration line that the server rejected, as it printed it; null for other errors. */
   configLine: string | null;
+  /** Set if the start script failed before it executed the server. */
+  isFromScript?: true;
 }
 
 /**
@@ -50,25 +45,27 @@ export interface LoggedExitReason {
  *
  * @param lines the last lines of the node's log
  */
-export function describeExitReason(lines: readonly LogLine[]): string | null {
+export function findExitError(lines: readonly LogLine[]): LoggedError | null {
   const reason = findLoggedExitReason(lines);
   if (reason === null) return null;
-  return reason.configLine === null
-    ? reason.message
-    : shortenMessage(`'${reason.configLine}': ${reason.message}`);
+  const { message, configLine, isFromScript } = reason;
+  if (configLine === null) return isFromScript ? parseSystemError(message) : parseExitError(message);
+  const cause = parseSystemError(message).cause ?? "wrong configuration";
+  return { message: shortenMessage(`'${configLine}': ${message}`), cause };
 }
 
 /**
- * Finds the logged reason for an exit like `describeExitReason`, but returns the rejected configuration line
+ * Finds the logged reason for an exit like `findExitError`, but returns the rejected configuration line
  * separately.
  */
 export function findLoggedExitReason(log: readonly LogLine[]): LoggedExitReason | null {
-  const lines = log.filter((line) => !isServerNotRunningLine(line));
+  const lines = log.filter((line) => !isServerAbsence(parseScriptEvent(line)));
+  const event = parseScriptEvent(lines.at(-1));
+  if (event?.token === "fatal")
+    return { message: shortenMessage(event.text), configLine: null, isFromScript: true };
   const last = lines.at(-1)?.message ?? "";
   if (PRE_START_ERROR.test(last)) return { message: shortenMessage(last), configLine: null };
-  const startIndex = lines.findLastIndex(
-    ({ message }) => START_PATTERN.test(message) || SHUTDOWN_PATTERN.test(message),
-  );
+  const startIndex = lines.findLastIndex((line) => isStartLine(line) || SHUTDOWN_PATTERN.test(line.message));
   const fatalIndex = lines.findLastIndex(({ message }) => message.includes(FATAL_CONFIG_HEADER));
   const processLines = lines.slice(Math.max(startIndex, fatalIndex) + 1);
   if (fatalIndex > startIndex) return parseConfigError(processLines);
@@ -81,7 +78,7 @@ export function findLoggedExitReason(log: readonly LogLine[]): LoggedExitReason 
  * written any of the lines (`redis.log`), so the result is a fixed text with at most a signal number from the log.
  */
 export function describeLoggedCrash(lines: readonly LogLine[]): string | null {
-  const startIndex = lines.findLastIndex(({ message }) => START_PATTERN.test(message));
+  const startIndex = lines.findLastIndex(isStartLine);
   const message = findCrashMessage(lines.slice(startIndex + 1));
   if (message === null) return null;
   const [, signal] = /crashed by signal: (\d{1,2})\b/.exec(message) ?? [];
@@ -89,9 +86,9 @@ export function describeLoggedCrash(lines: readonly LogLine[]): string | null {
   return `its log reports ${message.includes("OUT OF MEMORY") ? "that it ran out of memory" : "an internal error"}`;
 }
 
-/** Returns true if a pod logged this line because its server has failed or was stopped. */
-export function isServerNotRunningLine({ message }: LogLine): boolean {
-  return SERVER_NOT_RUNNING.test(message);
+/** Returns true for a server's first log line, or the last one of the start script before it executes the server. */
+function isStartLine(line: LogLine): boolean {
+  return line.message.startsWith("oO0OoO0OoO0Oo") || parseScriptEvent(line)?.token === "starting";
 }
 
 /**
@@ -136,7 +133,7 @@ export function findCorruptFilesInAuxServiceLog(lines: readonly LogLine[]): stri
  * resync.
  */
 export function findReplicationError(lines: readonly LogLine[]): string | null {
-  const resetIndex = lines.findLastIndex(({ message }) => LINK_RESET_PATTERN.test(message));
+  const resetIndex = lines.findLastIndex((line) => isStartLine(line) || RESYNC_PATTERN.test(line.message));
   return findLastWarning(lines.slice(resetIndex + 1), /master|sync|RDB|replica/i);
 }
 

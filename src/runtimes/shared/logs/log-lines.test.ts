@@ -30,13 +30,13 @@ describe("parseLogLine", () => {
   });
 
   it("parses a start script line, whose timestamp has no milliseconds", () => {
-    expect(parse("23 Nov 2026 09:02:05 vedette[redis-master]: waits: no majority")).toEqual({
+    expect(parse("23 Nov 2026 09:02:05 vedette[redis-master]: [waiting] no majority")).toEqual({
       node: "redis-master",
       time: getTime(0),
       pid: null,
       role: null,
       level: "notice",
-      message: "waits: no majority",
+      message: "[waiting] no majority",
       hasTimestamp: true,
     });
   });

@@ -115,7 +115,7 @@ function parseTimestamp(stamp: string): number | null {
   return Number.isNaN(absolute) ? parseLocalTime(stamp) : absolute;
 }
 
-/** Parses a start script line such as `23 Nov 2026 09:02:05 vedette[redis-slave-1]: waits: …`. */
+/** Parses a start script line such as `23 Nov 2026 09:02:05 vedette[redis-slave-1]: [waiting] …`. */
 function parseScriptLine(text: string): ParsedFields | null {
   const [, stamp, message = ""] = SCRIPT_LINE.exec(text) ?? [];
   const time = parseLocalTime(stamp ?? "");
