@@ -11,7 +11,7 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, expect, onTestFinished, test, vi } from "vitest";
-import { getProgramName } from "../src/terminal/io.ts";
+import { getProgramName } from "../src/base/program-name.ts";
 import { repoRoot } from "./repo-files.ts";
 
 // The launcher runs in a fake checkout, in which the bootstrap script and Node.js only print their arguments.

@@ -114,7 +114,7 @@ const IMPURE_FILES = [
 
 const PURE_FILES = [
   /^src\/(config|render|cluster)\//,
-  /^src\/base\/(free-memory|node-options|paths|shell-quote|time-window|typo-suggestions|units)\.ts$/,
+  /^src\/base\/(free-memory|node-options|paths|remedy|shell-quote|time-window|typo-suggestions|units)\.ts$/,
   /^src\/runtimes\/interface\/node-records\.ts$/,
   /^src\/runtimes\/shared\/node-config\/(access-settings|address-rewrite|auth-config|working-config)\.ts$/,
   /^src\/runtimes\/shared\/(node-data\/(data-format|orphaned-data)|logs\/(log-(errors|lines)|script-events))\.ts$/,

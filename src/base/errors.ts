@@ -1,3 +1,5 @@
+import { renderAdvice, toRemedy, type Advice, type Remedy } from "./remedy.ts";
+
 /**
  * An expected runtime failure (exit code 1). The error states what was attempted, on which node, why it
  * failed, and what to do next.
@@ -8,11 +10,15 @@
 export class VedetteError extends Error {
   override readonly name: string = "VedetteError";
   /** The suggested next step for the user: one sentence, usually with the command to run. */
+  readonly remedy: Remedy | null;
+  /** The remedy as text. To pass it on to another error, use `remedy`, which can still be adapted to the user. */
   readonly next: string | null;
 
-  constructor(message: string, options: { cause?: unknown; next?: string | null | undefined } = {}) {
+  constructor(message: string, options: { cause?: unknown; next?: Advice | null | undefined } = {}) {
     super(message, options.cause === undefined ? {} : { cause: options.cause });
-    this.next = options.next ?? null;
+    const { next = null } = options;
+    this.remedy = next === null ? null : toRemedy(next);
+    this.next = next === null ? null : renderAdvice(next);
   }
 
   get exitCode(): 1 | 2 {
@@ -21,7 +27,7 @@ export class VedetteError extends Error {
 }
 
 /** Creates the error for an operation that was refused before it changed anything. */
-export function createRefusalError(message: string, next: string): VedetteError {
+export function createRefusalError(message: string, next: Advice): VedetteError {
   return new VedetteError(`${message}; nothing was changed`, { next });
 }
 

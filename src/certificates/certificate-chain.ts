@@ -2,6 +2,7 @@ import { once } from "node:events";
 import { duplexPair } from "node:stream";
 import { connect, createServer, type SecureContextOptions, type TLSSocket } from "node:tls";
 import { createPrivateKey, X509Certificate } from "node:crypto";
+import { advise, setting, type Advice } from "../base/remedy.ts";
 import {
   getCommonName,
   isSignedBy,
@@ -15,7 +16,7 @@ export interface CertificateProblem {
   /** The file that must be changed. */
   part: "ca" | "cert" | "key";
   reason: string;
-  next: string;
+  next: Advice;
 }
 
 const REISSUE_HINT =
@@ -83,7 +84,7 @@ function createClientAuthProblem(leaf: X509Certificate, code: string): Certifica
   return {
     part: "cert",
     reason: `${reason}, but the nodes also use it as a client certificate when they connect to each other`,
-    next: "set security.clientCertificates: off to stop requesting client certificates, or get a certificate that allows both clientAuth and serverAuth",
+    next: advise`set ${setting("security.clientCertificates", "off")} to stop requesting client certificates, or get a certificate that allows both clientAuth and serverAuth`,
   };
 }
 
@@ -128,7 +129,7 @@ function findBrokenChainLink(
     return {
       part: "cert",
       reason,
-      next: `add the certificate of ${missing} to the certificate file, after the node certificate; or set security.certificates.ca to that CA`,
+      next: advise`add the certificate of ${missing} to the certificate file, after the node certificate; or set ${setting("security.certificates.ca")} to that CA`,
     };
   return {
     part: "ca",

@@ -1,5 +1,6 @@
 import { Command, Help, Option, type CommanderError } from "commander";
 import { UsageError } from "../base/errors.ts";
+import { advise, vedette } from "../base/remedy.ts";
 import { COMMANDS } from "./commands.ts";
 import { runRoutedCommand } from "./route-command.ts";
 import type { CliCommandSpec, Invocation } from "../terminal/command.ts";
@@ -148,7 +149,7 @@ export async function toUsageError(
   const rawMessage = error.code === "commander.help" ? "a subcommand is missing" : error.message;
   const message = rawMessage.replace(/^error: /, "").replace(/\n\(Did/, " (did");
   return new UsageError(message, {
-    next: "run `vedette --help` to list the commands",
+    next: advise`run ${vedette`--help`} to list the commands`,
   });
 }
 
@@ -156,6 +157,6 @@ async function createMissingNodeError(args: readonly string[]): Promise<UsageErr
   const { listCompletionCandidates } = await import("./completions.ts");
   const { redis, sentinels } = listCompletionCandidates([...args, ""]);
   return new UsageError(`specify a node: ${[...redis, ...sentinels].join(", ")}`.trim(), {
-    next: `add the node name after the command, or run \`vedette --help\``,
+    next: advise`add the node name after the command, or run ${vedette`--help`}`,
   });
 }

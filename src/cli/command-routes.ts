@@ -1,3 +1,4 @@
+import { advise, APPLY_CONFIG, CONFIG_FILE, setting, shell, vedette } from "../base/remedy.ts";
 import type { CommandRefusal, CommandRoute, CommandRouting } from "../terminal/command.ts";
 
 /** The values of `runs` in the command table. `route-command.ts` applies them. */
@@ -27,10 +28,10 @@ function refuseOnKubernetes(next: CommandRefusal["next"]): CommandRoute {
 }
 
 const NO_DEPLOYMENT_IN_POD = refuseInPod(
-  "run `helm upgrade` on a workstation, or `vedette up` if that deployed the cluster. To start a stopped node, run `vedette start NODE` here",
+  advise`run ${shell`helm upgrade`} on a workstation, or ${vedette`up`} if that deployed the cluster. To start a stopped node, run ${vedette`start NODE`} here`,
 );
 const NO_REMOVAL_IN_POD = refuseInPod(
-  "run `helm uninstall` on a workstation, or this command if `vedette up` deployed the cluster",
+  advise`run ${shell`helm uninstall`} on a workstation, or this command if ${vedette`up`} deployed the cluster`,
 );
 
 /** For a command that needs nothing but the configuration file. */
@@ -78,9 +79,9 @@ export const RESTART_ROUTES: CommandRouting = {
   withOption: {
     allAtOnce: {
       kubernetes: {
-        ...refuseOnKubernetes("run `vedette down`, then `vedette up`"),
+        ...refuseOnKubernetes(advise`run ${vedette`down`}, then ${vedette`up`}`),
         ...refuseInPod(
-          "run `vedette restart` for a rolling restart, or delete the pods with `kubectl delete pods`",
+          advise`run ${vedette`restart`} for a rolling restart, or delete the pods with ${shell`kubectl delete pods`}`,
         ),
       },
     },
@@ -104,7 +105,7 @@ export const UPGRADE_ROUTES: CommandRouting = {
     kind: "remote-control",
     load: async () => (await loadKubectlCommands()).runKubernetesUpgradeCommand,
     ...refuseInPod(
-      "run `helm upgrade` with another image.tag on a workstation, or this command if `vedette up` deployed the cluster",
+      advise`run ${shell`helm upgrade`} with another image.tag on a workstation, or this command if ${vedette`up`} deployed the cluster`,
     ),
   },
 };
@@ -115,7 +116,7 @@ export const CLEAN_ROUTES: CommandRouting = {
     load: async () => (await import("../features/hosts/clean-hosts.ts")).runHostsCleanCommand,
     refusalInCluster: {
       reason: "needs root on every host, and hosts have no SSH keys for each other",
-      next: "run `vedette clean` from a workstation",
+      next: advise`run ${vedette`clean`} from a workstation`,
     },
   },
   kubernetes: {
@@ -143,7 +144,7 @@ const ALWAYS_IN_SYSTEMD = "does not apply with hosts, whose nodes always run in 
 export const SERVICE_INSTALL_ROUTES: CommandRouting = {
   hosts: refuseEverywhere({
     reason: ALWAYS_IN_SYSTEMD,
-    next: "run `vedette up`, which installs them on every host",
+    next: advise`run ${vedette`up`}, which installs them on every host`,
   }),
   kubernetes: { ...UNCHANGED, ...refuseInPod("no service is needed, because Kubernetes starts the pods") },
   keepsRoot: true,
@@ -152,7 +153,7 @@ export const SERVICE_INSTALL_ROUTES: CommandRouting = {
 export const SERVICE_UNINSTALL_ROUTES: CommandRouting = {
   hosts: refuseEverywhere({
     reason: ALWAYS_IN_SYSTEMD,
-    next: "run `vedette down` to keep the cluster from starting at boot, or `vedette clean` to delete it",
+    next: advise`run ${vedette`down`} to keep the cluster from starting at boot, or ${vedette`clean`} to delete it`,
   }),
   kubernetes: { ...UNCHANGED, ...refuseInPod("no service is installed, because Kubernetes starts the pods") },
   keepsRoot: true,
@@ -164,7 +165,7 @@ export const BACKUP_ROUTES: CommandRouting = {
     cron: {
       hosts: refuseEverywhere({
         reason: "does not apply with hosts, because a job on one host would stop when that host fails",
-        next: "set backup.schedule in vedette.yaml and run `vedette up`; the supervisors then run the backups",
+        next: advise`set ${setting("backup.schedule")} in ${CONFIG_FILE} and run ${APPLY_CONFIG}; the supervisors then run the backups`,
       }),
       kubernetes: UNCHANGED,
     },
@@ -179,11 +180,11 @@ export const RESTORE_ROUTES: CommandRouting = {
         kind: "refused",
         refusal: {
           reason: "is not supported from a workstation",
-          next: "copy the backup from a host, then pass the file to `vedette restore` for the other cluster",
+          next: advise`copy the backup from a host, then pass the file to ${vedette`restore`} for the other cluster`,
         },
       },
       kubernetes: refuseOnKubernetes(
-        "download the backup, then pass the file to `vedette restore` for the other cluster",
+        advise`download the backup, then pass the file to ${vedette`restore`} for the other cluster`,
       ),
     },
   },
@@ -198,5 +199,8 @@ export const INIT_ROUTES: CommandRouting = {
 
 export const RENDER_ROUTES: CommandRouting = {
   hosts: UNCHANGED,
-  kubernetes: { ...UNCHANGED, ...refuseInPod("run `helm template` or this command on a workstation") },
+  kubernetes: {
+    ...UNCHANGED,
+    ...refuseInPod(advise`run ${shell`helm template`} or this command on a workstation`),
+  },
 };

@@ -4,6 +4,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parse, stringify } from "yaml";
 import { describeError, UsageError, VedetteError } from "../base/errors.ts";
+import { formatAdvice } from "../base/program-name.ts";
+import { advise, CONFIG_FILE, shell, vedette } from "../base/remedy.ts";
 import { parseTopology } from "../config/load-topology.ts";
 import {
   CLUSTER_NAME_LABEL,
@@ -51,7 +53,7 @@ export async function runKubectlPlugin(argv: readonly string[], io: Io): Promise
     if (error instanceof CommanderError) return error.exitCode === 0 ? 0 : 2;
     if (!(error instanceof VedetteError)) throw error;
     io.log(`kubectl vedette: ${describeError(error)}`);
-    if (error.next !== null) io.log(`  ${error.next}`);
+    if (error.remedy !== null) io.log(`  ${formatAdvice(error.remedy)}`);
     return error.exitCode;
   }
 }
@@ -71,7 +73,7 @@ async function withClusterConfigFile(
   const text = await readDeployedConfig(kubectl, name);
   if (text === "")
     throw new VedetteError(`the copy of ${TOPOLOGY_FILE} for cluster ${name} is missing from Kubernetes`, {
-      next: "run `vedette up` in the directory that contains the original file",
+      next: advise`run ${vedette`up`} in the directory that contains the original file`,
     });
   assertDeployedConfigValid(name, text);
   const dir = mkdtempSync(join(tmpdir(), "kubectl-vedette-"));
@@ -82,7 +84,7 @@ async function withClusterConfigFile(
     const code = await runCommand(file);
     if (readFileSync(file, "utf8") !== original)
       io.log(
-        `also update images.redis in the original vedette.yaml of ${name}; otherwise the next \`vedette up\` reverts this change`,
+        `also update images.redis in the original vedette.yaml of ${name}; otherwise the next ${formatAdvice(vedette`up`)} reverts this change`,
       );
     return code;
   } finally {
@@ -107,7 +109,7 @@ export function assertDeployedConfigValid(name: string, text: string): void {
     throw new UsageError(
       `the deployed configuration of ${name} is invalid, so its new pods cannot start: ${error.message}`,
       {
-        next: "correct the chart value `config`, and run `helm upgrade`. If the pods do start, install the cluster's version of this plugin",
+        next: advise`correct the chart value \`config\`, and run ${shell`helm upgrade`}. If the pods do start, install the cluster's version of this plugin`,
       },
     );
   }
@@ -116,7 +118,7 @@ export function assertDeployedConfigValid(name: string, text: string): void {
     throw new UsageError(
       `the deployed configuration of ${name} includes ${included.join(", ")}, which is not read here`,
       {
-        next: "copy the directives from the included files into the chart value `config`, and run `helm upgrade`",
+        next: advise`copy the directives from the included files into the chart value \`config\`, and run ${shell`helm upgrade`}`,
       },
     );
 }
@@ -139,7 +141,7 @@ export function selectCluster(clusters: readonly string[], { cluster, namespace 
   if (only !== undefined && another === undefined) return only;
   if (clusters.length === 0)
     throw new UsageError(`no Vedette cluster was found ${location}`, {
-      next: "select another namespace with -n, or create a cluster by running `vedette up` in the directory of its vedette.yaml",
+      next: advise`select another namespace with -n, or create a cluster by running ${vedette`up`} in the directory of its ${CONFIG_FILE}`,
     });
   const names = clusters.join(", ");
   throw new UsageError(

@@ -1,15 +1,14 @@
-import { existsSync } from "node:fs";
 import { CommanderError } from "commander";
-import { getErrorCode, describeError, UsageError, VedetteError } from "../base/errors.ts";
-import { describeMissingConfigFile, mentionsConfigFile } from "../config/config-file-note.ts";
+import { getErrorCode, describeError, tryOrNull, UsageError, VedetteError } from "../base/errors.ts";
+import { formatAdvice } from "../base/program-name.ts";
+import type { Remedy } from "../base/remedy.ts";
 import { MustRunAsClusterOwnerError } from "../config/file-ownership.ts";
 import { resolvePackageFile } from "../runtimes/control-plane/package-files.ts";
 import { sanitizeOutput } from "../terminal/colors.ts";
 import type { Invocation } from "../terminal/command.ts";
-import { type Io, getProgramName } from "../terminal/io.ts";
+import type { Io } from "../terminal/io.ts";
 import type { CliOptions } from "../terminal/options.ts";
 import { type CommandRunner, buildArgumentParser, splitArguments, toUsageError } from "./argument-parser.ts";
-import { COMMANDS } from "./commands.ts";
 
 /**
  * Runs one command line and returns its exit code: 0 for success, 1 for an unhealthy cluster or a failure, 2
@@ -17,12 +16,7 @@ import { COMMANDS } from "./commands.ts";
  */
 export async function runCli(argv: readonly string[], terminal: Io): Promise<number> {
   const { args, passthroughArgs } = splitArguments(argv);
-  let wasConfigFileMentioned = false;
-  const io = withSanitizedOutput(terminal, (text) => {
-    if (!isHumanReadableOutput(args)) return text;
-    wasConfigFileMentioned ||= mentionsConfigFile(text);
-    return text.replace(SUGGESTED_COMMAND, getProgramName);
-  });
+  const io = withSanitizedOutput(terminal);
   let code = 0;
   let options: CliOptions | undefined; // stays undefined if no command runs, as with --help
   try {
@@ -39,17 +33,8 @@ export async function runCli(argv: readonly string[], terminal: Io): Promise<num
     return code;
   } catch (error) {
     const failure = error instanceof CommanderError ? await toUsageError(error, args) : error;
-    return reportError(io, failure, argv.includes("--debug"));
-  } finally {
-    if (wasConfigFileMentioned && options !== undefined) printConfigFileNote(io, options);
+    return reportError(io, failure, options, argv.includes("--debug"));
   }
-}
-
-/** Prints a note if the cluster has no `vedette.yaml`. Call it after the command, which may create the file. */
-function printConfigFileNote(io: Io, options: CliOptions): void {
-  const file = options.file ?? ["vedette.yaml", "vedette.yml"].find((name) => existsSync(name));
-  const note = describeMissingConfigFile(file ?? null);
-  if (note !== null) io.log(`note: ${note}`);
 }
 
 /** The variables that root passes to another user. Any other variable may hold one of root's secrets. */
@@ -85,28 +70,29 @@ async function runAsOwner(
  * Wraps an `Io` so that all output is sanitized. Individual commands therefore do not need to escape
  * untrusted text in names, errors and logs.
  */
-function withSanitizedOutput(io: Io, transform: (text: string) => string): Io {
-  const sanitize = (text: string) => transform(sanitizeOutput(text));
-  return { ...io, out: (text) => io.out(sanitize(text)), log: (text) => io.log(sanitize(text)) };
-}
-
-/**
- * Returns false if the output must not be rewritten for readability: JSON, and `history --events`, which
- * has a column for the actor.
- */
-function isHumanReadableOutput(args: readonly string[]): boolean {
-  const showsEvents = args.includes("history") && args.some((word) => /^(?:--events|--follow|-F)/.test(word));
-  return !showsEvents && !args.some((word) => word.startsWith("--json"));
+function withSanitizedOutput(io: Io): Io {
+  return { ...io, out: (text) => io.out(sanitizeOutput(text)), log: (text) => io.log(sanitizeOutput(text)) };
 }
 
 /**
  * Prints an error and its suggested next step, and returns the exit code. Prints the stack trace only with
  * `--debug`.
  */
-function reportError(io: Io, error: unknown, debug: boolean): number {
+async function reportError(
+  io: Io,
+  error: unknown,
+  options: CliOptions | undefined,
+  debug: boolean,
+): Promise<number> {
   if (error === null) return 0;
   io.log(`vedette: ${describeError(error)}`);
-  if (error instanceof VedetteError && error.next !== null) io.log(`  ${error.next}`);
+  const remedy =
+    error instanceof VedetteError && error.remedy !== null
+      ? await adaptToSelectedCluster(error.remedy, options)
+      : null;
+  // The console reads the remedy of a job as data.
+  if (remedy !== null)
+    io.log(`  ${options?.progress === true ? JSON.stringify(remedy) : formatAdvice(remedy)}`);
   if (debug && error instanceof Error) io.log(error.stack ?? "");
   // System errors such as EACCES and ENOSPC are caused by the environment, so they are not reported as bugs.
   if (!(error instanceof VedetteError) && getErrorCode(error) === null) {
@@ -115,9 +101,11 @@ function reportError(io: Io, error: unknown, debug: boolean): number {
   return error instanceof UsageError ? 2 : 1;
 }
 
-const COMMAND_NAMES = [...new Set(COMMANDS.map(({ usage }) => usage.split(" ")[0] ?? ""))].join("|");
-/** Matches `vedette` in a suggested command, but not in an attribution such as `by vedette up`. */
-const SUGGESTED_COMMAND = new RegExp(
-  String.raw`(?<!by |[\w./-])vedette(?=\s+(?:${COMMAND_NAMES})(?![\w-]))`,
-  "g",
-);
+/** Adapts a remedy to the cluster that the options select. Keeps it unchanged if that cluster cannot be loaded. */
+async function adaptToSelectedCluster(remedy: Remedy, options: CliOptions | undefined): Promise<Remedy> {
+  if (options === undefined || remedy.every((part) => typeof part === "string")) return remedy;
+  const { loadTopologyFromOptions } = await import("../terminal/select-topology.ts");
+  const { adaptRemedy } = await import("../cluster/adapt-remedy.ts");
+  const resolved = tryOrNull(() => loadTopologyFromOptions(options));
+  return resolved === null ? remedy : adaptRemedy(resolved.topology, remedy);
+}

@@ -5,6 +5,8 @@ import type { RenderedFile } from "../render/monitoring/monitoring-files.ts";
 import { renderDockerFiles } from "../render/compose/docker-config-files.ts";
 import { renderClusterManifest } from "../runtimes/kubernetes/deploy.ts";
 import { UsageError, VedetteError } from "../base/errors.ts";
+import { formatAdvice } from "../base/program-name.ts";
+import { advise, setting, vedette } from "../base/remedy.ts";
 import { isIpAddress } from "../config/names-and-addresses.ts";
 import { ComposeProject } from "../runtimes/docker/compose-project.ts";
 import { ensureSecrets, readSecrets } from "../runtimes/control-plane/secrets/cluster-secrets.ts";
@@ -60,7 +62,7 @@ async function resolveHostAddresses(topology: Topology, invocation: Invocation):
   return fetchDeployedAddresses({ ...invocation, topology }).catch((error: unknown) => {
     if (!(error instanceof VedetteError)) throw error;
     invocation.io.log(
-      `warning: no reachable host has cluster ${topology.name}, so the files contain SSH host names instead of the addresses that \`vedette up\` detects; run \`vedette render\` again after it`,
+      `warning: no reachable host has cluster ${topology.name}, so the files contain SSH host names instead of the addresses that ${formatAdvice(vedette`up`)} detects; run ${formatAdvice(vedette`render`)} again after it`,
     );
     return topology;
   });
@@ -88,13 +90,13 @@ async function printManifest(topology: Topology, { io, options }: Invocation): P
   if (options.out !== undefined)
     throw createUnsupportedOnKubernetesError(
       "render --out",
-      "redirect the manifest to a file instead: `vedette render >FILE`",
+      advise`redirect the manifest to a file instead: ${vedette`render >FILE`}`,
     );
   io.out(await renderClusterManifest(topology));
   const secret = topology.security.tls?.secret;
   if (secret !== undefined && secret.from !== "user")
     io.log(
-      `the pods will wait for the Secret ${secret.name}, which only \`vedette up\` creates; set kubernetes.tlsSecret to use your own Secret`,
+      `the pods will wait for the Secret ${secret.name}, which only ${formatAdvice(vedette`up`)} creates; set kubernetes.tlsSecret to use your own Secret`,
     );
 }
 
@@ -140,7 +142,7 @@ function getMountedPasswordPath({ security, baseDir }: Topology, dir: string): s
   if (auth === "acl" || password?.from === "generated") return `${dir}/secret`;
   if (password?.from === "file") return toComposePath(relative(baseDir, password.path));
   throw new UsageError("rendering the Compose file: Docker can only mount the password from a file", {
-    next: "set security.passwordFile, or remove the password setting so that Vedette generates a password",
+    next: advise`set ${setting("security.passwordFile")}, or remove the password setting so that Vedette generates a password`,
   });
 }
 

@@ -1,5 +1,7 @@
 import { resolve } from "node:path";
 import { UsageError } from "../base/errors.ts";
+import { formatAdvice } from "../base/program-name.ts";
+import { advise, vedette } from "../base/remedy.ts";
 import { formatAdoptionWarnings } from "../features/adopt/adoption-report.ts";
 import { commitRotationOrRevocationOperation } from "../features/adopt/revoke-access.ts";
 import { rotatePasswordOperation } from "../features/security/password-rotation.ts";
@@ -16,7 +18,7 @@ export async function runRotatePasswordCommand(invocation: Invocation): Promise<
   // Commander also accepts the options of `rotate` after its subcommand.
   if (options.commit === true || options.force === true)
     throw new UsageError("rotate password does not accept --commit or --force", {
-      next: "to complete a rotation, run vedette rotate --commit",
+      next: advise`to complete a rotation, run ${vedette`rotate --commit`}`,
     });
   if (options.fromSecret === true && (options.user !== undefined || options.fromFile !== undefined))
     throw new UsageError("rotate password --from-secret does not accept --user or --from-file", {
@@ -41,7 +43,7 @@ export async function runRotateCommitCommand(invocation: Invocation): Promise<nu
   const { io, options } = invocation;
   if (options.commit !== true)
     throw new UsageError("rotate requires the subcommand `password` or --commit", {
-      next: "run `vedette rotate password` to start a rotation, or `vedette rotate --commit` to complete it",
+      next: advise`run ${vedette`rotate password`} to start a rotation, or ${vedette`rotate --commit`} to complete it`,
     });
   const reopen = () => openContext(io, options);
   const ctx = reopen();
@@ -64,5 +66,5 @@ function describeRotationState(
       : "in the password Secret";
   return state === "finished"
     ? "the new passwords are active everywhere, and the old ones are revoked"
-    : `the old and new passwords are both valid. Update every client to the new password (${source}), then run: vedette rotate --commit`;
+    : `the old and new passwords are both valid. Update every client to the new password (${source}), then run: ${formatAdvice(vedette`rotate --commit`)}`;
 }

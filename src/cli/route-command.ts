@@ -1,4 +1,5 @@
 import { UsageError } from "../base/errors.ts";
+import { getProgramName } from "../base/program-name.ts";
 import type { RuntimeKind, Topology } from "../config/topology.ts";
 import type {
   CliCommandSpec,
@@ -90,7 +91,7 @@ async function assertAllowedInPod(route: SelectedRoute): Promise<void> {
 }
 
 function createRefusalError({ commandText }: SelectedRoute, { reason, next }: CommandRefusal): UsageError {
-  return new UsageError(`\`vedette ${commandText}\` ${reason}; nothing was changed`, { next });
+  return new UsageError(`\`${getProgramName()} ${commandText}\` ${reason}; nothing was changed`, { next });
 }
 
 async function runFromWorkstation(

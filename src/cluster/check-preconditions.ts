@@ -1,3 +1,4 @@
+import { advise, vedette } from "../base/remedy.ts";
 import { listAllNodes, type NodeId, type Topology } from "../config/topology.ts";
 import { listSwitchoverPreconditions } from "./switchover-preconditions.ts";
 import {
@@ -177,7 +178,10 @@ function getReinitPreconditions(id: NodeId): Precondition[] {
  */
 function checkIsReplica({ snapshot, topology }: SnapshotWithTopology, id: NodeId): OperationRefusal | null {
   if (!topology.redis.nodes.some((node) => node.id === id)) {
-    return { reason: `${id} is a Sentinel and holds no data`, next: `run \`vedette restart ${id}\` instead` };
+    return {
+      reason: `${id} is a Sentinel and holds no data`,
+      next: advise`run ${vedette`restart ${id}`} instead`,
+    };
   }
   const next = "only replicas can be rebuilt; move the master role to another node first";
   if (snapshot.master?.node === id) return { reason: `${id} is the master`, next };
@@ -208,6 +212,6 @@ function checkQuorumSurvives(
   if (remaining >= snapshot.quorum.needed) return null;
   return {
     reason: `without ${id}, only ${remaining} of ${snapshot.sentinels.length} Sentinels would be reachable, but a failover requires ${snapshot.quorum.needed}`,
-    next: "run `vedette up` to start the other Sentinels first",
+    next: advise`run ${vedette`up`} to start the other Sentinels first`,
   };
 }

@@ -1,3 +1,4 @@
+import type { Advice } from "../base/remedy.ts";
 import { findNodeByAddress, type NodeId, type RedisNode, type Topology } from "../config/topology.ts";
 import { listNodesWithAddressTaken, describeForeignListeners } from "./foreign-listeners.ts";
 import type { Address, RedisStatus, SentinelStatus, Snapshot, RunningOperationStatus } from "./snapshot.ts";
@@ -134,7 +135,7 @@ export function getActiveOperation(operation: RunningOperationStatus | null): Ru
 /** Why an operation is not allowed now (`reason`), and what the user should do first (`next`). */
 export interface OperationRefusal {
   reason: string;
-  next: string;
+  next: Advice;
 }
 
 /**

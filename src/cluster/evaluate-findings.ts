@@ -1,5 +1,12 @@
+import { START_PROCESSES } from "../base/remedy.ts";
 import type { Topology } from "../config/topology.ts";
-import { compareBySeriousness, type Finding, type FindingCode, type Severity } from "./finding.ts";
+import {
+  createFinding,
+  compareBySeriousness,
+  type Finding,
+  type FindingCode,
+  type Severity,
+} from "./finding.ts";
 import {
   checkAnonymousAccess,
   checkClusterWideAuthFailure,
@@ -30,7 +37,7 @@ import {
   checkUnfinishedPasswordRotation,
 } from "./checks/unfinished-operation-checks.ts";
 import { canBeRunning } from "./host-status.ts";
-import { adaptAdvice } from "./runtime-advice.ts";
+import { adaptAction } from "./adapt-remedy.ts";
 import type { Snapshot } from "./snapshot.ts";
 import { checkSwitchoverSchedule } from "./switchover-schedule.ts";
 import { formatList, createSnapshotWithTopology, type SnapshotWithTopology } from "./cluster-view.ts";
@@ -43,7 +50,7 @@ import { formatList, createSnapshotWithTopology, type SnapshotWithTopology } fro
  * gets no finding about its replication link.
  */
 export function evaluateFindings(topology: Topology, snapshot: Snapshot): Finding[] {
-  return runChecks(topology, snapshot).map((finding) => adaptAdvice(topology, finding));
+  return runChecks(topology, snapshot).map((finding) => adaptAction(topology, finding));
 }
 
 function runChecks(topology: Topology, snapshot: Snapshot): Finding[] {
@@ -144,13 +151,10 @@ function checkAllNodesDown({ snapshot: { nodes, sentinels } }: SnapshotWithTopol
     );
   if (!isAllDown || [...nodes, ...sentinels].some(({ isUnitStopped }) => isUnitStopped)) return null;
   const shouldBeRunning = [...nodes, ...sentinels].some((node) => node.shouldRun);
-  return {
-    code: shouldBeRunning ? "ALL_DOWN" : "NOT_STARTED",
-    severity: "error",
-    node: null,
+  return createFinding(shouldBeRunning ? "ALL_DOWN" : "NOT_STARTED", "error", null, {
     message: shouldBeRunning
       ? "the cluster should be running, but all processes are down: the host rebooted, or they were killed"
       : "the cluster is not running: it was stopped or has never been started",
-    action: "vedette up",
-  };
+    action: START_PROCESSES,
+  });
 }

@@ -1,3 +1,4 @@
+import { advise, APPLY_CONFIG, CONFIG_FILE, vedette } from "../base/remedy.ts";
 import { getDirectiveValue, getMaxMemory, type RedisNode } from "../config/topology.ts";
 import { formatBytes } from "../base/units.ts";
 import type { RedisStatus, Snapshot } from "./snapshot.ts";
@@ -67,8 +68,7 @@ export function describePromotionEviction(
 }
 
 /** The remediation for `describePromotionEviction`. */
-export const PROMOTION_EVICTION_HINT =
-  "give every node the master's maxmemory and maxmemory-policy in vedette.yaml, then run `vedette up` and `vedette doctor --fix`";
+export const PROMOTION_EVICTION_HINT = advise`give every node the master's maxmemory and maxmemory-policy in ${CONFIG_FILE}, then run ${APPLY_CONFIG} and ${vedette`doctor --fix`}`;
 
 /**
  * Sorts setting changes so that no intermediate state evicts keys.

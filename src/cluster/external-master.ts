@@ -1,3 +1,4 @@
+import { advise, vedette } from "../base/remedy.ts";
 import type { OperationRefusal } from "./cluster-view.ts";
 import type { Address, Snapshot } from "./snapshot.ts";
 import type { ExternalMasterStatus } from "./maintenance-status.ts";
@@ -27,12 +28,12 @@ export function checkInterruptedAdoption({
   if (isRollingBack === true)
     return {
       reason: `the rollback of the adoption of ${server} was interrupted`,
-      next: "run vedette adopt --rollback to continue the rollback",
+      next: advise`run ${vedette`adopt --rollback`} to continue the rollback`,
     };
   if (isSynced) return null;
   return {
     reason: `the adoption of ${server} was interrupted`,
-    next: `run vedette adopt ${server} to continue, or vedette adopt --rollback to return that server to its original state`,
+    next: advise`run ${vedette`adopt ${server}`} to continue, or ${vedette`adopt --rollback`} to return that server to its original state`,
   };
 }
 
@@ -58,7 +59,7 @@ export function checkAdoptedMasterUp({ snapshot }: { snapshot: Snapshot }): Oper
   return {
     reason: `the Sentinels consider the adopted master ${master.host}:${master.port} down, and no node has replaced it`,
     next: externalMaster.isSynced
-      ? "if that server is permanently stopped, run vedette adopt --commit, which promotes a node; add --accept unreachable if its host is off"
-      : `the initial sync did not complete: start that server and run vedette adopt ${externalMaster.host}:${externalMaster.port}; if its data is gone, run vedette adopt --commit --accept incomplete-sync`,
+      ? advise`if that server is permanently stopped, run ${vedette`adopt --commit`}, which promotes a node; add --accept unreachable if its host is off`
+      : advise`the initial sync did not complete: start that server and run ${vedette`adopt ${externalMaster.host}:${externalMaster.port}`}; if its data is gone, run ${vedette`adopt --commit --accept incomplete-sync`}`,
   };
 }

@@ -1,3 +1,4 @@
+import { advise, START_PROCESSES, vedette } from "../base/remedy.ts";
 import { formatBytes } from "../base/units.ts";
 import { findNodeByAddress, type NodeId, type RedisNode, type Topology } from "../config/topology.ts";
 import {
@@ -40,7 +41,7 @@ export function checkSwitchoverTarget(view: SnapshotWithTopology, id: NodeId): O
   const status = view.snapshot.nodes.find((node) => node.node === id);
   if (config === null || status === undefined) return refuseUnknownTarget(view, id);
   if (view.master?.node === id)
-    return { reason: `${id} is already the master`, next: "run `vedette status`" };
+    return { reason: `${id} is already the master`, next: advise`run ${vedette`status`}` };
   return (
     checkConfiguredPriority(config) ??
     checkPromotionKeepsKeys(view, status) ??
@@ -74,29 +75,31 @@ export function checkPromotionKeepsKeys(
 
 function checkReplicaState(status: RedisStatus): OperationRefusal | null {
   const id = status.node;
-  if (status.state !== "up") return { reason: `${id} is ${status.state}`, next: "run `vedette up`" };
-  if (status.role !== "replica") return { reason: `${id} is not a replica`, next: "run `vedette status`" };
+  if (status.state !== "up")
+    return { reason: `${id} is ${status.state}`, next: advise`run ${START_PROCESSES}` };
+  if (status.role !== "replica")
+    return { reason: `${id} is not a replica`, next: advise`run ${vedette`status`}` };
   if (status.link === "sync")
     return {
       reason: `${id} is performing a full resync`,
-      next: "wait for the resync; run `vedette status --watch` to follow the progress",
+      next: advise`wait for the resync; run ${vedette`status --watch`} to follow the progress`,
     };
   if (status.link !== "up") {
     return {
       reason: `the replication link of ${id} is down`,
-      next: "run `vedette up`, then `vedette health`",
+      next: advise`run ${START_PROCESSES}, then ${vedette`health`}`,
     };
   }
   if ((status.priority ?? 0) === 0) {
     return {
       reason: `${id} is not eligible for promotion yet`,
-      next: "try again shortly; run `vedette status --watch` to follow the progress",
+      next: advise`try again shortly; run ${vedette`status --watch`} to follow the progress`,
     };
   }
   const lagBytes = status.lagBytes;
   if (lagBytes === null || lagBytes <= MAX_SWITCHOVER_LAG_BYTES) return null;
   const reason = `${id} is ${lagBytes} bytes behind; writes would be paused until it has caught up`;
-  return { reason, next: "run `vedette status --watch`, and try again when the lag is lower" };
+  return { reason, next: advise`run ${vedette`status --watch`}, and try again when the lag is lower` };
 }
 
 /**
@@ -110,7 +113,7 @@ function checkReplicationSource(
   if (master === null || replicaOf === null || isSameNode(topology, replicaOf, master)) return null;
   return {
     reason: `${node} still replicates from ${formatNodeOrAddress(topology, replicaOf)}`,
-    next: "try again shortly; run `vedette status --watch` to follow the progress",
+    next: advise`try again shortly; run ${vedette`status --watch`} to follow the progress`,
   };
 }
 
@@ -121,7 +124,7 @@ function checkEligibleForSentinels(view: SnapshotWithTopology, status: RedisStat
   if (rejecting === undefined) return null;
   return {
     reason: `${rejecting.node} does not consider ${status.node} eligible for promotion yet (Sentinels poll replicas every ${view.topology.sentinel.periods.info / 1000} s)`,
-    next: "try again shortly; run `vedette sentinel-status` to see each Sentinel's view",
+    next: advise`try again shortly; run ${vedette`sentinel-status`} to see each Sentinel's view`,
   };
 }
 

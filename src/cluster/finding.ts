@@ -1,3 +1,4 @@
+import { toSuggestedAction, type Advice, type SuggestedAction } from "../base/remedy.ts";
 import type { NodeId } from "../config/topology.ts";
 import type { Severity } from "./finding-codes/finding-definition.ts";
 import { FINDINGS, type AnyFindingCode, type FindingCode } from "./finding-codes/finding-table.ts";
@@ -5,15 +6,19 @@ import { FINDINGS, type AnyFindingCode, type FindingCode } from "./finding-codes
 export type { FindingCode, Severity };
 
 /** A problem or recommendation that a check derived from the observed state of the cluster. */
-export interface Finding {
+export interface Finding extends SuggestedAction {
   code: FindingCode;
   severity: Severity;
   /** The affected node, or null if the finding concerns the whole cluster. */
   node: NodeId | null;
   /** The observed state, and the expected state where that is not obvious. */
   message: string;
-  /** How to fix the problem, as a command to run where possible. */
-  action: string;
+}
+
+/** What a check says about a problem. `action` is how to fix it, as a command to run where possible. */
+export interface FindingText {
+  message: string;
+  action: Advice;
 }
 
 /** Creates a finding with its fields in the order of the `--json` output. */
@@ -21,9 +26,9 @@ export function createFinding(
   code: FindingCode,
   severity: Severity,
   node: NodeId | null,
-  text: Pick<Finding, "message" | "action">,
+  { message, action }: FindingText,
 ): Finding {
-  return { code, severity, node, ...text };
+  return { code, severity, node, message, ...toSuggestedAction(action) };
 }
 
 /** Returns true if no finding is a warning or an error. */

@@ -1,17 +1,17 @@
+import { advise, CONFIG_FILE, setting, type Advice } from "../base/remedy.ts";
 import type { Topology } from "../config/topology.ts";
 import type { RedisStatus, SentinelStatus, Snapshot } from "./snapshot.ts";
 
-const FOREIGN_LISTENER_HINT =
-  "if the process belongs to another cluster, run the command in that cluster's directory, or change redis.port and sentinel.port in this vedette.yaml to run both; otherwise stop the process";
+const FOREIGN_LISTENER_HINT = advise`if the process belongs to another cluster, run the command in that cluster's directory, or change ${setting("redis.port")} and ${setting("sentinel.port")} in ${CONFIG_FILE} to run both; otherwise stop the process`;
 
 /** Returns advice for a node whose address is in use by a foreign process. */
 export function getForeignListenerHint(
   displaced: Pick<RedisStatus, "foreignListenerKind"> | undefined,
-): string {
+): Advice {
   // Docker serves published ports through docker-proxy, so this may be the same cluster started directly with
   // Compose.
   return displaced?.foreignListenerKind === "docker-proxy"
-    ? "a container is using these ports: if it is this cluster, started directly with Compose, add --runtime docker; otherwise change redis.port and sentinel.port in vedette.yaml"
+    ? advise`a container is using these ports: if it is this cluster, started directly with Compose, add --runtime docker; otherwise change ${setting("redis.port")} and ${setting("sentinel.port")} in ${CONFIG_FILE}`
     : FOREIGN_LISTENER_HINT;
 }
 

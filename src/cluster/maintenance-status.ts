@@ -1,3 +1,4 @@
+import type { Advice } from "../base/remedy.ts";
 import type { ZonedTime } from "../base/units.ts";
 import type { AclUser } from "../config/acl-users.ts";
 import type { NodeId } from "../config/topology.ts";
@@ -94,7 +95,7 @@ export interface LostWritesStatus {
   incompleteReason: string | null;
   bytes: number;
   cause: string;
-  advice: string;
+  advice: Advice;
 }
 
 /** A lost-writes record that is corrupt or unreadable, with the reason. */

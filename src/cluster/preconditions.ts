@@ -1,3 +1,4 @@
+import { advise, CONFIG_FILE, START_PROCESSES, vedette } from "../base/remedy.ts";
 import { isPromotableBySentinel } from "./failover-candidates.ts";
 import {
   getForeignListenerHint,
@@ -25,7 +26,7 @@ import { canBeRunning } from "./host-status.ts";
 export type Precondition = (view: SnapshotWithTopology) => OperationRefusal | null;
 
 /** The suggested next step when nodes are down. */
-export const START_NODES_HINT = "run `vedette up`, then `vedette health`";
+export const START_NODES_HINT = advise`run ${START_PROCESSES}, then ${vedette`health`}`;
 
 /**
  * Refuses if the configured addresses differ from those of the running nodes, because a node name could then
@@ -33,7 +34,7 @@ export const START_NODES_HINT = "run `vedette up`, then `vedette health`";
  */
 export function checkAddressesUnchanged(view: SnapshotWithTopology): OperationRefusal | null {
   const finding = checkAddressMismatch(view);
-  return finding === null ? null : { reason: finding.message, next: finding.action };
+  return finding === null ? null : { reason: finding.message, next: finding.remedy };
 }
 
 /**
@@ -75,7 +76,7 @@ export function checkNoOtherOperation({
   if (operation === null || operation.kind === "repair") return null;
   return {
     reason: `${operation.name} is in progress (process ${operation.pid})`,
-    next: "wait for it to finish; run `vedette status --watch` to follow the progress",
+    next: advise`wait for it to finish; run ${vedette`status --watch`} to follow the progress`,
   };
 }
 
@@ -85,7 +86,7 @@ export function checkNoOtherOperation({
  */
 export function checkNoPendingRestore(view: SnapshotWithTopology): OperationRefusal | null {
   const finding = checkUnfinishedRestore(view);
-  return finding === null ? null : { reason: finding.message, next: finding.action };
+  return finding === null ? null : { reason: finding.message, next: finding.remedy };
 }
 
 /** Refuses while automatic failover is paused. Required by operations that depend on a failover. */
@@ -93,7 +94,7 @@ export function checkFailoverNotPaused({
   snapshot: { pause, observedAt },
 }: SnapshotWithTopology): OperationRefusal | null {
   if (pause === null) return null;
-  return { reason: describeFailoverPause(pause, observedAt), next: "run `vedette resume`" };
+  return { reason: describeFailoverPause(pause, observedAt), next: advise`run ${vedette`resume`}` };
 }
 
 /**
@@ -114,7 +115,7 @@ export function checkSentinelsResponsive({ snapshot }: SnapshotWithTopology): Op
     next:
       first.isProcessUnknown === true
         ? `bring host ${snapshot.hostByNode?.get(first.node)} back, then pause again`
-        : `run \`vedette restart ${first.node}\`, then pause again`,
+        : advise`run ${vedette`restart ${first.node}`}, then pause again`,
   };
 }
 
@@ -138,7 +139,7 @@ export function checkAllNodesPresent({ snapshot, master }: SnapshotWithTopology)
   if (unhealthy.length === 0) return null;
   return {
     reason: `${formatList(unhealthy)} ${unhealthy.length > 1 ? "are" : "is"} unhealthy and would not be rediscovered after the reset: the Sentinels cannot redirect or demote an unknown node when it returns, and an unknown Sentinel lowers the required majority`,
-    next: "run `vedette up`, or remove permanently lost nodes from vedette.yaml",
+    next: advise`run ${vedette`up`}, or remove permanently lost nodes from ${CONFIG_FILE}`,
   };
 }
 
@@ -155,7 +156,10 @@ export function checkQuorumAvailable({ snapshot }: SnapshotWithTopology): Operat
       ? `${reachable} of ${snapshot.sentinels.length} Sentinels are reachable, but a failover requires ${needed}`
       : `${refusing.node} cannot reach a quorum: ${refusing.quorumMessage ?? "no reason given"}`;
   const hasStalePeers = reachable >= needed && (refusing?.otherSentinels ?? 0) >= snapshot.sentinels.length;
-  return { reason, next: hasStalePeers ? "run `vedette sentinel reset`, then retry" : START_NODES_HINT };
+  return {
+    reason,
+    next: hasStalePeers ? advise`run ${vedette`sentinel reset`}, then retry` : START_NODES_HINT,
+  };
 }
 
 /**
@@ -181,7 +185,7 @@ export function checkReportedMasterUp({ snapshot, master }: SnapshotWithTopology
   if (snapshot.master === null) {
     return {
       reason: "no master is reported by a majority of the Sentinels",
-      next: "run `vedette sentinel-status`",
+      next: advise`run ${vedette`sentinel-status`}`,
     };
   }
   if (master === null) {
@@ -189,22 +193,25 @@ export function checkReportedMasterUp({ snapshot, master }: SnapshotWithTopology
     return (
       checkAdoptedMasterUp({ snapshot }) ?? {
         reason: `the Sentinels report ${host}:${port} as master, which is not a node of this cluster`,
-        next: "run `vedette sentinel-status`",
+        next: advise`run ${vedette`sentinel-status`}`,
       }
     );
   }
   if (isAtMaxClients(master))
     return {
       reason: `the master ${master.node} has reached maxclients and rejects new connections, including Vedette's`,
-      next: "run `vedette status`",
+      next: advise`run ${vedette`status`}`,
     };
   if (master.state !== "up") {
-    return { reason: `the master ${master.node} is ${master.state}`, next: "run `vedette status --watch`" };
+    return {
+      reason: `the master ${master.node} is ${master.state}`,
+      next: advise`run ${vedette`status --watch`}`,
+    };
   }
   if (master.role === "master") return null;
   return {
     reason: `the Sentinels report ${master.node} as master, but it is a replica`,
-    next: "run `vedette status`",
+    next: advise`run ${vedette`status`}`,
   };
 }
 
@@ -225,7 +232,7 @@ export function checkSingleMaster({ snapshot }: SnapshotWithTopology): Operation
   if (masters.length < 2) return null;
   return {
     reason: `more than one node is master: ${formatList(masters.map((node) => node.node))}`,
-    next: "run `vedette status`",
+    next: advise`run ${vedette`status`}`,
   };
 }
 
@@ -234,14 +241,14 @@ export function checkMasterWritable({ master }: SnapshotWithTopology): Operation
   if (master?.fenced !== true) return null;
   return {
     reason: `${master.node} does not accept writes until the Sentinels confirm it as master`,
-    next: "run `vedette status --watch`",
+    next: advise`run ${vedette`status --watch`}`,
   };
 }
 
 /** Refuses while any Sentinel reports a failover in progress. */
 export function checkNoFailoverInProgress({ isFailingOver }: SnapshotWithTopology): OperationRefusal | null {
   if (!isFailingOver) return null;
-  return { reason: "a failover is in progress", next: "run `vedette status --watch`" };
+  return { reason: "a failover is in progress", next: advise`run ${vedette`status --watch`}` };
 }
 
 /**
@@ -249,7 +256,7 @@ export function checkNoFailoverInProgress({ isFailingOver }: SnapshotWithTopolog
  */
 export function checkNoPromotableForeignReplica(view: SnapshotWithTopology): OperationRefusal | null {
   const finding = checkForeignReplicaEntries(view).find(({ severity }) => severity !== "info");
-  if (finding !== undefined) return { reason: finding.message, next: finding.action };
+  if (finding !== undefined) return { reason: finding.message, next: finding.remedy };
   const [foreignReplica] = view.reachableSentinels.flatMap((sentinel) =>
     listPromotableForeignReplicas(view.topology, sentinel),
   );
@@ -264,7 +271,7 @@ export function checkNoPromotableForeignReplica(view: SnapshotWithTopology): Ope
   const reason = `${foreignReplica.host}:${foreignReplica.port} is not a node of this cluster, but the Sentinels may promote it`;
   return {
     reason,
-    next: `${getPreventPromotionHint(view.topology, foreignReplica)}; if it is already stopped, run vedette sentinel reset to remove it from the Sentinels`,
+    next: advise`${getPreventPromotionHint(view.topology, foreignReplica)}; if it is already stopped, run ${vedette`sentinel reset`} to remove it from the Sentinels`,
   };
 }
 
@@ -286,7 +293,7 @@ export function checkFailoverCandidateExists(view: SnapshotWithTopology): Operat
   if (eligible.length > 0) return null;
   return {
     reason: `no replica is eligible for promotion on every Sentinel yet (Sentinels poll replicas every ${view.topology.sentinel.periods.info / 1000} s)`,
-    next: "try again shortly; run `vedette sentinel-status` to see each Sentinel's view",
+    next: advise`try again shortly; run ${vedette`sentinel-status`} to see each Sentinel's view`,
   };
 }
 

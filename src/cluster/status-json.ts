@@ -140,12 +140,13 @@ export function toStatusJson(
       state: state === "running" ? "up" : unavailableReason === null ? "down" : "missing",
       url,
     })),
-    findings: findings.map(({ code, severity, node, message, action }) => ({
+    findings: findings.map(({ code, severity, node, message, action, remedy }) => ({
       code,
       severity,
       node,
       message,
       action,
+      remedy,
     })),
   };
 }

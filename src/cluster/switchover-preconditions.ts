@@ -1,3 +1,4 @@
+import { advise, vedette } from "../base/remedy.ts";
 import type { NodeId, Topology } from "../config/topology.ts";
 import {
   selectFailoverCandidate,
@@ -88,7 +89,7 @@ function checkSentinelsAgree({
   if (dissenting === undefined) return null;
   return {
     reason: `${dissenting.node} does not agree with the other Sentinels yet`,
-    next: "run `vedette sentinel-status`",
+    next: advise`run ${vedette`sentinel-status`}`,
   };
 }
 

@@ -1,3 +1,4 @@
+import { advise, vedette } from "../base/remedy.ts";
 import { formatDuration, formatZonedTime } from "../base/units.ts";
 import type { NodeId } from "../config/topology.ts";
 import { getReportedMasterIdOrAddress, type SnapshotWithTopology } from "./cluster-view.ts";
@@ -94,8 +95,8 @@ export function checkSwitchoverSchedule({ snapshot }: SnapshotWithTopology): Fin
   return createFinding("SCHEDULED_SWITCHOVER_FAILED", hasMoved ? "info" : "warning", null, {
     message: describeScheduleFailure(schedule) + (isSameMaster ? `; ${schedule.from} is the master` : ""),
     action: hasMoved
-      ? "check the current master, then run vedette switchover --cancel to clear this finding"
-      : "fix the cause and run vedette switchover, now or with --at; or run vedette switchover --cancel to clear this finding",
+      ? advise`check the current master, then run ${vedette`switchover --cancel`} to clear this finding`
+      : advise`fix the cause and run ${vedette`switchover`}, now or with --at; or run ${vedette`switchover --cancel`} to clear this finding`,
   });
 }
 

@@ -1,3 +1,4 @@
+import { advise, APPLY_CONFIG, CONFIG_FILE } from "../base/remedy.ts";
 import { getMajority, type NodeId, type Topology } from "../config/topology.ts";
 import { formatList, type OperationRefusal } from "./cluster-view.ts";
 import type { NodeProcess } from "./snapshot.ts";
@@ -21,7 +22,7 @@ export function checkHostsAvailable(
   if (needed !== undefined)
     return {
       reason: `${describe(needed)}, and this operation needs ${required === "all" ? "every host" : needed.node}`,
-      next: "bring the host back and run the command without --exclude-host; if the host is lost, remove it from vedette.yaml and run `vedette up`",
+      next: advise`bring the host back and run the command without --exclude-host; if the host is lost, remove it from ${CONFIG_FILE} and run ${APPLY_CONFIG}`,
     };
   const unreachable = unknown.filter(({ isExcluded }) => isExcluded !== true);
   if (unreachable.length === 0) return null;

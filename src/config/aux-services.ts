@@ -1,4 +1,5 @@
 import { UsageError } from "../base/errors.ts";
+import { advise, vedette } from "../base/remedy.ts";
 import { CONSOLE_ID, getConsoleUrl } from "./settings/console-settings.ts";
 import { getHostProcessId } from "./settings/host-settings.ts";
 import type { MonitoringSettings } from "./settings/monitoring-settings.ts";
@@ -202,7 +203,7 @@ function requireServiceIn<Of extends AuxService>(
   const service = services.find((entry) => entry.id === id);
   if (service !== undefined) return service;
   throw new UsageError(`looking up ${id}: cluster ${topology.name} has no service with that name`, {
-    next: "run `vedette status` to list the nodes and services",
+    next: advise`run ${vedette`status`} to list the nodes and services`,
   });
 }
 

@@ -1,4 +1,12 @@
 import { UsageError } from "../base/errors.ts";
+import {
+  advise,
+  renderAdvice,
+  toSuggestedAction,
+  vedette,
+  type Advice,
+  type Remedy,
+} from "../base/remedy.ts";
 
 /**
  * An error or a piece of advice about a configuration file. Advice has level `info` and never blocks a
@@ -16,7 +24,16 @@ export interface ConfigProblem {
   /** The offending value, truncated for display. Never contains a secret. */
   found: string | null;
   message: string;
+  /** The remedy as text without markup. */
   hint: string | null;
+  remedy: Remedy | null;
+}
+
+/** Returns the fields of a problem that say how to fix it. */
+export function toProblemHint(advice: Advice | null): Pick<ConfigProblem, "hint" | "remedy"> {
+  if (advice === null) return { hint: null, remedy: null };
+  const { action, remedy } = toSuggestedAction(advice);
+  return { hint: action, remedy };
 }
 
 export interface SourcePosition {
@@ -28,12 +45,12 @@ export interface SourcePosition {
  * Formats a problem as one line, such as `vedette.yaml:5:3 sentinel.quorum: must be … (found 4); did you mean
  * …`.
  */
-export function formatConfigProblem(problem: ConfigProblem): string {
+export function formatConfigProblem(problem: ConfigProblem, program?: string): string {
   const location =
     problem.line === null ? problem.file : `${problem.file}:${problem.line}:${problem.column ?? 1}`;
   const key = problem.key === null ? "" : ` ${escapeControlCharacters(problem.key)}:`;
   const found = problem.found === null ? "" : ` (found ${problem.found})`;
-  const hint = problem.hint === null ? "" : `; ${problem.hint}`;
+  const hint = problem.remedy === null ? "" : `; ${renderAdvice(problem.remedy, program)}`;
   return `${location}${key} ${problem.message}${found}${hint}`;
 }
 
@@ -47,8 +64,8 @@ export class TopologyError extends UsageError {
   readonly problems: readonly ConfigProblem[];
 
   constructor(problems: readonly ConfigProblem[]) {
-    super(problems.map(formatConfigProblem).join("\n"), {
-      next: `Fix ${problems.length === 1 ? "it" : "them"} and then run: vedette validate`,
+    super(problems.map((problem) => formatConfigProblem(problem)).join("\n"), {
+      next: advise`Fix ${problems.length === 1 ? "it" : "them"} and then run: ${vedette`validate`}`,
     });
     this.problems = problems;
   }
@@ -66,7 +83,7 @@ export function formatInvalidConfigValue(value: unknown): string {
 
 interface ProblemDetails {
   found?: unknown;
-  hint?: string | null;
+  hint?: Advice | null;
   /** Whether to report the position of the key instead of its value. */
   atKey?: boolean;
 }
@@ -95,10 +112,18 @@ export class ConfigProblemCollector {
     position: SourcePosition | null,
     key: string | null,
     message: string,
-    hint: string | null = null,
+    hint: Advice | null = null,
   ): void {
     const location = { line: position?.line ?? null, column: position?.column ?? null };
-    this.list.push({ level: "error", file: this.file, ...location, key, found: null, message, hint });
+    this.list.push({
+      level: "error",
+      file: this.file,
+      ...location,
+      key,
+      found: null,
+      message,
+      ...toProblemHint(hint),
+    });
   }
 
   /**
@@ -135,7 +160,7 @@ export class ConfigProblemCollector {
       key,
       found: "found" in details ? formatInvalidConfigValue(details.found) : null,
       message,
-      hint: details.hint ?? null,
+      ...toProblemHint(details.hint ?? null),
     });
   }
 

@@ -1,4 +1,5 @@
 import path from "node:path";
+import { advise, vedette } from "../base/remedy.ts";
 import { parseRedisConf, type ConfLine } from "./conf-parser.ts";
 import {
   normalizeDirectiveName,
@@ -66,7 +67,7 @@ export function readIncludedDirectives(
       });
   }
   if (ignored.length > 0) {
-    const hint = "Vedette manages these settings; run `vedette config show` to see the effective values";
+    const hint = advise`Vedette manages these settings; run ${vedette`config show`} to see the effective values`;
     context.problems.info(context.origin.key, `contains settings that are ignored: ${ignored.join(", ")}`, {
       hint,
     });

@@ -2,6 +2,7 @@ import { closeSync, existsSync, fstatSync, lstatSync, openSync, readFileSync, st
 import { devNull } from "node:os";
 import path from "node:path";
 import { getErrorCode, tryOrNull, UsageError } from "../base/errors.ts";
+import { advise, vedette } from "../base/remedy.ts";
 import { parseYamlDocument } from "./yaml-document.ts";
 import type { ReadFile } from "./included-files.ts";
 import type { ResolvedTopology, RuntimeKind, Topology } from "./topology.ts";
@@ -216,7 +217,9 @@ function readConfigFile(file: string, required: boolean, read: ReadFile): string
   } catch (cause) {
     if (getErrorCode(cause) === "ENOENT" && !required) return null;
     const next =
-      getErrorCode(cause) === "ENOENT" ? "run `vedette init` to create a configuration file" : undefined;
+      getErrorCode(cause) === "ENOENT"
+        ? advise`run ${vedette`init`} to create a configuration file`
+        : undefined;
     throw new UsageError(`reading ${file}`, { cause, ...(next === undefined ? {} : { next }) });
   }
 }

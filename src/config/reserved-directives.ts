@@ -1,3 +1,4 @@
+import { advise, setting, type Advice } from "../base/remedy.ts";
 import {
   normalizeDirectiveName,
   getDirectiveValueFormat,
@@ -11,13 +12,12 @@ import {
  */
 
 const MASTER_ROLE_HINT = "remove it, because Sentinel decides which node is master";
-const PASSWORD_HINT =
-  "set security.auth to password or acl, which configures authentication on all nodes and Sentinels";
+const PASSWORD_HINT = advise`set ${setting("security.auth")} to password or acl, which configures authentication on all nodes and Sentinels`;
 const SUPERVISION_HINT = "remove it, because Vedette starts and supervises the process";
-const ANNOUNCE_HINT = "set announce at the top level, or for one node under redis.nodes or sentinel.nodes";
+const ANNOUNCE_HINT = advise`set announce at the top level, or for one node under ${setting("redis.nodes")} or ${setting("sentinel.nodes")}`;
 
-const RESERVED_COMMON: Record<string, string> = {
-  bind: "set bind at the top level, or for one node under redis.nodes or sentinel.nodes",
+const RESERVED_COMMON: Record<string, Advice> = {
+  bind: advise`set bind at the top level, or for one node under ${setting("redis.nodes")} or ${setting("sentinel.nodes")}`,
   daemonize: SUPERVISION_HINT,
   pidfile: SUPERVISION_HINT,
   supervised: SUPERVISION_HINT,
@@ -29,18 +29,18 @@ const RESERVED_COMMON: Record<string, string> = {
   requirepass: PASSWORD_HINT,
 };
 
-const RESERVED_REDIS: Record<string, string> = {
+const RESERVED_REDIS: Record<string, Advice> = {
   ...RESERVED_COMMON,
   "cluster-enabled": "Redis Cluster is not supported; Vedette runs one master with replicas and Sentinels",
-  dir: "set redis.dataDir, or dataDir under redis.nodes",
-  port: "set redis.port, or port under redis.nodes",
+  dir: advise`set ${setting("redis.dataDir")}, or dataDir under ${setting("redis.nodes")}`,
+  port: advise`set ${setting("redis.port")}, or port under ${setting("redis.nodes")}`,
   "replica-announce-ip": ANNOUNCE_HINT,
   "replica-announce-port": ANNOUNCE_HINT,
   replicaof: MASTER_ROLE_HINT,
-  sentinel: "set it in sentinel.config",
+  sentinel: advise`set it in ${setting("sentinel.config")}`,
 };
 
-const RESERVED_SENTINEL: Record<string, string> = {
+const RESERVED_SENTINEL: Record<string, Advice> = {
   ...RESERVED_COMMON,
   "announce-ip": ANNOUNCE_HINT,
   "announce-port": ANNOUNCE_HINT,
@@ -49,16 +49,16 @@ const RESERVED_SENTINEL: Record<string, string> = {
   "config-epoch": MASTER_ROLE_HINT,
   "current-epoch": MASTER_ROLE_HINT,
   dir: "set stateDir, which contains each Sentinel's working directory",
-  "down-after-milliseconds": "set sentinel.downAfter",
-  "failover-timeout": "set sentinel.failoverTimeout",
+  "down-after-milliseconds": advise`set ${setting("sentinel.downAfter")}`,
+  "failover-timeout": advise`set ${setting("sentinel.failoverTimeout")}`,
   "known-replica": MASTER_ROLE_HINT,
   "known-sentinel": MASTER_ROLE_HINT,
   "known-slave": MASTER_ROLE_HINT,
   "leader-epoch": MASTER_ROLE_HINT,
-  monitor: "set name, redis.port and sentinel.quorum",
+  monitor: advise`set name, ${setting("redis.port")} and ${setting("sentinel.quorum")}`,
   myid: "remove it, because each Sentinel generates and stores its own ID",
-  "parallel-syncs": "set sentinel.parallelSyncs",
-  port: "set sentinel.port, or port under sentinel.nodes",
+  "parallel-syncs": advise`set ${setting("sentinel.parallelSyncs")}`,
+  port: advise`set ${setting("sentinel.port")}, or port under ${setting("sentinel.nodes")}`,
   replicaof: MASTER_ROLE_HINT,
   sentinel: "omit the sentinel prefix, for example notification-script: /path",
   "sentinel-pass": PASSWORD_HINT,
@@ -86,7 +86,7 @@ const PASSWORD_SETTING_REGEX = new RegExp(`^${PASSWORD_SETTING_PATTERN}$`, "i");
  * Returns what the user should do instead of setting a directive that Vedette manages, or null if the
  * directive is not reserved.
  */
-export function getReservedDirectiveHint(file: ConfFileKind, name: string): string | null {
+export function getReservedDirectiveHint(file: ConfFileKind, name: string): Advice | null {
   const table = file === "redis" ? RESERVED_REDIS : RESERVED_SENTINEL;
   return Object.hasOwn(table, name) ? (table[name] ?? null) : null;
 }
@@ -117,7 +117,7 @@ export function isSensitiveDirective(name: string): boolean {
 /** The reason why a directive or its value is rejected. */
 export interface DirectiveRejection {
   message: string;
-  hint: string | null;
+  hint: Advice | null;
 }
 
 /**
@@ -133,7 +133,7 @@ export function validateDirectiveName(file: ConfFileKind, name: string): Directi
   }
   if (getDirectiveValueFormat(file, name) !== null) return null;
   if (file === "redis" && getSentinelDirectiveForm(name) !== "plain") {
-    return { message: "is a Sentinel directive", hint: "set it in sentinel.config" };
+    return { message: "is a Sentinel directive", hint: advise`set it in ${setting("sentinel.config")}` };
   }
   if (!/^[a-z0-9_][a-z0-9_.-]*$/.test(name)) {
     const rest = /^sentinel\s+([a-z-]+)/.exec(name)?.[1];

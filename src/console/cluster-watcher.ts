@@ -1,3 +1,5 @@
+import { formatAdvice } from "../base/program-name.ts";
+import { vedette } from "../base/remedy.ts";
 import type { Availability } from "../cluster/availability.ts";
 import type { Context } from "../engine/context.ts";
 import { probeWriteAvailability } from "../engine/probe-availability.ts";
@@ -51,7 +53,10 @@ const KEY_SAMPLE_MAX_AGE_MS = 60_000;
 /** A full history has ten times as many events, and does not fit in the console's heap. */
 const MAX_HISTORY_EVENTS = 10_000;
 
-const UNKNOWN = { ok: null, reason: "the console cannot observe the cluster; run `vedette status`" };
+const UNKNOWN = {
+  ok: null,
+  reason: `the console cannot observe the cluster; run ${formatAdvice(vedette`status`)}`,
+};
 const UNKNOWN_AVAILABILITY: Availability = {
   writes: { ...UNKNOWN, node: null, cause: null, since: null, latencyMs: null },
   discovery: UNKNOWN,

@@ -13,6 +13,7 @@ import {
 } from "./jobs.ts";
 import { IMPACT_AREAS } from "../engine/operation.ts";
 import { VedetteError } from "../base/errors.ts";
+import { advise, APPLY_CONFIG, CONFIG_FILE, setting } from "../base/remedy.ts";
 import { getConsolePassword } from "../runtimes/control-plane/secrets/aux-service-secrets.ts";
 import { ConsoleJobFileStore } from "../runtimes/control-plane/job-files.ts";
 import { readText } from "../state/state-files.ts";
@@ -71,7 +72,7 @@ function readConsoleCertificate({ name, security: { tls } }: Topology): { cert: 
   throw new VedetteError(
     `serving the console of ${name} to other hosts: the console has no TLS certificate`,
     {
-      next: "set `security: on` in vedette.yaml and run `vedette up` to generate one",
+      next: advise`set ${setting("security", "on")} in ${CONFIG_FILE} and run ${APPLY_CONFIG} to generate one`,
     },
   );
 }
@@ -97,7 +98,7 @@ export class CliJobRunner extends ConsoleJobFileStore implements ConsoleJobRunne
     const { staticSteps } = getJobDefinition(name);
     if (staticSteps !== undefined) return { steps: [...staticSteps], impacts: [], question: null };
     const { topology } = this;
-    const command = buildCliArgs(topology, [...args, "--dry-run", "--json"]);
+    const command = buildCliArgs(topology, [...args, "--dry-run", "--json", "--progress"]);
     try {
       const { stdout } = await promisify(execFile)(process.execPath, command, { cwd: topology.baseDir });
       const { preview, question, to } = dryRunOutputSchema.parse(JSON.parse(stdout));

@@ -3,6 +3,7 @@ import { createServer as createTlsServer, Server as TlsServer } from "node:https
 import type { AddressInfo } from "node:net";
 import { getRequestListener } from "@hono/node-server";
 import { getErrorCode, VedetteError } from "../base/errors.ts";
+import { advise, vedette } from "../base/remedy.ts";
 import type { Context } from "../engine/context.ts";
 import { HTTP_SERVER_OPTIONS, serveWithLimits } from "../engine/http-limits.ts";
 import { getConsoleUrl } from "../config/settings/console-settings.ts";
@@ -58,7 +59,7 @@ export async function serveConsole(
     const isPortInUse = getErrorCode(cause) === "EADDRINUSE";
     throw new VedetteError(`serving the console on ${listenAddress.bind}:${listenAddress.port}`, {
       cause,
-      ...(isPortInUse && { next: "use another port, for example `vedette console --port 6501`" }),
+      ...(isPortInUse && { next: advise`use another port, for example ${vedette`console --port 6501`}` }),
     });
   } finally {
     clearInterval(reloadTimer);

@@ -1,5 +1,7 @@
 import * as z from "zod";
 import { tryOrNull } from "../base/errors.ts";
+import { REMEDY_SCHEMA } from "../base/remedy-schema.ts";
+import type { Remedy } from "../base/remedy.ts";
 import { formatDateAndMinute } from "../base/time-format.ts";
 import { formatBytes } from "../base/units.ts";
 import type { JobName } from "./jobs.ts";
@@ -8,12 +10,12 @@ import type { JobName } from "./jobs.ts";
 export interface JobFailure {
   message: string;
   /** What the user should do next. */
-  next: string | null;
+  next: Remedy | null;
 }
 
 /**
  * Splits a command's stderr into its progress messages and its error. The CLI prints an error as
- * `vedette: MESSAGE`, followed by indented lines, of which the last is the suggested next step.
+ * `vedette: MESSAGE`, followed by indented lines, of which the last is the remedy, as JSON with `--progress`.
  */
 export function parseJobLog(log: string): { progress: string[]; failure: JobFailure | null } {
   const lines = log.split("\n").filter((line) => line.trim() !== "");
@@ -21,8 +23,12 @@ export function parseJobLog(log: string): { progress: string[]; failure: JobFail
   const progress = (errorIndex === -1 ? lines : lines.slice(0, errorIndex)).map((line) => line.trim());
   if (errorIndex === -1) return { progress, failure: null };
   const errorLines = lines.slice(errorIndex);
-  const next = errorLines.at(-1)?.startsWith("  ") === true ? (errorLines.pop()?.trim() ?? null) : null;
+  const next = errorLines.at(-1)?.startsWith("  ") === true ? parseRemedyLine(errorLines.pop() ?? "") : null;
   return { progress, failure: { message: errorLines.join("\n").slice("vedette: ".length), next } };
+}
+
+function parseRemedyLine(line: string): Remedy {
+  return REMEDY_SCHEMA.safeParse(tryOrNull((): unknown => JSON.parse(line))).data ?? [line.trim()];
 }
 
 /** One labeled value of a job's result. */

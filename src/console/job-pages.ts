@@ -1,4 +1,6 @@
 import { html } from "hono/html";
+import { renderRemedy, renderInlineCode } from "./remedy-html.ts";
+import { advise, toRemedy, vedette, type Advice, type Remedy } from "../base/remedy.ts";
 import { formatDateAndMinute } from "../base/time-format.ts";
 import { listAllNodes, type NodeId, type Topology } from "../config/topology.ts";
 import { IMPACT_AREAS, type Impact } from "../engine/operation.ts";
@@ -62,8 +64,8 @@ export function renderJobMenu(isInPod: boolean): Html {
  * Renders a link to the job that runs a finding's suggested command. Returns null if the console cannot run
  * that command.
  */
-export function renderJobLink(action: string, label = "Preview"): Html | null {
-  const link = getJobFormUrl(action);
+export function renderJobLink(remedy: Remedy, label = "Preview"): Html | null {
+  const link = getJobFormUrl(remedy);
   return link === null ? null : html`<a class="do" href="${link}">${label}</a>`;
 }
 
@@ -198,7 +200,7 @@ export function renderJobProgress(job: ConsoleJobStatus): Html {
       state === "interrupted"
         ? renderFailure("The job did not complete", {
             message: "the job's process was killed",
-            next: "run `vedette status` to check the cluster; the next command cleans up after the job",
+            next: advise`run ${vedette`status`} to check the cluster; the next command cleans up after the job`,
           })
         : null
     }
@@ -222,7 +224,7 @@ export function renderJobProgress(job: ConsoleJobStatus): Html {
         : html`<section class="card">
             <h2>Progress</h2>
             <ul class="job-progress">
-              ${progress.map((line) => html`<li>${renderCommands(line)}</li>`)}
+              ${progress.map((line) => html`<li>${renderInlineCode(line)}</li>`)}
             </ul>
           </section>`
     }
@@ -328,13 +330,12 @@ function parseJobCommand({ argv }: ConsoleJobStatus): {
 const capitalize = (text: string) => `${text.charAt(0).toUpperCase()}${text.slice(1)}`;
 
 /** Renders a clause from a command as a sentence. A leading node name keeps its case. */
-function renderSentence(clause: string): Html {
-  return renderCommands(`${clause.replace(/^[a-z]+(?= )/, capitalize)}${/[.?]$/.test(clause) ? "" : "."}`);
-}
-
-/** Renders the parts of a text between backticks as code. */
-function renderCommands(text: string): Html {
-  return html`${text.split("`").map((part, index) => (index % 2 === 0 ? part : html`<code>${part}</code>`))}`;
+function renderSentence(clause: Advice): Html {
+  const parts = toRemedy(clause).map((part, index) =>
+    index === 0 && typeof part === "string" ? part.replace(/^[a-z]+(?= )/, capitalize) : part,
+  );
+  const last = parts.at(-1);
+  return renderRemedy(typeof last === "string" && /[.?]$/.test(last) ? parts : [...parts, "."]);
 }
 
 function renderActionLink(
@@ -380,11 +381,10 @@ function renderProblem(problem: string): Html {
 }
 
 function renderFailure(heading: string, { message, next }: JobFailure): Html {
-  const suggestedCommand = /`(vedette [^`]+)`/.exec(next ?? "")?.[1] ?? "";
   return html`<div class="job-failure" role="alert">
     <h2>${heading}</h2>
     <p class="job-failure-message">${renderSentence(message)}</p>
-    ${next === null ? null : html`<p><b>What to do:</b> ${renderSentence(next)} ${renderJobLink(suggestedCommand, "Preview this command")}</p>`}
+    ${next === null ? null : html`<p><b>What to do:</b> ${renderSentence(next)} ${renderJobLink(next, "Preview this command")}</p>`}
   </div>`;
 }
 

@@ -74,7 +74,7 @@ export function registerJobRoutes(
       .find(({ state, argv }) => state === "running" && isDeepStrictEqual(argv, job.args));
     if (duplicate !== undefined) return request.redirect(`/jobs/${duplicate.id}`, 303);
     if (preview instanceof VedetteError) {
-      const failure = { message: describeError(preview), next: preview.next };
+      const failure = { message: describeError(preview), next: preview.remedy };
       return request.html(renderJobRefusal(topology, formState, failure), 409);
     }
     // The confirmation names the previewed replica, because the best candidate changes constantly under write

@@ -1,4 +1,5 @@
 import { expect, it } from "vitest";
+import { advise, shell, vedette } from "../base/remedy.ts";
 import { buildDefaultCluster } from "../../test/support/cluster-builder.ts";
 import { getJobFormUrl, parseJobFormToCliArgs, type JobFormValues, type JobName } from "./jobs.ts";
 
@@ -30,17 +31,20 @@ it("reports invalid fields and rejects values that are not node names", () => {
 });
 
 it("links a finding's command to a job form only if the console can run it", () => {
-  expect(getJobFormUrl("vedette start redis-slave-1")).toBe("/job/start?node=redis-slave-1");
-  expect(getJobFormUrl("vedette switchover --to redis-slave-1; then run vedette up")).toBe(
+  expect(getJobFormUrl(vedette`start redis-slave-1`)).toBe("/job/start?node=redis-slave-1");
+  expect(getJobFormUrl(advise`${vedette`switchover --to redis-slave-1`}; then run ${vedette`up`}`)).toBe(
     "/job/switchover?to=redis-slave-1",
   );
-  expect(getJobFormUrl("vedette resume")).toBe("/job/resume");
-  expect(getJobFormUrl("vedette up")).toBe("/job/up");
+  expect(getJobFormUrl(advise`run ${vedette`resume`}`)).toBe("/job/resume");
+  expect(getJobFormUrl(vedette`start ${"a&to=b"}`)).toBe("/job/start?node=a%26to%3Db");
   for (const unsupported of [
-    "vedette up --commit",
-    "vedette backup list",
-    "vedette restart --all-at-once",
-    "vedette start NODE",
+    ["vedette up"],
+    vedette`start NODE`,
+    vedette`restart --all-at-once`,
+    vedette`start redis-master --force-master`,
+    vedette`backup list`,
+    advise`${vedette`logs redis-master`}, then ${vedette`restart redis-master`}`,
+    advise`${shell`docker rm redis-master`}, then ${vedette`up`}`,
   ])
     expect(getJobFormUrl(unsupported)).toBeNull();
 });

@@ -1,3 +1,4 @@
+import { isCommandPart, type Remedy } from "../base/remedy.ts";
 import { findNode, type Topology } from "../config/topology.ts";
 import { parseDuration } from "../base/units.ts";
 import type { ConsoleJobStatus } from "../runtimes/control-plane/job-files.ts";
@@ -156,16 +157,21 @@ export function sanitizeInputLine(text: string, maxLength: number): string {
 }
 
 /**
- * Returns the URL of the job form for a finding's suggested command, or null if the console cannot run that
- * command.
+ * Returns the URL of the job form for the command that a remedy suggests first, or null if the console cannot run
+ * that command. The form still previews the job and asks for a confirmation.
  */
-export function getJobFormUrl(action: string): string | null {
-  const match = /^vedette ([a-z]+)(?: (--to )?([a-z][\w-]*))?(?=$|[;,:.])/.exec(action);
-  const [, name = "", to, node] = match ?? [];
-  if (!isJobName(name)) return null;
-  if (node === undefined) return `/job/${name}`;
-  const field = to === undefined ? "node" : "to";
-  return getJobDefinition(name).fields.includes(field) ? `/job/${name}?${field}=${node}` : null;
+export function getJobFormUrl(remedy: Remedy): string | null {
+  const first = remedy.find((part) => typeof part !== "string");
+  if (first === undefined || !isCommandPart(first)) return null;
+  const [name, ...args] = first.args;
+  if (typeof name !== "string" || !isJobName(name)) return null;
+  if (args.length === 0) return `/job/${name}`;
+  const [field, [node, ...others]] =
+    args[0] === "--to" ? (["to", args.slice(1)] as const) : (["node", args] as const);
+  if (typeof node !== "string" || node.startsWith("-") || others.length > 0) return null;
+  return getJobDefinition(name).fields.includes(field)
+    ? `/job/${name}?${field}=${encodeURIComponent(node)}`
+    : null;
 }
 
 /** A preview of what a job would do if it ran now. */

@@ -1,4 +1,5 @@
 import * as z from "zod";
+import { REMEDY_SCHEMA } from "../base/remedy-schema.ts";
 import type { StatusJson } from "../cluster/status-json.ts";
 import { FINDING_CODES } from "../cluster/finding-codes/finding-table.ts";
 import { WRITE_FAILURE_CAUSES } from "../cluster/availability.ts";
@@ -72,6 +73,7 @@ const findingSchema = z.strictObject({
   node: stringSchema.nullable(),
   message: stringSchema,
   action: stringSchema,
+  remedy: REMEDY_SCHEMA,
 });
 
 const switchoverScheduleSchema = z.strictObject({

@@ -1,4 +1,5 @@
 import { html } from "hono/html";
+import { renderInlineCode } from "./remedy-html.ts";
 import { formatBytes } from "../base/units.ts";
 import { FINDINGS, isFindingCode } from "../cluster/finding-codes/finding-table.ts";
 import type { KeyPrefixReport } from "../features/monitoring/key-sample.ts";
@@ -44,7 +45,5 @@ export function renderFindingHelpPage(code: string): Html | null {
 }
 
 function renderParagraph(text: string): Html {
-  return html`<p>
-    ${text.split("`").map((part, index) => (index % 2 === 0 ? part : html`<code>${part}</code>`))}
-  </p>`;
+  return html`<p>${renderInlineCode(text)}</p>`;
 }

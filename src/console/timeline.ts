@@ -1,4 +1,6 @@
 import { html } from "hono/html";
+import { renderRemedy } from "./remedy-html.ts";
+import { vedette } from "../base/remedy.ts";
 import { getAvailabilityPeriods } from "../features/history/availability-periods.ts";
 import { describeWriteGaps, listWriteGaps, sumAvailability } from "../features/history/write-gaps.ts";
 import { formatHistoryRow, type HistoryEntry } from "../features/history/history-entries.ts";
@@ -80,7 +82,7 @@ function renderClockWarning(count: number): Html | null {
   return html`<p class="note">
     This host's clock was set back: ${count === 1 ? "one history entry" : `${count} history entries`}
     ${count === 1 ? "is" : "are"} in the future. Run <code>date</code> to check the clock.
-    <code>vedette history</code> shows all entries.
+    ${renderRemedy(vedette`history`)} shows all entries.
   </p>`;
 }
 

@@ -6,6 +6,7 @@ import {
 import type { RedisStatus, SentinelStatus, Snapshot } from "../cluster/snapshot.ts";
 import { formatNodeOrAddress, describeMissingMaster } from "../cluster/cluster-view.ts";
 import { VedetteError } from "../base/errors.ts";
+import { advise, CONFIG_FILE, vedette, type Advice } from "../base/remedy.ts";
 import type { NodeId, Topology } from "../config/topology.ts";
 
 /** A node to connect to, with a description of its current role. */
@@ -62,7 +63,7 @@ function requireCurrentMaster(snapshot: Snapshot): RedisStatus {
   throw new VedetteError(
     `connecting to the master of ${snapshot.cluster}: ${describeMissingMaster(snapshot)}`,
     {
-      next: "run `vedette status` for details",
+      next: advise`run ${vedette`status`} for details`,
     },
   );
 }
@@ -86,7 +87,7 @@ function requireBestReplica(snapshot: Snapshot): RedisStatus {
   const reason =
     foreign.length > 0 ? describeForeignListeners(foreign) : "no replica is connected to the master";
   throw new VedetteError(`connecting to a replica of ${cluster}: ${reason}`, {
-    next: "run `vedette status` for details, or specify a node with `vedette connect NODE`",
+    next: advise`run ${vedette`status`} for details, or specify a node with ${vedette`connect NODE`}`,
   });
 }
 
@@ -95,13 +96,16 @@ function isReachable(status: RedisStatus | SentinelStatus): boolean {
   return status.state === "up" || status.state === "loading";
 }
 
-function suggestNextStep(status: RedisStatus | SentinelStatus): string {
+function suggestNextStep(status: RedisStatus | SentinelStatus): Advice {
   const { node, authError, pid, foreignListener, isProcessUnknown, isUnitStopped } = status;
   if (foreignListener !== null) return getForeignListenerHint(status);
   if (authError)
-    return "the node's password differs from the one configured in vedette.yaml; run `vedette restart --all-at-once` to apply the configured password to all nodes";
-  if (isProcessUnknown === true || isUnitStopped === true) return "run `vedette status` to check its host";
-  return pid === null ? `start it with \`vedette start ${node}\`` : `check \`vedette logs ${node}\``;
+    return advise`the node's password differs from the one configured in ${CONFIG_FILE}; run ${vedette`restart --all-at-once`} to apply the configured password to all nodes`;
+  if (isProcessUnknown === true || isUnitStopped === true)
+    return advise`run ${vedette`status`} to check its host`;
+  return pid === null
+    ? advise`start it with ${vedette`start ${node}`}`
+    : advise`check ${vedette`logs ${node}`}`;
 }
 
 function describeCurrentRole(

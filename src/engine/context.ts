@@ -3,6 +3,7 @@ import { IdleTimeout } from "../base/idle-timeout.ts";
 import type { ObserveOptions } from "../cluster/batch-query.ts";
 import type { OperationKind } from "../cluster/snapshot.ts";
 import { UsageError } from "../base/errors.ts";
+import { advise, APPLY_CONFIG, vedette } from "../base/remedy.ts";
 import type { ConnectionCredentials } from "../redis/access.ts";
 import { connect, withConnection, type RedisConnection, type RedisArgument } from "../redis/connection.ts";
 import { ConnectionPool } from "../redis/connection-pool.ts";
@@ -207,7 +208,7 @@ export function requireNode(topology: Topology, id: NodeId): ClusterNode {
     throw new UsageError(
       `looking up node ${id}: ${id} is an auxiliary service, not a data node or Sentinel`,
       {
-        next: `run \`vedette up\` to apply configuration changes, or \`vedette logs ${id}\` to see its log; the supervisor restarts the service if it exits`,
+        next: advise`run ${APPLY_CONFIG} to apply configuration changes, or ${vedette`logs ${id}`} to see its log; the supervisor restarts the service if it exits`,
       },
     );
   throw new UsageError(`looking up node ${id}: cluster ${topology.name} has no node with that name`, {

@@ -1,5 +1,6 @@
 import { freemem } from "node:os";
 import { VedetteError } from "../base/errors.ts";
+import type { Advice } from "../base/remedy.ts";
 import { queryInfo, type RedisConnection } from "../redis/connection.ts";
 import { getMemoryInfo, type MemoryInfo } from "../redis/info.ts";
 import { formatBytes } from "../base/units.ts";
@@ -33,7 +34,7 @@ export async function assertMemoryHeadroom(
   redis: RedisConnection,
   bytes: number,
   action: string,
-  next: string,
+  next: Advice,
 ): Promise<void> {
   const shortage = explainMaxmemoryOverflow(getMemoryInfo(await queryInfo(redis, "memory")), bytes);
   if (shortage !== null) throw new VedetteError(`${action}: ${shortage}; nothing was written`, { next });

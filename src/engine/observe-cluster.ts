@@ -13,6 +13,7 @@ import type {
 import type { UncommittedRestoreStatus, PasswordRotationStatus } from "../cluster/maintenance-status.ts";
 import { describeMissingMaster } from "../cluster/cluster-view.ts";
 import { describeError, VedetteError } from "../base/errors.ts";
+import { advise, vedette } from "../base/remedy.ts";
 import type { ConnectionPool } from "../redis/connection-pool.ts";
 import { listUnknownLosses } from "./unknown-losses.ts";
 import { readFailoverLog } from "../state/failover-log.ts";
@@ -87,7 +88,7 @@ export async function requireMaster(ctx: Context, activity: string): Promise<Clu
   throw new VedetteError(
     `${activity}: cluster ${ctx.topology.name} has no master: ${describeMissingMaster(snapshot)}`,
     {
-      next: "run `vedette status` for details",
+      next: advise`run ${vedette`status`} for details`,
     },
   );
 }

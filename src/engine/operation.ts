@@ -1,4 +1,5 @@
 import { createRefusalError } from "../base/errors.ts";
+import { advise, vedette } from "../base/remedy.ts";
 import type { Context } from "./context.ts";
 
 /** A prompt that the user must confirm before an operation runs. */
@@ -112,7 +113,7 @@ export function assertImpactsConfirmed(
   if (unconfirmed === undefined) return;
   throw createRefusalError(
     `${activity} now has an impact that was not in the confirmed plan: ${unconfirmed}`,
-    "check `vedette status`, then run the command again",
+    advise`check ${vedette`status`}, then run the command again`,
   );
 }
 

@@ -15,6 +15,7 @@ import type { RedisStatus, Snapshot } from "../cluster/snapshot.ts";
 import type { ConfChange } from "../render/redis/conf-merge.ts";
 import { needsAccessMigration } from "../runtimes/shared/node-config/access-settings.ts";
 import { UsageError, VedetteError, createRefusalError } from "../base/errors.ts";
+import { advise, setting, vedette } from "../base/remedy.ts";
 import { APPLY_LIVE_ADVICE } from "../config/drift-advice.ts";
 import { canKeepLegacyAccess, describeNetworkExposure } from "../config/exposure.ts";
 import { listAllNodes, type NodeId, type RedisNode } from "../config/topology.ts";
@@ -142,7 +143,7 @@ export async function assertStopKeepsData(
     if (await runtime.effectiveConfig.persistsOnShutdown(node)) continue;
     throw createRefusalError(
       `stopping ${node}: cannot verify that all its data is on disk, because the node is running but unreachable: ${reason}`,
-      `wait until ${node} responds or another node is master (see \`vedette status\`), or run \`vedette stop ${node} --force\` and lose any data that is not on disk`,
+      advise`wait until ${node} responds or another node is master (see ${vedette`status`}), or run ${vedette`stop ${node} --force`} and lose any data that is not on disk`,
     );
   }
 }
@@ -158,7 +159,7 @@ export async function assertNoResourceConflicts(
   throw new VedetteError(
     `starting cluster ${topology.name}: required resources are already in use\n${conflicts.map((line) => `  ${line}`).join("\n")}`,
     {
-      next: "stop the processes that use them, or change redis.port and sentinel.port; no process was started",
+      next: advise`stop the processes that use them, or change ${setting("redis.port")} and ${setting("sentinel.port")}; no process was started`,
     },
   );
 }
@@ -193,7 +194,7 @@ export async function assertLegacyAccessUnchanged({ runtime, topology }: Context
   if (legacyAccess === null || legacyAccess.isClosing || canKeepLegacyAccess(topology, legacyAccess)) return;
   throw new UsageError(
     `starting cluster ${topology.name}: the previous ports or users of an access migration are still enabled, but vedette.yaml now has different access settings (${describeNetworkExposure(topology)}); nothing was changed`,
-    { next: "undo the edit, run `vedette up --commit`, then repeat the edit" },
+    { next: advise`undo the edit, run ${vedette`up --commit`}, then repeat the edit` },
   );
 }
 
@@ -206,7 +207,7 @@ export async function assertNoInterruptedRestore({ runtime, topology }: Context)
   if (record === null || isRestoreComplete(record)) return;
   throw createRefusalError(
     `starting cluster ${topology.name}: the restore of ${record.source} was interrupted`,
-    "run `vedette restore --resume` to continue the restore, or `vedette restore --rollback` to return to the previous data",
+    advise`run ${vedette`restore --resume`} to continue the restore, or ${vedette`restore --rollback`} to return to the previous data`,
   );
 }
 
@@ -231,7 +232,7 @@ export async function assertAccessSettingsMatch(
   if (running.length === 0 || running.some(({ authError }) => !authError)) return;
   throw createRefusalError(
     `${activity}: the cluster is running, but its nodes reject the configured password`,
-    "if you changed the password, run `vedette restart --all-at-once` to apply it to all nodes (reads and writes stop for a few seconds)",
+    advise`if you changed the password, run ${vedette`restart --all-at-once`} to apply it to all nodes (reads and writes stop for a few seconds)`,
   );
 }
 
@@ -269,7 +270,7 @@ export function requireMajorityMasterNode(ctx: Context, snapshot: Snapshot, acti
   throw new VedetteError(
     `${activity}: no node of ${ctx.topology.name} is reported as master by a majority of the Sentinels`,
     {
-      next: "run `vedette sentinel-status` for details",
+      next: advise`run ${vedette`sentinel-status`} for details`,
     },
   );
 }
@@ -288,13 +289,13 @@ export async function assertForceMasterAllowed(ctx: Context, forcedNode: NodeId)
     throw new VedetteError(
       `${activity}: the Sentinels are running and report ${reportedMaster.host}:${reportedMaster.port} as master, which is not a node of this cluster`,
       {
-        next: `run \`vedette switchover --to ${forcedNode}\`; if that master is permanently gone, run \`vedette down\` first and retry`,
+        next: advise`run ${vedette`switchover --to ${forcedNode}`}; if that master is permanently gone, run ${vedette`down`} first and retry`,
       },
     );
   const master = nodes.find((each) => each.node === reportedMaster?.node);
   if (master === undefined || !isWritableMaster(master)) return;
   throw new VedetteError(
     `${activity}: ${master.node} is already running as master; forcing another master would lose its recent writes`,
-    { next: "to change the master without losing writes, run `vedette switchover --to NODE`" },
+    { next: advise`to change the master without losing writes, run ${vedette`switchover --to NODE`}` },
   );
 }

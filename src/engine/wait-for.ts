@@ -9,6 +9,8 @@ import {
 import type { RedisStatus, Snapshot, SentinelStatus } from "../cluster/snapshot.ts";
 import { isDataLoadFailure } from "../cluster/failure-cause.ts";
 import { VedetteError } from "../base/errors.ts";
+import { formatAdvice } from "../base/program-name.ts";
+import { advise, isCommandPart, joinAdvice, vedette, type Remedy } from "../base/remedy.ts";
 import { awaitCluster } from "./actions/await-cluster.ts";
 import { requireNode, type Context } from "./context.ts";
 import type { AwaitCondition } from "./steps.ts";
@@ -16,8 +18,7 @@ import { pollUntil } from "../base/clock.ts";
 import { findNodeByAddress, type NodeId } from "../config/topology.ts";
 import { observeCluster } from "./observe-cluster.ts";
 
-const DEFAULT_HINT =
-  "run `vedette status` for the cluster state, or `vedette logs NODE` for the log of one node";
+const DEFAULT_HINT = advise`run ${vedette`status`} for the cluster state, or ${vedette`logs NODE`} for the log of one node`;
 
 /**
  * Waits until the cluster meets a condition, for as long as it makes progress.
@@ -49,7 +50,7 @@ export async function waitForCondition(
   throw new VedetteError(
     `waiting for cluster ${ctx.topology.name}: not ready after ${seconds} s${stallText}${lines}`,
     {
-      next: remediations.length > 0 ? remediations.join("\n  ") : DEFAULT_HINT,
+      next: remediations.length > 0 ? joinAdvice(remediations, "\n  ") : DEFAULT_HINT,
     },
   );
 }
@@ -71,11 +72,14 @@ function listUnmetConditions(
   }));
 }
 
-/**
- * Matches actions that are not worth suggesting: `DEFAULT_HINT` already covers inspecting the cluster, and
- * `up` has just failed.
- */
-const UNHELPFUL_ACTION_PATTERN = /^vedette (?:status --watch|logs \S+|sentinel-status|up)$/;
+/** Commands that are not worth suggesting alone: `DEFAULT_HINT` covers inspecting the cluster, and `up` has just failed. */
+function isUnhelpful([part, ...others]: Remedy): boolean {
+  if (part === undefined || others.length > 0 || !isCommandPart(part)) return false;
+  const [name, ...args] = part.args;
+  return name === "up"
+    ? args.length === 0
+    : name === "status" || name === "logs" || name === "sentinel-status";
+}
 
 /**
  * Returns the suggested actions for the nodes that are not ready, and for all error findings, which may be
@@ -85,14 +89,14 @@ function suggestRemediations(
   { topology }: Context,
   snapshot: Snapshot,
   missing: readonly ConvergenceIssue[],
-): string[] {
-  const actions = evaluateFindings(topology, snapshot)
+): Remedy[] {
+  const findings = evaluateFindings(topology, snapshot)
     .filter(
       ({ node, severity }) =>
         severity === "error" || missing.some((issue) => isIssueAbout(issue, [node ?? ""])),
     )
-    .map(({ action }) => action);
-  return [...new Set(actions.filter((action) => !UNHELPFUL_ACTION_PATTERN.test(action)))];
+    .filter(({ remedy }) => !isUnhelpful(remedy));
+  return [...new Map(findings.map(({ action, remedy }) => [action, remedy])).values()];
 }
 
 /**
@@ -133,7 +137,7 @@ export async function waitForNodeStart(ctx: Context, id: NodeId): Promise<void> 
   if (result.status === undefined || !hasExited(result.status)) return;
   const { reason } = result.status;
   throw new VedetteError(`starting ${id}: the process exited during startup: ${reason}`, {
-    next: findSuggestedAction(ctx, result.snapshot, id) ?? `run \`vedette logs ${id}\``,
+    next: findSuggestedAction(ctx, result.snapshot, id) ?? advise`run ${vedette`logs ${id}`}`,
   });
 }
 
@@ -146,12 +150,12 @@ function reportIfWaiting(ctx: Context, snapshot: Snapshot, id: NodeId): void {
   if (status === undefined || "up" in status || status.state !== "waiting") return;
   const advice = findSuggestedAction(ctx, snapshot, id);
   ctx.report(
-    `${id} is still waiting to start: ${status.reason ?? "reason unknown"}${advice === null ? "" : ` → ${advice}`}`,
+    `${id} is still waiting to start: ${status.reason ?? "reason unknown"}${advice === null ? "" : ` → ${formatAdvice(advice)}`}`,
   );
 }
 
-function findSuggestedAction({ topology }: Context, snapshot: Snapshot, id: NodeId): string | null {
-  return evaluateFindings(topology, snapshot).find(({ node }) => node === id)?.action ?? null;
+function findSuggestedAction({ topology }: Context, snapshot: Snapshot, id: NodeId): Remedy | null {
+  return evaluateFindings(topology, snapshot).find(({ node }) => node === id)?.remedy ?? null;
 }
 
 function findNodeStatus(
@@ -184,7 +188,7 @@ export async function waitForReplicaSync(ctx: Context, id: NodeId, stallTimeoutM
   });
   if (missing.length === 0) return;
   throw new VedetteError(`waiting for ${id}: ${missing[0]}; no progress for ${stallTimeoutMs / 1000} s`, {
-    next: `run \`vedette logs ${id}\``,
+    next: advise`run ${vedette`logs ${id}`}`,
   });
 }
 

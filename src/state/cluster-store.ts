@@ -1,5 +1,6 @@
 import type * as z from "zod";
 import { VedetteError } from "../base/errors.ts";
+import type { Advice } from "../base/remedy.ts";
 import type { HistoryEvent } from "./history-file.ts";
 import type { OperationKind, RunningOperationStatus } from "../cluster/snapshot.ts";
 
@@ -41,7 +42,7 @@ export interface StateRecord<T> {
    * Set for a record that protects data: reading it throws if it is corrupt, with this description and
    * suggested next step. Any other corrupt record is treated as missing.
    */
-  critical?: { description: string; next: string };
+  critical?: { description: string; next: Advice };
 }
 
 /** No reachable host has a blob, and an unreachable or excluded host may have it. */

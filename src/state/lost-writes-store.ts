@@ -1,6 +1,8 @@
 import * as z from "zod";
 import type { UnreadableLostWrites } from "../cluster/maintenance-status.ts";
 import { describeError } from "../base/errors.ts";
+import { REMEDY_SCHEMA } from "../base/remedy-schema.ts";
+import { advise, vedette } from "../base/remedy.ts";
 import type { ClusterStore, StateRecord, StoredBlob } from "./cluster-store.ts";
 
 /**
@@ -24,7 +26,7 @@ const lostWritesSchema = z.object({
   incompleteReason: z.string().nullable(),
   /** Why the master was replaced (`cause`), and what would have prevented the loss (`advice`). */
   cause: z.string(),
-  advice: z.string(),
+  advice: z.union([z.string(), REMEDY_SCHEMA]),
 });
 export type LostWrites = z.infer<typeof lostWritesSchema>;
 
@@ -45,7 +47,7 @@ type LostWritesRef = Pick<LostWrites, "id">;
 const getEntryRecord = ({ id }: LostWritesRef): StateRecord<LostWrites> => ({
   name: `${LOST_WRITES_FOLDER}/${id}`,
   schema: lostWritesSchema,
-  critical: { description: "the writes that were lost in a failover", next: "run `vedette status`" },
+  critical: { description: "the writes that were lost in a failover", next: advise`run ${vedette`status`}` },
 });
 const getKeyDigestsRecord = ({ id }: LostWritesRef): StateRecord<KeyDigests> => ({
   name: `${LOST_WRITES_FOLDER}/${id}.keys`,

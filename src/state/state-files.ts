@@ -3,6 +3,7 @@ import { rm } from "node:fs/promises";
 import { dirname } from "node:path";
 import writeFileAtomic from "write-file-atomic";
 import { getErrorCode, VedetteError } from "../base/errors.ts";
+import { advise, CONFIG_FILE, setting, type Advice } from "../base/remedy.ts";
 import { tryParseJson } from "../base/file-reads.ts";
 
 /** State files are readable only by their owner, because configurations may contain passwords. */
@@ -11,12 +12,10 @@ const SHARED_FILE_MODE = 0o644;
 const PRIVATE_DIR_MODE = 0o700;
 
 /** Remediation advice by file system error code. */
-const REMEDIES: Record<string, string> = {
-  EACCES:
-    "run the command as the user who owns the path, or set `stateDir` in vedette.yaml to another directory",
-  EPERM:
-    "run the command as the user who owns the path, or set `stateDir` in vedette.yaml to another directory",
-  EROFS: "set `stateDir` in vedette.yaml to a writable directory",
+const REMEDIES: Record<string, Advice> = {
+  EACCES: advise`run the command as the user who owns the path, or set ${setting("stateDir")} in ${CONFIG_FILE} to another directory`,
+  EPERM: advise`run the command as the user who owns the path, or set ${setting("stateDir")} in ${CONFIG_FILE} to another directory`,
+  EROFS: advise`set ${setting("stateDir")} in ${CONFIG_FILE} to a writable directory`,
   EEXIST: "a file exists where a directory is required: move or delete the file",
   ENOTDIR: "a file exists where a directory is required: move or delete the file",
   ENOSPC: "the disk is full: free up disk space",

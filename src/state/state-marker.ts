@@ -4,6 +4,7 @@ import { hostname } from "node:os";
 import { basename, dirname, join, relative } from "node:path";
 import * as z from "zod";
 import { UsageError } from "../base/errors.ts";
+import { advise, setting, shell, vedette, type Advice } from "../base/remedy.ts";
 import { listAllNodes, usesBridgeNetwork, type Topology } from "../config/topology.ts";
 import type { OwnBackupOrigin } from "./backup-origin.ts";
 import { createPrivateDir, readJson, replaceJson } from "./state-files.ts";
@@ -137,7 +138,7 @@ export function assertStateDirUsable(topology: Topology, paths: StatePaths): voi
   throw new UsageError(
     `opening ${paths.root}: this state directory belongs to the configuration file ${owner}, not to ${getConfigFile(topology)}`,
     {
-      next: "set a different `name` or `stateDir` for this cluster, or pass the other configuration file with -f",
+      next: advise`set a different ${setting("name")} or ${setting("stateDir")} for this cluster, or pass the other configuration file with -f`,
     },
   );
 }
@@ -193,12 +194,12 @@ function getDataLocation({ name, redis, stateDir }: Topology, recordedRuntime: s
  * Returns the steps that move the data to a new cluster. The backup must be named by its ID, because the new
  * cluster has a new identity and `latest` selects only its own backups.
  */
-function describeDataMigration({ isInStateDir }: DataLocation): string {
+function describeDataMigration({ isInStateDir }: DataLocation): Advice {
   // Volumes and external data directories would outlive the state directory, and still belong to the old cluster.
   const removal = isInStateDir
-    ? "run `vedette backup` and `vedette down`, then move the directory away"
-    : "run `vedette backup`, make sure that you have the backup outside the cluster, then run `vedette clean`";
-  return `with the version that created the directory, ${removal}; with this version, run \`vedette up\` and \`vedette restore ID\`, where ID is the backup's file name without extensions, such as dump-20260101-120000`;
+    ? advise`run ${vedette`backup`} and ${vedette`down`}, then move the directory away`
+    : advise`run ${vedette`backup`}, make sure that you have the backup outside the cluster, then run ${vedette`clean`}`;
+  return advise`with the version that created the directory, ${removal}; with this version, run ${vedette`up`} and ${vedette`restore ID`}, where ID is the backup's file name without extensions, such as dump-20260101-120000`;
 }
 
 /** Throws if all Redis nodes were renamed, because neither their processes nor their data would be found. */
@@ -208,7 +209,7 @@ function assertSameNodeNames({ redis, name }: Topology, { nodes }: StateDirMarke
   throw new UsageError(
     `opening cluster ${name}: its nodes are named ${recordedNames}, but vedette.yaml uses different names`,
     {
-      next: "revert the `naming` setting; to use other names, create a new cluster and move the data with `vedette backup` and `vedette restore`",
+      next: advise`revert the ${setting("naming")} setting; to use other names, create a new cluster and move the data with ${vedette`backup`} and ${vedette`restore`}`,
     },
   );
 }
@@ -223,7 +224,7 @@ function assertNotWritableByOthers(dir: string): void {
   throw new UsageError(
     `opening ${dir}: the directory contains passwords and data, but is writable by users other than its owner`,
     {
-      next: `check the directory for files that you did not create, then run \`chmod go-w ${dir}\``,
+      next: advise`check the directory for files that you did not create, then run ${shell`chmod go-w ${dir}`}`,
     },
   );
 }

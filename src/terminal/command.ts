@@ -1,3 +1,4 @@
+import type { Advice } from "../base/remedy.ts";
 import type { Topology } from "../config/topology.ts";
 import type { Flag } from "./flags.ts";
 import type { Io } from "./io.ts";
@@ -34,7 +35,7 @@ export type WorkstationHandler = (
 export interface CommandRefusal {
   /** Continues a sentence whose subject is the command: `cannot run inside a pod`. */
   reason: string;
-  next: string;
+  next: Advice;
 }
 
 /**

@@ -200,12 +200,3 @@ export function createStopAbortSignal(): AbortSignal {
   process.stdout.once("error", () => controller.abort());
   return controller.signal;
 }
-
-/**
- * Returns the word that starts Vedette in the user's shell, for suggested commands: `vedette`, or the path of a
- * checkout's launcher, such as `./vedette`. The path is quoted if the shell needs that.
- */
-export function getProgramName(): string {
-  const name = process.env["VEDETTE_PROGRAM"] || "vedette";
-  return /^[\w./-]+$/.test(name) ? name : `'${name.replaceAll("'", String.raw`'\''`)}'`;
-}

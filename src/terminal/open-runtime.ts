@@ -4,6 +4,8 @@ import { createKubernetesRuntime } from "../runtimes/kubernetes/kubernetes-runti
 import { createLocalRuntime } from "../runtimes/local/local-runtime.ts";
 import { createHostsRuntime } from "../runtimes/hosts/hosts-runtime.ts";
 import { UsageError } from "../base/errors.ts";
+import { formatAdvice } from "../base/program-name.ts";
+import { advise, setting, vedette } from "../base/remedy.ts";
 import type { Secrets } from "../runtimes/interface/credentials.ts";
 import { getStatePaths } from "../state/state-paths.ts";
 import { assertStateFormatSupported, readStateDirMarker } from "../state/state-marker.ts";
@@ -67,7 +69,7 @@ export function loadTopologyWithRuntime(
   if (requested !== undefined) throw createRuntimeMismatchError(topology, startedWith);
   if (resolved.origins.get("runtime")?.from === "file")
     warn(
-      `vedette.yaml specifies runtime ${topology.runtime}, but the cluster was started with ${startedWith}; using ${startedWith} until you run \`vedette clean\``,
+      `vedette.yaml specifies runtime ${topology.runtime}, but the cluster was started with ${startedWith}; using ${startedWith} until you run ${formatAdvice(vedette`clean`)}`,
     );
   return loadTopology(file, process.cwd(), parseRuntimeKind(startedWith));
 }
@@ -88,7 +90,7 @@ function createRuntimeMismatchError(topology: Topology, startedWith: string): Us
   return new UsageError(
     `selecting runtime ${topology.runtime}: cluster ${topology.name} was started with runtime ${startedWith}, which has its data`,
     {
-      next: `omit --runtime; to change the runtime, run \`vedette backup\` and \`vedette clean\` and start the cluster again, or give the new cluster a different \`name\``,
+      next: advise`omit --runtime; to change the runtime, run ${vedette`backup`} and ${vedette`clean`} and start the cluster again, or give the new cluster a different ${setting("name")}`,
     },
   );
 }

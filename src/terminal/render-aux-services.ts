@@ -1,3 +1,5 @@
+import { formatAdvice } from "../base/program-name.ts";
+import { vedette } from "../base/remedy.ts";
 import type { AuxServiceStatus, Snapshot } from "../cluster/snapshot.ts";
 import type { AuxServiceKind } from "../config/aux-services.ts";
 import type { Topology } from "../config/topology.ts";
@@ -110,7 +112,7 @@ export function renderHostsServiceUrls({ hosts, proxy, monitoring, security }: T
       : [
           formatLine(
             "metrics",
-            `port ${monitoring.supervisorPort} on each host  (\`vedette render\` writes the scrape configuration)`,
+            `port ${monitoring.supervisorPort} on each host  (${formatAdvice(vedette`render`)} writes the scrape configuration)`,
           ),
         ]),
     ...(proxy?.virtualIp == null

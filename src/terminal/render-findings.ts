@@ -1,3 +1,4 @@
+import { formatAdvice } from "../base/program-name.ts";
 import type { Finding, Severity } from "../cluster/finding.ts";
 import type { Colors } from "./colors.ts";
 import { TERMINAL_WIDTH, wrapText } from "./table.ts";
@@ -6,7 +7,7 @@ import { escapeControlChars } from "./text-format.ts";
 /** The indentation that aligns a finding's continuation lines with its code, for every severity. */
 export const FINDING_INDENT = " ".repeat(9);
 
-type PrintableFinding = Pick<Finding, "severity" | "message" | "action"> & { code: string };
+type PrintableFinding = Pick<Finding, "severity" | "message" | "remedy"> & { code: string };
 
 /** Renders findings as lines, each with its code, message and suggested action. */
 export function renderFindingLines(findings: readonly Finding[], colors: Colors): string[] {
@@ -15,7 +16,7 @@ export function renderFindingLines(findings: readonly Finding[], colors: Colors)
 
 /** Renders one finding as wrapped lines: its severity, code, message and suggested action. */
 export function renderFinding(
-  { code, severity, message, action }: PrintableFinding,
+  { code, severity, message, remedy }: PrintableFinding,
   colors: Colors,
 ): string[] {
   const severityLabel = getSeverityColor(severity, colors)(severity.padEnd(7));
@@ -24,7 +25,7 @@ export function renderFinding(
   return [
     `${severityLabel}  ${first.replace(code, colors.bold(code))}`,
     ...rest.map((line) => FINDING_INDENT + line),
-    ...wrapText(`→ ${action}`, textWidth).map(
+    ...wrapText(`→ ${formatAdvice(remedy)}`, textWidth).map(
       (line, index) => FINDING_INDENT + (index === 0 ? "" : "  ") + colors.cyan(line),
     ),
   ];

@@ -10,7 +10,7 @@ export function listTopologyProblems(text: string): string[] {
   try {
     parseTestTopology(text);
   } catch (error) {
-    if (error instanceof TopologyError) return error.problems.map(formatConfigProblem);
+    if (error instanceof TopologyError) return error.problems.map((problem) => formatConfigProblem(problem));
     throw error;
   }
   return [];

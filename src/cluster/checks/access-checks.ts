@@ -1,3 +1,4 @@
+import { advise, CONFIG_FILE, vedette, type Advice } from "../../base/remedy.ts";
 import { createFinding, type Finding } from "../finding.ts";
 import { getAclUserName } from "../../config/acl-users.ts";
 import { formatList, type SnapshotWithTopology } from "../cluster-view.ts";
@@ -13,7 +14,7 @@ export function checkAnonymousAccess(view: SnapshotWithTopology): Finding[] {
     .map(({ node }) =>
       createFinding("ANONYMOUS_ACCESS", "error", node, {
         message: `${node} accepts unauthenticated clients, although security.auth requires a password`,
-        action: legacyAccess?.hasAnonymousUser ? "vedette up --commit" : getPasswordMismatchHint(view, node),
+        action: legacyAccess?.hasAnonymousUser ? vedette`up --commit` : getPasswordMismatchHint(view, node),
       }),
     );
 }
@@ -34,7 +35,7 @@ export function checkPasswordSecret({
   const owners = security.auth === "acl" ? ` for ${formatList(names)}` : "";
   return createFinding("PASSWORD_SECRET_CHANGED", "warning", null, {
     message: `the Secret ${secret} has ${users.length === 1 ? "a new password" : "new passwords"}${owners}, which the nodes do not accept yet`,
-    action: `${rotation ? "complete the current rotation with vedette rotate --commit, then run " : ""}vedette rotate password --from-secret`,
+    action: advise`${rotation ? advise`complete the current rotation with ${vedette`rotate --commit`}, then run ` : ""}${vedette`rotate password --from-secret`}`,
   });
 }
 
@@ -57,17 +58,16 @@ export function checkClusterWideAuthFailure(view: SnapshotWithTopology): Finding
  * If all nodes do, they must restart together: a single node with the new password could not replicate with
  * the others.
  */
-export function getPasswordMismatchHint(view: SnapshotWithTopology, node: string): string {
+export function getPasswordMismatchHint(view: SnapshotWithTopology, node: string): Advice {
   const running = listRunningServers(view);
   const isClusterWide =
     running.length > 1 && running.every(({ authError, allowsAnonymous }) => authError || allowsAnonymous);
   return isClusterWide
     ? RESTART_ALL_HINT
-    : `vedette restart ${node}, to apply the password configured in vedette.yaml`;
+    : advise`${vedette`restart ${node}`}, to apply the password configured in ${CONFIG_FILE}`;
 }
 
-const RESTART_ALL_HINT =
-  "restore the password that the cluster was started with, or run vedette restart --all-at-once to apply the configured password to all nodes";
+const RESTART_ALL_HINT = advise`restore the password that the cluster was started with, or run ${vedette`restart --all-at-once`} to apply the configured password to all nodes`;
 
 function listRunningServers({ snapshot: { nodes, sentinels } }: SnapshotWithTopology) {
   return [...nodes, ...sentinels].filter(({ pid, authError }) => pid !== null || authError);
@@ -84,7 +84,7 @@ export function checkLegacyAccess(view: SnapshotWithTopology): Finding | null {
     return createFinding("LEGACY_ACCESS_OPEN", "error", null, {
       message:
         "disabling the previous access settings was interrupted: previous users, passwords or plaintext may still be accepted",
-      action: "vedette up --commit; a running supervisor also completes it",
+      action: advise`${vedette`up --commit`}; a running supervisor also completes it`,
     });
   const { clients, lastUsedAt, endpoints } = legacyAccess;
   const [first, ...others] = clients;
@@ -98,8 +98,8 @@ export function checkLegacyAccess(view: SnapshotWithTopology): Finding | null {
     message: `the access settings have changed, but clients can still connect ${describeLegacyAccess(endpoints)} until you commit the change; ${usageText}`,
     action:
       first === undefined
-        ? "once all clients use the settings from vedette connect-info, run vedette up --commit to disable the previous ones"
-        : "update these clients with the settings from vedette connect-info, then run vedette up --commit to disable the previous ones",
+        ? advise`once all clients use the settings from ${vedette`connect-info`}, run ${vedette`up --commit`} to disable the previous ones`
+        : advise`update these clients with the settings from ${vedette`connect-info`}, then run ${vedette`up --commit`} to disable the previous ones`,
   });
 }
 

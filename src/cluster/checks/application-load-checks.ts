@@ -1,3 +1,4 @@
+import { advise, APPLY_CONFIG, CONFIG_FILE, setting, vedette, type Advice } from "../../base/remedy.ts";
 import { formatBytes } from "../../base/units.ts";
 import { type Topology, findNode, getDirectiveValue, type NodeId } from "../../config/topology.ts";
 import { getActiveOperation, type SnapshotWithTopology } from "../cluster-view.ts";
@@ -15,10 +16,10 @@ const OVERLOAD_VISIBLE_MS = 5 * 60_000;
 /** How often the record of a continuing overload is updated (ms). */
 export const OVERLOAD_REFRESH_MS = 30_000;
 
-const OVERLOADS: Record<OverloadEvent["cause"], { problem: string; fix: string }> = {
+const OVERLOADS: Record<OverloadEvent["cause"], { problem: string; fix: Advice }> = {
   "endless-scripts": {
     problem: "scripts repeatedly blocked data nodes and had to be killed",
-    fix: 'fix the script, or add "-@scripting" to security.application.commands and run vedette up',
+    fix: advise`fix the script, or add "-@scripting" to ${setting("security.application.commands")} and run ${APPLY_CONFIG}`,
   },
   "blocked-nodes": {
     problem:
@@ -115,9 +116,9 @@ export function createMaxClientsFinding({ topology }: SnapshotWithTopology, id: 
   });
 }
 
-function getMaxClientsHint(topology: Topology, id: NodeId): string {
+function getMaxClientsHint(topology: Topology, id: NodeId): Advice {
   const kind = findNode(topology, id)?.kind ?? "redis";
   // A Sentinel reads `maxclients` only at startup.
-  const applyCommand = kind === "redis" ? "vedette up" : `vedette restart ${id}`;
-  return `close unneeded client connections, or raise ${kind}.config.maxclients in vedette.yaml and run ${applyCommand}`;
+  const applyCommand = kind === "redis" ? APPLY_CONFIG : vedette`restart ${id}`;
+  return advise`close unneeded client connections, or raise ${setting(`${kind}.config.maxclients`)} in ${CONFIG_FILE} and run ${applyCommand}`;
 }

@@ -1,3 +1,13 @@
+import {
+  advise,
+  APPLY_CONFIG,
+  CONFIG_FILE,
+  listAdvice,
+  setting,
+  shell,
+  START_PROCESSES,
+  vedette,
+} from "../../base/remedy.ts";
 import { listAuxServices, getAuxServiceUrl, requireAuxService } from "../../config/aux-services.ts";
 import type { Topology } from "../../config/topology.ts";
 import { createFinding, type Finding } from "../finding.ts";
@@ -67,7 +77,7 @@ function checkVirtualIp({ name, proxy }: Topology, { auxServices, master }: Snap
     return null;
   return createFinding("VIRTUAL_IP_MISSING", isVirtualIpUnassigned(auxServices) ? "error" : "warning", null, {
     message: `no reachable host has the virtual IP ${address}`,
-    action: `run journalctl -u ${getHostUnitName(name, "keepalived")} on a host to find the cause, then run vedette up`,
+    action: advise`run ${shell`journalctl -u ${getHostUnitName(name, "keepalived")}`} on a host to find the cause, then run ${APPLY_CONFIG}`,
   });
 }
 
@@ -85,11 +95,11 @@ function checkSupervisorMetrics(
   if (bind !== null && isMetricsBindMissing === true)
     return createFinding("AUX_SERVICE_DOWN", "warning", null, {
       message: `other hosts cannot scrape metrics: monitoring.metricsBind is ${bind}, which is not an address of this host`,
-      action: "set monitoring.metricsBind to an address of this host or to 0.0.0.0, then run vedette up",
+      action: advise`set ${setting("monitoring.metricsBind")} to an address of this host or to 0.0.0.0, then run ${APPLY_CONFIG}`,
     });
   return createFinding("AUX_SERVICE_PORT_CONFLICT", "warning", null, {
     message: `Prometheus cannot scrape the supervisor: ${reason}`,
-    action: "set monitoring.supervisor.port to a free port, then run vedette up",
+    action: advise`set ${setting("monitoring.supervisor.port")} to a free port, then run ${APPLY_CONFIG}`,
   });
 }
 
@@ -102,12 +112,11 @@ function checkServiceAddress(topology: Topology, service: AuxServiceStatus): Fin
   const config = listAuxServices(topology).find(({ id }) => id === node);
   const expectedUrl = config === undefined ? url : getAuxServiceUrl(topology, config);
   if (state === "stopped" || url === expectedUrl) return null;
-  return {
-    ...classifyAuxServiceOutage(service),
-    node,
+  const { code, severity } = classifyAuxServiceOutage(service);
+  return createFinding(code, severity, node, {
     message: `${node} is still listening on ${url} instead of ${expectedUrl}${kind === "proxy" ? ": clients that use the new address cannot reach this cluster" : ""}`,
-    action: "vedette up; if the service cannot be moved, the command reports why",
-  };
+    action: advise`${APPLY_CONFIG}; if the service cannot be moved, the command reports why`,
+  });
 }
 
 /** Groups services by the reason why they cannot run, so that each reason produces one finding. */
@@ -129,13 +138,13 @@ function createDownFinding(topology: Topology, snapshot: Snapshot, service: AuxS
   const startHint =
     isUnitStopped === true
       ? getUnitStartHint(topology, getAuxServiceComponent(requireAuxService(topology, node)), hostName)
-      : "vedette up";
+      : START_PROCESSES;
   return createFinding("AUX_SERVICE_DOWN", "warning", node, {
     message: isInBackoff
       ? describeCrashLoop(service, snapshot)
       : `${node} is not running${formatReasonSuffix(reason)}`,
     action: isInBackoff
-      ? `fix the reported error (see vedette logs ${node}), then run vedette up`
+      ? advise`fix the reported error (see ${vedette`logs ${node}`}), then run ${APPLY_CONFIG}`
       : startHint,
   });
 }
@@ -143,28 +152,30 @@ function createDownFinding(topology: Topology, snapshot: Snapshot, service: AuxS
 function checkStoppedProxy(topology: Topology, snapshot: Snapshot, service: AuxServiceStatus): Finding[] {
   const { node, url, unavailableReason, portConflict } = service;
   const impact = `clients cannot connect through ${url}`;
-  const common = { severity: "error", node } as const;
+
   if (unavailableReason !== null) {
-    const action = "install the missing binary and run vedette up, or set proxy: off";
+    const action = advise`install the missing binary and run ${APPLY_CONFIG}, or set ${setting("proxy", "off")}`;
     return [
-      {
-        ...common,
-        code: "PROXY_MISSING",
+      createFinding("PROXY_MISSING", "error", node, {
         message: `${node} cannot run: ${unavailableReason}; ${impact}`,
         action,
-      },
+      }),
     ];
   }
   if (!isExpected(service)) return [];
   if (portConflict !== null) {
-    const action =
-      "set a free address and ports (proxy.bind, proxy.writePort, proxy.readPort), then run vedette up";
+    const action = advise`set a free address and ports (${setting("proxy.bind")}, ${setting("proxy.writePort")}, ${setting("proxy.readPort")}), then run ${APPLY_CONFIG}`;
     return [
-      { ...common, code: "PROXY_DOWN", message: `${node} cannot run: ${portConflict}; ${impact}`, action },
+      createFinding("PROXY_DOWN", "error", node, {
+        message: `${node} cannot run: ${portConflict}; ${impact}`,
+        action,
+      }),
     ];
   }
   const downFinding = createDownFinding(topology, snapshot, service);
-  return [{ ...downFinding, ...common, code: "PROXY_DOWN", message: `${downFinding.message}; ${impact}` }];
+  return [
+    { ...downFinding, code: "PROXY_DOWN", severity: "error", message: `${downFinding.message}; ${impact}` },
+  ];
 }
 
 function createPortConflictFinding(reason: string, services: readonly AuxServiceStatus[]): Finding {
@@ -175,14 +186,14 @@ function createPortConflictFinding(reason: string, services: readonly AuxService
     ...monitors.map(({ kind }) => `monitoring.${kind === "exporter" ? "exporters" : kind}.port`),
   ]);
   const disableSettings = [
-    ...(consoles.length > 0 ? ["console: off"] : []),
-    ...(monitors.length > 0 ? ["monitoring: off"] : []),
+    ...(consoles.length > 0 ? [setting("console", "off")] : []),
+    ...(monitors.length > 0 ? [setting("monitoring", "off")] : []),
   ];
   // A console that cannot start affects neither clients nor alerting.
   const severity = monitors.length === 0 ? "info" : "warning";
   return createFinding("AUX_SERVICE_PORT_CONFLICT", severity, getSoleServiceId(services), {
     message: `${formatServiceList(services)} cannot run: ${reason}`,
-    action: `set ${formatList([...keys])} to ${keys.size === 1 ? "a free port" : "free ports"} and run vedette up, or set ${formatList(disableSettings)}`,
+    action: advise`set ${listAdvice([...keys].map((key) => setting(key)))} to ${keys.size === 1 ? "a free port" : "free ports"} and run ${APPLY_CONFIG}, or set ${listAdvice(disableSettings)}`,
   });
 }
 
@@ -191,12 +202,15 @@ function createNotInstalledFinding(
   reason: string,
   services: readonly AuxServiceStatus[],
 ): Finding {
-  const settingSuffix = services[0]?.kind === "alertmanager" ? ".alertmanager" : "";
+  const disabled =
+    services[0]?.kind === "alertmanager"
+      ? setting("monitoring.alertmanager", "off")
+      : setting("monitoring", "off");
   // Monitoring is on by default, but an operator who configured a receiver relies on its notifications.
   const hasReceiver = monitoring?.alertmanager != null;
   return createFinding("AUX_SERVICE_MISSING", hasReceiver ? "warning" : "info", getSoleServiceId(services), {
     message: `${formatServiceList(services)} cannot run: ${reason}${hasReceiver ? "; failures may go unreported" : ""}`,
-    action: `install the missing binary and run vedette up, or set monitoring${settingSuffix}: off`,
+    action: advise`install the missing binary and run ${APPLY_CONFIG}, or set ${disabled}`,
   });
 }
 
@@ -228,7 +242,7 @@ export function checkAlertDelivery({
     const failure = alertDeliveryFailures.receivers.find((entry) => entry.id === id);
     return failure === undefined
       ? []
-      : [`${name}: ${failure.reason ?? "see vedette logs redis-alertmanager for the reason"}`];
+      : [`${name}: ${failure.reason ?? "the log of redis-alertmanager has the reason"}`];
   });
   if (failures.length === 0) return null;
   const scopeText =
@@ -237,7 +251,6 @@ export function checkAlertDelivery({
       : "cannot be delivered to some receivers";
   return createFinding("ALERTS_UNDELIVERED", "warning", null, {
     message: `alerts ${scopeText}: ${failures.join("; ")}`,
-    action:
-      "fix monitoring.alertmanager in vedette.yaml, run vedette up, then verify with vedette alerts --test",
+    action: advise`fix ${setting("monitoring.alertmanager")} in ${CONFIG_FILE}, run ${APPLY_CONFIG}, then verify with ${vedette`alerts --test`}`,
   });
 }

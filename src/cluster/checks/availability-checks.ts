@@ -1,4 +1,5 @@
 import prettyMs from "pretty-ms";
+import { advise, START_PROCESSES, vedette } from "../../base/remedy.ts";
 import { formatHostSuffix, type NodeId } from "../../config/topology.ts";
 import { createFinding, type Finding, type FindingCode } from "../finding.ts";
 import type {
@@ -63,7 +64,7 @@ function createAuthFailureFinding(
 function createLoadingFinding({ node, progress }: RedisStatus, isMaster: boolean): Finding {
   return createFinding("NODE_LOADING", isMaster ? "error" : "warning", node, {
     message: `${node} is loading its data set${formatProgressSuffix(progress)} and cannot serve requests yet`,
-    action: "vedette status --watch",
+    action: vedette`status --watch`,
   });
 }
 
@@ -75,7 +76,7 @@ function createCrashLoopFinding(view: SnapshotWithTopology, status: RedisStatus 
   const { node } = status;
   return createFinding("NODE_CRASH_LOOP", "error", node, {
     message: describeCrashLoop(status, view.snapshot),
-    action: getNodeExitHint(view, status) ?? `vedette logs ${node}, then vedette start ${node}`,
+    action: getNodeExitHint(view, status) ?? advise`${vedette`logs ${node}`}, then ${vedette`start ${node}`}`,
   });
 }
 
@@ -91,15 +92,15 @@ function createUnreachableFinding(view: SnapshotWithTopology, status: RedisStatu
   const { node, reason, cause, isInScript } = status;
   const message = `${formatProcessLabel(view, status)} is not responding${formatReasonSuffix(reason)}`;
   if (cause === "starting")
-    return createFinding("NODE_UNREACHABLE", "warning", node, { message, action: "vedette status --watch" });
+    return createFinding("NODE_UNREACHABLE", "warning", node, { message, action: vedette`status --watch` });
   return createFinding("NODE_UNREACHABLE", "error", node, {
     message,
     action:
       isInScript === true
-        ? `vedette restart ${node}; this kills the script, or the server process if the script has already written data`
+        ? advise`${vedette`restart ${node}`}; this kills the script, or the server process if the script has already written data`
         : (getHostRecoveryHint(view, status) ??
           getNodeExitHint(view, status) ??
-          `vedette logs ${node}, then vedette restart ${node}`),
+          advise`${vedette`logs ${node}`}, then ${vedette`restart ${node}`}`),
   });
 }
 
@@ -116,8 +117,9 @@ function createSentinelHungFinding(view: SnapshotWithTopology, status: SentinelS
     message: `${formatProcessLabel(view, status)} is not responding${formatReasonSuffix(reason)}`,
     action:
       cause === "starting"
-        ? "vedette status --watch"
-        : (getHostRecoveryHint(view, status) ?? `vedette logs ${node}, then vedette restart ${node}`),
+        ? vedette`status --watch`
+        : (getHostRecoveryHint(view, status) ??
+          advise`${vedette`logs ${node}`}, then ${vedette`restart ${node}`}`),
   });
 }
 
@@ -142,7 +144,7 @@ function createNotRunningFinding(
     action:
       getHostRecoveryHint(view, status) ??
       getNodeExitHint(view, status) ??
-      (restart !== null ? `vedette logs ${node}` : shouldRun ? "vedette up" : `vedette start ${node}`),
+      (restart !== null ? vedette`logs ${node}` : shouldRun ? START_PROCESSES : vedette`start ${node}`),
   });
 }
 
@@ -173,11 +175,11 @@ export function checkRecentCrashLoops({
 }: SnapshotWithTopology): Finding[] {
   const checkProcess = (
     { node, pid, crashLoop }: ProcessSummary,
-    classification: CodeAndSeverity,
+    { code, severity }: CodeAndSeverity,
   ): Finding[] => {
     if (pid === null || !crashLoop) return [];
     const message = `${node} is running again after a crash loop (${crashLoop.reason}); this finding clears after ${prettyMs(topology.supervisor.windowMs)} of uptime`;
-    return [{ node, message, action: "vedette status --watch", ...classification }];
+    return [createFinding(code, severity, node, { message, action: vedette`status --watch` })];
   };
   return [
     ...[...nodes, ...sentinels].flatMap((status) =>

@@ -1,3 +1,4 @@
+import { advise, vedette } from "../../base/remedy.ts";
 import { formatS3Url } from "../../config/s3-url.ts";
 import { createFinding, type Finding } from "../finding.ts";
 import { detectMasterKeyCountDrop } from "../key-count-drop.ts";
@@ -29,10 +30,9 @@ function checkKeyCountDrop({ topology, snapshot }: SnapshotWithTopology): Findin
   if (!keyBaseline || (currentDrop === null && keyBaseline.drop === null)) return null;
   const { id, location, time, drop } = keyBaseline;
   const { backup } = topology;
-  const backupArgs =
-    location === (backup.s3 === null ? getBackupDir(topology) : formatS3Url(backup.s3))
-      ? id
-      : `${id} --store ${location}`;
+  const isDefaultStore = location === (backup.s3 === null ? getBackupDir(topology) : formatS3Url(backup.s3));
+  const ids = id === null ? [] : [id];
+  const store = isDefaultStore || location === null ? [] : ["--store", location];
   const backupLabel = `${id} (${new Date(time).toISOString()})`;
   // Still report a drop after the count has recovered, because the new keys may not be the lost ones.
   const severity = currentDrop === null ? "info" : "warning";
@@ -41,7 +41,7 @@ function checkKeyCountDrop({ topology, snapshot }: SnapshotWithTopology): Findin
       currentDrop === null
         ? `most keys in backup ${backupLabel} were missing at ${new Date(drop?.time ?? 0).toISOString()}; the key count has since recovered`
         : `most keys are missing: expected ${currentDrop.expected} based on backup ${backupLabel}, found ${currentDrop.actual}`,
-    action: `run vedette restore ${backupArgs} to recover the keys, or vedette backup release ${backupArgs} if they were deleted on purpose`,
+    action: advise`run ${vedette`restore ${ids} ${store}`} to recover the keys, or ${vedette`backup release ${ids} ${store}`} if they were deleted on purpose`,
   });
 }
 
@@ -53,7 +53,7 @@ function checkScheduledBackup({ topology, snapshot: { backup } }: SnapshotWithTo
   if (!backup?.error || topology.backup.schedule === null) return null;
   return createFinding("BACKUP_FAILED", "warning", null, {
     message: `the scheduled backup at ${new Date(backup.at).toISOString()} failed: ${backup.error}`,
-    action: "fix the cause, then run vedette backup --scheduled",
+    action: advise`fix the cause, then run ${vedette`backup --scheduled`}`,
   });
 }
 
@@ -64,7 +64,7 @@ function checkBackupPruning({ topology, snapshot: { prune } }: SnapshotWithTopol
   if (!prune?.error || topology.backup.schedule === null) return null;
   return createFinding("PRUNE_FAILED", "warning", null, {
     message: `pruning old backups failed at ${new Date(prune.at).toISOString()}: ${prune.error}`,
-    action: "fix the cause, then run vedette backup --scheduled",
+    action: advise`fix the cause, then run ${vedette`backup --scheduled`}`,
   });
 }
 
@@ -96,7 +96,7 @@ function checkArchiveLag({
   const reason = archive.error === null ? "no process is updating it" : archive.error;
   return createFinding("ARCHIVE_BEHIND", "warning", archive.node, {
     message: `the AOF archive ${coverageText}: ${reason}`,
-    action: "run vedette backup archive to see why archiving has stalled",
+    action: advise`run ${vedette`backup archive`} to see why archiving has stalled`,
   });
 }
 
@@ -119,7 +119,7 @@ function checkArchiveGaps({
       gaps.length === 1
         ? `the AOF archive has a gap ${range}`
         : `the AOF archive has ${gaps.length} gaps; the longest is ${range}`,
-    action: "run vedette backup list to see the time ranges that can be restored",
+    action: advise`run ${vedette`backup list`} to see the time ranges that can be restored`,
   });
 }
 
@@ -127,6 +127,6 @@ function checkRestoreDrill({ topology, snapshot: { drill } }: SnapshotWithTopolo
   if (!drill?.error || topology.backup.drill === null) return null;
   return createFinding("DRILL_FAILED", "warning", null, {
     message: `the restore drill at ${new Date(drill.at).toISOString()} failed: ${drill.error}`,
-    action: "run vedette drill restore --sandbox to repeat the drill and see each step",
+    action: advise`run ${vedette`drill restore --sandbox`} to repeat the drill and see each step`,
   });
 }

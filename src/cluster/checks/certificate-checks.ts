@@ -1,3 +1,4 @@
+import { advise, vedette, type Advice } from "../../base/remedy.ts";
 import { describeTlsFileLocation, type TlsSettings } from "../../config/settings/security-settings.ts";
 import { createFinding, type Finding } from "../finding.ts";
 import type { SnapshotWithTopology } from "../cluster-view.ts";
@@ -35,7 +36,7 @@ export function checkCertificateExpiry({ topology, snapshot }: SnapshotWithTopol
         node,
         {
           message: `the certificate of ${node} expires at ${expiresAt}; after that, all new connections to it will fail`,
-          action: `${getReplaceCertificateStep(tls)}vedette certs renew`,
+          action: advise`${getReplaceCertificateStep(tls)}${vedette`certs renew`}`,
         },
       ),
     ];
@@ -66,12 +67,12 @@ export function checkAllCertificatesExpired({ topology, snapshot }: SnapshotWith
 function createExpiredFinding(node: string, tls: TlsSettings): Finding {
   return createFinding("CERTIFICATE_EXPIRES", "error", node, {
     message: `the certificate of ${node} has expired, so all new connections to it fail`,
-    action: `${getReplaceCertificateStep(tls)}vedette restart --all-at-once; this also renews the certificates that Vedette issued`,
+    action: advise`${getReplaceCertificateStep(tls)}${vedette`restart --all-at-once`}; this also renews the certificates that Vedette issued`,
   });
 }
 
-function getReplaceCertificateStep(tls: TlsSettings): string {
+function getReplaceCertificateStep(tls: TlsSettings): Advice {
   if (tls.providedFiles === null) return "";
-  if (tls.secret?.from === "vedette up") return "vedette up, to issue a new certificate; then ";
+  if (tls.secret?.from === "vedette up") return advise`${vedette`up`}, to issue a new certificate; then `;
   return `install a new certificate as ${describeTlsFileLocation(tls, tls.providedFiles.cert)}, then `;
 }

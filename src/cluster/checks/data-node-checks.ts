@@ -1,4 +1,5 @@
 import prettyBytes from "pretty-bytes";
+import { advise, APPLY_CONFIG, CONFIG_FILE, vedette } from "../../base/remedy.ts";
 import { countKeys } from "../data-choice.ts";
 import { createFinding, type Finding } from "../finding.ts";
 import type { RedisStatus } from "../snapshot.ts";
@@ -59,7 +60,7 @@ function checkReplicaSource(
   if (master === null || node.replicaOf === null || isSameNode(topology, node.replicaOf, master)) return null;
   return createFinding("REPLICA_WRONG_MASTER", "warning", node.node, {
     message: `${node.node} replicates from ${formatNodeOrAddress(topology, node.replicaOf)}, expected ${formatNodeOrAddress(topology, master)}`,
-    action: `wait for the Sentinels to reconfigure it (vedette status --watch); if they do not, run vedette restart ${node.node}`,
+    action: advise`wait for the Sentinels to reconfigure it (${vedette`status --watch`}); if they do not, run ${vedette`restart ${node.node}`}`,
   });
 }
 
@@ -68,7 +69,7 @@ function createLinkDownFinding(
   { node, lagSeconds, uptimeSeconds, logErrors }: RedisStatus,
 ): Finding {
   const defaultAction =
-    (uptimeSeconds ?? 0) < LINK_STARTUP_GRACE_SECONDS ? "vedette status --watch" : `vedette logs ${node}`;
+    (uptimeSeconds ?? 0) < LINK_STARTUP_GRACE_SECONDS ? vedette`status --watch` : vedette`logs ${node}`;
   const durationText = lagSeconds === null ? "" : ` for ${lagSeconds} s`;
   return createFinding("REPLICA_LINK_DOWN", "warning", node, {
     message: `${node} has been disconnected from ${master?.node ?? "its master"}${durationText}${formatReasonSuffix(logErrors.link?.message)}`,
@@ -79,7 +80,7 @@ function createLinkDownFinding(
 function createSyncingFinding({ node }: RedisStatus): Finding {
   return createFinding("REPLICA_SYNCING", "warning", node, {
     message: `${node} is performing a full resync and cannot be promoted yet`,
-    action: "vedette status --watch",
+    action: vedette`status --watch`,
   });
 }
 
@@ -89,7 +90,7 @@ function checkReplicaLag({ node, lagBytes, lagSeconds }: RedisStatus): Finding |
   if (bytes <= LAG_LIMIT.bytes && seconds <= LAG_LIMIT.seconds) return null;
   return createFinding("REPLICA_LAGS", "warning", node, {
     message: `${node} is ${prettyBytes(bytes)} behind and last received data from the master ${seconds} s ago (limits: ${prettyBytes(LAG_LIMIT.bytes)}, ${LAG_LIMIT.seconds} s)`,
-    action: `vedette logs ${node}`,
+    action: vedette`logs ${node}`,
   });
 }
 
@@ -101,7 +102,7 @@ function checkPromotionEviction(view: SnapshotWithTopology, node: RedisStatus): 
     return null;
   return createFinding("REPLICA_WOULD_EVICT", isPromotable ? "error" : "warning", node.node, {
     message: `${eviction}; ${isPromotable ? "a failover can still promote it" : "its replica-priority is 0 until that is fixed"}`,
-    action: PROMOTION_EVICTION_HINT.replaceAll("`", ""),
+    action: PROMOTION_EVICTION_HINT,
   });
 }
 
@@ -119,7 +120,7 @@ function checkReplicaPriority(view: SnapshotWithTopology, node: RedisStatus): Fi
   const canLoseWrites = view.topology.durability === "confirmed" && !isStarting;
   return createFinding("REPLICA_NOT_PROMOTABLE", canLoseWrites ? "error" : "warning", node.node, {
     message: `${node.node} has synced but its replica-priority is still 0, expected ${priority}, so it cannot be promoted${canLoseWrites ? "; a failover can lose the writes that only it has confirmed" : ""}`,
-    action: "vedette up",
+    action: APPLY_CONFIG,
   });
 }
 
@@ -140,7 +141,7 @@ function checkTrackingTable(status: RedisStatus): Finding | null {
   const refusesWrites = isMaster && isOutOfMemory(status, status.evictionPolicy);
   return createFinding("TRACKING_TABLE_LARGE", refusesWrites ? "error" : "warning", node, {
     message: `${node} uses ${formatBytes(memoryBytes)} of ${formatBytes(maxMemoryBytes)} maxmemory${refusesWrites ? " and rejects writes (OOM)" : ""}: it has ${keyCount} keys, but CLIENT TRACKING stores ${trackedKeys} key names, which cannot be evicted`,
-    action: `stop the client that uses CLIENT TRACKING, then run ${isMaster ? "vedette switchover and " : ""}vedette restart ${node}`,
+    action: advise`stop the client that uses CLIENT TRACKING, then run ${isMaster ? advise`${vedette`switchover`} and ` : ""}${vedette`restart ${node}`}`,
   });
 }
 
@@ -172,12 +173,12 @@ function checkMemoryUsage(view: SnapshotWithTopology, status: RedisStatus): Find
   // The ACL log stores denied key, channel and user names at full length. INFO does not report its size.
   const aclLog =
     refusesWrites && view.topology.security.auth === "acl"
-      ? `; if the data does not explain it, a client may have filled the ACL log with long names: vedette connect ${node} -- ACL LOG RESET`
+      ? advise`; if the data does not explain it, a client may have filled the ACL log with long names: ${vedette`connect ${node} -- ACL LOG RESET`}`
       : "";
   const severity = refusesWrites ? "error" : evictsKeys ? "info" : "warning";
   return createFinding("MEMORY_HIGH", severity, node, {
     message: `${node} uses ${used}: ${evictsKeys ? "it evicts keys to stay below the limit" : refusesWrites ? "it rejects writes (OOM)" : "it may reject writes when it reaches the limit"}${tracking}`,
-    action: `raise maxmemory in vedette.yaml, then run vedette up${aclLog}`,
+    action: advise`raise maxmemory in ${CONFIG_FILE}, then run ${APPLY_CONFIG}${aclLog}`,
   });
 }
 
@@ -196,7 +197,7 @@ function checkLastSave({ node, persistence, logErrors }: RedisStatus): Finding |
     message: `the last snapshot (RDB) of ${node} failed, and the node may reject writes until a snapshot succeeds${formatReasonSuffix(logErrors.save?.message)}`,
     action:
       getDiskWriteHint(node, logErrors.save) ??
-      `check free disk space and memory, then run vedette logs ${node}`,
+      advise`check free disk space and memory, then run ${vedette`logs ${node}`}`,
   });
 }
 
@@ -218,7 +219,7 @@ function checkAofEnabled(
   if (role !== "master" && (link !== "up" || isStarting)) return null;
   return createFinding("AOF_OFF", "error", node, {
     message: `AOF is disabled on ${node} (appendonly is no, expected yes): after a crash, its AOF would lack all later writes`,
-    action: "vedette doctor --fix",
+    action: vedette`doctor --fix`,
   });
 }
 
@@ -233,6 +234,7 @@ function checkAofWrites({ node, persistence, logErrors }: RedisStatus): Finding 
         : `${node} cannot write its append-only file and rejects writes`
     }${formatReasonSuffix(logErrors.aofWrite?.message)}`,
     action:
-      getDiskWriteHint(node, logErrors.aofWrite) ?? `check free disk space, then run vedette logs ${node}`,
+      getDiskWriteHint(node, logErrors.aofWrite) ??
+      advise`check free disk space, then run ${vedette`logs ${node}`}`,
   });
 }

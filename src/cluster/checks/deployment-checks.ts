@@ -1,3 +1,4 @@
+import { advise, APPLY_CONFIG, CONFIG_FILE, setting, START_PROCESSES, vedette } from "../../base/remedy.ts";
 import { formatRelease } from "../version-compatibility.ts";
 import { createFinding, type Finding } from "../finding.ts";
 import { RUNTIME_TRAITS } from "../../config/runtime-traits.ts";
@@ -45,7 +46,7 @@ function checkSupervisorRunning(
       : `(PID ${pid}) has not responded since ${new Date(hungSince).toISOString()}`;
   return createFinding("SUPERVISOR_DOWN", "warning", null, {
     message: `${subject} ${state}: ${consequence}`,
-    action: isUnitStopped === true ? getUnitStartHint(topology, "supervisor", hostName) : "vedette up",
+    action: isUnitStopped === true ? getUnitStartHint(topology, "supervisor", hostName) : START_PROCESSES,
   });
 }
 
@@ -57,7 +58,7 @@ function checkFailoverPause({ snapshot: { pause, observedAt } }: SnapshotWithTop
   if (pause === null) return null;
   return createFinding("PAUSED", "info", null, {
     message: `${describeFailoverPause(pause, observedAt)}; automatic failover and restarts are disabled during the pause`,
-    action: "vedette resume, when the maintenance is complete",
+    action: advise`${vedette`resume`}, when the maintenance is complete`,
   });
 }
 
@@ -75,7 +76,7 @@ function checkMixedVersions({ snapshot }: SnapshotWithTopology): Finding | null 
   const groups = [...byVersion].map(([version, nodes]) => `${version} on ${formatList(nodes)}`);
   return createFinding("VERSION_MIX", "warning", null, {
     message: `the nodes run different versions: ${groups.join("; ")}`,
-    action: "run vedette upgrade to move all nodes to the installed version, replicas first",
+    action: advise`run ${vedette`upgrade`} to move all nodes to the installed version, replicas first`,
   });
 }
 
@@ -107,12 +108,12 @@ function checkSentinelPlacement({
   const colocated = nodes.filter(({ id }) => hostByNode?.get(id) === sharedHost).map(({ id }) => id);
   return createFinding("SENTINELS_COLOCATED", "info", null, {
     message: `${formatList(colocated)} are on ${sharedHost}: if that host fails, the Sentinels lose their majority and cannot fail over`,
-    action: `when another host is available, run ${getRelocationHint(colocated.at(-1))}`,
+    action: advise`when another host is available, run ${getRelocationHint(colocated.at(-1))}`,
   });
 }
 
 const getRelocationHint = (node = "") =>
-  `vedette restart ${node} (if its volume is local to the host, delete its PersistentVolumeClaim first)`;
+  advise`${vedette`restart ${node}`} (if its volume is local to the host, delete its PersistentVolumeClaim first)`;
 
 /**
  * Reports a host that runs so many data nodes that its loss or isolation would stop or lose writes.
@@ -145,7 +146,7 @@ function checkDataNodePlacement({
   if (sharedHost === undefined) return null;
   return createFinding("NODES_COLOCATED", "info", null, {
     message: `${formatList(listNodesOn(sharedHost))} are on ${sharedHost}: ${describeImpact(listNodesOn(sharedHost).length)}`,
-    action: `lower redis.replicas to at most one data node per host; or, when another host is available, run ${getRelocationHint(listNodesOn(sharedHost).at(-1))}`,
+    action: advise`lower ${setting("redis.replicas")} to at most one data node per host; or, when another host is available, run ${getRelocationHint(listNodesOn(sharedHost).at(-1))}`,
   });
 }
 
@@ -154,7 +155,7 @@ function checkSentinelCount({ topology }: SnapshotWithTopology): Finding | null 
   if (count >= 3) return null;
   return createFinding("FEW_SENTINELS", "info", null, {
     message: `with only ${count} Sentinel${count > 1 ? "s" : ""}, losing one makes failover impossible; at least 3 are needed to tolerate a failure`,
-    action: `${topology.hosts.length > 0 ? "list three hosts" : "set sentinel.count to 3"} in vedette.yaml, then run vedette up`,
+    action: advise`${topology.hosts.length > 0 ? "list three hosts" : advise`set ${setting("sentinel.count")} to 3`} in ${CONFIG_FILE}, then run ${APPLY_CONFIG}`,
   });
 }
 
@@ -162,7 +163,7 @@ function checkReplicaCount({ topology }: SnapshotWithTopology): Finding | null {
   if (topology.redis.nodes.length > 1) return null;
   return createFinding("NO_REPLICAS", "info", null, {
     message: "the cluster has no replicas, so no failover is possible if the master fails",
-    action: `${topology.hosts.length > 0 ? "add a host that is not a witness" : "set redis.replicas"} in vedette.yaml, then run vedette up`,
+    action: advise`${topology.hosts.length > 0 ? "add a host that is not a witness" : advise`set ${setting("redis.replicas")}`} in ${CONFIG_FILE}, then run ${APPLY_CONFIG}`,
   });
 }
 
@@ -175,8 +176,7 @@ function checkAllKeysEviction(view: SnapshotWithTopology): Finding | null {
   const evicted = view.master?.evictedKeys ?? 0;
   return createFinding("EVICTION_ENABLED", "info", null, {
     message: `maxmemory-policy ${getConfiguredEvictionPolicy(view, first.id)} can evict any key without an error when memory is full (${evicted} evicted so far)`,
-    action:
-      "no action is needed for a cache; if the data must not be lost, set profile: store in vedette.yaml",
+    action: advise`no action is needed for a cache; if the data must not be lost, set ${setting("profile", "store")} in ${CONFIG_FILE}`,
   });
 }
 
@@ -185,7 +185,6 @@ function checkPersistenceEnabled({ topology }: SnapshotWithTopology): Finding | 
   if (nonPersistent.length === 0) return null;
   return createFinding("PERSISTENCE_OFF", "info", null, {
     message: `${formatList(nonPersistent)} ${nonPersistent.length > 1 ? "have" : "has"} persistence disabled: the data is lost when the processes exit`,
-    action:
-      "no action is needed for a cache; otherwise set appendonly yes in vedette.yaml, then run vedette up",
+    action: advise`no action is needed for a cache; otherwise set appendonly yes in ${CONFIG_FILE}, then run ${APPLY_CONFIG}`,
   });
 }

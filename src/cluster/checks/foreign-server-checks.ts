@@ -1,3 +1,12 @@
+import {
+  advise,
+  APPLY_CONFIG,
+  CONFIG_FILE,
+  setting,
+  shell,
+  vedette,
+  type Advice,
+} from "../../base/remedy.ts";
 import { createFinding, type Finding } from "../finding.ts";
 import {
   getForeignListenerHint,
@@ -38,7 +47,7 @@ export function checkForeignListeners(view: SnapshotWithTopology): Finding[] {
     createFinding("FOREIGN_LISTENER", "error", another === undefined ? first.node : null, {
       message: `${describeForeignListeners(displaced)}${consequence}${mayHavePasswords ? "; Sentinels and replicas send their passwords to it" : ""}`,
       action: mayHavePasswords
-        ? "stop that process immediately, then run vedette up and vedette rotate password; set security.tls: on to prevent such password leaks"
+        ? advise`stop that process immediately, then run ${APPLY_CONFIG} and ${vedette`rotate password`}; set ${setting("security.tls", "on")} to prevent such password leaks`
         : hint,
     }),
   ];
@@ -101,7 +110,7 @@ export function checkForeignSentinels({
   return foreignSentinels.map(({ host, port }) =>
     createFinding("FOREIGN_SENTINEL", "warning", null, {
       message: `the Sentinel ${host}:${port} monitors the master but is not part of this cluster: it votes in elections and may start a failover based on its own settings`,
-      action: `stop it, or run redis-cli -h ${host} -p ${port} SENTINEL REMOVE ${topology.name}; then run vedette sentinel reset`,
+      action: advise`stop it, or run ${shell`redis-cli -h ${host} -p ${port} SENTINEL REMOVE ${topology.name}`}; then run ${vedette`sentinel reset`}`,
     }),
   );
 }
@@ -154,8 +163,8 @@ function createCountedReplicasFinding(
   return createFinding("FOREIGN_REPLICA", "error", null, {
     message: `durability: ${topology.durability} is not guaranteed, because the master counts replicas outside this cluster for min-replicas-to-write and WAIT: ${formatList([...new Set(names)])}; a failover can lose the writes that only they have acknowledged`,
     action: isAdopted
-      ? "stop the old server and its replicas, then run vedette adopt --commit"
-      : 'stop each of them, then run vedette sentinel reset --all; to keep one, see "Replicas outside the cluster" in docs/concepts/durability.md',
+      ? advise`stop the old server and its replicas, then run ${vedette`adopt --commit`}`
+      : advise`stop each of them, then run ${vedette`sentinel reset --all`}; to keep one, see "Replicas outside the cluster" in docs/concepts/durability.md`,
   });
 }
 
@@ -178,8 +187,7 @@ function checkReplicationTools(sentinels: readonly SentinelStatus[]): Finding | 
   if (hosts.size === 0) return null;
   return createFinding("FOREIGN_REPLICA", "info", null, {
     message: `a tool on ${formatList([...hosts])} replicates or has replicated from the master; it announces no port and is never promoted`,
-    action:
-      "no action is needed; after the tool has disconnected, run vedette sentinel reset to remove its entry",
+    action: advise`no action is needed; after the tool has disconnected, run ${vedette`sentinel reset`} to remove its entry`,
   });
 }
 
@@ -197,27 +205,28 @@ function createForeignReplicaFinding(
       : "a failover may promote it";
   return createFinding("FOREIGN_REPLICA", isUnpromotable ? "info" : "warning", null, {
     message: `${address} replicates from the master but is not a node of this cluster: ${consequence}`,
-    action: `vedette up, if it was a node of this cluster; otherwise ${isUnpromotable ? "stop it if it is not needed" : getPreventPromotionHint(topology, { host, port })}`,
+    action: advise`${APPLY_CONFIG}, if it was a node of this cluster; otherwise ${isUnpromotable ? "stop it if it is not needed" : getPreventPromotionHint(topology, { host, port })}`,
   });
 }
 
 /** Returns advice on how to prevent an unmanaged replica from being promoted. */
-export function getPreventPromotionHint({ security, durability }: Topology, { host, port }: Address): string {
+export function getPreventPromotionHint({ security, durability }: Topology, { host, port }: Address): Advice {
   // Changing its priority would require authenticating to the unmanaged server.
   if (security.auth !== "off")
-    return "stop it, and run vedette rotate password unless you know how it got the password; if it should be part of this cluster, add it to vedette.yaml";
+    return advise`stop it, and run ${vedette`rotate password`} unless you know how it got the password; if it should be part of this cluster, add it to ${CONFIG_FILE}`;
   // With priority 0, it would still count toward the durability level.
-  if (durability !== "async") return "stop it; if it should be part of this cluster, add it to vedette.yaml";
-  return `stop it, or run redis-cli -h ${host} -p ${port} CONFIG SET replica-priority 0; if it should be part of this cluster, add it to vedette.yaml`;
+  if (durability !== "async")
+    return advise`stop it; if it should be part of this cluster, add it to ${CONFIG_FILE}`;
+  return advise`stop it, or run ${shell`redis-cli -h ${host} -p ${port} CONFIG SET replica-priority 0`}; if it should be part of this cluster, add it to ${CONFIG_FILE}`;
 }
 
 /**
  * Returns the command that replaces an unmanaged master without its cooperation. Its most recent writes may
  * be lost.
  */
-export function getForcedFailoverCommand({ topology, reachableSentinels }: SnapshotWithTopology): string {
+export function getForcedFailoverCommand({ topology, reachableSentinels }: SnapshotWithTopology): Advice {
   const sentinel = reachableSentinels[0]?.node ?? topology.sentinel.nodes[0].id;
-  return `vedette connect ${sentinel} -- SENTINEL FAILOVER ${topology.name}`;
+  return vedette`connect ${sentinel} -- SENTINEL FAILOVER ${topology.name}`;
 }
 
 /**

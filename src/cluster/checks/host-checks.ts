@@ -1,3 +1,4 @@
+import { advise, vedette } from "../../base/remedy.ts";
 import { describeIsolation } from "../availability.ts";
 import { formatList, type SnapshotWithTopology } from "../cluster-view.ts";
 import { createFinding, type Finding } from "../finding.ts";
@@ -13,8 +14,7 @@ export function checkHostIsolated({ snapshot }: SnapshotWithTopology): Finding |
   if (message === null) return null;
   return createFinding("HOST_ISOLATED", "error", null, {
     message,
-    action:
-      "run vedette status on another host; if that host sees a master, repair this host's network, and otherwise bring the other hosts back",
+    action: advise`run ${vedette`status`} on another host; if that host sees a master, repair this host's network, and otherwise bring the other hosts back`,
   });
 }
 

@@ -1,4 +1,4 @@
-import { shellQuoteIfNeeded } from "../../base/shell-quote.ts";
+import { advise, shell, START_PROCESSES, vedette, type Advice } from "../../base/remedy.ts";
 import { formatUtcTime } from "../../base/units.ts";
 import { CONTAINER_DATA_DIR } from "../../config/container-view.ts";
 import { getContainerName } from "../../config/settings/docker-settings.ts";
@@ -21,7 +21,7 @@ function checkVerdict(topology: Topology, node: RedisNode, kept: KeptFiles): Fin
   if (kept.verdict === "pending") return [];
   const { restore, remove } = buildCommands(topology, node, kept);
   const files = `${node.id} has kept its files, last written ${formatUtcTime(kept.lastWriteAt)}`;
-  const action = `to replace the current data with those files, run ${restore}; to discard them, run ${remove}`;
+  const action = advise`to replace the current data with those files, run ${restore}; to discard them, run ${remove}`;
   return [
     kept.verdict === "newer"
       ? createFinding("NEWER_DATA_KEPT", "error", node.id, {
@@ -42,41 +42,41 @@ function checkFreeSet({ id }: RedisNode, sets: readonly KeptFiles[]): Finding[] 
     createFinding("KEPT_FILES_FULL", "info", id, {
       message: `${id} has kept the files of ${sets.length} unclean stops, and cannot keep those of another one`,
       action: sets.some(({ verdict }) => verdict === "pending")
-        ? "run vedette up, because the supervisor compares the files only while all data nodes are up"
+        ? advise`run ${START_PROCESSES}; the supervisor compares the files only while all data nodes are up`
         : `restore or discard one set, as the other findings for ${id} describe`,
     }),
   ];
 }
 
-/** Returns the shell commands that restore and delete kept files. */
+/** Returns the commands that restore and delete kept files. */
 function buildCommands(
   { runtime, name }: Topology,
   node: RedisNode,
   { dir, rdbFile }: KeptFiles,
-): { restore: string; remove: string } {
-  const getSource = (path: string) => shellQuoteIfNeeded(rdbFile === null ? path : `${path}/${rdbFile}`);
+): { restore: Advice; remove: Advice } {
+  const getSource = (path: string) => (rdbFile === null ? path : `${path}/${rdbFile}`);
   const [path, containerPath] = [`${node.dataDir}/${dir}`, `${CONTAINER_DATA_DIR}/${dir}`];
   const copy = `./kept-${node.id}`;
   switch (runtime) {
     case "local":
-      return { restore: `vedette restore ${getSource(path)}`, remove: `rm -r ${shellQuoteIfNeeded(path)}` };
+      return { restore: vedette`restore ${getSource(path)}`, remove: shell`rm -r ${path}` };
     case "hosts":
       return {
-        restore: `sudo vedette-${name} restore ${getSource(path)} on host ${node.hostName}`,
-        remove: `sudo -u ${HOST_USER} rm -r ${shellQuoteIfNeeded(path)} there`,
+        restore: advise`${shell`sudo vedette-${name} restore ${getSource(path)}`} on host ${node.hostName ?? ""}`,
+        remove: advise`${shell`sudo -u ${HOST_USER} rm -r ${path}`} there`,
       };
     case "docker": {
       const container = getContainerName(name, node.id);
       return {
-        restore: `docker cp ${container}:${containerPath}/. ${copy} && vedette restore ${getSource(copy)}`,
-        remove: `docker exec ${container} rm -r ${containerPath}`,
+        restore: advise`${shell`docker cp ${container}:${containerPath}/. ${copy}`}, then ${vedette`restore ${getSource(copy)}`}`,
+        remove: shell`docker exec ${container} rm -r ${containerPath}`,
       };
     }
     case "kubernetes": {
       const pod = getKubernetesObjectName(name, node.id);
       return {
-        restore: `kubectl cp -c redis ${pod}:${containerPath} ${copy} && vedette restore ${getSource(copy)}`,
-        remove: `kubectl exec ${pod} -c redis -- rm -r ${containerPath}`,
+        restore: advise`${shell`kubectl cp -c redis ${pod}:${containerPath} ${copy}`}, then ${vedette`restore ${getSource(copy)}`}`,
+        remove: shell`kubectl exec ${pod} -c redis -- rm -r ${containerPath}`,
       };
     }
   }

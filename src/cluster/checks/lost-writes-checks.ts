@@ -1,4 +1,5 @@
 import prettyBytes from "pretty-bytes";
+import { advise, vedette } from "../../base/remedy.ts";
 import { createFinding, type Finding } from "../finding.ts";
 import { pluralize } from "../../base/units.ts";
 import type { LostWritesStatus, UnknownLossStatus, UnreadableLostWrites } from "../maintenance-status.ts";
@@ -45,7 +46,7 @@ export function checkLostWrites({
 function createLostWritesFinding(lost: LostWritesStatus): Finding {
   return createFinding("WRITES_DROPPED", "warning", lost.node, {
     message: `${describeLostWrites(lost)} (saved for replay): ${lost.cause}`,
-    action: `run vedette lost-writes ${lost.id} to show the writes, and add --apply to replay them or --delete to delete them; ${lost.advice}`,
+    action: advise`run ${vedette`lost-writes ${lost.id}`} to show the writes, and add --apply to replay them or --delete to delete them; ${lost.advice}`,
   });
 }
 
@@ -54,7 +55,7 @@ function createUnknownLossFinding(last: UnknownLossStatus, earlierCount: number)
     earlierCount === 0 ? "" : `; the same is unknown for ${pluralize(earlierCount, "earlier failover")}`;
   return createFinding("LOST_WRITES_UNKNOWN", "info", null, {
     message: `it is unknown whether ${describeFailover(last)} lost writes: ${last.reason}${earlier}`,
-    action: "run vedette lost-writes to list the entries and the commands that close them",
+    action: advise`run ${vedette`lost-writes`} to list the entries and the commands that close them`,
   });
 }
 
@@ -65,6 +66,6 @@ function createUnknownLossFinding(last: UnknownLossStatus, earlierCount: number)
 export function createUnreadableLostWritesFinding({ id, reason }: UnreadableLostWrites): Finding {
   return createFinding("WRITES_DROPPED", "warning", null, {
     message: `a failover lost writes, and they cannot be shown or replayed: ${reason}`,
-    action: `make that file readable; if it is corrupt, run vedette lost-writes ${id} with --export FILE to save the writes or --delete to delete them`,
+    action: advise`make that file readable; if it is corrupt, run ${vedette`lost-writes ${id}`} with --export FILE to save the writes or --delete to delete them`,
   });
 }

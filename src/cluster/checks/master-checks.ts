@@ -1,4 +1,6 @@
 import prettyMs from "pretty-ms";
+import { advise, START_PROCESSES, vedette, type Advice } from "../../base/remedy.ts";
+import { RUNTIME_TRAITS } from "../../config/runtime-traits.ts";
 import { createFinding, type Finding, type FindingCode } from "../finding.ts";
 import type { RedisStatus, SentinelStatus } from "../snapshot.ts";
 import { describeNodeData, needsDataChoice, suggestNewestNode } from "../data-choice.ts";
@@ -62,7 +64,7 @@ function checkMasterMajority({
   if (reachableSentinels.every(({ master }) => master === null)) return null;
   return createFinding("NO_MASTER", "error", null, {
     message: `no master is reported by a majority of the Sentinels: ${formatList(reports)}`,
-    action: "vedette sentinel-status",
+    action: vedette`sentinel-status`,
   });
 }
 
@@ -76,9 +78,9 @@ function checkUnmanagedMaster(view: SnapshotWithTopology): Finding | null {
     action: view.snapshot.nodes.some(({ cause }) => cause === "master-removed")
       ? REMOVED_MASTER_HINT
       : candidate === null
-        ? "vedette down, then vedette up --force-master NODE, where NODE is the node whose data you want to keep"
+        ? advise`${RUNTIME_TRAITS[view.topology.runtime].hasAddressPerNode ? vedette`stop NODE` : vedette`down`}, then ${vedette`up --force-master NODE`}, where NODE is the node whose data you want to keep`
         : view.topology.security.auth === "off"
-          ? `vedette switchover --to ${candidate}`
+          ? vedette`switchover --to ${candidate}`
           : getForcedFailoverCommand(view),
   });
 }
@@ -88,7 +90,7 @@ function checkAdoption({ topology, snapshot, reachableSentinels }: SnapshotWithT
   const { externalMaster, master } = snapshot;
   if (!externalMaster) return null;
   const server = `${externalMaster.host}:${externalMaster.port}`;
-  const createAdoptionFinding = (severity: Finding["severity"], message: string, action: string) =>
+  const createAdoptionFinding = (severity: Finding["severity"], message: string, action: Advice) =>
     createFinding("ADOPTING", severity, null, { message, action });
   const down = checkAdoptedMasterUp({ snapshot });
   if (down !== null)
@@ -99,7 +101,7 @@ function checkAdoption({ topology, snapshot, reachableSentinels }: SnapshotWithT
     return createAdoptionFinding(
       "info",
       `the master is the adopted server ${server}; ${topology.name} replicates from it in order to replace it`,
-      "run vedette switchover to promote a node of this cluster, or vedette adopt --rollback to return that server to its original state",
+      advise`run ${vedette`switchover`} to promote a node of this cluster, or ${vedette`adopt --rollback`} to return that server to its original state`,
     );
   // A failover resets what each Sentinel knows about replicas. An entry without a run ID has not been polled
   // since.
@@ -121,12 +123,12 @@ function checkAdoption({ topology, snapshot, reachableSentinels }: SnapshotWithT
     return createAdoptionFinding(
       "warning",
       `the adopted server ${server} was replaced by ${topology.name} and does not replicate from the master: any writes that clients send to it are lost`,
-      "stop that server, then run vedette adopt --commit",
+      advise`stop that server, then run ${vedette`adopt --commit`}`,
     );
   return createAdoptionFinding(
     "info",
     `the adopted server ${server} was replaced by ${topology.name} and replicates from the master, so a rollback is still possible`,
-    "when no client uses that server, stop it and run vedette adopt --commit; to make it master again, run vedette adopt --rollback",
+    advise`when no client uses that server, stop it and run ${vedette`adopt --commit`}; to make it master again, run ${vedette`adopt --rollback`}`,
   );
 }
 
@@ -160,7 +162,7 @@ function checkWaitingForMasterHost({ master, masterUp, snapshot }: SnapshotWithT
     return null;
   return createFinding("MASTER_DOWN", "error", master.node, {
     message: `the cluster is waiting for host ${host}: its master ${master.node} may have writes that ${formatList(running.map(({ node }) => node))} did not receive, so no replica is eligible for promotion`,
-    action: `start host ${host}; if it will not return, run vedette up --force-master NODE --exclude-host ${host}, which discards the writes that NODE lacks`,
+    action: advise`start host ${host}; if it will not return, run ${vedette`up --force-master NODE --exclude-host ${host}`}, which discards the writes that NODE lacks`,
   });
 }
 
@@ -172,20 +174,24 @@ function checkDataChoice(view: SnapshotWithTopology): Finding | null {
   const { master, snapshot } = view;
   if (master === null || snapshot.pause !== null || !needsDataChoice(snapshot)) return null;
   if (master.state !== "waiting" && master.logErrors.exit?.cause !== "corrupt data") return null;
-  const excluded = [...(snapshot.unreachableHosts?.keys() ?? [])].map((host) => ` --exclude-host ${host}`);
-  const force = `vedette up --force-master ${suggestNewestNode(snapshot)}${excluded.join("")}`;
+  const excluded = [...(snapshot.unreachableHosts?.keys() ?? [])].flatMap((host) => ["--exclude-host", host]);
+  const newest = suggestNewestNode(snapshot);
+  const force =
+    newest === null
+      ? vedette`up --force-master NODE ${excluded}`
+      : vedette`up --force-master ${newest} ${excluded}`;
   const absent = snapshot.nodes.find(
     ({ node, state, logErrors }) =>
       node !== master.node && state !== "up" && logErrors.exit?.cause !== "corrupt data",
   );
   const start =
-    absent?.state === "loading" ? "vedette status --watch" : absent && getNodeRecoveryHint(view, absent);
+    absent?.state === "loading" ? vedette`status --watch` : absent && getNodeRecoveryHint(view, absent);
   return createFinding("MASTER_DOWN", "error", master.node, {
     message: `the master ${master.node} ${describeDownState(master)}; no replica is eligible for promotion: ${describeNodeData(snapshot)}`,
     action:
-      absent === undefined
+      absent === undefined || start === undefined
         ? force
-        : `${start}, because ${absent.node} may have the newest data; if it will not return, run ${force}`,
+        : advise`${start}, because ${absent.node} may have the newest data; if it will not return, run ${force}`,
   });
 }
 
@@ -215,9 +221,9 @@ function checkMasterDown(view: SnapshotWithTopology): Finding | null {
     message: `the master ${master.node} ${describeDownState(master)}; ${forecast}`,
     action:
       willFailOver || isInProgress
-        ? "vedette status --watch"
+        ? vedette`status --watch`
         : (getNodeExitHint(view, master) ??
-          `${getNodeRecoveryHint(view, master)}${pause === null ? "" : ", or vedette resume"}`),
+          advise`${getNodeRecoveryHint(view, master)}${pause === null ? "" : advise`, or ${vedette`resume`}`}`),
   });
 }
 
@@ -225,12 +231,13 @@ function checkMasterDown(view: SnapshotWithTopology): Finding | null {
  * Returns the command that brings a node back. `start` does nothing for a node that hangs or waits in
  * safe start, because its process is already running.
  */
-function getNodeRecoveryHint(view: SnapshotWithTopology, status: RedisStatus): string {
+function getNodeRecoveryHint(view: SnapshotWithTopology, status: RedisStatus): Advice {
   const { node, state, cause } = status;
-  if (cause === "starting") return "vedette status --watch";
+  if (cause === "starting") return vedette`status --watch`;
   if (state === "waiting") return getSafeStartWaitHint(view, status);
   return (
-    getHostRecoveryHint(view, status) ?? `vedette ${state === "unreachable" ? "restart" : "start"} ${node}`
+    getHostRecoveryHint(view, status) ??
+    (state === "unreachable" ? vedette`restart ${node}` : vedette`start ${node}`)
   );
 }
 
@@ -254,7 +261,7 @@ function checkMasterRole({ master, topology, isFailingOver }: SnapshotWithTopolo
     master.replicaOf === null ? "another node" : formatNodeOrAddress(topology, master.replicaOf);
   return createFinding("MASTER_IS_REPLICA", "error", master.node, {
     message: `the Sentinels report ${master.node} as master, but it is a replica of ${sourceName}`,
-    action: `vedette restart ${master.node}`,
+    action: vedette`restart ${master.node}`,
   });
 }
 
@@ -286,7 +293,7 @@ function createTwoMastersFinding(
       : `the Sentinels report ${master.node} as master, so ${node.node} will be demoted and lose the writes that it accepts now`;
   return createFinding("TWO_MASTERS", "error", node.node, {
     message: `${names} each accept writes as master (split brain): ${consequence}`,
-    action: master === null || master.node === node.node ? "vedette sentinel-status" : adviseDemotion(node),
+    action: master === null || master.node === node.node ? vedette`sentinel-status` : adviseDemotion(node),
   });
 }
 
@@ -294,8 +301,8 @@ function createTwoMastersFinding(
  * `vedette lost-writes` cannot recover the writes of a node without AOF, or of one that no failover replaced, so a backup
  * comes first. The second backup keeps `restore latest` from selecting the stale data.
  */
-function adviseDemotion({ node }: RedisStatus): string {
-  return `vedette backup --from ${node} to save its writes, then vedette restart ${node}, then vedette backup`;
+function adviseDemotion({ node }: RedisStatus): Advice {
+  return advise`${vedette`backup --from ${node}`} to save its writes, then ${vedette`restart ${node}`}, then ${vedette`backup`}`;
 }
 
 function createStaleMasterFinding({ snapshot, topology }: SnapshotWithTopology, node: RedisStatus): Finding {
@@ -313,7 +320,7 @@ function checkFencedMasters({ snapshot, master }: SnapshotWithTopology): Finding
     .map((node) =>
       createFinding("MASTER_FENCED", node.node === master?.node ? "error" : "warning", node.node, {
         message: `${node.node} started as master and does not accept writes until the Sentinels have confirmed it twice`,
-        action: `vedette status --watch; if this persists, run vedette logs ${node.node}`,
+        action: advise`${vedette`status --watch`}; if this persists, run ${vedette`logs ${node.node}`}`,
       }),
     );
 }
@@ -338,9 +345,9 @@ function checkMinReplicas(view: SnapshotWithTopology): Finding | null {
     action:
       hung === undefined
         ? isManuallyRaised
-          ? "vedette doctor --fix"
-          : "vedette up"
-        : (getHostRecoveryHint(view, hung) ?? `vedette restart ${hung.node}`),
+          ? vedette`doctor --fix`
+          : START_PROCESSES
+        : (getHostRecoveryHint(view, hung) ?? vedette`restart ${hung.node}`),
   });
 }
 
@@ -354,6 +361,6 @@ function checkFailoverInProgress({
     .map(({ node }) => node);
   return createFinding("FAILOVER_IN_PROGRESS", "warning", null, {
     message: `a failover is in progress, led by ${formatList(leaders)}`,
-    action: "vedette status --watch",
+    action: vedette`status --watch`,
   });
 }

@@ -1,3 +1,14 @@
+import {
+  advise,
+  APPLY_CONFIG,
+  CONFIG_FILE,
+  joinAdvice,
+  setting,
+  shell,
+  START_PROCESSES,
+  vedette,
+  type Advice,
+} from "../../base/remedy.ts";
 import { getEngineBinaryName } from "../../render/node-start-env.ts";
 import { shellQuoteIfNeeded } from "../../base/shell-quote.ts";
 import { CONTAINER_DATA_DIR, CONTAINER_NODE_DIR } from "../../config/container-view.ts";
@@ -21,7 +32,7 @@ import type { LoggedError } from "../node-causes.ts";
 export function getNodeExitHint(
   view: SnapshotWithTopology,
   { node, port, logErrors }: RedisStatus | SentinelStatus,
-): string | null {
+): Advice | null {
   const onHost = formatHostSuffix(view.topology, node);
   const { exit } = logErrors;
   switch (exit?.cause) {
@@ -32,13 +43,13 @@ export function getNodeExitHint(
     case "corrupt data":
       return getCorruptDataHint(view, node, exit);
     case "port in use":
-      return `stop the process that listens on port ${port}${onHost}, then run vedette up`;
+      return advise`stop the process that listens on port ${port}${onHost}, then run ${APPLY_CONFIG}`;
     case "full disk":
-      return `free up disk space${onHost}, then run vedette start ${node}`;
+      return advise`free up disk space${onHost}, then run ${vedette`start ${node}`}`;
     case "permission denied":
-      return `give the user that runs ${node} access to the affected path${onHost}, then run vedette start ${node}`;
+      return advise`give the user that runs ${node} access to the affected path${onHost}, then run ${vedette`start ${node}`}`;
     case "wrong configuration":
-      return `fix the errors that vedette validate reports, or the invalid line in ${describeServerConfPath(view, node)}${onHost}, then run vedette start ${node}`;
+      return advise`fix the errors that ${vedette`validate`} reports, or the invalid line in ${describeServerConfPath(view, node)}${onHost}, then run ${vedette`start ${node}`}`;
     default:
       return null;
   }
@@ -52,24 +63,24 @@ export function getLinkDownHint(
   node: string,
   master: string,
   logError: LoggedError | undefined,
-): string | null {
+): Advice | null {
   if (logError?.cause === "wrong password")
-    return `vedette restart ${node}, so that it authenticates with the password configured in vedette.yaml`;
+    return advise`${vedette`restart ${node}`}, so that it authenticates with the password configured in ${CONFIG_FILE}`;
   const isMasterError = logError?.isFromMaster === true;
   const affectedNode = isMasterError ? master : node;
   return (
     getDiskWriteHint(affectedNode, logError) ??
     getConnectivityHint(node, master, logError?.cause ?? null) ??
-    (isMasterError ? `vedette logs ${master}` : null)
+    (isMasterError ? vedette`logs ${master}` : null)
   );
 }
 
 /** Returns the suggested fix when a replica cannot connect to its master. */
-function getConnectivityHint(node: string, master: string, cause: LoggedError["cause"]): string | null {
+function getConnectivityHint(node: string, master: string, cause: LoggedError["cause"]): Advice | null {
   if (cause === "protected mode")
-    return "set security: on in vedette.yaml, then run vedette restart --all-at-once; without a password, a node accepts only local connections (protected mode)";
+    return advise`set ${setting("security", "on")} in ${CONFIG_FILE}, then run ${vedette`restart --all-at-once`}; without a password, a node accepts only local connections (protected mode)`;
   if (cause === "tls")
-    return "run vedette certs show; if a certificate is expired or untrusted, run vedette certs renew";
+    return advise`run ${vedette`certs show`}; if a certificate is expired or untrusted, run ${vedette`certs renew`}`;
   if (cause === "network")
     return `check why ${node} cannot reach ${master} (firewall, routing or a wrong address)`;
   return null;
@@ -79,13 +90,13 @@ function getConnectivityHint(node: string, master: string, cause: LoggedError["c
  * Returns the suggested fix for a running node that cannot write its data files, or null if the cause is not
  * recognized.
  */
-export function getDiskWriteHint(node: string, logError: LoggedError | undefined): string | null {
-  const retryStep = `then run vedette connect ${node} -- BGSAVE`; // otherwise Redis retries only at the next `save` point
+export function getDiskWriteHint(node: string, logError: LoggedError | undefined): Advice | null {
+  const retryStep = advise`then run ${vedette`connect ${node} -- BGSAVE`}`; // otherwise Redis retries only at the next `save` point
   switch (logError?.cause) {
     case "full disk":
-      return `free up space on the data disk of ${node}, ${retryStep}`;
+      return advise`free up space on the data disk of ${node}, ${retryStep}`;
     case "permission denied":
-      return `give the user that runs ${node} write access to its data directory, ${retryStep}`;
+      return advise`give the user that runs ${node} write access to its data directory, ${retryStep}`;
     default:
       return null;
   }
@@ -95,34 +106,34 @@ export function getDiskWriteHint(node: string, logError: LoggedError | undefined
  * Returns the suggested fix for intact data that this server cannot load. The fix must never replace that
  * data.
  */
-function getIncompatibleDataHint({ topology }: SnapshotWithTopology, logError: LoggedError): string {
-  const restartStep = "then run vedette up; the data is intact";
+function getIncompatibleDataHint({ topology }: SnapshotWithTopology, logError: LoggedError): Advice {
+  const restartStep = advise`then run ${APPLY_CONFIG}; the data is intact`;
   const { requires } = logError;
   if (logError.cause === "missing module")
-    return `load the module that provides ${requires ?? "the stored data types"} (loadmodule under redis.config), ${restartStep}`;
+    return advise`load the module that provides ${requires ?? "the stored data types"} (loadmodule under ${setting("redis.config")}), ${restartStep}`;
   if (logError.cause === "too few databases")
-    return `set redis.config.databases back to its previous value, ${restartStep}`;
+    return advise`set ${setting("redis.config.databases")} back to its previous value, ${restartStep}`;
   const upgradeStep = RUNTIME_TRAITS[topology.runtime].usesImages
-    ? "set images.redis to the newer Redis version"
+    ? advise`set ${setting("images.redis")} to the newer Redis version`
     : "reinstall the newer Redis version";
   return requires === undefined
-    ? `${upgradeStep} that wrote the data, ${restartStep}`
-    : `${upgradeStep} that supports ${requires}, or load the module that provides it, ${restartStep}`;
+    ? advise`${upgradeStep} that wrote the data, ${restartStep}`
+    : advise`${upgradeStep} that supports ${requires}, or load the module that provides it, ${restartStep}`;
 }
 
 /**
  * Returns the suggested fix for corrupt data. Prefers a reinit from another node, because that loses nothing.
  */
-function getCorruptDataHint(view: SnapshotWithTopology, id: string, logError: LoggedError): string | null {
+function getCorruptDataHint(view: SnapshotWithTopology, id: string, logError: LoggedError): Advice | null {
   const { topology, snapshot, master, masterUp } = view;
   const node = findRedisNodeConfig(view, id);
   if (node === null) return null;
-  const reinit = `vedette reinit ${id}`;
+  const reinit = vedette`reinit ${id}`;
   const isOnlyNode = topology.redis.nodes.length === 1;
   if (!isOnlyNode && master?.node !== id)
-    return masterUp ? reinit : `when a master is available again, run ${reinit}`;
+    return masterUp ? reinit : advise`when a master is available again, run ${reinit}`;
   if (!isOnlyNode && canSentinelsReplaceMaster(topology, snapshot, id))
-    return `vedette status --watch; when another node is master, run ${reinit}`;
+    return advise`${vedette`status --watch`}; when another node is master, run ${reinit}`;
   return getFileRepairHint(view, node, logError);
 }
 
@@ -136,38 +147,33 @@ function getFileRepairHint(
   { topology }: SnapshotWithTopology,
   node: RedisNode,
   logError: LoggedError,
-): string {
+): Advice {
   const dataDir = RUNTIME_TRAITS[topology.runtime].usesImages ? CONTAINER_DATA_DIR : node.dataDir;
   if (!node.appendOnly || logError.isInRdb === true)
-    return `run vedette restore latest, which keeps a copy of the corrupt data; if there is no backup, copy ${dataDir}${formatHostSuffix(topology, node.id)} before you attempt a repair`;
+    return advise`run ${vedette`restore latest`}, which keeps a copy of the corrupt data; if there is no backup, copy ${dataDir}${formatHostSuffix(topology, node.id)} before you attempt a repair`;
   // Try the manifest first, because older checkers mistake an incremental file with a key such as "file:1"
   // for a manifest.
   const fallback =
     "if it rejects the base file, as Valkey 9.1 does, pass it the last file that the manifest lists instead";
-  return `${buildAofRepairCommand(topology, node, dataDir)}, which truncates the AOF at the first unreadable command (${fallback}), then run vedette start ${node.id}`;
+  return advise`${buildAofRepairCommand(topology, node, dataDir)}, which truncates the AOF at the first unreadable command (${fallback}), then run ${vedette`start ${node.id}`}`;
 }
 
 /** Returns the shell command that copies and repairs a node's AOF. */
-function buildAofRepairCommand(topology: Topology, node: RedisNode, dataDir: string): string {
+function buildAofRepairCommand(topology: Topology, node: RedisNode, dataDir: string): Advice {
   const dir = `${dataDir}/${getDirectiveValue(node, "appenddirname") ?? "appendonlydir"}`;
   const manifest = `${dir}/${getDirectiveValue(node, "appendfilename") ?? "appendonly.aof"}.manifest`;
-  const buildCommand = (binary: string) =>
-    `cp -a ${shellQuoteIfNeeded(dir)} ${shellQuoteIfNeeded(`${dir}.damaged`)} && ${binary} --fix ${shellQuoteIfNeeded(manifest)}`;
+  const repair = shell`cp -a ${dir} ${`${dir}.damaged`} && redis-check-aof --fix ${manifest}`;
+  const checker = getEngineBinaryName(topology.docker.engine, "redis-check-aof");
+  const script = `cp -a ${shellQuoteIfNeeded(dir)} ${shellQuoteIfNeeded(`${dir}.damaged`)} && ${checker} --fix ${shellQuoteIfNeeded(manifest)}`;
   switch (topology.runtime) {
     case "local":
-      return buildCommand("redis-check-aof");
+      return repair;
     case "hosts":
-      return `on host ${node.hostName}, as the user vedette: ${buildCommand("redis-check-aof")}`;
-    case "docker": {
-      const container = getContainerName(topology.name, node.id);
-      const command = buildCommand(getEngineBinaryName(topology.docker.engine, "redis-check-aof"));
-      return `docker run --rm -it --volumes-from ${container} ${topology.images.redis} sh -c ${shellQuoteIfNeeded(command)}`;
-    }
-    case "kubernetes": {
-      const pod = getKubernetesObjectName(topology.name, node.id);
-      const command = buildCommand(getEngineBinaryName(topology.docker.engine, "redis-check-aof"));
-      return `kubectl exec -it ${pod} -c redis -- sh -c ${shellQuoteIfNeeded(command)}`;
-    }
+      return advise`on host ${node.hostName ?? ""}, as the user vedette: ${repair}`;
+    case "docker":
+      return shell`docker run --rm -it --volumes-from ${getContainerName(topology.name, node.id)} ${topology.images.redis} sh -c ${script}`;
+    case "kubernetes":
+      return shell`kubectl exec -it ${getKubernetesObjectName(topology.name, node.id)} -c redis -- sh -c ${script}`;
   }
 }
 
@@ -188,20 +194,20 @@ export function formatReasonSuffix(reason: string | null | undefined): string {
 export function getUnreachableHostHint(
   { topology }: Pick<SnapshotWithTopology, "topology">,
   { name, condition }: UnreachableHost,
-): string {
+): Advice {
   switch (condition) {
     case "agent-down":
-      return `on host ${name}, run sudo systemctl restart ${getHostUnitName(topology.name, "agent")}; if that does not help, check that port ${topology.agentPort} is open between the hosts`;
+      return advise`on host ${name}, run ${shell`sudo systemctl restart ${getHostUnitName(topology.name, "agent")}`}; if that does not help, check that port ${topology.agentPort} is open between the hosts`;
     case "refusing":
-      return `on host ${name}, run sudo systemctl start ${getHostTargetName(topology.name)}; if it is active, check the host's firewall`;
+      return advise`on host ${name}, run ${shell`sudo systemctl start ${getHostTargetName(topology.name)}`}; if it is active, check the host's firewall`;
     case "silent":
       return `check the power and the network of host ${name}; until it is back, operations need --exclude-host ${name}`;
   }
 }
 
 /** Returns the command that starts a stopped systemd unit of the cluster. */
-export function getUnitStartHint({ name }: Topology, component: string, hostName = ""): string {
-  return `on host ${hostName}, run sudo systemctl start ${getHostUnitName(name, component)}`;
+export function getUnitStartHint({ name }: Topology, component: string, hostName = ""): Advice {
+  return advise`on host ${hostName}, run ${shell`sudo systemctl start ${getHostUnitName(name, component)}`}`;
 }
 
 /**
@@ -211,7 +217,7 @@ export function getUnitStartHint({ name }: Topology, component: string, hostName
 export function getHostRecoveryHint(
   view: Pick<SnapshotWithTopology, "topology" | "snapshot">,
   status: RedisStatus | SentinelStatus,
-): string | null {
+): Advice | null {
   const hostName = view.snapshot.hostByNode?.get(status.node);
   if (status.isUnitStopped === true)
     return getUnitStartHint(view.topology, "up" in status ? "sentinel" : "redis", hostName);
@@ -223,13 +229,12 @@ export function getHostRecoveryHint(
  * Returns the commands that restore the quorum: one for each Sentinel that hangs or whose host needs attention, or
  * `vedette up` if there is none.
  */
-export function getQuorumHint(view: SnapshotWithTopology): string {
+export function getQuorumHint(view: SnapshotWithTopology): Advice {
   const hints = view.snapshot.sentinels
     .filter(({ up }) => !up)
-    .flatMap(
-      (each) => getHostRecoveryHint(view, each) ?? (isHung(each) ? `vedette restart ${each.node}` : []),
-    );
-  return hints.length === 0 ? "vedette up" : hints.join(", then ");
+    .map((each) => getHostRecoveryHint(view, each) ?? (isHung(each) ? vedette`restart ${each.node}` : null))
+    .filter((hint) => hint !== null);
+  return hints.length === 0 ? START_PROCESSES : joinAdvice(hints, ", then ");
 }
 
 function isHung(sentinel: SentinelStatus): boolean {
@@ -245,19 +250,21 @@ export const REMOVED_MASTER_HINT =
  * Returns the suggested fix for a node that safe start is holding back. A plain `vedette start` would do
  * nothing, because its process is already running.
  */
-export function getSafeStartWaitHint(view: SnapshotWithTopology, { node, cause }: RedisStatus): string {
+export function getSafeStartWaitHint(view: SnapshotWithTopology, { node, cause }: RedisStatus): Advice {
   const { quorum } = view.snapshot;
   if (quorum.reachable < quorum.needed)
-    return `${getQuorumHint(view)}; the node continues starting automatically when the Sentinels respond`;
+    return advise`${getQuorumHint(view)}; the node continues starting automatically when the Sentinels respond`;
   if (cause === "master-removed") return REMOVED_MASTER_HINT;
   // Forcing a master while one is up would create a second master. A failover gives the Sentinels an epoch
   // that every node trusts.
-  if (cause === "password-rejected") return `vedette restart ${node}, to give it the current passwords`;
-  if (view.masterUp) return "vedette sentinel-status; if the node keeps waiting, run vedette switchover";
+  if (cause === "password-rejected")
+    return advise`${vedette`restart ${node}`}, to give it the current passwords`;
+  if (view.masterUp)
+    return advise`${vedette`sentinel-status`}; if the node keeps waiting, run ${vedette`switchover`}`;
   // An empty node that became master would erase the data on all other nodes.
   const forceHint =
     cause === "empty-data"
-      ? "run vedette up --force-master NODE, where NODE is the node that has the data"
-      : `run vedette start ${node} --as-master, but only if ${node} has the data that you want to keep`;
-  return `vedette sentinel-status; if the node keeps waiting, ${forceHint}`;
+      ? advise`run ${vedette`up --force-master NODE`}, where NODE is the node that has the data`
+      : advise`run ${vedette`start ${node} --as-master`}, but only if ${node} has the data that you want to keep`;
+  return advise`${vedette`sentinel-status`}; if the node keeps waiting, ${forceHint}`;
 }

@@ -1,4 +1,5 @@
 import prettyMs from "pretty-ms";
+import { advise, START_PROCESSES, vedette, type Advice } from "../../base/remedy.ts";
 import type { SentinelPeriods } from "../../config/settings/failover-profiles.ts";
 import { isHiddenNode, type Topology } from "../../config/topology.ts";
 import { findServingMaster, isInconclusive } from "../availability.ts";
@@ -41,7 +42,7 @@ function checkSentinelQuorum(view: SnapshotWithTopology): Finding[] {
     .map(({ node, quorumMessage }) =>
       createFinding("NO_QUORUM", "error", node, {
         message: `${node} cannot reach a quorum: ${quorumMessage ?? "no reason given"}`,
-        action: "vedette sentinel-status",
+        action: vedette`sentinel-status`,
       }),
     );
 }
@@ -74,14 +75,15 @@ function checkSentinelAgreement({
       sentinel.master !== null &&
       (!isSameNode(topology, sentinel.master, master) || sentinel.epoch !== epoch),
   );
-  if (dissenting.length === 0) return null;
+  const [first] = dissenting;
+  if (first === undefined) return null;
   const reports = dissenting.map(
     (sentinel) =>
       `${sentinel.node} reports ${formatNodeOrAddress(topology, sentinel.master ?? master)} at epoch ${sentinel.epoch ?? "unknown"}`,
   );
   return createFinding("SENTINELS_DISAGREE", "warning", null, {
     message: `most Sentinels report ${formatNodeOrAddress(topology, master)} as master and the highest epoch is ${epoch ?? "unknown"}, but ${formatList(reports)}`,
-    action: `after a failover, wait a few seconds (vedette status --watch); if this persists, run vedette connect ${dissenting[0]?.node} -- SENTINEL REMOVE ${topology.name}, then vedette restart ${dissenting[0]?.node}`,
+    action: advise`after a failover, wait a few seconds (${vedette`status --watch`}); if this persists, run ${vedette`connect ${first.node} -- SENTINEL REMOVE ${topology.name}`}, then ${vedette`restart ${first.node}`}`,
   });
 }
 
@@ -104,7 +106,7 @@ function checkReachableSentinel(view: SnapshotWithTopology, sentinel: SentinelSt
 function createNotMonitoringFinding({ topology }: SnapshotWithTopology, { node }: SentinelStatus): Finding {
   return createFinding("SENTINEL_NOT_MONITORING", "error", node, {
     message: `${node} is running but does not monitor a master named ${topology.name}`,
-    action: `vedette restart ${node}`,
+    action: vedette`restart ${node}`,
   });
 }
 
@@ -115,7 +117,7 @@ function checkTilt(
   if (!isInTilt) return null;
   return createFinding("SENTINEL_TILT", "warning", node, {
     message: `${node} is in TILT mode because its clock jumped or its process stalled; it takes no action for ${topology.sentinel.periods.tilt / 1000} s`,
-    action: "vedette status --watch; if this recurs, check whether the host is overloaded or being suspended",
+    action: advise`${vedette`status --watch`}; if this recurs, check whether the host is overloaded or being suspended`,
   });
 }
 
@@ -135,7 +137,7 @@ function checkFalseDownFlags(view: SnapshotWithTopology, sentinel: SentinelStatu
   if (flaggedDown.length === 0) return null;
   return createFinding("SENTINEL_SEES_DOWN", "warning", sentinel.node, {
     message: `${sentinel.node} considers ${formatList(flaggedDown.map((node) => node.node))} down, but Vedette's own health check succeeds`,
-    action: `vedette logs ${sentinel.node}; if this persists, run vedette restart ${sentinel.node}`,
+    action: advise`${vedette`logs ${sentinel.node}`}; if this persists, run ${vedette`restart ${sentinel.node}`}`,
   });
 }
 
@@ -155,7 +157,7 @@ function checkReplicaDiscovery(
   if (missing.length === 0) return null;
   return createFinding("SENTINEL_MISSES_REPLICA", "warning", sentinel.node, {
     message: `${sentinel.node} has not discovered ${formatList(missing.map((node) => node.node))} yet: it polls the master every ${topology.sentinel.periods.info / 1000} s`,
-    action: "vedette status --watch",
+    action: vedette`status --watch`,
   });
 }
 
@@ -170,13 +172,13 @@ function checkPeerDiscovery(
   if (unreached.length > 0)
     return createFinding("SENTINEL_MISSES_PEER", "warning", node, {
       message: `${node} cannot reach ${formatList(unreached.map((other) => other.node))}, although Vedette can: a failover may have two leaders`,
-      action: `vedette status --watch; if this persists, run vedette logs ${node}`,
+      action: advise`${vedette`status --watch`}; if this persists, run ${vedette`logs ${node}`}`,
     });
   const expected = reachableSentinels.length - 1;
   if (otherSentinels === null || otherSentinels >= expected) return null;
   return createFinding("SENTINEL_MISSES_PEER", "warning", node, {
     message: `${node} has discovered ${otherSentinels} other Sentinels, expected ${expected}`,
-    action: `vedette status --watch; if this persists, run vedette logs ${node}`,
+    action: advise`${vedette`status --watch`}; if this persists, run ${vedette`logs ${node}`}`,
   });
 }
 
@@ -192,7 +194,7 @@ function checkQuorumSetting(
   if (quorum == null || quorum === expected) return null;
   return createFinding("SENTINEL_QUORUM", "warning", node, {
     message: `${node} uses a quorum of ${quorum} to declare the master down, expected ${expected}`,
-    action: "vedette doctor --fix",
+    action: vedette`doctor --fix`,
   });
 }
 
@@ -212,7 +214,7 @@ function checkStaleEntries(
   if (stale.length === 0) return null;
   return createFinding("SENTINEL_STALE_ENTRY", "warning", sentinel.node, {
     message: `${sentinel.node} has stale entries that are not in vedette.yaml: ${formatList(stale)}`,
-    action: "vedette sentinel reset",
+    action: vedette`sentinel reset`,
   });
 }
 
@@ -227,7 +229,7 @@ export function checkSentinelTiming({
 }: SnapshotWithTopology): Finding[] {
   // Operations change the periods temporarily and restore them afterwards.
   if (snapshot.operation !== null) return [];
-  const action = snapshot.supervisor.running ? "vedette status --watch" : "vedette up";
+  const action = snapshot.supervisor.running ? vedette`status --watch` : START_PROCESSES;
   const desired = getDesiredSentinelTiming(topology.sentinel, snapshot.pause, snapshot.observedAt);
   return reachableSentinels.flatMap(
     (sentinel) =>
@@ -247,7 +249,7 @@ function checkTimingSupported(desired: Topology["sentinel"], { node, periods, do
   return createFinding("SENTINEL_TIMING", "warning", node, { message, action });
 }
 
-function checkTimingDrift(desired: Topology["sentinel"], sentinel: SentinelStatus, action: string) {
+function checkTimingDrift(desired: Topology["sentinel"], sentinel: SentinelStatus, action: Advice) {
   if (planSentinelTimingChanges(desired, sentinel).length === 0) return null;
   const { node, periods, downAfterMs } = sentinel;
   const differences = [
@@ -325,8 +327,8 @@ export function checkSentinelClocks({ reachableSentinels, snapshot }: SnapshotWi
     return createFinding("SENTINEL_CLOCK_SET_BACK", "error", sentinel.node, {
       message: `the clock of ${sentinel.node} was set back${amountText}: until the clock catches up, this Sentinel sends no PINGs and cannot detect a hung master`,
       action: willBeRestarted
-        ? `vedette status --watch; the supervisor will restart this Sentinel`
-        : `vedette restart ${sentinel.node}`,
+        ? advise`${vedette`status --watch`}; the supervisor will restart this Sentinel`
+        : vedette`restart ${sentinel.node}`,
     });
   });
 }

@@ -1,3 +1,4 @@
+import { advise, vedette } from "../../base/remedy.ts";
 import { createFinding, type Finding } from "../finding.ts";
 import { formatList, type SnapshotWithTopology } from "../cluster-view.ts";
 
@@ -15,17 +16,16 @@ export function checkUnfinishedRestore({
   if (isComplete)
     return createFinding("RESTORE_NOT_COMMITTED", "info", null, {
       message: `the data from before the restore of ${source} is still kept on disk`,
-      action:
-        "run vedette restore --commit to delete the old data, or vedette restore --rollback to return to it",
+      action: advise`run ${vedette`restore --commit`} to delete the old data, or ${vedette`restore --rollback`} to return to it`,
     });
   const isRunning = operation?.kind === "restore";
   return createFinding("RESTORE_UNFINISHED", "error", null, {
     message: isRunning ? `${source} is being restored` : `the restore of ${source} was interrupted`,
     action: isRunning
-      ? "wait for the restore to finish; run vedette status --watch to follow the progress"
+      ? advise`wait for the restore to finish; run ${vedette`status --watch`} to follow the progress`
       : isRollingBack
-        ? "run vedette restore --rollback to finish the rollback"
-        : "run vedette restore --resume to continue, or vedette restore --rollback to return to the old data",
+        ? advise`run ${vedette`restore --rollback`} to finish the rollback`
+        : advise`run ${vedette`restore --resume`} to continue, or ${vedette`restore --rollback`} to return to the old data`,
   });
 }
 
@@ -42,7 +42,7 @@ export function checkUnfinishedPasswordRotation({
   return createFinding("ROTATION_UNFINISHED", "info", null, {
     message: `the old and new passwords of ${formatList(rotation.users) || "some users"} are both valid${since}`,
     action: rotation.users.includes("application")
-      ? "update your clients to the new password, then run vedette rotate --commit"
-      : "vedette rotate --commit",
+      ? advise`update your clients to the new password, then run ${vedette`rotate --commit`}`
+      : vedette`rotate --commit`,
   });
 }

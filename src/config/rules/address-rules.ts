@@ -1,3 +1,4 @@
+import { advise, setting } from "../../base/remedy.ts";
 import {
   listAllNodes,
   usesBridgeNetwork,
@@ -106,7 +107,10 @@ export function checkExposedNodesRequireAuth(
     if (exposed === undefined) continue;
     const message = "exposes the nodes to other hosts without authentication";
     if (node.hostName === undefined)
-      oncePerKey.error(key, message, { found: exposed, hint: "set security: on, or bind to 127.0.0.1" });
+      oncePerKey.error(key, message, {
+        found: exposed,
+        hint: advise`set ${setting("security", "on")}, or bind to 127.0.0.1`,
+      });
     else
       oncePerKey.error("security", message, {
         hint: "remove it, or set security: { tls: off } to disable only TLS",

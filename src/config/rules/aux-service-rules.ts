@@ -1,3 +1,4 @@
+import { advise, setting, vedette, type Advice } from "../../base/remedy.ts";
 import { ALERT_DEFAULTS, ALERT_NAMES, type AlertDefault } from "../settings/alert-defaults.ts";
 import { listAllNodes, type Topology, type RuntimeKind } from "../topology.ts";
 import { listMonitoringServices } from "../aux-services.ts";
@@ -136,7 +137,9 @@ export function checkAddOnsRequirePrometheus(
   for (const part of ["alertmanager", "grafana"] as const) {
     const key = `monitoring.${part}`;
     if (monitoring[part] === null || !problems.positions.keys.has(key)) continue;
-    problems.error(key, "requires Prometheus, which is disabled", { hint: "set monitoring.prometheus: on" });
+    problems.error(key, "requires Prometheus, which is disabled", {
+      hint: advise`set ${setting("monitoring.prometheus", "on")}`,
+    });
   }
 }
 
@@ -167,7 +170,7 @@ export const checkExposedProxyRequiresAuth: ValidationRule = ({ proxy, security 
   if (exposed === undefined) return;
   problems.error("proxy.bind", "exposes the proxy to other hosts without authentication", {
     found: exposed,
-    hint: "set security: on, or bind to 127.0.0.1",
+    hint: advise`set ${setting("security", "on")}, or bind to 127.0.0.1`,
   });
 };
 
@@ -177,7 +180,7 @@ export const checkExposedMetricsRequireAuth: ValidationRule = ({ monitoring, sec
   if (bind === null || isLoopback(bind) || security.auth !== "off" || problems.hasError("security")) return;
   problems.error("monitoring.metricsBind", "requires authentication on a non-loopback address", {
     found: bind,
-    hint: "set security: on, or remove the key and use an SSH tunnel (ssh -L)",
+    hint: advise`set ${setting("security", "on")}, or remove the key and use an SSH tunnel (ssh -L)`,
   });
 };
 
@@ -206,13 +209,13 @@ export const checkServiceAddressesOnHosts: ValidationRule = (topology, { problem
       "prevents each host's Prometheus from scraping the other hosts",
       {
         found: metricsBind,
-        hint: "remove the key, or set monitoring.prometheus: off",
+        hint: advise`remove the key, or set ${setting("monitoring.prometheus", "off")}`,
       },
     );
   if (consoleSettings !== null && !isConsoleOnLoopback(consoleSettings))
     problems.error("console.bind", "must be a loopback address with hosts", {
       found: consoleSettings.bind,
-      hint: "remove the key; `vedette console` forwards the console over SSH",
+      hint: advise`remove the key; ${vedette`console`} forwards the console over SSH`,
     });
 };
 
@@ -220,7 +223,7 @@ export const checkServiceAddressesOnHosts: ValidationRule = (topology, { problem
 export const checkVirtualIp: ValidationRule = ({ hosts, proxy, security }, { problems }) => {
   const found = proxy?.virtualIp ?? null;
   if (found === null || problems.hasError("proxy")) return;
-  const reportError = (message: string, hint: string) =>
+  const reportError = (message: string, hint: Advice) =>
     problems.error("proxy.virtualIp", message, { found, hint });
   const owner = hosts.find(({ address, bind }) => [address, ...bind.map(parseBindEntry)].includes(found));
   const unusedHint = "use an unused address in the hosts' network";
@@ -263,7 +266,7 @@ export const checkExposedConsoleRequiresTls: ValidationRule = (
     "requires TLS on a non-loopback address, because passwords would be sent in plaintext",
     {
       found: consoleSettings.bind,
-      hint: "set security: on, or bind to 127.0.0.1 and use an SSH tunnel (ssh -L)",
+      hint: advise`set ${setting("security", "on")}, or bind to 127.0.0.1 and use an SSH tunnel (ssh -L)`,
     },
   );
 };

@@ -1,4 +1,5 @@
 import path from "node:path";
+import { advise, setting, vedette } from "../../base/remedy.ts";
 import { pluralize } from "../../base/units.ts";
 import { getMinReplicasToWrite } from "../settings/durability.ts";
 import type { RedisNode, Topology } from "../topology.ts";
@@ -51,7 +52,7 @@ export function checkRenamedCommandsMatch(topology: Topology, { problems }: Vali
     perNodeRename.origin.key,
     `renames commands only on ${nodeId}, so replicated writes that use those commands would be lost`,
     {
-      hint: "set it in redis.config, so that it applies to all nodes",
+      hint: advise`set it in ${setting("redis.config")}, so that it applies to all nodes`,
     },
   );
 }
@@ -66,7 +67,7 @@ export function checkDirectoryOverlap(
 ): void {
   const { stateDir, backup, baseDir } = topology;
   if (isWithin(backup.dir, stateDir)) {
-    const hint = "`vedette clean` deletes that directory, so store backups outside it";
+    const hint = advise`${vedette`clean`} deletes that directory, so store backups outside it`;
     problems.error("backup.dir", "is inside the cluster's state directory", { found: backup.dir, hint });
   }
   const nodeByDataDir = new Map<string, string>();
@@ -82,7 +83,7 @@ export function checkDirectoryOverlap(
         hint,
       });
     } else if (isWithin(baseDir, node.dataDir) || isWithin(stateDir, node.dataDir)) {
-      const hint = "use a dedicated directory, because `vedette clean` deletes data directories";
+      const hint = advise`use a dedicated directory, because ${vedette`clean`} deletes data directories`;
       problems.error(key, "contains the configuration directory or the state directory", {
         found: node.dataDir,
         hint,
@@ -121,7 +122,7 @@ export function checkProductionEvictionPolicy(topology: Topology, { problems }: 
   if (policy === "noeviction" || directive?.origin.from === "file" || directive?.origin.from === "profile")
     return;
   problems.info("production", `the default maxmemory-policy ${policy} evicts keys when memory is full`, {
-    hint: "set profile: store (reject writes) or profile: cache (evict keys)",
+    hint: advise`set ${setting("profile", "store")} (reject writes) or ${setting("profile", "cache")} (evict keys)`,
   });
 }
 
@@ -156,10 +157,10 @@ export function checkPointInTimePrerequisites(topology: Topology, { problems }: 
     "aof-use-rdb-preamble: no",
   );
 
-  function reportConflict(node: RedisNode | undefined, requirement: string, setting: string): void {
+  function reportConflict(node: RedisNode | undefined, requirement: string, directive: string): void {
     if (node === undefined) return;
-    problems.error("backup.pointInTime", `requires ${requirement}, but ${node.id} has ${setting}`, {
-      hint: `remove ${setting}, or set backup.pointInTime: false`,
+    problems.error("backup.pointInTime", `requires ${requirement}, but ${node.id} has ${directive}`, {
+      hint: advise`remove ${directive}, or set ${setting("backup.pointInTime", "false")}`,
     });
   }
 }

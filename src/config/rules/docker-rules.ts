@@ -1,3 +1,4 @@
+import { advise, setting } from "../../base/remedy.ts";
 import { getDefaultMemoryLimit } from "../settings/container-settings.ts";
 import { listAllNodes, usesBridgeNetwork, getMaxMemory, type Topology } from "../topology.ts";
 import { formatSize } from "../../base/units.ts";
@@ -28,7 +29,7 @@ export function checkContainerMemoryLimit(topology: Topology, { problems }: Vali
     found: formatSize(memoryBytes),
     hint:
       recommended === null
-        ? "set redis.config.maxmemory"
+        ? advise`set ${setting("redis.config.maxmemory")}`
         : `use ${formatSize(recommended)} to allow for copy-on-write during saves`,
   });
 }
@@ -58,7 +59,7 @@ export function checkNoDataDirInDocker(topology: Topology, { problems }: Validat
   const keys = ["redis.dataDir", ...topology.redis.nodes.map((node) => getNodeSettingKey(node, "dataDir"))];
   for (const key of keys.filter((each) => problems.positions.keys.has(each))) {
     problems.error(key, "is not supported with runtime: docker, which stores data in Docker volumes", {
-      hint: "remove it, or set runtime: local",
+      hint: advise`remove it, or set ${setting("runtime", "local")}`,
     });
   }
 }
@@ -77,7 +78,7 @@ export function checkDockerProtectedMode(topology: Topology, { oncePerKey }: Val
       "blocks connections between the containers, because authentication is disabled",
       {
         found: "yes",
-        hint: "remove it, or set security: on",
+        hint: advise`remove it, or set ${setting("security", "on")}`,
       },
     );
   }
@@ -100,7 +101,7 @@ export function checkContainerFilePaths(topology: Topology, { oncePerKey }: Vali
   for (const { name, args, key } of listConfiguredDirectives(topology)) {
     if (!FILE_DIRECTIVES.has(name === "sentinel" ? (args[0] ?? "") : name)) continue;
     oncePerKey.info(key, "refers to a path inside the container, not on this host", {
-      hint: "set images.redis to an image that contains the file",
+      hint: advise`set ${setting("images.redis")} to an image that contains the file`,
     });
   }
 }

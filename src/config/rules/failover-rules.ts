@@ -1,3 +1,4 @@
+import { advise, setting } from "../../base/remedy.ts";
 import { RUNTIME_TRAITS } from "../runtime-traits.ts";
 import { getMinDownAfterMs } from "../settings/failover-profiles.ts";
 import { getSentinelMajority, type Topology } from "../topology.ts";
@@ -136,7 +137,7 @@ export function checkMinDownAfter(topology: Topology, { problems }: ValidationRu
   if (downAfterMs >= minimum) return;
   problems.error("sentinel.downAfter", `must be at least ${formatDuration(minimum)}`, {
     found: formatDuration(downAfterMs),
-    hint: "the minimum is sentinel.periods.ping plus 200ms; with less, Sentinel can mark a healthy new master as down and fail over again",
+    hint: advise`the minimum is ${setting("sentinel.periods.ping")} plus 200ms; with less, Sentinel can mark a healthy new master as down and fail over again`,
   });
 }
 
@@ -154,7 +155,7 @@ export function checkMinPingPeriod(topology: Topology, { problems }: ValidationR
   if (5 * ping >= minimum) return;
   problems.error("sentinel.periods.ping", `must be at least ${formatDuration(Math.ceil(minimum / 5))}`, {
     found: formatDuration(ping),
-    hint: "5 times sentinel.periods.ping must be at least the INFO period (capped at 1s) plus 400ms, or Sentinel finds no replica eligible for promotion",
+    hint: advise`5 times ${setting("sentinel.periods.ping")} must be at least the INFO period (capped at 1s) plus 400ms, or Sentinel finds no replica eligible for promotion`,
   });
 }
 
@@ -181,7 +182,7 @@ export function checkDownAfterExceedsFenceDelay(
   { problems, getSourceKey }: ValidationRuleContext,
 ): void {
   if (!RUNTIME_TRAITS[runtime].fencesIsolatedMaster || sentinel.downAfterMs >= PARTITION_DETECTION_MS) return;
-  const text = `a partitioned master accepts writes for up to ${formatDuration(PARTITION_DETECTION_MS)}, and a failover can complete sooner; those writes are dropped and saved for \`vedette lost-writes\``;
+  const text = `a partitioned master accepts writes for up to ${formatDuration(PARTITION_DETECTION_MS)}, and a failover can complete sooner; those writes are dropped and saved as lost writes`;
   problems.info(getSourceKey("sentinel.downAfter"), text, {
     hint: `use ${formatDuration(PARTITION_DETECTION_MS)} or more, so that the old master stops first`,
   });

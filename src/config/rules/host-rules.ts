@@ -1,3 +1,4 @@
+import { advise, setting, type Advice } from "../../base/remedy.ts";
 import { AUX_SERVICE_KINDS } from "../aux-services.ts";
 import { isWildcardAddress } from "../names-and-addresses.ts";
 import { getHostNodeId, HOST_NAME_PATTERN, type ClusterHost } from "../settings/host-settings.ts";
@@ -78,10 +79,10 @@ export const checkHostAddresses: ValidationRule = ({ hosts }, { problems }) => {
   }
 };
 
-const PASSWORD_HINT = "Vedette generates the passwords, or copies security.passwordFile to the hosts";
+const PASSWORD_HINT = advise`Vedette generates the passwords, or copies ${setting("security.passwordFile")} to the hosts`;
 
 /** The keys that `hosts` replaces or that cannot work on a host, each with a hint about the alternative. */
-const INAPPLICABLE_KEYS: Record<string, string> = {
+const INAPPLICABLE_KEYS: Record<string, Advice> = {
   bind: "set bind in each entry of hosts",
   announce: "set address in each entry of hosts",
   naming: "the nodes are named after their hosts",
@@ -100,7 +101,10 @@ export const checkNoSingleHostSettings: ValidationRule = (topology, { problems }
   );
   for (const [key, alternative] of [...Object.entries(INAPPLICABLE_KEYS), ...perNodeKeys])
     if (problems.positions.keys.has(key))
-      problems.error(key, "does not apply with hosts", { atKey: true, hint: `remove it: ${alternative}` });
+      problems.error(key, "does not apply with hosts", {
+        atKey: true,
+        hint: advise`remove it: ${alternative ?? ""}`,
+      });
 };
 
 /** Reports an error if the agent's port is out of range, or if another process of the cluster uses it. */

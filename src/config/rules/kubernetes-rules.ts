@@ -1,3 +1,4 @@
+import { advise, setting, vedette, type Advice } from "../../base/remedy.ts";
 import { isValidKubernetesPrefix } from "../settings/kubernetes-settings.ts";
 import { listAllNodes, type Topology } from "../topology.ts";
 import { getNodeSettingKey, type ValidationRuleContext } from "./validation-rule.ts";
@@ -20,10 +21,10 @@ export function checkKubernetesClusterName({ name }: Topology, { problems }: Val
  * Keys that refer to paths, addresses or binaries on the host, each with a hint about what replaces it on
  * Kubernetes.
  */
-export const HOST_ONLY_KEYS: Readonly<Record<string, string>> = {
+export const HOST_ONLY_KEYS: Readonly<Record<string, Advice>> = {
   stateDir: "the state is stored on the supervisor's volume",
   "backup.dir": "backups are stored on the supervisor's volume",
-  "backup.identityFile": "pass the private key to each restore, with `vedette restore --identity FILE`",
+  "backup.identityFile": advise`pass the private key to each restore, with ${vedette`restore --identity FILE`}`,
   "logs.dir": "collect the logs of the containers instead",
   "logs.group": "collect the logs of the containers instead",
   "logs.mode": "collect the logs of the containers instead",
@@ -54,11 +55,11 @@ export function checkNoHostSettingsOnKubernetes(
   );
   for (const [key, alternative] of [...Object.entries(HOST_ONLY_KEYS), ...perNodeKeys])
     if (problems.positions.keys.has(key))
-      problems.error(key, "does not apply on Kubernetes", { hint: `remove it: ${alternative}` });
+      problems.error(key, "does not apply on Kubernetes", { hint: advise`remove it: ${alternative}` });
 }
 
 /** The chart values that `vedette up` sets or that have no effect with it, each with the key to use instead. */
-export const RESERVED_CHART_VALUES: Readonly<Record<string, string>> = {
+export const RESERVED_CHART_VALUES: Readonly<Record<string, Advice>> = {
   nameOverride: "name",
   fullnameOverride: "name",
   config: "the top-level keys",
@@ -89,7 +90,7 @@ export const RESERVED_CHART_VALUES: Readonly<Record<string, string>> = {
   "metrics.supervisorPort": "monitoring.supervisor.port",
 };
 
-function reserveImageValues(path: string, key: string): Record<string, string> {
+function reserveImageValues(path: string, key: string): Record<string, Advice> {
   return Object.fromEntries(
     ["registry", "repository", "tag", "digest"].map((part) => [`${path}.${part}`, key]),
   );
@@ -101,7 +102,7 @@ export function checkChartValues({ kubernetes }: Topology, { problems }: Validat
   for (const [path, alternative] of Object.entries(RESERVED_CHART_VALUES))
     if (path.split(".").reduce(getChild, kubernetes.values) !== undefined)
       problems.error(`kubernetes.values.${path}`, "is derived from other keys of this file", {
-        hint: `use ${alternative} instead`,
+        hint: advise`use ${alternative} instead`,
       });
 }
 
@@ -110,10 +111,12 @@ export function checkKubernetesFeatureSupport(
   { kubernetes, security, monitoring, proxy, console: consoleSettings }: Topology,
   { problems }: ValidationRuleContext,
 ): void {
-  const reportUnsupported = (key: string, hint: string) =>
+  const reportUnsupported = (key: string, hint: Advice) =>
     problems.error(key, "is not supported on Kubernetes yet", { hint });
   if (security.tls === null && kubernetes.tlsSecret !== null)
-    problems.error("kubernetes.tlsSecret", "requires TLS, which is disabled", { hint: "set security: on" });
+    problems.error("kubernetes.tlsSecret", "requires TLS, which is disabled", {
+      hint: advise`set ${setting("security", "on")}`,
+    });
   if (security.tls?.clients === "required")
     reportUnsupported(
       "security.clientCertificates",
@@ -123,7 +126,7 @@ export function checkKubernetesFeatureSupport(
     if (monitoring?.[part] != null)
       reportUnsupported(
         `monitoring.${part}`,
-        "remove it: `monitoring: on` creates the objects that your existing monitoring stack needs",
+        advise`remove it: ${setting("monitoring", "on")} creates the objects that your existing monitoring stack needs`,
       );
   if (proxy !== null)
     problems.error("proxy", "does not apply on Kubernetes", {
@@ -131,7 +134,7 @@ export function checkKubernetesFeatureSupport(
     });
   if (consoleSettings !== null)
     problems.error("console", "does not apply on Kubernetes", {
-      hint: "remove it: run `vedette console`, or create a Service with kubernetes.values: { console: { enabled: true } }",
+      hint: advise`remove it: run ${vedette`console`}, or create a Service with ${setting("kubernetes.values", "{ console: { enabled: true } }")}`,
     });
 }
 

@@ -1,3 +1,4 @@
+import { advise, setting } from "../../base/remedy.ts";
 import type { ValidationRule } from "./validation-rule.ts";
 import { isWithin } from "./data-rules.ts";
 
@@ -9,7 +10,7 @@ export const checkLogAccess: ValidationRule = ({ logs }, { problems }) => {
         `logs.${key}`,
         "requires logs.dir, because other users cannot enter the state directory",
         {
-          hint: "set logs.dir to a directory such as /var/log/vedette/NAME",
+          hint: advise`set ${setting("logs.dir")} to a directory such as /var/log/vedette/NAME`,
         },
       );
   if (logs.group !== null && logs.mode === 0o600)

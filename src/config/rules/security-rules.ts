@@ -1,3 +1,4 @@
+import { advise, setting } from "../../base/remedy.ts";
 import { DEFAULT_APPLICATION_ACL, DEFAULT_COMMANDS_RULE, ACL_USERS, getAclUserName } from "../acl-users.ts";
 import { listConfiguredDirectives, type ValidationRule } from "./validation-rule.ts";
 
@@ -10,7 +11,7 @@ export const checkManagedTlsDirectives: ValidationRule = (topology, { oncePerKey
   for (const { name, key } of listConfiguredDirectives(topology)) {
     if (!MANAGED_TLS_DIRECTIVES.has(name)) continue;
     oncePerKey.error(key, "is managed by security.tls", {
-      hint: "remove it, or set security.tls: off and configure TLS yourself",
+      hint: advise`remove it, or set ${setting("security.tls", "off")} and configure TLS yourself`,
     });
   }
 };
@@ -106,7 +107,7 @@ export const checkModuleCommandAccess: ValidationRule = ({ security, redis }, { 
     "adds module commands that the application's ACL user is not allowed to run",
     {
       found: loaded.args[0],
-      hint: `allow the required commands, for example security.application.commands: ["${DEFAULT_COMMANDS_RULE}", "+json.set", "+json.get"]`,
+      hint: advise`allow the required commands, for example ${setting("security.application.commands", `["${DEFAULT_COMMANDS_RULE}", "+json.set", "+json.get"]`)}`,
     },
   );
 };
@@ -124,7 +125,7 @@ export const checkManagedAclUsers: ValidationRule = (topology, { oncePerKey }) =
     if (!isConflict) continue;
     oncePerKey.error(key, "conflicts with the ACL users that Vedette manages with security.auth: acl", {
       found: args[0] ?? name,
-      hint: "use another user name and no aclfile; set the application's permissions in security.application",
+      hint: advise`use another user name and no aclfile; set the application's permissions in ${setting("security.application")}`,
     });
   }
 };

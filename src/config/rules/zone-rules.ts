@@ -1,3 +1,4 @@
+import { advise, setting } from "../../base/remedy.ts";
 import { getSentinelMajority, type ClusterNode, type Topology } from "../topology.ts";
 import type { ValidationRuleContext } from "./validation-rule.ts";
 
@@ -37,6 +38,6 @@ export function checkZoneRedundancy(topology: Topology, { problems }: Validation
   if (problems.hasError("hosts") || topology.hosts.every(({ zone }) => zone === null)) return;
   for (const text of listCriticalFailureDomains(topology))
     problems.info("hosts", text, {
-      hint: "spread the hosts evenly over three zones; with durability: async, a witness is enough in the third",
+      hint: advise`spread the hosts evenly over three zones; with ${setting("durability", "async")}, a witness is enough in the third`,
     });
 }

@@ -1,9 +1,9 @@
 import { html } from "hono/html";
+import { renderInlineCode } from "../remedy-html.ts";
 import type { ActiveAlert } from "../../features/monitoring/prometheus-api.ts";
 import type { Html } from "../../html/html.ts";
 import {
   formatRoughDuration,
-  highlightCommands,
   linkNodes,
   renderBadge,
   renderCard,
@@ -46,7 +46,7 @@ function renderAlert(
       ${runbook === undefined ? null : renderRunbook(runbook)}
     </div>
     <p>${linkNodes(topology, summary)}</p>
-    <p class="soft">${highlightCommands(description)}</p>
+    <p class="soft">${renderInlineCode(description)}</p>
   </li>`;
 }
 

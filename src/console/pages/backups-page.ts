@@ -1,4 +1,6 @@
 import { html } from "hono/html";
+import { renderRemedy } from "../remedy-html.ts";
+import { vedette } from "../../base/remedy.ts";
 import { formatBytes, pluralize } from "../../base/units.ts";
 import { describeFailover, describeLostWrites } from "../../cluster/checks/lost-writes-checks.ts";
 import { FINDINGS } from "../../cluster/finding-codes/finding-table.ts";
@@ -92,14 +94,14 @@ function renderBackupTable({ backups }: BackupList): Html {
     );
   return html`${renderDataTable("Backups", header, rows)}
     <p class="soft">
-      ${backups.length > rows.length ? html`<code>vedette backup list</code> also shows the older backups.` : null}
-      To restore a backup, run <code>vedette restore ID</code>.
+      ${backups.length > rows.length ? html`${renderRemedy(vedette`backup list`)} also shows the older backups.` : null}
+      To restore a backup, run ${renderRemedy(vedette`restore ID`)}.
     </p>`;
 }
 
 function renderBackupNotes({ newestVerified, unreadable }: BackupList): Html {
-  return html`${newestVerified === null ? html`<p class="note">There is no verified backup, and replicas do not protect against accidental deletion. Run <code>vedette backup</code> to create and verify a backup, and set <code>backup.schedule</code> in vedette.yaml for nightly backups.</p>` : null}
-  ${unreadable > 0 ? html`<p class="note">${pluralize(unreadable, "backup")} cannot be read. Run <code>vedette backup list</code> for details.</p>` : null}`;
+  return html`${newestVerified === null ? html`<p class="note">There is no verified backup, and replicas do not protect against accidental deletion. Run ${renderRemedy(vedette`backup`)} to create and verify a backup, and set <code>backup.schedule</code> in vedette.yaml for nightly backups.</p>` : null}
+  ${unreadable > 0 ? html`<p class="note">${pluralize(unreadable, "backup")} cannot be read. Run ${renderRemedy(vedette`backup list`)} for details.</p>` : null}`;
 }
 
 const formatAge = ({ snapshot }: ConsolePageModel, time: number) =>
@@ -128,9 +130,9 @@ export function renderDataSafetyCard(view: ConsolePageModel): Html {
       ${renderTile([unknownLosses.length === 0 ? "none" : "unknown", "once"][lostWriteRecordCount] ?? `${lostWriteRecordCount} times`, "writes lost in a failover and not yet replayed", lostWriteRecordCount > 0 ? " bad" : "")}
     </div>
     ${renderLoaded("the list of backups", view.backups, renderBackupNotes)}
-    ${restoreVerifiedAt === null ? html`<p class="soft">No restore drill has passed yet. Run <code>vedette drill restore --sandbox</code> to test a restore on a copy of the cluster.</p>` : null}
-    ${lostWrites.map((lost) => html`<p class="note">${describeLostWrites(lost)}: <code>vedette lost-writes ${lost.id}</code></p>`)}
-    ${unreadableLostWrites.map(({ id }) => html`<p class="note">A record of lost writes cannot be read. Run <code>vedette lost-writes ${id}</code> for details.</p>`)}
-    ${unknownLosses.slice(-3).map((each) => html`<p class="soft">It is unknown whether ${describeFailover(each)} lost writes: <code>vedette lost-writes ${each.id}</code></p>`)}
+    ${restoreVerifiedAt === null ? html`<p class="soft">No restore drill has passed yet. Run ${renderRemedy(vedette`drill restore --sandbox`)} to test a restore on a copy of the cluster.</p>` : null}
+    ${lostWrites.map((lost) => html`<p class="note">${describeLostWrites(lost)}: ${renderRemedy(vedette`lost-writes ${lost.id}`)}</p>`)}
+    ${unreadableLostWrites.map(({ id }) => html`<p class="note">A record of lost writes cannot be read. Run ${renderRemedy(vedette`lost-writes ${id}`)} for details.</p>`)}
+    ${unknownLosses.slice(-3).map((each) => html`<p class="soft">It is unknown whether ${describeFailover(each)} lost writes: ${renderRemedy(vedette`lost-writes ${each.id ?? []}`)}</p>`)}
   </section>`;
 }

@@ -1,4 +1,5 @@
 import { html } from "hono/html";
+import { renderInlineCode } from "../remedy-html.ts";
 import { formatTimeWithDay } from "../../base/time-format.ts";
 import { pluralize } from "../../base/units.ts";
 import { formatWriteAvailability, type AvailabilityAnswer } from "../../cluster/availability.ts";
@@ -23,13 +24,15 @@ const toAnswerState = ({ ok }: AvailabilityAnswer) => (ok === null ? "unknown" :
  * @param isLarge makes the sentence the page's heading
  */
 export function renderBanner(view: ConsolePageModel, isLarge: boolean): Html {
-  const { state, headline, reason } = summarizeStatus(view);
+  const summary = summarizeStatus(view);
+  const { state, headline } = summary;
+  const reason = renderInlineCode(summary.reason ?? "");
   const answers = (["writes", "discovery", "failover"] as const).map((name) => {
     const answerState = toAnswerState(view[name]);
     const text = { ok: "OK", unknown: "Unknown", failing: name === "writes" ? "Failing" : "Unavailable" }[
       answerState
     ];
-    return html`<li title="${view[name].reason ?? ""}">
+    return html`<li title="${view[name].reason?.replaceAll("`", "") ?? ""}">
       ${ANSWER_LABELS[name]} <b class="${answerState}">${text}</b>
     </li>`;
   });

@@ -1,6 +1,7 @@
 // The input of a live page, and the elements that several pages share.
 import { html, raw } from "hono/html";
 import prettyMs from "pretty-ms";
+import { renderInlineCode } from "../remedy-html.ts";
 import { formatDayMonth } from "../../base/time-format.ts";
 import { DAY_MS, HOUR_MS } from "../../base/units.ts";
 import { listUnreachableHosts } from "../../cluster/host-status.ts";
@@ -80,22 +81,11 @@ export function renderRangeLinks(current: TimeRange): Html {
 /** Returns the URL of a node's page. */
 export const getNodeUrl = (id: NodeId): string => `/nodes/${encodeURIComponent(id)}`;
 
-/** Renders text in which each name of a data node or Sentinel links to its page. */
+/** Renders a message in which each name of a data node or Sentinel links to its page. */
 export function linkNodes(topology: Topology, text: string): Html {
   const ids = new Set(listAllNodes(topology).map(({ id }) => id));
-  const words = text.split(/([\w-]+(?:\.[\w-]+)*)/);
-  return html`${words.map((word) => (ids.has(word) ? html`<a href="${getNodeUrl(word)}">${word}</a>` : word))}`;
-}
-
-/** Matches text in backticks, or a `vedette` command within a sentence. A Redis command after `--` ends with its clause. */
-const COMMAND_PATTERN =
-  /(`[^`]+`|vedette connect [\w-]+ -- [A-Z][^,;)]*|vedette (?:backup (?:archive|release)|certs renew|sentinel reset|drill [a-z]+|[a-z]+(?:-[a-z]+)*)(?: --[\w-]+| [a-z]+-[\w-]+)*)/;
-
-/** Renders the commands in a sentence as code, which one click selects. */
-export function highlightCommands(text: string): Html {
-  return html`${text
-    .split(COMMAND_PATTERN)
-    .map((part, index) => (index % 2 === 0 ? part : html`<code>${part.replaceAll("`", "")}</code>`))}`;
+  const link = (word: string) => (ids.has(word) ? html`<a href="${getNodeUrl(word)}">${word}</a>` : word);
+  return renderInlineCode(text, (prose) => html`${prose.split(/([\w-]+(?:\.[\w-]+)*)/).map(link)}`);
 }
 
 export type BadgeTone = "good" | "warn" | "bad" | "accent" | "neutral";
@@ -143,7 +133,7 @@ export function renderDataTable(label: string, header: Html, rows: readonly Html
 export function renderLoaded<T>(subject: string, latest: LoadResult<T>, render: (value: T) => Html): Html {
   if (latest === null) return html`<p class="soft">Loading ${subject}.</p>`;
   if ("value" in latest) return render(latest.value);
-  return html`<p class="note">Could not load ${subject}: ${highlightCommands(latest.error)}.</p>`;
+  return html`<p class="note">Could not load ${subject}: ${renderInlineCode(latest.error)}.</p>`;
 }
 
 /** Formats a Unix time in ms as local time, such as `21 Dec 14:03:07`. */

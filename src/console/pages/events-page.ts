@@ -1,5 +1,7 @@
 import { html } from "hono/html";
 import prettyMs from "pretty-ms";
+import { renderRemedy } from "../remedy-html.ts";
+import { vedette } from "../../base/remedy.ts";
 import { pluralize } from "../../base/units.ts";
 import { listAllNodes, type NodeId, type Topology } from "../../config/topology.ts";
 import { isMasterChange } from "../../features/history/failover-correlation.ts";
@@ -173,7 +175,7 @@ export function renderEventList(
   const omittedCount = entries.length - items.length;
   const more =
     moreUrl === null
-      ? html`Run <code>vedette history --lines all</code> to see ${omittedCount} more.`
+      ? html`Run ${renderRemedy(vedette`history --lines all`)} to see ${omittedCount} more.`
       : html`<a href="${moreUrl}">${pluralize(omittedCount, "more event")}</a>`;
   return html`<ul class="rows" data-key="events">
       ${items}

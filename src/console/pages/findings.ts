@@ -1,16 +1,9 @@
 import { html } from "hono/html";
+import { renderRemedy } from "../remedy-html.ts";
 import type { Finding, FindingCode, Severity } from "../../cluster/finding.ts";
-import { describeMissingConfigFile, mentionsConfigFile } from "../../config/config-file-note.ts";
 import type { Html } from "../../html/html.ts";
 import { renderJobLink } from "../job-pages.ts";
-import {
-  highlightCommands,
-  linkNodes,
-  renderBadge,
-  renderCard,
-  type BadgeTone,
-  type PageInput,
-} from "./components.ts";
+import { linkNodes, renderBadge, renderCard, type BadgeTone, type PageInput } from "./components.ts";
 
 /** Findings with one cause. `main` is the one that describes the incident best. */
 export interface FindingGroup {
@@ -75,9 +68,6 @@ export function renderAdviceCard(input: PageInput, findings: readonly Finding[])
 }
 
 function renderFindings(input: PageInput, findings: readonly Finding[]): Html {
-  const note = findings.some(({ action }) => mentionsConfigFile(action))
-    ? describeMissingConfigFile(input.topology.file)
-    : null;
   const items = groupFindings(findings).map(({ main, related }) => {
     const relatedList = html`<div class="related">
       <h3>Same cause</h3>
@@ -88,24 +78,23 @@ function renderFindings(input: PageInput, findings: readonly Finding[]): Html {
     return renderFinding(input, main, null, related.length === 0 ? null : relatedList);
   });
   return html`<ul class="rows">
-      ${items}
-    </ul>
-    ${note === null ? null : html`<p class="soft">Note: ${highlightCommands(note)}</p>`}`;
+    ${items}
+  </ul>`;
 }
 
 /** @param shownAction the action of the group, which is not repeated */
 function renderFinding(
   { topology, canRunJobs }: PageInput,
-  { code, severity, node, message, action }: Finding,
+  { code, severity, node, message, action, remedy }: Finding,
   shownAction: string | null,
   related: Html | null,
 ): Html {
-  const remedy = html`<p class="finding-meta">
-    <span>${highlightCommands(action)}</span> ${canRunJobs ? renderJobLink(action) : null}
+  const advice = html`<p class="finding-meta">
+    <span>${renderRemedy(remedy)}</span> ${canRunJobs ? renderJobLink(remedy) : null}
   </p>`;
   return html`<li data-key="${code} ${node}">
     ${renderBadge(SEVERITY_TONES[severity], severity)} ${linkNodes(topology, message)}
     <a class="code" href="/finding/${code}">${code}</a>
-    ${action === shownAction ? null : remedy} ${related}
+    ${action === shownAction ? null : advice} ${related}
   </li>`;
 }

@@ -1,5 +1,7 @@
 import { html } from "hono/html";
 import prettyMs from "pretty-ms";
+import { renderRemedy, renderInlineCode } from "../remedy-html.ts";
+import { vedette } from "../../base/remedy.ts";
 import { HOUR_MS } from "../../base/units.ts";
 import { estimateMsUntilMemoryFull } from "../../cluster/memory-trend.ts";
 import type { Topology } from "../../config/topology.ts";
@@ -12,7 +14,6 @@ import { formatMetricValue, LINE_DASHES, type ChartData } from "../browser/chart
 import { getRolesAndOutages } from "../timeline.ts";
 import {
   formatRoughDuration,
-  highlightCommands,
   linkNodes,
   parseTimeRange,
   renderCard,
@@ -35,7 +36,7 @@ export function renderMetricsPage(input: PageInput): Html {
   const isBeyondSamples = (topology.monitoring?.prometheus ?? null) === null && range.ms > HOUR_MS;
   const rangeMs = isBeyondSamples ? HOUR_MS : range.ms;
   const renderMetrics = (metrics: RecentMetrics) =>
-    html`${metrics.prometheusError === null ? null : html`<p class="note">The charts need Prometheus: ${highlightCommands(metrics.prometheusError)}.</p>`}
+    html`${metrics.prometheusError === null ? null : html`<p class="note">The charts need Prometheus: ${renderInlineCode(metrics.prometheusError)}.</p>`}
       ${renderCharts(topology, metrics.graphs, rangeMs)} ${renderRolesCard(input, rangeMs)}
       <div class="columns" id="summaries">
         ${renderMemoryCard(metrics)} ${renderSlowCommandsCard(topology, metrics)}
@@ -45,7 +46,7 @@ export function renderMetricsPage(input: PageInput): Html {
       <span class="soft">Drag across a chart to zoom.</span>
       ${renderRangeLinks(range)}
     </div>
-    ${isBeyondSamples ? html`<p class="note">Without Prometheus, the console keeps only the last hour; to see more, enable <code>monitoring</code> in vedette.yaml and run <code>vedette up</code>, or on Kubernetes use your own Grafana.</p>` : null}
+    ${isBeyondSamples ? html`<p class="note">Without Prometheus, the console keeps only the last hour; to see more, enable <code>monitoring</code> in vedette.yaml and run ${renderRemedy(vedette`up`)}, or on Kubernetes use your own Grafana.</p>` : null}
     ${renderLoaded("the metrics", view.getMetrics(rangeMs), renderMetrics)}`;
 }
 

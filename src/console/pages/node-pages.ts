@@ -1,5 +1,7 @@
 import { html } from "hono/html";
 import prettyMs from "pretty-ms";
+import { renderRemedy } from "../remedy-html.ts";
+import { vedette } from "../../base/remedy.ts";
 import { formatBytes, pluralize } from "../../base/units.ts";
 import { formatNodeOrAddress } from "../../cluster/cluster-view.ts";
 import type { Address, RedisStatus, SentinelStatus } from "../../cluster/snapshot.ts";
@@ -208,7 +210,7 @@ function renderSlowLog(id: string, { slowLog }: NodeActivity): Html {
   );
   return html`${renderDataTable("Slow log", header, rows)}
     <p class="soft">
-      Arguments are application data and are not shown. <code>vedette slowlog ${id}</code> prints them.
+      Arguments are application data and are not shown. ${renderRemedy(vedette`slowlog ${id}`)} prints them.
     </p>`;
 }
 
@@ -225,7 +227,7 @@ function renderLog(id: string, { logLines }: NodeActivity): Html {
       </ol>
     </div>
     <p class="soft">
-      Secrets and application data are redacted. <code>vedette logs ${id}</code> prints the full log.
+      Secrets and application data are redacted. ${renderRemedy(vedette`logs ${id}`)} prints the full log.
     </p>`;
 }
 

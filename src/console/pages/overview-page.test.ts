@@ -1,4 +1,5 @@
 import { expect, it } from "vitest";
+import { toSuggestedAction } from "../../base/remedy.ts";
 import {
   createClusterBuilder,
   FIXTURE_NOW,
@@ -201,7 +202,7 @@ it("escapes HTML in finding messages", async () => {
     severity: "error",
     node: null,
     message: "<script>x</script>",
-    action: "a",
+    ...toSuggestedAction("a"),
   } as const;
   const text = await renderOverview(buildDefaultCluster(), { findings: [finding] });
   expect(text).toContain("&lt;script&gt;");

@@ -1,4 +1,6 @@
 import { html } from "hono/html";
+import { renderRemedy } from "../remedy-html.ts";
+import { vedette } from "../../base/remedy.ts";
 import { formatTimeWithDay } from "../../base/time-format.ts";
 import { describeFailoverForecast } from "../../cluster/failover-candidates.ts";
 import { describeActiveSchedule } from "../../cluster/switchover-schedule.ts";
@@ -40,7 +42,9 @@ export function renderWallPage(input: PageInput): Html {
 function renderScheduleCard({ snapshot }: ConsolePageModel): Html | null {
   const text = describeActiveSchedule(snapshot);
   if (text === null) return null;
-  const cancelHint = html`<p class="soft">To cancel it, run <code>vedette switchover --cancel</code>.</p>`;
+  const cancelHint = html`<p class="soft">
+    To cancel it, run ${renderRemedy(vedette`switchover --cancel`)}.
+  </p>`;
   return renderCard(
     "scheduled-switchover",
     "Scheduled switchover",
@@ -85,14 +89,16 @@ function renderClientsCard(view: ConsolePageModel): Html {
       ${renderTile(since === undefined ? "unknown" : `${count}`, `commands rejected${period}${mostly}${probes}`, count > 0 ? " bad" : "")}
       ${renderTile(`${connected}`, "connections to data nodes, including those from Sentinels and replicas")}
     </div>
-    ${misdirected.slice(0, MAX_LISTED_CLIENTS).map(
-      ({ node, client, command }) =>
-        html`<p class="note">
-          ${client} sends writes (${command}) to the replica ${node}, which rejects them. The client must
-          discover the master through Sentinel and reconnect on READONLY errors. See
-          <code>vedette connect-info</code>.
-        </p>`,
-    )}
+    ${misdirected
+      .slice(0, MAX_LISTED_CLIENTS)
+      .map(
+        ({ node, client, command }) =>
+          html`<p class="note">
+            ${client} sends writes (${command}) to the replica ${node}, which rejects them. The client must
+            discover the master through Sentinel and reconnect on READONLY errors. See
+            ${renderRemedy(vedette`connect-info`)}.
+          </p>`,
+      )}
     ${misdirected.length > MAX_LISTED_CLIENTS ? html`<p class="soft">Other clients that write to a replica: ${misdirected.length - MAX_LISTED_CLIENTS}.</p>` : null}
   </section>`;
 }

@@ -1,4 +1,5 @@
 import { describe, expect, it } from "vitest";
+import { toSuggestedAction } from "../../base/remedy.ts";
 import {
   createClusterBuilder,
   buildDefaultCluster,
@@ -158,7 +159,7 @@ it("groups findings with one cause and keeps unrelated ones apart", () => {
   const create = (code: Finding["code"], node: string | null, action = `${code} ${node}`): Finding => ({
     code,
     node,
-    action,
+    ...toSuggestedAction(action),
     severity: "error",
     message: "",
   });

@@ -4,6 +4,8 @@ import { pollUntil } from "../../base/clock.ts";
 import { isVirtualIpUnassigned } from "../../cluster/checks/aux-service-checks.ts";
 import type { AuxServiceStatus } from "../../cluster/snapshot.ts";
 import { describeError, VedetteError } from "../../base/errors.ts";
+import { formatAdvice } from "../../base/program-name.ts";
+import { advise, vedette } from "../../base/remedy.ts";
 import { formatDuration } from "../../base/units.ts";
 import { inspectAuxServices, type AuxServiceHost } from "../../runtimes/interface/aux-service-host.ts";
 import type { NodeId } from "../../config/topology.ts";
@@ -138,7 +140,7 @@ export async function awaitProxy({ runtime, clock }: Context, id: NodeId): Promi
   throw new VedetteError(
     `restarting ${id}: it does not route to the master after ${formatDuration(PROXY_READY_TIMEOUT_MS)}, so no further proxy was restarted`,
     {
-      next: `run \`vedette logs ${id}\` and \`vedette status\` to find the cause, then run the command again`,
+      next: advise`run ${vedette`logs ${id}`} and ${vedette`status`} to find the cause, then run the command again`,
     },
   );
 }
@@ -174,9 +176,10 @@ function reportNotReady(
   ctx: Context,
   { node, url, pid, shouldRun, unavailableReason, portConflict }: AuxServiceStatus,
 ): void {
-  if (pid !== null) ctx.report(`${node} is not responding at ${url} yet; run \`vedette logs ${node}\``);
+  if (pid !== null)
+    ctx.report(`${node} is not responding at ${url} yet; run ${formatAdvice(vedette`logs ${node}`)}`);
   else if (shouldRun && unavailableReason === null && portConflict === null)
-    ctx.report(`${node} exited; run \`vedette logs ${node}\``);
+    ctx.report(`${node} exited; run ${formatAdvice(vedette`logs ${node}`)}`);
 }
 
 /** The timeout of one readiness request. */

@@ -1,5 +1,6 @@
 import { pollUntil, MAX_TIMER_MS } from "../../base/clock.ts";
 import { VedetteError } from "../../base/errors.ts";
+import { advise, vedette } from "../../base/remedy.ts";
 import { queryInfo, type RedisConnection } from "../../redis/connection.ts";
 import {
   getMemoryInfo,
@@ -124,7 +125,7 @@ async function waitForAofRewrite(ctx: Context, redis: RedisConnection, id: NodeI
     finished === null ? `no progress for ${AOF_REWRITE_STALL_TIMEOUT_MS / 1000} s` : "the AOF rewrite failed";
   throw new VedetteError(
     `rewriting the append-only file of ${id} so that it does not restart with stale data: ${reason}`,
-    { next: `check free disk space and run \`vedette logs ${id}\`; the node is still running` },
+    { next: advise`check free disk space and run ${vedette`logs ${id}`}; the node is still running` },
   );
 }
 
@@ -157,7 +158,7 @@ export async function waitForCompleteAof(ctx: Context, id: NodeId, signal: Abort
   if (finished !== null) return true;
   throw new VedetteError(
     `waiting for ${id} to rewrite its append-only file: no progress for ${AOF_REWRITE_STALL_TIMEOUT_MS / 1000} s`,
-    { next: `check free disk space and run \`vedette logs ${id}\`` },
+    { next: advise`check free disk space and run ${vedette`logs ${id}`}` },
   );
 }
 
@@ -188,7 +189,7 @@ export async function saveBeforeDisablingAof(
   throw new VedetteError(
     `saving the data of ${id} before disabling its AOF: the save ${saved === null ? "made no progress" : "failed"}`,
     {
-      next: `check free disk space and run \`vedette logs ${id}\`; the AOF is still enabled`,
+      next: advise`check free disk space and run ${vedette`logs ${id}`}; the AOF is still enabled`,
     },
   );
 }
@@ -205,7 +206,7 @@ async function saveNow(ctx: Context, redis: RedisConnection, id: NodeId): Promis
   const options = { timeoutMs: SAVE_STALL_TIMEOUT_MS, intervalMs: 10, clock: ctx.clock, progress };
   if ((await pollUntil(async () => isFinished, options)) === null) {
     const message = `saving the data of ${id}: no progress for ${SAVE_STALL_TIMEOUT_MS / 1000} s`;
-    throw new VedetteError(message, { next: `run \`vedette logs ${id}\`` });
+    throw new VedetteError(message, { next: advise`run ${vedette`logs ${id}`}` });
   }
   await saved;
 }

@@ -1,6 +1,8 @@
 import { sortConfigSetsToAvoidEviction } from "../../cluster/eviction.ts";
 import { getActiveFailoverPause } from "../../cluster/failover-pause.ts";
 import { describeError } from "../../base/errors.ts";
+import { formatAdvice } from "../../base/program-name.ts";
+import { vedette } from "../../base/remedy.ts";
 import type { RedisConnection } from "../../redis/connection.ts";
 import { parseRedisConf } from "../../config/conf-parser.ts";
 import type { ConfChange } from "../../render/redis/conf-merge.ts";
@@ -149,8 +151,8 @@ export function formatConfigChangeResults(results: readonly ConfigChangeResult[]
     const [first = "", ...others] = nodes;
     const summary = `${key.split("\n")[0]} on ${others.length === 0 ? first : `${nodes.length} nodes`}`;
     if (restartReason === null) return `${summary}, no interruption`;
-    const restart = others.length === 0 ? `vedette restart ${first}` : "vedette restart";
-    return `${summary} requires a restart (${restartReason}); run \`${restart}\``;
+    const restart = others.length === 0 ? vedette`restart ${first}` : vedette`restart`;
+    return `${summary} requires a restart (${restartReason}); run ${formatAdvice(restart)}`;
   });
 }
 

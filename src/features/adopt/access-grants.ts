@@ -1,4 +1,5 @@
 import { VedetteError } from "../../base/errors.ts";
+import { advise, setting } from "../../base/remedy.ts";
 import type { RedisConnection } from "../../redis/connection.ts";
 import { renderAuthLines } from "../../runtimes/shared/node-config/auth-config.ts";
 import type { AccessGrantedOnExternalServer } from "../../state/state-records.ts";
@@ -44,7 +45,7 @@ export async function planExternalAclGrant(
     throw new VedetteError(
       `${server} already has an ACL user named ${taken[0]}, which conflicts with a user of this cluster`,
       {
-        next: "rename the cluster's user (security.application.name), or delete the user on that server",
+        next: advise`rename the cluster's user (${setting("security.application.name")}), or delete the user on that server`,
       },
     );
   const shared: string[] = [];

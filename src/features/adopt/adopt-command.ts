@@ -5,6 +5,8 @@ import { parseAddressList } from "./adoption-peers.ts";
 import { formatKeyCount } from "./adoption-preconditions.ts";
 import type { AdoptPlan } from "./plan-adopt.ts";
 import { UsageError } from "../../base/errors.ts";
+import { formatAdvice } from "../../base/program-name.ts";
+import { vedette } from "../../base/remedy.ts";
 import { runOperationInCli } from "../../terminal/run-operation.ts";
 import type { Invocation } from "../../terminal/command.ts";
 import { openContext } from "../../terminal/open-context.ts";
@@ -42,7 +44,9 @@ export async function runAdoptCommand(invocation: Invocation): Promise<number> {
     replicas: parseAddressList("--replicas", options.replicas),
   };
   if (action !== "copy" && peers.sentinels.length + peers.replicas.length > 0)
-    throw new UsageError("--sentinels and --replicas apply only to vedette adopt HOST:PORT");
+    throw new UsageError(
+      `--sentinels and --replicas apply only to ${formatAdvice(vedette`adopt HOST:PORT`)}`,
+    );
   const reopen = () => openContext(io, options);
   const request = {
     do: action,
@@ -90,8 +94,8 @@ function renderAdoptResult(
   return [
     `${server} is the master and all nodes replicate from it (took ${seconds.toFixed(1)} s)${keys === null ? "" : `: ${formatKeyCount(keys.external)} on that server, ${keys.cluster} in the cluster`}`,
     "",
-    "  vedette connect-info        show the client settings; clients then find the current master through the Sentinels",
-    "  vedette switchover          promote a cluster node to master; writes pause for less than a second",
-    "  vedette adopt --rollback    detach that server and restore its original state",
+    `  ${formatAdvice(vedette`connect-info`)}        show the client settings; clients then find the current master through the Sentinels`,
+    `  ${formatAdvice(vedette`switchover`)}          promote a cluster node to master; writes pause for less than a second`,
+    `  ${formatAdvice(vedette`adopt --rollback`)}    detach that server and restore its original state`,
   ].join("\n");
 }

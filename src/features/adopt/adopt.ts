@@ -1,6 +1,8 @@
 import type { Address, Snapshot } from "../../cluster/snapshot.ts";
 import { getReportedMasterIdOrAddress, type OperationRefusal } from "../../cluster/cluster-view.ts";
 import { describeError, VedetteError, createRefusalError } from "../../base/errors.ts";
+import { formatAdvice } from "../../base/program-name.ts";
+import { advise, CONFIG_FILE, setting, vedette } from "../../base/remedy.ts";
 import type { Lease } from "../../state/cluster-store.ts";
 import { EXTERNAL_MASTER_RECORD, type ExternalMaster } from "../../state/state-records.ts";
 import { LEGACY_ACCESS_RECORD, listLegacyUsers } from "../../state/legacy-access-record.ts";
@@ -132,7 +134,7 @@ export const adoptOperation: Operation<AdoptRequest, AdoptPlan, AdoptResult> = {
     const outcome = await running.catch(async (error: unknown) => {
       // A server that failed to join has received passwords, too.
       const report = await finishRevokingExternalAccess(request.reopen).catch((cause: unknown) => ({
-        problems: [`${describeError(cause)}; run vedette rotate --commit`],
+        problems: [formatAdvice(advise`${describeError(cause)}; run ${vedette`rotate --commit`}`)],
         warnings: [],
       }));
       throw appendAdoptionWarningsToError(error, report);
@@ -200,14 +202,14 @@ async function assertAdoptable(
       getReportedMasterIdOrAddress(snapshot) === old
         ? [
             "is already the master, and all nodes replicate from it",
-            "run `vedette switchover` to promote a cluster node to master",
+            advise`run ${vedette`switchover`} to promote a cluster node to master`,
           ]
         : recorded.isSynced
           ? [
               "was adopted and is still kept for rollback",
-              "stop that server, then run `vedette adopt --commit`",
+              advise`stop that server, then run ${vedette`adopt --commit`}`,
             ]
-          : ["is already being adopted", "run `vedette adopt --rollback` to cancel that adoption"];
+          : ["is already being adopted", advise`run ${vedette`adopt --rollback`} to cancel that adoption`];
     throw createRefusalError(`${activity}: ${old} ${state}`, next);
   }
   // An interrupted adoption leaves the cluster degraded and with keys, so it cannot pass the usual
@@ -220,7 +222,7 @@ async function assertAdoptable(
   if (listLegacyUsers(await ctx.runtime.store.read(LEGACY_ACCESS_RECORD), "redis").length > 0)
     throw createRefusalError(
       `${activity}: an access migration that changes authentication is in progress`,
-      "run `vedette up --commit`, then retry",
+      advise`run ${vedette`up --commit`}, then retry`,
     );
   const namedPeers = {
     sentinels: [...request.peers.sentinels, ...(recorded?.sentinels ?? [])],
@@ -234,7 +236,7 @@ async function assertAdoptable(
   if (bytes === null)
     throw createRefusalError(
       `${activity}: the server does not report its memory usage, so it is unknown whether its data fits`,
-      "load its RDB file with `vedette restore` instead",
+      advise`load its RDB file with ${vedette`restore`} instead`,
     );
   const highestDatabase = Math.max(
     0,
@@ -298,7 +300,10 @@ async function startAdoption(
       const report = await beginRevokingExternalAccess(ctx).then(
         (warnings) => ({ problems, warnings }),
         (cause: unknown) => ({
-          problems: [...problems, `${describeError(cause)}; run vedette rotate password`],
+          problems: [
+            ...problems,
+            formatAdvice(advise`${describeError(cause)}; run ${vedette`rotate password`}`),
+          ],
           warnings: [],
         }),
       );
@@ -330,7 +335,7 @@ async function startAdoption(
       throw await rollBackFailedSync(ctx, lease, request.login, error);
     throw new VedetteError(describeError(error), {
       cause: error,
-      next: "run the same command again to resume, or run `vedette adopt --rollback` to restore the server's original state",
+      next: advise`run the same command again to resume, or run ${vedette`adopt --rollback`} to restore the server's original state`,
     });
   }
   return { keys: await countAdoptionKeys(ctx, externalMaster), problems: [], warnings: [] };
@@ -362,11 +367,11 @@ async function rollBackFailedSync(
   try {
     const report = await rollBackAdoption(ctx, lease, login, true);
     const message = `${cause.message}; the adoption was rolled back`;
-    return appendAdoptionWarningsToError(new VedetteError(message, { cause, next: cause.next }), report);
+    return appendAdoptionWarningsToError(new VedetteError(message, { cause, next: cause.remedy }), report);
   } catch (error) {
     return new VedetteError(`${cause.message}; the rollback failed`, {
       cause: error,
-      next: "run `vedette adopt --rollback` or `vedette down`, because the nodes may still request full resyncs",
+      next: advise`run ${vedette`adopt --rollback`} or ${vedette`down`}, because the nodes may still request full resyncs`,
     });
   }
 }
@@ -386,8 +391,8 @@ async function assertClusterHasAccess(ctx: Context, externalMaster: ExternalMast
         cause,
         next:
           security.auth === "off"
-            ? "set security.auth: acl in vedette.yaml, because the server requires a password and the cluster has none"
-            : "with security.auth: password, use the server's password for the cluster (passwordFile); with security.auth: acl, the server can keep its own",
+            ? advise`set ${setting("security.auth", "acl")} in ${CONFIG_FILE}, because the server requires a password and the cluster has none`
+            : advise`with ${setting("security.auth", "password")}, use the server's password for the cluster (passwordFile); with ${setting("security.auth", "acl")}, the server can keep its own`,
       },
     );
   }

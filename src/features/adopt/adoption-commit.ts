@@ -1,5 +1,6 @@
 import { pollLastValue } from "../../base/clock.ts";
 import { createRefusalError, describeError, VedetteError } from "../../base/errors.ts";
+import { advise, vedette, type Advice } from "../../base/remedy.ts";
 import { evaluateFailover } from "../../cluster/availability.ts";
 import { checkPreconditions } from "../../cluster/check-preconditions.ts";
 import { getForcedFailoverCommand } from "../../cluster/checks/foreign-server-checks.ts";
@@ -80,7 +81,7 @@ export async function commitAdoption(
   if (takeover !== null && plan.steps.length === 0)
     throw createCommitRefusal(externalMaster, {
       reason: "the master changed after the plan was confirmed",
-      next: "run `vedette adopt --commit` again to review the new plan",
+      next: advise`run ${vedette`adopt --commit`} again to review the new plan`,
     });
   const warnings = await retireOldSentinels(ctx, externalMaster, await resolveLogin(ctx, login));
   if (takeover !== null)
@@ -111,7 +112,7 @@ async function assertCommitAllowed(
   if (!externalMaster.isSynced && !accepted.includes("incomplete-sync"))
     assertNone({
       reason: "the initial sync did not complete, so the cluster may lack the old server's data",
-      next: `start the old server and run \`vedette adopt ${formatHostPort(externalMaster)}\`; to continue with the data that the nodes have, add --accept incomplete-sync`,
+      next: advise`start the old server and run ${vedette`adopt ${formatHostPort(externalMaster)}`}; to continue with the data that the nodes have, add --accept incomplete-sync`,
     });
   await assertNoPasswordRotation(ctx, activity);
   await assertManagedCluster(ctx, activity);
@@ -160,7 +161,7 @@ async function checkOldServerStopped(
   if (isAdoptedMasterDown(snapshot))
     return {
       reason: `the Sentinels consider the old master down, but ${formatHostPort(server)} still accepts connections`,
-      next: "if it hangs, kill it and retry; otherwise check that the Sentinels can reach it and authenticate (`vedette logs SENTINEL`)",
+      next: advise`if it hangs, kill it and retry; otherwise check that the Sentinels can reach it and authenticate (${vedette`logs SENTINEL`})`,
     };
   if (master !== null && isExternalMaster({ externalMaster: server }, master))
     return { reason: "the old server is still the master", next: getPromotionAdvice(ctx, snapshot, master) };
@@ -170,12 +171,12 @@ async function checkOldServerStopped(
   };
 }
 
-function getPromotionAdvice({ topology }: Context, snapshot: Snapshot, master: Address): string {
+function getPromotionAdvice({ topology }: Context, snapshot: Snapshot, master: Address): Advice {
   const canSwitchOver = isExternalMaster(snapshot, master) || topology.security.auth === "off";
   const command = canSwitchOver
-    ? "vedette switchover"
+    ? vedette`switchover`
     : getForcedFailoverCommand(createSnapshotWithTopology(topology, snapshot));
-  return `run \`${command}\` first to promote a cluster node`;
+  return advise`run ${command} first to promote a cluster node`;
 }
 
 /**
@@ -201,7 +202,7 @@ async function takeOver(ctx: Context, lease: Lease): Promise<string> {
   const takeover = selectTakeover(ctx.topology, snapshot);
   if ("reason" in takeover)
     throw new VedetteError(`promoting a node: ${takeover.reason}; the Sentinels are stopped`, {
-      next: `run \`vedette up\`, and ${takeover.next}`,
+      next: advise`run ${vedette`up`}, and ${takeover.next}`,
     });
   await runSteps(ctx, "adopt --commit", lease, await getTakeoverSteps(ctx, snapshot, takeover), {
     beforeStep: async (step) => {

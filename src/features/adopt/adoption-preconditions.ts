@@ -1,3 +1,4 @@
+import { advise, APPLY_CONFIG, CONFIG_FILE, setting, vedette } from "../../base/remedy.ts";
 import type { OperationRefusal } from "../../cluster/cluster-view.ts";
 import type { Address, Snapshot } from "../../cluster/snapshot.ts";
 import { usesBridgeNetwork, findNodeByAddress, type Topology } from "../../config/topology.ts";
@@ -39,7 +40,7 @@ export function checkAdoptionPreconditions(
   if (findNodeByAddress(topology, server.host, server.port) !== null)
     return {
       reason: `the server is already a node of ${name}`,
-      next: "run `vedette switchover` to promote another node to master",
+      next: advise`run ${vedette`switchover`} to promote another node to master`,
     };
   // This comes before the advice to flush, because the flush would reach the server.
   if (
@@ -48,39 +49,39 @@ export function checkAdoptionPreconditions(
   )
     return {
       reason: `the server already replicates from a node of ${name}`,
-      next: "if a failover interrupted its adoption, run `vedette adopt --rollback` to make it master again, then retry",
+      next: advise`if a failover interrupted its adoption, run ${vedette`adopt --rollback`} to make it master again, then retry`,
     };
   if (keyCount > 0)
     return {
       reason: `${name} has ${formatKeyCount(keyCount)}, which the adoption would delete`,
-      next: "run `vedette backup` and then `vedette flush-all`, or adopt the server into a new cluster",
+      next: advise`run ${vedette`backup`} and then ${vedette`flush-all`}, or adopt the server into a new cluster`,
     };
   if (status.replicaOf !== null)
     return {
       reason: `the server is a replica of ${formatHostPort(status.replicaOf)}`,
-      next: `adopt its master instead: run \`vedette adopt ${formatHostPort(status.replicaOf)}\``,
+      next: advise`adopt its master instead: run ${vedette`adopt ${formatHostPort(status.replicaOf)}`}`,
     };
   if (status.isCluster)
     return {
       reason: "the server is a Redis Cluster node, and Redis Cluster does not use Sentinel",
-      next: "load its dump.rdb with `vedette restore` instead",
+      next: advise`load its dump.rdb with ${vedette`restore`} instead`,
     };
   if (status.monitoredAs !== null && status.monitoredAs !== name)
     return {
       reason: `its Sentinels and clients use the master name ${status.monitoredAs}, but this cluster is named ${name}`,
-      next: `run \`vedette clean\`, set name: ${status.monitoredAs} in vedette.yaml, run \`vedette up\`, then retry`,
+      next: advise`run ${vedette`clean`}, set ${setting("name", status.monitoredAs)} in ${CONFIG_FILE}, run ${APPLY_CONFIG}, then retry`,
     };
   // The old Sentinels could form a majority without the cluster's Sentinels, and they may be unable to reach
   // the nodes.
   if (status.sentinelCount > sentinel.nodes.length)
     return {
       reason: `${status.sentinelCount} Sentinels monitor the server and would outvote the ${sentinel.nodes.length} Sentinels of ${name}`,
-      next: `set sentinel.count: ${status.sentinelCount} in vedette.yaml, run \`vedette up\`, then retry`,
+      next: advise`set ${setting("sentinel.count", status.sentinelCount)} in ${CONFIG_FILE}, run ${APPLY_CONFIG}, then retry`,
     };
   if (security.tls !== null)
     return {
       reason: "the nodes accept only TLS connections, so the server could not replicate from them",
-      next: "disable security.tls for the adoption and enable it afterward",
+      next: advise`disable ${setting("security.tls")} for the adoption and enable it afterward`,
     };
   if (usesBridgeNetwork(topology) && isLoopback(server.host))
     return {
@@ -90,7 +91,7 @@ export function checkAdoptionPreconditions(
   if (isLoopback(topology.redis.nodes[0].host) && !isLoopback(server.host))
     return {
       reason: "the nodes listen on the loopback address, so the server cannot reach them",
-      next: "set bind and announce to the host's network address in vedette.yaml, run `vedette up`, then retry",
+      next: advise`set bind and announce to the host's network address in ${CONFIG_FILE}, run ${APPLY_CONFIG}, then retry`,
     };
   return null;
 }

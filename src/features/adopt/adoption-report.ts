@@ -23,6 +23,6 @@ export function formatAdoptionWarnings({ problems, warnings }: AdoptionWarningsA
 export function appendAdoptionWarningsToError(error: unknown, report: AdoptionWarningsAndProblems): unknown {
   const lines = formatAdoptionWarnings(report);
   if (lines.length === 0) return error;
-  const next = error instanceof VedetteError ? error.next : null;
+  const next = error instanceof VedetteError ? error.remedy : null;
   return new VedetteError([describeError(error), ...lines].join("\n  "), { cause: error, next });
 }

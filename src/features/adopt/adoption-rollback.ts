@@ -1,5 +1,7 @@
 import { pollUntil } from "../../base/clock.ts";
 import { describeError, VedetteError, createRefusalError } from "../../base/errors.ts";
+import { formatAdvice } from "../../base/program-name.ts";
+import { advise, vedette } from "../../base/remedy.ts";
 import type { Address, Snapshot } from "../../cluster/snapshot.ts";
 import type { NodeId } from "../../config/topology.ts";
 import { rewriteConfigFile } from "../../engine/actions/config-rewrite.ts";
@@ -104,7 +106,7 @@ export async function rollBackAdoption(
   if (detaches !== (confirmedDetach ?? detaches))
     throw createRefusalError(
       `rolling back to ${formatHostPort(externalMaster)}: the server became ${detaches ? "the master" : "a replica"} after the plan was confirmed`,
-      "run `vedette adopt --rollback` again to review the new plan",
+      advise`run ${vedette`adopt --rollback`} again to review the new plan`,
     );
   const login = await resolveLogin(ctx, providedLogin);
   if (!detaches) {
@@ -121,7 +123,9 @@ export async function rollBackAdoption(
         )
           throw new VedetteError(
             `rolling back to ${formatHostPort(externalMaster)}: the write pause on ${step.node} may have ended, so it stays the master and keeps its newer writes`,
-            { next: "run `vedette up`, and retry when the old server replicates from the master again" },
+            {
+              next: advise`run ${vedette`up`}, and retry when the old server replicates from the master again`,
+            },
           );
       },
     });
@@ -160,7 +164,7 @@ export async function rollBackAdoption(
   const warnings = await beginRevokingExternalAccess(ctx);
   if (externalMaster.sentinels.length > 0 && ctx.secrets.passwords !== null)
     warnings.push(
-      "the old Sentinels now use the credentials that were passed to `vedette adopt`, because Sentinel does not reveal its auth-pass; if they used a different password before, restore it with SENTINEL SET",
+      `the old Sentinels now use the credentials that were passed to ${formatAdvice(vedette`adopt`)}, because Sentinel does not reveal its auth-pass; if they used a different password before, restore it with SENTINEL SET`,
     );
   await deleteExternalMasterRecords(ctx);
   return { keys: null, problems, warnings };
@@ -219,7 +223,7 @@ async function determineRollbackStage(
   if (leaves && externalMaster.isSynced && masterNode !== null && externalMaster.isRollingBack !== true)
     throw createRefusalError(
       `${activity}: ${masterNode} is the cluster's master, but the old server has become an independent master, so each may have writes that the other lacks`,
-      "stop the old server, then run `vedette adopt --commit`; to recover its writes, load its dump.rdb into another cluster with `vedette restore`",
+      advise`stop the old server, then run ${vedette`adopt --commit`}; to recover its writes, load its dump.rdb into another cluster with ${vedette`restore`}`,
     );
   if (leaves) {
     await assertManagedCluster(ctx, activity);
@@ -248,7 +252,7 @@ async function assertNoRejectedWrites(ctx: Context, externalMaster: ExternalMast
 function createDivergedError(externalMaster: ExternalMaster, reason: string): VedetteError {
   return createRefusalError(
     `rolling back to ${formatHostPort(externalMaster)}: ${reason}`,
-    'the cluster has all writes. To keep it, stop the old server and run vedette adopt --commit; to return to the old server, load a backup there: see "Roll back an adoption" in docs/guides/migration.md',
+    advise`the cluster has all writes. To keep it, stop the old server and run ${vedette`adopt --commit`}; to return to the old server, load a backup there: see "Roll back an adoption" in docs/guides/migration.md`,
   );
 }
 
@@ -267,7 +271,7 @@ async function connectUnlessDetached(
       return null;
     throw new VedetteError(`rolling back to ${formatHostPort(externalMaster)}: ${describeError(error)}`, {
       cause: error,
-      next: "a rollback needs the old server; if it is permanently stopped, run `vedette adopt --commit` instead",
+      next: advise`a rollback needs the old server; if it is permanently stopped, run ${vedette`adopt --commit`} instead`,
     });
   }
 }

@@ -1,6 +1,7 @@
 import { lookup } from "node:dns/promises";
 import type { Address } from "../../cluster/snapshot.ts";
 import { createRefusalError, VedetteError } from "../../base/errors.ts";
+import { advise, vedette } from "../../base/remedy.ts";
 import type { ConnectionCredentials } from "../../redis/access.ts";
 import { connect, queryInfo, type RedisConnection } from "../../redis/connection.ts";
 import { getKeyspaceInfo, getMemoryInfo, getReplicationInfo } from "../../redis/info.ts";
@@ -38,7 +39,7 @@ export async function resolveServerAddress(text: string): Promise<Address> {
   const [, name = "", port = ""] = /^\[?([^\]]+)\]?:(\d+)$/.exec(text) ?? [];
   if (name === "" || Number(port) < 1 || Number(port) > 65_535)
     throw new VedetteError(`adopting ${text}: the address must be HOST:PORT`, {
-      next: "run, for example, `vedette adopt 10.0.0.5:6379`",
+      next: advise`run, for example, ${vedette`adopt 10.0.0.5:6379`}`,
     });
   if (isIpAddress(name)) return { host: name, port: Number(port) };
   try {
@@ -237,6 +238,6 @@ export async function requireExternalMaster({ runtime, topology }: Context): Pro
   if (externalMaster !== null) return externalMaster;
   throw createRefusalError(
     `no server is being adopted into ${topology.name}`,
-    "run `vedette adopt HOST:PORT` to start an adoption",
+    advise`run ${vedette`adopt HOST:PORT`} to start an adoption`,
   );
 }

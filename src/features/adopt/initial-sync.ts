@@ -1,5 +1,6 @@
 import type { RedisStatus, Snapshot } from "../../cluster/snapshot.ts";
 import { VedetteError } from "../../base/errors.ts";
+import { advise, vedette } from "../../base/remedy.ts";
 import { queryInfo } from "../../redis/connection.ts";
 import { getReplicationInfo, getStatsInfo } from "../../redis/info.ts";
 import type { ExternalMaster } from "../../state/state-records.ts";
@@ -114,7 +115,7 @@ export async function awaitAdoptionInitialSync(
   throw new AdoptionInitialSyncError(
     `${nodes.join(", ")} did not synchronize with ${formatHostPort(externalMaster)} in ${resyncs} full resyncs (limit: ${limit})`,
     {
-      next: `find the cause with vedette logs ${nodes[0]} and in the server's log, then run vedette adopt again`,
+      next: advise`find the cause with ${vedette`logs ${nodes}`} and in the server's log, then run ${vedette`adopt`} again`,
     },
   );
 }

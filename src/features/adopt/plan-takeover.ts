@@ -1,3 +1,4 @@
+import { advise, vedette } from "../../base/remedy.ts";
 import { formatList, type OperationRefusal } from "../../cluster/cluster-view.ts";
 import type { RedisStatus, Snapshot } from "../../cluster/snapshot.ts";
 import type { NodeId, Topology } from "../../config/topology.ts";
@@ -27,7 +28,7 @@ export function selectTakeover(topology: Topology, { nodes }: Snapshot): Takeove
   if (masters.length > 1)
     return {
       reason: `more than one node is master: ${formatList(masters.map(({ node }) => node))}`,
-      next: "run `vedette restart NODE` for each node whose data you do not want to keep, then retry",
+      next: advise`run ${vedette`restart NODE`} for each node whose data you do not want to keep, then retry`,
     };
   const synced = masters.length > 0 ? masters : running.filter(({ priority }) => (priority ?? 0) > 0);
   const missing = nodes.filter(({ state }) => state !== "up").map(({ node }) => node);
@@ -43,7 +44,7 @@ export function selectTakeover(topology: Topology, { nodes }: Snapshot): Takeove
   if (best === undefined || (synced.length === 0 && missing.length > 0))
     return {
       reason: `no running node is known to be in sync, and ${formatList(missing)} may have newer data`,
-      next: "run `vedette start NODE` for each of them, then retry; if one cannot start, run `vedette down`, then `vedette up --force-master NODE` with the node whose data you want to keep, then retry",
+      next: advise`run ${vedette`start NODE`} for each of them, then retry; if one cannot start, run ${vedette`down`}, then ${vedette`up --force-master NODE`} with the node whose data you want to keep, then retry`,
     };
   const isContainedInBest = ({ replId, offset }: RedisStatus) =>
     replId !== null && replId === best.replId && (offset ?? Infinity) <= (best.offset ?? -1);

@@ -1,5 +1,7 @@
 import * as z from "zod";
 import { createRefusalError, VedetteError } from "../../base/errors.ts";
+import { formatAdvice } from "../../base/program-name.ts";
+import { advise, CONFIG_FILE, START_PROCESSES, vedette } from "../../base/remedy.ts";
 import type { AclUser } from "../../config/acl-users.ts";
 import { listAllNodes, findNodeByAddress, type ClusterNode } from "../../config/topology.ts";
 import { setNodeAclUsers, buildSetUserCommand } from "../../engine/actions/node-settings.ts";
@@ -48,7 +50,7 @@ export async function assertNoPasswordRotation({ runtime }: Context, action: str
   if ((await runtime.store.read(PASSWORD_ROTATION_RECORD)) !== null)
     throw createRefusalError(
       `${action}: a password rotation is in progress`,
-      "run `vedette rotate --commit`, then retry",
+      advise`run ${vedette`rotate --commit`}, then retry`,
     );
 }
 
@@ -80,14 +82,17 @@ export async function beginRevokingExternalAccess(ctx: Context): Promise<string[
   const warnings = await resetUsers(ctx);
   if (auth === "acl") {
     await beginInternalPasswordRotation(ctx);
-    const command = `vedette rotate password --user ${application.name}`;
+    const command = vedette`rotate password --user ${application.name}`;
     return [
       ...warnings,
-      `if clients have authenticated to the old server as ${application.name}, run ${command}`,
+      `if clients have authenticated to the old server as ${application.name}, run ${formatAdvice(command)}`,
     ];
   }
   if (auth === "off") return warnings;
-  return [...warnings, "the old server knows the cluster's password: run vedette rotate password"];
+  return [
+    ...warnings,
+    `the old server knows the cluster's password: run ${formatAdvice(vedette`rotate password`)}`,
+  ];
 }
 
 /**
@@ -220,7 +225,7 @@ async function resetUsers(ctx: Context): Promise<string[]> {
     } catch (cause) {
       throw new VedetteError(`rewriting the users of ${node.id} after the adoption`, {
         cause,
-        next: "run `vedette up`, then retry; `vedette doctor` lists the users that differ from vedette.yaml",
+        next: advise`run ${START_PROCESSES}, then retry; ${vedette`doctor`} lists the users that differ from ${CONFIG_FILE}`,
       });
     }
   }
@@ -243,9 +248,10 @@ async function findForeignAddresses(ctx: Context): Promise<string[]> {
   const foreign = sentinels
     .flatMap(({ peers, replicas }) => [...peers, ...replicas])
     .filter(({ host, port }) => port > 0 && findNodeByAddress(ctx.topology, host, port) === null);
-  return [...new Set(foreign.map(formatHostPort))].map(
-    (address) =>
-      `the Sentinels still authenticate to ${address}, which is not part of the cluster: stop it, then run vedette sentinel reset --all and vedette rotate password`,
+  return [...new Set(foreign.map(formatHostPort))].map((address) =>
+    formatAdvice(
+      advise`the Sentinels still authenticate to ${address}, which is not part of the cluster: stop it, then run ${vedette`sentinel reset --all`} and ${vedette`rotate password`}`,
+    ),
   );
 }
 

@@ -1,6 +1,7 @@
 import { once } from "node:events";
 import { connect as connectTls } from "node:tls";
 import { describeError, getErrorCode } from "../../base/errors.ts";
+import { advise, vedette } from "../../base/remedy.ts";
 import { formatList, type OperationRefusal } from "../../cluster/cluster-view.ts";
 import type { Address } from "../../cluster/snapshot.ts";
 import { compareFeatureVersions } from "../../cluster/version-compatibility.ts";
@@ -117,7 +118,7 @@ export async function findUnavailableCommands(
   }
 }
 
-const RESTORE_ADVICE = "load its RDB file with `vedette restore` instead";
+const RESTORE_ADVICE = advise`load its RDB file with ${vedette`restore`} instead`;
 
 /** Returns a refusal that names the unavailable commands of an old server, or null if there are none. */
 export function checkCommandsAvailable(
@@ -131,7 +132,7 @@ export function checkCommandsAvailable(
   if (disabled.length > 0)
     return {
       reason: `${name} has disabled or renamed ${formatList(disabledNames)}, ${purpose}`,
-      next: `remove the rename-command lines for these commands from its configuration and restart it, or ${RESTORE_ADVICE}`,
+      next: advise`remove the rename-command lines for these commands from its configuration and restart it, or ${RESTORE_ADVICE}`,
     };
   if (denied.length === 0) return null;
   const rules = denied.map((command) => `+${command.toLowerCase().replace(" ", "|")}`);
@@ -179,7 +180,7 @@ async function checkSourceVersion(redis: RedisConnection): Promise<OperationRefu
     return null;
   return {
     reason: `the server runs Redis ${release.version}, but the switchover needs CLIENT PAUSE WRITE from Redis 6.2`,
-    next: `upgrade the server, or ${RESTORE_ADVICE}`,
+    next: advise`upgrade the server, or ${RESTORE_ADVICE}`,
   };
 }
 
@@ -195,7 +196,7 @@ async function checkPlaintextReplication(redis: RedisConnection): Promise<Operat
 /** The refusal for a port that `isTlsPort` has recognized. */
 export const TLS_ONLY_REFUSAL: OperationRefusal = {
   reason: "the server accepts only TLS connections on this port, but an adoption needs a plaintext port",
-  next: `on a trusted network, run CONFIG SET port PORT and CONFIG SET tls-replication no on the server, and adopt it at that port; otherwise ${RESTORE_ADVICE}`,
+  next: advise`on a trusted network, run CONFIG SET port PORT and CONFIG SET tls-replication no on the server, and adopt it at that port; otherwise ${RESTORE_ADVICE}`,
 };
 
 const TLS_PROBE_TIMEOUT_MS = 3_000;

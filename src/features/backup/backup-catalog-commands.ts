@@ -1,3 +1,5 @@
+import { formatAdvice } from "../../base/program-name.ts";
+import { vedette } from "../../base/remedy.ts";
 import { readAofChainCatalog, getAofChainOwnershipFields as keptOfChain } from "./archive/chain-store.ts";
 import { importBackupsOperation } from "./catalog/import-backups.ts";
 import {
@@ -78,7 +80,7 @@ export async function runBackupListCommand({ io, options }: Invocation): Promise
     );
     if (hiddenBackups.length > 0)
       io.log(
-        "hidden: the backup is behind an S3 delete marker; `vedette restore ID` works until the bucket expires that version",
+        `hidden: the backup is behind an S3 delete marker; ${formatAdvice(vedette`restore ID`)} works until the bucket expires that version`,
       );
     if (orphanedFiles.length > 0)
       io.log(`files that do not belong to any backup: ${orphanedFiles.join(", ")}`);
@@ -150,7 +152,7 @@ export async function runBackupReleaseCommand(invocation: Invocation): Promise<n
   const request = { store, owner, ids };
   return runOperationInCli(invocation, ctx, unpinBackupsOperation, request, {
     result: ({ released }) =>
-      `released ${released.join(", ")}: the normal retention policy now applies; run \`vedette backup prune\` to see what it would delete`,
+      `released ${released.join(", ")}: the normal retention policy now applies; run ${formatAdvice(vedette`backup prune`)} to see what it would delete`,
   });
 }
 
@@ -163,6 +165,6 @@ export async function runBackupImportCommand(invocation: Invocation): Promise<nu
   return runOperationInCli(invocation, ctx, importBackupsOperation, request, {
     plan: ({ group }) => renderForeignBackupsTable([group], ctx.clock.now()),
     result: ({ group }) =>
-      `imported the backups of ${group.name} into ${ctx.topology.name}; run \`vedette backup list\` to see them`,
+      `imported the backups of ${group.name} into ${ctx.topology.name}; run ${formatAdvice(vedette`backup list`)} to see them`,
   });
 }

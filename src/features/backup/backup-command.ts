@@ -1,4 +1,6 @@
 import { UsageError } from "../../base/errors.ts";
+import { formatAdvice } from "../../base/program-name.ts";
+import { advise, vedette } from "../../base/remedy.ts";
 import type { Topology } from "../../config/topology.ts";
 import { isStartedBySupervisor } from "../../engine/cli-subprocess.ts";
 import { resolvePackageFile } from "../../runtimes/control-plane/package-files.ts";
@@ -48,7 +50,7 @@ async function requestScheduledBackup({ io, options }: Invocation): Promise<numb
     });
   else
     io.out(
-      "the scheduled backup was created and old backups were pruned; run `vedette backup list` to see the result",
+      `the scheduled backup was created and old backups were pruned; run ${formatAdvice(vedette`backup list`)} to see the result`,
     );
   return 0;
 }
@@ -90,7 +92,7 @@ export async function runBackupCommand(invocation: Invocation): Promise<number> 
 export async function runBackupVerifyCommand({ io, args, options }: Invocation): Promise<number> {
   if (args.length === 0 && options.all !== true)
     throw new UsageError("verifying backups: no backup was specified", {
-      next: "pass backup IDs (see `vedette backup list`), `latest` or --all",
+      next: advise`pass backup IDs (see ${vedette`backup list`}), \`latest\` or --all`,
     });
   const { ctx, store, owner } = await openLowPriorityBackupContext(io, options);
   const { topology } = ctx;

@@ -3,6 +3,7 @@ import { join } from "node:path";
 import { Readable } from "node:stream";
 import type { Snapshot as ClusterSnapshot } from "../../cluster/snapshot.ts";
 import { VedetteError } from "../../base/errors.ts";
+import { advise, vedette } from "../../base/remedy.ts";
 import type { NodeId, RedisNode } from "../../config/topology.ts";
 import { assertOperationAllowed, withoutOwnOperation } from "../../engine/preconditions.ts";
 import { requireNode, withTaskLock, appendHistory, type Context } from "../../engine/context.ts";
@@ -79,7 +80,7 @@ function resolveSourceNode(ctx: Context, snapshot: ClusterSnapshot, from: NodeId
     from === null
       ? "no master or connected replica is available"
       : `${from} is not up or not in sync, so it cannot provide a complete data set`;
-  throw new VedetteError(`${action}: ${reason}`, { next: "run `vedette status`" });
+  throw new VedetteError(`${action}: ${reason}`, { next: advise`run ${vedette`status`}` });
 }
 
 async function takeVerifiedBackup(
@@ -161,12 +162,15 @@ function createSnapshotMismatchError(action: string, node: RedisNode): VedetteEr
 function createManifestNameTakenError({ action, request }: BackupJob, { id }: BackupManifest): VedetteError {
   return new VedetteError(
     `${action}: gave up after ${MAX_SNAPSHOT_ATTEMPTS} attempts, because ${id}.json already exists in ${request.store.location}`,
-    { next: "check which other clusters write to the backup store, then run `vedette backup` again" },
+    { next: advise`check which other clusters write to the backup store, then run ${vedette`backup`} again` },
   );
 }
 
-function createUnverifiedBackupError({ id }: BackupManifest, { message, next }: VedetteError): VedetteError {
-  return new VedetteError(`${message}; the backup was kept as ${id}, but is not verified`, { next });
+function createUnverifiedBackupError(
+  { id }: BackupManifest,
+  { message, remedy }: VedetteError,
+): VedetteError {
+  return new VedetteError(`${message}; the backup was kept as ${id}, but is not verified`, { next: remedy });
 }
 
 async function appendBackupHistory(

@@ -1,6 +1,7 @@
 import { statfs } from "node:fs/promises";
 import prettyBytes from "pretty-bytes";
 import { VedetteError } from "../../base/errors.ts";
+import { advise, vedette } from "../../base/remedy.ts";
 import { getMemoryInfo } from "../../redis/info.ts";
 import type { RedisNode } from "../../config/topology.ts";
 import { withNodeConnection, type Context } from "../../engine/context.ts";
@@ -55,6 +56,8 @@ function assertFreeSpace(action: string, location: string, free: number | null, 
   if (free === null || free >= needed + RESERVED_DISK_BYTES) return;
   throw new VedetteError(
     `${action}: ${location} has ${prettyBytes(free)} free, but the backup needs up to ${prettyBytes(needed)} plus a reserve of ${prettyBytes(RESERVED_DISK_BYTES)}`,
-    { next: "free up disk space (`vedette backup prune`), or back up to another location with --store" },
+    {
+      next: advise`free up disk space (${vedette`backup prune`}), or back up to another location with --store`,
+    },
   );
 }

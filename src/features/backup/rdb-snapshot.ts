@@ -1,4 +1,5 @@
 import { VedetteError } from "../../base/errors.ts";
+import { advise, vedette } from "../../base/remedy.ts";
 import { connect, queryInfo, type RedisConnection } from "../../redis/connection.ts";
 import {
   getKeyspaceInfo,
@@ -225,7 +226,7 @@ async function waitForSave(
     if (saveInProgress === false) {
       if (lastSaveOk === true) return;
       throw new VedetteError(`${action}: BGSAVE failed on ${node.id}`, {
-        next: `run \`vedette logs ${node.id}\` to find the cause, which is usually a full disk`,
+        next: advise`run ${vedette`logs ${node.id}`} to find the cause, which is usually a full disk`,
       });
     }
     // Redis before 7.0 does not report the progress of a save.

@@ -1,3 +1,5 @@
+import { formatAdvice } from "../../base/program-name.ts";
+import { vedette } from "../../base/remedy.ts";
 import type { AofArchiveRunResult } from "./archive/archive-aof.ts";
 import {
   getAofChainBytes,
@@ -20,7 +22,7 @@ export function renderAofArchiveResult({
 }: AofArchiveRunResult): string {
   return [
     `archive ${chain} from ${node}: ${formatBytes(addedBytes)} added, ${formatBytes(bytes)} in total`,
-    `\`vedette restore --to-time TIME\` can restore any time from ${formatArchiveTime(from)} to ${formatArchiveTime(until)}`,
+    `${formatAdvice(vedette`restore --to-time TIME`)} can restore any time from ${formatArchiveTime(from)} to ${formatArchiveTime(until)}`,
   ].join("\n");
 }
 

@@ -1,5 +1,7 @@
 import { relative } from "node:path";
 import prettyMs from "pretty-ms";
+import { formatAdvice } from "../../base/program-name.ts";
+import { vedette } from "../../base/remedy.ts";
 import { isPinnedByKeyDrop } from "./catalog/key-drop-pinning.ts";
 import { isFutureTimestamp } from "./catalog/future-timestamp.ts";
 import type { UnreadableManifest } from "./catalog/read-manifests.ts";
@@ -34,7 +36,8 @@ export function renderBackupResult(manifest: BackupManifest, location: string, c
 
 /** Describes a backup's verification result in one sentence. */
 function formatVerification(verified: BackupVerification | null, colors: Colors): string {
-  if (verified === null) return colors.yellow("not verified yet; run `vedette backup verify`");
+  if (verified === null)
+    return colors.yellow(`not verified yet; run ${formatAdvice(vedette`backup verify`)}`);
   if (!verified.ok) return colors.red(`VERIFICATION FAILED: ${verified.problems.join("; ")}`);
   const digest = verified.digest === null ? "" : ", full digest stored";
   return colors.green(
@@ -63,7 +66,7 @@ export function renderBackupTable(
   hidden: ReadonlySet<string> = new Set(),
 ): string {
   if (backups.length + unreadable.length === 0)
-    return `no backups in ${location}; run \`vedette backup\` to create one`;
+    return `no backups in ${location}; run ${formatAdvice(vedette`backup`)} to create one`;
   const rows = backups.map((backup) => [
     ...buildBackupCells(backup, now),
     formatBackupState(backup, colors) + (hidden.has(backup.id) ? `, ${colors.yellow("hidden")}` : ""),
@@ -188,7 +191,7 @@ export function renderForeignBackupsSection(
     "",
     "",
     renderForeignBackupsTable(foreignBackups, now),
-    "This cluster never prunes these backups. Run `vedette restore ID` to restore one, or `vedette backup import NAME` to take ownership of all backups of NAME.",
+    `This cluster never prunes these backups. Run ${formatAdvice(vedette`restore ID`)} to restore one, or ${formatAdvice(vedette`backup import NAME`)} to take ownership of all backups of NAME.`,
   ].join("\n");
 }
 

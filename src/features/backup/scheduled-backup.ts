@@ -2,6 +2,7 @@ import { Cron } from "croner";
 import { pollUntil, pollIndefinitely } from "../../base/clock.ts";
 import type { ScheduledTaskStatus } from "../../cluster/maintenance-status.ts";
 import { UsageError, VedetteError } from "../../base/errors.ts";
+import { advise, START_PROCESSES, vedette } from "../../base/remedy.ts";
 import { getScheduledRunRecord } from "../../state/state-records.ts";
 import type { Context } from "../../engine/context.ts";
 
@@ -40,10 +41,12 @@ export async function triggerScheduledBackup(
   const { schedule, jitterMs } = topology.backup;
   if (schedule === null)
     throw new UsageError(`${action}: backup.schedule is not set`, {
-      next: "run `vedette backup` for a single backup, or see docs/guides/backups.md to configure a schedule",
+      next: advise`run ${vedette`backup`} for a single backup, or see docs/guides/backups.md to configure a schedule`,
     });
   if (!(await runtime.supervisor.getStatus()).running)
-    throw new VedetteError(`${action}: the supervisor is not running`, { next: "run `vedette up`" });
+    throw new VedetteError(`${action}: the supervisor is not running`, {
+      next: advise`run ${START_PROCESSES}`,
+    });
   const record = getScheduledRunRecord("backup");
   const before = await pollUntil(() => runtime.store.read(record), {
     timeoutMs: SCHEDULE_RECORD_TIMEOUT_MS,
@@ -53,7 +56,7 @@ export async function triggerScheduledBackup(
   signal.throwIfAborted();
   if (before === null)
     throw new VedetteError(`${action}: the supervisor has not loaded the schedule yet`, {
-      next: "run `vedette up`",
+      next: advise`run ${START_PROCESSES}`,
     });
   const requestedAt = before.running ? before.at : clock.now();
   if (!before.running) await runtime.store.write(record, { ...before, lastDueAt: 0, attempts: 0 });
@@ -65,7 +68,7 @@ export async function triggerScheduledBackup(
   if ((await pollUntil(readStartedRun, { ...options, timeoutMs: START_TIMEOUT_MS + jitterMs })) === null) {
     signal.throwIfAborted();
     throw new VedetteError(`${action}: the supervisor has not started the backup yet`, {
-      next: "it starts after any running operation, backup or restore; if none is running, run `vedette logs supervisor`",
+      next: advise`it starts after any running operation, backup or restore; if none is running, run ${vedette`logs supervisor`}`,
     });
   }
   ctx.report(
@@ -76,7 +79,7 @@ export async function triggerScheduledBackup(
       throw new VedetteError(
         `${action}: the supervisor exited or is hung; the backup continues in the background`,
         {
-          next: "run `vedette up`, then `vedette backup list`",
+          next: advise`run ${START_PROCESSES}, then ${vedette`backup list`}`,
         },
       );
     const [backup, prune] = [
@@ -90,7 +93,7 @@ export async function triggerScheduledBackup(
   const result = await pollIndefinitely(options, readFinishedRun);
   if (result.error !== null)
     throw new VedetteError(`${action}: ${result.error}`, {
-      next: "fix the cause, then run `vedette up` to pass your shell's current environment to the supervisor",
+      next: advise`fix the cause, then run ${vedette`up`} to pass your shell's current environment to the supervisor`,
     });
   return result;
 }

@@ -1,6 +1,8 @@
 import { existsSync } from "node:fs";
 import { dirname, relative, resolve } from "node:path";
 import { UsageError, VedetteError } from "../../base/errors.ts";
+import { formatAdvice } from "../../base/program-name.ts";
+import { advise, CONFIG_FILE, vedette } from "../../base/remedy.ts";
 import { createFileIfAbsent, writePublicFileAtomic } from "../../engine/write-files.ts";
 import { resolvePackageFile } from "../../runtimes/control-plane/package-files.ts";
 import { renderConfigTemplate, renderHostsConfigTemplate } from "../../config/config-template.ts";
@@ -46,7 +48,7 @@ export async function runInitCommand({ io, options }: Invocation): Promise<numbe
     if (options.force) writePublicFileAtomic(file, text);
     else if (!createFileIfAbsent(file, text)) throw createExistsError();
   };
-  const flag = displayPath === "vedette.yaml" ? "" : ` -f ${displayPath}`;
+  const flag = displayPath === "vedette.yaml" ? [] : ["-f", displayPath];
   if (options.runtime !== undefined && NEEDS_HOST_LIST[parseRuntimeKind(options.runtime)]) {
     if ((options.security ?? "on") !== "on")
       throw new UsageError(
@@ -57,7 +59,7 @@ export async function runInitCommand({ io, options }: Invocation): Promise<numbe
       );
     write(renderHostsConfigTemplate(getRelativeSchemaPath(directory)));
     io.out(
-      `wrote ${displayPath}. Enter your hosts, then run: vedette up --dry-run${flag} && vedette up${flag}`,
+      `wrote ${displayPath}. Enter your hosts, then run ${formatAdvice(vedette`up --dry-run ${flag}`)} and ${formatAdvice(vedette`up ${flag}`)}`,
     );
     return 0;
   }
@@ -68,10 +70,12 @@ export async function runInitCommand({ io, options }: Invocation): Promise<numbe
   }
   write(renderConfigTemplate(getRelativeSchemaPath(directory), security === "on"));
   io.out(
-    `wrote ${displayPath} with the default value of every key${security === "on" ? ", except security: on" : ""}. Edit it, then run: vedette validate${flag} && vedette up${flag}`,
+    `wrote ${displayPath} with the default value of every key${security === "on" ? ", except security: on" : ""}. Edit it, then run ${formatAdvice(vedette`validate ${flag}`)} and ${formatAdvice(vedette`up ${flag}`)}`,
   );
   if (security === "on")
-    io.out(`For your application's connection settings and example code, run: vedette connect-info${flag}`);
+    io.out(
+      `For your application's connection settings and example code, run ${formatAdvice(vedette`connect-info ${flag}`)}`,
+    );
   return 0;
 }
 
@@ -83,7 +87,7 @@ async function resolveSecurityChoice(io: Io, { security, yes }: CliOptions): Pro
   if (security === "on" || security === "off") return security;
   if (security !== undefined)
     throw new UsageError(`reading --security ${security}: the value must be on or off`, {
-      next: "configure other security settings in vedette.yaml; see docs/guides/security.md",
+      next: advise`configure other security settings in ${CONFIG_FILE}; see docs/guides/security.md`,
     });
   if (!io.interactive || yes) return "off";
   const { promptChoice } = await import("../../terminal/prompts.ts");

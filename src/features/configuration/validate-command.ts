@@ -1,5 +1,7 @@
 import { basename } from "node:path";
 import { UsageError, VedetteError, describeError } from "../../base/errors.ts";
+import { getProgramName } from "../../base/program-name.ts";
+import { advise, vedette } from "../../base/remedy.ts";
 import { runConfigDryRun } from "./dry-run/config-dry-run.ts";
 import { createDockerValidationSandbox } from "../../runtimes/docker/container-binaries.ts";
 import { DockerEngine, resolveDockerSocket } from "../../runtimes/docker/docker-engine.ts";
@@ -19,6 +21,7 @@ import { RUNTIME_TRAITS } from "../../config/runtime-traits.ts";
 import {
   formatConfigProblem,
   sortProblemsByPosition,
+  toProblemHint,
   type ConfigProblem,
 } from "../../config/config-problems.ts";
 import type { Invocation } from "../../terminal/command.ts";
@@ -36,7 +39,7 @@ export async function runValidateCommand({ io, options }: Invocation): Promise<n
   const problems = ok ? result.advice : result.problems;
   if (options.json) printJson(io, { schema: 1, ok, problems });
   else if (ok) printValidConfig(io, result);
-  else for (const problem of problems) io.out(formatConfigProblem(problem));
+  else for (const problem of problems) io.out(formatConfigProblem(problem, getProgramName()));
   return ok ? 0 : 2;
 }
 
@@ -58,7 +61,8 @@ function printValidConfig(io: Io, { topology, advice }: ResolvedTopology): void 
   const source = file === null ? "built-in defaults (no vedette.yaml found)" : basename(file);
   const counts = `1 master, ${replicas} ${replicas === 1 ? "replica" : "replicas"}, ${sentinel.nodes.length} Sentinels, quorum ${sentinel.quorum}`;
   io.out(`${io.colors.green("ok")}  ${source}: cluster ${topology.name}, ${counts}`);
-  for (const problem of advice) io.out(`${io.colors.dim("info")}  ${formatConfigProblem(problem)}`);
+  for (const problem of advice)
+    io.out(`${io.colors.dim("info")}  ${formatConfigProblem(problem, getProgramName())}`);
 }
 
 /**
@@ -67,7 +71,7 @@ function printValidConfig(io: Io, { topology, advice }: ResolvedTopology): void 
  * informational problem.
  */
 async function dryRunConfig({ topology, origins }: ResolvedTopology): Promise<ConfigProblem[]> {
-  const locateKey = (key: string | null): Omit<ConfigProblem, "level" | "message" | "hint"> => {
+  const locateKey = (key: string | null): Omit<ConfigProblem, "level" | "message" | "hint" | "remedy"> => {
     const origin = key === null ? undefined : origins.get(key);
     const { line, column } = origin?.from === "file" ? origin : { line: null, column: null };
     const file = topology.file === null ? "vedette.yaml" : formatDisplayPath(topology.file, process.cwd());
@@ -83,7 +87,7 @@ async function dryRunConfig({ topology, origins }: ResolvedTopology): Promise<Co
         ...locateKey("security.passwordFile"),
         level: "error",
         message: describeError(error),
-        hint: error.next,
+        ...toProblemHint(error.remedy),
       },
     ];
   }
@@ -98,7 +102,7 @@ async function dryRunConfig({ topology, origins }: ResolvedTopology): Promise<Co
       ...locateKey(`security.certificates.${part}`),
       level: blocksStart ? "error" : "info",
       message,
-      hint: next,
+      ...toProblemHint(next),
     };
   });
   if (isOnWorkstation(topology) && topology.binaries !== null) {
@@ -106,7 +110,12 @@ async function dryRunConfig({ topology, origins }: ResolvedTopology): Promise<Co
       "the configuration was not tested on a real server, because these binaries are on the hosts";
     return [
       ...problems,
-      { ...locateKey("binaries"), level: "info", message, hint: "`vedette up` tests it there" },
+      {
+        ...locateKey("binaries"),
+        level: "info",
+        message,
+        ...toProblemHint(advise`${vedette`up`} tests it there`),
+      },
     ];
   }
   let sandbox: ConfigValidationSandbox;
@@ -117,10 +126,10 @@ async function dryRunConfig({ topology, origins }: ResolvedTopology): Promise<Co
     if (error instanceof UntrustedBinariesError)
       return [
         ...problems,
-        { ...locateKey("binaries"), level: "error", message: error.message, hint: error.next },
+        { ...locateKey("binaries"), level: "error", message: error.message, ...toProblemHint(error.remedy) },
       ];
     const message = `the configuration was not tested on a real server: ${describeError(error)}`;
-    return [...problems, { ...locateKey(null), level: "info", message, hint: error.next }];
+    return [...problems, { ...locateKey(null), level: "info", message, ...toProblemHint(error.remedy) }];
   }
   return [...problems, ...(await runConfigDryRun({ topology, secrets }, sandbox))];
 }

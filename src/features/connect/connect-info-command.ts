@@ -1,4 +1,6 @@
 import { UsageError } from "../../base/errors.ts";
+import { formatAdvice } from "../../base/program-name.ts";
+import { vedette } from "../../base/remedy.ts";
 import { formatHostPort } from "../../config/names-and-addresses.ts";
 import type { Colors } from "../../terminal/colors.ts";
 import type { Invocation } from "../../terminal/command.ts";
@@ -72,7 +74,7 @@ export function renderConnectInfo({ cluster, proxy }: ConnectInfo, colors: Color
       CLIENT_SNIPPETS.map((client) => [colors.cyan(client.name), client.description]),
     ),
     "",
-    "vedette connect-info --client ioredis    print example code; see docs/guides/clients.md for each client's behavior",
+    `${formatAdvice(vedette`connect-info --client`)} ioredis    print example code; see docs/guides/clients.md for each client's behavior`,
     ...(exportCommand === null
       ? []
       : [
@@ -112,14 +114,14 @@ export function getConnectInfoWarnings(
   const total = cluster.sentinels.length;
   if (reachableSentinels === 0)
     return [
-      `no Sentinel of ${cluster.name} is responding, so these addresses come from vedette.yaml; run \`vedette up\` to start the cluster`,
+      `no Sentinel of ${cluster.name} is responding, so these addresses come from vedette.yaml; run ${formatAdvice(vedette`up`)} to start the cluster`,
     ];
   return [
     ...(reachableSentinels < total ? [`${reachableSentinels} of ${total} Sentinels are responding`] : []),
     ...(unreachable.length === 0
       ? []
       : [
-          `unreachable from ${localHost ?? "this host"}: ${unreachable.join(", ")}; run \`vedette doctor\` for details`,
+          `unreachable from ${localHost ?? "this host"}: ${unreachable.join(", ")}; run ${formatAdvice(vedette`doctor`)} for details`,
         ]),
   ];
 }

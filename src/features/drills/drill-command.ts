@@ -1,4 +1,5 @@
 import { UsageError } from "../../base/errors.ts";
+import { advise, APPLY_CONFIG, CONFIG_FILE, setting, vedette } from "../../base/remedy.ts";
 import type { Context } from "../../engine/context.ts";
 import type { DrillClientRouting } from "./drill-results.ts";
 import type { DrillScenario } from "./drill-scenario.ts";
@@ -149,7 +150,7 @@ function parseScenarios(name: string | undefined): readonly DrillScenario[] {
   throw new UsageError(
     `${name === undefined ? "no drill was specified" : `unknown drill ${name}`}; ${choices}`,
     {
-      next: "run `vedette drill --list` for a description of each drill",
+      next: advise`run ${vedette`drill --list`} for a description of each drill`,
     },
   );
 }
@@ -163,7 +164,7 @@ function parseThroughOption(text: string | undefined): DrillClientRouting {
 function requireProxy({ name, proxy }: Topology): void {
   if (proxy !== null) return;
   throw new UsageError(`running drills through the proxy: the proxy is not enabled for cluster ${name}`, {
-    next: "set proxy: on in vedette.yaml, then run `vedette up`",
+    next: advise`set ${setting("proxy", "on")} in ${CONFIG_FILE}, then run ${APPLY_CONFIG}`,
   });
 }
 

@@ -3,6 +3,8 @@ import { listConvergenceIssues, findConvergenceIssues, isIssueAbout } from "../.
 import type { Address, Snapshot } from "../../cluster/snapshot.ts";
 import { formatNodeOrAddress } from "../../cluster/cluster-view.ts";
 import { describeError, VedetteError } from "../../base/errors.ts";
+import { formatAdvice } from "../../base/program-name.ts";
+import { advise, START_PROCESSES, vedette } from "../../base/remedy.ts";
 import { getReplicationInfo } from "../../redis/info.ts";
 import type { NodeId, RedisNode } from "../../config/topology.ts";
 import { withNodeConnection, type Context } from "../../engine/context.ts";
@@ -200,7 +202,7 @@ export class DrillStepRunner {
     } catch (failure) {
       throw new VedetteError(`${describeError(error)}; then ${describeError(failure)}`, {
         cause: failure,
-        next: "run `vedette up`, then `vedette status`",
+        next: advise`run ${START_PROCESSES}, then ${vedette`status`}`,
       });
     }
   }
@@ -214,7 +216,7 @@ export class DrillStepRunner {
       (observer.workload.lastAcknowledged()?.at ?? 0) > healedAt;
     const recovered = await pollUntil(isWritable, { timeoutMs, intervalMs: 100, clock: ctx.clock });
     if (recovered !== null) return this.faults.releaseRestartHold();
-    ctx.report(`no master accepts writes after ${timeoutMs / 1000} s; run \`vedette status\``);
+    ctx.report(`no master accepts writes after ${timeoutMs / 1000} s; run ${formatAdvice(vedette`status`)}`);
   }
 
   /**
@@ -291,6 +293,6 @@ export async function requireHealthyCluster(
   if (missing.length === 0) return snapshot;
   const list = missing.map((line) => `  ${line}`).join("\n");
   throw new VedetteError(`${action}: the cluster is not healthy; nothing was changed\n${list}`, {
-    next: "run `vedette up`, then `vedette health`",
+    next: advise`run ${START_PROCESSES}, then ${vedette`health`}`,
   });
 }

@@ -1,6 +1,7 @@
 import { setMaxListeners } from "node:events";
 import { pollUntil } from "../../base/clock.ts";
 import { describeError, createRefusalError } from "../../base/errors.ts";
+import { advise, vedette } from "../../base/remedy.ts";
 import type { Address } from "../../cluster/snapshot.ts";
 import type { NodeId, RedisNode, Topology } from "../../config/topology.ts";
 import { withNodeConnection, type Context, connectNode } from "../../engine/context.ts";
@@ -121,7 +122,7 @@ export class DrillWorkload {
     const reason = stuck.connection.lastError ?? stuck.failed.at(-1)?.reason ?? "no response";
     throw createRefusalError(
       `${action}: no write from a test client was acknowledged for ${WARM_UP_STALL_TIMEOUT_MS / 1000} s (${reason})`,
-      "run `vedette doctor`",
+      advise`run ${vedette`doctor`}`,
     );
   }
 

@@ -3,6 +3,7 @@ import { closeSync, openSync, rmSync, writeSync } from "node:fs";
 import { join } from "node:path";
 import { pollUntil } from "../../base/clock.ts";
 import { describeError, VedetteError, getErrorCode } from "../../base/errors.ts";
+import { advise, START_PROCESSES, vedette } from "../../base/remedy.ts";
 import type { BatchCommand } from "../../cluster/batch-query.ts";
 import type { AclUser } from "../../config/acl-users.ts";
 import type { ClusterNode, NodeId, RedisNode } from "../../config/topology.ts";
@@ -162,7 +163,7 @@ export class FaultInjector {
     if (this.isSupervisorKilled) await attempt("starting the supervisor", () => this.startSupervisor());
     if (failures.length === 0) return;
     throw new VedetteError(`reverting faults:\n${failures.map((failure) => `  ${failure}`).join("\n")}`, {
-      next: "run `vedette up`, then `vedette status`",
+      next: advise`run ${START_PROCESSES}, then ${vedette`status`}`,
     });
   }
 

@@ -1,6 +1,7 @@
 import { pollUntil } from "../../base/clock.ts";
 import type { Address, Snapshot } from "../../cluster/snapshot.ts";
 import { describeError, VedetteError } from "../../base/errors.ts";
+import { advise, vedette } from "../../base/remedy.ts";
 import type { ClusterNode, RedisNode } from "../../config/topology.ts";
 import { withNodeConnection, type Context } from "../../engine/context.ts";
 import { observeCluster } from "../../engine/observe-cluster.ts";
@@ -32,7 +33,7 @@ export async function restartAfterExit(ctx: Context, node: ClusterNode): Promise
     throw new VedetteError(
       `restarting ${node.id} after the fault: the process did not exit within ${EXIT_TIMEOUT_MS / 1000} s`,
       {
-        next: `run \`vedette stop ${node.id} --force\`, then \`vedette start ${node.id}\``,
+        next: advise`run ${vedette`stop ${node.id} --force`}, then ${vedette`start ${node.id}`}`,
       },
     );
   }

@@ -2,6 +2,8 @@ import { pollLastValue, pollUntil } from "../../base/clock.ts";
 import { describeFailoverPause } from "../../cluster/failover-pause.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import { describeError, createRefusalError } from "../../base/errors.ts";
+import { formatAdvice } from "../../base/program-name.ts";
+import { advise, vedette } from "../../base/remedy.ts";
 import {
   assertOperationAllowed,
   withoutOwnOperation,
@@ -109,7 +111,7 @@ function assertNotPaused({ pause, observedAt }: Snapshot, action: string): void 
   if (pause === null) return;
   throw createRefusalError(
     `${action}: ${describeFailoverPause(pause, observedAt)}`,
-    "run `vedette resume` to end the pause",
+    advise`run ${vedette`resume`} to end the pause`,
   );
 }
 
@@ -119,7 +121,7 @@ async function assertProxyReachesMaster(ctx: Context, action: string): Promise<v
     return;
   throw createRefusalError(
     `${action}: the proxy is not routing connections to the master`,
-    "run `vedette status` and `vedette logs redis-proxy` to check the proxy",
+    advise`run ${vedette`status`} and ${vedette`logs redis-proxy`} to check the proxy`,
   );
 }
 
@@ -306,12 +308,15 @@ export async function checkDroppedClientWrites(
     .map((lost) =>
       createDroppedCheck(
         `${formatLostWriteAmount(lost)} on ${lost.node}`,
-        `run \`vedette lost-writes ${lost.id}\` to list them, and add --apply to replay them`,
+        `run ${formatAdvice(vedette`lost-writes ${lost.id}`)} to list them, and add --apply to replay them`,
       ),
     );
   const reason = pendingReason ?? (await listUnknown()).findLast(({ state }) => state === "open")?.reason;
   if (reason === undefined || oldMaster === null) return checks;
-  return [...checks, createDroppedCheck(`unknown: ${reason}`, "run `vedette lost-writes` for details")];
+  return [
+    ...checks,
+    createDroppedCheck(`unknown: ${reason}`, `run ${formatAdvice(vedette`lost-writes`)} for details`),
+  ];
 }
 
 function createDroppedCheck(measured: string, expected: string): DrillCheck {

@@ -1,4 +1,5 @@
 import { VedetteError } from "../../base/errors.ts";
+import { advise, CONFIG_FILE, vedette } from "../../base/remedy.ts";
 import {
   assertHostsAvailable,
   assertOperationAllowed,
@@ -98,7 +99,7 @@ async function assertResetAllowed(ctx: Context): Promise<void> {
     throw new VedetteError(
       `${activity}: the Sentinels would rediscover removed nodes that are still running (${droppedNodes.join(", ")})`,
       {
-        next: "run `vedette up` to stop the nodes that are no longer in vedette.yaml",
+        next: advise`run ${vedette`up`} to stop the nodes that are no longer in ${CONFIG_FILE}`,
       },
     );
   }

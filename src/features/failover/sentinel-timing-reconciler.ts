@@ -1,6 +1,7 @@
 import { isSentinelClockSetBack } from "../../cluster/checks/sentinel-checks.ts";
 import type { SentinelStatus, Snapshot, FailoverPauseStatus } from "../../cluster/snapshot.ts";
 import { VedetteError, describeError } from "../../base/errors.ts";
+import { advise, shell } from "../../base/remedy.ts";
 import { getRecoveryLeaseKind, withLease, type ObservingContext } from "../../engine/context.ts";
 import { applySentinelTiming } from "../../engine/actions/sentinel-periods.ts";
 import {
@@ -67,7 +68,7 @@ export class SentinelTimingReconciler {
     if (runtime.control === null)
       throw new VedetteError(
         "managing a node: this supervisor runs in watch-only mode and cannot control containers",
-        { next: "use `docker compose`, or run Vedette directly on the host" },
+        { next: advise`use ${shell`docker compose`}, or run Vedette directly on the host` },
       );
     const lease = await runtime.stateDirectory.acquireLease(`restart of ${node}`, "repair").catch(() => null);
     if (lease === null) return; // an operation has just started; retry in the next pass

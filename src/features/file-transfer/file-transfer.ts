@@ -12,6 +12,7 @@ import { rm } from "node:fs/promises";
 import { basename, dirname, isAbsolute, join, resolve } from "node:path";
 import type { Readable, Writable } from "node:stream";
 import { describeError, UsageError, VedetteError } from "../../base/errors.ts";
+import { advise, vedette } from "../../base/remedy.ts";
 import type { Invocation } from "../../terminal/command.ts";
 import type { Io } from "../../terminal/io.ts";
 import { isRestorePath } from "../backup/restore/prepare-restore-source.ts";
@@ -191,7 +192,7 @@ function planFileTransfer(file: FileArgument, remoteDir: string, targetName: str
   if (isInputFile(file)) {
     if (exists) return transfer;
     throw new UsageError(`reading ${path}: no such file on this host`, {
-      next: `specify a local file, or the absolute path of a file that ${targetName} has; run \`vedette backup list\` to list the backups`,
+      next: advise`specify a local file, or the absolute path of a file that ${targetName} has; run ${vedette`backup list`} to list the backups`,
     });
   }
   const isDir = path.endsWith("/") || (exists && statSync(path).isDirectory());

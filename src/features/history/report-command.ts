@@ -1,5 +1,7 @@
 import { renderMonthlyAvailabilityReport } from "./monthly-report-page.ts";
 import { UsageError } from "../../base/errors.ts";
+import { formatAdvice } from "../../base/program-name.ts";
+import { vedette } from "../../base/remedy.ts";
 import { describeAvailabilityTotals, describeWriteGaps } from "./write-gaps.ts";
 import {
   buildMonthlyAvailabilityReport,
@@ -56,7 +58,7 @@ export function renderMonthSummary(month: MonthlyAvailabilityReport): string {
     ...describeAvailabilityTotals(month).map(([label, duration]) => `             ${label}: ${duration}`),
     `writes       ${describeWriteGaps(gaps)}`,
     `failovers    ${unplanned} unplanned, ${failovers.length - unplanned} planned (switchovers)`,
-    `lost writes  ${losses.length === 0 ? "none" : `${losses.join(", ")}; run \`vedette lost-writes\``}`,
+    `lost writes  ${losses.length === 0 ? "none" : `${losses.join(", ")}; run ${formatAdvice(vedette`lost-writes`)}`}`,
     `drills       ${drills.length === 0 ? "none" : `${drills.filter(({ ok }) => ok).length} of ${drills.length} passed`}`,
     `backups      ${backups.created === 0 ? "none" : `${backups.verified} of ${backups.created} verified`}; failed scheduled attempts: ${backups.failed}`,
   ].join("\n");

@@ -1,3 +1,5 @@
+import { formatAdvice } from "../../base/program-name.ts";
+import { vedette } from "../../base/remedy.ts";
 import type { Operation } from "../../engine/operation.ts";
 import { getHostConfigPath } from "../../render/systemd/host-layout.ts";
 import { runOperationInCli } from "../../terminal/run-operation.ts";
@@ -40,10 +42,12 @@ export async function runHostsCleanCommand(invocation: WorkstationInvocation): P
     result: ({ deleted }) =>
       deleted.length === 0
         ? `no host has cluster ${topology.name}: nothing to delete`
-        : `${topology.name} was deleted from ${deleted.map(({ name }) => name).join(", ")}. To create a new cluster, run \`vedette up\``,
+        : `${topology.name} was deleted from ${deleted.map(({ name }) => name).join(", ")}. To create a new cluster, run ${formatAdvice(vedette`up`)}`,
   });
   for (const name of options.excludeHost ?? [])
-    io.log(`host ${name} was excluded and keeps its data; run \`vedette clean\` again once it is back`);
+    io.log(
+      `host ${name} was excluded and keeps its data; run ${formatAdvice(vedette`clean`)} again once it is back`,
+    );
   return code;
 }
 

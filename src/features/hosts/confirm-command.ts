@@ -1,4 +1,5 @@
 import { UsageError } from "../../base/errors.ts";
+import { advise, vedette } from "../../base/remedy.ts";
 import { describeEviction, listMemoryChanges, type MemoryChange } from "../../cluster/memory-change.ts";
 import type { ConfirmationPrompt } from "../../engine/operation.ts";
 import { getLauncherPath } from "../../render/systemd/host-layout.ts";
@@ -82,7 +83,7 @@ export function assertRestartCanDeploy({ deployment, hosts }: Preflight, evictio
   if (eviction !== null) throw createEvictionRefusal(activity, eviction);
   if (listClusterMembers(hosts).length === 0)
     throw new UsageError(`${activity}: no host has the cluster yet; nothing was changed`, {
-      next: "run `vedette up`",
+      next: advise`run ${vedette`up`}`,
     });
 }
 

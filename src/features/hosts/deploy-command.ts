@@ -1,4 +1,6 @@
 import { UsageError } from "../../base/errors.ts";
+import { formatAdvice } from "../../base/program-name.ts";
+import { advise, CONFIG_FILE, vedette } from "../../base/remedy.ts";
 import { APPLY_BY_RESTART_ADVICE } from "../../config/drift-advice.ts";
 import { createImpactConfirmationPrompt } from "../../engine/operation.ts";
 import { confirmAction, printJson } from "../../terminal/io.ts";
@@ -170,7 +172,7 @@ async function requirePreflight(
       .filter((name) => !deployedHosts.some((host) => host.name === name))
       .map((name) => ({
         message: `host ${name}: it cannot be excluded, because it has not joined the cluster yet`,
-        next: "make it reachable, or remove it from vedette.yaml",
+        next: advise`make it reachable, or remove it from ${CONFIG_FILE}`,
       })),
   ];
   const advice = getExclusionAdvice(
@@ -188,12 +190,12 @@ async function requirePreflight(
   const changes = preflight.restartOnlyChanges.join(", ");
   if (hasMembershipChange(preflight.membership) && (isUp !== true || changes !== ""))
     throw new UsageError(
-      "deploying vedette.yaml: it adds, removes or converts a host, which only `vedette up` can do; nothing was changed",
+      `deploying vedette.yaml: it adds, removes or converts a host, which only ${formatAdvice(vedette`up`)} can do; nothing was changed`,
       {
         next:
           changes === ""
-            ? "run `vedette up` first"
-            : `run \`vedette up\` before you make these edits: ${changes}`,
+            ? advise`run ${vedette`up`} first`
+            : advise`run ${vedette`up`} before you make these edits: ${changes}`,
       },
     );
   throwIfChangeRefused(topology.name, checkSingleHostChange(preflight.membership));

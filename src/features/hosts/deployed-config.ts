@@ -1,6 +1,7 @@
 import path from "node:path";
 import { stringify } from "yaml";
 import { UsageError } from "../../base/errors.ts";
+import { advise, vedette } from "../../base/remedy.ts";
 import { parseRedisConf } from "../../config/conf-parser.ts";
 import { parseDirectiveValue } from "../../config/config-file-layer.ts";
 import { validateConfigSchema } from "../../config/config-schema.ts";
@@ -100,7 +101,7 @@ export function readCopiedFile(copy: CopiedFile, read: ReadFile): string {
   } catch (cause) {
     throw new UsageError(`reading ${copy.source}, which ${copy.key} names`, {
       cause,
-      next: "create the file on this workstation; `vedette up` copies it to the hosts",
+      next: advise`create the file on this workstation; ${vedette`up`} copies it to the hosts`,
     });
   }
   if (!copy.isInclude) return text;

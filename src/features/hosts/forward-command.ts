@@ -3,6 +3,8 @@ import { readFileSync } from "node:fs";
 import { createInterface } from "node:readline";
 import type { Readable } from "node:stream";
 import { VedetteError } from "../../base/errors.ts";
+import { formatAdvice } from "../../base/program-name.ts";
+import { advise, vedette } from "../../base/remedy.ts";
 import { getHostUnitName } from "../../config/settings/host-settings.ts";
 import { mapNodes, type Topology } from "../../config/topology.ts";
 import { getHostConfigPath, getLauncherPath } from "../../render/systemd/host-layout.ts";
@@ -61,7 +63,7 @@ export async function selectCommandHost(invocation: WorkstationInvocation): Prom
     renderDeployedConfig(topology, readFileSync(topology.file ?? "", "utf8"), addresses).text !== configText
   )
     io.log(
-      `warning: vedette.yaml differs from the configuration on host ${session.host.name}, which this command uses; run \`vedette up\` to deploy it`,
+      `warning: vedette.yaml differs from the configuration on host ${session.host.name}, which this command uses; run ${formatAdvice(vedette`up`)} to deploy it`,
     );
   return session;
 }
@@ -110,7 +112,7 @@ async function findDeployedHost(
       const [, agentState, configText] = /^agent: (\w*)\n(.*)/ms.exec(output) ?? [];
       if (configText === undefined)
         throw new VedetteError(`host ${session.host.name}: cluster ${name} is not deployed on it`, {
-          next: "run `vedette up`",
+          next: advise`run ${vedette`up`}`,
         });
       const hasAgent = agentState === "active";
       replies[index] = { session, hasAgent, configText };
@@ -202,7 +204,7 @@ export async function runOnHost(
   throw new VedetteError(
     `host ${session.host.name}: the SSH connection was lost before the command had finished`,
     {
-      next: "an operation finishes or stops cleanly on the host by itself; run `vedette status` and `vedette history` to see the result",
+      next: advise`an operation finishes or stops cleanly on the host by itself; run ${vedette`status`} and ${vedette`history`} to see the result`,
     },
   );
 }

@@ -1,5 +1,7 @@
 import { pollUntil } from "../../base/clock.ts";
 import { UsageError, VedetteError } from "../../base/errors.ts";
+import { formatAdvice } from "../../base/program-name.ts";
+import { advise, vedette } from "../../base/remedy.ts";
 import { READY_PATHS } from "../../config/aux-services.ts";
 import { DEFAULT_CONSOLE_SETTINGS, getConsoleUrl } from "../../config/settings/console-settings.ts";
 import type { Io } from "../../terminal/io.ts";
@@ -30,7 +32,7 @@ export async function serveConsoleOverSsh(invocation: WorkstationInvocation): Pr
   await tunnel.listen(bind, port).catch((cause: unknown) => {
     throw new VedetteError(`forwarding the console to ${url}`, {
       cause,
-      next: "use another port, for example `vedette console --port 6501`",
+      next: advise`use another port, for example ${vedette`console --port 6501`}`,
     });
   });
   const finished = new AbortController();
@@ -48,7 +50,7 @@ export async function serveConsoleOverSsh(invocation: WorkstationInvocation): Pr
         void openWhenReachable(io, url, finished.signal);
       } else if (/^https?:/.test(line)) {
         io.log(
-          `warning: the console is not forwarded, because it does not listen on ${url}; run \`vedette up\``,
+          `warning: the console is not forwarded, because it does not listen on ${url}; run ${formatAdvice(vedette`up`)}`,
         );
       }
     };
@@ -65,7 +67,7 @@ export async function serveConsoleOverSsh(invocation: WorkstationInvocation): Pr
     }).catch((cause: unknown) => {
       throw new VedetteError("serving the console", {
         cause,
-        next: "run `vedette console` again; it selects a host that is reachable",
+        next: advise`run ${vedette`console`} again; it selects a host that is reachable`,
       });
     });
   } finally {

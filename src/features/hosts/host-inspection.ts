@@ -1,5 +1,7 @@
 import { existsSync } from "node:fs";
 import { describeError, UsageError, VedetteError } from "../../base/errors.ts";
+import { formatAdvice } from "../../base/program-name.ts";
+import { advise, CONFIG_FILE, shell, type Advice } from "../../base/remedy.ts";
 import { LOCAL_HOST_FILE, type ClusterHost } from "../../config/settings/host-settings.ts";
 import { getMajority, type Topology } from "../../config/topology.ts";
 import { getHostConfigPath } from "../../render/systemd/host-layout.ts";
@@ -75,7 +77,7 @@ export async function inspectHost(session: SshSession, topology: Topology): Prom
 
 /** Converts the failure of an SSH command. */
 export function toHostProblem(error: unknown): HostProblem {
-  return { message: describeError(error), next: error instanceof VedetteError ? error.next : null };
+  return { message: describeError(error), next: error instanceof VedetteError ? error.remedy : null };
 }
 
 /** Creates the error that lists the problems of all hosts. */
@@ -83,10 +85,12 @@ export function createHostProblemsError(
   { name }: Topology,
   action: string,
   problems: readonly HostProblem[],
-  advice: string | null = null,
+  advice: Advice | null = null,
 ): VedetteError {
-  const lines = problems.map(({ message, next }) => `  ${message}${next === null ? "" : `\n    ${next}`}`);
-  const onHostAdvice = `this machine is one of the hosts, which have no SSH keys for each other: run \`sudo vedette-${name} COMMAND\` here, and change vedette.yaml from a workstation`;
+  const lines = problems.map(
+    ({ message, next }) => `  ${message}${next === null ? "" : `\n    ${formatAdvice(next)}`}`,
+  );
+  const onHostAdvice = advise`this machine is one of the hosts, which have no SSH keys for each other: run ${shell`sudo vedette-${name} COMMAND`} here, and change ${CONFIG_FILE} from a workstation`;
   return new VedetteError(`${action}; nothing was changed\n${lines.join("\n")}`, {
     next: existsSync(getHostConfigPath(name, LOCAL_HOST_FILE)) ? onHostAdvice : advice,
   });

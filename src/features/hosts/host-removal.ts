@@ -1,4 +1,6 @@
 import { createRefusalError, describeError, VedetteError } from "../../base/errors.ts";
+import { formatAdvice } from "../../base/program-name.ts";
+import { advise, shell, vedette } from "../../base/remedy.ts";
 import { tryParseJson } from "../../base/file-reads.ts";
 import type { OperationRefusal } from "../../cluster/cluster-view.ts";
 import { getHostNodeId, LOCAL_HOST_FILE, type ClusterHost } from "../../config/settings/host-settings.ts";
@@ -59,7 +61,7 @@ export async function planHostRemoval(
     lost.length > 0 && topology.security.auth === "acl" && options.excludeHost === undefined;
   const rejoinWarnings = lostNames.map(
     (name) =>
-      `if host ${name} starts again, its nodes rejoin the cluster until you run \`vedette rotate password\``,
+      `if host ${name} starts again, its nodes rejoin the cluster until you run ${formatAdvice(vedette`rotate password`)}`,
   );
   return {
     reachable,
@@ -143,7 +145,7 @@ export async function lockOutLostHosts(
     code === 0 ? await runOnHost(invocation, session, ["rotate", "password"], { isPreparation: true }) : code;
   if (result !== 0)
     invocation.io.log(
-      `host ${lost.join(", ")} still has valid passwords; run \`vedette rotate password\` once the cluster is healthy`,
+      `host ${lost.join(", ")} still has valid passwords; run ${formatAdvice(vedette`rotate password`)} once the cluster is healthy`,
     );
   return result;
 }
@@ -195,7 +197,10 @@ async function readStatus(session: SshSession, cluster: string): Promise<Members
   const command = ["sh", "-c", '"$1" status --json || [ $? = 1 ]', "sh", getLauncherPath(cluster)];
   const status = tryParseJson(await session.run("reading the cluster's status", command));
   if (status != null) return status as MembershipStatus;
-  throw new VedetteError(`host ${session.host.name}: \`vedette status\` failed; nothing was changed`, {
-    next: `run \`sudo vedette-${cluster} status\` on that host`,
-  });
+  throw new VedetteError(
+    `host ${session.host.name}: ${formatAdvice(vedette`status`)} failed; nothing was changed`,
+    {
+      next: advise`run ${shell`sudo vedette-${cluster} status`} on that host`,
+    },
+  );
 }

@@ -1,3 +1,4 @@
+import { advise, CONFIG_FILE, vedette, type Advice } from "../../base/remedy.ts";
 import { formatList, type OperationRefusal } from "../../cluster/cluster-view.ts";
 import { formatHostNames } from "../../cluster/host-status.ts";
 import type { StatusJson } from "../../cluster/status-json.ts";
@@ -109,7 +110,7 @@ export function checkSingleHostChange({
   if (isStarted || hosts.length <= 1) return null;
   return {
     reason: `vedette.yaml ${verb} ${formatHostNames(hosts.map(({ name }) => name))} at once, so the old and the new hosts could form two separate majorities`,
-    next: "add, remove or replace one host at a time, and run `vedette up` after each edit",
+    next: advise`add, remove or replace one host at a time, and run ${vedette`up`} after each edit`,
   };
 }
 
@@ -141,12 +142,12 @@ export function checkRemovalSafe(
   if (masterStatus?.state !== "up" || masterStatus.role !== "master")
     return {
       reason: `the cluster has no running master, so the newest data may be only on ${formatList(leaving)}`,
-      next: "wait for the failover; if the cluster is stopped, undo the edit and run `vedette up` first, with --exclude-host NAME for a lost host",
+      next: advise`wait for the failover; if the cluster is stopped, undo the edit and run ${vedette`up`} first, with --exclude-host NAME for a lost host`,
     };
   if (leaving.includes(masterStatus.node))
     return {
       reason: `${masterStatus.node} is the master`,
-      next: "run `vedette switchover`, then run `vedette up` again",
+      next: advise`run ${vedette`switchover`}, then run ${vedette`up`} again`,
     };
   const running = unreachable.find(
     (name) =>
@@ -201,12 +202,12 @@ export function getExclusionAdvice(
   configured: readonly Pick<ClusterHost, "name">[],
   connected: readonly Pick<ClusterHost, "name">[],
   members: readonly Pick<ClusterHost, "name">[],
-): string | null {
+): Advice | null {
   const missing = configured
     .map(({ name }) => name)
     .filter((name) => !connected.some((host) => host.name === name));
   const areMembers = missing.every((name) => members.some((host) => host.name === name));
   if (missing.length === 0 || !areMembers || connected.length < getMajority(configured.length)) return null;
   const flags = missing.map((name) => `--exclude-host ${name}`).join(" ");
-  return `to continue without ${formatHostNames(missing)}, add ${flags}; if a host is lost for good, remove it from vedette.yaml`;
+  return advise`to continue without ${formatHostNames(missing)}, add ${flags}; if a host is lost for good, remove it from ${CONFIG_FILE}`;
 }

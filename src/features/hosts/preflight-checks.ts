@@ -1,3 +1,4 @@
+import { advise, CONFIG_FILE, setting, shell, vedette, type Advice } from "../../base/remedy.ts";
 import { formatDuration, formatSize } from "../../base/units.ts";
 import {
   isIpAddress,
@@ -23,10 +24,10 @@ import { getAgentKeyClusterId } from "./plan-membership.ts";
 /** A reason not to provision. `message` names the host. */
 export interface HostProblem {
   message: string;
-  next: string | null;
+  next: Advice | null;
 }
 
-type Finding = [message: string, next: string];
+type Finding = [message: string, next: Advice];
 
 const REQUIRED_TOOLS = ["systemd", "bash", "flock", "ip", "setpriv", "ss", "tar"];
 /** Each unit has its own version of these directories. */
@@ -89,7 +90,7 @@ function* checkSystem(topology: Topology, { name, facts }: InspectedHost): Gener
   if (topology.binaries !== null && redis.installed === null)
     yield [
       `${topology.binaries} does not contain a redis-server and a redis-cli that every user can run`,
-      "install them there, or remove `binaries` to use the distribution's Redis",
+      advise`install them there, or remove ${setting("binaries")} to use the distribution's Redis`,
     ];
   else if (version !== null && parseInt(version, 10) < MIN_REDIS_MAJOR)
     yield [
@@ -124,12 +125,12 @@ function* checkIdentity(topology: Topology, { name, facts, deployed }: Inspected
   if (kept.length < getMajority(deployedNames.length))
     yield [
       `it belongs to a cluster named ${topology.name} with other hosts (${deployedNames.join(", ")})`,
-      "give this cluster another `name`; to move a cluster, replace one host at a time",
+      advise`give this cluster another ${setting("name")}; to move a cluster, replace one host at a time`,
     ];
   else if (deployedName !== name)
     yield [
       `it is host ${deployedName} of cluster ${topology.name}, and a host cannot be renamed`,
-      `set \`name: ${deployedName}\` in its entry`,
+      advise`set ${setting("name", deployedName)} in its entry`,
     ];
 }
 
@@ -146,12 +147,12 @@ function* checkPorts(topology: Topology, { name, facts }: InspectedHost): Genera
     if (claim !== undefined)
       yield [
         `${subject} belongs to cluster ${claim.cluster}`,
-        "give each cluster its own ports in vedette.yaml",
+        advise`give each cluster its own ports in ${CONFIG_FILE}`,
       ];
     else if (distributionRedis?.isUsed === true)
       yield [
         `${subject} belongs to another Redis (redis-server.service), which has data, clients or a password`,
-        "set another redis.port, and move the data with `vedette adopt`; or run `systemctl disable --now redis-server` on the host",
+        advise`set another ${setting("redis.port")}, and move the data with ${vedette`adopt`}; or run ${shell`systemctl disable --now redis-server`} on the host`,
       ];
     else if (
       listener !== undefined &&
@@ -159,7 +160,7 @@ function* checkPorts(topology: Topology, { name, facts }: InspectedHost): Genera
     )
       yield [
         `${subject} is in use by ${/^(?:redis|valkey)-/.test(listener.program) ? "another Redis: " : ""}${listener.program || "another process"}${listener.unit === null ? "" : ` (${listener.unit})`}`,
-        "stop that process, or set another port in vedette.yaml",
+        advise`stop that process, or set another port in ${CONFIG_FILE}`,
       ];
   }
 }
@@ -187,13 +188,13 @@ function* checkDirectories(topology: Topology, { name, facts, deployed }: Inspec
       ];
     else if (kind !== "backup" && isWithin(getBackupDir(topology), path))
       yield [
-        `the ${kind} directory ${path} would contain the backups, and \`vedette clean\` deletes it`,
-        "set backup.dir to another directory",
+        `the ${kind} directory ${path} would contain the backups, which would be deleted with the cluster`,
+        advise`set ${setting("backup.dir")} to another directory`,
       ];
     else if (claim !== undefined)
       yield [
         `the ${kind} directory ${path} overlaps ${claim.value} of cluster ${claim.cluster}`,
-        "give each cluster its own directories in vedette.yaml",
+        advise`give each cluster its own directories in ${CONFIG_FILE}`,
       ];
     else if (found?.hasUntrustedLink === true)
       yield [
@@ -240,7 +241,10 @@ function* checkAddresses(
 ): Generator<Finding> {
   const virtualIp = topology.proxy?.virtualIp ?? null;
   if (virtualIp !== null && virtualIp !== deployed?.proxy?.virtualIp && facts.addresses.includes(virtualIp))
-    yield [`it already has the address ${virtualIp}`, "set proxy.virtualIp to an unused address"];
+    yield [
+      `it already has the address ${virtualIp}`,
+      advise`set ${setting("proxy.virtualIp")} to an unused address`,
+    ];
   const { address = "", bind = [] } = topology.hosts.find((host) => host.name === name) ?? {};
   const twin = topology.hosts.find((host) => host.address === address && host.name < name);
   if (twin !== undefined)
@@ -255,7 +259,7 @@ function* checkAddresses(
     if (!resolved.some(isLocal))
       yield [
         `it cannot listen on ${entry}, which is not one of its addresses (${facts.addresses.join(", ")})`,
-        "correct `address` in its entry; behind NAT, also set `bind` to the host's own address",
+        advise`correct \`address\` in its entry; behind NAT, also set ${setting("bind")} to the host's own address`,
       ];
     else if (entry === address && !isLoopback(entry) && resolved.every(isLoopback))
       yield [
@@ -325,7 +329,7 @@ function checkSameCluster({ name: cluster }: Topology, hosts: readonly Inspected
     .filter((host) => getAgentKeyClusterId(host) !== getAgentKeyClusterId(first))
     .map(({ name }) => ({
       message: `host ${name}: it belongs to another cluster named ${cluster} than host ${first.name}, because their agent keys differ`,
-      next: "check the entries in `hosts`; to delete one of the clusters, run `vedette clean` with --exclude-host for each host of the other one",
+      next: advise`check the entries in \`hosts\`; to delete one of the clusters, run ${vedette`clean`} with --exclude-host for each host of the other one`,
     }));
 }
 
@@ -347,7 +351,7 @@ export function checkCleanup(topology: Topology, hosts: readonly InspectedHost[]
     .filter(({ name }) => !hasHost(topology, name) && deployed.every((copy) => hasHost(copy, name)))
     .map(({ name, ssh }) => ({
       message: `host ${name}: it belongs to the cluster, but vedette.yaml does not list it`,
-      next: `add { ssh: ${ssh}, name: ${name} } to \`hosts\`; if it is lost, also add --exclude-host ${name}`,
+      next: advise`add { ssh: ${ssh}, ${setting("name", name)} } to \`hosts\`; if it is lost, also add --exclude-host ${name}`,
     }));
   return problems.length > 0 ? problems : [...checkSameCluster(topology, hosts), ...omitted];
 }

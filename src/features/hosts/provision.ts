@@ -1,4 +1,5 @@
 import { UsageError, VedetteError } from "../../base/errors.ts";
+import { advise } from "../../base/remedy.ts";
 import { formatConfigProblem, type ConfigProblem } from "../../config/config-problems.ts";
 import { getHostUnitName } from "../../config/settings/host-settings.ts";
 import type { Topology } from "../../config/topology.ts";
@@ -126,6 +127,6 @@ function throwWithResumeAdvice(error: unknown): never {
   if (!(error instanceof VedetteError)) throw error;
   throw new VedetteError(error.message, {
     cause: error.cause,
-    next: `${error.next ?? "correct the problem"}, then run the command again; it continues where it stopped`,
+    next: advise`${error.remedy ?? "correct the problem"}, then run the command again; it continues where it stopped`,
   });
 }

@@ -1,5 +1,6 @@
 import { pollUntil } from "../../base/clock.ts";
 import { describeError, UsageError, VedetteError } from "../../base/errors.ts";
+import { advise, CONFIG_FILE, shell, vedette } from "../../base/remedy.ts";
 import { createImpactConfirmationPrompt, type Operation } from "../../engine/operation.ts";
 import { getLauncherPath } from "../../render/systemd/host-layout.ts";
 import { runOperationInCli } from "../../terminal/run-operation.ts";
@@ -25,7 +26,7 @@ export async function runRollingRebootCommand(invocation: WorkstationInvocation)
     );
   if (options.excludeHost !== undefined)
     throw new UsageError("--reboot needs every host and cannot be combined with --exclude-host", {
-      next: "bring the host back, or remove it from vedette.yaml and run `vedette up`",
+      next: advise`bring the host back, or remove it from ${CONFIG_FILE} and run ${vedette`up`}`,
     });
   const { connected, problems } = await connectToHosts(openHostSessions(invocation));
   if (problems.length > 0)
@@ -59,7 +60,7 @@ const rollingRebootOperation: Operation<
       throw new UsageError(
         `rebooting ${name}: the cluster's hosts (${plan.order.join(", ")}) differ from those in vedette.yaml`,
         {
-          next: "run `vedette up` first",
+          next: advise`run ${vedette`up`} first`,
         },
       );
     const text = `Reboot the hosts of ${name} one at a time?`;
@@ -75,7 +76,7 @@ const rollingRebootOperation: Operation<
         throw new VedetteError(
           `${describeError(error)}\n  the reboot is unfinished on ${order.slice(index).join(", ")}`,
           {
-            next: "run `vedette status`; once the cluster is healthy, run `sudo reboot` on those hosts one at a time, or repeat the command",
+            next: advise`run ${vedette`status`}; once the cluster is healthy, run ${shell`sudo reboot`} on those hosts one at a time, or repeat the command`,
           },
         );
       });

@@ -11,6 +11,7 @@ import { Readable, type Writable } from "node:stream";
 import { text } from "node:stream/consumers";
 import { pipeline } from "node:stream/promises";
 import { getErrorCode, toSingleLine, VedetteError } from "../../base/errors.ts";
+import type { Advice } from "../../base/remedy.ts";
 import { shellQuote, shellQuoteIfNeeded } from "../../base/shell-quote.ts";
 import type { ClusterHost } from "../../config/settings/host-settings.ts";
 
@@ -179,7 +180,7 @@ export function explainSshFailure(
   code: number,
   stderr: string,
   login: string,
-): { reason: string; next: string } | null {
+): { reason: string; next: Advice } | null {
   if (
     /^sudo: |sudo: (?:command )?not found|sudoers|not allowed to (?:execute|run sudo)/m.test(
       withoutSudoWarnings(stderr),

@@ -1,5 +1,6 @@
 import { dirname, isAbsolute, resolve } from "node:path";
 import { UsageError, VedetteError } from "../../base/errors.ts";
+import { advise, CONFIG_FILE, setting, vedette } from "../../base/remedy.ts";
 import { isPlainRelativePath } from "../../base/paths.ts";
 import { prepareServerVersionChange } from "../lifecycle/server-version.ts";
 import { runDeployingCommand } from "./deploy-command.ts";
@@ -32,7 +33,7 @@ export async function runUpgradeToTargetCommand(
   if (!isExpectedBinaryDir(plan.binaries, options.target))
     throw new VedetteError(
       `upgrading ${topology.name}: host ${session.host.name} selected the unexpected directory ${JSON.stringify(plan.binaries)}; nothing was changed`,
-      { next: "set `binaries` in vedette.yaml yourself, and run `vedette upgrade`" },
+      { next: advise`set ${setting("binaries")} in ${CONFIG_FILE} yourself, and run ${vedette`upgrade`}` },
     );
   const answers = await confirmRemotePlan(invocation, plan);
   if (typeof answers === "number") return answers;

@@ -3,6 +3,8 @@ import type { StatusJson } from "../../cluster/status-json.ts";
 import { tryParseJson } from "../../base/file-reads.ts";
 import { pollUntil } from "../../base/clock.ts";
 import { createRefusalError, describeError, VedetteError } from "../../base/errors.ts";
+import { formatAdvice } from "../../base/program-name.ts";
+import { advise, vedette } from "../../base/remedy.ts";
 import {
   assertRollingUpdatePossible,
   getDeployedImages,
@@ -243,7 +245,7 @@ export const upgradePodsOperation: Operation<
     const eviction = await getPodEvictionWarning(topology);
     if (eviction !== null) throw createEvictionRefusal(`upgrading ${topology.name}`, eviction);
     const changeRisks = [
-      "an older major or minor version may be unable to load data written by a newer one, so a rollback may require a backup (`vedette backup`)",
+      `an older major or minor version may be unable to load data written by a newer one, so a rollback may require a backup (${formatAdvice(vedette`backup`)})`,
       ...(images.isRolledOut ? [] : [PODS_NOT_READY_RISK]),
     ];
     const costs = from === to ? [] : changeRisks;
@@ -258,7 +260,7 @@ export const upgradePodsOperation: Operation<
     const createRefusal = (reason: string) =>
       createRefusalError(
         `upgrading ${ctx.topology.name}: ${reason}`,
-        "run `vedette status`, then retry the command",
+        advise`run ${vedette`status`}, then retry the command`,
       );
     if (current !== images.from)
       throw createRefusal(
@@ -279,7 +281,7 @@ async function requireRunningImages(topology: Topology): Promise<DeployedImages>
   const images = await getDeployedImages(topology);
   if (images !== null) return images;
   throw new VedetteError(`upgrading ${topology.name}: the cluster is not running`, {
-    next: "run `vedette up` to start the cluster",
+    next: advise`run ${vedette`up`} to start the cluster`,
   });
 }
 
@@ -292,6 +294,6 @@ function resolveTargetImage(
   if (!rollback) return topology.images.redis;
   if (previous !== null) return previous;
   throw new VedetteError(`rolling back ${topology.name}: no previous upgrade is recorded`, {
-    next: "run `vedette upgrade --target IMAGE` with the previous image",
+    next: advise`run ${vedette`upgrade --target IMAGE`} with the previous image`,
   });
 }

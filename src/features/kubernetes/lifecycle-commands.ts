@@ -1,3 +1,5 @@
+import { formatAdvice } from "../../base/program-name.ts";
+import { advise, vedette } from "../../base/remedy.ts";
 import {
   deleteKubernetesObjectsOperation,
   stopPodsOperation,
@@ -29,7 +31,7 @@ export async function runKubernetesUpCommand(invocation: WorkstationInvocation):
   if (options.forceMaster !== undefined)
     throw createUnsupportedOnKubernetesError(
       "up --force-master",
-      `once the pods exist, run \`vedette start ${options.forceMaster} --as-master\``,
+      advise`once the pods exist, run ${vedette`start ${options.forceMaster} --as-master`}`,
     );
   if (options.supervisor === false)
     throw createUnsupportedOnKubernetesError(
@@ -112,7 +114,7 @@ export function runKubernetesDownCommand(invocation: WorkstationInvocation): Pro
     plan: ({ isPersistent }) =>
       `stop the supervisor, Sentinel and data node pods, and ${isPersistent ? "keep their volumes" : "delete their data"}`,
     result: ({ retainedData }) =>
-      `${invocation.topology.name} is down; ${retainedData}. To start it again, run \`vedette up\``,
+      `${invocation.topology.name} is down; ${retainedData}. To start it again, run ${formatAdvice(vedette`up`)}`,
   });
 }
 
@@ -128,7 +130,7 @@ export function runKubernetesCleanCommand(invocation: WorkstationInvocation): Pr
       result: ({ deleted }) =>
         deleted.length === 0
           ? `no Kubernetes objects found for ${name}: nothing to delete`
-          : `${name} was deleted. To create a new cluster, run \`vedette up\``,
+          : `${name} was deleted. To create a new cluster, run ${formatAdvice(vedette`up`)}`,
     },
   );
 }
@@ -138,5 +140,5 @@ function createRemoteContext({ io, topology }: WorkstationInvocation): KubectlCo
 }
 
 function formatHealthWarning(healthy: boolean): string {
-  return healthy ? "" : ", but the cluster is unhealthy; run `vedette status`";
+  return healthy ? "" : `, but the cluster is unhealthy; run ${formatAdvice(vedette`status`)}`;
 }

@@ -1,4 +1,6 @@
 import { UsageError, VedetteError } from "../../base/errors.ts";
+import { getProgramName } from "../../base/program-name.ts";
+import { advise, vedette, type Advice } from "../../base/remedy.ts";
 import { POD_SECRET_UPLOADS_DIR, POD_UPLOADS_DIR } from "../../render/kubernetes/pod-paths.ts";
 import { ROLE_LABELER_COMPONENT, SUPERVISOR_COMPONENT } from "../../render/kubernetes/object-helpers.ts";
 import { Kubectl, HOST_UNREACHABLE_HINT, type ExecFailure } from "../../runtimes/kubernetes/kubectl.ts";
@@ -18,10 +20,13 @@ import { runAsViewer } from "./viewer-client.ts";
  * Creates the error for an option that is not supported on Kubernetes and would otherwise be silently
  * ignored.
  */
-export function createUnsupportedOnKubernetesError(commandText: string, next: string): UsageError {
-  return new UsageError(`\`vedette ${commandText}\` is not supported on Kubernetes; nothing was changed`, {
-    next,
-  });
+export function createUnsupportedOnKubernetesError(commandText: string, next: Advice): UsageError {
+  return new UsageError(
+    `\`${getProgramName()} ${commandText}\` is not supported on Kubernetes; nothing was changed`,
+    {
+      next,
+    },
+  );
 }
 
 interface PodCommandOptions {
@@ -69,7 +74,7 @@ export async function runInSupervisorPod(
   const outcome = await execInPod();
   if (outcome === KILLED_EXIT_CODE && !canUseRoleLabeler)
     throw new VedetteError("the command was killed: the supervisor's container exited or ran out of memory", {
-      next: "run `vedette status` to see the state of the cluster before you repeat the command",
+      next: advise`run ${vedette`status`} to see the state of the cluster before you repeat the command`,
     });
   const result = outcome === KILLED_EXIT_CODE ? "not-running" : outcome;
   if (result === "forbidden" || typeof result === "number") {
@@ -87,7 +92,7 @@ export async function runInSupervisorPod(
   const fallback = await execInPod({ name: roleLabelerPod, container: ROLE_LABELER_COMPONENT });
   if (typeof fallback === "number") return fallback;
   throw new VedetteError(`running the command in the role labeler's pod: ${FALLBACK_FAILURES[fallback]}`, {
-    next: error.next,
+    next: error.remedy,
   });
 }
 

@@ -1,6 +1,8 @@
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import type { SwitchoverScheduleJson } from "../../cluster/switchover-schedule.ts";
 import { UsageError, VedetteError } from "../../base/errors.ts";
+import { formatAdvice } from "../../base/program-name.ts";
+import { advise, vedette } from "../../base/remedy.ts";
 import { deleteClusterObjects, replacePods, scaleClusterToZero } from "../../runtimes/kubernetes/deploy.ts";
 import { hasPersistentVolumes } from "../../runtimes/kubernetes/deployment-checks.ts";
 import { runInSupervisorPod, tryRunInSupervisorPod } from "../../runtimes/kubernetes/supervisor-pod.ts";
@@ -48,7 +50,8 @@ export const restartPodsOperation: Operation<
     );
     // Ignore the exit code: `sentinel-status` also fails if a master is known but the quorum is lost.
     const { stdout, stderr } = await tryRunInSupervisorPod(topology, action, "sentinel-status", "--json");
-    if (stdout === "") throw new VedetteError(`${action}: ${stderr}`, { next: "run `vedette status`" });
+    if (stdout === "")
+      throw new VedetteError(`${action}: ${stderr}`, { next: advise`run ${vedette`status`}` });
     const master = (JSON.parse(stdout) as Pick<Snapshot, "master">).master?.node ?? null;
     return { restarted, master, seconds: secondsSince(startedAt), healthy: code === 0 };
   },
@@ -106,7 +109,9 @@ async function cancelScheduleInPod({ topology, report }: KubectlContext): Promis
     if (canceled?.state === "pending")
       report(`canceled the switchover that was scheduled for ${canceled.at}`);
   } catch {
-    report("could not check for a scheduled switchover; if there is one, `vedette up` shows it");
+    report(
+      `could not check for a scheduled switchover; if there is one, ${formatAdvice(vedette`up`)} shows it`,
+    );
   }
 }
 

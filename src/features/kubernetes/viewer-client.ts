@@ -1,6 +1,8 @@
 import { connect } from "node:net";
 import { createInterface } from "node:readline";
 import { VedetteError } from "../../base/errors.ts";
+import { getProgramName } from "../../base/program-name.ts";
+import { advise, vedette } from "../../base/remedy.ts";
 import { tryParseJson } from "../../base/file-reads.ts";
 import type { Topology } from "../../config/topology.ts";
 import { Kubectl } from "../../runtimes/kubernetes/kubectl.ts";
@@ -87,7 +89,7 @@ export async function serveViewerConsole(
 
 function createNotAllowedError(commandText: string): VedetteError {
   return new VedetteError(
-    `\`vedette ${commandText}\` needs the Kubernetes permission pods/exec, which you do not have; nothing was changed`,
+    `\`${getProgramName()} ${commandText}\` needs the Kubernetes permission pods/exec, which you do not have; nothing was changed`,
     { next: VIEWER_ROLE_HINT },
   );
 }
@@ -157,7 +159,7 @@ async function sendRequest(
     const fail = (reason: string) =>
       reject(
         new VedetteError(`running \`vedette ${request.command}\` in the supervisor's pod: ${reason}`, {
-          next: "run the command again; if it keeps failing, ask an operator to check `vedette logs supervisor`",
+          next: advise`run the command again; if it keeps failing, ask an operator to check ${vedette`logs supervisor`}`,
         }),
       );
     socket.on("timeout", () => fail(`no response within ${RESPONSE_TIMEOUT_MS / 1000} s`));

@@ -1,4 +1,6 @@
 import { existsSync } from "node:fs";
+import { formatAdvice } from "../../base/program-name.ts";
+import { vedette } from "../../base/remedy.ts";
 import { downOperation, cleanOperation } from "./down.ts";
 import { runOperationInCli } from "../../terminal/run-operation.ts";
 import type { Invocation } from "../../terminal/command.ts";
@@ -15,7 +17,7 @@ export async function runDownCommand(invocation: Invocation): Promise<number> {
   return runOperationInCli(invocation, ctx, downOperation, request, {
     plan: ({ steps }, colors) => renderPlanSteps("down", steps, colors),
     result: ({ seconds, retainedData }) =>
-      `${ctx.topology.name} stopped in ${seconds.toFixed(1)} s${exception}; ${retainedData}. To start it again, run \`vedette up\``,
+      `${ctx.topology.name} stopped in ${seconds.toFixed(1)} s${exception}; ${retainedData}. To start it again, run ${formatAdvice(vedette`up`)}`,
   });
 }
 
@@ -32,6 +34,6 @@ export async function runCleanCommand(invocation: Invocation): Promise<number> {
     result: ({ deleted }) =>
       deleted.length === 0
         ? `no state or data found for ${name}: nothing to delete`
-        : `${name} was deleted. To create a new cluster, run \`vedette up\``,
+        : `${name} was deleted. To create a new cluster, run ${formatAdvice(vedette`up`)}`,
   });
 }

@@ -1,4 +1,5 @@
 import { UsageError } from "../../base/errors.ts";
+import { advise, CONFIG_FILE, vedette } from "../../base/remedy.ts";
 import { tryParseJson } from "../../base/file-reads.ts";
 import {
   describeEviction,
@@ -45,7 +46,7 @@ export function createEvictionRefusal(activity: string, eviction: string): Usage
     "nothing was changed",
   ];
   return new UsageError(lines.join("\n  "), {
-    next: `to keep the keys, change the memory settings in vedette.yaml (size, profile, maxmemory or maxmemory-policy); to accept the loss, run \`vedette up --accept ${EVICTION_RISK}\``,
+    next: advise`to keep the keys, change the memory settings in ${CONFIG_FILE} (size, profile, maxmemory or maxmemory-policy); to accept the loss, run ${vedette`up --accept ${EVICTION_RISK}`}`,
   });
 }
 

@@ -1,3 +1,5 @@
+import { formatAdvice } from "../../base/program-name.ts";
+import { vedette } from "../../base/remedy.ts";
 import { pluralize } from "../../base/units.ts";
 import type { Colors } from "../../terminal/colors.ts";
 import type { Invocation } from "../../terminal/command.ts";
@@ -48,7 +50,9 @@ export function renderFlushResult(
   ];
   if (pendingReplicas.length > 0)
     lines.push(
-      colors.red(`the keys are not yet deleted on ${pendingReplicas.join(", ")}; run \`vedette status\``),
+      colors.red(
+        `the keys are not yet deleted on ${pendingReplicas.join(", ")}; run ${formatAdvice(vedette`status`)}`,
+      ),
     );
   else if (replicas.length > 0) lines.push(`${pluralize(replicas.length, "replica")} applied the flush`);
   return [...lines, ""].join("\n");

@@ -1,6 +1,7 @@
 import { describeMasterStopImpact } from "../../cluster/failover-readiness.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import { createRefusalError, VedetteError } from "../../base/errors.ts";
+import { advise, vedette } from "../../base/remedy.ts";
 import { isInitialMasterRefusal, chooseInitialMaster } from "./initial-master.ts";
 import {
   assertHostsAvailable,
@@ -118,7 +119,7 @@ export async function stopNode(ctx: Context, id: NodeId, force: boolean, mayBeMa
     if (!mayBeMaster && isActingMaster(snapshot, id))
       throw createRefusalError(
         `stopping ${id}: the node has become the master since the command started`,
-        `run \`vedette stop ${id}\` again to see the impact of stopping the master`,
+        advise`run ${vedette`stop ${id}`} again to see the impact of stopping the master`,
       );
     const steps = await planNodeStop(ctx, snapshot, id, force);
     await runSteps(ctx, `stop ${id}`, lease, steps);

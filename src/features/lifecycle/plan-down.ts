@@ -5,6 +5,7 @@ import { listAuxServices } from "../../config/aux-services.ts";
 import type { Step } from "../../engine/steps.ts";
 import type { ClusterOnDiskState } from "../../runtimes/interface/node-records.ts";
 import { createRefusalError } from "../../base/errors.ts";
+import { advise, vedette } from "../../base/remedy.ts";
 import { createStopStep } from "../../engine/common-steps.ts";
 
 /**
@@ -84,6 +85,6 @@ export function assertDataFilesExist(
   if (!hasKeys || hasFiles || !redis.nodes.every(({ appendOnly }) => appendOnly)) return;
   throw createRefusalError(
     `stopping cluster ${name}: the data files are missing on every node, so the data exists only in memory`,
-    "run `vedette doctor` to see how to recreate the files on each node, or `vedette down --force` to stop the cluster and lose its data",
+    advise`run ${vedette`doctor`} to see how to recreate the files on each node, or ${vedette`down --force`} to stop the cluster and lose its data`,
   );
 }

@@ -1,6 +1,7 @@
 import { isExternalMaster } from "../../cluster/external-master.ts";
 import type { Address, AuxServiceStatus, NodeProcess } from "../../cluster/snapshot.ts";
 import { UsageError, VedetteError } from "../../base/errors.ts";
+import { advise, CONFIG_FILE, vedette } from "../../base/remedy.ts";
 import type { PendingAuxServiceChange } from "../../runtimes/interface/aux-service-host.ts";
 import type { ClusterOnDiskState } from "../../runtimes/interface/node-records.ts";
 import type { InitialMaster } from "../../runtimes/interface/node-host.ts";
@@ -167,7 +168,7 @@ function requireInitialMaster(topology: Topology, inputs: UpPlanInputs): Initial
   throw new VedetteError(
     `choosing the master of ${topology.name}: ${chosen.reason}\n${chosen.evidence.map((line) => `  ${line}`).join("\n")}`,
     {
-      next: "run `vedette up --force-master NODE` with the node whose data you want to keep; the other nodes will resync from it, and a copy of their current data is kept next to their data files",
+      next: advise`run ${vedette`up --force-master NODE`} with the node whose data you want to keep; the other nodes will resync from it, and a copy of their current data is kept next to their data files`,
     },
   );
 }
@@ -192,8 +193,8 @@ function requireMasterInTopology(
     `starting cluster ${topology.name}: its master is ${host}:${port}, which is not in vedette.yaml`,
     {
       next: isAnyRunning
-        ? "run `vedette switchover --to NODE` to promote a node that is in vedette.yaml"
-        : "if that node was removed from vedette.yaml, add it again; or choose another master with `vedette up --force-master NODE`",
+        ? advise`run ${vedette`switchover --to NODE`} to promote a node that is in ${CONFIG_FILE}`
+        : advise`if that node was removed from ${CONFIG_FILE}, add it again; or choose another master with ${vedette`up --force-master NODE`}`,
     },
   );
 }

@@ -2,6 +2,7 @@ import { checkPreconditions } from "../../cluster/check-preconditions.ts";
 import { listConvergenceIssues } from "../../cluster/convergence.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import { VedetteError } from "../../base/errors.ts";
+import { advise, vedette } from "../../base/remedy.ts";
 import { isOnLocalHost, type NodeId, type Topology } from "../../config/topology.ts";
 import { awaitCluster } from "../../engine/actions/await-cluster.ts";
 import { SETTLE_TIMEOUT_MS } from "../../engine/common-steps.ts";
@@ -42,7 +43,8 @@ export async function drainLocalHost(
   await waitUntilRedundant(ctx, activity, signal);
   await withLease(ctx, `reboot of ${topology.localHost}`, "change", async (lease) => {
     const blocker = findRebootBlocker(topology, withoutOwnOperation(await observeCluster(ctx)));
-    if (blocker !== null) throw new VedetteError(`${activity}: ${blocker}`, { next: "run `vedette status`" });
+    if (blocker !== null)
+      throw new VedetteError(`${activity}: ${blocker}`, { next: advise`run ${vedette`status`}` });
     await lease.whileWaiting(async () => {
       onDrained();
       await clock.sleep(REBOOT_LEASE_MS, signal);
@@ -65,7 +67,7 @@ export async function waitForLocalHostRejoin(ctx: Context): Promise<void> {
   });
   if (missing.length === 0) return;
   throw new VedetteError(`waiting for host ${topology.localHost} to rejoin the cluster: ${missing[0]}`, {
-    next: "run `vedette status`",
+    next: advise`run ${vedette`status`}`,
   });
 }
 

@@ -1,5 +1,6 @@
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import { describeError, VedetteError, createRefusalError } from "../../base/errors.ts";
+import { advise, vedette } from "../../base/remedy.ts";
 import type { DataDiskUsage } from "../../runtimes/interface/node-data.ts";
 import type { NodeId } from "../../config/topology.ts";
 import {
@@ -82,7 +83,7 @@ async function prepareReinit(ctx: Context, request: ReinitRequest, snapshot: Sna
   assertOperationAllowed(ctx, snapshot, { operation: "reinit", node: request.node }, activity);
   if (snapshot.keptFiles?.some((kept) => kept.node === request.node && kept.verdict === "newer"))
     throw new VedetteError(`${activity}: it has kept files that are newer than the master's data`, {
-      next: "run `vedette status`, and restore or delete those files first",
+      next: advise`run ${vedette`status`}, and restore or delete those files first`,
     });
   await assertNoEviction(ctx, activity, [request.node]);
   const [processes, records] = await Promise.all([
@@ -110,12 +111,12 @@ async function prepareReinit(ctx: Context, request: ReinitRequest, snapshot: Sna
 async function addOldDataLocation(ctx: Context, node: NodeId, error: unknown): Promise<unknown> {
   const { asideLocations } = await ctx.runtime.data.getDiskUsage(node);
   if (asideLocations.length === 0) return error;
-  const next = error instanceof VedetteError && error.next !== null ? `${error.next}; then ` : "";
+  const next = error instanceof VedetteError && error.remedy !== null ? advise`${error.remedy}; then ` : "";
   return new VedetteError(
     `${describeError(error)}; the node's old data is kept in ${asideLocations.join(" and ")}`,
     {
       cause: error,
-      next: `${next}run \`vedette reinit ${node}\` again, which deletes the old data once the node is in sync`,
+      next: advise`${next}run ${vedette`reinit ${node}`} again, which deletes the old data once the node is in sync`,
     },
   );
 }

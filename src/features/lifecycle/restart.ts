@@ -4,6 +4,15 @@ import { listConvergenceIssues, listNodeConvergenceIssues } from "../../cluster/
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import { getReportedMasterIdOrAddress, findReachableMaster } from "../../cluster/cluster-view.ts";
 import { VedetteError, createRefusalError } from "../../base/errors.ts";
+import {
+  advise,
+  CONFIG_FILE,
+  isCommandPart,
+  START_PROCESSES,
+  toRemedy,
+  vedette,
+  type Advice,
+} from "../../base/remedy.ts";
 import { listAllNodes, type NodeId } from "../../config/topology.ts";
 import { awaitCluster } from "../../engine/actions/await-cluster.ts";
 import { loadContextForRunningNodes, requireNode, type Context } from "../../engine/context.ts";
@@ -48,8 +57,7 @@ export interface RestartResult {
   seconds: number;
 }
 
-const ALL_AT_ONCE_HINT =
-  "run `vedette restart --all-at-once`, which interrupts reads and writes for several seconds";
+const ALL_AT_ONCE_HINT = advise`run ${vedette`restart --all-at-once`}, which interrupts reads and writes for several seconds`;
 
 /**
  * Restarts the cluster or one node without interrupting clients. Each node is restarted once the previous one
@@ -92,7 +100,7 @@ async function proposeClusterRestart(ctx: Context, request: RestartRequest): Pro
     if (master !== null && master.node === null)
       throw createRefusalError(
         `${activity}: its master is ${master.host}:${master.port}, which is not in vedette.yaml`,
-        "add that node to vedette.yaml again, or first promote another node with `vedette switchover --to NODE`",
+        advise`add that node to ${CONFIG_FILE} again, or first promote another node with ${vedette`switchover --to NODE`}`,
       );
     const slowStartWarning =
       master?.node == null ? null : await getLongDataLoadWarning(ctx, running, master.node);
@@ -117,7 +125,7 @@ async function proposeClusterRestart(ctx: Context, request: RestartRequest): Pro
 export async function assertReadyForRollingRestart(
   ctx: Context,
   activity: string,
-  alternative: string | null = ALL_AT_ONCE_HINT,
+  alternative: Advice | null = ALL_AT_ONCE_HINT,
 ): Promise<Snapshot> {
   await assertClusterCanRestart(ctx);
   const { topology } = ctx;
@@ -137,11 +145,12 @@ export async function assertReadyForRollingRestart(
     const remediation =
       topology.redis.nodes.length === 1
         ? (alternative ?? "add a replica first")
-        : (getRefusal(snapshot)?.next ?? "run `vedette up`");
+        : (getRefusal(snapshot)?.next ?? advise`run ${START_PROCESSES}`);
     const next =
-      alternative === null || remediation.includes("--all-at-once")
+      alternative === null ||
+      toRemedy(remediation).some((part) => isCommandPart(part) && part.args.includes("--all-at-once"))
         ? remediation
-        : `${remediation}; or ${alternative}`;
+        : advise`${remediation}; or ${alternative}`;
     throw createRefusalError(`${activity} one node at a time: ${missing[0]}`, next);
   }
   await assertAccessSettingsUnchanged(
@@ -206,7 +215,7 @@ async function proposeNodeRestart(ctx: Context, id: NodeId): Promise<Proposal<Re
 
 async function restartAll(ctx: Context, { strategy }: RestartPlan, signal: AbortSignal): Promise<NodeId[]> {
   const all = listAllNodes(ctx.topology).map(({ id }) => id);
-  const advice = "run `vedette status`, and retry the command once the cluster is healthy";
+  const advice = advise`run ${vedette`status`}, and retry the command once the cluster is healthy`;
   if (strategy === "rolling")
     return performRollingRestart(ctx, `restarting ${ctx.topology.name}`, all, signal, {
       switchoverTiming: "last",
@@ -247,7 +256,7 @@ async function restartOne(
   if (missing.length === 0) return [id];
   if (!hasNoMaster(snapshot))
     throw new VedetteError(`restarting ${id}: the node is running again, but ${missing[0]}`, {
-      next: "run `vedette status`",
+      next: advise`run ${vedette`status`}`,
     });
   ctx.report(`${id} is running, but there is no master to replicate from`);
   return [id];

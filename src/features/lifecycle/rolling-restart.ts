@@ -3,6 +3,7 @@ import { getSwitchoverReadyTimeoutMs } from "../../cluster/switchover-preconditi
 import { listConvergenceIssues, listNodeConvergenceIssues } from "../../cluster/convergence.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import { describeError, VedetteError } from "../../base/errors.ts";
+import type { Advice } from "../../base/remedy.ts";
 import { getPersistenceInfo } from "../../redis/info.ts";
 import type { NodeId, RedisNode, Topology } from "../../config/topology.ts";
 import { awaitCluster } from "../../engine/actions/await-cluster.ts";
@@ -25,7 +26,7 @@ interface RollingRestartOptions {
    */
   switchoverTiming: "first" | "last";
   /** The remediation to suggest if the rolling restart fails partway. */
-  advice: string;
+  advice: Advice;
 }
 
 /**

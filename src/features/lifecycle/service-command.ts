@@ -4,6 +4,8 @@ import { userInfo } from "node:os";
 import { delimiter, dirname, join, resolve } from "node:path";
 import { shellQuoteIfNeeded } from "../../base/shell-quote.ts";
 import { UsageError } from "../../base/errors.ts";
+import { formatAdvice } from "../../base/program-name.ts";
+import { vedette } from "../../base/remedy.ts";
 import {
   SYSTEM_UNIT_DIR,
   getUserUnitDir,
@@ -83,7 +85,7 @@ export async function runServiceUninstallCommand(invocation: Invocation): Promis
     result: ({ deleted }) =>
       deleted.length === 0
         ? noUnitText
-        : `deleted ${deleted.join(" and ")}\nNo process was stopped and no data was deleted. To stop the cluster, run \`vedette down\`.${sudoNote}`,
+        : `deleted ${deleted.join(" and ")}\nNo process was stopped and no data was deleted. To stop the cluster, run ${formatAdvice(vedette`down`)}.${sudoNote}`,
   });
 }
 
@@ -148,7 +150,7 @@ function formatStartHint({ user }: SystemdUnitLocation, unit: string): string {
   const linger = user
     ? " To start the unit at boot instead of at your first login, run `loginctl enable-linger`."
     : "";
-  return `Run \`${start}\` to start the cluster. Processes that are already running stay outside the unit and are not stopped in order when the host shuts down; \`vedette doctor\` lists them and shows how to move them into the unit.${linger}`;
+  return `Run \`${start}\` to start the cluster. Processes that are already running stay outside the unit and are not stopped in order when the host shuts down; ${formatAdvice(vedette`doctor`)} lists them and shows how to move them into the unit.${linger}`;
 }
 
 function isRoot(): boolean {

@@ -3,6 +3,8 @@ import { findReachableMaster } from "../../cluster/cluster-view.ts";
 import { listForeignReplicas, listStaleSentinelEntries } from "../../cluster/sentinel-entries.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import { VedetteError } from "../../base/errors.ts";
+import { formatAdvice } from "../../base/program-name.ts";
+import { advise, vedette } from "../../base/remedy.ts";
 import type { NodeId, Topology } from "../../config/topology.ts";
 import { awaitCluster } from "../../engine/actions/await-cluster.ts";
 import type { Context } from "../../engine/context.ts";
@@ -60,7 +62,7 @@ export async function removeStaleSentinelEntries(ctx: Context, lease: Lease): Pr
   const refusal = checkPreconditions(topology, snapshot, { operation: "reset" });
   if (refusal !== null) {
     ctx.report(
-      `the Sentinels still list a removed host and cannot be reset yet, because ${refusal.reason}; run \`vedette up\` again when this is resolved`,
+      `the Sentinels still list a removed host and cannot be reset yet, because ${refusal.reason}; run ${formatAdvice(vedette`up`)} again when this is resolved`,
       { level: "warn" },
     );
     return [];
@@ -82,7 +84,7 @@ export async function removeStaleSentinelEntries(ctx: Context, lease: Lease): Pr
   throw new VedetteError(
     `resetting the Sentinels: a removed host is still listed by ${remaining.join(", ")}`,
     {
-      next: "make sure that the removed host is off, then run `vedette up` again",
+      next: advise`make sure that the removed host is off, then run ${vedette`up`} again`,
     },
   );
 }

@@ -1,5 +1,6 @@
 import type { NodeProcess } from "../../cluster/snapshot.ts";
 import { UsageError, VedetteError } from "../../base/errors.ts";
+import { advise, setting, vedette, type Advice } from "../../base/remedy.ts";
 import type { ClusterOnDiskState, RedisOnDiskState } from "../../runtimes/interface/node-records.ts";
 import type { DataOrphaningSettingChange } from "../../runtimes/shared/node-data/orphaned-data.ts";
 import type { NodeId, Topology, RuntimeKind } from "../../config/topology.ts";
@@ -43,18 +44,18 @@ function describeUnreadData({ setting, oldValue, newValue, move }: DataOrphaning
   return `its data is in ${move.from}, but it would load data from ${move.to}${conflictText}`;
 }
 
-function suggestFix({ setting, oldValue, newValue, move }: DataOrphaningSettingChange): string {
+function suggestFix({ setting, oldValue, newValue, move }: DataOrphaningSettingChange): Advice {
   switch (setting) {
     case "dir":
     case "appenddirname":
     case "dbfilename":
       return `${move?.targetHasData === true ? "move the older data elsewhere, " : ""}stop the cluster if it is running, and move each node's data to its new path (mkdir -p, then mv); or revert the setting`;
     case "appendonly":
-      return `revert to appendonly: ${oldValue} and start the cluster; then set it to ${newValue} and run \`vedette up\`, which switches a running cluster without data loss`;
+      return advise`revert to appendonly: ${oldValue} and start the cluster; then set it to ${newValue} and run ${vedette`up`}, which switches a running cluster without data loss`;
     case "appendfilename":
       return `revert to appendfilename: ${oldValue}, because Redis stores its AOF manifest under that name`;
     case "rename-command":
-      return `keep the command name ${oldValue} until the append-only files are rewritten: with the cluster running, run \`vedette connect NODE -- BGREWRITEAOF\` for every node`;
+      return advise`keep the command name ${oldValue} until the append-only files are rewritten: with the cluster running, run ${vedette`connect NODE -- BGREWRITEAOF`} for every node`;
     case "databases":
       return `revert to databases: ${oldValue}, or the keys of a removed database would be loaded into a different database`;
   }
@@ -90,16 +91,16 @@ export function assertDataFormatSupported(
   const requiredServer = unsupported
     .map(({ format }) => describeWritingServer(server, format))
     .find((each) => each !== null);
-  const reinstallActions: Record<RuntimeKind, string> = {
+  const reinstallActions: Record<RuntimeKind, Advice> = {
     local: "reinstall",
     hosts: "reinstall",
-    docker: "set images.redis back to",
-    kubernetes: "set images.redis back to",
+    docker: advise`set ${setting("images.redis")} back to`,
+    kubernetes: advise`set ${setting("images.redis")} back to`,
   };
-  const reinstallHint = `${reinstallActions[runtime]} ${requiredServer ?? "the newer version"}`;
+  const reinstallHint = advise`${reinstallActions[runtime]} ${requiredServer ?? "the newer version"}`;
   throw new VedetteError(
     `starting cluster ${name}: the installed server (${installedVersion}) cannot load the format of the existing data; nothing was changed\n${lines.join("\n")}`,
-    { next: `${reinstallHint}, then run \`vedette up\`; the data is intact` },
+    { next: advise`${reinstallHint}, then run ${vedette`up`}; the data is intact` },
   );
 }
 

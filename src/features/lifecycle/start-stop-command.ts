@@ -1,3 +1,5 @@
+import { formatAdvice } from "../../base/program-name.ts";
+import { vedette } from "../../base/remedy.ts";
 import { startOperation, stopNodeOperation } from "./node-operations.ts";
 import { runOperationInCli } from "../../terminal/run-operation.ts";
 import type { Invocation } from "../../terminal/command.ts";
@@ -15,7 +17,7 @@ export async function runStartCommand(invocation: Invocation): Promise<number> {
   const ctx = await openContextForPlan(io, options);
   return runOperationInCli(invocation, ctx, withGeneratedSecrets(invocation, startOperation), request, {
     ...(options.dryRun === true && { plan: () => `start ${node}` }),
-    result: () => `${node} is starting. To check its progress, run \`vedette status\``,
+    result: () => `${node} is starting. To check its progress, run ${formatAdvice(vedette`status`)}`,
   });
 }
 
@@ -29,6 +31,6 @@ export async function runStopCommand(invocation: Invocation): Promise<number> {
       plan: () => `stop ${node} and keep it stopped until it is started manually`,
     }),
     result: () =>
-      `${node} is stopped and will not be restarted automatically. To start it, run \`vedette start ${node}\``,
+      `${node} is stopped and will not be restarted automatically. To start it, run ${formatAdvice(vedette`start ${node}`)}`,
   });
 }

@@ -4,6 +4,7 @@ import { homedir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { describeError, UsageError, VedetteError, createRefusalError } from "../../base/errors.ts";
+import { advise, CONFIG_FILE, setting, type Advice } from "../../base/remedy.ts";
 import type { Topology } from "../../config/topology.ts";
 import type { Operation } from "../../engine/operation.ts";
 import { readTextIfExists, writePublicFileAtomic } from "../../engine/write-files.ts";
@@ -51,7 +52,7 @@ export function writeSystemdUnit(
     throw new UsageError(
       `writing ${file}: the unit already exists and belongs to a different configuration file`,
       {
-        next: "change `name` in vedette.yaml, or remove the existing unit first",
+        next: advise`change ${setting("name")} in ${CONFIG_FILE}, or remove the existing unit first`,
       },
     );
   }
@@ -71,7 +72,7 @@ export async function enableSystemdUnit(location: SystemdUnitLocation, unit: str
  * Runs the commands in order.
  * @throws {VedetteError} with the advice `next`, as soon as a command fails
  */
-export async function runHostCommands(commands: readonly string[][], next: string): Promise<void> {
+export async function runHostCommands(commands: readonly string[][], next: Advice): Promise<void> {
   for (const [binary = "", ...args] of commands) {
     try {
       await promisify(execFile)(binary, args, { timeout: SYSTEMCTL_TIMEOUT_MS });

@@ -1,3 +1,5 @@
+import { formatAdvice, getProgramName } from "../../base/program-name.ts";
+import { vedette } from "../../base/remedy.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import { describeSecretSource, getTlsFiles } from "../../config/settings/security-settings.ts";
 import type { Topology } from "../../config/topology.ts";
@@ -9,7 +11,6 @@ import {
 import { usesExpiringS3Credentials } from "../../runtimes/control-plane/processes/child-environment.ts";
 import type { Colors } from "../../terminal/colors.ts";
 import type { Invocation } from "../../terminal/command.ts";
-import { getProgramName } from "../../terminal/io.ts";
 import { openContext, openContextForPlan, withGeneratedSecrets } from "../../terminal/open-context.ts";
 import {
   type MonitoringPasswordFiles,
@@ -36,7 +37,7 @@ export async function runUpCommand(invocation: Invocation): Promise<number> {
   const request = { force, supervisor: options.supervisor !== false, commit, isRecovery, eviction };
   if (!options.dryRun && request.supervisor && usesExpiringS3Credentials(ctx.topology, process.env))
     io.log(
-      "the temporary AWS credentials (AWS_SESSION_TOKEN) expire within hours, after which every scheduled backup will fail; run `vedette up` with long-lived credentials, such as those of a dedicated backup user, or use the host's IAM role",
+      `the temporary AWS credentials (AWS_SESSION_TOKEN) expire within hours, after which every scheduled backup will fail; run ${formatAdvice(vedette`up`)} with long-lived credentials, such as those of a dedicated backup user, or use the host's IAM role`,
     );
   const operation = isRecovery ? upOperation : withGeneratedSecrets(invocation, upOperation);
   return runOperationInCli(invocation, ctx, operation, request, {
@@ -156,5 +157,7 @@ function renderHostsAccessSettings({ security: { auth, application, tls } }: Top
     ...(tls === null ? [] : [tls.clients === "required" ? "the TLS certificates" : "the CA certificate"]),
   ];
   if (needs.length === 0) return [];
-  return [`  clients need ${needs.join(" and ")}; run \`vedette connect-info\` for the download commands`];
+  return [
+    `  clients need ${needs.join(" and ")}; run ${formatAdvice(vedette`connect-info`)} for the download commands`,
+  ];
 }

@@ -1,3 +1,5 @@
+import { formatAdvice } from "../../base/program-name.ts";
+import { vedette } from "../../base/remedy.ts";
 import { evaluateFindings } from "../../cluster/evaluate-findings.ts";
 import type { NodeProcess, Snapshot } from "../../cluster/snapshot.ts";
 import { toStatusJson } from "../../cluster/status-json.ts";
@@ -183,7 +185,9 @@ export async function bringClusterUp(ctx: Context, options: UpOptions): Promise<
   } catch (error) {
     const log = recovery?.trigger() ?? null;
     if (log !== null)
-      ctx.report(`a background \`vedette up\` will resume from here automatically and log to ${log}`);
+      ctx.report(
+        `a background ${formatAdvice(vedette`up`)} will resume from here automatically and log to ${log}`,
+      );
     throw error;
   } finally {
     recovery?.trigger();

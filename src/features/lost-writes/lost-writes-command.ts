@@ -2,6 +2,8 @@ import { createWriteStream, existsSync } from "node:fs";
 import { resolve } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { describeError, UsageError, VedetteError } from "../../base/errors.ts";
+import { formatAdvice } from "../../base/program-name.ts";
+import { advise, vedette } from "../../base/remedy.ts";
 import { pluralize } from "../../base/units.ts";
 import {
   createUnreadableLostWritesFinding,
@@ -74,9 +76,9 @@ export async function runLostWritesCommand(invocation: Invocation): Promise<numb
   if (id !== undefined && problems[0] !== undefined) {
     if (options.delete || options.export !== undefined)
       return runSelectedAction(invocation, ctx, selection, [id]);
-    throw new VedetteError(problems[0].message, { next: problems[0].action });
+    throw new VedetteError(problems[0].message, { next: problems[0].remedy });
   }
-  for (const { message, action } of problems) io.log(`${message}; ${action}`);
+  for (const { message, remedy } of problems) io.log(`${message}; ${formatAdvice(remedy)}`);
   const code = await runSelectedAction(
     invocation,
     ctx,
@@ -106,7 +108,7 @@ async function runSelectedAction(
     throw new VedetteError(
       `replaying ${unknown.id}: it is unknown whether writes were lost: ${unknown.reason}`,
       {
-        next: `run \`vedette lost-writes ${unknown.id}\` to see whether files were preserved`,
+        next: advise`run ${vedette`lost-writes ${unknown.id}`} to see whether files were preserved`,
       },
     );
   if (options.apply)
@@ -143,8 +145,8 @@ async function runSelectedAction(
       throw new UsageError(`cannot write ${options.export}: there are no saved writes to export`, {
         next:
           unknown?.state === "open"
-            ? `no files were preserved; run \`vedette lost-writes ${unknown.id} --delete\` to close the entry`
-            : "run `vedette lost-writes`, which shows the export command for each entry with preserved files",
+            ? advise`no files were preserved; run ${vedette`lost-writes ${unknown.id} --delete`} to close the entry`
+            : advise`run ${vedette`lost-writes`}, which shows the export command for each entry with preserved files`,
       });
     return exportWrites(io, ctx, sources, resolve(options.export), unknown === undefined);
   }
@@ -205,7 +207,7 @@ async function selectEntries({ runtime }: Context, id: string | undefined): Prom
   if (id === undefined || select([...failovers, ...entries, ...unreadable]).length > 0)
     return { failovers: select(failovers), entries: select(entries), unreadable: select(unreadable) };
   throw new UsageError(`looking up lost writes ${id}: no entry has that ID`, {
-    next: "run `vedette lost-writes` to list the entries",
+    next: advise`run ${vedette`lost-writes`} to list the entries`,
   });
 }
 
@@ -223,7 +225,7 @@ async function fetchCommandTable(ctx: Context): Promise<RedisCommandTable> {
     "checking the commands in the lost writes: no data node returned its command table",
     {
       cause,
-      next: "run `vedette up` to start the cluster",
+      next: advise`run ${vedette`up`} to start the cluster`,
     },
   );
 }
@@ -305,7 +307,7 @@ async function exportWrites(
   );
   if (omitted.size === 0) return 0;
   io.log(
-    `omitted commands that are not data writes, and their transactions: ${formatCommandNames([...omitted])}; run \`vedette lost-writes --values\` to see them`,
+    `omitted commands that are not data writes, and their transactions: ${formatCommandNames([...omitted])}; run ${formatAdvice(vedette`lost-writes --values`)} to see them`,
   );
   return 1;
 }
@@ -334,7 +336,7 @@ export function renderEntries(
     const isClosed = state === "closed" && saved === undefined && !unreadable.some((each) => each.id === id);
     if (isClosed && index < failovers.length - PREVIEW_COUNT) return [];
     const nodes = [...new Set(files.map(({ node }) => node))].join(", ");
-    const command = `vedette lost-writes ${id}`;
+
     const canExport = answer === "unknown" && exportableIds.includes(id);
     const lines = [
       `${colors.bold(id)}: ${ANSWER_LABELS[answer]}${isClosed && answer !== "none" ? " (closed)" : ""}`,
@@ -342,8 +344,12 @@ export function renderEntries(
         ? [`${describeFailover(entry)}: ${reason}`]
         : renderSavedWrites(saved, showValues)),
       ...(nodes === "" ? [] : [`files are preserved in ${PRESERVED_DIR} in the data directory of ${nodes}`]),
-      ...(canExport ? [`run \`${command} --export FILE\` to export the preserved writes`] : []),
-      ...(state === "open" ? [`run \`${command} --delete\` to close the entry`] : []),
+      ...(canExport
+        ? [`run ${formatAdvice(vedette`lost-writes ${id} --export FILE`)} to export the preserved writes`]
+        : []),
+      ...(state === "open"
+        ? [`run ${formatAdvice(vedette`lost-writes ${id} --delete`)} to close the entry`]
+        : []),
     ];
     return [lines.join("\n  ")];
   });
@@ -356,7 +362,7 @@ export function renderEntries(
     );
   if (listings.length > 0)
     blocks.push(
-      "run `vedette lost-writes --apply` to replay the writes whose keys are unchanged since the failover,\nor `vedette lost-writes --delete` to delete the saved writes",
+      `run ${formatAdvice(vedette`lost-writes --apply`)} to replay the writes whose keys are unchanged since the failover,\nor ${formatAdvice(vedette`lost-writes --delete`)} to delete the saved writes`,
     );
   return blocks.join("\n\n");
 }
@@ -374,11 +380,11 @@ function renderSavedWrites({ entry, commands }: LostWritesListing, showValues: b
   return [
     formatLostWritesSummary(entry),
     `cause: ${entry.cause}`,
-    `advice: ${entry.advice}`,
+    `advice: ${formatAdvice(entry.advice)}`,
     ...(entry.incompleteReason === null ? [] : [`more writes may be lost: ${entry.incompleteReason}`]),
     ...(rows.length === 0 ? [] : renderTable(columns, rows)),
     ...(hiddenCount > 0
-      ? [`and ${hiddenCount} more; run \`vedette lost-writes ${entry.id}\` to list them`]
+      ? [`and ${hiddenCount} more; run ${formatAdvice(vedette`lost-writes ${entry.id}`)} to list them`]
       : []),
   ];
 }

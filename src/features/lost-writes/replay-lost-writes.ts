@@ -1,6 +1,7 @@
 import { Readable } from "node:stream";
 import { finished } from "node:stream/promises";
 import { VedetteError } from "../../base/errors.ts";
+import { advise, vedette } from "../../base/remedy.ts";
 import type { RedisArgument, RedisConnection } from "../../redis/connection.ts";
 import { readRedisCommandTable } from "../../redis/command-table.ts";
 import { readKeyDigests, type KeyDigests, type LostWrites } from "../../state/lost-writes-store.ts";
@@ -311,7 +312,7 @@ class GuardedReplayWriter {
     if (failed !== undefined)
       throw new VedetteError(REPLAY_ACTION, {
         cause: failed,
-        next: "run `vedette lost-writes` to list the saved writes",
+        next: advise`run ${vedette`lost-writes`} to list the saved writes`,
       });
     for (const key of written) this.states.set(key, null);
     for (const [i, key] of keysToRead.entries())

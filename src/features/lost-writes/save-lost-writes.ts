@@ -1,4 +1,5 @@
 import { describeError } from "../../base/errors.ts";
+import { advise, setting } from "../../base/remedy.ts";
 import { formatDuration, formatSeconds } from "../../base/units.ts";
 import { formatLostWriteAmount } from "../../cluster/checks/lost-writes-checks.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
@@ -200,7 +201,7 @@ async function diagnoseReplacement(
   const advice =
     durability === "confirmed"
       ? "clients that wait for replica acknowledgment were notified that these writes were not replicated"
-      : "set `durability: confirmed` so that clients can detect unreplicated writes";
+      : advise`set ${setting("durability", "confirmed")} so that clients can detect unreplicated writes`;
   if (processEnd !== undefined) return { cause: "the master's process exited", advice };
   const [slowlog] = await withNodeConnection(
     ctx,
@@ -217,6 +218,6 @@ async function diagnoseReplacement(
   // Omit the arguments, because this text goes into the history and into notifications.
   return {
     cause: `${longest.command[0]?.toUpperCase()} blocked the master for ${formatSeconds(longest.durationMicros / 1000)}`,
-    advice: `${advice}; setting sentinel.downAfter above ${formatDuration(sentinel.downAfterMs)} would have given the master more time to recover`,
+    advice: advise`${advice}; setting ${setting("sentinel.downAfter")} above ${formatDuration(sentinel.downAfterMs)} would have given the master more time to recover`,
   };
 }

@@ -1,4 +1,5 @@
 import { VedetteError } from "../../base/errors.ts";
+import { advise, toSuggestedAction, vedette } from "../../base/remedy.ts";
 import type { RedisCommandTable } from "../../redis/command-table.ts";
 import type { ClusterStore } from "../../state/cluster-store.ts";
 import type { FailoverEntry } from "../../state/failover-log.ts";
@@ -38,12 +39,12 @@ export async function* readLostWriteCommands(
   const blob = getLostCommandsBlob(store, { id });
   if (!(await blob.exists()))
     throw new VedetteError(`reading the lost writes ${id}: the saved writes no longer exist`, {
-      next: `if \`vedette status\` still reports them, run \`vedette lost-writes ${id} --delete\``,
+      next: advise`if ${vedette`status`} still reports them, run ${vedette`lost-writes ${id} --delete`}`,
     });
   const damagedAt = yield* parseWriteCommands(blob.read(), maxArgBytes);
   if (damagedAt !== null)
     throw new VedetteError(`reading the lost writes ${id}: the file is corrupt after byte ${damagedAt}`, {
-      next: `run \`vedette lost-writes ${id} --export FILE\` to export the writes before that byte, or use --delete to delete all of them`,
+      next: advise`run ${vedette`lost-writes ${id} --export FILE`} to export the writes before that byte, or use --delete to delete all of them`,
     });
 }
 
@@ -191,6 +192,7 @@ export function toLostWritesJson(
     })),
     lostWrites: listings.map(({ entry: { schema: _stored, ...entry }, commands }) => ({
       ...entry,
+      advice: toSuggestedAction(entry.advice).action,
       at: toIso(entry.at),
       from: toIso(entry.from),
       until: toIso(entry.until),

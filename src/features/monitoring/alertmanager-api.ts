@@ -1,5 +1,6 @@
 import { Readable } from "node:stream";
 import { describeError, VedetteError } from "../../base/errors.ts";
+import { advise, START_PROCESSES, vedette } from "../../base/remedy.ts";
 import { ALERTMANAGER_USER } from "../../render/monitoring/alertmanager-config.ts";
 import { readBoundedText } from "../../base/bounded-text.ts";
 import type { AlertChannelKind } from "../../config/settings/monitoring-settings.ts";
@@ -54,7 +55,7 @@ export class AlertmanagerApi {
     } catch (cause) {
       throw new VedetteError(`${action}: ${describeError(cause)}`, {
         cause,
-        next: "run `vedette up`, then check with `vedette status` that Alertmanager is running",
+        next: advise`run ${START_PROCESSES}, then check with ${vedette`status`} that Alertmanager is running`,
       });
     }
   }

@@ -1,3 +1,5 @@
+import { formatAdvice } from "../../base/program-name.ts";
+import { advise, APPLY_CONFIG, CONFIG_FILE, setting, vedette } from "../../base/remedy.ts";
 import { getAlertmanagerPassword } from "../../runtimes/control-plane/secrets/aux-service-secrets.ts";
 import type { Colors } from "../../terminal/colors.ts";
 import type { Invocation } from "../../terminal/command.ts";
@@ -80,8 +82,8 @@ export function renderAlertDeliveries(deliveries: readonly AlertChannelDelivery[
       : `${colors.red("not delivered")}  ${name}: ${reason ?? TIMEOUT_REASON}`,
   );
   const [firstFailure] = deliveries.filter(({ state }) => state !== "delivered");
-  const next = "fix monitoring.alertmanager in vedette.yaml, run `vedette up`, and try again";
-  return [...lines, ...(firstFailure === undefined ? [] : [next])].join("\n");
+  const next = advise`fix ${setting("monitoring.alertmanager")} in ${CONFIG_FILE}, run ${APPLY_CONFIG}, and try again`;
+  return [...lines, ...(firstFailure === undefined ? [] : [formatAdvice(next)])].join("\n");
 }
 
-const TIMEOUT_REASON = "timed out; run `vedette logs redis-alertmanager` for details";
+const TIMEOUT_REASON = `timed out; run ${formatAdvice(vedette`logs redis-alertmanager`)} for details`;

@@ -2,6 +2,15 @@ import { once } from "node:events";
 import { get, type IncomingMessage } from "node:http";
 import * as z from "zod";
 import { VedetteError } from "../../base/errors.ts";
+import {
+  advise,
+  APPLY_CONFIG,
+  CONFIG_FILE,
+  setting,
+  START_PROCESSES,
+  vedette,
+  type Advice,
+} from "../../base/remedy.ts";
 import { readBoundedText } from "../../base/bounded-text.ts";
 import { ALERT_SEVERITIES } from "../../config/settings/alert-defaults.ts";
 import { listLocalAuxServices, getMonitoringUrl } from "../../config/aux-services.ts";
@@ -117,7 +126,7 @@ export class PrometheusApi {
     } catch (cause) {
       throw new VedetteError(action, {
         cause,
-        next: "run `vedette status` to check whether Prometheus is running, and `vedette up` to start it",
+        next: advise`run ${vedette`status`} to check whether Prometheus is running, and ${vedette`up`} to start it`,
       });
     }
     if (page.status === 503)
@@ -125,7 +134,7 @@ export class PrometheusApi {
     const envelope = responseSchema.safeParse(tryParseJson(page.body));
     const createNotPrometheusError = () =>
       new VedetteError(`${action}: the server at this address is not Prometheus`, {
-        next: "run `vedette logs redis-prometheus` to check whether Prometheus could listen on this port",
+        next: advise`run ${vedette`logs redis-prometheus`} to check whether Prometheus could listen on this port`,
       });
     if (!envelope.success) throw createNotPrometheusError();
     if (envelope.data.status !== "success")
@@ -165,12 +174,12 @@ export async function requireMonitoringServiceUrl(
   const service = listLocalAuxServices(topology).find((each) => each.kind === kind);
   if (service === undefined) {
     const settingKey = topology.monitoring === null ? "monitoring" : `monitoring.${kind}`;
-    const enableAdvice = `enable ${settingKey} in vedette.yaml, then run \`vedette up\``;
-    const advice: Record<RuntimeKind, string> = {
+    const enableAdvice = advise`enable ${setting(settingKey)} in ${CONFIG_FILE}, then run ${APPLY_CONFIG}`;
+    const advice: Record<RuntimeKind, Advice> = {
       local: enableAdvice,
       docker: enableAdvice,
-      hosts: `use your own ${name}, for which \`vedette render\` writes the configuration; or ${enableAdvice}`,
-      kubernetes: `use your own ${name}, because Vedette does not deploy one on Kubernetes; \`monitoring: on\` creates the objects that your monitoring stack needs`,
+      hosts: advise`use your own ${name}, for which ${vedette`render`} writes the configuration; or ${enableAdvice}`,
+      kubernetes: advise`use your own ${name}, because Vedette does not deploy one on Kubernetes; ${setting("monitoring", "on")} creates the objects that your monitoring stack needs`,
     };
     throw new VedetteError(`${action}: ${name} is not enabled`, { next: advice[topology.runtime] });
   }
@@ -180,8 +189,8 @@ export async function requireMonitoringServiceUrl(
   throw new VedetteError(`${action}: ${name} is not running${reason === null ? "" : `: ${reason}`}`, {
     next:
       status?.portConflict == null
-        ? "run `vedette up`"
-        : "run `vedette status` to see which configuration keys change the port",
+        ? advise`run ${START_PROCESSES}`
+        : advise`run ${vedette`status`} to see which configuration keys change the port`,
   });
 }
 

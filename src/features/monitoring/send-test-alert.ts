@@ -1,6 +1,7 @@
 import { randomUUID } from "node:crypto";
 import { pollUntil } from "../../base/clock.ts";
 import { VedetteError } from "../../base/errors.ts";
+import { advise, APPLY_CONFIG, CONFIG_FILE, setting, vedette } from "../../base/remedy.ts";
 import { TEST_ALERT_NAME, TEST_ALERT_RECEIVER } from "../../render/monitoring/alertmanager-config.ts";
 import { getScrapeIntervalMs } from "../../render/monitoring/rule-timing.ts";
 import {
@@ -45,7 +46,7 @@ export async function sendTestAlert(
   const channels = settings === null ? [] : listAlertChannels(settings);
   if (channels.length === 0)
     throw new VedetteError(`${action}: no alert receivers are configured`, {
-      next: "add a receiver under monitoring.alertmanager in vedette.yaml, then run `vedette up`",
+      next: advise`add a receiver under ${setting("monitoring.alertmanager")} in ${CONFIG_FILE}, then run ${APPLY_CONFIG}`,
     });
   const { localHost } = topology;
   const serviceId =
@@ -53,14 +54,14 @@ export async function sendTestAlert(
   const pending = (await runtime.auxServices?.getPendingChanges()) ?? [];
   if (pending.some(({ id }) => id === serviceId))
     throw new VedetteError(`${action}: the Alertmanager changes in vedette.yaml have not been applied yet`, {
-      next: "run `vedette up` to apply them",
+      next: advise`run ${APPLY_CONFIG} to apply them`,
     });
   const prometheus = await requirePrometheus(ctx);
   if (!(await runtime.supervisor.getStatus()).running)
     throw new VedetteError(
       `${action}: the supervisor is not running, and the test alert depends on its metrics`,
       {
-        next: "run `vedette up` to start the supervisor",
+        next: advise`run ${vedette`up`} to start the supervisor`,
       },
     );
   const log = new LogReader(serviceId, () => runtime.logs.listFiles(serviceId));
@@ -108,9 +109,9 @@ async function createUndeliveredError(
   );
   return isFiring
     ? new VedetteError(`${action}: the alert is firing, but Prometheus could not send it to Alertmanager`, {
-        next: "run `vedette logs redis-prometheus` to find the cause",
+        next: advise`run ${vedette`logs redis-prometheus`} to find the cause`,
       })
     : new VedetteError(`${action}: the alert did not fire in Prometheus before the timeout`, {
-        next: "run `vedette status` to check that Prometheus can scrape the supervisor, and `vedette up` to update the alert rules",
+        next: advise`run ${vedette`status`} to check that Prometheus can scrape the supervisor, and ${APPLY_CONFIG} to update the alert rules`,
       });
 }

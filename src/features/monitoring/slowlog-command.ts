@@ -2,6 +2,7 @@ import { spawn } from "node:child_process";
 import { createInterface } from "node:readline";
 import prettyMs from "pretty-ms";
 import { UsageError } from "../../base/errors.ts";
+import { advise, vedette } from "../../base/remedy.ts";
 import { getConnectTarget, type RedisNode, type Topology } from "../../config/topology.ts";
 import { requireNode, type Context } from "../../engine/context.ts";
 import type { ConnectionCredentials } from "../../redis/access.ts";
@@ -58,7 +59,7 @@ async function streamRawCommands(
   const [node, extraNode] = nodes;
   if (node === undefined || extraNode !== undefined) {
     throw new UsageError("monitoring all commands: --raw requires a node name", {
-      next: `specify one node, because MONITOR slows it down: \`vedette slowlog --raw ${nodes.at(-1)?.id ?? "NODE"}\``,
+      next: advise`specify one node, because MONITOR slows it down: ${vedette`slowlog --raw ${nodes.slice(-1).map(({ id }) => id)}`}`,
     });
   }
   io.log(
@@ -95,7 +96,7 @@ function selectNodes(topology: Topology, name: string | undefined): readonly Red
   const node = requireNode(topology, name);
   if (node.kind === "redis") return [node];
   throw new UsageError(`monitoring ${name}: Sentinels do not have a slow log`, {
-    next: `run \`vedette logs --follow ${name}\` to see the Sentinel's activity`,
+    next: advise`run ${vedette`logs --follow ${name}`} to see the Sentinel's activity`,
   });
 }
 

@@ -1,4 +1,5 @@
 import { UsageError } from "../../base/errors.ts";
+import { advise, CONFIG_FILE, setting } from "../../base/remedy.ts";
 import { RedisError } from "../../redis/redis-error.ts";
 import {
   getDataNodeAclRules,
@@ -61,7 +62,7 @@ export async function buildAclUserReports(ctx: Context): Promise<AclUserReport[]
     throw new UsageError(
       `listing the ACL users of ${name}: ACL users are not enabled (security.auth is ${security.auth})`,
       {
-        next: "set `security: on` in vedette.yaml",
+        next: advise`set ${setting("security", "on")} in ${CONFIG_FILE}`,
       },
     );
   const permissionsByUser = await probePermissions(ctx);

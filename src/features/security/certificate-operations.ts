@@ -1,4 +1,5 @@
 import { UsageError, VedetteError } from "../../base/errors.ts";
+import { advise, CONFIG_FILE, setting, vedette } from "../../base/remedy.ts";
 import type { CertificateStatus } from "../../runtimes/runtime.ts";
 import { withLease, type Context } from "../../engine/context.ts";
 import { observeCluster } from "../../engine/observe-cluster.ts";
@@ -46,7 +47,7 @@ async function prepareRenewalSteps(ctx: Context): Promise<Step[]> {
     throw new VedetteError(
       `${action}: ${unreachable.join(", ")} ${unreachable.length === 1 ? "is" : "are"} not responding`,
       {
-        next: "run `vedette up` to start the nodes and replace expired certificates, then run `vedette certs renew` again",
+        next: advise`run ${vedette`up`} to start the nodes and replace expired certificates, then run ${vedette`certs renew`} again`,
       },
     );
   const { auxServices } = ctx.runtime;
@@ -77,6 +78,6 @@ function requireTls({ runtime, topology }: Context, action: string): Certificate
   const certificates = runtime.certificates.read();
   if (certificates !== null) return certificates;
   throw new UsageError(`${action}: cluster ${topology.name} does not use TLS`, {
-    next: "set `security: on` in vedette.yaml",
+    next: advise`set ${setting("security", "on")} in ${CONFIG_FILE}`,
   });
 }

@@ -1,3 +1,5 @@
+import { formatAdvice } from "../../base/program-name.ts";
+import { vedette } from "../../base/remedy.ts";
 import { CERTIFICATE_EXPIRY_WARNING_MS } from "../../cluster/checks/certificate-checks.ts";
 import {
   buildCertificateReports,
@@ -45,7 +47,7 @@ export async function runCertsRenewCommand(invocation: Invocation): Promise<numb
   return runOperationInCli(invocation, ctx, renewCertificatesOperation, null, {
     plan: ({ steps }, colors) => renderPlanSteps("certs renew", steps, colors),
     result: () =>
-      `all nodes now serve ${describeServedCertificate(ctx.topology)}; run \`vedette certs show\` to see the expiry dates`,
+      `all nodes now serve ${describeServedCertificate(ctx.topology)}; run ${formatAdvice(vedette`certs show`)} to see the expiry dates`,
   });
 }
 

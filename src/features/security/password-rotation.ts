@@ -3,6 +3,7 @@ import type { Lease } from "../../state/cluster-store.ts";
 import { pollUntil } from "../../base/clock.ts";
 import { formatList, listUnavailableNodes } from "../../cluster/cluster-view.ts";
 import { UsageError, VedetteError } from "../../base/errors.ts";
+import { advise, CONFIG_FILE, setting, vedette } from "../../base/remedy.ts";
 import { listAllNodes, type ClusterNode } from "../../config/topology.ts";
 import type { AclUser } from "../../config/acl-users.ts";
 import { withLease, type Context } from "../../engine/context.ts";
@@ -87,7 +88,7 @@ export const commitPasswordRotationOperation: Operation<
     throw new VedetteError(
       `completing the password rotation of ${topology.name}: no rotation is in progress`,
       {
-        next: "run `vedette rotate password` to start one",
+        next: advise`run ${vedette`rotate password`} to start one`,
       },
     );
   },
@@ -108,7 +109,7 @@ function resolveUsersToRotate({ topology }: Context, userNames: readonly string[
   const action = `rotating the passwords of ${topology.name}`;
   if (auth === "off")
     throw new UsageError(`${action}: authentication is disabled`, {
-      next: "set `security: on` in vedette.yaml",
+      next: advise`set ${setting("security", "on")} in ${CONFIG_FILE}`,
     });
   if (auth === "password") {
     if (userNames.length === 0) return ["application"];
@@ -159,7 +160,7 @@ async function assertUnchangedInSecret(
   if (changes?.users.some((user) => users.includes(user)) !== true) return;
   throw new VedetteError(
     `rotating the passwords of ${topology.name}: the Secret ${changes.secret} already has new passwords`,
-    { next: "run `vedette rotate password --from-secret` to switch to them" },
+    { next: advise`run ${vedette`rotate password --from-secret`} to switch to them` },
   );
 }
 
@@ -176,7 +177,7 @@ async function planRotationStart(ctx: Context, users: readonly AclUser[]): Promi
     throw new VedetteError(
       `${action}: a password rotation (${record.users.join(", ")}) is already in progress`,
       {
-        next: "run `vedette rotate --commit` to complete it",
+        next: advise`run ${vedette`rotate --commit`} to complete it`,
       },
     );
   await assertHostsAvailable(ctx, action, "all"); // a host that missed the rotation could not rejoin
@@ -249,7 +250,7 @@ async function continueRotation(
   return withLease(ctx, OPERATION_NAME, "rotate", async (lease) => {
     if (!isDeepStrictEqual(await ctx.runtime.store.read(PASSWORD_ROTATION_RECORD), initialRecord))
       throw new VedetteError(`${action}: another command has continued this rotation in the meantime`, {
-        next: "run `vedette status` to see the current state",
+        next: advise`run ${vedette`status`} to see the current state`,
       });
     await requireAllNodesReachable(ctx, action);
     const record = await activateNewPasswords(initialRecord, options.reloadContext, lease).catch(
@@ -258,7 +259,7 @@ async function continueRotation(
           `${action}: the rotation was interrupted, and both the old and the new passwords are valid`,
           {
             cause,
-            next: "wait until `vedette status` shows all nodes up, then run `vedette rotate --commit` to resume",
+            next: advise`wait until ${vedette`status`} shows all nodes up, then run ${vedette`rotate --commit`} to resume`,
           },
         );
       },
@@ -338,8 +339,8 @@ async function requireAllNodesReachable(ctx: Context, action: string): Promise<v
       {
         next:
           rejectingNodes.length === 1
-            ? `run \`vedette restart ${rejectingNodes[0]}\``
-            : "run `vedette restart --all-at-once` so that all nodes load the current password",
+            ? advise`run ${vedette`restart ${rejectingNodes.slice(0, 1)}`}`
+            : advise`run ${vedette`restart --all-at-once`} so that all nodes load the current password`,
       },
     );
   const unreachable = listUnavailableNodes(snapshot);
@@ -347,7 +348,7 @@ async function requireAllNodesReachable(ctx: Context, action: string): Promise<v
   throw new VedetteError(
     `${action}: ${formatList(unreachable)} ${unreachable.length === 1 ? "is" : "are"} not responding`,
     {
-      next: "run `vedette up` first; all data nodes and Sentinels must accept the new passwords before any node uses them",
+      next: advise`run ${vedette`up`} first; all data nodes and Sentinels must accept the new passwords before any node uses them`,
     },
   );
 }
@@ -380,7 +381,7 @@ async function requireNoOldConnections(
   throw new VedetteError(
     `removing the old password: ${oldConnections.length} ${oldConnections.length === 1 ? "connection was" : "connections were"} opened before the password changed\n${oldConnections.map(formatConnection).join("\n")}`,
     {
-      next: "reconnect these clients with the new password, then run `vedette rotate --commit`; or add --force to remove the old password now, which rejects clients that still authenticate with it",
+      next: advise`reconnect these clients with the new password, then run ${vedette`rotate --commit`}; or add --force to remove the old password now, which rejects clients that still authenticate with it`,
     },
   );
 }
@@ -419,7 +420,7 @@ async function restoreOldPasswordIfUsed(
   await runRotationSteps(ctx, lease, listAllNodes(ctx.topology).map(createAcceptStep));
   throw new VedetteError(
     `removing the old password: ${rejected.join(", ")} failed to authenticate, so the old password was restored`,
-    { next: "configure these clients with the new password, then run `vedette rotate --commit`" },
+    { next: advise`configure these clients with the new password, then run ${vedette`rotate --commit`}` },
   );
 }
 

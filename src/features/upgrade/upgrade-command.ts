@@ -2,6 +2,7 @@ import { statSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 import { formatBuildName } from "../../cluster/server-build.ts";
 import { UsageError, VedetteError } from "../../base/errors.ts";
+import { advise, CONFIG_FILE, vedette } from "../../base/remedy.ts";
 import type { Context } from "../../engine/context.ts";
 import {
   resolveUpgradeImage,
@@ -55,7 +56,7 @@ export async function runUpgradeCommand(invocation: Invocation): Promise<number>
     throw new UsageError(
       `upgrading ${topology.name}: this changes \`binaries\`, but a host has only a copy of vedette.yaml`,
       {
-        next: "run the command on a workstation, in the directory of the original vedette.yaml",
+        next: advise`run the command on a workstation, in the directory of the original ${CONFIG_FILE}`,
       },
     );
   const operation: typeof upgradeOperation = {
@@ -105,7 +106,7 @@ async function resolveUpgradeTarget(ctx: Context, { target: to }: CliOptions): P
   const previous = await runtime.store.read(PREVIOUS_BINARY_RECORD);
   if (previous === null)
     throw new VedetteError(`rolling back ${topology.name}: no previous upgrade is recorded`, {
-      next: "install the previous package or configure the previous image, then run `vedette upgrade`",
+      next: advise`install the previous package or configure the previous image, then run ${vedette`upgrade`}`,
     });
   return nullIfOnPath(previous.by);
 }
@@ -125,7 +126,7 @@ function resolveBinaryDirectory(to: string): string {
     return directory;
   }
   throw new UsageError(`upgrading to ${to}: redis-server was not found at this path`, {
-    next: `${VERSION_TAG_PATTERN.test(to) ? "install that version, then run `vedette upgrade`; or " : ""}pass the directory that contains redis-server, such as /opt/redis-8/bin; omit --target to use the installed version`,
+    next: advise`${VERSION_TAG_PATTERN.test(to) ? advise`install that version, then run ${vedette`upgrade`}; or ` : ""}pass the directory that contains redis-server, such as /opt/redis-8/bin; omit --target to use the installed version`,
   });
 }
 

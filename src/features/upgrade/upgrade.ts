@@ -10,6 +10,8 @@ import {
 } from "../../cluster/version-compatibility.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import { VedetteError, createRefusalError } from "../../base/errors.ts";
+import { formatAdvice } from "../../base/program-name.ts";
+import { advise, vedette } from "../../base/remedy.ts";
 import { EXTERNAL_MASTER_RECORD, PREVIOUS_BINARY_RECORD } from "../../state/state-records.ts";
 import { listAllNodes, type NodeId, type Topology } from "../../config/topology.ts";
 import type { Context } from "../../engine/context.ts";
@@ -90,8 +92,7 @@ export const upgradeOperation: Operation<UpgradeRequest, UpgradePlan, UpgradeRes
       await reinitReplica(ctx, { node, keepOldData: true, keepEarlierCopies: true });
     }
     const switchoverTiming = master !== undefined && isOlderRelease(to, master) ? "first" : "last";
-    const advice =
-      "check `vedette status`, then repeat the command to resume, or run `vedette upgrade --rollback`";
+    const advice = advise`check ${vedette`status`}, then repeat the command to resume, or run ${vedette`upgrade --rollback`}`;
     const restartRemaining = () =>
       performRollingRestart(ctx, describeActivity(ctx.topology), pending, signal, {
         switchoverTiming,
@@ -146,7 +147,7 @@ async function proposeUpgrade(ctx: Context, { accept = [] }: UpgradeRequest): Pr
   const statuses = [...snapshot.nodes, ...snapshot.sentinels];
   if (statuses.every(({ pid }) => pid === null))
     throw new VedetteError(`${describeActivity(topology)}: no node is running`, {
-      next: `run \`vedette up\` to start the cluster with ${to.product} ${to.version}`,
+      next: advise`run ${vedette`up`} to start the cluster with ${`${to.product} ${to.version}`}`,
     });
   const emptyProposal = {
     plan: {
@@ -168,7 +169,7 @@ async function proposeUpgrade(ctx: Context, { accept = [] }: UpgradeRequest): Pr
   if (externalMaster !== null)
     throw createRefusalError(
       `${describeActivity(topology)}: ${externalMaster.host}:${externalMaster.port} is being adopted, and might not be able to read data written by ${to.version}`,
-      "run `vedette adopt --commit` once the old server is no longer needed, or run `vedette adopt --rollback`",
+      advise`run ${vedette`adopt --commit`} once the old server is no longer needed, or run ${vedette`adopt --rollback`}`,
     );
   // Without a serving master, `assertReadyForRollingRestart` either reports the reason or finds a master that
   // did not reply at first.
@@ -178,7 +179,7 @@ async function proposeUpgrade(ctx: Context, { accept = [] }: UpgradeRequest): Pr
   if (master === undefined)
     throw createRefusalError(
       `${describeActivity(topology)}: no node is master`,
-      "run `vedette status` to find the cause",
+      advise`run ${vedette`status`} to find the cause`,
     );
   const preflight = await preflightUpgrade(ctx, master.node, to, accept);
   assertPreflightPassed(describeActivity(topology), preflight);
@@ -262,7 +263,7 @@ async function listWarnings(ctx: Context, preflight: PreflightReport): Promise<s
   const last = "error" in backups ? null : backups.newestVerified;
   const backup =
     last === null
-      ? "there is no verified backup (run `vedette backup` to create one)"
+      ? advise`there is no verified backup (run ${vedette`backup`} to create one)`
       : `the last verified backup is from ${new Date(last.time).toISOString().slice(0, 16)}Z`;
-  return [...warnings, `a backup is the only guaranteed way to roll back, and ${backup}`];
+  return [...warnings, `a backup is the only guaranteed way to roll back, and ${formatAdvice(backup)}`];
 }

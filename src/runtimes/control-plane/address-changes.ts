@@ -1,3 +1,5 @@
+import { formatAdvice } from "../../base/program-name.ts";
+import { APPLY_CONFIG } from "../../base/remedy.ts";
 import { listAllNodes, usesBridgeNetwork, type Topology } from "../../config/topology.ts";
 import { parseBindEntry, isLoopback } from "../../config/names-and-addresses.ts";
 import type { StateDirMarker } from "../../state/state-marker.ts";
@@ -42,5 +44,5 @@ export function explainProxyBindMigrationBlocker(
     (bind) => bind.filter((address) => !isLoopback(parseBindEntry(address))).join(" ") || "none",
   );
   if (before === after) return null;
-  return `the network addresses in proxy.bind also change (${before} → ${after}), which requires a separate \`vedette up\``;
+  return `the network addresses in proxy.bind also change (${before} → ${after}), which requires a separate ${formatAdvice(APPLY_CONFIG)}`;
 }

@@ -19,6 +19,7 @@ import {
 } from "node:fs";
 import { dirname, join } from "node:path";
 import { describeError, getErrorCode, tryOrNull, UsageError, VedetteError } from "../../base/errors.ts";
+import { advise, setting, shell, vedette } from "../../base/remedy.ts";
 import { tryReadDir, tryReadLink, tryReadText } from "../../base/file-reads.ts";
 import { listParentDirs } from "../../base/paths.ts";
 import { getLogFileMode, type LogSettings } from "../../config/settings/log-settings.ts";
@@ -55,7 +56,7 @@ export function assertLogDirUsable({ dir, group }: LogSettings, paths: StatePath
   const problem = findParentProblem(dir, readerGid) ?? findDirProblem(dir, paths);
   if (problem !== null)
     throw new UsageError(`using ${dir} as logs.dir: ${problem}`, {
-      next: `set logs.dir to a new or empty directory that only the cluster's user (uid ${process.geteuid?.()}) can change or replace; \`sudo install -d -o USER /var/log/vedette/NAME\` creates one`,
+      next: advise`set ${setting("logs.dir")} to a new or empty directory that only the cluster's user (uid ${String(process.geteuid?.())}) can change or replace; ${shell`sudo install -d -o USER /var/log/vedette/NAME`} creates one`,
     });
   // The link replaces the log directory in the state directory, and only logs are moved out of it.
   const names = tryReadLink(paths.logs) === null ? tryReadDir(paths.logs) : [];
@@ -149,7 +150,7 @@ function requireGroupId(group: string | number): number {
   if (process.geteuid?.() === 0 || process.getgroups?.().includes(gid) === true) return gid;
   throw new UsageError(
     `using ${group} as logs.group: the cluster's user (uid ${process.geteuid?.()}) is not a member of this group`,
-    { next: `run \`sudo usermod -aG ${group} USER\`, and log in again` },
+    { next: advise`run ${shell`sudo usermod -aG ${group} USER`}, and log in again` },
   );
 }
 
@@ -182,7 +183,7 @@ export function applyLogDirSettings(settings: LogSettings, paths: StatePaths): v
     if (cause instanceof UsageError) throw cause;
     throw new VedetteError(`setting up the log directory ${dir ?? paths.logs}`, {
       cause,
-      next: "check the permissions and the free space of that directory, then run `vedette up` again",
+      next: advise`check the permissions and the free space of that directory, then run ${vedette`up`} again`,
     });
   }
 }

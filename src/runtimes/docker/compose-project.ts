@@ -4,6 +4,7 @@ import { chmodSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { parse } from "yaml";
 import { getErrorCode, VedetteError } from "../../base/errors.ts";
+import { advise, CONFIG_FILE, setting, shell, type Advice } from "../../base/remedy.ts";
 import { toPlainObject } from "../../base/file-reads.ts";
 import { PROXY_ID } from "../../config/settings/proxy-settings.ts";
 import { getTlsFiles, type TlsSettings } from "../../config/settings/security-settings.ts";
@@ -348,7 +349,7 @@ function findComposeCli(env: NodeJS.ProcessEnv): ComposeCli {
   cachedCli ??= COMPOSE_CANDIDATES.find(isAvailable) ?? null;
   if (cachedCli !== null) return cachedCli;
   throw new VedetteError("looking for Docker Compose: neither `docker compose` nor `docker-compose` works", {
-    next: "install Docker Compose: run `sudo apt-get install docker-compose` on Debian or Ubuntu, or install docker-compose-plugin from the Docker repository",
+    next: advise`install Docker Compose: run ${shell`sudo apt-get install docker-compose`} on Debian or Ubuntu, or install docker-compose-plugin from the Docker repository`,
   });
 }
 
@@ -381,20 +382,23 @@ async function createComposeServices(
 }
 
 /** Patterns of known Compose errors, each with its remediation. */
-const KNOWN_FAILURES: [RegExp, string][] = [
+const KNOWN_FAILURES: [RegExp, Advice][] = [
   [
     /overlaps with other one|invalid pool request|conflicts with/i,
-    "set docker.subnet to an unused subnet such as 172.31.77.0/24; the current one overlaps with another Docker network (see `docker network ls`) or a VPN on this host",
+    advise`set ${setting("docker.subnet")} to an unused subnet such as 172.31.77.0/24; the current one overlaps with another Docker network (see ${shell`docker network ls`}) or a VPN on this host`,
   ],
   [
     /port is already allocated|address already in use/i,
-    "stop the process that uses the port, or change the node's port in vedette.yaml",
+    advise`stop the process that uses the port, or change the node's port in ${CONFIG_FILE}`,
   ],
   [
     /is already in use by container|Conflict\. The container name/i,
-    "remove that container, or change the cluster's `name` in vedette.yaml",
+    advise`remove that container, or change the cluster's ${setting("name")} in ${CONFIG_FILE}`,
   ],
-  [/no space left on device/i, "free up space in Docker's data directory (see `docker system df`)"],
+  [
+    /no space left on device/i,
+    advise`free up space in Docker's data directory (see ${shell`docker system df`})`,
+  ],
 ];
 
 function createComposeError(action: string, output: string): VedetteError {

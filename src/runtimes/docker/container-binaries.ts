@@ -1,5 +1,6 @@
 import { readFileSync } from "node:fs";
 import { VedetteError } from "../../base/errors.ts";
+import { advise, shell } from "../../base/remedy.ts";
 import {
   CONTAINER_TLS_DIR,
   CONTAINER_TLS_FILES,
@@ -81,7 +82,7 @@ export async function createDockerValidationSandbox(
   const serverBuildId = await getImageId(engine, images.redis);
   if (serverBuildId === null) {
     throw new VedetteError(`inspecting image ${images.redis}: the image is not available locally`, {
-      next: `run \`docker pull ${images.redis}\``,
+      next: advise`run ${shell`docker pull ${images.redis}`}`,
     });
   }
   return {

@@ -1,5 +1,6 @@
 import { text } from "node:stream/consumers";
 import { VedetteError } from "../../base/errors.ts";
+import { advise, CONFIG_FILE, setting, shell, vedette, type Advice } from "../../base/remedy.ts";
 import { DockerEngineError, type DockerEngine } from "./docker-engine.ts";
 import { getContainerName } from "../../config/settings/docker-settings.ts";
 import type { ClusterNode, Topology, NodeId } from "../../config/topology.ts";
@@ -65,17 +66,20 @@ async function ignoreIfNotRunning(request: Promise<unknown>): Promise<void> {
   }
 }
 
-const START_ERROR_HINTS: [RegExp, string][] = [
+const START_ERROR_HINTS: [RegExp, Advice][] = [
   [
     /port is already allocated|address already in use/i,
-    "stop the process that uses the port, or change the node's port in vedette.yaml",
+    advise`stop the process that uses the port, or change the node's port in ${CONFIG_FILE}`,
   ],
-  [/cannot assign requested address/i, "set `bind` to an address of this host"],
+  [/cannot assign requested address/i, advise`set ${setting("bind")} to an address of this host`],
   [
     /mounts denied|invalid mount|no such file or directory/i,
-    "run `vedette up` to regenerate the container's files",
+    advise`run ${vedette`up`} to regenerate the container's files`,
   ],
-  [/no space left on device/i, "free up space in Docker's data directory (see `docker system df`)"],
+  [
+    /no space left on device/i,
+    advise`free up space in Docker's data directory (see ${shell`docker system df`})`,
+  ],
 ];
 
 /** Injects a fault into a node's container, or removes it. */
@@ -167,6 +171,6 @@ export async function stopRestartLoop(
   });
   if (stopped) return;
   throw new VedetteError(`stopping ${name}: Docker keeps restarting the container`, {
-    next: `run \`docker rm --force ${name}\`, then \`vedette up\``,
+    next: advise`run ${shell`docker rm --force ${name}`}, then ${vedette`up`}`,
   });
 }

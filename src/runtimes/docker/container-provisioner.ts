@@ -1,5 +1,7 @@
 import { existsSync } from "node:fs";
 import { describeError, VedetteError } from "../../base/errors.ts";
+import { formatAdvice } from "../../base/program-name.ts";
+import { advise, setting, shell, vedette } from "../../base/remedy.ts";
 import { getContainerName } from "../../config/settings/docker-settings.ts";
 import { listAllNodes, type ClusterNode, type NodeId, type Topology } from "../../config/topology.ts";
 import type { ContainerAuxService } from "../../config/aux-services.ts";
@@ -177,9 +179,9 @@ function findOwningCluster({ projectDir, owner }: DockerContainer): OtherCluster
 function describeNameConflict(container: DockerContainer): string {
   const isProjectDeleted = container.projectDir !== null && !existsSync(container.projectDir);
   const remediation = isProjectDeleted
-    ? `that directory no longer exists; remove the container with \`docker rm --force ${container.name}\` (its volume keeps the data, and \`vedette up\` reuses it)`
+    ? advise`that directory no longer exists; remove the container with ${shell`docker rm --force ${container.name}`} (its volume keeps the data, and ${vedette`up`} reuses it)`
     : findOwningCluster(container) === null
-      ? "run `docker compose down` in that project (its volumes keep the data, and `vedette up` reuses them)"
-      : "give this cluster a different `name` and different ports";
-  return `a container name is already in use by container ${container.name}${describeContainerOwner(container)}: ${remediation}`;
+      ? advise`run ${shell`docker compose down`} in that project (its volumes keep the data, and ${vedette`up`} reuses them)`
+      : advise`give this cluster a different ${setting("name")} and different ports`;
+  return `a container name is already in use by container ${container.name}${describeContainerOwner(container)}: ${formatAdvice(remediation)}`;
 }

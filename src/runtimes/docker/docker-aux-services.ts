@@ -1,5 +1,6 @@
 import type { AuxServiceStatus } from "../../cluster/snapshot.ts";
 import { VedetteError } from "../../base/errors.ts";
+import { advise, vedette } from "../../base/remedy.ts";
 import { createMonitoringComposeService } from "../../render/compose/compose-monitoring.ts";
 import { createProxyComposeService } from "../../render/compose/compose-proxy.ts";
 import { withoutAccessSettings } from "../../render/compose/compose-file.ts";
@@ -125,7 +126,7 @@ class DockerAuxServices implements AuxServiceHost {
     const pid = await this.getPid(id);
     if (pid !== null) return { pid, alreadyRunning: false };
     throw new VedetteError(`starting ${id}: the container exited immediately`, {
-      next: `run \`vedette logs ${id}\``,
+      next: advise`run ${vedette`logs ${id}`}`,
     });
   }
 

@@ -6,6 +6,7 @@ import { homedir } from "node:os";
 import { join } from "node:path";
 import * as z from "zod";
 import { getErrorCode, VedetteError, UsageError } from "../../base/errors.ts";
+import { advise, shell, type Advice } from "../../base/remedy.ts";
 import { tryParseJson, tryReadText } from "../../base/file-reads.ts";
 
 /** An error response from the Docker engine. */
@@ -170,12 +171,10 @@ async function readEngineError(action: string, response: IncomingMessage): Promi
   return new DockerEngineError(action, response.statusCode ?? 500, message.trim());
 }
 
-const SOCKET_ERROR_HINTS: Record<string, string> = {
-  ENOENT:
-    "install Docker (`sudo apt-get install docker.io docker-compose`) and start it, or use --runtime local",
-  ECONNREFUSED: "start Docker with `sudo systemctl start docker`",
-  EACCES:
-    'join the docker group with `sudo usermod -aG docker "$USER"` and start a new login session, or run Vedette as root in a directory that root owns',
+const SOCKET_ERROR_HINTS: Record<string, Advice> = {
+  ENOENT: advise`install Docker (${shell`sudo apt-get install docker.io docker-compose`}) and start it, or use --runtime local`,
+  ECONNREFUSED: advise`start Docker with ${shell`sudo systemctl start docker`}`,
+  EACCES: advise`join the docker group with ${shell`sudo usermod -aG docker "$USER"`} and start a new login session, or run Vedette as root in a directory that root owns`,
 };
 
 function createUnreachableError(action: string, socket: string, cause: Error): VedetteError {
@@ -210,7 +209,7 @@ export function resolveDockerSocket(env: NodeJS.ProcessEnv): string {
   throw new UsageError(
     `connecting to Docker: the engine is at ${host}, but Vedette supports only a local engine on a Unix socket`,
     {
-      next: "unset DOCKER_HOST, switch to the local context with `docker context use default`, or run Vedette on the host of that engine",
+      next: advise`unset DOCKER_HOST, switch to the local context with ${shell`docker context use default`}, or run Vedette on the host of that engine`,
     },
   );
 }
@@ -232,6 +231,6 @@ function readContextHost(env: NodeJS.ProcessEnv): string | null {
   const context = contextMetaSchema.safeParse(readConfigFile("contexts", "meta", id, "meta.json"));
   if (context.success) return context.data.Endpoints.docker.Host;
   throw new UsageError(`connecting to Docker: the Docker context ${name} has no endpoint`, {
-    next: "switch to another context, for example with `docker context use default`",
+    next: advise`switch to another context, for example with ${shell`docker context use default`}`,
   });
 }

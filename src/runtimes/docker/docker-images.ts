@@ -1,6 +1,7 @@
 import { createInterface } from "node:readline";
 import * as z from "zod";
 import { VedetteError } from "../../base/errors.ts";
+import { advise, CONFIG_FILE, setting, shell } from "../../base/remedy.ts";
 import type { DockerContainer } from "./container-status.ts";
 import { nullIfNotFound, type DockerEngine } from "./docker-engine.ts";
 
@@ -17,7 +18,7 @@ export async function ensureImage(
   } catch (cause) {
     throw new VedetteError(`fetching image ${image}`, {
       cause,
-      next: `check the image name and this host's network connection. On an offline host, run \`docker save ${image}\` elsewhere and import the file with \`docker load -i FILE\`. To use a different image, set images.redis in vedette.yaml`,
+      next: advise`check the image name and this host's network connection. On an offline host, run ${shell`docker save ${image}`} elsewhere and import the file with ${shell`docker load -i FILE`}. To use a different image, set ${setting("images.redis")} in ${CONFIG_FILE}`,
     });
   }
 }

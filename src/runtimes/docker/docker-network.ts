@@ -4,6 +4,7 @@ import { usesBridgeNetwork, type ClusterNode, type Topology } from "../../config
 import { getNodeSubnetAddress, hasCidrOverlap } from "../../config/docker-subnet.ts";
 import { nullIfNotFound, removeDockerResource, type DockerEngine } from "./docker-engine.ts";
 import { VedetteError } from "../../base/errors.ts";
+import { advise, vedette } from "../../base/remedy.ts";
 import type { DockerContainer } from "./container-status.ts";
 
 const networkSchema = z.object({
@@ -126,7 +127,7 @@ export async function removeStaleNetworkResources(
   if (network.containers.length > 0)
     throw new VedetteError(
       `recreating network ${name} for subnet ${topology.docker.subnet}: the network is still in use by ${network.containers.join(", ")}`,
-      { next: "run `vedette restart --all-at-once`" },
+      { next: advise`run ${vedette`restart --all-at-once`}` },
     );
   await removeDockerResource(engine, "network", name);
 }

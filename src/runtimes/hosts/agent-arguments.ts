@@ -1,4 +1,5 @@
 import { VedetteError } from "../../base/errors.ts";
+import { advise, vedette } from "../../base/remedy.ts";
 import { canLeaveDirectory } from "../../base/paths.ts";
 
 /** The methods that receive the content of files, which may be any text. They validate their paths themselves. */
@@ -21,7 +22,7 @@ export function assertSafeArguments(method: string, args: unknown): void {
 /** Creates the error for a path or name that a peer must not use. */
 export function createUnsafeNameError(action: string, name: unknown): VedetteError {
   return new VedetteError(`${action}: a peer sent the invalid name ${JSON.stringify(name)}`, {
-    next: "run `vedette up` from a workstation, so that all hosts have the same version of Vedette; if they do, a host may be compromised",
+    next: advise`run ${vedette`up`} from a workstation, so that all hosts have the same version of Vedette; if they do, a host may be compromised`,
   });
 }
 

@@ -7,6 +7,8 @@ import { json } from "node:stream/consumers";
 import { pipeline } from "node:stream/promises";
 import type { ConnectionOptions, TLSSocket } from "node:tls";
 import { describeError, getErrorCode, tryOrNull, UsageError, VedetteError } from "../../base/errors.ts";
+import { REMEDY_SCHEMA } from "../../base/remedy-schema.ts";
+import { advise, shell, vedette, type Remedy } from "../../base/remedy.ts";
 import { formatHostPort, parseBindEntry } from "../../config/names-and-addresses.ts";
 import { AGENT_KEY_FILE, AGENT_KEY_PATTERN } from "../../config/settings/host-settings.ts";
 import type { Topology } from "../../config/topology.ts";
@@ -50,14 +52,14 @@ export class HostUnreachableError extends VedetteError {
   ) {
     super(`host ${hostName} is unreachable: ${reason}`, {
       cause,
-      next: `check the host, its network and \`systemctl status 'vedette-agent@*'\` on it`,
+      next: advise`check the host, its network and ${shell`systemctl status 'vedette-agent@*'`} on it`,
     });
   }
 }
 
 interface CallReply {
   result?: unknown;
-  error?: { message: string; next: string | null; code: string | null; isUsageError: boolean };
+  error?: { message: string; remedy: Remedy | null; code: string | null; isUsageError: boolean };
 }
 
 /**
@@ -69,7 +71,7 @@ function readAgentKey({ baseDir }: Topology): Buffer {
   const text = readText(file)?.trim() ?? "";
   if (AGENT_KEY_PATTERN.test(text)) return Buffer.from(text, "hex");
   throw new UsageError(`reading ${file}: the file is missing or does not contain a key`, {
-    next: "run `vedette up` from a workstation to install it again",
+    next: advise`run ${vedette`up`} from a workstation to install it again`,
   });
 }
 
@@ -138,7 +140,7 @@ async function handleCall(parts: object, call: IncomingMessage, response: Server
     (error: unknown): CallReply => ({
       error: {
         message: describeError(error),
-        next: error instanceof VedetteError ? error.next : null,
+        remedy: error instanceof VedetteError ? error.remedy : null,
         code: getErrorCode(error),
         isUsageError: error instanceof UsageError,
       },
@@ -157,7 +159,7 @@ async function invokeMethod(parts: object, call: IncomingMessage): Promise<unkno
   const method = getOwnProperty(getOwnProperty(parts, part), name);
   if (typeof method !== "function")
     throw new VedetteError(`the agent does not support ${part}.${name}`, {
-      next: "run `vedette up` from a workstation, so that all hosts have the same version of Vedette",
+      next: advise`run ${vedette`up`} from a workstation, so that all hosts have the same version of Vedette`,
     });
   assertSafeArguments(`${part}.${name}`, args);
   return (method as (...values: unknown[]) => unknown)(...args, ...(hasStream ? [call] : []));
@@ -217,9 +219,9 @@ export class AgentConnection {
       throw new HostUnreachableError(hostName, reason);
     }
     if (reply.error === undefined) return reply.result;
-    const { message, next, code, isUsageError } = reply.error;
+    const { message, remedy, code, isUsageError } = reply.error;
     const error = new (isUsageError ? UsageError : VedetteError)(`${message} (on host ${hostName})`, {
-      next,
+      next: REMEDY_SCHEMA.safeParse(remedy).data,
     });
     throw code === null ? error : Object.assign(error, { code });
   }

@@ -1,4 +1,5 @@
 import { describeError, UsageError, VedetteError } from "../../base/errors.ts";
+import { advise, CONFIG_FILE } from "../../base/remedy.ts";
 import { getLocalConnectHost } from "../../config/names-and-addresses.ts";
 import { getMajority, type Topology } from "../../config/topology.ts";
 import type { AgentApi } from "./agent-api.ts";
@@ -111,7 +112,7 @@ export class HostGroup {
     const member = this.members.find(({ name }) => name === hostName);
     if (member !== undefined) return member;
     throw new VedetteError(`this step needs host ${hostName}, which is excluded`, {
-      next: "run the command again without --exclude-host once the host is back, or remove the host from vedette.yaml",
+      next: advise`run the command again without --exclude-host once the host is back, or remove the host from ${CONFIG_FILE}`,
     });
   }
 

@@ -1,6 +1,7 @@
 import { randomUUID } from "node:crypto";
 import { pollUntil, type Clock } from "../../base/clock.ts";
 import { createRefusalError, VedetteError } from "../../base/errors.ts";
+import { advise, vedette } from "../../base/remedy.ts";
 import type { OperationKind } from "../../cluster/snapshot.ts";
 import type { Lease } from "../../state/cluster-store.ts";
 import type { LockRecord } from "../../state/file-locks.ts";
@@ -88,7 +89,7 @@ export class HostsLock implements Lease {
     if (await pollUntil(isRepairDone, { timeoutMs: REPAIR_WAIT_TIMEOUT_MS, clock: this.clock }))
       return result;
     throw new VedetteError(`continuing ${this.request.name}: a repair by a supervisor has not finished`, {
-      next: "run `vedette status`, then run the command again",
+      next: advise`run ${vedette`status`}, then run the command again`,
     });
   }
 
@@ -125,7 +126,7 @@ export class HostsLock implements Lease {
       return this.onLost(
         new VedetteError(
           `stopping ${this.request.name}: it lost the cluster lock, because fewer than ${this.group.majority} hosts confirmed it within ${VALIDITY_MS / 1000} s`,
-          { next: "run `vedette status`, then run the command again" },
+          { next: advise`run ${vedette`status`}, then run the command again` },
         ),
       );
     }
@@ -141,7 +142,7 @@ export class HostsLock implements Lease {
     const results = await this.group.observe((api) => api.locks.setWaiting(this.request.id, isWaiting));
     if (!isWaiting && listHostValues(results).length < this.group.majority)
       throw new VedetteError(`continuing ${this.request.name}: ${describeHostErrors(results)}`, {
-        next: "run `vedette status`, then run the command again",
+        next: advise`run ${vedette`status`}, then run the command again`,
       });
   }
 

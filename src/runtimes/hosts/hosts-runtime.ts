@@ -1,6 +1,7 @@
 import { randomUUID } from "node:crypto";
 import * as z from "zod";
 import { createRefusalError, describeError } from "../../base/errors.ts";
+import { advise, CONFIG_FILE } from "../../base/remedy.ts";
 import type { NodeProcess } from "../../cluster/snapshot.ts";
 import { findAuxService } from "../../config/aux-services.ts";
 import { findNode, listAllNodes, type NodeId, type Topology } from "../../config/topology.ts";
@@ -170,7 +171,7 @@ export async function ensureSharedSecrets(
     if (excludedHosts.length > 0 && (await store.read(CLUSTER_ID_RECORD)) === null)
       throw createRefusalError(
         `starting cluster ${topology.name}: the remaining hosts have no state, so the only copy of the data and passwords may be on ${excludedHosts.join(" or ")}`,
-        "bring the excluded host back, or remove it from vedette.yaml to create an empty cluster",
+        advise`bring the excluded host back, or remove it from ${CONFIG_FILE} to create an empty cluster`,
       );
     await generate();
     if (topology.monitoring !== null) ensureMetricsToken(topology);

@@ -2,6 +2,7 @@ import { readdirSync, existsSync, writeSync } from "node:fs";
 import { join } from "node:path";
 import type { Clock } from "../../base/clock.ts";
 import { tryOrNull, VedetteError } from "../../base/errors.ts";
+import { advise, CONFIG_FILE, vedette } from "../../base/remedy.ts";
 import type { OperationKind } from "../../cluster/snapshot.ts";
 import type { Topology } from "../../config/topology.ts";
 import {
@@ -125,7 +126,7 @@ export class HostsClusterStore extends FileClusterStore {
       throw new BlobUnreachableError(
         `looking for ${name}: it may be on host ${unchecked.join(" or ")}, which is unreachable or excluded`,
         {
-          next: "bring the host back; if it is lost for good, remove it from vedette.yaml and run `vedette up`",
+          next: advise`bring the host back; if it is lost for good, remove it from ${CONFIG_FILE} and run ${vedette`up`}`,
         },
       );
     };

@@ -3,6 +3,7 @@ import type { ConfChange } from "../../render/redis/conf-merge.ts";
 import type { NodeId } from "../../config/topology.ts";
 import type { ClusterOnDiskState } from "./node-records.ts";
 import { VedetteError } from "../../base/errors.ts";
+import { advise, vedette } from "../../base/remedy.ts";
 import type { EffectiveAccess } from "../shared/node-config/access-settings.ts";
 import type { PortOwner } from "../../cluster/node-causes.ts";
 
@@ -216,7 +217,7 @@ export function createUnsavedDataError(id: NodeId, timeoutMs: number, more = "")
   return new VedetteError(
     `stopping ${id}: the process did not exit within ${timeoutMs} ms, and killing it would lose unsaved data${more}`,
     {
-      next: `fix the problem that prevents the save, or accept the data loss and run \`vedette stop ${id} --force\``,
+      next: advise`fix the problem that prevents the save, or accept the data loss and run ${vedette`stop ${id} --force`}`,
     },
   );
 }

@@ -2,6 +2,7 @@ import type { ConfigMap, EventList } from "kubernetes-types/core/v1.d.ts";
 import { CONTAINER_NODE_DIR } from "../../config/container-view.ts";
 import { pollUntil, systemClock, type Clock } from "../../base/clock.ts";
 import { VedetteError } from "../../base/errors.ts";
+import { advise, shell } from "../../base/remedy.ts";
 import { getKubernetesObjectName } from "../../config/settings/kubernetes-settings.ts";
 import type { NodeId, Topology } from "../../config/topology.ts";
 import {
@@ -197,7 +198,7 @@ export async function waitForPodRollout(
   throw new VedetteError(
     `${action}: ${ready} of ${desired} pods are ready; ${problems[0] ?? "Kubernetes reports no reason for the others"}`,
     {
-      next: `run \`kubectl describe pods -l ${formatLabelSelector(topology)}\`; the pods start automatically once the problem is fixed`,
+      next: advise`run ${shell`kubectl describe pods -l ${formatLabelSelector(topology)}`}; the pods start automatically once the problem is fixed`,
     },
   );
 }
@@ -298,12 +299,12 @@ export async function scaleClusterToZero(topology: Topology, beforeStop: () => P
   const action = `stopping cluster ${topology.name}`;
   const operation = new KubectlOperation(topology, action);
   const getNextStep = (release: string) =>
-    `run \`helm uninstall ${release}\`, which deletes the pods but keeps any persistent volumes and the passwords for the next \`helm install\``;
+    advise`run ${shell`helm uninstall ${release}`}, which deletes the pods but keeps any persistent volumes and the passwords for the next ${shell`helm install`}`;
   await getNonHelmStatefulSet(operation, getNextStep);
   const sets = await operation.listNames(WORKLOAD_KINDS);
   if (sets.length === 0)
     throw new VedetteError(`${action}: no cluster with that name exists in this namespace`, {
-      next: "find its namespace with `kubectl get statefulsets --all-namespaces -l app.kubernetes.io/name=vedette`",
+      next: advise`find its namespace with ${shell`kubectl get statefulsets --all-namespaces -l app.kubernetes.io/name=vedette`}`,
     });
   await beforeStop();
   // Stop the supervisor first, because it would treat each exit as a crash. Stop the data nodes last and
@@ -317,7 +318,7 @@ export async function scaleClusterToZero(topology: Topology, beforeStop: () => P
       throw new VedetteError(
         `${action}: some pods are still running after ${SCALE_DOWN_TIMEOUT_MS / 60_000} minutes`,
         {
-          next: `run \`kubectl get pods -l ${formatLabelSelector(topology)}\` to see which ones`,
+          next: advise`run ${shell`kubectl get pods -l ${formatLabelSelector(topology)}`} to see which ones`,
         },
       );
   }
@@ -330,7 +331,7 @@ const SCALE_DOWN_TIMEOUT_MS = 20 * 60_000;
 export async function deleteClusterObjects(topology: Topology): Promise<{ kind: string; name: string }[]> {
   const operation = new KubectlOperation(topology, `deleting cluster ${topology.name}`);
   const getNextStep = (release: string) =>
-    `run \`helm uninstall ${release}\` first, then delete the volumes and passwords with \`kubectl delete pvc,secret,configmap,service,lease,pod -l ${formatLabelSelector(topology)}\``;
+    advise`run ${shell`helm uninstall ${release}`} first, then delete the volumes and passwords with ${shell`kubectl delete pvc,secret,configmap,service,lease,pod -l ${formatLabelSelector(topology)}`}`;
   await getNonHelmStatefulSet(operation, getNextStep);
   const managedKinds =
     "statefulset,deployment,poddisruptionbudget,networkpolicy,ingress,service,configmap,lease,secret,rolebinding,role,serviceaccount,persistentvolumeclaim";

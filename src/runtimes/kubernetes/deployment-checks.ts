@@ -1,5 +1,6 @@
 import type { StatefulSet, StatefulSetList } from "kubernetes-types/apps/v1.d.ts";
 import { tryOrNull, createRefusalError, VedetteError } from "../../base/errors.ts";
+import { advise, setting, shell, vedette, type Advice } from "../../base/remedy.ts";
 import { formatLabelSelector, type KubernetesObject } from "../../render/kubernetes/object-helpers.ts";
 import { POD_STATE_DIR, TOPOLOGY_FILE } from "../../render/kubernetes/pod-paths.ts";
 import { getKubernetesObjectName } from "../../config/settings/kubernetes-settings.ts";
@@ -17,7 +18,7 @@ import { listMemoryChanges, type MemoryChange } from "../../cluster/memory-chang
  */
 export async function getNonHelmStatefulSet(
   operation: KubectlOperation,
-  getNextStep: (release: string) => string,
+  getNextStep: (release: string) => Advice,
 ): Promise<StatefulSet | null> {
   const name = getKubernetesObjectName(operation.topology.name, "redis");
   const set = (await operation.find("statefulset", name)) as StatefulSet | null;
@@ -107,7 +108,7 @@ export function findRollingUpdateBlocker(
   deployed: Topology,
   desired: Topology,
   isRunning: boolean,
-): [string, string] | null {
+): [string, Advice] | null {
   const formatPorts = ({ redis, sentinel }: Topology) =>
     `${redis.nodes[0].port} and ${sentinel.nodes[0].port}`;
   if (formatPorts(deployed) !== formatPorts(desired))
@@ -119,7 +120,7 @@ export function findRollingUpdateBlocker(
   const dataOutcome = deployed.kubernetes.persistence
     ? "no data is lost"
     : "all data is lost, because the storage is ephemeral";
-  const next = `run \`vedette down\`, then \`vedette up\`; reads and writes stop for about a minute, and ${dataOutcome}`;
+  const next = advise`run ${vedette`down`}, then ${vedette`up`}; reads and writes stop for about a minute, and ${dataOutcome}`;
   const { tls, auth } = deployed.security;
   if ((tls === null) !== (desired.security.tls === null))
     return [`TLS cannot be ${tls === null ? "enabled" : "disabled"} while the cluster is running`, next];
@@ -151,7 +152,7 @@ export async function assertStorageUnchanged(
   if (change === null) return;
   throw createRefusalError(
     `${action}: ${change}, and Kubernetes does not allow this in a StatefulSet`,
-    `revert the change. To grow an existing volume, edit its PersistentVolumeClaim (\`kubectl edit pvc\`). To apply the setting to future volumes, run \`kubectl delete statefulset --cascade=orphan -l app.kubernetes.io/instance=${topology.name}\`, which keeps all pods running, then \`vedette up\` with no other change`,
+    advise`revert the change. To grow an existing volume, edit its PersistentVolumeClaim (${shell`kubectl edit pvc`}). To apply the setting to future volumes, run ${shell`kubectl delete statefulset --cascade=orphan -l app.kubernetes.io/instance=${topology.name}`}, which keeps all pods running, then ${vedette`up`} with no other change`,
   );
 }
 
@@ -189,11 +190,11 @@ function describeVolumes(spec: StatefulSet["spec"]): { id: string; text: string 
 function findScaleDownBlocker(
   { redis: { nodes }, kubernetes }: Topology,
   desired: Topology,
-): [string, string] | null {
+): [string, Advice] | null {
   if (!kubernetes.persistence || desired.redis.nodes.length >= nodes.length) return null;
   return [
     "cannot remove nodes while the cluster is down, because one of them may be the master",
-    `run \`vedette up\` with redis.replicas: ${nodes.length - 1} first, then reduce the number of replicas`,
+    advise`run ${vedette`up`} with ${setting("redis.replicas", nodes.length - 1)} first, then reduce the number of replicas`,
   ];
 }
 
@@ -224,7 +225,7 @@ export async function getDeployedImages(topology: Topology): Promise<DeployedIma
   const set = await getNonHelmStatefulSet(
     operation,
     (release) =>
-      `apply changes with \`helm upgrade ${release} CHART\`; to start a stopped node, run \`vedette start NODE\``,
+      advise`apply changes with ${shell`helm upgrade ${release} CHART`}; to start a stopped node, run ${vedette`start NODE`}`,
   );
   if (set === null) return null;
   const { done, desired } = computeRolloutStatus([set]);

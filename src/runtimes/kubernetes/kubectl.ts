@@ -6,6 +6,8 @@ import { pipeline } from "node:stream/promises";
 import { isDeepStrictEqual } from "node:util";
 import type { ConfigMap } from "kubernetes-types/core/v1.d.ts";
 import { getErrorCode, VedetteError } from "../../base/errors.ts";
+import { formatAdvice } from "../../base/program-name.ts";
+import { advise, CONFIG_FILE, setting, shell, vedette, type Advice } from "../../base/remedy.ts";
 import {
   formatManifest,
   formatLabelSelector,
@@ -125,7 +127,7 @@ export class Kubectl {
       if (lineFailure !== null) return;
       onStderr(line);
       const { next } = findRemediation(KUBECTL_ERROR_PATTERN.test(line) ? line : "");
-      if (next !== undefined) onStderr(`  ${next}`);
+      if (next !== undefined) onStderr(`  ${formatAdvice(next)}`);
     });
     const code = await waitForExit(child, action);
     return code === 0 ? code : (failure ?? code);
@@ -254,32 +256,31 @@ export function parseExecFailure(line: string): ExecFailure | null {
 }
 
 /** The advice for an unreachable Kubernetes node. */
-export const HOST_UNREACHABLE_HINT =
-  "clients and Sentinels keep working without that Kubernetes node. To identify it, run `kubectl get nodes` and `kubectl get pods -o wide`";
+export const HOST_UNREACHABLE_HINT = advise`clients and Sentinels keep working without that Kubernetes node. To identify it, run ${shell`kubectl get nodes`} and ${shell`kubectl get pods -o wide`}`;
 
-function findRemediation(stderr: string): { next?: string } {
+function findRemediation(stderr: string): { next?: Advice } {
   if (HOST_UNREACHABLE_PATTERN.test(stderr))
     return {
-      next: `the Kubernetes node that runs the supervisor is not responding; ${HOST_UNREACHABLE_HINT}`,
+      next: advise`the Kubernetes node that runs the supervisor is not responding; ${HOST_UNREACHABLE_HINT}`,
     };
   if (
     /connection to the server|dial tcp|no such host|context .* does not exist|current-context/i.test(stderr)
   )
     return {
-      next: "check the current context with `kubectl config get-contexts`; to use another one, set kubernetes.context in vedette.yaml",
+      next: advise`check the current context with ${shell`kubectl config get-contexts`}; to use another one, set ${setting("kubernetes.context")} in ${CONFIG_FILE}`,
     };
   if (EXEC_FORBIDDEN_PATTERN.test(stderr)) return { next: VIEWER_ROLE_HINT };
   if (/cannot \w+ resource "pods\/portforward"/.test(stderr))
     return { next: "ask your Kubernetes administrator to bind you to the cluster's Role NAME-viewer" };
   if (/unable to listen on any of the requested ports/.test(stderr))
-    return { next: "use another port, for example `vedette console --port 6501`" };
+    return { next: advise`use another port, for example ${vedette`console --port 6501`}` };
   if (/forbidden/i.test(stderr))
     return {
       next: "request the permission from your Kubernetes administrator, or use a namespace that you have access to",
     };
   if (/container not found|pods? ".*" not found|unable to upgrade connection/i.test(stderr))
     return {
-      next: "run `kubectl get pods` to see whether the pod is still starting, or `vedette up` if the cluster was never deployed",
+      next: advise`run ${shell`kubectl get pods`} to see whether the pod is still starting, or ${vedette`up`} if the cluster was never deployed`,
     };
   return {};
 }

@@ -1,6 +1,7 @@
 import { text } from "node:stream/consumers";
 import { pollUntil } from "../../base/clock.ts";
 import { VedetteError } from "../../base/errors.ts";
+import { advise, shell, vedette } from "../../base/remedy.ts";
 import { POD_NODE, POD_VEDETTE_DIR } from "../../render/kubernetes/pod-paths.ts";
 import { shellQuote } from "../../base/shell-quote.ts";
 import type { ConfChange } from "../../render/redis/conf-merge.ts";
@@ -220,7 +221,7 @@ function createPodSupervisorControl(cluster: PodCluster): SupervisorControl {
       };
       if (await pollUntil(hasRestarted, { timeoutMs, intervalMs: 50, clock })) return;
       throw new VedetteError(`restarting the supervisor: timed out after ${timeoutMs} ms`, {
-        next: "run `vedette logs supervisor` to find the cause",
+        next: advise`run ${vedette`logs supervisor`} to find the cause`,
       });
     },
   };
@@ -306,7 +307,7 @@ function createRestartHolds({ topology, clock, pods, nodes }: PodCluster): Resta
       const timerAbort = new AbortController();
       const timeout = clock.sleep(HOLD_TIMEOUT_MS, timerAbort.signal).then(() => {
         throw new VedetteError(`${action}: the pod did not respond within ${HOLD_TIMEOUT_MS / 1000} s`, {
-          next: "try again; run `kubectl get nodes` to check whether the pod's Kubernetes node is ready",
+          next: advise`try again; run ${shell`kubectl get nodes`} to check whether the pod's Kubernetes node is ready`,
         });
       });
       const holdAttempt = Promise.race([runInPod(pods, id, `${NODE_RUNNER} hold ${line}`, action), timeout]);

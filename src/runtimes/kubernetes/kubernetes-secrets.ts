@@ -6,6 +6,7 @@ import {
   type PemKeyPair,
 } from "../../certificates/pem.ts";
 import { VedetteError } from "../../base/errors.ts";
+import { advise, setting } from "../../base/remedy.ts";
 import {
   listPasswordSecretKeys,
   buildObjectMetadata,
@@ -43,7 +44,7 @@ export async function ensureTlsSecret(
     const missing = TLS_SECRET_KEYS.filter((part) => existing?.[part] === undefined);
     if (missing.length === 0) return;
     throw new VedetteError(`${action}: the Secret ${tlsSecret.name} is missing ${missing.join(", ")}`, {
-      next: "create the Secret with cert-manager (see docs/guides/kubernetes.md), or remove kubernetes.tlsSecret to use a generated certificate",
+      next: advise`create the Secret with cert-manager (see docs/guides/kubernetes.md), or remove ${setting("kubernetes.tlsSecret")} to use a generated certificate`,
     });
   }
   const services = objects.filter(({ kind }) => kind === "Service");

@@ -5,6 +5,7 @@ import type { ObjectMeta } from "kubernetes-types/meta/v1.d.ts";
 import { pollUntil, type Clock } from "../../base/clock.ts";
 import type { OperationKind } from "../../cluster/snapshot.ts";
 import { createRefusalError } from "../../base/errors.ts";
+import { advise, shell, vedette } from "../../base/remedy.ts";
 import { tryParseJson } from "../../base/file-reads.ts";
 import {
   buildObjectMetadata,
@@ -131,7 +132,7 @@ export class KubernetesClusterStore extends FileClusterStore {
     const lease = getKubernetesObjectName(this.topology.name, SUPERVISOR_COMPONENT);
     throw createRefusalError(
       `starting ${operation}: this pod does not hold the Lease ${lease}`,
-      `run \`kubectl get lease ${lease}\` and \`vedette logs supervisor\` to find the holder`,
+      advise`run ${shell`kubectl get lease ${lease}`} and ${vedette`logs supervisor`} to find the holder`,
     );
   }
 

@@ -1,5 +1,6 @@
 import type { Event, Pod } from "kubernetes-types/core/v1.d.ts";
 import { VedetteError } from "../../base/errors.ts";
+import { advise, shell, vedette } from "../../base/remedy.ts";
 import { getKubernetesObjectName } from "../../config/settings/kubernetes-settings.ts";
 import type { Topology } from "../../config/topology.ts";
 import {
@@ -78,8 +79,8 @@ export function createSupervisorUnavailableError(
   return new VedetteError([summary, ...problems].join("\n  "), {
     next:
       supervisorProblem === NOT_DEPLOYED || supervisorProblem === STOPPED
-        ? "check the namespace and the context, or start the cluster with `vedette up` or `helm install`"
-        : `for details, run \`kubectl describe pods -l ${formatLabelSelector(topology)}\``,
+        ? advise`check the namespace and the context, or start the cluster with ${vedette`up`} or ${shell`helm install`}`
+        : advise`for details, run ${shell`kubectl describe pods -l ${formatLabelSelector(topology)}`}`,
   });
 }
 

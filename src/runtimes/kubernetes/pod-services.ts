@@ -3,6 +3,8 @@ import { once } from "node:events";
 import { createServer, type Server, type Socket } from "node:net";
 import { systemClock } from "../../base/clock.ts";
 import { describeError } from "../../base/errors.ts";
+import { formatAdvice } from "../../base/program-name.ts";
+import { vedette } from "../../base/remedy.ts";
 import type { Reporter } from "../../base/reporter.ts";
 import { CONSOLE_NODE_FLAGS, describeProcessExit } from "../control-plane/processes/detached-process.ts";
 import { resolvePackageFile } from "../control-plane/package-files.ts";
@@ -60,7 +62,7 @@ export function createViewerServer(nodeArgs: readonly string[]): Server {
 }
 
 function refuseViewer(socket: Socket): void {
-  const log = `vedette: the supervisor already runs ${MAX_VIEWERS} read-only commands, which is its limit\n  try again, or end a \`vedette console\`, \`--watch\` or \`--follow\``;
+  const log = `vedette: the supervisor already runs ${MAX_VIEWERS} read-only commands, which is its limit\n  try again, or end a ${formatAdvice(vedette`console`)}, \`--watch\` or \`--follow\``;
   // Read the request, because closing a socket with unread input resets the connection.
   socket.resume().end(formatViewerLine({ log, exit: 1 }));
 }

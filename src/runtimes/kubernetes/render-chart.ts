@@ -3,6 +3,7 @@ import { readFileSync } from "node:fs";
 import { promisify } from "node:util";
 import { parseAllDocuments } from "yaml";
 import { getErrorCode, UsageError, VedetteError } from "../../base/errors.ts";
+import { advise, CONFIG_FILE, setting, shell } from "../../base/remedy.ts";
 import { VERSION } from "../../base/version.ts";
 import type { Topology } from "../../config/topology.ts";
 import { buildChartValues } from "../../render/kubernetes/chart-values.ts";
@@ -24,7 +25,7 @@ export async function renderChart(
   const action = `rendering the Kubernetes objects of ${topology.name}`;
   if (topology.kubernetes.vedetteImage === null)
     throw new UsageError(`${action}: kubernetes.vedetteImage is not set, and no image is published yet`, {
-      next: `in a clone of Vedette, run \`docker build -t REGISTRY/vedette:${VERSION} .\` and \`docker push REGISTRY/vedette:${VERSION}\`, then set kubernetes.vedetteImage to that name`,
+      next: advise`in a clone of Vedette, run ${shell`docker build -t REGISTRY/vedette:${VERSION} .`} and ${shell`docker push REGISTRY/vedette:${VERSION}`}, then set ${setting("kubernetes.vedetteImage")} to that name`,
     });
   const values = mergeValues(
     topology.kubernetes.values,
@@ -71,7 +72,7 @@ async function runHelm(action: string, args: readonly string[], input: string): 
     const { stderr = "" } = cause as { stderr?: string };
     const reason = stderr.replace(/^Error: (?:execution error at .*\s+)?|\s+Use --debug.*/g, "").trim();
     throw new UsageError(`${action}: ${reason || String(cause)}`, {
-      next: "correct the `kubernetes` section of vedette.yaml; chart/README.md lists the values for kubernetes.values",
+      next: advise`correct the \`kubernetes\` section of ${CONFIG_FILE}; chart/README.md lists the values for ${setting("kubernetes.values")}`,
     });
   }
 }

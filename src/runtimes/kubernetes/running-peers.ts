@@ -1,4 +1,5 @@
 import { VedetteError } from "../../base/errors.ts";
+import { advise, shell, vedette } from "../../base/remedy.ts";
 import { isIpAddress } from "../../config/names-and-addresses.ts";
 import { listAllNodes, type ClusterNode, type Topology } from "../../config/topology.ts";
 import { NO_CREDENTIALS, type ConnectionCredentials } from "../../redis/access.ts";
@@ -129,7 +130,7 @@ export function assertPeersCompatible(peers: readonly RunningPeer[], isNode: boo
   throw new VedetteError(
     `this pod could not communicate with ${conflicts.length} of ${peers.length} running nodes: ${conflicts[0]}`,
     {
-      next: "a rolling update cannot change the ports, authentication or TLS. Revert the change, for example with `helm rollback`. To change authentication or TLS, stop all pods first",
+      next: advise`a rolling update cannot change the ports, authentication or TLS. Revert the change, for example with ${shell`helm rollback`}. To change authentication or TLS, stop all pods first`,
     },
   );
 }
@@ -143,7 +144,7 @@ export function assertPodKeepsKeys(peers: readonly RunningPeer[], changes: reado
   const eviction = master && describeEviction(changes, master);
   if (eviction === null) return;
   throw new VedetteError(`this pod does not apply its new memory settings: ${eviction}`, {
-    next: "revert the change, for example with `helm rollback`. To accept the loss, first set the same maxmemory and maxmemory-policy on the master: `vedette connect-master -- CONFIG SET NAME VALUE`",
+    next: advise`revert the change, for example with ${shell`helm rollback`}. To accept the loss, first set the same maxmemory and maxmemory-policy on the master: ${vedette`connect-master -- CONFIG SET NAME VALUE`}`,
   });
 }
 

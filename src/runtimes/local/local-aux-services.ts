@@ -1,6 +1,7 @@
 import { existsSync, renameSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { VedetteError } from "../../base/errors.ts";
+import { advise, vedette } from "../../base/remedy.ts";
 import type { AuxServiceStatus } from "../../cluster/snapshot.ts";
 import {
   listLocalAuxServices,
@@ -159,7 +160,7 @@ class LocalAuxServices implements AuxServiceHost {
     const startLock = await acquireLock(this.paths.lockDir("proxy"), `start ${id}`, START_LOCK_TIMEOUT_MS);
     if (startLock === null)
       throw new VedetteError(`starting ${id}: another process is already starting it`, {
-        next: "run `vedette up` again",
+        next: advise`run ${vedette`up`} again`,
       });
     return this.startUnlessRunning(id).finally(() => startLock.release());
   }
@@ -171,7 +172,7 @@ class LocalAuxServices implements AuxServiceHost {
     const binary = this.findServiceBinary(auxService);
     if ("missing" in binary)
       throw new VedetteError(`starting ${id}: ${binary.missing}`, {
-        next: "install the missing binary, then run `vedette up`",
+        next: advise`install the missing binary, then run ${vedette`up`}`,
       });
     if (auxService.kind === "alertmanager")
       assertServiceFilesReadable(id, listAlertmanagerSecretFiles(requireMonitoring(this.topology)));
@@ -187,7 +188,7 @@ class LocalAuxServices implements AuxServiceHost {
     });
     if (pid !== null) return { pid, alreadyRunning: false };
     throw new VedetteError(`starting ${id}: the process exited immediately${formatLogTail(id, this.paths)}`, {
-      next: `run \`vedette logs ${id}\` to see its log`,
+      next: advise`run ${vedette`logs ${id}`} to see its log`,
     });
   }
 

@@ -2,6 +2,7 @@ import { existsSync, rmSync } from "node:fs";
 import { pollUntil, type Clock } from "../../base/clock.ts";
 import type { NodeProcess, OperationKind, Progress } from "../../cluster/snapshot.ts";
 import { tryOrNull, VedetteError } from "../../base/errors.ts";
+import { advise, vedette } from "../../base/remedy.ts";
 import type { ConfChange } from "../../render/redis/conf-merge.ts";
 import { listAllNodes, findNode, type NodeId, type Topology } from "../../config/topology.ts";
 import { hasNodeOrAuxService } from "../../config/aux-services.ts";
@@ -181,7 +182,7 @@ function createLocalStateDirectory(host: ControlHostState, nodes: NodeObserver):
         return stateDirectory.acquireLease(name, kind, wait);
       throw new VedetteError(
         `starting ${name}: the cluster was moved here from ${from} while it was running, and its nodes still write to the old location`,
-        { next: "run `vedette restart --all-at-once`" },
+        { next: advise`run ${vedette`restart --all-at-once`}` },
       );
     },
   };

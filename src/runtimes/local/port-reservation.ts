@@ -2,6 +2,7 @@ import { lstatSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { VedetteError } from "../../base/errors.ts";
+import { advise, setting } from "../../base/remedy.ts";
 import { tryAcquireLock, isLockAcquired, type FileLock } from "../../state/file-locks.ts";
 import { createPrivateDir } from "../../state/state-files.ts";
 import { probeListen } from "../control-plane/processes/port-probes.ts";
@@ -43,7 +44,7 @@ export async function reservePorts(count: number, now: number): Promise<PortBloc
   throw new VedetteError(
     `reserving ${count} consecutive ports: no free block was found in the range ${MIN_PORT}-${MAX_PORT}`,
     {
-      next: "stop the processes that listen on ports in that range, or set `redis.port` and `sentinel.port` explicitly",
+      next: advise`stop the processes that listen on ports in that range, or set ${setting("redis.port")} and ${setting("sentinel.port")} explicitly`,
     },
   );
 }

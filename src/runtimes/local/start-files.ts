@@ -1,6 +1,7 @@
 import { rmSync } from "node:fs";
 import { pollUntil } from "../../base/clock.ts";
 import { VedetteError } from "../../base/errors.ts";
+import { advise, vedette } from "../../base/remedy.ts";
 import type { TlsFiles } from "../../config/settings/security-settings.ts";
 import type { ClusterNode, NodeId, Topology } from "../../config/topology.ts";
 import { RUNTIME_TRAITS } from "../../config/runtime-traits.ts";
@@ -176,7 +177,7 @@ export async function spawnStartScript(
   throw new VedetteError(
     `starting ${id}: the process did not write its PID file${formatLogTail(id, paths)}`,
     {
-      next: `run \`vedette logs ${id}\` to see its log`,
+      next: advise`run ${vedette`logs ${id}`} to see its log`,
       cause: spawnError ?? undefined,
     },
   );

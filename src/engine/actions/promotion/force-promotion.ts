@@ -2,6 +2,8 @@ import { pollUntil } from "../../../base/clock.ts";
 import { checkNoPromotableForeignReplica } from "../../../cluster/preconditions.ts";
 import { createSnapshotWithTopology } from "../../../cluster/cluster-view.ts";
 import { VedetteError, describeError } from "../../../base/errors.ts";
+import { formatAdvice } from "../../../base/program-name.ts";
+import { advise, vedette } from "../../../base/remedy.ts";
 import type { RedisNode, NodeId } from "../../../config/topology.ts";
 import { requireNode, queryNode, type Context } from "../../context.ts";
 import { observeCluster } from "../../observe-cluster.ts";
@@ -25,13 +27,14 @@ export async function forcePromotion(ctx: Context, id: NodeId): Promise<void> {
     if (!(await pollUntil(() => tryPromotion(ctx, node), pollOptions)))
       throw new VedetteError(
         `promoting ${id}: the Sentinels did not report it as master within ${PROMOTION_TIMEOUT_MS / 1000} s`,
-        { next: "run `vedette sentinel-status` to see which master each Sentinel reports" },
+        { next: advise`run ${vedette`sentinel-status`} to see which master each Sentinel reports` },
       );
   } catch (error) {
     // Only report a failure to restore the priority, so that the promotion error is the last thing the user
     // reads.
     const restoreError = await restorePriority(ctx, node);
-    if (restoreError !== null) ctx.report(`${describeError(restoreError)}; ${restoreError.next}`);
+    if (restoreError !== null)
+      ctx.report(`${describeError(restoreError)}; ${formatAdvice(restoreError.remedy ?? "")}`);
     throw error;
   }
   const restoreError = await restorePriority(ctx, node);
@@ -50,7 +53,7 @@ async function restorePriority(ctx: Context, node: RedisNode): Promise<VedetteEr
   } catch (cause) {
     return new VedetteError(
       `${node.id} may still have replica-priority ${PREFERRED_PRIORITY}, so a failover would prefer it even if it lacks data`,
-      { cause, next: `run \`vedette restart ${node.id}\`` },
+      { cause, next: advise`run ${vedette`restart ${node.id}`}` },
     );
   }
 }

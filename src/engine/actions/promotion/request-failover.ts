@@ -1,6 +1,7 @@
 import { pollUntil } from "../../../base/clock.ts";
 import type { SentinelStatus, Snapshot } from "../../../cluster/snapshot.ts";
 import { VedetteError, findErrorInChain } from "../../../base/errors.ts";
+import { advise, vedette } from "../../../base/remedy.ts";
 import { requireNode, withNodeConnection, connectNode, type ObservingContext } from "../../context.ts";
 import { parseSentinelEvent } from "../../../redis/sentinel-events.ts";
 import { parseMasterAddress, parseSentinelMaster } from "../../../redis/sentinel-replies.ts";
@@ -215,7 +216,7 @@ async function sendFailoverCommand(
     const change = describeViewChange(before, address, master);
     if (change !== null)
       throw new VedetteError(`requesting a failover from ${leader.id}: ${change}`, {
-        next: "run `vedette status`",
+        next: advise`run ${vedette`status`}`,
       });
     assertInTime?.();
     await redis.call("SENTINEL", "FAILOVER", name, ...(isCoordinated ? ["COORDINATED"] : []));

@@ -1,5 +1,6 @@
 import { buffer } from "node:stream/consumers";
 import { VedetteError } from "../../../base/errors.ts";
+import { advise, APPLY_CONFIG } from "../../../base/remedy.ts";
 import type { RedisStatus, Snapshot } from "../../../cluster/snapshot.ts";
 import type { RedisNode } from "../../../config/topology.ts";
 import { SLOW_QUERY_TIMEOUT_MS, withNodeConnection, type Context } from "../../../engine/context.ts";
@@ -42,7 +43,7 @@ export async function readAofLocation(ctx: Context, node: RedisNode, action: str
       throw new VedetteError(
         `${action}: appendonly and aof-timestamp-enabled are not both enabled on ${node.id} yet`,
         {
-          next: "run `vedette up` to apply these settings",
+          next: advise`run ${APPLY_CONFIG} to apply these settings`,
         },
       );
     return {

@@ -1,4 +1,5 @@
 import { describeError, VedetteError } from "../../../base/errors.ts";
+import { advise, APPLY_CONFIG, CONFIG_FILE, setting, vedette } from "../../../base/remedy.ts";
 import type { RedisNode } from "../../../config/topology.ts";
 import { getTaskHardLinkDir } from "../../../runtimes/interface/node-data.ts";
 import { loadBackupOwnerIdentity, getClusterBackupOrigin } from "../catalog/backup-ownership.ts";
@@ -89,7 +90,7 @@ export async function archiveAof(
   const action = `archiving ${topology.name}`;
   if (!topology.backup.pointInTime)
     throw new VedetteError(`${action}: backup.pointInTime is not set`, {
-      next: "set backup.pointInTime: true in vedette.yaml, then run `vedette up`",
+      next: advise`set ${setting("backup.pointInTime", "true")} in ${CONFIG_FILE}, then run ${APPLY_CONFIG}`,
     });
   return withTaskLock(ctx, "archive", async () => {
     try {
@@ -316,7 +317,7 @@ async function startFreshChain(job: AofArchiveRunContext, reason: string): Promi
   const node = ctx.topology.redis.nodes.find(({ id }) => id === source?.node);
   if (source === null || node === undefined)
     throw new VedetteError(`${action}: no master or connected replica is available`, {
-      next: "run `vedette status`",
+      next: advise`run ${vedette`status`}`,
     });
   await job.store.prepare(getArchiveUploadOwner({ cluster: ctx.topology.name, origin: job.origin }));
   ctx.report(`starting a new archive chain because ${reason}; the source is ${node.id}, ${source.reason}`);

@@ -4,6 +4,7 @@ import type { Readable } from "node:stream";
 import { getTaskHardLinkDir } from "../../../runtimes/interface/node-data.ts";
 import type { BackupOrigin } from "../../../state/backup-origin.ts";
 import { VedetteError, getErrorCode } from "../../../base/errors.ts";
+import { advise, vedette } from "../../../base/remedy.ts";
 import { isStoreNameTaken, type BackupStore } from "../store/backup-store.ts";
 import type { Context } from "../../../engine/context.ts";
 import { AofScanner } from "../../../redis/aof-format.ts";
@@ -175,7 +176,7 @@ export async function rewriteAofAndWait(
   signal.throwIfAborted();
   if (base !== null) return base;
   throw new VedetteError(`${action}: the AOF rewrite on ${node.id} did not produce a new base file`, {
-    next: `check its free disk space and memory, and run vedette logs ${node.id}; the next archive run retries`,
+    next: advise`check its free disk space and memory, and run ${vedette`logs ${node.id}`}; the next archive run retries`,
   });
 }
 

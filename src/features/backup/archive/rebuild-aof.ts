@@ -3,6 +3,7 @@ import { mkdir, rm, stat, truncate, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { VedetteError } from "../../../base/errors.ts";
+import { advise, vedette } from "../../../base/remedy.ts";
 import { ChecksumStream, pipeWithCleanup } from "../encoding/checksum-stream.ts";
 import { decodeBackupStream } from "../encoding/backup-encoding.ts";
 import type { BackupStore } from "../store/backup-store.ts";
@@ -100,8 +101,7 @@ async function appendChainFile(
   onBytes: (bytes: number) => void,
 ): Promise<void> {
   const stored = new ChecksumStream(onBytes, bytes);
-  const next =
-    "choose a time before this file was archived, or run `vedette restore latest` to restore the newest verified backup";
+  const next = advise`choose a time before this file was archived, or run ${vedette`restore latest`} to restore the newest verified backup`;
   try {
     const source = pipeWithCleanup(await store.open(file), stored);
     const plain = await decodeBackupStream(source, { ...chain, file }, identities);

@@ -1,4 +1,5 @@
 import { VedetteError } from "../../../base/errors.ts";
+import { advise, vedette, type Advice } from "../../../base/remedy.ts";
 import { hasPassedVerification, parseBackupManifest, type BackupManifest } from "../backup-manifest.ts";
 import { MAX_MANIFEST_BYTES, tryIncludeHiddenBackups, type BackupStore } from "../store/backup-store.ts";
 import { isFutureTimestamp } from "./future-timestamp.ts";
@@ -155,7 +156,7 @@ export function selectBackup(
   const unreadableMatch = unreadable.find((entry) => entry.id === id);
   if (unreadableMatch !== undefined)
     throw new VedetteError(`${action}: ${id} in ${store.location} is unreadable: ${unreadableMatch.reason}`, {
-      next: "run `vedette backup list` to choose another backup",
+      next: advise`run ${vedette`backup list`} to choose another backup`,
     });
   const what = id === "latest" ? "no verified backup" : `no backup named ${id}`;
   const { detail, next } = describeAlternatives(owner, catalog);
@@ -197,7 +198,7 @@ export function assertNoForeignBackups(
   throw new VedetteError(
     `${action}: ${id} belongs to another cluster, ${name} (in ${origin.directory} on ${origin.host}); nothing was changed`,
     {
-      next: `run the command for that cluster; if it no longer exists, run \`vedette backup import ${name}\` first`,
+      next: advise`run the command for that cluster; if it no longer exists, run ${vedette`backup import ${name}`} first`,
     },
   );
 }
@@ -206,12 +207,12 @@ export function assertNoForeignBackups(
 function describeAlternatives(
   owner: BackupOwnerIdentity,
   { backups, others, unreadable }: BackupCatalog,
-): { detail: string; next: string } {
+): { detail: string; next: Advice } {
   const { cluster } = owner;
   if (backups[0] !== undefined && isFutureBackup(owner, backups[0]))
     return {
       detail: `; ${backups[0].id} has a timestamp in the future (${backups[0].time})`,
-      next: `check this host's clock, or run \`vedette restore ${backups[0].id}\` to restore that backup anyway`,
+      next: advise`check this host's clock, or run ${vedette`restore ${backups[0].id}`} to restore that backup anyway`,
     };
   if (backups[0] !== undefined) {
     const caveat = hasPassedVerification(backups[0])
@@ -219,7 +220,7 @@ function describeAlternatives(
       : ", which has not passed verification and can only be selected by its ID";
     return {
       detail: "",
-      next: `run \`vedette backup list\`; the newest backup is ${backups[0].id}${caveat}`,
+      next: advise`run ${vedette`backup list`}; the newest backup is ${backups[0].id}${caveat}`,
     };
   }
   const [last, ...more] = groupBackupsByOriginCluster(
@@ -228,11 +229,11 @@ function describeAlternatives(
   if (last !== undefined)
     return {
       detail: `; the backups there belong to another cluster with the same name, ${describeForeignOrigin(last)}${more.length === 0 ? "" : `, and to ${more.length} more`}`,
-      next: `run \`vedette restore ${last.newest.id}\` to restore from that cluster anyway, or \`vedette backup import ${last.name}\` if this cluster replaces it`,
+      next: advise`run ${vedette`restore ${last.newest.id}`} to restore from that cluster anyway, or ${vedette`backup import ${last.name}`} if this cluster replaces it`,
     };
-  if (unreadable[0] === undefined) return { detail: "", next: "run `vedette backup` to create one" };
+  if (unreadable[0] === undefined) return { detail: "", next: advise`run ${vedette`backup`} to create one` };
   return {
     detail: `; ${unreadable.length} cannot be read, including ${unreadable[0].id}: ${unreadable[0].reason}`,
-    next: "run `vedette backup list` to see why each backup is unreadable",
+    next: advise`run ${vedette`backup list`} to see why each backup is unreadable`,
   };
 }

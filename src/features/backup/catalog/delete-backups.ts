@@ -1,4 +1,5 @@
 import { describeError, VedetteError } from "../../../base/errors.ts";
+import { advise, vedette } from "../../../base/remedy.ts";
 import { appendHistory, type Context } from "../../../engine/context.ts";
 import type { Operation } from "../../../engine/operation.ts";
 import {
@@ -57,7 +58,7 @@ export function assertVerifiedBackupRemains(
   throw new VedetteError(
     `deleting backups: no verified backup of ${topology.name} would remain; nothing was deleted`,
     {
-      next: `create another backup first with \`vedette backup\`, or run \`vedette backup delete ${toDelete.map(({ id }) => id).join(" ")} --force\``,
+      next: advise`create another backup first with ${vedette`backup`}, or run ${vedette`backup delete ${toDelete.map(({ id }) => id)} --force`}`,
     },
   );
 }
@@ -132,7 +133,7 @@ export function assertBackupsDeleted({ deleted, hidden, failed }: BackupDeletion
   const [first] = failed;
   if (first === undefined) return;
   const reasons = failed.map(({ id, error }) => `${id}: ${describeError(error)}`).join("; ");
-  const next = first.error instanceof VedetteError ? first.error.next : null;
+  const next = first.error instanceof VedetteError ? first.error.remedy : null;
   throw new VedetteError(
     `deleting backups: ${failed.length} of ${deleted.length + hidden.length + failed.length} could not be deleted: ${reasons}`,
     { cause: first.error, next },

@@ -1,4 +1,5 @@
 import { UsageError } from "../../../base/errors.ts";
+import { advise, vedette } from "../../../base/remedy.ts";
 import { IMPORTED_BACKUP_ORIGINS_RECORD } from "../../../state/state-records.ts";
 import type { Operation } from "../../../engine/operation.ts";
 import { readAofChainCatalog, getAofChainOwnershipFields as keptOfChain } from "../archive/chain-store.ts";
@@ -65,7 +66,7 @@ function selectForeignGroup(
     {
       next:
         names === ""
-          ? "run `vedette backup list` to see all backups in the store"
+          ? advise`run ${vedette`backup list`} to see all backups in the store`
           : `specify one of ${names}`,
     },
   );

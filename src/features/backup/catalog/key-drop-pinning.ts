@@ -5,6 +5,8 @@ import {
 } from "../../../cluster/key-count-drop.ts";
 import type { KeyCountBaseline } from "../../../cluster/maintenance-status.ts";
 import { describeError } from "../../../base/errors.ts";
+import { formatAdvice } from "../../../base/program-name.ts";
+import { vedette } from "../../../base/remedy.ts";
 import type { Context } from "../../../engine/context.ts";
 import type { Operation } from "../../../engine/operation.ts";
 import {
@@ -143,7 +145,7 @@ async function pinBackup(
   const pinned: BackupManifest = { ...backup, fall: { time: new Date(time).toISOString(), keys } };
   await store.replace(`${id}.json`, serializeManifest(pinned));
   ctx.report(
-    `the key count has dropped sharply since ${id} (${sumKeyCounts(expected.keys)} keys); that backup is pinned and will not be pruned until you run \`vedette backup release ${id}\``,
+    `the key count has dropped sharply since ${id} (${sumKeyCounts(expected.keys)} keys); that backup is pinned and will not be pruned until you run ${formatAdvice(vedette`backup release ${id}`)}`,
   );
 }
 

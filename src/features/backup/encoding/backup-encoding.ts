@@ -4,6 +4,7 @@ import { availableParallelism } from "node:os";
 import { promisify } from "node:util";
 import { readFileSync } from "node:fs";
 import { VedetteError } from "../../../base/errors.ts";
+import { advise, setting } from "../../../base/remedy.ts";
 import type { BackupCompression } from "../../../config/settings/backup-settings.ts";
 import { STREAM_CHUNK_BYTES, pipeWithCleanup } from "./checksum-stream.ts";
 import type { Topology } from "../../../config/topology.ts";
@@ -74,8 +75,7 @@ export function readAgeIdentities({ backup }: Topology, file: string | null = nu
   }
 }
 
-const IDENTITY_ADVICE =
-  "pass the file that contains the age identity (AGE-SECRET-KEY-…) with --identity, or set backup.identityFile";
+const IDENTITY_ADVICE = advise`pass the file that contains the age identity (AGE-SECRET-KEY-…) with --identity, or set ${setting("backup.identityFile")}`;
 
 /** Creates the error for an encrypted backup when no age identity was given. */
 export function createMissingAgeIdentityError(action: string): VedetteError {

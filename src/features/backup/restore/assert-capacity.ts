@@ -1,5 +1,6 @@
 import type { RedisStatus, Snapshot } from "../../../cluster/snapshot.ts";
 import { createRefusalError, describeError } from "../../../base/errors.ts";
+import { advise, CONFIG_FILE, vedette } from "../../../base/remedy.ts";
 import { readFreeMemory } from "../../../engine/memory-headroom.ts";
 import type { Context } from "../../../engine/context.ts";
 import {
@@ -48,9 +49,9 @@ export async function assertDataSetFits(
     : "";
   const remedy =
     problems.length === unmeasured.length
-      ? "make the data directories accessible (see `vedette status`)"
-      : "free up memory or disk space, or raise the limits in vedette.yaml (databases, maxmemory)";
-  throw createRefusalError(`${action}: ${problems.join("; ")}`, `${remedy}, then retry${hint}`);
+      ? advise`make the data directories accessible (see ${vedette`status`})`
+      : advise`free up memory or disk space, or raise the limits in ${CONFIG_FILE} (databases, maxmemory)`;
+  throw createRefusalError(`${action}: ${problems.join("; ")}`, advise`${remedy}, then retry${hint}`);
 }
 
 /** The memory of the running nodes counts as free, because they stop before the data is loaded. */

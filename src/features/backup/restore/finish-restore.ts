@@ -1,6 +1,8 @@
 import { createEmptyKeyCountBaseline } from "../../../cluster/key-count-drop.ts";
 import { findReachableMaster } from "../../../cluster/cluster-view.ts";
 import { createRefusalError, UsageError, VedetteError } from "../../../base/errors.ts";
+import { formatAdvice } from "../../../base/program-name.ts";
+import { advise, APPLY_CONFIG, CONFIG_FILE, vedette } from "../../../base/remedy.ts";
 import type { Lease } from "../../../state/cluster-store.ts";
 import {
   isRestoreComplete,
@@ -71,7 +73,7 @@ async function assertCommitAllowed(ctx: Context, record: RestoreRecord, force: b
   if (reason === null) return;
   throw createRefusalError(
     `${action}: the previous data may be the last copy, because ${reason}`,
-    "run `vedette up` if the cluster is stopped, `vedette restore --rollback` to return to the previous data, or `vedette restore --commit --force` to delete it anyway",
+    advise`run ${vedette`up`} if the cluster is stopped, ${vedette`restore --rollback`} to return to the previous data, or ${vedette`restore --commit --force`} to delete it anyway`,
   );
 }
 
@@ -113,7 +115,7 @@ export async function requirePendingRestore({ runtime, topology }: Context): Pro
   if (record !== null) return record;
   throw new VedetteError(
     `looking up the pending restore of ${topology.name}: no restore is in progress or waiting to be committed`,
-    { next: "run `vedette restore ID` to start a restore" },
+    { next: advise`run ${vedette`restore ID`} to start a restore` },
   );
 }
 
@@ -207,7 +209,7 @@ async function finishRollback(
   const reason = await findMissingDataReason(ctx, previousData);
   if (reason !== null)
     throw new VedetteError(`${describeRollback(record)}: the set-aside data is kept, because ${reason}`, {
-      next: `run \`vedette restore --rollback --node ${master}\` to load it again, or \`vedette restore --commit --force\` to delete it`,
+      next: advise`run ${vedette`restore --rollback --node ${master}`} to load it again, or ${vedette`restore --commit --force`} to delete it`,
     });
   await runtime.store.write(KEY_COUNT_BASELINE_RECORD, createEmptyKeyCountBaseline(clock.now()));
   const hasOtherCopy = Object.entries(previousData.files).some(
@@ -217,7 +219,7 @@ async function finishRollback(
   await runtime.store.write(RESTORE_RECORD, null);
   await runtime.data.deleteAside(master, stamp);
   ctx.report(
-    `the other nodes keep their previous data in aside-${stamp}, because it may be newer than that of ${master}; \`vedette reinit NODE\` deletes it`,
+    `the other nodes keep their previous data in aside-${stamp}, because it may be newer than that of ${master}; ${formatAdvice(vedette`reinit NODE`)} deletes it`,
   );
 }
 
@@ -236,7 +238,7 @@ function assertOldDataLoadable({ redis }: Topology, { source, oldDataPaths }: Re
   throw new UsageError(
     `rolling back the restore of ${source}: the nodes would not load the previous data; nothing was changed\n${mismatches.join("\n")}`,
     {
-      next: "revert appendonly (or the changed file name) in vedette.yaml and run `vedette restore --rollback`; afterward, `vedette up` can apply the change without data loss",
+      next: advise`revert appendonly (or the changed file name) in ${CONFIG_FILE} and run ${vedette`restore --rollback`}; afterward, ${APPLY_CONFIG} can apply the change without data loss`,
     },
   );
 }

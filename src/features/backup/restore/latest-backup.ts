@@ -1,3 +1,4 @@
+import { advise, vedette } from "../../../base/remedy.ts";
 import {
   readBackupCatalog,
   selectBackup,
@@ -59,7 +60,7 @@ export async function resolveLatestBackup(repository: BackupRepository): Promise
     undecryptable &&
       `${undecryptable.id} is newer than ${newest.id}, but is unreadable: ${undecryptable.reason}`,
     unverified &&
-      `${unverified.id} is newer than ${newest.id}, but has not passed verification; run \`vedette restore ${unverified.id}\` to verify it again and restore it`,
+      advise`${unverified.id} is newer than ${newest.id}, but has not passed verification; run ${vedette`restore ${unverified.id}`} to verify it again and restore it`,
     futureDated &&
       `${futureDated.id} has a timestamp in the future (${futureDated.time}) and is not treated as the latest backup`,
     withMoreKeys === null &&

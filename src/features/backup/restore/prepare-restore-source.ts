@@ -3,6 +3,7 @@ import { appendFile, rename, stat, cp, lstat, readdir, realpath } from "node:fs/
 import { join, dirname, basename, resolve } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { VedetteError, describeError } from "../../../base/errors.ts";
+import { advise, joinAdvice, setting, vedette } from "../../../base/remedy.ts";
 import { detectInstalledServerBuild } from "../../../engine/installed-server.ts";
 import { runBinary } from "../../../engine/run-binary.ts";
 import { queryInfo } from "../../../redis/connection.ts";
@@ -127,7 +128,7 @@ async function verifyForRestore(
     action: `${action}: loading the backup into a temporary server`,
     signal,
   };
-  const overrideHint = `run vedette restore ${id} --force to restore it anyway (its checksum matches)`;
+  const overrideHint = advise`run ${vedette`restore ${id} --force`} to restore it anyway (its checksum matches)`;
   try {
     const { verified, counts, ...result } = await verifyRdb(ctx, scratchOptions, {
       expected,
@@ -137,7 +138,7 @@ async function verifyForRestore(
     const { ok, problems } = verified;
     if (counts !== null && (ok || force)) return { counts, memoryBytes: result.memoryBytes, problems };
     throw new VedetteError(`${action}: ${id} failed verification: ${problems.join("; ")}`, {
-      next: `choose another backup (vedette backup list)${counts === null ? "" : `, or ${overrideHint}`}`,
+      next: advise`choose another backup (${vedette`backup list`})${counts === null ? "" : advise`, or ${overrideHint}`}`,
     });
   } catch (error) {
     if (!(error instanceof InsufficientMemoryError)) throw error;
@@ -150,7 +151,7 @@ async function verifyForRestore(
     if (!force)
       throw new VedetteError(`${action}: ${id} cannot be verified`, {
         cause: error,
-        next: `${error.next}; or ${overrideHint}`,
+        next: joinAdvice([error.remedy ?? "fix the cause", overrideHint], "; or "),
       });
     const problems = [...(previousResult?.problems ?? []), "there is not enough memory to verify the backup"];
     return { counts: expected, memoryBytes, problems };
@@ -232,12 +233,12 @@ function createTimeNotCoveredError(
     return new VedetteError(
       `${action}: ${location} has no AOF archive of this cluster${unreadableText}; the archive there belongs to ${describeForeignOrigin(foreignOrigin)}`,
       {
-        next: `run \`vedette backup import ${foreignOrigin.name}\` if this cluster replaces that cluster`,
+        next: advise`run ${vedette`backup import ${foreignOrigin.name}`} if this cluster replaces that cluster`,
       },
     );
   if (spans.length === 0)
     return new VedetteError(`${action}: ${location} has no AOF archive${unreadableText}`, {
-      next: "run `vedette backup list` to choose a backup instead; set backup.pointInTime: true to start archiving",
+      next: advise`run ${vedette`backup list`} to choose a backup instead; set ${setting("backup.pointInTime", "true")} to start archiving`,
     });
   return new VedetteError(
     `${action}: the archive in ${location} does not cover the requested time${unreadableText}`,
@@ -272,7 +273,7 @@ async function checkRdbIntegrity(
   if (trailingBytes === 0) return expiredCount;
   throw new VedetteError(
     `${action}: the RDB file has ${trailingBytes} extra bytes after its data, which the nodes would execute as commands; nothing was changed`,
-    { next: "find out who wrote that file, and choose another backup (`vedette backup list`)" },
+    { next: advise`find out who wrote that file, and choose another backup (${vedette`backup list`})` },
   );
 }
 

@@ -1,6 +1,8 @@
 import { dirname } from "node:path";
 import prettyMs from "pretty-ms";
 import { UsageError } from "../../../base/errors.ts";
+import { formatAdvice } from "../../../base/program-name.ts";
+import { advise, joinAdvice, vedette } from "../../../base/remedy.ts";
 import { formatBytes } from "../../../base/units.ts";
 import { withTaskLock, type Context } from "../../../engine/context.ts";
 import { withPrivateTempDir } from "../../../runtimes/shared/node-data/work-dir.ts";
@@ -93,7 +95,7 @@ export async function runRestoreCommand(invocation: Invocation): Promise<number>
   const sourceName = resolveSourceName(id, options);
   if (sourceName === undefined)
     throw new UsageError("restoring: no backup was specified", {
-      next: "pass a backup ID (see `vedette backup list`), `latest` for the newest verified backup, or the path of a dump.rdb",
+      next: advise`pass a backup ID (see ${vedette`backup list`}), \`latest\` for the newest verified backup, or the path of a dump.rdb`,
     });
   const restoreArgs = {
     io,
@@ -234,7 +236,10 @@ async function selectLatestBackup(
   }
   if (yes || !io.interactive)
     throw new UsageError(`restoring latest: the choice of backup is ambiguous: ${ambiguity}`, {
-      next: `run ${candidateIds.map((choice) => `\`vedette restore ${choice}\``).join(" or ")}`,
+      next: advise`run ${joinAdvice(
+        candidateIds.map((choice) => vedette`restore ${choice}`),
+        " or ",
+      )}`,
     });
   const { promptChoice } = await import("../../../terminal/prompts.ts");
   const selected = await promptChoice(`${ambiguity}. Which backup do you want to restore?`, candidateIds);
@@ -352,7 +357,7 @@ export function renderRestoreResult(result: RestoreResult, colors: Colors): stri
   return [
     headline,
     `  master ${master}, config epoch ${epoch}, in ${prettyMs(durationMs)}`,
-    "  the previous data is kept: run `vedette restore --commit` to delete it, or `vedette restore --rollback` to return to it",
+    `  the previous data is kept: run ${formatAdvice(vedette`restore --commit`)} to delete it, or ${formatAdvice(vedette`restore --rollback`)} to return to it`,
     "",
   ].join("\n");
 }

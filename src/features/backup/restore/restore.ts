@@ -3,6 +3,7 @@ import { createEmptyKeyCountBaseline } from "../../../cluster/key-count-drop.ts"
 import type { Snapshot } from "../../../cluster/snapshot.ts";
 import type { KeyCountBaseline } from "../../../cluster/maintenance-status.ts";
 import { describeError, createRefusalError, UsageError, VedetteError } from "../../../base/errors.ts";
+import { advise, vedette } from "../../../base/remedy.ts";
 import { getKeyspaceInfo } from "../../../redis/info.ts";
 import type { ClusterOnDiskState } from "../../../runtimes/interface/node-records.ts";
 import { isRestoreComplete, RESTORE_RECORD, type RestoreRecord } from "../../../state/restore-record.ts";
@@ -41,8 +42,7 @@ import { assertDataFilesExist } from "../../lifecycle/plan-down.ts";
 import { findPreviousMaster, hasDataFiles, listLoadedFiles, observePreviousData } from "./previous-data.ts";
 import { assertHostsAvailable, assertStopKeepsData } from "../../../engine/preconditions.ts";
 
-export const RESUME_OR_ROLL_BACK_HINT =
-  "run `vedette restore --resume` to continue, or `vedette restore --rollback` to return to the previous data";
+export const RESUME_OR_ROLL_BACK_HINT = advise`run ${vedette`restore --resume`} to continue, or ${vedette`restore --rollback`} to return to the previous data`;
 
 export interface RestoreResult {
   cluster: string;
@@ -186,7 +186,7 @@ async function assertRestoredDataInstalled(ctx: Context, { source, master }: Res
   if (await hasDataFiles(ctx, getDataNodeOrFirst(ctx, master))) return;
   throw createRefusalError(
     `resuming the restore of ${source}: the restored data is missing on ${master}`,
-    "run `vedette restore --rollback`, then repeat the restore",
+    advise`run ${vedette`restore --rollback`}, then repeat the restore`,
   );
 }
 
@@ -221,7 +221,7 @@ export async function assertNoPendingRestore({ runtime }: Context, action: strin
   if (unfinished === null) return;
   const isComplete = isRestoreComplete(unfinished);
   const next = isComplete
-    ? "run `vedette restore --commit` to delete the previous data, or `vedette restore --rollback` to return to it"
+    ? advise`run ${vedette`restore --commit`} to delete the previous data, or ${vedette`restore --rollback`} to return to it`
     : RESUME_OR_ROLL_BACK_HINT;
   const stateText = isComplete ? "is not committed yet" : "was interrupted";
   throw createRefusalError(`${action}: the restore of ${unfinished.source} ${stateText}`, next);
@@ -232,7 +232,7 @@ export function assertCleanupNotStarted({ phase }: RestoreRecord, action: string
   if (phase !== "cleanup") return;
   throw createRefusalError(
     `${action}: an interrupted commit or rollback has already started to delete the set-aside data`,
-    "run `vedette restore --commit` to delete the rest; the cluster keeps its current data",
+    advise`run ${vedette`restore --commit`} to delete the rest; the cluster keeps its current data`,
   );
 }
 
@@ -244,7 +244,7 @@ export function assertRestoreResumable(record: RestoreRecord): void {
   assertCleanupNotStarted(record, `resuming the restore of ${source}`);
   if (phase !== "rollback" && phase !== "rollback-start") return;
   throw new VedetteError(`resuming the restore of ${source}: a rollback has already started`, {
-    next: "run `vedette restore --rollback` to finish the rollback",
+    next: advise`run ${vedette`restore --rollback`} to finish the rollback`,
   });
 }
 
@@ -278,7 +278,7 @@ export function withRestoreLease<T>(
     const changeText = current?.stamp === confirmed.stamp ? "continued" : "finished";
     throw createRefusalError(
       `${operation}: another command has ${changeText} this restore in the meantime`,
-      "run `vedette status` to see the current state",
+      advise`run ${vedette`status`} to see the current state`,
     );
   });
 }
@@ -332,10 +332,11 @@ function buildKeyCountBaseline(
 
 /** Adds the options to resume or roll back to an error. No data is lost, whatever the failure was. */
 function withRecoveryHint(error: unknown): VedetteError {
-  const originalHint = error instanceof VedetteError && error.next !== null ? `${error.next}; then ` : "";
+  const originalHint =
+    error instanceof VedetteError && error.remedy !== null ? advise`${error.remedy}; then ` : "";
   return new VedetteError(describeError(error), {
     cause: error,
-    next: `${originalHint}${RESUME_OR_ROLL_BACK_HINT}`,
+    next: advise`${originalHint}${RESUME_OR_ROLL_BACK_HINT}`,
   });
 }
 

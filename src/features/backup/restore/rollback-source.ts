@@ -1,3 +1,4 @@
+import { advise, joinAdvice, vedette, type Advice } from "../../../base/remedy.ts";
 import type { NodeId } from "../../../config/topology.ts";
 import type { FileSizes } from "../../../runtimes/interface/node-data.ts";
 import type { PreviousData, RestoreRecord } from "../../../state/restore-record.ts";
@@ -15,7 +16,7 @@ export interface RollbackSource {
 export interface RollbackRefusal {
   reason: string;
   evidence: string[];
-  next: string;
+  next: Advice;
 }
 
 /**
@@ -46,18 +47,18 @@ export function chooseRollbackSource(
   if (intactNodes.length === 0) {
     const next =
       record.phase === "done"
-        ? "run `vedette restore --commit` to keep the restored data; you can then restore another backup"
-        : "run `vedette restore --resume`; if that is refused too, run `vedette restore --commit --force`, and then restore a backup";
+        ? advise`run ${vedette`restore --commit`} to keep the restored data; you can then restore another backup`
+        : advise`run ${vedette`restore --resume`}; if that is refused too, run ${vedette`restore --commit --force`}, and then restore a backup`;
     return { reason: "no node has a complete copy of the previous data", evidence, next };
   }
-  const commands = intactNodes.map((id) => `\`vedette restore --rollback --node ${id}\``);
+  const commands = intactNodes.map((id) => vedette`restore --rollback --node ${id}`);
   return {
     reason:
       requested === null
         ? "no remaining copy is known to have all of the previous data"
         : `${requested} has no complete copy of the previous data`,
     evidence,
-    next: `run ${commands.join(" or ")} to load that node's copy`,
+    next: `run ${joinAdvice(commands, " or ")} to load that node's copy`,
   };
 }
 

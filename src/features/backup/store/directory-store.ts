@@ -5,6 +5,7 @@ import { join, dirname } from "node:path";
 import type { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { getErrorCode, VedetteError, fallbackOnErrorCode } from "../../../base/errors.ts";
+import { advise, setting, vedette, type Advice } from "../../../base/remedy.ts";
 import {
   requireStoreFileName,
   isValidStoreFileName,
@@ -168,11 +169,11 @@ function getTempFilePrefix(cluster: string): string {
   return `${TEMP_FILE_PREFIX}${cluster.replaceAll(/[^\w.+-]/g, "_").slice(0, MAX_OWNER_LENGTH)}~`;
 }
 
-function getAdvice(error: unknown): string | null {
+function getAdvice(error: unknown): Advice | null {
   if (["ENOSPC", "EDQUOT", "EFBIG"].includes(getErrorCode(error) ?? ""))
-    return "free up disk space by deleting old backups (`vedette backup prune`), or back up to a larger disk";
+    return advise`free up disk space by deleting old backups (${vedette`backup prune`}), or back up to a larger disk`;
   if (getErrorCode(error) === "EACCES" || getErrorCode(error) === "EPERM")
-    return "give this user write permission on the directory, or set backup.dir to another directory";
+    return advise`give this user write permission on the directory, or set ${setting("backup.dir")} to another directory`;
   return null;
 }
 

@@ -1,6 +1,7 @@
 import { PassThrough, type Readable } from "node:stream";
 import prettyBytes from "pretty-bytes";
 import { describeError, VedetteError } from "../../../base/errors.ts";
+import { advise, vedette } from "../../../base/remedy.ts";
 import { tryParseJson } from "../../../base/file-reads.ts";
 import type { BackupFileCopy, BackupHost } from "../../../runtimes/interface/backup-hosts.ts";
 import {
@@ -74,7 +75,7 @@ export class ReplicatedBackupStore implements BackupStore {
     const [best] = (await this.scanFile(name)).valid;
     if (best !== undefined) return best.host.backups.open(name);
     throw new VedetteError(`reading ${name} from ${this.location}: no reachable host has the file`, {
-      next: "run `vedette status` to check the hosts",
+      next: advise`run ${vedette`status`} to check the hosts`,
     });
   }
 
@@ -178,7 +179,7 @@ export class ReplicatedBackupStore implements BackupStore {
   private createError(action: string, errors: readonly unknown[]): VedetteError {
     const [first] = errors;
     return new VedetteError(`${action} in ${this.location}: ${errors.map(describeError).join("; ")}`, {
-      next: first instanceof VedetteError ? first.next : null,
+      next: first instanceof VedetteError ? first.remedy : null,
     });
   }
 
@@ -240,7 +241,7 @@ async function copyFile(source: HostCopy, to: BackupHost, options: BackupStoreWr
   const freeBytes = await to.backups.getFreeBytes();
   if (freeBytes < bytes + RESERVED_DISK_BYTES)
     throw new VedetteError(`host ${to.name} has only ${prettyBytes(freeBytes)} of free disk space`, {
-      next: `free up disk space on host ${to.name}, or run \`vedette backup prune\``,
+      next: advise`free up disk space on host ${to.name}, or run ${vedette`backup prune`}`,
     });
   // A name that is taken is not an error: the hosts may share a network file system.
   if (!isManifest(name))

@@ -2,6 +2,7 @@ import { createWriteStream } from "node:fs";
 import { dirname } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { getErrorCode, VedetteError } from "../../../base/errors.ts";
+import { advise, vedette } from "../../../base/remedy.ts";
 import type { BackupManifest } from "../backup-manifest.ts";
 import { ChecksumStream, pipeWithCleanup } from "../encoding/checksum-stream.ts";
 import { decodeBackupStream } from "../encoding/backup-encoding.ts";
@@ -20,8 +21,7 @@ export interface FetchRdbRequest {
 /** A stored backup no longer matches its manifest or cannot be decoded. */
 export class DamagedBackupError extends VedetteError {}
 
-const DAMAGED_BACKUP_ADVICE =
-  "choose another backup (`vedette backup list`) because this one is corrupted, and check the disk that stores it";
+const DAMAGED_BACKUP_ADVICE = advise`choose another backup (${vedette`backup list`}) because this one is corrupted, and check the disk that stores it`;
 
 /**
  * Downloads and decodes a backup's RDB file to a local path.

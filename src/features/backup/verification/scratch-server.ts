@@ -6,6 +6,7 @@ import { tmpdir } from "node:os";
 import { basename, dirname, join } from "node:path";
 import { pollIndefinitely } from "../../../base/clock.ts";
 import { describeError, VedetteError } from "../../../base/errors.ts";
+import { advise, CONFIG_FILE, setting, vedette } from "../../../base/remedy.ts";
 import type { ConfLine } from "../../../config/conf-parser.ts";
 import type { Context } from "../../../engine/context.ts";
 import {
@@ -38,7 +39,7 @@ export class IncompatibleSettingsError extends VedetteError {}
 export class InsufficientMemoryError extends VedetteError {
   constructor(message: string) {
     super(message, {
-      next: "run `vedette backup verify` on another host, or while the cluster is stopped (`vedette down`)",
+      next: advise`run ${vedette`backup verify`} on another host, or while the cluster is stopped (${vedette`down`})`,
     });
   }
 }
@@ -197,7 +198,7 @@ export function createScratchExitError(
     return new IncompatibleSettingsError(
       `${action}: the data requires a module (${type}) that the nodes do not load`,
       {
-        next: "add the module to redis.config.loadmodule in vedette.yaml, then retry",
+        next: advise`add the module to ${setting("redis.config.loadmodule")} in ${CONFIG_FILE}, then retry`,
       },
     );
   if (/Can't load module from|FATAL CONFIG FILE ERROR/.test(output)) {
@@ -207,7 +208,7 @@ export function createScratchExitError(
     return new IncompatibleSettingsError(
       `${action}: the server fails to start with the nodes' settings: ${reason}`,
       {
-        next: "fix redis.config in vedette.yaml, or the nodes will also fail at their next start",
+        next: advise`fix ${setting("redis.config")} in ${CONFIG_FILE}, or the nodes will also fail at their next start`,
       },
     );
   }
@@ -220,7 +221,7 @@ export function createScratchExitError(
     return new DataLoadRejectedError(
       `${action}: the AOF contains the command ${command.replaceAll(/\p{C}/gu, "?").toUpperCase()}, which is unknown or not allowed in a restore; it was not run`,
       {
-        next: "check who can write to that location, then restore an earlier time or a backup (vedette backup list); if it is a module command, load the module (redis.config.loadmodule)",
+        next: advise`check who can write to that location, then restore an earlier time or a backup (${vedette`backup list`}); if it is a module command, load the module (${setting("redis.config.loadmodule")})`,
       },
     );
   // A server that cannot load an RDB file runs `redis-check-rdb` on it and exits with that code, which is 0

@@ -9,7 +9,7 @@ async function listProblems(yaml: string, address: string | null, code = "ENOTFO
     if (address === null) throw Object.assign(new Error(`getaddrinfo ${code} ${name}`), { code });
     return address;
   });
-  return problems.map(formatConfigProblem);
+  return problems.map((problem) => formatConfigProblem(problem));
 }
 
 const WITH_PASSWORD = "security: { passwordFile: pw }";

@@ -1,6 +1,7 @@
 import { lookup } from "node:dns/promises";
 import { networkInterfaces } from "node:os";
 import { getErrorCode, describeError } from "../../../base/errors.ts";
+import type { Advice } from "../../../base/remedy.ts";
 import { formatDisplayPath } from "../../../config/load-topology.ts";
 import {
   listAllNodes,
@@ -15,7 +16,11 @@ import {
   isLoopback,
   isWildcardAddress,
 } from "../../../config/names-and-addresses.ts";
-import { formatInvalidConfigValue, type ConfigProblem } from "../../../config/config-problems.ts";
+import {
+  formatInvalidConfigValue,
+  toProblemHint,
+  type ConfigProblem,
+} from "../../../config/config-problems.ts";
 
 /**
  * Reports announced host names that do not resolve, or that resolve to a local address on which the node does
@@ -96,7 +101,7 @@ function createProblem(
   topology: Topology,
   node: ClusterNode,
   message: string,
-  hint: string | null,
+  hint: Advice | null,
 ): ConfigProblem {
   const file = topology.file === null ? "vedette.yaml" : formatDisplayPath(topology.file, process.cwd());
   const { key, line, column } =
@@ -109,6 +114,6 @@ function createProblem(
     key,
     found: formatInvalidConfigValue(node.host),
     message,
-    hint,
+    ...toProblemHint(hint),
   };
 }

@@ -1,6 +1,8 @@
 import { createHash, randomUUID } from "node:crypto";
 import { statSync } from "node:fs";
 import * as z from "zod";
+import { getProgramName } from "../../../base/program-name.ts";
+import { advise, setting, vedette, type Advice } from "../../../base/remedy.ts";
 import { tryParseJson } from "../../../base/file-reads.ts";
 import { formatTypoSuggestion } from "../../../base/typo-suggestions.ts";
 import { ACL_USERS, type UserPasswords } from "../../../config/acl-users.ts";
@@ -9,6 +11,7 @@ import {
   sortProblemsByPosition,
   TopologyError,
   formatInvalidConfigValue,
+  toProblemHint,
   type ConfigProblem,
 } from "../../../config/config-problems.ts";
 import { getDirectiveValueFormat, listKnownDirectives } from "../../../config/directives.ts";
@@ -110,7 +113,7 @@ export async function assertConfigDryRunPasses(ctx: Context): Promise<void> {
   const problems = await runConfigDryRun(ctx, await ctx.runtime.binaries.getValidationSandbox());
   const errors = problems.filter(({ level }) => level === "error");
   if (errors.length > 0) throw new TopologyError(errors);
-  for (const problem of problems) ctx.report(formatConfigProblem(problem));
+  for (const problem of problems) ctx.report(formatConfigProblem(problem, getProgramName()));
 }
 
 /** Creates a test runner that runs each distinct configuration only once, unless asked to skip its cache. */
@@ -200,7 +203,7 @@ function toConfigProblem(topology: Topology, { setting, failure }: ConfigFailure
       : formatInvalidConfigValue(lines.map(getDirectiveValue).join(", ")),
     message:
       included === undefined ? describeFailure(failure) : `${included} ${name}: ${describeFailure(failure)}`,
-    hint: suggestDirective(key, name, failure) ?? getFailureHint(name, directive, failure),
+    ...toProblemHint(suggestDirective(key, name, failure) ?? getFailureHint(name, directive, failure)),
   };
 }
 
@@ -224,7 +227,7 @@ function toApplicationUserProblem(
     key: "security.application",
     found: formatInvalidConfigValue(commands.join(" ")),
     message: describeFailure(failure),
-    hint: "run ACL CAT to list the categories; write commands as +get and categories as +@read",
+    ...toProblemHint("run ACL CAT to list the categories; write commands as +get and categories as +@read"),
   };
 }
 
@@ -236,7 +239,12 @@ function toServerProblem(file: string, failure: ConfigFailure): ConfigProblem {
   const location = { file, line: null, column: null, key: null, found: null };
   const hint = "this is not caused by a key in this file; Vedette requires Redis 7.0 or newer, or Valkey";
   const text = `with only Vedette's built-in settings: ${describeFailure(failure)}`;
-  return { ...location, level: failure.kind === "refused" ? "error" : "info", message: text, hint };
+  return {
+    ...location,
+    level: failure.kind === "refused" ? "error" : "info",
+    message: text,
+    ...toProblemHint(hint),
+  };
 }
 
 /** Returns the name of a directive. For `sentinel notification-script …`, that is `notification-script`. */
@@ -272,15 +280,15 @@ function suggestDirective(key: string, name: string, { kind }: ConfigFailure): s
   return formatTypoSuggestion(name, listKnownDirectives(file));
 }
 
-function getFailureHint(name: string, { args }: Directive, { kind }: ConfigFailure): string {
+function getFailureHint(name: string, { args }: Directive, { kind }: ConfigFailure): Advice {
   if (name === "aclfile" && kind !== "refused")
     return "`user default` in the ACL file must have the password from security.passwordFile and all permissions: user default on >PASSWORD ~* &* +@all";
   if (name === "rename-command")
-    return "remove it; to block a command, deny it to ACL users (redis.config.user)";
+    return advise`remove it; to block a command, deny it to ACL users (${setting("redis.config.user")})`;
   if (name.endsWith("-script") && kind === "unwritable") return "use a path without spaces or quotes";
   if (args.some((path) => /^[^/]+\/|\.(?:conf|acl|so)$/.test(path) && !path.startsWith("/")))
     return "use an absolute path, because each server has its own working directory";
-  return "run `vedette validate` to test it again";
+  return advise`run ${vedette`validate`} to test it again`;
 }
 
 /**

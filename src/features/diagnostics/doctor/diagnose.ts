@@ -1,9 +1,10 @@
+import { toSuggestedAction, vedette } from "../../../base/remedy.ts";
 import type { RedisNode, Topology } from "../../../config/topology.ts";
 import type { ClusterDiagnostics } from "../../../cluster/diagnostic-data.ts";
 import { FINDINGS } from "../../../cluster/finding-codes/finding-table.ts";
 import { compareBySeriousness, type Finding } from "../../../cluster/finding.ts";
 import { evaluateFindings, shouldReportFinding } from "../../../cluster/evaluate-findings.ts";
-import { adaptAdvice } from "../../../cluster/runtime-advice.ts";
+import { adaptAction } from "../../../cluster/adapt-remedy.ts";
 import type { Snapshot } from "../../../cluster/snapshot.ts";
 import { diagnoseAccess, diagnoseAclUsers } from "./doctor-access-checks.ts";
 import { diagnoseBackups, diagnoseMissingDataFiles } from "./doctor-backup-checks.ts";
@@ -42,7 +43,7 @@ export function diagnoseCluster(
   const baseFindings = evaluateFindings(topology, snapshot);
   if (baseFindings.some(({ code, node }) => node === null && BLOCKING_CODES.has(code)))
     return baseFindings.map((finding) => withCause(ctx, finding));
-  const doctorFindings = runDoctorChecks(ctx).map((diagnosis) => adaptAdvice(topology, diagnosis));
+  const doctorFindings = runDoctorChecks(ctx).map((diagnosis) => adaptAction(topology, diagnosis));
   const withCauses = baseFindings
     .filter((finding) => !doctorFindings.some((each) => isCauseOf(each, finding)))
     .map((finding) => withCause(ctx, finding));
@@ -114,14 +115,14 @@ function isConsequenceOf({ code, evidence }: Diagnosis, baseFindings: readonly D
 const REPLICATION_USERS: ReadonlySet<string> = new Set(["replication", "default"]);
 
 function withCause(ctx: DoctorContext, finding: Finding): Diagnosis {
-  const { cause = "", remedy = null } = findCause(ctx, finding);
+  const { cause = "", fix = null } = findCause(ctx, finding);
   return {
     ...finding,
     message: finding.message + cause,
-    action: remedy === null ? finding.action : "vedette doctor --fix",
+    ...(fix !== null && toSuggestedAction(vedette`doctor --fix`)),
     risk: FINDINGS[finding.code].risk,
     evidence: {},
-    fix: remedy,
+    fix,
   };
 }
 
@@ -131,14 +132,13 @@ function findCause(ctx: DoctorContext, finding: Finding): FindingCause {
   if (code === "MEMORY_HIGH") return { cause: describeLargeBacklog(ctx, node) };
   if (code === "REPLICA_LAGS") return { cause: describeLagCause(ctx, finding) };
   if (code === "REPLICA_LINK_DOWN") return findLinkDownCause(ctx, finding);
-  if (code === "NO_QUORUM" && node !== null) return { remedy: planQuorumFix(ctx, node) };
-  if (code === "SUPERVISOR_DOWN" && canStartSupervisors(snapshot))
-    return { remedy: { do: "start-supervisor" } };
+  if (code === "NO_QUORUM" && node !== null) return { fix: planQuorumFix(ctx, node) };
+  if (code === "SUPERVISOR_DOWN" && canStartSupervisors(snapshot)) return { fix: { do: "start-supervisor" } };
   const config = topology.redis.nodes.find(({ id }) => id === node);
   if (config === undefined) return {};
   const setting = getCorrectiveSetting(code, config, snapshot);
   if (setting === null) return {};
-  return { remedy: { do: "set-config", node: config.id, settings: [setting] } };
+  return { fix: { do: "set-config", node: config.id, settings: [setting] } };
 }
 
 /** The fix starts the supervisors of all hosts, so it needs every agent and every unit. */

@@ -1,5 +1,6 @@
+import { toSuggestedAction } from "../../../base/remedy.ts";
 import type { NodeId, RedisNode, Topology } from "../../../config/topology.ts";
-import type { Finding, Severity } from "../../../cluster/finding.ts";
+import type { Finding, FindingText, Severity } from "../../../cluster/finding.ts";
 import type { AnyFindingCode, DoctorFindingCode } from "../../../cluster/finding-codes/finding-table.ts";
 import { toInContainerTopology } from "../../../config/container-view.ts";
 import type { ClusterDiagnostics, NodeDiagnostics } from "../../../cluster/diagnostic-data.ts";
@@ -38,9 +39,9 @@ export function createDoctorFinding(
   code: DoctorFindingCode,
   severity: Severity,
   node: NodeId | null,
-  details: Omit<DoctorFinding, "code" | "severity" | "node">,
+  { message, action, ...details }: FindingText & Pick<DoctorFinding, "risk" | "evidence" | "fix">,
 ): DoctorFinding {
-  return { code, severity, node, ...details };
+  return { code, severity, node, message, ...toSuggestedAction(action), ...details };
 }
 
 /**
@@ -48,7 +49,7 @@ export function createDoctorFinding(
  */
 export interface FindingCause {
   cause?: string;
-  remedy?: DoctorFix | null;
+  fix?: DoctorFix | null;
 }
 
 /** The input of all doctor checks: the topology, the snapshot and the collected diagnostics. */

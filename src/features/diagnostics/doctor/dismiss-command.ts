@@ -1,3 +1,5 @@
+import { formatAdvice } from "../../../base/program-name.ts";
+import { vedette } from "../../../base/remedy.ts";
 import { dismissFindingOperation, type DismissFindingRequest } from "./dismiss.ts";
 import { runOperationInCli } from "../../../terminal/run-operation.ts";
 import type { Invocation } from "../../../terminal/command.ts";
@@ -17,6 +19,6 @@ export async function runDismissCommand(invocation: Invocation): Promise<number>
     result: () =>
       request.reason === null
         ? `${request.code} will be reported again`
-        : `${request.code} is suppressed unless it becomes a warning; run \`vedette doctor\` to list dismissed findings`,
+        : `${request.code} is suppressed unless it becomes a warning; run ${formatAdvice(vedette`doctor`)} to list dismissed findings`,
   });
 }

@@ -2,6 +2,7 @@ import { isFindingCode } from "../../../cluster/finding-codes/finding-table.ts";
 import type { FindingDismissal } from "../../../cluster/maintenance-status.ts";
 import { evaluateFindings } from "../../../cluster/evaluate-findings.ts";
 import { UsageError, VedetteError } from "../../../base/errors.ts";
+import { advise, vedette } from "../../../base/remedy.ts";
 import { DISMISSED_FINDINGS_RECORD } from "../../../state/state-records.ts";
 import type { Context } from "../../../engine/context.ts";
 import { observeCluster } from "../../../engine/observe-cluster.ts";
@@ -28,13 +29,13 @@ export const dismissFindingOperation: Operation<DismissFindingRequest, object, D
     const activity = `dismissing ${code}`;
     if (!isFindingCode(code))
       throw new UsageError(`${activity}: unknown finding code`, {
-        next: "run `vedette doctor` to see the finding codes (shown in uppercase)",
+        next: advise`run ${vedette`doctor`} to see the finding codes (shown in uppercase)`,
       });
     if (reason === "")
       throw new UsageError(
         `${activity}: --reason is required, so that other operators know why the finding is suppressed`,
         {
-          next: `vedette dismiss ${code} --reason "..."`,
+          next: advise`${vedette`dismiss ${code} --reason`} "..."`,
         },
       );
     const currentFindings = reason === null ? [] : evaluateFindings(ctx.topology, await observeCluster(ctx));
@@ -45,7 +46,7 @@ export const dismissFindingOperation: Operation<DismissFindingRequest, object, D
       throw new VedetteError(
         `${activity}: only informational findings can be dismissed, and this one has severity "${severeFinding.severity}"; fix the problem instead`,
         {
-          next: severeFinding.action,
+          next: severeFinding.remedy,
         },
       );
     return { plan: {}, question: null };

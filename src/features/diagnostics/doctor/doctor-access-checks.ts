@@ -1,3 +1,12 @@
+import {
+  advise,
+  APPLY_CONFIG,
+  CONFIG_FILE,
+  joinAdvice,
+  setting,
+  vedette,
+  type Advice,
+} from "../../../base/remedy.ts";
 import { describeSecretSource } from "../../../config/settings/security-settings.ts";
 import { formatList } from "../../../cluster/cluster-view.ts";
 import {
@@ -31,7 +40,7 @@ function checkPlaintextPorts({ topology, nodes }: DoctorContext): DoctorFinding[
     .map(({ id, diagnostics }) =>
       createDoctorFinding("PLAINTEXT_PORT_OPEN", "error", id, {
         message: `${id} also accepts plaintext connections on port ${diagnostics.settings["port"] ?? ""}, although security.tls is on`,
-        action: "vedette doctor --fix",
+        action: vedette`doctor --fix`,
         evidence: { port: diagnostics.settings["port"] ?? "" },
         fix: { do: "set-config", node: id, settings: [["port", "0"]] },
       }),
@@ -49,7 +58,7 @@ function checkMasterAuth({ nodes, snapshot }: DoctorContext): DoctorFinding[] {
     .map(({ id, diagnostics }) =>
       createDoctorFinding("REPLICATION_AUTH_MISMATCH", "warning", id, {
         message: `${id} has ${diagnostics.settings["masterauth"] === "" ? "no password" : "invalid credentials"} for authenticating to a master (masterauth, masteruser)`,
-        action: "vedette doctor --fix",
+        action: vedette`doctor --fix`,
         evidence: { masterauth: diagnostics.settings["masterauth"] ?? "" },
         fix: { do: "use-passwords", node: id },
       }),
@@ -69,7 +78,7 @@ function checkApplicationPassword({ topology, nodes, snapshot }: DoctorContext):
   const names = formatList(rejecting.map(({ id }) => id));
   return createDoctorFinding("PASSWORD_NOT_APPLIED", "error", null, {
     message: `${names} ${rejecting.length === 1 ? "rejects" : "reject"} the password of user ${application.name} from ${describeSecretSource(password)}: the password was changed there but not applied to the nodes`,
-    action: `run vedette up to apply it, which invalidates the previous password immediately; or restore the previous password and run vedette rotate password --user ${application.name}, which changes it without rejecting clients`,
+    action: advise`run ${APPLY_CONFIG} to apply it, which invalidates the previous password immediately; or restore the previous password and run ${vedette`rotate password --user ${application.name}`}, which changes it without rejecting clients`,
   });
 }
 
@@ -88,12 +97,12 @@ function isExpectedDenial({ user, object }: AclDenial): boolean {
  * Several client libraries subscribe to a pattern at startup, and Redis compares patterns with the ACL rules
  * literally (ACLCheckChannelAgainstList).
  */
-function suggestChannelSetting({ topology }: DoctorContext, recent: readonly AclDenial[]): string | null {
+function suggestChannelSetting({ topology }: DoctorContext, recent: readonly AclDenial[]): Advice | null {
   const { application } = topology.security;
   const denials = recent.filter(({ reason, user }) => reason === "channel" && user === application.name);
   if (denials.length === 0) return null;
   const all = new Set([...application.channels, ...denials.map(({ object }) => object)]);
-  return `to allow ${application.name} to use the denied channels, set security.application.channels: ${JSON.stringify([...all])} in vedette.yaml, then run vedette up`;
+  return advise`to allow ${application.name} to use the denied channels, set ${setting("security.application.channels", JSON.stringify([...all]))} in ${CONFIG_FILE}, then run ${APPLY_CONFIG}`;
 }
 
 function checkRecentDenials(
@@ -113,7 +122,7 @@ function checkRecentDenials(
     message: `${id} denied ${count} ${count === 1 ? "request" : "requests"} by ${formatList(users)} in the last hour; the latest, ${formatTimeAgo(last.time, now)}, was ${request}${last.client === null ? "" : ` from ${last.client}`}`,
     action:
       suggestChannelSetting(ctx, recent) ??
-      `correct the client's password or ACL rules (see vedette acl), then run vedette connect ${id} -- ACL LOG RESET`,
+      advise`correct the client's password or ACL rules (see ${vedette`acl`}), then run ${vedette`connect ${id} -- ACL LOG RESET`}`,
     evidence: { refused: count, users: users.join(", "), reason: last.reason },
   });
 }
@@ -162,8 +171,7 @@ function findUnmanagedUsers(
   return [
     createDoctorFinding("USER_UNMANAGED", admins.length > 0 ? "warning" : "info", null, {
       message: `the nodes have users that are not in vedette.yaml: ${formatList(names)}${admins.length > 0 ? `; ${formatList(admins)} can run administrative commands` : ""}`,
-      action:
-        "define your own users in redis.config.user; to remove any other user, run ACL DELUSER and CONFIG REWRITE on every node, then run vedette rotate password",
+      action: advise`define your own users in ${setting("redis.config.user")}; to remove any other user, run ACL DELUSER and CONFIG REWRITE on every node, then run ${vedette`rotate password`}`,
       evidence: { users: names.join(", ") },
     }),
   ];
@@ -201,14 +209,17 @@ function checkUserDrift(
     mismatches.open.length + mismatches.refused.length + exceeding.length > 0 ? "error" : "warning";
   return createDoctorFinding("USERS_DIFFER", severity, node.id, {
     message: `${node.id} ${describeUserMismatches(mismatches, exceeding)}`,
-    action: [
-      ...(isFixable ? ["vedette doctor --fix"] : []),
-      ...(unmanaged.length > 0
-        ? [
-            `define ${formatList(unmanaged)} with a password on every node (ACL SETUSER), or on none (ACL DELUSER)`,
-          ]
-        : []),
-    ].join("; "),
+    action: joinAdvice(
+      [
+        ...(isFixable ? [vedette`doctor --fix`] : []),
+        ...(unmanaged.length > 0
+          ? [
+              `define ${formatList(unmanaged)} with a password on every node (ACL SETUSER), or on none (ACL DELUSER)`,
+            ]
+          : []),
+      ],
+      "; ",
+    ),
     evidence: Object.fromEntries(
       Object.entries(mismatches).map(([kind, userNames]) => [kind, userNames.join(", ")]),
     ),

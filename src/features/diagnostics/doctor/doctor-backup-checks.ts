@@ -1,5 +1,14 @@
 import prettyBytes from "pretty-bytes";
 import {
+  advise,
+  APPLY_CONFIG,
+  CONFIG_FILE,
+  joinAdvice,
+  setting,
+  vedette,
+  type Advice,
+} from "../../../base/remedy.ts";
+import {
   createDoctorFinding,
   type DoctorContext,
   type DoctorNodeContext,
@@ -21,7 +30,7 @@ export function diagnoseBackups({ topology, diagnostics: { backups }, now }: Doc
     return [
       createDoctorFinding("NO_BACKUP", "warning", null, {
         message: `cannot access the backup repository: ${backups.error}`,
-        action: "vedette backup list",
+        action: vedette`backup list`,
         risk: "there may be no backup to restore",
       }),
     ];
@@ -32,7 +41,7 @@ export function diagnoseBackups({ topology, diagnostics: { backups }, now }: Doc
     results.push(
       createDoctorFinding("BACKUP_IN_FUTURE", "warning", null, {
         message: `backup ${first.id} has a creation time in the future (${new Date(first.time).toISOString()})${futureDated.length === 1 ? "" : `, as ${futureDated.length === 2 ? "does" : "do"} ${futureDated.length - 1} more`}`,
-        action: `correct this host's clock if it is wrong; otherwise find out who created the backup, then run vedette backup delete ${first.id}`,
+        action: advise`correct this host's clock if it is wrong; otherwise find out who created the backup, then run ${vedette`backup delete ${first.id}`}`,
         evidence: { count: futureDated.length },
       }),
     );
@@ -43,15 +52,15 @@ export function diagnoseBackups({ topology, diagnostics: { backups }, now }: Doc
         message: `${topology.name} has no backup${expectedIntervalMs === null ? " and no backup schedule" : " yet"}`,
         action:
           expectedIntervalMs === null
-            ? 'run vedette backup; to schedule backups, set backup.schedule: "0 2 * * *" in vedette.yaml, then run vedette up'
-            : "vedette backup",
+            ? advise`run ${vedette`backup`}; to schedule backups, set ${setting("backup.schedule", '"0 2 * * *"')} in ${CONFIG_FILE}, then run ${APPLY_CONFIG}`
+            : vedette`backup`,
       }),
     ];
   if (!newest.isVerified)
     results.push(
       createDoctorFinding("BACKUP_UNVERIFIED", "warning", null, {
         message: `the newest backup (${formatTimeAgo(newest.time, now)}, ${prettyBytes(newest.bytes)}) has not been verified${newestVerified === null ? ", and there is no other verified backup" : `; the newest verified backup was created ${formatTimeAgo(newestVerified.time, now)}`}`,
-        action: "run vedette backup verify --all, or run vedette backup to create a new backup",
+        action: advise`run ${vedette`backup verify --all`}, or run ${vedette`backup`} to create a new backup`,
         evidence: { newest: new Date(newest.time).toISOString() },
       }),
     );
@@ -62,7 +71,7 @@ export function diagnoseBackups({ topology, diagnostics: { backups }, now }: Doc
     results.push(
       createDoctorFinding("BACKUP_OLD", expectedIntervalMs === null ? "info" : "warning", null, {
         message: `the newest ${newestVerified === null ? "" : "verified "}backup was created ${formatTimeAgo(last.time, now)}${expectedIntervalMs === null ? ", and there is no backup schedule" : `, but backups are scheduled every ${formatCoarseDuration(expectedIntervalMs)}`}`,
-        action: "run vedette backup; run vedette logs supervisor to see why no scheduled backup was created",
+        action: advise`run ${vedette`backup`}; run ${vedette`logs supervisor`} to see why no scheduled backup was created`,
         risk: `a restore would lose the writes of the last ${formatCoarseDuration(now - last.time)}`,
         evidence: { ageSeconds: Math.round((now - last.time) / 1000) },
       }),
@@ -82,7 +91,7 @@ export function diagnoseMissingDataFiles({ nodes, snapshot }: DoctorContext): Do
     createDoctorFinding("NODE_FILES_DELETED", "error", node.id, {
       message: `the data files of ${node.id} are missing from ${node.node.dataDir}: its data exists only in memory`,
       action:
-        node.status.role === "master" ? suggestMasterRebuild(node.id, replicas) : `vedette reinit ${node.id}`,
+        node.status.role === "master" ? suggestMasterRebuild(node.id, replicas) : vedette`reinit ${node.id}`,
     }),
   );
 }
@@ -96,7 +105,7 @@ function isAofMissing({ node, status, diagnostics }: DoctorNodeContext): boolean
   return usesAof && diagnostics.hasDataFiles === false && (status.role === "master" || status.link === "up");
 }
 
-function suggestMasterRebuild(id: string, replicas: readonly string[]): string {
-  const replicaSteps = replicas.map((replica) => `vedette reinit ${replica}, then `).join("");
-  return `${replicaSteps}vedette switchover, then vedette reinit ${id}`;
+function suggestMasterRebuild(id: string, replicas: readonly string[]): Advice {
+  const replicaSteps = joinAdvice(replicas.map((replica) => advise`${vedette`reinit ${replica}`}, then `));
+  return advise`${replicaSteps}${vedette`switchover`}, then ${vedette`reinit ${id}`}`;
 }

@@ -1,4 +1,6 @@
 import { UsageError } from "../../../base/errors.ts";
+import { formatAdvice } from "../../../base/program-name.ts";
+import { advise, vedette } from "../../../base/remedy.ts";
 import { pluralize, formatBytes } from "../../../base/units.ts";
 import { isHealthy, type Severity } from "../../../cluster/finding.ts";
 import type { FindingDismissal } from "../../../cluster/maintenance-status.ts";
@@ -30,7 +32,7 @@ export async function runDoctorCommand(invocation: Invocation): Promise<number> 
   const { io, options } = invocation;
   if (options.production === true && options.fix === true)
     throw new UsageError("diagnosing the cluster: --fix cannot be combined with --production", {
-      next: "run `vedette doctor --fix` first",
+      next: advise`run ${vedette`doctor --fix`} first`,
     });
   const warn = (line: string) => io.log(line);
   const ctx =
@@ -125,7 +127,9 @@ function renderLabeledText(label: string, text: string, colors: Colors): string[
 
 function renderFixHint(diagnoses: readonly Diagnosis[], colors: Colors): string[] {
   const count = diagnoses.filter(({ fix }) => fix !== null).length;
-  return count === 0 ? [] : [`${count} of these can be fixed with ${colors.cyan("vedette doctor --fix")}`];
+  return count === 0
+    ? []
+    : [`${count} of these can be fixed with ${colors.cyan(formatAdvice(vedette`doctor --fix`))}`];
 }
 
 function renderDismissed(dismissed: Readonly<Record<string, FindingDismissal>>, colors: Colors): string[] {
@@ -158,11 +162,13 @@ export function renderProductionChecklist(
 ): string {
   const colorByResult = { pass: colors.green, fail: colors.red, unverified: colors.yellow };
   const width = Math.max(...items.map(({ title }) => title.length));
-  const lines = items.flatMap(({ title, result, observed, action }) => [
+  const lines = items.flatMap(({ title, result, observed, remedy }) => [
     `${colorByResult[result](RESULT_LABELS[result])}  ${title.padEnd(width)}  ${observed}`,
-    ...(action === ""
+    ...(remedy.length === 0
       ? []
-      : wrapText(`→ ${action}`, TERMINAL_WIDTH - 6).map((line) => `      ${colors.cyan(line)}`)),
+      : wrapText(`→ ${formatAdvice(remedy)}`, TERMINAL_WIDTH - 6).map(
+          (line) => `      ${colors.cyan(line)}`,
+        )),
   ]);
   const count = (outcome: ProductionChecklistItem["result"]) =>
     items.filter(({ result }) => result === outcome).length;

@@ -1,3 +1,4 @@
+import { advise, setting, vedette, withSudo } from "../../../base/remedy.ts";
 import {
   formatBuildName,
   findNodesOnOtherBuild,
@@ -99,7 +100,7 @@ function checkPendingUpgrade(
   const more = outdated.length === 1 ? "" : ` and ${outdated.length - 1} more`;
   return createDoctorFinding("UPGRADE_DUE", "info", null, {
     message: `${installed.product} ${installed.product === first.product ? formatBuildName(installed, first) : installed.version} is installed${formatHostSuffix(topology, first.node)}, but ${first.node}${more} run${outdated.length === 1 ? "s" : ""} ${formatBuildName(first, installed)}`,
-    action: "vedette upgrade",
+    action: vedette`upgrade`,
     evidence: { installed: installed.version ?? "", running: first.version ?? "", nodes: outdated.length },
   });
 }
@@ -113,7 +114,7 @@ function checkServiceExecutables({ diagnostics: { service } }: DoctorContext): D
   if (service === null || missing === undefined) return null;
   return createDoctorFinding("SERVICE_BROKEN", "warning", null, {
     message: `${service.file} starts the cluster with ${missing}, which does not exist; an upgrade may have moved it`,
-    action: service.user ? "vedette service install --user-unit" : "sudo vedette service install",
+    action: service.user ? vedette`service install --user-unit` : withSudo(vedette`service install`),
   });
 }
 
@@ -155,7 +156,7 @@ function checkSomaxconn({ nodes, diagnostics }: DoctorContext): DoctorFinding | 
   if (limit === null || limit >= tcpBacklog) return null;
   return createDoctorFinding("SOMAXCONN_LOW", "info", null, {
     message: `net.core.somaxconn is ${limit}, below tcp-backlog ${tcpBacklog}: at most ${limit} connections can wait to be accepted`,
-    action: `run sysctl net.core.somaxconn=${tcpBacklog} as root and add the setting to /etc/sysctl.d/, then run vedette restart for each node`,
+    action: advise`run sysctl net.core.somaxconn=${tcpBacklog} as root and add the setting to /etc/sysctl.d/, then run ${vedette`restart`} for each node`,
     evidence: { somaxconn: limit, tcpBacklog },
   });
 }
@@ -174,8 +175,8 @@ function checkFileLimit(
     message: `${id} has an open file limit of ${limit}, but maxclients ${maxClients} requires ${requiredFds}`,
     action:
       node.hostName === undefined
-        ? `raise the limit (ulimit -n, or LimitNOFILE in the systemd unit that starts Vedette), then run vedette restart ${id}`
-        : `on host ${node.hostName}, raise LimitNOFILE with sudo systemctl edit ${getHostUnitName(topology.name, "redis")}, then run vedette restart ${id}`,
+        ? advise`raise the limit (ulimit -n, or LimitNOFILE in the systemd unit that starts Vedette), then run ${vedette`restart ${id}`}`
+        : advise`on host ${node.hostName}, raise LimitNOFILE with sudo systemctl edit ${getHostUnitName(topology.name, "redis")}, then run ${vedette`restart ${id}`}`,
     risk: `at most ${limit - RESERVED_FDS} clients can connect, or half as many through the proxy`,
     evidence: { limit, needed: requiredFds },
   });
@@ -215,8 +216,7 @@ function checkDiskSpace(
   if (disk === null || disk.freeBytes >= needed) return null;
   return createDoctorFinding("DISK_SPACE", "warning", id, {
     message: `the disk of ${id}${formatHostSuffix(topology, id)} has ${formatBytes(disk.freeBytes)} of ${formatBytes(disk.totalBytes)} free; a save or an AOF rewrite may need ${formatBytes(needed)}`,
-    action:
-      "free up space or enlarge the disk (vedette backup prune lists the backups that can be deleted); see docs/runbooks/disk-full.md",
+    action: advise`free up space or enlarge the disk (${vedette`backup prune`} lists the backups that can be deleted); see docs/runbooks/disk-full.md`,
     evidence: { freeBytes: disk.freeBytes, neededBytes: needed },
   });
 }
@@ -229,7 +229,7 @@ function checkSlowFsync(
   if (slowFsyncs === 0) return null;
   return createDoctorFinding("DISK_SLOW", "warning", id, {
     message: `fsync on ${id} took more than 2 s ${slowFsyncs === 1 ? "once" : `${slowFsyncs} times`} in the last 10 min (${metrics["aof_delayed_fsync"] ?? 0} delayed fsyncs since the node started)`,
-    action: `check for other disk activity${formatHostSuffix(topology, id)} (iostat -x 1), or move the nodes to a dedicated disk; if AOF rewrites are the cause, set no-appendfsync-on-rewrite yes under redis.config`,
+    action: advise`check for other disk activity${formatHostSuffix(topology, id)} (iostat -x 1), or move the nodes to a dedicated disk; if AOF rewrites are the cause, set no-appendfsync-on-rewrite yes under ${setting("redis.config")}`,
     evidence: { slowFsyncs, delayedFsyncs: metrics["aof_delayed_fsync"] ?? 0 },
   });
 }
@@ -283,7 +283,7 @@ function checkConfigSaved(
     return null;
   return createDoctorFinding("CONFIG_UNSAVED", "error", node, {
     message: `${node} cannot save its configuration: ${line.message}`,
-    action: `make sure that its configuration directory (under the state directory${formatHostSuffix(topology, node)}) is writable and that the disk has free space, then run vedette restart ${node}`,
+    action: advise`make sure that its configuration directory (under the state directory${formatHostSuffix(topology, node)}) is writable and that the disk has free space, then run ${vedette`restart ${node}`}`,
     evidence: { log: line.message },
   });
 }

@@ -1,3 +1,4 @@
+import { advise, vedette } from "../../../base/remedy.ts";
 import {
   createDoctorFinding,
   type DoctorContext,
@@ -42,7 +43,7 @@ function checkSlowCommands(
     : "";
   return createDoctorFinding("SLOW_COMMANDS", isNearDownAfter ? "warning" : "info", id, {
     message: `${id} was blocked by ${slow.length} slow ${slow.length === 1 ? "command" : "commands"} in the last hour; the slowest was ${longest.command} (${Math.round(longest.ms)} ms, ${formatTimeAgo(longest.time, now)})${failoverHint}`,
-    action: `run vedette slowlog to list them; use commands that do less work per call (SCAN instead of KEYS, UNLINK instead of DEL); then run vedette connect ${id} -- SLOWLOG RESET`,
+    action: advise`run ${vedette`slowlog`} to list them; use commands that do less work per call (SCAN instead of KEYS, UNLINK instead of DEL); then run ${vedette`connect ${id} -- SLOWLOG RESET`}`,
     evidence: { slowCommands: slow.length, longestMs: Math.round(longest.ms), command: longest.command },
   });
 }
@@ -63,7 +64,7 @@ function checkConnectionChurn({ id, diagnostics: { rates } }: DoctorNodeContext)
   if (rate < CHURN_CONNECTIONS_PER_SECOND) return null;
   return createDoctorFinding("CONNECTION_CHURN", "warning", id, {
     message: `clients open ${Math.round(rate)} connections per second to ${id}, so they are not using a connection pool`,
-    action: "use a persistent connection or a connection pool in the client; see vedette connect-info",
+    action: advise`use a persistent connection or a connection pool in the client; see ${vedette`connect-info`}`,
     evidence: { connectionsPerSecond: Math.round(rate) },
   });
 }

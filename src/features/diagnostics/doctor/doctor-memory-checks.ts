@@ -1,3 +1,4 @@
+import { advise, APPLY_CONFIG, CONFIG_FILE, setting, vedette } from "../../../base/remedy.ts";
 import type { NodeId } from "../../../config/topology.ts";
 import { getConfiguredEvictionPolicy } from "../../../cluster/checks/data-node-checks.ts";
 import { checkEachHost } from "./doctor-multi-host-checks.ts";
@@ -41,7 +42,7 @@ function checkTotalMaxMemory({ nodes, diagnostics }: DoctorContext): DoctorFindi
   const perNodeMb = Math.floor((MAX_MEMORY_FRACTION * memoryBytes) / Math.max(1, nodes.length) / 2 ** 20);
   return createDoctorFinding("MEMORY_OVERCOMMITTED", "warning", null, {
     message: `the nodes on ${diagnostics.hosts === undefined ? "this" : "the"} host can use ${formatBytes(totalBytes)} in total (maxmemory), and the host has ${formatBytes(memoryBytes)}: more than ${MAX_MEMORY_FRACTION * 100}% leaves too little memory for forks and buffers`,
-    action: `set maxmemory to ${perNodeMb}mb or less under redis.config in vedette.yaml, then run vedette up`,
+    action: advise`set maxmemory to ${perNodeMb}mb or less under ${setting("redis.config")} in ${CONFIG_FILE}, then run ${APPLY_CONFIG}`,
     evidence: { maxmemorySumBytes: totalBytes, hostMemoryBytes: memoryBytes },
   });
 }
@@ -52,7 +53,7 @@ function checkMissingMaxMemory({ nodes }: DoctorContext): DoctorFinding[] {
     .map(({ id }) =>
       createDoctorFinding("MEMORY_OVERCOMMITTED", "info", id, {
         message: `${id} has no maxmemory limit, so it can use all of the host's memory`,
-        action: "set maxmemory under redis.config in vedette.yaml, then run vedette up",
+        action: advise`set maxmemory under ${setting("redis.config")} in ${CONFIG_FILE}, then run ${APPLY_CONFIG}`,
         risk: "when memory runs out, the kernel kills the node instead of Redis rejecting writes",
         evidence: { maxmemory: 0 },
       }),
@@ -71,10 +72,10 @@ function checkFragmentation({
   const ratio = metrics["allocator_frag_ratio"] ?? 0;
   const wasted = metrics["allocator_frag_bytes"] ?? 0;
   if (ratio < FRAGMENTATION_THRESHOLD.ratio || wasted < FRAGMENTATION_THRESHOLD.bytes) return null;
-  const switchoverStep = status.role === "master" ? "vedette switchover, then " : "";
+  const switchoverStep = status.role === "master" ? advise`${vedette`switchover`}, then ` : "";
   return createDoctorFinding("FRAGMENTED", "warning", id, {
     message: `${id} wastes ${formatBytes(wasted)} of memory due to fragmentation (ratio ${ratio})`,
-    action: `run ${switchoverStep}vedette restart ${id}; if fragmentation returns, set activedefrag yes under redis.config (requires a Redis build with the bundled jemalloc)`,
+    action: advise`run ${switchoverStep}${vedette`restart ${id}`}; if fragmentation returns, set activedefrag yes under ${setting("redis.config")} (requires a Redis build with the bundled jemalloc)`,
     evidence: { allocatorFragRatio: ratio, allocatorFragBytes: wasted },
   });
 }
@@ -101,8 +102,7 @@ function checkEvictedClients(
   const { from, user, usedBytes } = largest;
   return createDoctorFinding("CLIENTS_EVICTED", "warning", id, {
     message: `${id} evicted ${evicted.length} ${evicted.length === 1 ? "client" : "clients"} in the last hour: the memory limit for all clients is ${formatBytes(limit)} (maxmemory-clients), and user ${user} from ${from} used ${formatBytes(usedBytes)}`,
-    action:
-      "if this usage is expected, raise maxmemory-clients under redis.config in vedette.yaml (for example to 50%), then run vedette up",
+    action: advise`if this usage is expected, raise maxmemory-clients under ${setting("redis.config")} in ${CONFIG_FILE} (for example to 50%), then run ${APPLY_CONFIG}`,
     evidence: { evictedClients: evicted.length, limitBytes: limit, largestClientBytes: usedBytes },
   });
 }
@@ -141,8 +141,7 @@ function checkKeyEviction(ctx: DoctorContext): DoctorFinding[] {
       const severity = policy.startsWith("allkeys-") ? "info" : "warning";
       return createDoctorFinding("KEYS_EVICTED", severity, id, {
         message: `${id} is evicting ${Math.ceil(rates?.evicted ?? 0)} keys per second to stay below maxmemory ${formatBytes(status.maxMemoryBytes ?? 0)} (${policy})${describeLargeBacklog(ctx, id)}`,
-        action:
-          "raise maxmemory under redis.config in vedette.yaml, then run vedette up; if keys must never be evicted, set profile: store",
+        action: advise`raise maxmemory under ${setting("redis.config")} in ${CONFIG_FILE}, then run ${APPLY_CONFIG}; if keys must never be evicted, set ${setting("profile", "store")}`,
         evidence: { evictedPerSecond: Math.ceil(rates?.evicted ?? 0), policy },
       });
     });

@@ -1,3 +1,4 @@
+import { advise, vedette } from "../../../base/remedy.ts";
 import type { InspectedHost } from "../../../cluster/diagnostic-data.ts";
 import { formatHostNames } from "../../../cluster/host-status.ts";
 import { createDoctorFinding, type DoctorContext, type DoctorFinding } from "./diagnosis.ts";
@@ -56,7 +57,7 @@ function checkHostsMatch(
   );
   return createDoctorFinding("HOSTS_DIFFER", "warning", null, {
     message: `the hosts ${difference}: ${values.join("; ")}`,
-    action: "run vedette up from a workstation",
+    action: advise`run ${vedette`up`} from a workstation`,
   });
 }
 

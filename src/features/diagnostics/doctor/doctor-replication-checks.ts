@@ -1,4 +1,5 @@
 import prettyBytes from "pretty-bytes";
+import { advise, APPLY_CONFIG, CONFIG_FILE, setting, vedette } from "../../../base/remedy.ts";
 import type { Finding } from "../../../cluster/finding.ts";
 import {
   findMasterDoctorContext,
@@ -58,7 +59,7 @@ function checkBacklogSize(ctx: DoctorContext): DoctorFinding | null {
   const severity = coveredSeconds < MIN_BACKLOG_SECONDS.warn || fullResyncs > 0 ? "warning" : "info";
   return createDoctorFinding("BACKLOG_SMALL", severity, master.id, {
     message: `the replication backlog of ${master.id} is ${formatBytes(size)}${coverageText}${resyncText}`,
-    action: `set repl-backlog-size ${Math.ceil(suggestedBytes / 2 ** 20)}mb under redis.config in vedette.yaml, then run vedette up (the backlog counts toward maxmemory)`,
+    action: advise`set repl-backlog-size ${Math.ceil(suggestedBytes / 2 ** 20)}mb under ${setting("redis.config")} in ${CONFIG_FILE}, then run ${APPLY_CONFIG} (the backlog counts toward maxmemory)`,
     evidence: { backlogBytes: size, writtenBytesPerSecond: Math.round(rate), fullResyncs },
   });
 }
@@ -67,8 +68,7 @@ function checkAnnouncedAddresses({ diagnostics }: DoctorContext): DoctorFinding[
   return diagnostics.unreachableAddresses.map(({ host, port, node, reason }) =>
     createDoctorFinding("ADDRESS_UNREACHABLE", "warning", node, {
       message: `the Sentinels announce ${host}:${port} for ${node}, but that address is unreachable from this host: ${reason}`,
-      action:
-        "set announce in vedette.yaml to an address that clients can reach, or configure a natMap in the clients (vedette connect-info); for clients without that option, see docs/guides/proxy.md",
+      action: advise`set announce in ${CONFIG_FILE} to an address that clients can reach, or configure a natMap in the clients (${vedette`connect-info`}); for clients without that option, see docs/guides/proxy.md`,
       evidence: { address: `${host}:${port}` },
     }),
   );
@@ -86,7 +86,7 @@ function checkProxyRouting(ctx: DoctorContext): DoctorFinding[] {
   return proxies.map((proxy) =>
     createDoctorFinding("PROXY_NOT_ROUTING", "error", proxy.node, {
       message: `${proxy.node} is running at ${proxy.url} but does not route connections to the master`,
-      action: `fix the other findings first; then run kill -9 ${proxy.pid ?? "on its process"}${proxy.hostName === undefined ? "" : ` on host ${proxy.hostName}`}, and the supervisor restarts the proxy; see vedette logs ${proxy.node}`,
+      action: advise`fix the other findings first; then run kill -9 ${proxy.pid ?? "on its process"}${proxy.hostName === undefined ? "" : ` on host ${proxy.hostName}`}, and the supervisor restarts the proxy; see ${vedette`logs ${proxy.node}`}`,
     }),
   );
 }
@@ -106,8 +106,7 @@ function checkWritesToReplicas({ nodes }: DoctorContext): DoctorFinding[] {
     .map(({ id, diagnostics: { rates, misdirectedWriters } }) =>
       createDoctorFinding("WRITES_AT_REPLICA", "warning", id, {
         message: `clients are writing to ${id}, which is a replica and rejects the writes (${formatRate(rates?.readOnlyErrors)} READONLY errors per second)${formatClientList(misdirectedWriters)}`,
-        action:
-          "configure the clients to discover the master through Sentinel and to reconnect on READONLY errors; see vedette connect-info",
+        action: advise`configure the clients to discover the master through Sentinel and to reconnect on READONLY errors; see ${vedette`connect-info`}`,
         evidence: { readOnlyErrorsPerSecond: formatRate(rates?.readOnlyErrors) },
       }),
     );
@@ -168,14 +167,14 @@ export function findLinkDownCause(ctx: DoctorContext, { node }: Finding): Findin
   if (isMasterAuthValid === false)
     return {
       cause: "; its replication credentials (masteruser, masterauth) do not match the cluster's",
-      remedy: { do: "use-passwords", node: replica.id },
+      fix: { do: "use-passwords", node: replica.id },
     };
   const expected = ctx.topology.security.tls === null ? "no" : "yes";
   const actual = settings["tls-replication"] ?? "no";
   if (actual === expected) return {};
   return {
     cause: `; tls-replication is ${actual}, expected ${expected}`,
-    remedy: { do: "set-config", node: replica.id, settings: [["tls-replication", expected]] },
+    fix: { do: "set-config", node: replica.id, settings: [["tls-replication", expected]] },
   };
 }
 
@@ -199,8 +198,7 @@ function checkSyncLoop(ctx: DoctorContext, node: DoctorNodeContext): DoctorFindi
   const replicaLimit = /slave (\d+ \d+ \d+)/.exec(limit)?.[1] ?? limit;
   return createDoctorFinding("SYNC_LOOP", "error", node.id, {
     message: `${node.id} cannot complete a full resync: ${master.id} closed the replication link ${closed.length === 1 ? "once" : `${closed.length} times`} in the last 10 min because buffered writes exceeded client-output-buffer-limit (replica ${replicaLimit})`,
-    action:
-      "raise client-output-buffer-limit for replicas in vedette.yaml (for example replica 512mb 256mb 120), then run vedette up",
+    action: advise`raise client-output-buffer-limit for replicas in ${CONFIG_FILE} (for example replica 512mb 256mb 120), then run ${APPLY_CONFIG}`,
     evidence: { closed: closed.length, "client-output-buffer-limit": limit },
   });
 }

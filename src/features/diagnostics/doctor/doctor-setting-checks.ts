@@ -1,3 +1,4 @@
+import { advise, APPLY_CONFIG, CONFIG_FILE, setting, vedette } from "../../../base/remedy.ts";
 import { toInContainerTopology } from "../../../config/container-view.ts";
 import type { Topology } from "../../../config/topology.ts";
 import { RUNTIME_TRAITS } from "../../../config/runtime-traits.ts";
@@ -34,8 +35,8 @@ function checkMasterPriority(
   return createDoctorFinding("MASTER_PRIORITY_ZERO", isDrift ? "warning" : "info", id, {
     message: `${id} is master with replica-priority 0${isDrift ? `, expected ${node.priority}` : ", as configured"}`,
     action: isDrift
-      ? "vedette doctor --fix"
-      : `run vedette switchover if ${id} should not be master; otherwise set a priority for it in vedette.yaml`,
+      ? vedette`doctor --fix`
+      : advise`run ${vedette`switchover`} if ${id} should not be master; otherwise set a priority for it in ${CONFIG_FILE}`,
     evidence: { priority: 0 },
     fix: isDrift
       ? { do: "set-config", node: id, settings: [["replica-priority", String(node.priority)]] }
@@ -56,7 +57,7 @@ function checkSentinelSettings({ topology }: DoctorContext, reported: SentinelDi
     .map(([option, actual, value]) =>
       createDoctorFinding("SENTINEL_SETTING", "warning", reported.node, {
         message: `${reported.node} is running with ${option} ${actual === "" ? '""' : actual}, expected ${value}`,
-        action: "vedette doctor --fix",
+        action: vedette`doctor --fix`,
         risk: describeSettingRisk(option),
         evidence: { [option]: actual ?? "", expected: value },
         fix: { do: "set-sentinel", node: reported.node, option, value: String(value) },
@@ -98,8 +99,7 @@ function checkWriteFence({ topology }: DoctorContext): DoctorFinding | null {
   return createDoctorFinding("NO_WRITE_FENCE", "info", null, {
     message:
       "min-replicas-to-write is 0: an isolated master keeps accepting writes, which are lost after a failover",
-    action:
-      "if the data must not be lost, set durability: fenced (or confirmed) in vedette.yaml, then run vedette up",
+    action: advise`if the data must not be lost, set ${setting("durability", "fenced")} (or confirmed) in ${CONFIG_FILE}, then run ${APPLY_CONFIG}`,
     risk: `acknowledged writes are lost during a network partition, ${RUNTIME_TRAITS[topology.runtime].fencesIsolatedMaster ? "for the few seconds until the master detects it" : "for as long as the partition lasts"}`,
     evidence: { "min-replicas-to-write": 0 },
   });

@@ -1,3 +1,4 @@
+import { advise, vedette } from "../../../base/remedy.ts";
 import type { ServerEngine } from "../../../config/settings/docker-settings.ts";
 import type { ServerBuild } from "../../../cluster/server-build.ts";
 import { compareFeatureVersions, isOlderRelease } from "../../../cluster/version-compatibility.ts";
@@ -81,8 +82,8 @@ function checkServer(inputs: Inputs, server: Server, nodes: string[]): DoctorFin
   return createDoctorFinding("VERSION_OUTDATED", "warning", null, {
     message: `${name} on ${formatList(nodes)} lacks security fixes: ${reason}`,
     action: RUNTIME_TRAITS[inputs.topology.runtime].usesImages
-      ? `vedette upgrade --target ${minimum}, or a later patch release`
-      : `install ${PRODUCT_NAMES[product]} ${minimum} or a later patch release, then run vedette upgrade`,
+      ? advise`${vedette`upgrade --target ${minimum}`}, or a later patch release`
+      : advise`install ${PRODUCT_NAMES[product]} ${minimum} or a later patch release, then run ${vedette`upgrade`}`,
     evidence: { product, version, minimum },
   });
 }

@@ -58,12 +58,13 @@ export function toDoctorJson({ cluster, diagnoses, fixed, dismissed }: DoctorRep
     schema: 1,
     cluster,
     healthy: isHealthy(diagnoses),
-    findings: diagnoses.map(({ code, severity, node, message, action, risk, evidence, fix }) => ({
+    findings: diagnoses.map(({ code, severity, node, message, action, remedy, risk, evidence, fix }) => ({
       code,
       severity,
       node,
       message,
       action,
+      remedy,
       risk,
       evidence,
       fix: fix === null ? null : describeStep(fix),

@@ -1,4 +1,15 @@
 import {
+  advise,
+  APPLY_CONFIG,
+  CONFIG_FILE,
+  setting,
+  START_PROCESSES,
+  toSuggestedAction,
+  vedette,
+  type Advice,
+  type SuggestedAction,
+} from "../../../base/remedy.ts";
+import {
   listAllNodes,
   getSentinelMajority,
   type ClusterNode,
@@ -9,7 +20,7 @@ import { getRunbookBaseUrl } from "../../../render/monitoring/prometheus-config.
 import { RUNTIME_TRAITS } from "../../../config/runtime-traits.ts";
 import { listAlertChannels } from "../../../config/settings/monitoring-settings.ts";
 import type { ClusterDiagnostics, NodeAuthExposure } from "../../../cluster/diagnostic-data.ts";
-import { adaptAdvice } from "../../../cluster/runtime-advice.ts";
+import { adaptAction } from "../../../cluster/adapt-remedy.ts";
 import type { Snapshot } from "../../../cluster/snapshot.ts";
 import { formatList } from "../../../cluster/cluster-view.ts";
 import { formatTimeAgo, formatCoarseDuration, isRecent } from "./relative-time.ts";
@@ -26,7 +37,7 @@ export interface LastSuccessfulDrillTimes {
  * One item of the production checklist. The result `unverified` means that Vedette cannot verify the item, so
  * the operator must.
  */
-export interface ProductionChecklistItem {
+export interface ProductionChecklistItem extends SuggestedAction {
   /** A stable identifier for scripts. */
   item: string;
   /** The topic, not a statement, because it is shown for failed items too. */
@@ -34,8 +45,6 @@ export interface ProductionChecklistItem {
   result: "pass" | "fail" | "unverified";
   /** The observed state. */
   observed: string;
-  /** How to make the item pass, or how to verify it manually. Empty if it passed. */
-  action: string;
 }
 
 /**
@@ -43,7 +52,11 @@ export interface ProductionChecklistItem {
  */
 const MAX_TEST_AGE_MS = 90 * 86_400_000;
 
-type ChecklistResult = Pick<ProductionChecklistItem, "result" | "observed" | "action">;
+interface ChecklistResult extends Pick<ProductionChecklistItem, "result" | "observed"> {
+  /** How to make the item pass, or how to verify it manually. Empty if it passed. */
+  action: Advice;
+}
+
 interface ChecklistInputs {
   topology: Topology;
   snapshot: Snapshot;
@@ -57,11 +70,11 @@ interface ChecklistInputs {
  */
 export function evaluateProductionChecklist(inputs: ChecklistInputs): ProductionChecklistItem[] {
   const isNoNodeReachable = inputs.diagnostics.nodes.length === 0;
-  return CHECKLIST.map(([item, title, check]) => ({
-    item,
-    title,
-    ...(isNoNodeReachable && ITEMS_REQUIRING_NODES.has(item) ? NO_NODE_REACHABLE : check(inputs)),
-  })).map((item) => adaptAdvice(inputs.topology, item));
+  return CHECKLIST.map(([item, title, check]) => {
+    const { action, ...outcome } =
+      isNoNodeReachable && ITEMS_REQUIRING_NODES.has(item) ? NO_NODE_REACHABLE : check(inputs);
+    return adaptAction(inputs.topology, { item, title, ...outcome, ...toSuggestedAction(action) });
+  });
 }
 
 /** The checklist items that cannot be evaluated unless a data node replies. */
@@ -75,7 +88,7 @@ const ITEMS_REQUIRING_NODES: ReadonlySet<string> = new Set([
 const NO_NODE_REACHABLE: ChecklistResult = {
   result: "unverified",
   observed: "no node is responding",
-  action: "vedette up",
+  action: START_PROCESSES,
 };
 
 const CHECKLIST: readonly (readonly [
@@ -103,13 +116,12 @@ function pass(observed: string): ChecklistResult {
   return { result: "pass", observed, action: "" };
 }
 
-function fail(observed: string, action: string): ChecklistResult {
+function fail(observed: string, action: Advice): ChecklistResult {
   return { result: "fail", observed, action };
 }
 
-const FINISH_MIGRATION_HINT = "update the clients (vedette connect-info), then run vedette up --commit";
-const APPLY_SECURITY_HINT =
-  "run vedette up to apply vedette.yaml; run vedette doctor to find nodes that differ from it";
+const FINISH_MIGRATION_HINT = advise`update the clients (${vedette`connect-info`}), then run ${vedette`up --commit`}`;
+const APPLY_SECURITY_HINT = advise`run ${APPLY_CONFIG} to apply ${CONFIG_FILE}; run ${vedette`doctor`} to find nodes that differ from it`;
 
 /**
  * Fails a security check if any node did not reply, because that node could not be verified. Returns null if
@@ -122,7 +134,7 @@ function failIfUnanswered({ topology, diagnostics: { access } }: ChecklistInputs
   if (unanswered.length === 0) return null;
   return fail(
     `cannot verify: ${formatList(unanswered)} did not respond`,
-    "run vedette status, then vedette up",
+    advise`run ${vedette`status`}, then ${START_PROCESSES}`,
   );
 }
 
@@ -140,7 +152,7 @@ function checkAuthentication(inputs: ChecklistInputs): ChecklistResult {
   const action =
     topology.security.auth === "acl"
       ? applyHint
-      : "set security.auth: acl in vedette.yaml, then run vedette up; clients keep their previous access until you migrate them";
+      : advise`set ${setting("security.auth", "acl")} in ${CONFIG_FILE}, then run ${APPLY_CONFIG}; clients keep their previous access until you migrate them`;
   const { nodes } = diagnostics.access;
   const passwordless = nodes.filter(({ enabledUsers }) =>
     enabledUsers.some(({ needsPassword }) => !needsPassword),
@@ -163,7 +175,7 @@ function checkEncryption(inputs: ChecklistInputs): ChecklistResult {
     return fail(
       `plaintext is accepted on ${describeNodes(plaintext, topology)}`,
       topology.security.tls === null
-        ? "set security.tls: on in vedette.yaml, then run vedette up; see docs/guides/security.md for the migration"
+        ? advise`set ${setting("security.tls", "on")} in ${CONFIG_FILE}, then run ${APPLY_CONFIG}; see docs/guides/security.md for the migration`
         : APPLY_SECURITY_HINT,
     );
   if (snapshot.legacyAccess?.endpoints.some(({ isPlaintext }) => isPlaintext))
@@ -176,11 +188,11 @@ function checkEncryption(inputs: ChecklistInputs): ChecklistResult {
 function checkSecurityFixes(inputs: ChecklistInputs): ChecklistResult {
   const results = diagnoseServerVersions(inputs);
   const outdated = results.find(({ code }) => code === "VERSION_OUTDATED");
-  if (outdated !== undefined) return fail(outdated.message, outdated.action);
+  if (outdated !== undefined) return fail(outdated.message, outdated.remedy);
   const [unverified] = results;
   return unverified === undefined
     ? pass("every reachable server has at least the minimum version of its release line")
-    : { result: "unverified", observed: unverified.message, action: unverified.action };
+    : { result: "unverified", observed: unverified.message, action: unverified.remedy };
 }
 
 function checkAlerting({ topology, snapshot }: ChecklistInputs): ChecklistResult {
@@ -197,17 +209,17 @@ function checkAlerting({ topology, snapshot }: ChecklistInputs): ChecklistResult
   if (monitoring === null || !isRunning("prometheus"))
     return fail(
       "Prometheus is not monitoring the cluster",
-      "enable monitoring in vedette.yaml, then run vedette up",
+      advise`set ${setting("monitoring", "on")} in ${CONFIG_FILE}, then run ${APPLY_CONFIG}`,
     );
   const { alertmanager } = monitoring;
   if (alertmanager === null || listAlertChannels(alertmanager).length === 0)
     return fail(
       "alerts fire in Prometheus, but no notifications are sent",
-      "configure webhook, email or slack under monitoring.alertmanager",
+      advise`configure webhook, email or slack under ${setting("monitoring.alertmanager")}`,
     );
   return isRunning("alertmanager")
     ? pass("Alertmanager is running and has a receiver")
-    : fail("Alertmanager is not running", "vedette up");
+    : fail("Alertmanager is not running", START_PROCESSES);
 }
 
 function checkBackupSchedule({
@@ -217,15 +229,15 @@ function checkBackupSchedule({
   if (topology.backup.schedule === null)
     return fail(
       "no backup schedule is configured",
-      'set backup.schedule: "0 2 * * *" in vedette.yaml, then run vedette up',
+      advise`set ${setting("backup.schedule", '"0 2 * * *"')} in ${CONFIG_FILE}, then run ${APPLY_CONFIG}`,
     );
-  if ("error" in backups) return fail(`cannot list the backups: ${backups.error}`, "vedette backup list");
+  if ("error" in backups) return fail(`cannot list the backups: ${backups.error}`, vedette`backup list`);
   const { newestVerified, expectedIntervalMs } = backups;
-  if (newestVerified === null) return fail("no backup has been verified", "vedette backup");
+  if (newestVerified === null) return fail("no backup has been verified", vedette`backup`);
   if (expectedIntervalMs !== null && collectedAt - newestVerified.time > 2 * expectedIntervalMs)
     return fail(
       `the newest verified backup was created ${formatTimeAgo(newestVerified.time, collectedAt)}`,
-      "check vedette logs supervisor, then run vedette backup",
+      advise`check ${vedette`logs supervisor`}, then run ${vedette`backup`}`,
     );
   return pass(
     `every ${formatCoarseDuration(expectedIntervalMs ?? 0)}; the newest verified backup was created ${formatTimeAgo(newestVerified.time, collectedAt)}`,
@@ -236,7 +248,7 @@ function checkFailoverTested({ lastTests, diagnostics }: ChecklistInputs): Check
   return checkTestedRecently(
     lastTests.failover,
     diagnostics.collectedAt,
-    "vedette test-failover, or vedette drill all --sandbox",
+    advise`${vedette`test-failover`}, or ${vedette`drill all --sandbox`}`,
   );
 }
 
@@ -244,11 +256,11 @@ function checkRestoreTested({ lastTests, diagnostics }: ChecklistInputs): Checkl
   return checkTestedRecently(
     lastTests.restore,
     diagnostics.collectedAt,
-    'run vedette drill restore --sandbox; to run it monthly, set backup.drill: "0 3 1 * *"',
+    advise`run ${vedette`drill restore --sandbox`}; to run it monthly, set ${setting("backup.drill", '"0 3 1 * *"')}`,
   );
 }
 
-function checkTestedRecently(time: number | null, now: number, action: string): ChecklistResult {
+function checkTestedRecently(time: number | null, now: number, action: Advice): ChecklistResult {
   if (time === null) return fail("no successful test in the history", action);
   const observed = `last passed ${formatTimeAgo(time, now)}`;
   return isRecent(time, MAX_TEST_AGE_MS, now) ? pass(observed) : fail(observed, action);
@@ -259,13 +271,13 @@ function checkRunbooks({ topology }: ChecklistInputs): ChecklistResult {
   if (monitoring === null)
     return fail(
       "there are no alerts that link to runbooks",
-      "enable monitoring in vedette.yaml, then run vedette up",
+      advise`set ${setting("monitoring", "on")} in ${CONFIG_FILE}, then run ${APPLY_CONFIG}`,
     );
   const baseUrl = getRunbookBaseUrl(monitoring);
   if (baseUrl === null)
     return fail(
       "the alerts do not link to runbooks",
-      "publish docs/runbooks, and set monitoring.runbooks to its URL",
+      advise`publish docs/runbooks, and set ${setting("monitoring.runbooks")} to its URL`,
     );
   return pass(`each alert links to its runbook under ${baseUrl}`);
 }
@@ -285,14 +297,14 @@ function checkResourceLimits({ topology, diagnostics }: ChecklistInputs): Checkl
   if (unlimited.length > 0)
     return fail(
       `no memory limit is set on ${unlimited.join(", ")}`,
-      "set maxmemory under redis.config in vedette.yaml, then run vedette up",
+      advise`set maxmemory under ${setting("redis.config")} in ${CONFIG_FILE}, then run ${APPLY_CONFIG}`,
     );
   const { resources, runtime } = topology;
   if (!REQUIRES_CONTAINER_LIMITS[runtime]) return pass("maxmemory is set");
   if (resources.memoryBytes === null || resources.cpus === null)
     return fail(
       "maxmemory is set, but containers have no limits",
-      "set resources.memory and resources.cpus in vedette.yaml, then run vedette up",
+      advise`set ${setting("resources.memory")} and ${setting("resources.cpus")} in ${CONFIG_FILE}, then run ${APPLY_CONFIG}`,
     );
   return pass("maxmemory and the containers' memory and CPU limits are set");
 }
@@ -320,7 +332,7 @@ function checkConnectionPooling({ diagnostics }: ChecklistInputs): ChecklistResu
     ? pass(observed)
     : fail(
         observed,
-        "use a persistent connection or a connection pool in the client; see vedette connect-info",
+        advise`use a persistent connection or a connection pool in the client; see ${vedette`connect-info`}`,
       );
 }
 
@@ -328,7 +340,7 @@ function checkHostRedundancy({ topology, snapshot }: ChecklistInputs): Checklist
   if (!RUNTIME_TRAITS[topology.runtime].spansHosts)
     return fail(
       "all nodes are on this host",
-      "run replicas and Sentinels on at least three hosts (runtime: hosts or kubernetes); until then, store backups on another host (backup.s3)",
+      advise`run replicas and Sentinels on at least three hosts (${setting("runtime", "hosts")} or kubernetes); until then, store backups on another host (${setting("backup.s3")})`,
     );
   if (topology.hosts.length > 0) return checkFailureDomains(topology);
   const getHost = ({ id }: ClusterNode) => snapshot.hostByNode?.get(id);
@@ -344,14 +356,17 @@ function checkHostRedundancy({ topology, snapshot }: ChecklistInputs): Checklist
     ? pass(`Redis nodes and Sentinels run on ${hosts.size} Kubernetes nodes`)
     : fail(
         `losing ${criticalHost ?? "one Kubernetes node"} would leave no data node or no Sentinel majority`,
-        "use at least three Kubernetes nodes; run vedette status to see which pods to move",
+        advise`use at least three Kubernetes nodes; run ${vedette`status`} to see which pods to move`,
       );
 }
 
 function checkFailureDomains(topology: Topology): ChecklistResult {
   const [critical] = listCriticalFailureDomains(topology);
   if (critical !== undefined)
-    return fail(critical, "add hosts in other zones to vedette.yaml, one at a time, and run vedette up");
+    return fail(
+      critical,
+      advise`add hosts in other zones to ${CONFIG_FILE}, one at a time, and run ${APPLY_CONFIG}`,
+    );
   const domain = topology.hosts.some(({ zone }) => zone !== null) ? "zone" : "host";
   return pass(`the cluster survives the loss of any one ${domain}`);
 }
@@ -365,7 +380,7 @@ function checkWriteDurability({ topology, diagnostics }: ChecklistInputs): Check
     return pass(`durability: ${topology.durability}; a master without replicas does not accept writes`);
   return fail(
     `an isolated master keeps accepting writes${RUNTIME_TRAITS[topology.runtime].fencesIsolatedMaster ? " for a few seconds" : ""}`,
-    "set durability: fenced (or confirmed) in vedette.yaml, then run vedette up",
+    advise`set ${setting("durability", "fenced")} (or confirmed) in ${CONFIG_FILE}, then run ${APPLY_CONFIG}`,
   );
 }
 
@@ -381,7 +396,7 @@ function checkEvictionPolicy({ diagnostics }: ChecklistInputs): ChecklistResult 
     ? pass(observed)
     : fail(
         observed,
-        "set profile: store in vedette.yaml, then run vedette up; for a cache, no change is needed",
+        advise`set ${setting("profile", "store")} in ${CONFIG_FILE}, then run ${APPLY_CONFIG}; for a cache, no change is needed`,
       );
 }
 

@@ -1,3 +1,12 @@
+import {
+  advise,
+  APPLY_CONFIG,
+  CONFIG_FILE,
+  joinAdvice,
+  setting,
+  vedette,
+  type Advice,
+} from "../../../base/remedy.ts";
 import { START_FENCE_MIN_REPLICAS } from "../../../config/settings/durability.ts";
 import type { Directive } from "../../../config/topology.ts";
 import { isSensitiveDirective } from "../../../config/reserved-directives.ts";
@@ -40,7 +49,7 @@ export function checkSettingDrift(ctx: DoctorContext, node: DoctorNodeContext): 
   ];
   return createDoctorFinding("SETTING_DRIFT", "warning", node.id, {
     message: `${node.id} ${parts.join(", and ")}`,
-    action: listDriftActions(node.id, { fixable, configDrift, peerDrift, evictedBytes }).join("; "),
+    action: joinAdvice(listDriftActions(node.id, { fixable, configDrift, peerDrift, evictedBytes }), "; "),
     evidence: Object.fromEntries(
       differences.flatMap(({ name, actual, expected }) => [
         [name, actual],
@@ -73,7 +82,7 @@ interface DriftReport {
   evictedBytes: number;
 }
 
-function listDriftActions(node: string, report: DriftReport): string[] {
+function listDriftActions(node: string, report: DriftReport): Advice[] {
   return [
     suggestRevert(node, report),
     suggestKeepingMemoryLimit(node, report),
@@ -81,32 +90,32 @@ function listDriftActions(node: string, report: DriftReport): string[] {
   ].filter((each) => each !== null);
 }
 
-function suggestRevert(node: string, { configDrift, fixable }: DriftReport): string | null {
+function suggestRevert(node: string, { configDrift, fixable }: DriftReport): Advice | null {
   const restart = configDrift.some(({ name }) => IMMUTABLE_SETTINGS.has(name))
-    ? `vedette restart ${node}`
+    ? vedette`restart ${node}`
     : null;
-  if (fixable.length === 0) return restart && `${restart} (Redis reads these settings only at startup)`;
-  const restartHint = restart && `, then ${restart} for settings that Redis reads only at startup`;
-  return `run vedette doctor --fix${restartHint ?? ""}; to keep the values of ${node} instead, add them to vedette.yaml and run vedette up`;
+  if (fixable.length === 0) return restart && advise`${restart} (Redis reads these settings only at startup)`;
+  const restartHint = restart && advise`, then ${restart} for settings that Redis reads only at startup`;
+  return advise`run ${vedette`doctor --fix`}${restartHint ?? ""}; to keep the values of ${node} instead, add them to ${CONFIG_FILE} and run ${APPLY_CONFIG}`;
 }
 
-function suggestKeepingMemoryLimit(node: string, { configDrift, evictedBytes }: DriftReport): string | null {
+function suggestKeepingMemoryLimit(node: string, { configDrift, evictedBytes }: DriftReport): Advice | null {
   const memory = configDrift.filter(({ name }) => EVICTION_SETTINGS.has(name));
   if (memory.length === 0 || evictedBytes === 0) return null;
   const currentSettings = memory.map(({ name, actual }) => `${name}: ${actual}`).join(", ");
   const evictedSize = formatBytes(evictedBytes);
-  return `set ${currentSettings} in vedette.yaml (redis.config), then run vedette up; with the currently configured values, ${node} would immediately evict ${evictedSize} of keys`;
+  return advise`set ${currentSettings} in ${CONFIG_FILE} (${setting("redis.config")}), then run ${APPLY_CONFIG}; with the currently configured values, ${node} would immediately evict ${evictedSize} of keys`;
 }
 
 /**
  * Suggests adding the differing settings to the configuration file. Without a configured value, the correct
  * one is unknown: the outlier may be the only node that was not changed.
  */
-function suggestConfiguringSettings({ peerDrift }: DriftReport): string | null {
+function suggestConfiguringSettings({ peerDrift }: DriftReport): Advice | null {
   const names = peerDrift.map(({ name }) => name).join(", ");
   return peerDrift.length === 0
     ? null
-    : `set ${names} to the intended value in vedette.yaml (redis.config), then run vedette up`;
+    : advise`set ${names} to the intended value in ${CONFIG_FILE} (${setting("redis.config")}), then run ${APPLY_CONFIG}`;
 }
 
 /** Settings that `CONFIG SET` rejects as immutable (`IMMUTABLE_CONFIG` in config.c). */

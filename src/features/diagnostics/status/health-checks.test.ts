@@ -28,7 +28,14 @@ describe("health checks", () => {
   it("fails a check for every finding code, even for components that are not configured", () => {
     const { topology, snapshot, availability } = buildDefaultCluster();
     const unreported = FINDING_CODES.filter((code) => {
-      const warning: Finding = { code, severity: "warning", node: "redis-master", message: "", action: "" };
+      const warning: Finding = {
+        code,
+        severity: "warning",
+        node: "redis-master",
+        message: "",
+        action: "",
+        remedy: [],
+      };
       return !buildHealthChecks(topology, snapshot, [warning], availability).some(
         ({ ok, detail }) => !ok && detail.includes(code),
       );

@@ -1,5 +1,6 @@
 import { randomBytes } from "node:crypto";
 import { describeError, VedetteError } from "../../../base/errors.ts";
+import { advise, vedette } from "../../../base/remedy.ts";
 import type { NodeId, RedisNode } from "../../../config/topology.ts";
 import { withNodeConnection, withTaskLock, type Context } from "../../../engine/context.ts";
 import { assertMemoryHeadroom } from "../../../engine/memory-headroom.ts";
@@ -257,7 +258,7 @@ async function seedBenchmarkKeys(
   if (acknowledged >= replicas) return;
   throw new VedetteError(
     `writing the benchmark keys: only ${acknowledged} of ${replicas} replicas received them within ${REPLICATION_TIMEOUT_MS / 1000} s`,
-    { next: "run `vedette status` to find the lagging replica, or omit --read-replicas" },
+    { next: advise`run ${vedette`status`} to find the lagging replica, or omit --read-replicas` },
   );
 }
 

@@ -1,6 +1,8 @@
 import prettyMs from "pretty-ms";
 import { MAX_FAILOVER_PAUSE_MS } from "../../../cluster/failover-pause.ts";
 import { UsageError } from "../../../base/errors.ts";
+import { formatAdvice } from "../../../base/program-name.ts";
+import { advise, vedette } from "../../../base/remedy.ts";
 import { pauseFailoverOperation, resumeFailoverOperation, type FailoverPauseResult } from "./pause.ts";
 import type { FailoverPauseRequest } from "./plan-pause.ts";
 import type { Topology } from "../../../config/topology.ts";
@@ -51,14 +53,14 @@ export async function runResumeCommand(invocation: Invocation): Promise<number> 
 }
 
 function parsePauseDuration(text: string | undefined): number {
-  const next = "specify a duration with a unit, for example `vedette pause --for 30m`";
+  const next = advise`specify a duration with a unit, for example ${vedette`pause --for 30m`}`;
   if (text === undefined) throw new UsageError("pausing automatic failover: --for is required", { next });
   const ms = parseDuration(text);
   if (ms === null) throw new UsageError(`reading --for ${text}: not a valid duration`, { next });
   if (ms >= MIN_PAUSE_MS && ms <= MAX_FAILOVER_PAUSE_MS) return ms;
   throw new UsageError(
     `reading --for ${text}: the duration must be between ${formatDuration(MIN_PAUSE_MS)} and ${formatDuration(MAX_FAILOVER_PAUSE_MS)}`,
-    { next: "to pause for longer, run `vedette pause` again before the pause expires" },
+    { next: advise`to pause for longer, run ${vedette`pause`} again before the pause expires` },
   );
 }
 
@@ -83,7 +85,7 @@ function renderPauseResult(
         `down-after on ${node} was manually set to ${prettyMs(ms)}; after the pause it is reset to ${normalDownAfter} from vedette.yaml`,
       ),
     ),
-    "To end the pause early, run `vedette resume`. To extend it, run `vedette pause --for DURATION` again.",
+    `To end the pause early, run ${formatAdvice(vedette`resume`)}. To extend it, run ${formatAdvice(vedette`pause --for DURATION`)} again.`,
     "",
   ].join("\n");
 }
@@ -104,6 +106,6 @@ function renderResumeResult(
   return [
     `${topology.name} is no longer paused, but some settings were not restored:`,
     ...lines,
-    "The supervisor will restore the remaining settings, or you can run `vedette up`.",
+    `The supervisor will restore the remaining settings, or you can run ${formatAdvice(vedette`up`)}.`,
   ].join("\n");
 }

@@ -1,6 +1,7 @@
 import { randomUUID } from "node:crypto";
 import type { Snapshot } from "../../../cluster/snapshot.ts";
 import { describeError, VedetteError } from "../../../base/errors.ts";
+import { advise, vedette } from "../../../base/remedy.ts";
 import { isTimeWindowActive } from "../../../base/time-window.ts";
 import { formatDuration } from "../../../base/units.ts";
 import type { NodeId } from "../../../config/topology.ts";
@@ -185,7 +186,7 @@ async function rollBackPause(
   const state = previousPause === null ? "the cluster is not paused" : "the previous pause remains in effect";
   throw new VedetteError(`${describeError(error)}; ${state}`, {
     cause: error,
-    next: "run `vedette sentinel-status` to check the Sentinels, then retry `vedette pause`",
+    next: advise`run ${vedette`sentinel-status`} to check the Sentinels, then retry ${vedette`pause`}`,
   });
 }
 

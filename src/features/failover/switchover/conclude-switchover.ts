@@ -1,6 +1,7 @@
 import { pollUntil } from "../../../base/clock.ts";
 import type { Snapshot } from "../../../cluster/snapshot.ts";
 import { describeError, VedetteError } from "../../../base/errors.ts";
+import { advise, vedette } from "../../../base/remedy.ts";
 import { findNode, type NodeId } from "../../../config/topology.ts";
 import {
   getRecoveryLeaseKind,
@@ -58,7 +59,7 @@ export async function concludeSwitchover(ctx: Context): Promise<SwitchoverOutcom
   throw new VedetteError(
     `concluding the switchover of ${ctx.topology.name}: timed out after ${timeoutMs / 1000} s: ${reason}`,
     {
-      next: "run `vedette status`; the supervisor, `vedette up` or the next switchover will retry",
+      next: advise`run ${vedette`status`}; the supervisor, ${vedette`up`} or the next switchover will retry`,
     },
   );
 }
@@ -218,7 +219,7 @@ async function restoreServer(
     const names = changed.map(({ name, previous }) => `${name} ${previous}`).join(", ");
     throw new VedetteError(`restoring ${names} on ${id}: ${describeError(error)}`, {
       cause: error,
-      next: "run `vedette up` to retry; the supervisor and the next switchover also retry automatically",
+      next: advise`run ${vedette`up`} to retry; the supervisor and the next switchover also retry automatically`,
     });
   }
 }

@@ -1,5 +1,6 @@
 import { pollUntil } from "../../../base/clock.ts";
 import { VedetteError } from "../../../base/errors.ts";
+import { advise, vedette } from "../../../base/remedy.ts";
 import { START_FENCE_MIN_REPLICAS } from "../../../config/settings/durability.ts";
 import { findNodeByAddress, type RedisNode } from "../../../config/topology.ts";
 import {
@@ -118,14 +119,16 @@ async function waitForRoleSwap(ctx: Context, state: MoveMasterState): Promise<Ro
     if ((await pollUntil(isMasterPaused, { timeoutMs: ELECTION_TIMEOUT_MS, intervalMs: 1, clock })) === null)
       throw new VedetteError(
         `waiting for the coordinated failover: ${leader} did not start it on ${from} within ${ELECTION_TIMEOUT_MS / 1000} s`,
-        { next: `run \`vedette logs ${leader}\` to see why` },
+        { next: advise`run ${vedette`logs ${leader}`} to see why` },
       );
     const swap = await pollUntil(getRoleSwap, { timeoutMs: pauseMs, intervalMs: 1, clock });
     if (swap !== null) return swap;
     await abortRoleSwap(ctx, state);
     throw new VedetteError(
       `waiting for ${to.id} to catch up: the replica did not take over from ${from} within ${pauseMs} ms`,
-      { next: "run `vedette status` to check the replication lag, and retry when the write load is lower" },
+      {
+        next: advise`run ${vedette`status`} to check the replication lag, and retry when the write load is lower`,
+      },
     );
   } finally {
     candidate?.close();

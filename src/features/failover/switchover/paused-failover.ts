@@ -1,6 +1,7 @@
 import { pollUntil } from "../../../base/clock.ts";
 import type { Address, Snapshot } from "../../../cluster/snapshot.ts";
 import { VedetteError } from "../../../base/errors.ts";
+import { advise, vedette } from "../../../base/remedy.ts";
 import { queryInfo, type RedisConnection } from "../../../redis/connection.ts";
 import { RedisError } from "../../../redis/redis-error.ts";
 import { parseInfo, getPersistenceInfo, getReplicationInfo, getServerInfo } from "../../../redis/info.ts";
@@ -150,7 +151,7 @@ async function enterCaughtUp(
   throw new VedetteError(
     `waiting for ${to.id} to catch up: the replica did not reach the master's replication offset ${offset} within ${timeoutMs} ms`,
     {
-      next: "run `vedette status` to check the replication lag, and retry when the write load is lower",
+      next: advise`run ${vedette`status`} to check the replication lag, and retry when the write load is lower`,
     },
   );
 }

@@ -1,4 +1,5 @@
 import { createRefusalError } from "../../../base/errors.ts";
+import { advise, vedette } from "../../../base/remedy.ts";
 import type { SwitchoverSchedule } from "../../../cluster/maintenance-status.ts";
 import { describeScheduleFailure, formatSwitchoverSchedule } from "../../../cluster/switchover-schedule.ts";
 import { appendHistory, type Context } from "../../../engine/context.ts";
@@ -69,7 +70,7 @@ export async function cancelSchedule(ctx: Context, by: string): Promise<Switchov
     if (current?.state === "running")
       throw createRefusalError(
         `canceling the ${formatSwitchoverSchedule(current)}: it has already started`,
-        "run `vedette status --watch` to follow the progress",
+        advise`run ${vedette`status --watch`} to follow the progress`,
       );
     deleted = current;
     return null;

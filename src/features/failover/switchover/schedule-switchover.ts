@@ -1,5 +1,6 @@
 import { randomUUID } from "node:crypto";
 import { createRefusalError } from "../../../base/errors.ts";
+import { advise, vedette } from "../../../base/remedy.ts";
 import { formatZonedTime } from "../../../base/units.ts";
 import { getNodeSupervisor } from "../../../cluster/host-status.ts";
 import type { SwitchoverSchedule } from "../../../cluster/maintenance-status.ts";
@@ -77,7 +78,7 @@ export const cancelSwitchoverOperation: Operation<
     if (!runtime.stateDirectory.wasStarted())
       throw createRefusalError(
         `canceling the scheduled switchover of ${topology.name}: the cluster has not been started, or its supervisor is still starting`,
-        "run `vedette status`",
+        advise`run ${vedette`status`}`,
       );
     const schedule = await runtime.store.read(SWITCHOVER_SCHEDULE_RECORD);
     return { plan: { description: schedule && formatSwitchoverSchedule(schedule) }, question: null };
@@ -100,7 +101,7 @@ async function prepareSchedule(
   if (!getNodeSupervisor(snapshot, plan.from).running)
     throw createRefusalError(
       `${activity}: the supervisor, which would start it, is not running`,
-      "run `vedette up` to start the supervisor",
+      advise`run ${vedette`up`} to start the supervisor`,
     );
   if (at.time <= ctx.clock.now())
     throw createRefusalError(`${activity}: ${formatZonedTime(at)} has passed`, "specify a later time");
@@ -111,6 +112,6 @@ function assertNoActiveSchedule({ topology }: Context, schedule: SwitchoverSched
   if (schedule === null || !isScheduleActive(schedule)) return;
   throw createRefusalError(
     `scheduling a switchover of ${topology.name}: ${schedule.by} has already scheduled a ${formatSwitchoverSchedule(schedule)}`,
-    "run `vedette switchover --cancel` first; a cluster has only one scheduled switchover",
+    advise`run ${vedette`switchover --cancel`} first; a cluster has only one scheduled switchover`,
   );
 }

@@ -1,4 +1,6 @@
 import { UsageError } from "../../../base/errors.ts";
+import { formatAdvice } from "../../../base/program-name.ts";
+import { advise, vedette } from "../../../base/remedy.ts";
 import { formatDuration, formatZonedTime } from "../../../base/units.ts";
 import type { SwitchoverSchedule } from "../../../cluster/maintenance-status.ts";
 import { formatSwitchoverSchedule, SWITCHOVER_GRACE_MS } from "../../../cluster/switchover-schedule.ts";
@@ -54,7 +56,7 @@ async function runScheduleCommand(invocation: Invocation, timeText: string): Pro
     plan: (plan, colors) =>
       `${renderSwitchoverPlan(ctx.topology.name, plan, colors)}\n${renderScheduleTerms(request, ctx.clock.now(), colors)}`,
     result: (schedule) =>
-      `scheduled a ${formatSwitchoverSchedule(schedule)}\nTo cancel it, run \`vedette switchover --cancel\`.`,
+      `scheduled a ${formatSwitchoverSchedule(schedule)}\nTo cancel it, run ${formatAdvice(vedette`switchover --cancel`)}.`,
   });
 }
 
@@ -75,7 +77,7 @@ async function runCancelCommand(invocation: Invocation): Promise<number> {
     throw new UsageError(
       "canceling the scheduled switchover: --cancel cannot be combined with --at, --to or --reason",
       {
-        next: "run `vedette switchover --cancel` by itself",
+        next: advise`run ${vedette`switchover --cancel`} by itself`,
       },
     );
   return runOperationInCli(invocation, openContext(io, options), cancelSwitchoverOperation, null, {
@@ -95,7 +97,7 @@ function renderCancelResult(canceled: SwitchoverSchedule | null): string {
 async function runIfDueCommand({ io, options }: Invocation): Promise<number> {
   if (options.dryRun === true)
     throw new UsageError("running the scheduled switchover: --if-due cannot be combined with --dry-run", {
-      next: "run `vedette status` to see the schedule",
+      next: advise`run ${vedette`status`} to see the schedule`,
     });
   const ctx = openContext(io, options);
   const result = await runSwitchoverIfDue(

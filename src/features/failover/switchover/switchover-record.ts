@@ -1,5 +1,6 @@
 import * as z from "zod";
 import { VedetteError } from "../../../base/errors.ts";
+import { advise, vedette } from "../../../base/remedy.ts";
 import type { StateRecord } from "../../../state/cluster-store.ts";
 import { findNode, type ServerEndpoint, type NodeId, type Topology } from "../../../config/topology.ts";
 import type { RecordedPromotionCandidate } from "../../../state/history-file.ts";
@@ -83,7 +84,7 @@ export async function requireRunningSwitchover({ topology, runtime }: Context): 
   throw new VedetteError(
     `switching over ${topology.name}: the switchover state record is missing or no longer active`,
     {
-      next: "run `vedette status`",
+      next: advise`run ${vedette`status`}`,
     },
   );
 }

@@ -1,5 +1,6 @@
 import { pollLastValue, type Clock } from "../../../base/clock.ts";
 import { VedetteError } from "../../../base/errors.ts";
+import { advise, vedette } from "../../../base/remedy.ts";
 import type { NodeId } from "../../../config/topology.ts";
 import type { Context } from "../../../engine/context.ts";
 import { observeCluster } from "../../../engine/observe-cluster.ts";
@@ -34,7 +35,7 @@ export async function prioritizeReplicaForPromotion(ctx: Context, to: NodeId): P
   throw new VedetteError(
     `making ${to} the preferred replica: timed out after ${PREFERENCE_TIMEOUT_MS / 1000} s: ${missing}`,
     {
-      next: "run `vedette sentinel-status` to check the Sentinels",
+      next: advise`run ${vedette`sentinel-status`} to check the Sentinels`,
     },
   );
 }
@@ -95,7 +96,10 @@ export function fenceBeforeWritePauseEnds(
   const createTooLateError = () =>
     new VedetteError(`requesting the failover: not enough time remains in the write pause on ${from}`, {
       cause,
-      next: cause === undefined ? "retry when this host and its disk are less busy" : "run `vedette status`",
+      next:
+        cause === undefined
+          ? "retry when this host and its disk are less busy"
+          : advise`run ${vedette`status`}`,
     });
   const fenceInMs = getRemainingMs() - (1 - FENCE_AT_PAUSE_FRACTION) * pauseMs;
   if (fenceInMs < 0) throw createTooLateError();

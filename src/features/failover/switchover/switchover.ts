@@ -1,5 +1,6 @@
 import { pollUntil } from "../../../base/clock.ts";
 import { describeError, VedetteError, createRefusalError } from "../../../base/errors.ts";
+import { advise, vedette } from "../../../base/remedy.ts";
 import { getReportedMasterIdOrAddress } from "../../../cluster/cluster-view.ts";
 import {
   getSwitchoverReadyTimeoutMs,
@@ -82,7 +83,7 @@ export async function prepareSwitchover(
   if (expect && (expect.master !== master || expect.epoch !== snapshot.epoch)) {
     throw createRefusalError(
       `${activity}: the master changed from ${expect.master} (config epoch ${expect.epoch ?? "-"}) to ${master ?? "none"} (config epoch ${snapshot.epoch ?? "-"})`,
-      "run `vedette status` to check the current master, then retry",
+      advise`run ${vedette`status`} to check the current master, then retry`,
     );
   }
   const plan = planSwitchover(ctx.topology, snapshot, to);
@@ -295,7 +296,7 @@ async function rollBackSwitchover(ctx: Context, error: unknown): Promise<never> 
       `${describeError(error)}; the cleanup also failed: ${describeError(rollbackError)}`,
       {
         cause: error,
-        next: "run `vedette status`",
+        next: advise`run ${vedette`status`}`,
       },
     );
   }
@@ -303,13 +304,13 @@ async function rollBackSwitchover(ctx: Context, error: unknown): Promise<never> 
     const master = getReportedMasterIdOrAddress(await observeCluster(ctx));
     throw new VedetteError(
       `${activity}: ${describeError(error)}; the current master is ${master ?? "unknown"}, and the temporary settings were restored`,
-      { cause: error, next: "run `vedette status`" },
+      { cause: error, next: advise`run ${vedette`status`}` },
     );
   }
-  const next = error instanceof VedetteError ? error.next : null;
+  const next = error instanceof VedetteError ? error.remedy : null;
   throw new VedetteError(`${describeError(error)}; the switchover was rolled back`, {
     cause: error,
-    next: next ?? "run `vedette status`",
+    next: next ?? advise`run ${vedette`status`}`,
   });
 }
 

@@ -1,4 +1,16 @@
 import { VedetteError } from "../../../base/errors.ts";
+import { formatAdvice } from "../../../base/program-name.ts";
+import {
+  advise,
+  APPLY_CONFIG,
+  CONFIG_FILE,
+  setting,
+  toRemedy,
+  toSuggestedAction,
+  vedette,
+  type Advice,
+  type Remedy,
+} from "../../../base/remedy.ts";
 import {
   canLoadRdb,
   compareFeatureVersions,
@@ -32,11 +44,11 @@ export interface Migration {
 }
 
 /** A reason to refuse the migration. */
-export interface PreflightBlocker {
+interface PreflightBlocker {
   /** The name to pass to `--accept` to override the blocker, or null if it cannot be overridden. */
   accept: string | null;
   reason: string;
-  fix: string;
+  fix: Advice;
 }
 
 /** The result of the preflight check that precedes an adoption or upgrade. See docs/reference/json-output.md. */
@@ -50,7 +62,8 @@ export interface PreflightReport {
   users: AclUserMigrationCheck[] | null;
   /** Whether a rollback is possible once the target has been master. */
   rollback: { possible: "yes" | "uncertain" | "no"; reason: string };
-  blockers: PreflightBlocker[];
+  /** `fix` is the remedy as text. */
+  blockers: (PreflightBlocker & { fix: string; remedy: Remedy })[];
 }
 
 /** Compares the two sides of a migration and decides what blocks it. */
@@ -81,7 +94,13 @@ export function buildPreflightReport(migration: Migration): PreflightReport {
     settings,
     users,
     rollback: assessRollback(migration, target),
-    blockers: blockers.filter(({ accept }) => accept === null || !accepted.includes(accept)),
+    blockers: blockers
+      .filter(({ accept }) => accept === null || !accepted.includes(accept))
+      .map(({ fix, ...blocker }) => ({
+        ...blocker,
+        fix: toSuggestedAction(fix).action,
+        remedy: toRemedy(fix),
+      })),
   };
 }
 
@@ -108,7 +127,7 @@ function findReleaseBlocker(
   const [from, to] = [formatRdbVersion(source), formatRdbVersion(target)];
   const fix =
     kind === "adopt"
-      ? `run ${formatRelease(source)} or a later release in the cluster first: use \`vedette upgrade --target\`, or \`vedette clean\` and then \`vedette up\``
+      ? advise`run ${formatRelease(source)} or a later release in the cluster first: use ${vedette`upgrade --target VERSION`}, or ${vedette`clean`} and then ${vedette`up`}`
       : `stay on ${formatRelease(source)} or a later release, or restore a backup that ${formatRelease(target)} can load into a new cluster`;
   if (canLoad === false) return { accept: null, reason: `${to} cannot load the data of ${from}`, fix };
   if (canLoad === null)
@@ -129,7 +148,7 @@ function findModuleBlockers(
   return (source.modules ?? []).filter(isMissing).map((name) => ({
     accept: `module:${name}`,
     reason: `the target does not have the module ${name} and cannot load its keys`,
-    fix: "load the module with redis.config.loadmodule in vedette.yaml",
+    fix: advise`load the module with ${setting("redis.config.loadmodule")} in ${CONFIG_FILE}`,
   }));
 }
 
@@ -138,7 +157,7 @@ function findSettingBlocker({ name, source, target, risk }: SettingDifference): 
   return {
     accept: name,
     reason: `${name} changes from "${source}" to "${target}": ${risk}`,
-    fix: `set ${name}: "${source}" under redis.config in vedette.yaml, then run \`vedette up\``,
+    fix: advise`set ${name}: "${source}" under ${setting("redis.config")} in ${CONFIG_FILE}, then run ${APPLY_CONFIG}`,
   };
 }
 
@@ -155,8 +174,8 @@ function findUserBlocker(user: AclUserMigrationCheck): PreflightBlocker | null {
     reason: `the clients of user ${name} cannot authenticate after the switchover (${formatUserClients(user)})`,
     fix:
       name === "default"
-        ? "give the cluster the same password (security.auth: password, security.passwordFile), or accept this risk and move the clients to the credentials from `vedette connect-info` before the switchover"
-        : `add "${name} RULES" to redis.config.user in vedette.yaml, with its rules from ACL LIST on the server (for the application's user of another Vedette cluster, set security.passwordFile), then run \`vedette up\``,
+        ? advise`give the cluster the same password (${setting("security.auth", "password")}, ${setting("security.passwordFile")}), or accept this risk and move the clients to the credentials from ${vedette`connect-info`} before the switchover`
+        : advise`add "${name} RULES" to ${setting("redis.config.user")} in ${CONFIG_FILE}, with its rules from ACL LIST on the server (for the application's user of another Vedette cluster, set ${setting("security.passwordFile")}), then run ${APPLY_CONFIG}`,
   };
 }
 
@@ -205,7 +224,9 @@ export class PreflightRefusal extends VedetteError {
 
   constructor(action: string, report: PreflightReport) {
     const { blockers } = report;
-    const lines = blockers.map(({ reason, fix }) => `\n  ${reason}\n    fix: ${fix}`).join("");
+    const lines = blockers
+      .map(({ reason, remedy }) => `\n  ${reason}\n    fix: ${formatAdvice(remedy)}`)
+      .join("");
     const names = allOrNull(blockers.map(({ accept }) => accept));
     super(`${action}: the preflight check failed; nothing was changed${lines}`, {
       next: names && `to continue despite these risks, add --accept ${[...new Set(names)].join(",")}`,

@@ -4,6 +4,7 @@ import { join } from "node:path";
 import type { Release } from "../../../cluster/version-compatibility.ts";
 import type { Snapshot } from "../../../cluster/snapshot.ts";
 import { describeError, createRefusalError, VedetteError } from "../../../base/errors.ts";
+import { advise, vedette } from "../../../base/remedy.ts";
 import { queryInfo, type RedisConnection } from "../../../redis/connection.ts";
 import { getServerInfo } from "../../../redis/info.ts";
 import { getMaxMemory, getDirectiveValue, type NodeId, type RedisNode } from "../../../config/topology.ts";
@@ -50,7 +51,7 @@ export async function preflightAdoption(
   if (first === undefined)
     throw createRefusalError(
       `inspecting ${ctx.topology.name}: no node is running`,
-      "run `vedette up` to start the cluster",
+      advise`run ${vedette`up`} to start the cluster`,
     );
   const baseline = await readReplicationErrorBaseline(redis);
   const lacksErrorCounters = baseline === null || baseline.markerCalls === 0;

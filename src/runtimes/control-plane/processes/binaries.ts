@@ -1,6 +1,7 @@
 import { accessSync, constants, existsSync, lstatSync, readlinkSync, type Stats } from "node:fs";
 import { delimiter, join, resolve, dirname, isAbsolute } from "node:path";
 import { VedetteError, tryOrNull, UsageError } from "../../../base/errors.ts";
+import { advise, shell } from "../../../base/remedy.ts";
 import type { Topology } from "../../../config/topology.ts";
 
 /**
@@ -37,7 +38,7 @@ export function requireBinary(name: string, env: NodeJS.ProcessEnv): string {
   const found = findOnPath(name, env);
   if (found !== null) return found;
   throw new VedetteError(`looking for ${name}: the binary was not found on PATH`, {
-    next: "install Redis, for example with `sudo apt-get install redis-server redis-tools`",
+    next: advise`install Redis, for example with ${shell`sudo apt-get install redis-server redis-tools`}`,
   });
 }
 

@@ -2,6 +2,7 @@ import { randomBytes } from "node:crypto";
 import { accessSync, constants, existsSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { VedetteError } from "../../../base/errors.ts";
+import { advise, setting, vedette } from "../../../base/remedy.ts";
 import type { NodeId, Topology } from "../../../config/topology.ts";
 import type { GrafanaSettings } from "../../../config/settings/monitoring-settings.ts";
 import { replaceFile } from "../../../state/state-files.ts";
@@ -21,7 +22,7 @@ export function assertServiceFilesReadable(id: NodeId, files: readonly string[])
     } catch (cause) {
       throw new VedetteError(`starting ${id}: cannot read the required file ${file}`, {
         cause,
-        next: "create that file or make it readable, then run `vedette up`",
+        next: advise`create that file or make it readable, then run ${vedette`up`}`,
       });
     }
   }
@@ -104,7 +105,7 @@ function readGrafanaPassword(file: string): string {
   } catch (cause) {
     throw new VedetteError(`reading the Grafana password from ${file}`, {
       cause,
-      next: "create that file, or remove monitoring.grafana.passwordFile to use a generated password",
+      next: advise`create that file, or remove ${setting("monitoring.grafana.passwordFile")} to use a generated password`,
     });
   }
 }

@@ -2,6 +2,8 @@ import { X509Certificate } from "node:crypto";
 import { join } from "node:path";
 import { checkServerIdentity } from "node:tls";
 import { describeError, VedetteError, UsageError } from "../../../base/errors.ts";
+import { formatAdvice } from "../../../base/program-name.ts";
+import { advise, setting, vedette } from "../../../base/remedy.ts";
 import { DAY_MS } from "../../../base/units.ts";
 import {
   findTrustAnchor,
@@ -100,13 +102,13 @@ async function loadOrCreateCa({ name }: Topology, tls: TlsSettings, now: number)
   if (cert !== null && key !== null) return { cert, key };
   if (cert !== null)
     throw new VedetteError(`generating certificates for ${name}: the CA key ${files.key} is missing`, {
-      next: "restore the key from where you keep it. Or, to create a new CA, run `vedette down`, move the key's directory away, and run `vedette up`; all clients then need the new ca.crt",
+      next: advise`restore the key from where you keep it. Or, to create a new CA, run ${vedette`down`}, move the key's directory away, and run ${vedette`up`}; all clients then need the new ca.crt`,
     });
   if (key !== null || readText(getTlsFiles(tls, "client").cert) !== null)
     throw new VedetteError(
       `generating certificates for ${name}: the CA certificate ${files.cert}, which clients trust, is missing`,
       {
-        next: `restore the file (every client has a copy). Or, to create a new CA, move ${tls.dir} away and run \`vedette restart --all-at-once\`; all clients then need the new ca.crt`,
+        next: advise`restore the file (every client has a copy). Or, to create a new CA, move ${tls.dir} away and run ${vedette`restart --all-at-once`}; all clients then need the new ca.crt`,
       },
     );
   const { createCertificateAuthority } = await import("../../../certificates/certificate-authority.ts");
@@ -182,7 +184,7 @@ function parseCertificateFile(file: string, text: string, issuedCert: string | n
     return parseCertificateInfo(issuedCert === null ? text : findTrustAnchor(text, issuedCert));
   } catch (cause) {
     throw new VedetteError(`reading the certificate ${file}: ${describeError(cause)}`, {
-      next: "make sure that the file is in PEM format; for certificates that Vedette generated, run `vedette certs renew`",
+      next: advise`make sure that the file is in PEM format; for certificates that Vedette generated, run ${vedette`certs renew`}`,
     });
   }
 }
@@ -216,7 +218,7 @@ export async function checkUserCertificates(
         return toBlockingProblem({
           part,
           reason: "the file does not exist",
-          next: "provide the file, or remove security.certificates to use generated certificates",
+          next: advise`provide the file, or remove ${setting("security.certificates")} to use generated certificates`,
         });
       texts[part] = text;
     } catch (error) {
@@ -256,7 +258,9 @@ async function assertUserCertificatesValid(
   for (const { file, reason, next, blocksStart } of await checkUserCertificates(topology, now)) {
     const location = tls === null ? file : describeTlsFileLocation(tls, file);
     if (blocksStart) throw new UsageError(`${action}: ${location}: ${reason}`, { next });
-    onWarning(`${location}: ${reason}, so clients that verify hostnames will reject it; ${next}`);
+    onWarning(
+      `${location}: ${reason}, so clients that verify hostnames will reject it; ${formatAdvice(next)}`,
+    );
   }
 }
 

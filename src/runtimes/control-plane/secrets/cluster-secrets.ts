@@ -7,6 +7,8 @@ import {
   findKeyUsageProblem,
 } from "../../../certificates/pem.ts";
 import { describeError, UsageError, VedetteError } from "../../../base/errors.ts";
+import { formatAdvice } from "../../../base/program-name.ts";
+import { advise, vedette } from "../../../base/remedy.ts";
 import { usesBridgeNetwork, type Topology } from "../../../config/topology.ts";
 import { getTlsFiles, type TlsFiles } from "../../../config/settings/security-settings.ts";
 import { ACL_USERS, type UserPasswords, type AclUser } from "../../../config/acl-users.ts";
@@ -58,7 +60,7 @@ export function readAvailableSecrets(topology: Topology, onWarning: (line: strin
   } catch (error) {
     if (!(error instanceof UsageError)) throw error;
     onWarning(
-      `${describeError(error)}; continuing without the password${error.next === null ? "" : `; to fix this, ${error.next}`}`,
+      `${describeError(error)}; continuing without the password${error.remedy === null ? "" : `; to fix this, ${formatAdvice(error.remedy)}`}`,
     );
     const readManagedPassword = (user: AclUser) =>
       user === "application" ? "" : (readText(getManagedPasswordFile(topology, user))?.trim() ?? "");
@@ -114,7 +116,7 @@ function readPasswords(topology: Topology, configured: string | null): UserPassw
   throw new UsageError(
     `reading the password of ${missing[0]}: ${getManagedPasswordFile(topology, missing[0] ?? "operator")} is missing`,
     {
-      next: "restore the file, or run `vedette restart --all-at-once` to generate a new password for all nodes",
+      next: advise`restore the file, or run ${vedette`restart --all-at-once`} to generate a new password for all nodes`,
     },
   );
 }

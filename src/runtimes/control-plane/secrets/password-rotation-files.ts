@@ -1,6 +1,7 @@
 import { existsSync, renameSync, rmSync } from "node:fs";
 import { basename, join } from "node:path";
 import { UsageError } from "../../../base/errors.ts";
+import { advise, setting, vedette } from "../../../base/remedy.ts";
 import type { Topology } from "../../../config/topology.ts";
 import { describeSecretSource, getSecretFilePath } from "../../../config/settings/security-settings.ts";
 import { ACL_USERS, type UserPasswords, type AclUser } from "../../../config/acl-users.ts";
@@ -24,7 +25,7 @@ export function requirePasswordFile(topology: Topology, user: AclUser): string {
     throw new UsageError(
       `rotating the password of ${topology.name}: the hosts have read-only copies of security.passwordFile, which Vedette cannot change`,
       {
-        next: "change that file on the workstation and run `vedette restart --all-at-once`, which causes downtime",
+        next: advise`change that file on the workstation and run ${vedette`restart --all-at-once`}, which causes downtime`,
       },
     );
   const file = getSecretFilePath(password);
@@ -32,7 +33,7 @@ export function requirePasswordFile(topology: Topology, user: AclUser): string {
   throw new UsageError(
     `rotating the password of ${topology.name}: the password comes from ${describeSecretSource(password)}, which Vedette cannot change`,
     {
-      next: "use security.passwordFile instead, or change the password at its source and run `vedette restart --all-at-once`",
+      next: advise`use ${setting("security.passwordFile")} instead, or change the password at its source and run ${vedette`restart --all-at-once`}`,
     },
   );
 }

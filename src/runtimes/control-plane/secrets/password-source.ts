@@ -2,6 +2,7 @@ import { execFileSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { statSync } from "node:fs";
 import { getErrorCode, UsageError } from "../../../base/errors.ts";
+import { advise, setting, shell } from "../../../base/remedy.ts";
 import type { Topology } from "../../../config/topology.ts";
 import type { SecretSource } from "../../../config/settings/security-settings.ts";
 import { readText, replaceFile } from "../../../state/state-files.ts";
@@ -68,7 +69,7 @@ function readFromEnvironment(name: string, action: string): string {
   const value = process.env[name];
   if (value !== undefined) return value;
   throw new UsageError(`${action}: the environment variable is not set`, {
-    next: `set the variable for this command and for the supervisor (with EnvironmentFile= under systemd), or use security.passwordFile`,
+    next: advise`set the variable for this command and for the supervisor (with EnvironmentFile= under systemd), or use ${setting("security.passwordFile")}`,
   });
 }
 
@@ -105,7 +106,7 @@ function readFromFile(file: string, action: string): string {
   }
   if ((mode & 0o077) !== 0) {
     throw new UsageError(`${action}: the file is accessible to users other than its owner`, {
-      next: `run \`chmod 600 ${file}\``,
+      next: advise`run ${shell`chmod 600 ${file}`}`,
     });
   }
   try {

@@ -1,5 +1,6 @@
 import type { AcceptedPasswords } from "../../interface/credentials.ts";
 import { VedetteError } from "../../../base/errors.ts";
+import { advise, vedette } from "../../../base/remedy.ts";
 import { formatConfLine } from "../../../render/redis/conf-syntax.ts";
 import { applyConfChanges, diffConfTemplates, type ConfChange } from "../../../render/redis/conf-merge.ts";
 import { findNodeByAddress, type ClusterNode, type Topology } from "../../../config/topology.ts";
@@ -236,6 +237,6 @@ export function formatDirective(name: string, args: string[]): string {
 
 function createMissingConfigError(node: ClusterNode): VedetteError {
   return new VedetteError(`starting ${node.id}: the node has no configuration in the state directory yet`, {
-    next: "run `vedette up`, which checks the records of all nodes before it creates the configuration",
+    next: advise`run ${vedette`up`}, which checks the records of all nodes before it creates the configuration`,
   });
 }

@@ -1,4 +1,5 @@
 import { getErrorCode, toSingleLine, VedetteError } from "../../../../base/errors.ts";
+import { advise, setting, type Advice } from "../../../../base/remedy.ts";
 import type { S3Settings } from "../../../../config/s3-url.ts";
 
 /** The details that an error of the S3 client provides. */
@@ -16,7 +17,7 @@ interface S3ErrorDetails {
 
 interface Diagnosis {
   reason: string;
-  next?: string;
+  next?: Advice;
 }
 
 const BAD_CREDENTIAL_ERRORS =
@@ -146,7 +147,7 @@ function diagnoseServerError(
   if (OBJECT_LOCK_PATTERN.test(message))
     return {
       reason,
-      next: "retry after the object lock expires; to avoid this error, set backup.keep to retain backups for longer than the lock period",
+      next: advise`retry after the object lock expires; to avoid this error, set ${setting("backup.keep")} to retain backups for longer than the lock period`,
     };
   if (name === "InvalidObjectState")
     return {

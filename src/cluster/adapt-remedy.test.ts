@@ -1,0 +1,72 @@
+import { expect, it } from "vitest";
+import { adaptRemedy } from "./adapt-remedy.ts";
+import {
+  advise,
+  APPLY_CONFIG,
+  CONFIG_FILE,
+  setting,
+  START_PROCESSES,
+  toSuggestedAction,
+  vedette,
+  type Remedy,
+} from "../base/remedy.ts";
+import { buildDefaultCluster } from "../../test/support/cluster-builder.ts";
+import { parseTestTopology } from "../../test/support/topology-text.ts";
+import type { Topology } from "../config/topology.ts";
+import { evaluateFindings } from "./evaluate-findings.ts";
+
+const LOCAL = parseTestTopology("name: cache").topology;
+const KUBERNETES = parseTestTopology("name: cache\nruntime: kubernetes").topology;
+const HELM = parseTestTopology(
+  "name: cache\nruntime: kubernetes\nkubernetes: { helmRelease: shop }",
+).topology;
+const PODS = "pods -l app.kubernetes.io/name=vedette,app.kubernetes.io/instance=cache";
+const FIND_CAUSE = `kubectl describe ${PODS} to see why a pod is not ready, or vedette start NODE for a stopped node`;
+
+const render = (topology: Topology, remedy: Remedy) =>
+  toSuggestedAction(adaptRemedy(topology, remedy)).action;
+
+it.each([
+  ["vedette up", FIND_CAUSE, START_PROCESSES],
+  ["vedette up --force-master NODE", "vedette start NODE --as-master", vedette`up --force-master NODE`],
+  ["vedette restart --all-at-once", `kubectl delete ${PODS}`, vedette`restart --all-at-once`],
+])("replaces `%s` for every cluster on Kubernetes, and for no other", (local, expected, remedy) => {
+  expect([LOCAL, KUBERNETES, HELM].map((each) => render(each, remedy))).toEqual([local, expected, expected]);
+});
+
+it("warns that deleting all pods erases ephemeral data", () => {
+  const { topology } = parseTestTopology("runtime: kubernetes\nkubernetes: { persistence: off }");
+  expect(render(topology, vedette`restart --all-at-once`)).toContain("erases the data");
+});
+
+it.each([
+  [
+    "set profile: store in vedette.yaml, then run vedette up",
+    "set config.profile: store in the Helm values, then run helm upgrade shop CHART",
+    advise`set ${setting("profile", "store")} in ${CONFIG_FILE}, then run ${APPLY_CONFIG}`,
+  ],
+  ["sentinel.count: 3", "sentinel.replicas: 3", setting("sentinel.count", 3)],
+  [
+    "vedette upgrade --target 7.4.6",
+    "helm upgrade shop CHART with the value image.tag: 7.4.6",
+    vedette`upgrade --target 7.4.6`,
+  ],
+  ["vedette upgrade", "helm upgrade shop CHART", vedette`upgrade`],
+])("replaces `%s` only for a Helm release, and only once", (text, expected, remedy) => {
+  expect([LOCAL, KUBERNETES, HELM].map((each) => render(each, remedy))).toEqual([text, text, expected]);
+  expect(render(HELM, adaptRemedy(HELM, remedy))).toBe(expected);
+});
+
+it("names the cluster's own configuration file, or says how to create one", () => {
+  expect(render({ ...LOCAL, file: "/srv/shop.yaml" }, CONFIG_FILE)).toBe("shop.yaml");
+  expect(render({ ...LOCAL, file: null }, CONFIG_FILE)).toBe("vedette.yaml (vedette init creates it)");
+});
+
+it("adapts the advice of findings", () => {
+  const { topology, snapshot } = buildDefaultCluster();
+  const findings = evaluateFindings(
+    { ...topology, name: "cache", runtime: "kubernetes" },
+    { ...snapshot, supervisor: { running: false, pid: null, startedAt: null } },
+  );
+  expect(findings.find(({ code }) => code === "SUPERVISOR_DOWN")?.action).toBe(FIND_CAUSE);
+});
