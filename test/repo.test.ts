@@ -13,6 +13,7 @@ import {
   checkNoDefaultExport,
   checkNoFixedSleep,
   checkNoDirectOutput,
+  checkNoHostsTest,
   checkNoModuleMock,
   checkNoRuntimeComparison,
   listStartupPackages,
@@ -113,6 +114,9 @@ describe("source rules", () => {
       "src/cli/a.ts",
       'switch (runtime) { case "local": break; default: }',
     ],
+    ["a count of the hosts", checkNoHostsTest, "src/cli/a.ts", "topology.hosts.length > 0;"],
+    ["a comparison of the local host with null", checkNoHostsTest, "src/cli/a.ts", "localHost === null;"],
+    ["the local host as a condition", checkNoHostsTest, "src/cli/a.ts", "ctx.topology.localHost ? a : b;"],
     ["a call to console.log", checkNoDirectOutput, "src/supervisor/a.ts", "console.log(theirs);"],
     ["a mocked module", checkNoModuleMock, "test/a.test.ts", 'vi.mock("./b.ts", () => ({}));'],
     [
@@ -128,6 +132,12 @@ describe("source rules", () => {
 
   const allowedCases: [string, (source: ParsedSource) => string[], string, string][] = [
     ["a type of an impure file", checkPurity, "src/render/a.ts", 'import type { Redis } from "ioredis";'],
+    [
+      "the hosts as data",
+      checkNoHostsTest,
+      "src/cli/a.ts",
+      "name === localHost && getMajority(hosts.length);",
+    ],
     ["a date from a number", checkPurity, "src/render/a.ts", "new Date(at).toISOString();"],
     [
       "a file that also re-exports",
@@ -192,6 +202,8 @@ describe("source files", () => {
     expect(productSources.flatMap(checkNoDirectStateWrites)).toEqual([]));
   test("compares runtime names only in the runtimes", () =>
     expect(productSources.flatMap(checkNoRuntimeComparison)).toEqual([]));
+  test("tests for plain hosts only in the code for them", () =>
+    expect(productSources.flatMap(checkNoHostsTest)).toEqual([]));
   test("mocks no modules", () => expect(sources.flatMap(checkNoModuleMock)).toEqual([]));
 });
 

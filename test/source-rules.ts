@@ -401,6 +401,39 @@ export function checkNoRuntimeComparison(source: ParsedSource): string[] {
   return violations;
 }
 
+/** The folders that implement, resolve or render the configuration of plain hosts. */
+const HOSTS_AWARE_FILES = /^src\/(runtimes|features\/hosts|config|render)\//;
+
+/** Returns true if the node is `hosts.length` or `localHost`, and is compared with a constant or used as a condition. */
+function isHostsTest(node: ts.Node): boolean {
+  if (!ts.isIdentifier(node) && !ts.isPropertyAccessExpression(node)) return false;
+  const name = ts.isIdentifier(node) ? node : node.name;
+  if (name.text !== "localHost" && !(name.text === "length" && /\bhosts\??\.length$/.test(node.getText())))
+    return false;
+  const { parent } = node;
+  if (ts.isConditionalExpression(parent)) return parent.condition === node;
+  if (!ts.isBinaryExpression(parent)) return ts.isIfStatement(parent) || ts.isPrefixUnaryExpression(parent);
+  const operator = parent.operatorToken.getText();
+  const other = parent.left === node ? parent.right : parent.left;
+  return (
+    /^(&&|\|\|)$/.test(operator) ||
+    (/^([!=]==?|[<>]=?)$/.test(operator) && /^(\d+|null)$/.test(other.getText()))
+  );
+}
+
+/** Reports shared code that detects plain hosts from `hosts` or `localHost`, which compares the runtime in disguise. */
+export function checkNoHostsTest(source: ParsedSource): string[] {
+  if (HOSTS_AWARE_FILES.test(source.path)) return [];
+  const violations: string[] = [];
+  walk(source.tree, (node) => {
+    if (!isHostsTest(node)) return;
+    violations.push(
+      `${source.path}:${getLineNumber(source, node)}: tests for plain hosts: use RUNTIME_TRAITS, a part of the Runtime or a Record<RuntimeKind, …>`,
+    );
+  });
+  return violations;
+}
+
 /**
  * Reports `vi.mock` calls. Test files in one worker share their modules, so a mock would leak into the files
  * that run later.

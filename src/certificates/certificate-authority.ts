@@ -59,6 +59,7 @@ export async function issueCertificate(
 ): Promise<PemKeyPair> {
   const issuer = new x509.X509Certificate(ca.cert);
   const keys = await generateKeyPair();
+  const altNames = hosts.map(toSubjectAltName);
   const cert = await x509.X509CertificateGenerator.create({
     serialNumber: generateSerialNumber(),
     subject: buildSubject(name),
@@ -72,10 +73,10 @@ export async function issueCertificate(
       new x509.BasicConstraintsExtension(false, undefined, true),
       new x509.KeyUsagesExtension(x509.KeyUsageFlags.digitalSignature, true),
       new x509.ExtendedKeyUsageExtension([
-        ...(hosts.length === 0 ? [] : [x509.ExtendedKeyUsage.serverAuth]),
+        ...(altNames.length === 0 ? [] : [x509.ExtendedKeyUsage.serverAuth]),
         x509.ExtendedKeyUsage.clientAuth,
       ]),
-      ...(hosts.length === 0 ? [] : [new x509.SubjectAlternativeNameExtension(hosts.map(toSubjectAltName))]),
+      ...(altNames.length === 0 ? [] : [new x509.SubjectAlternativeNameExtension(altNames)]),
       await x509.SubjectKeyIdentifierExtension.create(keys.publicKey),
       await x509.AuthorityKeyIdentifierExtension.create(issuer.publicKey),
     ],

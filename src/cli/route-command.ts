@@ -42,12 +42,12 @@ export async function runRoutedCommand(
   const isSameEverywhere = Object.values(routes).every(({ kind }) => kind === "workstation");
   if (isSameEverywhere && routes.hosts.refusalInCluster === undefined) return runHere();
 
-  const { isRemoteCluster, loadTopologyKeepingRoot, preloadTopology } =
-    await import("../terminal/select-topology.ts");
+  const { loadTopologyKeepingRoot, preloadTopology } = await import("../terminal/select-topology.ts");
   const topology = spec.runs.keepsRoot ? loadTopologyKeepingRoot(options).topology : preloadTopology(options);
   const routeName = ROUTE_NAMES[topology.runtime];
   if (routeName === null) return runHere();
   const route = routes[routeName];
+  const { isRemoteCluster } = await import("../config/load-topology.ts");
   if (!isRemoteCluster(topology)) {
     if (route.refusalInCluster !== undefined) throw createRefusalError(route, route.refusalInCluster);
     return runHere();

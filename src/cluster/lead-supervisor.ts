@@ -3,10 +3,10 @@ import type { Snapshot } from "./snapshot.ts";
 
 /**
  * Returns whether the supervisor in this process does the work that concerns the whole cluster, such as repairs,
- * the availability record and scheduled jobs. Always true if the cluster has only one supervisor.
+ * the availability record and scheduled jobs. Always true without `hosts`, where both names are null.
  */
 export function isLeadSupervisor(topology: Topology, snapshot: Snapshot): boolean {
-  return topology.localHost === null || selectLeadHost(topology, snapshot) === topology.localHost;
+  return selectLeadHost(topology, snapshot) === topology.localHost;
 }
 
 /**

@@ -14,6 +14,7 @@ import {
 import { ConfigProblemCollector, TopologyError } from "./config-problems.ts";
 import { resolveTopology, type TopologyWithProblems } from "./resolve-topology.ts";
 import { validateConfigSchema } from "./config-schema.ts";
+import { RUNTIME_TRAITS } from "./runtime-traits.ts";
 
 const DEFAULT_FILE = "vedette.yaml";
 /**
@@ -78,6 +79,11 @@ export function loadUntrustedTopology(
  */
 export function isInSupervisorPod(): boolean {
   return process.env[POD_NAMESPACE_ENV] !== undefined && POD_FILES.every((file) => existsSync(file));
+}
+
+/** Returns true if the cluster's state and passwords are in a pod or on hosts, and this process is not. */
+export function isRemoteCluster({ runtime, localHost }: Topology): boolean {
+  return RUNTIME_TRAITS[runtime].runsCommandsInCluster && !isInSupervisorPod() && localHost === null;
 }
 
 /**

@@ -28,6 +28,18 @@ interface RuntimeTraits {
   fencesIsolatedMaster: boolean;
   /** Systemd or the pod keeps restarting a server that has exited, until Vedette stops the node. */
   retriesExitedServers: boolean;
+  /** Nodes are reached through the agent of their host, which may be unreachable or excluded (`--exclude-host`). */
+  hasHostAgents: boolean;
+  /** Each host runs its own supervisor, console and monitoring services. Otherwise the cluster has one of each. */
+  hasServicesPerHost: boolean;
+  /** The agents copy the state records, history, secrets and backups between the hosts. */
+  replicatesState: boolean;
+  /** The workstation installs a read-only copy of `vedette.yaml` over SSH, and users fetch files the same way. */
+  deploysOverSsh: boolean;
+  /**
+   * The deployment uninstalls a removed node before `up` plans, so only the Sentinels' entries show that it existed.
+   */
+  removesNodesBeforeUp: boolean;
 }
 
 /** The traits of each runtime. */
@@ -40,6 +52,11 @@ export const RUNTIME_TRAITS: Record<ClusterSettings["runtime"], Readonly<Runtime
     runsCommandsInCluster: false,
     fencesIsolatedMaster: false,
     retriesExitedServers: false,
+    hasHostAgents: false,
+    hasServicesPerHost: false,
+    replicatesState: false,
+    deploysOverSsh: false,
+    removesNodesBeforeUp: false,
   },
   docker: {
     usesImages: true,
@@ -49,6 +66,11 @@ export const RUNTIME_TRAITS: Record<ClusterSettings["runtime"], Readonly<Runtime
     runsCommandsInCluster: false,
     fencesIsolatedMaster: false,
     retriesExitedServers: false,
+    hasHostAgents: false,
+    hasServicesPerHost: false,
+    replicatesState: false,
+    deploysOverSsh: false,
+    removesNodesBeforeUp: false,
   },
   kubernetes: {
     usesImages: true,
@@ -58,6 +80,11 @@ export const RUNTIME_TRAITS: Record<ClusterSettings["runtime"], Readonly<Runtime
     runsCommandsInCluster: true,
     fencesIsolatedMaster: true,
     retriesExitedServers: true,
+    hasHostAgents: false,
+    hasServicesPerHost: false,
+    replicatesState: false,
+    deploysOverSsh: false,
+    removesNodesBeforeUp: false,
   },
   hosts: {
     usesImages: false,
@@ -67,5 +94,10 @@ export const RUNTIME_TRAITS: Record<ClusterSettings["runtime"], Readonly<Runtime
     runsCommandsInCluster: true,
     fencesIsolatedMaster: true,
     retriesExitedServers: true,
+    hasHostAgents: true,
+    hasServicesPerHost: true,
+    replicatesState: true,
+    deploysOverSsh: true,
+    removesNodesBeforeUp: true,
   },
 };

@@ -191,6 +191,11 @@ export function formatHostSuffix(topology: Topology, id: NodeId): string {
   return hostName === undefined ? "" : ` on host ${hostName}`;
 }
 
+/** Returns ` on host NAME` for a message about this process or its files, or an empty string without `hosts`. */
+export function formatLocalHostSuffix({ localHost }: Topology): string {
+  return localHost === null ? "" : ` on host ${localHost}`;
+}
+
 /** Returns true if the cluster runs on plain hosts and this process does not. The cluster's paths then refer to the hosts. */
 export function isOnWorkstation({ hosts, localHost }: Topology): boolean {
   return hosts.length > 0 && localHost === null;

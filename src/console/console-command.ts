@@ -18,6 +18,8 @@ import { createStopAbortSignal, type Io } from "../terminal/io.ts";
 import { openPasswordOptionalContext } from "../terminal/open-context.ts";
 import { openInBrowser } from "../terminal/open-in-browser.ts";
 import { inspectAuxServices } from "../runtimes/interface/aux-service-host.ts";
+import { RUNTIME_TRAITS } from "../config/runtime-traits.ts";
+import { formatLocalHostSuffix } from "../config/topology.ts";
 
 /**
  * Implements `vedette console`: prints the URL of the cluster's running console and opens it in a browser. If
@@ -64,8 +66,8 @@ export async function runConsoleCommand({ io, options }: Invocation): Promise<nu
         requiresLogin(dependencies, topology) ? dependencies.linkToken() : null,
       );
     else io.out(url);
-    if (topology.localHost !== null)
-      io.log(`  this console runs on host ${topology.localHost}; each host has its own console password`);
+    if (RUNTIME_TRAITS[topology.runtime].hasServicesPerHost)
+      io.log(`  this console runs${formatLocalHostSuffix(topology)}; each host has its own console password`);
     io.log("  press Ctrl-C to stop the console; the cluster is not affected");
   });
   return 0;

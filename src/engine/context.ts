@@ -25,6 +25,7 @@ import type { AclUser } from "../config/acl-users.ts";
 import type { HistoryEvent } from "../state/history-file.ts";
 import type { EffectiveAccess } from "../runtimes/shared/node-config/access-settings.ts";
 import type { Reporter } from "../base/reporter.ts";
+import { RUNTIME_TRAITS } from "../config/runtime-traits.ts";
 
 /**
  * The dependencies of code that also runs in the watch-only supervisor: topology, runtime, credentials, clock
@@ -251,8 +252,8 @@ export async function withLease<T>(
  * Returns the kind of lease with which the supervisor completes an operation. On plain hosts, only a repair gets the
  * lease while a host is unreachable, and that may be the host on which the operation ran.
  */
-export function getRecoveryLeaseKind({ hosts }: Topology): OperationKind {
-  return hosts.length === 0 ? "change" : "repair";
+export function getRecoveryLeaseKind({ runtime }: Topology): OperationKind {
+  return RUNTIME_TRAITS[runtime].hasHostAgents ? "repair" : "change";
 }
 
 /**

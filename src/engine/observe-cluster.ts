@@ -47,6 +47,7 @@ import {
 import { readLastWriteTime } from "./last-write-time.ts";
 import { addNodeLogErrorsToSnapshot } from "./log-reasons.ts";
 import { inspectAuxServices } from "../runtimes/interface/aux-service-host.ts";
+import { RUNTIME_TRAITS } from "../config/runtime-traits.ts";
 
 /**
  * Observes the entire cluster once and returns a snapshot. Nodes that are down do not cause an error. For a
@@ -175,7 +176,7 @@ async function observeOnce(
   const facts = collectRuntimeFacts(ctx);
   // A report waits for a lost host's agent and servers at the same time. An observation that leads to an action
   // reads the facts first, so that the replies are never older than the process states and the lease.
-  const canOverlap = ctx.idleTimeoutMs !== undefined && ctx.topology.localHost !== null;
+  const canOverlap = ctx.idleTimeoutMs !== undefined && RUNTIME_TRAITS[ctx.topology.runtime].hasHostAgents;
   const collect = async () =>
     collectSnapshot(
       ctx.topology,

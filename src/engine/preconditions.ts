@@ -26,6 +26,7 @@ import { isRestoreComplete, RESTORE_RECORD } from "../state/restore-record.ts";
 import { PASSWORD_ROTATION_RECORD } from "../state/rotation-record.ts";
 import { canBeRunning } from "../cluster/host-status.ts";
 import { checkHostsAvailable, type RequiredNodes } from "../cluster/unavailable-hosts.ts";
+import { RUNTIME_TRAITS } from "../config/runtime-traits.ts";
 
 /**
  * Throws `PreconditionError` with the reason and a remediation if `intent` is not allowed in the observed
@@ -65,7 +66,7 @@ export async function assertHostsAvailable(
   activity: string,
   required: RequiredNodes = [],
 ): Promise<void> {
-  if (topology.hosts.length === 0) return;
+  if (!RUNTIME_TRAITS[topology.runtime].hasHostAgents) return;
   const processes = await pollLastValue(
     () => runtime.nodes.inspect(),
     (last) => last.every(({ state, isExcluded }) => state !== "unknown" || isExcluded),

@@ -12,7 +12,7 @@ import { shortenInfoPeriod } from "../engine/actions/sentinel-periods.ts";
 import { readAuxServiceExitReason, readNodeExitReason } from "../engine/log-reasons.ts";
 import type { ReplicationPositions } from "../runtimes/interface/node-records.ts";
 import { isLeadSupervisor } from "../cluster/lead-supervisor.ts";
-import { findNodeByAddress, isOnLocalHost, type NodeId } from "../config/topology.ts";
+import { formatLocalHostSuffix, findNodeByAddress, isOnLocalHost, type NodeId } from "../config/topology.ts";
 import {
   needsFreshestReplica,
   findFreshestReplicas,
@@ -164,9 +164,7 @@ export class Supervisor {
 
   /** Runs the supervision loop until `signal` aborts or the supervisor loses its lock. */
   async run(signal: AbortSignal): Promise<void> {
-    const { localHost } = this.ctx.topology;
-    const hostSuffix = localHost === null ? "" : ` on host ${localHost}`;
-    this.recordEvent({ kind: "supervisor", cause: `started${hostSuffix}` });
+    this.recordEvent({ kind: "supervisor", cause: `started${formatLocalHostSuffix(this.ctx.topology)}` });
     while (!signal.aborted && this.environment.holdsLock()) {
       await this.runPass();
       await this.passSleep.sleep(PASS_INTERVAL_MS, signal);
@@ -174,7 +172,8 @@ export class Supervisor {
     this.failoverListener.close();
     this.taskRunner.stop();
     this.leadTaskRunner?.stop();
-    if (this.environment.holdsLock()) this.recordEvent({ kind: "supervisor", cause: `stopped${hostSuffix}` });
+    if (this.environment.holdsLock())
+      this.recordEvent({ kind: "supervisor", cause: `stopped${formatLocalHostSuffix(this.ctx.topology)}` });
   }
 
   /** Starts the next pass early because a node's process changed. */

@@ -19,6 +19,7 @@ import type { SupervisableRuntime } from "../runtimes/runtime.ts";
 import { assertHostsAvailable } from "../engine/preconditions.ts";
 import type { Operation } from "../engine/operation.ts";
 import { selectTopology } from "./select-topology.ts";
+import { RUNTIME_TRAITS } from "../config/runtime-traits.ts";
 
 /**
  * Creates the context that an operation needs. Progress goes to stderr unless the output is JSON.
@@ -112,7 +113,9 @@ export async function openContextForPlan(
 ): Promise<ManagedClusterContext> {
   const topology = selectTopology(options, warn);
   assertStateDirUsable(topology, getStatePaths(topology));
-  const secrets = topology.localHost === null ? tryOrNull(() => readSecrets(topology)) : null;
+  const secrets = RUNTIME_TRAITS[topology.runtime].replicatesState
+    ? null
+    : tryOrNull(() => readSecrets(topology));
   return secrets === null
     ? createContextForStart(io, options, topology)
     : createCliContext(io, options, topology, secrets);
@@ -127,7 +130,9 @@ export function withGeneratedSecrets<Request, Plan extends object, Result extend
     ...operation,
     run: async (ctx, ...args) =>
       operation.run(
-        ctx.topology.localHost === null ? await createContextForStart(io, options, ctx.topology) : ctx,
+        RUNTIME_TRAITS[ctx.topology.runtime].replicatesState
+          ? ctx
+          : await createContextForStart(io, options, ctx.topology),
         ...args,
       ),
   };
@@ -140,9 +145,9 @@ async function createContextForStart(
 ): Promise<ManagedClusterContext> {
   assertStateDirUsable(topology, getStatePaths(topology));
   const ensure = () => ensureSecrets(topology, Date.now(), (line) => io.log(line));
-  await (topology.localHost === null
-    ? ensure()
-    : ensureSharedSecrets(topology, options.excludeHost ?? [], ensure));
+  await (RUNTIME_TRAITS[topology.runtime].replicatesState
+    ? ensureSharedSecrets(topology, options.excludeHost ?? [], ensure)
+    : ensure());
   return createCliContext(io, options, topology);
 }
 
@@ -152,7 +157,7 @@ async function createContextForStart(
  */
 export async function assertAllHostsAvailable(io: Io, options: CliOptions, activity: string): Promise<void> {
   const topology = selectTopology(options, () => {});
-  if (topology.hosts.length > 0)
+  if (RUNTIME_TRAITS[topology.runtime].hasHostAgents)
     await assertHostsAvailable(createCliContext(io, options, topology, NO_SECRETS), activity, "all");
 }
 

@@ -5,6 +5,7 @@ import type { AuxServiceKind } from "../config/aux-services.ts";
 import type { Topology } from "../config/topology.ts";
 import { ALERTMANAGER_USER } from "../render/monitoring/alertmanager-config.ts";
 import type { Colors } from "./colors.ts";
+import { RUNTIME_TRAITS } from "../config/runtime-traits.ts";
 
 /**
  * Renders the status lines for the proxies, the console and monitoring. Omits services that are not
@@ -102,12 +103,11 @@ export function renderAuxServiceUrls(
 }
 
 /** Renders the virtual IP and the metrics port for the summary of `vedette up`. Empty unless on plain hosts. */
-export function renderHostsServiceUrls({ hosts, proxy, monitoring, security }: Topology): string[] {
-  if (hosts.length === 0) return [];
+export function renderHostsServiceUrls({ runtime, proxy, monitoring, security }: Topology): string[] {
   const formatLine = (label: string, text: string) => `  ${label.padEnd(13)}${text}`;
   const scheme = security.tls === null ? "redis" : "rediss";
   return [
-    ...(monitoring === null
+    ...(monitoring === null || !RUNTIME_TRAITS[runtime].hasServicesPerHost
       ? []
       : [
           formatLine(

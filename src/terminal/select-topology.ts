@@ -1,7 +1,6 @@
 import { UsageError } from "../base/errors.ts";
 import { MustRunAsClusterOwnerError } from "../config/file-ownership.ts";
-import { isInSupervisorPod, loadTopology, loadUntrustedTopology } from "../config/load-topology.ts";
-import { RUNTIME_TRAITS } from "../config/runtime-traits.ts";
+import { isRemoteCluster, loadTopology, loadUntrustedTopology } from "../config/load-topology.ts";
 import type { ResolvedTopology, Topology } from "../config/topology.ts";
 import { loadTopologyWithRuntime, parseRuntimeKind } from "./open-runtime.ts";
 import type { CliOptions } from "./options.ts";
@@ -28,11 +27,6 @@ export function loadTopologyKeepingRoot(options: CliOptions): { topology: Topolo
     const { topology } = loadUntrustedTopology(options.file ?? null, process.cwd(), runtime);
     return { topology, owner: error.uid };
   }
-}
-
-/** Returns true if the cluster's state and passwords are in a pod or on hosts, and this process is not. */
-export function isRemoteCluster({ runtime, localHost }: Topology): boolean {
-  return RUNTIME_TRAITS[runtime].runsCommandsInCluster && !isInSupervisorPod() && localHost === null;
 }
 
 interface SelectedTopology {

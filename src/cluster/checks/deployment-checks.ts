@@ -153,17 +153,26 @@ function checkDataNodePlacement({
 function checkSentinelCount({ topology }: SnapshotWithTopology): Finding | null {
   const count = topology.sentinel.nodes.length;
   if (count >= 3) return null;
+  const setCount = advise`set ${setting("sentinel.count")} to 3`;
+  const changes = { local: setCount, docker: setCount, kubernetes: setCount, hosts: "list three hosts" };
   return createFinding("FEW_SENTINELS", "info", null, {
     message: `with only ${count} Sentinel${count > 1 ? "s" : ""}, losing one makes failover impossible; at least 3 are needed to tolerate a failure`,
-    action: advise`${topology.hosts.length > 0 ? "list three hosts" : advise`set ${setting("sentinel.count")} to 3`} in ${CONFIG_FILE}, then run ${APPLY_CONFIG}`,
+    action: advise`${changes[topology.runtime]} in ${CONFIG_FILE}, then run ${APPLY_CONFIG}`,
   });
 }
 
 function checkReplicaCount({ topology }: SnapshotWithTopology): Finding | null {
   if (topology.redis.nodes.length > 1) return null;
+  const setCount = advise`set ${setting("redis.replicas")}`;
+  const changes = {
+    local: setCount,
+    docker: setCount,
+    kubernetes: setCount,
+    hosts: "add a host that is not a witness",
+  };
   return createFinding("NO_REPLICAS", "info", null, {
     message: "the cluster has no replicas, so no failover is possible if the master fails",
-    action: advise`${topology.hosts.length > 0 ? "add a host that is not a witness" : advise`set ${setting("redis.replicas")}`} in ${CONFIG_FILE}, then run ${APPLY_CONFIG}`,
+    action: advise`${changes[topology.runtime]} in ${CONFIG_FILE}, then run ${APPLY_CONFIG}`,
   });
 }
 

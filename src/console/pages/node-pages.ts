@@ -36,7 +36,7 @@ const UNKNOWN = "–";
 /** Renders the tables of all data nodes and Sentinels. */
 export function renderNodeListPage({ topology, view }: PageInput): Html {
   const { nodes, sentinels } = view.snapshot;
-  const hostTitle = topology.hosts.length === 0 ? [] : ["Host"];
+  const hostTitle = topology.redis.nodes.some(({ hostName }) => hostName !== undefined) ? ["Host"] : [];
   const getHostCell = ({ node }: NodeStatus) =>
     hostTitle.map(() => describeNodeHost(topology, view.snapshot, node) ?? UNKNOWN);
   const nodeHeader = renderHeaderRow(

@@ -9,7 +9,7 @@ import { advise, vedette } from "../../base/remedy.ts";
 import { formatDuration } from "../../base/units.ts";
 import { inspectAuxServices, type AuxServiceHost } from "../../runtimes/interface/aux-service-host.ts";
 import type { NodeId } from "../../config/topology.ts";
-import { READY_PATHS } from "../../config/aux-services.ts";
+import { listProxyServices, READY_PATHS } from "../../config/aux-services.ts";
 import { isProxyServiceId, PROXY_ID } from "../../config/settings/proxy-settings.ts";
 import { NODE_STOP_TIMEOUT_MS } from "../common-steps.ts";
 import { appendHistory, type Context } from "../context.ts";
@@ -113,7 +113,8 @@ export async function applyProxyOverrides(ctx: Context): Promise<void> {
   );
   if (outdated.length === 0) return;
   await prepareAuxServices(ctx); // first, because the supervisor may start the next proxy process
-  if (ctx.topology.hosts.length > 0) {
+  // Several proxies restart in turn, while the others serve the clients. A single one must be drained.
+  if (listProxyServices(ctx.topology).length > 1) {
     for (const { id } of outdated) await restartHostProxy(ctx, id);
     return;
   }

@@ -15,9 +15,13 @@ import {
 } from "../../runtimes/control-plane/processes/binaries.ts";
 import { checkUserCertificates } from "../../runtimes/control-plane/secrets/certificate-files.ts";
 import { readSecrets } from "../../runtimes/control-plane/secrets/cluster-secrets.ts";
-import { loadTopologyWithProblems, formatDisplayPath } from "../../config/load-topology.ts";
+import {
+  isInSupervisorPod,
+  isRemoteCluster,
+  loadTopologyWithProblems,
+  formatDisplayPath,
+} from "../../config/load-topology.ts";
 import { isOnWorkstation, type ResolvedTopology, type Topology } from "../../config/topology.ts";
-import { RUNTIME_TRAITS } from "../../config/runtime-traits.ts";
 import {
   formatConfigProblem,
   sortProblemsByPosition,
@@ -93,9 +97,7 @@ async function dryRunConfig({ topology, origins }: ResolvedTopology): Promise<Co
   }
   // Certificates that are stored in the cluster cannot be read from this host.
   const certProblems =
-    RUNTIME_TRAITS[topology.runtime].runsCommandsInCluster && topology.localHost === null
-      ? []
-      : await checkUserCertificates(topology, Date.now());
+    isRemoteCluster(topology) || isInSupervisorPod() ? [] : await checkUserCertificates(topology, Date.now());
   const problems = certProblems.map(({ part, file, reason, next, blocksStart }): ConfigProblem => {
     const message = `${file}: ${reason}`;
     return {

@@ -6,7 +6,6 @@ import {
   type NodeId,
   type RuntimeKind,
 } from "../../config/topology.ts";
-import { RUNTIME_TRAITS } from "../../config/runtime-traits.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 
 /** Drill scenarios are defined as data, which the runner, the reports and the live tests all read. */
@@ -191,8 +190,8 @@ const REQUIREMENT_CHECKS = {
     redis.nodes.every((node) => node.appendOnly)
       ? null
       : "AOF is disabled for a node in vedette.yaml, so that node would lose its data when it is killed",
-  supervisor: ({ runtime, hosts }, environment) => {
-    if (RUNTIME_TRAITS[runtime].runsCommandsInCluster && hosts.length === 0)
+  supervisor: ({ runtime }, environment) => {
+    if (RUNS_IN_SUPERVISOR_POD[runtime])
       return "the drill runs in the supervisor's pod, so killing the supervisor would also kill the drill";
     return environment.hasSupervisor ? null : "the supervisor is not running";
   },
@@ -205,6 +204,13 @@ const REQUIREMENT_CHECKS = {
 } satisfies Record<string, (topology: Topology, environment: DrillEnvironment) => string | null>;
 
 const HOST_NETWORK_REASON = "processes that share the host's network cannot be disconnected";
+
+const RUNS_IN_SUPERVISOR_POD: Record<RuntimeKind, boolean> = {
+  local: false,
+  docker: false,
+  kubernetes: true,
+  hosts: false,
+};
 
 /** Why a drill cannot disconnect a node that is not on a Docker bridge network. */
 const NO_DISCONNECT_REASONS: Record<RuntimeKind, string> = {

@@ -24,6 +24,7 @@ import { prepareSwitchover, switchoverUnderHeldLease } from "../failover/switcho
 import { DisasterRecoveryDrill } from "./disaster-recovery-drill.ts";
 import type { DrillTargetNodes, DrillStep, DrillTarget } from "./drill-scenario.ts";
 import { restartAfterExit, demoteIfReplaced, resumeFrozenMaster } from "./revert-fault.ts";
+import { RUNTIME_TRAITS } from "../../config/runtime-traits.ts";
 
 /**
  * How long a crashing server may take to exit, in ms. It writes a crash report and tests its memory first.
@@ -289,7 +290,9 @@ export class FaultInjector {
   }
 
   private describeSupervisors(): string {
-    return this.ctx.topology.hosts.length > 0 ? "the supervisors of all hosts" : "supervisor";
+    return RUNTIME_TRAITS[this.ctx.topology.runtime].hasServicesPerHost
+      ? "the supervisors of all hosts"
+      : "supervisor";
   }
 
   private getTargetNodes(target: DrillTarget): ClusterNode[] {

@@ -10,7 +10,7 @@ import { createLocalRuntime } from "../../runtimes/local/local-runtime.ts";
 import { ensureSecrets, readSecrets } from "../../runtimes/control-plane/secrets/cluster-secrets.ts";
 import { mountSmallTmpfs, TemporaryCluster } from "../../runtimes/local/temporary-cluster.ts";
 import { loadTopology } from "../../config/load-topology.ts";
-import type { Topology } from "../../config/topology.ts";
+import { formatLocalHostSuffix, type Topology } from "../../config/topology.ts";
 import { RUNTIME_TRAITS } from "../../config/runtime-traits.ts";
 import { countSandboxPorts, renderSandboxConfig } from "../../config/sandbox-config.ts";
 
@@ -37,8 +37,8 @@ export async function startDrillSandbox(
 ): Promise<DrillSandbox> {
   if (RUNTIME_TRAITS[topology.runtime].usesImages)
     report("the sandbox cluster runs as local processes on this host, not in containers");
-  if (topology.localHost !== null)
-    report(`the sandbox cluster runs all its nodes on host ${topology.localHost}`);
+  else if (RUNTIME_TRAITS[topology.runtime].spansHosts)
+    report(`the sandbox cluster runs all its nodes${formatLocalHostSuffix(topology)}`);
   const dir = mkdtempSync(join(tmpdir(), "vedette-sandbox-"));
   let ports: PortBlock | null = null;
   let tempCluster: TemporaryCluster | null = null;

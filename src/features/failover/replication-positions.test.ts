@@ -1,5 +1,4 @@
 import { describe, expect, it } from "vitest";
-import { parseTopology } from "../../config/load-topology.ts";
 import {
   createClusterBuilder,
   FIXTURE_NOW,
@@ -359,9 +358,8 @@ describe("deciding whether a freshest replica is needed", () => {
 
   it("makes no replica promotable on plain hosts, where the recorded positions may be outdated", () => {
     const { topology, snapshot } = clusterWithoutMaster();
-    const { hosts } = parseTopology("hosts: [a, b, c]", "/srv/vedette.yaml", "vedette.yaml").topology;
     expect(needsFreshestReplica(topology, null, snapshot)).toBe(true);
-    expect(needsFreshestReplica({ ...topology, hosts }, null, snapshot)).toBe(false);
+    expect(needsFreshestReplica({ ...topology, runtime: "hosts" }, null, snapshot)).toBe(false);
   });
 
   it("treats a master that waits to start because it lost its data as down", () => {

@@ -6,7 +6,13 @@ import type {
   ReplicationPositions,
   ClusterOnDiskState,
 } from "../../runtimes/interface/node-records.ts";
-import { getSentinelMajority, type NodeId, type RedisNode, type Topology } from "../../config/topology.ts";
+import {
+  type RuntimeKind,
+  getSentinelMajority,
+  type NodeId,
+  type RedisNode,
+  type Topology,
+} from "../../config/topology.ts";
 import { estimatePromotionEviction } from "../../cluster/eviction.ts";
 
 /** How much older than the last write a position may be (ms). The supervisor records positions at least every 2 s. */
@@ -174,22 +180,30 @@ function hasLaterWritesElsewhere(snapshot: Snapshot, id: NodeId, positionAt: num
 }
 
 /**
+ * Whether the recorded positions can show which replica has a confirmed write. On plain hosts they are seconds old,
+ * and after a power cut much older, so the cluster waits for the master's host instead.
+ */
+const HAS_CURRENT_POSITIONS: Record<RuntimeKind, boolean> = {
+  local: true,
+  docker: true,
+  kubernetes: true,
+  hosts: false,
+};
+
+/**
  * Returns true if the master is down and no replica is promotable, which justifies reading every node's
  * records to find the freshest replica.
  *
  * The master counts as down if a majority of the Sentinels flags it, or if it was also down in the snapshot
  * `before`, like a server that keeps exiting because it cannot read its data. The Sentinels' first failover
  * attempt must find a candidate, because the next one comes only after twice `failover-timeout`.
- *
- * Always false on plain hosts. The recorded positions are seconds old, and after a power cut much older, so they
- * cannot show which replica has a confirmed write. The cluster waits for the master's host instead.
  */
 export function needsFreshestReplica(
   topology: Topology,
   before: Snapshot | null,
   snapshot: Snapshot,
 ): boolean {
-  if (topology.hosts.length > 0) return false;
+  if (!HAS_CURRENT_POSITIONS[topology.runtime]) return false;
   const promotable = snapshot.nodes.some((node) => node.role === "replica" && (node.priority ?? 0) > 0);
   const state = getMasterState(snapshot);
   if (promotable || (state !== "down" && state !== "waiting")) return false;

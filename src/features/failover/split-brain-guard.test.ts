@@ -5,6 +5,7 @@ import { parseTopology } from "../../config/load-topology.ts";
 import { FrozenMasterDemoter } from "../../engine/actions/promotion/pending-demotion.ts";
 import type { Context } from "../../engine/context.ts";
 import { SplitBrainGuard } from "./split-brain-guard.ts";
+import type { RuntimeKind } from "../../config/topology.ts";
 
 it("retries a demotion after an error that is not from Redis, and logs that error once", async () => {
   const demote = vi
@@ -38,13 +39,13 @@ describe("a demotion that a network partition has delayed", () => {
     .sentinels(3);
 
   /** Returns a guard that has sent a demotion to `redis-master`, and a spy on its withdrawal. */
-  function sendDemotion(localHost: string | null = null) {
+  function sendDemotion(runtime: RuntimeKind = "local") {
     const { prototype } = FrozenMasterDemoter;
     vi.spyOn(prototype, "prepare").mockResolvedValue();
     vi.spyOn(prototype, "demote").mockResolvedValue({ applied: new Promise(() => {}) });
     const withdraw = vi.spyOn(prototype, "withdraw");
     onTestFinished(() => void vi.restoreAllMocks());
-    const ctx = { topology: { ...topology, localHost }, clock: systemClock, report: () => {} };
+    const ctx = { topology: { ...topology, runtime }, clock: systemClock, report: () => {} };
     const events = { onMasterReplaced: () => null, onDemoted: () => {} };
     const guard = new SplitBrainGuard(ctx as unknown as Context, null, events);
     guard.enforceDecision({ master: "redis-master", epoch: 0 }, null);
@@ -65,10 +66,10 @@ describe("a demotion that a network partition has delayed", () => {
   });
 
   it.each([
-    ["is withdrawn if the supervisor's host is in a minority", "a", 1],
-    ["stays queued if the cluster has a single supervisor", null, 0],
-  ])("%s", (_, localHost, withdrawals) => {
-    const { guard, withdraw } = sendDemotion(localHost);
+    ["is withdrawn if the supervisor's host is in a minority", "hosts", 1],
+    ["stays queued if the cluster has a single supervisor", "local", 0],
+  ] as const)("%s", (_, runtime, withdrawals) => {
+    const { guard, withdraw } = sendDemotion(runtime);
     guard.onSnapshot({ ...snapshot, nodes: [], sentinels: snapshot.sentinels.slice(0, 1) });
     expect(withdraw).toHaveBeenCalledTimes(withdrawals);
   });

@@ -18,6 +18,7 @@ import {
 import { queryNodeBatch, type ObserveOptions } from "../../cluster/batch-query.ts";
 import { parseMasterAddress, parseSentinelMaster } from "../../redis/sentinel-replies.ts";
 import { ErrorDeduplicator } from "../../engine/supervisor-task.ts";
+import { RUNTIME_TRAITS } from "../../config/runtime-traits.ts";
 
 /** Retry delays for a demotion, in ms: after a connection error, and after a BUSY reply during a script. */
 const RETRY_DELAY_MS = 50;
@@ -182,7 +183,7 @@ export class SplitBrainGuard {
 /** Returns true if this supervisor runs on one of several hosts, and cannot reach a majority of the Sentinels. */
 function isInMinority(topology: Topology, { sentinels }: Snapshot): boolean {
   const reachable = sentinels.filter(({ up }) => up).length;
-  return topology.localHost !== null && reachable < getSentinelMajority(topology);
+  return RUNTIME_TRAITS[topology.runtime].hasServicesPerHost && reachable < getSentinelMajority(topology);
 }
 
 /**

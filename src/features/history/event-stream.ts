@@ -15,6 +15,7 @@ import {
   SentinelSubscription,
   type ReceivedSentinelEvent,
 } from "./sentinel-subscription.ts";
+import { RUNTIME_TRAITS } from "../../config/runtime-traits.ts";
 
 const FLUSH_INTERVAL_MS = 50;
 const HISTORY_POLL_INTERVAL_MS = 250;
@@ -66,7 +67,7 @@ export class ClusterEventStream {
     const controller = new AbortController();
     const stopSignal = AbortSignal.any([signal, controller.signal]);
     const buffer = new EventReorderBuffer(
-      this.ctx.topology.hosts.length > 0 ? HOSTS_REORDER_DELAY_MS : REORDER_DELAY_MS,
+      RUNTIME_TRAITS[this.ctx.topology.runtime].replicatesState ? HOSTS_REORDER_DELAY_MS : REORDER_DELAY_MS,
     );
     const enqueue = (event: ClusterEvent) => buffer.add(event);
     const flush = async () => {

@@ -2,6 +2,7 @@ import type { NodeId } from "../../config/topology.ts";
 import type { Context } from "../../engine/context.ts";
 import type { LogLine } from "../../runtimes/shared/logs/log-lines.ts";
 import { listLogSources } from "../../runtimes/shared/logs/log-sources.ts";
+import { RUNTIME_TRAITS } from "../../config/runtime-traits.ts";
 
 /** How often the hosts are checked while logs are followed, in ms. */
 const CHECK_INTERVAL_MS = 2_000;
@@ -14,7 +15,7 @@ export async function warnAboutUnreachableHosts(ctx: Context, warn: (line: strin
 
 /** Returns the hosts whose agent does not respond, each with the reason. */
 async function findUnreachableHosts({ topology, runtime }: Context): Promise<Map<string, string>> {
-  const processes = topology.hosts.length === 0 ? [] : await runtime.nodes.inspect();
+  const processes = RUNTIME_TRAITS[topology.runtime].hasHostAgents ? await runtime.nodes.inspect() : [];
   const unknown = processes.filter(({ state }) => state === "unknown");
   return new Map(unknown.map(({ hostName = "", reason }) => [hostName, reason ?? "unknown reason"]));
 }
@@ -52,7 +53,7 @@ export class LogHostMonitor {
 
   /** Checks the hosts until `signal` aborts. */
   async watch(signal: AbortSignal): Promise<void> {
-    while (this.ctx.topology.hosts.length > 0 && !signal.aborted) {
+    while (RUNTIME_TRAITS[this.ctx.topology.runtime].hasHostAgents && !signal.aborted) {
       await this.check();
       await this.ctx.clock.sleep(CHECK_INTERVAL_MS, signal);
     }

@@ -12,6 +12,7 @@ import { loadContextForRunningNodes, type Context } from "../../engine/context.t
 import { observeCluster } from "../../engine/observe-cluster.ts";
 import type { Invocation } from "../../terminal/command.ts";
 import { toMasterMemory } from "../../cluster/redis-status.ts";
+import { RUNTIME_TRAITS } from "../../config/runtime-traits.ts";
 
 // Only `up` applies a change that evicts keys. A command that restarts nodes would apply it to the replicas first, and
 // none of them could then be promoted.
@@ -71,7 +72,7 @@ export async function assertNoEviction(
  */
 export async function getEvictionWarning(ctx: Context, nodes?: readonly NodeId[]): Promise<string | null> {
   const { runtime, topology } = ctx;
-  const processes = topology.hosts.length === 0 ? [] : await runtime.nodes.inspect();
+  const processes = RUNTIME_TRAITS[topology.runtime].hasHostAgents ? await runtime.nodes.inspect() : [];
   const excluded = processes.filter(({ isExcluded }) => isExcluded).map(({ node }) => node);
   const pending = topology.redis.nodes
     .filter(({ id }) => !excluded.includes(id) && (nodes?.includes(id) ?? true))

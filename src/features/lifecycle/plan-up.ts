@@ -10,6 +10,7 @@ import { chooseInitialMaster, isInitialMasterRefusal } from "./initial-master.ts
 import { planSentinelReset } from "../failover/plan-sentinel-reset.ts";
 import type { Step } from "../../engine/steps.ts";
 import { planAuxServiceUpdate, createStopStep, SETTLE_TIMEOUT_MS } from "../../engine/common-steps.ts";
+import { RUNTIME_TRAITS } from "../../config/runtime-traits.ts";
 
 /** The observed state from which `up` computes its plan. */
 export interface UpPlanInputs {
@@ -104,7 +105,9 @@ export function planUp(topology: Topology, inputs: UpPlanInputs): Step[] {
     ...(inputs.closesLegacyAccess === true ? [{ do: "close-legacy-access" } as const] : []),
     // Sentinel never forgets a node on its own, so a removed node would count as a candidate or voter
     // forever. On plain hosts, `removeStaleSentinelEntries` does this afterward.
-    ...(inputs.droppedNodes.length > 0 && !inputs.paused && topology.hosts.length === 0
+    ...(inputs.droppedNodes.length > 0 &&
+    !inputs.paused &&
+    !RUNTIME_TRAITS[topology.runtime].removesNodesBeforeUp
       ? planSentinelReset(sentinelIds, 0)
       : []),
     ...(availableServices.length > 0 ? [{ do: "await-aux-services", timeoutMs: 10_000 } as const] : []),

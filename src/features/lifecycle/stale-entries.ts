@@ -14,6 +14,7 @@ import { runSteps } from "../../engine/step-runner.ts";
 import type { Step } from "../../engine/steps.ts";
 import type { Lease } from "../../state/cluster-store.ts";
 import { planSentinelReset } from "../failover/plan-sentinel-reset.ts";
+import { RUNTIME_TRAITS } from "../../config/runtime-traits.ts";
 
 // On plain hosts, `up` resets the Sentinels that still list a removed or replaced host. A stale Sentinel raises the
 // majority that a failover needs. Only the Sentinels' reports count, so that an interrupted `up` loses nothing.
@@ -36,9 +37,9 @@ export function listSentinelsWithRemovedHosts(topology: Topology, snapshot: Snap
 /** Observes the cluster if it has `hosts`, and returns the result of `listSentinelsWithRemovedHosts`. */
 export async function findSentinelsWithRemovedHosts(ctx: Context): Promise<NodeId[]> {
   const { topology } = ctx;
-  return topology.hosts.length === 0
-    ? []
-    : listSentinelsWithRemovedHosts(topology, await observeCluster(ctx));
+  return RUNTIME_TRAITS[topology.runtime].removesNodesBeforeUp
+    ? listSentinelsWithRemovedHosts(topology, await observeCluster(ctx))
+    : [];
 }
 
 /** Plans the reset of these Sentinels, with an `INFO` period that lets each rediscover the replicas quickly. */
@@ -55,7 +56,7 @@ export function planRemovedHostCleanup(sentinels: readonly NodeId[]): Step[] {
  */
 export async function removeStaleSentinelEntries(ctx: Context, lease: Lease): Promise<Step[]> {
   const { topology } = ctx;
-  if (topology.hosts.length === 0) return [];
+  if (!RUNTIME_TRAITS[topology.runtime].removesNodesBeforeUp) return [];
   const snapshot = withoutOwnOperation(await observeCluster(ctx));
   const sentinels = listSentinelsWithRemovedHosts(topology, snapshot);
   if (sentinels.length === 0) return [];

@@ -21,6 +21,7 @@ import { renderPlanSteps } from "../../terminal/render-steps.ts";
 import { runOperationInCli } from "../../terminal/run-operation.ts";
 import { upOperation } from "./up.ts";
 import { getEvictionConsent } from "./eviction-check.ts";
+import { RUNTIME_TRAITS } from "../../config/runtime-traits.ts";
 
 /** Implements `vedette up`: starts the cluster, or its missing parts, and applies configuration changes. */
 export async function runUpCommand(invocation: Invocation): Promise<number> {
@@ -87,7 +88,7 @@ export function renderUpSummary(
   const nameWidth = Math.max(17, ...snapshot.sentinels.map(({ node }) => node.length));
   const formatAddress = (server: { node: string; host: string; port: number }) =>
     `${server.node.padEnd(nameWidth)} ${server.host}:${server.port}`;
-  const isOnHosts = topology.hosts.length > 0;
+  const { deploysOverSsh, replicatesState } = RUNTIME_TRAITS[topology.runtime];
   const serviceUrls = [
     ...renderHostsServiceUrls(topology),
     ...renderAuxServiceUrls(snapshot, options.passwords ?? {}),
@@ -105,8 +106,8 @@ export function renderUpSummary(
     ...snapshot.sentinels.map((server) => `  ${colors.cyan("sentinel")}    ${formatAddress(server)}`),
     "",
     ...(serviceUrls.length > 0 ? [...serviceUrls, ""] : []),
-    `  state directory${isOnHosts ? " on each host" : ""}: ${topology.stateDir}`,
-    ...(isOnHosts ? renderHostsAccessSettings(topology) : renderAccessSettings(topology)),
+    `  state directory${replicatesState ? " on each host" : ""}: ${topology.stateDir}`,
+    ...(deploysOverSsh ? renderHostsAccessSettings(topology) : renderAccessSettings(topology)),
     "",
     formatSuggestion("status", "show the cluster status"),
     formatSuggestion("console", "open the live web console"),

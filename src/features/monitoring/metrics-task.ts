@@ -37,6 +37,7 @@ import {
 import { findLastMasterChange, SupervisorMetrics } from "./supervisor-metrics.ts";
 import type { Reporter } from "../../base/reporter.ts";
 import type { MetricsListenError } from "../../runtimes/control-plane/supervisor/supervisor-records.ts";
+import { RUNTIME_TRAITS } from "../../config/runtime-traits.ts";
 
 /**
  * The interval between checks for a new backup in a directory, in ms. Backups are infrequent, so this is
@@ -77,7 +78,7 @@ export async function startPrometheusMetricsPublisher(
   const { monitoring } = topology;
   if (monitoring === null) return null;
   const metrics = new SupervisorMetrics(VERSION, topology.runtime);
-  metrics.recordLead(topology.localHost === null);
+  metrics.recordLead(!RUNTIME_TRAITS[topology.runtime].hasServicesPerHost);
   const history = store.followHistory();
   metrics.initLastMasterChange(findLastMasterChange(await history.tail(HISTORY_TAIL_LENGTH)));
   const listenOptions = getListenOptions(topology, monitoring.supervisorPort, listenOnAllInterfaces);
@@ -123,7 +124,7 @@ function createBackupMetricsTask(
   metrics: SupervisorMetrics,
 ): SupervisorTask {
   const { schedule, timeZone, s3 } = topology.backup;
-  const isLocalDir = s3 === null && topology.hosts.length === 0;
+  const isLocalDir = s3 === null && !RUNTIME_TRAITS[topology.runtime].replicatesState;
   const intervalMs = isLocalDir ? BACKUP_CHECK_INTERVAL_MS : REMOTE_CHECK_INTERVAL_MS;
   let checkedAt = -Infinity;
   return {
@@ -185,7 +186,7 @@ function withRemoteScrapes(
   if (bind.length === 0) return options;
   try {
     // On plain hosts, `vedette up` generates one token for all hosts.
-    if (topology.localHost === null) ensureMetricsToken(topology);
+    if (!RUNTIME_TRAITS[topology.runtime].replicatesState) ensureMetricsToken(topology);
   } catch (error) {
     // The cluster needs its supervisor even if the disk is full or the file is unreadable.
     report(`other hosts cannot scrape metrics, because the token is unavailable: ${describeError(error)}`, {

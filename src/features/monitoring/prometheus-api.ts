@@ -14,7 +14,7 @@ import {
 import { readBoundedText } from "../../base/bounded-text.ts";
 import { ALERT_SEVERITIES } from "../../config/settings/alert-defaults.ts";
 import { listLocalAuxServices, getMonitoringUrl } from "../../config/aux-services.ts";
-import type { RuntimeKind } from "../../config/topology.ts";
+import { formatLocalHostSuffix, type RuntimeKind } from "../../config/topology.ts";
 import type { Context } from "../../engine/context.ts";
 import { tryParseJson } from "../../base/file-reads.ts";
 import { inspectAuxServices } from "../../runtimes/interface/aux-service-host.ts";
@@ -169,8 +169,7 @@ export async function requireMonitoringServiceUrl(
   kind: "prometheus" | "alertmanager",
 ): Promise<string> {
   const name = kind === "prometheus" ? "Prometheus" : "Alertmanager";
-  const location = topology.localHost === null ? "" : ` on host ${topology.localHost}`;
-  const action = `querying ${name} for cluster ${topology.name}${location}`;
+  const action = `querying ${name} for cluster ${topology.name}${formatLocalHostSuffix(topology)}`;
   const service = listLocalAuxServices(topology).find((each) => each.kind === kind);
   if (service === undefined) {
     const settingKey = topology.monitoring === null ? "monitoring" : `monitoring.${kind}`;

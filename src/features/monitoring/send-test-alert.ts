@@ -10,8 +10,7 @@ import {
 } from "../../runtimes/shared/logs/notification-failures.ts";
 import { LogReader } from "../../runtimes/shared/logs/log-reader.ts";
 import { TEST_ALERT_RECORD } from "../../state/state-records.ts";
-import { requireMonitoring } from "../../config/aux-services.ts";
-import { getHostProcessId } from "../../config/settings/host-settings.ts";
+import { listLocalAuxServices, requireMonitoring } from "../../config/aux-services.ts";
 import { listAlertChannels } from "../../config/settings/monitoring-settings.ts";
 import type { Context } from "../../engine/context.ts";
 import { AlertmanagerApi } from "./alertmanager-api.ts";
@@ -48,9 +47,8 @@ export async function sendTestAlert(
     throw new VedetteError(`${action}: no alert receivers are configured`, {
       next: advise`add a receiver under ${setting("monitoring.alertmanager")} in ${CONFIG_FILE}, then run ${APPLY_CONFIG}`,
     });
-  const { localHost } = topology;
-  const serviceId =
-    localHost === null ? "redis-alertmanager" : getHostProcessId("redis-alertmanager", localHost);
+  const service = listLocalAuxServices(topology).find(({ kind }) => kind === "alertmanager");
+  const { id: serviceId = "", hostName } = service ?? {};
   const pending = (await runtime.auxServices?.getPendingChanges()) ?? [];
   if (pending.some(({ id }) => id === serviceId))
     throw new VedetteError(`${action}: the Alertmanager changes in vedette.yaml have not been applied yet`, {
@@ -71,7 +69,7 @@ export async function sendTestAlert(
   report(
     `sending a test alert to ${channels.map(({ name }) => name).join(", ")} (timeout: ${timeoutMs / 1000} s)`,
   );
-  if (localHost !== null) report(`every host sends the alert; the result is that of host ${localHost}`);
+  if (hostName !== undefined) report(`every host sends the alert; the result is that of host ${hostName}`);
   let before = await alertmanager.fetchCounters();
   let hasArrived = false;
   const failures = new Map<string, AlertNotificationFailure>();

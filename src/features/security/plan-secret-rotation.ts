@@ -9,6 +9,7 @@ import {
   createStopStep,
   SETTLE_TIMEOUT_MS,
 } from "../../engine/common-steps.ts";
+import { RUNTIME_TRAITS } from "../../config/runtime-traits.ts";
 
 /**
  * Lists all data nodes before any Sentinel, so that a server accepts a new password before its clients start
@@ -147,9 +148,9 @@ export function planSecretConsumerRestart(
   ];
 }
 
-function planSupervisorRestart({ hosts }: Topology, isRunning: boolean): Step[] {
+function planSupervisorRestart({ runtime }: Topology, isRunning: boolean): Step[] {
   // Each agent completes this step by itself, so no supervisor stays stopped if the command is killed.
-  if (hosts.length > 0) return [{ do: "restart-outdated-supervisors" }];
+  if (RUNTIME_TRAITS[runtime].hasHostAgents) return [{ do: "restart-outdated-supervisors" }];
   return isRunning
     ? [{ do: "stop-supervisor", timeoutMs: NODE_STOP_TIMEOUT_MS }, { do: "start-supervisor" }]
     : [];

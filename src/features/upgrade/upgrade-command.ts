@@ -18,6 +18,7 @@ import { createCliContext, openContextForPlan, withGeneratedSecrets } from "../.
 import type { CliOptions } from "../../terminal/options.ts";
 import { createInterruptAbortSignal } from "../../terminal/io.ts";
 import { formatPreflight, parseAcceptedRisks, reportPreflightRefusal } from "./preflight/render-preflight.ts";
+import { RUNTIME_TRAITS } from "../../config/runtime-traits.ts";
 
 /**
  * Implements `vedette upgrade`: restarts the nodes one at a time on another Redis version. With `--target` or
@@ -51,7 +52,7 @@ export async function runUpgradeCommand(invocation: Invocation): Promise<number>
     await resolveUpgradeTarget(ctx, options),
   );
   // A host's copy of the file is read-only. The workstation deploys the change, and then runs this command there.
-  const isHostCopy = topology.localHost !== null;
+  const isHostCopy = RUNTIME_TRAITS[topology.runtime].deploysOverSsh;
   if (isHostCopy && topology.binaries !== ctx.topology.binaries && options.dryRun !== true)
     throw new UsageError(
       `upgrading ${topology.name}: this changes \`binaries\`, but a host has only a copy of vedette.yaml`,

@@ -116,7 +116,7 @@ async function recordRollbackTarget(
   reference: UpgradePlan["from"][number] | undefined,
 ): Promise<void> {
   // Each host must save its own copy of a binary that a package upgrade has replaced.
-  if (reference !== undefined && topology.hosts.length > 0)
+  if (reference !== undefined && runtime.binaries.getVersionsByHost !== undefined)
     await Promise.all(listAllNodes(topology).map(({ id }) => runtime.binaries.getSource(id)));
   const by = reference === undefined ? null : await runtime.binaries.getSource(reference.node);
   if (reference !== undefined && by !== null)

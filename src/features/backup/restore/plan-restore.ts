@@ -1,6 +1,12 @@
 import type { Snapshot } from "../../../cluster/snapshot.ts";
 import type { ClusterOnDiskState } from "../../../runtimes/interface/node-records.ts";
-import { listAllNodes, type NodeId, type RedisNode, type Topology } from "../../../config/topology.ts";
+import {
+  type RuntimeKind,
+  listAllNodes,
+  type NodeId,
+  type RedisNode,
+  type Topology,
+} from "../../../config/topology.ts";
 import { createStopStep } from "../../../engine/common-steps.ts";
 import type { Step } from "../../../engine/steps.ts";
 import { planRdbInstallFiles } from "./data-files.ts";
@@ -77,6 +83,14 @@ export function planRestoreRollback(
   ];
 }
 
+/** A unit that was stopped through systemd would start its node at the next boot, in the middle of the restore. */
+const NEEDS_STOP_STEP_WHEN_STOPPED: Record<RuntimeKind, boolean> = {
+  local: false,
+  docker: false,
+  kubernetes: false,
+  hosts: true,
+};
+
 /**
  * Plans stopping the nodes and Sentinels. Auxiliary services keep running, so that monitoring covers the
  * downtime.
@@ -84,8 +98,7 @@ export function planRestoreRollback(
  */
 export function planStopNodes(topology: Topology, snapshot: Snapshot, droppedNodes: NodeId[]): Step[] {
   const steps = planDown(topology, { ...snapshot, auxServices: [] }, droppedNodes, false);
-  if (topology.hosts.length === 0) return steps;
-  // A unit that was stopped through systemd would start its node at the next boot, in the middle of the restore.
+  if (!NEEDS_STOP_STEP_WHEN_STOPPED[topology.runtime]) return steps;
   const hasStopStep = (id: NodeId) => steps.some((step) => step.do === "stop" && step.node === id);
   const remaining = listAllNodes(topology).filter(({ id }) => !hasStopStep(id));
   return [...steps, ...remaining.map(({ id }) => createStopStep(id))];

@@ -49,6 +49,7 @@ import {
   selectAofCommandRenames,
 } from "./load-settings.ts";
 import type { FetchedRestoreData, RestoreSource, RestoreSourceRequest } from "./restore-source.ts";
+import { formatLocalHostSuffix } from "../../../config/topology.ts";
 
 /**
  * Fetches the data for a restore to a local RDB file and verifies that it loads. Throws, without changing the
@@ -346,8 +347,7 @@ async function convertAndMeasureDataAtPath(
 ): Promise<Omit<FetchedRestoreData, "source" | "storeLocation">> {
   const { ctx, action, signal, dir } = request;
   const stats = await stat(path).catch((cause: unknown) => {
-    const { localHost } = ctx.topology;
-    throw new VedetteError(`${action}: reading ${path}${localHost === null ? "" : ` on host ${localHost}`}`, {
+    throw new VedetteError(`${action}: reading ${path}${formatLocalHostSuffix(ctx.topology)}`, {
       cause,
     });
   });

@@ -8,6 +8,7 @@ import {
 import { formatHostFileCommand } from "../../../config/settings/host-settings.ts";
 import { getUsersSecretName } from "../../../render/kubernetes/object-helpers.ts";
 import { shellQuoteIfNeeded } from "../../../base/shell-quote.ts";
+import { RUNTIME_TRAITS } from "../../../config/runtime-traits.ts";
 
 /** A host and port that clients connect to. */
 export interface Address {
@@ -152,7 +153,8 @@ function getClientTlsFiles(topology: Topology): ClientConnectionConfig["tls"] {
   if (tls.secret !== undefined) return { ca: "ca.crt", client: null, secret: tls.secret.name };
   const { ca, cert, key } = getTlsFiles(tls, "client");
   const needsCertificate = tls.clients === "required";
-  if (topology.hosts.length === 0) return { ca, client: needsCertificate ? { cert, key } : null };
+  if (!RUNTIME_TRAITS[topology.runtime].deploysOverSsh)
+    return { ca, client: needsCertificate ? { cert, key } : null };
   const copies = {
     ca: `${topology.name}-ca.crt`,
     cert: `${topology.name}-client.crt`,

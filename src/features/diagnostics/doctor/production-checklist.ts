@@ -199,7 +199,7 @@ function checkAlerting({ topology, snapshot }: ChecklistInputs): ChecklistResult
   const { monitoring } = topology;
   const isRunning = (kind: string) =>
     snapshot.auxServices.some((each) => each.kind === kind && each.state === "running");
-  if (monitoring?.prometheus === null && topology.hosts.length > 0)
+  if (monitoring?.prometheus === null && RUNTIME_TRAITS[topology.runtime].hasServicesPerHost)
     return {
       result: "unverified",
       observed: "the hosts run exporters, but Vedette does not run Prometheus",
@@ -319,7 +319,7 @@ function checkLogCollection({ topology }: ChecklistInputs): ChecklistResult {
   };
   return {
     result: "unverified",
-    observed: `logs are rotated and stored on ${topology.hosts.length > 0 ? "each" : "this"} host`,
+    observed: `logs are rotated and stored on ${RUNTIME_TRAITS[topology.runtime].hasServicesPerHost ? "each" : "this"} host`,
     action: `configure your log collector to read ${locations[topology.runtime]}`,
   };
 }
@@ -336,13 +336,22 @@ function checkConnectionPooling({ diagnostics }: ChecklistInputs): ChecklistResu
       );
 }
 
-function checkHostRedundancy({ topology, snapshot }: ChecklistInputs): ChecklistResult {
-  if (!RUNTIME_TRAITS[topology.runtime].spansHosts)
-    return fail(
-      "all nodes are on this host",
-      advise`run replicas and Sentinels on at least three hosts (${setting("runtime", "hosts")} or kubernetes); until then, store backups on another host (${setting("backup.s3")})`,
-    );
-  if (topology.hosts.length > 0) return checkFailureDomains(topology);
+function checkHostRedundancy(inputs: ChecklistInputs): ChecklistResult {
+  switch (inputs.topology.runtime) {
+    case "local":
+    case "docker":
+      return fail(
+        "all nodes are on this host",
+        advise`run replicas and Sentinels on at least three hosts (${setting("runtime", "hosts")} or kubernetes); until then, store backups on another host (${setting("backup.s3")})`,
+      );
+    case "hosts":
+      return checkFailureDomains(inputs.topology);
+    case "kubernetes":
+      return checkPodPlacement(inputs);
+  }
+}
+
+function checkPodPlacement({ topology, snapshot }: ChecklistInputs): ChecklistResult {
   const getHost = ({ id }: ClusterNode) => snapshot.hostByNode?.get(id);
   const hosts = new Set(listAllNodes(topology).flatMap((node) => getHost(node) ?? []));
   const countOnOtherHosts = (host: string, nodes: readonly ClusterNode[]) =>

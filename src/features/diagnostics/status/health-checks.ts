@@ -19,6 +19,7 @@ import {
   type SnapshotWithTopology,
 } from "../../../cluster/cluster-view.ts";
 import { formatBytes } from "../../../base/units.ts";
+import { RUNTIME_TRAITS } from "../../../config/runtime-traits.ts";
 
 /** One line in the output of `vedette health`. */
 export interface HealthCheck {
@@ -124,9 +125,9 @@ function summarizeComponents(view: SnapshotWithTopology): ComponentHealth[] {
   ];
 }
 
-function summarizeHosts({ topology: { hosts } }: SnapshotWithTopology): ComponentHealth[] {
+function summarizeHosts({ topology: { hosts, runtime } }: SnapshotWithTopology): ComponentHealth[] {
   const summary = `${formatHostNames(hosts.map(({ name }) => name))} responding`;
-  return hosts.length === 0 ? [] : [{ kind: "hosts", summary, isOk: true }];
+  return RUNTIME_TRAITS[runtime].hasHostAgents ? [{ kind: "hosts", summary, isOk: true }] : [];
 }
 
 function summarizeMaster(

@@ -20,6 +20,7 @@ import {
   formatWriteAvailability,
   type Availability,
 } from "../../../cluster/availability.ts";
+import { RUNTIME_TRAITS } from "../../../config/runtime-traits.ts";
 
 /**
  * Renders `vedette status`: the availability answers, each node's current role, the Sentinels' views and the
@@ -47,9 +48,9 @@ export function renderClusterStatus(
           ...renderSentinelTable(topology, snapshot, colors),
         ]),
     "",
-    ...(topology.hosts.length === 0
-      ? [formatSupervisorLine(topology, snapshot, colors)]
-      : renderHostLines(topology, snapshot, colors)),
+    ...(RUNTIME_TRAITS[topology.runtime].hasServicesPerHost
+      ? renderHostLines(topology, snapshot, colors)
+      : [formatSupervisorLine(topology, snapshot, colors)]),
     ...renderOperationLines(snapshot, colors),
     ...renderScheduleLines(snapshot, colors),
     ...renderAuxServiceLines(snapshot, colors),

@@ -8,6 +8,7 @@ import type { Topology } from "../../../config/topology.ts";
 import { AGENT_KEY_FILE } from "../../../config/settings/host-settings.ts";
 import { getSecretFilePath } from "../../../config/settings/security-settings.ts";
 import type { MissingSupportBundleFile } from "./bundle-file.ts";
+import { RUNTIME_TRAITS } from "../../../config/runtime-traits.ts";
 
 /** The secret values of a cluster, collected so that they can be redacted from a support bundle. */
 export class SecretsToRedact {
@@ -113,7 +114,9 @@ function listSecretLocations(topology: Topology, awsFile: string): SecretLocatio
       namePattern: /\.key$/,
       format: "pem",
     },
-    ...(topology.localHost === null ? [] : toLocation("agent key", join(topology.baseDir, AGENT_KEY_FILE))),
+    ...(RUNTIME_TRAITS[topology.runtime].hasHostAgents
+      ? toLocation("agent key", join(topology.baseDir, AGENT_KEY_FILE))
+      : []),
     ...toLocation("password in containers", getStatePath("docker/secret")),
     ...toLocation("Grafana password in its container", getStatePath("docker/grafana-password")),
     ...toLocation("Grafana password", getStatePath("grafana/admin-password")),

@@ -38,6 +38,7 @@ import {
   createResolvedTopologyFile,
   collectTopologyFile,
 } from "./collect-config.ts";
+import { RUNTIME_TRAITS } from "../../../config/runtime-traits.ts";
 
 /** The inputs and the output location of a support bundle. */
 export interface SupportBundleRequest {
@@ -224,7 +225,7 @@ function listBundleSections(
     );
   // With `hosts`, the agents have already collected these files for every host.
   const createLocalSections = (...args: Parameters<typeof createSection>) =>
-    topology.hosts.length > 0 ? [] : [createSection(...args)];
+    RUNTIME_TRAITS[topology.runtime].hasHostAgents ? [] : [createSection(...args)];
   const collectLog = async ({ id, hostName = "" }: LogSource) => {
     const reason = snapshot.unreachableHosts?.get(hostName);
     return reason === undefined

@@ -33,6 +33,7 @@ import {
   type SwitchoverRecord,
 } from "./switchover-record.ts";
 import { prioritizeReplicaForPromotion } from "./switchover-settings.ts";
+import { RUNTIME_TRAITS } from "../../../config/runtime-traits.ts";
 
 export interface SwitchoverRequest {
   /** The node to promote, or null for the best replica. */
@@ -208,7 +209,7 @@ async function assertCandidateHasDiskSpace(
   { from, to }: SwitchoverPlan,
   activity: string,
 ): Promise<void> {
-  if (!runtime.isLocal && topology.localHost === null) return; // checking would require starting a container
+  if (RUNTIME_TRAITS[topology.runtime].usesImages) return; // checking would require starting a container
   const candidateDisk = await runtime.data.getDiskUsage(to);
   if (candidateDisk.freeBytes >= MIN_FREE_DISK_BYTES) return;
   const isManaged = findNode(topology, from) !== null; // the master may be an external server that was promoted

@@ -154,7 +154,7 @@ async function detectBuildsIfReachable(ctx: Context, { unreachableHosts }: Snaps
 }
 
 async function findServerPath({ runtime, topology }: Context): Promise<string | null> {
-  if (!runtime.isLocal && topology.localHost === null) return null;
+  if (RUNTIME_TRAITS[topology.runtime].usesImages) return null;
   try {
     return await realpath((await runtime.binaries.resolve("redis-server")).path);
   } catch {
@@ -192,8 +192,7 @@ async function checkDataFiles(
   { runtime, topology }: Context,
   { unreachableHosts }: Snapshot,
 ): Promise<ReadonlyMap<NodeId, boolean>> {
-  const canReadFiles = runtime.isLocal || (topology.localHost !== null && unreachableHosts === undefined);
-  if (!canReadFiles) return new Map();
+  if (RUNTIME_TRAITS[topology.runtime].usesImages || unreachableHosts !== undefined) return new Map();
   const { redis } = await runtime.nodeRecords.read();
   return new Map(redis.map(({ node, hasData }) => [node, hasData]));
 }
