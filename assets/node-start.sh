@@ -5,8 +5,7 @@
 #
 # NODE_DIR contains the working copy of the configuration, `secret` (the password, if authentication is enabled) and
 # `start.env` (the uppercase variables used below; a Docker container has them in its environment instead). The script
-# replaces itself with the server (exec), so its PID is the server's PID. The exception is a Sentinel with SUSPEND_FILE
-# set: see start_sentinel.
+# replaces itself with the server (exec), so its PID is the server's PID.
 #
 # A Redis node goes through safe start (docs/decisions/safe-start.md). It queries the Sentinels for the master, and then
 # does one of the following:

@@ -1,12 +1,10 @@
-import { readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { NO_CREDENTIALS } from "../src/redis/access.ts";
-import { reservePorts } from "../src/runtimes/local/port-reservation.ts";
 import { requireBinary } from "../src/runtimes/control-plane/processes/binaries.ts";
 import { installFakeNextVersion } from "../test/support/fake-next-version.ts";
 import { StandaloneServer } from "../test/support/standalone-server.ts";
 import { createMeasurement, type Measurement } from "./measurement.ts";
-import { ManagedCluster, PORTS_PER_CLUSTER } from "./managed-cluster.ts";
+import { ManagedCluster } from "./managed-cluster.ts";
 import { fillWithMixedData } from "./mixed-data.ts";
 import type { BenchContext } from "./cleanup-stack.ts";
 import { StickyLoad } from "../test/support/sticky-load.ts";
@@ -32,9 +30,6 @@ export async function benchRollingOperations(bench: BenchContext): Promise<Measu
     "switchover from an adopted server": await measureAdoption(bench, cluster),
     "restart of all nodes": await repeatRuns(bench, () => measureUnderLoad(bench, cluster, ["restart"])),
     upgrade: await measureUpgrades(bench, cluster),
-    "access migration (ports, users and TLS)": await repeatRuns(bench, () =>
-      measureAccessMigration(bench, cluster),
-    ),
   };
   const allAtOnceRuns = await repeatRuns(bench, () =>
     measureUnderLoad(bench, cluster, ["restart", "--all-at-once"]),
@@ -120,42 +115,17 @@ async function measureUpgrades(bench: BenchContext, cluster: ManagedCluster): Pr
 }
 
 /**
- * Measures an access migration (new ports, users and TLS) while clients keep their old settings, then reverts
- * it.
- */
-async function measureAccessMigration(bench: BenchContext, cluster: ManagedCluster): Promise<OperationRun> {
-  const file = join(cluster.dir, "vedette.yaml");
-  const originalYaml = readFileSync(file, "utf8");
-  const ports = await reservePorts(PORTS_PER_CLUSTER, Date.now());
-  const movedYaml = originalYaml.replaceAll(/(?<=port: )\d+/g, (port) =>
-    String(ports.first + Number(port) - cluster.masterPort),
-  );
-  try {
-    return await measureUnderLoad(bench, cluster, ["up"], () =>
-      writeFileSync(file, `${movedYaml}security: on\n`),
-    );
-  } finally {
-    writeFileSync(file, originalYaml);
-    await cluster.timeCommand("up", "--commit");
-    ports.release();
-  }
-}
-
-/**
  * Runs a command while clients write, and measures its duration, the longest write gap and the lost writes.
- * @param edit changes the configuration file after the clients have started writing
  */
 async function measureUnderLoad(
   bench: BenchContext,
   cluster: ManagedCluster,
   command: string[],
-  edit = () => {},
 ): Promise<OperationRun> {
   await cluster.waitForRecovery([], "settled", 120_000);
   const load = new StickyLoad(cluster.topology, `${performance.now()}:`).start(CLIENT_COUNT);
   const stopLoad = bench.cleanup.defer(() => load.stop());
   await load.waitForWrites();
-  edit();
   const startedAt = performance.now();
   const durationMs = await cluster.timeCommand(...command, "--yes");
   await load.waitForWrites();

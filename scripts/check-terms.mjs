@@ -20,7 +20,7 @@ const BANNED_TERMS = [
   ["by now|for now", "currently or temporarily"],
   ["cut short", "interrupted"],
   ["in force", "effective"],
-  ["(?:new|old) way|way of before", "access migration or legacy access"],
+  ["(?:new|old) way|way of before", "the new or previous settings"],
   ["(?:shut|kept) out", "blocked"],
   ["mend(?:s|ed)?", "repair"],
   ["strangers?", "unauthenticated client or foreign listener"],

@@ -305,7 +305,7 @@ function readWait(id: string) {
  * Starts the first Sentinel with the given configuration and returns the content of `sentinel.conf` once it
  * runs.
  */
-async function startSentinel(confText: string, env: Record<string, string> = {}): Promise<string> {
+async function startSentinel(confText: string): Promise<string> {
   const [sentinel] = topology.sentinel.nodes;
   const nodeDir = paths.sentinel(sentinel.id);
   const binaries = { server: join(dir, "bin", "redis-server"), cli: join(dir, "bin", "redis-cli") };
@@ -315,7 +315,7 @@ async function startSentinel(confText: string, env: Record<string, string> = {})
   const child = spawn("sh", [SCRIPT, nodeDir], {
     detached: true,
     stdio: "ignore",
-    env: { PATH: process.env["PATH"], FAKE: stubDataDir, ...env },
+    env: { PATH: process.env["PATH"], FAKE: stubDataDir },
   });
   children.push(child);
   expect(await pollUntil(async () => getLastStartArgs(), { timeoutMs: 10_000, intervalMs: 10 })).toBe(
@@ -1603,61 +1603,6 @@ describe("starting a Sentinel", () => {
     expect(await startSentinel(MONITOR + before + OTHER_LINES)).toBe(MONITOR + after + OTHER_LINES);
     const [sentinel] = topology.sentinel.nodes;
     expect(statSync(join(paths.sentinel(sentinel.id), "sentinel.conf")).mode & 0o777).toBe(0o600);
-  });
-
-  describe("in a container that keeps running while its Sentinel restarts", () => {
-    const getExportedConfPath = () => join(dir, "suspended");
-    const startWrapperShell = async () => {
-      const nodeDir = paths.sentinel(topology.sentinel.nodes[0].id);
-      mkdirSync(nodeDir, { recursive: true });
-      writeFileSync(join(nodeDir, "sentinel.conf.rendered"), MONITOR);
-      await startSentinel(MONITOR + OTHER_LINES, { SUSPEND_FILE: getExportedConfPath() });
-      const [shell] = children;
-      if (shell === undefined) throw new Error("the wrapper shell was not started");
-      return shell;
-    };
-    const expectEventually = async (condition: () => boolean) =>
-      expect(await pollUntil(async () => condition(), { timeoutMs: 10_000, intervalMs: 10 })).toBe(true);
-
-    it("exports its configuration on SIGHUP and restarts with the updated one", async () => {
-      const shell = await startWrapperShell();
-      shell.kill("SIGHUP");
-      await expectEventually(() => existsSync(getExportedConfPath()));
-      expect(readFileSync(getExportedConfPath(), "utf8")).toBe(MONITOR + OTHER_LINES);
-      expect(listServerStarts()).toHaveLength(1);
-      writeFileSync(`${getExportedConfPath()}.next`, `${MONITOR}sentinel myid 4567\n`);
-      rmSync(getExportedConfPath());
-      await expectEventually(() => listServerStarts().length === 2);
-      const nodeDir = paths.sentinel(topology.sentinel.nodes[0].id);
-      expect(readFileSync(join(nodeDir, "sentinel.conf"), "utf8")).toBe(`${MONITOR}sentinel myid 4567\n`);
-      expect(existsSync(`${getExportedConfPath()}.next`)).toBe(false);
-    });
-
-    it.each(["while it is running", "while it is suspended"])(
-      "exits on SIGTERM without restarting the Sentinel %s",
-      async (when) => {
-        const shell = await startWrapperShell();
-        if (when === "while it is suspended") {
-          shell.kill("SIGHUP");
-          await expectEventually(() => existsSync(getExportedConfPath()));
-        }
-        const exited = once(shell, "exit");
-        shell.kill("SIGTERM");
-        await exited;
-        expect(listServerStarts()).toHaveLength(1);
-      },
-    );
-
-    it("exits when its Sentinel exits, so that Docker restarts the container", async () => {
-      const shell = await startWrapperShell();
-      // The PID file holds the shell's PID until the shell has started the server.
-      const readRunningPid = () =>
-        Number(readFileSync(paths.pid(topology.sentinel.nodes[0].id), "utf8").split(" ")[0]);
-      await expectEventually(() => readRunningPid() !== shell.pid);
-      const exited = once(shell, "exit");
-      process.kill(readRunningPid(), "SIGKILL");
-      expect(await exited).toEqual([137, null]);
-    });
   });
 
   it("exits without starting when it cannot read or correct its configuration", async () => {

@@ -18,7 +18,6 @@ export const TEST_START_ORDER = [
   "test/integration/finding-remediation.test.ts",
   "test/docker/drills.test.ts",
   "test/integration/doctor-common-issues.test.ts",
-  "test/integration/port-migration.test.ts",
   "test/integration/supervisor.test.ts",
   "test/integration/proxy.test.ts",
   "test/integration/console.test.ts",

@@ -25,10 +25,6 @@ import {
 import { createWatchOnlyRuntime } from "../runtimes/watch-only/watch-only-runtime.ts";
 import { RunawayScriptGuard } from "../supervisor/guards/runaway-script-guard.ts";
 import { SentinelMemoryGuard } from "../supervisor/guards/sentinel-memory-guard.ts";
-import {
-  LegacyAccessCloser,
-  LegacyAccessTracker,
-} from "../features/security/access-migration/legacy-access-tasks.ts";
 import { ApplicationOverloadRecorder } from "../supervisor/guards/overload-recorder.ts";
 import { createRoleLabelTask } from "../supervisor/role-label-task.ts";
 import { Supervisor } from "../supervisor/supervisor.ts";
@@ -180,8 +176,6 @@ function createKubernetesTasks(ctx: ObservingContext, runtime: KubernetesRuntime
 function createMaintenanceTasks(ctx: Context, runtime: SupervisableRuntime): SupervisorTask[] {
   const { topology, report } = ctx;
   return [
-    ...new LegacyAccessTracker(ctx).tasks,
-    new LegacyAccessCloser(ctx),
     new KeyCountDropMonitor(runtime),
     new KeptFilesMonitor(runtime),
     new AlertDeliveryFailureMonitor(topology, runtime, report),

@@ -34,15 +34,10 @@ const LIFECYCLE_COMMANDS = defineCommandGroup("Lifecycle", [
       ["--force-master <node>", "start with this node as master, ignoring the recorded state"],
       ["--accept <risks>", "`eviction`: apply a maxmemory or eviction policy that evicts existing keys"],
       ["--no-supervisor", "do not start the supervisor"],
-      [
-        "--commit",
-        "disable the previous ports, passwords and plaintext access, even if clients still use them",
-      ],
       DRY_RUN_OPTION,
       JSON_OPTION,
     ],
-    // Passed by the recovery process after an interrupted `up`. Does nothing if the cluster was stopped since.
-    hiddenFlags: ["--recover", ...CONSOLE_JOB_FLAGS],
+    hiddenFlags: CONSOLE_JOB_FLAGS,
     runs: UP_ROUTES,
     load: async () => (await import("../features/lifecycle/up-command.ts")).runUpCommand,
   },

@@ -90,10 +90,8 @@ describe("exit codes", () => {
     expect(stderr).toMatch(text);
   });
 
-  it.each([
-    ["up", "recover"],
-    ["resume", "expired"],
-  ])("accepts the internal flag of %s but omits it from the help", async (command, flag) => {
+  it("accepts an internal flag but omits it from the help", async () => {
+    const [command, flag] = ["resume", "expired"];
     const calls = stubCommand(command);
     expect(await runCli([command, `--${flag}`], io)).toBe(0);
     expect(calls[0]?.options).toMatchObject({ [flag]: true });

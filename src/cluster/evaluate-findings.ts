@@ -10,7 +10,6 @@ import {
 import {
   checkAnonymousAccess,
   checkClusterWideAuthFailure,
-  checkLegacyAccess,
   checkPasswordSecret,
 } from "./checks/access-checks.ts";
 import { checkDeploymentBestPractices } from "./checks/deployment-checks.ts";
@@ -89,7 +88,6 @@ function runChecks(topology: Topology, snapshot: Snapshot): Finding[] {
     restore,
     checkUnfinishedPasswordRotation(view),
     checkPasswordSecret(view),
-    checkLegacyAccess(view),
     checkUnappliedChanges(view),
     ...checkDeploymentBestPractices(view),
   ].filter((finding) => finding !== null);

@@ -2,7 +2,6 @@ import type { Advice } from "../base/remedy.ts";
 import type { ZonedTime } from "../base/units.ts";
 import type { AclUser } from "../config/acl-users.ts";
 import type { NodeId } from "../config/topology.ts";
-import type { TlsSettings } from "../config/settings/security-settings.ts";
 import type { AvailabilityHeartbeat } from "./recorded-availability.ts";
 
 /** The state of a scheduled task and the outcome of its last run. Times are wall clock ms. */
@@ -172,37 +171,6 @@ export interface ExternalMasterStatus {
   sentinels?: { host: string; port: number }[];
 }
 
-/** A node's previous address, from which the supervisor forwards connections to the node. */
-export interface ForwardedOldNodeAddress {
-  node: NodeId;
-  host: string;
-  port: number;
-  /** True if clients of this address use plaintext although the nodes use TLS. */
-  isPlaintext: boolean;
-  /** The TLS settings for clients of this address, if they use TLS although the nodes use plaintext. */
-  tls?: TlsSettings | undefined;
-}
-
-/**
- * The legacy access that still works after the addresses, users or TLS settings of a running cluster were
- * changed.
- */
-export interface OldPortsAndUsersKeptOpen {
-  /** When the access migration started (wall clock ms). */
-  since: number;
-  endpoints: ForwardedOldNodeAddress[];
-  /** Previous users or passwords are still valid. */
-  hasUsers: boolean;
-  /** True if one of the previous users needs no password. */
-  hasAnonymousUser: boolean;
-  /** `vedette up` has started to disable the legacy access, and some nodes may still allow it. */
-  isClosing: boolean;
-  /** The clients that currently use legacy access, each as `HOST at NODE`. */
-  clients: string[];
-  /** When a client last used legacy access, or when the migration started if none has (wall clock ms). */
-  lastUsedAt: number;
-}
-
 /** The sets of files that a node can keep; see `keep_files` in assets/lib/kept-files.sh. */
 export const KEPT_SET_NAMES = ["1", "2"];
 
@@ -223,7 +191,7 @@ export interface KeptFiles {
   isSetAside: boolean;
 }
 
-/** The recorded state of maintenance work on the cluster, such as backups, restores and migrations. */
+/** The recorded state of maintenance work on the cluster, such as backups, restores and adoptions. */
 export interface RecordedOperationsAndIncidents {
   /**
    * Describes how the addresses of the running nodes differ from the configured ones. Null or absent if they
@@ -236,8 +204,6 @@ export interface RecordedOperationsAndIncidents {
    * of the snapshot is valid.
    */
   unappliedChanges?: string | null;
-  /** Null or absent if clients can connect only with the configured access settings. */
-  legacyAccess?: OldPortsAndUsersKeptOpen | null;
   /** Null or absent if there is no uncommitted restore. */
   restore?: UncommittedRestoreStatus | null;
   /** Null or absent if no password rotation is in progress. */

@@ -328,8 +328,6 @@ export type OperationKind =
   | "change"
   /** Only stops nodes, regardless of the addresses they listen on. */
   | "stop"
-  /** An access migration: applies changed addresses, authentication or TLS settings to running nodes. */
-  | "access-migration"
   /** Moves the master role, and demotes the old master itself once its last write is accounted for. */
   | "move-master"
   /** A drill that injects failures. The supervisor handles them like real ones. */

@@ -1,5 +1,4 @@
 import type { ConfigProblem } from "./config-problems.ts";
-import type { SecuritySettings } from "./settings/security-settings.ts";
 import type { ClusterSettings } from "./settings/cluster-settings.ts";
 import type { SettingOrigin } from "./value-resolver.ts";
 import { parseSize } from "../base/units.ts";
@@ -112,11 +111,6 @@ export interface Topology extends Omit<ClusterSettings, AbsorbedSettingKey> {
   };
   /** The data nodes that the proxy checks during an adoption: the managed nodes and the external master. */
   proxyBackends?: Pick<Topology, "redis">;
-  /**
-   * If set, the proxy accepts both plaintext and TLS with these settings. Used while legacy access is
-   * enabled.
-   */
-  dualModeProxyTls?: SecuritySettings["tls"];
 }
 
 /** A topology with the origin of each setting, indexed by dotted key such as `redis.port`. */
@@ -262,11 +256,6 @@ export function hasIsolatedNetwork(topology: Topology): boolean {
 /** Returns the number of Sentinels that form a majority, which a Sentinel needs to lead a failover. */
 export function getSentinelMajority(topology: Topology): number {
   return getMajority(topology.sentinel.nodes.length);
-}
-
-/** Returns the TLS settings for the proxy's clients, or null if the proxy accepts only plaintext. */
-export function getProxyTls({ security, dualModeProxyTls }: Topology): SecuritySettings["tls"] {
-  return security.tls ?? dualModeProxyTls ?? null;
 }
 
 /** Returns the smallest number that is more than half of `count`. */

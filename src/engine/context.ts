@@ -23,7 +23,6 @@ import {
 } from "../config/topology.ts";
 import type { AclUser } from "../config/acl-users.ts";
 import type { HistoryEvent } from "../state/history-file.ts";
-import type { EffectiveAccess } from "../runtimes/shared/node-config/access-settings.ts";
 import type { Reporter } from "../base/reporter.ts";
 import { RUNTIME_TRAITS } from "../config/runtime-traits.ts";
 
@@ -278,14 +277,7 @@ export async function withTaskLock<T>(
  * configuration file may have been edited since they started, so use this to query a node before stopping it.
  */
 export async function loadContextForRunningNodes(ctx: Context): Promise<Context> {
-  return toContextForRunningNodes(ctx, await ctx.runtime.effectiveConfig.getAccess());
-}
-
-/**
- * Returns a context with the running nodes' addresses and access settings, using settings that were already
- * read from the runtime.
- */
-export function toContextForRunningNodes(ctx: Context, effective: EffectiveAccess | null): Context {
+  const effective = await ctx.runtime.effectiveConfig.getAccess();
   if (effective === null) return ctx;
   const topology = mapNodes(ctx.topology, (node) => ({ ...node, ...effective.nodes.get(node.id) }));
   return { ...ctx, access: effective.access, topology };

@@ -32,7 +32,6 @@ import {
   FAILED_ALERT_DELIVERIES_RECORD,
   SWITCHOVER_SCHEDULE_RECORD,
 } from "../state/state-records.ts";
-import { readOldPortsAndUsersKeptOpen } from "../state/legacy-access-record.ts";
 import { isRestoreComplete, RESTORE_RECORD } from "../state/restore-record.ts";
 import { PASSWORD_ROTATION_RECORD } from "../state/rotation-record.ts";
 import type { ClusterNode } from "../config/topology.ts";
@@ -99,8 +98,8 @@ export async function requireMaster(ctx: Context, activity: string): Promise<Clu
  * repeated with a longer timeout.
  *
  * On a busy host this resolves within a second or two and should not fail a command. Callers with a pool
- * observe repeatedly and need no retry. Nodes that are migrating to TLS may never reply with the previous
- * settings, so they get no retry either.
+ * observe repeatedly and need no retry. Nodes that run with other addresses or TLS settings may never
+ * reply, so they get no retry either.
  */
 function shouldRetryObservation(
   { master, sentinels, addressMismatch }: Snapshot,
@@ -203,7 +202,6 @@ async function collectRuntimeFacts(ctx: ObservingContext): Promise<ProcessAndSto
     passwordSecret: runtime.store.read(PASSWORD_SECRET_CHANGES_RECORD),
     overloads: runtime.store.read(APPLICATION_OVERLOAD_RECORD),
     externalMaster: runtime.store.read(EXTERNAL_MASTER_RECORD),
-    legacyAccess: readOldPortsAndUsersKeptOpen(runtime.store),
     dropped: scanLostWrites(runtime.store),
     switchoverSchedule: runtime.store.read(SWITCHOVER_SCHEDULE_RECORD),
     backup: runtime.store.read(getScheduledRunRecord("backup")),

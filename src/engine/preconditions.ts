@@ -12,16 +12,13 @@ import {
   describeForeignListeners,
 } from "../cluster/foreign-listeners.ts";
 import type { RedisStatus, Snapshot } from "../cluster/snapshot.ts";
-import type { ConfChange } from "../render/redis/conf-merge.ts";
-import { needsAccessMigration } from "../runtimes/shared/node-config/access-settings.ts";
+import { listChangedPeerSettings } from "../runtimes/shared/node-config/access-settings.ts";
 import { UsageError, VedetteError, createRefusalError } from "../base/errors.ts";
 import { advise, setting, vedette } from "../base/remedy.ts";
-import { APPLY_LIVE_ADVICE } from "../config/drift-advice.ts";
-import { canKeepLegacyAccess, describeNetworkExposure } from "../config/exposure.ts";
+import { APPLY_BY_RESTART_ADVICE } from "../config/drift-advice.ts";
 import { listAllNodes, type NodeId, type RedisNode } from "../config/topology.ts";
 import { loadContextForRunningNodes, requireNode, type Context } from "./context.ts";
 import { observeCluster } from "./observe-cluster.ts";
-import { LEGACY_ACCESS_RECORD } from "../state/legacy-access-record.ts";
 import { isRestoreComplete, RESTORE_RECORD } from "../state/restore-record.ts";
 import { PASSWORD_ROTATION_RECORD } from "../state/rotation-record.ts";
 import { canBeRunning } from "../cluster/host-status.ts";
@@ -170,32 +167,12 @@ export async function assertNoResourceConflicts(
  * are not checked.
  */
 export async function assertNewPortsFree(ctx: Context): Promise<void> {
-  // the supervisor holds these ports and will release them
-  const forwarders = (await ctx.runtime.store.read(LEGACY_ACCESS_RECORD))?.forwarders ?? [];
-  const ownPorts = new Set(
-    [...listAllNodes((await loadContextForRunningNodes(ctx)).topology), ...forwarders].map(
-      ({ port }) => port,
-    ),
-  );
+  const running = await loadContextForRunningNodes(ctx);
+  const ownPorts = new Set(listAllNodes(running.topology).map(({ port }) => port));
   const moved = listAllNodes(ctx.topology).filter(({ port }) => !ownPorts.has(port));
   await assertNoResourceConflicts(
     ctx,
     moved.map(({ id }) => id),
-  );
-}
-
-/**
- * Refuses to keep legacy access under settings other than those for which it was checked. For example, the
- * passwordless user of a loopback cluster must not survive a change to a network `bind`.
- * @throws {UsageError} if legacy access is enabled and the listen addresses, authentication or TLS have
- *   changed since
- */
-export async function assertLegacyAccessUnchanged({ runtime, topology }: Context): Promise<void> {
-  const legacyAccess = await runtime.store.read(LEGACY_ACCESS_RECORD);
-  if (legacyAccess === null || legacyAccess.isClosing || canKeepLegacyAccess(topology, legacyAccess)) return;
-  throw new UsageError(
-    `starting cluster ${topology.name}: the previous ports or users of an access migration are still enabled, but vedette.yaml now has different access settings (${describeNetworkExposure(topology)}); nothing was changed`,
-    { next: advise`undo the edit, run ${vedette`up --commit`}, then repeat the edit` },
   );
 }
 
@@ -213,21 +190,33 @@ export async function assertNoInterruptedRestore({ runtime, topology }: Context)
 }
 
 /**
- * Throws if the running nodes' authentication or TLS settings differ from the configuration. These settings
- * must change on all nodes at once.
- * @param pending the configuration changes that each running node has not applied yet
+ * Refuses addresses, authentication or TLS settings that differ from those of the running nodes. They must change on
+ * all nodes together, because a node with other settings could neither replicate from its peers nor serve them.
+ * @param running the nodes whose passwords and CA are compared with the configuration
+ * @throws {UsageError} that names the changed settings
  */
-export async function assertAccessSettingsMatch(
-  ctx: Context,
+export async function assertAccessSettingsUnchanged(
+  { runtime }: Context,
   activity: string,
-  pending: ReadonlyMap<NodeId, readonly ConfChange[]>,
+  running: readonly NodeId[],
 ): Promise<void> {
-  const [first] = [...pending].filter(([, changes]) => needsAccessMigration(changes)).map(([id]) => id);
-  if (first !== undefined)
-    throw createRefusalError(
-      `${activity}: \`security\` has changed in vedette.yaml, but ${first} is still running with the previous settings`,
-      APPLY_LIVE_ADVICE,
+  const refuse = (reason: string) =>
+    new UsageError(`${activity}: ${reason}; nothing was changed`, { next: APPLY_BY_RESTART_ADVICE });
+  const drift = await runtime.stateDirectory.describeAddressDrift();
+  if (drift !== null) throw refuse(drift);
+  // During a password rotation, every node accepts both passwords.
+  if ((await runtime.store.read(PASSWORD_ROTATION_RECORD)) !== null) return;
+  const pending = await Promise.all(running.map((id) => runtime.config.getPendingChanges(id)));
+  const settings = listChangedPeerSettings(pending.flat());
+  if (settings.length > 0)
+    throw refuse(
+      `${settings.join(" and ")} changed, but the cluster is still running with the previous settings`,
     );
+}
+
+/** Throws if every running node rejects the configured password. Skipped during a password rotation. */
+export async function assertPasswordAccepted(ctx: Context, activity: string): Promise<void> {
+  if ((await ctx.runtime.store.read(PASSWORD_ROTATION_RECORD)) !== null) return;
   const { nodes, sentinels } = await observeCluster(ctx);
   const running = [...nodes, ...sentinels].filter(({ pid }) => pid !== null);
   if (running.length === 0 || running.some(({ authError }) => !authError)) return;
@@ -235,21 +224,6 @@ export async function assertAccessSettingsMatch(
     `${activity}: the cluster is running, but its nodes reject the configured password`,
     advise`if you changed the password, run ${vedette`restart --all-at-once`} to apply it to all nodes (reads and writes stop for a few seconds)`,
   );
-}
-
-/**
- * Throws if restarting one of the running nodes would change its authentication or TLS settings. Skipped
- * during a password rotation, when every node accepts both passwords.
- */
-export async function assertAccessSettingsUnchanged(
-  ctx: Context,
-  activity: string,
-  running: readonly NodeId[],
-): Promise<void> {
-  const { runtime } = ctx;
-  if ((await runtime.store.read(PASSWORD_ROTATION_RECORD)) !== null) return;
-  const pending = running.map(async (id) => [id, await runtime.config.getPendingChanges(id)] as const);
-  await assertAccessSettingsMatch(ctx, activity, new Map(await Promise.all(pending)));
 }
 
 /**

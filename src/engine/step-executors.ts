@@ -7,7 +7,6 @@ import {
   awaitAuxServices,
   awaitProxy,
   prepareAuxServices,
-  resumeNormalProxyRouting,
   reloadAuxService,
   startAuxService,
 } from "./actions/aux-service-steps.ts";
@@ -51,13 +50,7 @@ export type SecurityStepKind =
   | "use-passwords"
   | "retire-passwords"
   | "mark-passwords-applied"
-  | "update-start-credentials"
-  | "begin-access-migration"
-  | "migrate-access"
-  | "record-addresses"
-  | "end-access-migration"
-  | "mark-legacy-access-closing"
-  | "close-legacy-access";
+  | "update-start-credentials";
 
 type CoreStepKind = Exclude<StepKind, SwitchoverStepKind | SecurityStepKind>;
 
@@ -117,8 +110,6 @@ export const coreStepExecutors: StepExecutors<CoreStepKind> = {
   "reload-aux-service": async (ctx, step) => reloadAuxService(ctx, step.node),
   "await-proxy": async (ctx, step) => awaitProxy(ctx, step.node),
   "drain-proxy": async (ctx) => ctx.runtime.auxServices?.drainProxy(),
-  "hold-proxy": async (ctx) => ctx.runtime.auxServices?.holdProxy(),
-  "release-proxy": resumeNormalProxyRouting,
   "await-aux-services": async (ctx, step) => awaitAuxServices(ctx, step.timeoutMs),
   "shorten-info-period": shortenInfoPeriod,
   "set-periods": applyTimingToAllSentinels,
@@ -157,8 +148,6 @@ export const coreStepExecutors: StepExecutors<CoreStepKind> = {
     for (const node of step.nodes) await setNodeAclUsers(ctx, node);
     ctx.report(`applied the ACL users from vedette.yaml to ${step.nodes.join(", ")}`);
   },
-  "start-nodes": async (ctx, step) =>
-    Promise.all(step.nodes.map((node) => coreStepExecutors.start(ctx, { do: "start", node, force: false }))),
   "force-promotion": async (ctx, step) => forcePromotion(ctx, step.node),
   await: async (ctx, step) => waitForCondition(ctx, step.condition, step.stallTimeoutMs),
   delete: async (ctx, step) => {

@@ -1,6 +1,5 @@
 import type { Address } from "../cluster/snapshot.ts";
 import type { FailoverPauseRecord } from "../state/state-records.ts";
-import type { LegacyAccess } from "../state/legacy-access-record.ts";
 import type { InitialMaster, StopMode } from "../runtimes/interface/node-host.ts";
 import type { OwnedResource, DesiredNodeState } from "../runtimes/runtime.ts";
 import type { FileToInstall } from "../runtimes/interface/node-data.ts";
@@ -50,8 +49,6 @@ export type Step =
   | { do: "reload-aux-service"; node: NodeId }
   | { do: "await-proxy"; node: NodeId }
   | { do: "drain-proxy" }
-  | { do: "hold-proxy" }
-  | { do: "release-proxy" }
   | { do: "await-aux-services"; timeoutMs: number }
   | { do: "shorten-info-period" }
   | { do: "set-periods" }
@@ -80,17 +77,6 @@ export type Step =
   | { do: "retire-passwords"; node: NodeId; users: AclUser[] }
   | { do: "mark-passwords-applied"; node: NodeId }
   | { do: "update-start-credentials"; node: NodeId }
-  | { do: "begin-access-migration"; legacyAccess: LegacyAccess | null }
-  /**
-   * `batches` groups the data nodes into batches, for when one node takes over another's port. `timeoutMs` is
-   * the timeout for stopping the processes in `stoppedNodes`.
-   */
-  | { do: "migrate-access"; stoppedNodes: NodeId[]; batches: NodeId[][]; timeoutMs: number }
-  | { do: "start-nodes"; nodes: NodeId[] }
-  | { do: "record-addresses" }
-  | { do: "end-access-migration" }
-  | { do: "mark-legacy-access-closing" }
-  | { do: "close-legacy-access" }
   | { do: "force-promotion"; node: NodeId }
   | { do: "set-replicaof"; node: NodeId; master: Address | null }
   | { do: "prefer-replica"; node: NodeId }
@@ -175,10 +161,6 @@ export function describeStep(step: Step): string {
       return `wait until ${step.node} routes to the master`;
     case "drain-proxy":
       return "drain the proxy: stop accepting new connections and keep the existing ones for a few seconds";
-    case "hold-proxy":
-      return "configure the proxy to keep its client connections while the Sentinels are stopped";
-    case "release-proxy":
-      return "configure the proxy to query the Sentinels for the master again";
     case "reload-aux-service":
       return `reload the configuration of ${step.node}`;
     case "await-aux-services":
@@ -235,22 +217,6 @@ export function describeStep(step: Step): string {
       return `record that ${step.node} is running with the current passwords`;
     case "update-start-credentials":
       return `update the credentials that the start script of ${step.node} uses`;
-    case "begin-access-migration":
-      return step.legacyAccess === null || step.legacyAccess.isClosing
-        ? "switch clients to the new access settings only"
-        : "keep the previous access settings enabled while clients still use them";
-    case "start-nodes":
-      return `start ${step.nodes.join(", ")} again`;
-    case "migrate-access":
-      return `stop ${step.stoppedNodes.join(", ")} briefly, and apply the listener, authentication and replication settings from vedette.yaml to ${step.batches.flat().join(", ")} without a restart`;
-    case "record-addresses":
-      return "record the current node addresses";
-    case "end-access-migration":
-      return "record that the nodes have applied the new access settings";
-    case "mark-legacy-access-closing":
-      return "record that legacy access is being disabled";
-    case "close-legacy-access":
-      return "disable the previous access settings (legacy access)";
     case "force-promotion":
       return `request a Sentinel failover to ${step.node}`;
     case "set-replicaof":

@@ -1,6 +1,5 @@
 import type { OperationKind, SupervisorStatus } from "../cluster/snapshot.ts";
 import type { PasswordSecretChanges } from "../cluster/maintenance-status.ts";
-import type { ConfChange } from "../render/redis/conf-merge.ts";
 import type { ClusterNode, NodeId } from "../config/topology.ts";
 import type { AclUser } from "../config/acl-users.ts";
 import type { ClusterStore, Lease, LeaseWaitOptions } from "../state/cluster-store.ts";
@@ -21,7 +20,6 @@ import type {
 import type { StatePaths } from "../state/state-paths.ts";
 import type { OwnBackupOrigin } from "../state/backup-origin.ts";
 import type { ConfigValidationSandbox } from "./interface/validation-sandbox.ts";
-import type { EffectiveAccess } from "./shared/node-config/access-settings.ts";
 import type { CertificateInfo } from "../certificates/pem.ts";
 import type { BackupHost } from "./interface/backup-hosts.ts";
 
@@ -63,56 +61,6 @@ export interface BinaryInvocation {
   getAddress(node: Pick<ClusterNode, "host" | "port" | "connectAddress">): { host: string; port: number };
   /** Returns the path at which the binary finds a module of the nodes. Absent if the paths are the same. */
   getModulePath?(nodePath: string): string;
-}
-
-/**
- * The changes that a running node has not applied yet, and its effective access settings until then (see
- * `EffectiveConfigReader.getAccess`).
- */
-export interface PendingAccessMigration {
-  changes: ConfChange[];
-  effectiveAccess: EffectiveAccess | null;
-}
-
-/**
- * A handle to a separate process that is ready to run `up` if this one fails. Only the first method call
- * takes effect.
- */
-export interface RecoveryProcess {
-  dismiss(): void;
-  /**
-   * Makes the recovery process run `up` now. Returns the path of its log file, or null if it was dismissed or
-   * could not be started.
-   */
-  trigger(): string | null;
-}
-
-/** Updates the persisted state of nodes that change their addresses or access settings while running. */
-export interface RuntimeAccessMigrator {
-  /**
-   * Returns the reason why the running nodes cannot migrate, as the end of a sentence, or null if they can.
-   */
-  findBlocker(): Promise<string | null>;
-  /**
-   * Starts a watchdog that reruns `up` with these options if this process exits for any reason before
-   * `dismiss()` is called.
-   */
-  startRecoveryProcess(options: { supervisor: boolean; commit?: boolean }): RecoveryProcess;
-  /**
-   * Preloads the results of `RuntimeAccessMigrator.getPendingMigration`, because the later steps are
-   * time-critical.
-   */
-  prefetch(nodes: readonly NodeId[]): Promise<void>;
-  getPendingMigration(node: NodeId): Promise<PendingAccessMigration>;
-  /**
-   * Prepares a node for its master's new address, so that its next start does not mistake the change for a
-   * failover. Call it before reconfiguring the node.
-   */
-  begin(node: NodeId): Promise<void>;
-  /** Records that the node has applied these changes, so that it also uses them at its next start. */
-  markApplied(node: NodeId, changes: readonly ConfChange[]): Promise<void>;
-  /** Records the topology's addresses as current, and updates them in the files of stopped nodes. */
-  finish(): Promise<void>;
 }
 
 /**
@@ -172,8 +120,6 @@ export interface Runtime extends ObservingRuntime {
   readonly binaries: RedisBinaryProvider;
   /** The plain hosts that store backups, which are those with a data node. Null for the other runtimes. */
   readonly backupHosts: readonly BackupHost[] | null;
-  /** Null if this runtime does not reconfigure the addresses and access settings of running nodes. */
-  readonly accessMigration: RuntimeAccessMigrator | null;
   /** Null on Kubernetes, where `vedette clean` deletes the objects with kubectl. */
   readonly resources: ClusterResourceCleaner | null;
   /** Null if the runtime cannot inspect the environment of the nodes. */
@@ -197,8 +143,8 @@ export interface StateDirectoryBinding {
   /** Throws a `UsageError` if `bind` could not set up `logs.dir`. Changes nothing. */
   assertLogDirUsable(): void;
   /**
-   * Returns a sentence that describes how the running nodes' addresses differ from the topology. Returns null
-   * if they match or no node is running.
+   * Returns a sentence that describes how the running nodes' addresses, authentication or TLS differ from the
+   * topology. Returns null if they match or no node is running.
    */
   describeAddressDrift(): Promise<string | null>;
   /** Returns the origin that identifies this cluster's backups, or null if the cluster was never started. */

@@ -76,8 +76,8 @@ export interface StoredBlob {
  */
 export interface ClusterStore {
   /**
-   * Acquires the cluster's operation lease, or throws an error that names the holder. Waits for holders that
-   * finish by themselves: the supervisor's repairs and an access migration.
+   * Acquires the cluster's operation lease, or throws an error that names the holder. Waits for the
+   * supervisor's repairs, which finish by themselves.
    */
   acquireLease(name: string, kind: OperationKind, wait?: LeaseWaitOptions): Promise<Lease>;
   /** Returns the operation that currently holds the lease, or null. */

@@ -20,7 +20,7 @@ import { getStatePaths } from "./state-paths.ts";
 import {
   assertStateDirUsable,
   getPreviousStateDir,
-  listChangedAddresses,
+  hasChangedAddresses,
   getBackupOrigin,
   STATE_FORMAT_VERSION,
   writeStateDirMarker,
@@ -130,30 +130,26 @@ describe("a state directory", () => {
 });
 
 describe("changed addresses", () => {
-  it("lists nodes whose address differs from the one that the Sentinels learned", () => {
+  it("detects a node whose address differs from the one that the Sentinels learned", () => {
     const before = createTopology();
-    expect(listChangedAddresses(before, getStatePaths(before))).toEqual([]);
+    expect(hasChangedAddresses(before, getStatePaths(before))).toBe(false);
     writeStateDirMarker(before, getStatePaths(before));
-    expect(listChangedAddresses(before, getStatePaths(before))).toEqual([]);
-    const after = createTopology();
-    after.redis.nodes[1]!.port = 7000;
-    after.sentinel.nodes[0].host = "10.0.0.1";
-    expect(listChangedAddresses(after, getStatePaths(after))).toEqual([
-      "redis-slave-1 6380 → 7000",
-      "redis-sentinel-1 127.0.0.1:26379 → 10.0.0.1:26379",
-    ]);
+    expect(hasChangedAddresses(before, getStatePaths(before))).toBe(false);
+    const [newPort, newHost] = [createTopology(), createTopology()];
+    newPort.redis.nodes[1]!.port = 7000;
+    newHost.sentinel.nodes[0].host = "10.0.0.1";
+    for (const after of [newPort, newHost])
+      expect(hasChangedAddresses(after, getStatePaths(after))).toBe(true);
   });
 
-  it("lists the subnet if only the subnet has grown", () => {
+  it("detects a subnet that has grown", () => {
     const withSubnet = (subnet: string) => {
       const plain = createTopology();
       return { ...plain, runtime: "docker" as const, docker: { ...plain.docker, subnet } };
     };
     writeStateDirMarker(withSubnet("172.28.0.0/24"), getStatePaths(createTopology()));
-    expect(listChangedAddresses(withSubnet("172.28.0.0/24"), getStatePaths(createTopology()))).toEqual([]);
-    expect(listChangedAddresses(withSubnet("172.28.0.0/20"), getStatePaths(createTopology()))).toEqual([
-      "docker.subnet 172.28.0.0/24 → 172.28.0.0/20",
-    ]);
+    expect(hasChangedAddresses(withSubnet("172.28.0.0/24"), getStatePaths(createTopology()))).toBe(false);
+    expect(hasChangedAddresses(withSubnet("172.28.0.0/20"), getStatePaths(createTopology()))).toBe(true);
   });
 
   it("ignores nodes that were added or removed", () => {
@@ -161,7 +157,7 @@ describe("changed addresses", () => {
     writeStateDirMarker(before, getStatePaths(before));
     const after = createTopology();
     after.redis.nodes[3]!.id = "redis-slave-4";
-    expect(listChangedAddresses(after, getStatePaths(after))).toEqual([]);
+    expect(hasChangedAddresses(after, getStatePaths(after))).toBe(false);
   });
 });
 

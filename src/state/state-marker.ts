@@ -5,7 +5,7 @@ import { basename, dirname, join, relative } from "node:path";
 import * as z from "zod";
 import { UsageError } from "../base/errors.ts";
 import { advise, setting, shell, vedette, type Advice } from "../base/remedy.ts";
-import { listAllNodes, usesBridgeNetwork, type Topology } from "../config/topology.ts";
+import { listAllNodes, usesBridgeNetwork, type ClusterNode, type Topology } from "../config/topology.ts";
 import type { OwnBackupOrigin } from "./backup-origin.ts";
 import { createPrivateDir, readJson, replaceJson } from "./state-files.ts";
 import { getTlsFiles, type TlsFiles } from "../config/settings/security-settings.ts";
@@ -47,8 +47,6 @@ export interface StateDirMarker {
     connectAddress?: { host: string; port: number };
     bind?: string[];
   }[];
-  /** `proxy.bind`; empty without a proxy. Older markers have neither this nor a node's `bind`. */
-  proxyBind?: string[];
   /** The subnet of the containers' private network. Absent in older markers. */
   subnet?: string;
   /** The authentication and TLS settings, as text for messages. Absent in older markers. */
@@ -87,7 +85,6 @@ export function writeStateDirMarker(topology: Topology, paths: StatePaths, mayBe
     root: resolveRealPath(paths.root),
     runtime: topology.runtime,
     nodes,
-    proxyBind: topology.proxy?.bind ?? [],
     ...(usesBridgeNetwork(topology) && { subnet: topology.docker.subnet }),
     security: formatAccessSettings(topology),
     tls: topology.security.tls && getTlsFiles(topology.security.tls, "client"),
@@ -266,32 +263,15 @@ export function isInsideDir(path: string, dir: string): boolean {
   return relativePath !== "" && !relativePath.startsWith("..");
 }
 
-/**
- * Lists the nodes whose configured address differs from the one they were started with, as in
- * `redis-master 6379 → 7000`. If there are none, lists a changed Docker subnet.
- *
- * A subnet cannot grow while the cluster runs, because Compose stops every container in a network whose
- * definition has changed.
- */
-export function listChangedAddresses(
-  topology: Topology,
-  paths: StatePaths,
-  checkedNodes = listAllNodes(topology),
-): string[] {
+/** Returns true if a node's address or the Docker subnet differs from the one with which the cluster was started. */
+export function hasChangedAddresses(topology: Topology, paths: StatePaths): boolean {
   const marker = readStateDirMarker(paths);
-  const known = new Map((marker?.nodes ?? []).map((node) => [node.id, node]));
-  const nodes = checkedNodes.flatMap((node) => {
-    const before = known.get(node.id);
-    if (before === undefined || (before.host === node.host && before.port === node.port)) return [];
-    return [
-      before.host === node.host
-        ? `${node.id} ${before.port} → ${node.port}`
-        : `${node.id} ${before.host}:${before.port} → ${node.host}:${node.port}`,
-    ];
-  });
-  const { subnet } = topology.docker;
-  const subnetChanged = usesBridgeNetwork(topology) && ![undefined, subnet].includes(marker?.subnet);
-  return nodes.length === 0 && subnetChanged ? [`docker.subnet ${marker?.subnet} → ${subnet}`] : nodes;
+  if (marker === null) return false;
+  const hasMoved = ({ id, host, port }: ClusterNode) =>
+    marker.nodes.some((before) => before.id === id && (before.host !== host || before.port !== port));
+  const hasNewSubnet =
+    usesBridgeNetwork(topology) && ![undefined, topology.docker.subnet].includes(marker.subnet);
+  return hasNewSubnet || listAllNodes(topology).some(hasMoved);
 }
 
 /**

@@ -98,7 +98,6 @@ export const FLAGS = [
   "--if-due",
   "--progress", // report progress on stderr even with --json
   "--reboot-phase <phase>",
-  "--recover",
 ] as const;
 
 export type Flag = (typeof FLAGS)[number];

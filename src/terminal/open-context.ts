@@ -9,7 +9,6 @@ import {
 import { ensureSharedSecrets } from "../runtimes/hosts/hosts-runtime.ts";
 import { getStatePaths } from "../state/state-paths.ts";
 import { assertStateDirUsable } from "../state/state-marker.ts";
-import { PARTIAL_ACCESS_MIGRATION_MESSAGE } from "../config/drift-advice.ts";
 import type { Topology } from "../config/topology.ts";
 import type { Io } from "./io.ts";
 import { openRuntime } from "./open-runtime.ts";
@@ -53,8 +52,7 @@ export function openPasswordOptionalContext(
 
 /**
  * Creates a context for read-only commands, like `openPasswordOptionalContext`. Uses the addresses that the cluster is
- * running with, even if the configuration file has changed since or an access migration has moved only some
- * of the nodes.
+ * running with, even if the configuration file has changed since.
  */
 export async function openReadOnlyContext(
   io: Io,
@@ -83,10 +81,10 @@ export function createContextReloader(io: Io, options: CliOptions): () => Promis
   };
 }
 
-async function withRunningAddresses(ctx: ManagedClusterContext): Promise<ManagedClusterContext> {
+/** Returns a context with the running nodes' addresses and access settings, if `vedette.yaml` has other ones. */
+export async function withRunningAddresses(ctx: ManagedClusterContext): Promise<ManagedClusterContext> {
   const unapplied = await ctx.runtime.stateDirectory.describeAddressDrift();
-  // During an access migration the Sentinels are stopped, and only some nodes are at their new addresses.
-  if (unapplied === null || unapplied.includes(PARTIAL_ACCESS_MIGRATION_MESSAGE)) return ctx;
+  if (unapplied === null) return ctx;
   return { ...(await loadContextForRunningNodes(ctx)), runtime: ctx.runtime, unapplied };
 }
 

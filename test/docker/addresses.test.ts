@@ -157,7 +157,7 @@ describe.skipIf(dockerSkipReason !== null)(`container addresses (${dockerSkipRea
       const pids = await listPids();
       for (const edited of [original + bind, moved]) {
         writeFileSync(file, edited);
-        expect(await runVedetteInProcess(before.dir, "up", "--commit")).toMatchObject({
+        expect(await runVedetteInProcess(before.dir, "up")).toMatchObject({
           code: 2,
           err: expect.stringMatching(/nothing was changed[^]*restart --all-at-once/),
         });

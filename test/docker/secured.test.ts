@@ -1,16 +1,16 @@
 /** @module-tag extended */
-import { execFileSync, spawnSync } from "node:child_process";
+import { execFileSync } from "node:child_process";
 import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
 import { pollUntil } from "../../src/base/clock.ts";
 import { buildCertificateReports } from "../../src/features/security/certificate-operations.ts";
 import { NO_CREDENTIALS } from "../../src/redis/access.ts";
 import { connect } from "../../src/redis/connection.ts";
 import { listAllNodes } from "../../src/config/topology.ts";
 import { ATTACKS } from "../support/attacks.ts";
-import { runVedetteSync } from "../support/cli.ts";
+import { runVedetteInProcess, runVedetteSync } from "../support/cli.ts";
 import { importAuxServiceImages } from "../support/docker-image.ts";
 import {
   startDockerCluster,
@@ -156,60 +156,40 @@ describe.skipIf(dockerSkipReason !== null)(
           writeFileSync(file, readFileSync(file, "utf8").replace(from, to));
         };
         await unsecured.waitForConvergence();
-        const listContainerStarts = async () =>
-          Promise.all(
-            [...listAllNodes(unsecured.topology).map(({ id }) => id), "redis-proxy"].map((id) =>
-              dockerEnv
-                .engine()
-                .docker("inspect", "-f", "{{.Id}} {{.State.StartedAt}}", `${unsecured.topology.name}-${id}`),
-            ),
-          );
-        const initialStarts = await listContainerStarts();
-        const writer = new TrackingWriter(unsecured).start();
-        const proxied = new ProxiedWriter(unsecured, "p:", proxyPort).start();
-        for (const client of [writer, proxied]) await client.waitForWrite();
-        const proxyConnection = await connect({
-          ...NO_CREDENTIALS,
-          host: "127.0.0.1",
-          port: proxyPort,
-          timeoutMs: 3_000,
-        });
-        editConfig("auth: off", "auth: acl");
-        const aclResult = runVedetteSync(unsecured.dir, "up");
-        expect(aclResult.code, aclResult.err).toBe(0);
-        // The proxy keeps the connection while the Sentinels restart. Only its 10 s drain timeout may close it, if `up` is slow.
-        const reply = await proxyConnection.call("PING").catch(String);
-        const log = spawnSync("docker", ["logs", `${unsecured.topology.name}-redis-proxy`], {
-          encoding: "utf8",
-        });
-        const proxyLog = log.stdout + log.stderr;
-        expect(reply === "PONG" || proxyLog.includes("write hard-stopped"), proxyLog).toBe(true);
-        proxyConnection.close();
-        for (const client of [writer, proxied]) await client.waitForWrite();
-        for (const client of [writer, proxied]) await client.stop();
-        const withUsers = LiveCluster.open(unsecured.dir, "docker");
-        await withUsers.waitForConvergence();
-        for (const client of [writer, proxied])
-          expect(await client.findLostWrites(true, withUsers)).toEqual([]);
-
-        editConfig("auth: acl", "auth: acl, tls: on");
-        const refused = runVedetteSync(unsecured.dir, "up");
-        expect(refused).toMatchObject({
-          code: 2,
-          err: expect.stringMatching(/nothing was changed[^]*--commit/),
-        });
-        const finished = runVedetteSync(unsecured.dir, "up", "--commit");
-        expect(finished.code, finished.err).toBe(0);
-        const secured = LiveCluster.open(unsecured.dir, "docker");
-        await secured.waitForConvergence();
+        let secured = unsecured;
+        for (const [from, to] of [
+          ["auth: off", "auth: acl"],
+          ["auth: acl", "auth: acl, tls: on"],
+        ] as const) {
+          const writers = [
+            new TrackingWriter(secured, `${to}:`),
+            new ProxiedWriter(secured, `proxy ${to}:`, proxyPort),
+          ];
+          onTestFinished(async () => void (await Promise.all(writers.map((writer) => writer.stop()))));
+          for (const writer of writers) await writer.start().waitForWrite();
+          editConfig(from, to);
+          expect(await runVedetteInProcess(unsecured.dir, "up")).toMatchObject({
+            code: 2,
+            err: expect.stringMatching(/nothing was changed[^]*restart --all-at-once/),
+          });
+          for (const command of [["status"], ["backup"], ["restart", "--all-at-once", "--yes"]]) {
+            const { code, out, err } = await runVedetteInProcess(unsecured.dir, ...command);
+            expect(code, out + err).toBe(0);
+          }
+          for (const writer of writers) await writer.stop();
+          secured = LiveCluster.open(unsecured.dir, "docker");
+          await secured.waitForConvergence();
+          for (const writer of writers) expect(await writer.findLostWrites(true, secured)).toEqual([]);
+        }
         for (const node of listAllNodes(secured.topology)) {
           expect(await tryNodeCommand(node, { ...NO_CREDENTIALS, tls: secured.ctx.access.tls })).toMatch(
             /NOAUTH/,
           );
           expect(await tryNodeCommand(node, secured.ctx.access)).toBe("PONG");
         }
-        expect(await writer.findLostWrites(true, secured)).toEqual([]);
-        expect(await listContainerStarts()).toEqual(initialStarts);
+        const proxied = new ProxiedWriter(secured, "secured:", proxyPort).start();
+        onTestFinished(() => proxied.stop());
+        await proxied.waitForWrite();
         // Restart the container through Docker alone, without Vedette.
         const master = await secured.getMaster();
         await dockerEnv.engine().docker("restart", `${secured.topology.name}-${master}`);

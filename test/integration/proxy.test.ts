@@ -17,7 +17,7 @@ import { prepareSwitchover, switchover } from "../../src/features/failover/switc
 import type { ConnectionCredentials } from "../../src/redis/access.ts";
 import { connect, type RedisConnection } from "../../src/redis/connection.ts";
 import { getProxyCheckTimeoutMs, PROXY_ID } from "../../src/config/settings/proxy-settings.ts";
-import { runVedetteInProcess, spawnVedette } from "../support/cli.ts";
+import { runVedetteInProcess } from "../support/cli.ts";
 import { LOW_MAXCLIENTS_YAML, reserveTestPorts, LiveCluster } from "../support/live-cluster.ts";
 import { listClusterSecrets } from "../support/access-probes.ts";
 import { IS_EXTENDED_RUN, itExtended } from "../support/extended-tests.ts";
@@ -268,29 +268,6 @@ describe.skipIf(shouldSkipForMissingBinary("proxy"))("proxy with ACL users", () 
       }
     },
   );
-
-  it("keeps client connections open during a port migration, and routes to the new ports afterward", async () => {
-    const idle = await connectTo();
-    const base = await reserveTestPorts(10);
-    const file = join(cluster.dir, "vedette.yaml");
-    const text = readFileSync(file, "utf8");
-    writeFileSync(
-      file,
-      text.replaceAll(/\bport: \d+(\d)\b/g, (_, last) => `port: ${base + Number(last)}`),
-    );
-    const up = spawnVedette(cluster.dir, "up");
-    const exited = once(up, "exit");
-    const stderrChunks: string[] = [];
-    up.stderr?.on("data", (chunk: Buffer) => stderrChunks.push(chunk.toString()));
-    const isReplaced = async () => stderrChunks.join("").includes("redis-proxy started");
-    expect(await pollUntil(isReplaced, { ...POLL_OPTIONS, intervalMs: 5 })).toBe(true);
-    expect(await idle.call("PING")).toBe("PONG");
-    expect(await exited).toEqual([0, null]);
-    cluster = LiveCluster.open(cluster.dir);
-    await cluster.waitForConvergence();
-    await waitForProxyRouting();
-    idle.close();
-  });
 
   it("does not block a switchover if a Sentinel reconfigures the old master first", async () => {
     const request = { to: null, reason: "a test", by: "test" };

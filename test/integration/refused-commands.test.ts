@@ -43,7 +43,9 @@ it("refuses a switchover while a port change has not been applied", async () => 
   const refused = await runVedetteInProcess(cluster.dir, "switchover", "--yes");
   writeFileSync(file, text);
   expect(refused.code).toBe(1);
-  expect(refused.err).toMatch(/redis-sentinel-1 \d+ → \d+[^]*run `vedette up` to apply the change/);
+  expect(refused.err).toMatch(
+    /redis-sentinel-1 port \d+ → \d+[^]*run `vedette restart --all-at-once` to apply the change/,
+  );
 });
 
 it("refuses to use the state directory with a different configuration file", async () => {

@@ -15,80 +15,35 @@ import { shouldSkipForMissingBinary, createMonitoredCluster } from "../support/m
 import { itExtended } from "../support/extended-tests.ts";
 
 describe("changing the security settings of a running cluster", () => {
-  it("enables and disables ACL users and TLS with one restart each, while up requires confirmation before locking out clients", async () => {
-    const cluster = await LiveCluster.create("security: { auth: off }");
-    const run = (...args: string[]) => runVedetteSync(cluster.dir, ...args);
-    const file = join(cluster.dir, "vedette.yaml");
-    const unsecuredYaml = readFileSync(file, "utf8");
-    let current = cluster;
-    try {
-      expect(run("up").code).toBe(0);
-      await cluster.waitForConvergence();
-      await cluster.writeReplicated("kept", "1");
-      writeFileSync(file, unsecuredYaml.replace("security: { auth: off }", "security: on"));
-      expect(run("up")).toMatchObject({ code: 2, err: expect.stringContaining("vedette up --commit") });
-      const status = run("status", "--json");
-      expect(status.code).toBe(0);
-      const { master, findings } = JSON.parse(status.out);
-      expect(master.node).toBe("redis-master");
-      expect(findings).toContainEqual(expect.objectContaining({ code: "CONFIG_NOT_APPLIED" }));
-      expect(run("doctor").code).toBe(0);
-      expect(await cluster.call("redis-master", "GET", "kept")).toBe("1");
-      const secured = run("restart", "--all-at-once", "--yes");
-      expect(secured.code, secured.err).toBe(0);
-      current = LiveCluster.open(cluster.dir);
-      await current.waitForConvergence();
-      for (const node of listAllNodes(current.topology)) {
-        expect(await tryNodeCommand(node, NO_CREDENTIALS)).toMatch(/refused/);
-        expect(await tryNodeCommand(node, current.ctx.access)).toBe("PONG");
+  itExtended(
+    "refuses an edited password file in up and restart, and applies it with restart --all-at-once",
+    async () => {
+      const cluster = await LiveCluster.create("security: { passwordFile: secret }", 10, "local", (dir) =>
+        writeFileSync(join(dir, "secret"), "first\n", { mode: 0o600 }),
+      );
+      const run = (...args: string[]) => runVedetteSync(cluster.dir, ...args);
+      try {
+        await cluster.up();
+        writeFileSync(join(cluster.dir, "secret"), "second\n");
+        for (const command of [["up"], ["up", "--dry-run"], ["restart"], ["restart", "redis-slave-1"]])
+          expect(run(...command)).toMatchObject({
+            code: 2,
+            err: expect.stringMatching(/a password in `security` changed[^]*vedette restart --all-at-once/),
+          });
+        const [node] = cluster.topology.redis.nodes;
+        const pingWithPassword = (password: string) =>
+          tryNodeCommand(node, { ...cluster.ctx.access, password });
+        expect(await pingWithPassword("first")).toBe("PONG");
+        expect(run("restart", "--all-at-once", "--yes").code).toBe(0);
+        expect([await pingWithPassword("first"), await pingWithPassword("second")]).toEqual([
+          expect.stringMatching(/refused/),
+          "PONG",
+        ]);
+      } finally {
+        await cluster.destroy();
       }
-      expect(await current.call(await current.getMaster(), "GET", "kept")).toBe("1");
-      writeFileSync(file, unsecuredYaml);
-      expect(run("up")).toMatchObject({
-        code: 2,
-        err: expect.stringContaining("the cluster is running with security.auth acl"),
-      });
-      const unsecured = run("restart", "--all-at-once", "--yes");
-      expect(unsecured.code, unsecured.err).toBe(0);
-      current = LiveCluster.open(cluster.dir);
-      await current.waitForConvergence();
-      expect(
-        await tryNodeCommand(listAllNodes(current.topology)[0] as ClusterNode, NO_CREDENTIALS, [
-          "GET",
-          "kept",
-        ]),
-      ).toBe("1");
-    } finally {
-      await current.destroy();
-    }
-  });
-
-  itExtended("applies a new password and accepts the old one too until up --commit", async () => {
-    const cluster = await LiveCluster.create("security: { passwordFile: secret }", 10, "local", (dir) =>
-      writeFileSync(join(dir, "secret"), "first\n", { mode: 0o600 }),
-    );
-    const run = (...args: string[]) => runVedetteSync(cluster.dir, ...args);
-    try {
-      await cluster.up();
-      writeFileSync(join(cluster.dir, "secret"), "second\n");
-      const refused = run("restart", "redis-slave-1");
-      expect(refused.err).toMatch(/`security` has changed[^]*run `vedette up` to apply the change/);
-      expect(refused.code).toBe(1);
-      const [node] = cluster.topology.redis.nodes;
-      const pingWithPassword = (password: string) =>
-        tryNodeCommand(node, { ...cluster.ctx.access, password });
-      expect(run("up", "--no-supervisor").code).toBe(0);
-      await LiveCluster.open(cluster.dir).waitForConvergence();
-      expect([await pingWithPassword("first"), await pingWithPassword("second")]).toEqual(["PONG", "PONG"]);
-      expect(run("up", "--no-supervisor", "--commit").code).toBe(0);
-      expect([await pingWithPassword("first"), await pingWithPassword("second")]).toEqual([
-        expect.stringMatching(/refused/),
-        "PONG",
-      ]);
-    } finally {
-      await cluster.destroy();
-    }
-  });
+    },
+  );
 
   it("applies changed application permissions without a restart", async () => {
     const cluster = await LiveCluster.create("security: { auth: acl, application: { keys: ['app:*'] } }");

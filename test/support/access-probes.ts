@@ -1,8 +1,6 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { connect as connectTcp } from "node:net";
-import { pollUntil } from "../../src/base/clock.ts";
-import { NO_CREDENTIALS } from "../../src/redis/access.ts";
 import { connect, type ConnectOptions } from "../../src/redis/connection.ts";
 import { RedisError } from "../../src/redis/redis-error.ts";
 import { getConnectTarget, type ClusterNode, type ServerEndpoint } from "../../src/config/topology.ts";
@@ -57,25 +55,4 @@ export function listClusterSecrets({ topology }: LiveCluster): string[] {
       .map((name) => readFileSync(join(topology.stateDir, dir, name), "utf8").trim());
   const keys = readFiles("tls", /\.key$/).map((pem) => pem.split("\n")[1] ?? "");
   return [...readFiles("secrets", /./), ...keys];
-}
-
-/** Returns the master address that the given Sentinel reports. */
-export async function queryMasterAddress(
-  { connectAddress }: ServerEndpoint,
-  name: string,
-  access = NO_CREDENTIALS,
-): Promise<{ host: string; port: number }> {
-  const sentinel = await connect({ ...access, ...connectAddress, timeoutMs: 3_000 });
-  const reply = await sentinel
-    .call("SENTINEL", "GET-MASTER-ADDR-BY-NAME", name)
-    .finally(() => sentinel.close());
-  const [host, port] = reply as [string, string];
-  return { host, port: Number(port) };
-}
-
-/** Waits until the supervisor forwards connections from a node's previous address. Throws after 20 s. */
-export async function waitForPortForwarding(node: ServerEndpoint, access = NO_CREDENTIALS): Promise<void> {
-  const isReachable = async () => (await tryNodeCommand(node, access)) === "PONG";
-  if (await pollUntil(isReachable, { timeoutMs: 20_000, intervalMs: 100 })) return;
-  throw new Error(`port ${node.port} is not being forwarded: ${await tryNodeCommand(node, access)}`);
 }

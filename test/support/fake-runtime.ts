@@ -13,7 +13,6 @@ export function createFakeRuntime(parts: RuntimeParts = {}): Runtime {
     conflicts: null,
     auxServices: null,
     backupHosts: null,
-    accessMigration: null,
     resources: null,
     diagnostics: null,
   };

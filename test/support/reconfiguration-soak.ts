@@ -37,14 +37,14 @@ interface SoakChange {
 }
 
 const BASE_YAML =
-  "redis: { port: BASE, replicas: 2, config: { maxmemory: 200mb } }\nsecurity: { auth: off, tls: off }\nproxy: { writePort: PROXY }\n";
+  "redis: { port: BASE, replicas: 2, config: { maxmemory: 200mb } }\nsecurity: { auth: acl }\nproxy: { writePort: PROXY }\n";
 const CONVERGENCE_TIMEOUT_MS = 120_000;
 
 /**
  * Runs a soak test that applies a different change to a running cluster in each round, and verifies that no
  * acknowledged write is lost.
  *
- * The clients keep the settings from before the change. Some commands are killed partway and then run again.
+ * Some commands are killed partway and then run again.
  */
 export async function runReconfigSoak(options: {
   seed: number;
@@ -136,10 +136,10 @@ class ReconfigSoak {
       this.result.acknowledged += writer.acknowledged.length;
     }
     await change.after?.();
-    await this.runCommand(["up", "--commit"]); // the next round's clients use the new access settings
+    await this.runCommand(["up"]);
     await this.runCommand(["health", "--serving", "--wait", "10s"]);
     const [gapMs = 0, proxyGapMs = 0] = writers.map((writer) => writer.getLongestGapMs(startedAt));
-    const description = `${change.description}${before.topology.security.tls === null ? "" : " (with TLS)"}${killed ? ", killed midway" : ""}`;
+    const description = `${change.description}${killed ? ", killed midway" : ""}`;
     this.result.changes.push({ description, gapMs, proxyGapMs, notServingMs });
     return `${roundIndex + 1}. ${description}: write gap ${gapMs} ms (${proxyGapMs} ms through the proxy), not serving for ${notServingMs} ms`;
   }
@@ -178,9 +178,6 @@ class ReconfigSoak {
     const { topology } = cluster;
     const master = await cluster.getMaster();
     const pickRandom = <T>(items: readonly T[]) => items[Math.floor(random() * items.length)] as T;
-    const base = await reserveTestPorts(10);
-    const changePorts = (text: string) =>
-      text.replaceAll(/port: \d+(\d)\b/g, (_, last) => `port: ${base + Number(last)}`);
     const createToggle = (key: string, one: string, other: string) => (text: string) => {
       const [from, to] = text.includes(`${key}: ${one}`) ? [one, other] : [other, one];
       return text.replace(`${key}: ${from}`, `${key}: ${to}`);
@@ -190,7 +187,6 @@ class ReconfigSoak {
       { description: "restart", command: ["restart"] },
       { description: "restart of one node", command: ["restart", node] },
       { description: "switchover", command: ["switchover"] },
-      { description: "ACL users on or off", edit: createToggle("auth", "off", "acl"), command: ["up"] },
       { description: "maxmemory change", edit: createToggle("maxmemory", "200mb", "300mb"), command: ["up"] },
       // Scaling down removes the last node, which is not allowed while that node is the master.
       ...(master === "redis-slave-3"
@@ -202,28 +198,10 @@ class ReconfigSoak {
               command: ["up"],
             },
           ]),
-      ...(topology.security.auth === "acl"
-        ? [
-            {
-              description: "password rotation",
-              command: ["rotate", "password"],
-              resume: ["rotate", "--commit"],
-            },
-          ]
-        : []),
+      { description: "password rotation", command: ["rotate", "password"], resume: ["rotate", "--commit"] },
     ];
-    // Containers cannot change ports live, and a TLS migration needs new ports to keep existing clients working.
     if (topology.runtime === "local")
-      changes.push(
-        { description: "port change", edit: changePorts, command: ["up"] },
-        {
-          description: "TLS on or off",
-          edit: (text) => changePorts(createToggle("tls", "off", "on")(text)),
-          command: ["up"],
-        },
-        this.createUpgradeChange(topology),
-        this.createAdoptionChange(),
-      );
+      changes.push(this.createUpgradeChange(topology), this.createAdoptionChange());
     // Pick among the least-used changes, so that each runs once before any repeats.
     const countPicks = ({ description }: SoakChange) =>
       this.pickedChanges.filter((each) => each === description).length;
@@ -246,7 +224,6 @@ class ReconfigSoak {
    */
   private createAdoptionChange(): SoakChange {
     const before = async () => {
-      await this.disableTls();
       this.externalMaster = await StandaloneServer.start();
       await this.runCommand(["flush-all"]);
       await this.runCommand(["adopt", this.externalMaster.name, "--accept", "maxmemory"]);
@@ -256,12 +233,6 @@ class ReconfigSoak {
       await this.runCommand(["adopt", "--commit"]);
     };
     return { description: "switchover from an adopted server", before, command: ["switchover"], after };
-  }
-
-  /** Disables TLS, which the external master does not use. */
-  private async disableTls(): Promise<void> {
-    this.editConfig((text) => text.replace("tls: on", "tls: off"));
-    await this.runCommand(["up", "--commit"]);
   }
 
   private editConfig(transform: (text: string) => string): void {

@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
 import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
 import { evaluateFindings } from "../evaluate-findings.ts";
-import type { OldPortsAndUsersKeptOpen, PasswordSecretChanges } from "../maintenance-status.ts";
+import type { PasswordSecretChanges } from "../maintenance-status.ts";
 
 it("reports a single finding when all nodes and Sentinels reject the password", () => {
   const { topology, snapshot } = buildDefaultCluster();
@@ -28,35 +28,12 @@ it("reports a single finding when all nodes and Sentinels reject the password", 
   expect(evaluateFindings(topology, oneAccepting).length).toBeGreaterThan(1);
 });
 
-function listAccessFindings(
-  legacy: Partial<OldPortsAndUsersKeptOpen>,
-  builder = buildDefaultCluster(),
-): string[] {
-  const { topology, snapshot } = builder;
+it("reports a node that accepts clients without a password", () => {
+  const { topology, snapshot } = buildDefaultCluster();
   const nodes = snapshot.nodes.map((node, i) => ({ ...node, allowsAnonymous: i === 0 }));
-  const flags = { hasUsers: true, hasAnonymousUser: true, isClosing: false };
-  const legacyAccess = { since: 0, lastUsedAt: 0, endpoints: [], clients: [], ...flags, ...legacy };
-  return evaluateFindings(topology, { ...snapshot, nodes, legacyAccess })
-    .filter(({ code }) => code === "ANONYMOUS_ACCESS" || code === "LEGACY_ACCESS_OPEN")
-    .map(({ code, severity }) => `${severity} ${code}`)
-    .toSorted();
-}
-
-it("accepts a passwordless node only while a migration keeps the passwordless user", () => {
-  expect(listAccessFindings({})).toEqual(["info LEGACY_ACCESS_OPEN"]);
-  expect(listAccessFindings({ hasAnonymousUser: false })).toEqual([
-    "error ANONYMOUS_ACCESS",
-    "info LEGACY_ACCESS_OPEN",
-  ]);
-});
-
-it("reports errors when disabling legacy access was interrupted, but not while it runs", () => {
-  expect(listAccessFindings({ isClosing: true })).toEqual([
-    "error ANONYMOUS_ACCESS",
-    "error LEGACY_ACCESS_OPEN",
-  ]);
-  const running = buildDefaultCluster().operation("up", "change");
-  expect(listAccessFindings({ isClosing: true }, running)).toEqual(["info LEGACY_ACCESS_OPEN"]);
+  expect(evaluateFindings(topology, { ...snapshot, nodes })).toContainEqual(
+    expect.objectContaining({ code: "ANONYMOUS_ACCESS", severity: "error", node: "redis-master" }),
+  );
 });
 
 it.each<[PasswordSecretChanges, RegExp, RegExp]>([

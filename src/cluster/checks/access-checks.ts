@@ -2,19 +2,16 @@ import { advise, CONFIG_FILE, vedette, type Advice } from "../../base/remedy.ts"
 import { createFinding, type Finding } from "../finding.ts";
 import { getAclUserName } from "../../config/acl-users.ts";
 import { formatList, type SnapshotWithTopology } from "../cluster-view.ts";
-import type { ForwardedOldNodeAddress } from "../maintenance-status.ts";
 
 /** Reports nodes and Sentinels that accept clients without a password although authentication is enabled. */
 export function checkAnonymousAccess(view: SnapshotWithTopology): Finding[] {
-  const { nodes, sentinels, legacyAccess } = view.snapshot;
-  // Anonymous access is expected while legacy access is enabled, which has its own finding.
-  if (legacyAccess?.hasAnonymousUser && !isClosingInterrupted(view)) return [];
+  const { nodes, sentinels } = view.snapshot;
   return [...nodes, ...sentinels]
     .filter(({ allowsAnonymous }) => allowsAnonymous)
     .map(({ node }) =>
       createFinding("ANONYMOUS_ACCESS", "error", node, {
         message: `${node} accepts unauthenticated clients, although security.auth requires a password`,
-        action: legacyAccess?.hasAnonymousUser ? vedette`up --commit` : getPasswordMismatchHint(view, node),
+        action: getPasswordMismatchHint(view, node),
       }),
     );
 }
@@ -71,47 +68,4 @@ const RESTART_ALL_HINT = advise`restore the password that the cluster was starte
 
 function listRunningServers({ snapshot: { nodes, sentinels } }: SnapshotWithTopology) {
   return [...nodes, ...sentinels].filter(({ pid, authError }) => pid !== null || authError);
-}
-
-/**
- * Reports that legacy access from before a change of addresses, users or TLS is still enabled, as a reminder
- * to disable it.
- */
-export function checkLegacyAccess(view: SnapshotWithTopology): Finding | null {
-  const { legacyAccess, observedAt } = view.snapshot;
-  if (!legacyAccess) return null;
-  if (isClosingInterrupted(view))
-    return createFinding("LEGACY_ACCESS_OPEN", "error", null, {
-      message:
-        "disabling the previous access settings was interrupted: previous users, passwords or plaintext may still be accepted",
-      action: advise`${vedette`up --commit`}; a running supervisor also completes it`,
-    });
-  const { clients, lastUsedAt, endpoints } = legacyAccess;
-  const [first, ...others] = clients;
-  const more = others.length === 0 ? "" : ` and ${others.length} more`;
-  const minutes = Math.max(0, Math.floor((observedAt - lastUsedAt) / 60_000));
-  const usageText =
-    first === undefined
-      ? `no client ${minutes === 0 ? "connects this way" : `has connected this way for ${minutes} min`}`
-      : `still connecting this way: ${first}${more}`;
-  return createFinding("LEGACY_ACCESS_OPEN", "info", null, {
-    message: `the access settings have changed, but clients can still connect ${describeLegacyAccess(endpoints)} until you commit the change; ${usageText}`,
-    action:
-      first === undefined
-        ? advise`once all clients use the settings from ${vedette`connect-info`}, run ${vedette`up --commit`} to disable the previous ones`
-        : advise`update these clients with the settings from ${vedette`connect-info`}, then run ${vedette`up --commit`} to disable the previous ones`,
-  });
-}
-
-/** Returns true if disabling legacy access has started and no running `vedette up` is completing it. */
-function isClosingInterrupted({ snapshot: { legacyAccess, operation } }: SnapshotWithTopology): boolean {
-  return (
-    legacyAccess?.isClosing === true && operation?.kind !== "change" && operation?.kind !== "access-migration"
-  );
-}
-
-function describeLegacyAccess(endpoints: readonly ForwardedOldNodeAddress[]): string {
-  if (endpoints.some(({ isPlaintext }) => isPlaintext)) return "without TLS";
-  if (endpoints.some(({ tls }) => tls !== undefined)) return "with TLS";
-  return endpoints.length > 0 ? "to the previous addresses" : "as the previous users";
 }

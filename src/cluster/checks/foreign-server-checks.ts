@@ -22,7 +22,7 @@ import {
   formatList,
   type SnapshotWithTopology,
 } from "../cluster-view.ts";
-import { getAddressOrAccessDriftAdvice } from "../../config/drift-advice.ts";
+import { APPLY_BY_RESTART_ADVICE } from "../../config/drift-advice.ts";
 import { listForeignSentinels, listRedisCliReplicaHosts, listForeignReplicas } from "../sentinel-entries.ts";
 import type { Topology } from "../../config/topology.ts";
 import { isExternalMaster } from "../external-master.ts";
@@ -76,7 +76,7 @@ export function checkAddressMismatch({
   if (addressMismatch == null) return null;
   return createFinding("ADDRESS_MISMATCH", "error", null, {
     message: addressMismatch,
-    action: getAddressOrAccessDriftAdvice(addressMismatch),
+    action: APPLY_BY_RESTART_ADVICE,
   });
 }
 
@@ -90,7 +90,7 @@ export function checkUnappliedChanges({
   if (unappliedChanges == null) return null;
   return createFinding("CONFIG_NOT_APPLIED", "info", null, {
     message: unappliedChanges,
-    action: getAddressOrAccessDriftAdvice(unappliedChanges),
+    action: APPLY_BY_RESTART_ADVICE,
   });
 }
 

@@ -38,8 +38,8 @@ export const CLUSTER_FINDINGS = {
     severities: ["error"],
     risk: "a command may be sent to the wrong node",
     meaning:
-      "The running nodes do not match the configured addresses, authentication or TLS settings, usually because a change is in progress or was interrupted. All other checks are skipped, because a query could reach the wrong node.",
-    action: "Run the command in the finding. `vedette up` continues an interrupted change.",
+      "The running nodes do not match the configured addresses, authentication or TLS settings, usually because `vedette.yaml` was edited. All other checks are skipped, because a query could reach the wrong node.",
+    action: "Run `vedette restart --all-at-once`, or undo the edit.",
   },
   CONFIG_NOT_APPLIED: {
     rank: 30,
@@ -49,8 +49,7 @@ export const CLUSTER_FINDINGS = {
     risk: "operations that change the cluster are blocked until vedette.yaml is applied",
     meaning:
       "Addresses, ports, authentication or TLS were changed in `vedette.yaml`, but the cluster still runs with the previous settings. Most operations are blocked until the change is applied.",
-    action:
-      "Run `vedette up`, or undo the edit. A change of `bind`, `announce` or a container address requires `vedette restart --all-at-once` instead.",
+    action: "Run `vedette restart --all-at-once`, or undo the edit.",
   },
   SETTING_DRIFT: {
     rank: 1040,

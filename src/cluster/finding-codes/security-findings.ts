@@ -29,8 +29,7 @@ export const SECURITY_FINDINGS = {
     risk: "anyone who can reach the port can read and delete all data, or make the node replicate from another server",
     meaning:
       "A node or Sentinel accepts unauthenticated clients, although `security.auth` requires a password.",
-    action:
-      "Run `vedette restart NODE`. If disabling legacy access was interrupted, run `vedette up --commit` instead.",
+    action: "Run `vedette restart NODE`.",
   },
   PLAINTEXT_PORT_OPEN: {
     rank: 910,
@@ -119,17 +118,6 @@ export const SECURITY_FINDINGS = {
       "On Kubernetes, the password Secret differs from the passwords that the nodes accept, or one of its keys is missing or unusable. The cluster keeps using the old passwords, also in new pods.",
     action:
       "Run `vedette rotate password --from-secret` to switch to the new passwords without downtime, or restore the Secret.",
-  },
-  LEGACY_ACCESS_OPEN: {
-    rank: 830,
-    reportedBy: "status",
-    group: "cluster",
-    severities: ["info", "error"],
-    risk: "the previous access settings still work; if TLS was enabled, plaintext traffic can still be intercepted",
-    meaning:
-      "After a change of ports, authentication or TLS, clients can still connect with the previous settings. The message says whether any client does. The finding is an error if disabling this access was interrupted.",
-    action:
-      "Update the clients with the settings from `vedette connect-info`, then run `vedette up --commit` to disable the previous settings. A plain `vedette up` also disables them once they have been unused for 10 minutes.",
   },
   VERSION_OUTDATED: {
     rank: 1190,

@@ -85,15 +85,6 @@ export async function reloadAuxService(ctx: Context, id: NodeId): Promise<void> 
   });
 }
 
-/**
- * Returns the proxy to normal operation after it was held while no Sentinel was running. Reloads it, or
- * starts it if it is not running.
- */
-export async function resumeNormalProxyRouting(ctx: Context): Promise<void> {
-  await prepareAuxServices(ctx);
-  await ((await isProxyRunning(ctx)) ? reloadAuxService(ctx, PROXY_ID) : startAuxService(ctx, PROXY_ID));
-}
-
 /** Returns true if the proxy process is running. */
 async function isProxyRunning({ runtime }: Context): Promise<boolean> {
   return (await inspectAuxServices(runtime.auxServices)).some(
@@ -119,7 +110,7 @@ export async function applyProxyOverrides(ctx: Context): Promise<void> {
     return;
   }
   await auxServices.drainProxy();
-  await resumeNormalProxyRouting(ctx);
+  await ((await isProxyRunning(ctx)) ? reloadAuxService(ctx, PROXY_ID) : startAuxService(ctx, PROXY_ID));
   await awaitAuxServices(ctx, PROXY_READY_TIMEOUT_MS);
 }
 

@@ -172,7 +172,7 @@ function formatChange(change: ConfChange): string {
  * Joins the lines of a directive into one `CONFIG SET` value: `save 3600 1` and `save 300 100` become
  * `3600 1 300 100`.
  */
-export function joinDirectiveValues(name: string, lines: readonly string[]): string {
+function joinDirectiveValues(name: string, lines: readonly string[]): string {
   const skip = name.startsWith("sentinel ") ? 1 : 0;
   return parseRedisConf(lines.join("\n"))
     .flatMap((line) => line.args.slice(skip))

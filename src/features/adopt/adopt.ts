@@ -5,7 +5,6 @@ import { formatAdvice } from "../../base/program-name.ts";
 import { advise, CONFIG_FILE, setting, vedette } from "../../base/remedy.ts";
 import type { Lease } from "../../state/cluster-store.ts";
 import { EXTERNAL_MASTER_RECORD, type ExternalMaster } from "../../state/state-records.ts";
-import { LEGACY_ACCESS_RECORD, listLegacyUsers } from "../../state/legacy-access-record.ts";
 import { applyProxyOverrides } from "../../engine/actions/aux-service-steps.ts";
 import { withLease, type Context } from "../../engine/context.ts";
 import { observeCluster } from "../../engine/observe-cluster.ts";
@@ -218,12 +217,6 @@ async function assertAdoptable(
     assertOperationAllowed(ctx, snapshot, { operation: "switchover", to: null, lastMoveAt: null }, activity);
   else await assertManagedCluster(ctx, activity);
   await assertNoPasswordRotation(ctx, activity);
-  // Ending the adoption rewrites all users, which would lock out clients that still use the previous ones.
-  if (listLegacyUsers(await ctx.runtime.store.read(LEGACY_ACCESS_RECORD), "redis").length > 0)
-    throw createRefusalError(
-      `${activity}: an access migration that changes authentication is in progress`,
-      advise`run ${vedette`up --commit`}, then retry`,
-    );
   const namedPeers = {
     sentinels: [...request.peers.sentinels, ...(recorded?.sentinels ?? [])],
     replicas: [...request.peers.replicas, ...(recorded?.replicas ?? [])],

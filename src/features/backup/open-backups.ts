@@ -3,14 +3,18 @@ import type { BackupRepository } from "./catalog/backup-catalog.ts";
 import { loadBackupOwnerIdentity } from "./catalog/backup-ownership.ts";
 import { openBackupStore } from "./store/open-store.ts";
 import type { Io } from "../../terminal/io.ts";
-import { openContext } from "../../terminal/open-context.ts";
+import {
+  openContext,
+  withRunningAddresses,
+  type ManagedClusterContext,
+} from "../../terminal/open-context.ts";
 import type { CliOptions } from "../../terminal/options.ts";
 
 /** Opens the cluster context and the backup store for a backup command. */
 export async function openBackupContext(
   io: Io,
   options: CliOptions,
-): Promise<BackupRepository & { ctx: Context }> {
+): Promise<BackupRepository & { ctx: ManagedClusterContext }> {
   const ctx = openContext(io, options);
   const store = await openBackupStore(ctx, options.store ?? null, process.cwd(), (line) => io.log(line));
   return { ctx, store, owner: await loadBackupOwnerIdentity(ctx) };
@@ -18,13 +22,17 @@ export async function openBackupContext(
 
 /**
  * Opens the backup context and lowers this process's CPU priority, so that compression and verification do
- * not slow the nodes on the host.
+ * not slow the nodes on the host. Uses the running nodes' addresses and access settings, so that backups continue
+ * while a change of them waits for a restart.
  */
 export async function openLowPriorityBackupContext(
   io: Io,
   options: CliOptions,
-): ReturnType<typeof openBackupContext> {
+): Promise<BackupRepository & { ctx: Context }> {
   io.lowerPriority();
   const opened = await openBackupContext(io, options);
-  return { ...opened, ctx: { ...opened.ctx, isLowPriority: true } };
+  const ctx = await withRunningAddresses(opened.ctx);
+  // Of the users that the nodes run with, only Vedette's own is known.
+  const getAccess = ctx.unapplied === undefined ? ctx.getAccess : () => ctx.access;
+  return { ...opened, ctx: { ...ctx, getAccess, isLowPriority: true } };
 }

@@ -106,16 +106,6 @@ export function listStartupImpacts(steps: readonly Step[], forcedMaster: NodeId 
       const text = `the changes in vedette.yaml take effect on ${step.nodes.join(", ")} without a restart`;
       return [createDisruptiveImpact("configuration", text)];
     }
-    if (step.do === "migrate-access")
-      return [
-        createDisruptiveImpact("configuration", "the ports, authentication or TLS settings change"),
-        createDisruptiveImpact("connections", "new connections can be refused for up to a second"),
-        createDisruptiveImpact("failover", "a failover is not possible while the Sentinels restart"),
-      ];
-    if (step.do === "close-legacy-access")
-      return [
-        createDisruptiveImpact("connections", "clients can no longer use the previous access settings"),
-      ];
     return [];
   });
   if (forcedMaster === null) return impacts;

@@ -6,11 +6,11 @@ import { isInitialMasterRefusal, chooseInitialMaster } from "./initial-master.ts
 import {
   assertHostsAvailable,
   assertStopKeepsData,
-  assertLegacyAccessUnchanged,
   assertManagedCluster,
   assertStopTargetsManagedNodes,
   assertNoResourceConflicts,
   assertAccessSettingsUnchanged,
+  assertPasswordAccepted,
   assertNoInterruptedRestore,
   observeBeforeStop,
   assertForceMasterAllowed,
@@ -169,16 +169,14 @@ export async function assertNodeCanRestart(ctx: Context, id: NodeId): Promise<vo
  */
 async function assertNodeCanStart(ctx: Context, id: NodeId): Promise<void> {
   await assertNoInterruptedRestore(ctx);
-  await assertLegacyAccessUnchanged(ctx);
   await assertManagedCluster(ctx, `starting ${id}`);
   const [processes, records] = await Promise.all([
     ctx.runtime.nodes.inspect(),
     ctx.runtime.nodeRecords.read(),
   ]);
   const others = processes.filter(({ node, pid }) => node !== id && pid !== null).map(({ node }) => node);
-  // With different access settings than the other nodes, it could neither replicate from them nor serve them
-  // as master.
   await assertAccessSettingsUnchanged(ctx, `starting ${id}`, others);
+  await assertPasswordAccepted(ctx, `starting ${id}`);
   const process = processes.find(({ node }) => node === id);
   if (process?.state === "stopped") await assertNoResourceConflicts(ctx, [id]);
   await assertServerCanLoadData(ctx, { records, processes }, [id]);

@@ -29,8 +29,6 @@ export interface UpPlanInputs {
   externalMaster: Address | null;
   /** Whether automatic failover is paused. Sentinels must not be reset during a pause. */
   paused: boolean;
-  /** Whether to disable the legacy access left by an access migration, because clients no longer need it. */
-  closesLegacyAccess?: boolean;
   /** Whether a Sentinel still counts a removed host, which may cost it the quorum until it is reset. */
   hasStaleEntries?: boolean;
   auxServices: AuxServiceStatus[];
@@ -77,9 +75,6 @@ export function planUp(topology: Topology, inputs: UpPlanInputs): Step[] {
     inputs.force !== null && !isForcedMasterUncontested(topology, inputs) ? inputs.force : null;
   return [
     { do: "bind-state-dir" },
-    // Record this first, so that no node starts with legacy users and the supervisor can finish if this
-    // command is killed.
-    ...(inputs.closesLegacyAccess === true ? [{ do: "mark-legacy-access-closing" } as const] : []),
     ...planPreserveOtherNodesData(inputs),
     ...[...sentinels, ...redis].map((node): Step => ({ do: "prepare", node: node.id, initialMaster })),
     ...findNodesToReset(inputs).map((node): Step => ({ do: "reset-role", node })),
@@ -102,7 +97,6 @@ export function planUp(topology: Topology, inputs: UpPlanInputs): Step[] {
     },
     { do: "set-periods" },
     { do: "set-down-after" },
-    ...(inputs.closesLegacyAccess === true ? [{ do: "close-legacy-access" } as const] : []),
     // Sentinel never forgets a node on its own, so a removed node would count as a candidate or voter
     // forever. On plain hosts, `removeStaleSentinelEntries` does this afterward.
     ...(inputs.droppedNodes.length > 0 &&

@@ -29,7 +29,7 @@ import {
   assertStopTargetsManagedNodes,
   assertAccessSettingsUnchanged,
 } from "../../engine/preconditions.ts";
-import { assertClusterCanRestart, bringClusterUp } from "./up.ts";
+import { assertClusterCanRestart, bringClusterUp, listRunningNodes } from "./up.ts";
 import { createImpactConfirmationPrompt, type Proposal, type Operation } from "../../engine/operation.ts";
 import { SETTLE_TIMEOUT_MS } from "../../engine/common-steps.ts";
 
@@ -129,6 +129,7 @@ export async function assertReadyForRollingRestart(
 ): Promise<Snapshot> {
   await assertClusterCanRestart(ctx);
   const { topology } = ctx;
+  await assertAccessSettingsUnchanged(ctx, activity, await listRunningNodes(ctx));
   const getRefusal = (observed: Snapshot) =>
     checkPreconditions(topology, observed, { operation: "switchover", to: null, lastMoveAt: null });
   const listUnmetConditions = (observed: Snapshot) => {
@@ -153,11 +154,6 @@ export async function assertReadyForRollingRestart(
         : advise`${remediation}; or ${alternative}`;
     throw createRefusalError(`${activity} one node at a time: ${missing[0]}`, next);
   }
-  await assertAccessSettingsUnchanged(
-    ctx,
-    activity,
-    listAllNodes(topology).map(({ id }) => id),
-  );
   return snapshot;
 }
 
@@ -165,21 +161,14 @@ export async function assertReadyForRollingRestart(
  * Returns true if the cluster will stay degraded until a user intervenes. Nodes that the supervisor will
  * restart do not count.
  */
-export function needsIntervention({
-  nodes,
-  sentinels,
-  supervisor,
-  pause,
-  addressMismatch,
-  operation,
-}: Snapshot): boolean {
+export function needsIntervention({ nodes, sentinels, supervisor, pause, operation }: Snapshot): boolean {
   if (operation?.kind === "repair") return false;
   // A Sentinel that runs but does not reply is usually just on a busy host. The supervisor starts any node
   // whose desired state is running, such as one left stopped by a killed restart command.
   const isDown = [...nodes, ...sentinels].some(
     ({ pid, shouldRun }) => pid === null && !(shouldRun && supervisor.running),
   );
-  return isDown || pause !== null || addressMismatch != null || nodes.length === 1;
+  return isDown || pause !== null || nodes.length === 1;
 }
 
 async function proposeNodeRestart(ctx: Context, id: NodeId): Promise<Proposal<RestartPlan>> {

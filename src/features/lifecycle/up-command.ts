@@ -27,21 +27,15 @@ import { RUNTIME_TRAITS } from "../../config/runtime-traits.ts";
 export async function runUpCommand(invocation: Invocation): Promise<number> {
   const { io, options } = invocation;
   const warn = (line: string) => io.log(line);
-  const { commit = false, recover: isRecovery = false } = options;
-  const ctx =
-    options.dryRun || isRecovery
-      ? openContext(io, options, warn)
-      : await openContextForPlan(io, options, warn);
+  const ctx = options.dryRun ? openContext(io, options, warn) : await openContextForPlan(io, options, warn);
   const force = options.forceMaster ?? null;
-  // A recovery continues an `up` that was already confirmed.
-  const eviction = isRecovery ? "accepted" : getEvictionConsent(invocation);
-  const request = { force, supervisor: options.supervisor !== false, commit, isRecovery, eviction };
+  const eviction = getEvictionConsent(invocation);
+  const request = { force, supervisor: options.supervisor !== false, eviction };
   if (!options.dryRun && request.supervisor && usesExpiringS3Credentials(ctx.topology, process.env))
     io.log(
       `the temporary AWS credentials (AWS_SESSION_TOKEN) expire within hours, after which every scheduled backup will fail; run ${formatAdvice(vedette`up`)} with long-lived credentials, such as those of a dedicated backup user, or use the host's IAM role`,
     );
-  const operation = isRecovery ? upOperation : withGeneratedSecrets(invocation, upOperation);
-  return runOperationInCli(invocation, ctx, operation, request, {
+  return runOperationInCli(invocation, ctx, withGeneratedSecrets(invocation, upOperation), request, {
     plan: ({ steps }, colors) => renderPlanSteps("up", steps, colors),
     result: ({ steps, ms, snapshot }, colors) =>
       renderUpSummary(ctx.topology, snapshot, {
@@ -119,13 +113,12 @@ export function renderUpSummary(
 
 /**
  * Returns true if the user may not know the addresses yet: all Redis nodes or an auxiliary service were
- * started, or the access settings were migrated.
+ * started.
  */
 function needsFullSummary({ redis }: Topology, steps: readonly Step[]): boolean {
   const started = new Set(steps.flatMap((step) => (step.do === "start" ? [step.node] : [])));
   return (
-    redis.nodes.every(({ id }) => started.has(id)) ||
-    steps.some((step) => step.do === "start-aux-service" || step.do === "migrate-access")
+    redis.nodes.every(({ id }) => started.has(id)) || steps.some((step) => step.do === "start-aux-service")
   );
 }
 

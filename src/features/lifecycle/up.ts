@@ -1,39 +1,28 @@
-import { formatAdvice } from "../../base/program-name.ts";
 import { vedette } from "../../base/remedy.ts";
 import { evaluateFindings } from "../../cluster/evaluate-findings.ts";
 import type { NodeProcess, Snapshot } from "../../cluster/snapshot.ts";
 import { toStatusJson } from "../../cluster/status-json.ts";
 import { probeAvailability } from "../../engine/probe-availability.ts";
-import type { ConfChange } from "../../render/redis/conf-merge.ts";
 import type { NodeId, Topology } from "../../config/topology.ts";
 import {
-  assertLegacyAccessUnchanged,
   assertNoResourceConflicts,
   assertNewPortsFree,
-  assertAccessSettingsMatch,
+  assertAccessSettingsUnchanged,
+  assertPasswordAccepted,
   assertNoInterruptedRestore,
   assertForceMasterAllowed,
   assertHostsAvailable,
 } from "../../engine/preconditions.ts";
 import { EXTERNAL_MASTER_RECORD, FAILOVER_PAUSE_RECORD } from "../../state/state-records.ts";
-import { ACCESS_MIGRATION_RECORD, LEGACY_ACCESS_RECORD } from "../../state/legacy-access-record.ts";
-import { PASSWORD_ROTATION_RECORD } from "../../state/rotation-record.ts";
-import type { RecoveryProcess } from "../../runtimes/runtime.ts";
 import { concludeSwitchover } from "../failover/switchover/conclude-switchover.ts";
 import { withLease, type Context } from "../../engine/context.ts";
 import { observeCluster } from "../../engine/observe-cluster.ts";
-import { PortForwarders } from "../security/access-migration/port-forwarders.ts";
 import {
   assertNoEviction,
   createEvictionRefusal,
   getEvictionWarning,
   type EvictionConsent,
 } from "./eviction-check.ts";
-import {
-  shouldEndLegacyAccess,
-  getAccessMigrationSteps,
-  type AccessMigrationOptions,
-} from "../security/access-migration/access-migration.ts";
 import { listStartupImpacts } from "./lifecycle-impacts.ts";
 import { planUp } from "./plan-up.ts";
 import { assertServerCanLoadData } from "./data-compatibility.ts";
@@ -46,7 +35,6 @@ import {
   type ConfirmationPrompt,
   type Operation,
 } from "../../engine/operation.ts";
-import { securityExecutors } from "../security/security-executors.ts";
 import { inspectAuxServices } from "../../runtimes/interface/aux-service-host.ts";
 import {
   findSentinelsWithRemovedHosts,
@@ -54,13 +42,9 @@ import {
   removeStaleSentinelEntries,
 } from "./stale-entries.ts";
 
-export interface UpOptions extends AccessMigrationOptions {
+export interface UpOptions {
+  supervisor: boolean;
   force: NodeId | null;
-  /**
-   * True if this is the recovery process that resumes an interrupted `up`. It does not start a cluster that a
-   * user has stopped in the meantime.
-   */
-  isRecovery?: boolean;
   /** Used only by `upOperation`. The default is `refuse`. */
   eviction?: EvictionConsent;
 }
@@ -69,20 +53,18 @@ export interface UpOptions extends AccessMigrationOptions {
 export async function getUpSteps(ctx: Context, options: UpOptions): Promise<Step[]> {
   await assertNoInterruptedRestore(ctx);
   await assertConfigDryRunPasses(ctx);
-  const migrationSteps = await getAccessMigrationSteps(ctx, options);
-  // The steps that follow an access migration can be planned only after it has run.
-  if (migrationSteps.length > 0) return migrationSteps;
   const cleanupSteps = planRemovedHostCleanup(await findSentinelsWithRemovedHosts(ctx));
   return [...(await getStartupSteps(ctx, options)), ...cleanupSteps];
 }
 
 /**
- * Plans `up` from the current state, without an access migration. The caller must have run the restore and
+ * Plans `up` from the current state. The caller must have run the restore and
  * configuration checks of `getUpSteps`.
  */
 export async function getStartupSteps(ctx: Context, options: UpOptions): Promise<Step[]> {
   const { topology, runtime } = ctx;
   await assertHostsAvailableForUp(ctx, options);
+  await assertAccessUnchangedForUp(ctx);
   if (options.force !== null) await assertForceMasterAllowed(ctx, options.force);
   const [processes, auxServices, auxServiceChanges, records, droppedNodes] = await Promise.all([
     runtime.nodes.inspect(),
@@ -91,18 +73,12 @@ export async function getStartupSteps(ctx: Context, options: UpOptions): Promise
     runtime.nodeRecords.read(),
     runtime.control.listOrphanedNodes(),
   ]);
-  const pending = await listPendingChanges(ctx, processes);
-  const running = processes.filter(({ state }) => state === "running").map(({ node }) => node);
-  const pendingOnRunning = new Map(running.map((node) => [node, pending.get(node) ?? []]));
-  // During a password rotation, every node accepts both passwords.
-  if (running.length > 0 && (await runtime.store.read(PASSWORD_ROTATION_RECORD)) === null)
-    await assertAccessSettingsMatch(ctx, `starting cluster ${topology.name}`, pendingOnRunning);
+  if (processes.some(({ state }) => state === "running"))
+    await assertPasswordAccepted(ctx, `starting cluster ${topology.name}`);
   const stopped = processes.filter((each) => each.state === "stopped").map((each) => each.node);
   // check first, because another cluster's records say nothing about this cluster's master
   await assertNoResourceConflicts(ctx, stopped);
   await assertServerCanLoadData(ctx, { records, processes }, stopped);
-  const endsLegacyAccess = await shouldEndLegacyAccess(ctx, options.commit === true);
-  if (!endsLegacyAccess) await assertLegacyAccessUnchanged(ctx);
   return planUp(topology, {
     processes,
     auxServices,
@@ -111,11 +87,10 @@ export async function getStartupSteps(ctx: Context, options: UpOptions): Promise
       return blockedReason === undefined;
     }),
     records,
-    changed: [...pending.keys()],
+    changed: await listChangedNodes(ctx, processes),
     droppedNodes,
     externalMaster: await runtime.store.read(EXTERNAL_MASTER_RECORD),
     paused: (await runtime.store.read(FAILOVER_PAUSE_RECORD)) !== null,
-    closesLegacyAccess: endsLegacyAccess,
     hasStaleEntries: (await findSentinelsWithRemovedHosts(ctx)).length > 0,
     now: ctx.clock.now(),
     ...options,
@@ -126,19 +101,25 @@ function assertHostsAvailableForUp(ctx: Context, { force }: UpOptions): Promise<
   return assertHostsAvailable(ctx, `starting cluster ${ctx.topology.name}`, force === null ? [] : [force]);
 }
 
-/**
- * Returns the configuration changes that each node has not applied yet. Nodes without changes are omitted.
- */
-async function listPendingChanges(
-  { runtime }: Context,
-  processes: readonly NodeProcess[],
-): Promise<Map<NodeId, ConfChange[]>> {
-  const pending = new Map<NodeId, ConfChange[]>();
-  for (const { node } of processes.filter(({ state }) => state !== "unknown")) {
-    const changes = await runtime.config.getPendingChanges(node);
-    if (changes.length > 0) pending.set(node, changes);
-  }
-  return pending;
+async function assertAccessUnchangedForUp(ctx: Context): Promise<void> {
+  await assertAccessSettingsUnchanged(
+    ctx,
+    `starting cluster ${ctx.topology.name}`,
+    await listRunningNodes(ctx),
+  );
+}
+
+/** Returns the data nodes and Sentinels whose server is running. */
+export async function listRunningNodes({ runtime }: Context): Promise<NodeId[]> {
+  return (await runtime.nodes.inspect()).filter(({ state }) => state === "running").map(({ node }) => node);
+}
+
+/** Returns the nodes that have not applied all of their configuration. */
+async function listChangedNodes({ runtime }: Context, processes: readonly NodeProcess[]): Promise<NodeId[]> {
+  const changed: NodeId[] = [];
+  for (const { node } of processes.filter(({ state }) => state !== "unknown"))
+    if ((await runtime.config.getPendingChanges(node)).length > 0) changed.push(node);
+  return changed;
 }
 
 /**
@@ -150,7 +131,6 @@ export async function assertClusterCanRestart(ctx: Context, rebuilt: readonly No
   await assertNoInterruptedRestore(ctx);
   await assertConfigDryRunPasses(ctx);
   await assertNoEviction(ctx, `restarting ${ctx.topology.name}`);
-  await assertLegacyAccessUnchanged(ctx);
   await assertNewPortsFree(ctx);
   const [processes, records] = await Promise.all([
     ctx.runtime.nodes.inspect(),
@@ -166,75 +146,12 @@ export async function bringClusterUp(ctx: Context, options: UpOptions): Promise<
   // A hung supervisor may hold the lease, so kill it before taking the lease.
   const hungPid = options.supervisor ? await ctx.runtime.supervisor.killIfHung() : null;
   if (hungPid !== null) ctx.report(`killed the supervisor (pid ${hungPid}) because it was not responding`);
-  // This process forwards the legacy addresses while the supervisor is stopped.
-  let forwarders: PortForwarders | undefined;
-  let recovery: RecoveryProcess | undefined;
-  try {
-    const needsMigration = await needsAccessMigration(ctx, options);
-    return await runUpSteps(ctx, options, needsMigration, async (step) => {
-      // The supervisor and the Sentinels are stopped until the `await` step. A crash here would leave no
-      // discovery and no failover, so start the recovery process first.
-      if (step.do === "stop-supervisor" && !options.isRecovery)
-        recovery = ctx.runtime.accessMigration?.startRecoveryProcess(options);
-      if (step.do === "await") recovery?.dismiss();
-      if (step.do === "start-supervisor" || step.do === "start-nodes") forwarders?.close();
-      if (step.do !== "start-nodes") return;
-      forwarders = new PortForwarders(ctx);
-      await forwarders.reconcile((await ctx.runtime.store.read(LEGACY_ACCESS_RECORD))?.forwarders ?? []);
-    });
-  } catch (error) {
-    const log = recovery?.trigger() ?? null;
-    if (log !== null)
-      ctx.report(
-        `a background ${formatAdvice(vedette`up`)} will resume from here automatically and log to ${log}`,
-      );
-    throw error;
-  } finally {
-    recovery?.trigger();
-    forwarders?.close();
-  }
-}
-
-/**
- * Returns true if the running nodes may need an access migration.
- *
- * This waits for a stable cluster before the lease is taken, while the supervisor can still repair it. The
- * steps are planned again under the lease, because a user's `up` and the recovery process may run at the same
- * time, and the second has nothing left to do.
- */
-async function needsAccessMigration(ctx: Context, options: UpOptions): Promise<boolean> {
-  if (options.isRecovery === true || (await ctx.runtime.store.read(ACCESS_MIGRATION_RECORD)) !== null)
-    return true;
-  return (await getAccessMigrationSteps(ctx, options)).length > 0;
-}
-
-/**
- * Runs the access migration, if any, and the startup steps while holding the lease.
- * @param beforeStep called before each step
- */
-async function runUpSteps(
-  ctx: Context,
-  options: UpOptions,
-  needsMigration: boolean,
-  beforeStep: (step: Step) => Promise<void>,
-): Promise<Step[]> {
-  return withLease(ctx, "up", needsMigration ? "access-migration" : "change", async (lease) => {
-    if (
-      options.isRecovery === true &&
-      !(await ctx.runtime.nodes.inspect()).some(({ shouldRun }) => shouldRun)
-    )
-      return [];
+  return withLease(ctx, "up", "change", async (lease) => {
     await assertNoInterruptedRestore(ctx);
-    const runOptions = { beforeStep, executors: securityExecutors };
-    const migrationSteps = needsMigration ? await getAccessMigrationSteps(ctx, options) : [];
-    if (migrationSteps.length > 0) await runSteps(ctx, "up", lease, migrationSteps, runOptions);
     const steps = await getStartupSteps(ctx, options);
-    await runSteps(ctx, "up", lease, steps, runOptions);
-    // Clear an interrupted migration's record if all nodes have been restarted since, for example by a
-    // reboot.
-    if (migrationSteps.length === 0) await ctx.runtime.store.write(ACCESS_MIGRATION_RECORD, null);
+    await runSteps(ctx, "up", lease, steps);
     await concludeSwitchover(ctx); // an interrupted switchover can be concluded now that the cluster is healthy
-    return [...migrationSteps, ...steps, ...(await removeStaleSentinelEntries(ctx, lease))];
+    return [...steps, ...(await removeStaleSentinelEntries(ctx, lease))];
   });
 }
 
@@ -249,6 +166,7 @@ interface UpResult {
 export const upOperation: Operation<UpOptions, { steps: Step[] }, UpResult> = {
   propose: async (ctx, request, isShown) => {
     await assertHostsAvailableForUp(ctx, request);
+    await assertAccessUnchangedForUp(ctx); // before secrets are generated for the new settings
     const eviction = await getEvictionWarning(ctx);
     const question = createUpPrompt(ctx.topology, request, eviction);
     if (eviction !== null && (isShown || request.eviction === "accepted")) ctx.report(`warning: ${eviction}`);

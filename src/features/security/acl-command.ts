@@ -1,6 +1,6 @@
 import { VedetteError } from "../../base/errors.ts";
 import { buildAclUserReports, type AclUserReport } from "./acl-report.ts";
-import { getAddressOrAccessDriftAdvice } from "../../config/drift-advice.ts";
+import { APPLY_BY_RESTART_ADVICE } from "../../config/drift-advice.ts";
 import type { AclUser } from "../../config/acl-users.ts";
 import type { Invocation } from "../../terminal/command.ts";
 import { printJson } from "../../terminal/io.ts";
@@ -14,7 +14,7 @@ export async function runAclCommand({ io, options }: Invocation): Promise<number
   const addressDrift = await ctx.runtime.stateDirectory.describeAddressDrift();
   if (addressDrift !== null)
     throw new VedetteError(`reading the ACL permissions of ${ctx.topology.name}: ${addressDrift}`, {
-      next: getAddressOrAccessDriftAdvice(addressDrift),
+      next: APPLY_BY_RESTART_ADVICE,
     });
   const users = await buildAclUserReports(ctx);
   if (options.json) printJson(io, { schema: 1, cluster: ctx.topology.name, users });

@@ -1,13 +1,5 @@
 import { expect, it } from "vitest";
-import { FakeRedis } from "../../../test/support/fake-redis.ts";
-import { createFakeRuntime } from "../../../test/support/fake-runtime.ts";
-import { createMemoryStore } from "../../../test/support/memory-store.ts";
-import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
-import { createContext } from "../../engine/context.ts";
-import { NO_SECRETS } from "../../runtimes/interface/credentials.ts";
-import { LEGACY_ACCESS_RECORD } from "../../state/legacy-access-record.ts";
 import {
-  listLegacyUserClients,
   isConnectionPossiblyOlderThan,
   parseUserConnections,
   parseAuthFailures,
@@ -78,18 +70,4 @@ it("returns only the user's recent authentication failures from ACL LOG", () => 
   expect(parseAuthFailures(reply, "app", 3)).toEqual(["10.0.0.9:7", "an unknown client"]);
   for (const malformed of [null, "x", [null], [["reason"]]])
     expect(parseAuthFailures(malformed, "app", 3)).toEqual([]);
-});
-
-it("reports unknown clients on a node that does not list them, and none on a stopped node", async () => {
-  const busy = await FakeRedis.start(() => new Error("BUSY Redis is busy running a script"));
-  const { topology } = buildDefaultCluster();
-  for (const node of topology.redis.nodes) node.connectAddress = busy.address;
-  const store = createMemoryStore();
-  const users = { redis: [["default", "on", "nopass"]], sentinel: [] };
-  await store.write(LEGACY_ACCESS_RECORD, { since: 0, forwarders: [], users });
-  const ctx = createContext(topology, createFakeRuntime({ store }), NO_SECRETS, () => {});
-  const clients = await listLegacyUserClients(ctx);
-  await busy.stop();
-  expect(clients).toContain("unknown clients on redis-master, which did not respond");
-  expect(await listLegacyUserClients(ctx)).toEqual([]);
 });

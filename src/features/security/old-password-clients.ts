@@ -2,10 +2,7 @@ import { listAllNodes, type NodeId } from "../../config/topology.ts";
 import { PROXY_CLIENT_NAME } from "../../config/settings/proxy-settings.ts";
 import type { AclUser } from "../../config/acl-users.ts";
 import { queryNode, type Context } from "../../engine/context.ts";
-import { RedisError } from "../../redis/redis-error.ts";
 import { resolveAclUserName } from "./password-steps.ts";
-import { LEGACY_ACCESS_RECORD } from "../../state/legacy-access-record.ts";
-import { listDesiredAclUsers } from "./access-migration/legacy-access-steps.ts";
 import { parseClientList, parseClientInfo, parseKeyValueReply } from "../../engine/parse-diagnostics.ts";
 
 /**
@@ -97,39 +94,4 @@ export function parseAuthFailures(reply: unknown, user: string, seconds: number)
     if (!isAuthFailure || Number(fields.get("age-seconds")) > seconds) return [];
     return [parseClientInfo(fields.get("client-info") ?? "")["addr"] ?? "an unknown client"];
   });
-}
-
-/**
- * Returns the clients that can authenticate only because legacy access is still enabled, each as
- * `HOST (NAME) on NODE`. A node that does not respond gets an entry too, because it may have such clients.
- */
-export async function listLegacyUserClients(ctx: Context): Promise<string[]> {
-  const legacyAccess = await ctx.runtime.store.read(LEGACY_ACCESS_RECORD);
-  if (legacyAccess === null) return [];
-  const elapsedSeconds = (ctx.clock.now() - legacyAccess.since) / 1000;
-  const clientsByNode = await Promise.all(
-    listAllNodes(ctx.topology).map(async (node) => {
-      const names = legacyAccess.users[node.kind].flatMap(([name]) => name ?? []);
-      if (names.length === 0) return [];
-      const currentUsers = await listDesiredAclUsers(ctx, node.kind);
-      const clientList = await queryNode(ctx, node, "CLIENT", "LIST").then(String, (error: unknown) =>
-        // Only a refused connection shows that the node has no clients.
-        error instanceof RedisError && error.kind === "refused" ? "" : null,
-      );
-      if (clientList === null) return [`unknown clients on ${node.id}, which did not respond`];
-      const connections = names.flatMap((name) => {
-        // If the user is also enabled in the new access settings, only connections from before the migration
-        // are certain to use the legacy password.
-        const isStillEnabled = currentUsers.some((rules) => rules[0] === name && rules.includes("on"));
-        return parseUserConnections(node.id, clientList, name).filter(
-          (connection) => !isStillEnabled || isConnectionPossiblyOlderThan(connection, elapsedSeconds),
-        );
-      });
-      return connections.map(
-        ({ address, name }) =>
-          `${address.replace(/:\d+$/, "")}${name === "" ? "" : ` (${name})`} on ${node.id}`,
-      );
-    }),
-  );
-  return clientsByNode.flat();
 }

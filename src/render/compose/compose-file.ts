@@ -174,7 +174,6 @@ export function renderComposeOverride(
           CLEAN_STOP_FILE: `${CONTAINER_RUN_DIR}/clean-stop`,
           TRUST_CONFIGURED_MASTER: "yes",
         }),
-        ...(node.kind === "sentinel" && { SUSPEND_FILE: `${CONTAINER_RUN_DIR}/suspended` }),
         PEERS_FILE: CONTAINER_PEERS_FILE,
       },
       healthcheck: { test: buildFileBasedHealthTest(topology, node) },

@@ -1,6 +1,6 @@
 import type { ContainerAuxService } from "../../config/aux-services.ts";
 import { CONTAINER_TLS_DIR, CONTAINER_TLS_FILES } from "../../config/container-view.ts";
-import { usesBridgeNetwork, getProxyTls, type Topology } from "../../config/topology.ts";
+import { usesBridgeNetwork, type Topology } from "../../config/topology.ts";
 import { PROXY_ID, listProxyPorts } from "../../config/settings/proxy-settings.ts";
 import { createAuxServiceComposeDefaults } from "./compose-monitoring.ts";
 import {
@@ -27,7 +27,7 @@ export function getContainerProxyAddressesAndPaths(topology: Topology): ProxyAdd
   return {
     bind: usesBridgeNetwork(topology) ? ["0.0.0.0"] : null,
     tls:
-      getProxyTls(topology) === null ? null : { ca: CONTAINER_TLS_FILES.ca, cert: CONTAINER_TLS_FILES.cert },
+      topology.security.tls === null ? null : { ca: CONTAINER_TLS_FILES.ca, cert: CONTAINER_TLS_FILES.cert },
     admissionSocket: "/tmp/admission.sock",
     stateFile: `${CONTAINER_CONFIG_DIR}/${PROXY_STATE_FILE}`,
   };

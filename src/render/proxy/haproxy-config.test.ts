@@ -9,7 +9,7 @@ import type { Topology } from "../../config/topology.ts";
 import { ACL_USERS, type UserPasswords } from "../../config/acl-users.ts";
 import { renderHaproxyConfig, type ProxyAddressesAndPaths } from "./haproxy-config.ts";
 import { addExternalMasterToProxy, renderHaproxyServerStates } from "./haproxy-checks.ts";
-import { renderProxyAuth, toSentinelFreeHaproxyConfig } from "./proxy-files.ts";
+import { renderProxyAuth } from "./proxy-files.ts";
 
 const HAPROXY = findOnPath("haproxy", process.env);
 const PLAINTEXT_LAYOUT: ProxyAddressesAndPaths = {
@@ -64,13 +64,6 @@ describe("haproxy.cfg", () => {
     expect(rules.pop()).toMatch(/status 200 .*probe-redis-slave-1\) gt 0 .*"role:master" .* ge 3 }$/);
     expect(new Set(rules).size).toBe(5);
     for (const vote of rules) expect(vote).toContain(String.raw`"\$9\r\n127.0.0.1\r\n\$4\r\n6380\r\n"`);
-  });
-
-  it("requires no Sentinel votes while the Sentinels are stopped, but still checks the node's role", () => {
-    const text = renderConfig(createTopology("sentinel: { count: 5 }"));
-    const withoutVotes = toSentinelFreeHaproxyConfig(text);
-    expect(getMasterRules(withoutVotes, "redis-slave-1").pop()).toMatch(/"role:master" .* ge 0 }$/);
-    expect(getSection(withoutVotes, "backend master")).toEqual(getSection(text, "backend master"));
   });
 
   it("has no backup server for writes and closes the sessions of a server that is marked down", () => {

@@ -4,7 +4,6 @@ import {
   listAllNodes,
   getSentinelMajority,
   getMaxClients,
-  getProxyTls,
   type ClusterNode,
   type Topology,
 } from "../../config/topology.ts";
@@ -190,8 +189,8 @@ function listConnectionLimitRules({ readPort }: ProxySettings): string[] {
  * There is no per-address limit, because all applications on one host or behind one NAT gateway share an
  * address.
  */
-function listIdleClientRules({ security, dualModeProxyTls }: Topology): string[] {
-  if (security.auth === "off" && !dualModeProxyTls) return [];
+function listIdleClientRules({ security }: Topology): string[] {
+  if (security.auth === "off") return [];
   return [
     `tcp-request inspect-delay ${FIRST_BYTE_TIMEOUT}`,
     "tcp-request content accept if { req.len gt 0 }",
@@ -213,20 +212,10 @@ function renderFrontends(topology: Topology, proxy: ProxySettings, layout: Proxy
     ...listBindLines(bind, port, tls),
     ...(needsVirtualIpBind ? [`bind ${proxy.virtualIp}:${port} transparent${tls}`] : []),
   ];
-  const renderClientFrontend = (name: string, port: number, routes: string[]): string[] => {
+  const renderClientFrontend = (name: string, port: number, routes: string[]): string => {
     const [head, tls] = [`frontend ${name}`, formatBindTlsOptions(topology, layout, true)];
     const rules = [...listConnectionLimitRules(proxy), ...listIdleClientRules(topology)];
-    if (tls === "" || !topology.dualModeProxyTls)
-      return [renderSection(head, [...listClientBindLines(port, tls), ...rules, ...routes])];
-    // A listener is either TLS or plaintext. To accept both, route a client that starts with a TLS handshake
-    // (0x16) back to this frontend through a TLS Unix socket.
-    const socket = `unix@${layout.admissionSocket}.${name}`;
-    const bindLines = [...listClientBindLines(port, ""), `bind ${socket} mode 600${tls}`];
-    const tlsRoute = `use_backend ${name}-tls if !{ ssl_fc } { req.payload(0,1) -m bin 16 }`;
-    return [
-      renderSection(head, [...bindLines, ...rules, tlsRoute, ...routes]),
-      renderSection(`backend ${name}-tls`, [`server itself ${socket} no-check`]),
-    ];
+    return renderSection(head, [...listClientBindLines(port, tls), ...rules, ...routes]);
   };
   const renderStatsFrontend = (port: number) =>
     renderSection("frontend stats", [
@@ -239,8 +228,8 @@ function renderFrontends(topology: Topology, proxy: ProxySettings, layout: Proxy
     ]);
   const readRoutes = ["use_backend master if { nbsrv(replicas) eq 0 }", "default_backend replicas"];
   return [
-    ...renderClientFrontend("write", writePort, ["default_backend master"]),
-    ...(readPort === null ? [] : renderClientFrontend("read", readPort, readRoutes)),
+    renderClientFrontend("write", writePort, ["default_backend master"]),
+    ...(readPort === null ? [] : [renderClientFrontend("read", readPort, readRoutes)]),
     ...(statsPort === null ? [] : [renderStatsFrontend(statsPort)]),
   ];
 }
@@ -254,7 +243,7 @@ function formatBindTlsOptions(
   { tls }: ProxyAddressesAndPaths,
   isClientPort: boolean,
 ): string {
-  const settings = isClientPort ? getProxyTls(topology) : topology.security.tls;
+  const settings = topology.security.tls;
   if (tls === null || settings === null) return "";
   const verifyMode = isClientPort ? settings.clients : "off";
   const verify = verifyMode === "off" ? "" : ` ca-file ${quotePath(tls.ca)} verify ${verifyMode}`;

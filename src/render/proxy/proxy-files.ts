@@ -41,14 +41,6 @@ export function renderProxyFiles(topology: Topology, layout: ProxyAddressesAndPa
   ];
 }
 
-/**
- * Returns a variant of `haproxy.cfg` for while all Sentinels are stopped, which routes to the node that
- * reports itself as master. This is safe because no failover can occur until the Sentinels return.
- */
-export function toSentinelFreeHaproxyConfig(config: string): string {
-  return config.replaceAll(/(return status 200 .*) ge \d+/g, "$1 ge 0");
-}
-
 /** Returns the proxy's paths for the local runtime, where it runs in `dir` and keeps its files there. */
 export function getLocalProxyAddressesAndPaths(tls: TlsSettings | null, dir: string): ProxyAddressesAndPaths {
   return {

@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
 import { parseTopology } from "../../config/load-topology.ts";
 import { listAllNodes, usesBridgeNetwork } from "../../config/topology.ts";
-import { explainProxyBindMigrationBlocker, listRestartOnlyAddressChanges } from "./address-changes.ts";
+import { describeAddressChanges } from "./address-changes.ts";
 import type { StateDirMarker } from "../../state/state-marker.ts";
 
 const parse = (yaml: string) =>
@@ -15,12 +15,14 @@ function buildMarker(yaml: string): StateDirMarker {
     topology: "vedette.yaml",
     runtime: topology.runtime,
     nodes: listAllNodes(topology),
-    proxyBind: topology.proxy?.bind ?? [],
     ...(usesBridgeNetwork(topology) && { subnet: topology.docker.subnet }),
   };
 }
 
-describe("listRestartOnlyAddressChanges", () => {
+const describeChanges = (before: string, after: string) =>
+  describeAddressChanges(parse(after), buildMarker(before), listAllNodes(parse(after)));
+
+describe("describeAddressChanges", () => {
   it.each([
     ["bind: [127.0.0.1, 10.0.0.5]", "", "redis-master bind 127.0.0.1 10.0.0.5 → 127.0.0.1"],
     [
@@ -29,36 +31,19 @@ describe("listRestartOnlyAddressChanges", () => {
       "10.0.0.5:6379 → 10.0.0.6:6379",
     ],
     ["runtime: docker", "runtime: docker\nbind: [127.0.0.1, 10.0.0.5]", "redis-master bind"],
-    ["runtime: docker", "runtime: docker\nredis: { port: 7000 }", ":7000"],
+    ["runtime: docker", "runtime: docker\nredis: { port: 7000 }", "redis-master port 6379 → 7000"],
+    [
+      "",
+      "redis: { port: 7000 }\nsentinel: { port: 7100 }",
+      "redis-master port 6379 → 7000, redis-sentinel-1 port 26379 → 7100, 5 more",
+    ],
     ["runtime: docker", "runtime: docker\ndocker: { subnet: 172.28.0.0/20 }", "→ 172.28.0.0/20"],
     ["runtime: docker", "runtime: docker\ndocker: { network: host }", "→ the host network"],
-  ])("lists the change from %j to %j", (before, after, change) => {
-    expect(listRestartOnlyAddressChanges(parse(after), buildMarker(before)).join("\n")).toContain(change);
+  ])("names the change from %j to %j", (before, after, change) => {
+    expect(describeChanges(before, after)).toContain(change);
   });
 
-  it.each(["", "redis: { port: 7000 }", "redis: { replicas: 4 }"])(
-    "allows %j for local processes",
-    (after) => {
-      expect(listRestartOnlyAddressChanges(parse(after), buildMarker(""))).toEqual([]);
-    },
-  );
-});
-
-describe("explainProxyBindMigrationBlocker", () => {
-  const network = "proxy: { bind: 10.0.0.5 }";
-
-  it.each([
-    [network, "proxy: on"],
-    [network, ""],
-    ["proxy: on", network],
-  ])("reports the change from %j to %j", (before, after) => {
-    expect(explainProxyBindMigrationBlocker(parse(after), buildMarker(before))).toContain("10.0.0.5");
-  });
-
-  it.each([
-    [network, network],
-    ["", "proxy: on"],
-  ])("allows the change from %j to %j", (before, after) => {
-    expect(explainProxyBindMigrationBlocker(parse(after), buildMarker(before))).toBeNull();
+  it.each(["", "redis: { replicas: 4 }"])("finds no change after adding %j", (after) => {
+    expect(describeChanges("", after)).toBeNull();
   });
 });

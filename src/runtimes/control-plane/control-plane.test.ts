@@ -53,7 +53,7 @@ describe("the state directory", () => {
     const moved = createLocalRuntime(topology, NO_SECRETS);
     await moved.control.start(SENTINEL);
     await expect(moved.stateDirectory.acquireLease("up", "change")).rejects.toThrow(
-      /redis-master \d+ → 7000/,
+      /redis-master port \d+ → 7000/,
     );
     await moved.control.stop(SENTINEL, "kill", 5_000);
     const getRecordedMaster = async () => (await moved.nodeRecords.read()).redis[1]?.replicaOf;

@@ -1,20 +1,10 @@
 import { readFileSync, existsSync } from "node:fs";
-import { dirname, join } from "node:path";
+import { join } from "node:path";
 import { systemClock, type Clock } from "../../base/clock.ts";
 import { UsageError, VedetteError } from "../../base/errors.ts";
 import type { OperationKind, SupervisorStatus } from "../../cluster/snapshot.ts";
-import { parseRedisConf } from "../../config/conf-parser.ts";
-import {
-  PARTIAL_ACCESS_MIGRATION_MESSAGE,
-  RESTART_REQUIRED_MESSAGE,
-  getAddressOrAccessDriftAdvice,
-} from "../../config/drift-advice.ts";
-import {
-  CLIENT_CERT_MODES,
-  getTlsFiles,
-  type TlsFiles,
-  type TlsSettings,
-} from "../../config/settings/security-settings.ts";
+import { APPLY_BY_RESTART_ADVICE } from "../../config/drift-advice.ts";
+import { getTlsFiles, type TlsFiles } from "../../config/settings/security-settings.ts";
 import {
   findNode,
   isOnLocalHost,
@@ -24,15 +14,13 @@ import {
   type RedisNode,
   type Topology,
 } from "../../config/topology.ts";
-import { TLS_AUTH_CLIENTS_VALUES } from "../../render/redis/conf-layout.ts";
 import type { OwnBackupOrigin } from "../../state/backup-origin.ts";
 import type { ClusterStore, Lease, LeaseWaitOptions } from "../../state/cluster-store.ts";
-import { ACCESS_MIGRATION_RECORD } from "../../state/legacy-access-record.ts";
 import { readText } from "../../state/state-files.ts";
 import {
   assertStateDirUsable,
   findAbandonedStateDir,
-  listChangedAddresses,
+  hasChangedAddresses,
   describeSecurityDrift,
   getBackupOrigin,
   readStateDirMarker,
@@ -54,7 +42,7 @@ import type {
   StateDirectoryBinding,
   SupervisorControl,
 } from "../runtime.ts";
-import { listRestartOnlyAddressChanges } from "./address-changes.ts";
+import { describeAddressChanges } from "./address-changes.ts";
 import { ensureCertificates, readCertificates } from "./secrets/certificate-files.ts";
 import { getHelperProcessEnv } from "./processes/child-environment.ts";
 import { loadClientTls, getTrustedServerUids } from "./secrets/cluster-secrets.ts";
@@ -119,28 +107,24 @@ export function createStateDirectoryBinding(
   const { topology, paths, store } = host;
 
   async function describeAddressDrift(): Promise<string | null> {
-    const migration = await store.read(ACCESS_MIGRATION_RECORD);
-    if (migration !== null && (await nodes.inspect()).some(({ pid }) => pid !== null))
-      return PARTIAL_ACCESS_MIGRATION_MESSAGE;
     // On plain hosts, each host checks only its own nodes: a peer with a new address may have been replaced.
     const ownNodes = listAllNodes(topology).filter((node) => isOnLocalHost(topology, node));
-    const restartOnly = listRestartOnlyAddressChanges(topology, readStateDirMarker(paths), ownNodes);
-    const moved = restartOnly.length > 0 ? restartOnly : listChangedAddresses(topology, paths, ownNodes);
-    const security = describeSecurityDrift(topology, paths);
-    if (moved.length === 0 && security === null) return null;
-    if ((await nodes.inspect()).every(({ pid, state }) => pid === null && state !== "unknown")) return null;
-    const [first, ...others] = moved;
-    if (first === undefined) return security;
-    const more = others.length === 0 ? "" : `, ${others.length} more`;
-    const drift = `the addresses in vedette.yaml have changed (${first}${more}), but the cluster is still running with the old addresses`;
-    return restartOnly.length > 0 ? `${drift}; ${RESTART_REQUIRED_MESSAGE}` : drift;
+    const moved = describeAddressChanges(topology, readStateDirMarker(paths), ownNodes);
+    const drifts = [
+      moved &&
+        `the addresses in vedette.yaml have changed (${moved}), but the cluster is still running with the old addresses`,
+      describeSecurityDrift(topology, paths),
+    ].filter((drift) => drift !== null);
+    if (drifts.length === 0) return null;
+    const isStopped = (await nodes.inspect()).every(({ pid, state }) => pid === null && state !== "unknown");
+    return isStopped ? null : drifts.join("; ");
   }
 
   async function assertNoAddressDrift(action: string): Promise<void> {
     const drift = await describeAddressDrift();
     if (drift === null) return;
     throw new UsageError(`${action} (cluster ${topology.name}): ${drift}`, {
-      next: getAddressOrAccessDriftAdvice(drift),
+      next: APPLY_BY_RESTART_ADVICE,
     });
   }
 
@@ -159,9 +143,11 @@ export function createStateDirectoryBinding(
           next: "stop the cluster if it is running and move that directory to the new path (mv), or revert the change to stateDir",
         });
       }
-      if (listChangedAddresses(topology, paths).length > 0)
+      if (hasChangedAddresses(topology, paths)) {
         await assertNoAddressDrift("opening the state directory");
-      await applyConfiguredNodeAddresses(host, updateAddresses);
+        await updateAddresses?.(readRecordedNodeAddresses(paths));
+      }
+      writeStateDirMarker(topology, paths);
       applyLogDirSettings(topology.logs, paths);
     },
 
@@ -171,20 +157,10 @@ export function createStateDirectoryBinding(
 
     async acquireLease(name: string, kind: OperationKind, wait?: LeaseWaitOptions): Promise<Lease> {
       // A stop acts on processes, so their addresses do not matter.
-      if (kind !== "stop" && kind !== "access-migration") await assertNoAddressDrift(`starting ${name}`);
+      if (kind !== "stop") await assertNoAddressDrift(`starting ${name}`);
       return store.acquireLease(name, kind, wait);
     },
   };
-}
-
-/** Makes the configured addresses effective: updates the nodes' saved state and the state marker. */
-export async function applyConfiguredNodeAddresses(
-  { topology, paths }: ControlHostState,
-  updateAddresses: NodeAddressUpdater | null,
-): Promise<void> {
-  if (updateAddresses !== null && listChangedAddresses(topology, paths).length > 0)
-    await updateAddresses(readRecordedNodeAddresses(paths));
-  writeStateDirMarker(topology, paths);
 }
 
 /** Returns the node addresses from the last `up`. */
@@ -198,16 +174,16 @@ export function createEffectiveConfigReader(
   nodes: NodeObserver,
   data: Pick<NodeDataFileManager, "readConfig">,
 ): EffectiveConfigReader {
-  const { topology } = host;
+  const { topology, paths } = host;
   return {
-    async getAccess(nodeId?: NodeId): Promise<EffectiveAccess | null> {
+    async getAccess(): Promise<EffectiveAccess | null> {
       const running = await nodes.inspect();
-      const node = topology.redis.nodes.find(
-        ({ id }) =>
-          (nodeId === undefined || nodeId === id) &&
-          running.some((each) => each.node === id && each.state === "running"),
+      const node = topology.redis.nodes.find(({ id }) =>
+        running.some((each) => each.node === id && each.state === "running"),
       );
-      return node === undefined ? null : readEffectiveAccess(host, await data.readConfig(node));
+      const marker = readStateDirMarker(paths);
+      if (node === undefined || marker === null) return null;
+      return readEffectiveAccess(topology, paths, marker, (await data.readConfig(node)) ?? "");
     },
 
     async persistsOnShutdown(id: NodeId): Promise<boolean> {
@@ -226,18 +202,6 @@ export function createEffectiveConfigReader(
       return conf === null ? node.appendOnly : parsePersistenceMode(conf).aofName !== null;
     },
   };
-}
-
-/**
- * Returns the effective access settings, or null if the cluster was never started.
- * @param conf the configuration file as a running node has rewritten it
- */
-export function readEffectiveAccess(
-  { topology, paths }: ControlHostState,
-  conf: string | null,
-): EffectiveAccess | null {
-  const marker = readStateDirMarker(paths);
-  return marker === null ? null : readEffectiveAccessSettings(topology, paths, marker, conf ?? "");
 }
 
 /** Creates the part that runs the supervisor and the pause timer as detached processes on this host. */
@@ -337,7 +301,7 @@ function startPauseTimer(topology: Topology, paths: StatePaths): void {
  * from `vedette.yaml`.
  * @param conf the configuration file as a running node has rewritten it
  */
-function readEffectiveAccessSettings(
+function readEffectiveAccess(
   topology: Topology,
   paths: StatePaths,
   marker: StateDirMarker,
@@ -350,22 +314,7 @@ function readEffectiveAccessSettings(
   const login = findVedetteCredentials(conf, listKnownPasswords(topology, paths));
   const tls = files && loadClientTls(files).options;
   const access = { ...login, tls, trustedUids: getTrustedServerUids(topology) };
-  return { nodes: new Map(nodes), access, tls: files && inferTlsSettings(topology, files, conf) };
-}
-
-/**
- * Reconstructs the TLS settings that the cluster was started with, from Vedette's client certificate files
- * and a node's configuration.
- */
-function inferTlsSettings({ stateDir }: Topology, files: TlsFiles, conf: string): TlsSettings {
-  const authClients = parseRedisConf(conf).find(({ name }) => name === "tls-auth-clients")?.args[0];
-  const clients =
-    CLIENT_CERT_MODES.find((each) => TLS_AUTH_CLIENTS_VALUES[each] === authClients) ?? "required";
-  return {
-    clients,
-    providedFiles: files.cert === join(stateDir, "tls", "client.crt") ? null : files,
-    dir: dirname(files.cert),
-  };
+  return { nodes: new Map(nodes), access };
 }
 
 /**

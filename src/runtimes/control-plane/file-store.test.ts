@@ -121,15 +121,6 @@ describe("the operation lease", () => {
     await lease.release();
   });
 
-  it("waits for an access migration, which may be the recovery process of a killed `up`", async () => {
-    const release = holdLeaseInOtherProcess("up", "command", "access-migration");
-    useFakeClock((ms) => ms > 20_000 && release());
-    await expect(runtime.stateDirectory.acquireLease("restart of redis-slave-2", "repair")).rejects.toThrow(
-      "`up` (pid",
-    );
-    await (await runtime.stateDirectory.acquireLease("down", "stop")).release();
-  });
-
   it("is refused if the supervisor never finishes", async () => {
     const release = holdLeaseInOtherProcess("restart of redis-slave-2", "supervisor");
     useFakeClock();

@@ -94,7 +94,7 @@ export class FileClusterStore implements ClusterStore {
     for (;;) {
       const lock = tryLockLease(paths, operation, clock.now());
       if (isLockAcquired(lock)) return createLease(topology, paths, name, clock, lock);
-      const holderDescription = describeBackgroundHolder(lock, operation, paths);
+      const holderDescription = describeBackgroundHolder(lock, paths);
       const waited = clock.monotonic() - startedAt;
       if (waited >= (holderDescription === null ? LEASE_TIMEOUT_MS : REPAIR_WAIT_TIMEOUT_MS))
         throw createBusyError(topology, name, lock);
@@ -309,17 +309,8 @@ function createBusyError({ name }: Topology, operation: string, holder: LockReco
  * Describes the lease holder if it justifies a long wait: background work that finishes by itself and that
  * the user may not know about. Otherwise returns null.
  */
-function describeBackgroundHolder(
-  holder: LockRecord,
-  { kind }: LeaseRequest,
-  paths: StatePaths,
-): string | null {
+function describeBackgroundHolder(holder: LockRecord, paths: StatePaths): string | null {
   // The supervisor retries soon anyway and must not block on another of its own tasks.
   if (holder.pid === process.pid) return null;
-  if (holder.pid === getSupervisorLock(paths)?.pid) return `the supervisor (in progress: ${holder.name})`;
-  // The holder may be the recovery process of an access migration that was killed.
-  const isMigrating = holder.kind === "access-migration" && kind !== "repair";
-  return isMigrating
-    ? `\`${holder.name}\` (pid ${holder.pid}), which is migrating the access settings`
-    : null;
+  return holder.pid === getSupervisorLock(paths)?.pid ? `the supervisor (in progress: ${holder.name})` : null;
 }

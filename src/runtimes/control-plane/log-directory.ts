@@ -38,7 +38,7 @@ import type { OwnedResource } from "../runtime.ts";
  */
 const LOG_FILE_NAME = new RegExp(
   String.raw`^(?:redis-(?!(?:server|sentinel)\.)[a-z\d-]+|` +
-    String.raw`supervisor|agent|archive|backup|prune|drill|lost-writes|certs-renew|switchover|pause|watchdog)\.log(?:\.\d+|\.tmp)?$`,
+    String.raw`supervisor|agent|archive|backup|prune|drill|lost-writes|certs-renew|switchover|pause)\.log(?:\.\d+|\.tmp)?$`,
 );
 
 const SETGID = 0o2000;

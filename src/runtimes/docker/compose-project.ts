@@ -8,23 +8,14 @@ import { advise, CONFIG_FILE, setting, shell, type Advice } from "../../base/rem
 import { toPlainObject } from "../../base/file-reads.ts";
 import { PROXY_ID } from "../../config/settings/proxy-settings.ts";
 import { getTlsFiles, type TlsSettings } from "../../config/settings/security-settings.ts";
-import { listAllNodes, getProxyTls, type NodeId, type Topology } from "../../config/topology.ts";
+import { listAllNodes, type NodeId, type Topology } from "../../config/topology.ts";
 import { renderComposeOverride } from "../../render/compose/compose-file.ts";
 import { ALERTMANAGER_SECRETS, EXPORTER_SECRET } from "../../render/compose/compose-monitoring.ts";
-import {
-  COMPOSE_CONFIG_DIR,
-  buildAccessFileEnv,
-  NODE_CREDENTIAL_FILES,
-} from "../../render/compose/compose-node-service.ts";
+import { buildAccessFileEnv, NODE_CREDENTIAL_FILES } from "../../render/compose/compose-node-service.ts";
 import { renderDockerFiles } from "../../render/compose/docker-config-files.ts";
 import { renderAlertmanagerWebConfig } from "../../render/monitoring/alertmanager-config.ts";
 import { renderPeerEnvFile } from "../../render/node-start-env.ts";
-import {
-  PROXY_AUTH_FILE,
-  PROXY_CONFIG_FILE,
-  renderProxyAuth,
-  toSentinelFreeHaproxyConfig,
-} from "../../render/proxy/proxy-files.ts";
+import { PROXY_AUTH_FILE, renderProxyAuth } from "../../render/proxy/proxy-files.ts";
 import { formatConfLine } from "../../render/redis/conf-syntax.ts";
 import {
   createPrivateDir,
@@ -67,14 +58,7 @@ const READABLE_FILE_MODE = 0o644;
  */
 const SHARED_DIR_MODE = 0o777;
 
-type SharedFile =
-  | "wait"
-  | "wait.starting"
-  | "hold"
-  | "force"
-  | "clean-stop"
-  | "peers.env"
-  | `suspended${"" | ".next"}${"" | ".rendered"}`;
+type SharedFile = "wait" | "wait.starting" | "hold" | "force" | "clean-stop" | "peers.env";
 
 /** The Compose project directory from which `vedette up` creates the containers. */
 export class ComposeProject {
@@ -184,7 +168,7 @@ export class ComposeProject {
     const { topology } = this;
     const { passwords } = this.secrets;
     createDirWithMode(this.dir, READABLE_DIR_MODE);
-    const tls = getProxyTls(withProxyTopologyOverrides(topology));
+    const tls = topology.security.tls;
     if (tls !== null) this.writeCertificates(tls);
     if (topology.monitoring?.alertmanager != null) {
       const password = getAlertmanagerPassword(topology.stateDir);
@@ -232,18 +216,6 @@ export class ComposeProject {
         if (text !== null) this.writeMountedSecret(join("tls", owner, name), text);
       }
     }
-  }
-
-  /**
-   * Rewrites the proxy's configuration so that, after a reload, it routes to any node that reports itself as
-   * master.
-   */
-  disableProxyQuorumCheck(): void {
-    const file = join(this.dir, COMPOSE_CONFIG_DIR, "proxy", PROXY_CONFIG_FILE);
-    const config = readText(file);
-    if (config === null) return;
-    replaceFile(file, toSentinelFreeHaproxyConfig(config));
-    chmodSync(file, READABLE_FILE_MODE);
   }
 
   /**

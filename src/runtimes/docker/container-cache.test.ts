@@ -45,7 +45,6 @@ function buildInspectResponse(id: string, Pid: number) {
       OOMKilled: false,
     },
     Config: { Image: "x", Labels: { "io.vedette.node": id === "supervisor" ? "" : `node-${id}` } },
-    Mounts: [],
   };
 }
 

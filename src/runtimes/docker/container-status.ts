@@ -29,7 +29,6 @@ const containerInspectSchema = z.object({
     Labels: z.record(z.string(), z.string()).nullish(),
     Healthcheck: z.object({ Test: z.array(z.string()).nullish() }).nullish(),
   }),
-  Mounts: z.array(z.object({ Destination: z.string() })),
   NetworkSettings: z
     .object({
       Networks: z.record(z.string(), z.object({ NetworkID: z.string() })).nullish(),
@@ -59,7 +58,7 @@ export async function inspectContainer(
 
 /** Parses the Docker engine's response to a container inspect request. */
 export function parseContainer(response: unknown) {
-  const { Id, Name, Image, State, Config, Mounts, NetworkSettings } = containerInspectSchema.parse(response);
+  const { Id, Name, Image, State, Config, NetworkSettings } = containerInspectSchema.parse(response);
   const labels = Config.Labels ?? {};
   const isAlive = State.Status === "running" || State.Status === "paused";
   return {
@@ -88,7 +87,6 @@ export function parseContainer(response: unknown) {
       Object.entries(NetworkSettings?.Networks ?? {}).map(([name, { NetworkID }]) => [name, NetworkID]),
     ),
     /** The mount points inside the container. */
-    mounts: Mounts.map(({ Destination }) => Destination),
     image: Config.Image,
     /** The ID that the image name resolved to when the container was created. */
     imageId: Image ?? null,

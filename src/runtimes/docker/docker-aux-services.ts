@@ -6,7 +6,6 @@ import { createProxyComposeService } from "../../render/compose/compose-proxy.ts
 import { withoutAccessSettings } from "../../render/compose/compose-file.ts";
 import { renderContainerServiceFiles } from "../../render/compose/docker-config-files.ts";
 import { getContainerName } from "../../config/settings/docker-settings.ts";
-import { PROXY_ID } from "../../config/settings/proxy-settings.ts";
 import type { NodeId, Topology } from "../../config/topology.ts";
 import {
   listContainerAuxServices,
@@ -40,7 +39,6 @@ import type { ContainerStateCache } from "./container-cache.ts";
 import { getContainerProcessStatus, type DockerContainer } from "./container-status.ts";
 import type { DockerEngine } from "./docker-engine.ts";
 import { getHostAddressForContainers } from "../shared/os/host-addresses.ts";
-import type { ComposeProject } from "./compose-project.ts";
 import { signalContainer, startContainer } from "./container-control.ts";
 import { runScriptOnVolume, getVolumeAccessParams } from "./docker-volumes.ts";
 
@@ -50,7 +48,6 @@ interface AuxServiceDependencies {
   paths: StatePaths;
   cache: ContainerStateCache;
   provisioner: ContainerProvisioner;
-  project: Pick<ComposeProject, "disableProxyQuorumCheck">;
   /**
    * Returns a container's current state from the engine. Returns null if it is missing or is a foreign
    * container with the same name.
@@ -152,14 +149,6 @@ class DockerAuxServices implements AuxServiceHost {
 
   /** Does nothing: the new proxy container has the same name, so it cannot start before the old one stops. */
   async drainProxy(): Promise<void> {}
-
-  async holdProxy(): Promise<void> {
-    const { engine, paths, project } = this.deps;
-    if ((await this.getPid(PROXY_ID)) === null) return;
-    project.disableProxyQuorumCheck();
-    recordAuxServiceReload(paths, PROXY_ID, "held");
-    await signalContainer(engine, this.getContainerName(PROXY_ID), "SIGUSR2");
-  }
 
   async setAside(id: NodeId, part: string): Promise<string | null> {
     if ((await this.getPid(id)) !== null) return null;

@@ -25,7 +25,6 @@ const INSPECT_RESPONSE = {
     Image: "redis:7.4.2",
     Labels: { "io.vedette.node": "redis-master", "com.docker.compose.project.working_dir": "/srv/app" },
   },
-  Mounts: [{ Destination: "/data" }],
   NetworkSettings: { Networks: { "a-redis-network": { NetworkID: "c0ffee" }, none: { NetworkID: "" } } },
 };
 
@@ -49,7 +48,6 @@ describe("container parsing", () => {
       oomKilled: false,
       projectDir: "/srv/app",
       owner: null,
-      mounts: ["/data"],
       networks: { "a-redis-network": "c0ffee", none: "" },
       image: "redis:7.4.2",
       imageId: null,

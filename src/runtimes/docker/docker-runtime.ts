@@ -30,7 +30,6 @@ import type {
   ClusterResourceCleaner,
   StateDirectoryBinding,
   SupervisableRuntime,
-  RuntimeAccessMigrator,
   OwnedResource,
   BinaryInvocation,
   BinaryRunOptions,
@@ -39,14 +38,12 @@ import type {
 import { needsCheckBeforeApply } from "../shared/node-config/working-config.ts";
 import type { WorkingConfig } from "../shared/node-config/working-config.ts";
 import {
-  applyConfiguredNodeAddresses,
   createCertificateManager,
   createEffectiveConfigReader,
   createPasswordRotator,
   createStateDirectoryBinding,
   createSupervisorControl,
   openControlHostState,
-  readEffectiveAccess,
   readRecordedNodeAddresses,
   requireNode,
   type ControlHostState,
@@ -73,9 +70,7 @@ import { stopContainer, stopRestartLoop, injectContainerFault, startContainer } 
 import { resolveDockerSocket, DockerEngine, removeDockerResource } from "./docker-engine.ts";
 import { ensureImage, pinContainerImage } from "./docker-images.ts";
 import { readContainerLog } from "./multiplexed-stream.ts";
-import { createDockerAccessMigrator } from "./docker-access-migration.ts";
 import { NodeVolumeFileAccess } from "./docker-volumes.ts";
-import { SentinelSuspender } from "./suspended-sentinels.ts";
 import { ComposeProject } from "./compose-project.ts";
 import { collectDockerInfo } from "./docker-environment-info.ts";
 import { readTemporaryConfigOverrides } from "../shared/node-config/temporary-overrides.ts";
@@ -89,7 +84,6 @@ interface DockerCluster extends ControlHostState {
   files: ContainerNodeConfigFiles;
   provisioner: ContainerProvisioner;
   volumes: NodeVolumeFileAccess;
-  suspendedSentinels: SentinelSuspender;
   /** Returns a node's container, or null if it is missing or is a foreign container with the same name. */
   findContainer: (id: NodeId) => Promise<DockerContainer | null>;
   getDisk: (id: NodeId) => NodeDiskAccess;
@@ -145,7 +139,6 @@ export function createDockerRuntime(
     certificates: createDockerCertificateManager(docker),
     binaries: createBinaryProvider(docker),
     backupHosts: null,
-    accessMigration: createAccessMigrator(docker),
     resources: createResourceCleaner(docker),
     diagnostics: {
       getEnvironmentInfo: () => collectDockerInfo(engine, topology.name),
@@ -156,7 +149,7 @@ export function createDockerRuntime(
 }
 
 function openDockerCluster(host: ControlHostState, report: (line: string) => void): DockerCluster {
-  const { topology, secrets, paths, clock } = host;
+  const { topology, secrets, paths } = host;
   const engine = new DockerEngine(resolveDockerSocket(process.env));
   const project = new ComposeProject(topology, paths, secrets, engine.socket);
   const cache = new ContainerStateCache(engine, topology.name, (each) => project.isManaged(each));
@@ -173,7 +166,6 @@ function openDockerCluster(host: ControlHostState, report: (line: string) => voi
     files,
     provisioner: new ContainerProvisioner(engine, topology, cache, project, report),
     volumes: new NodeVolumeFileAccess(engine, topology, files, findContainer, report),
-    suspendedSentinels: new SentinelSuspender(engine, project, files, clock),
     findContainer,
     getDisk: (id) => createContainerDiskAccess(engine, getContainerName(topology.name, id)),
     report,
@@ -196,13 +188,7 @@ function createDockerStateDirectory(docker: DockerCluster, nodes: NodeObserver):
   };
 }
 
-function createNodeObserver({
-  topology,
-  paths,
-  cache,
-  project,
-  suspendedSentinels,
-}: DockerCluster): NodeObserver {
+function createNodeObserver({ topology, paths, cache, project }: DockerCluster): NodeObserver {
   return {
     async inspect(): Promise<NodeProcess[]> {
       const containers = await cache.getAll();
@@ -219,10 +205,7 @@ function createNodeObserver({
         );
         const hasFailedToStart =
           status.pid === null && existsSync(project.getSharedPath(node.id, "wait.starting"));
-        return suspendedSentinels.adjustProcessStatus({
-          ...status,
-          ...(hasFailedToStart && { hasFailedToStart }),
-        });
+        return { ...status, ...(hasFailedToStart && { hasFailedToStart }) };
       });
     },
 
@@ -247,8 +230,8 @@ function createProcessMonitor({ cache, findContainer }: DockerCluster): NodeProc
 }
 
 function createNodeControl(docker: DockerCluster, effectiveConfig: EffectiveConfigReader): NodeControl {
-  const { topology, paths, store, clock } = docker;
-  const { engine, project, cache, files, volumes, suspendedSentinels, findContainer } = docker;
+  const { topology, paths, clock } = docker;
+  const { engine, project, cache, files, volumes, findContainer } = docker;
   const endRestartLoop = (id: NodeId) =>
     stopRestartLoop(engine, getContainerName(topology.name, id), () => findContainer(id), clock);
   return {
@@ -259,13 +242,7 @@ function createNodeControl(docker: DockerCluster, effectiveConfig: EffectiveConf
       if (options.force && isStarting) replaceWorldReadableFile(project.getSharedPath(id, "force"), "now\n");
       else rmSync(project.getSharedPath(id, "force"), { force: true });
       const node = requireNode(topology, id);
-      const readOverrides = () => readTemporaryConfigOverrides(store, clock.now());
-      if (runningPid !== null)
-        return {
-          pid: runningPid,
-          alreadyRunning: !(await suspendedSentinels.resume(node, readOverrides)),
-        };
-      suspendedSentinels.clearSuspension(id);
+      if (runningPid !== null) return { pid: runningPid, alreadyRunning: true };
       const copy = await volumes.readWorkingCopy(node);
       if (!needsCheckBeforeApply(files.getPendingChanges(copy, node)))
         await updateNodeConfig(docker, id, copy, null);
@@ -290,12 +267,6 @@ function createNodeControl(docker: DockerCluster, effectiveConfig: EffectiveConf
       await endRestartLoop(id);
       if ((await getPid()) === null)
         return { node: id, outcome: "already-stopped", durationMs: getElapsedMs() };
-      if (
-        mode === "restart" &&
-        node?.kind === "sentinel" &&
-        (await suspendedSentinels.suspend(id, getContainerName(topology.name, id)))
-      )
-        return { node: id, outcome: "graceful", durationMs: getElapsedMs() };
       const wasServing = !existsSync(project.getSharedPath(id, "wait"));
       const killLosesData = node?.kind === "redis" && !(await effectiveConfig.startsFromAof(id));
       const target = { node: id, name: getContainerName(topology.name, id), getPid, killLosesData };
@@ -431,22 +402,6 @@ function createBinaryProvider({
       return container === undefined ? null : pinContainerImage(engine, container);
     },
   };
-}
-
-function createAccessMigrator(docker: DockerCluster): RuntimeAccessMigrator {
-  const { topology, files, volumes, getDisk } = docker;
-  return createDockerAccessMigrator(docker, {
-    getPendingMigration: async (id) => {
-      const node = requireNode(topology, id);
-      const copy = await volumes.readWorkingCopy(node);
-      return {
-        changes: files.getPendingChanges(copy, node),
-        effectiveAccess: readEffectiveAccess(docker, copy.live),
-      };
-    },
-    markApplied: (id, changes) => files.markApplied(getDisk(id), requireNode(topology, id), changes),
-    finish: () => applyConfiguredNodeAddresses(docker, (previous) => volumes.updateAddresses(previous)),
-  });
 }
 
 function createResourceCleaner({ topology, paths, engine, project }: DockerCluster): ClusterResourceCleaner {

@@ -126,7 +126,6 @@ export function createAgentService(
       reload: async (id) => auxServices?.reload(id),
       // A unit runs one proxy at a time.
       drainProxy: async () => {},
-      holdProxy: async () => {},
       setAside: async (id, part) => requireAuxServices(local).setAside(id, part),
     },
     supervisor: createUnitSupervisorControl(topology, secrets, local, launcher),

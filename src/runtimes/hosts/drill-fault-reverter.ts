@@ -24,7 +24,7 @@ export class DrillFaultReverter {
   createTrackedParts(): FaultyParts {
     const { control, supervisor } = this.parts;
     const restart = async (id: NodeId) => {
-      await control.stop(id, "restart", STOP_TIMEOUT_MS);
+      await control.stop(id, "graceful", STOP_TIMEOUT_MS);
       await control.start(id);
     };
     return {

@@ -39,7 +39,6 @@ export function createHostsAuxServices(topology: Topology, group: HostGroup): Au
     getRenewalAction: () => "restart",
     // A unit runs one proxy at a time.
     drainProxy: async () => {},
-    holdProxy: async () => {},
   };
 }
 

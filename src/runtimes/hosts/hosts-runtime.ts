@@ -150,7 +150,6 @@ export function createHostsRuntime(
       },
     },
     backupHosts: listBackupHosts(topology, getHost),
-    accessMigration: null,
     resources: null,
     diagnostics: createDiagnostics(cluster),
   };

@@ -39,12 +39,6 @@ export interface AuxServiceHost {
    */
   drainProxy(): Promise<void>;
   /**
-   * Makes the proxy keep its connections while no Sentinel runs. If the proxy can reload its configuration,
-   * it also routes new connections to the node that reports itself as master. Otherwise it drains. Reloading
-   * or starting the proxy ends this mode.
-   */
-  holdProxy(): Promise<void>;
-  /**
    * Moves a file or directory out of a stopped service's data and returns its new location. Returns null if
    * `part` does not exist or the service is running.
    */

@@ -16,10 +16,9 @@ import type { PortOwner } from "../../cluster/node-causes.ts";
 
 /**
  * How to stop a process. `graceful` requests a shutdown and kills the process after a timeout. `kill` kills
- * it immediately. `restart` is a graceful stop before an immediate restart, so the runtime may keep the
- * process's environment.
+ * it immediately.
  */
-export type StopMode = "graceful" | "restart" | "kill";
+export type StopMode = "graceful" | "kill";
 
 /** The faults that a drill or `test-failover` can inject into a process. */
 export type ProcessFault = "kill" | "stop" | "hang" | "continue" | NetworkFault;
@@ -173,10 +172,8 @@ export interface EffectiveConfigReader {
   /**
    * Returns the addresses and access settings that the running nodes actually use, even if the topology has
    * changed. Returns null if no node is running.
-   *
-   * @param node the node whose access settings to return (default: the first running node)
    */
-  getAccess(node?: NodeId): Promise<EffectiveAccess | null>;
+  getAccess(): Promise<EffectiveAccess | null>;
   /**
    * Returns true if the node's next start loads only its AOF. The topology cannot answer this, because it may
    * have been edited.

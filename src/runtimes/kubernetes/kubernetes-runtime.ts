@@ -146,7 +146,6 @@ export function createKubernetesRuntime(
     certificates: createCertificateManager(cluster),
     binaries: createPodBinaryProvider(cluster, async (id) => pods.getImage(id)),
     backupHosts: null,
-    accessMigration: null,
     resources: null,
     diagnostics: null,
   };

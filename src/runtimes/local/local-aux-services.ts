@@ -15,7 +15,7 @@ import {
 import { listAlertmanagerSecretFiles } from "../../config/settings/monitoring-settings.ts";
 import { PROXY_ID } from "../../config/settings/proxy-settings.ts";
 import { getTlsFiles, type TlsSettings } from "../../config/settings/security-settings.ts";
-import { type NodeId, type Topology, getProxyTls } from "../../config/topology.ts";
+import type { NodeId, Topology } from "../../config/topology.ts";
 import { renderAlertmanagerWebConfig } from "../../render/monitoring/alertmanager-config.ts";
 import {
   buildMonitoringServiceArgs,
@@ -213,10 +213,6 @@ class LocalAuxServices implements AuxServiceHost {
     releasePidFile(PROXY_ID, this.paths);
   }
 
-  async holdProxy(): Promise<void> {
-    await this.drainProxy();
-  }
-
   async setAside(id: NodeId, part: string): Promise<string | null> {
     const dir = this.getServiceDir(requireAuxService(this.topology, id));
     const from = join(dir, "data", part);
@@ -338,7 +334,7 @@ function getConsoleCommand({ file, baseDir }: Topology): { path: string; args: s
 /** Renders all files of a local proxy. `dir` is the proxy's working directory. */
 function renderLocalProxyFiles(topology: Topology, { passwords }: Secrets, dir: string): RenderedFile[] {
   const effectiveTopology = withProxyTopologyOverrides(topology);
-  const tls = getProxyTls(effectiveTopology);
+  const { tls } = topology.security;
   return [
     ...renderProxyFiles(effectiveTopology, getLocalProxyAddressesAndPaths(tls, dir)),
     ...(passwords === null ? [] : [{ path: PROXY_AUTH_FILE, content: renderProxyAuth(topology, passwords) }]),

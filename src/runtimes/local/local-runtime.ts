@@ -30,7 +30,6 @@ import type { StateDirectoryBinding, SupervisableRuntime } from "../runtime.ts";
 import { readTemporaryConfigOverrides } from "../shared/node-config/temporary-overrides.ts";
 import { needsCheckBeforeApply } from "../shared/node-config/working-config.ts";
 import {
-  applyConfiguredNodeAddresses,
   createCertificateManager,
   createEffectiveConfigReader,
   createPasswordRotator,
@@ -74,7 +73,6 @@ import {
 import { readLocalDataSetIds, readLocalClusterOnDiskState } from "./local-records.ts";
 import { findOomKill } from "./kernel-log.ts";
 import {
-  createLocalAccessMigrator,
   writeStartFiles,
   writeStartScriptPassword,
   formatLogTail,
@@ -145,13 +143,6 @@ export function createLocalRuntime(
       return process === null ? null : preserveRunningBinary(process.pid, paths);
     }),
     backupHosts: null,
-    accessMigration: createLocalAccessMigrator(host, (id) => requireNode(topology, id), {
-      getPendingMigration: async (id) => ({
-        changes: await config.getPendingChanges(id),
-        effectiveAccess: await effectiveConfig.getAccess(id),
-      }),
-      finish: () => applyConfiguredNodeAddresses(host, createAddressUpdater(host)),
-    }),
     resources: {
       list: async () => [
         ...listLogDirResources(paths),
@@ -191,7 +182,6 @@ function createLocalStateDirectory(host: ControlHostState, nodes: NodeObserver):
 function createAddressUpdater(host: ControlHostState): NodeAddressUpdater {
   const { topology, paths } = host;
   return async (lastAddresses) => {
-    // Running nodes have already been reconfigured directly.
     const stopped = listAllNodes(topology).filter(({ id }) => findLiveProcess(id, paths) === null);
     for (const { id } of stopped) getWorkingCopy(host, id).readdress(lastAddresses);
   };
@@ -346,8 +336,7 @@ function createNodeControl(
         tryOrNull(() => process.kill(-target.pid, "SIGKILL"));
         return true;
       };
-      const waitForExit = () =>
-        pollUntil(hasExited, { timeoutMs, intervalMs: mode === "restart" ? 5 : 20, progress });
+      const waitForExit = () => pollUntil(hasExited, { timeoutMs, intervalMs: 20, progress });
       if (mode !== "kill") {
         // A stopped (SIGSTOP) process handles SIGTERM only after it is resumed.
         signalProcess(target.pid, "SIGTERM");

@@ -6,8 +6,6 @@ import { renderSentinelConf } from "../../render/redis/sentinel-conf.ts";
 import type { ClusterNode, Topology } from "../../config/topology.ts";
 import {
   rewriteNodeAddresses,
-  toEpochOnlyStartRecord,
-  withAddressComments,
   type NodeConfAndStartRecord,
   type NodeAddress,
 } from "../shared/node-config/address-rewrite.ts";
@@ -120,26 +118,6 @@ export class LocalWorkingConfig {
     const { conf, startRecord } = this.getReaddressedState(addresses);
     if (startRecord !== null) replaceFile(this.files.started, startRecord);
     if (conf !== null) replaceFile(this.files.live, conf);
-  }
-
-  /**
-   * Prepares the node for a change of its master's address, so that its next start does not mistake the
-   * change for a failover.
-   */
-  expectMasterAddressChange(): void {
-    const { conf, startRecord } = this.readSavedState();
-    if (conf !== null && startRecord !== null)
-      replaceFile(this.files.started, toEpochOnlyStartRecord(conf, startRecord));
-  }
-
-  /**
-   * Records that the running node has applied exactly `changes`, and that all nodes are at their configured
-   * addresses.
-   */
-  markAppliedWithAddresses(changes: readonly ConfChange[]): void {
-    const { live } = this.read();
-    if (live !== null) replaceFile(this.files.live, withAddressComments(this.topology, live));
-    this.markApplied(changes);
   }
 
   /** Records that the running node has applied `changes` (default: all pending changes). */

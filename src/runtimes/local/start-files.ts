@@ -13,15 +13,9 @@ import {
 } from "../../render/node-start-env.ts";
 import type { ClusterStore } from "../../state/cluster-store.ts";
 import { replaceFile, replaceFileIfChanged, readText } from "../../state/state-files.ts";
-import { readStateDirMarker } from "../../state/state-marker.ts";
 import type { StatePaths } from "../../state/state-paths.ts";
 import { EXTERNAL_MASTER_RECORD } from "../../state/state-records.ts";
 import type { Secrets } from "../interface/credentials.ts";
-import {
-  withPendingMigrationCache,
-  startRecoveryProcess,
-} from "../control-plane/access-migration-helpers.ts";
-import { explainProxyBindMigrationBlocker } from "../control-plane/address-changes.ts";
 import {
   requireRedisBinaries,
   getEnvWithBinariesPath,
@@ -30,8 +24,7 @@ import {
 import { getServerEnv } from "../control-plane/processes/child-environment.ts";
 import { spawnLogged, describeProcessExit } from "../control-plane/processes/detached-process.ts";
 import { readStandaloneScript } from "../control-plane/package-files.ts";
-import type { RuntimeAccessMigrator } from "../runtime.ts";
-import { LocalWorkingConfig, type WorkingConfigContext } from "./local-working-copy.ts";
+import type { WorkingConfigContext } from "./local-working-copy.ts";
 import { removeCopiedPidFile, findLiveProcess } from "./pid-files.ts";
 
 /** The cluster's settings, secrets and store, from which the start files are written. */
@@ -61,26 +54,6 @@ export function writeStartScriptPassword({ paths, secrets }: StartSetup, node: C
   const file = `${paths.nodeDir(node)}/secret`;
   if (secrets.passwords === null) rmSync(file, { force: true });
   else replaceFile(file, secrets.passwords.operator);
-}
-
-/** Creates the access migration support for nodes that run as local processes. */
-export function createLocalAccessMigrator(
-  setup: StartSetup,
-  getNode: (id: NodeId) => ClusterNode,
-  { getPendingMigration, finish }: Pick<RuntimeAccessMigrator, "getPendingMigration" | "finish">,
-): RuntimeAccessMigrator {
-  const { topology, paths } = setup;
-  return {
-    findBlocker: async () => explainProxyBindMigrationBlocker(topology, readStateDirMarker(paths)),
-    startRecoveryProcess: (options) => startRecoveryProcess(topology, paths, options),
-    ...withPendingMigrationCache(getPendingMigration),
-    begin: async (id) => new LocalWorkingConfig(setup, getNode(id)).expectMasterAddressChange(),
-    markApplied: async (id, changes) => {
-      new LocalWorkingConfig(setup, getNode(id)).markAppliedWithAddresses(changes);
-      await writeStartFiles(setup, getNode(id));
-    },
-    finish,
-  };
 }
 
 /**

@@ -36,13 +36,9 @@ export class ConnectionSlotGuard {
     }));
   }
 
-  private async checkNode(
-    id: NodeId,
-    { nodes, sentinels, legacyAccess }: Snapshot,
-    signal: AbortSignal,
-  ): Promise<void> {
-    // With legacy access, or on a node that requires no password, an unauthenticated connection may be the application's.
-    if (this.ctx.topology.security.auth === "off" || legacyAccess) return;
+  private async checkNode(id: NodeId, { nodes, sentinels }: Snapshot, signal: AbortSignal): Promise<void> {
+    // On a node that requires no password, an unauthenticated connection may be the application's.
+    if (this.ctx.topology.security.auth === "off") return;
     const status = [...nodes, ...sentinels].find(({ node }) => node === id);
     if (status !== undefined && !status.allowsAnonymous && areConnectionSlotsScarce(status))
       await this.freeSlots(id, status, signal);

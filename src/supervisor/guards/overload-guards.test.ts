@@ -68,21 +68,12 @@ it("records an overload for killed nodes only if there is no master", async () =
   ]);
 });
 
-it("closes unauthenticated connections, except while the application may use legacy access", async () => {
+it("closes unauthenticated connections, except on a node that requires no password", async () => {
   const { ctx, pool, changes } = await setUp("default");
   const guard = new ConnectionSlotGuard(ctx, pool);
-  await runTasks(guard.tasks, {
-    ...full,
-    legacyAccess: {
-      since: 1,
-      lastUsedAt: 1,
-      endpoints: [],
-      clients: [],
-      hasUsers: true,
-      hasAnonymousUser: true,
-      isClosing: false,
-    },
-  });
+  const open = <T extends object>(servers: T[]) =>
+    servers.map((each) => ({ ...each, allowsAnonymous: true }));
+  await runTasks(guard.tasks, { ...full, nodes: open(full.nodes), sentinels: open(full.sentinels) });
   expect(changes).toEqual([]);
   await runTasks(guard.tasks, full);
   expect(changes).toHaveLength(100);

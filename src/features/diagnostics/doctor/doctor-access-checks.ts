@@ -150,11 +150,7 @@ export function diagnoseAclUsers(ctx: DoctorContext): DoctorFinding[] {
  * Reports ACL users that are not in the topology. `checkUserDrift` already reports a user that only a
  * minority of nodes has, unless versions differ.
  */
-function findUnmanagedUsers(
-  { topology, snapshot, nodes }: DoctorContext,
-  hasMixedVersions: boolean,
-): DoctorFinding[] {
-  if (snapshot.legacyAccess != null) return []; // an access migration keeps the previous users on purpose
+function findUnmanagedUsers({ topology, nodes }: DoctorContext, hasMixedVersions: boolean): DoctorFinding[] {
   const managed = new Set([
     "default",
     ...ACL_USERS.map((user) => getAclUserName(user, topology.security.application)),
@@ -177,18 +173,13 @@ function findUnmanagedUsers(
   ];
 }
 
-function checkUserDrift(
-  { topology, snapshot, nodes }: DoctorContext,
-  node: DoctorNodeContext,
-): DoctorFinding | null {
+function checkUserDrift({ topology, nodes }: DoctorContext, node: DoctorNodeContext): DoctorFinding | null {
   const { users, pendingUsers } = node.diagnostics;
   if (users === null) return null;
   const managed = new Set(ACL_USERS.map((user) => getAclUserName(user, topology.security.application)));
-  // A user that fails to authenticate has a different password anyway, and an access migration keeps the
-  // previous ones on purpose.
+  // A user that fails to authenticate has a different password anyway.
   const exceeding = users.filter(
-    ({ name, isRejected, excess = [] }) =>
-      excess.length > 0 && !isRejected && !pendingUsers.includes(name) && snapshot.legacyAccess == null,
+    ({ name, isRejected, excess = [] }) => excess.length > 0 && !isRejected && !pendingUsers.includes(name),
   );
   const mismatches = {
     unknown: listMissingUsers(nodes, node, managed),

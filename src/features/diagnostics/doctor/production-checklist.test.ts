@@ -4,7 +4,6 @@ import { createClusterDiagnostics } from "../../../../test/support/diagnostics-f
 import { parseTopology } from "../../../config/load-topology.ts";
 import { listAllNodes } from "../../../config/topology.ts";
 import type { Snapshot } from "../../../cluster/snapshot.ts";
-import type { OldPortsAndUsersKeptOpen } from "../../../cluster/maintenance-status.ts";
 import type { AccessDiagnostics, NodeAuthExposure } from "../../../cluster/diagnostic-data.ts";
 import { evaluateProductionChecklist } from "./production-checklist.ts";
 
@@ -59,40 +58,25 @@ describe("security checks when the configuration file has security: on", () => {
       each.node === "redis-sentinel-3" ? { ...each, ...change } : each,
     ),
   });
-  const legacy = {
-    since: 0,
-    lastUsedAt: 0,
-    clients: [],
-    endpoints: [],
-    hasUsers: false,
-    hasAnonymousUser: false,
-    isClosing: false,
-  };
-  const endpoint = { node: "redis-master", host: "127.0.0.1", port: 5000, isPlaintext: true };
-
-  it.each<[string, Partial<AccessDiagnostics>, OldPortsAndUsersKeptOpen | null, string[]]>([
-    ["all nodes are secure", {}, null, ["pass", "pass"]],
+  it.each<[string, Partial<AccessDiagnostics>, string[]]>([
+    ["all nodes are secure", {}, ["pass", "pass"]],
     [
       "a user needs no password",
       withLastSentinel({ enabledUsers: [{ name: "x", needsPassword: false }] }),
-      null,
       ["fail", "pass"],
     ],
     [
       "the default user is enabled",
       withLastSentinel({ enabledUsers: [{ name: "default", needsPassword: true }] }),
-      null,
       ["fail", "pass"],
     ],
-    ["a previous password is valid", {}, { ...legacy, hasUsers: true }, ["fail", "pass"]],
-    ["a Sentinel accepts plaintext", withLastSentinel({ acceptsPlaintext: true }), null, ["pass", "fail"]],
-    ["a port forwarder accepts plaintext", {}, { ...legacy, endpoints: [endpoint] }, ["pass", "fail"]],
-    ["the proxy accepts plaintext", { proxyAcceptsPlaintext: true }, null, ["pass", "fail"]],
-    ["a node is unreachable", { nodes: secure.access.nodes.slice(1) }, null, ["fail", "fail"]],
-  ])("reflects the running state when %s", (_, access, legacyAccess, results) => {
+    ["a Sentinel accepts plaintext", withLastSentinel({ acceptsPlaintext: true }), ["pass", "fail"]],
+    ["the proxy accepts plaintext", { proxyAcceptsPlaintext: true }, ["pass", "fail"]],
+    ["a node is unreachable", { nodes: secure.access.nodes.slice(1) }, ["fail", "fail"]],
+  ])("reflects the running state when %s", (_, access, results) => {
     const items = evaluateProductionChecklist({
       topology,
-      snapshot: { ...snapshot, legacyAccess },
+      snapshot,
       diagnostics: { ...secure, access: { ...secure.access, ...access } },
       lastTests: { failover: null, restore: null },
     });

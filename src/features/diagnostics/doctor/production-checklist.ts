@@ -120,8 +120,19 @@ function fail(observed: string, action: Advice): ChecklistResult {
   return { result: "fail", observed, action };
 }
 
-const FINISH_MIGRATION_HINT = advise`update the clients (${vedette`connect-info`}), then run ${vedette`up --commit`}`;
-const APPLY_SECURITY_HINT = advise`run ${APPLY_CONFIG} to apply ${CONFIG_FILE}; run ${vedette`doctor`} to find nodes that differ from it`;
+const RESTART_ALL = advise`run ${vedette`restart --all-at-once`}`;
+
+/** How each runtime applies a change of authentication or TLS. */
+const APPLY_SECURITY: Record<RuntimeKind, Advice> = {
+  local: RESTART_ALL,
+  docker: RESTART_ALL,
+  hosts: RESTART_ALL,
+  kubernetes: advise`run ${vedette`down`} and ${APPLY_CONFIG}`,
+};
+
+function getSecurityDriftAdvice({ runtime }: Topology): Advice {
+  return advise`${APPLY_SECURITY[runtime]} to apply ${CONFIG_FILE}; run ${vedette`doctor`} to find nodes that differ from it`;
+}
 
 /**
  * Fails a security check if any node did not reply, because that node could not be verified. Returns null if
@@ -146,13 +157,11 @@ function describeNodes(nodes: readonly NodeAuthExposure[], topology: Topology): 
 }
 
 function checkAuthentication(inputs: ChecklistInputs): ChecklistResult {
-  const { topology, snapshot, diagnostics } = inputs;
-  const hasLegacyUsers = snapshot.legacyAccess?.hasUsers === true;
-  const applyHint = hasLegacyUsers ? FINISH_MIGRATION_HINT : APPLY_SECURITY_HINT;
+  const { topology, diagnostics } = inputs;
   const action =
     topology.security.auth === "acl"
-      ? applyHint
-      : advise`set ${setting("security.auth", "acl")} in ${CONFIG_FILE}, then run ${APPLY_CONFIG}; clients keep their previous access until you migrate them`;
+      ? getSecurityDriftAdvice(topology)
+      : advise`set ${setting("security.auth", "acl")} in ${CONFIG_FILE}, then ${APPLY_SECURITY[topology.runtime]}; clients then need a user and a password`;
   const { nodes } = diagnostics.access;
   const passwordless = nodes.filter(({ enabledUsers }) =>
     enabledUsers.some(({ needsPassword }) => !needsPassword),
@@ -164,24 +173,21 @@ function checkAuthentication(inputs: ChecklistInputs): ChecklistResult {
   );
   if (withDefaultUser.length > 0)
     return fail(`the shared default user is enabled on ${describeNodes(withDefaultUser, topology)}`, action);
-  if (hasLegacyUsers) return fail("previous users or passwords are still valid", FINISH_MIGRATION_HINT);
   return failIfUnanswered(inputs) ?? pass("every node and Sentinel requires an ACL user with a password");
 }
 
 function checkEncryption(inputs: ChecklistInputs): ChecklistResult {
-  const { topology, snapshot, diagnostics } = inputs;
+  const { topology, diagnostics } = inputs;
   const plaintext = diagnostics.access.nodes.filter(({ acceptsPlaintext }) => acceptsPlaintext);
   if (plaintext.length > 0)
     return fail(
       `plaintext is accepted on ${describeNodes(plaintext, topology)}`,
       topology.security.tls === null
-        ? advise`set ${setting("security.tls", "on")} in ${CONFIG_FILE}, then run ${APPLY_CONFIG}; see docs/guides/security.md for the migration`
-        : APPLY_SECURITY_HINT,
+        ? advise`set ${setting("security.tls", "on")} in ${CONFIG_FILE}, then ${APPLY_SECURITY[topology.runtime]}; clients must then use TLS`
+        : getSecurityDriftAdvice(topology),
     );
-  if (snapshot.legacyAccess?.endpoints.some(({ isPlaintext }) => isPlaintext))
-    return fail("the previous ports still accept plaintext", FINISH_MIGRATION_HINT);
   if (diagnostics.access.proxyAcceptsPlaintext)
-    return fail("the proxy accepts plaintext", FINISH_MIGRATION_HINT);
+    return fail("the proxy accepts plaintext", getSecurityDriftAdvice(topology));
   return failIfUnanswered(inputs) ?? pass("nodes and Sentinels use TLS");
 }
 

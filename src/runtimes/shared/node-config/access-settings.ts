@@ -2,7 +2,6 @@ import type { ConnectionCredentials } from "../../../redis/access.ts";
 import { parseDirectiveName, type ConfChange } from "../../../render/redis/conf-merge.ts";
 import { parseRedisConf } from "../../../config/conf-parser.ts";
 import type { ServerEndpoint, NodeId } from "../../../config/topology.ts";
-import type { TlsSettings } from "../../../config/settings/security-settings.ts";
 import { formatPasswordHashRule } from "./auth-config.ts";
 
 /**
@@ -12,8 +11,6 @@ import { formatPasswordHashRule } from "./auth-config.ts";
 export interface EffectiveAccess {
   nodes: ReadonlyMap<NodeId, ServerEndpoint>;
   access: ConnectionCredentials;
-  /** Null if the nodes use plaintext. */
-  tls: TlsSettings | null;
 }
 
 /**
@@ -47,36 +44,16 @@ const LOGIN_DIRECTIVES = new Set([
 /** The TLS directives that must match for replicas and Sentinels to connect to each other. */
 const PEER_TLS_DIRECTIVES = new Set(["tls-replication", "tls-ca-cert-file"]);
 
-/** The directives for where and how a node listens, and for the address that it announces. */
-const LISTENER_DIRECTIVES = new Set([
-  "port",
-  "tls-port",
-  "replica-announce-ip",
-  "replica-announce-port",
-  "tls-cert-file",
-  "tls-key-file",
-  "tls-auth-clients",
-]);
-
 /**
- * Returns true if a change affects connections to or from a node. Redis can apply all such changes at
- * runtime.
+ * Names the settings among the changes that must take effect on all nodes together, because a node that applied them
+ * alone could not replicate to or from the others.
  */
-export function isAccessChange({ name }: ConfChange): boolean {
-  return (
-    LISTENER_DIRECTIVES.has(name) ||
-    LOGIN_DIRECTIVES.has(name) ||
-    PEER_TLS_DIRECTIVES.has(name) ||
-    name.startsWith("user ")
-  );
-}
-
-/**
- * Returns true if the changes must take effect on all nodes together, because a node that applied them alone
- * could not replicate to or from the others.
- */
-export function needsAccessMigration(changes: readonly ConfChange[]): boolean {
-  return changes.some(({ name }) => LOGIN_DIRECTIVES.has(name) || PEER_TLS_DIRECTIVES.has(name));
+export function listChangedPeerSettings(changes: readonly ConfChange[]): string[] {
+  const hasChanged = (directives: ReadonlySet<string>) => changes.some(({ name }) => directives.has(name));
+  return [
+    ...(hasChanged(LOGIN_DIRECTIVES) ? ["a password in `security`"] : []),
+    ...(hasChanged(PEER_TLS_DIRECTIVES) ? ["the CA in `security`"] : []),
+  ];
 }
 
 /**

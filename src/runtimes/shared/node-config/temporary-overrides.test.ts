@@ -7,7 +7,6 @@ const [node] = topology.redis.nodes;
 const NO_OVERRIDES: TemporaryConfigOverrides = {
   now: 1000,
   pause: null,
-  legacyAccess: null,
 };
 
 it("restores the configured ping period of a node that exited during a switchover", () => {

@@ -2,11 +2,6 @@ import { getEffectiveDownAfterMs, withDownAfter } from "../../../render/redis/do
 import type { ClusterNode, Topology } from "../../../config/topology.ts";
 import type { ClusterStore } from "../../../state/cluster-store.ts";
 import { FAILOVER_PAUSE_RECORD, type FailoverPauseRecord } from "../../../state/state-records.ts";
-import {
-  LEGACY_ACCESS_RECORD,
-  addPreMigrationUsersToConf,
-  type LegacyAccess,
-} from "../../../state/legacy-access-record.ts";
 
 /**
  * Temporary state that overrides the topology. It is not part of the configuration templates, so that it is
@@ -16,8 +11,6 @@ export interface TemporaryConfigOverrides {
   /** The current time (Unix ms). */
   now: number;
   pause: FailoverPauseRecord | null;
-  /** The legacy access that clients may still use. */
-  legacyAccess: LegacyAccess | null;
 }
 
 export const PING_PERIOD_DIRECTIVE = "repl-ping-replica-period";
@@ -45,7 +38,6 @@ export async function readTemporaryConfigOverrides(
   return {
     now,
     pause: await store.read(FAILOVER_PAUSE_RECORD),
-    legacyAccess: await store.read(LEGACY_ACCESS_RECORD),
   };
 }
 
@@ -60,7 +52,7 @@ export function applyTemporaryConfigOverrides(
   overrides: TemporaryConfigOverrides,
 ): string {
   const { name, sentinel } = topology;
-  const conf = addPreMigrationUsersToConf(restorePingPeriod(node, text), node, overrides.legacyAccess);
+  const conf = restorePingPeriod(node, text);
   if (node.kind === "redis") return conf;
   return withDownAfter(
     conf,
