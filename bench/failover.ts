@@ -1,7 +1,7 @@
 import { systemClock, pollUntil } from "../src/base/clock.ts";
 import { requireNode, type Context } from "../src/engine/context.ts";
 import { observeCluster } from "../src/engine/observe-cluster.ts";
-import { measureWriteGap } from "../src/features/drills/failover-timings.ts";
+import { findFirstNewMasterWriteMs } from "../src/features/drills/failover-timings.ts";
 import { DrillObserver } from "../src/features/drills/drill-observer.ts";
 import { connect, type RedisConnection } from "../src/redis/connection.ts";
 import { parseMasterAddress } from "../src/redis/sentinel-replies.ts";
@@ -107,7 +107,6 @@ async function killMaster(cluster: ManagedCluster, upArgs: string[]): Promise<Fa
   const oldMaster = requireNode(ctx.topology, before.master?.node ?? "");
   if (oldMaster.kind !== "redis") throw new Error(`${oldMaster.id} is not a Redis node`);
   const observerOptions = {
-    keyNamespace: "bench",
     isDetailed: false,
     requiredReplicas: 0,
     through: "sentinels",
@@ -131,7 +130,7 @@ async function killMaster(cluster: ManagedCluster, upArgs: string[]): Promise<Fa
     observer.firstFaultAt = ctx.clock.monotonic();
     await cluster.kill(oldMaster.id);
     const getFirstWriteMs = async () =>
-      measureWriteGap(workload.listAcknowledgedWrites(), oldMaster, observer.firstFaultAt).firstAfterMs;
+      findFirstNewMasterWriteMs(workload.listAcknowledgedWrites(), oldMaster, observer.firstFaultAt);
     const [firstWriteMs, agreedMs, linkedMs] = await Promise.all([
       waitFor(getFirstWriteMs, "a write is acknowledged again"),
       waitFor(async () => (await probe.haveSentinelsAgreed()) && getElapsedMs(), "all Sentinels agree"),

@@ -5,7 +5,7 @@ Set Shell bash
 Set FontFamily "DejaVu Sans Mono"
 Set FontSize 14
 Set Width 1000
-Set Height 440
+Set Height 560
 Set Padding 16
 Set CursorBlink false
 # A low frame rate keeps the file small, and leaves CPU time for the failover that is being measured.

@@ -31,8 +31,8 @@ describe("shell completion", () => {
     [["connect", "--role=r"], ["replica"]],
     [["connect-info", "--client", "re"], ["redis-py"]],
     [
-      ["test-failover", "--fault", ""],
-      ["kill", "stop", "hang"],
+      ["drill", "--through", ""],
+      ["sentinels", "proxy"],
     ],
     [
       ["start", ""],

@@ -5,7 +5,6 @@ import { buildDefaultCluster } from "../../test/support/cluster-builder.ts";
 import type { BenchmarkReport } from "../features/drills/benchmark/benchmark.ts";
 import { evaluateRetention } from "../features/backup/catalog/retention.ts";
 import type { FlushResult } from "../features/lifecycle/flush-all.ts";
-import type { FailoverTestResult } from "../features/drills/test-failover.ts";
 import type { ReplicationTestResult } from "../features/drills/test-replication.ts";
 import { DEFAULT_BACKUP_RETENTION } from "../config/settings/backup-settings.ts";
 import {
@@ -17,10 +16,6 @@ import {
 } from "../features/backup/render-backups.ts";
 import { renderBenchmarkResults } from "../features/drills/benchmark/benchmark-command.ts";
 import { renderDrillEvent } from "../features/drills/render-drill.ts";
-import {
-  renderFailoverTestPlan,
-  renderFailoverTestResult,
-} from "../features/drills/test-failover-command.ts";
 import { renderFlushResult, renderFlushPlan } from "../features/lifecycle/flush-all-command.ts";
 import { renderReplicationTestResult } from "../features/drills/test-replication-command.ts";
 import { TERMINAL_WIDTH } from "../terminal/table.ts";
@@ -42,31 +37,6 @@ const replicationResult: ReplicationTestResult = {
     { node: "redis-slave-3", ok: true, ms: 120.4, reason: null },
   ],
   deleted: true,
-};
-
-const failoverResult: FailoverTestResult = {
-  cluster: "mymaster",
-  fault: "kill",
-  ok: true,
-  before: "redis-master",
-  after: "redis-slave-2",
-  epochBefore: 0,
-  epochAfter: 1,
-  timings: {
-    detectedMs: 5047,
-    agreedMs: 5142,
-    electedMs: 5218,
-    promotedMs: 6192.4,
-    firstWriteMs: 6204,
-    switchedMs: 6259,
-    reconfiguredMs: 7340,
-    rejoinedMs: 9121,
-  },
-  writes: { lastBeforeMs: -4.2, firstAfterMs: 6204, gapMs: 6208.2, acknowledged: 345, lost: 0 },
-  missing: [],
-  events: [
-    { ms: 5047, sentinel: "redis-sentinel-1", event: "+sdown", message: "master mymaster 127.0.0.1 6379" },
-  ],
 };
 
 const benchmarkResult: BenchmarkReport = {
@@ -193,30 +163,6 @@ const renderers: Record<string, (colors: Colors) => string> = {
       },
       colors,
     ),
-  "test-failover-plan": (colors) =>
-    renderFailoverTestPlan("redis-master", "hang", { downAfterMs: 5000, fast: false }, colors),
-  "test-failover-moved": (colors) => renderFailoverTestResult(failoverResult, colors),
-  "test-failover-stayed": (colors) =>
-    renderFailoverTestResult(
-      {
-        ...failoverResult,
-        ok: false,
-        after: null,
-        epochAfter: 0,
-        timings: {
-          ...failoverResult.timings,
-          electedMs: null,
-          promotedMs: null,
-          firstWriteMs: null,
-          switchedMs: null,
-          reconfiguredMs: null,
-          rejoinedMs: null,
-        },
-        writes: { lastBeforeMs: -4.2, firstAfterMs: null, gapMs: null, acknowledged: 40, lost: 2 },
-        missing: ["redis-slave-2 is not in sync with its master yet"],
-      },
-      colors,
-    ),
   benchmark: (colors) => renderBenchmarkResults(benchmarkResult, colors),
   backup: (colors) => renderBackupResult(goodBackup, "backups", colors),
   "backup-list": (colors) => renderBackupTable(backups, "/srv/app/backups", noon, colors),
@@ -276,7 +222,7 @@ describe("Sentinel event output", () => {
       renderEvent("+switch-master", "mymaster 127.0.0.1 6379 127.0.0.1 6381"),
       renderEvent("-failover-abort-no-good-slave", "master mymaster 127.0.0.1 6379"),
     ];
-    await expect(`${lines.join("\n")}\n`).toMatchFileSnapshot(getGoldenPath("test-failover-events"));
+    await expect(`${lines.join("\n")}\n`).toMatchFileSnapshot(getGoldenPath("drill-events"));
   });
 
   it("shows the raw message for an unknown event", () => {
@@ -312,7 +258,6 @@ function listFieldPaths(value: object, prefix = ""): string[] {
 
 it.each([
   ["test-replication", { schema: 1, ...replicationResult }],
-  ["test-failover", { schema: 1, ...failoverResult }],
   ["benchmark", { schema: 1, ...benchmarkResult }],
   ["backup", goodBackup],
   ["flush-all", { schema: 1, ...flushResult }],

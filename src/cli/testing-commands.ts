@@ -13,10 +13,10 @@ export const TESTING_COMMANDS = defineCommandGroup("Testing", [
   },
   {
     usage: "test-failover",
-    summary: "make the master fail and verify that the Sentinels promote a replica",
-    options: [["--fault <fault>", "fault to inject: kill, stop or hang (default kill)"], JSON_OPTION],
+    summary: "kill the master and measure the failover; an alias of `drill kill`",
+    options: [JSON_OPTION],
     runs: IN_CLUSTER,
-    load: async () => (await import("../features/drills/test-failover-command.ts")).runTestFailoverCommand,
+    load: async () => (await import("../features/drills/drill-command.ts")).runTestFailoverCommand,
   },
   {
     usage: "drill [scenario]",

@@ -112,7 +112,7 @@ describe("operation preconditions", () => {
     ["has not seen the replica's link come up", [{ flags: ["slave"], linkUp: false, priority: 100 }]],
     ["still sees the replica's old priority of 0", [{ flags: ["slave"], linkUp: true, priority: 0 }]],
   ])(
-    "refuses test-failover if one Sentinel %s, because that Sentinel may become the leader",
+    "refuses a failover drill if one Sentinel %s, because that Sentinel may become the leader",
     (_, entries) => {
       const replicas = entries.map((entry) => ({
         host: "127.0.0.1",

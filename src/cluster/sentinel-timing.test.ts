@@ -153,7 +153,7 @@ describe("the SENTINEL_TIMING finding", () => {
   it.each([
     ["the timing is correct", fast, {}, undefined],
     ["a Redis 6.2 Sentinel uses the standard profile", standard, { periods: null }, undefined],
-    ["a running operation has changed the periods", fast, { periods: DEFAULT_PERIODS }, "test-failover"],
+    ["a running operation has changed the periods", fast, { periods: DEFAULT_PERIODS }, "drill kill"],
     [
       "a Sentinel does not monitor the master",
       fast,

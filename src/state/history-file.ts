@@ -79,13 +79,8 @@ export interface HistoryEvent {
   leader?: NodeId;
   /** For a failover, set if the supervisor only saw the new master, and knows nothing about the cause. */
   isUnexplained?: true;
-  /**
-   * For a failover, the time of each phase in ms since `HistoryEvent.faultAt`, or since
-   * `HistoryEvent.requestedAt` if no fault was injected.
-   */
+  /** For a failover, the time of each phase in ms since `HistoryEvent.requestedAt`. */
   durationsMs?: Record<string, number>;
-  /** When a test or drill injected the fault (Unix ms). */
-  faultAt?: number;
   /** When a failover was requested from a Sentinel (Unix ms). */
   requestedAt?: number;
   /** The replicas that could be promoted, as last observed before the promotion. */

@@ -43,7 +43,6 @@ export const FLAGS = [
   "--events",
   "--export <file>",
   "--failovers",
-  "--fault <fault>",
   "--fix",
   "--for <duration>",
   "--force-master <node>",

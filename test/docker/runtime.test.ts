@@ -8,8 +8,8 @@ import { evaluateFindings } from "../../src/cluster/evaluate-findings.ts";
 import { readLostWrites } from "../../src/state/lost-writes-store.ts";
 import type { Snapshot } from "../../src/cluster/snapshot.ts";
 import { readHistoryFile } from "../../src/state/history-file.ts";
-import { testFailover } from "../../src/features/drills/test-failover.ts";
 import { switchover } from "../../src/features/failover/switchover/switchover.ts";
+import { runDrillScenario } from "../support/drill-helpers.ts";
 import { runVedetteSync, runVedetteInProcess } from "../support/cli.ts";
 import {
   startDockerCluster,
@@ -118,15 +118,10 @@ describe.skipIf(dockerSkipReason !== null)(`Docker runtime (${dockerSkipReason ?
   it("fails over immediately when the master's container is killed", async () => {
     const master = await cluster.getMaster();
     await cluster.writeReplicated("before", "the crash");
-    const result = await testFailover(
-      cluster.ctx,
-      { master, fault: "kill" },
-      () => {},
-      new AbortController().signal,
-    );
+    const result = await runDrillScenario(cluster, "kill");
     // Do not assert `lost: 0`: the container's network goes down with it, so writes in flight to the replicas
     // are lost.
-    expect(result).toMatchObject({ ok: true, before: master });
+    expect(result).toMatchObject({ before: { master }, promoted: [expect.any(String)], missing: [] });
     expect(await cluster.call(await cluster.getMaster(), "GET", "before")).toBe("the crash");
     expect((await runVedetteInProcess(cluster.dir, "history")).out).toMatch(
       /master process died; failover started immediately/,

@@ -48,7 +48,6 @@ describe("when another directory's cluster runs at the same addresses", () => {
       ["backup"],
       ["benchmark", "--yes"],
       ["test-replication"],
-      ["test-failover", "--yes"],
       ["drill", "kill", "--yes"],
       ["connect", "redis-master"],
       ["connect", "--role", "replica"],

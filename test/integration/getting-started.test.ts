@@ -75,7 +75,7 @@ async function runPage(page: string, clusterDir: string): Promise<string> {
 it("fails over without losing a write when the commands of the quick start are run", async () => {
   const output = await runPage("docs/getting-started/quick-start.md", ".");
   expect(output).toMatch(/^master redis-master → redis-slave-\d, epoch/m);
-  expect(output).toMatch(/^0 of \d+ acknowledged writes were lost/m);
+  expect(output).toMatch(/^✓ acknowledged writes lost: 0 \(0 of \d+ overall\)/m);
   expect(output).toMatch(/^mymaster stopped .* all data is kept/m);
 });
 
@@ -83,7 +83,7 @@ it("switches over, fails over and restores a key when the commands of the tutori
   const output = await runPage("docs/getting-started/tutorial.md", "shop");
   expect(output).toMatch(/^master redis-slave-1 at /m);
   expect(output).toMatch(/^0 acknowledged writes lost/m);
-  expect(output).toMatch(/^0 of \d+ acknowledged writes were lost/m);
+  expect(output).toMatch(/^✓ acknowledged writes lost: 0 \(0 of \d+ overall\)/m);
   expect(output).toMatch(/ switchover +redis-master → redis-slave-1 .* failover +redis-slave-1 → /s);
   expect(output).toMatch(/^shop was deleted/m);
 });

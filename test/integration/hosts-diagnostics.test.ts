@@ -86,7 +86,7 @@ it("reports a stopped agent, and says that its host's logs are missing", async (
 
 it("keeps the master down during a failover test, and starts it afterwards", async () => {
   const result = JSON.parse(await runOk("test-failover", "--yes", "--json")) as unknown;
-  expect(result).toMatchObject({ ok: true, missing: [] });
+  expect(result).toMatchObject({ ok: true, scenarios: [{ id: "kill", runs: [{ missing: [] }] }] });
 });
 
 it("restarts the supervisors and the nodes when a drill is killed", async () => {

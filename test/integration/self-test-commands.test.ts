@@ -4,22 +4,20 @@ import { join } from "node:path";
 import { afterAll, beforeEach, describe, expect, it } from "vitest";
 import { createBackup } from "../../src/features/backup/create-backup.ts";
 import { DirectoryBackupStore } from "../../src/features/backup/store/directory-store.ts";
-import type { ProcessFault } from "../../src/features/drills/drill-scenario.ts";
 import { runBenchmark } from "../../src/features/drills/benchmark/benchmark.ts";
 import { parseBenchmarkSettings } from "../../src/features/drills/benchmark/benchmark-plan.ts";
 import { previewFlush, flushAll } from "../../src/features/lifecycle/flush-all.ts";
 import { readHistoryFile } from "../../src/state/history-file.ts";
 import { toSentinelDebugArgs } from "../../src/cluster/sentinel-timing.ts";
-import type { DrillEvent } from "../../src/features/drills/drill-results.ts";
-import {
-  prepareFailoverTest,
-  testFailover,
-  type FailoverTestResult,
-} from "../../src/features/drills/test-failover.ts";
+import type { DrillRunResult } from "../../src/features/drills/drill-results.ts";
+import type { DrillSuiteResult } from "../../src/features/drills/drill-suite.ts";
+import { runDrill } from "../../src/features/drills/run-drill.ts";
 import { testReplication } from "../../src/features/drills/test-replication.ts";
 import { pollUntil } from "../../src/base/clock.ts";
 import { VedetteError } from "../../src/base/errors.ts";
 import type { NodeId } from "../../src/config/topology.ts";
+import { runVedetteInProcess } from "../support/cli.ts";
+import { requireDrillScenario } from "../support/drill-helpers.ts";
 import { LiveCluster } from "../support/live-cluster.ts";
 import { IS_EXTENDED_RUN, itExtended } from "../support/extended-tests.ts";
 import { useSharedCluster } from "../support/shared-cluster.ts";
@@ -129,135 +127,73 @@ describe("test-replication", () => {
 });
 
 describe("test-failover", () => {
-  // The drill tests use the same engine, and cover a frozen master.
-  it.for<ProcessFault>(["kill", "hang"])(
-    "fails over after a %s, loses at most the write in flight, and cleans up",
-    async (fault, { skip }) => {
-      skip(fault === "hang" && !IS_EXTENDED_RUN);
-      const { master, voters } = await prepareFailoverTest(cluster.ctx);
-      expect([...voters.values()].toSorted()).toEqual(cluster.listSentinelIds());
-      const receivedEvents: DrillEvent[] = [];
-      const test = await testFailover(
-        cluster.ctx,
-        { fault, master },
-        (event) => receivedEvents.push(event),
-        neverAborted,
-      );
+  const runTest = () => runVedetteInProcess(cluster.dir, "test-failover", "--yes", "--json");
 
-      expect(test).toMatchObject({ ok: true, before: master, missing: [], fault });
-      expect(test.after).not.toBe(master);
-      expect(test.epochAfter).toBeGreaterThan(test.epochBefore ?? Infinity);
-      // The master replies just before its replicas receive a write, so the single client can lose one write.
-      expect(test.writes.lost).toBeLessThanOrEqual(1);
-      expect(test.writes.acknowledged).toBeGreaterThan(30);
-      const {
-        detectedMs,
-        agreedMs,
-        electedMs,
-        promotedMs,
-        firstWriteMs,
-        switchedMs,
-        reconfiguredMs,
-        rejoinedMs,
-      } = test.timings;
-      const inOrder = [detectedMs, agreedMs, electedMs, promotedMs, reconfiguredMs, rejoinedMs].map(Number);
-      expect(inOrder).toEqual(inOrder.toSorted((a, b) => a - b));
-      expect(detectedMs).toBeGreaterThan(0);
-      expect(firstWriteMs).toBeGreaterThan(electedMs ?? Infinity);
-      expect(switchedMs).toBeGreaterThan(electedMs ?? Infinity);
-      expect(test.writes.gapMs).toBeGreaterThan(electedMs ?? Infinity);
-      expect(new Set(receivedEvents.map((event) => event.channel))).toContain("+switch-master");
-      expect(test.events.length).toBe(receivedEvents.length);
+  it("runs the drill that kills the master, and cleans up", async () => {
+    const master = await cluster.getMaster();
+    const { code, out, err } = await runTest();
+    expect(code, out + err).toBe(0);
+    const [scenario] = (JSON.parse(out) as DrillSuiteResult).scenarios;
+    expect(scenario).toMatchObject({ id: "kill", ok: true, runs: [{ before: { master }, missing: [] }] });
+    const { detectedMs, agreedMs, electedMs, promotedMs, reconfiguredMs, rejoinedMs } =
+      scenario!.runs[0]!.timings;
+    const inOrder = [detectedMs, agreedMs, electedMs, promotedMs, reconfiguredMs, rejoinedMs].map(Number);
+    expect(inOrder).toEqual(inOrder.toSorted((a, b) => a - b));
+    expect(detectedMs).toBeGreaterThan(0);
 
-      const snapshot = await cluster.waitForConvergence();
-      expect(snapshot.master?.node).toBe(test.after);
-      expect(snapshot.nodes.find((node) => node.node === master)?.role).toBe("replica");
-      expect(snapshot.operation).toBeNull();
-      expect(snapshot.nodes.every((node) => node.shouldRun)).toBe(true);
-      expect(existsSync(cluster.runtime.paths.hold(master))).toBe(false);
-      await expectOnlyUserKeys(10);
-      const last = readHistoryFile(cluster.runtime.paths.history).at(-1);
-      expect(last).toMatchObject({
-        kind: "failover",
-        from: master,
-        to: test.after,
-        by: "vedette test-failover",
-      });
-      expect(last?.durationsMs).toMatchObject({ detected: detectedMs, rejoined: rejoinedMs });
-      await expectPeriodsRestored();
-    },
-  );
-
-  it("does not wait for nodes that were already down", async () => {
-    const { master } = await prepareFailoverTest(cluster.ctx);
-    const dead = [
-      cluster.listDataNodeIds().find((node) => node !== master) ?? "",
-      cluster.listSentinelIds()[0] ?? "",
-    ];
-    for (const node of dead) await cluster.kill(node);
-    const test = await testFailover(cluster.ctx, { fault: "kill", master }, () => {}, neverAborted);
-    for (const node of dead) await cluster.start(node);
-    expect(test).toMatchObject({ ok: true, before: master, missing: [] });
-    expect(test.timings.reconfiguredMs).not.toBeNull();
-  });
-
-  itExtended("restarts the master if the test is interrupted", async () => {
-    const { master } = await prepareFailoverTest(cluster.ctx);
-    const controller = new AbortController();
-    const running = testFailover(
-      cluster.ctx,
-      { fault: "kill", master },
-      () => controller.abort(new VedetteError("enough")),
-      controller.signal,
-    );
-    await expect(running).rejects.toThrow("enough");
-    expect(await cluster.runtime.store.getOperation()).toBeNull();
-    expect(await isProcessRunning(master)).toBe(true);
-    await cluster.waitForConvergence();
+    const snapshot = await cluster.waitForConvergence();
+    expect(snapshot.nodes.find((node) => node.node === master)?.role).toBe("replica");
+    expect(snapshot.operation).toBeNull();
+    expect(snapshot.nodes.every((node) => node.shouldRun)).toBe(true);
+    expect(existsSync(cluster.runtime.paths.hold(master))).toBe(false);
     await expectOnlyUserKeys(10);
+    expect(readHistoryFile(cluster.runtime.paths.history).at(-1)).toMatchObject({
+      kind: "drill",
+      from: master,
+      to: snapshot.master?.node,
+    });
+    await expectPeriodsRestored();
   });
 
-  it("changes nothing if the master differs from the confirmed one or no replica can be promoted", async () => {
-    const { master } = await prepareFailoverTest(cluster.ctx);
-    const pids = JSON.stringify((await cluster.runtime.nodes.inspect()).map((each) => each.pid));
-    const other = cluster.listDataNodeIds().find((node) => node !== master) ?? "";
-    await expect(
-      testFailover(cluster.ctx, { fault: "kill", master: other }, () => {}, neverAborted),
-    ).rejects.toThrow(`the master changed from ${other} to ${master}; nothing was changed`);
-    expect(JSON.stringify((await cluster.runtime.nodes.inspect()).map((each) => each.pid))).toBe(pids);
+  it("changes nothing if no replica can be promoted", async () => {
+    const master = await cluster.getMaster();
+    const listPids = async () => (await cluster.runtime.nodes.inspect()).map((each) => each.pid);
+    const pids = await listPids();
     const replicas = cluster.listDataNodeIds().filter((node) => node !== master);
     for (const node of replicas) await cluster.call(node, "CONFIG", "SET", "replica-priority", "0");
     try {
-      await expect(prepareFailoverTest(cluster.ctx)).rejects.toThrow(
-        /no replica can be promoted: all have replica-priority 0/,
-      );
+      const { code, out, err } = await runTest();
+      expect(code).toBe(1);
+      expect(out + err).toContain("is not eligible for promotion");
+      expect(await listPids()).toEqual(pids);
     } finally {
       for (const node of replicas) await cluster.call(node, "CONFIG", "SET", "replica-priority", "100");
     }
   });
 
   it("reports a failure and restarts the old master if no failover occurs", async () => {
-    const { master } = await prepareFailoverTest(cluster.ctx);
+    const master = await cluster.getMaster();
     const setDownAfter = async (ms: string) => {
       for (const sentinel of cluster.listSentinelIds()) {
         await cluster.call(sentinel, "SENTINEL", "SET", cluster.topology.name, "down-after-milliseconds", ms);
       }
     };
     await setDownAfter("600000");
-    let test: FailoverTestResult;
+    let test: DrillRunResult;
     try {
       // Shorten the wait for the failover, which is derived from the topology's failover timeout.
       const { topology } = cluster.ctx;
       const sentinel = { ...topology.sentinel, failoverTimeoutMs: 500 };
       const ctx = { ...cluster.ctx, topology: { ...topology, sentinel } };
-      test = await testFailover(ctx, { fault: "kill", master }, () => {}, neverAborted);
+      const request = { scenario: requireDrillScenario("kill"), run: 0, requiredReplicas: 0 };
+      test = await runDrill(ctx, request, () => {}, neverAborted);
     } finally {
       await setDownAfter(String(cluster.topology.sentinel.downAfterMs));
     }
     expect(test).toMatchObject({
       ok: false,
-      before: master,
-      after: null,
+      before: { master },
+      after: { master },
       timings: { electedMs: null, switchedMs: null },
     });
     expect(await cluster.getMaster()).toBe(master);
@@ -266,7 +202,7 @@ describe("test-failover", () => {
 });
 
 /**
- * Asserts that the Sentinel timer periods, which `test-failover` shortens, are back at their configured
+ * Asserts that the Sentinel timer periods, which a drill shortens, are back at their configured
  * values.
  */
 async function expectPeriodsRestored(): Promise<void> {

@@ -72,7 +72,6 @@ export const FAILOVER: ReconstructedFailover = {
     elected: null,
     promoted: 250,
     switched: null,
-    firstWrite: null,
     reconfigured: null,
     rejoined: null,
   },

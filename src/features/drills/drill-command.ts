@@ -68,6 +68,11 @@ export async function runDrillCommand(invocation: Invocation): Promise<number> {
   }
 }
 
+/** Implements `vedette test-failover`, which is an alias of `vedette drill kill`. */
+export function runTestFailoverCommand(invocation: Invocation): Promise<number> {
+  return runDrillCommand({ ...invocation, args: ["kill"] });
+}
+
 /**
  * Runs the requested drills, prints their results and writes the requested report.
  * @param original if `ctx` is a sandbox, the original cluster, in whose history the drills are recorded

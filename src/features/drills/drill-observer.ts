@@ -43,8 +43,6 @@ const STICKY_CLIENT_COUNT = 4;
 
 /** The settings of the clients that observe a drill run. */
 export interface DrillObserverOptions {
-  /** The part of the key prefix that follows the common prefix of all test keys. */
-  keyNamespace: string;
   /**
    * If true, several clients write and read, including on the original master, and every node's role is
    * polled. Otherwise a single client writes, which measures a failover without adding load.
@@ -71,7 +69,7 @@ export class DrillObserver {
   constructor(
     private readonly ctx: Context,
     master: RedisNode,
-    { keyNamespace, isDetailed, requiredReplicas, through }: DrillObserverOptions,
+    { isDetailed, requiredReplicas, through }: DrillObserverOptions,
     listAccessOptions: () => readonly ConnectionCredentials[],
     private readonly onEvent: (event: DrillEvent) => void,
   ) {
@@ -83,7 +81,7 @@ export class DrillObserver {
       proxy === null
         ? createSentinelDiscoveryStrategy(topology, listMasterCandidates)
         : createProxyDiscoveryStrategy(topology, proxy);
-    const prefix = `${TEST_KEY_PREFIX}${keyNamespace}:${randomUUID().slice(0, 8)}:`;
+    const prefix = `${TEST_KEY_PREFIX}drill:${randomUUID().slice(0, 8)}:`;
     this.workload = new DrillWorkload(ctx, prefix, isDetailed, route, listAccessOptions, requiredReplicas);
     this.sticky = new FixedAddressWriters(
       ctx,

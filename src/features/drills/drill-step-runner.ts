@@ -11,7 +11,7 @@ import { withNodeConnection, type Context } from "../../engine/context.ts";
 import { observeCluster } from "../../engine/observe-cluster.ts";
 import { awaitCluster } from "../../engine/actions/await-cluster.ts";
 import { shortenInfoPeriod, applyTimingToAllSentinels } from "../../engine/actions/sentinel-periods.ts";
-import { measureWriteGap, roundToTenths, type FailoverTimings } from "./failover-timings.ts";
+import { findFirstNewMasterWriteMs, roundToTenths, type FailoverTimings } from "./failover-timings.ts";
 import type { FaultInjector } from "./fault-injector.ts";
 import { resolveDrillDurationMs, type DrillStep } from "./drill-scenario.ts";
 import type { DrillObserver } from "./drill-observer.ts";
@@ -44,8 +44,8 @@ export interface DrillStepPlan {
 }
 
 /**
- * Returns the nodes and Sentinels that are down or not in sync. A drill does not wait for those that were
- * unhealthy before it started.
+ * Returns the nodes and Sentinels that are down or not in sync. At the start of a drill, these are on
+ * excluded hosts, and the drill does not wait for them.
  */
 export function listUnhealthyNodes({ nodes, sentinels }: Snapshot): NodeId[] {
   return [
@@ -163,8 +163,8 @@ export class DrillStepRunner {
     if (newMaster === null) return false;
     this.timings.switchedMs = this.getMsSinceFault();
     const hasNewMasterWrite = async () =>
-      measureWriteGap(this.observer.workload.listRecentWrites(), this.plan.master, this.faultAt)
-        .firstAfterMs !== null;
+      findFirstNewMasterWriteMs(this.observer.workload.listRecentWrites(), this.plan.master, this.faultAt) !==
+      null;
     const [acceptedWrite] = await Promise.all([
       this.wait(hasNewMasterWrite, limitMs),
       this.waitForReplicasReconfigured(newMaster, limitMs),

@@ -139,8 +139,8 @@ const RECOVERY_TIMEOUT_MS = 60_000;
  * Runs drill scenarios in order. A failed scenario does not stop the others as long as the cluster becomes
  * healthy again.
  *
- * @throws if `signal` aborts (after all faults are reverted), or immediately if the nodes belong to another
- *   cluster
+ * @throws if `signal` aborts (after all faults are reverted), if the nodes belong to another cluster, or if the
+ *   only scenario cannot run
  */
 export async function runDrillSuite(
   ctx: Context,
@@ -156,6 +156,9 @@ export async function runDrillSuite(
     const skipped: string | null =
       unhealthyReason ?? findScenarioSkipReason(scenario, ctx.topology, suiteRequest.environment);
     if (skipped !== null) {
+      // A suite that has tested nothing must not pass.
+      if (suiteRequest.scenarios.length === 1)
+        throw new VedetteError(`drill ${scenario.id} on ${ctx.topology.name}: ${skipped}`);
       listener.onSkip(scenario, skipped);
       scenarios.push(
         createScenarioResult(scenario, [], {
@@ -180,7 +183,7 @@ export async function runDrillSuite(
 async function runScenario(
   ctx: Context,
   scenario: DrillScenario,
-  { runs: count, requiredReplicas, through = "sentinels" }: DrillSuiteRequest,
+  { scenarios, runs: count, requiredReplicas, through = "sentinels" }: DrillSuiteRequest,
   listener: DrillSuiteListener,
   signal: AbortSignal,
 ): Promise<{ runs: DrillRunResult[]; failed: string | null }> {
@@ -194,7 +197,8 @@ async function runScenario(
       await ctx.runtime.store.appendEvent(toHistoryEntry(finishedRun, ctx.clock.now()));
       listener.onRunFinish(scenario, finishedRun);
     } catch (error) {
-      if (signal.aborted || !(error instanceof VedetteError)) throw error;
+      const hasOtherResults = scenarios.length > 1 || run > 0;
+      if (signal.aborted || !hasOtherResults || !(error instanceof VedetteError)) throw error;
       const failed = describeError(error);
       listener.onError(scenario, failed);
       return { runs, failed };

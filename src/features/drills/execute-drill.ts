@@ -5,9 +5,8 @@ import { assertMemoryHeadroom } from "../../engine/memory-headroom.ts";
 import { DrillAlertWatcher } from "./alert-watcher.ts";
 import {
   getSentinelFailoverTimings,
-  measureWriteGap,
+  findFirstNewMasterWriteMs,
   type FailoverTimings,
-  type WriteGap,
 } from "./failover-timings.ts";
 import { FaultInjector } from "./fault-injector.ts";
 import { DrillObserver, type DrillObserverOptions } from "./drill-observer.ts";
@@ -35,7 +34,6 @@ export interface DrillSpec extends DrillStepPlan {
 export interface RawDrillResults extends DrillStepsOutcome {
   spec: DrillSpec;
   timings: FailoverTimings;
-  gap: WriteGap;
   observer: DrillObserver;
   alert: DrillAlertWatcher | null;
   /** The start of the run (Unix time in ms). */
@@ -86,17 +84,15 @@ export async function executeDrill<T>(
     const monotonicEnd = ctx.clock.monotonic();
     await observer.stop();
     const acknowledged = observer.workload.listAcknowledgedWrites().toSorted((a, b) => a.at - b.at);
-    const gap = measureWriteGap(acknowledged, master, outcome.faultAt);
     const timings = {
       ...getSentinelFailoverTimings(observer.sentinelEvents, master, outcome.faultAt),
-      firstWriteMs: gap.firstAfterMs,
+      firstWriteMs: findFirstNewMasterWriteMs(acknowledged, master, outcome.faultAt),
       ...outcome.timings,
     };
     return await evaluate({
       ...outcome,
       spec,
       timings,
-      gap,
       observer,
       alert,
       startedAt,

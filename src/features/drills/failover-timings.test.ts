@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
 import { parseSentinelEvent } from "../../redis/sentinel-events.ts";
-import { getSentinelFailoverTimings, measureWriteGap } from "./failover-timings.ts";
+import { getSentinelFailoverTimings, findFirstNewMasterWriteMs } from "./failover-timings.ts";
 
 const OLD = { host: "127.0.0.1", port: 6379 };
 const NEW = { host: "127.0.0.1", port: 6381 };
@@ -40,7 +40,7 @@ it("returns null for stages without a matching event", () => {
   expect(timings).toEqual({ detectedMs: null, agreedMs: null, electedMs: null, promotedMs: null });
 });
 
-it("measures the gap from the old master's last acknowledgment to the new master's first", () => {
+it("measures the time from the fault to the new master's first acknowledgment", () => {
   const acknowledged = [
     createAck(1, 980, OLD),
     createAck(2, 995, OLD),
@@ -48,22 +48,6 @@ it("measures the gap from the old master's last acknowledgment to the new master
     createAck(5, 4000, NEW),
     createAck(6, 4010, NEW),
   ];
-  expect(measureWriteGap(acknowledged, OLD, 1000)).toEqual({
-    lastBeforeMs: 10,
-    firstAfterMs: 3000,
-    gapMs: 2990,
-  });
-});
-
-it("reports no gap while only the old master has acknowledged writes", () => {
-  expect(measureWriteGap([createAck(1, 980, OLD)], OLD, 1000)).toEqual({
-    lastBeforeMs: -20,
-    firstAfterMs: null,
-    gapMs: null,
-  });
-});
-
-it("ignores later acknowledgments from a returning old master", () => {
-  const acknowledged = [createAck(1, 990, OLD), createAck(2, 3000, NEW), createAck(3, 8000, OLD)];
-  expect(measureWriteGap(acknowledged, OLD, 1000).gapMs).toBe(2010);
+  expect(findFirstNewMasterWriteMs(acknowledged, OLD, 1000)).toBe(3000);
+  expect(findFirstNewMasterWriteMs(acknowledged.slice(0, 3), OLD, 1000)).toBeNull();
 });

@@ -1,4 +1,5 @@
 import type { Address } from "../../cluster/snapshot.ts";
+import { isSameAddress } from "../../config/names-and-addresses.ts";
 import type { ReceivedSentinelEvent } from "../history/sentinel-subscription.ts";
 import type { AcknowledgedWrite } from "./drill-writer.ts";
 
@@ -56,30 +57,17 @@ function isAboutMaster(event: ReceivedSentinelEvent["event"], master: Address): 
   return subject.host === master.host && subject.port === master.port;
 }
 
-export interface WriteGap {
-  /** When the old master acknowledged its last write, in ms since the fault; negative if before it. */
-  lastBeforeMs: number | null;
-  firstAfterMs: number | null;
-  /** The time between the old master's last acknowledged write and the new master's first. */
-  gapMs: number | null;
-}
-
-/** Measures how long a Sentinel-aware client could not write during a failover. */
-export function measureWriteGap(
+/**
+ * Returns when a node other than the old master acknowledged its first write, in ms since the fault, or null if
+ * none has.
+ */
+export function findFirstNewMasterWriteMs(
   acknowledged: readonly AcknowledgedWrite[],
   oldMaster: Address,
   faultAt: number,
-): WriteGap {
-  const isFromOldMaster = ({ master }: AcknowledgedWrite) =>
-    master.host === oldMaster.host && master.port === oldMaster.port;
-  const first = acknowledged.find((write) => write.at >= faultAt && !isFromOldMaster(write));
-  const last = acknowledged.findLast(
-    (write) => isFromOldMaster(write) && (first === undefined || write.number < first.number),
-  );
-  const getMsSinceFault = (write: AcknowledgedWrite | undefined) =>
-    write === undefined ? null : roundToTenths(write.at - faultAt);
-  const gap = first === undefined || last === undefined ? null : roundToTenths(first.at - last.at);
-  return { lastBeforeMs: getMsSinceFault(last), firstAfterMs: getMsSinceFault(first), gapMs: gap };
+): number | null {
+  const first = acknowledged.find(({ at, master }) => at >= faultAt && !isSameAddress(master, oldMaster));
+  return first === undefined ? null : roundToTenths(first.at - faultAt);
 }
 
 /**

@@ -7,26 +7,27 @@ describe("drill output", () => {
   it("shows the measurements and checks of one run", () => {
     expect(renderDrillRun(createDrillRunFixture({ caveat: "The fault was simulated." }), NO_COLORS))
       .toMatchInlineSnapshot(`
-      "
-      METRIC                                                  MEASURED
-      longest write gap                                         277 ms
-      time until the leader Sentinel saw the promotion          310 ms
-      time until a Sentinel majority reported the new master    274 ms
-      time until the new master acknowledged a write            273 ms
-      time until all other replicas were reconfigured           276 ms
-      time until the cluster was healthy again                  2.87 s
-      acknowledged writes lost                                       0
-      writes applied twice by a retry                                0
-      writes accepted by a second master                             0
-      maximum replica lag                                       1.50 s
+        "
+        METRIC                                                  MEASURED
+        longest write gap                                         277 ms
+        time until the leader Sentinel saw the promotion          310 ms
+        time until a Sentinel majority reported the new master    274 ms
+        time until the new master acknowledged a write            273 ms
+        time until all other replicas were reconfigured           276 ms
+        time until the cluster was healthy again                  2.87 s
+        acknowledged writes lost                                       0
+        writes applied twice by a retry                                0
+        writes accepted by a second master                             0
+        maximum replica lag                                       1.50 s
 
-      ✓ acknowledged writes lost: 0 of 1125
-      · writes accepted by a second master: 3
-          not checked: why
+        master redis-master → redis-slave-2, epoch 0 → 1
+        ✓ acknowledged writes lost: 0 of 1125
+        · writes accepted by a second master: 3
+            not checked: why
 
-      The fault was simulated.
-      "
-    `);
+        The fault was simulated.
+        "
+      `);
   });
 
   it("shows medians and an overview for several runs and scenarios", () => {

@@ -37,10 +37,13 @@ export function renderDrillTitle(
 
 /** Renders the measurements and check results of one drill run. */
 export function renderDrillRun(run: DrillRunResult, colors: Colors): string {
+  const { before, after } = run;
+  const masterChange = `master ${before.master} → ${colors.bold(after.master ?? "none")}, epoch ${before.epoch ?? "-"} → ${after.epoch ?? "-"}`;
   return [
     "",
     ...renderTable(["METRIC", alignRight("MEASURED")], listDrillMetricRows(run)),
     "",
+    ...(before.master === after.master ? [] : [masterChange]),
     ...renderChecks(run.checks, colors),
     ...(run.caveat === null
       ? []

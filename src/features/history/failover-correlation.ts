@@ -109,7 +109,7 @@ function getEarliestTime({ downAt, requestedAt, attemptedAt, announcedAt }: Sent
 
 function addHistoryEvent(groups: CorrelatedFailoverRecords[], event: HistoryEvent & { to: NodeId }): void {
   const { to } = event;
-  const at = event.faultAt ?? event.requestedAt ?? event.time;
+  const at = event.requestedAt ?? event.time;
   const epoch = event.epoch ?? null;
   const group =
     groups.find((each) => each.to === to && matchesEpochOrTime(each, { epoch, at })) ??

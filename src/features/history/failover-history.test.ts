@@ -155,7 +155,6 @@ describe("failover recorded only in Sentinel and node logs", () => {
         elected: 1764,
         promoted: 1925,
         switched: 2296,
-        firstWrite: null,
         reconfigured: 3329,
         rejoined: 3187,
       },
@@ -250,18 +249,6 @@ describe("failover recorded by several sources", () => {
       { node: "redis-slave-2", priority: 100, offset: 380, runId: "b", linked: true, lagBytes: 140 },
     ],
   });
-  const testEvent = createFailoverEvent("12:33:40", {
-    faultAt: toTimestamp("12:33:32.070"),
-    durationsMs: {
-      firstWrite: 271.5,
-      switched: 268.9,
-      reconfigured: 271.1,
-      rejoined: 2057.6,
-      writeGap: 277.8,
-    },
-    cause: "test-failover (kill): 0 of 204 acknowledged writes lost",
-    by: "vedette test-failover",
-  });
 
   it("uses the supervisor's propagation time as the switch time if there are no Sentinel logs", () => {
     expect(expectSingle(reconstruct([requestedEvent], NO_LOGS)).durationsMs.switched).toBe(242);
@@ -272,44 +259,17 @@ describe("failover recorded by several sources", () => {
     expect(timeline.map(({ ms }) => ms)).toEqual([0, 235, 242]);
   });
 
-  it("merges the supervisor's request with the entry of the test that caused the failover", () => {
-    const result = expectSingle(reconstruct([requestedEvent, testEvent], NO_LOGS));
-    expect(result).toMatchObject({
-      time: toTimestamp("12:33:32.070"),
-      timeOrigin: "fault",
+  it("explains the choice of the replica from the candidates that the supervisor recorded", () => {
+    expect(expectSingle(reconstruct([requestedEvent], NO_LOGS))).toMatchObject({
       initiator: "supervisor",
-      cause:
-        "master process died; failover started immediately; test-failover (kill): 0 of 204 acknowledged writes lost",
-      durationsMs: {
-        detected: 30,
-        agreed: null,
-        requested: 30,
-        elected: null,
-        promoted: 265,
-        switched: 268.9,
-        firstWrite: 271.5,
-        reconfigured: 271.1,
-        rejoined: 2057.6,
-      },
-      writeGapMs: 277.8,
+      cause: "master process died; failover started immediately",
       promotion: {
         rule: "offset",
         reason: "equal priorities; highest replication offset (120 bytes ahead of redis-slave-2)",
         behindBytes: 20,
       },
-      sources: ["supervisor", "vedette test-failover"],
+      sources: ["supervisor"],
     });
-  });
-
-  it("attributes a failover caused by a test to Sentinel if none was requested", () => {
-    const result = expectSingle(reconstruct([testEvent], crashLogs));
-    expect(result).toMatchObject({
-      initiator: "sentinel",
-      cause:
-        "redis-master was unreachable (3 Sentinels agreed, quorum 2); test-failover (kill): 0 of 204 acknowledged writes lost",
-      time: toTimestamp("12:33:32.070"),
-    });
-    expect(result.durationsMs).toMatchObject({ promoted: 1931, firstWrite: 271.5 });
   });
 
   it("reports a switchover initiated by its command if one source records a switchover", () => {

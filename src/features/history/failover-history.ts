@@ -42,7 +42,7 @@ export interface ReconstructedFailover {
   attempts: number | null;
   /** The milestones of the failover, in ms since `time`. */
   durationsMs: FailoverTimes;
-  /** How long no write was acknowledged. Only tests, drills and switchovers measure this. */
+  /** How long no write was acknowledged. Only switchovers measure this. */
   writeGapMs: number | null;
   promotion: PromotionExplanation;
   /** The sources that recorded the failover: Sentinels, nodes, the supervisor or commands. */
@@ -115,7 +115,7 @@ function toRelativeTimes(startedAt: number, times: FailoverTimes): FailoverTimes
 }
 
 function findWriteGapMs(events: readonly HistoryEvent[]): number | null {
-  const durations = events.map(({ durationsMs }) => durationsMs?.["writeGap"] ?? durationsMs?.["paused"]);
+  const durations = events.map(({ durationsMs }) => durationsMs?.["paused"]);
   return durations.find((ms) => ms !== undefined) ?? null;
 }
 
@@ -167,7 +167,6 @@ export function buildFailoverTimeline(failover: ReconstructedFailover): { ms: nu
     elected: "a Sentinel was elected failover leader",
     promoted: `${to} was promoted to master`,
     switched: "a majority of the Sentinels reported the new master",
-    firstWrite: "the first write was acknowledged",
     reconfigured: "all other replicas were replicating from the new master",
     rejoined: `${from} rejoined as a replica`,
   };

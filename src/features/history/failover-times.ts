@@ -12,7 +12,7 @@ export interface FailoverEvidence {
 }
 
 /**
- * The milestones of a failover, as in the output of `test-failover`. Values are in ms, either since the start
+ * The milestones of a failover. Values are in ms, either since the start
  * of the failover or as Unix timestamps. A milestone is null if no source recorded it.
  */
 export interface FailoverTimes {
@@ -27,7 +27,6 @@ export interface FailoverTimes {
   promoted: number | null;
   /** A majority of the Sentinels reported the new master. */
   switched: number | null;
-  firstWrite: number | null;
   /** All replicas except the old master were in sync with the new master. */
   reconfigured: number | null;
   /** The old master was in sync again, as a replica of the new master. */
@@ -59,13 +58,11 @@ export function computeFailoverTimes(evidence: FailoverEvidence): FailoverTimes 
     detected: findEarliest([...sentinelLogs.map((each) => each.downAt), requestedAt]),
     agreed: findEarliest(sentinelLogs.map((each) => each.agreedAt)),
     requested: requestedAt,
-    elected: leader?.electedAt ?? getRecordedTime("elected"),
+    elected: leader?.electedAt ?? null,
     promoted,
-    switched:
-      findMajoritySwitchTime(evidence) ?? getRecordedTime("switched") ?? getRecordedTime("propagated"),
-    firstWrite: getRecordedTime("firstWrite"),
-    reconfigured: findReconfiguredTime(evidence, promoted) ?? getRecordedTime("reconfigured"),
-    rejoined: findSyncTime(evidence, from, promoted) ?? getRecordedTime("rejoined"),
+    switched: findMajoritySwitchTime(evidence) ?? getRecordedTime("propagated"),
+    reconfigured: findReconfiguredTime(evidence, promoted),
+    rejoined: findSyncTime(evidence, from, promoted),
   };
 }
 
@@ -99,17 +96,15 @@ export function findPromotionEvent({
 }
 
 /**
- * Returns the time of the fault, or null if it is unknown. A command that injected the fault records the
- * time. Otherwise the time comes from the replicas, which lose their replication link as soon as the master
- * process exits.
+ * Returns the time of the fault, or null if it is unknown. The time comes from the replicas, which lose their
+ * replication link as soon as the master process exits.
  */
 function findFaultTime(
   { topology, group, nodeEvents }: FailoverEvidence,
   times: FailoverTimes,
 ): number | null {
-  const recordedAt = findEarliest(group.events.map((each) => each.faultAt));
   const noticedAt = findEarliest([times.detected, times.elected, times.promoted]);
-  if (recordedAt !== null || noticedAt === null) return recordedAt;
+  if (noticedAt === null) return null;
   const cutoff = noticedAt - topology.sentinel.downAfterMs - TIMESTAMP_TOLERANCE_MS;
   const linkLostTimes = topology.redis.nodes.flatMap(({ id }) => {
     const last = nodeEvents.findLast(
@@ -152,10 +147,9 @@ function findReconfiguredTime(evidence: FailoverEvidence, promotedAt: number | n
 }
 
 function findMilestoneInHistory({ group }: FailoverEvidence, name: string): number | null {
-  for (const { faultAt, requestedAt, durationsMs } of group.events) {
-    const base = faultAt ?? requestedAt;
+  for (const { requestedAt, durationsMs } of group.events) {
     const ms = durationsMs?.[name];
-    if (base !== undefined && ms !== undefined) return base + ms;
+    if (requestedAt !== undefined && ms !== undefined) return requestedAt + ms;
   }
   return null;
 }

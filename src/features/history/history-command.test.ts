@@ -47,8 +47,7 @@ const TEST_FAILOVER: ReconstructedFailover = {
   to: "redis-slave-1",
   epoch: 1,
   initiator: "supervisor",
-  cause:
-    "master process died; failover started immediately; test-failover (kill): 0 of 204 acknowledged writes lost",
+  cause: "master process died; failover started immediately",
   leader: "redis-sentinel-3",
   attempts: 1,
   durationsMs: {
@@ -58,11 +57,10 @@ const TEST_FAILOVER: ReconstructedFailover = {
     elected: 67,
     promoted: 239,
     switched: 256,
-    firstWrite: 271.5,
     reconfigured: 257,
     rejoined: 1549,
   },
-  writeGapMs: 277.8,
+  writeGapMs: null,
   promotion: {
     rule: "offset",
     reason: "equal priorities; highest replication offset (120 bytes ahead of redis-slave-3)",
@@ -72,7 +70,7 @@ const TEST_FAILOVER: ReconstructedFailover = {
       { node: "redis-slave-3", priority: 100, offset: 380, runId: "9bc2", linked: true, lagBytes: 140 },
     ],
   },
-  sources: ["supervisor", "vedette test-failover", "redis-sentinel-3", "redis-slave-1"],
+  sources: ["supervisor", "redis-sentinel-3", "redis-slave-1"],
 };
 
 const OBSERVED_FAILOVER: ReconstructedFailover = {
@@ -93,7 +91,6 @@ const OBSERVED_FAILOVER: ReconstructedFailover = {
     elected: null,
     promoted: null,
     switched: null,
-    firstWrite: null,
     reconfigured: null,
     rejoined: null,
   },

@@ -105,9 +105,9 @@ function formatFailoverRow({
   initiator,
   durationsMs,
 }: ReconstructedFailover): HistoryRow {
-  const { promoted, firstWrite, reconfigured } = durationsMs;
+  const { promoted, reconfigured } = durationsMs;
   const times: [string, number | null][] = [
-    firstWrite === null ? ["new master after", promoted] : ["writable after", firstWrite],
+    ["new master after", promoted],
     ["replicas reconnected after", reconfigured],
   ];
   const timeTexts = times.flatMap(([label, ms]) => (ms === null ? [] : [`${label} ${Math.round(ms)} ms`]));

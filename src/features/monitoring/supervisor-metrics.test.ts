@@ -34,7 +34,7 @@ describe("supervisor metrics", () => {
     const metrics = new SupervisorMetrics("1.0.0", "local");
     metrics.recordEvents([
       masterChange("failover", 4),
-      masterChange("failover", 4, { by: "vedette test-failover" }),
+      masterChange("failover", 4, { by: "redis-sentinel-1" }),
     ]);
     metrics.recordEvents([
       masterChange("switchover", 5, { durationsMs: { paused: 200 } }),

@@ -20,7 +20,7 @@ import type { PortOwner } from "../../cluster/node-causes.ts";
  */
 export type StopMode = "graceful" | "kill";
 
-/** The faults that a drill or `test-failover` can inject into a process. */
+/** The faults that a drill can inject into a process. */
 export type ProcessFault = "kill" | "stop" | "hang" | "continue" | NetworkFault;
 
 /** Faults that are available only if the nodes have their own network. */

@@ -14,7 +14,6 @@ export const REDIS_COMMANDS_BY_FEATURE: readonly { feature: string; commands: re
   { feature: "vedette flush-all", commands: ["FLUSHALL"] },
   { feature: "vedette lost-writes", commands: ["COMMAND", "WATCH k", "MEMORY USAGE k", "EVAL x 0"] },
   { feature: "vedette slowlog", commands: ["MONITOR", "SLOWLOG GET", "LATENCY LATEST"] },
-  { feature: "vedette test-failover", commands: ["HINCRBY k f 1", "HMGET k f", "EXPIRE k 1", "UNLINK k"] },
   { feature: "vedette test-replication", commands: ["GET k", "EXISTS k", "UNLINK k"] },
   {
     feature: "vedette drill",

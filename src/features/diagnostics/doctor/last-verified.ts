@@ -15,7 +15,6 @@ export async function findLastSuccessfulDrills(store: ClusterStore): Promise<Las
 }
 
 function isSuccessfulFailoverTest({ kind, ok, scenario = "", from, to }: HistoryEvent): boolean {
-  if (kind === "failover") return ok === true;
   // The history entry of a sandbox drill has no node names, so check the scenario as well.
   return kind === "drill" && ok === true && (to !== from || ["kill", "stop", "hang"].includes(scenario));
 }

@@ -131,7 +131,7 @@ export class FailoverPropagator {
     ]);
     if (!promoted) return "the leader already announced the promotion, or no replica was promoted";
     const promotedMs = elapsedMs();
-    // `test-failover` and drills fail the master to test the cluster's response, which includes propagation.
+    // Drills fail the master to test the cluster's response, which includes propagation.
     const blockedReason = await this.findBlockedReason(operation);
     const lastSnapshot = this.events.getLastSnapshot();
     const decision = decideFailoverPropagation(ctx.topology, decided, {
