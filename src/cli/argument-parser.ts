@@ -1,6 +1,5 @@
-import { Command, Help, Option, type CommanderError } from "commander";
-import { UsageError } from "../base/errors.ts";
-import { advise, vedette } from "../base/remedy.ts";
+import { Command, Help, Option } from "commander";
+import { getProgramName } from "../base/program-name.ts";
 import { COMMANDS } from "./commands.ts";
 import { runRoutedCommand } from "./route-command.ts";
 import type { CliCommandSpec, Invocation } from "../terminal/command.ts";
@@ -47,13 +46,11 @@ export function buildArgumentParser(
     .showSuggestionAfterError()
     .exitOverride()
     .configureOutput({ writeOut: (text) => io.out(text), writeErr: () => {} });
-  if (!showAllCommands) {
-    const defaultHelp = new Help();
-    program.configureHelp({
-      formatHelp: (command, helper) =>
-        command === program ? renderShortHelp() : defaultHelp.formatHelp(command, helper),
-    });
-  }
+  const defaultHelp = new Help();
+  program.configureHelp({
+    formatHelp: (command, helper) =>
+      command === program ? renderHelp(program, showAllCommands) : defaultHelp.formatHelp(command, helper),
+  });
   for (const spec of COMMANDS) addCommand(program, spec, io, passthroughArgs, dispatch);
   program.command("complete", { hidden: true }).action(async () => {
     const { runTabCompletionQuery } = await import("./completions.ts");
@@ -68,27 +65,35 @@ export function buildArgumentParser(
       passthroughArgs,
     });
   });
-  if (showAllCommands)
-    program.addHelpText(
-      "after",
-      `\nAliases: connect-slave-N, connect-sentinel-N. Arguments after \`--\` are passed to redis-cli.`,
-    );
   return program;
 }
 
-function renderShortHelp(): string {
-  const formatRow = (usage: string, description: string) => `  ${usage.padEnd(24)}${description}`;
-  return [
-    "Usage: vedette COMMAND",
-    "",
-    "Deploy, operate and test highly available Redis with Sentinel.",
-    "",
-    ...COMMANDS.filter(({ common }) => common).map(({ usage, summary }) => formatRow(usage, summary)),
-    "",
-    formatRow("vedette COMMAND --help", "show the options of a command"),
-    formatRow("vedette --help --all", "list all commands"),
-    "",
-  ].join("\n");
+function renderHelp(program: Command, showAllCommands: boolean): string {
+  const name = getProgramName();
+  const formatRow = (term: string, description: string) => `  ${term.padEnd(24)}  ${description}`;
+  const formatCommands = (isListed: (spec: CliCommandSpec) => boolean) =>
+    COMMANDS.filter(isListed).map(({ usage, summary }) => formatRow(usage, summary));
+  const sections = showAllCommands
+    ? [
+        ...[...new Set(COMMANDS.map(({ group }) => group))].map((group) => [
+          `${group}:`,
+          ...formatCommands((spec) => spec.group === group),
+        ]),
+        [
+          "Global options:",
+          ...program.options.map(({ flags, description }) => formatRow(flags, description)),
+        ],
+        ["Aliases: connect-slave-N, connect-sentinel-N. Arguments after `--` are passed to redis-cli."],
+      ]
+    : [
+        formatCommands(({ common }) => common === true),
+        [
+          formatRow(`${name} COMMAND --help`, "show the options of a command"),
+          formatRow(`${name} --help --all`, "list all commands"),
+        ],
+      ];
+  const header = [[`Usage: ${name} COMMAND`], [program.description()]];
+  return [...header, ...sections].map((lines) => `${lines.join("\n")}\n`).join("\n");
 }
 
 function addCommand(
@@ -114,11 +119,11 @@ function addCommand(
 function registerCommand(program: Command, spec: CliCommandSpec): Command {
   const [first = "", second, ...others] = spec.usage.split(" ");
   if (second === undefined || /^[<[]/.test(second)) {
-    return program.command(spec.usage).description(spec.summary).helpGroup(`${spec.group}:`);
+    return program.command(spec.usage).description(spec.summary);
   }
   const parent =
     program.commands.find((each) => each.name() === first) ??
-    program.command(first).description(spec.summary).helpGroup(`${spec.group}:`).helpCommand(false);
+    program.command(first).description(spec.summary).helpCommand(false);
   return parent.command([second, ...others].join(" ")).description(spec.summary);
 }
 
@@ -134,29 +139,4 @@ export function splitArguments(argv: readonly string[]): { args: string[]; passt
   const node = CONNECT_ALIAS.exec(ownArgs[aliasIndex] ?? "")?.[1];
   if (node !== undefined) ownArgs.splice(aliasIndex, 1, "connect", `redis-${node}`);
   return { args: ownArgs, passthroughArgs: separatorIndex === -1 ? [] : argv.slice(separatorIndex + 1) };
-}
-
-/**
- * Converts a commander error into a `UsageError`. Returns null for `--help` and `--version`, which commander
- * also reports as errors.
- */
-export async function toUsageError(
-  error: CommanderError,
-  args: readonly string[],
-): Promise<UsageError | null> {
-  if (error.exitCode === 0) return null;
-  if (error.message.includes("missing required argument 'node'")) return createMissingNodeError(args);
-  const rawMessage = error.code === "commander.help" ? "a subcommand is missing" : error.message;
-  const message = rawMessage.replace(/^error: /, "").replace(/\n\(Did/, " (did");
-  return new UsageError(message, {
-    next: advise`run ${vedette`--help`} to list the commands`,
-  });
-}
-
-async function createMissingNodeError(args: readonly string[]): Promise<UsageError> {
-  const { listCompletionCandidates } = await import("./completions.ts");
-  const { redis, sentinels } = listCompletionCandidates([...args, ""]);
-  return new UsageError(`specify a node: ${[...redis, ...sentinels].join(", ")}`.trim(), {
-    next: advise`add the node name after the command, or run ${vedette`--help`}`,
-  });
 }

@@ -99,6 +99,7 @@ export const BACKUP_COMMANDS = defineCommandGroup("Data", [
     usage: "restore [id]",
     summary: "replace all data with a backup or any RDB file; the old data is kept until --commit",
     argument: "backup ID, `latest`, or the path of an RDB file",
+    common: true,
     options: [
       ["--commit", "delete the old data; a rollback is then no longer possible"],
       ["--rollback", "undo the restore and return to the old data"],

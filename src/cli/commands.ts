@@ -239,6 +239,7 @@ const CONNECTION_COMMANDS = defineCommandGroup("Connecting", [
   {
     usage: "connect-info",
     summary: "show client connection settings, or sample code with --client",
+    common: true,
     options: [
       [
         "--client <name>",

@@ -70,7 +70,6 @@ describe("exit codes", () => {
     [["statsu"], /did you mean status/i],
     [["status", "--nonsense"], /unknown option '--nonsense'/],
     [["start"], /specify a node: redis-master, redis-slave-1, /],
-    [["config"], /a subcommand is missing/],
     [["config", "nonsense"], /unknown command 'nonsense'/],
     [["logs", "-n"], /argument missing/],
   ])("returns 2 and explains the problem on stderr for the invalid command line %j", async (argv, text) => {
@@ -105,14 +104,16 @@ describe("exit codes", () => {
   });
 
   it("lists the common commands with --help and all commands with --help --all", async () => {
-    const all = new Set(COMMANDS.map(({ usage }) => usage.split(" ")[0] ?? ""));
-    const listShownCommands = () => [...all].filter((name) => new RegExp(`^  ${name} `, "m").test(stdout));
+    const all = COMMANDS.map(({ usage }) => usage);
+    const listShownCommands = () => all.filter((usage) => stdout.includes(`\n  ${usage}  `));
     expect(await runCli(["--help"], io)).toBe(0);
-    expect(listShownCommands()).toHaveLength(8);
+    expect(listShownCommands()).toHaveLength(10);
+    expect(listShownCommands()).toEqual(expect.arrayContaining(["restore [id]", "connect-info"]));
     expect(stdout).toContain("vedette --help --all");
     stdout = "";
     expect(await runCli(["--help", "--all"], io)).toBe(0);
-    expect(listShownCommands()).toEqual([...all]);
+    expect(listShownCommands()).toEqual(all);
+    expect(stdout).toContain("--runtime <name>");
   });
 
   it.each([[["--help"]], [["up", "--help"]], [["--version"]], [["-V"]]])(

@@ -8,7 +8,7 @@ import { sanitizeOutput } from "../terminal/colors.ts";
 import type { Invocation } from "../terminal/command.ts";
 import type { Io } from "../terminal/io.ts";
 import type { CliOptions } from "../terminal/options.ts";
-import { type CommandRunner, buildArgumentParser, splitArguments, toUsageError } from "./argument-parser.ts";
+import { type CommandRunner, buildArgumentParser, splitArguments } from "./argument-parser.ts";
 
 /**
  * Runs one command line and returns its exit code: 0 for success, 1 for an unhealthy cluster or a failure, 2
@@ -32,8 +32,10 @@ export async function runCli(argv: readonly string[], terminal: Io): Promise<num
     await program.parseAsync(args, { from: "user" });
     return code;
   } catch (error) {
-    const failure = error instanceof CommanderError ? await toUsageError(error, args) : error;
-    return reportError(io, failure, options, argv.includes("--debug"));
+    // Commander also reports --help and --version as errors.
+    if (error instanceof CommanderError && error.exitCode === 0) return 0;
+    const { explainUsageError } = await import("./usage-errors.ts");
+    return reportError(io, await explainUsageError(error, args), options, argv.includes("--debug"));
   }
 }
 
@@ -84,7 +86,6 @@ async function reportError(
   options: CliOptions | undefined,
   debug: boolean,
 ): Promise<number> {
-  if (error === null) return 0;
   io.log(`vedette: ${describeError(error)}`);
   const remedy =
     error instanceof VedetteError && error.remedy !== null

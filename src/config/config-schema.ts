@@ -5,6 +5,7 @@ import { zodRequirementError } from "./value-schemas.ts";
 import type { ConfigProblemCollector } from "./config-problems.ts";
 import { formatTypoSuggestion } from "../base/typo-suggestions.ts";
 import { listKnownDirectives, type ConfFileKind } from "./directives.ts";
+import { findKeyHint } from "./key-hints.ts";
 import { getReservedDirectiveHint } from "./reserved-directives.ts";
 
 /** The contents of a configuration file after schema validation, before defaults and units are applied. */
@@ -109,7 +110,10 @@ function reportIssue(issue: Issue, value: unknown, problems: ConfigProblemCollec
     const parentName = key === "" ? "vedette.yaml" : key;
     problems.error(key === "" ? unknown : `${key}.${unknown}`, `is not a known key in ${parentName}`, {
       atKey: true,
-      hint: formatTypoSuggestion(unknown, known) ?? `known keys: ${known.join(", ")}`,
+      hint:
+        findKeyHint(key, unknown) ??
+        formatTypoSuggestion(unknown, known) ??
+        `known keys: ${known.join(", ")}`,
     });
   }
 }

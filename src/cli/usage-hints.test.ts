@@ -1,0 +1,71 @@
+import { CommanderError } from "commander";
+import { describe, expect, it } from "vitest";
+import { createSilentIo } from "../../test/support/cli.ts";
+import { renderAdvice } from "../base/remedy.ts";
+import { buildArgumentParser, splitArguments } from "./argument-parser.ts";
+import { runCli } from "./main.ts";
+import { USAGE_HINTS } from "./usage-hints.ts";
+
+async function getUsageError(line: string): Promise<string> {
+  let output = "";
+  const io = { ...createSilentIo(), log: (text: string) => void (output += `${text}\n`) };
+  expect(await runCli(line.split(" "), io), output).toBe(2);
+  return output;
+}
+
+/** Parses a command line without running it. Returns the parser's error, or null if the line is valid. */
+async function findParseError(line: string): Promise<unknown> {
+  const { args } = splitArguments(line.split(" "));
+  const parser = buildArgumentParser(createSilentIo(), [], async () => {}, false);
+  return parser.parseAsync(args, { from: "user" }).then(
+    () => null,
+    (error: unknown) => (error instanceof CommanderError && error.exitCode === 0 ? null : error),
+  );
+}
+
+/** The command lines that need more than their key to reach the mistake. */
+const MISTAKES: Record<string, string> = {
+  "service --user": "service install --user",
+  "rotate --from": "rotate password --from x",
+  "start --force-master": "start redis-1 --force-master",
+};
+
+describe.each(Object.entries(USAGE_HINTS))("the hint for %s", (key, remedy) => {
+  const hint = renderAdvice(remedy);
+
+  it("follows the parser's error, and the command does not run", async () => {
+    const mistake = MISTAKES[key] ?? key.replace("*", "a b");
+    expect(await findParseError(mistake)).toBeInstanceOf(CommanderError);
+    expect(await getUsageError(mistake)).toContain(`\n  ${hint}\n`);
+  });
+
+  it("suggests only valid commands", async () => {
+    const commands = [...hint.matchAll(/`vedette ([^`]+)`/g)].map(([, line = ""]) => line);
+    expect(commands).not.toEqual([]);
+    for (const line of commands) expect(await findParseError(line), line).toBeNull();
+  });
+});
+
+it.each([
+  ["switchover redis-2", "vedette switchover --to NODE"],
+  ["-f shop.yaml --yes switchover --candidate=redis-2", "vedette switchover --to NODE"],
+  ["backup restore latest", "vedette restore latest"],
+  ["backup list --to s3://a", "--store LOCATION"],
+  ["connect-slave-1 GET x", "vedette connect NODE -- GET"],
+  ["restore --to 10m", "vedette restore --to-time TIME"],
+  ["logs -f redis-1", "vedette logs --follow"],
+  ["drill kill --json results.json", "redirect the output"],
+  ["backup-list", "run `vedette backup list`\n"],
+  ["certs", "a subcommand is missing\n  run `vedette certs show` or `vedette certs renew`"],
+])("suggests the right form of `%s`", async (line, hint) => {
+  expect(await getUsageError(line)).toContain(hint);
+});
+
+it.each([
+  ["logs -f missing.yaml", "vedette init"],
+  ["logs -f shop.yaml --nonsense", "vedette --help"],
+  ["switchover --nonsense", "vedette --help"],
+  ["constructor", "vedette --help"],
+])("gives no hint for another mistake in `%s`", async (line, advice) => {
+  expect(await getUsageError(line)).toContain(advice);
+});
