@@ -2,7 +2,7 @@ export type { AvailabilityAnswer, WriteFailureCause } from "./cluster/availabili
 export type { Finding } from "./cluster/finding.ts";
 export type { Address } from "./cluster/snapshot.ts";
 export type { NamedAddress, NodeJson, SentinelJson, StatusJson } from "./cluster/status-json.ts";
-export { UsageError, VedetteError } from "./base/errors.ts";
+export { UsageError, VedetteError, type ErrorCode } from "./base/errors.ts";
 export type { Cluster, Master, RunningCluster } from "./client/cluster-api.ts";
 export { openCluster } from "./client/observed-cluster.ts";
 export { startCluster, type StartOptions } from "./client/start-cluster.ts";

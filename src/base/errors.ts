@@ -1,5 +1,31 @@
 import { renderAdvice, toRemedy, type Advice, type Remedy } from "./remedy.ts";
 
+/** The codes of errors, a stable interface for scripts. docs/reference/json-output.md describes them. */
+export const ERROR_CODES = [
+  "USAGE",
+  "INVALID_CONFIG",
+  "REFUSED",
+  "LEASE_HELD",
+  "TIMEOUT",
+  "UNREACHABLE",
+  "PERMISSION_DENIED",
+  "INTERRUPTED",
+  "FAILED",
+  "BUG",
+] as const;
+
+export type ErrorCode = (typeof ERROR_CODES)[number];
+
+/** The codes that stay true when an error is wrapped. The others say that nothing was changed, or name no cause. */
+const INHERITED_CODES: readonly ErrorCode[] = ["TIMEOUT", "UNREACHABLE", "PERMISSION_DENIED", "INTERRUPTED"];
+
+export interface VedetteErrorOptions<Code extends ErrorCode = ErrorCode> {
+  /** Defaults to the code of the cause if that is inherited, and otherwise to `FAILED`. */
+  code?: Code | undefined;
+  cause?: unknown;
+  next?: Advice | null | undefined;
+}
+
 /**
  * An expected runtime failure (exit code 1). The error states what was attempted, on which node, why it
  * failed, and what to do next.
@@ -9,14 +35,17 @@ import { renderAdvice, toRemedy, type Advice, type Remedy } from "./remedy.ts";
  */
 export class VedetteError extends Error {
   override readonly name: string = "VedetteError";
+  readonly code: ErrorCode;
+  /** Set if this error stands for a system error of another process, such as `ENOENT` on another host. */
+  systemCode: string | null = null;
   /** The suggested next step for the user: one sentence, usually with the command to run. */
   readonly remedy: Remedy | null;
   /** The remedy as text. To pass it on to another error, use `remedy`, which can still be adapted to the user. */
   readonly next: string | null;
 
-  constructor(message: string, options: { cause?: unknown; next?: Advice | null | undefined } = {}) {
-    super(message, options.cause === undefined ? {} : { cause: options.cause });
-    const { next = null } = options;
+  constructor(message: string, { code, cause, next = null }: VedetteErrorOptions = {}) {
+    super(message, cause === undefined ? {} : { cause });
+    this.code = code ?? INHERITED_CODES.find((each) => each === classifyError(cause)) ?? "FAILED";
     this.remedy = next === null ? null : toRemedy(next);
     this.next = next === null ? null : renderAdvice(next);
   }
@@ -28,16 +57,28 @@ export class VedetteError extends Error {
 
 /** Creates the error for an operation that was refused before it changed anything. */
 export function createRefusalError(message: string, next: Advice): VedetteError {
-  return new VedetteError(`${message}; nothing was changed`, { next });
+  return new VedetteError(`${message}; nothing was changed`, { code: "REFUSED", next });
 }
 
 /** An invalid command line or configuration (exit code 2). Nothing was changed. */
 export class UsageError extends VedetteError {
   override readonly name = "UsageError";
 
+  constructor(message: string, options: VedetteErrorOptions<"USAGE" | "INVALID_CONFIG"> = {}) {
+    super(message, { ...options, code: options.code ?? "USAGE" });
+  }
+
   override get exitCode(): 1 | 2 {
     return 2;
   }
+}
+
+/** Returns the code of any thrown value. A system error, such as `ENOSPC`, is caused by the environment and is no bug. */
+export function classifyError(error: unknown): ErrorCode {
+  if (error instanceof VedetteError) return error.code;
+  const systemCode = getErrorCode(error);
+  if (systemCode === "EACCES" || systemCode === "EPERM") return "PERMISSION_DENIED";
+  return systemCode === null ? "BUG" : "FAILED";
 }
 
 /**
@@ -70,8 +111,9 @@ export function findErrorInChain<T>(error: unknown, type: abstract new (...args:
   return listErrorChain(error).find((each): each is T => each instanceof type) ?? null;
 }
 
-/** Returns the `code` of a Node.js system error (`ENOENT`, `ECONNREFUSED`, …), or null. */
+/** Returns the `code` of a Node.js system error (`ENOENT`, `ECONNREFUSED`, …), or null. It is never an `ErrorCode`. */
 export function getErrorCode(error: unknown): string | null {
+  if (error instanceof VedetteError) return error.systemCode;
   if (typeof error !== "object" || error === null || !("code" in error)) return null;
   return typeof error.code === "string" ? error.code : null;
 }

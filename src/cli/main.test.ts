@@ -140,11 +140,33 @@ describe("error output", () => {
       throw error;
     });
 
-  it("prints the error and the next step to stderr and nothing to stdout", async () => {
+  it("prints the error and the next step to stderr, and with --json also to stdout", async () => {
     stubFailure(new VedetteError("starting a: it failed", { cause: new Error("no disk"), next: "buy one" }));
     expect(await runCli(["sentinel-status", "--json"], io)).toBe(1);
     expect(stderr).toBe("vedette: starting a: it failed: no disk\n  buy one\n");
-    expect(stdout).toBe("");
+    expect(JSON.parse(stdout)).toEqual({
+      schema: 1,
+      error: {
+        code: "FAILED",
+        message: "starting a: it failed: no disk",
+        action: "buy one",
+        remedy: ["buy one"],
+      },
+    });
+  });
+
+  it("prints an invalid command line as JSON with --json", async () => {
+    expect(await runCli(["sentinel-status", "--json", "--nonsense"], io)).toBe(2);
+    expect(JSON.parse(stdout)).toMatchObject({ error: { code: "USAGE" } });
+  });
+
+  it("prints no second JSON document if a command fails after its result", async () => {
+    stubCommand("sentinel-status", async (invocation) => {
+      printJson(invocation.io, { ok: false });
+      throw new VedetteError("it failed");
+    });
+    expect(await runCli(["sentinel-status", "--json"], io)).toBe(1);
+    expect(JSON.parse(stdout)).toEqual({ ok: false });
   });
 
   it("reports an unexpected error as a bug, but not a system error", async () => {

@@ -1,6 +1,5 @@
 import { CommanderError } from "commander";
-import { getErrorCode, describeError, tryOrNull, UsageError, VedetteError } from "../base/errors.ts";
-import { formatAdvice } from "../base/program-name.ts";
+import { getErrorCode, tryOrNull, UsageError, VedetteError, listErrorChain } from "../base/errors.ts";
 import type { Remedy } from "../base/remedy.ts";
 import { MustRunAsClusterOwnerError } from "../config/file-ownership.ts";
 import { resolvePackageFile } from "../runtimes/control-plane/package-files.ts";
@@ -9,6 +8,8 @@ import type { Invocation } from "../terminal/command.ts";
 import type { Io } from "../terminal/io.ts";
 import type { CliOptions } from "../terminal/options.ts";
 import { type CommandRunner, buildArgumentParser, splitArguments } from "./argument-parser.ts";
+import { formatErrorDocument, toErrorJson } from "../base/error-json.ts";
+import { formatAdvice } from "../base/program-name.ts";
 
 /**
  * Runs one command line and returns its exit code: 0 for success, 1 for an unhealthy cluster or a failure, 2
@@ -16,7 +17,14 @@ import { type CommandRunner, buildArgumentParser, splitArguments } from "./argum
  */
 export async function runCli(argv: readonly string[], terminal: Io): Promise<number> {
   const { args, passthroughArgs } = splitArguments(argv);
-  const io = withSanitizedOutput(terminal);
+  let hasOutput = false;
+  const io = withSanitizedOutput({
+    ...terminal,
+    out: (text) => {
+      hasOutput = true;
+      terminal.out(text);
+    },
+  });
   let code = 0;
   let options: CliOptions | undefined; // stays undefined if no command runs, as with --help
   try {
@@ -35,7 +43,13 @@ export async function runCli(argv: readonly string[], terminal: Io): Promise<num
     // Commander also reports --help and --version as errors.
     if (error instanceof CommanderError && error.exitCode === 0) return 0;
     const { explainUsageError } = await import("./usage-errors.ts");
-    return reportError(io, await explainUsageError(error, args), options, argv.includes("--debug"));
+    const failure = await explainUsageError(error, args);
+    const isJson = options === undefined ? args.includes("--json") : options.json === true;
+    await reportError(io, failure, options, {
+      asJson: isJson && !hasOutput,
+      debug: argv.includes("--debug"),
+    });
+    return failure instanceof UsageError ? 2 : 1;
   }
 }
 
@@ -55,7 +69,7 @@ async function runAsOwner(
   try {
     return await run(invocation, argv);
   } catch (error) {
-    if (name !== null && describeError(error).includes("EACCES"))
+    if (name !== null && listErrorChain(error).some((each) => getErrorCode(each) === "EACCES"))
       io.log(
         `permission was denied for user ${name}. To run as root instead, review the project directory and make root its owner: chown -R root DIRECTORY`,
       );
@@ -76,30 +90,26 @@ function withSanitizedOutput(io: Io): Io {
   return { ...io, out: (text) => io.out(sanitizeOutput(text)), log: (text) => io.log(sanitizeOutput(text)) };
 }
 
-/**
- * Prints an error and its suggested next step, and returns the exit code. Prints the stack trace only with
- * `--debug`.
- */
+/** Prints an error and its remedy on stderr, and with `asJson` also on stdout. `debug` adds the stack trace. */
 async function reportError(
   io: Io,
   error: unknown,
   options: CliOptions | undefined,
-  debug: boolean,
-): Promise<number> {
-  io.log(`vedette: ${describeError(error)}`);
+  { asJson, debug }: { asJson: boolean; debug: boolean },
+): Promise<void> {
   const remedy =
     error instanceof VedetteError && error.remedy !== null
       ? await adaptToSelectedCluster(error.remedy, options)
       : null;
-  // The console reads the remedy of a job as data.
-  if (remedy !== null)
-    io.log(`  ${options?.progress === true ? JSON.stringify(remedy) : formatAdvice(remedy)}`);
+  const json = toErrorJson(error, remedy);
+  if (asJson) io.out(formatErrorDocument(json));
+  // The console reads a job's error from the end of its progress, because a job can also fail after its result.
+  if (options?.progress === true) return io.log(formatErrorDocument(json));
+  io.log(`vedette: ${json.message}`);
+  if (remedy !== null) io.log(`  ${formatAdvice(remedy)}`);
   if (debug && error instanceof Error) io.log(error.stack ?? "");
-  // System errors such as EACCES and ENOSPC are caused by the environment, so they are not reported as bugs.
-  if (!(error instanceof VedetteError) && getErrorCode(error) === null) {
+  if (json.code === "BUG")
     io.log("  this is a bug in vedette: run the command again with --debug and report the output");
-  }
-  return error instanceof UsageError ? 2 : 1;
 }
 
 /** Adapts a remedy to the cluster that the options select. Keeps it unchanged if that cluster cannot be loaded. */

@@ -60,6 +60,7 @@ export class ObservedCluster implements Cluster {
     if (snapshot !== null) return this.toStatusJson(snapshot);
     throw new VedetteError(
       `waiting for ${this.name} to become healthy: timed out after ${timeoutMs} ms\n${missing.map((line) => `  ${line}`).join("\n")}`,
+      { code: "TIMEOUT" },
     );
   }
 
@@ -76,6 +77,7 @@ export class ObservedCluster implements Cluster {
     throw new VedetteError(
       `waiting for a failover of ${this.name} from ${from}: timed out after ${timeoutMs} ms`,
       {
+        code: "TIMEOUT",
         next: "check the findings in status() to see why the Sentinels have not failed over",
       },
     );

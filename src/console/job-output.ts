@@ -1,10 +1,10 @@
 import * as z from "zod";
 import { tryOrNull } from "../base/errors.ts";
-import { REMEDY_SCHEMA } from "../base/remedy-schema.ts";
 import type { Remedy } from "../base/remedy.ts";
 import { formatDateAndMinute } from "../base/time-format.ts";
 import { formatBytes } from "../base/units.ts";
 import type { JobName } from "./jobs.ts";
+import { parseErrorDocument } from "../base/reported-error.ts";
 
 /** The error that ended a command. */
 export interface JobFailure {
@@ -13,22 +13,13 @@ export interface JobFailure {
   next: Remedy | null;
 }
 
-/**
- * Splits a command's stderr into its progress messages and its error. The CLI prints an error as
- * `vedette: MESSAGE`, followed by indented lines, of which the last is the remedy, as JSON with `--progress`.
- */
+/** Splits a command's stderr into its progress messages and its error, which is a line of JSON with `--progress`. */
 export function parseJobLog(log: string): { progress: string[]; failure: JobFailure | null } {
-  const lines = log.split("\n").filter((line) => line.trim() !== "");
-  const errorIndex = lines.findIndex((line) => line.startsWith("vedette: "));
-  const progress = (errorIndex === -1 ? lines : lines.slice(0, errorIndex)).map((line) => line.trim());
-  if (errorIndex === -1) return { progress, failure: null };
-  const errorLines = lines.slice(errorIndex);
-  const next = errorLines.at(-1)?.startsWith("  ") === true ? parseRemedyLine(errorLines.pop() ?? "") : null;
-  return { progress, failure: { message: errorLines.join("\n").slice("vedette: ".length), next } };
-}
-
-function parseRemedyLine(line: string): Remedy {
-  return REMEDY_SCHEMA.safeParse(tryOrNull((): unknown => JSON.parse(line))).data ?? [line.trim()];
+  const lines = log.split("\n").flatMap((line) => line.trim() || []);
+  const errorIndex = lines.findLastIndex((line) => parseErrorDocument(line) !== null);
+  const error = parseErrorDocument(lines[errorIndex] ?? "");
+  if (error === null) return { progress: lines, failure: null };
+  return { progress: lines.slice(0, errorIndex), failure: { message: error.message, next: error.remedy } };
 }
 
 /** One labeled value of a job's result. */

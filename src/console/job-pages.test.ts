@@ -8,6 +8,9 @@ import { createDestructiveImpact, createDisruptiveImpact, type Impact } from "..
 import type { Html } from "../html/html.ts";
 import type { ConsoleJobStatus } from "../runtimes/control-plane/job-files.ts";
 import { renderJobPreview, renderJobProgress, renderNodeActions } from "./job-pages.ts";
+import { formatErrorDocument, toErrorJson } from "../base/error-json.ts";
+import { VedetteError } from "../base/errors.ts";
+import { advise, vedette } from "../base/remedy.ts";
 
 const toText = async (page: Html) =>
   String(await page)
@@ -95,7 +98,8 @@ it("shows a job's result as facts, and an unverified write loss as unknown", asy
 });
 
 it("separates a failed job's error and advice from its progress", async () => {
-  const log = "  waiting for the Sentinels\nvedette: redis-slave-1 is down\n  run `vedette status`\n";
+  const error = new VedetteError("redis-slave-1 is down", { next: advise`run ${vedette`status`}` });
+  const log = `  waiting for the Sentinels\n${formatErrorDocument(toErrorJson(error))}\n`;
   expect(await toText(renderJobProgress({ ...JOB, state: "failed", log }))).toMatch(
     /did not complete redis-slave-1 is down\. What to do: Run vedette status \. Progress waiting for the Sentinels Confirmed plan/,
   );

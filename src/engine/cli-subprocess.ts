@@ -6,6 +6,7 @@ import { spawnDetached } from "../runtimes/control-plane/processes/detached-proc
 import { resolvePackageFile } from "../runtimes/control-plane/package-files.ts";
 import type { Topology } from "../config/topology.ts";
 import { openLogFile } from "../state/log-files.ts";
+import { parseErrorDocument } from "../base/reported-error.ts";
 
 /** The topology fields that identify a cluster on the command line. */
 type ClusterRef = Pick<Topology, "file" | "runtime" | "baseDir">;
@@ -45,7 +46,7 @@ export function isStartedBySupervisor(): boolean {
 
 /**
  * Runs a short `vedette` command in a child process and returns its stdout, even if the exit code reports an
- * unhealthy cluster. Throws if the command fails without output. `signal` terminates the command.
+ * unhealthy cluster. Throws if the command fails without a result. `signal` terminates the command.
  */
 export async function captureCliOutput(
   topology: ClusterRef,
@@ -57,8 +58,10 @@ export async function captureCliOutput(
     return (await promisify(execFile)(process.execPath, buildCliArgs(topology, command), options)).stdout;
   } catch (error) {
     const stdout = error instanceof Error && "stdout" in error ? error.stdout : "";
-    if (typeof stdout === "string" && stdout !== "") return stdout;
-    throw error;
+    if (typeof stdout !== "string" || stdout === "") throw error;
+    const reported = parseErrorDocument(stdout);
+    if (reported !== null) throw reported;
+    return stdout;
   }
 }
 

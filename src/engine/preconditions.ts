@@ -80,7 +80,10 @@ export class PreconditionError extends VedetteError {}
 
 function throwIfRefused(refusal: OperationRefusal | null, activity: string): void {
   if (refusal === null) return;
-  throw new PreconditionError(`${activity}: ${refusal.reason}; nothing was changed`, { next: refusal.next });
+  throw new PreconditionError(`${activity}: ${refusal.reason}; nothing was changed`, {
+    code: "REFUSED",
+    next: refusal.next,
+  });
 }
 
 /**

@@ -50,6 +50,7 @@ export async function waitForCondition(
   throw new VedetteError(
     `waiting for cluster ${ctx.topology.name}: not ready after ${seconds} s${stallText}${lines}`,
     {
+      code: "TIMEOUT",
       next: remediations.length > 0 ? joinAdvice(remediations, "\n  ") : DEFAULT_HINT,
     },
   );

@@ -1,4 +1,4 @@
-import { toSingleLine, VedetteError, getErrorCode } from "../base/errors.ts";
+import { toSingleLine, VedetteError, getErrorCode, type ErrorCode } from "../base/errors.ts";
 
 /** The category of a failed request to a node or Sentinel. */
 export type RedisErrorKind =
@@ -23,6 +23,12 @@ export type RedisErrorKind =
   | "reply"
   | "other";
 
+const CODE_BY_KIND: Partial<Record<RedisErrorKind, ErrorCode>> = {
+  refused: "UNREACHABLE",
+  closed: "UNREACHABLE",
+  timeout: "TIMEOUT",
+};
+
 /**
  * A failed request to one node or Sentinel, with a message such as `SENTINEL CKQUORUM 127.0.0.1:26379: timed
  * out after 500 ms`.
@@ -36,7 +42,7 @@ export class RedisError extends VedetteError {
   readonly detail: "max-clients" | "certificate-expired" | null;
 
   constructor(kind: RedisErrorKind, action: string, reason: string, cause?: unknown) {
-    super(`${action}: ${toSingleLine(reason)}`, { cause });
+    super(`${action}: ${toSingleLine(reason)}`, { cause, code: CODE_BY_KIND[kind] });
     this.kind = kind;
     this.reply =
       kind === "auth" || kind === "loading" || kind === "reply" ? (reason.split(" ")[0] ?? null) : null;

@@ -184,7 +184,7 @@ export function createInterruptAbortSignal(
   const interrupt = () => {
     if (controller.signal.aborted) return;
     io.log(`interrupted: ${cleanupMessage}`);
-    controller.abort(new VedetteError(`${activity}: interrupted`));
+    controller.abort(new VedetteError(`${activity}: interrupted`, { code: "INTERRUPTED" }));
   };
   for (const name of ["SIGINT", "SIGTERM", "SIGHUP"] as const) process.on(name, interrupt);
   return controller.signal;

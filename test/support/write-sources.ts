@@ -10,6 +10,7 @@ import type { toAvailabilityJson } from "../../src/features/history/write-gaps.t
 import { createSilentIo } from "./cli.ts";
 import type { LiveCluster } from "./live-cluster.ts";
 import { toInstantClaims, type WriteAttempt, type WriteClaim } from "./write-claims.ts";
+import { parseErrorDocument } from "../../src/base/reported-error.ts";
 
 /** The pause between two samples of one source, in ms. Shorter pauses would load the host noticeably. */
 const SAMPLE_PAUSE_MS = 400;
@@ -54,7 +55,8 @@ export async function readCliJson<T>({ dir }: LiveCluster, ...args: string[]): P
     out: (text) => void (output.out += text),
     log: (text) => void (output.err += text),
   });
-  if (output.out === "") throw new Error(`vedette ${args.join(" ")} failed: ${output.err}`);
+  if (output.out === "" || parseErrorDocument(output.out) !== null)
+    throw new Error(`vedette ${args.join(" ")} failed: ${output.err}`);
   return JSON.parse(output.out) as T;
 }
 

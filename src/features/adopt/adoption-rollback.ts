@@ -345,6 +345,7 @@ async function assertSameData(
     throw new VedetteError(
       `${formatHostPort(externalMaster)} has not replicated all writes from ${node.id}; nothing was changed`,
       {
+        code: "REFUSED",
         next: `check its replication from ${node.host}:${node.port}: redis-cli -h ${externalMaster.host} -p ${externalMaster.port} INFO replication`,
       },
     );

@@ -101,7 +101,7 @@ export async function inspectAdoptionSource(
 ): Promise<SourceInspection> {
   const connect = () => connectToExternalServer(server, login);
   const refuse = ({ reason, next }: OperationRefusal, cause?: unknown) =>
-    new VedetteError(`${activity}: ${reason}; nothing was changed`, { cause, next });
+    new VedetteError(`${activity}: ${reason}; nothing was changed`, { code: "REFUSED", cause, next });
   const explainFailure = async (cause: unknown): Promise<never> => {
     const kind = cause instanceof RedisError ? cause.kind : null;
     if (kind === "closed" && (await isTlsPort(server))) throw refuse(TLS_ONLY_REFUSAL, cause);

@@ -293,6 +293,7 @@ export async function requireHealthyCluster(
   if (missing.length === 0) return snapshot;
   const list = missing.map((line) => `  ${line}`).join("\n");
   throw new VedetteError(`${action}: the cluster is not healthy; nothing was changed\n${list}`, {
+    code: "REFUSED",
     next: advise`run ${START_PROCESSES}, then ${vedette`health`}`,
   });
 }

@@ -33,6 +33,7 @@ export async function restartAfterExit(ctx: Context, node: ClusterNode): Promise
     throw new VedetteError(
       `restarting ${node.id} after the fault: the process did not exit within ${EXIT_TIMEOUT_MS / 1000} s`,
       {
+        code: "TIMEOUT",
         next: advise`run ${vedette`stop ${node.id} --force`}, then ${vedette`start ${node.id}`}`,
       },
     );

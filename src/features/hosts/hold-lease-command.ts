@@ -1,9 +1,9 @@
 import { NO_SECRETS } from "../../runtimes/interface/credentials.ts";
-import { LockHeldError } from "../../runtimes/hosts/hosts-store.ts";
 import type { Invocation } from "../../terminal/command.ts";
 import { createCliContext } from "../../terminal/open-context.ts";
 import { HEARTBEAT_TIMEOUT_S } from "./ssh-session.ts";
 import { loadTopologyFromOptions } from "../../terminal/select-topology.ts";
+import { classifyError } from "../../base/errors.ts";
 
 /**
  * Implements the hidden command `hold-lease`, which a workstation runs on a host: holds the operation lease until
@@ -13,7 +13,7 @@ import { loadTopologyFromOptions } from "../../terminal/select-topology.ts";
 export async function runHoldLeaseCommand({ io, options }: Invocation): Promise<number> {
   const { runtime } = createCliContext(io, options, loadTopologyFromOptions(options).topology, NO_SECRETS);
   const lease = await runtime.store.acquireLease("provisioning", "change").catch((error: unknown) => {
-    if (error instanceof LockHeldError) throw error;
+    if (classifyError(error) === "LEASE_HELD") throw error;
     return null;
   });
   io.out(lease === null ? "unavailable" : "locked");

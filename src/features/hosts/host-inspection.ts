@@ -92,6 +92,7 @@ export function createHostProblemsError(
   );
   const onHostAdvice = advise`this machine is one of the hosts, which have no SSH keys for each other: run ${shell`sudo vedette-${name} COMMAND`} here, and change ${CONFIG_FILE} from a workstation`;
   return new VedetteError(`${action}; nothing was changed\n${lines.join("\n")}`, {
+    code: "REFUSED",
     next: existsSync(getHostConfigPath(name, LOCAL_HOST_FILE)) ? onHostAdvice : advice,
   });
 }

@@ -24,6 +24,7 @@ import {
 import type { Preflight } from "./preflight.ts";
 import { SshSession } from "./ssh-session.ts";
 import type { WorkstationInvocation } from "../../terminal/command.ts";
+import { parseErrorDocument } from "../../base/reported-error.ts";
 
 /** What `up` does before and after it deploys a file that has fewer hosts or fewer data nodes. */
 export interface HostRemoval {
@@ -195,11 +196,13 @@ export function throwIfChangeRefused(cluster: string, refusal: OperationRefusal 
 async function readStatus(session: SshSession, cluster: string): Promise<MembershipStatus> {
   // The exit code 1 only means that the cluster is unhealthy.
   const command = ["sh", "-c", '"$1" status --json || [ $? = 1 ]', "sh", getLauncherPath(cluster)];
-  const status = tryParseJson(await session.run("reading the cluster's status", command));
-  if (status != null) return status as MembershipStatus;
+  const output = await session.run("reading the cluster's status", command);
+  const status = tryParseJson(output);
+  if (status != null && parseErrorDocument(output) === null) return status as MembershipStatus;
   throw new VedetteError(
     `host ${session.host.name}: ${formatAdvice(vedette`status`)} failed; nothing was changed`,
     {
+      code: "REFUSED",
       next: advise`run ${shell`sudo vedette-${cluster} status`} on that host`,
     },
   );

@@ -11,6 +11,7 @@ import { changesClusterFiles, listUnitNames, renderHostFiles, type HostPlan } fr
 import type { PlannedHost, Preflight } from "./preflight.ts";
 import { installBuild } from "./vedette-build.ts";
 import { listClusterMembers } from "./plan-membership.ts";
+import { parseErrorDocument } from "../../base/reported-error.ts";
 
 type Report = (line: string) => void;
 
@@ -56,7 +57,10 @@ export async function validateOnHost({ hosts, deployment }: Preflight): Promise<
     ...files.filter(isConfigFile).map((file) => formatFileWrite({ ...file, path: stage(file.path) })),
     formatCall("validate_config", stagingDir, host.plan.build),
   ]);
-  const { problems } = JSON.parse(output.slice(output.indexOf("{"))) as { problems: ConfigProblem[] };
+  const document = output.slice(output.indexOf("{"));
+  const failure = parseErrorDocument(document, ` (on host ${host.name})`);
+  if (failure !== null) throw failure;
+  const { problems } = JSON.parse(document) as { problems: ConfigProblem[] };
   // The positions refer to the host's copy of the file.
   const errors = problems
     .filter(({ level }) => level === "error")
@@ -64,6 +68,7 @@ export async function validateOnHost({ hosts, deployment }: Preflight): Promise<
   if (errors.length > 0)
     throw new UsageError(
       `host ${host.name} rejects the configuration, which was not deployed\n${errors.join("\n")}`,
+      { code: "INVALID_CONFIG" },
     );
 }
 

@@ -106,6 +106,7 @@ async function rebootHost(
     if (!(await pollUntil(hasBooted, { timeoutMs: REBOOT_TIMEOUT_MS, intervalMs: BOOT_POLL_INTERVAL_MS })))
       throw new VedetteError(
         `host ${name}: it has not booted again after ${REBOOT_TIMEOUT_MS / 60_000} minutes`,
+        { code: "TIMEOUT" },
       );
   } finally {
     await drain.release();

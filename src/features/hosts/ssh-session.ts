@@ -10,7 +10,7 @@ import { join } from "node:path";
 import { Readable, type Writable } from "node:stream";
 import { text } from "node:stream/consumers";
 import { pipeline } from "node:stream/promises";
-import { getErrorCode, toSingleLine, VedetteError } from "../../base/errors.ts";
+import { getErrorCode, toSingleLine, VedetteError, type ErrorCode } from "../../base/errors.ts";
 import type { Advice } from "../../base/remedy.ts";
 import { shellQuote, shellQuoteIfNeeded } from "../../base/shell-quote.ts";
 import type { ClusterHost } from "../../config/settings/host-settings.ts";
@@ -164,11 +164,11 @@ export class SshSession {
   }
 
   private createError(action: string, code: number, stderr: string): VedetteError {
-    const { reason, next } = explainSshFailure(code, stderr, this.formatLoginCommand()) ?? {
+    const { reason, ...options } = explainSshFailure(code, stderr, this.formatLoginCommand()) ?? {
       reason: `${action}: ${stderr.trim().replace(/^vedette: /, "") || `exit code ${code}`}`,
       next: null,
     };
-    return new VedetteError(`host ${this.host.name}: ${reason}`, { next });
+    return new VedetteError(`host ${this.host.name}: ${reason}`, options);
   }
 }
 
@@ -180,7 +180,7 @@ export function explainSshFailure(
   code: number,
   stderr: string,
   login: string,
-): { reason: string; next: Advice } | null {
+): { reason: string; next: Advice; code?: ErrorCode } | null {
   if (
     /^sudo: |sudo: (?:command )?not found|sudoers|not allowed to (?:execute|run sudo)/m.test(
       withoutSudoWarnings(stderr),
@@ -207,6 +207,7 @@ export function explainSshFailure(
       next: `make \`${login}\` work without a prompt, for example with \`ssh-add\``,
     };
   return {
+    code: "UNREACHABLE",
     reason: `unreachable over SSH (${getLastLine(stderr) || "the connection was closed"})`,
     next: `check that \`${login}\` works`,
   };

@@ -33,7 +33,10 @@ export async function runUpgradeToTargetCommand(
   if (!isExpectedBinaryDir(plan.binaries, options.target))
     throw new VedetteError(
       `upgrading ${topology.name}: host ${session.host.name} selected the unexpected directory ${JSON.stringify(plan.binaries)}; nothing was changed`,
-      { next: advise`set ${setting("binaries")} in ${CONFIG_FILE} yourself, and run ${vedette`upgrade`}` },
+      {
+        code: "REFUSED",
+        next: advise`set ${setting("binaries")} in ${CONFIG_FILE} yourself, and run ${vedette`upgrade`}`,
+      },
     );
   const answers = await confirmRemotePlan(invocation, plan);
   if (typeof answers === "number") return answers;

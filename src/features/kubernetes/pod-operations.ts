@@ -1,6 +1,6 @@
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import type { SwitchoverScheduleJson } from "../../cluster/switchover-schedule.ts";
-import { UsageError, VedetteError } from "../../base/errors.ts";
+import { VedetteError } from "../../base/errors.ts";
 import { formatAdvice } from "../../base/program-name.ts";
 import { advise, vedette } from "../../base/remedy.ts";
 import { deleteClusterObjects, replacePods, scaleClusterToZero } from "../../runtimes/kubernetes/deploy.ts";
@@ -16,6 +16,7 @@ import {
   type Operation,
 } from "../../engine/operation.ts";
 import { KUBERNETES_STARTUP_TIMEOUT, type KubectlContext } from "./kubernetes-up.ts";
+import { parseErrorDocument } from "../../base/reported-error.ts";
 
 interface PodRestartRequest {
   /** The node to restart, or null for all nodes. */
@@ -50,7 +51,7 @@ export const restartPodsOperation: Operation<
     );
     // Ignore the exit code: `sentinel-status` also fails if a master is known but the quorum is lost.
     const { stdout, stderr } = await tryRunInSupervisorPod(topology, action, "sentinel-status", "--json");
-    if (stdout === "")
+    if (stdout === "" || parseErrorDocument(stdout) !== null)
       throw new VedetteError(`${action}: ${stderr}`, { next: advise`run ${vedette`status`}` });
     const master = (JSON.parse(stdout) as Pick<Snapshot, "master">).master?.node ?? null;
     return { restarted, master, seconds: secondsSince(startedAt), healthy: code === 0 };
@@ -65,7 +66,8 @@ async function proposeRestart(topology: Topology, node: NodeId | null): Promise<
     ...argv,
   );
   // Pass the error on unchanged: it already includes the suggested command.
-  if (code !== 0) throw new (code === 2 ? UsageError : VedetteError)(stderr.replace(/^vedette: /m, ""));
+  if (code !== 0)
+    throw parseErrorDocument(stdout) ?? new VedetteError(`restarting ${topology.name}: ${stderr}`);
   const { strategy, order, switchoverFrom, asMaster, costs, question } = JSON.parse(stdout) as RestartPlan & {
     question: ConfirmationPrompt | null;
   };

@@ -90,7 +90,7 @@ export async function serveViewerConsole(
 function createNotAllowedError(commandText: string): VedetteError {
   return new VedetteError(
     `\`${getProgramName()} ${commandText}\` needs the Kubernetes permission pods/exec, which you do not have; nothing was changed`,
-    { next: VIEWER_ROLE_HINT },
+    { code: "REFUSED", next: VIEWER_ROLE_HINT },
   );
 }
 

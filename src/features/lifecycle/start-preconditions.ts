@@ -100,7 +100,7 @@ export function assertDataFormatSupported(
   const reinstallHint = advise`${reinstallActions[runtime]} ${requiredServer ?? "the newer version"}`;
   throw new VedetteError(
     `starting cluster ${name}: the installed server (${installedVersion}) cannot load the format of the existing data; nothing was changed\n${lines.join("\n")}`,
-    { next: advise`${reinstallHint}, then run ${vedette`up`}; the data is intact` },
+    { code: "REFUSED", next: advise`${reinstallHint}, then run ${vedette`up`}; the data is intact` },
   );
 }
 

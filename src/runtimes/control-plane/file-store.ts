@@ -301,7 +301,10 @@ function createLease(
 function createBusyError({ name }: Topology, operation: string, holder: LockRecord): VedetteError {
   return new VedetteError(
     `starting ${operation}: \`${holder.name}\` (pid ${holder.pid}) is in progress on cluster ${name}`,
-    { next: "wait for that operation to finish, or stop it; only one operation can run at a time" },
+    {
+      code: "LEASE_HELD",
+      next: "wait for that operation to finish, or stop it; only one operation can run at a time",
+    },
   );
 }
 

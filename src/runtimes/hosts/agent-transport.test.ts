@@ -90,13 +90,16 @@ describe("calls to an agent", () => {
     await expect(api.blobs.read("x").then(text)).rejects.toThrow(/aborted|unreachable/);
   });
 
-  it("keeps an error's exit code, system code and advice, and names the host", async () => {
-    const failure = Object.assign(new UsageError("bad input", { next: "fix it" }), { code: "ENOENT" });
+  it("keeps an error's code, exit code, system code and advice, and names the host", async () => {
+    const failure = Object.assign(new UsageError("bad input", { code: "INVALID_CONFIG", next: "fix it" }), {
+      systemCode: "ENOENT",
+    });
     const api = await serve({ nodes: { inspect: () => Promise.reject(failure) } });
     await expect(api.nodes.inspect()).rejects.toMatchObject({
       message: "bad input (on host a)",
       next: "fix it",
-      code: "ENOENT",
+      code: "INVALID_CONFIG",
+      systemCode: "ENOENT",
       exitCode: 2,
     });
   });

@@ -7,14 +7,15 @@ import { json } from "node:stream/consumers";
 import { pipeline } from "node:stream/promises";
 import type { ConnectionOptions, TLSSocket } from "node:tls";
 import { describeError, getErrorCode, tryOrNull, UsageError, VedetteError } from "../../base/errors.ts";
-import { REMEDY_SCHEMA } from "../../base/remedy-schema.ts";
-import { advise, shell, vedette, type Remedy } from "../../base/remedy.ts";
+import { advise, shell, vedette } from "../../base/remedy.ts";
 import { formatHostPort, parseBindEntry } from "../../config/names-and-addresses.ts";
 import { AGENT_KEY_FILE, AGENT_KEY_PATTERN } from "../../config/settings/host-settings.ts";
 import type { Topology } from "../../config/topology.ts";
 import { readText } from "../../state/state-files.ts";
 import type { AgentApi } from "./agent-api.ts";
 import { assertSafeArguments } from "./agent-arguments.ts";
+import { restoreError } from "../../base/reported-error.ts";
+import { toErrorJson, type ErrorJson } from "../../base/error-json.ts";
 
 // Calls between hosts: `POST /PART/METHOD` over HTTPS, with the arguments and the result as JSON. A last argument or
 // a result that is a stream is sent as the body. Both sides authenticate with the cluster's pre-shared key, which
@@ -51,6 +52,7 @@ export class HostUnreachableError extends VedetteError {
     cause?: unknown,
   ) {
     super(`host ${hostName} is unreachable: ${reason}`, {
+      code: "UNREACHABLE",
       cause,
       next: advise`check the host, its network and ${shell`systemctl status 'vedette-agent@*'`} on it`,
     });
@@ -59,7 +61,7 @@ export class HostUnreachableError extends VedetteError {
 
 interface CallReply {
   result?: unknown;
-  error?: { message: string; remedy: Remedy | null; code: string | null; isUsageError: boolean };
+  error?: ErrorJson & { systemCode: string | null };
 }
 
 /**
@@ -138,12 +140,7 @@ async function handleCall(parts: object, call: IncomingMessage, response: Server
   const reply = await invokeMethod(parts, call).then(
     (result): CallReply => ({ result }),
     (error: unknown): CallReply => ({
-      error: {
-        message: describeError(error),
-        remedy: error instanceof VedetteError ? error.remedy : null,
-        code: getErrorCode(error),
-        isUsageError: error instanceof UsageError,
-      },
+      error: { ...toErrorJson(error), systemCode: getErrorCode(error) },
     }),
   );
   clearInterval(keepalive);
@@ -219,11 +216,10 @@ export class AgentConnection {
       throw new HostUnreachableError(hostName, reason);
     }
     if (reply.error === undefined) return reply.result;
-    const { message, remedy, code, isUsageError } = reply.error;
-    const error = new (isUsageError ? UsageError : VedetteError)(`${message} (on host ${hostName})`, {
-      next: REMEDY_SCHEMA.safeParse(remedy).data,
-    });
-    throw code === null ? error : Object.assign(error, { code });
+    const suffix = ` (on host ${hostName})`;
+    const error = restoreError(reply.error, suffix) ?? new VedetteError(`the call failed${suffix}`);
+    error.systemCode = reply.error.systemCode;
+    throw error;
   }
 
   private send(path: string, args: unknown[], silenceTimeoutMs: number): Promise<IncomingMessage> {

@@ -37,9 +37,6 @@ const LOCK_RETRY_INTERVAL_MS = 100;
 /** How long a command waits for another one, in ms. If that one was killed, its lock expires within this time. */
 const COMMAND_WAIT_MS = LOCK_TTL_MS + LEASE_TIMEOUT_MS;
 
-/** Another process holds the lease or lock, and did not release it in time. */
-export class LockHeldError extends VedetteError {}
-
 /**
  * The cluster store on plain hosts. It reads this host's copy of the state, and writes through this host's agent,
  * which replicates it (see `StateReplica`).
@@ -179,9 +176,10 @@ export class HostsClusterStore extends FileClusterStore {
       if (holder === null) return lock;
       const waitedMs = clock.monotonic() - startedAt;
       if (waitedMs >= getTimeoutMs(holder))
-        throw new LockHeldError(
+        throw new VedetteError(
           `starting ${target.name}: ${describeHolder(holder)} is in progress on cluster ${this.topology.name}`,
           {
+            code: "LEASE_HELD",
             next: `wait for it to finish, or stop it; if it was killed or its host failed, its lock expires after ${LOCK_TTL_MS / 1000} s`,
           },
         );

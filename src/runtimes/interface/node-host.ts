@@ -214,6 +214,7 @@ export function createUnsavedDataError(id: NodeId, timeoutMs: number, more = "")
   return new VedetteError(
     `stopping ${id}: the process did not exit within ${timeoutMs} ms, and killing it would lose unsaved data${more}`,
     {
+      code: "TIMEOUT",
       next: advise`fix the problem that prevents the save, or accept the data loss and run ${vedette`stop ${id} --force`}`,
     },
   );

@@ -318,6 +318,7 @@ export async function scaleClusterToZero(topology: Topology, beforeStop: () => P
       throw new VedetteError(
         `${action}: some pods are still running after ${SCALE_DOWN_TIMEOUT_MS / 60_000} minutes`,
         {
+          code: "TIMEOUT",
           next: advise`run ${shell`kubectl get pods -l ${formatLabelSelector(topology)}`} to see which ones`,
         },
       );

@@ -220,6 +220,7 @@ function createPodSupervisorControl(cluster: PodCluster): SupervisorControl {
       };
       if (await pollUntil(hasRestarted, { timeoutMs, intervalMs: 50, clock })) return;
       throw new VedetteError(`restarting the supervisor: timed out after ${timeoutMs} ms`, {
+        code: "TIMEOUT",
         next: advise`run ${vedette`logs supervisor`} to find the cause`,
       });
     },
@@ -306,6 +307,7 @@ function createRestartHolds({ topology, clock, pods, nodes }: PodCluster): Resta
       const timerAbort = new AbortController();
       const timeout = clock.sleep(HOLD_TIMEOUT_MS, timerAbort.signal).then(() => {
         throw new VedetteError(`${action}: the pod did not respond within ${HOLD_TIMEOUT_MS / 1000} s`, {
+          code: "TIMEOUT",
           next: advise`try again; run ${shell`kubectl get nodes`} to check whether the pod's Kubernetes node is ready`,
         });
       });

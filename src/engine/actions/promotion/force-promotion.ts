@@ -27,7 +27,10 @@ export async function forcePromotion(ctx: Context, id: NodeId): Promise<void> {
     if (!(await pollUntil(() => tryPromotion(ctx, node), pollOptions)))
       throw new VedetteError(
         `promoting ${id}: the Sentinels did not report it as master within ${PROMOTION_TIMEOUT_MS / 1000} s`,
-        { next: advise`run ${vedette`sentinel-status`} to see which master each Sentinel reports` },
+        {
+          code: "TIMEOUT",
+          next: advise`run ${vedette`sentinel-status`} to see which master each Sentinel reports`,
+        },
       );
   } catch (error) {
     // Only report a failure to restore the priority, so that the promotion error is the last thing the user

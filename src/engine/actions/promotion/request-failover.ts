@@ -265,6 +265,7 @@ async function waitForPromotedReplica(
     if (found !== null) return found;
     throw new VedetteError(
       `waiting for a promotion: no replica became master within ${PROMOTION_TIMEOUT_MS} ms`,
+      { code: "TIMEOUT" },
     );
   } finally {
     for (const watch of watches) watch.close();

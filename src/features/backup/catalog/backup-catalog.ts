@@ -198,6 +198,7 @@ export function assertNoForeignBackups(
   throw new VedetteError(
     `${action}: ${id} belongs to another cluster, ${name} (in ${origin.directory} on ${origin.host}); nothing was changed`,
     {
+      code: "REFUSED",
       next: advise`run the command for that cluster; if it no longer exists, run ${vedette`backup import ${name}`} first`,
     },
   );

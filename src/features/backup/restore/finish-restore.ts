@@ -143,7 +143,7 @@ async function findRollbackSource(
   if ("node" in choice) return choice;
   throw new VedetteError(
     `${action}: ${choice.reason}; nothing was changed\n${choice.evidence.map((line) => `  ${line}`).join("\n")}`,
-    { next: choice.next },
+    { code: "REFUSED", next: choice.next },
   );
 }
 

@@ -274,7 +274,10 @@ async function checkRdbIntegrity(
   if (trailingBytes === 0) return expiredCount;
   throw new VedetteError(
     `${action}: the RDB file has ${trailingBytes} extra bytes after its data, which the nodes would execute as commands; nothing was changed`,
-    { next: advise`find out who wrote that file, and choose another backup (${vedette`backup list`})` },
+    {
+      code: "REFUSED",
+      next: advise`find out who wrote that file, and choose another backup (${vedette`backup list`})`,
+    },
   );
 }
 

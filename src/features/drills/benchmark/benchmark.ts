@@ -258,7 +258,10 @@ async function seedBenchmarkKeys(
   if (acknowledged >= replicas) return;
   throw new VedetteError(
     `writing the benchmark keys: only ${acknowledged} of ${replicas} replicas received them within ${REPLICATION_TIMEOUT_MS / 1000} s`,
-    { next: advise`run ${vedette`status`} to find the lagging replica, or omit --read-replicas` },
+    {
+      code: "TIMEOUT",
+      next: advise`run ${vedette`status`} to find the lagging replica, or omit --read-replicas`,
+    },
   );
 }
 

@@ -59,6 +59,7 @@ export async function concludeSwitchover(ctx: Context): Promise<SwitchoverOutcom
   throw new VedetteError(
     `concluding the switchover of ${ctx.topology.name}: timed out after ${timeoutMs / 1000} s: ${reason}`,
     {
+      code: "TIMEOUT",
       next: advise`run ${vedette`status`}; the supervisor, ${vedette`up`} or the next switchover will retry`,
     },
   );

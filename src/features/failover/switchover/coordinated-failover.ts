@@ -119,7 +119,7 @@ async function waitForRoleSwap(ctx: Context, state: MoveMasterState): Promise<Ro
     if ((await pollUntil(isMasterPaused, { timeoutMs: ELECTION_TIMEOUT_MS, intervalMs: 1, clock })) === null)
       throw new VedetteError(
         `waiting for the coordinated failover: ${leader} did not start it on ${from} within ${ELECTION_TIMEOUT_MS / 1000} s`,
-        { next: advise`run ${vedette`logs ${leader}`} to see why` },
+        { code: "TIMEOUT", next: advise`run ${vedette`logs ${leader}`} to see why` },
       );
     const swap = await pollUntil(getRoleSwap, { timeoutMs: pauseMs, intervalMs: 1, clock });
     if (swap !== null) return swap;
@@ -127,6 +127,7 @@ async function waitForRoleSwap(ctx: Context, state: MoveMasterState): Promise<Ro
     throw new VedetteError(
       `waiting for ${to.id} to catch up: the replica did not take over from ${from} within ${pauseMs} ms`,
       {
+        code: "TIMEOUT",
         next: advise`run ${vedette`status`} to check the replication lag, and retry when the write load is lower`,
       },
     );

@@ -151,6 +151,7 @@ async function waitForSentinelAgreement(ctx: Context, from: string): Promise<voi
   if ((await pollUntil(hasNewMaster, { timeoutMs, intervalMs: 20, clock: ctx.clock })) !== null) return;
   throw new VedetteError(
     `waiting for the Sentinels: no majority reported a master other than ${from} within ${timeoutMs / 1000} s`,
+    { code: "TIMEOUT" },
   );
 }
 

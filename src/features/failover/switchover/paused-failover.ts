@@ -151,6 +151,7 @@ async function enterCaughtUp(
   throw new VedetteError(
     `waiting for ${to.id} to catch up: the replica did not reach the master's replication offset ${offset} within ${timeoutMs} ms`,
     {
+      code: "TIMEOUT",
       next: advise`run ${vedette`status`} to check the replication lag, and retry when the write load is lower`,
     },
   );

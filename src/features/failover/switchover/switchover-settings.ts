@@ -35,6 +35,7 @@ export async function prioritizeReplicaForPromotion(ctx: Context, to: NodeId): P
   throw new VedetteError(
     `making ${to} the preferred replica: timed out after ${PREFERENCE_TIMEOUT_MS / 1000} s: ${missing}`,
     {
+      code: "TIMEOUT",
       next: advise`run ${vedette`sentinel-status`} to check the Sentinels`,
     },
   );

@@ -89,7 +89,9 @@ export async function prepareSwitchover(
   }
   const plan = planSwitchover(ctx.topology, snapshot, to);
   if (plan === null)
-    throw new VedetteError(`${activity}: no replica is available to become master; nothing was changed`);
+    throw new VedetteError(`${activity}: no replica is available to become master; nothing was changed`, {
+      code: "REFUSED",
+    });
   await assertHostsAvailable(ctx, activity, [plan.from, plan.to]);
   await assertCandidateHasDiskSpace(ctx, plan, activity);
   return plan;

@@ -229,6 +229,7 @@ export class PreflightRefusal extends VedetteError {
       .join("");
     const names = allOrNull(blockers.map(({ accept }) => accept));
     super(`${action}: the preflight check failed; nothing was changed${lines}`, {
+      code: "REFUSED",
       next: names && `to continue despite these risks, add --accept ${[...new Set(names)].join(",")}`,
     });
     this.report = report;

@@ -39,6 +39,7 @@ export async function preflightAdoption(
     throw new VedetteError(
       `inspecting ${redis.host}:${redis.port}: ${describeError(cause)}; nothing was changed`,
       {
+        code: "REFUSED",
         cause,
         next: "use --user to specify a user that can run CONFIG, ACL, CLIENT and MODULE LIST",
       },
