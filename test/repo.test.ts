@@ -24,6 +24,7 @@ import {
   type ParsedSource,
   checkNoPromptInCli,
 } from "./source-rules.ts";
+import { checkNoTextMatch } from "./text-match-rule.ts";
 
 const sources = repoFiles
   .filter((path) => /^(src|test|bench)\/.*\.ts$/.test(path))
@@ -64,6 +65,10 @@ describe("source rules", () => {
       'export * from "./info.ts";\nexport { a } from "./client.ts";',
     ],
     ["a long file", checkFileLength, "src/cli/a.ts", "x;\n".repeat(501)],
+    ["a search in a reason", checkNoTextMatch, "src/a.ts", 'status.reason?.includes("is empty");'],
+    ["a pattern for a message", checkNoTextMatch, "src/a.ts", '/failed/.test(message ?? "");'],
+    ["a search in an error", checkNoTextMatch, "src/a.ts", 'describeError(error).startsWith("x");'],
+    ["a comparison with a sentence", checkNoTextMatch, "src/a.ts", 'reason === "it is down";'],
     ["a sleep", checkNoFixedSleep, "test/a.ts", "await clock.sleep(2 * 1_000);"],
     [
       "a direct write to stdout",
@@ -151,6 +156,13 @@ describe("source rules", () => {
       "src/cli/a.ts",
       "const wide = process.stdout.columns;",
     ],
+    ["a typed cause", checkNoTextMatch, "src/a.ts", 'exit.cause === "full disk";'],
+    [
+      "explained foreign text",
+      checkNoTextMatch,
+      "src/a.ts",
+      "// allow-text-match: a reply of Redis\n/busy/.test(error.message);",
+    ],
     ["a polling interval", checkNoFixedSleep, "src/supervisor/a.ts", "await clock.sleep(50);"],
     [
       "an explained sleep",
@@ -204,6 +216,8 @@ describe("source files", () => {
     expect(productSources.flatMap(checkNoRuntimeComparison)).toEqual([]));
   test("tests for plain hosts only in the code for them", () =>
     expect(productSources.flatMap(checkNoHostsTest)).toEqual([]));
+  test("reads causes from typed fields instead of text", () =>
+    expect(productSources.flatMap(checkNoTextMatch)).toEqual([]));
   test("mocks no modules", () => expect(sources.flatMap(checkNoModuleMock)).toEqual([]));
 });
 

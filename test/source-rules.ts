@@ -33,11 +33,13 @@ export function parseSource(path: string, text: string): ParsedSource {
   return { path, text, tree: ts.createSourceFile(path, text, PARSE_OPTIONS, true) };
 }
 
-function getLineNumber(source: ParsedSource, node: ts.Node): number {
+/** Returns the line on which a node starts, counted from 1. */
+export function getLineNumber(source: ParsedSource, node: ts.Node): number {
   return source.tree.getLineAndCharacterOfPosition(node.getStart()).line + 1;
 }
 
-function walk(node: ts.Node, visit: (node: ts.Node) => void): void {
+/** Visits a node and all of its descendants. */
+export function walk(node: ts.Node, visit: (node: ts.Node) => void): void {
   visit(node);
   node.forEachChild((child) => walk(child, visit));
 }
@@ -232,7 +234,7 @@ export function checkNoBarrel(source: ParsedSource): string[] {
 /**
  * Returns true if the text has an `// allow-NAME: reason` comment whose reason has at least 10 characters.
  */
-function hasAllowDirective(name: string, text: string): boolean {
+export function hasAllowDirective(name: string, text: string): boolean {
   return new RegExp(`// allow-${name}: .{10,}`).test(text);
 }
 

@@ -24,9 +24,11 @@ export async function explainUsageError(error: unknown, args: readonly string[])
       ? new UsageError(error.message, { cause: error.cause, next })
       : error;
   }
+  // allow-text-match: a message of Commander
   if (error.message.includes("missing required argument 'node'")) return createMissingNodeError(args);
   const isSubcommandMissing = error.code === "commander.help";
   const [message = "", typoSuggestion] = error.message.replace(/^error: /, "").split("\n(Did");
+  // allow-text-match: a message of Commander
   const rejectedFlag = /'(--?[\w-]+)/.exec(message)?.[1];
   const hint =
     findHint([

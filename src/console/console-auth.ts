@@ -81,11 +81,13 @@ export function registerAuthRoutes(
 ): void {
   const throttle = new LoginThrottle(clock);
   const loginLog = new LoginLog({ clock, report });
-  const respondWithLoginPage = (request: Request, returnPath: string, name: string, problem: string | null) =>
-    request.html(
-      renderLoginPage(topology.name, exposure, returnPath, name, problem),
-      problem === WRONG_PASSWORD_MESSAGE ? 401 : 200,
-    );
+  const respondWithLoginPage = (
+    request: Request,
+    returnPath: string,
+    name: string,
+    problem: string | null,
+    status: 200 | 401,
+  ) => request.html(renderLoginPage(topology.name, exposure, returnPath, name, problem), status);
   app.get("/login", (request) => {
     const returnPath = sanitizeReturnPath(request.req.query("to"));
     const session = sessions.find(request);
@@ -93,7 +95,7 @@ export function registerAuthRoutes(
     // An open page reports the expiry itself, because the browser deletes the cookie at the same time.
     const hadSession = sessions.hasCookie(request) || request.req.query("expired") !== undefined;
     const problem = session === null && hadSession ? SESSION_EXPIRED_MESSAGE : null;
-    return respondWithLoginPage(request, returnPath, "", problem);
+    return respondWithLoginPage(request, returnPath, "", problem, 200);
   });
   app.post("/login", async (request) => {
     const form = await request.req.parseBody();
@@ -101,7 +103,7 @@ export function registerAuthRoutes(
     if (!sessions.isPassword(form["password"])) {
       loginLog.logFailure(request, "wrong password");
       await throttle.delayFailure(request.req.raw.signal);
-      return respondWithLoginPage(request, returnPath, name, WRONG_PASSWORD_MESSAGE);
+      return respondWithLoginPage(request, returnPath, name, WRONG_PASSWORD_MESSAGE, 401);
     }
     throttle.reset();
     sessions.start(request, "operator", name || "unknown user");

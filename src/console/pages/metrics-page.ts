@@ -6,7 +6,11 @@ import { HOUR_MS } from "../../base/units.ts";
 import { estimateMsUntilMemoryFull } from "../../cluster/memory-trend.ts";
 import type { Topology } from "../../config/topology.ts";
 import { renderRoleChart } from "../../features/history/role-chart.ts";
-import type { GraphSeries, MetricGraph } from "../../features/monitoring/metric-graphs.ts";
+import {
+  type GraphSeries,
+  type MetricGraph,
+  MEMORY_USAGE_TITLE,
+} from "../../features/monitoring/metric-graphs.ts";
 import { createWallClockAxis, PHONE_CHART_SIZE } from "../../html/chart-axis.ts";
 import { createNumberCell, renderHeaderRow, renderTableRow, type Html } from "../../html/html.ts";
 import type { RecentMetrics } from "../background-data.ts";
@@ -141,7 +145,7 @@ function renderRolesCard({ view }: PageInput, rangeMs: number): Html {
 }
 
 function renderMemoryCard({ graphs }: RecentMetrics): Html {
-  const usage = graphs.find(({ title }) => title === "Memory usage (% of maxmemory)")?.series ?? [];
+  const usage = graphs.find(({ title }) => title === MEMORY_USAGE_TITLE)?.series ?? [];
   const forecasts = usage.flatMap(({ name, points }) => {
     const share = points.at(-1)?.[1] ?? NaN;
     if (share >= FULL_MEMORY_SHARE)

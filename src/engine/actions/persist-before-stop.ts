@@ -179,6 +179,7 @@ export async function saveBeforeDisablingAof(
     if (hasStarted) return true;
     // Redis refuses if it has just started a save or a rewrite itself. Any other error fails the save as well.
     const [reply] = await redis.callPipelined([["BGSAVE"]]);
+    // allow-text-match: an error reply of Redis
     hasStarted = !(reply instanceof RedisError && /in progress|child process/i.test(reply.message));
     if (hasStarted && reply instanceof RedisError) throw reply;
     return false;

@@ -103,6 +103,7 @@ async function applyChangeLive(
   } catch (error) {
     const message = describeError(error);
     // Redis 7 reports the setting as immutable, Redis 6.2 as unsupported.
+    // allow-text-match: an error reply of Redis
     return /immutable|Unsupported CONFIG/.test(message)
       ? "Redis reads this setting only at startup"
       : message;

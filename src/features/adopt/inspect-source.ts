@@ -106,6 +106,7 @@ export async function inspectAdoptionSource(
     const kind = cause instanceof RedisError ? cause.kind : null;
     if (kind === "closed" && (await isTlsPort(server))) throw refuse(TLS_ONLY_REFUSAL, cause);
     const next =
+      // allow-text-match: an error reply of Redis
       kind === "auth" || describeError(cause).includes("NOPERM")
         ? "set REDISCLI_AUTH to the server's password, and pass the name of an admin user with --user"
         : "check that the server is running and reachable from this host";

@@ -145,6 +145,7 @@ export async function planSentinelAccessGrants(
       const grant = await planExternalAclGrant(redis, formatHostPort({ host, port }), users).catch(
         (error: unknown) => {
           // Sentinel has no ACL users before 6.2.
+          // allow-text-match: an error reply of Sentinel
           if (/unknown command/i.test(describeError(error))) return { users: [], shared: [] };
           throw error;
         },
@@ -267,6 +268,7 @@ export async function retireOldSentinels(
       await callAllOrThrow(redis, buildAclRevokeCommands(listUsersToGrant(ctx, "sentinel"), sentinel));
       await redis.call("SENTINEL", "REMOVE", name).catch((error: unknown) => {
         // An earlier run has already removed the master.
+        // allow-text-match: an error reply of Sentinel
         if (!describeError(error).includes("No such master")) throw error;
       });
       return [];

@@ -159,6 +159,7 @@ async function tryStartSave(
   }
   const [text, time, ...replies] = results as unknown[];
   if (started instanceof Error) {
+    // allow-text-match: an error reply of Redis
     if (/in progress|child process is active|another/i.test(started.message)) return null;
     throw new VedetteError(`${action}: sending BGSAVE`, { cause: started });
   }

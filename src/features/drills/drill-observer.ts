@@ -166,14 +166,14 @@ export class DrillObserver {
       if (last !== null && outageStart === null && now - last.at > OUTAGE_THRESHOLD_MS) {
         outageStart = last.at;
         this.recordEvent(
-          { node: null, kind: "client", text: "no writes are being acknowledged", channel: null },
+          { node: null, kind: "client", ok: false, text: "no writes are being acknowledged", channel: null },
           outageStart,
         );
       } else if (last !== null && outageStart !== null && last.at > outageStart) {
         const first = this.workload.firstAcknowledgedAfter(outageStart) ?? last;
         const text = `writes are acknowledged again after ${Math.round(first.at - outageStart)} ms`;
         this.recordEvent(
-          { node: this.getNodeName(first.master), kind: "client", text, channel: null },
+          { node: this.getNodeName(first.master), kind: "client", ok: true, text, channel: null },
           first.at,
         );
         outageStart = null;

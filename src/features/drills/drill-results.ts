@@ -35,6 +35,8 @@ export interface DrillEvent {
   text: string;
   /** For `sentinel` events, the event name, with the payload in `text`. Null for other kinds. */
   channel: string | null;
+  /** For `client` events, whether writes are acknowledged from now on. */
+  ok?: boolean;
 }
 
 export interface DrillWriteMetrics {

@@ -146,11 +146,10 @@ export function renderDrillEvent(names: EventNodeNameLookup, event: DrillEvent, 
   return `${event.ms.toFixed(0).padStart(7)} ms  ${(event.node ?? "").padEnd(width)}  ${text}`;
 }
 
-function colorizeEvent({ kind, text }: DrillEvent, description: string, colors: Colors): string {
+function colorizeEvent({ kind, text, ok }: DrillEvent, description: string, colors: Colors): string {
   if (kind === "fault") return colors.red(colors.bold(description));
   if (kind === "heal") return colors.cyan(description);
-  if (kind === "client")
-    return text.startsWith("no write") ? colors.red(description) : colors.green(description);
+  if (kind === "client") return ok === false ? colors.red(description) : colors.green(description);
   if (kind === "state") return text === "master" ? colors.green(description) : colors.dim(description);
   return description;
 }

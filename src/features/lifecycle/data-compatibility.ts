@@ -101,6 +101,7 @@ async function canReadRdbFormat(ctx: Context, dir: string, format: string): Prom
     // valkey-check-rdb exits with 0 for a Redis format that the server only loads with this setting.
     return hasRelaxedRdbCheck(ctx) || !output.includes("rdb-version-check relaxed");
   } catch (error) {
+    // allow-text-match: the output of redis-check-rdb
     return /\[info\] \d+ keys read/.test(describeError(error)) ? false : null;
   }
 }

@@ -36,6 +36,7 @@ export async function getLongDataLoadWarning(
     LOG_TAIL_LINES,
   );
   const lastLoadSeconds = lines
+    // allow-text-match: a log line of Redis
     .map(({ message }) => DB_LOADED_PATTERN.exec(message)?.[1])
     .findLast((each) => each !== undefined);
   return describeLongDataLoadTime(node, status, Number(lastLoadSeconds ?? 0) * 1000);

@@ -135,6 +135,10 @@ type ValueExtractor = (
   isMaster: boolean,
 ) => Record<string, number | null>;
 
+/** The title of the graph from which the console forecasts when memory is full. */
+export const MEMORY_USAGE_TITLE = "Memory usage (% of maxmemory)";
+const KEY_COUNT_TITLE = "Keys per database";
+
 /**
  * The most important graphs, keyed by the title of their dashboard panel. The master timeline is drawn
  * separately, from the history.
@@ -145,9 +149,9 @@ const EXTRACTORS_BY_TITLE: Record<string, ValueExtractor> = {
   "Hit rate": ({ rates }) => ({ "": rates && rates.hits / (rates.hits + rates.misses) }),
   "Connected clients": ({ status }) => ({ "": status.clients }),
   Memory: ({ status }) => ({ "": status.memoryBytes }),
-  "Memory usage (% of maxmemory)": ({ status: { memoryBytes, maxMemoryBytes } }) =>
+  [MEMORY_USAGE_TITLE]: ({ status: { memoryBytes, maxMemoryBytes } }) =>
     maxMemoryBytes ? { "": (memoryBytes ?? NaN) / maxMemoryBytes } : {},
-  "Keys per database": ({ status }, isMaster) => (isMaster ? (status.keys ?? {}) : {}),
+  [KEY_COUNT_TITLE]: ({ status }, isMaster) => (isMaster ? (status.keys ?? {}) : {}),
   "Network in": ({ rates }) => ({ "": rates?.input ?? null }),
   "Network out": ({ rates }) => ({ "": rates?.output ?? null }),
   "Replication lag in bytes": ({ status }) => (status.role === "replica" ? { "": status.lagBytes } : {}),
@@ -226,7 +230,7 @@ export class InMemoryMetrics {
       for (const node of nodes) {
         const { role, node: id } = node.status;
         for (const [suffix, value] of Object.entries(extractValues(node, role === "master"))) {
-          const name = title === "Keys per database" ? suffix : suffix === "" ? id : `${id} ${suffix}`;
+          const name = title === KEY_COUNT_TITLE ? suffix : suffix === "" ? id : `${id} ${suffix}`;
           const series = seriesByName.get(name) ?? { name, points: [] };
           seriesByName.set(name, series);
           series.points.push([at, value ?? NaN]);

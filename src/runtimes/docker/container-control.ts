@@ -61,6 +61,7 @@ async function ignoreIfNotRunning(request: Promise<unknown>): Promise<void> {
   } catch (error) {
     if (!(error instanceof DockerEngineError)) throw error;
     const isNotRunning =
+      // allow-text-match: a message of Docker
       error.status === 409 || error.status === 404 || /not (running|paused)/i.test(error.message);
     if (!isNotRunning) throw error;
   }

@@ -196,6 +196,7 @@ function findPodProblem({ metadata, status }: Pod): string | null {
   });
   if (stuck === undefined) return null;
   const { reason = "", message } = stuck.state?.waiting ?? { reason: stuck.state?.terminated?.reason };
+  // allow-text-match: a reason of Kubernetes
   if (/Image/.test(reason)) return `cannot pull image ${stuck.image}`;
   // The termination message is the end of the container's log, whereas `message` only describes the backoff.
   const log = (stuck.state?.terminated ?? stuck.lastState?.terminated)?.message;

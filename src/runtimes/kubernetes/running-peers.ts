@@ -78,6 +78,7 @@ async function probe({ host, port }: ClusterNode, access: ConnectionCredentials)
   } catch (error) {
     if (!(error instanceof RedisError)) return { error: "other" };
     // A TLS server may send an alert (record type 21) before it closes the connection.
+    // allow-text-match: a message of ioredis
     return { error: error.message.includes("Unknown RESP type 21 ") ? "closed" : error.kind };
   }
 }

@@ -106,6 +106,7 @@ export async function requestAofRewrite(ctx: Context, node: RedisNode, action: s
       await redis.call("BGREWRITEAOF");
       return true;
     } catch (cause) {
+      // allow-text-match: an error reply of Redis
       if (cause instanceof Error && /in progress/i.test(cause.message)) return false;
       throw new VedetteError(`${action}: sending BGREWRITEAOF to ${node.id}`, { cause });
     }

@@ -217,6 +217,7 @@ function toApplicationUserProblem(
   failure: ConfigFailure,
 ): ConfigProblem | null {
   const { name, commands } = security.application;
+  // allow-text-match: an error message of Redis
   const isAboutUser = failure.message.includes(`'${name}'`) || /command or category/i.test(failure.message);
   if (security.auth !== "acl" || failure.kind !== "refused" || !isAboutUser) return null;
   return {

@@ -277,8 +277,10 @@ function checkConfigSaved(
   { node, log }: NodeDiagnostics | SentinelDiagnostics,
 ): DoctorFinding | null {
   const line = log.findLast(
+    // allow-text-match: a log line of Redis
     ({ message }) => CONFIG_SAVE_FAILED_PATTERN.test(message) || CONFIG_SAVE_OK_PATTERN.test(message),
   );
+  // allow-text-match: a log line of Redis
   if (line === undefined || CONFIG_SAVE_OK_PATTERN.test(line.message) || !isRecent(line.time, 600_000, now))
     return null;
   return createDoctorFinding("CONFIG_UNSAVED", "error", node, {

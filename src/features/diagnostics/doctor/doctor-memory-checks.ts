@@ -92,6 +92,7 @@ function checkEvictedClients(
   const isNearLimit = (metrics["mem_clients_normal"] ?? 0) > MAX_MEMORY_FRACTION * limit;
   const evicted = log.flatMap(({ time, message }) => {
     const [, from = "", usedBytes, user = ""] =
+      // allow-text-match: a log line of Redis
       /^Evicting client: .*\baddr=(\S+) .*\btot-mem=(\d+).* user=(\S+)/.exec(message) ?? [];
     const isRelevant =
       usedBytes !== undefined && isRecent(time, HOUR_MS, now) && (isNearLimit || Number(usedBytes) > limit);

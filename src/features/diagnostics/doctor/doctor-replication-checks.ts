@@ -189,6 +189,7 @@ function checkSyncLoop(ctx: DoctorContext, node: DoctorNodeContext): DoctorFindi
   if (master === null) return null;
   const closed = master.diagnostics.log.filter(
     ({ time, message }) =>
+      // allow-text-match: a log line of Redis
       BUFFER_LIMIT_PATTERN.test(message) && / flags=S/.test(message) && isRecent(time, 600_000, ctx.now),
   );
   // A client can forge log lines. Redis before 7.4 has no counter that confirms them.

@@ -176,7 +176,7 @@ function summarizeAgreement({
   ];
   const count = `${reachableSentinels.length} of ${snapshot.sentinels.length}`;
   const [only] = reportedMasters;
-  const agree = reportedMasters.length === 1 && only !== "no node";
+  const agree = reportedMasters.length === 1 && reachableSentinels.every(({ master }) => master !== null);
   const summary = agree
     ? `${count} report ${only} as master`
     : `${count} are responding and report ${formatList(reportedMasters) || "no node"} as master`;

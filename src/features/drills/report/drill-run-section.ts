@@ -179,9 +179,9 @@ function renderEventList(describeEvent: DrillEventDescriber, events: readonly Dr
   return renderEventTable(rows);
 }
 
-function getEventClass({ kind, text }: DrillEvent): string {
+function getEventClass({ kind, ok }: DrillEvent): string {
   if (kind === "fault" || kind === "heal") return kind;
-  if (kind === "client") return text.startsWith("no write") ? "fault" : "good";
+  if (kind === "client") return ok === false ? "fault" : "good";
   return kind === "state" ? "good" : "";
 }
 
