@@ -6,7 +6,7 @@ import { dirname, join } from "node:path";
 import { afterEach, beforeEach, describe, expect, it, onTestFinished } from "vitest";
 import { pollUntil } from "../src/base/clock.ts";
 import type { SentinelStatus } from "../src/cluster/snapshot.ts";
-import { getSentinelMajorityMaster } from "../src/features/failover/stale-masters.ts";
+import { getSentinelMajorityMaster } from "../src/features/failover/stale-master-decision.ts";
 import { findUidInSocketTables } from "../src/redis/socket-owner.ts";
 import { buildContainerStartEnv, isRestartHoldActive } from "../src/render/node-start-env.ts";
 import { LocalNodeDataFileManager } from "../src/runtimes/local/local-data.ts";

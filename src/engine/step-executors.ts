@@ -25,8 +25,6 @@ import {
   getPostPauseFailoverTimeoutMs,
 } from "./actions/pause-timing.ts";
 import { killBlockingScript, persistBeforeStop } from "./actions/persist-before-stop.ts";
-import { forcePromotion } from "./actions/promotion/force-promotion.ts";
-import { setReplicationSource } from "./actions/promotion/pending-demotion.ts";
 import { reconfigureNodes } from "./actions/reconfigure.ts";
 import { shortenInfoPeriod, applyTimingToAllSentinels } from "./actions/sentinel-periods.ts";
 import { withProgressReports } from "./actions/wait-reporter.ts";
@@ -44,6 +42,9 @@ export type StepExecutors<Kinds extends StepKind = StepKind> = {
 /** The steps that the switchover feature executes. */
 export type SwitchoverStepKind = "prefer-replica" | "move-master" | "restore-settings";
 
+/** The steps that change a node's role, which the failover feature executes. */
+export type PromotionStepKind = "force-promotion" | "set-replicaof";
+
 /** The steps that the security feature executes. */
 export type SecurityStepKind =
   | "accept-passwords"
@@ -52,7 +53,7 @@ export type SecurityStepKind =
   | "mark-passwords-applied"
   | "update-start-credentials";
 
-type CoreStepKind = Exclude<StepKind, SwitchoverStepKind | SecurityStepKind>;
+type CoreStepKind = Exclude<StepKind, SwitchoverStepKind | PromotionStepKind | SecurityStepKind>;
 
 /**
  * Timeout for `FLUSHALL ASYNC`. Memory is freed in the background, but the command still scans the keyspace
@@ -113,7 +114,6 @@ export const coreStepExecutors: StepExecutors<CoreStepKind> = {
   "await-aux-services": async (ctx, step) => awaitAuxServices(ctx, step.timeoutMs),
   "shorten-info-period": shortenInfoPeriod,
   "set-periods": applyTimingToAllSentinels,
-  "set-replicaof": async (ctx, step) => setReplicationSource(ctx, step.node, step.master),
   "set-down-after": async (ctx) => reconcileSentinelTiming(ctx, "vedette up"),
   "record-pause": async (ctx, step) => ctx.runtime.store.write(FAILOVER_PAUSE_RECORD, step.record),
   "start-pause-timer": startPauseTimer,
@@ -148,7 +148,6 @@ export const coreStepExecutors: StepExecutors<CoreStepKind> = {
     for (const node of step.nodes) await setNodeAclUsers(ctx, node);
     ctx.report(`applied the ACL users from vedette.yaml to ${step.nodes.join(", ")}`);
   },
-  "force-promotion": async (ctx, step) => forcePromotion(ctx, step.node),
   await: async (ctx, step) => waitForCondition(ctx, step.condition, step.stallTimeoutMs),
   delete: async (ctx, step) => {
     const { resources } = ctx.runtime;

@@ -18,7 +18,7 @@ import {
   findFreshestReplicas,
   updateReplicationPositions,
   haveReplicationPositionsChanged,
-} from "../features/failover/replication-positions.ts";
+} from "../features/failover/freshest-replica-decision.ts";
 import { WakeableSleep } from "../engine/wakeable-sleep.ts";
 import { SupervisorTaskRunner, type SupervisorTaskMetrics } from "./task-runner.ts";
 import { HistoryLogger } from "./history-logger.ts";

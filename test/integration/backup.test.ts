@@ -22,7 +22,7 @@ import { VedetteError } from "../../src/base/errors.ts";
 import { createBackup as backupWith } from "../../src/features/backup/create-backup.ts";
 import { deleteBackupsOperation } from "../../src/features/backup/catalog/delete-backups.ts";
 import { loadBackupOwnerIdentity } from "../../src/features/backup/catalog/backup-ownership.ts";
-import { pruneBackupsOperation } from "../../src/features/backup/catalog/retention.ts";
+import { pruneBackupsOperation } from "../../src/features/backup/catalog/retention-policy.ts";
 import type { BackupRequest } from "../../src/features/backup/store-snapshot.ts";
 import { sumKeyCounts, type BackupManifest } from "../../src/features/backup/backup-manifest.ts";
 import { withScratchServer } from "../../src/features/backup/verification/scratch-server.ts";

@@ -3,7 +3,7 @@ import { afterEach, beforeEach, describe, expect, it, onTestFinished } from "vit
 import { pollUntil } from "../../src/base/clock.ts";
 import type { Snapshot } from "../../src/cluster/snapshot.ts";
 import { readHistoryFile } from "../../src/state/history-file.ts";
-import { requestFailover } from "../../src/engine/actions/promotion/request-failover.ts";
+import { requestFailover } from "../../src/features/failover/promotion/request-failover.ts";
 import { restartNode, stopNodeOperation } from "../../src/features/lifecycle/node-operations.ts";
 import {
   LiveCluster,

@@ -17,7 +17,7 @@ import { runVedetteInProcess } from "../support/cli.ts";
 import { itExtended } from "../support/extended-tests.ts";
 import { useHealthySharedCluster } from "../support/shared-cluster.ts";
 import { TrackingWriter } from "../support/tracking-writer.ts";
-import { forcePromotion } from "../../src/engine/actions/promotion/force-promotion.ts";
+import { forcePromotion } from "../../src/features/failover/promotion/force-promotion.ts";
 
 /** With `appendfsync everysec`, a write may exist only in the memory of the processes that a test kills. */
 const FSYNC_ALWAYS_YAML = "redis: { port: BASE, replicas: 2, config: { appendfsync: always } }\n";

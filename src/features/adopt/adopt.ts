@@ -73,6 +73,7 @@ import {
 import { planExternalAclGrant, listUsersToGrant } from "./access-grants.ts";
 import { formatKeyCount, formatHostPort, checkAdoptionPreconditions } from "./adoption-preconditions.ts";
 import { sumKeyCounts } from "../backup/backup-manifest.ts";
+import { promotionExecutors } from "../failover/promotion/promotion-executors.ts";
 
 export interface AdoptRequest {
   /**
@@ -312,6 +313,7 @@ async function startAdoption(
     const baseline = await countFullResyncs(ctx, externalMaster);
     const steps = await getRepointMasterSteps(ctx, snapshot, server, epoch);
     await runSteps(ctx, "adopt", lease, steps, {
+      executors: promotionExecutors,
       beforeStep: async (step) => {
         if (step.do === "set-replicaof" && step.node === ctx.topology.redis.nodes[0].id)
           await suspendNodePriorities(ctx);

@@ -38,6 +38,7 @@ import {
   beginRevokingExternalAccess,
   previewPostAdoptionAclReset,
 } from "./revoke-access.ts";
+import { promotionExecutors } from "../failover/promotion/promotion-executors.ts";
 
 /** How long the Sentinels get for a failover after `down-after`, before the commit promotes a node itself, in ms. */
 const FAILOVER_GRACE_MS = 5_000;
@@ -205,6 +206,7 @@ async function takeOver(ctx: Context, lease: Lease): Promise<string> {
       next: advise`run ${vedette`up`}, and ${takeover.next}`,
     });
   await runSteps(ctx, "adopt --commit", lease, await getTakeoverSteps(ctx, snapshot, takeover), {
+    executors: promotionExecutors,
     beforeStep: async (step) => {
       if (step.do === "await" && step.condition === "settled") await restoreNodePriorities(ctx, lease);
     },

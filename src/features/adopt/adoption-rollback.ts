@@ -54,6 +54,7 @@ import {
   beginRevokingExternalAccess,
   previewPostAdoptionAclReset,
 } from "./revoke-access.ts";
+import { promotionExecutors } from "../failover/promotion/promotion-executors.ts";
 
 /** The duration of the write pause during a rollback, after which Redis ends it by itself. */
 const WRITE_PAUSE_MS = 30_000;
@@ -115,6 +116,7 @@ export async function rollBackAdoption(
     const demoteBy = ctx.clock.monotonic() + WRITE_PAUSE_MS - DEMOTION_MARGIN_MS;
     const problems = await promoteOldServer(ctx, snapshot, externalMaster);
     await runSteps(ctx, "adopt --rollback", lease, steps, {
+      executors: promotionExecutors,
       beforeStep: (step) => {
         if (
           step.do === "set-replicaof" &&
@@ -146,7 +148,9 @@ export async function rollBackAdoption(
   // Restore the replicas before the nodes detach. Otherwise a replica of a node would stay with the cluster,
   // as would the Sentinels that monitor it.
   problems.push(...(await restoreOldReplicas(externalMaster, login, true)));
-  await runSteps(ctx, "adopt --rollback", lease, steps.slice(0, detachedIndex));
+  await runSteps(ctx, "adopt --rollback", lease, steps.slice(0, detachedIndex), {
+    executors: promotionExecutors,
+  });
   const redis = await connectUnlessDetached(ctx, externalMaster);
   if (redis !== null)
     problems.push(
@@ -157,6 +161,7 @@ export async function rollBackAdoption(
   // subscribed to the cluster's nodes would adopt it.
   problems.push(...(await resetOldSentinels(ctx, externalMaster, login)));
   await runSteps(ctx, "adopt --rollback", lease, steps.slice(detachedIndex), {
+    executors: promotionExecutors,
     beforeStep: async (step) => {
       if (step.do === "await" && step.condition === "settled") await restoreNodePriorities(ctx, lease);
     },

@@ -16,7 +16,7 @@ import {
   evaluateRetention,
   pruneBackupsOperation,
   toRetentionJson,
-} from "./catalog/retention.ts";
+} from "./catalog/retention-policy.ts";
 import { toBackupListJson } from "./backup-manifest.ts";
 import { toArchiveJson } from "./archive/archive-chain.ts";
 import { tryIncludeHiddenBackups } from "./store/backup-store.ts";

@@ -6,7 +6,7 @@ import { isPinnedByKeyDrop } from "./catalog/key-drop-pinning.ts";
 import { isFutureTimestamp } from "./catalog/future-timestamp.ts";
 import type { UnreadableManifest } from "./catalog/read-manifests.ts";
 import type { ForeignBackupGroup } from "./catalog/backup-ownership.ts";
-import type { BackupKeepReasons } from "./catalog/retention.ts";
+import type { BackupKeepReasons } from "./catalog/retention-policy.ts";
 import {
   sumKeyCounts,
   formatTotalKeys,

@@ -7,7 +7,7 @@ import { advise, START_PROCESSES, vedette } from "../../base/remedy.ts";
 import type { BatchCommand } from "../../cluster/batch-query.ts";
 import type { AclUser } from "../../config/acl-users.ts";
 import type { ClusterNode, NodeId, RedisNode } from "../../config/topology.ts";
-import { assertNoErrorReply, DEMOTION_CLIENT_NAME } from "../../engine/actions/promotion/pending-demotion.ts";
+import { assertNoErrorReply, DEMOTION_CLIENT_NAME } from "../failover/promotion/pending-demotion.ts";
 import {
   requireNode,
   queryNode,

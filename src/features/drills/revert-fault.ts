@@ -9,7 +9,7 @@ import {
   assertNoErrorReply,
   buildDemotionCommands,
   FrozenMasterDemoter,
-} from "../../engine/actions/promotion/pending-demotion.ts";
+} from "../failover/promotion/pending-demotion.ts";
 
 /**
  * How long a process may take to exit without making progress, in ms. `SHUTDOWN` waits up to

@@ -2,7 +2,7 @@ import { describe, expect, it, onTestFinished, vi } from "vitest";
 import { createClusterBuilder } from "../../../test/support/cluster-builder.ts";
 import { systemClock } from "../../base/clock.ts";
 import { parseTopology } from "../../config/load-topology.ts";
-import { FrozenMasterDemoter } from "../../engine/actions/promotion/pending-demotion.ts";
+import { FrozenMasterDemoter } from "./promotion/pending-demotion.ts";
 import type { Context } from "../../engine/context.ts";
 import { SplitBrainGuard } from "./split-brain-guard.ts";
 import type { RuntimeKind } from "../../config/topology.ts";

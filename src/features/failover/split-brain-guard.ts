@@ -1,7 +1,7 @@
 import { describeError } from "../../base/errors.ts";
 import type { RunningOperationStatus, Snapshot } from "../../cluster/snapshot.ts";
 import { QUERY_TIMEOUT_MS, type ObservingContext } from "../../engine/context.ts";
-import { FrozenMasterDemoter } from "../../engine/actions/promotion/pending-demotion.ts";
+import { FrozenMasterDemoter } from "./promotion/pending-demotion.ts";
 import { RedisError } from "../../redis/redis-error.ts";
 import { getSentinelMajority, type NodeId, type SentinelNode, type Topology } from "../../config/topology.ts";
 import {
@@ -14,7 +14,7 @@ import {
   type StaleMasterState,
   type SentinelMajorityMaster,
   type SentinelMasterReply,
-} from "./stale-masters.ts";
+} from "./stale-master-decision.ts";
 import { queryNodeBatch, type ObserveOptions } from "../../cluster/batch-query.ts";
 import { parseMasterAddress, parseSentinelMaster } from "../../redis/sentinel-replies.ts";
 import { ErrorDeduplicator } from "../../engine/supervisor-task.ts";

@@ -29,6 +29,7 @@ import type { DesiredNodeState } from "../../runtimes/runtime.ts";
 import type { NodeId } from "../../config/topology.ts";
 import { createStopStep } from "../../engine/common-steps.ts";
 import { assertNoEviction } from "./eviction-check.ts";
+import { promotionExecutors } from "../failover/promotion/promotion-executors.ts";
 
 /**
  * Starts a node and sets its desired state to running. With `force`, it starts as master regardless of the
@@ -46,13 +47,19 @@ export async function startNode(ctx: Context, id: NodeId, force: boolean): Promi
     const isRunning = (await ctx.runtime.nodes.inspect()).some(
       (each) => each.node === id && each.state === "running",
     );
-    await runSteps(ctx, `start ${id}`, lease, [
-      { do: "bind-state-dir" },
-      ...planPreserveOtherNodesData({ force: forced, records, now: ctx.clock.now() }),
-      ...planNodeStart(node, isInitialMasterRefusal(initialMaster) ? null : initialMaster, force),
-      // A node that already runs as a replica does not start again, so the Sentinels must promote it.
-      ...(force && isRunning ? [{ do: "force-promotion", node: id } as const] : []),
-    ]);
+    await runSteps(
+      ctx,
+      `start ${id}`,
+      lease,
+      [
+        { do: "bind-state-dir" },
+        ...planPreserveOtherNodesData({ force: forced, records, now: ctx.clock.now() }),
+        ...planNodeStart(node, isInitialMasterRefusal(initialMaster) ? null : initialMaster, force),
+        // A node that already runs as a replica does not start again, so the Sentinels must promote it.
+        ...(force && isRunning ? [{ do: "force-promotion", node: id } as const] : []),
+      ],
+      { executors: promotionExecutors },
+    );
   });
 }
 

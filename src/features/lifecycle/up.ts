@@ -41,6 +41,7 @@ import {
   planRemovedHostCleanup,
   removeStaleSentinelEntries,
 } from "./stale-entries.ts";
+import { promotionExecutors } from "../failover/promotion/promotion-executors.ts";
 
 export interface UpOptions {
   supervisor: boolean;
@@ -149,7 +150,7 @@ export async function bringClusterUp(ctx: Context, options: UpOptions): Promise<
   return withLease(ctx, "up", "change", async (lease) => {
     await assertNoInterruptedRestore(ctx);
     const steps = await getStartupSteps(ctx, options);
-    await runSteps(ctx, "up", lease, steps);
+    await runSteps(ctx, "up", lease, steps, { executors: promotionExecutors });
     await concludeSwitchover(ctx); // an interrupted switchover can be concluded now that the cluster is healthy
     return [...steps, ...(await removeStaleSentinelEntries(ctx, lease))];
   });

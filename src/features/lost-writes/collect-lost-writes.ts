@@ -16,7 +16,7 @@ import {
   type FailoverEntry,
 } from "../../state/failover-log.ts";
 import { deleteLostWritesEntry, readLostWrites } from "../../state/lost-writes-store.ts";
-import { getSentinelMajorityMaster } from "../failover/stale-masters.ts";
+import { getSentinelMajorityMaster } from "../failover/stale-master-decision.ts";
 import { SWITCHOVER_RECORD } from "../failover/switchover/switchover-record.ts";
 import { checkFailover } from "./check-failover.ts";
 import { addResyncEvidence, EVIDENCE_WAIT_MS, findOwningEntry } from "./failover-evidence.ts";

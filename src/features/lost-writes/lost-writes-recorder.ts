@@ -15,7 +15,7 @@ import {
   type FailoverEntry,
 } from "../../state/failover-log.ts";
 import { getStartupDataPath } from "../backup/restore/data-files.ts";
-import { getSentinelMajorityMaster, type SentinelMajorityMaster } from "../failover/stale-masters.ts";
+import { getSentinelMajorityMaster, type SentinelMajorityMaster } from "../failover/stale-master-decision.ts";
 import { SWITCHOVER_RECORD, type SwitchoverRecord } from "../failover/switchover/switchover-record.ts";
 import { LOSSLESS_SWITCHOVER } from "./check-failover.ts";
 import {

@@ -1,7 +1,7 @@
 import type { Snapshot } from "../../../cluster/snapshot.ts";
 import type { ObservingContext } from "../../../engine/context.ts";
 import { SentinelSubscription, type ReceivedSentinelEvent } from "../../history/sentinel-subscription.ts";
-import type { SentinelMajorityMaster } from "../stale-masters.ts";
+import type { SentinelMajorityMaster } from "../stale-master-decision.ts";
 import { SplitBrainGuard, type SplitBrainGuardEvents } from "../split-brain-guard.ts";
 import { FailoverPropagator, type FailoverPropagatorEvents } from "./failover-propagator.ts";
 

@@ -8,7 +8,7 @@ import {
   RolePoller,
   FAILOVER_COMMAND_TIMEOUT_MS,
   propagateFailover,
-} from "../../../engine/actions/promotion/propagate-failover.ts";
+} from "../promotion/propagate-failover.ts";
 import type { ReceivedSentinelEvent } from "../../history/sentinel-subscription.ts";
 import { parseSentinelMaster, parseSentinelPeriods } from "../../../redis/sentinel-replies.ts";
 import { findNodeByAddress, type NodeId, type SentinelNode } from "../../../config/topology.ts";

@@ -6,11 +6,8 @@ import type { RecordedPromotionCandidate } from "../../../state/history-file.ts"
 import { listPromotionCandidates } from "../../history/promotion-choice.ts";
 import type { ObservingContext } from "../../../engine/context.ts";
 import { observeWithoutLogs } from "../../../engine/observe-cluster.ts";
-import {
-  requestFailover,
-  type RequestedFailoverResult,
-} from "../../../engine/actions/promotion/request-failover.ts";
-import { forceSentinelToPollReplicas } from "../../../engine/actions/promotion/refresh-replica-info.ts";
+import { requestFailover, type RequestedFailoverResult } from "../promotion/request-failover.ts";
+import { forceSentinelToPollReplicas } from "../promotion/refresh-replica-info.ts";
 import { RedisError } from "../../../redis/redis-error.ts";
 import type { Lease } from "../../../state/cluster-store.ts";
 import { isOnLocalHost, type NodeId } from "../../../config/topology.ts";

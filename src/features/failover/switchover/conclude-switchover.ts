@@ -14,7 +14,7 @@ import {
 } from "../../../engine/context.ts";
 import { observeCluster } from "../../../engine/observe-cluster.ts";
 import { rewriteConfigFile } from "../../../engine/actions/config-rewrite.ts";
-import { assertNoErrorReply } from "../../../engine/actions/promotion/pending-demotion.ts";
+import { assertNoErrorReply } from "../promotion/pending-demotion.ts";
 import { applyTimingToAllSentinels } from "../../../engine/actions/sentinel-periods.ts";
 import {
   resolveSwitchoverServerAddress,

@@ -7,12 +7,12 @@ import {
   FAILOVER_COMMAND_TIMEOUT_MS,
   publishPromotion,
   sendBestEffort,
-} from "../../../engine/actions/promotion/propagate-failover.ts";
+} from "../promotion/propagate-failover.ts";
 import {
   propagatePromotion,
   startSentinelFailover,
   type PromotedFailover,
-} from "../../../engine/actions/promotion/request-failover.ts";
+} from "../promotion/request-failover.ts";
 import { connectNode, queryNode, requireNode, type Context } from "../../../engine/context.ts";
 import { getClientsInfo, getReplicationInfo, parseInfo, type ReplicationInfo } from "../../../redis/info.ts";
 import { RedisError } from "../../../redis/redis-error.ts";

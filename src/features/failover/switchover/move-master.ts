@@ -21,7 +21,7 @@ import { withoutOwnOperation } from "../../../engine/preconditions.ts";
 import { requireNode, withPooledConnections, type Context } from "../../../engine/context.ts";
 import { observeWithoutLogs, observeCluster } from "../../../engine/observe-cluster.ts";
 import { listRunningProxyAddresses } from "../../../engine/proxy-probe.ts";
-import { FAILOVER_COMMAND_TIMEOUT_MS } from "../../../engine/actions/promotion/propagate-failover.ts";
+import { FAILOVER_COMMAND_TIMEOUT_MS } from "../promotion/propagate-failover.ts";
 import { runCoordinatedFailover } from "./coordinated-failover.ts";
 import { checkCoordination } from "./coordination-check.ts";
 import { runPausedFailover } from "./paused-failover.ts";

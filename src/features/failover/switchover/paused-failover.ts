@@ -17,7 +17,7 @@ import {
   waitForPromotion,
   type AcceptedFailover,
   type PromotedFailover,
-} from "../../../engine/actions/promotion/request-failover.ts";
+} from "../promotion/request-failover.ts";
 import { fenceBeforeWritePauseEnds } from "./switchover-settings.ts";
 import {
   recordRequestedSentinel,

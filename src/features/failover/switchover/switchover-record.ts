@@ -5,7 +5,7 @@ import type { StateRecord } from "../../../state/cluster-store.ts";
 import { findNode, type ServerEndpoint, type NodeId, type Topology } from "../../../config/topology.ts";
 import type { RecordedPromotionCandidate } from "../../../state/history-file.ts";
 import { withNodeConnection, type Context } from "../../../engine/context.ts";
-import type { RequestedFailoverResult } from "../../../engine/actions/promotion/request-failover.ts";
+import type { RequestedFailoverResult } from "../promotion/request-failover.ts";
 
 /** The original value of a setting that a switchover has changed. */
 export interface OriginalSettingValue {

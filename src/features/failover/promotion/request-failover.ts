@@ -2,7 +2,12 @@ import { pollUntil } from "../../../base/clock.ts";
 import type { SentinelStatus, Snapshot } from "../../../cluster/snapshot.ts";
 import { VedetteError, findErrorInChain } from "../../../base/errors.ts";
 import { advise, vedette } from "../../../base/remedy.ts";
-import { requireNode, withNodeConnection, connectNode, type ObservingContext } from "../../context.ts";
+import {
+  requireNode,
+  withNodeConnection,
+  connectNode,
+  type ObservingContext,
+} from "../../../engine/context.ts";
 import { parseSentinelEvent } from "../../../redis/sentinel-events.ts";
 import { parseMasterAddress, parseSentinelMaster } from "../../../redis/sentinel-replies.ts";
 import type { ClusterNode, NodeId, RedisNode } from "../../../config/topology.ts";

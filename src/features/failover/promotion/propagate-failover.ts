@@ -1,6 +1,6 @@
 import { describeError } from "../../../base/errors.ts";
 import type { ClusterNode, RedisNode } from "../../../config/topology.ts";
-import { withNodeConnection, connectNode, type ObservingContext } from "../../context.ts";
+import { withNodeConnection, connectNode, type ObservingContext } from "../../../engine/context.ts";
 import type { RedisConnection } from "../../../redis/connection.ts";
 
 /**

@@ -3,8 +3,8 @@ import { evaluateSentinelReplicaChoice } from "../../../cluster/failover-candida
 import type { Snapshot } from "../../../cluster/snapshot.ts";
 import { describeError } from "../../../base/errors.ts";
 import type { NodeId } from "../../../config/topology.ts";
-import { withNodeConnection, type ObservingContext } from "../../context.ts";
-import { observeWithoutLogs } from "../../observe-cluster.ts";
+import { withNodeConnection, type ObservingContext } from "../../../engine/context.ts";
+import { observeWithoutLogs } from "../../../engine/observe-cluster.ts";
 import { FAILOVER_COMMAND_TIMEOUT_MS } from "./propagate-failover.ts";
 import type { RedisConnection } from "../../../redis/connection.ts";
 

@@ -15,7 +15,7 @@ import {
   haveReplicationPositionsChanged,
   needsFreshestReplica,
   findFreshestReplicas,
-} from "./replication-positions.ts";
+} from "./freshest-replica-decision.ts";
 
 const createDataIds = (...nodes: string[]) => Object.fromEntries(nodes.map((node) => [node, `data-${node}`]));
 

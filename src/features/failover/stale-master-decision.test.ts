@@ -9,7 +9,7 @@ import {
   createStaleMasterState,
   getSentinelMajorityMaster,
   type StaleMasterState,
-} from "./stale-masters.ts";
+} from "./stale-master-decision.ts";
 
 const built = buildDefaultCluster();
 const { topology } = built;

@@ -4,7 +4,7 @@ import { FakeRedis } from "../../../../test/support/fake-redis.ts";
 import { systemClock } from "../../../base/clock.ts";
 import { NO_CREDENTIALS } from "../../../redis/access.ts";
 import { mapNodes } from "../../../config/topology.ts";
-import type { Context } from "../../context.ts";
+import type { Context } from "../../../engine/context.ts";
 import { requestFailover, startSentinelFailover } from "./request-failover.ts";
 
 const { topology: defaultTopology, snapshot: observed } = buildDefaultCluster();

@@ -5,8 +5,8 @@ import { VedetteError, describeError } from "../../../base/errors.ts";
 import { formatAdvice } from "../../../base/program-name.ts";
 import { advise, vedette } from "../../../base/remedy.ts";
 import type { RedisNode, NodeId } from "../../../config/topology.ts";
-import { requireNode, queryNode, type Context } from "../../context.ts";
-import { observeCluster } from "../../observe-cluster.ts";
+import { requireNode, queryNode, type Context } from "../../../engine/context.ts";
+import { observeCluster } from "../../../engine/observe-cluster.ts";
 
 /**
  * The `replica-priority` that makes a node the first choice: Sentinel prefers the lowest priority above 0.

@@ -2,7 +2,7 @@ import { describe, expect, it } from "vitest";
 import { createManifestFixture } from "../../../../test/support/backup-manifest.ts";
 import type { BackupManifest } from "../backup-manifest.ts";
 import type { BackupOwnershipFields } from "./backup-ownership.ts";
-import { evaluateRetention } from "./retention.ts";
+import { evaluateRetention } from "./retention-policy.ts";
 
 describe("retention", () => {
   const keep = { hourly: 2, daily: 2, weekly: 1, monthly: 2 };

@@ -4,7 +4,12 @@ import type { Address } from "../../../cluster/snapshot.ts";
 import { connect, type RedisArgument, type RedisConnection } from "../../../redis/connection.ts";
 import { RedisError } from "../../../redis/redis-error.ts";
 import { getConnectTarget, type RedisNode, type NodeId } from "../../../config/topology.ts";
-import { QUERY_TIMEOUT_MS, withNodeConnection, type Context, type ObservingContext } from "../../context.ts";
+import {
+  QUERY_TIMEOUT_MS,
+  withNodeConnection,
+  type Context,
+  type ObservingContext,
+} from "../../../engine/context.ts";
 
 /** The `CLIENT LIST` name of the connection that is held open to demote an unresponsive master. */
 export const DEMOTION_CLIENT_NAME = "vedette-pending-demotion";
