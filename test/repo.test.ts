@@ -38,6 +38,8 @@ afterAll(() => void (sources.length = productSources.length = 0));
 describe("source rules", () => {
   const violations: [string, (source: ParsedSource) => string[], string, string][] = [
     ["I/O in a pure file", checkPurity, "src/render/a.ts", 'import { readFile } from "node:fs/promises";'],
+    ["an async decision", checkPurity, "src/supervisor/a-policy.ts", "async function decideA(ctx) {}"],
+    ["a decision in an impure file", checkPurity, "src/supervisor/a.ts", "function decideA() {}"],
     ["a clock in a pure file", checkPurity, "src/config/a.ts", "const now = Date.now();"],
     [
       "the current date in a pure file",

@@ -111,10 +111,17 @@ export function checkLazyImports(source: ParsedSource): string[] {
 // Files that perform I/O or parse its replies, in directories that are otherwise pure.
 const IMPURE_FILES = [
   /^src\/config\/(load-topology|http-proxy-env)\.ts$/,
-  /^src\/cluster\/(batch-query|collect-snapshot|(maintenance|redis|sentinel)-status)\.ts$/,
+  /^src\/cluster\/(batch-query|collect-snapshot|(redis|sentinel)-status)\.ts$/,
 ];
 
+/** Marks the decisions about promoting, demoting, restarting, killing and deleting, in any folder. */
+const DECISION_FILES = /^src\/.*-(decision|policy)\.ts$/;
+
 const PURE_FILES = [
+  DECISION_FILES,
+  /^src\/(redis\/aof-format|state\/(backup-origin|failover-entries))\.ts$/,
+  /^src\/features\/backup\/(backup-(manifest|source)|archive\/archive-chain|catalog\/future-timestamp)\.ts$/,
+  /^src\/features\/lost-writes\/(failover-evidence|locate-divergence|offset-checkpoints)\.ts$/,
   /^src\/(config|render|cluster)\//,
   /^src\/base\/(free-memory|node-options|paths|remedy|shell-quote|time-window|typo-suggestions|units)\.ts$/,
   /^src\/runtimes\/interface\/node-records\.ts$/,
@@ -191,15 +198,22 @@ function findImpureExpression(node: ts.Node, declaredNames: Set<string>): string
   return isCurrentDate ? "new Date()" : null;
 }
 
-/** Reports impure imports and expressions in a file that must be pure. */
+/** Reports impure imports and expressions in a file that must be pure, and a `decide…` function in any other file. */
 export function checkPurity(source: ParsedSource): string[] {
-  if (!isPureFile(source.path)) return [];
+  if (!isPureFile(source.path))
+    return source.tree.statements
+      .filter((node) => ts.isFunctionDeclaration(node) && /^decide[A-Z]/.test(node.name?.text ?? ""))
+      .map(
+        (node) => `${source.path}:${getLineNumber(source, node)}: move this function to a *-decision.ts file`,
+      );
   const violations = listImports(source)
     .filter(isImpureImport)
     .map(({ line, specifier }) => `${source.path}:${line}: a pure file may not import ${specifier}`);
   const declaredNames = collectDeclaredNames(source);
   walk(source.tree, (node) => {
-    const expression = findImpureExpression(node, declaredNames);
+    // A decision could otherwise perform I/O through a context that it receives.
+    const isAsyncDecision = node.kind === ts.SyntaxKind.AsyncKeyword && DECISION_FILES.test(source.path);
+    const expression = isAsyncDecision ? "async" : findImpureExpression(node, declaredNames);
     if (expression)
       violations.push(`${source.path}:${getLineNumber(source, node)}: a pure file may not use ${expression}`);
   });

@@ -1,9 +1,9 @@
 import { expect, it } from "vitest";
 import { buildDefaultCluster } from "../../test/support/cluster-builder.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
-import { createFailoverEntry, type FailoverEntry } from "../state/failover-log.ts";
 import type { HistoryEvent } from "../state/history-file.ts";
 import { listUnknownLosses } from "./unknown-losses.ts";
+import { createFailoverEntry, type FailoverEntry } from "../state/failover-entries.ts";
 
 const { snapshot } = buildDefaultCluster();
 const STOPPED = { supervisor: { ...snapshot.supervisor, running: false } };

@@ -1,7 +1,7 @@
 import type { UnknownLossStatus } from "../cluster/maintenance-status.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
 import type { ClusterStore } from "../state/cluster-store.ts";
-import { appendEpochs, type FailoverEntry } from "../state/failover-log.ts";
+import { appendEpochs, type FailoverEntry } from "../state/failover-entries.ts";
 
 /** Returns true if a node follows the current master or is that master, so that its preserved files are final. */
 export function hasRejoined({ nodes, master }: Snapshot, id: string): boolean {

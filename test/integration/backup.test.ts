@@ -22,7 +22,6 @@ import { VedetteError } from "../../src/base/errors.ts";
 import { createBackup as backupWith } from "../../src/features/backup/create-backup.ts";
 import { deleteBackupsOperation } from "../../src/features/backup/catalog/delete-backups.ts";
 import { loadBackupOwnerIdentity } from "../../src/features/backup/catalog/backup-ownership.ts";
-import { pruneBackupsOperation } from "../../src/features/backup/catalog/retention-policy.ts";
 import type { BackupRequest } from "../../src/features/backup/store-snapshot.ts";
 import { sumKeyCounts, type BackupManifest } from "../../src/features/backup/backup-manifest.ts";
 import { withScratchServer } from "../../src/features/backup/verification/scratch-server.ts";
@@ -37,6 +36,7 @@ import { reserveTestPorts, LiveCluster, ONE_SENTINEL_YAML } from "../support/liv
 import { useSharedCluster } from "../support/shared-cluster.ts";
 import { TrackingWriter } from "../support/tracking-writer.ts";
 import { waitFor } from "../support/wait-timeout.ts";
+import { pruneBackupsOperation } from "../../src/features/backup/catalog/prune-backups.ts";
 
 const getCluster = useSharedCluster(() => LiveCluster.createAndStart(ONE_SENTINEL_YAML));
 let cluster: LiveCluster;

@@ -2,22 +2,12 @@ import { formatAdvice } from "../../base/program-name.ts";
 import { vedette } from "../../base/remedy.ts";
 import { readAofChainCatalog, getAofChainOwnershipFields as keptOfChain } from "./archive/chain-store.ts";
 import { importBackupsOperation } from "./catalog/import-backups.ts";
-import {
-  readBackupCatalog,
-  getBackupOwnershipFields,
-  findBackup,
-  includeHiddenBackup,
-} from "./catalog/backup-catalog.ts";
+import { readBackupCatalog, findBackup, includeHiddenBackup } from "./catalog/backup-catalog.ts";
 import { assertBackupsDeleted, deleteBackupsOperation } from "./catalog/delete-backups.ts";
 import { unpinBackupsOperation } from "./catalog/key-drop-pinning.ts";
 import { groupBackupsByOriginCluster, toForeignBackupsJson } from "./catalog/backup-ownership.ts";
-import {
-  listPrunableBackups,
-  evaluateRetention,
-  pruneBackupsOperation,
-  toRetentionJson,
-} from "./catalog/retention-policy.ts";
-import { toBackupListJson } from "./backup-manifest.ts";
+import { listPrunableBackups, evaluateRetention } from "./catalog/retention-policy.ts";
+import { getBackupOwnershipFields, toBackupListJson } from "./backup-manifest.ts";
 import { toArchiveJson } from "./archive/archive-chain.ts";
 import { tryIncludeHiddenBackups } from "./store/backup-store.ts";
 import { runOperationInCli } from "../../terminal/run-operation.ts";
@@ -34,6 +24,7 @@ import {
   renderForeignBackupsTable,
 } from "./render-backups.ts";
 import { pluralize } from "../../base/units.ts";
+import { pruneBackupsOperation, toRetentionJson } from "./catalog/prune-backups.ts";
 
 /**
  * Implements `vedette backup list`: lists this cluster's backups and archive, and those of other clusters in

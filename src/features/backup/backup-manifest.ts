@@ -1,10 +1,9 @@
 import * as z from "zod";
-import { toSingleLine, VedetteError } from "../../base/errors.ts";
+import { tryOrNull, toSingleLine, VedetteError } from "../../base/errors.ts";
 import { BackupOrigin } from "../../state/backup-origin.ts";
 import { BACKUP_COMPRESSIONS } from "../../config/settings/backup-settings.ts";
 import { CLUSTER_NAME_PATTERN } from "../../config/names-and-addresses.ts";
 import type { Clock } from "../../base/clock.ts";
-import { tryParseJson } from "../../base/file-reads.ts";
 
 /**
  * A count of bytes or keys. Validated because anyone with write access to the store can put any number in a
@@ -164,7 +163,7 @@ export function parseVersionedManifest<T>(
   supportedVersion: number,
   text: string,
 ): T {
-  const json = tryParseJson(text); // null if the file is truncated or corrupt
+  const json = tryOrNull((): unknown => JSON.parse(text)); // null if the file is truncated or corrupt
   const version: unknown = typeof json === "object" && json !== null ? Reflect.get(json, "schema") : null;
   if (typeof version === "number" && version > supportedVersion)
     throw new Error(
@@ -260,4 +259,9 @@ export function toBackupListJson(backups: readonly BackupManifest[], location: s
       target: location,
     })),
   };
+}
+
+/** Returns the summary of a backup that is used to determine its owner. */
+export function getBackupOwnershipFields({ id, cluster, origin, time, bytes }: BackupManifest) {
+  return { id, cluster, origin, time: Date.parse(time), bytes };
 }

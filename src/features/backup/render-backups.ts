@@ -2,7 +2,6 @@ import { relative } from "node:path";
 import prettyMs from "pretty-ms";
 import { formatAdvice } from "../../base/program-name.ts";
 import { vedette } from "../../base/remedy.ts";
-import { isPinnedByKeyDrop } from "./catalog/key-drop-pinning.ts";
 import { isFutureTimestamp } from "./catalog/future-timestamp.ts";
 import type { UnreadableManifest } from "./catalog/read-manifests.ts";
 import type { ForeignBackupGroup } from "./catalog/backup-ownership.ts";
@@ -17,6 +16,7 @@ import { formatBytes } from "../../base/units.ts";
 import type { Colors } from "../../terminal/colors.ts";
 import { renderTable, alignRight } from "../../terminal/table.ts";
 import { formatAge } from "../../terminal/text-format.ts";
+import { isPinnedByKeyDrop } from "./catalog/key-drop-decision.ts";
 
 /**
  * Renders the result of `vedette backup`: the backup's location, contents and verification result.

@@ -7,11 +7,11 @@ import type { Context } from "../../engine/context.ts";
 import { NO_CREDENTIALS } from "../../redis/access.ts";
 import { encodeRespCommand } from "../../redis/replication-stream.ts";
 import { BlobUnreachableError } from "../../state/cluster-store.ts";
-import { createFailoverEntry, type Divergence, type FailoverEntry } from "../../state/failover-log.ts";
 import { readLostWrites } from "../../state/lost-writes-store.ts";
 import { checkFailover } from "./check-failover.ts";
 import { CommandDigest } from "./locate-divergence.ts";
 import { listPreservedSets } from "./preserved-files.ts";
+import { createFailoverEntry, type Divergence, type FailoverEntry } from "../../state/failover-entries.ts";
 
 const OLD_MASTER = "redis-slave-1";
 const WRITE = String(encodeRespCommand(["SET", "key", "value"]));

@@ -2,7 +2,7 @@ import type { Snapshot } from "../../cluster/snapshot.ts";
 import type { Context } from "../../engine/context.ts";
 import { encodeRespCommand } from "../../redis/replication-stream.ts";
 import { ignoreUnreachableBlob, type StoredBlob } from "../../state/cluster-store.ts";
-import { getSavedReplicationStreamBlob, type FailoverEntry } from "../../state/failover-log.ts";
+import { getSavedReplicationStreamBlob } from "../../state/failover-log.ts";
 import { AofScanner } from "../../redis/aof-format.ts";
 import { locateDivergenceInAof, type AofLayout, type AofPosition } from "./locate-divergence.ts";
 import { findProcessEnd, readAofLayout, type PreservedSet } from "./preserved-files.ts";
@@ -13,6 +13,7 @@ import {
   type Verdict,
 } from "./save-lost-writes.ts";
 import { filterCompleteCommands } from "./stored-commands.ts";
+import type { FailoverEntry } from "../../state/failover-entries.ts";
 
 /** The verdict for a switchover that verified that it lost nothing. */
 export const LOSSLESS_SWITCHOVER: Verdict = {

@@ -7,13 +7,10 @@ import { observeCluster } from "../../engine/observe-cluster.ts";
 import { hasRejoined } from "../../engine/unknown-losses.ts";
 import { ignoreUnreachableBlob } from "../../state/cluster-store.ts";
 import {
-  appendEpochs,
-  createFailoverEntry,
   getSavedReplicationStreamBlob,
   readFailoverLog,
   updateFailoverEntry,
   updateFailoverLog,
-  type FailoverEntry,
 } from "../../state/failover-log.ts";
 import { deleteLostWritesEntry, readLostWrites } from "../../state/lost-writes-store.ts";
 import { getSentinelMajorityMaster } from "../failover/stale-master-decision.ts";
@@ -26,6 +23,7 @@ import {
   releasePreservedSet,
   type PreservedSet,
 } from "./preserved-files.ts";
+import { appendEpochs, createFailoverEntry, type FailoverEntry } from "../../state/failover-entries.ts";
 
 /**
  * Gives every failover an entry, checks those whose old master has rejoined, and deletes expired writes and files.

@@ -1,20 +1,19 @@
 import { describe, expect, it } from "vitest";
 import { createMemoryStore } from "../../../test/support/memory-store.ts";
 import type { RedisStatus } from "../../cluster/snapshot.ts";
-import {
-  appendEpochs,
-  createFailoverEntry,
-  readFailoverLog,
-  recordAssignedEpoch,
-  type Divergence,
-  type FailoverEntry,
-} from "../../state/failover-log.ts";
+import { readFailoverLog, recordAssignedEpoch } from "../../state/failover-log.ts";
 import {
   addMasterChange,
   addResyncEvidence,
   addUnobservedFailovers,
   findOwningEntry,
 } from "./failover-evidence.ts";
+import {
+  appendEpochs,
+  createFailoverEntry,
+  type Divergence,
+  type FailoverEntry,
+} from "../../state/failover-entries.ts";
 
 const DIVERGENCE = {
   replId: "old",

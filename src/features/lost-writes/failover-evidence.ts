@@ -1,7 +1,7 @@
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import type { NodeId } from "../../config/topology.ts";
-import { appendEpochs, getLastEpoch, type FailoverEntry } from "../../state/failover-log.ts";
 import type { SentinelMajorityMaster } from "../failover/stale-master-decision.ts";
+import { appendEpochs, getLastEpoch, type FailoverEntry } from "../../state/failover-entries.ts";
 
 /**
  * How long evidence may still arrive after an entry's last update, in ms. Replicas must switch to the new master

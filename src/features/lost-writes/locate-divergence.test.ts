@@ -1,8 +1,8 @@
 import { Readable } from "node:stream";
 import { expect, it } from "vitest";
 import { encodeRespCommand } from "../../redis/replication-stream.ts";
-import type { Divergence } from "../../state/failover-log.ts";
 import { CommandDigest, locateDivergenceInAof } from "./locate-divergence.ts";
+import type { Divergence } from "../../state/failover-entries.ts";
 
 const BASE = { bytes: 1_001, modifiedAtMs: 10 };
 const [SELECT, INCR, SET] = ["SELECT 3", "INCR same", "SET other v"];

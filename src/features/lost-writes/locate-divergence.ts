@@ -1,6 +1,6 @@
 import { createHash } from "node:crypto";
 import { AofScanner, getCommandName, type ScannedAofCommand } from "../../redis/aof-format.ts";
-import type { Divergence } from "../../state/failover-log.ts";
+import type { Divergence } from "../../state/failover-entries.ts";
 
 /** Commands in the replication stream that append-only files omit or contain at different positions. */
 const NON_DATA_COMMANDS = new Set(["ping", "replconf", "select", "publish", "spublish"]);

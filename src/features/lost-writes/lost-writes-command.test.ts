@@ -1,8 +1,8 @@
 import { expect, it } from "vitest";
-import { createFailoverEntry, type FailoverEntry } from "../../state/failover-log.ts";
 import type { LostWrites } from "../../state/lost-writes-store.ts";
 import type { Colors } from "../../terminal/colors.ts";
 import { renderEntries } from "./lost-writes-command.ts";
+import { createFailoverEntry, type FailoverEntry } from "../../state/failover-entries.ts";
 
 const ID = "entry-id";
 const CAUSE = "the master's process exited";

@@ -21,11 +21,7 @@ import {
   isDataWrite,
 } from "../../redis/command-table.ts";
 import { ignoreUnreachableBlob, type ClusterStore } from "../../state/cluster-store.ts";
-import {
-  getSavedReplicationStreamBlob,
-  readFailoverLog,
-  type FailoverEntry,
-} from "../../state/failover-log.ts";
+import { getSavedReplicationStreamBlob, readFailoverLog } from "../../state/failover-log.ts";
 import { scanLostWrites, type LostWrites, type LostWritesStoreScan } from "../../state/lost-writes-store.ts";
 import type { Colors } from "../../terminal/colors.ts";
 import type { Invocation } from "../../terminal/command.ts";
@@ -52,6 +48,7 @@ import {
   groupIntoReplayUnits,
   type LostWriteCommand,
 } from "./stored-commands.ts";
+import type { FailoverEntry } from "../../state/failover-entries.ts";
 
 /** The number of closed failovers, and of writes per failover, that the text output shows without an ID. */
 const PREVIEW_COUNT = 20;

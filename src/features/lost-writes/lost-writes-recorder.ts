@@ -12,7 +12,6 @@ import {
   getSavedReplicationStreamBlob,
   readFailoverLog,
   updateFailoverLog,
-  type FailoverEntry,
 } from "../../state/failover-log.ts";
 import { getStartupDataPath } from "../backup/restore/data-files.ts";
 import { getSentinelMajorityMaster, type SentinelMajorityMaster } from "../failover/stale-master-decision.ts";
@@ -34,6 +33,7 @@ import {
   readSharedCommands,
 } from "./record-divergence.ts";
 import { END_OF_WRITES } from "./save-lost-writes.ts";
+import type { FailoverEntry } from "../../state/failover-entries.ts";
 
 /** A longer time between two observations of a master is a gap, in which anything may have happened. In ms. */
 const MAX_OBSERVATION_GAP_MS = 15_000;

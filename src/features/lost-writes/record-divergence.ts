@@ -2,13 +2,13 @@ import { VedetteError } from "../../base/errors.ts";
 import type { RedisStatus, Snapshot } from "../../cluster/snapshot.ts";
 import { getReplicationInfo, type ParsedInfo } from "../../redis/info.ts";
 import { readReplicationBacklog, type ReplicationRange } from "../../redis/replication-stream.ts";
-import type { Divergence } from "../../state/failover-log.ts";
 import { getConnectTarget, type NodeId } from "../../config/topology.ts";
 import { AofScanner, getCommandName } from "../../redis/aof-format.ts";
 import { requireNode, withNodeConnection, type ObservingContext } from "../../engine/context.ts";
 import { CommandDigest } from "./locate-divergence.ts";
 import type { OffsetCheckpointLog } from "./offset-checkpoints.ts";
 import { queryInfo } from "../../redis/connection.ts";
+import type { Divergence } from "../../state/failover-entries.ts";
 
 const BACKLOG_READ_TIMEOUT_MS = 5_000;
 

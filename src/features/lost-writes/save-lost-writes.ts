@@ -8,7 +8,6 @@ import { requireNode, withNodeConnection, type Context } from "../../engine/cont
 import { AofScanner, getCommandName } from "../../redis/aof-format.ts";
 import { readRedisCommandTable, type RedisCommandTable } from "../../redis/command-table.ts";
 import { parseSlowlog } from "../../redis/diagnostic-replies.ts";
-import type { Divergence, FailoverEntry } from "../../state/failover-log.ts";
 import {
   deleteLostWritesEntry,
   getLostCommandsBlob,
@@ -23,6 +22,7 @@ import { selectBacklogSourceNode } from "./record-divergence.ts";
 import type { ProcessEnd } from "./preserved-files.ts";
 import { filterCompleteCommands } from "./stored-commands.ts";
 import { findKeysIfReplayable, isDrillWrite } from "./written-keys.ts";
+import type { Divergence, FailoverEntry } from "../../state/failover-entries.ts";
 
 /** Maximum number of keys whose state on the new master is recorded. Any further keys count as modified. */
 const MAX_TRACKED_KEYS = 100_000;

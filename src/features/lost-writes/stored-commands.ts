@@ -2,7 +2,6 @@ import { VedetteError } from "../../base/errors.ts";
 import { advise, toSuggestedAction, vedette } from "../../base/remedy.ts";
 import type { RedisCommandTable } from "../../redis/command-table.ts";
 import type { ClusterStore } from "../../state/cluster-store.ts";
-import type { FailoverEntry } from "../../state/failover-log.ts";
 import {
   getLostCommandsBlob,
   deleteLostWritesEntry,
@@ -13,6 +12,7 @@ import { AofScanner, getCommandName } from "../../redis/aof-format.ts";
 import { isDataCommand } from "./locate-divergence.ts";
 import { findKeysIfReplayable, isDrillWrite } from "./written-keys.ts";
 import { encodeRespCommand } from "../../redis/replication-stream.ts";
+import type { FailoverEntry } from "../../state/failover-entries.ts";
 
 /** A lost write command as read from the store. */
 export interface LostWriteCommand {

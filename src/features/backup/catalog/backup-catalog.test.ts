@@ -9,14 +9,13 @@ import { VedetteError } from "../../../base/errors.ts";
 import type { BackupOrigin } from "../../../state/backup-origin.ts";
 import { NO_SECRETS } from "../../../runtimes/interface/credentials.ts";
 import { createContext } from "../../../engine/context.ts";
-import type { BackupManifest } from "../backup-manifest.ts";
+import { getBackupOwnershipFields, type BackupManifest } from "../backup-manifest.ts";
 import { DirectoryBackupStore } from "../store/directory-store.ts";
 import { resolveLatestBackup } from "../restore/latest-backup.ts";
 import {
   readBackupCatalog,
   findBackup,
   includeHiddenBackup,
-  getBackupOwnershipFields,
   assertNoForeignBackups,
 } from "./backup-catalog.ts";
 import {

@@ -1,6 +1,11 @@
 import { VedetteError } from "../../../base/errors.ts";
 import { advise, vedette, type Advice } from "../../../base/remedy.ts";
-import { hasPassedVerification, parseBackupManifest, type BackupManifest } from "../backup-manifest.ts";
+import {
+  getBackupOwnershipFields,
+  hasPassedVerification,
+  parseBackupManifest,
+  type BackupManifest,
+} from "../backup-manifest.ts";
 import { MAX_MANIFEST_BYTES, tryIncludeHiddenBackups, type BackupStore } from "../store/backup-store.ts";
 import { isFutureTimestamp } from "./future-timestamp.ts";
 import { readManifests, type UnreadableManifest } from "./read-manifests.ts";
@@ -10,7 +15,6 @@ import {
   selectRestoreCandidates,
   formatOriginName,
   describeForeignOrigin,
-  type BackupOwnershipFields,
   type BackupOwnerIdentity,
 } from "./backup-ownership.ts";
 
@@ -97,17 +101,6 @@ function withSizeCheck(manifest: BackupManifest, bytes: number): BackupManifest 
   const problem = `the backup file has ${bytes} bytes, but the manifest records ${manifest.bytes}`;
   const problems = [...(manifest.verified?.problems ?? []), problem];
   return { ...manifest, verified: { ...emptyResult, ...manifest.verified, ok: false, problems } };
-}
-
-/** Returns the summary of a backup that is used to determine its owner. */
-export function getBackupOwnershipFields({
-  id,
-  cluster,
-  origin,
-  time,
-  bytes,
-}: BackupManifest): BackupOwnershipFields {
-  return { id, cluster, origin, time: Date.parse(time), bytes };
 }
 
 /**

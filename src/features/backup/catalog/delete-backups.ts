@@ -1,5 +1,5 @@
 import { describeError, VedetteError } from "../../../base/errors.ts";
-import { advise, vedette } from "../../../base/remedy.ts";
+import { vedette } from "../../../base/remedy.ts";
 import { appendHistory, type Context } from "../../../engine/context.ts";
 import type { Operation } from "../../../engine/operation.ts";
 import {
@@ -12,6 +12,7 @@ import { isStoreUnreachableError } from "../store/s3/s3-errors.ts";
 import type { BackupStore, BackupFileDeleteOutcome } from "../store/backup-store.ts";
 import { readBackupCatalog, selectBackupsToModify, type BackupRepository } from "./backup-catalog.ts";
 import { clearKeyCountBaseline } from "./key-drop-pinning.ts";
+import { assertVerifiedBackupRemains } from "./retention-policy.ts";
 
 interface DeleteBackupsRequest extends BackupRepository {
   ids: readonly string[];
@@ -46,22 +47,6 @@ export const deleteBackupsOperation: Operation<
     hidden: toBackupListJson(hidden, location).backups,
   }),
 };
-
-/** Throws if deleting the backups in `toDelete` would remove the last verified backup in `all`. */
-export function assertVerifiedBackupRemains(
-  { topology }: Context,
-  all: readonly BackupManifest[],
-  toDelete: readonly BackupManifest[],
-): void {
-  const remaining = all.filter((backup) => !toDelete.some(({ id }) => id === backup.id));
-  if (!toDelete.some(hasPassedVerification) || remaining.some(hasPassedVerification)) return;
-  throw new VedetteError(
-    `deleting backups: no verified backup of ${topology.name} would remain; nothing was deleted`,
-    {
-      next: advise`create another backup first with ${vedette`backup`}, or run ${vedette`backup delete ${toDelete.map(({ id }) => id)} --force`}`,
-    },
-  );
-}
 
 /**
  * Repeats `assertVerifiedBackupRemains` on the store's current contents. The backup that was to remain may

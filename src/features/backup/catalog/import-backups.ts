@@ -3,12 +3,13 @@ import { advise, vedette } from "../../../base/remedy.ts";
 import { IMPORTED_BACKUP_ORIGINS_RECORD } from "../../../state/state-records.ts";
 import type { Operation } from "../../../engine/operation.ts";
 import { readAofChainCatalog, getAofChainOwnershipFields as keptOfChain } from "../archive/chain-store.ts";
-import { readBackupCatalog, getBackupOwnershipFields, type BackupRepository } from "./backup-catalog.ts";
+import { readBackupCatalog, type BackupRepository } from "./backup-catalog.ts";
 import {
   groupBackupsByOriginCluster,
   toForeignBackupsJson,
   type ForeignBackupGroup,
 } from "./backup-ownership.ts";
+import { getBackupOwnershipFields } from "../backup-manifest.ts";
 
 interface ImportBackupsRequest extends BackupRepository {
   /** The origin name that `backup list` shows, or the plain cluster name if that is unambiguous. */

@@ -12,16 +12,12 @@ import { createContext, type Context } from "../../../engine/context.ts";
 import type { BackupManifest } from "../backup-manifest.ts";
 import { DirectoryBackupStore } from "../store/directory-store.ts";
 import { readBackupCatalog } from "./backup-catalog.ts";
-import {
-  pinBackupsOnKeyDrop,
-  findBackupBeforeKeyDrop,
-  clearKeyCountBaseline,
-  unpinBackups,
-} from "./key-drop-pinning.ts";
+import { pinBackupsOnKeyDrop, clearKeyCountBaseline, unpinBackups } from "./key-drop-pinning.ts";
 import { loadBackupOwnerIdentity } from "./backup-ownership.ts";
 import { createMemoryStore } from "../../../../test/support/memory-store.ts";
 import { KEY_COUNT_BASELINE_RECORD } from "../../../state/state-records.ts";
 import { createFakeRuntime } from "../../../../test/support/fake-runtime.ts";
+import { findBackupBeforeKeyDrop } from "./key-drop-decision.ts";
 
 const origin = { id: "a", host: "db-1", directory: "/srv" };
 let dir = "";

@@ -1,88 +1,22 @@
-import {
-  detectKeyCountDrop,
-  createEmptyKeyCountBaseline,
-  type KeyCountDrop,
-} from "../../../cluster/key-count-drop.ts";
-import type { KeyCountBaseline } from "../../../cluster/maintenance-status.ts";
+import { createEmptyKeyCountBaseline } from "../../../cluster/key-count-drop.ts";
 import { describeError } from "../../../base/errors.ts";
 import { formatAdvice } from "../../../base/program-name.ts";
 import { vedette } from "../../../base/remedy.ts";
 import type { Context } from "../../../engine/context.ts";
 import type { Operation } from "../../../engine/operation.ts";
 import {
-  countVolatileKeys,
+  getBackupOwnershipFields,
   hasFailedVerification,
   hasPassedVerification,
   sumKeyCounts,
   serializeManifest,
   type BackupManifest,
-  type SampledKey,
 } from "../backup-manifest.ts";
 import type { BackupStore } from "../store/backup-store.ts";
-import {
-  readBackupCatalog,
-  selectBackupsToModify,
-  getBackupOwnershipFields,
-  type BackupRepository,
-} from "./backup-catalog.ts";
+import { readBackupCatalog, selectBackupsToModify, type BackupRepository } from "./backup-catalog.ts";
 import { loadBackupOwnerIdentity } from "./backup-ownership.ts";
 import { KEY_COUNT_BASELINE_RECORD } from "../../../state/state-records.ts";
-
-function toKeyBaseline({ id, time, expected }: BackupManifest, location: string): KeyCountBaseline {
-  const { keys, samples } = expected;
-  const expiryTimes = samples.flatMap((sample) => findExpiryTime(sample) ?? []);
-  return {
-    id,
-    location,
-    time: Date.parse(time),
-    keys,
-    expires: countVolatileKeys(expected),
-    sampledExpiryTimes: expiryTimes,
-    drop: null,
-  };
-}
-
-/**
- * Returns when a key expires (Unix time in ms), or null if it has neither a key TTL nor field TTLs.
- *
- * A hash that also has a field without a TTL counts as volatile in `INFO` but never expires, so it gets
- * `Number.MAX_SAFE_INTEGER`.
- */
-function findExpiryTime({ expiresAt, fieldTtls }: SampledKey): number | null {
-  if (expiresAt <= 0 && fieldTtls === undefined) return null;
-  const times = [expiresAt, fieldTtls?.lastExpiresAt ?? -1].filter((time) => time > 0);
-  return Math.min(...times, Number.MAX_SAFE_INTEGER);
-}
-
-/**
- * Returns the key-count drop from an earlier backup to a later one, or null if the count is similar or
- * higher.
- */
-export function findKeyDropBetween(before: BackupManifest, after: BackupManifest): KeyCountDrop | null {
-  return detectKeyCountDrop(toKeyBaseline(before, ""), after.expected.keys, Date.parse(after.time));
-}
-
-/**
- * Returns true if the backup is pinned: the key count dropped sharply after it, and no operator has released
- * it.
- */
-export function isPinnedByKeyDrop({ fall, released }: BackupManifest): boolean {
-  return fall !== null && !released;
-}
-
-/**
- * Returns the most recent verified, pinned backup before `newest` if it holds keys that `newest` lacks.
- * Returns null if there was no drop or the backup was released.
- */
-export function findBackupBeforeKeyDrop(
-  newest: BackupManifest,
-  backups: readonly BackupManifest[],
-): BackupManifest | null {
-  const before = backups.find(
-    (backup) => backup.time < newest.time && hasPassedVerification(backup) && isPinnedByKeyDrop(backup),
-  );
-  return before !== undefined && findKeyDropBetween(before, newest) !== null ? before : null;
-}
+import { toKeyBaseline, findKeyDropBetween, chooseKeyBaseline } from "./key-drop-decision.ts";
 
 /**
  * Compares a new backup with the previous ones, and pins those after which the key count dropped sharply.
@@ -147,13 +81,6 @@ async function pinBackup(
   ctx.report(
     `the key count has dropped sharply since ${id} (${sumKeyCounts(expected.keys)} keys); that backup is pinned and will not be pruned until you run ${formatAdvice(vedette`backup release ${id}`)}`,
   );
-}
-
-/** Returns the previous key baseline while most of its keys are still missing, otherwise the new one. */
-function chooseKeyBaseline(baseline: KeyCountBaseline | null, created: KeyCountBaseline): KeyCountBaseline {
-  return baseline !== null && detectKeyCountDrop(baseline, created.keys, created.time) !== null
-    ? baseline
-    : created;
 }
 
 /**

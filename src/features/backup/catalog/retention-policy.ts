@@ -1,18 +1,18 @@
 import { KEY_DROP_MIN_KEYS } from "../../../cluster/key-count-drop.ts";
 import type { BackupRetention } from "../../../config/settings/backup-settings.ts";
-import type { Operation } from "../../../engine/operation.ts";
 import {
+  getBackupOwnershipFields,
   hasFailedVerification,
   hasPassedVerification,
   sumKeyCounts,
   type BackupManifest,
 } from "../backup-manifest.ts";
-import { getBackupOwnershipFields, type BackupRepository } from "./backup-catalog.ts";
-import { deleteBackups, recheckVerifiedBackupRemains, type BackupDeletionResult } from "./delete-backups.ts";
-import { isPinnedByKeyDrop } from "./key-drop-pinning.ts";
 import { isFutureTimestamp } from "./future-timestamp.ts";
 import type { BackupOwnerIdentity } from "./backup-ownership.ts";
-import { pluralize } from "../../../base/units.ts";
+import { isPinnedByKeyDrop } from "./key-drop-decision.ts";
+import { VedetteError } from "../../../base/errors.ts";
+import { advise, vedette } from "../../../base/remedy.ts";
+import type { Context } from "../../../engine/context.ts";
 
 export interface BackupKeepReasons {
   backup: BackupManifest;
@@ -23,42 +23,6 @@ export interface BackupKeepReasons {
 /** Returns the backups that have no reason to be kept. */
 export function listPrunableBackups(decisions: readonly BackupKeepReasons[]): BackupManifest[] {
   return decisions.filter(({ keepReasons }) => keepReasons.length === 0).map(({ backup }) => backup);
-}
-
-interface PruneRequest extends BackupRepository {
-  decisions: readonly BackupKeepReasons[];
-}
-
-/** Implements `vedette backup prune --apply`: deletes the backups that the retention policy does not keep. */
-export const pruneBackupsOperation: Operation<
-  PruneRequest,
-  { toDelete: BackupManifest[] },
-  BackupDeletionResult & Pick<PruneRequest, "decisions">
-> = {
-  propose: async (_, { store, decisions }) => {
-    const toDelete = listPrunableBackups(decisions);
-    const text = `Delete ${pluralize(toDelete.length, "backup")} from ${store.location}?`;
-    return { plan: { toDelete }, question: toDelete.length === 0 ? null : { text, answer: "yes" } };
-  },
-  run: async (ctx, { decisions, ...repository }, { toDelete }) => {
-    await recheckVerifiedBackupRemains(ctx, repository, toDelete);
-    return { ...(await deleteBackups(ctx, repository.store, toDelete)), decisions };
-  },
-  toJson: ({ decisions, deleted, hidden, failed }) => ({
-    ...toRetentionJson(decisions, listPrunableBackups(decisions).length > 0),
-    deleted: deleted.map(({ id }) => id),
-    hidden: hidden.map(({ id }) => id),
-    failed: failed.map(({ id }) => id),
-  }),
-};
-
-/** Returns the JSON output that lists each backup with the reasons to keep it. */
-export function toRetentionJson(decisions: readonly BackupKeepReasons[], applied: boolean) {
-  return {
-    schema: 1,
-    applied,
-    backups: decisions.map(({ backup, keepReasons }) => ({ id: backup.id, keepReasons })),
-  };
 }
 
 const RETENTION_PERIODS = ["hourly", "daily", "weekly", "monthly"] as const;
@@ -158,4 +122,20 @@ function getPeriodKey(kind: RetentionPeriod, time: Date): string {
   if (kind === "hourly") return `${time.toDateString()} ${time.getHours()}`;
   const monday = new Date(time.getFullYear(), time.getMonth(), time.getDate() - ((time.getDay() + 6) % 7));
   return monday.toDateString();
+}
+
+/** Throws if deleting the backups in `toDelete` would remove the last verified backup in `all`. */
+export function assertVerifiedBackupRemains(
+  { topology }: Context,
+  all: readonly BackupManifest[],
+  toDelete: readonly BackupManifest[],
+): void {
+  const remaining = all.filter((backup) => !toDelete.some(({ id }) => id === backup.id));
+  if (!toDelete.some(hasPassedVerification) || remaining.some(hasPassedVerification)) return;
+  throw new VedetteError(
+    `deleting backups: no verified backup of ${topology.name} would remain; nothing was deleted`,
+    {
+      next: advise`create another backup first with ${vedette`backup`}, or run ${vedette`backup delete ${toDelete.map(({ id }) => id)} --force`}`,
+    },
+  );
 }

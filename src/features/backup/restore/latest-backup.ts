@@ -5,9 +5,9 @@ import {
   isFutureBackup,
   type BackupRepository,
 } from "../catalog/backup-catalog.ts";
-import { findBackupBeforeKeyDrop, isPinnedByKeyDrop } from "../catalog/key-drop-pinning.ts";
 import type { BackupOwnerIdentity } from "../catalog/backup-ownership.ts";
 import { hasPassedVerification, formatTotalKeys, type BackupManifest } from "../backup-manifest.ts";
+import { findBackupBeforeKeyDrop, isPinnedByKeyDrop } from "../catalog/key-drop-decision.ts";
 
 /** The backup that `latest` resolves to in a restore. */
 interface LatestBackupResolution {

@@ -23,7 +23,7 @@ import {
   type SwitchoverRecord,
 } from "./switchover-record.ts";
 import { getReportedMasterIdOrAddress } from "../../../cluster/cluster-view.ts";
-import { canBeRunning } from "../../../cluster/host-status.ts";
+import { evaluateSwitchover } from "./switchover-decision.ts";
 
 /** The outcome of concluding a switchover: rolled back or finished. */
 export type SwitchoverOutcome = "undone" | "finished";
@@ -223,99 +223,4 @@ async function restoreServer(
       next: advise`run ${vedette`up`} to retry; the supervisor and the next switchover also retry automatically`,
     });
   }
-}
-
-/**
- * The decision on a running or interrupted switchover:
- *
- * - `undo`: the master has not changed and no failover is in progress, so everything is restored.
- * - `finish`: the Sentinels have promoted a new master, so the old one is demoted and the settings are
- *   restored.
- * - `request-failover`: the nodes have swapped roles, but the Sentinel that led the coordinated failover has
- *   died or given up. Another failover makes the Sentinels report the new master.
- * - `wait`: the Sentinels have not finished, or too few of them reply.
- */
-export type SwitchoverFinishOrUndoDecision =
-  | { do: "undo" }
-  | { do: "finish"; master: string }
-  | { do: "request-failover"; sentinel: NodeId }
-  | { do: "wait"; reason: string };
-
-/**
- * Decides whether to finish, roll back or keep waiting for a switchover. It relies on what the Sentinels and
- * nodes report rather than on recorded progress, because the process may have died between a request and its
- * reply.
- */
-export function evaluateSwitchover(
-  record: SwitchoverRecord,
-  snapshot: Snapshot,
-): SwitchoverFinishOrUndoDecision {
-  const reportedMaster = getReportedMasterIdOrAddress(snapshot);
-  if (reportedMaster === null)
-    return { do: "wait", reason: "no majority of the Sentinels agrees on a master" };
-  const reachable = snapshot.sentinels.filter((each) => each.up);
-  const busy = reachable.find((each) => each.flags.includes("failover_in_progress"));
-  // Finishing disconnects the old master's clients, which can crash the leader of a coordinated failover
-  // (valkey-io/valkey#4066).
-  const isCoordinating = reachable.some((each) => each.flags.includes("coordinated_failover"));
-  if (reportedMaster !== record.from && !isCoordinating) return finishIfPromoted(reportedMaster, snapshot);
-  if (busy !== undefined) return { do: "wait", reason: `${busy.node} reports a failover in progress` };
-  const swapDecision = record.isCoordinated === true ? evaluateRoleSwap(record, snapshot) : null;
-  if (swapDecision !== null) return swapDecision;
-  // A hung Sentinel still executes a request that is buffered in its socket when it resumes.
-  const requestedSentinel = snapshot.sentinels.find((each) => each.node === record.requestedSentinel);
-  if (requestedSentinel !== undefined && !requestedSentinel.up && canBeRunning(requestedSentinel)) {
-    return {
-      do: "wait",
-      reason: `${requestedSentinel.node} was sent the failover request and is not responding`,
-    };
-  }
-  const other = snapshot.nodes.find((each) => each.role === "master" && each.node !== record.from);
-  if (other !== undefined) {
-    return {
-      do: "wait",
-      reason: `${other.node} also has the master role, but the Sentinels still report ${record.from} as master`,
-    };
-  }
-  return { do: "undo" };
-}
-
-/**
- * Decides on a coordinated failover that no Sentinel is leading any longer, while the Sentinels still report
- * the old master. Returns null if nothing specific to that method prevents a rollback.
- */
-function evaluateRoleSwap(
-  { from, to }: SwitchoverRecord,
-  { nodes, sentinels }: Snapshot,
-): SwitchoverFinishOrUndoDecision | null {
-  const [oldMaster, candidate] = [from, to].map((id) => nodes.find(({ node }) => node === id));
-  // A hung master still executes a `FAILOVER` that is buffered in its socket when it resumes.
-  if (oldMaster?.state === "unreachable" && canBeRunning(oldMaster))
-    return { do: "wait", reason: `${from} may have been sent FAILOVER and is not responding` };
-  if (oldMaster?.role !== "replica") return null;
-  // The candidate may have accepted writes as master. If it stays unreachable, the Sentinels fail over, because
-  // they mark a master that reports the replica role as down (`sentinelCheckSubjectivelyDown`).
-  if (candidate?.state === "unreachable" && canBeRunning(candidate))
-    return { do: "wait", reason: `${to} may have become master and is not responding` };
-  if (candidate?.role !== "master") {
-    // Safe start gives priority 0 to a replica that may lack data.
-    return oldMaster.priority === 0 ? { do: "wait", reason: `${from} has restarted as a replica` } : null;
-  }
-  // Some clients may already write to the candidate, so it must remain master. A Sentinel that has restarted
-  // does not know its priority, because a master does not report one.
-  const sentinel = sentinels.findLast(
-    ({ up, tilt, replicas }) =>
-      up && !tilt && replicas.some(({ runId, priority }) => runId === candidate.runId && priority === 1),
-  );
-  if (sentinel !== undefined) return { do: "request-failover", sentinel: sentinel.node };
-  return { do: "wait", reason: `${from} and ${to} have swapped roles, but no Sentinel would select ${to}` };
-}
-
-function finishIfPromoted(reportedMaster: string, snapshot: Snapshot): SwitchoverFinishOrUndoDecision {
-  const status = snapshot.nodes.find((each) => each.node === reportedMaster);
-  if (status?.state === "up" && status.role === "master") return { do: "finish", master: reportedMaster };
-  return {
-    do: "wait",
-    reason: `the Sentinels report ${reportedMaster} as master, but it is not running as master yet`,
-  };
 }

@@ -6,7 +6,7 @@ import {
   findMasterBlocker,
   type MasterCoordinationFacts,
   type SwitchoverParticipants,
-} from "./coordination-check.ts";
+} from "./coordination-decision.ts";
 
 const cluster = buildDefaultCluster();
 const { topology, snapshot } = cluster;

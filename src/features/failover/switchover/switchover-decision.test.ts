@@ -1,8 +1,8 @@
 import { describe, expect, it } from "vitest";
 import { createClusterBuilder, buildDefaultCluster } from "../../../../test/support/cluster-builder.ts";
 import type { RedisStatus } from "../../../cluster/snapshot.ts";
-import { evaluateSwitchover } from "./conclude-switchover.ts";
 import type { SwitchoverRecord } from "./switchover-record.ts";
+import { evaluateSwitchover } from "./switchover-decision.ts";
 
 type ClusterFixture = ReturnType<typeof createClusterBuilder>;
 

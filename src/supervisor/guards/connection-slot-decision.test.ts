@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { areConnectionSlotsScarce, selectClientsToKill } from "./connection-slot-guard.ts";
+import { areConnectionSlotsScarce, selectClientsToKill } from "./connection-slot-decision.ts";
 
 /**
  * CLIENT LIST output of Redis 7.0.15: three unauthenticated clients, an application client, and the caller.

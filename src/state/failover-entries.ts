@@ -1,0 +1,108 @@
+import * as z from "zod";
+
+/** The point at which the replication histories of an old master and its direct successor diverge. */
+const Divergence = z.object({
+  /** The old master's replication ID and run ID. */
+  replId: z.string(),
+  runId: z.string().nullable(),
+  /** The last replication offset that both nodes have, and the database selected there (null if unknown). */
+  offset: z.number(),
+  db: z.number().nullable(),
+  /**
+   * The same point in the old master's AOF: the AOF size at an earlier observation, and the number and digest of
+   * the shared commands that follow. `lastBytes` is the size at the last observation. Null if unknown.
+   */
+  aof: z
+    .object({
+      bytes: z.number(),
+      baseBytes: z.number(),
+      observedAt: z.number(),
+      commands: z.number(),
+      digest: z.string(),
+      lastBytes: z.number(),
+    })
+    .nullable(),
+  /** True once a supervisor has watched the old master's process rejoin with a full resync. */
+  didFullResync: z.boolean(),
+});
+
+export type Divergence = z.infer<typeof Divergence>;
+
+/** Whether one failover lost writes. The answer is `unknown` until another one is proven. Times are in Unix ms. */
+export const FailoverEntry = z.object({
+  id: z.string().regex(/^[\w-]+$/),
+  /** The config epoch. Null for an incident without a failover, such as a master's restart after a power cut. */
+  epoch: z.number().nullable(),
+  /** The old and the new master, or null if unknown. */
+  from: z.string().nullable(),
+  to: z.string().nullable(),
+  /** When the entry was created, and when it last gained evidence. */
+  at: z.number(),
+  updatedAt: z.number(),
+  divergence: Divergence.nullable(),
+  /** True if the failover happened while the supervisor was not observing the cluster. */
+  isUnobserved: z.boolean().optional(),
+  answer: z.enum(["none", "lost", "unknown"]),
+  /** The evidence for the answer, or the evidence that is missing. */
+  reason: z.string(),
+  /**
+   * - `pending`: the old master has not been checked yet.
+   * - `open`: the answer is unknown, or files are preserved, and the operator has not closed the entry.
+   * - `assigned`: not a failover. A restore or an adoption set this epoch.
+   */
+  state: z.enum(["pending", "open", "closed", "assigned"]),
+  /** The sets of files in `held/lost-writes` that are preserved for this entry, with their file count at the last check. */
+  files: z.array(z.object({ node: z.string(), prefix: z.string(), count: z.number() })),
+});
+
+export type FailoverEntry = z.infer<typeof FailoverEntry>;
+
+/** The most entries for one gap. Sentinels without a promotable replica can use up thousands of epochs. */
+const MAX_APPENDED_ENTRIES = 50;
+
+/** Creates a pending entry. Its ID is the UTC time and `name`, such as `20250102-030405-epoch-3`. */
+export function createFailoverEntry(name: string, at: number, fields: Partial<FailoverEntry>): FailoverEntry {
+  const time = new Date(at).toISOString().slice(0, 19).replaceAll(/[-:]/g, "").replace("T", "-");
+  return {
+    id: `${time}-${name}`,
+    epoch: null,
+    from: null,
+    to: null,
+    at,
+    updatedAt: at,
+    divergence: null,
+    answer: "unknown",
+    reason: "it has not been checked yet; the old master must first rejoin as a replica",
+    state: "pending",
+    files: [],
+    ...fields,
+  };
+}
+
+/** Returns the highest config epoch in the log, and its master. */
+export function getLastEpoch(log: readonly FailoverEntry[]): { epoch: number; master: string | null } {
+  const last = log.findLast(({ epoch }) => epoch !== null);
+  return { epoch: last?.epoch ?? 0, master: last?.to ?? null };
+}
+
+/**
+ * Appends an entry for each config epoch up to `epoch` that the log has not reached. Every failover takes a new epoch
+ * (sentinel.c, sentinelStartFailover). So does an attempt that fails, which cannot be told apart afterward.
+ */
+export function appendEpochs(
+  log: readonly FailoverEntry[],
+  { epoch, master }: { epoch: number; master: string | null },
+  now: number,
+): FailoverEntry[] {
+  const last = getLastEpoch(log);
+  const length = Math.min(epoch - last.epoch, MAX_APPENDED_ENTRIES);
+  const added = Array.from({ length }, (_, index) => {
+    const each = epoch - length + 1 + index;
+    const masters = {
+      from: each === last.epoch + 1 ? last.master : null,
+      to: each === epoch ? master : null,
+    };
+    return createFailoverEntry(`epoch-${each}`, now, { epoch: each, ...masters });
+  });
+  return [...log, ...added];
+}
