@@ -19,7 +19,7 @@ import { listAllNodes, type NodeId, type RuntimeKind, type Topology } from "../.
 import { WaitTimeoutError } from "./wait-timeout.ts";
 import type { SupervisableRuntime } from "../../src/runtimes/runtime.ts";
 import { inspectAuxServices } from "../../src/runtimes/interface/aux-service-host.ts";
-import { formatLogTail } from "../../src/runtimes/local/start-files.ts";
+import { formatLogTail } from "../../src/runtimes/local/process-launcher.ts";
 
 /**
  * The security settings for live tests, from `TEST_SECURITY`. For example, `make soak` sets it to

@@ -9,7 +9,7 @@ import { replaceFileIfChanged } from "../../state/state-files.ts";
 import type { StatePaths } from "../../state/state-paths.ts";
 import { readStandaloneScript } from "../control-plane/package-files.ts";
 import { findLiveProcess, readPidFile } from "../local/pid-files.ts";
-import type { ProcessLauncher, StartScriptSpec } from "../local/start-files.ts";
+import type { ProcessLauncher, StartScriptSpec } from "../local/process-launcher.ts";
 
 /** How long a unit may take to start its process, in ms. An idle unit looks for its launch file every second. */
 const LAUNCH_TIMEOUT_MS = 5_000;

@@ -75,7 +75,7 @@ import {
 } from "../control-plane/supervisor/supervisor-records.ts";
 import { findAuxServiceBinary, type FoundAuxServiceBinary } from "./aux-service-binaries.ts";
 import { releasePidFile, findLiveProcess, getLocalProcessStatus, signalProcess } from "./pid-files.ts";
-import { formatLogTail, type ProcessLauncher } from "./start-files.ts";
+import { formatLogTail, type ProcessLauncher } from "./process-launcher.ts";
 
 /**
  * Creates the host that runs a cluster's auxiliary services as local processes.

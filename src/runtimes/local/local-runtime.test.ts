@@ -10,7 +10,7 @@ import { readText } from "../../state/state-files.ts";
 import type { Topology } from "../../config/topology.ts";
 import { createLocalRuntime } from "./local-runtime.ts";
 import type { SupervisableRuntime } from "../runtime.ts";
-import { formatLogTail } from "./start-files.ts";
+import { formatLogTail } from "./process-launcher.ts";
 
 // These tests run real processes with stubs instead of Redis. No Sentinel replies, so a data node waits to
 // start.

@@ -72,13 +72,7 @@ import {
 } from "./pid-files.ts";
 import { readLocalDataSetIds, readLocalClusterOnDiskState } from "./local-records.ts";
 import { findOomKill } from "./kernel-log.ts";
-import {
-  writeStartFiles,
-  writeStartScriptPassword,
-  formatLogTail,
-  spawnStartScript,
-  type ProcessLauncher,
-} from "./start-files.ts";
+import { writeStartFiles, writeStartScriptPassword } from "./start-files.ts";
 import {
   preserveRunningBinary,
   createLocalBinaryProvider,
@@ -86,6 +80,7 @@ import {
 } from "./local-binaries.ts";
 import { LocalWorkingConfig } from "./local-working-copy.ts";
 import { deleteLogs, listLogDirResources } from "../control-plane/log-directory.ts";
+import { formatLogTail, spawnStartScript, type ProcessLauncher } from "./process-launcher.ts";
 
 /**
  * The bootstrap period, in ms: how long `up`'s observation that the cluster has no data stays valid. It only
