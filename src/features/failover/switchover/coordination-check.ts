@@ -11,6 +11,8 @@ import {
   findClusterBlocker,
   findMasterBlocker,
 } from "./coordination-decision.ts";
+import type { Advice } from "../../../base/remedy.ts";
+import { formatAdvice } from "../../../base/program-name.ts";
 
 // Decides whether a switchover can use `SENTINEL FAILOVER … COORDINATED`. Sentinel ignores the replies to the
 // commands that it sends to the master, so a command that fails leaves writes paused. Every requirement is
@@ -40,7 +42,7 @@ export async function checkCoordination(
   const help = await queryNode(ctx, leader, "SENTINEL", "HELP").catch(() => null);
   const peer = snapshot.sentinels.find(({ node }) => node !== leader)?.node;
   if (!String(help).includes("COORDINATED") || peer === undefined) return null;
-  let reason = findClusterBlocker(ctx.topology, snapshot, participants);
+  let reason: Advice | null = findClusterBlocker(ctx.topology, snapshot, participants);
   try {
     if (reason === null) {
       const getId = async (node: NodeId) => String(await queryNode(ctx, node, "SENTINEL", "MYID"));
@@ -54,7 +56,7 @@ export async function checkCoordination(
     reason = describeError(error);
   }
   ctx.report(
-    `using the standard switchover, which pauses writes for longer than a coordinated one: ${reason}`,
+    `using the standard switchover, which pauses writes for longer than a coordinated one: ${formatAdvice(reason)}`,
   );
   return null;
 }

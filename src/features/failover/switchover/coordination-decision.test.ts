@@ -7,6 +7,7 @@ import {
   type MasterCoordinationFacts,
   type SwitchoverParticipants,
 } from "./coordination-decision.ts";
+import { renderAdvice } from "../../../base/remedy.ts";
 
 const cluster = buildDefaultCluster();
 const { topology, snapshot } = cluster;
@@ -79,7 +80,8 @@ describe("findMasterBlocker", () => {
     [{ deniedCommands: ["FAILOVER"] }, /may not run FAILOVER on redis-master; run `vedette up`/],
     [{ replicas: [{ ...candidate, host: "localhost" }] }, /no online replica at/],
   ])("rules it out with %j", (change, reason) => {
-    expect(findMasterBlocker(topology, snapshot, participants, { ...facts, ...change })).toMatch(reason);
+    const blocker = findMasterBlocker(topology, snapshot, participants, { ...facts, ...change });
+    expect(renderAdvice(blocker ?? "")).toMatch(reason);
   });
 
   it("rules it out if the leader is disconnected from the candidate", () => {

@@ -1,5 +1,4 @@
-import { formatAdvice } from "../../../base/program-name.ts";
-import { advise, APPLY_CONFIG } from "../../../base/remedy.ts";
+import { type Advice, advise, APPLY_CONFIG } from "../../../base/remedy.ts";
 import { isFlaggedUnreachable } from "../../../cluster/sentinel-entries.ts";
 import type { Address, Snapshot } from "../../../cluster/snapshot.ts";
 import { findNode, findNodeByAddress, type NodeId, type Topology } from "../../../config/topology.ts";
@@ -56,13 +55,11 @@ export function findMasterBlocker(
   { sentinels }: Snapshot,
   { from, to, leader }: SwitchoverParticipants,
   { canFilterClients, isLeaderConnected, deniedCommands, replicas }: MasterCoordinationFacts,
-): string | null {
+): Advice | null {
   if (!canFilterClients) return `${from} does not run Valkey 9 or later`;
   if (!isLeaderConnected) return `${leader} is not connected to ${from}`;
   if (deniedCommands.length > 0)
-    return formatAdvice(
-      advise`the Sentinels may not run ${deniedCommands.join(", ")} on ${from}; run ${APPLY_CONFIG} to update the ACL users, and check that the command is not renamed`,
-    );
+    return advise`the Sentinels may not run ${deniedCommands.join(", ")} on ${from}; run ${APPLY_CONFIG} to update the ACL users, and check that the command is not renamed`;
   const entry = sentinels
     .find(({ node }) => node === leader)
     ?.replicas.find(({ host, port }) => findNodeByAddress(topology, host, port)?.id === to);
