@@ -1,5 +1,5 @@
 import { DRY_RUN_OPTION, JSON_OPTION, defineCommandGroup } from "../terminal/command.ts";
-import { BACKUP_ROUTES, IN_CLUSTER_WITH_BACKUPS, RESTORE_ROUTES } from "./command-routes.ts";
+import { IN_CLUSTER_WITH_BACKUPS, RESTORE_ROUTES } from "./command-routes.ts";
 
 const STORE_OPTION = [
   "--store <location>",
@@ -22,12 +22,11 @@ export const BACKUP_COMMANDS = defineCommandGroup("Data", [
       STORE_OPTION,
       FULL_OPTION,
       ["--scheduled", "run the scheduled backup now, in the supervisor and with its credentials"],
-      ["--cron", "only print crontab lines and systemd units for scheduling backups"],
       JSON_OPTION,
     ],
     // Passed by the console.
     hiddenFlags: ["--progress"],
-    runs: BACKUP_ROUTES,
+    runs: IN_CLUSTER_WITH_BACKUPS,
     load: async () => (await import("../features/backup/backup-command.ts")).runBackupCommand,
   },
   {
@@ -112,7 +111,6 @@ export const BACKUP_COMMANDS = defineCommandGroup("Data", [
         "--node <node>",
         "load the data on this node and make it the master; with --rollback, load this node's copy",
       ],
-      ["--parallel <count>", "number of replicas that resync at the same time (default: all)"],
       ["--keep-expired", "also restore keys that have expired since the backup, without their TTL"],
       [
         "--force",

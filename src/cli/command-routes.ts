@@ -1,4 +1,4 @@
-import { advise, APPLY_CONFIG, CONFIG_FILE, setting, shell, vedette } from "../base/remedy.ts";
+import { advise,    shell, vedette } from "../base/remedy.ts";
 import type { CommandRefusal, CommandRoute, CommandRouting } from "../terminal/command.ts";
 
 /** The values of `runs` in the command table. `route-command.ts` applies them. */
@@ -159,18 +159,6 @@ export const SERVICE_UNINSTALL_ROUTES: CommandRouting = {
   keepsRoot: true,
 };
 
-export const BACKUP_ROUTES: CommandRouting = {
-  ...IN_CLUSTER_WITH_BACKUPS,
-  withOption: {
-    cron: {
-      hosts: refuseEverywhere({
-        reason: "does not apply with hosts, because a job on one host would stop when that host fails",
-        next: advise`set ${setting("backup.schedule")} in ${CONFIG_FILE} and run ${APPLY_CONFIG}; the supervisors then run the backups`,
-      }),
-      kubernetes: UNCHANGED,
-    },
-  },
-};
 
 export const RESTORE_ROUTES: CommandRouting = {
   ...IN_CLUSTER_WITH_BACKUPS,

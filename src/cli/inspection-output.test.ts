@@ -1,14 +1,8 @@
 import { stripVTControlCharacters } from "node:util";
 import { describe, expect, it } from "vitest";
-import {
-  createClusterBuilder,
-  FIXTURE_NOW,
-  buildDefaultCluster,
-} from "../../test/support/cluster-builder.ts";
 import { toNodeInfoReplyJson, type NodeInfoReply } from "../features/diagnostics/status/node-info.ts";
 import { mergeLogsByTime, parseLogLine } from "../runtimes/shared/logs/log-lines.ts";
 import {
-  formatMonitoredCommandJson,
   formatSlowlogEventJson,
   type SlowlogEvent,
 } from "../features/monitoring/slow-watch.ts";
@@ -199,11 +193,5 @@ describe("vedette slowlog output", () => {
       },
       { ...times, node: "redis-slave-1", kind: "reconnected", restarted: true },
     ]);
-    const command = { time: toLocalTime(5), database: 2, client: "lua", command: ["get", "a"] };
-    expect(JSON.parse(formatMonitoredCommandJson("redis-master", command))).toMatchObject({
-      node: "redis-master",
-      kind: "command",
-      database: 2,
-    });
   });
 });

@@ -139,8 +139,8 @@ export const MONITORING_COMMANDS = defineCommandGroup("Monitoring", [
   {
     usage: "slowlog [node]",
     summary: "stream slow commands and latency events",
-    argument: "data node to watch (default: all); required with --raw",
-    options: [["--raw", "stream every command (MONITOR); this halves the server's throughput"], JSON_OPTION],
+    argument: "data node to watch (default: all)",
+    options: [JSON_OPTION],
     runs: IN_CLUSTER,
     load: async () => (await import("../features/monitoring/slowlog-command.ts")).runSlowlogCommand,
   },

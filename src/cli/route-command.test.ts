@@ -87,7 +87,6 @@ it.each([
   ["switchover --to redis-1", "forwardToHost", "here", "forwardToPod", "here"],
   ["backup", BACKUP, "here", "forwardToPod", "here"],
   ["backup list", BACKUP, "here", "forwardToPod", "here"],
-  ["backup --cron", "refused", "refused", "here", "here"],
   ["restore latest", BACKUP, "here", "forwardToPod", "here"],
   ["restore latest --into other.yaml", "refused", "here", "refused", "here"],
   ["drill kill", "forwardToHost", "here", "forwardToPod", "here"],

@@ -2,7 +2,6 @@ import { describe, expect, it } from "vitest";
 import {
   parseLatencyHistory,
   parseLatencyLatest,
-  parseMonitorLine,
   parseSlowlog,
 } from "./diagnostic-replies.ts";
 
@@ -64,24 +63,3 @@ describe("LATENCY parsing", () => {
   });
 });
 
-describe("MONITOR parsing", () => {
-  it("unescapes quotes, backslashes and hexadecimal bytes", () => {
-    expect(
-      parseMonitorLine(String.raw`1700000000.123456 [2 127.0.0.1:50000] "SET" "k \"q\" \\" "\xc3\xa9\n" ""`),
-    ).toEqual({
-      time: 1_700_000_000_123,
-      database: 2,
-      client: "127.0.0.1:50000",
-      command: ["SET", 'k "q" \\', "é\n", ""],
-    });
-  });
-
-  it("parses commands from scripts and IPv6 clients", () => {
-    expect(parseMonitorLine('1700000000.5 [0 lua] "get" "a"')?.client).toBe("lua");
-    expect(parseMonitorLine('1700000000.5 [0 [::1]:6379] "get" "a"')?.client).toBe("[::1]:6379");
-  });
-
-  it("returns null for a line in another format", () => {
-    expect(parseMonitorLine("(error) NOAUTH Authentication required.")).toBeNull();
-  });
-});

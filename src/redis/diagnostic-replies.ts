@@ -1,4 +1,4 @@
-/** Parsers for `SLOWLOG`, `LATENCY` and `MONITOR` output. Entries in an unexpected format are skipped. */
+/** Parsers for `SLOWLOG` and `LATENCY` output. Entries in an unexpected format are skipped. */
 
 /** One entry of the slow log. */
 export interface SlowlogEntry {
@@ -63,43 +63,6 @@ export function parseLatencyHistory(event: string, reply: unknown): LatencySampl
     const [seconds, ms] = toReplyArray(entry);
     return typeof seconds === "number" && typeof ms === "number" ? [{ event, time: seconds * 1000, ms }] : [];
   });
-}
-
-/** A command as reported by `MONITOR`. */
-export interface MonitoredCommand {
-  /** The server's wall-clock time, in ms. */
-  time: number;
-  database: number;
-  /** The client's address, such as `127.0.0.1:50000`, or `lua` for a script. */
-  client: string;
-  command: string[];
-}
-
-/**
- * Parses a `MONITOR` line, such as `1700000000.123456 [0 127.0.0.1:50000] "SET" "key" "a \"quoted\" value"`.
- * Returns null for any other format.
- */
-export function parseMonitorLine(line: string): MonitoredCommand | null {
-  const [, seconds, database, client = "", args = ""] = /^(\d+\.\d+) \[(\d+) (\S+)\] (.*)$/.exec(line) ?? [];
-  if (seconds === undefined) return null;
-  const command = [...args.matchAll(/"((?:[^"\\]|\\.)*)"/g)].map(([, arg = ""]) => unescapeArgument(arg));
-  return { time: Math.round(Number(seconds) * 1000), database: Number(database), client, command };
-}
-
-const ESCAPES = new Map([
-  ["n", "\n"],
-  ["r", "\r"],
-  ["t", "\t"],
-  ["a", "\x07"],
-  ["b", "\b"],
-]);
-
-/** Reverses the escaping of sdscatrepr(), which writes non-printable bytes as `\xHH`. */
-function unescapeArgument(arg: string): string {
-  const bytes = arg.replaceAll(/\\(x[0-9a-f]{2}|.)/g, (_, code: string) =>
-    code.length === 3 ? String.fromCharCode(Number.parseInt(code.slice(1), 16)) : (ESCAPES.get(code) ?? code),
-  );
-  return Buffer.from(bytes, "latin1").toString("utf8");
 }
 
 /** Returns a Redis reply if it is an array, and otherwise an empty array. */

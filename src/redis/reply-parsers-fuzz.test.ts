@@ -23,7 +23,6 @@ import {
 import {
   parseLatencyHistory,
   parseLatencyLatest,
-  parseMonitorLine,
   parseSlowlog,
 } from "./diagnostic-replies.ts";
 
@@ -125,11 +124,10 @@ describe("untrusted command replies", () => {
     );
   });
 
-  it("parses any Sentinel event or MONITOR line without throwing", () => {
+  it("parses any Sentinel event without throwing", () => {
     fc.assert(
       fc.property(fc.string(), fc.string(), (channel, text) => {
         parseSentinelEvent(channel, text);
-        parseMonitorLine(text);
       }),
       { numRuns: 500 },
     );

@@ -62,8 +62,6 @@ const restoreRecordSchema = z.object({
   keys: keyCountsSchema,
   /** The number of keys with a TTL, per database. */
   expires: keyCountsSchema,
-  /** The number of replicas that sync at a time, or null for all. */
-  parallel: z.number().nullable(),
   /** True if expired keys were restored without a TTL. */
   keepExpired: z.boolean().default(false),
   /** The operator has overridden a failed verification, so `--resume` does the same. */

@@ -204,10 +204,10 @@ it("caches a passed dry run until the configuration or a file that it refers to 
   expect(runCount).toBeGreaterThan(2);
 
   runCount = 0;
-  const monitorDisabledYaml = "redis: { config: { rename-command: 'MONITOR \"\"' } }\n";
-  const first = await findProblems(monitorDisabledYaml, sandbox);
+  const latencyDisabledYaml = "redis: { config: { rename-command: 'LATENCY \"\"' } }\n";
+  const first = await findProblems(latencyDisabledYaml, sandbox);
   const firstRunCount = runCount;
-  expect(first).toEqual([expect.stringContaining("these features will not work: vedette slowlog (MONITOR)")]);
+  expect(first).toEqual([expect.stringContaining("these features will not work: vedette slowlog (LATENCY)")]);
   // reported again from the cache, without another run
-  expect([await findProblems(`\n${monitorDisabledYaml}`, sandbox), runCount]).toEqual([first, firstRunCount]);
+  expect([await findProblems(`\n${latencyDisabledYaml}`, sandbox), runCount]).toEqual([first, firstRunCount]);
 });

@@ -323,26 +323,6 @@ describe("slowlog", () => {
     await cluster.call("redis-slave-3", "CONFIG", "SET", "slowlog-log-slower-than", "10000");
   });
 
-  it("shows every command of one node with --raw, including after the node restarts", async () => {
-    expect(await runInline("slowlog", "--raw")).toMatchObject({
-      code: 2,
-      err: expect.stringContaining("--raw requires a node name"),
-    });
-    expect((await runInline("slowlog", "redis-sentinel-1")).code).toBe(2);
-    const command = new StreamingCommand("slowlog", "--raw", "redis-slave-3", "--json");
-    await command.waitForLine('"kind":"command"');
-    await cluster.call("redis-slave-3", "GET", 'a "strange" key');
-    expect(parseJson(await command.waitForLine("strange"))).toMatchObject({
-      database: 0,
-      command: ["GET", 'a "strange" key'],
-    });
-    await cluster.kill("redis-slave-3");
-    await command.waitForLine('"kind":"lost"');
-    await command.waitForLine('"kind":"reconnected"', 30_000);
-    await cluster.call("redis-slave-3", "GET", "afterwards");
-    await command.waitForLine("afterwards");
-    expect(await command.interrupt()).toBe(0);
-  });
 });
 
 describe("stopped node", () => {

@@ -170,11 +170,11 @@ describe("restore", () => {
     });
   });
 
-  it("restores an external RDB file to the node given by --node, syncs replicas one at a time, and finishes with --commit", async () => {
+  it("restores an external RDB file to the node given by --node, and finishes with --commit", async () => {
     const file = join(cluster.dir, "other.rdb");
     writeFileSync(file, gunzipSync(readFileSync(join(cluster.topology.backup.dir, `${backupId}.rdb.gz`))));
     const node = (await cluster.observe()).nodes.find(({ role }) => role === "replica")?.node ?? "";
-    await runSuccessfully("restore", "./other.rdb", "--node", node, "--parallel", "1", "--yes");
+    await runSuccessfully("restore", "./other.rdb", "--node", node, "--yes");
     expect(await cluster.getMaster()).toBe(node);
     expect(await readClusterKeys()).toEqual(backupKeys);
     // Replicas that sync at the same time would share a single fork.
@@ -201,7 +201,7 @@ describe("restore", () => {
       ignoredProblems: null,
     };
     const source = { ...data, serverVersion: null, expired: 0 };
-    const request = { source, node: null, parallel: null, keepExpired: false };
+    const request = { source, node: null, keepExpired: false };
     const { plan } = await restoreOperation.propose(cluster.ctx, request, true);
     await switchOverBeforeRestart(cluster.ctx, await cluster.getMaster(), neverAborted);
     onTestFinished(() => cluster.runtime.store.write(RESTORE_RECORD, null));
@@ -256,7 +256,6 @@ describe("restore", () => {
       const source = { ...data, ignoredProblems: null, serverVersion: null, expired: 0 };
       return planRestore(cluster.ctx, source, {
         node: null,
-        parallel: null,
         keepExpired: false,
         ignoreCapacity,
       });

@@ -15,11 +15,9 @@ import { runDrill } from "../../src/features/drills/run-drill.ts";
 import { testReplication } from "../../src/features/drills/test-replication.ts";
 import { pollUntil } from "../../src/base/clock.ts";
 import { VedetteError } from "../../src/base/errors.ts";
-import type { NodeId } from "../../src/config/topology.ts";
 import { runVedetteInProcess } from "../support/cli.ts";
 import { requireDrillScenario } from "../support/drill-helpers.ts";
 import { LiveCluster } from "../support/live-cluster.ts";
-import { IS_EXTENDED_RUN, itExtended } from "../support/extended-tests.ts";
 import { useSharedCluster } from "../support/shared-cluster.ts";
 
 /** All tests share one password-protected cluster, and each must leave it healthy. */
@@ -66,12 +64,6 @@ async function writeUserKeys(count: number): Promise<void> {
   await cluster.call(await cluster.getMaster(), "MSET", ...pairs);
 }
 
-/** Returns true if the node's process exists and is not stopped by a signal. */
-async function isProcessRunning(node: NodeId): Promise<boolean> {
-  const pid = (await cluster.runtime.nodes.inspect()).find((each) => each.node === node)?.pid;
-  if (pid === null || pid === undefined) return false;
-  return !/^State:\s+T/m.test(readFileSync(`/proc/${pid}/status`, "utf8"));
-}
 
 beforeEach(async () => {
   cluster = shared();

@@ -244,10 +244,8 @@ class ClusterBuilder {
       supervisor: { restarts: 5, windowMs: 60_000 },
       logs: {
         format: "text",
-        level: "info",
         dir: null,
         group: null,
-        mode: null,
         maxBytes: 10_000_000,
         keep: 5,
       },

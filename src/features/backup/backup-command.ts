@@ -1,14 +1,11 @@
 import { UsageError } from "../../base/errors.ts";
 import { formatAdvice } from "../../base/program-name.ts";
 import { advise, vedette } from "../../base/remedy.ts";
-import type { Topology } from "../../config/topology.ts";
 import { isStartedBySupervisor } from "../../engine/cli-subprocess.ts";
-import { resolvePackageFile } from "../../runtimes/control-plane/package-files.ts";
 import type { Invocation } from "../../terminal/command.ts";
 import { createInterruptAbortSignal, printJson } from "../../terminal/io.ts";
 import { openContext } from "../../terminal/open-context.ts";
 import { ProgressBar } from "../../terminal/progress-bar.ts";
-import { formatUnitCommand } from "../../render/systemd/unit-syntax.ts";
 import {
   hasFailedVerification,
   hasPassedVerification,
@@ -22,7 +19,6 @@ import { openLowPriorityBackupContext } from "./open-backups.ts";
 import { renderBackupResult, toDisplayPath, renderBackupTable } from "./render-backups.ts";
 import { triggerScheduledBackup, recordScheduledBackupSuccess } from "./scheduled-backup.ts";
 import { verifyBackups } from "./verify-backups.ts";
-import { loadTopologyFromOptions } from "../../terminal/select-topology.ts";
 
 /** Implements `vedette backup --scheduled`: asks the supervisor to run the scheduled backup now. */
 async function requestScheduledBackup({ io, options }: Invocation): Promise<number> {
@@ -58,13 +54,6 @@ async function requestScheduledBackup({ io, options }: Invocation): Promise<numb
 /** Implements `vedette backup`: creates and verifies a backup. Returns 1 if verification fails. */
 export async function runBackupCommand(invocation: Invocation): Promise<number> {
   const { io, options } = invocation;
-  if (options.cron === true) {
-    const { topology } = loadTopologyFromOptions(options);
-    io.out(
-      renderBackupCronAndSystemdUnits(topology, process.execPath, resolvePackageFile("dist/vedette.js")),
-    );
-    return 0;
-  }
   if (options.scheduled === true) return requestScheduledBackup(invocation);
   const { ctx, store } = await openLowPriorityBackupContext(io, options);
   const progressBar = new ProgressBar(io);
@@ -108,57 +97,4 @@ export async function runBackupVerifyCommand({ io, args, options }: Invocation):
     printJson(io, { ...toBackupListJson(verified, store.location), cluster: topology.name, unreadable });
   else io.out(renderBackupTable(verified, store.location, ctx.clock.now(), io.colors, unreadable));
   return verified.every(hasPassedVerification) && unreadable.length === 0 ? 0 : 1;
-}
-
-const NIGHTLY_CRON = "0 2 * * *";
-
-/**
- * Renders a crontab line and systemd units that run backups, for users who prefer those to the supervisor's
- * scheduler.
- */
-export function renderBackupCronAndSystemdUnits(
-  topology: Topology,
-  nodePath: string,
-  cliPath: string,
-): string {
-  const { baseDir, backup, name, file } = topology;
-  const fileArgs = file === null ? [] : ["-f", file];
-  const toShellCommand = (...command: string[]) =>
-    [nodePath, cliPath, ...fileArgs, ...command].map(quoteForShell).join(" ");
-  const toUnitCommand = (...command: string[]) =>
-    formatUnitCommand(nodePath, cliPath, ...fileArgs, ...command);
-  const prune = toShellCommand("backup", "prune", "--apply", "--yes");
-  const nightly = `cd ${quoteForShell(baseDir)} && ${toShellCommand("backup")} && ${prune}`;
-  return [
-    "# For crontab -e. Percent signs must be escaped, because cron treats them as the end of the command.",
-    `${backup.schedule ?? NIGHTLY_CRON} ${nightly.replaceAll("%", "\\%")}`,
-    "",
-    `# For systemd: /etc/systemd/system/vedette-${name}-backup.service`,
-    "[Unit]",
-    `Description=Vedette backup of cluster ${name}`,
-    "[Service]",
-    "Type=oneshot",
-    `WorkingDirectory=${baseDir.replaceAll("%", "%%")}`,
-    `ExecStart=${toUnitCommand("backup")}`,
-    `ExecStart=${toUnitCommand("backup", "prune", "--apply", "--yes")}`,
-    "",
-    `# /etc/systemd/system/vedette-${name}-backup.timer; then run: systemctl enable --now vedette-${name}-backup.timer`,
-    "[Unit]",
-    `Description=Scheduled Vedette backups of cluster ${name}`,
-    "[Timer]",
-    ...((backup.schedule ?? NIGHTLY_CRON) === NIGHTLY_CRON
-      ? []
-      : [
-          `# Runs nightly. backup.schedule ("${backup.schedule}") was not converted to systemd syntax; see man systemd.time.`,
-        ]),
-    "OnCalendar=*-*-* 02:00:00",
-    "Persistent=true",
-    "[Install]",
-    "WantedBy=timers.target",
-    "",
-  ].join("\n");
-}
-
-function quoteForShell(word: string): string {
-  return /^[\w./:=@-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
 }

@@ -7,7 +7,6 @@ import {
   parseSlowlog,
   type LatencySample,
   type SlowlogEntry,
-  type MonitoredCommand,
 } from "../../redis/diagnostic-replies.ts";
 import type { NodeId, RedisNode } from "../../config/topology.ts";
 import { QUERY_TIMEOUT_MS, withNodeConnection, type Context } from "../../engine/context.ts";
@@ -172,13 +171,6 @@ export function formatSlowlogEventJson(event: SlowlogEvent, now: number): string
   }
 }
 
-/** Formats a command as one line of `vedette slowlog --raw --json`. */
-export function formatMonitoredCommandJson(
-  node: string,
-  { time, database, client, command }: MonitoredCommand,
-): string {
-  return formatJsonLine(time, node, "command", { database, client, command });
-}
 
 function formatJsonLine(time: number, node: string, kind: string, fields: object): string {
   return JSON.stringify({ time: new Date(time).toISOString(), node, kind, ...fields });

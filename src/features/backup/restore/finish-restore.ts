@@ -163,9 +163,7 @@ async function rollBackRestore(
   // If no file was moved, this is an ordinary start, and `vedette up` must be able to take over.
   if (previousData === null) await store.write(RESTORE_RECORD, null);
   const record = source === null ? pending : await copyPreviousDataBack(ctx, lease, pending, source);
-  // Without a source, the cluster may already run with another master, which must not wait for its turn.
-  const parallel = source === null ? null : record.parallel;
-  await startRestoredCluster(ctx, lease, getDataNodeOrFirst(ctx, record.master), { ...record, parallel });
+  await startRestoredCluster(ctx, lease, record);
   if (previousData !== null) await finishRollback(ctx, record, previousData);
   const ms = Math.round(ctx.clock.monotonic() - startedAt);
   await appendRestoreHistory(ctx, record, `${record.source}: rolled back`, ms);

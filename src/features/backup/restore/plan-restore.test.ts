@@ -1,11 +1,10 @@
 import { describe, expect, it } from "vitest";
 import { createClusterBuilder } from "../../../../test/support/cluster-builder.ts";
 import type { ClusterOnDiskState } from "../../../runtimes/interface/node-records.ts";
-import { describeStep, type Step } from "../../../engine/steps.ts";
+import { describeStep,  } from "../../../engine/steps.ts";
 import { parseRedisConf } from "../../../config/conf-parser.ts";
 import { planRdbInstallFiles, getStartupDataPath, selectLoadedFiles } from "./data-files.ts";
 import {
-  batchReplicaStarts,
   computeRestoreEpoch,
   selectRestoreTarget,
   planMoveDataAside,
@@ -117,38 +116,4 @@ describe("restore plan", () => {
     ]);
   });
 
-  it("starts replicas in batches and marks none as desired before its turn", () => {
-    const createStartStep = (node: string): Step => ({ do: "start", node, force: false });
-    const up: Step[] = [
-      { do: "set-desired-state", nodes: ["s", "m", "a", "b", "c"], up: true },
-      createStartStep("s"),
-      createStartStep("m"),
-      createStartStep("a"),
-      createStartStep("b"),
-      createStartStep("c"),
-      { do: "shorten-info-period" },
-    ];
-    expect(batchReplicaStarts(up, ["a", "b", "c"], null)).toEqual(up);
-    const summaries = batchReplicaStarts(up, ["a", "b", "c"], 2).map((step) =>
-      "nodes" in step
-        ? `set-desired-state ${step.nodes.join()}`
-        : "node" in step
-          ? `${step.do} ${step.node}`
-          : step.do,
-    );
-    expect(summaries).toEqual([
-      "set-desired-state s,m",
-      "start s",
-      "start m",
-      "set-desired-state a,b",
-      "start a",
-      "start b",
-      "await-synced a",
-      "await-synced b",
-      "set-desired-state c",
-      "start c",
-      "await-synced c",
-      "shorten-info-period",
-    ]);
-  });
 });

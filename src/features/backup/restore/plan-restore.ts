@@ -13,8 +13,6 @@ import { planRdbInstallFiles } from "./data-files.ts";
 import { findHighestEpoch } from "../../lifecycle/initial-master.ts";
 import { planDown } from "../../lifecycle/plan-down.ts";
 
-/** How long a replica's full resync may make no progress. The total duration is not limited. */
-const SYNC_STALL_TIMEOUT_MS = 120_000;
 
 /**
  * Selects the node that receives the restored data: the requested node, the current master, the last known
@@ -121,32 +119,3 @@ function planSetInitialMaster(
   }));
 }
 
-/**
- * Rewrites the steps of `up` so that replicas start in batches, and each batch finishes syncing before the
- * next one starts. A replica is not marked as desired until its turn, because the supervisor would start it.
- * @param batchSize the number of replicas per batch; null leaves the steps unchanged
- */
-export function batchReplicaStarts(
-  steps: readonly Step[],
-  replicas: readonly NodeId[],
-  batchSize: number | null,
-): Step[] {
-  if (batchSize === null) return [...steps];
-  const isBatched = (id: NodeId) => replicas.includes(id);
-  const lastStartIndex = steps.findLastIndex((step) => step.do === "start" && !isBatched(step.node));
-  const batchSteps: Step[] = [];
-  for (let offset = 0; offset < replicas.length; offset += batchSize) {
-    const nodes = replicas.slice(offset, offset + batchSize);
-    batchSteps.push(
-      { do: "set-desired-state", nodes, up: true },
-      ...nodes.map((node): Step => ({ do: "start", node, force: false })),
-      ...nodes.map((node): Step => ({ do: "await-synced", node, stallTimeoutMs: SYNC_STALL_TIMEOUT_MS })),
-    );
-  }
-  return steps.flatMap((step, index): Step[] => {
-    if (step.do === "start" && isBatched(step.node)) return [];
-    if (step.do === "set-desired-state")
-      return [{ ...step, nodes: step.nodes.filter((id) => !isBatched(id)) }];
-    return index === lastStartIndex ? [step, ...batchSteps] : [step];
-  });
-}

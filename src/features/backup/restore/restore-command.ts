@@ -59,7 +59,6 @@ interface RestoreArgs {
 export async function runRestoreCommand(invocation: Invocation): Promise<number> {
   const { io, args, options, passthroughArgs } = invocation;
   const [id] = args;
-  const parallel = parseParallelOption(options); // validate now: fetching the backup may take an hour
   assertSingleMode(options);
   const targetOptions = options.into === undefined ? options : { ...options, file: options.into };
   const isReadOnly = options.dryRun === true || options.inspect === true;
@@ -109,7 +108,6 @@ export async function runRestoreCommand(invocation: Invocation): Promise<number>
   await assertNoPendingRestore(ctx, `restoring ${sourceName}`);
   const request = {
     node: options.node ?? null,
-    parallel,
     keepExpired: options.keepExpired === true,
     ignoreCapacity: options.ignoreCapacity === true,
   };
@@ -133,16 +131,6 @@ function assertSingleMode({ commit, rollback, resume, inspect }: CliOptions): vo
   throw new UsageError(`restoring: ${modes.map(([name]) => `--${name}`).join(" and ")} cannot be combined`);
 }
 
-function parseParallelOption({ parallel }: CliOptions): number | null {
-  if (parallel === undefined) return null;
-  if (/^[1-9]\d?$/.test(parallel)) return Number(parallel);
-  throw new UsageError(
-    `reading --parallel ${parallel}: the value must be a number of replicas from 1 to 99`,
-    {
-      next: "use --parallel 1 to resync the replicas one at a time, or omit the option to resync all at once",
-    },
-  );
-}
 
 /**
  * Returns the backup ID or the point in time to restore, in the format that the restore's state record uses.
@@ -318,7 +306,7 @@ function renderRestorePlan(
     colors.yellow(
       `This replaces all data in ${colors.bold(cluster)}, and the cluster is down during the restore. The current data is kept until you commit the restore.`,
     ),
-    `${record.master} loads the data and becomes master; the other nodes resync from it${describeParallelism(record.parallel)}.`,
+    `${record.master} loads the data and becomes master; the other nodes resync from it.`,
     "",
   ];
   return lines.join("\n") + (withSteps ? renderPlanSteps(`restore ${sourceName}`, steps, colors) : "");
@@ -339,10 +327,6 @@ function describeVerification(ignoredProblems: RestoreSource["ignoredProblems"],
     : colors.red("the backup has NOT passed verification");
 }
 
-function describeParallelism(parallel: number | null): string {
-  if (parallel === null) return ", all at once";
-  return parallel === 1 ? ", one at a time" : `, ${parallel} at a time`;
-}
 
 /** Renders the result of a restore, with the commands to commit it or roll it back. */
 export function renderRestoreResult(result: RestoreResult, colors: Colors): string {

@@ -21,7 +21,6 @@ import { observeCluster } from "../../../engine/observe-cluster.ts";
 import { parseRedisConf } from "../../../config/conf-parser.ts";
 import { getStartupDataPath } from "./data-files.ts";
 import {
-  batchReplicaStarts,
   computeRestoreEpoch,
   selectRestoreTarget,
   planMoveDataAside,
@@ -62,8 +61,6 @@ export interface RestoreResult {
 export interface RestoreRequest {
   /** The node that receives the data and becomes master, or null for the current master. */
   node: NodeId | null;
-  /** Number of replicas that resync at the same time, or null for all. */
-  parallel: number | null;
   /**
    * Whether the source was prepared with its expired keys kept. This is recorded so that a resumed restore
    * prepares it the same way.
@@ -115,7 +112,7 @@ export const resumeRestoreOperation: Operation<Omit<RestoreJob, "signal">, objec
 export async function planRestore(
   ctx: Context,
   source: RestoreSource,
-  { node: requestedNode, parallel, keepExpired, ignoreCapacity = false }: RestoreRequest,
+  { node: requestedNode, keepExpired, ignoreCapacity = false }: RestoreRequest,
 ): Promise<RestorePlan> {
   const action = `restoring ${source.source}`;
   await assertNoPendingRestore(ctx, action);
@@ -138,7 +135,6 @@ export async function planRestore(
     ...getPreviousMasterAndEpoch(ctx, snapshot, records),
     keys: source.keys,
     expires: source.expires,
-    parallel,
     keepExpired,
     force: (source.ignoredProblems ?? []).length > 0,
   };
@@ -294,7 +290,7 @@ export async function executeRestore(ctx: Context, lease: Lease, job: RestoreJob
   const node = getDataNodeOrFirst(ctx, record.master);
   try {
     record = await installRestoredData(ctx, lease, job);
-    await startRestoredCluster(ctx, lease, node, record, job.signal);
+    await startRestoredCluster(ctx, lease, record, job.signal);
   } catch (error) {
     throw withRecoveryHint(error);
   }
@@ -422,18 +418,15 @@ export function createDowntimeRecorder(
   };
 }
 
-/** Starts the cluster with `node` as master. All nodes and Sentinels must already be configured with it. */
+/** Starts the cluster. All nodes and Sentinels must already be configured with its master. */
 export async function startRestoredCluster(
   ctx: Context,
   lease: Lease,
-  node: RedisNode,
-  { source, parallel }: Pick<RestoreRecord, "source" | "parallel">,
+  { source }: Pick<RestoreRecord, "source">,
   signal?: AbortSignal,
 ): Promise<void> {
   const steps = await getStartupSteps(ctx, { force: null, supervisor: true });
-  const replicas = ctx.topology.redis.nodes.filter((each) => each !== node).map(({ id }) => id);
-  const batchedSteps = batchReplicaStarts(steps, replicas, parallel);
-  await runSteps(ctx, `restore ${source}`, lease, batchedSteps, {
+  await runSteps(ctx, `restore ${source}`, lease, steps, {
     beforeStep: () => signal?.throwIfAborted(),
   });
 }

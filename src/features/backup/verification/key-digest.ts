@@ -67,10 +67,6 @@ if latest >= 0 then reply[5], reply[6] = finish(), hasPersistentField and -1 or 
 return reply
 `;
 
-/** Returns true if `KEY_DIGEST_SCRIPT` computes a digest for this reply of `TYPE`. */
-export function isKeyTypeDigestSupported(type: string): boolean {
-  return ["string", "list", "set", "zset", "stream", "hash"].includes(type);
-}
 
 /**
  * The result of `buildKeyDigestCommand` for one key. An `unknown` value must never be treated as equal to

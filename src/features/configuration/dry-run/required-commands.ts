@@ -13,7 +13,7 @@ export const REDIS_COMMANDS_BY_FEATURE: readonly { feature: string; commands: re
   { feature: "vedette backup archive", commands: ["BGREWRITEAOF"] },
   { feature: "vedette flush-all", commands: ["FLUSHALL"] },
   { feature: "vedette lost-writes", commands: ["COMMAND", "WATCH k", "MEMORY USAGE k", "EVAL x 0"] },
-  { feature: "vedette slowlog", commands: ["MONITOR", "SLOWLOG GET", "LATENCY LATEST"] },
+  { feature: "vedette slowlog", commands: ["SLOWLOG GET", "LATENCY LATEST"] },
   { feature: "vedette test-replication", commands: ["GET k", "EXISTS k", "UNLINK k"] },
   {
     feature: "vedette drill",
