@@ -205,13 +205,11 @@ supervisor:
 
 # Log files. See docs/guides/logs.md.
 logs:
-  # The format (text or json) and the lowest level (info, warn or error) of the supervisor's and the console's logs.
+  # The format (text or json) of the supervisor's and the console's logs.
   format: text
-  level: info
   # To let a log shipper read the logs, store them outside the state directory and give them the shipper's group.
   # dir: /var/log/vedette/mymaster
   # group: adm
-  # mode: "0640"
   # Each log is rotated at maxSize, and keep is the number of rotated files to retain.
   maxSize: 10mb
   keep: 5
@@ -238,8 +236,6 @@ slo:
 #   writePort: 6400
 #   # Forwards to replicas that are connected to the master. Set to off to disable.
 #   readPort: 6401
-#   # The port of the HAProxy statistics page, on 127.0.0.1. Disabled by default.
-#   statsPort: 6402
 #   # The interval between health checks of each node and Sentinel.
 #   checkInterval: 500ms
 #   # Only with hosts: an unused address that keepalived assigns to a host with a working proxy.

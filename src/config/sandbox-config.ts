@@ -68,7 +68,6 @@ export function renderSandboxConfig(
     "kubernetes",
     "logs.dir",
     "logs.group",
-    "logs.mode",
     "redis.dataDir",
     "security.certificates",
   ])
@@ -149,11 +148,10 @@ export function renderSandboxConfig(
  */
 function createProxySection({ proxy }: Topology, port: number): unknown {
   if (proxy === null) return "off";
-  const { readPort, statsPort, checkIntervalMs } = proxy;
+  const { readPort, checkIntervalMs } = proxy;
   return {
     writePort: port,
     readPort: readPort === null ? "off" : port + 1,
-    statsPort: statsPort === null ? "off" : port + (readPort === null ? 1 : 2),
     checkInterval: `${checkIntervalMs}ms`,
   };
 }

@@ -38,13 +38,13 @@ export function openLogFile(path: string, flags: "a" | "w"): number {
 }
 
 /**
- * Ensures that a log in `logs.dir` exists and has the mode `logs.mode`, which follows from the directory's mode.
+ * Ensures that a log in `logs.dir` exists and has the mode that follows from the directory's mode.
  * Redis would create the file with the umask that protects its configuration. Does nothing for a log in the state
  * directory.
  */
 export function shareLogFile(path: string): void {
   if (tryReadLink(dirname(path)) === null) return;
-  const mode = statSync(dirname(path)).mode & 0o644;
+  const mode = statSync(dirname(path)).mode & 0o640;
   closeSync(openSync(path, "a", mode));
   if ((statSync(path).mode & 0o777) !== mode) chmodSync(path, mode);
 }

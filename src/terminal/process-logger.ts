@@ -2,7 +2,6 @@ import { appendFileSync } from "node:fs";
 import { pino } from "pino";
 import { describeError, getErrorCode, toSingleLine, VedetteError } from "../base/errors.ts";
 import type { Reporter } from "../base/reporter.ts";
-import type { LogSettings } from "../config/settings/log-settings.ts";
 import type { Topology } from "../config/topology.ts";
 import { escapeControlChars } from "./text-format.ts";
 
@@ -11,22 +10,20 @@ import { escapeControlChars } from "./text-format.ts";
 /** Receives one complete log line, including the newline. Must not throw on a system error. */
 export type LogWriter = (line: string) => void;
 
-const DEFAULT_SETTINGS: Pick<LogSettings, "format" | "level"> = { format: "text", level: "info" };
 
 /**
  * Creates the logger of a process. Entries are written synchronously, so that a killed process loses none.
  *
- * @param topology null if the configuration has not been loaded; the default format and level then apply
+ * @param topology null if the configuration has not been loaded; the format is then text
  */
 export function createProcessLogger(
   component: "supervisor" | "console" | "role-labeler" | "agent",
   topology: Pick<Topology, "name" | "logs"> | null,
   write: LogWriter = writeToStdout,
 ): Reporter {
-  const { format, level: minLevel } = topology?.logs ?? DEFAULT_SETTINGS;
+  const format = topology?.logs.format ?? "text";
   const logger = pino(
     {
-      level: minLevel,
       base: { cluster: topology?.name, component },
       timestamp: pino.stdTimeFunctions.isoTime,
       formatters: { level: (label) => ({ level: label }) },

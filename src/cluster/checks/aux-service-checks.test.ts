@@ -92,7 +92,6 @@ describe("auxiliary service checks", () => {
         bind: ["127.0.0.1"],
         writePort: 7001,
         readPort: 7002,
-        statsPort: null,
         virtualIp: null,
         checkIntervalMs: 500,
       },

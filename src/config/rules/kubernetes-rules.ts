@@ -27,7 +27,6 @@ export const HOST_ONLY_KEYS: Readonly<Record<string, Advice>> = {
   "backup.identityFile": advise`pass the private key to each restore, with ${vedette`restore --identity FILE`}`,
   "logs.dir": "collect the logs of the containers instead",
   "logs.group": "collect the logs of the containers instead",
-  "logs.mode": "collect the logs of the containers instead",
   "monitoring.metricsBind": "each pod serves its metrics at its own address",
   "monitoring.timeScale": "the alert rules are written for your own Prometheus",
   binaries: "the binaries come from images.redis",

@@ -5,9 +5,7 @@ import { renderSandboxConfig } from "../sandbox-config.ts";
 import { getLogFileMode } from "../settings/log-settings.ts";
 
 it.each([
-  ["logs: { dir: /l, mode: 0666 }", "logs.mode: must be 0600, 0640 or 0644"],
   ["logs: { dir: /l, group: -x }", "logs.group: must be the name or ID of a group"],
-  ["logs: { dir: /l, group: adm, mode: 0600 }", "logs.mode: does not let logs.group read"],
   ["logs: { group: adm }", "logs.group: requires logs.dir"],
   ["logs: { dir: . }", "logs.dir: overlaps"],
   ["logs: { dir: .vedette/mymaster/log }", "logs.dir: overlaps"],
@@ -19,16 +17,14 @@ it.each([
 });
 
 it.each([
-  ["mode: 0644", 0o644],
-  ['mode: "0640"', 0o640],
   ["group: adm", 0o640],
   ["", 0o600],
-])("reads the file mode of %j as octal", (keys, mode) => {
+])("derives the file mode from %j", (keys, mode) => {
   expect(getLogFileMode(parseTestTopology(`logs: { dir: /l, ${keys} }`).topology.logs)).toBe(mode);
 });
 
 it("keeps a drill's sandbox out of the log directory", () => {
-  const text = "logs: { dir: /l, group: adm, mode: 0640 }";
+  const text = "logs: { dir: /l, group: adm }";
   const sandbox = renderSandboxConfig(text, parseTestTopology(text).topology, 21_000, false);
   expect(parseTestTopology(sandbox).topology.logs.dir).toBeNull();
 });

@@ -2,19 +2,12 @@ import { advise, setting } from "../../base/remedy.ts";
 import type { ValidationRule } from "./validation-rule.ts";
 import { isWithin } from "./data-rules.ts";
 
-/** Reports an error if `logs.group` or `logs.mode` would not let another user read the logs. */
+/** Reports an error if `logs.group` would not let another user read the logs. */
 export const checkLogAccess: ValidationRule = ({ logs }, { problems }) => {
-  for (const key of ["group", "mode"] as const)
-    if (logs[key] !== null && logs.dir === null && !problems.hasError(`logs.${key}`))
-      problems.error(
-        `logs.${key}`,
-        "requires logs.dir, because other users cannot enter the state directory",
-        {
-          hint: advise`set ${setting("logs.dir")} to a directory such as /var/log/vedette/NAME`,
-        },
-      );
-  if (logs.group !== null && logs.mode === 0o600)
-    problems.error("logs.mode", "does not let logs.group read the logs", { hint: "use 0640" });
+  if (logs.group === null || logs.dir !== null || problems.hasError("logs.group")) return;
+  problems.error("logs.group", "requires logs.dir, because other users cannot enter the state directory", {
+    hint: advise`set ${setting("logs.dir")} to a directory such as /var/log/vedette/NAME`,
+  });
 };
 
 /** Reports an error if `logs.dir`, which other users can read, overlaps a directory with secrets or data. */

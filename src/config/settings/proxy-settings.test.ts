@@ -30,22 +30,20 @@ describe("proxy settings", () => {
       bind: ["127.0.0.1"],
       writePort: 6400,
       readPort: 6401,
-      statsPort: null,
       virtualIp: null,
       checkIntervalMs: 500,
     });
     expect(load("proxy: {}").proxy).toEqual(proxy);
     const text =
-      "proxy: { bind: '127.0.0.1 ::1', writePort: 7000, readPort: off, statsPort: 7002, checkInterval: 1s }";
+      "proxy: { bind: '127.0.0.1 ::1', writePort: 7000, readPort: off, checkInterval: 1s }";
     expect(load(text).proxy).toEqual({
       bind: ["127.0.0.1", "::1"],
       writePort: 7000,
       readPort: null,
-      statsPort: 7002,
       virtualIp: null,
       checkIntervalMs: 1000,
     });
-    expect(listProxyPorts(load(text)).map(({ port }) => port)).toEqual([7000, 7002]);
+    expect(listProxyPorts(load(text)).map(({ port }) => port)).toEqual([7000]);
     expect(listEffectiveSettings(resolveYaml(text))).toContainEqual(
       expect.objectContaining({ key: "proxy.readPort", value: "off" }),
     );
@@ -69,7 +67,7 @@ describe("proxy settings", () => {
       "proxy: { writePort: 7000, readPort: 7000 }",
       "proxy.readPort: redis-proxy and redis-proxy use the same port",
     ],
-    ["proxy: { statsPort: 9092 }", "use the same port"],
+    ["proxy: { readPort: 9092 }", "use the same port"],
     ["proxy: { readPort: 26379 }\nmonitoring: off", "use the same port"],
     ["proxy: { bind: 0.0.0.0 }", "proxy.bind: exposes the proxy to other hosts without authentication"],
     ["proxy: { checkInterval: 1ms }", "must be between 50ms and 10s"],
@@ -82,13 +80,13 @@ describe("proxy settings", () => {
 
   it("gives a sandbox's proxy separate ports on loopback", () => {
     const text =
-      "proxy: { bind: 10.0.0.5, statsPort: 6402 }\nsecurity: { auth: acl }\nredis: { replicas: 2 }";
+      "proxy: { bind: 10.0.0.5 }\nsecurity: { auth: acl }\nredis: { replicas: 2 }";
     for (const withMonitoring of [false, true]) {
       const topology = load(text);
       const copy = load(renderSandboxConfig(text, topology, 21_000, withMonitoring));
-      const [write, read, stats] = listProxyPorts(copy).map(({ port }) => port);
+      const [write, read] = listProxyPorts(copy).map(({ port }) => port);
       const last = 21_000 + countSandboxPorts(topology, withMonitoring) - 1;
-      expect([write, read, stats]).toEqual([last - 2, last - 1, last]);
+      expect([write, read]).toEqual([last - 1, last]);
       expect(copy.proxy?.bind).toEqual(["127.0.0.1"]);
     }
     const withoutProxy = load("");

@@ -37,8 +37,6 @@ const KEYS = {
   writePort: definePortKey(6400, "The port that forwards to the current master"),
   /** The port that forwards to replicas; null if it is off. */
   readPort: definePortOrOffKey(6401, "The port that forwards to replicas that are connected to the master"),
-  /** The port of HAProxy's statistics page; null if it is off. */
-  statsPort: definePortOrOffKey("off", "The port of the HAProxy statistics page, on 127.0.0.1"),
   virtualIp: defineOptionalKey(
     () => stringSchema("an IPv4 address, such as 10.0.0.100", isIpv4),
     "none",
@@ -117,12 +115,11 @@ export function listProxyPorts(
   hostName = topology.localHost,
 ): { key: string; port: number; bind: string[] }[] {
   if (topology.proxy === null) return [];
-  const { writePort, readPort, statsPort } = topology.proxy;
+  const { writePort, readPort } = topology.proxy;
   const bind = listProxyBindAddresses(topology, hostName);
   return [
     { key: "proxy.writePort", port: writePort, bind },
     ...(readPort === null ? [] : [{ key: "proxy.readPort", port: readPort, bind }]),
-    ...(statsPort === null ? [] : [{ key: "proxy.statsPort", port: statsPort, bind: [LOOPBACK] }]),
   ];
 }
 

@@ -132,7 +132,7 @@ describe("haproxy.cfg", () => {
     const dir = mkdtempSync(join(tmpdir(), "vedette-haproxy-"));
     try {
       for (const topology of [
-        createTopology("proxy: { statsPort: 6402, bind: '*' }\nsecurity: { auth: acl }"),
+        createTopology("proxy: { bind: '*' }\nsecurity: { auth: acl }"),
         createTopology("proxy: { readPort: off }\nredis: { replicas: 0 }\nsentinel: { count: 1 }"),
         createTopology("redis: { nodes: { redis-slave-1: { bind: '::1' } }, config: { maxclients: 100 } }"),
         createAdoptingTopology("security: { auth: acl }"),

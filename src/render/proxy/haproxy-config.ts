@@ -1,4 +1,3 @@
-import { MONITORING_HOST } from "../../config/aux-services.ts";
 import { formatHostPort, parseBindEntry, isWildcardAddress } from "../../config/names-and-addresses.ts";
 import {
   listAllNodes,
@@ -199,7 +198,7 @@ function listIdleClientRules({ security }: Topology): string[] {
 }
 
 function renderFrontends(topology: Topology, proxy: ProxySettings, layout: ProxyAddressesAndPaths): string[] {
-  const { writePort, readPort, statsPort } = proxy;
+  const { writePort, readPort } = proxy;
   const bind = listProxyBindAddresses(topology);
   const listBindLines = (hosts: readonly string[], port: number, tls: string) =>
     (layout.bind ?? hosts).map((host) => `bind ${formatBindAddress(host, port)}${tls}`);
@@ -217,20 +216,10 @@ function renderFrontends(topology: Topology, proxy: ProxySettings, layout: Proxy
     const rules = [...listConnectionLimitRules(proxy), ...listIdleClientRules(topology)];
     return renderSection(head, [...listClientBindLines(port, tls), ...rules, ...routes]);
   };
-  const renderStatsFrontend = (port: number) =>
-    renderSection("frontend stats", [
-      "mode http",
-      ...listBindLines([MONITORING_HOST], port, formatBindTlsOptions(topology, layout, false)),
-      "timeout client 30s",
-      "stats enable",
-      "stats uri /",
-      "stats refresh 5s",
-    ]);
   const readRoutes = ["use_backend master if { nbsrv(replicas) eq 0 }", "default_backend replicas"];
   return [
     renderClientFrontend("write", writePort, ["default_backend master"]),
     ...(readPort === null ? [] : [renderClientFrontend("read", readPort, readRoutes)]),
-    ...(statsPort === null ? [] : [renderStatsFrontend(statsPort)]),
   ];
 }
 

@@ -166,7 +166,7 @@ function lookUpGroupId(name: string): number | null {
 }
 
 /**
- * Makes `logs.dir`, `logs.group` and `logs.mode` effective, also on a running cluster. Moves the existing logs
+ * Makes `logs.dir` and `logs.group` effective, also on a running cluster. Moves the existing logs
  * along, because the failover history is reconstructed from them.
  *
  * @throws {UsageError} before any change, for the reasons of `assertLogDirUsable`
