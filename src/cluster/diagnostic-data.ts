@@ -77,8 +77,6 @@ export interface HostDiagnostics {
   overcommit: number | null;
   /** The transparent huge pages mode: `always`, `madvise` or `never`. */
   hugePages: string | null;
-  /** The kernel setting `net.core.somaxconn`. */
-  somaxconn: number | null;
 }
 
 /** What a host's agent reports about its host. */
@@ -148,11 +146,6 @@ export interface NodeDiagnostics {
    * an IP address.
    */
   unresolvedMasterHost: string | null;
-  /**
-   * The health check command of the node's container as the container engine runs it, or null if there is
-   * none.
-   */
-  healthCheck: readonly string[] | null;
 }
 
 export interface NodeActivityRates {

@@ -458,7 +458,7 @@ describe("Sentinel findings", () => {
     [
       "rejects the password",
       { up: false, authError: true, master: null, epoch: null, reason: "NOAUTH" },
-      ["SENTINEL_AUTH redis-sentinel-3"],
+      ["NODE_AUTH redis-sentinel-3"],
     ],
     [
       "is crash-looping",

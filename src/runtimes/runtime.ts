@@ -252,11 +252,6 @@ export interface ClusterResourceCleaner {
 export interface RuntimeDiagnostics {
   /** Returns the nodes' binaries and their versions, or the Docker engine and its containers. */
   getEnvironmentInfo(): Promise<BinariesAndContainersInfo>;
-  /**
-   * Returns the health check command of each node's container, or null for a container without one. Null if
-   * the nodes do not run in containers.
-   */
-  readonly getHealthCheckCommands: (() => Promise<ReadonlyMap<NodeId, readonly string[] | null>>) | null;
   /** Returns the inspector of an entry in `hosts`. Absent with other runtimes. */
   readonly inspectHost?: (hostName: string) => HostInspector;
 }

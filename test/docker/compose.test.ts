@@ -3,7 +3,6 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { beforeEach, describe, expect, it } from "vitest";
 import { pollUntil } from "../../src/base/clock.ts";
-import { collectDiagnoses } from "../../src/features/diagnostics/doctor/doctor.ts";
 import { runVedetteSync } from "../support/cli.ts";
 import { importSupervisorImage } from "../support/docker-image.ts";
 import { setUpDockerEngine, allocateTestSubnet, dockerSkipReason } from "../support/docker-setup.ts";
@@ -91,25 +90,6 @@ monitoring: off
       await expect(compose("config", "--quiet")).resolves.toBeDefined();
     });
 
-    itExtended("reports a health check that can never fail, until it is removed", async () => {
-      const findBlindHealthChecks = async () =>
-        (await collectDiagnoses(cluster.ctx, { sampleIntervalMs: 200 })).filter(
-          ({ code }) => code === "HEALTH_CHECK_INEFFECTIVE",
-        );
-      expect(await findBlindHealthChecks()).toEqual([]);
-      const override = join(dir, "docker-compose.override.yml");
-      const test = `redis-cli -p ${cluster.topology.redis.nodes[1]?.port} ping`;
-      writeFileSync(override, `services: { redis-slave-1: { healthcheck: { test: "${test}" } } }\n`);
-      await compose("up", "-d");
-      await waitUntilSettled();
-      const [found, ...others] = await findBlindHealthChecks();
-      expect([found?.node, others]).toEqual(["redis-slave-1", []]);
-      expect(found?.message).toContain(test);
-      rmSync(override);
-      await compose("up", "-d");
-      await waitUntilSettled();
-      expect(await findBlindHealthChecks()).toEqual([]);
-    });
 
     it("fails over with Sentinel alone when the master's container is killed, and restarts it as a replica", async () => {
       await cluster.writeReplicated("killed", "1");

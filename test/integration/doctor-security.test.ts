@@ -50,11 +50,11 @@ describe("vedette doctor with ACL users and TLS", () => {
     await harness.waitForBaseline();
   });
 
-  it("reports SENTINEL_AUTH and NODE_AUTH after the operator password is changed manually", async () => {
+  it("reports NODE_AUTH for a Sentinel and a node after the operator password is changed manually", async () => {
     const [sentinel, node] = ["redis-sentinel-2", "redis-slave-2"];
     for (const id of [sentinel, node])
       await cluster.call(id, "ACL", "SETUSER", "operator", "resetpass", ">another one");
-    expect((await harness.waitForFinding(`SENTINEL_AUTH ${sentinel}`)).action).toContain(
+    expect((await harness.waitForFinding(`NODE_AUTH ${sentinel}`)).action).toContain(
       `vedette restart ${sentinel}`,
     );
     expect((await harness.waitForFinding(`NODE_AUTH ${node}`)).action).toContain(`vedette restart ${node}`);

@@ -264,7 +264,6 @@ describe("host problems", () => {
       "[always] madvise never",
       "always [madvise] never",
     ],
-    ["SOMAXCONN_LOW", "proc/sys/net/core/somaxconn", "128", "511"],
   ])("reports %s from the kernel setting", async (code, file, bad, good) => {
     const root = mkdtempSync(join(tmpdir(), "vedette-host-"));
     const writeKernelSetting = (text: string) => {

@@ -15,7 +15,6 @@ export const HEALTHY_HOST_DIAGNOSTICS: HostDiagnostics = {
   availableBytes: 12 * GB,
   overcommit: 1,
   hugePages: "madvise",
-  somaxconn: 4096,
 };
 
 /** Returns the diagnostics of a healthy node, with optional overrides. */
@@ -48,7 +47,6 @@ export function createNodeDiagnostics(
     isMasterAuthValid: null,
     pendingUsers: [],
     unresolvedMasterHost: null,
-    healthCheck: null,
     ...overrides,
   };
 }

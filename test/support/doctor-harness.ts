@@ -10,7 +10,6 @@ import { WaitTimeoutError } from "./wait-timeout.ts";
 const HOST_FINDING_CODES: ReadonlySet<string> = new Set([
   "OVERCOMMIT_OFF",
   "HUGE_PAGES",
-  "SOMAXCONN_LOW",
   "OUTSIDE_SERVICE",
   "VERSION_OUTDATED",
   "VERSION_UNVERIFIED",

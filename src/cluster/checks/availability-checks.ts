@@ -30,7 +30,7 @@ import { createMaxClientsFinding } from "./application-load-checks.ts";
  */
 export function checkNodeAvailability(view: SnapshotWithTopology, node: RedisStatus): Finding | null {
   const isMaster = view.master?.node === node.node;
-  if (node.authError) return createAuthFailureFinding(view, node, "NODE_AUTH");
+  if (node.authError) return createAuthFailureFinding(view, node);
   if (isAtMaxClients(node)) return createMaxClientsFinding(view, node.node);
   if (node.state === "loading") return createLoadingFinding(node, isMaster);
   if (node.state === "up") return null;
@@ -43,7 +43,7 @@ export function checkNodeAvailability(view: SnapshotWithTopology, node: RedisSta
 
 /** Returns the finding that explains why a Sentinel does not reply. */
 export function createSentinelDownFinding(view: SnapshotWithTopology, sentinel: SentinelStatus): Finding {
-  if (sentinel.authError) return createAuthFailureFinding(view, sentinel, "SENTINEL_AUTH");
+  if (sentinel.authError) return createAuthFailureFinding(view, sentinel);
   if (isAtMaxClients(sentinel)) return createMaxClientsFinding(view, sentinel.node);
   if (sentinel.isInBackoff) return createCrashLoopFinding(view, sentinel);
   if (canBeRunning(sentinel)) return createSentinelHungFinding(view, sentinel);
@@ -53,9 +53,8 @@ export function createSentinelDownFinding(view: SnapshotWithTopology, sentinel: 
 function createAuthFailureFinding(
   view: SnapshotWithTopology,
   { node, reason }: RedisStatus | SentinelStatus,
-  code: FindingCode,
 ): Finding {
-  return createFinding(code, "error", node, {
+  return createFinding("NODE_AUTH", "error", node, {
     message: `${node} rejects the configured password${formatReasonSuffix(reason)}`,
     action: getPasswordMismatchHint(view, node),
   });

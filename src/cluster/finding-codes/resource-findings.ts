@@ -204,14 +204,4 @@ export const RESOURCE_FINDINGS = {
     action:
       "Run `echo madvise > /sys/kernel/mm/transparent_hugepage/enabled` as root, and repeat it at every boot.",
   },
-  SOMAXCONN_LOW: {
-    rank: 1330,
-    reportedBy: "doctor",
-    severities: ["info"],
-    risk: "some connections are refused when all clients connect at once, for example after a failover",
-    meaning:
-      "`net.core.somaxconn` is lower than `tcp-backlog`, so connections may be refused when all clients reconnect at once.",
-    action:
-      "Run the `sysctl` command in the finding as root, add the setting to `/etc/sysctl.d/`, and run `vedette restart`.",
-  },
 } satisfies FindingTopic;

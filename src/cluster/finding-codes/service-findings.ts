@@ -30,15 +30,6 @@ export const SERVICE_FINDINGS = {
       "A systemd unit is installed, but processes of the cluster run outside it. At shutdown, they all receive SIGTERM at once, which can cause a failover and lose writes.",
     action: "Run the commands in the finding, which perform a rolling restart from within the unit.",
   },
-  HEALTH_CHECK_INEFFECTIVE: {
-    rank: 1180,
-    reportedBy: "doctor",
-    severities: ["warning"],
-    risk: "a node that rejects all clients is reported as healthy",
-    meaning: "The health check of a container passes on any reply from the server, even an error.",
-    action:
-      "Remove the health check from your Compose file, or use `redis-cli -e` and compare the reply with `PONG`. Then run `docker compose up -d`.",
-  },
   PROXY_DOWN: {
     rank: 640,
     reportedBy: "status",

@@ -107,7 +107,7 @@ export const INHIBIT_RULES: readonly InhibitRule[] = [
 
   {
     source: matchAlerts("RedisNodeDown", "RedisSentinelDown"),
-    target: matchFindings(...NODE_FINDINGS, "NODE_AUTH", "SENTINEL_AUTH", "CLIENT_LIMIT_REACHED"),
+    target: matchFindings(...NODE_FINDINGS, "NODE_AUTH", "CLIENT_LIMIT_REACHED"),
     equal: SAME_NODE,
   },
   {

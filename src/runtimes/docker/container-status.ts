@@ -27,7 +27,6 @@ const containerInspectSchema = z.object({
   Config: z.object({
     Image: z.string(),
     Labels: z.record(z.string(), z.string()).nullish(),
-    Healthcheck: z.object({ Test: z.array(z.string()).nullish() }).nullish(),
   }),
   NetworkSettings: z
     .object({
@@ -90,18 +89,9 @@ export function parseContainer(response: unknown) {
     image: Config.Image,
     /** The ID that the image name resolved to when the container was created. */
     imageId: Image ?? null,
-    /** The health check command, or null if there is none. */
-    healthCheck: parseHealthCheck(Config.Healthcheck?.Test ?? []),
   };
 }
 
-/**
- * Returns the command of a Docker health check. The first element is the mode: `CMD`, `CMD-SHELL`, or `NONE`
- * for no check.
- */
-function parseHealthCheck([mode, ...command]: readonly string[]): string[] | null {
-  return mode === undefined || mode === "NONE" ? null : command;
-}
 
 /** Parses a Docker timestamp to Unix ms. Returns null for the year 1, which Docker uses for "never". */
 function parseDockerTime(text: string): number | null {

@@ -51,17 +51,9 @@ describe("container parsing", () => {
       networks: { "a-redis-network": "c0ffee", none: "" },
       image: "redis:7.4.2",
       imageId: null,
-      healthCheck: null,
     });
   });
 
-  it("returns the health check command, or null if the check is disabled", () => {
-    const parseCheck = (Test: string[]) =>
-      parseContainer({ ...INSPECT_RESPONSE, Config: { ...INSPECT_RESPONSE.Config, Healthcheck: { Test } } })
-        .healthCheck;
-    expect(parseCheck(["CMD", "redis-cli", "ping"])).toEqual(["redis-cli", "ping"]);
-    expect(parseCheck(["NONE"])).toBeNull();
-  });
 
   it("reports no node and no project for a container without labels", () => {
     const bare = { ...INSPECT_RESPONSE, Config: { Image: "x", Labels: null } };

@@ -142,8 +142,6 @@ export function createDockerRuntime(
     resources: createResourceCleaner(docker),
     diagnostics: {
       getEnvironmentInfo: () => collectDockerInfo(engine, topology.name),
-      getHealthCheckCommands: async () =>
-        new Map((await cache.getAll()).map(({ node, healthCheck }) => [node, healthCheck])),
     },
   };
 }

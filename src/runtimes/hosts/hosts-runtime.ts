@@ -266,7 +266,6 @@ function createNodeControl({ group, getHost }: HostsCluster): NodeControl {
 function createDiagnostics({ topology, group }: HostsCluster): RuntimeDiagnostics {
   return {
     getEnvironmentInfo: async () => ({ binaries: await collectLocalBinaryInfo(topology), docker: null }),
-    getHealthCheckCommands: null,
     inspectHost: (name) => ({
       getFacts: async () => group.get(name).callQuickly((api) => api.host.getFacts()),
       getFreeMemory: async (exiting) => group.get(name).api.host.getFreeMemory(exiting),

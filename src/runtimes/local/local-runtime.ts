@@ -147,7 +147,6 @@ export function createLocalRuntime(
     },
     diagnostics: {
       getEnvironmentInfo: async () => ({ binaries: await collectLocalBinaryInfo(topology), docker: null }),
-      getHealthCheckCommands: null,
     },
   };
 }

@@ -18,7 +18,6 @@ import {
   buildClusterWithReplica,
 } from "../../../../test/support/doctor-helpers.ts";
 import { HEALTHY_HOST_DIAGNOSTICS } from "../../../../test/support/diagnostics-fixtures.ts";
-import { isHealthCheckIneffective } from "./doctor-host-checks.ts";
 
 const MB = 2 ** 20;
 
@@ -365,7 +364,6 @@ describe("host checks", () => {
     [{ overcommit: 0 }, "info OVERCOMMIT_OFF"],
     [{ overcommit: 0, availableBytes: 1_000 }, "warning OVERCOMMIT_OFF"],
     [{ hugePages: "always" }, "info HUGE_PAGES"],
-    [{ somaxconn: 128 }, "info SOMAXCONN_LOW"],
   ])("reports the host setting %j", (change, expected) =>
     expect(summarizeDiagnoses(withHost(change))).toEqual([expected]),
   );
@@ -378,7 +376,6 @@ describe("host checks", () => {
           availableBytes: null,
           overcommit: null,
           hugePages: null,
-          somaxconn: null,
         }),
       ),
     ).toEqual([]);
@@ -404,7 +401,6 @@ describe("host checks", () => {
       { log: createLogEntries("Asynchronous AOF fsync is taking too long (disk is busy?).") },
       { log: createLogEntries("Asynchronous AOF fsync is taking too long (disk is busy?).", 700_000) },
     ],
-    ["HEALTH_CHECK_INEFFECTIVE", { healthCheck: ["CMD", "redis-cli", "ping"] }, { healthCheck: null }],
   ])("reports %s only when its condition is met", (code, bad, good) => {
     expect(summarizeDiagnoses({ master: bad })).toEqual([`warning ${code} redis-master`]);
     expect(summarizeDiagnoses({ master: good })).toEqual([]);
@@ -419,17 +415,6 @@ describe("host checks", () => {
     expect(summarizeDiagnoses({ master: { log: createLogEntries(line, 700_000) } })).toEqual([]);
     const laterSuccess = createLogEntries("CONFIG REWRITE executed with success.", 1_000);
     expect(summarizeDiagnoses({ master: { log: [...createLogEntries(line), ...laterSuccess] } })).toEqual([]);
-  });
-
-  it.each([
-    ["redis-cli ping", true],
-    ["redis-cli -p 6380 ping || exit 1", true],
-    ["redis-cli -e ping", false],
-    ["redis-cli ping | grep -q PONG", false],
-    ['[ "$(redis-cli ping)" = PONG ]', false],
-    ["/opt/check.sh", false],
-  ])("detects whether a container health check can fail: %s", (command, alwaysPasses) => {
-    expect(isHealthCheckIneffective(["CMD-SHELL", command])).toBe(alwaysPasses);
   });
 });
 

@@ -37,7 +37,6 @@ export function diagnoseHost(ctx: DoctorContext): DoctorFinding[] {
   return [
     ...checkEachHost(ctx, checkOvercommitSetting),
     ...checkEachHost(ctx, checkHugePages),
-    ...checkEachHost(ctx, checkSomaxconn),
     ...checkClocks(ctx),
     ...diagnoseClusterHosts(ctx),
     ...checkPendingUpgrades(ctx),
@@ -47,7 +46,6 @@ export function diagnoseHost(ctx: DoctorContext): DoctorFinding[] {
       checkFileLimit(ctx, node),
       checkDiskSpace(ctx, node),
       checkSlowFsync(ctx, node),
-      checkContainerHealthCheck(node),
     ]),
     ...[...ctx.diagnostics.nodes, ...ctx.diagnostics.sentinels].map((each) => checkConfigSaved(ctx, each)),
   ].filter((each) => each !== null);
@@ -147,19 +145,6 @@ function checkHugePages({ diagnostics }: DoctorContext): DoctorFinding | null {
   });
 }
 
-function checkSomaxconn({ nodes, diagnostics }: DoctorContext): DoctorFinding | null {
-  const { somaxconn: limit } = diagnostics.host;
-  const tcpBacklog = Math.max(
-    0,
-    ...nodes.map(({ diagnostics }) => Number(diagnostics.settings["tcp-backlog"] ?? 0)),
-  );
-  if (limit === null || limit >= tcpBacklog) return null;
-  return createDoctorFinding("SOMAXCONN_LOW", "info", null, {
-    message: `net.core.somaxconn is ${limit}, below tcp-backlog ${tcpBacklog}: at most ${limit} connections can wait to be accepted`,
-    action: advise`run sysctl net.core.somaxconn=${tcpBacklog} as root and add the setting to /etc/sysctl.d/, then run ${vedette`restart`} for each node`,
-    evidence: { somaxconn: limit, tcpBacklog },
-  });
-}
 
 function checkFileLimit(
   { topology }: DoctorContext,
@@ -234,30 +219,7 @@ function checkSlowFsync(
   });
 }
 
-/**
- * Returns true if a container health check passes on any reply from the server.
- *
- * `redis-cli ping` exits with 0 even when it prints `NOAUTH`, `LOADING` or `MASTERDOWN`. The check can fail
- * only if it uses `-e` or inspects the output.
- */
-export function isHealthCheckIneffective(command: readonly string[]): boolean {
-  const text = command.join(" ");
-  if (!/redis-cli|valkey-cli/.test(text)) return false;
-  return !/\s-e(\s|$)|\bgrep\b|PONG|\[ |\btest\b|\bcase\b/.test(text);
-}
 
-function checkContainerHealthCheck({
-  id,
-  diagnostics: { healthCheck },
-}: DoctorNodeContext): DoctorFinding | null {
-  if (healthCheck === null || !isHealthCheckIneffective(healthCheck)) return null;
-  return createDoctorFinding("HEALTH_CHECK_INEFFECTIVE", "warning", id, {
-    message: `the health check of ${id} passes on any reply, even an error: ${healthCheck.join(" ")}`,
-    action:
-      "remove the health check from your Compose file, or use redis-cli -e and compare the reply with PONG; then run docker compose up -d",
-    evidence: { healthCheck: healthCheck.join(" ") },
-  });
-}
 
 const CONFIG_SAVE_FAILED_PATTERN =
   /Could not rename tmp config|not able to save the new configuration|CONFIG REWRITE failed|Rewriting config.* failed|Could not create tmp config/i;

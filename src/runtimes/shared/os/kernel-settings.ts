@@ -14,7 +14,6 @@ export function collectHostDiagnostics(root: string): HostDiagnostics {
     overcommit: parseCount(readTrimmed(root, "proc/sys/vm/overcommit_memory")),
     hugePages:
       /\[(\w+)\]/.exec(readTrimmed(root, "sys/kernel/mm/transparent_hugepage/enabled") ?? "")?.[1] ?? null,
-    somaxconn: parseCount(readTrimmed(root, "proc/sys/net/core/somaxconn")),
   };
 }
 

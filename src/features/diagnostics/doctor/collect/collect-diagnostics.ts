@@ -86,7 +86,6 @@ export async function collectDiagnostics(
     // allow-sleep: rates are measured over this interval
     await ctx.clock.sleep(sampleIntervalMs - (ctx.clock.monotonic() - startedAt));
     const snapshot = await observeCluster(ctx);
-    const healthChecks = await ctx.runtime.diagnostics?.getHealthCheckCommands?.();
     const hasDataByNode = await checkDataFiles(ctx, snapshot);
     const hosts = await inspectHosts(ctx, snapshot);
     const finish = (collector: NodeDiagnosticsCollector) => {
@@ -95,7 +94,6 @@ export async function collectDiagnostics(
         pid: status?.pid ?? null,
         masterHost: status?.replicaOf?.host ?? null,
         shouldSampleKeys: selectNodeToSample(snapshot) === collector.id,
-        healthCheck: healthChecks?.get(collector.id) ?? null,
         files: hasDataByNode.get(collector.id) ?? null,
         host: hosts?.find(({ name }) => name === snapshot.hostByNode?.get(collector.id)),
         root,

@@ -37,7 +37,6 @@ interface NodeCollectionInputs {
   shouldSampleKeys: boolean;
   /** The host of the master that the node replicates from. */
   masterHost: string | null;
-  healthCheck: readonly string[] | null;
   files: boolean | null;
   /** The facts of the node's entry in `hosts`. Undefined with other runtimes, or if its agent does not reply. */
   host: HostFacts | undefined;
@@ -92,7 +91,7 @@ async function finishNodeDiagnostics(
   node: RedisNode,
   redis: RedisConnection,
   first: MetricsSample,
-  { pid, root, shouldSampleKeys, masterHost, healthCheck, files, host }: NodeCollectionInputs,
+  { pid, root, shouldSampleKeys, masterHost, files, host }: NodeCollectionInputs,
 ): Promise<NodeDiagnostics> {
   const second = await sampleMetrics(ctx, redis);
   const before = ctx.clock.now();
@@ -132,7 +131,6 @@ async function finishNodeDiagnostics(
     isMasterAuthValid,
     pendingUsers: isLocal || host !== undefined ? await listPendingUsers(ctx, node.id) : [],
     unresolvedMasterHost: await findUnresolvableHost(masterHost),
-    healthCheck,
   };
 }
 
