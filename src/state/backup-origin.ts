@@ -28,7 +28,7 @@ export interface OwnBackupOrigin extends BackupOrigin {
 /** Another cluster whose backups an operator has assigned to this cluster. */
 export const ImportedBackupOrigin = z.object({
   cluster: z.string(),
-  /** The origin ID. Null stands for backups without an origin, as older versions wrote them. */
+  /** The origin ID. Null stands for backups without an origin. */
   id: z.string().nullable(),
   /**
    * When the backups were imported (Unix ms). Later backups without an origin are not covered, because any

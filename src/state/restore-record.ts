@@ -63,7 +63,7 @@ const restoreRecordSchema = z.object({
   /** The number of keys with a TTL, per database. */
   expires: keyCountsSchema,
   /** True if expired keys were restored without a TTL. */
-  keepExpired: z.boolean().default(false),
+  keepExpired: z.boolean(),
   /** The operator has overridden a failed verification, so `--resume` does the same. */
   force: z.boolean().optional(),
 });

@@ -500,7 +500,7 @@ describe("verifying a backup against its source", () => {
 
   it("verifies a backup again later, and compares all keys in a full verification", async () => {
     const manifest = await takeBackup(cluster.ctx, neverAborted, { full: true });
-    expect(manifest.verified?.digest).toMatch(/^v2:[0-9a-f]{32}$/);
+    expect(manifest.verified?.digest).toMatch(/^[0-9a-f]{32}$/);
     const reverified = await verifyBackup(manifest, true);
     expect(reverified.verified).toMatchObject({ ok: true, problems: [], digest: manifest.verified?.digest });
     expect(readManifest(manifest.id).verified).toEqual(reverified.verified);
@@ -508,7 +508,7 @@ describe("verifying a backup against its source", () => {
 
   it("fails every --full verification after a digest mismatch, not only the first", async () => {
     const manifest = await takeBackup(cluster.ctx, neverAborted);
-    const verified = manifest.verified && { ...manifest.verified, digest: "v2:other" };
+    const verified = manifest.verified && { ...manifest.verified, digest: "other" };
     writeFileSync(join(dir, `${manifest.id}.json`), JSON.stringify({ ...manifest, verified }));
     const verify = async (...flags: string[]) =>
       (await runVedetteInProcess(cluster.dir, "backup", "verify", manifest.id, ...flags)).code;

@@ -97,7 +97,7 @@ const manifestFieldsSchema = z.object({
    */
   file: z.string(),
   cluster: z.string().regex(CLUSTER_NAME_PATTERN),
-  /** The cluster that created the backup; null for backups from versions that did not record it. */
+  /** The cluster that created the backup; null if it had no identity yet. */
   origin: BackupOrigin.nullable().default(null),
   /** The time of the snapshot (ISO 8601, UTC). */
   time: z

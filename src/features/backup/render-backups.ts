@@ -205,7 +205,7 @@ export function renderForeignBackupsTable(
     String(count),
     formatBytes(bytes),
     `${newest.id} (${formatAge(now - newest.time)})`,
-    origin === null ? "unknown (created by an older version)" : `${origin.directory} on ${origin.host}`,
+    origin === null ? "unknown" : `${origin.directory} on ${origin.host}`,
   ]);
   const columns = ["OTHER CLUSTER", alignRight("COUNT"), alignRight("SIZE"), "NEWEST", "ORIGIN"];
   return renderTable(columns, rows).join("\n");

@@ -10,7 +10,7 @@ import {
 import type { BackupStore } from "./store/backup-store.ts";
 import { withPrivateTempDir } from "../../runtimes/shared/node-data/work-dir.ts";
 import { DamagedBackupError, fetchRdb, type FetchRdbRequest } from "./verification/fetch-rdb.ts";
-import { isComparableDigest, verifyRdb } from "./verification/verify-rdb.ts";
+import { verifyRdb } from "./verification/verify-rdb.ts";
 import { createMissingAgeIdentityError } from "./encoding/backup-encoding.ts";
 
 export interface VerifyBackupsRequest {
@@ -63,8 +63,7 @@ async function verifyStored(
   const { manifest, action, signal, store } = fetch;
   const result = await loadStored(ctx, fetch, rdb, full);
   // The first digest stays the reference. Otherwise a repeated run would compare a mismatch with itself and pass.
-  const reference = manifest.verified?.digest;
-  const verified = isComparableDigest(reference) ? { ...result, digest: reference } : result;
+  const verified = { ...result, digest: manifest.verified?.digest ?? result.digest };
   const updated: BackupManifest = { ...manifest, verified };
   signal.throwIfAborted();
   await store.replace(`${manifest.id}.json`, serializeManifest(updated));

@@ -74,7 +74,7 @@ export class DisasterRecoveryDrill {
         signal,
         onBytes: () => {},
       });
-      const { record } = await planRestore(ctx, source, { node: null, parallel: null, keepExpired: false });
+      const { record } = await planRestore(ctx, source, { node: null, keepExpired: false });
       const { problems, durationMs } = await executeRestore(ctx, lease, { record, source, signal });
       if (problems.length > 0) throw new VedetteError(`${action}: ${problems.join("; ")}`);
       this.recordEvent("heal", `data restored from the backup in ${durationMs} ms`);

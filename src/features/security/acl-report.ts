@@ -25,7 +25,7 @@ export interface AclUserReport {
   rules: string[];
   /** The user's rules on the Sentinels, or null if it needs no access to them. */
   sentinelRules: string[] | null;
-  /** The results of `ACL DRYRUN`, or null if no data node could be queried. Requires Redis 7.0 or later. */
+  /** The results of `ACL DRYRUN`, or null if no data node could be queried. */
   permissions: CommandPermission[] | null;
 }
 

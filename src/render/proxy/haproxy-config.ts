@@ -62,7 +62,7 @@ const FIRST_BYTE_TIMEOUT = "5s";
  * Limits the duration of a graceful stop (SIGUSR1). A stopping HAProxy runs no health checks, so its
  * remaining clients could stay connected to a former master.
  */
-export const HAPROXY_HARD_STOP = "hard-stop-after 10s";
+const HAPROXY_HARD_STOP = "hard-stop-after 10s";
 
 /** On plain hosts, the `admission` frontend responds to this path with 200 while the proxy routes to a master. */
 export const PROXY_READY_PATH = "/ready";

@@ -119,12 +119,10 @@ it("accepts a parent that the user's own group can write to, unless that group r
   expect(() => apply({ dir, group: process.getegid?.() ?? 0 })).toThrow(`${base} is writable by group`);
 });
 
-it("applies a changed mode to the directory and to existing logs", () => {
+it("applies a changed group to the directory and to existing logs", () => {
   const getModes = () => [dir, `${paths.log("redis-master")}.1`].map(getMode);
   apply({ dir, group: process.getegid?.() ?? 0 });
   expect(getModes()).toEqual(["2750", "640"]);
-  apply({ dir, mode: 0o644 });
-  expect(getModes()).toEqual(["2755", "644"]);
   apply({ dir });
   expect(getModes()).toEqual(["2700", "600"]);
 });

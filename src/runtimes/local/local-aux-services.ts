@@ -30,11 +30,10 @@ import {
   type RenderedFile,
 } from "../../render/monitoring/monitoring-files.ts";
 import { LOCAL_PROMETHEUS_TARGETS } from "../../render/monitoring/prometheus-config.ts";
-import { HAPROXY_HARD_STOP } from "../../render/proxy/haproxy-config.ts";
 import {
   buildHaproxyArgs,
   PROXY_AUTH_FILE,
-  PROXY_CONFIG_FILE,
+  
   renderProxyFiles,
   getLocalProxyAddressesAndPaths,
   PROXY_PEM_FILE,
@@ -206,9 +205,7 @@ class LocalAuxServices implements AuxServiceHost {
 
   async drainProxy(): Promise<void> {
     const running = findLiveProcess(PROXY_ID, this.paths);
-    // A proxy configured by an older version would never finish draining.
-    const conf = readText(join(this.paths.root, "proxy", PROXY_CONFIG_FILE)) ?? "";
-    if (running === null || !conf.includes(HAPROXY_HARD_STOP)) return;
+    if (running === null) return;
     signalProcess(running.pid, "SIGUSR1");
     releasePidFile(PROXY_ID, this.paths);
   }

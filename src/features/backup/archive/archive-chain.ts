@@ -21,8 +21,8 @@ const ChainSegment = z.object({
   /** The first and last timestamps in the segment (Unix time in seconds); null if it has no annotation. */
   firstTime: z.number().nullable(),
   lastTime: z.number().nullable(),
-  /** True if no command precedes the annotation of `firstTime`. Absent in archives of earlier versions. */
-  startsWithTime: z.boolean().optional(),
+  /** True if no command precedes the annotation of `firstTime`. */
+  startsWithTime: z.boolean(),
 });
 export type ChainSegment = z.infer<typeof ChainSegment>;
 
@@ -38,7 +38,7 @@ const chainFieldsSchema = z.object({
   schema: z.literal(CHAIN_SCHEMA_VERSION),
   id: z.string().regex(/^chain-[\w-]+$/),
   cluster: z.string().regex(CLUSTER_NAME_PATTERN),
-  /** The cluster that created the chain; null for chains from versions that did not record it. */
+  /** The cluster that created the chain; null if it had no identity yet. */
   origin: BackupOrigin.nullable().default(null),
   node: displayTextSchema,
   runId: z.string(),
@@ -153,7 +153,7 @@ export function selectSegmentsUpTo({ segments }: ArchiveChain, time: number): Ch
   const second = Math.floor(time / 1000);
   const last = segments.find(({ lastTime }) => lastTime !== null && lastTime > second);
   if (last === undefined) return segments;
-  const isEntirelyLater = last.startsWithTime === true && last.firstTime !== null && last.firstTime > second;
+  const isEntirelyLater = last.startsWithTime && last.firstTime !== null && last.firstTime > second;
   return segments.slice(0, segments.indexOf(last) + (isEntirelyLater ? 0 : 1));
 }
 

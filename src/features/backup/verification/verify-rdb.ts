@@ -24,7 +24,6 @@ import { getReplicationOffset, parseKeyCounts, type RdbSnapshotMetadata } from "
 import { selectDataLoadingSettings } from "../restore/load-settings.ts";
 import type { BackupJob, StoredSnapshot } from "../store-snapshot.ts";
 import {
-  isKeyTypeDigestSupported,
   parseKeyDigest,
   buildKeyDigestCommand,
   type KeyDigest,
@@ -39,11 +38,6 @@ import {
 
 /** The tolerance for comparing expiry times, in ms. Servers before Redis 7 report only the remaining TTL. */
 const TTL_TOLERANCE_MS = 1_000;
-/**
- * The version prefix of a digest of all keys. Digests without it included keys with a TTL, so they changed
- * over time and cannot be compared.
- */
-const FULL_DIGEST_PREFIX = "v2:";
 
 export interface VerifyRdbRequest {
   expected: ExpectedContents;
@@ -113,9 +107,8 @@ async function compareWithExpected(
     ...describeCountMismatches("keys with a TTL", expected.expires, expires),
   ];
   const now = ctx.clock.now();
-  // Manifests of earlier versions contain samples of unknown types, with a constant digest.
   const comparable = expected.samples.filter(
-    ({ type, expiresAt }) => isKeyTypeDigestSupported(type) && (expiresAt === -1 || expiresAt > now + 60_000),
+    ({ expiresAt }) => expiresAt === -1 || expiresAt > now + 60_000,
   );
   let samples = 0;
   for (const sample of comparable) {
@@ -125,16 +118,12 @@ async function compareWithExpected(
     problems.push(...mismatches);
   }
   const digest = full === null ? null : await computeFullDigest(redis, counts);
-  if (digest !== null && isComparableDigest(full?.digest) && digest !== full.digest)
+  if (digest !== null && full?.digest != null && digest !== full.digest)
     problems.push("the digest of all keys does not match");
   const memoryBytes = getMemoryInfo(info).usedBytes ?? 0;
   return { problems, keys, samples, digest, offset: getReplicationOffset(info), memoryBytes, counts };
 }
 
-/** Returns true if a stored digest of all keys can be compared with one that this version computes. */
-export function isComparableDigest(digest: string | null | undefined): digest is string {
-  return digest?.startsWith(FULL_DIGEST_PREFIX) === true;
-}
 
 function describeCountMismatches(
   label: string,
@@ -208,7 +197,7 @@ async function computeFullDigest(redis: RedisConnection, counts: KeyCounts): Pro
       cursor = next;
     } while (cursor !== "0");
   }
-  return FULL_DIGEST_PREFIX + sum.toString("hex");
+  return sum.toString("hex");
 }
 
 /** Returns true if a key's digest cannot change over time. The server hides expired keys and fields. */

@@ -32,7 +32,7 @@ export function renderBenchmarkResults(
     result.role,
     result.test,
     Math.round(result.requestsPerSecond).toLocaleString("en-US"),
-    ...[result.p50Ms, result.p95Ms, result.p99Ms, result.maxMs].map((ms) => ms?.toFixed(3) ?? "-"),
+    ...[result.p50Ms, result.p95Ms, result.p99Ms, result.maxMs].map((ms) => ms.toFixed(3)),
   ]);
   const titles = ["REQUESTS/S", "P50 MS", "P95 MS", "P99 MS", "MAX MS"];
   return [

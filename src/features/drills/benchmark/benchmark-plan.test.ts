@@ -94,15 +94,6 @@ describe("redis-benchmark CSV output", () => {
     });
   });
 
-  it("returns null latencies for the output of Redis before 6.2", () => {
-    expect(parseBenchmarkCsv('"SET key x","40000.00"\n')).toEqual({
-      requestsPerSecond: 40_000,
-      p50Ms: null,
-      p95Ms: null,
-      p99Ms: null,
-      maxMs: null,
-    });
-  });
 
   it("returns null when there is no result line", () => {
     expect(parseBenchmarkCsv(`${header}\n`)).toBeNull();

@@ -157,16 +157,16 @@ export function estimateBenchmarkTraffic(settings: BenchmarkSettings): number {
 /** The throughput and latencies of one `redis-benchmark` run. */
 export interface BenchmarkMetrics {
   requestsPerSecond: number;
-  p50Ms: number | null;
-  p95Ms: number | null;
-  p99Ms: number | null;
-  maxMs: number | null;
+  p50Ms: number;
+  p95Ms: number;
+  p99Ms: number;
+  maxMs: number;
 }
 
 /**
  * Parses the last result line of `redis-benchmark --csv`, or returns null if there is none.
  *
- * The first column is the full command and may contain any text. Redis before 6.2 reports no latencies.
+ * The first column is the full command and may contain any text.
  */
 export function parseBenchmarkCsv(text: string): BenchmarkMetrics | null {
   const lines = text.split("\n").map((line) => line.trim());
@@ -174,8 +174,7 @@ export function parseBenchmarkCsv(text: string): BenchmarkMetrics | null {
   if (resultLine === undefined) return null;
   const columns = [...resultLine.matchAll(/,"([\d.]+)"/g)].map((match) => Number(match[1]));
   // rps, avg, min, p50, p95, p99, max
-  const values = columns.slice(columns.length >= 7 ? -7 : -1);
-  const [rps, , , p50Ms = null, p95Ms = null, p99Ms = null, maxMs = null] = values;
-  if (rps === undefined || !Number.isFinite(rps)) return null;
+  const [rps = NaN, , , p50Ms = NaN, p95Ms = NaN, p99Ms = NaN, maxMs = NaN] = columns.slice(-7);
+  if (![rps, maxMs].every(Number.isFinite)) return null;
   return { requestsPerSecond: rps, p50Ms, p95Ms, p99Ms, maxMs };
 }
