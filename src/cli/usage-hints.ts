@@ -1,4 +1,4 @@
-import { advise, APPLY_CONFIG, CONFIG_FILE, vedette, type Remedy } from "../base/remedy.ts";
+import { advise, APPLY_CONFIG, CONFIG_FILE, setting, vedette, type Remedy } from "../base/remedy.ts";
 
 const SWITCH_OVER = advise`to move the master role to a node, run ${vedette`switchover --to NODE`}`;
 const EDIT_CONFIG = advise`edit ${CONFIG_FILE}, then run ${APPLY_CONFIG} to apply it`;
@@ -15,6 +15,9 @@ export const USAGE_HINTS: Readonly<Record<string, Remedy>> = {
   "up --commit": advise`to change ports, authentication or TLS, run ${vedette`restart --all-at-once`}`,
   "acl --allow-scripts": advise`Vedette never blocks scripts; run ${vedette`acl`} to see the permissions`,
   "test-failover --fault": advise`to inject another fault, run ${vedette`drill hang`} or ${vedette`drill stop`}`,
+  "slowlog --raw": advise`to stream every command, run ${vedette`connect NODE -- MONITOR`}`,
+  "backup --cron": advise`set ${setting("backup.schedule")} in ${CONFIG_FILE}, then run ${APPLY_CONFIG}`,
+  "restore --parallel": advise`all replicas resync at once; run ${vedette`restore ID`}`,
   "upgrade --to": advise`run ${vedette`upgrade --target VERSION`}`,
   "backup --to": advise`select the backup location with --store, as in ${vedette`backup --store LOCATION`}`,
   "restore --to": advise`for a point in time, run ${vedette`restore --to-time TIME`}; for another backup location, ${vedette`restore ID --store LOCATION`}`,

@@ -1,4 +1,4 @@
-import { advise, setting, type Advice, type Remedy } from "../base/remedy.ts";
+import { advise, setting, vedette, type Advice, type Remedy } from "../base/remedy.ts";
 import { getDirectiveValueFormat, normalizeDirectiveName } from "./directives.ts";
 import { getReservedDirectiveHint } from "./reserved-directives.ts";
 
@@ -8,6 +8,9 @@ const PASSWORD_HINT = advise`set ${setting("security.auth")}, and for your own p
 export const KEY_HINTS: Readonly<Record<string, Remedy>> = {
   // Removed
   "supervisor.restrictApplication": advise`delete it; Vedette only reports an application that overloads the cluster. To limit its commands, set ${setting("security.application.commands")}`,
+  "proxy.statsPort": advise`delete it; ${vedette`doctor`} checks that the proxy routes to the master`,
+  "logs.level": advise`delete it, and filter by level in your log shipper; see ${setting("logs.format")}`,
+  "logs.mode": advise`delete it; to let another user read the logs, set ${setting("logs.group")}`,
 
   // Usual mistakes
   replicas: advise`set ${setting("redis.replicas")}`,
