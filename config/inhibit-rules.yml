@@ -57,7 +57,7 @@ inhibit_rules:
       - alertname=~"RedisNodeDown|RedisSentinelDown"
     target_matchers:
       - alertname=~"VedetteFindingError"
-      - code=~"NODE_UNREACHABLE|NODE_CRASH_LOOP|MASTER_DOWN|NODE_AUTH|SENTINEL_AUTH|CLIENT_LIMIT_REACHED"
+      - code=~"NODE_UNREACHABLE|NODE_CRASH_LOOP|MASTER_DOWN|NODE_AUTH|CLIENT_LIMIT_REACHED"
     equal:
       - cluster
       - node

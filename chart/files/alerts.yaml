@@ -585,7 +585,7 @@ inhibitRules:
         value: VedetteFindingError
       - name: code
         matchType: =~
-        value: NODE_UNREACHABLE|NODE_CRASH_LOOP|MASTER_DOWN|NODE_AUTH|SENTINEL_AUTH|CLIENT_LIMIT_REACHED
+        value: NODE_UNREACHABLE|NODE_CRASH_LOOP|MASTER_DOWN|NODE_AUTH|CLIENT_LIMIT_REACHED
     equal:
       - cluster
       - node

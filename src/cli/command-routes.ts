@@ -1,4 +1,4 @@
-import { advise,    shell, vedette } from "../base/remedy.ts";
+import { advise, shell, vedette } from "../base/remedy.ts";
 import type { CommandRefusal, CommandRoute, CommandRouting } from "../terminal/command.ts";
 
 /** The values of `runs` in the command table. `route-command.ts` applies them. */
@@ -158,7 +158,6 @@ export const SERVICE_UNINSTALL_ROUTES: CommandRouting = {
   kubernetes: { ...UNCHANGED, ...refuseInPod("no service is installed, because Kubernetes starts the pods") },
   keepsRoot: true,
 };
-
 
 export const RESTORE_ROUTES: CommandRouting = {
   ...IN_CLUSTER_WITH_BACKUPS,

@@ -2,10 +2,7 @@ import { stripVTControlCharacters } from "node:util";
 import { describe, expect, it } from "vitest";
 import { toNodeInfoReplyJson, type NodeInfoReply } from "../features/diagnostics/status/node-info.ts";
 import { mergeLogsByTime, parseLogLine } from "../runtimes/shared/logs/log-lines.ts";
-import {
-  formatSlowlogEventJson,
-  type SlowlogEvent,
-} from "../features/monitoring/slow-watch.ts";
+import { formatSlowlogEventJson, type SlowlogEvent } from "../features/monitoring/slow-watch.ts";
 import { parseInfo } from "../redis/info.ts";
 import { parseTopology } from "../config/load-topology.ts";
 import { listAllNodes } from "../config/topology.ts";

@@ -1,9 +1,5 @@
 import { describe, expect, it } from "vitest";
-import {
-  parseLatencyHistory,
-  parseLatencyLatest,
-  parseSlowlog,
-} from "./diagnostic-replies.ts";
+import { parseLatencyHistory, parseLatencyLatest, parseSlowlog } from "./diagnostic-replies.ts";
 
 describe("SLOWLOG parsing", () => {
   it("parses each entry and skips malformed ones", () => {
@@ -62,4 +58,3 @@ describe("LATENCY parsing", () => {
     ]);
   });
 });
-

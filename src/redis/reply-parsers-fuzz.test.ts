@@ -20,11 +20,7 @@ import {
   parseQuorumCheck,
   parseSentinelReplicas,
 } from "./sentinel-replies.ts";
-import {
-  parseLatencyHistory,
-  parseLatencyLatest,
-  parseSlowlog,
-} from "./diagnostic-replies.ts";
+import { parseLatencyHistory, parseLatencyLatest, parseSlowlog } from "./diagnostic-replies.ts";
 
 /**
  * The peer at an address is untrusted, so the parsers must return a value or null for any input and never

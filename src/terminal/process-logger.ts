@@ -10,7 +10,6 @@ import { escapeControlChars } from "./text-format.ts";
 /** Receives one complete log line, including the newline. Must not throw on a system error. */
 export type LogWriter = (line: string) => void;
 
-
 /**
  * Creates the logger of a process. Entries are written synchronously, so that a killed process loses none.
  *

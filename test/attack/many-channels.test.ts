@@ -1,5 +1,5 @@
 import { connect, type Socket } from "node:net";
-import {  it, onTestFinished } from "vitest";
+import { it, onTestFinished } from "vitest";
 import { pollUntil } from "../../src/base/clock.ts";
 import { getConnectTarget } from "../../src/config/topology.ts";
 import { LiveCluster } from "../support/live-cluster.ts";

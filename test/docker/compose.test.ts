@@ -90,7 +90,6 @@ monitoring: off
       await expect(compose("config", "--quiet")).resolves.toBeDefined();
     });
 
-
     it("fails over with Sentinel alone when the master's container is killed, and restarts it as a replica", async () => {
       await cluster.writeReplicated("killed", "1");
       const master = await ensureFailedOver();

@@ -322,7 +322,6 @@ describe("slowlog", () => {
     expect(command.countLines("vedette-slowlog")).toBe(0); // the supervisor's queries are still shown
     await cluster.call("redis-slave-3", "CONFIG", "SET", "slowlog-log-slower-than", "10000");
   });
-
 });
 
 describe("stopped node", () => {

@@ -162,7 +162,17 @@ describe.each(SERVERS)("stored commands on $name", (server) => {
     const [file, bytes] = [`${chain.id}.999999.aof`, content.length];
     writeFileSync(join(store.location, file), content);
     const sha256 = createHash("sha256").update(content).digest("hex");
-    const segment = { file, aof: "x", start: 0, end: bytes, bytes, sha256, firstTime: null, lastTime: null, startsWithTime: false };
+    const segment = {
+      file,
+      aof: "x",
+      start: 0,
+      end: bytes,
+      bytes,
+      sha256,
+      firstTime: null,
+      lastTime: null,
+      startsWithTime: false,
+    };
     await writeAofChainManifest(store, { ...chain, segments: [segment], until: chain.from + 1_000 });
     expect(await run("restore", "--to-time", formatArchiveTime(chain.from), "--dry-run")).toMatchObject({
       code: 1,

@@ -64,7 +64,6 @@ async function writeUserKeys(count: number): Promise<void> {
   await cluster.call(await cluster.getMaster(), "MSET", ...pairs);
 }
 
-
 beforeEach(async () => {
   cluster = shared();
   await cluster.waitForConvergence();

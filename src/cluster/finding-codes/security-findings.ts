@@ -1,4 +1,4 @@
-import {  type FindingTopic } from "./finding-definition.ts";
+import { type FindingTopic } from "./finding-definition.ts";
 
 export const SECURITY_FINDINGS = {
   NODE_AUTH: {
@@ -7,7 +7,8 @@ export const SECURITY_FINDINGS = {
     group: "node",
     severities: ["error"],
     risk: "Vedette cannot monitor or repair this node",
-    meaning: "A data node or Sentinel rejects the configured password, so Vedette cannot monitor or repair it.",
+    meaning:
+      "A data node or Sentinel rejects the configured password, so Vedette cannot monitor or repair it.",
     action:
       "Run `vedette restart NODE` to apply the configured password. If all nodes reject it, restore the previous password or run `vedette restart --all-at-once`.",
   },

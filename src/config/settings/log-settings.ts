@@ -23,7 +23,6 @@ function groupSchema() {
   );
 }
 
-
 const KEYS = {
   format: defineEnumKey(["text", "json"], "text", "The format of the supervisor's and the console's logs"),
   dir: defineConfigKey(

@@ -34,8 +34,7 @@ describe("proxy settings", () => {
       checkIntervalMs: 500,
     });
     expect(load("proxy: {}").proxy).toEqual(proxy);
-    const text =
-      "proxy: { bind: '127.0.0.1 ::1', writePort: 7000, readPort: off, checkInterval: 1s }";
+    const text = "proxy: { bind: '127.0.0.1 ::1', writePort: 7000, readPort: off, checkInterval: 1s }";
     expect(load(text).proxy).toEqual({
       bind: ["127.0.0.1", "::1"],
       writePort: 7000,
@@ -79,8 +78,7 @@ describe("proxy settings", () => {
   });
 
   it("gives a sandbox's proxy separate ports on loopback", () => {
-    const text =
-      "proxy: { bind: 10.0.0.5 }\nsecurity: { auth: acl }\nredis: { replicas: 2 }";
+    const text = "proxy: { bind: 10.0.0.5 }\nsecurity: { auth: acl }\nredis: { replicas: 2 }";
     for (const withMonitoring of [false, true]) {
       const topology = load(text);
       const copy = load(renderSandboxConfig(text, topology, 21_000, withMonitoring));

@@ -18,7 +18,7 @@ import {
   succeedsInSupervisorPod,
   tryRunInSupervisorPod,
 } from "../../runtimes/kubernetes/supervisor-pod.ts";
-import type {  Topology } from "../../config/topology.ts";
+import type { Topology } from "../../config/topology.ts";
 import type { Context } from "../../engine/context.ts";
 import { resolveUpgradeImage, prepareServerVersionChange } from "../lifecycle/server-version.ts";
 import {

@@ -4,7 +4,7 @@ import type { ActiveAlert } from "./prometheus-api.ts";
 import { buildAlertRules } from "../../render/monitoring/alert-rules.ts";
 import type { AlertName } from "../../config/settings/alert-defaults.ts";
 import { parseTopology } from "../../config/load-topology.ts";
-import {  createColors, NO_COLORS } from "../../terminal/colors.ts";
+import { createColors, NO_COLORS } from "../../terminal/colors.ts";
 import { renderAlerts, renderAlertDeliveries } from "./alerts-command.ts";
 
 const getGoldenPath = (name: string) => new URL(`../../../test/golden/${name}.txt`, import.meta.url).pathname;

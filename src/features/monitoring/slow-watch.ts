@@ -171,7 +171,6 @@ export function formatSlowlogEventJson(event: SlowlogEvent, now: number): string
   }
 }
 
-
 function formatJsonLine(time: number, node: string, kind: string, fields: object): string {
   return JSON.stringify({ time: new Date(time).toISOString(), node, kind, ...fields });
 }

@@ -13,12 +13,7 @@ import {
   formatPreciseTimestamp,
   createNodeNameFormatter,
 } from "../../terminal/text-format.ts";
-import {
-  formatSlowlogEventJson,
-  watchSlowCommands,
-  type SlowlogEvent,
-} from "./slow-watch.ts";
-
+import { formatSlowlogEventJson, watchSlowCommands, type SlowlogEvent } from "./slow-watch.ts";
 
 /** Implements `vedette slowlog`: streams slow log entries and latency events until Ctrl-C. */
 export async function runSlowlogCommand({ io, args, options }: Invocation): Promise<number> {
@@ -34,7 +29,6 @@ export async function runSlowlogCommand({ io, args, options }: Invocation): Prom
   return 0;
 }
 
-
 function selectNodes(topology: Topology, name: string | undefined): readonly RedisNode[] {
   if (name === undefined) return topology.redis.nodes;
   const node = requireNode(topology, name);
@@ -43,9 +37,6 @@ function selectNodes(topology: Topology, name: string | undefined): readonly Red
     next: advise`run ${vedette`logs --follow ${name}`} to see the Sentinel's activity`,
   });
 }
-
-
-
 
 const MAX_COMMAND_LENGTH = 160;
 

@@ -61,8 +61,7 @@ function wrapWithIndent(line: string): string[] {
 
 function renderPermissionMatrix(users: readonly AclUserReport[]): string[] {
   const [first] = users;
-  if (first?.permissions == null)
-    return ["Permissions can be shown only if a data node is running."];
+  if (first?.permissions == null) return ["Permissions can be shown only if a data node is running."];
   const columns = ["COMMAND", ...users.map(({ name }) => name)];
   const rows = first.permissions.map(({ command }, index) => [
     command,

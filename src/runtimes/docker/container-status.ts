@@ -92,7 +92,6 @@ export function parseContainer(response: unknown) {
   };
 }
 
-
 /** Parses a Docker timestamp to Unix ms. Returns null for the year 1, which Docker uses for "never". */
 function parseDockerTime(text: string): number | null {
   const ms = Date.parse(text);

@@ -54,7 +54,6 @@ describe("container parsing", () => {
     });
   });
 
-
   it("reports no node and no project for a container without labels", () => {
     const bare = { ...INSPECT_RESPONSE, Config: { Image: "x", Labels: null } };
     expect(parseContainer(bare)).toMatchObject({ node: "", projectDir: null });

@@ -33,7 +33,6 @@ import { LOCAL_PROMETHEUS_TARGETS } from "../../render/monitoring/prometheus-con
 import {
   buildHaproxyArgs,
   PROXY_AUTH_FILE,
-  
   renderProxyFiles,
   getLocalProxyAddressesAndPaths,
   PROXY_PEM_FILE,

@@ -106,13 +106,13 @@ describe("archive chains", () => {
   });
 
   it("includes a later segment that may start with earlier commands", () => {
-      const startsWithTime = false;
-      const segments = [
-        createSegment({ firstTime: 100, lastTime: 100 }),
-        createSegment({ firstTime: 120, lastTime: 130, startsWithTime }),
-        createSegment({ firstTime: 140, lastTime: 150, startsWithTime }),
-      ];
-      expect(selectSegmentsUpTo(createChain({ segments }), 110_000)).toEqual(segments.slice(0, 2));
+    const startsWithTime = false;
+    const segments = [
+      createSegment({ firstTime: 100, lastTime: 100 }),
+      createSegment({ firstTime: 120, lastTime: 130, startsWithTime }),
+      createSegment({ firstTime: 140, lastTime: 150, startsWithTime }),
+    ];
+    expect(selectSegmentsUpTo(createChain({ segments }), 110_000)).toEqual(segments.slice(0, 2));
   });
 
   it("continues from the last archived incremental file and stops at a missing one", () => {

@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
 import { createClusterBuilder } from "../../../../test/support/cluster-builder.ts";
 import type { ClusterOnDiskState } from "../../../runtimes/interface/node-records.ts";
-import { describeStep,  } from "../../../engine/steps.ts";
+import { describeStep } from "../../../engine/steps.ts";
 import { parseRedisConf } from "../../../config/conf-parser.ts";
 import { planRdbInstallFiles, getStartupDataPath, selectLoadedFiles } from "./data-files.ts";
 import {
@@ -115,5 +115,4 @@ describe("restore plan", () => {
       { do: "delete-data", node: "redis-master" },
     ]);
   });
-
 });

@@ -13,7 +13,6 @@ import { planRdbInstallFiles } from "./data-files.ts";
 import { findHighestEpoch } from "../../lifecycle/initial-master.ts";
 import { planDown } from "../../lifecycle/plan-down.ts";
 
-
 /**
  * Selects the node that receives the restored data: the requested node, the current master, the last known
  * master, or the first node, in that order of preference.
@@ -118,4 +117,3 @@ function planSetInitialMaster(
     initialMaster,
   }));
 }
-

@@ -131,7 +131,6 @@ function assertSingleMode({ commit, rollback, resume, inspect }: CliOptions): vo
   throw new UsageError(`restoring: ${modes.map(([name]) => `--${name}`).join(" and ")} cannot be combined`);
 }
 
-
 /**
  * Returns the backup ID or the point in time to restore, in the format that the restore's state record uses.
  */
@@ -326,7 +325,6 @@ function describeVerification(ignoredProblems: RestoreSource["ignoredProblems"],
     ? "the backup passed verification"
     : colors.red("the backup has NOT passed verification");
 }
-
 
 /** Renders the result of a restore, with the commands to commit it or roll it back. */
 export function renderRestoreResult(result: RestoreResult, colors: Colors): string {

@@ -67,7 +67,6 @@ if latest >= 0 then reply[5], reply[6] = finish(), hasPersistentField and -1 or 
 return reply
 `;
 
-
 /**
  * The result of `buildKeyDigestCommand` for one key. An `unknown` value must never be treated as equal to
  * another value.

@@ -23,11 +23,7 @@ import { STREAM_CHUNK_BYTES, computeStreamSha256 } from "../encoding/checksum-st
 import { getReplicationOffset, parseKeyCounts, type RdbSnapshotMetadata } from "../rdb-snapshot.ts";
 import { selectDataLoadingSettings } from "../restore/load-settings.ts";
 import type { BackupJob, StoredSnapshot } from "../store-snapshot.ts";
-import {
-  parseKeyDigest,
-  buildKeyDigestCommand,
-  type KeyDigest,
-} from "./key-digest.ts";
+import { parseKeyDigest, buildKeyDigestCommand, type KeyDigest } from "./key-digest.ts";
 import {
   InsufficientMemoryError,
   DataLoadRejectedError,
@@ -107,9 +103,7 @@ async function compareWithExpected(
     ...describeCountMismatches("keys with a TTL", expected.expires, expires),
   ];
   const now = ctx.clock.now();
-  const comparable = expected.samples.filter(
-    ({ expiresAt }) => expiresAt === -1 || expiresAt > now + 60_000,
-  );
+  const comparable = expected.samples.filter(({ expiresAt }) => expiresAt === -1 || expiresAt > now + 60_000);
   let samples = 0;
   for (const sample of comparable) {
     const mismatches = await compareSample(redis, sample);
@@ -123,7 +117,6 @@ async function compareWithExpected(
   const memoryBytes = getMemoryInfo(info).usedBytes ?? 0;
   return { problems, keys, samples, digest, offset: getReplicationOffset(info), memoryBytes, counts };
 }
-
 
 function describeCountMismatches(
   label: string,

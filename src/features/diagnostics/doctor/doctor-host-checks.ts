@@ -145,7 +145,6 @@ function checkHugePages({ diagnostics }: DoctorContext): DoctorFinding | null {
   });
 }
 
-
 function checkFileLimit(
   { topology }: DoctorContext,
   { id, node, status, diagnostics }: DoctorNodeContext,
@@ -218,8 +217,6 @@ function checkSlowFsync(
     evidence: { slowFsyncs, delayedFsyncs: metrics["aof_delayed_fsync"] ?? 0 },
   });
 }
-
-
 
 const CONFIG_SAVE_FAILED_PATTERN =
   /Could not rename tmp config|not able to save the new configuration|CONFIG REWRITE failed|Rewriting config.* failed|Could not create tmp config/i;

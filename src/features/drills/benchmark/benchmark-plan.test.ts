@@ -94,7 +94,6 @@ describe("redis-benchmark CSV output", () => {
     });
   });
 
-
   it("returns null when there is no result line", () => {
     expect(parseBenchmarkCsv(`${header}\n`)).toBeNull();
     expect(parseBenchmarkCsv("Error from server: NOAUTH\n")).toBeNull();
