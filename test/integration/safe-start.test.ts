@@ -382,7 +382,7 @@ describe("safe start after a second fault", () => {
         cluster.dir,
         "start",
         forced,
-        "--force-master",
+        "--as-master",
         "--yes",
       );
       expect(code, out + err).toBe(0);
