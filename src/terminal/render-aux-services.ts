@@ -3,7 +3,7 @@ import { vedette } from "../base/remedy.ts";
 import type { AuxServiceStatus, Snapshot } from "../cluster/snapshot.ts";
 import type { AuxServiceKind } from "../config/aux-services.ts";
 import type { Topology } from "../config/topology.ts";
-import { ALERTMANAGER_USER } from "../render/monitoring/alertmanager-config.ts";
+import { ALERTMANAGER_USER } from "../render/monitoring/monitoring-args.ts";
 import type { Colors } from "./colors.ts";
 import { RUNTIME_TRAITS } from "../config/runtime-traits.ts";
 

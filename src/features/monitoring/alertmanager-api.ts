@@ -1,7 +1,7 @@
 import { Readable } from "node:stream";
 import { describeError, VedetteError } from "../../base/errors.ts";
 import { advise, START_PROCESSES, vedette } from "../../base/remedy.ts";
-import { ALERTMANAGER_USER } from "../../render/monitoring/alertmanager-config.ts";
+import { ALERTMANAGER_USER } from "../../render/monitoring/monitoring-args.ts";
 import { readBoundedText } from "../../base/bounded-text.ts";
 import type { AlertChannelKind } from "../../config/settings/monitoring-settings.ts";
 

@@ -4,6 +4,7 @@ import { encodeBase64, hashSync } from "bcryptjs";
 import { isLoopback } from "../../config/names-and-addresses.ts";
 import type { AlertmanagerSettings } from "../../config/settings/monitoring-settings.ts";
 import { buildAlertmanagerInhibitRules } from "./inhibit-rules.ts";
+import { ALERTMANAGER_USER } from "./monitoring-args.ts";
 import { formatPromDuration } from "./rule-timing.ts";
 
 /**
@@ -25,9 +26,6 @@ export type AlertSecretUrlResolver = (file: string) => { url: string } | { url_f
 export type HttpProxyResolver = (target: { url: string } | { file: string }) => {
   http_config?: { proxy_url: string };
 };
-
-/** The user name with which operators and Prometheus authenticate to Alertmanager. */
-export const ALERTMANAGER_USER = "vedette";
 
 /**
  * The alert that `vedette alerts --test` sends. Its receiver notifies every configured destination when it

@@ -5,6 +5,12 @@ import type { AuxService, MonitoringService } from "../../config/aux-services.ts
 import { getLookbackDeltaMs, formatPromDuration, getScrapeTimeoutMs } from "./rule-timing.ts";
 import { formatHostPort } from "../../config/names-and-addresses.ts";
 
+/** A local Alertmanager's web configuration file, next to its main configuration. */
+export const WEB_CONFIG_FILE = "web.yml";
+
+/** The user name with which operators and Prometheus authenticate to Alertmanager. */
+export const ALERTMANAGER_USER = "vedette";
+
 /** The listen address and absolute paths of a monitoring service, either on the host or in its container. */
 export interface MonitoringServicePaths {
   /** The listen address, as `host:port`. */

@@ -9,7 +9,8 @@ import {
 } from "../../config/aux-services.ts";
 import { formatHostPort } from "../../config/names-and-addresses.ts";
 import { buildAlertRules, type AlertRule } from "./alert-rules.ts";
-import { ALERTMANAGER_USER, TEST_ALERT_NAME } from "./alertmanager-config.ts";
+import { TEST_ALERT_NAME } from "./alertmanager-config.ts";
+import { ALERTMANAGER_USER } from "./monitoring-args.ts";
 import { buildRecordingRules } from "./recording-rules.ts";
 import { formatPromDuration, getScrapeIntervalMs, getScrapeTimeoutMs } from "./rule-timing.ts";
 

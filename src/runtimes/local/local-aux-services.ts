@@ -16,20 +16,15 @@ import { listAlertmanagerSecretFiles } from "../../config/settings/monitoring-se
 import { PROXY_ID } from "../../config/settings/proxy-settings.ts";
 import { getTlsFiles, type TlsSettings } from "../../config/settings/security-settings.ts";
 import type { NodeId, Topology } from "../../config/topology.ts";
-import { renderAlertmanagerWebConfig } from "../../render/monitoring/alertmanager-config.ts";
 import {
   buildMonitoringServiceArgs,
   EXPORTER_ADDRESS_ENV,
   formatExporterRedisUrl,
   getExporterUserName,
   SENTINEL_EXPORTER_ENV,
+  WEB_CONFIG_FILE,
 } from "../../render/monitoring/monitoring-args.ts";
-import {
-  renderMonitoringServiceFiles,
-  getLocalGrafanaAddressesAndPaths,
-  type RenderedFile,
-} from "../../render/monitoring/monitoring-files.ts";
-import { LOCAL_PROMETHEUS_TARGETS } from "../../render/monitoring/prometheus-config.ts";
+import type { RenderedFile } from "../../render/monitoring/monitoring-files.ts";
 import {
   buildHaproxyArgs,
   PROXY_AUTH_FILE,
@@ -53,14 +48,9 @@ import {
 import { CONSOLE_NODE_FLAGS } from "../control-plane/processes/detached-process.ts";
 import { AuxServicePortChecker } from "../control-plane/aux-services/aux-service-ports.ts";
 import {
-  getAlertmanagerPassword,
   assertServiceFilesReadable,
   getConsolePassword,
-  readSecretOrEmpty,
   getGrafanaPassword,
-  getGrafanaPasswordFile,
-  getMetricsTokenFile,
-  createHttpProxyResolver,
 } from "../control-plane/secrets/aux-service-secrets.ts";
 import { getSupervisorEnv } from "../control-plane/processes/child-environment.ts";
 import { getPackageDocsDir, resolvePackageFile } from "../control-plane/package-files.ts";
@@ -89,9 +79,6 @@ export function createLocalAuxServices(
     ? null
     : new LocalAuxServices(topology, paths, secrets, launcher);
 }
-
-/** Alertmanager's web configuration file, next to its main configuration. */
-const WEB_CONFIG_FILE = "web.yml";
 
 /** How long to wait for the proxy's start lock, in ms. Must exceed the timeout of `spawnStartScript`. */
 const START_LOCK_TIMEOUT_MS = 15_000;
@@ -286,31 +273,9 @@ class LocalAuxServices implements AuxServiceHost {
     if (auxService.kind === "console") return [];
     if (!isMonitoringService(auxService))
       return renderLocalProxyFiles(topology, secrets, this.getServiceDir(auxService));
-    const monitoring = requireMonitoring(topology);
-    const passwordFile = monitoring.grafana?.passwordFile ?? getGrafanaPasswordFile(this.paths.root);
-    const view = {
-      targets: { ...LOCAL_PROMETHEUS_TARGETS, metricsTokenFile: getMetricsTokenFile(topology) },
-      resolveSecretPath: (file: string) => file,
-      resolveSecretUrl: (file: string) => ({ url: readSecretOrEmpty(file) }),
-      resolveHttpProxy: createHttpProxyResolver(false),
-      grafana: getLocalGrafanaAddressesAndPaths(monitoring, join(this.paths.root, "grafana"), passwordFile),
-    };
-    const files = await renderMonitoringServiceFiles(topology, monitoring, auxService.kind, view);
-    return [...files, ...this.renderAlertmanagerAuthFiles(auxService.kind)];
-  }
-
-  /**
-   * Renders the files for Alertmanager authentication: the user list for Alertmanager, and the password for
-   * Prometheus.
-   */
-  private renderAlertmanagerAuthFiles(kind: AuxService["kind"]): RenderedFile[] {
-    if (requireMonitoring(this.topology).alertmanager === null) return [];
-    const getPassword = () => getAlertmanagerPassword(this.paths.root);
-    if (kind === "alertmanager")
-      return [{ path: WEB_CONFIG_FILE, content: renderAlertmanagerWebConfig(getPassword()) }];
-    return kind === "prometheus"
-      ? [{ path: LOCAL_PROMETHEUS_TARGETS.alertmanagerPasswordFile, content: getPassword() }]
-      : [];
+    // Imported only now, because most commands only inspect the services.
+    const { renderLocalMonitoringFiles } = await import("./local-monitoring-files.ts");
+    return renderLocalMonitoringFiles(topology, this.paths.root, auxService.kind);
   }
 
   private getServiceDir({ kind }: AuxService): string {
