@@ -19,8 +19,13 @@ export interface ConfigKey<Value> {
   /**
    * Builds the key's schema. This is lazy because it takes milliseconds that a command without a
    * configuration file should not spend.
+   *
+   * @param raw the only value that the schema must validate. A section then omits the optional keys that the value
+   *   does not have.
    */
-  createSchema(): z.ZodType;
+  createSchema(raw?: unknown): z.ZodType;
+  /** True if the key's section is invalid without it. */
+  isRequired?: true;
   /**
    * Resolves the key's value.
    *
@@ -101,6 +106,7 @@ export function defineRequiredKey(
   return {
     ...defineConfigKey(createSchema, description, read),
     createSchema: () => createSchema().describe(description),
+    isRequired: true,
   };
 }
 

@@ -18,23 +18,21 @@ let cachedSchema: z.ZodType<RawConfig> | null = null;
  * `checkTopologyRules`.
  */
 export function getConfigSchema(): z.ZodType<RawConfig> {
-  return (cachedSchema ??= createSchema(() => true));
+  return (cachedSchema ??= createConfigSchema());
 }
 
 /**
- * Returns a schema for only the top-level keys that a file uses. Building the full schema takes about a tenth
- * of a command's run time.
+ * Builds the schema of the configuration file.
+ *
+ * @param raw the only file content that the schema must validate. The keys that it does not use are omitted, because
+ *   building the full schema takes longer than starting Node.js.
  */
-export function createPartialConfigSchema(raw: object): z.ZodType<RawConfig> {
-  return createSchema((name) => name in raw);
-}
-
-function createSchema(isIncluded: (name: string) => boolean): z.ZodType<RawConfig> {
+export function createConfigSchema(raw?: Record<PropertyKey, unknown>): z.ZodType<RawConfig> {
   return z.strictObject(
     {
-      ...ROOT_SECTION.createMappingSchema(isIncluded).shape,
-      ...(isIncluded("redis") && { redis: REDIS_SECTION.createSchema() }),
-      ...(isIncluded("sentinel") && { sentinel: SENTINEL_SECTION.createSchema() }),
+      ...ROOT_SECTION.createMappingSchema(raw).shape,
+      redis: REDIS_SECTION.createSchema(raw && (raw["redis"] ?? null)),
+      sentinel: SENTINEL_SECTION.createSchema(raw && (raw["sentinel"] ?? null)),
     },
     zodRequirementError("be a mapping of keys such as name, redis and sentinel"),
   );
@@ -80,12 +78,12 @@ let isFirstValidation = true;
  */
 export function validateConfigSchema(value: unknown, problems: ConfigProblemCollector): RawConfig {
   const schema =
-    isFirstValidation && isContainer(value) ? createPartialConfigSchema(value) : getConfigSchema();
+    isFirstValidation && isContainer(value) ? createConfigSchema(value) : getConfigSchema();
   isFirstValidation = false;
   // Each round removes at least one invalid value. Several rounds may be needed, because a failing union
   // hides other errors inside it.
   for (let round = 0; round < 1000; round++) {
-    const parsed = schema.safeParse(value ?? {});
+    const parsed = schema.safeParse(value ?? {}, { jitless: true });
     if (parsed.success) return parsed.data;
     const issues = parsed.error.issues.flatMap(expandUnionIssue);
     for (const issue of issues) reportIssue(issue, value, problems);

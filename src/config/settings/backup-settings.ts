@@ -82,7 +82,7 @@ const s3Section = defineSection(
 );
 
 const s3Key: ConfigKey<S3Settings | null> = {
-  createSchema: () => s3Section.createSchema(),
+  createSchema: (raw) => s3Section.createSchema(raw),
   read(written, path, values) {
     if (written == null) return null;
     const { url, endpoint, region, pathStyle } = s3Section.read(written, path, values);

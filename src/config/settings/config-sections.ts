@@ -11,8 +11,8 @@ export type ResolvedConfigValues<Of extends KeyTable> = {
 
 /** A configuration key that contains nested keys. */
 export interface ConfigSection<Value> extends ConfigKey<Value> {
-  /** Builds the schema of the section's mapping, optionally for only the keys that pass a filter. */
-  createMappingSchema(isIncluded?: (name: string) => boolean): z.ZodObject;
+  /** Builds the schema of the section's mapping, optionally for only one value (see `createSchema`). */
+  createMappingSchema(raw?: unknown): z.ZodObject;
   /** Returns display rows for only the fields that are present in `value`. */
   toRows(value: Partial<Value>, path: string): ConfigKeyValuePair[];
 }
@@ -30,15 +30,16 @@ export function defineSection<Of extends KeyTable>(
 ): ConfigSection<ResolvedConfigValues<Of>> {
   const entries = Object.entries(keys).map(([field, key]) => ({ field, key, name: key.name ?? field }));
   const joinKeyPath = (path: string, name: string) => (path === "" ? name : `${path}.${name}`);
-  const createMappingSchema = (isIncluded: (name: string) => boolean = () => true) => {
+  const createMappingSchema = (raw?: unknown) => {
+    const rawValues = Object(raw) as Record<string, unknown>;
     const shapes = entries
-      .filter(({ name }) => isIncluded(name))
-      .map(({ name, key }) => [name, key.createSchema()]);
+      .filter(({ name, key }) => raw === undefined || key.isRequired === true || name in rawValues)
+      .map(({ name, key }) => [name, key.createSchema(rawValues[name])]);
     return z.strictObject(Object.fromEntries(shapes), mappingError);
   };
   return {
     createMappingSchema,
-    createSchema: () => withDescription(createMappingSchema(), description).nullish(),
+    createSchema: (raw) => withDescription(createMappingSchema(raw), description).nullish(),
     read(raw, path, values) {
       const rawValues = (raw ?? {}) as Record<string, unknown>;
       return Object.fromEntries(
@@ -61,13 +62,13 @@ export function onOffConfigSection<Value>(
   defaultState: "on" | "off",
   description?: string,
 ): ConfigKey<Value | null> {
-  const createUnionSchema = () =>
+  const createUnionSchema = (raw: unknown) =>
     z.union(
-      [z.enum(["on", "off"]), inner.createMappingSchema()],
+      [z.enum(["on", "off"]), inner.createMappingSchema(raw)],
       zodRequirementError("be on, off or a mapping"),
     );
   return {
-    createSchema: () => withDescription(createUnionSchema(), description).nullish(),
+    createSchema: (raw) => withDescription(createUnionSchema(raw), description).nullish(),
     read(raw, path, values) {
       const configuredState = raw == null ? undefined : raw === "off" ? "off" : "on";
       const state = values.resolve<"on" | "off">(path, configuredState, defaultState);
@@ -91,7 +92,7 @@ export function withOnRowInConfigShow<Value>(inner: ConfigKey<Value | null>): Co
 /** Defines a section that resolves to null if it is absent. */
 export function optionalSection<Value>(inner: ConfigSection<Value>): ConfigKey<Value | null> {
   return {
-    createSchema: () => inner.createSchema(),
+    createSchema: (raw) => inner.createSchema(raw),
     read: (raw, path, values) => (raw == null ? null : inner.read(raw, path, values)),
     toRows: (value, path) => (value === null ? [[path, "none"]] : inner.toRows(value, path)),
   };

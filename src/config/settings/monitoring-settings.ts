@@ -152,7 +152,7 @@ function portSectionKey(name: string, fallback: number, description: string): Co
   const portSection = defineSection({ port: definePortKey(fallback, description) });
   return {
     name,
-    createSchema: () => portSection.createSchema(),
+    createSchema: (raw) => portSection.createSchema(raw),
     read: (raw, path, values) => portSection.read(raw, path, values).port,
     toRows: (value, path) => portSection.toRows({ port: value }, path),
   };

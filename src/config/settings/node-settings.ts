@@ -6,6 +6,7 @@ import {
   definePortKey,
   defineIntegerKey,
 } from "../config-keys.ts";
+import type { ConfFileKind } from "../directives.ts";
 import { defineSection, type ResolvedConfigValues } from "./config-sections.ts";
 import * as shapes from "../value-schemas.ts";
 import { YAML_MAPPING_REQUIRED_ERROR, zodRequirementError } from "../value-schemas.ts";
@@ -28,10 +29,14 @@ function directivesSchema(id: string, fileName: string) {
     .nullable();
 }
 
-const redisConfigSchema = directivesSchema("redisConfig", "redis.conf");
-const sentinelConfigSchema = directivesSchema("sentinelConfig", "sentinel.conf");
+const directivesSchemas: Partial<Record<ConfFileKind, ReturnType<typeof directivesSchema>>> = {};
 
-function createNodeShape(config: typeof redisConfigSchema) {
+/** Builds each schema once, because the JSON Schema needs a unique `id`. */
+function getDirectivesSchema(file: ConfFileKind) {
+  return (directivesSchemas[file] ??= directivesSchema(`${file}Config`, `${file}.conf`));
+}
+
+function createNodeShape(file: ConfFileKind) {
   return {
     port: shapes
       .portSchema()
@@ -47,7 +52,7 @@ function createNodeShape(config: typeof redisConfigSchema) {
         "The address that other nodes, Sentinels and clients use to reach this node; default: the top-level announce",
       )
       .optional(),
-    config: config.optional(),
+    config: getDirectivesSchema(file).optional(),
   };
 }
 
@@ -57,7 +62,7 @@ function redisNodesSchema() {
     .describe("The directory for this node's RDB and AOF files; default: derived from redis.dataDir")
     .optional();
   const node = z.strictObject(
-    { ...createNodeShape(redisConfigSchema), dataDir },
+    { ...createNodeShape("redis"), dataDir },
     YAML_MAPPING_REQUIRED_ERROR,
   );
   return z
@@ -67,7 +72,7 @@ function redisNodesSchema() {
 }
 
 function sentinelNodesSchema() {
-  const node = z.strictObject(createNodeShape(sentinelConfigSchema), YAML_MAPPING_REQUIRED_ERROR);
+  const node = z.strictObject(createNodeShape("sentinel"), YAML_MAPPING_REQUIRED_ERROR);
   return z
     .record(z.string(), node.nullable(), YAML_MAPPING_REQUIRED_ERROR)
     .describe("Overrides for individual Sentinels, by node name")
@@ -82,7 +87,7 @@ const REDIS_KEYS = {
     "The base directory for data; each node uses dataDir/NODE; default: in stateDir",
     (raw, path, values) => values.resolveOptionalPath(path, raw),
   ),
-  config: defineNullableKey(() => redisConfigSchema),
+  config: defineNullableKey(() => getDirectivesSchema("redis")),
   nodes: defineNullableKey(redisNodesSchema),
 };
 
@@ -125,7 +130,7 @@ const SENTINEL_KEYS = {
     },
     "Sentinel's internal timers, set with SENTINEL DEBUG",
   ),
-  config: defineNullableKey(() => sentinelConfigSchema),
+  config: defineNullableKey(() => getDirectivesSchema("sentinel")),
   nodes: defineNullableKey(sentinelNodesSchema),
 };
 

@@ -140,7 +140,7 @@ const switchableSecurity = onOffConfigSection(
 
 /** The `security` key. The paths of generated secrets that it returns are relative to the state directory. */
 export const SECURITY_SECTION: ConfigKey<SecuritySettings> = {
-  createSchema: () => switchableSecurity.createSchema(),
+  createSchema: (raw) => switchableSecurity.createSchema(raw),
   read: readSecurity,
   toRows: listSecurityRows,
 };
