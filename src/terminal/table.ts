@@ -1,31 +1,8 @@
-import { stripVTControlCharacters } from "node:util";
-import Table from "cli-table3";
+import measureWidth from "fast-string-width";
 import { toSingleLine } from "../base/errors.ts";
 
 /** The maximum width of terminal output, in columns. */
 export const TERMINAL_WIDTH = 100;
-
-/**
- * A table style without borders and with two spaces between columns, which is readable and easy to split with
- * `awk`.
- */
-const BORDERLESS = {
-  top: "",
-  "top-mid": "",
-  "top-left": "",
-  "top-right": "",
-  bottom: "",
-  "bottom-mid": "",
-  "bottom-left": "",
-  "bottom-right": "",
-  left: "",
-  "left-mid": "",
-  mid: "",
-  "mid-mid": "",
-  right: "",
-  "right-mid": "",
-  middle: "  ",
-};
 
 interface Column {
   title: string;
@@ -58,26 +35,23 @@ export function renderTable(
   const columns = headers.map((header): Column => (typeof header === "string" ? { title: header } : header));
   const lines = layOutTable(columns, rows);
   const droppableIndex = columns.findLastIndex((column) => column.optional === true);
-  const widest = Math.max(...lines.map((line) => stripVTControlCharacters(line).length));
+  const widest = Math.max(...lines.map((line) => measureWidth(line)));
   if (widest <= TERMINAL_WIDTH || droppableIndex < 0) return lines;
   const dropColumn = <T>(items: readonly T[]) => items.filter((_, index) => index !== droppableIndex);
   return renderTable(dropColumn(columns), rows.map(dropColumn));
 }
 
+/** Separates the columns with two spaces and no borders, which is readable and easy to split with `awk`. */
 function layOutTable(columns: readonly Column[], rows: readonly (readonly string[])[]): string[] {
-  const cliTable = new Table({
-    chars: BORDERLESS,
-    style: { head: [], border: [], "padding-left": 0, "padding-right": 0 },
-    colAligns: columns.map((column) => column.align ?? "left"),
-  });
-  cliTable.push(
-    columns.map((column) => column.title),
-    ...rows.map((row) => row.map(toSingleLine)),
+  const lines = [columns.map(({ title }) => title), ...rows.map((row) => row.map(toSingleLine))];
+  const widths = columns.map((_, index) =>
+    lines.reduce((widest, cells) => Math.max(widest, measureWidth(cells[index] ?? "")), 0),
   );
-  return cliTable
-    .toString()
-    .split("\n")
-    .map((line) => line.trimEnd());
+  const padCell = (cell: string, index: number) => {
+    const padding = " ".repeat((widths[index] ?? 0) - measureWidth(cell));
+    return columns[index]?.align === "right" ? padding + cell : cell + padding;
+  };
+  return lines.map((cells) => columns.map((_, index) => padCell(cells[index] ?? "", index)).join("  ").trimEnd());
 }
 
 /** Wraps text at spaces into lines of at most `width` characters. Longer words are not split. */
