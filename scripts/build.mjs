@@ -119,6 +119,8 @@ async function bundle(options, { dev, version }) {
     sourcemap: dev ? "linked" : false,
     legalComments: "none",
     plugins: [ioredisStartupPlugin],
+    // The same code as ES modules, which need no wrapper functions. V8 parses the code in a function twice.
+    alias: { yaml: "./node_modules/yaml/browser/index.js" },
     metafile: true,
     write: false,
     logLevel: "warning",
