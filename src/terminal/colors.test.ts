@@ -1,7 +1,7 @@
 import { stripVTControlCharacters } from "node:util";
 import { describe, expect, it } from "vitest";
-import { CLEAR_SCREEN, createColors, sanitizeOutput } from "./colors.ts";
-import { renderTable } from "./table.ts";
+import { createClearScreenSequence, createColors, sanitizeOutput } from "./colors.ts";
+import { alignRight, renderTable } from "./table.ts";
 import { escapeControlChars } from "./text-format.ts";
 
 const { red, green, bold, dim } = createColors(true);
@@ -14,7 +14,7 @@ describe("output sanitizing", () => {
     expect(sanitizeOutput(bold(`a ${dim("b")} c`))).toBe(
       "\u001b[1ma \u001b[2mb\u001b[22m\u001b[1m c\u001b[22m",
     );
-    expect(sanitizeOutput(CLEAR_SCREEN)).toBe("\u001b[H\u001b[2J");
+    expect(sanitizeOutput(createClearScreenSequence())).toBe("\u001b[H\u001b[2J");
     expect(createColors(false).red("a")).toBe("a");
     expect(stripVTControlCharacters(red(green("a")))).toBe("a");
   });
@@ -55,4 +55,13 @@ it("keeps a table cell on one line even if it contains line breaks", () => {
     ["c", "d"],
   ];
   expect(renderTable(["A", "B"], rows)).toHaveLength(3);
+});
+
+it("aligns table columns that contain colors and double-width characters", () => {
+  const rows = [
+    [red("a"), "1", "x"],
+    ["你好", green("200"), ""],
+  ];
+  const lines = renderTable(["K", alignRight("N"), "NOTE"], rows).map((line) => stripVTControlCharacters(line));
+  expect(lines).toEqual(["K       N  NOTE", "a       1  x", "你好  200"]);
 });

@@ -1,36 +1,43 @@
-import { randomInt } from "node:crypto";
+let trustMarker: string | null = null;
 
 /**
- * A random marker that tags Vedette's own escape sequences until the output is sanitized. Untrusted text
+ * Returns a random marker that tags Vedette's own escape sequences until the output is sanitized. Untrusted text
  * cannot guess it, so it can neither control the terminal nor imitate Vedette's colors. The marker consists
  * of four-digit numbers, so that code that measures or strips ANSI sequences treats it as color parameters.
  */
-const TRUST_MARKER = Array.from({ length: 4 }, () => randomInt(1_000, 10_000)).join(";");
+function getTrustMarker(): string {
+  // Loaded only now, because output without colors, such as the help, does not need it.
+  const { randomInt } = process.getBuiltinModule("node:crypto");
+  return (trustMarker ??= Array.from({ length: 4 }, () => randomInt(1_000, 10_000)).join(";"));
+}
 
 const ESCAPE = "\u001b[";
-const TRUSTED_SEQUENCE = `\\u001b\\[${TRUST_MARKER};(\\d*[A-Za-z])`;
+const MARKED_SEQUENCE = String.raw`\u001b\[(\d{4}(?:;\d{4}){3});(\d*[A-Za-z])`;
 /**
  * Matches characters that control a terminal, hide or reverse text, or act as line breaks in only some
  * programs.
  */
 const CONTROL_CHARACTER = String.raw`[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]`;
-const SANITIZE_PATTERN = new RegExp(`${TRUSTED_SEQUENCE}|(\\r)(?=\\n)|${CONTROL_CHARACTER}`, "gu");
+const SANITIZE_PATTERN = new RegExp(`${MARKED_SEQUENCE}|(\\r)(?=\\n)|${CONTROL_CHARACTER}`, "gu");
 
 /** Builds a trusted escape sequence from its parameters and final letter, such as `31m` or `2J`. */
 function createTrustedSequence(code: string): string {
-  return `${ESCAPE}${TRUST_MARKER};${code}`;
+  return `${ESCAPE}${getTrustMarker()};${code}`;
 }
 
-/** The escape sequence that clears the screen, for output that is redrawn repeatedly. */
-export const CLEAR_SCREEN = createTrustedSequence("H") + createTrustedSequence("2J");
+/** Returns the escape sequence that clears the screen, for output that is redrawn repeatedly. */
+export function createClearScreenSequence(): string {
+  return createTrustedSequence("H") + createTrustedSequence("2J");
+}
 
 /**
  * Sanitizes text before it is written to the terminal. Keeps Vedette's own escape sequences, newlines and
  * tabs, and replaces all other control characters with `\uXXXX` escapes.
  */
 export function sanitizeOutput(text: string): string {
-  return text.replaceAll(SANITIZE_PATTERN, (match, trustedCode?: string, carriageReturn?: string) => {
-    if (trustedCode !== undefined) return ESCAPE + trustedCode;
+  return text.replaceAll(SANITIZE_PATTERN, (match, marker?: string, code?: string, carriageReturn?: string) => {
+    if (marker !== undefined)
+      return marker === trustMarker ? ESCAPE + code : toUnicodeEscape(match.charAt(0)) + match.slice(1);
     if (carriageReturn !== undefined) return "";
     return match === "\n" || match === "\t" ? match : toUnicodeEscape(match);
   });
@@ -73,10 +80,11 @@ export type Colors = Record<keyof typeof ANSI_CODES, Colorize>;
  * the terminal and `NO_COLOR`, so rendering functions never inspect the environment.
  */
 export function createColors(enabled: boolean): Colors {
-  const createColorizer = ([openCode, closeCode]: readonly [number, number]): Colorize => {
+  const createColorizer = ([openCode, closeCode]: readonly [number, number]): Colorize => (text) => {
+    if (!enabled) return text;
     const [open, close] = [createTrustedSequence(`${openCode}m`), createTrustedSequence(`${closeCode}m`)];
     // Nested colored text ends with the same closing sequence, so reopen the style after it.
-    return (text) => (enabled ? open + text.replaceAll(close, close + open) + close : text);
+    return open + text.replaceAll(close, close + open) + close;
   };
   return Object.fromEntries(
     Object.entries(ANSI_CODES).map(([name, codes]) => [name, createColorizer(codes)]),

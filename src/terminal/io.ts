@@ -1,5 +1,6 @@
 import { readdirSync, writeFileSync } from "node:fs";
 import { constants, setPriority, userInfo, type UserInfo } from "node:os";
+import { isatty } from "node:tty";
 import picocolors from "picocolors";
 import { getErrorCode, tryOrNull, UsageError, VedetteError } from "../base/errors.ts";
 import type { ConfirmationPrompt } from "../engine/operation.ts";
@@ -36,7 +37,7 @@ export function createProcessIo(): Io {
     out: (text) => void process.stdout.write(text.endsWith("\n") ? text : `${text}\n`),
     log: (text) => void process.stderr.write(text.endsWith("\n") ? text : `${text}\n`),
     colors: createColors(isTerminal(process.stdout) && picocolors.isColorSupported),
-    interactive: isTerminal(process.stdin) && isTerminal(process.stderr),
+    interactive: isatty(0) && isTerminal(process.stderr),
     terminal: isTerminal(process.stdout),
     lowerPriority,
     switchedUser: null,

@@ -8,7 +8,7 @@ import { observeCluster } from "../../../engine/observe-cluster.ts";
 import type { Invocation } from "../../../terminal/command.ts";
 import { printJson, createStopAbortSignal, type Io } from "../../../terminal/io.ts";
 import { createContextReloader, openReadOnlyContext } from "../../../terminal/open-context.ts";
-import { CLEAR_SCREEN } from "../../../terminal/colors.ts";
+import { createClearScreenSequence } from "../../../terminal/colors.ts";
 import { renderSentinelStatus, renderClusterStatus } from "./render-status.ts";
 
 /**
@@ -24,7 +24,7 @@ export async function runStatusCommand({ io, options }: Invocation): Promise<num
   let code = 0;
   while (!signal.aborted) {
     const ctx = withIdleTimeout(await reloadContext());
-    code = await printStatusOnce(ctx, io, options.json === true, io.terminal ? CLEAR_SCREEN : "");
+    code = await printStatusOnce(ctx, io, options.json === true, io.terminal ? createClearScreenSequence() : "");
     await ctx.clock.sleep(intervalMs, signal);
   }
   return code;
