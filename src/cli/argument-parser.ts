@@ -18,8 +18,15 @@ export type CommandRunner = (invocation: Invocation, argv: readonly string[]) =>
 
 type Dispatch = (run: CommandRunner, invocation: Invocation) => Promise<void>;
 
+/** Returns the commands that the parser needs for a command line. Registering all of them would slow down every run. */
+export function selectCommands([first = ""]: readonly string[]): readonly CliCommandSpec[] {
+  if (["-h", "--help", "-V", "--version"].includes(first)) return [];
+  const named = COMMANDS.filter(({ usage }) => usage.split(" ")[0] === first);
+  return named.length > 0 ? named : COMMANDS;
+}
+
 /**
- * Builds the commander parser for all commands.
+ * Builds the commander parser.
  *
  * @param showAllCommands list every command in the help, instead of only the common ones
  */
@@ -28,6 +35,7 @@ export function buildArgumentParser(
   passthroughArgs: string[],
   dispatch: Dispatch,
   showAllCommands: boolean,
+  commands = COMMANDS,
 ): Command {
   const program = new Command("vedette")
     .description("Deploy, operate and test highly available Redis with Sentinel.")
@@ -51,11 +59,7 @@ export function buildArgumentParser(
     formatHelp: (command, helper) =>
       command === program ? renderHelp(program, showAllCommands) : defaultHelp.formatHelp(command, helper),
   });
-  for (const spec of COMMANDS) addCommand(program, spec, io, passthroughArgs, dispatch);
-  program.command("complete", { hidden: true }).action(async () => {
-    const { runTabCompletionQuery } = await import("./completions.ts");
-    await dispatch(runTabCompletionQuery, { io, args: [], options: {}, passthroughArgs });
-  });
+  for (const spec of commands) addCommand(program, spec, io, passthroughArgs, dispatch);
   program.command("hold-lease", { hidden: true }).action(async () => {
     const { runHoldLeaseCommand } = await import("../features/hosts/hold-lease-command.ts");
     await dispatch(runHoldLeaseCommand, {

@@ -1,10 +1,12 @@
 import { afterEach, describe, expect, it, vi } from "vitest";
-import { buildCompletionTree } from "./completions.ts";
+import { buildCompletionTree, canBeNodeName } from "./completions.ts";
 
 const candidates = {
   redis: ["redis-master", "redis-slave-1"],
   sentinels: ["redis-sentinel-1"],
   files: ["vedette.yaml", "$(touch here).yaml", "a;b.yaml", "`id`.yaml", "größer.yaml"],
+  drills: [],
+  clients: ["ioredis", "redis-py"],
 };
 
 afterEach(() => vi.restoreAllMocks());
@@ -13,7 +15,8 @@ afterEach(() => vi.restoreAllMocks());
 function getCompletions(...words: string[]): string[] {
   const lines: string[] = [];
   vi.spyOn(console, "log").mockImplementation((line: string) => void lines.push(line));
-  buildCompletionTree(candidates).parse(words);
+  const nodes = canBeNodeName(words) ? {} : { redis: [], sentinels: [] };
+  buildCompletionTree(words, { ...candidates, ...nodes }).parse(words);
   return lines.slice(0, -1).map((line) => line.split("\t")[0] ?? "");
 }
 
@@ -71,7 +74,7 @@ describe("shell completion", () => {
   it("offers every visible command exactly once for an empty command line", () => {
     const words = getCompletions("");
     expect(words).toEqual([...new Set(words)]);
-    expect(words).toEqual(expect.arrayContaining(["up", "down", "config", "service", "connect-slave-1"]));
+    expect(words).toEqual(expect.arrayContaining(["up", "down", "config", "service", "connect-master"]));
     expect(words).not.toContain("complete");
   });
 });

@@ -1,19 +1,17 @@
 import { RootCommand, type Command } from "@bomb.sh/tab";
-import { DRILL_SCENARIOS } from "../features/drills/drill-scenarios.ts";
-import { CLIENT_SNIPPETS } from "../features/connect/snippets/client-snippets.ts";
-import { loadUntrustedTopology } from "../config/load-topology.ts";
-import { RUNTIME_KINDS } from "../config/settings/cluster-settings.ts";
-import type { CliCommandSpec, Invocation } from "../terminal/command.ts";
+import { RUNTIME_TRAITS } from "../config/runtime-traits.ts";
+import type { CliCommandSpec } from "../terminal/command.ts";
 import { COMMANDS } from "./commands.ts";
-import { tryOrNull } from "../base/errors.ts";
 import { tryReadDir } from "../base/file-reads.ts";
 
-/** Completion values that depend on the topology or the working directory. */
+/** Completion values that take time to load. A list may be empty if the command line cannot need it. */
 export interface CompletionCandidates {
   redis: readonly string[];
   sentinels: readonly string[];
   /** The YAML files in the working directory, offered for `--file`. */
   files: readonly string[];
+  drills: readonly string[];
+  clients: readonly string[];
 }
 
 type CompletionHandler = (addValue: (value: string, description: string) => void) => void;
@@ -33,17 +31,17 @@ const INFO_SECTIONS =
  * Returns the completion values of each option, keyed by its long name. Options without an entry take
  * free-form values.
  */
-function getOptionValues({ redis, files }: CompletionCandidates): Record<string, readonly string[]> {
+function getOptionValues({ redis, files, clients }: CompletionCandidates): Record<string, readonly string[]> {
   return {
     file: files,
-    runtime: RUNTIME_KINDS,
+    runtime: Object.keys(RUNTIME_TRAITS),
     role: ["master", "replica"],
     section: INFO_SECTIONS.split(" "),
     tests: ["set", "get", "incr", "lpush", "rpush", "hset", "sadd", "ping"],
     "force-master": redis,
     security: ["on", "off"],
     through: ["sentinels", "proxy"],
-    client: CLIENT_SNIPPETS.map(({ name }) => name),
+    client: clients,
   };
 }
 
@@ -54,21 +52,24 @@ function getOptionValues({ redis, files }: CompletionCandidates): Record<string,
 function getArgumentValues(
   command: string,
   placeholder: string,
-  { redis, sentinels }: CompletionCandidates,
+  { redis, sentinels, drills }: CompletionCandidates,
 ): readonly string[] {
   if (command === "completion") return ["bash", "zsh", "fish", "powershell"];
   if (command === "slowlog") return redis;
-  if (command === "drill") return ["all", ...DRILL_SCENARIOS.map(({ id }) => id)];
+  if (command === "drill") return ["all", ...drills];
   if (!placeholder.includes("node")) return [];
   const nodes = [...redis, ...sentinels];
   return command === "logs" ? [...nodes, "supervisor"] : nodes;
 }
 
-/** Builds the completion tree from the same command table as the argument parser. */
-export function buildCompletionTree(candidates: CompletionCandidates): RootCommand {
+/**
+ * Builds the completion tree from the same command table as the argument parser. Only the commands that are named in
+ * the partial command line get their options and arguments.
+ */
+export function buildCompletionTree(words: readonly string[], candidates: CompletionCandidates): RootCommand {
   const root = new RootCommand();
   addOptions(root, GLOBAL_OPTIONS, candidates);
-  for (const spec of COMMANDS) addCommand(root, spec, candidates);
+  for (const spec of COMMANDS) addCommand(root, spec, words, candidates);
   for (const node of [...candidates.redis, ...candidates.sentinels]) {
     const short = /^redis-((?:slave|sentinel)-\d+)$/.exec(node)?.[1];
     if (short !== undefined)
@@ -80,6 +81,7 @@ export function buildCompletionTree(candidates: CompletionCandidates): RootComma
 function addCommand(
   root: RootCommand,
   { usage, summary, options = [] }: CliCommandSpec,
+  words: readonly string[],
   candidates: CompletionCandidates,
 ): void {
   const usageParts = usage.split(" ");
@@ -88,6 +90,7 @@ function addCommand(
   const [first = name] = name.split(" ");
   if (first !== name && !root.commands.has(first)) root.command(first, summary);
   const command = root.command(name, summary);
+  if (!words.includes(first)) return;
   addOptions(command, [...options, ...GLOBAL_OPTIONS], candidates);
   for (const word of usageParts.filter((each) => /^[<[]/.test(each))) {
     command.argument(
@@ -128,31 +131,47 @@ function createCompletionHandler(values: readonly string[]): CompletionHandler {
 }
 
 /**
- * Returns the node and file names to offer for a partial command line. Never throws: if the configuration
- * file is invalid, no node names are offered.
+ * Returns true if the last word of a partial command line may be a node name. Aliases such as `connect-slave-1` count
+ * only after `connect-`, so that completing another command does not read the configuration.
  */
-export function listCompletionCandidates(argv: readonly string[]): CompletionCandidates {
-  const files = tryReadDir(".").filter((name) => /\.ya?ml$/.test(name));
-  const topology = tryOrNull(() => loadUntrustedTopology(findFileOption(argv), process.cwd()).topology);
-  if (topology === null) return { redis: [], sentinels: [], files };
-  const { redis, sentinel } = topology;
-  return { redis: redis.nodes.map(({ id }) => id), sentinels: sentinel.nodes.map(({ id }) => id), files };
+export function canBeNodeName(words: readonly string[]): boolean {
+  const current = words.at(-1) ?? "";
+  if (/^-[^=]*$/.test(current)) return false;
+  const takesNode = ({ usage }: CliCommandSpec) =>
+    usage.includes("node") && words.slice(0, -1).includes(usage.split(" ")[0] ?? "");
+  return (
+    current.startsWith("connect-") ||
+    words.slice(-2).some((word) => word.startsWith("--force-master")) ||
+    COMMANDS.some(takesNode)
+  );
 }
 
-/** Returns the configuration file that a partial command line names with `-f` or `--file`, or null. */
-function findFileOption(argv: readonly string[]): string | null {
-  const index = argv.findIndex((word) => word === "-f" || word === "--file");
-  if (index >= 0 && index + 1 < argv.length - 1) return argv[index + 1] ?? null;
-  return argv.find((word) => word.startsWith("--file="))?.slice("--file=".length) ?? null;
+/** Loads only the candidates that a partial command line may need, because the user is waiting for them. */
+async function loadCandidates(words: readonly string[]): Promise<CompletionCandidates> {
+  const nodes = canBeNodeName(words)
+    ? (await import("./node-names.ts")).listNodeNames(words)
+    : { redis: [], sentinels: [] };
+  const drills = words.includes("drill")
+    ? (await import("../features/drills/drill-scenarios.ts")).DRILL_SCENARIOS
+    : [];
+  const clients = words.some((word) => word.startsWith("--client"))
+    ? (await import("../features/connect/snippets/client-snippets.ts")).CLIENT_SNIPPETS
+    : [];
+  return {
+    ...nodes,
+    files: tryReadDir(".").filter((name) => /\.ya?ml$/.test(name)),
+    drills: drills.map(({ id }) => id),
+    clients: clients.map(({ name }) => name),
+  };
 }
 
 /**
  * Implements `vedette complete -- WORDS`, which the shell's completion script calls whenever the user presses
  * Tab.
  */
-export async function runTabCompletionQuery({ passthroughArgs }: Invocation): Promise<number> {
+export async function runTabCompletionQuery(words: readonly string[]): Promise<number> {
   // Arguments after a second `--` belong to redis-cli.
-  if (passthroughArgs.slice(0, -1).includes("--")) return 0;
-  buildCompletionTree(listCompletionCandidates(passthroughArgs)).parse([...passthroughArgs]);
+  if (words.slice(0, -1).includes("--")) return 0;
+  buildCompletionTree(words, await loadCandidates(words)).parse([...words]);
   return 0;
 }

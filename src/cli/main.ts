@@ -7,7 +7,12 @@ import { sanitizeOutput } from "../terminal/colors.ts";
 import type { Invocation } from "../terminal/command.ts";
 import type { Io } from "../terminal/io.ts";
 import type { CliOptions } from "../terminal/options.ts";
-import { type CommandRunner, buildArgumentParser, splitArguments } from "./argument-parser.ts";
+import {
+  type CommandRunner,
+  buildArgumentParser,
+  selectCommands,
+  splitArguments,
+} from "./argument-parser.ts";
 import { formatErrorDocument, toErrorJson } from "../base/error-json.ts";
 import { formatAdvice } from "../base/program-name.ts";
 
@@ -32,7 +37,13 @@ export async function runCli(argv: readonly string[], terminal: Io): Promise<num
       options = invocation.options;
       code = await runAsOwner(run, invocation, argv);
     };
-    const program = buildArgumentParser(io, passthroughArgs, dispatch, args.includes("--all"));
+    const program = buildArgumentParser(
+      io,
+      passthroughArgs,
+      dispatch,
+      args.includes("--all"),
+      selectCommands(args),
+    );
     if (args.length === 0) {
       program.outputHelp();
       return 2;

@@ -57,8 +57,8 @@ function suggestSubcommands(command: string, isSubcommandMissing: boolean): Reme
 }
 
 async function createMissingNodeError(args: readonly string[]): Promise<UsageError> {
-  const { listCompletionCandidates } = await import("./completions.ts");
-  const { redis, sentinels } = listCompletionCandidates([...args, ""]);
+  const { listNodeNames } = await import("./node-names.ts");
+  const { redis, sentinels } = listNodeNames([...args, ""]);
   return new UsageError(`specify a node: ${[...redis, ...sentinels].join(", ")}`.trim(), {
     next: advise`add the node name after the command, or run ${vedette`--help`}`,
   });

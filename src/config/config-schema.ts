@@ -77,8 +77,7 @@ let isFirstValidation = true;
  * file.
  */
 export function validateConfigSchema(value: unknown, problems: ConfigProblemCollector): RawConfig {
-  const schema =
-    isFirstValidation && isContainer(value) ? createConfigSchema(value) : getConfigSchema();
+  const schema = isFirstValidation && isContainer(value) ? createConfigSchema(value) : getConfigSchema();
   isFirstValidation = false;
   // Each round removes at least one invalid value. Several rounds may be needed, because a failing union
   // hides other errors inside it.

@@ -62,6 +62,8 @@ it("aligns table columns that contain colors and double-width characters", () =>
     [red("a"), "1", "x"],
     ["你好", green("200"), ""],
   ];
-  const lines = renderTable(["K", alignRight("N"), "NOTE"], rows).map((line) => stripVTControlCharacters(line));
+  const lines = renderTable(["K", alignRight("N"), "NOTE"], rows).map((line) =>
+    stripVTControlCharacters(line),
+  );
   expect(lines).toEqual(["K       N  NOTE", "a       1  x", "你好  200"]);
 });

@@ -35,12 +35,15 @@ export function createClearScreenSequence(): string {
  * tabs, and replaces all other control characters with `\uXXXX` escapes.
  */
 export function sanitizeOutput(text: string): string {
-  return text.replaceAll(SANITIZE_PATTERN, (match, marker?: string, code?: string, carriageReturn?: string) => {
-    if (marker !== undefined)
-      return marker === trustMarker ? ESCAPE + code : toUnicodeEscape(match.charAt(0)) + match.slice(1);
-    if (carriageReturn !== undefined) return "";
-    return match === "\n" || match === "\t" ? match : toUnicodeEscape(match);
-  });
+  return text.replaceAll(
+    SANITIZE_PATTERN,
+    (match, marker?: string, code?: string, carriageReturn?: string) => {
+      if (marker !== undefined)
+        return marker === trustMarker ? ESCAPE + code : toUnicodeEscape(match.charAt(0)) + match.slice(1);
+      if (carriageReturn !== undefined) return "";
+      return match === "\n" || match === "\t" ? match : toUnicodeEscape(match);
+    },
+  );
 }
 
 /**
@@ -80,12 +83,14 @@ export type Colors = Record<keyof typeof ANSI_CODES, Colorize>;
  * the terminal and `NO_COLOR`, so rendering functions never inspect the environment.
  */
 export function createColors(enabled: boolean): Colors {
-  const createColorizer = ([openCode, closeCode]: readonly [number, number]): Colorize => (text) => {
-    if (!enabled) return text;
-    const [open, close] = [createTrustedSequence(`${openCode}m`), createTrustedSequence(`${closeCode}m`)];
-    // Nested colored text ends with the same closing sequence, so reopen the style after it.
-    return open + text.replaceAll(close, close + open) + close;
-  };
+  const createColorizer =
+    ([openCode, closeCode]: readonly [number, number]): Colorize =>
+    (text) => {
+      if (!enabled) return text;
+      const [open, close] = [createTrustedSequence(`${openCode}m`), createTrustedSequence(`${closeCode}m`)];
+      // Nested colored text ends with the same closing sequence, so reopen the style after it.
+      return open + text.replaceAll(close, close + open) + close;
+    };
   return Object.fromEntries(
     Object.entries(ANSI_CODES).map(([name, codes]) => [name, createColorizer(codes)]),
   ) as Colors;

@@ -51,7 +51,12 @@ function layOutTable(columns: readonly Column[], rows: readonly (readonly string
     const padding = " ".repeat((widths[index] ?? 0) - measureWidth(cell));
     return columns[index]?.align === "right" ? padding + cell : cell + padding;
   };
-  return lines.map((cells) => columns.map((_, index) => padCell(cells[index] ?? "", index)).join("  ").trimEnd());
+  return lines.map((cells) =>
+    columns
+      .map((_, index) => padCell(cells[index] ?? "", index))
+      .join("  ")
+      .trimEnd(),
+  );
 }
 
 /** Wraps text at spaces into lines of at most `width` characters. Longer words are not split. */

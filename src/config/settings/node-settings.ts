@@ -61,10 +61,7 @@ function redisNodesSchema() {
     .pathSchema("a directory")
     .describe("The directory for this node's RDB and AOF files; default: derived from redis.dataDir")
     .optional();
-  const node = z.strictObject(
-    { ...createNodeShape("redis"), dataDir },
-    YAML_MAPPING_REQUIRED_ERROR,
-  );
+  const node = z.strictObject({ ...createNodeShape("redis"), dataDir }, YAML_MAPPING_REQUIRED_ERROR);
   return z
     .record(z.string(), node.nullable(), YAML_MAPPING_REQUIRED_ERROR)
     .describe("Overrides for individual data nodes, by node name")

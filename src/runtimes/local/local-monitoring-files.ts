@@ -32,7 +32,9 @@ export async function renderLocalMonitoringFiles(
     resolveHttpProxy: createHttpProxyResolver(false),
     grafana: getLocalGrafanaAddressesAndPaths(monitoring, join(stateDir, "grafana"), passwordFile),
   });
-  return monitoring.alertmanager === null ? files : [...files, ...renderAlertmanagerAuthFiles(stateDir, kind)];
+  return monitoring.alertmanager === null
+    ? files
+    : [...files, ...renderAlertmanagerAuthFiles(stateDir, kind)];
 }
 
 /**

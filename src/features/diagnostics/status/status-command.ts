@@ -24,7 +24,12 @@ export async function runStatusCommand({ io, options }: Invocation): Promise<num
   let code = 0;
   while (!signal.aborted) {
     const ctx = withIdleTimeout(await reloadContext());
-    code = await printStatusOnce(ctx, io, options.json === true, io.terminal ? createClearScreenSequence() : "");
+    code = await printStatusOnce(
+      ctx,
+      io,
+      options.json === true,
+      io.terminal ? createClearScreenSequence() : "",
+    );
     await ctx.clock.sleep(intervalMs, signal);
   }
   return code;
