@@ -1,12 +1,6 @@
 import { START_PROCESSES } from "../base/remedy.ts";
 import type { Topology } from "../config/topology.ts";
-import {
-  createFinding,
-  compareBySeriousness,
-  type Finding,
-  type FindingCode,
-  type Severity,
-} from "./finding.ts";
+import { createFinding, compareBySeriousness, type Finding } from "./finding.ts";
 import {
   checkAnonymousAccess,
   checkClusterWideAuthFailure,
@@ -40,6 +34,8 @@ import { adaptAction } from "./adapt-remedy.ts";
 import type { Snapshot } from "./snapshot.ts";
 import { checkSwitchoverSchedule } from "./switchover-schedule.ts";
 import { formatList, createSnapshotWithTopology, type SnapshotWithTopology } from "./cluster-view.ts";
+import type { FindingCode } from "./finding-codes/finding-table.ts";
+import type { Severity } from "./finding-codes/finding-definition.ts";
 
 /**
  * Runs all checks on a snapshot and returns the findings, most severe first.

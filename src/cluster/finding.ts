@@ -3,8 +3,6 @@ import type { NodeId } from "../config/topology.ts";
 import type { Severity } from "./finding-codes/finding-definition.ts";
 import { FINDINGS, type AnyFindingCode, type FindingCode } from "./finding-codes/finding-table.ts";
 
-export type { FindingCode, Severity };
-
 /** A problem or recommendation that a check derived from the observed state of the cluster. */
 export interface Finding extends SuggestedAction {
   code: FindingCode;

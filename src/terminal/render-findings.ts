@@ -1,8 +1,9 @@
 import { formatAdvice } from "../base/program-name.ts";
-import type { Finding, Severity } from "../cluster/finding.ts";
+import type { Finding } from "../cluster/finding.ts";
 import type { Colors } from "./colors.ts";
 import { TERMINAL_WIDTH, wrapText } from "./table.ts";
 import { escapeControlChars } from "./text-format.ts";
+import type { Severity } from "../cluster/finding-codes/finding-definition.ts";
 
 /** The indentation that aligns a finding's continuation lines with its code, for every severity. */
 export const FINDING_INDENT = " ".repeat(9);

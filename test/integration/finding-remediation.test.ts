@@ -4,7 +4,7 @@ import { connect, type Socket } from "node:net";
 import { join } from "node:path";
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from "vitest";
 import { pollUntil } from "../../src/base/clock.ts";
-import type { Finding, FindingCode } from "../../src/cluster/finding.ts";
+import type { Finding } from "../../src/cluster/finding.ts";
 import { evaluateFindings } from "../../src/cluster/evaluate-findings.ts";
 import { requireNode } from "../../src/engine/context.ts";
 import { observeCluster } from "../../src/engine/observe-cluster.ts";
@@ -13,6 +13,7 @@ import { LiveCluster } from "../support/live-cluster.ts";
 import { itExtended } from "../support/extended-tests.ts";
 import { useSharedCluster } from "../support/shared-cluster.ts";
 import { SETTLE_TIMEOUT_MS } from "../../src/engine/common-steps.ts";
+import type { FindingCode } from "../../src/cluster/finding-codes/finding-table.ts";
 
 const SLOW_FAILOVER_CONFIG =
   "sentinel: { port: SENTINELS, downAfter: 20s, failoverTimeout: 10s, periods: { info: 500ms } }\n";

@@ -1,7 +1,7 @@
 import prettyMs from "pretty-ms";
 import { advise, START_PROCESSES, vedette } from "../../base/remedy.ts";
 import { formatHostSuffix, type NodeId } from "../../config/topology.ts";
-import { createFinding, type Finding, type FindingCode } from "../finding.ts";
+import { createFinding, type Finding } from "../finding.ts";
 import type {
   AuxServiceStatus,
   CrashLoop,
@@ -23,6 +23,7 @@ import {
   getSafeStartWaitHint,
 } from "./remediation-hints.ts";
 import { createMaxClientsFinding } from "./application-load-checks.ts";
+import type { FindingCode } from "../finding-codes/finding-table.ts";
 
 /**
  * Returns the finding that explains why a data node is not up, or null if it is up. A master that is down or

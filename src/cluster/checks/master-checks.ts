@@ -1,7 +1,7 @@
 import prettyMs from "pretty-ms";
 import { advise, START_PROCESSES, vedette, type Advice } from "../../base/remedy.ts";
 import { RUNTIME_TRAITS } from "../../config/runtime-traits.ts";
-import { createFinding, type Finding, type FindingCode } from "../finding.ts";
+import { createFinding, type Finding } from "../finding.ts";
 import type { RedisStatus, SentinelStatus } from "../snapshot.ts";
 import { describeNodeData, needsDataChoice, suggestNewestNode } from "../data-choice.ts";
 import {
@@ -29,6 +29,7 @@ import {
   REMOVED_MASTER_HINT,
 } from "./remediation-hints.ts";
 import { getForcedFailoverCommand } from "./foreign-server-checks.ts";
+import type { FindingCode } from "../finding-codes/finding-table.ts";
 
 /** Checks that there is exactly one master, that the Sentinels report it, and that it accepts writes. */
 export function checkMaster(view: SnapshotWithTopology): Finding[] {

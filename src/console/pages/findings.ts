@@ -1,9 +1,11 @@
 import { html } from "hono/html";
 import { renderRemedy } from "../remedy-html.ts";
-import type { Finding, FindingCode, Severity } from "../../cluster/finding.ts";
+import type { Finding } from "../../cluster/finding.ts";
 import type { Html } from "../../html/html.ts";
 import { renderJobLink } from "../job-pages.ts";
 import { linkNodes, renderBadge, renderCard, type BadgeTone, type PageInput } from "./components.ts";
+import type { FindingCode } from "../../cluster/finding-codes/finding-table.ts";
+import type { Severity } from "../../cluster/finding-codes/finding-definition.ts";
 
 /** Findings with one cause. `main` is the one that describes the incident best. */
 export interface FindingGroup {

@@ -1,11 +1,12 @@
 import { toSuggestedAction } from "../../../base/remedy.ts";
 import type { NodeId, RedisNode, Topology } from "../../../config/topology.ts";
-import type { Finding, FindingText, Severity } from "../../../cluster/finding.ts";
+import type { Finding, FindingText } from "../../../cluster/finding.ts";
 import type { AnyFindingCode, DoctorFindingCode } from "../../../cluster/finding-codes/finding-table.ts";
 import { toInContainerTopology } from "../../../config/container-view.ts";
 import type { ClusterDiagnostics, NodeDiagnostics } from "../../../cluster/diagnostic-data.ts";
 import type { RedisStatus, Snapshot } from "../../../cluster/snapshot.ts";
 import { createSnapshotWithTopology, type SnapshotWithTopology } from "../../../cluster/cluster-view.ts";
+import type { Severity } from "../../../cluster/finding-codes/finding-definition.ts";
 
 /** A fix that `doctor --fix` applies automatically. Every fix is reversible and loses no data. */
 export type DoctorFix =

@@ -2,7 +2,7 @@ import { UsageError } from "../../../base/errors.ts";
 import { formatAdvice } from "../../../base/program-name.ts";
 import { advise, vedette } from "../../../base/remedy.ts";
 import { pluralize, formatBytes } from "../../../base/units.ts";
-import { isHealthy, type Severity } from "../../../cluster/finding.ts";
+import { isHealthy } from "../../../cluster/finding.ts";
 import type { FindingDismissal } from "../../../cluster/maintenance-status.ts";
 import type { Context } from "../../../engine/context.ts";
 import { describeStep } from "../../../engine/steps.ts";
@@ -23,6 +23,7 @@ import {
   evaluateProductionChecklist,
   type ProductionChecklistItem,
 } from "./production-checklist.ts";
+import type { Severity } from "../../../cluster/finding-codes/finding-definition.ts";
 
 /**
  * Implements `vedette doctor`. Returns 1 if a finding above `info` severity remains or, with `--production`,

@@ -2,7 +2,7 @@ import prettyBytes from "pretty-bytes";
 import { formatBytes } from "../../../base/units.ts";
 import { formatList, formatNodeOrAddress } from "../../../cluster/cluster-view.ts";
 import { isExternalMaster } from "../../../cluster/external-master.ts";
-import type { Finding, FindingCode } from "../../../cluster/finding.ts";
+import type { Finding } from "../../../cluster/finding.ts";
 import { formatProgressPercent } from "../../../cluster/node-progress.ts";
 import type { RedisStatus, SentinelStatus, Snapshot } from "../../../cluster/snapshot.ts";
 import { formatHostSuffix, isHiddenNode, listAllNodes, type Topology } from "../../../config/topology.ts";
@@ -21,6 +21,7 @@ import {
   type Availability,
 } from "../../../cluster/availability.ts";
 import { RUNTIME_TRAITS } from "../../../config/runtime-traits.ts";
+import type { FindingCode } from "../../../cluster/finding-codes/finding-table.ts";
 
 /**
  * Renders `vedette status`: the availability answers, each node's current role, the Sentinels' views and the
