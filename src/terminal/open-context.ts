@@ -1,12 +1,15 @@
 import { loadContextForRunningNodes, createContext, type Context } from "../engine/context.ts";
-import { tryOrNull, VedetteError } from "../base/errors.ts";
+import { VedetteError } from "../base/errors.ts";
 import { NO_SECRETS, type Secrets } from "../runtimes/interface/credentials.ts";
 import {
   ensureSecrets,
   readSecrets,
+  readSecretsForPlan,
   readAvailableSecrets,
 } from "../runtimes/control-plane/secrets/cluster-secrets.ts";
-import { ensureSharedSecrets } from "../runtimes/hosts/hosts-runtime.ts";
+import { assertUserCertificatesValid } from "../runtimes/control-plane/secrets/certificate-files.ts";
+import { synchronizeSecrets } from "../runtimes/hosts/hosts-runtime.ts";
+import { toDryRunRuntime } from "./dry-run-runtime.ts";
 import { getStatePaths } from "../state/state-paths.ts";
 import { assertStateDirUsable } from "../state/state-marker.ts";
 import type { Topology } from "../config/topology.ts";
@@ -89,20 +92,8 @@ export async function withRunningAddresses(ctx: ManagedClusterContext): Promise<
 }
 
 /**
- * Creates a context like `openContext`, after generating any missing secrets. For commands that start nodes.
- */
-export async function openContextForStart(
-  io: Io,
-  options: CliOptions,
-  warn: (line: string) => void = () => {},
-): Promise<ManagedClusterContext> {
-  return createContextForStart(io, options, selectTopology(options, warn));
-}
-
-/**
- * Creates a context like `openContextForStart`, but leaves the missing secrets to `withGeneratedSecrets`, so that a
- * plan that is declined or refused creates none. Generates them now if planning needs them: if some of the
- * passwords are missing, and on a plain host, which may have to fetch them from the others.
+ * Creates a context like `openContext`, for a command that may start nodes. Leaves the missing secrets to
+ * `withGeneratedSecrets`, so that a plan that is only shown, declined or refused creates none.
  */
 export async function openContextForPlan(
   io: Io,
@@ -111,47 +102,35 @@ export async function openContextForPlan(
 ): Promise<ManagedClusterContext> {
   const topology = selectTopology(options, warn);
   assertStateDirUsable(topology, getStatePaths(topology));
-  const secrets = RUNTIME_TRAITS[topology.runtime].replicatesState
-    ? null
-    : tryOrNull(() => readSecrets(topology));
-  return secrets === null
-    ? createContextForStart(io, options, topology)
-    : createCliContext(io, options, topology, secrets);
+  // With an invalid certificate, the plan would only find that no node responds.
+  await assertUserCertificatesValid(topology, Date.now(), () => {});
+  // This takes the lease, so a dry run plans with this host's copy, like any other read-only command.
+  if (RUNTIME_TRAITS[topology.runtime].replicatesState && options.dryRun !== true)
+    await synchronizeSecrets(topology, options.excludeHost ?? [], null);
+  return createCliContext(io, options, topology, readSecretsForPlan(topology));
 }
 
-/** Returns an operation that generates the secrets that `openContextForPlan` has left out, before it runs. */
+/** Returns an operation that generates the missing secrets after the confirmation, and then runs with them. */
 export function withGeneratedSecrets<Request, Plan extends object, Result extends object>(
   { io, options }: Pick<Invocation, "io" | "options">,
   operation: Operation<Request, Plan, Result>,
 ): Operation<Request, Plan, Result> {
   return {
     ...operation,
-    run: async (ctx, ...args) =>
-      operation.run(
-        RUNTIME_TRAITS[ctx.topology.runtime].replicatesState
-          ? ctx
-          : await createContextForStart(io, options, ctx.topology),
-        ...args,
-      ),
+    run: async ({ topology }, ...args) => {
+      assertStateDirUsable(topology, getStatePaths(topology));
+      const generate = () => ensureSecrets(topology, Date.now(), (line) => io.log(line));
+      await (RUNTIME_TRAITS[topology.runtime].replicatesState
+        ? synchronizeSecrets(topology, options.excludeHost ?? [], generate)
+        : generate());
+      return operation.run(createCliContext(io, options, topology), ...args);
+    },
   };
-}
-
-async function createContextForStart(
-  io: Io,
-  options: CliOptions,
-  topology: Topology,
-): Promise<ManagedClusterContext> {
-  assertStateDirUsable(topology, getStatePaths(topology));
-  const ensure = () => ensureSecrets(topology, Date.now(), (line) => io.log(line));
-  await (RUNTIME_TRAITS[topology.runtime].replicatesState
-    ? ensureSharedSecrets(topology, options.excludeHost ?? [], ensure)
-    : ensure());
-  return createCliContext(io, options, topology);
 }
 
 /**
  * Throws if one of the cluster's plain hosts is unreachable or excluded. A command that needs all hosts calls it
- * before `openContextForStart`, whose error would suggest `--exclude-host`.
+ * before `openContextForPlan`, whose error would suggest `--exclude-host`.
  */
 export async function assertAllHostsAvailable(io: Io, options: CliOptions, activity: string): Promise<void> {
   const topology = selectTopology(options, () => {});
@@ -163,7 +142,7 @@ export type ManagedClusterContext = Context & { runtime: SupervisableRuntime };
 
 /**
  * Creates a context for a given topology, which does not have to come from a configuration file. Reads the
- * secrets unless they are passed in.
+ * secrets unless they are passed in. With `--dry-run`, the runtime refuses locks and changes.
  */
 export function createCliContext(
   io: Io,
@@ -174,6 +153,7 @@ export function createCliContext(
   const secrets = knownSecrets ?? readSecrets(topology);
   const isQuiet = options.json === true && options.progress !== true;
   const report = isQuiet ? () => {} : (line: string) => io.log(`  ${line}`);
-  const runtime = openRuntime(topology, secrets, report, options.excludeHost);
+  const opened = openRuntime(topology, secrets, report, options.excludeHost);
+  const runtime = options.dryRun === true ? toDryRunRuntime(opened) : opened;
   return { ...createContext(topology, runtime, secrets, report), runtime };
 }

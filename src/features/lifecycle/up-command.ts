@@ -11,7 +11,7 @@ import {
 import { usesExpiringS3Credentials } from "../../runtimes/control-plane/processes/child-environment.ts";
 import type { Colors } from "../../terminal/colors.ts";
 import type { Invocation } from "../../terminal/command.ts";
-import { openContext, openContextForPlan, withGeneratedSecrets } from "../../terminal/open-context.ts";
+import { openContextForPlan, withGeneratedSecrets } from "../../terminal/open-context.ts";
 import {
   type MonitoringPasswordFiles,
   renderAuxServiceUrls,
@@ -27,7 +27,7 @@ import { RUNTIME_TRAITS } from "../../config/runtime-traits.ts";
 export async function runUpCommand(invocation: Invocation): Promise<number> {
   const { io, options } = invocation;
   const warn = (line: string) => io.log(line);
-  const ctx = options.dryRun ? openContext(io, options, warn) : await openContextForPlan(io, options, warn);
+  const ctx = await openContextForPlan(io, options, warn);
   const force = options.forceMaster ?? null;
   const eviction = getEvictionConsent(invocation);
   const request = { force, supervisor: options.supervisor !== false, eviction };

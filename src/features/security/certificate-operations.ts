@@ -62,10 +62,7 @@ async function prepareRenewalSteps(ctx: Context): Promise<Step[]> {
 
 /** Renews all certificates of the cluster without downtime. */
 export const renewCertificatesOperation: Operation<null, { steps: Step[] }, { state: "renewed" }> = {
-  propose: async (ctx, _, isShown) => ({
-    plan: { steps: isShown ? await prepareRenewalSteps(ctx) : [] },
-    question: null,
-  }),
+  propose: async (ctx) => ({ plan: { steps: await prepareRenewalSteps(ctx) }, question: null }),
   run: async (ctx) => {
     await withLease(ctx, "certs renew", "change", async (lease) => {
       await runSteps(ctx, "certs renew", lease, await prepareRenewalSteps(ctx));

@@ -12,7 +12,7 @@ import { DAY_MS } from "../../base/units.ts";
 import { runOperationInCli } from "../../terminal/run-operation.ts";
 import type { Invocation } from "../../terminal/command.ts";
 import { printJson } from "../../terminal/io.ts";
-import { assertAllHostsAvailable, openContext, openContextForStart } from "../../terminal/open-context.ts";
+import { assertAllHostsAvailable, openContext, openContextForPlan, withGeneratedSecrets } from "../../terminal/open-context.ts";
 import type { Colors } from "../../terminal/colors.ts";
 import { renderPlanSteps } from "../../terminal/render-steps.ts";
 import { renderTable, alignRight } from "../../terminal/table.ts";
@@ -43,8 +43,8 @@ export async function runCertsShowCommand({ io, options }: Invocation): Promise<
 export async function runCertsRenewCommand(invocation: Invocation): Promise<number> {
   const { io, options } = invocation;
   await assertAllHostsAvailable(io, options, "renewing the certificates");
-  const ctx = options.dryRun ? openContext(io, options) : await openContextForStart(io, options);
-  return runOperationInCli(invocation, ctx, renewCertificatesOperation, null, {
+  const ctx = await openContextForPlan(io, options);
+  return runOperationInCli(invocation, ctx, withGeneratedSecrets(invocation, renewCertificatesOperation), null, {
     plan: ({ steps }, colors) => renderPlanSteps("certs renew", steps, colors),
     result: () =>
       `all nodes now serve ${describeServedCertificate(ctx.topology)}; run ${formatAdvice(vedette`certs show`)} to see the expiry dates`,

@@ -156,13 +156,13 @@ export function createHostsRuntime(
 }
 
 /**
- * Runs `generate`, which creates missing passwords and certificates on this host, and sends the result to the other
- * hosts. The lease first fetches the existing ones, so that a new or wiped host does not replace them.
+ * Fetches the passwords and certificates of the other hosts, so that a new or wiped host does not replace them.
+ * @param generate creates the missing ones on this host, which are then sent to the others; null only fetches
  */
-export async function ensureSharedSecrets(
+export async function synchronizeSecrets(
   topology: Topology,
   excludedHosts: readonly string[],
-  generate: () => Promise<void>,
+  generate: (() => Promise<void>) | null,
 ): Promise<void> {
   const { store } = openHostsCluster(topology, NO_SECRETS, excludedHosts);
   const lease = await store.acquireLease("the check of passwords and certificates", "change");
@@ -172,6 +172,7 @@ export async function ensureSharedSecrets(
         `starting cluster ${topology.name}: the remaining hosts have no state, so the only copy of the data and passwords may be on ${excludedHosts.join(" or ")}`,
         advise`bring the excluded host back, or remove it from ${CONFIG_FILE} to create an empty cluster`,
       );
+    if (generate === null) return;
     await generate();
     if (topology.monitoring !== null) ensureMetricsToken(topology);
     await store.publishSecrets();

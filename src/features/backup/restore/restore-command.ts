@@ -5,11 +5,11 @@ import { formatAdvice } from "../../../base/program-name.ts";
 import { advise, joinAdvice, vedette } from "../../../base/remedy.ts";
 import { formatBytes } from "../../../base/units.ts";
 import { withTaskLock, type Context } from "../../../engine/context.ts";
-import { withPrivateTempDir } from "../../../runtimes/shared/node-data/work-dir.ts";
+import { withPrivateTempDir, withUnlockedTempDir } from "../../../runtimes/shared/node-data/work-dir.ts";
 import type { Colors } from "../../../terminal/colors.ts";
 import type { Invocation } from "../../../terminal/command.ts";
 import { createInterruptAbortSignal, type Io } from "../../../terminal/io.ts";
-import { assertAllHostsAvailable, openContext, openContextForStart } from "../../../terminal/open-context.ts";
+import { assertAllHostsAvailable, openContext, openContextForPlan, withGeneratedSecrets } from "../../../terminal/open-context.ts";
 import type { CliOptions } from "../../../terminal/options.ts";
 import { ProgressBar } from "../../../terminal/progress-bar.ts";
 import { runRedisCli } from "../../../terminal/redis-cli.ts";
@@ -61,10 +61,9 @@ export async function runRestoreCommand(invocation: Invocation): Promise<number>
   const [id] = args;
   assertSingleMode(options);
   const targetOptions = options.into === undefined ? options : { ...options, file: options.into };
-  const isReadOnly = options.dryRun === true || options.inspect === true;
   // Check now: taking the lease would suggest --exclude-host, and fetching the backup may take an hour.
   if (options.inspect !== true) await assertAllHostsAvailable(io, targetOptions, "restoring");
-  const ctx = isReadOnly ? openContext(io, targetOptions) : await openContextForStart(io, targetOptions);
+  const ctx = options.inspect === true ? openContext(io, targetOptions) : await openContextForPlan(io, targetOptions);
   if (options.node !== undefined) assertDataNode(ctx, options.node, "restoring");
   if (options.commit === true)
     return runOperationInCli(
@@ -83,7 +82,7 @@ export async function runRestoreCommand(invocation: Invocation): Promise<number>
     return runOperationInCli(
       invocation,
       ctx,
-      rollBackRestoreOperation,
+      withGeneratedSecrets(invocation, rollBackRestoreOperation),
       { node: options.node ?? null },
       {
         plan: renderRollbackPlan,
@@ -116,7 +115,7 @@ export async function runRestoreCommand(invocation: Invocation): Promise<number>
     const renderPlan = (proposed: RestorePlan, colors: Colors) =>
       renderRestorePlan(ctx.topology.name, source, proposed, { colours: colors, withSteps });
     const presenter = { plan: renderPlan, ...resultPresenter, signal: restoreArgs.signal };
-    return runOperationInCli(invocation, ctx, restoreOperation, { source, ...request }, presenter);
+    return runOperationInCli(invocation, ctx, withGeneratedSecrets(invocation, restoreOperation), { source, ...request }, presenter);
   });
 }
 
@@ -150,8 +149,8 @@ function resolveSourceName(id: string | undefined, { toTime }: CliOptions): stri
 }
 
 /**
- * Fetches and verifies the backup in a temporary directory while holding the backup lock, then calls `use`
- * with it.
+ * Fetches and verifies the backup in a temporary directory, then calls `use` with it. Holds the backup
+ * lock, except in a dry run.
  */
 async function withRestoreSource(
   restoreArgs: RestoreArgs,
@@ -196,9 +195,11 @@ async function withRestoreSource(
     signal.throwIfAborted();
     return use(source);
   };
-  return withTaskLock(ctx, "backup", () =>
-    withPrivateTempDir(ctx.topology, "backup", fetchAndUse).finally(() => progressBar.clear()),
-  );
+  const running =
+    options.dryRun === true
+      ? withUnlockedTempDir(ctx.topology, fetchAndUse)
+      : withTaskLock(ctx, "backup", () => withPrivateTempDir(ctx.topology, "backup", fetchAndUse));
+  return running.finally(() => progressBar.clear());
 }
 
 /**
@@ -242,7 +243,7 @@ async function resumeRestore(invocation: Invocation, ctx: Context): Promise<numb
   const signal = createInterruptAbortSignal(io, `restoring ${sourceName}`);
   const presenter = { plan: () => `resuming the restore of ${sourceName}`, ...resultPresenter, signal };
   const continueRestore = (source: RestoreSource | null) =>
-    runOperationInCli(invocation, ctx, resumeRestoreOperation, { record, source }, presenter);
+    runOperationInCli(invocation, ctx, withGeneratedSecrets(invocation, resumeRestoreOperation), { record, source }, presenter);
   if (!needsRestoreSource(record)) return continueRestore(null);
   const force = options.force === true || record.force === true;
   const sourceOptions = {

@@ -248,7 +248,7 @@ export async function checkUserCertificates(
  * @param onWarning receives warnings that do not prevent the start
  * @throws {UsageError} if a problem prevents the start
  */
-async function assertUserCertificatesValid(
+export async function assertUserCertificatesValid(
   topology: Topology,
   now: number,
   onWarning: (line: string) => void,

@@ -30,6 +30,15 @@ export function readSecrets(topology: Topology): Secrets {
   return readSecretsWithPassword(topology, readPassword(topology));
 }
 
+/**
+ * Reads the secrets like `readSecrets`, for the plan of a command that will generate the missing ones. A random
+ * password that is never stored stands in for each missing one.
+ */
+export function readSecretsForPlan(topology: Topology): Secrets {
+  const passwords = readPasswords(topology, readPassword(topology), generatePassword);
+  return buildSecrets(topology, passwords, readRotationPasswords(topology));
+}
+
 /** @param configured the password from the source that `security` names */
 function readSecretsWithPassword(topology: Topology, configured: string | null): Secrets {
   return buildSecrets(topology, readPasswords(topology, configured), readRotationPasswords(topology));
@@ -103,7 +112,7 @@ export function createReloadingSecrets(topology: Topology): Secrets {
   };
 }
 
-function readPasswords(topology: Topology, configured: string | null): UserPasswords | null {
+function readPasswords(topology: Topology, configured: string | null, createStandIn?: () => string): UserPasswords | null {
   const { auth } = topology.security;
   if (auth === "off" || configured === null) return null;
   if (auth === "password") return mapUsersToPasswords(() => configured);
@@ -112,7 +121,8 @@ function readPasswords(topology: Topology, configured: string | null): UserPassw
   );
   const missing = ACL_USERS.filter((user) => passwords.get(user) === null);
   if (missing.length === ACL_USERS.length - 1) return null; // the cluster was never started
-  if (missing.length === 0) return mapUsersToPasswords((user) => passwords.get(user) ?? "");
+  if (missing.length === 0 || createStandIn !== undefined)
+    return mapUsersToPasswords((user) => passwords.get(user) ?? createStandIn?.() ?? "");
   throw new UsageError(
     `reading the password of ${missing[0]}: ${getManagedPasswordFile(topology, missing[0] ?? "operator")} is missing`,
     {

@@ -1,5 +1,6 @@
 import { existsSync } from "node:fs";
 import { mkdir, mkdtemp, readdir, rm, stat } from "node:fs/promises";
+import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Topology } from "../../../config/topology.ts";
 
@@ -21,6 +22,19 @@ export async function withPrivateTempDir<T>(
     return await work(dir);
   } finally {
     await rm(root, { recursive: true, force: true });
+  }
+}
+
+/**
+ * Like `withPrivateTempDir`, for a dry run, which holds no lock and must not create the state directory. Prefers
+ * that directory if it exists, because the system's temporary directory may be too small for a dump.
+ */
+export async function withUnlockedTempDir<T>({ stateDir }: Topology, work: (dir: string) => Promise<T>): Promise<T> {
+  const dir = await mkdtemp(join(existsSync(stateDir) ? stateDir : tmpdir(), "vedette-dry-run-"));
+  try {
+    return await work(dir);
+  } finally {
+    await rm(dir, { recursive: true, force: true });
   }
 }
 
