@@ -279,7 +279,7 @@ const DATA_COMMANDS = defineCommandGroup("Data", [
 const CONFIGURATION_COMMANDS = defineCommandGroup("Configuration", [
   {
     usage: "init",
-    summary: "write a commented vedette.yaml",
+    summary: "write a short vedette.yaml with commented examples",
     options: [
       ["-o, --out <path>", "output file (default vedette.yaml)"],
       [

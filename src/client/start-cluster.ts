@@ -24,7 +24,7 @@ const TEST_DEFAULTS = { "sentinel.downAfter": "1500ms", "sentinel.periods.info":
 
 export interface StartOptions {
   /**
-   * The content of a configuration file; see `vedette init`. Free ports are chosen for any that it does not
+   * The content of a configuration file; see docs/reference/configuration.md. Free ports are chosen for any that it does not
    * set.
    */
   topology?: string;

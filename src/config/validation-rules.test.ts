@@ -16,7 +16,11 @@ const INVALID_CONFIGS: [what: string, text: string, problems: string[]][] = [
   ["broken YAML", "name: [a\n", ["vedette.yaml:2:1 invalid YAML"]],
   ["tabs", "redis:\n\tport: 1\n", ["vedette.yaml:2:1 invalid YAML"]],
   ["two documents", "name: a\n---\nname: b\n", ["vedette.yaml:2:1 contains more than one YAML document"]],
-  ["a duplicate key", "name: a\nname: b\n", ["vedette.yaml:2:1 duplicate key; remove one of the duplicates"]],
+  [
+    "a duplicate key",
+    "name: a\nname: b\n",
+    ["vedette.yaml:2:1 duplicate key; a key can appear only once, so merge the two or remove one"],
+  ],
   ["a mapping as key", "? {a: 1}\n: 2\n", ["vedette.yaml:1:3 a key must be a string"]],
   ["an unknown alias", "name: a\nbind: *b\n", ["vedette.yaml:2:7 bind: refers to the undefined anchor &b"]],
   ["an unknown tag", "name: !x a\n", ["vedette.yaml:1:7 invalid YAML"]],

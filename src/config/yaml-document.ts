@@ -69,7 +69,7 @@ function describeYamlError(code: string, message: string): string {
 
 function getYamlErrorHint(code: string): string | null {
   if (code === "TAB_AS_INDENT") return "indent with spaces";
-  if (code === "DUPLICATE_KEY") return "remove one of the duplicates";
+  if (code === "DUPLICATE_KEY") return "a key can appear only once, so merge the two or remove one";
   return null;
 }
 

@@ -112,7 +112,10 @@ export function defineCommandGroup(
 
 /** Options shared by many commands, defined once to keep their help text consistent. */
 export const JSON_OPTION = ["--json", "print JSON (see docs/reference/json-output.md)"] as const;
-export const DRY_RUN_OPTION = ["--dry-run", "show the steps, without changing anything or taking a lock"] as const;
+export const DRY_RUN_OPTION = [
+  "--dry-run",
+  "show the steps, without changing anything or taking a lock",
+] as const;
 
 /** The hidden flags that the console passes to an operation. See `FLAGS`. */
 export const CONSOLE_JOB_FLAGS = ["--confirmed <impacts>", "--progress"] as const;

@@ -15,7 +15,7 @@ type Schema = z.core.JSONSchema.JSONSchema;
 const INTRODUCTION = `# Configuration reference
 
 Vedette reads \`vedette.yaml\` from the current directory, or the file that \`--file\` names. Without a file, it uses the
-defaults. \`vedette init\` writes a commented file, \`vedette validate\` checks it, \`vedette config show\` prints each
+defaults. \`vedette init\` writes a short file, \`vedette validate\` checks it, \`vedette config show\` prints each
 effective value with its source, and \`vedette up\` [applies changes](../guides/maintenance.md).
 
 A dot in a key stands for nesting: \`redis.port\` is \`port\` under \`redis\`. A duration needs a unit, as in \`500ms\`, \`5s\`,

@@ -27,7 +27,11 @@ const CASES: Record<string, DryRunCase[]> = {
   resume: [{ args: "" }],
   reinit: [{ args: "redis-slave-1", needsIdleCluster: true }],
   "sentinel reset": [{ args: "--all" }],
-  switchover: [{ args: "", needsIdleCluster: true }, { args: "--at 1h", needsIdleCluster: true }, { args: "--cancel" }],
+  switchover: [
+    { args: "", needsIdleCluster: true },
+    { args: "--at 1h", needsIdleCluster: true },
+    { args: "--cancel" },
+  ],
   adopt: [{ args: "127.0.0.1:CLOSED_PORT", refusal: /127\.0\.0\.1/ }],
   clean: [{ args: "" }],
   "service uninstall": [{ args: "" }],
@@ -52,7 +56,9 @@ function readFileTree(dir: string): Record<string, string> {
     .map((entry) => ({ path: join(entry.parentPath, entry.name), isFile: entry.isFile() }))
     .filter(({ path }) => !VOLATILE_FILES.test(path));
   const hashFile = (path: string) => createHash("sha256").update(readFileSync(path)).digest("hex");
-  return Object.fromEntries(entries.map(({ path, isFile }) => [relative(dir, path), isFile ? hashFile(path) : ""]));
+  return Object.fromEntries(
+    entries.map(({ path, isFile }) => [relative(dir, path), isFile ? hashFile(path) : ""]),
+  );
 }
 
 let running: LiveCluster;
@@ -60,7 +66,11 @@ let closedPort: number;
 
 function runLine({ dir }: LiveCluster, line: string, ...flags: string[]): Promise<CliResult> {
   const words = line.replace("CLOSED_PORT", String(closedPort)).split(" ");
-  return runVedetteAsync(dir, ...words.map((word) => word.replace("STORE", join(running.dir, "backups"))), ...flags);
+  return runVedetteAsync(
+    dir,
+    ...words.map((word) => word.replace("STORE", join(running.dir, "backups"))),
+    ...flags,
+  );
 }
 
 /** Gives the cluster another directory of binaries, which `upgrade --target` would save in its configuration file. */
@@ -86,8 +96,8 @@ beforeAll(async () => {
 afterAll(() => running.destroy());
 
 it("covers every command that accepts --dry-run", () => {
-  const names = COMMANDS.filter(({ options }) => options?.some(([flag]) => flag === "--dry-run")).map(({ usage }) =>
-    usage.replace(/ [<[].*/, ""),
+  const names = COMMANDS.filter(({ options }) => options?.some(([flag]) => flag === "--dry-run")).map(
+    ({ usage }) => usage.replace(/ [<[].*/, ""),
   );
   expect(Object.keys(CASES).toSorted()).toEqual(names.toSorted());
 });
@@ -158,7 +168,12 @@ it.each([
   const cluster = await createUnstartedCluster();
   onTestFinished(() => cluster.destroy());
   const backups = readdirSync(join(running.dir, "backups"));
-  const dump = join("STORE", backups.find((name) => name.endsWith(".rdb.gz"))!);
+  const dump = join(
+    "STORE",
+    backups.find((name) => name.endsWith(".rdb.gz"))!,
+  );
   expect((await runLine(cluster, line.replace("DUMP", dump))).err).toMatch(reason);
-  expect(Object.keys(readFileTree(cluster.dir)).filter((path) => /\/(?:secrets|tls)\b/.test(path))).toEqual([]);
+  expect(Object.keys(readFileTree(cluster.dir)).filter((path) => /\/(?:secrets|tls)\b/.test(path))).toEqual(
+    [],
+  );
 });

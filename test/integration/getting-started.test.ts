@@ -22,7 +22,7 @@ make() { MAKEFLAGS= command make -f "$REPO/Makefile" YES=1 "$@"; }
 /** Masks what differs between runs: numbers, node names and column widths. */
 function toComparableLines(text: string): string[] {
   return text
-    .replaceAll(/redis-(?:master|slave-\d)/g, "NODE")
+    .replaceAll(/redis-(?:master|slave-\d|\d)/g, "NODE")
     .replaceAll(/\d+(?:\.\d+)? ?m?s\b/g, "DURATION")
     .replaceAll(/\d+/g, "N")
     .split("\n")
@@ -81,9 +81,9 @@ it("fails over without losing a write when the commands of the quick start are r
 
 it("switches over, fails over and restores a key when the commands of the tutorial are run", async () => {
   const output = await runPage("docs/getting-started/tutorial.md", "shop");
-  expect(output).toMatch(/^master redis-slave-1 at /m);
+  expect(output).toMatch(/^master redis-2 at /m);
   expect(output).toMatch(/^0 acknowledged writes lost/m);
   expect(output).toMatch(/^✓ acknowledged writes lost: 0 \(0 of \d+ overall\)/m);
-  expect(output).toMatch(/ switchover +redis-master → redis-slave-1 .* failover +redis-slave-1 → /s);
+  expect(output).toMatch(/ switchover +redis-1 → redis-2 .* failover +redis-2 → /s);
   expect(output).toMatch(/^shop was deleted/m);
 });

@@ -85,7 +85,6 @@ const PASSWORD_HINT = advise`Vedette generates the passwords, or copies ${settin
 const INAPPLICABLE_KEYS: Record<string, Advice> = {
   bind: "set bind in each entry of hosts",
   announce: "set address in each entry of hosts",
-  naming: "the nodes are named after their hosts",
   "redis.replicas": "each host that is not a witness runs one data node",
   "sentinel.count": "each host runs one Sentinel",
   "security.passwordEnv": PASSWORD_HINT,

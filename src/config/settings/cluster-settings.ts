@@ -58,7 +58,7 @@ const KEYS = {
   naming: defineEnumKey(
     NAMING_SCHEMES,
     "roles",
-    "How data nodes are named: redis-master and redis-slave-1 (roles), or redis-1 and redis-2 (numbered)",
+    "How local and Docker data nodes are named: redis-master and redis-slave-1 (roles), or redis-1 and redis-2 (numbered, which `vedette init` selects)",
   ),
   runtime: defineEnumKey(
     RUNTIME_KINDS,

@@ -6,6 +6,9 @@ import { advise, CONFIG_FILE, vedette } from "../../base/remedy.ts";
 import { createFileIfAbsent, writePublicFileAtomic } from "../../engine/write-files.ts";
 import { resolvePackageFile } from "../../runtimes/control-plane/package-files.ts";
 import { renderConfigTemplate, renderHostsConfigTemplate } from "../../config/config-template.ts";
+import { parseTopology } from "../../config/load-topology.ts";
+import { readStateDirMarker } from "../../state/state-marker.ts";
+import { getStatePaths } from "../../state/state-paths.ts";
 import type { RuntimeKind } from "../../config/topology.ts";
 import { parseRuntimeKind } from "../../terminal/open-runtime.ts";
 import type { Invocation } from "../../terminal/command.ts";
@@ -21,7 +24,7 @@ const SECURITY_CHOICES = {
   on: "clients with a password, over TLS; passwords and certificates are generated (security: on)",
 } as const;
 
-/** Whether a runtime needs its own template, because the full one sets keys that `hosts` replaces. */
+/** Whether a runtime needs its own template, because it requires a list of hosts. */
 const NEEDS_HOST_LIST: Record<RuntimeKind, boolean> = {
   local: false,
   docker: false,
@@ -29,7 +32,7 @@ const NEEDS_HOST_LIST: Record<RuntimeKind, boolean> = {
   hosts: true,
 };
 
-/** Implements `vedette init`: writes a commented configuration file with every default value. */
+/** Implements `vedette init`: writes a short configuration file with commented examples. */
 export async function runInitCommand({ io, options }: Invocation): Promise<number> {
   const displayPath = options.out ?? options.file ?? "vedette.yaml";
   const file = resolve(displayPath);
@@ -68,15 +71,34 @@ export async function runInitCommand({ io, options }: Invocation): Promise<numbe
     io.log("nothing was written");
     return 1;
   }
-  write(renderConfigTemplate(getRelativeSchemaPath(directory), security === "on"));
+  const naming = hasClusterWithRoleNames(file) ? "roles" : "numbered";
+  write(
+    renderConfigTemplate({
+      schemaPath: getRelativeSchemaPath(directory),
+      naming,
+      isSecured: security === "on",
+    }),
+  );
+  if (naming === "roles") io.log("the cluster in this directory keeps its node names (naming: roles)");
   io.out(
-    `wrote ${displayPath} with the default value of every key${security === "on" ? ", except security: on" : ""}. Edit it, then run ${formatAdvice(vedette`validate ${flag}`)} and ${formatAdvice(vedette`up ${flag}`)}`,
+    `wrote ${displayPath}. Edit it, then run ${formatAdvice(vedette`validate ${flag}`)} and ${formatAdvice(vedette`up ${flag}`)}`,
   );
   if (security === "on")
     io.out(
       `For your application's connection settings and example code, run ${formatAdvice(vedette`connect-info ${flag}`)}`,
     );
   return 0;
+}
+
+/**
+ * Returns true if a cluster was started next to `file` without numbered names, as it is without a configuration file.
+ * A node's data is stored under its name, so the name must not change.
+ */
+function hasClusterWithRoleNames(file: string): boolean {
+  const { topology } = parseTopology("naming: numbered", file, file);
+  const paths = getStatePaths(topology);
+  const isNumbered = readStateDirMarker(paths)?.nodes.some(({ id }) => id === topology.redis.nodes[0]?.id);
+  return existsSync(paths.marker) && isNumbered !== true;
 }
 
 /**

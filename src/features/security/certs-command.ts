@@ -12,7 +12,12 @@ import { DAY_MS } from "../../base/units.ts";
 import { runOperationInCli } from "../../terminal/run-operation.ts";
 import type { Invocation } from "../../terminal/command.ts";
 import { printJson } from "../../terminal/io.ts";
-import { assertAllHostsAvailable, openContext, openContextForPlan, withGeneratedSecrets } from "../../terminal/open-context.ts";
+import {
+  assertAllHostsAvailable,
+  openContext,
+  openContextForPlan,
+  withGeneratedSecrets,
+} from "../../terminal/open-context.ts";
 import type { Colors } from "../../terminal/colors.ts";
 import { renderPlanSteps } from "../../terminal/render-steps.ts";
 import { renderTable, alignRight } from "../../terminal/table.ts";
@@ -44,11 +49,17 @@ export async function runCertsRenewCommand(invocation: Invocation): Promise<numb
   const { io, options } = invocation;
   await assertAllHostsAvailable(io, options, "renewing the certificates");
   const ctx = await openContextForPlan(io, options);
-  return runOperationInCli(invocation, ctx, withGeneratedSecrets(invocation, renewCertificatesOperation), null, {
-    plan: ({ steps }, colors) => renderPlanSteps("certs renew", steps, colors),
-    result: () =>
-      `all nodes now serve ${describeServedCertificate(ctx.topology)}; run ${formatAdvice(vedette`certs show`)} to see the expiry dates`,
-  });
+  return runOperationInCli(
+    invocation,
+    ctx,
+    withGeneratedSecrets(invocation, renewCertificatesOperation),
+    null,
+    {
+      plan: ({ steps }, colors) => renderPlanSteps("certs renew", steps, colors),
+      result: () =>
+        `all nodes now serve ${describeServedCertificate(ctx.topology)}; run ${formatAdvice(vedette`certs show`)} to see the expiry dates`,
+    },
+  );
 }
 
 function describeServedCertificate({ security: { tls } }: Topology): string {

@@ -9,7 +9,12 @@ import { withPrivateTempDir, withUnlockedTempDir } from "../../../runtimes/share
 import type { Colors } from "../../../terminal/colors.ts";
 import type { Invocation } from "../../../terminal/command.ts";
 import { createInterruptAbortSignal, type Io } from "../../../terminal/io.ts";
-import { assertAllHostsAvailable, openContext, openContextForPlan, withGeneratedSecrets } from "../../../terminal/open-context.ts";
+import {
+  assertAllHostsAvailable,
+  openContext,
+  openContextForPlan,
+  withGeneratedSecrets,
+} from "../../../terminal/open-context.ts";
 import type { CliOptions } from "../../../terminal/options.ts";
 import { ProgressBar } from "../../../terminal/progress-bar.ts";
 import { runRedisCli } from "../../../terminal/redis-cli.ts";
@@ -63,7 +68,8 @@ export async function runRestoreCommand(invocation: Invocation): Promise<number>
   const targetOptions = options.into === undefined ? options : { ...options, file: options.into };
   // Check now: taking the lease would suggest --exclude-host, and fetching the backup may take an hour.
   if (options.inspect !== true) await assertAllHostsAvailable(io, targetOptions, "restoring");
-  const ctx = options.inspect === true ? openContext(io, targetOptions) : await openContextForPlan(io, targetOptions);
+  const ctx =
+    options.inspect === true ? openContext(io, targetOptions) : await openContextForPlan(io, targetOptions);
   if (options.node !== undefined) assertDataNode(ctx, options.node, "restoring");
   if (options.commit === true)
     return runOperationInCli(
@@ -115,7 +121,13 @@ export async function runRestoreCommand(invocation: Invocation): Promise<number>
     const renderPlan = (proposed: RestorePlan, colors: Colors) =>
       renderRestorePlan(ctx.topology.name, source, proposed, { colours: colors, withSteps });
     const presenter = { plan: renderPlan, ...resultPresenter, signal: restoreArgs.signal };
-    return runOperationInCli(invocation, ctx, withGeneratedSecrets(invocation, restoreOperation), { source, ...request }, presenter);
+    return runOperationInCli(
+      invocation,
+      ctx,
+      withGeneratedSecrets(invocation, restoreOperation),
+      { source, ...request },
+      presenter,
+    );
   });
 }
 
@@ -243,7 +255,13 @@ async function resumeRestore(invocation: Invocation, ctx: Context): Promise<numb
   const signal = createInterruptAbortSignal(io, `restoring ${sourceName}`);
   const presenter = { plan: () => `resuming the restore of ${sourceName}`, ...resultPresenter, signal };
   const continueRestore = (source: RestoreSource | null) =>
-    runOperationInCli(invocation, ctx, withGeneratedSecrets(invocation, resumeRestoreOperation), { record, source }, presenter);
+    runOperationInCli(
+      invocation,
+      ctx,
+      withGeneratedSecrets(invocation, resumeRestoreOperation),
+      { record, source },
+      presenter,
+    );
   if (!needsRestoreSource(record)) return continueRestore(null);
   const force = options.force === true || record.force === true;
   const sourceOptions = {

@@ -112,7 +112,11 @@ export function createReloadingSecrets(topology: Topology): Secrets {
   };
 }
 
-function readPasswords(topology: Topology, configured: string | null, createStandIn?: () => string): UserPasswords | null {
+function readPasswords(
+  topology: Topology,
+  configured: string | null,
+  createStandIn?: () => string,
+): UserPasswords | null {
   const { auth } = topology.security;
   if (auth === "off" || configured === null) return null;
   if (auth === "password") return mapUsersToPasswords(() => configured);

@@ -29,7 +29,10 @@ export async function withPrivateTempDir<T>(
  * Like `withPrivateTempDir`, for a dry run, which holds no lock and must not create the state directory. Prefers
  * that directory if it exists, because the system's temporary directory may be too small for a dump.
  */
-export async function withUnlockedTempDir<T>({ stateDir }: Topology, work: (dir: string) => Promise<T>): Promise<T> {
+export async function withUnlockedTempDir<T>(
+  { stateDir }: Topology,
+  work: (dir: string) => Promise<T>,
+): Promise<T> {
   const dir = await mkdtemp(join(existsSync(stateDir) ? stateDir : tmpdir(), "vedette-dry-run-"));
   try {
     return await work(dir);

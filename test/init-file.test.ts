@@ -1,0 +1,110 @@
+import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { describe, expect, it, onTestFinished } from "vitest";
+import { parse, stringify } from "yaml";
+import { renderConfigTemplate, renderHostsConfigTemplate } from "../src/config/config-template.ts";
+import { loadTopology } from "../src/config/load-topology.ts";
+import { runInitCommand } from "../src/features/configuration/init-command.ts";
+import { assertStateDirUsable, writeStateDirMarker } from "../src/state/state-marker.ts";
+import { getStatePaths } from "../src/state/state-paths.ts";
+import { parseMarkdownPage } from "./markdown.ts";
+import { readRepoFile, repoFiles } from "./repo-files.ts";
+import { createSilentIo } from "./support/cli.ts";
+import { listTopologyProblems, parseTestTopology } from "./support/topology-text.ts";
+
+const PLAIN = renderConfigTemplate({ schemaPath: null, naming: "numbered", isSecured: false });
+const SECURED = renderConfigTemplate({ schemaPath: null, naming: "numbered", isSecured: true });
+const HOSTS = renderHostsConfigTemplate(null);
+
+/** Matches the files of Prometheus, Kubernetes, cloud-init and Ansible. Every other YAML block is Vedette's. */
+const FOREIGN_YAML = /^(?:scrape_configs:|basic_auth:|apiVersion:|#cloud-config|- hosts:)/m;
+
+const snippets = repoFiles
+  .filter((path) => /^(?:docs\/.*|README)\.md$/.test(path))
+  .flatMap((path) =>
+    parseMarkdownPage(readRepoFile(path))
+      .code.filter(({ language, text }) => language === "yaml" && !FOREIGN_YAML.test(text))
+      .map(({ text }) => ({ path, text, keys: Object.keys(parse(text)).join(", ") })),
+  );
+const needsHosts = ({ path, text }: (typeof snippets)[number]) =>
+  path === "docs/guides/hosts.md" && !/^hosts:/m.test(text);
+const setsSecurity = ({ text }: (typeof snippets)[number]) => /^security:/m.test(text);
+
+describe("the documentation's snippets", () => {
+  const general = snippets.filter((snippet) => !needsHosts(snippet));
+
+  it("finds the snippets", () => expect(general.length).toBeGreaterThan(30));
+
+  it.each(general)("accepts $keys of $path at the end of the file", ({ text }) => {
+    expect(listTopologyProblems(PLAIN + text)).toEqual([]);
+  });
+
+  it.each(general.filter((snippet) => !setsSecurity(snippet)))(
+    "accepts $keys of $path at the end of the secured file",
+    ({ text }) => expect(listTopologyProblems(SECURED + text)).toEqual([]),
+  );
+
+  it.each(general.filter(setsSecurity))(
+    "says how to add $keys of $path to the secured file, and accepts the result",
+    ({ text }) => {
+      expect(listTopologyProblems(SECURED + text)).toEqual([expect.stringContaining("merge the two")]);
+      const [file, { security, ...others }] = [parse(SECURED), parse(text)];
+      Object.assign(file.security, security === "on" ? {} : security);
+      expect(listTopologyProblems(stringify({ ...file, ...others }))).toEqual([]);
+    },
+  );
+
+  it.each(snippets.filter(needsHosts))(
+    "accepts $keys of $path at the end of the file for hosts",
+    ({ text }) => {
+      expect(listTopologyProblems(HOSTS + text)).toEqual([]);
+    },
+  );
+});
+
+it.each([
+  ["default", PLAIN],
+  ["secured", SECURED],
+  ["hosts", HOSTS],
+])("keeps the %s file short, and valid with one or all of its examples uncommented", (_, text) => {
+  const example = /^( *)# ([a-z]\w*: .*)$/gm;
+  const examples = [...text.matchAll(example)];
+  expect(text.split("\n").length).toBeLessThanOrEqual(45);
+  expect(examples.length).toBeGreaterThan(3);
+  for (const [line, indent, setting] of examples)
+    expect(listTopologyProblems(text.replace(line, `${indent}${setting}`)), line).toEqual([]);
+  expect(listTopologyProblems(text.replaceAll(example, "$1$2"))).toEqual([]);
+});
+
+it("changes only the node names, and in the secured file what `security: on` changes", () => {
+  expect(parse(PLAIN)).toEqual({ naming: "numbered" });
+  expect(parseTestTopology(SECURED).topology.security).toEqual(
+    parseTestTopology("security: on").topology.security,
+  );
+});
+
+it("keeps the default names in the checkout's own file, for `make connect-slave-1`", async () => {
+  const text = renderConfigTemplate({
+    schemaPath: "schema/vedette.schema.json",
+    naming: "roles",
+    isSecured: false,
+  });
+  await expect(text).toMatchFileSnapshot("../vedette.yaml");
+});
+
+it.each([
+  ["a new cluster", false, "redis-1"],
+  ["a cluster that was started without a file", true, "redis-master"],
+])("selects the node names for %s", async (_, wasStarted, firstNode) => {
+  const dir = mkdtempSync(join(tmpdir(), "vedette-init-"));
+  onTestFinished(() => rmSync(dir, { recursive: true }));
+  const defaults = loadTopology(null, dir).topology;
+  if (wasStarted) writeStateDirMarker(defaults, getStatePaths(defaults));
+  const out = join(dir, "vedette.yaml");
+  await runInitCommand({ io: createSilentIo(), args: [], options: { out }, passthroughArgs: [] });
+  const { topology } = loadTopology(null, dir);
+  expect(topology.redis.nodes[0]?.id, readFileSync(out, "utf8")).toBe(firstNode);
+  expect(existsSync(topology.stateDir)).toBe(wasStarted);
+  expect(() => assertStateDirUsable(topology, getStatePaths(topology))).not.toThrow();
+});
