@@ -49,7 +49,9 @@ async function expectUpRefused(cluster: LiveCluster, setting: RegExp): Promise<v
   const readState = async () => ({
     pids: [...(await runtime.nodes.inspect()), await runtime.supervisor.getStatus()].map(({ pid }) => pid),
     marker: readFileSync(runtime.paths.marker, "utf8"),
-    templates: listAllNodes(topology).map((node) => readFileSync(`${runtime.paths.conf(node)}.rendered`, "utf8")),
+    templates: listAllNodes(topology).map((node) =>
+      readFileSync(`${runtime.paths.conf(node)}.rendered`, "utf8"),
+    ),
     secrets: ["secrets", "tls"].filter((name) => existsSync(join(topology.stateDir, name))),
   });
   const before = await readState();
@@ -97,7 +99,8 @@ async function expectManageable(cluster: LiveCluster): Promise<void> {
 }
 
 async function expectAnonymousReply({ topology }: LiveCluster, reply: RegExp): Promise<void> {
-  for (const node of listAllNodes(topology)) expect(await tryNodeCommand(node, NO_CREDENTIALS)).toMatch(reply);
+  for (const node of listAllNodes(topology))
+    expect(await tryNodeCommand(node, NO_CREDENTIALS)).toMatch(reply);
 }
 
 /** Kills `restart --all-at-once` as soon as it has printed `line`. */
@@ -124,42 +127,46 @@ it("refuses new ports and authentication in up, and applies them with restart --
 });
 
 itExtended("switches authentication from off to password, to acl, and off again", async () => {
-    let cluster = await startCluster();
-    for (const auth of ["password", "acl", "off"]) {
-      const before = cluster;
-      const setting = new RegExp(`now specifies security\\.auth ${auth}`);
-      cluster = await applyEdit(before, setSecurity(`{ auth: ${auth} }`), setting, () => expectManageable(before));
-      await expectAnonymousReply(cluster, auth === "off" ? /^PONG$/ : /NOAUTH/);
-    }
+  let cluster = await startCluster();
+  for (const auth of ["password", "acl", "off"]) {
+    const before = cluster;
+    const setting = new RegExp(`now specifies security\\.auth ${auth}`);
+    cluster = await applyEdit(before, setSecurity(`{ auth: ${auth} }`), setting, () =>
+      expectManageable(before),
+    );
+    await expectAnonymousReply(cluster, auth === "off" ? /^PONG$/ : /NOAUTH/);
+  }
 });
 
 itExtended("switches TLS on and off on the same ports", async () => {
-    let cluster = await startCluster();
-    for (const tls of ["on", "off"]) {
-      const before = cluster;
-      const setting = new RegExp(`now specifies .* tls ${tls}`);
-      const edit = setSecurity(`{ auth: off, tls: ${tls} }`);
-      cluster = await applyEdit(before, edit, setting, () => expectManageable(before));
-      await expectAnonymousReply(cluster, tls === "off" ? /^PONG$/ : /^refused/);
-    }
+  let cluster = await startCluster();
+  for (const tls of ["on", "off"]) {
+    const before = cluster;
+    const setting = new RegExp(`now specifies .* tls ${tls}`);
+    const edit = setSecurity(`{ auth: off, tls: ${tls} }`);
+    cluster = await applyEdit(before, edit, setting, () => expectManageable(before));
+    await expectAnonymousReply(cluster, tls === "off" ? /^PONG$/ : /^refused/);
+  }
 });
 
 itExtended("keeps every acknowledged write when persistence is off", async () => {
-  const cluster = await startCluster(`redis: { port: BASE, replicas: 2, config: { appendonly: "no", save: "" } }\n`);
+  const cluster = await startCluster(
+    `redis: { port: BASE, replicas: 2, config: { appendonly: "no", save: "" } }\n`,
+  );
   await applyEdit(cluster, await createPortEdit(), /redis-master port/);
 });
 
 itExtended("completes a restart that was killed while it stopped or started the nodes", async () => {
-    let cluster = await startCluster();
-    for (const [security, line] of [
-      ["on", "redis-sentinel-1 stopped"],
-      ["{ auth: off }", "redis-slave-1 stopped"],
-      ["{ auth: acl }", "redis-sentinel-2 started"],
-    ] as const) {
-      const [before, changePorts] = [cluster, await createPortEdit()];
-      const edit: Edit = (yaml) => changePorts(setSecurity(security)(yaml));
-      cluster = await applyEdit(before, edit, /redis-master port/, () => killRestartAfter(before, line));
-    }
+  let cluster = await startCluster();
+  for (const [security, line] of [
+    ["on", "redis-sentinel-1 stopped"],
+    ["{ auth: off }", "redis-slave-1 stopped"],
+    ["{ auth: acl }", "redis-sentinel-2 started"],
+  ] as const) {
+    const [before, changePorts] = [cluster, await createPortEdit()];
+    const edit: Edit = (yaml) => changePorts(setSecurity(security)(yaml));
+    cluster = await applyEdit(before, edit, /redis-master port/, () => killRestartAfter(before, line));
+  }
 });
 
 itExtended("replaces a crashed master and stops the cluster while an edit is not applied", async () => {

@@ -31,7 +31,7 @@ interface FakeNodeOptions {
 }
 
 /**
- * Returns the `CONFIG SET` and `SAVE` commands sent before stopping a node that reports the given
+ * Returns the `CONFIG SET`, `SAVE` and `CLIENT PAUSE` commands sent before stopping a node that reports the given
  * `INFO persistence` fields.
  */
 async function getSentCommands(
@@ -75,7 +75,7 @@ async function getSentCommands(
       },
     } as unknown as Runtime;
     await persistBeforeStop(createContext(topology, runtime, NO_SECRETS), node.id);
-    return commands.filter((command) => /^(CONFIG SET|SAVE)/.test(command));
+    return commands.filter((command) => /^(CONFIG SET|SAVE|CLIENT PAUSE)/.test(command));
   } finally {
     await server.stop();
   }
@@ -132,13 +132,14 @@ it("repeats a master's failed first AOF rewrite, and throws if it fails again", 
   );
 });
 
-it("runs SAVE on a node that starts from its RDB, unless it has save points", async () => {
+it("saves and then pauses writes on a node that starts from its RDB, unless it has save points", async () => {
   // This also applies if AOF is currently enabled, because the next start does not load it.
   for (const persistence of [COMPLETE_AOF, { ...COMPLETE_AOF, aof_enabled: 0 }]) {
     expect(await getSentCommands(persistence, { loads: "rdb" })).toEqual([]);
     expect(await getSentCommands(persistence, { loads: "rdb", save: "" })).toEqual([
       "CONFIG SET replica-serve-stale-data yes",
       "SAVE",
+      "CLIENT PAUSE 30000 WRITE",
     ]);
   }
 });

@@ -195,13 +195,22 @@ export async function saveBeforeDisablingAof(
   );
 }
 
-/** Runs a blocking `SAVE`, during which the server answers no other client. */
+/** How long writes stay paused after the last save, in ms. The node normally stops within a second. */
+const PAUSE_AFTER_SAVE_MS = 30_000;
+
+/**
+ * Runs a blocking `SAVE`, during which the server answers no other client, and then pauses writes. The node does not
+ * save again at its shutdown, so it must not acknowledge another write. Both commands are sent in one pipeline, which
+ * the server executes before it serves other clients.
+ */
 async function saveNow(ctx: Context, redis: RedisConnection, id: NodeId): Promise<void> {
   // The master stops first, and a replica without its master rejects `SAVE` with `MASTERDOWN` unless it may
   // serve stale data. This setting lasts only until the process exits.
   await redis.call("CONFIG", "SET", "replica-serve-stale-data", "yes");
   let isFinished = false;
-  const saved = redis.callWithTimeout(MAX_TIMER_MS, "SAVE").finally(() => (isFinished = true));
+  const saved = redis
+    .callPipelined([["SAVE"], ["CLIENT", "PAUSE", PAUSE_AFTER_SAVE_MS, "WRITE"]], MAX_TIMER_MS)
+    .finally(() => (isFinished = true));
   saved.catch(() => {}); // awaited below, or abandoned together with its connection
   const progress = async () => (await ctx.runtime.processMonitor?.getProgress(id))?.done;
   const options = { timeoutMs: SAVE_STALL_TIMEOUT_MS, intervalMs: 10, clock: ctx.clock, progress };
@@ -209,7 +218,11 @@ async function saveNow(ctx: Context, redis: RedisConnection, id: NodeId): Promis
     const message = `saving the data of ${id}: no progress for ${SAVE_STALL_TIMEOUT_MS / 1000} s`;
     throw new VedetteError(message, { next: advise`run ${vedette`logs ${id}`}` });
   }
-  await saved;
+  const replies = await saved;
+  const error = replies.find((reply) => reply instanceof Error);
+  if (error === undefined) return;
+  await redis.callPipelined([["CLIENT", "UNPAUSE"]]); // the node keeps running
+  throw error;
 }
 
 /**
