@@ -10,7 +10,7 @@
 #                   replaced with an older copy.
 # See docs/decisions/safe-start.md.
 #
-# Reads: node_dir, clean_stop_file, boot_id, CONF, DATA_DIR, APPEND_ONLY, AOF_DIR, AOF_FILE, RDB_FILE, PEERS_FILE,
+# Reads: node_dir, clean_stop_file, boot_id, CONF, DATA_DIR, APPEND_ONLY, AOF_DIR, AOF_FILE, RDB_FILE,
 #        starting_file, aof_options
 # Sets:  installed_file, and the results listed at each function
 # shellcheck disable=SC2034,SC2154 # node-runner.sh uses only is_aof_complete
@@ -193,14 +193,10 @@ observe_files() {
 
 # watch_files: runs observe_files until the server exits: every 3 s on a replica in sync, and otherwise every second. A
 # server that does not reply keeps its evidence. Runs in the background.
-# shellcheck source=/dev/null
 watch_files() {
   trap '' HUP
   info='' interval=1
   while sleep "$interval" && is_server_alive; do
-    # `vedette up` can change the port, the password and TLS while the server runs.
-    [ ! -s "$node_dir/start.env" ] || . "$node_dir/start.env"
-    [ ! -s "${PEERS_FILE:-}" ] || . "$PEERS_FILE"
     # A scan is expensive, and a server that has replied keeps its port.
     [ -n "$info" ] || { enable_listener_check; scan_listeners; }
     info=$(query_self INFO server persistence replication </dev/null) interval=1

@@ -85,12 +85,12 @@ export function getEngineBinaryName(engine: ServerEngine, binary: string): strin
 }
 
 /**
- * Renders a shell file with the other nodes' addresses and the access settings. Containers read it at each
+ * Renders a shell file with the other nodes' addresses. Containers read it at each
  * start, because their environment is fixed at creation.
  */
-export function renderPeerEnvFile(topology: Topology, accessEnv: Record<string, string>): string {
+export function renderPeerEnvFile(topology: Topology): string {
   const hostNetwork = !usesBridgeNetwork(topology) && { SINGLE_HOST: "yes" };
-  return renderShellVariables({ ...buildPeerAddressEnv(topology), ...hostNetwork, ...accessEnv });
+  return renderShellVariables({ ...buildPeerAddressEnv(topology), ...hostNetwork });
 }
 
 /** Renders variables as assignments that a shell can source. */

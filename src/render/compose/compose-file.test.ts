@@ -206,18 +206,6 @@ describe("node services", () => {
     );
   });
 
-  it("renders identical containers for `vedette up` with and without ACL users and TLS", () => {
-    const renderNodeServices = (security: string) => {
-      const topology = parseDockerTopology(`security: ${security}`);
-      const file = parseCompose(
-        renderComposeFile(topology, { passwordFile: "./secret", accessFromFiles: true }),
-      );
-      return [getNodeServices(file), getNodeServices(parseCompose(renderOverride(topology, "/x", "id")))];
-    };
-    for (const security of ["on", "{ auth: acl }", "{ auth: password, tls: on }"])
-      expect(renderNodeServices(security), security).toEqual(renderNodeServices("off"));
-  });
-
   it("uses the Valkey binary names for the Valkey engine", () => {
     const master = getService(renderAndParse("docker: { engine: valkey }"), "redis-master");
     expect(master.image).toBe(ENGINE_IMAGES.valkey);

@@ -4,7 +4,6 @@ import { listContainerAuxServices, isMonitoringService } from "../../config/aux-
 import {
   toInContainerTopology,
   CONTAINER_RUN_DIR,
-  CONTAINER_TLS_DIR,
   CONTAINER_PEERS_FILE,
   CONTAINER_STATE_DIR,
 } from "../../config/container-view.ts";
@@ -24,7 +23,6 @@ import {
 import {
   createNodeComposeDefaults,
   escapeComposeValue,
-  buildFileBasedHealthTest,
   DOCKER_LABELS,
   createNodeComposeSecrets,
   createNodeComposeService,
@@ -39,22 +37,13 @@ import {
   REDIS_PASSWORD_SECRET,
   listTlsMounts,
 } from "./compose-node-service.ts";
-import {
-  buildMountedAuthProxyArgs,
-  createProxyComposeSecrets,
-  createProxyComposeService,
-} from "./compose-proxy.ts";
+import { createProxyComposeSecrets, createProxyComposeService } from "./compose-proxy.ts";
 
 export interface ComposeRenderOptions {
   /** The path of the password file, relative to the Compose file; null if the cluster has no password. */
   passwordFile: string | null;
   /** The directory with the ACL user files and certificates, relative to the Compose file. */
   dir?: string;
-  /**
-   * If true, nodes read their access settings at each start from the files that `renderComposeOverride`
-   * mounts. The settings can then change without recreating the containers.
-   */
-  accessFromFiles?: boolean;
 }
 
 /**
@@ -67,12 +56,11 @@ export interface ComposeRenderOptions {
  */
 export function renderComposeFile(
   topology: Topology,
-  { passwordFile, dir = ".", accessFromFiles = false }: ComposeRenderOptions,
+  { passwordFile, dir = "." }: ComposeRenderOptions,
 ): string {
-  const nodeTopology = accessFromFiles ? withoutAccessSettings(topology) : topology;
-  const containerTopology = toInContainerTopology(nodeTopology);
+  const containerTopology = toInContainerTopology(topology);
   const shared = {
-    "x-node": createNodeComposeDefaults(nodeTopology),
+    "x-node": createNodeComposeDefaults(topology),
     "x-redis": getSharedNodeEnv(containerTopology, containerTopology.redis.nodes),
     "x-sentinel": getSharedNodeEnv(containerTopology, containerTopology.sentinel.nodes),
   };
@@ -87,9 +75,9 @@ export function renderComposeFile(
   };
   const { redis, sentinel } = topology;
   const secrets = {
-    ...createNodeComposeSecrets(nodeTopology, passwordFile, dir),
+    ...createNodeComposeSecrets(topology, passwordFile, dir),
     ...createMonitoringComposeSecrets(topology, dir),
-    ...createProxyComposeSecrets(nodeTopology, dir),
+    ...createProxyComposeSecrets(topology, dir),
   };
   const content = {
     ...shared,
@@ -98,7 +86,7 @@ export function renderComposeFile(
       ...containerTopology.sentinel.nodes.map((node, i) =>
         createNodeEntry(node, i, sentinel.nodes[i]?.bind ?? []),
       ),
-      ...createAuxServiceEntries(topology, nodeTopology, dir),
+      ...createAuxServiceEntries(topology, dir),
       ["supervisor", createSupervisorComposeService(topology, dir)],
     ]),
     ...(usesBridgeNetwork(topology) && { networks: { "redis-network": createNetwork(topology) } }),
@@ -120,23 +108,11 @@ export function renderComposeFile(
   return doc.toString({ lineWidth: 0 });
 }
 
-/**
- * Returns a copy of the topology with authentication and TLS disabled, so that container definitions do not
- * depend on the access settings.
- */
-export function withoutAccessSettings(topology: Topology): Topology {
-  return { ...topology, security: { ...topology.security, auth: "off", password: null, tls: null } };
-}
-
-function createAuxServiceEntries(
-  topology: Topology,
-  proxyTopology: Topology,
-  dir: string,
-): [string, ComposeMapping][] {
+function createAuxServiceEntries(topology: Topology, dir: string): [string, ComposeMapping][] {
   const { monitoring } = topology;
   return listContainerAuxServices(topology).flatMap((service): [string, ComposeMapping][] => {
     if (!isMonitoringService(service))
-      return [[service.id, createProxyComposeService(proxyTopology, service, dir)]];
+      return [[service.id, createProxyComposeService(topology, service, dir)]];
     return monitoring === null
       ? []
       : [[service.id, createMonitoringComposeService(topology, monitoring, service, dir)]];
@@ -145,12 +121,10 @@ function createAuxServiceEntries(
 
 /**
  * Renders the override file that `vedette up` applies on top of the Compose file. It labels the containers
- * with their owner and mounts two host directories into each node.
+ * with their owner and mounts a run directory into each node. That directory holds or forces the node's start,
+ * reports why it is waiting, and lists the other nodes' addresses.
  *
- * The run directory holds or forces a node's start, reports why it is waiting, and lists the other nodes'
- * addresses. The TLS directory contains the node's credentials.
- *
- * @param dir the absolute path of the directory that contains `run/NODE` and `tls/NODE`
+ * @param dir the absolute path of the directory that contains `run/NODE`
  * @param owner the ID of the state directory
  * @param grafanaPasswordFile the absolute path of Grafana's password file
  */
@@ -161,8 +135,7 @@ export function renderComposeOverride(
   grafanaPasswordFile: string,
 ): string {
   const labels = { [DOCKER_LABELS.owner]: owner };
-  const containerTopology = toInContainerTopology(topology);
-  const nodes = listAllNodes(containerTopology).map((node): [string, ComposeMapping] => [
+  const nodes = listAllNodes(topology).map((node): [string, ComposeMapping] => [
     node.id,
     {
       labels,
@@ -176,11 +149,7 @@ export function renderComposeOverride(
         }),
         PEERS_FILE: CONTAINER_PEERS_FILE,
       },
-      healthcheck: { test: buildFileBasedHealthTest(topology, node) },
-      volumes: [
-        createBindMount(`${dir}/run/${node.id}`, CONTAINER_RUN_DIR),
-        createBindMount(`${dir}/tls/${node.id}`, CONTAINER_TLS_DIR, true),
-      ],
+      volumes: [createBindMount(`${dir}/run/${node.id}`, CONTAINER_RUN_DIR)],
     },
   ]);
   const auxEntries = listContainerAuxServices(topology).map(({ id, kind }): [string, ComposeMapping] => [
@@ -189,10 +158,6 @@ export function renderComposeOverride(
       labels,
       ...(kind === "grafana" && {
         volumes: [createBindMount(grafanaPasswordFile, GRAFANA_SECRET_PATH, true)],
-      }),
-      ...(kind === "proxy" && {
-        command: buildMountedAuthProxyArgs(),
-        volumes: [createBindMount(`${dir}/tls/${id}`, CONTAINER_TLS_DIR, true)],
       }),
     },
   ]);

@@ -4,7 +4,6 @@ import {
   CONTAINER_CONFIG_DIR,
   CONTAINER_NODE_DIR,
   CONTAINER_TLS_DIR,
-  CONTAINER_PEERS_FILE,
   CONTAINER_TLS_FILES,
 } from "../../config/container-view.ts";
 import {
@@ -51,11 +50,8 @@ export const REDIS_PASSWORD_SECRET = { name: "redis_password", file: "/run/secre
  */
 const ACL_SECRET_NAMES = { redis: "redis_users", sentinel: "sentinel_users" } as const;
 
-/**
- * The credential files in a node's certificate directory, for containers that read their access settings at
- * each start.
- */
-export const NODE_CREDENTIAL_FILES = { password: "password", users: "users.conf" } as const;
+/** The file with the ACL users, in a node's certificate directory. */
+export const NODE_USERS_FILE = "users.conf";
 
 /** The user that runs the server and owns `/data` in the official Redis and Valkey images. */
 export const CONTAINER_SERVER_USER = "999:999";
@@ -167,7 +163,7 @@ export function createNodeComposeSecrets(
     ...Object.fromEntries(
       firstOfEachKind.map(({ id, kind }) => [
         ACL_SECRET_NAMES[kind],
-        { file: `${dir}/tls/${id}/${NODE_CREDENTIAL_FILES.users}` },
+        { file: `${dir}/tls/${id}/${NODE_USERS_FILE}` },
       ]),
     ),
   };
@@ -199,30 +195,6 @@ export function buildAccessEnv(topology: Topology): Record<string, string> {
   return {
     ...(isAuthEnabled(topology) && { SECRET_FILE: REDIS_PASSWORD_SECRET.file }),
     ...(topology.security.tls !== null && buildTlsEnv(CONTAINER_TLS_FILES)),
-  };
-}
-
-/**
- * Returns the access variables for a container that reads them from a file at each start. Unused variables
- * are set to empty to override earlier values.
- */
-export function buildAccessFileEnv(topology: Topology): Record<string, string> {
-  const emptyValues = {
-    SECRET_FILE: "",
-    USERS_FILE: "",
-    CLI_USER: "",
-    TLS_CA: "",
-    TLS_CERT: "",
-    TLS_KEY: "",
-  };
-  return {
-    ...emptyValues,
-    ...buildAccessEnv(topology),
-    ...(isAuthEnabled(topology) && { SECRET_FILE: `${CONTAINER_TLS_DIR}/${NODE_CREDENTIAL_FILES.password}` }),
-    ...(hasAclUsers(topology) && {
-      USERS_FILE: `${CONTAINER_TLS_DIR}/${NODE_CREDENTIAL_FILES.users}`,
-      CLI_USER: "operator",
-    }),
   };
 }
 
@@ -275,48 +247,20 @@ function createHealthcheck(topology: Topology, node: ClusterNode): ComposeMappin
     ...(topology.security.tls === null ? [] : buildRedisCliTlsArgs(CONTAINER_TLS_FILES)),
   ];
   const auth = isAuthEnabled(topology) ? `REDISCLI_AUTH=$$(cat ${REDIS_PASSWORD_SECRET.file}) ` : "";
+  const guard = isAuthEnabled(topology) ? buildServerStartedGuard(topology) : "";
+  const cli = [getEngineBinaryName(topology.docker.engine, "redis-cli"), ...options].join(" ");
   return {
-    test: buildHealthTest(topology, node, {
-      prelude: isAuthEnabled(topology) ? buildServerStartedGuard(topology) : "",
-      auth,
-      options,
-    }),
+    // The exit code of `redis-cli` does not distinguish `PONG` from errors such as `NOAUTH` or `LOADING`.
+    test: [
+      "CMD-SHELL",
+      `${guard}test "$$(${auth}${cli} -h ${getLocalConnectHost(node)} -p ${node.port} ping)" = PONG`,
+    ],
     // Each check starts a process in the container, which costs far more than the `PING` itself.
     interval: "10s",
     timeout: "3s",
     retries: 2,
     start_period: "30s",
   };
-}
-
-/** Returns the health check command for a node that reads its access settings from a file at each start. */
-export function buildFileBasedHealthTest(topology: Topology, node: ClusterNode): string[] {
-  return buildHealthTest(topology, node, {
-    prelude:
-      `${buildServerStartedGuard(topology)}. ${CONTAINER_PEERS_FILE} && ` +
-      `{ test -z "$$SECRET_FILE" || export REDISCLI_AUTH="$$(cat "$$SECRET_FILE")"; } && `,
-    auth: "",
-    options: [
-      '$${CLI_USER:+--user "$$CLI_USER"}',
-      '$${TLS_CA:+--tls --cacert "$$TLS_CA" --cert "$$TLS_CERT" --key "$$TLS_KEY"}',
-    ],
-  });
-}
-
-/**
- * Returns a health check command that requires the reply `PONG`. The exit code of `redis-cli` does not
- * distinguish it from errors such as `NOAUTH` or `LOADING`.
- */
-function buildHealthTest(
-  topology: Topology,
-  node: ClusterNode,
-  { prelude, auth, options }: { prelude: string; auth: string; options: string[] },
-): string[] {
-  const cli = [getEngineBinaryName(topology.docker.engine, "redis-cli"), ...options].join(" ");
-  return [
-    "CMD-SHELL",
-    `${prelude}test "$$(${auth}${cli} -h ${getLocalConnectHost(node)} -p ${node.port} ping)" = PONG`,
-  ];
 }
 
 /**

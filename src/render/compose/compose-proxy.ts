@@ -1,5 +1,5 @@
 import type { ContainerAuxService } from "../../config/aux-services.ts";
-import { CONTAINER_TLS_DIR, CONTAINER_TLS_FILES } from "../../config/container-view.ts";
+import { CONTAINER_TLS_FILES } from "../../config/container-view.ts";
 import { usesBridgeNetwork, type Topology } from "../../config/topology.ts";
 import { PROXY_ID, listProxyPorts } from "../../config/settings/proxy-settings.ts";
 import { createAuxServiceComposeDefaults } from "./compose-monitoring.ts";
@@ -66,16 +66,6 @@ export function createProxyComposeService(
 export function createProxyComposeSecrets(topology: Topology, dir: string): ComposeMapping {
   if (topology.proxy === null || !isAuthEnabled(topology)) return {};
   return { [PROXY_AUTH_SECRET.name]: { file: `${dir}/tls/${PROXY_ID}/${PROXY_AUTH_FILE}` } };
-}
-
-/**
- * Returns the proxy's arguments for reading its credentials from the mounted certificate directory, so that
- * both can change while the container runs.
- */
-export function buildMountedAuthProxyArgs(): string[] {
-  return buildHaproxyArgs(CONTAINER_CONFIG_DIR, `${CONTAINER_TLS_DIR}/${PROXY_AUTH_FILE}`).map(
-    escapeComposeValue,
-  );
 }
 
 function listPublishedPorts(topology: Topology): string[] {

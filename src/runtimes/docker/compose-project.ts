@@ -11,7 +11,7 @@ import { getTlsFiles, type TlsSettings } from "../../config/settings/security-se
 import { listAllNodes, type NodeId, type Topology } from "../../config/topology.ts";
 import { renderComposeOverride } from "../../render/compose/compose-file.ts";
 import { ALERTMANAGER_SECRETS, EXPORTER_SECRET } from "../../render/compose/compose-monitoring.ts";
-import { buildAccessFileEnv, NODE_CREDENTIAL_FILES } from "../../render/compose/compose-node-service.ts";
+import { NODE_USERS_FILE } from "../../render/compose/compose-node-service.ts";
 import { renderDockerFiles } from "../../render/compose/docker-config-files.ts";
 import { renderAlertmanagerWebConfig } from "../../render/monitoring/alertmanager-config.ts";
 import { renderPeerEnvFile } from "../../render/node-start-env.ts";
@@ -108,11 +108,10 @@ export class ComposeProject {
   async write(): Promise<void> {
     const { topology, dir } = this;
     this.writeSecrets();
-    for (const subdir of ["run", "tls"]) createDirWithMode(join(dir, subdir), READABLE_DIR_MODE);
-    const addressList = renderPeerEnvFile(topology, buildAccessFileEnv(topology));
+    createDirWithMode(join(dir, "run"), READABLE_DIR_MODE);
+    const addressList = renderPeerEnvFile(topology);
     for (const { id } of listAllNodes(topology)) {
       createDirWithMode(join(dir, "run", id), SHARED_DIR_MODE);
-      createDirWithMode(join(dir, "tls", id), READABLE_DIR_MODE);
       if (readText(this.getSharedPath(id, "peers.env")) !== addressList)
         replaceWorldReadableFile(this.getSharedPath(id, "peers.env"), addressList);
     }
@@ -123,7 +122,6 @@ export class ComposeProject {
       dir: ".",
       supervisorHost: getHostAddressForContainers(topology.docker.subnet),
       resolveHttpProxy: createHttpProxyResolver(true),
-      accessFromFiles: true,
     });
     const override = renderComposeOverride(
       topology,
@@ -181,14 +179,12 @@ export class ComposeProject {
     }
     if (passwords === null) return;
     this.writeMountedSecret("secret", passwords.operator);
-    const hasUsers = topology.security.auth === "acl";
-    if (hasUsers) this.writeMountedSecret(EXPORTER_SECRET.sourceFile, passwords.exporter);
+    if (topology.security.auth !== "acl") return;
+    this.writeMountedSecret(EXPORTER_SECRET.sourceFile, passwords.exporter);
     for (const node of listAllNodes(topology)) {
       this.createReadableDirs(join("tls", node.id));
-      this.writeMountedSecret(join("tls", node.id, NODE_CREDENTIAL_FILES.password), passwords.operator);
-      if (!hasUsers) continue;
       const lines = renderAuthLines(topology, node, this.secrets).map(formatConfLine);
-      this.writeMountedSecret(join("tls", node.id, NODE_CREDENTIAL_FILES.users), `${lines.join("\n")}\n`);
+      this.writeMountedSecret(join("tls", node.id, NODE_USERS_FILE), `${lines.join("\n")}\n`);
     }
   }
 

@@ -44,7 +44,7 @@ export async function buildContainerBinaryInvocation(
   const args = ["run", "--rm", "--init", "--interactive", ...tty, "--read-only", "--log-driver", "none"];
   args.push("--network", network, "--env", "REDISCLI_AUTH", ...mountArgs);
   if (expendable) args.push("--oom-score-adj", "1000");
-  if (tls !== null) args.push("--volume", `${tls}:${CONTAINER_TLS_DIR}:ro,z`);
+  if (needsNetwork && tls !== null) args.push("--volume", `${tls}:${CONTAINER_TLS_DIR}:ro,z`);
   args.push("--entrypoint", getEngineBinaryName(topology.docker.engine, name), topology.images.redis);
   return {
     path: docker,

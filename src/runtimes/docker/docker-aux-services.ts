@@ -3,7 +3,6 @@ import { VedetteError } from "../../base/errors.ts";
 import { advise, vedette } from "../../base/remedy.ts";
 import { createMonitoringComposeService } from "../../render/compose/compose-monitoring.ts";
 import { createProxyComposeService } from "../../render/compose/compose-proxy.ts";
-import { withoutAccessSettings } from "../../render/compose/compose-file.ts";
 import { renderContainerServiceFiles } from "../../render/compose/docker-config-files.ts";
 import { getContainerName } from "../../config/settings/docker-settings.ts";
 import type { NodeId, Topology } from "../../config/topology.ts";
@@ -166,7 +165,7 @@ class DockerAuxServices implements AuxServiceHost {
     const { topology } = this;
     const service = isMonitoringService(auxService)
       ? createMonitoringComposeService(topology, requireMonitoring(topology), auxService, ".")
-      : createProxyComposeService(withoutAccessSettings(topology), auxService, ".");
+      : createProxyComposeService(topology, auxService, ".");
     const files = await renderContainerServiceFiles(
       withProxyTopologyOverrides(topology),
       auxService.kind,

@@ -2,7 +2,7 @@ import { chmodSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:f
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { afterEach, beforeEach, expect, it } from "vitest";
-import { NODE_CREDENTIAL_FILES } from "../../../render/compose/compose-node-service.ts";
+import { NODE_USERS_FILE } from "../../../render/compose/compose-node-service.ts";
 import { collectStateFiles } from "./collect-host.ts";
 
 let dir: string;
@@ -55,7 +55,7 @@ it("includes the Docker runtime's state records, but not the secrets that its co
     "docker/grafana-password",
     "docker/docker-compose.vedette.yml",
     "docker/config/docker/alertmanager/alertmanager.yml",
-    ...Object.values(NODE_CREDENTIAL_FILES).map((name) => `docker/tls/redis-master/${name}`),
+    `docker/tls/redis-master/${NODE_USERS_FILE}`,
   ];
   for (const path of records) writeTestFile(path, "");
   for (const path of secrets) writeTestFile(path, "hunter2");
