@@ -33,7 +33,10 @@ export function checkAuxServices({ topology, snapshot }: SnapshotWithTopology): 
     ...allStopped
       .filter(({ kind }) => kind === "proxy")
       .flatMap((service) => checkStoppedProxy(topology, snapshot, service)),
-    ...snapshot.auxServices.map((service) => checkServiceAddress(topology, service)),
+    // While an edit waits for a restart, the services keep their previous TLS setting like the nodes.
+    ...(snapshot.unappliedChanges == null ? snapshot.auxServices : []).map((service) =>
+      checkServiceAddress(topology, service),
+    ),
     checkVirtualIp(topology, snapshot),
     checkSupervisorMetrics(topology, snapshot.supervisor),
     ...expected
