@@ -3,6 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, describe, expect, test } from "vitest";
+import { checkNoCommandInText } from "./remedy-rule.ts";
 import { TEST_START_ORDER } from "./test-order.ts";
 import { repoFiles, makeTargets, readRepoFile, repoRoot } from "./repo-files.ts";
 import {
@@ -125,6 +126,12 @@ describe("source rules", () => {
     ["a comparison of the local host with null", checkNoHostsTest, "src/cli/a.ts", "localHost === null;"],
     ["the local host as a condition", checkNoHostsTest, "src/cli/a.ts", "ctx.topology.localHost ? a : b;"],
     ["a call to console.log", checkNoDirectOutput, "src/supervisor/a.ts", "console.log(theirs);"],
+    [
+      "a command in a string",
+      checkNoCommandInText,
+      "src/engine/a.ts",
+      "report(`${id} exited; run vedette logs ${id}`);",
+    ],
     ["a mocked module", checkNoModuleMock, "test/a.test.ts", 'vi.mock("./b.ts", () => ({}));'],
     [
       "a timer used as a sleep",
@@ -164,6 +171,12 @@ describe("source rules", () => {
       checkNoTextMatch,
       "src/a.ts",
       "// allow-text-match: a reply of Redis\n/busy/.test(error.message);",
+    ],
+    [
+      "an attribution",
+      checkNoCommandInText,
+      "src/engine/a.ts",
+      'append({ by: "vedette up", text: "stopped by vedette stop" });',
     ],
     ["a polling interval", checkNoFixedSleep, "src/supervisor/a.ts", "await clock.sleep(50);"],
     [
@@ -220,6 +233,8 @@ describe("source files", () => {
     expect(productSources.flatMap(checkNoHostsTest)).toEqual([]));
   test("reads causes from typed fields instead of text", () =>
     expect(productSources.flatMap(checkNoTextMatch)).toEqual([]));
+  test("suggests commands only as remedies", () =>
+    expect(productSources.flatMap(checkNoCommandInText)).toEqual([]));
   test("mocks no modules", () => expect(sources.flatMap(checkNoModuleMock)).toEqual([]));
 });
 

@@ -1,13 +1,24 @@
 import { renderAdvice, type Advice } from "./remedy.ts";
 import { shellQuote } from "./shell-quote.ts";
 
-/**
- * Returns the word that starts Vedette in the user's shell, for suggested commands: `vedette`, or the path of a
- * checkout's launcher, such as `./vedette`. The path is quoted if the shell needs that.
- */
+/** The environment variable with the words that start Vedette in the user's shell, separated by tabs. */
+export const PROGRAM_VARIABLE = "VEDETTE_PROGRAM";
+
+/** Returns the words that start Vedette in the user's shell: `vedette`, a launcher's path, or `kubectl vedette`. */
+export function listProgramWords(): string[] {
+  return (process.env[PROGRAM_VARIABLE] || "vedette").split("\t");
+}
+
+/** Sets the program name of the commands that this process and its children suggest. */
+export function setProgramWords(words: readonly string[]): void {
+  process.env[PROGRAM_VARIABLE] = words.join("\t");
+}
+
+/** Returns the start of a suggested command, such as `./vedette`, quoted if the shell needs that. */
 export function getProgramName(): string {
-  const name = process.env["VEDETTE_PROGRAM"] || "vedette";
-  return /^[\w./-]+$/.test(name) ? name : shellQuote(name);
+  return listProgramWords()
+    .map((word) => (/^[\w./-]+$/.test(word) ? word : shellQuote(word)))
+    .join(" ");
 }
 
 /** Renders advice for the user of this process, with each command in backticks. */

@@ -3,6 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, it } from "vitest";
+import { renderAdvice } from "../base/remedy.ts";
 import { issueCertificateChain } from "../../test/support/certificate-chain.ts";
 import { hasOpenssl } from "../../test/support/external-tls-cluster.ts";
 import { createCertificateAuthority } from "./certificate-authority.ts";
@@ -51,7 +52,7 @@ const CASES = [
 it.each(CASES)("accepts or rejects a chain as nodes would: %s", async (_, ca, cert, expected) => {
   const problem = await findCertificateChainProblem(ca, { ...leaf, cert }, now, true);
   if (expected === null) expect(problem).toBeNull();
-  else expect(`${problem?.reason}; ${problem?.next}`).toMatch(expected);
+  else expect(`${problem?.reason}; ${renderAdvice(problem?.next ?? "")}`).toMatch(expected);
 });
 
 it.skipIf(!hasOpenssl()).each(CASES.slice(0, -1))(
@@ -95,7 +96,7 @@ it("accepts a serverAuth-only certificate only if client certificates are not re
   const pair = { ...server.leaf, cert: server.leaf.cert + server.intermediate };
   expect(await findCertificateChainProblem(server.root, pair, now, false)).toBeNull();
   const problem = await findCertificateChainProblem(server.root, pair, now, true);
-  expect(`${problem?.reason}; ${problem?.next}`).toMatch(
+  expect(`${problem?.reason}; ${renderAdvice(problem?.next ?? "")}`).toMatch(
     /does not allow clientAuth.*clientCertificates: off/,
   );
   const client = await issueCertificateChain({ usages: ["client"] });

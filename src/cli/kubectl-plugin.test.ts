@@ -1,6 +1,13 @@
-import { expect, it } from "vitest";
+import { expect, it, onTestFinished, vi } from "vitest";
 import { parse } from "yaml";
-import { assertDeployedConfigValid, selectCluster, overrideKubeContext } from "./kubectl-plugin.ts";
+import { formatAdvice, setProgramWords, PROGRAM_VARIABLE } from "../base/program-name.ts";
+import { vedette } from "../base/remedy.ts";
+import {
+  assertDeployedConfigValid,
+  listPluginWords,
+  selectCluster,
+  overrideKubeContext,
+} from "./kubectl-plugin.ts";
 
 it("selects the only cluster in a namespace, or the one named by --cluster", () => {
   expect(selectCluster(["cache"], {})).toBe("cache");
@@ -18,6 +25,13 @@ it.each<[string, string[], Parameters<typeof selectCluster>[1], string]>([
   ],
 ])("throws a usage error if %s", (_, clusters, selector, reason) => {
   expect(() => selectCluster(clusters, selector)).toThrow(reason);
+});
+
+it("suggests commands that select the same cluster", () => {
+  vi.stubEnv(PROGRAM_VARIABLE, "");
+  onTestFinished(() => void vi.unstubAllEnvs());
+  setProgramWords(listPluginWords({ context: "my lab", namespace: "data" }));
+  expect(formatAdvice(vedette`status`)).toBe("`kubectl vedette --context 'my lab' -n data status`");
 });
 
 it("uses the caller's kubectl context instead of the one in the configuration file", () => {

@@ -4,8 +4,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parse, stringify } from "yaml";
 import { describeError, UsageError, VedetteError } from "../base/errors.ts";
-import { formatAdvice } from "../base/program-name.ts";
-import { advise, CONFIG_FILE, shell, vedette } from "../base/remedy.ts";
+import { setProgramWords } from "../base/program-name.ts";
+import { advise, CONFIG_FILE, renderAdvice, shell, vedette } from "../base/remedy.ts";
 import { parseTopology } from "../config/load-topology.ts";
 import {
   CLUSTER_NAME_LABEL,
@@ -42,6 +42,7 @@ export async function runKubectlPlugin(argv: readonly string[], io: Io): Promise
     .configureOutput({ writeOut: (text) => io.out(text), writeErr: (text) => io.log(text.trimEnd()) })
     .action(async (command: string[], selector: ClusterSelector) => {
       if (command.length === 0) return program.outputHelp();
+      setProgramWords(listPluginWords(selector));
       code = await withClusterConfigFile(selector, io, (file) =>
         runCli(["-f", file, "--runtime", "kubernetes", ...command], io),
       );
@@ -53,9 +54,19 @@ export async function runKubectlPlugin(argv: readonly string[], io: Io): Promise
     if (error instanceof CommanderError) return error.exitCode === 0 ? 0 : 2;
     if (!(error instanceof VedetteError)) throw error;
     io.log(`kubectl vedette: ${describeError(error)}`);
-    if (error.remedy !== null) io.log(`  ${formatAdvice(error.remedy)}`);
+    if (error.remedy !== null) io.log(`  ${renderAdvice(error.remedy)}`);
     return error.exitCode;
   }
+}
+
+/** Returns the words that start the plugin for the same cluster. */
+export function listPluginWords({ context, namespace, cluster }: ClusterSelector): string[] {
+  const options = Object.entries({ "--context": context, "-n": namespace, "--cluster": cluster });
+  return [
+    "kubectl",
+    "vedette",
+    ...options.flatMap(([flag, value]) => (value === undefined ? [] : [flag, value])),
+  ];
 }
 
 /**
@@ -84,7 +95,7 @@ async function withClusterConfigFile(
     const code = await runCommand(file);
     if (readFileSync(file, "utf8") !== original)
       io.log(
-        `also update images.redis in the original vedette.yaml of ${name}; otherwise the next ${formatAdvice(vedette`up`)} reverts this change`,
+        `also update images.redis in the original vedette.yaml of ${name}; otherwise the next ${renderAdvice(vedette`up`)} reverts this change`,
       );
     return code;
   } finally {

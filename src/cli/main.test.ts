@@ -4,9 +4,11 @@ import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
 import { createSilentIo } from "../../test/support/cli.ts";
 import { VedetteError } from "../base/errors.ts";
+import { advise, APPLY_CONFIG, CONFIG_FILE, setting, START_PROCESSES, vedette } from "../base/remedy.ts";
 import { COMMANDS } from "./commands.ts";
 import type { Invocation } from "../terminal/command.ts";
 import { confirmAction, printJson, type Io } from "../terminal/io.ts";
+import { parseJobLog } from "../console/job-output.ts";
 import { runCli } from "./main.ts";
 
 let stdout: string;
@@ -262,15 +264,16 @@ it("prints JSON to stdout as one valid document", () => {
   expect(JSON.parse(stdout)).toEqual({ schema: 1, text: "a\nb" });
 });
 
-describe("advice that mentions vedette.yaml", () => {
+describe("the remedy of an error", () => {
   const originalCwd = process.cwd();
   let dir: string;
   beforeEach(() => {
     dir = mkdtempSync(join(tmpdir(), "vedette-advice-"));
     process.chdir(dir);
-    stubCommand("sentinel-status", async ({ io: commandIo }) => {
-      commandIo.out("set profile: store in vedette.yaml");
-      throw new VedetteError("failed", { next: "set stateDir in vedette.yaml" });
+    stubCommand("sentinel-status", async () => {
+      throw new VedetteError("failed", {
+        next: advise`set ${setting("profile", "store")} in ${CONFIG_FILE}, then run ${APPLY_CONFIG}`,
+      });
     });
   });
   afterEach(() => {
@@ -278,21 +281,42 @@ describe("advice that mentions vedette.yaml", () => {
     rmSync(dir, { recursive: true });
   });
 
-  it("ends with one note on how to create the file if it does not exist", async () => {
+  it("says how to create the file if it does not exist", async () => {
     await runCli(["sentinel-status"], io);
-    expect(stderr).toMatch(/^vedette: failed\n.*\nnote: vedette\.yaml does not exist.*`vedette init`\.\n$/);
+    expect(stderr).toBe(
+      "vedette: failed\n  set profile: store in vedette.yaml, then run `vedette up`; `vedette init` creates vedette.yaml\n",
+    );
   });
 
   it("names the selected file if it has another name", async () => {
     writeFileSync("shop.yaml", "");
     await runCli(["sentinel-status", "-f", "shop.yaml"], io);
-    expect(stderr).toContain("uses shop.yaml instead of vedette.yaml");
+    expect(stderr).toContain("in shop.yaml, then");
   });
 
-  it("adds no note if the file exists", async () => {
+  it("names the chart value and helm for a Helm release", async () => {
+    writeFileSync("vedette.yaml", "runtime: kubernetes\nkubernetes: { helmRelease: shop }");
+    stubCommand("version", () =>
+      Promise.reject(
+        new VedetteError("failed", {
+          next: advise`set ${setting("redis.replicas", 2)}, then run ${APPLY_CONFIG}`,
+        }),
+      ),
+    );
+    await runCli(["version"], io);
+    expect(stderr).toContain("set replica.replicas: 2, then run `helm upgrade shop CHART`");
+  });
+
+  it("is data for a console job", async () => {
+    stubCommand("resume", () => Promise.reject(new VedetteError("failed", { next: START_PROCESSES })));
+    await runCli(["resume", "--json", "--progress"], io);
+    expect(parseJobLog(stderr).failure).toEqual({ message: "failed", next: vedette`up` });
+  });
+
+  it("does not suggest creating the file if it exists", async () => {
     writeFileSync("vedette.yaml", "");
     await runCli(["sentinel-status"], io);
-    expect(stderr).not.toContain("note:");
+    expect(stderr).not.toContain("vedette init");
   });
 
   it("adds no note to the help or to output without such advice", async () => {

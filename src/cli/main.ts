@@ -82,7 +82,7 @@ async function runAsOwner(
   } catch (error) {
     if (name !== null && listErrorChain(error).some((each) => getErrorCode(each) === "EACCES"))
       io.log(
-        `permission was denied for user ${name}. To run as root instead, review the project directory and make root its owner: chown -R root DIRECTORY`,
+        `permission was denied for user ${name}. To run as root instead, review the project directory and make root its owner: \`chown -R root DIRECTORY\``,
       );
     if (!(error instanceof MustRunAsClusterOwnerError)) throw error;
     const { runWithoutOwnTerminal } = await import("../terminal/terminal-relay.ts");

@@ -83,14 +83,14 @@ async function writeComposeFiles(topology: Topology, invocation: Invocation): Pr
   });
   if (!options.dryRun) await writeMountedSecrets(topology);
   writeFiles(topology.baseDir, files, invocation);
-  if (!options.dryRun) io.log("To start the cluster without Vedette, run: docker compose up -d");
+  if (!options.dryRun) io.log("To start the cluster without Vedette, run `docker compose up -d`");
 }
 
 async function printManifest(topology: Topology, { io, options }: Invocation): Promise<void> {
   if (options.out !== undefined)
     throw createUnsupportedOnKubernetesError(
       "render --out",
-      advise`redirect the manifest to a file instead: ${vedette`render >FILE`}`,
+      advise`redirect the output of ${vedette`render`} to a file instead`,
     );
   io.out(await renderClusterManifest(topology));
   const secret = topology.security.tls?.secret;

@@ -66,5 +66,5 @@ function describeRotationState(
       : "in the password Secret";
   return state === "finished"
     ? "the new passwords are active everywhere, and the old ones are revoked"
-    : `the old and new passwords are both valid. Update every client to the new password (${source}), then run: ${formatAdvice(vedette`rotate --commit`)}`;
+    : `the old and new passwords are both valid. Update every client to the new password (${source}), then run ${formatAdvice(vedette`rotate --commit`)}`;
 }

@@ -52,7 +52,7 @@ function suggestSubcommands(command: string, isSubcommandMissing: boolean): Reme
   const matches = COMMANDS.map(({ usage }) => usage.replace(/ [<[].*/, "").split(" ")).filter(
     (name) => name.length === 2 && (isSubcommandMissing ? name[0] : name.join("-")) === command,
   );
-  const commands = matches.map((name) => vedette`${name}`);
+  const commands = matches.map((name): Remedy => [{ type: "command", args: name }]);
   return commands.length === 0 ? null : advise`run ${joinAdvice(commands, " or ")}`;
 }
 

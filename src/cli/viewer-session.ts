@@ -1,5 +1,6 @@
 import type { Readable } from "node:stream";
 import { describeError } from "../base/errors.ts";
+import { setProgramWords } from "../base/program-name.ts";
 import { tryParseJson } from "../base/file-reads.ts";
 import { serveConsole } from "../console/console-server.ts";
 import { createViewerConsoleDependencies } from "../console/pod-consoles.ts";
@@ -34,6 +35,7 @@ export async function runViewerSession(
       log: `vedette: the supervisor refused the request\n  ${VIEWER_ROLE_HINT}`,
       exit: 2,
     });
+  if (request.program !== undefined) setProgramWords(request.program);
   const io: Io = {
     ...createProcessIo(),
     out: (text) => send({ out: text }),

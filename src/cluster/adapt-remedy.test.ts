@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { adaptRemedy } from "./adapt-remedy.ts";
+import { adaptRemedy, adaptActions } from "./adapt-remedy.ts";
 import {
   advise,
   APPLY_CONFIG,
@@ -59,7 +59,15 @@ it.each([
 
 it("names the cluster's own configuration file, or says how to create one", () => {
   expect(render({ ...LOCAL, file: "/srv/shop.yaml" }, CONFIG_FILE)).toBe("shop.yaml");
-  expect(render({ ...LOCAL, file: null }, CONFIG_FILE)).toBe("vedette.yaml (vedette init creates it)");
+  expect(render({ ...LOCAL, file: null }, CONFIG_FILE)).toBe(
+    "vedette.yaml; vedette init creates vedette.yaml",
+  );
+});
+
+it("says only once in a list how to create the configuration file", () => {
+  const items = ["stop it", CONFIG_FILE, CONFIG_FILE].map(toSuggestedAction);
+  const adapted = adaptActions({ ...LOCAL, file: null }, items);
+  expect(adapted.map(({ action }) => action.includes("vedette init"))).toEqual([false, true, false]);
 });
 
 it("adapts the advice of findings", () => {

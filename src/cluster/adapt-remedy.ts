@@ -12,6 +12,7 @@ import {
   type SuggestedAction,
   type SettingPart,
 } from "../base/remedy.ts";
+import { HOST_ONLY_KEYS } from "../config/rules/kubernetes-rules.ts";
 import type { RuntimeKind, Topology } from "../config/topology.ts";
 import { formatLabelSelector } from "../render/kubernetes/object-helpers.ts";
 
@@ -28,31 +29,47 @@ const RUNTIME_ADAPTERS: Record<RuntimeKind, readonly PartAdapter[]> = {
 /**
  * Returns a remedy that names only commands, settings and files that this cluster's user has. It contains no
  * part that depends on the runtime, so adapting it again changes nothing.
+ *
+ * @param suggestsInit whether to say how to create a configuration file that does not exist
  */
-export function adaptRemedy(topology: Topology, advice: Advice): Remedy {
+export function adaptRemedy(topology: Topology, advice: Advice, suggestsInit = true): Remedy {
   const adaptPart = (part: RemedyPart): Advice => {
     if (typeof part === "string") return part;
     const adapters = [...RUNTIME_ADAPTERS[topology.runtime], resolveIntent];
     return adapters.map((adapt) => adapt(part, topology)).find((result) => result !== null) ?? [part];
   };
-  return joinAdvice(toRemedy(advice).map(adaptPart));
+  const remedy = toRemedy(advice);
+  const initHint = suggestsInit && topology.file === null && namesConfigFile(remedy);
+  return joinAdvice([
+    ...remedy.map(adaptPart),
+    initHint ? advise`; ${vedette`init`} creates vedette.yaml` : "",
+  ]);
 }
 
-/** Returns a finding or checklist item whose suggested action is adapted to the cluster. */
-export function adaptAction<T extends SuggestedAction>(topology: Topology, item: T): T {
-  return { ...item, ...toSuggestedAction(adaptRemedy(topology, item.remedy)) };
+/** Adapts the actions of findings or checklist items. Only the first that needs a missing file says how to create it. */
+export function adaptActions<T extends SuggestedAction>(topology: Topology, items: readonly T[]): T[] {
+  const first = items.find(({ remedy }) => namesConfigFile(remedy));
+  return items.map((item) => ({
+    ...item,
+    ...toSuggestedAction(adaptRemedy(topology, item.remedy, item === first)),
+  }));
+}
+
+function namesConfigFile(remedy: Remedy): boolean {
+  return remedy.some((part) => typeof part !== "string" && part.type === "config-file");
 }
 
 function resolveIntent({ type }: Exclude<RemedyPart, string>, { file }: Topology): Advice | null {
   if (type === "apply-config" || type === "start-processes") return vedette`up`;
-  if (type !== "config-file") return null;
-  return file === null ? advise`vedette.yaml (${vedette`init`} creates it)` : basename(file);
+  return type === "config-file" ? basename(file ?? "vedette.yaml") : null;
 }
 
 function adaptToKubernetes(part: Exclude<RemedyPart, string>, topology: Topology): Advice | null {
   const selector = formatLabelSelector(topology);
   if (part.type === "start-processes")
     return advise`${shell`kubectl describe pods -l ${selector}`} to see why a pod is not ready, or ${vedette`start NODE`} for a stopped node`;
+  if (part.type === "setting" && Object.hasOwn(HOST_ONLY_KEYS, part.key))
+    return `${part.key} (not available on Kubernetes)`;
   if (part.type !== "command") return null;
   const [name, flag, node] = part.args;
   if (name === "up" && flag === "--force-master" && node !== undefined)
@@ -89,6 +106,7 @@ const CHART_VALUES: Readonly<Record<string, (value?: string) => Remedy>> = {
   resources: () => chartValue("replica.resources"),
   "sentinel.count": (value) => chartValue("sentinel.replicas", value),
   "sentinel.quorum": (value) => chartValue("sentinel.quorum", value),
+  "sentinel.downAfter": () => chartValue("sentinel.downAfterMilliseconds"),
   security: () => advise`${chartValue("auth.enabled", "true")} and ${chartValue("tls.existingSecret")}`,
   "security.auth": (value) =>
     advise`${chartValue("auth.enabled", "true")} and ${chartValue("auth.mode", value)}`,
@@ -105,5 +123,7 @@ const CONFIG_VALUE_KEYS =
 
 function toChartValues({ key, value }: SettingPart): Remedy | null {
   if (Object.hasOwn(CHART_VALUES, key)) return CHART_VALUES[key]?.(value) ?? null;
-  return CONFIG_VALUE_KEYS.test(key) ? chartValue(`config.${key}`, value) : null;
+  return CONFIG_VALUE_KEYS.test(key) && !Object.hasOwn(HOST_ONLY_KEYS, key)
+    ? chartValue(`config.${key}`, value)
+    : null;
 }

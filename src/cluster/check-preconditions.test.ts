@@ -1,4 +1,5 @@
 import { describe, expect, it } from "vitest";
+import { advise, renderAdvice, vedette } from "../base/remedy.ts";
 import {
   createClusterBuilder,
   createUnreachableStatus,
@@ -144,7 +145,9 @@ describe("operation preconditions", () => {
   it("suggests a next command with every refusal", () => {
     for (const operation of SIMPLE_OPERATIONS) {
       const fixture = createClusterBuilder().down("redis-master").sentinelDown("redis-sentinel-1");
-      expect(checkPreconditions(fixture.topology, fixture.snapshot, { operation })?.next).toMatch(/vedette/);
+      expect(
+        renderAdvice(checkPreconditions(fixture.topology, fixture.snapshot, { operation })?.next ?? ""),
+      ).toMatch(/vedette/);
     }
   });
 });
@@ -155,7 +158,7 @@ describe("preconditions while paused", () => {
     expect(listRefused(fixture)).toEqual(["testFailover"]);
     expect(checkPreconditions(fixture.topology, fixture.snapshot, { operation: "testFailover" })).toEqual({
       reason: expect.stringMatching(/^paused by ann until .*: new kernel$/),
-      next: "run `vedette resume`",
+      next: advise`run ${vedette`resume`}`,
     });
     expect(getRefusalReason(fixture, { operation: "reset" })).toContain("paused by ann");
     expect(getRefusalReason(fixture, { operation: "stopNode", node: "redis-master" })).toContain(

@@ -30,7 +30,7 @@ import {
   checkUnfinishedPasswordRotation,
 } from "./checks/unfinished-operation-checks.ts";
 import { canBeRunning } from "./host-status.ts";
-import { adaptAction } from "./adapt-remedy.ts";
+import { adaptActions } from "./adapt-remedy.ts";
 import type { Snapshot } from "./snapshot.ts";
 import { checkSwitchoverSchedule } from "./switchover-schedule.ts";
 import { formatList, createSnapshotWithTopology, type SnapshotWithTopology } from "./cluster-view.ts";
@@ -45,7 +45,7 @@ import type { Severity } from "./finding-codes/finding-definition.ts";
  * gets no finding about its replication link.
  */
 export function evaluateFindings(topology: Topology, snapshot: Snapshot): Finding[] {
-  return runChecks(topology, snapshot).map((finding) => adaptAction(topology, finding));
+  return adaptActions(topology, runChecks(topology, snapshot));
 }
 
 function runChecks(topology: Topology, snapshot: Snapshot): Finding[] {

@@ -66,7 +66,7 @@ export class TopologyError extends UsageError {
   constructor(problems: readonly ConfigProblem[]) {
     super(problems.map((problem) => formatConfigProblem(problem)).join("\n"), {
       code: "INVALID_CONFIG",
-      next: advise`Fix ${problems.length === 1 ? "it" : "them"} and then run: ${vedette`validate`}`,
+      next: advise`Fix ${problems.length === 1 ? "it" : "them"} and then run ${vedette`validate`}`,
     });
     this.problems = problems;
   }

@@ -1,4 +1,5 @@
 import { UsageError } from "../base/errors.ts";
+import { advise, shell } from "../base/remedy.ts";
 import { listParentDirs } from "../base/paths.ts";
 import { isOnWorkstation, type Topology } from "./topology.ts";
 
@@ -47,7 +48,7 @@ export class MustRunAsClusterOwnerError extends UsageError {
     path: string,
   ) {
     super(`opening the cluster as root: ${path} belongs to uid ${uid}, who could run commands as root`, {
-      next: `run the command as that user: sudo -u '#${uid}' COMMAND`,
+      next: advise`run the command as that user: ${shell`sudo -u ${`#${uid}`} COMMAND`}`,
     });
   }
 }
@@ -69,7 +70,7 @@ export function assertTrustedFileOwners(currentUid: number, paths: readonly Path
     throw new UsageError(
       `opening the cluster: ${first.path} belongs to uid ${first.uid}, who could run commands as you (uid ${currentUid})`,
       {
-        next: `run the command as that user (sudo -u '#${first.uid}' vedette ...), or review the contents and run: sudo chown -h ${currentUid} ${first.path}`,
+        next: advise`run the command as that user (${shell`sudo -u ${`#${first.uid}`} COMMAND`}), or review the contents and run ${shell`sudo chown -h ${currentUid} ${first.path}`}`,
       },
     );
   // A state directory that belongs to root is also a conflict, because the cluster's owner could not use it.
@@ -80,7 +81,7 @@ export function assertTrustedFileOwners(currentUid: number, paths: readonly Path
   throw new UsageError(
     `opening the cluster: ${owner.path} belongs to uid ${owner.uid} and ${conflict.path} to uid ${conflict.uid}, so one user could run commands as the other`,
     {
-      next: `review the contents and give both the same owner, for example: chown -h ${conflict.uid} ${owner.path}`,
+      next: advise`review the contents and give both the same owner, for example with ${shell`chown -h ${conflict.uid} ${owner.path}`}`,
     },
   );
 }

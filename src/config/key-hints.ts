@@ -38,6 +38,6 @@ export function findKeyHint(section: string, key: string): Advice | null {
     getReservedDirectiveHint(file, directive) ??
     (getDirectiveValueFormat(file, directive) === null
       ? null
-      : advise`it is a directive of ${file}.conf, so set ${setting(`${file}.config.${directive}`)}`)
+      : advise`it is a directive of ${file}.conf, so set ${[{ type: "setting", key: `${file}.config.${directive}` }]}`)
   );
 }

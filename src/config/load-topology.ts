@@ -2,7 +2,7 @@ import { closeSync, existsSync, fstatSync, lstatSync, openSync, readFileSync, st
 import { devNull } from "node:os";
 import path from "node:path";
 import { getErrorCode, tryOrNull, UsageError } from "../base/errors.ts";
-import { advise, vedette } from "../base/remedy.ts";
+import { advise, shell, vedette } from "../base/remedy.ts";
 import { parseYamlDocument } from "./yaml-document.ts";
 import type { ReadFile } from "./included-files.ts";
 import type { ResolvedTopology, RuntimeKind, Topology } from "./topology.ts";
@@ -135,7 +135,7 @@ function assertTrustedFiles(currentUid: number, topology: Topology, opened: read
     throw new UsageError(
       `reading ${writable.path}: the path is world-writable, so any user could run commands as you`,
       {
-        next: `review the contents, then run: chmod o-w ${writable.path}`,
+        next: advise`review the contents, then run ${shell`chmod o-w ${writable.path}`}`,
       },
     );
   assertTrustedFileOwners(currentUid, [

@@ -19,8 +19,7 @@ export function isClusterProbePath(path: string): boolean {
 
 const NOT_LOADED_MESSAGE = "the data is still loading; try again\n";
 // The probes need no login, so the message does not list the nodes.
-const UNKNOWN_NODE_MESSAGE =
-  "the cluster has no data node with this name; run `vedette status` to list them\n";
+const UNKNOWN_NODE_MESSAGE = "the cluster has no data node with this name; /api/status lists them\n";
 export const INVALID_MONTH_MESSAGE = "use the format YYYY-MM, for example ?month=2026-12\n";
 
 /**

@@ -7,6 +7,7 @@ import { EventFeed, type ConsolePageModel, type ConsolePageModelProvider } from 
 import { CONSOLE_LIMITS } from "./console-limits.ts";
 import { statusResponseSchema } from "./openapi.ts";
 import { VedetteError } from "../base/errors.ts";
+import { advise, vedette } from "../base/remedy.ts";
 import { listSwitchoverImpacts } from "../features/failover/switchover/switchover.ts";
 import type { ConsoleJobCliArgs, ConsoleJobPreview } from "./jobs.ts";
 import { MAX_SESSIONS, type ConsoleExposure } from "./console-auth.ts";
@@ -244,7 +245,9 @@ it("refuses a confirmed switchover with the reason if the master has changed or 
   const confirm = await previewSwitchover(createApp());
   cluster.master = "redis-slave-3";
   expect(await (await confirm()).text()).toContain("new effect since the preview: the master redis-slave-3");
-  cluster.refusal = new VedetteError("redis-slave-1 is down", { next: "run `vedette start redis-slave-1`" });
+  cluster.refusal = new VedetteError("redis-slave-1 is down", {
+    next: advise`run ${vedette`start redis-slave-1`}`,
+  });
   expect(await (await confirm()).text()).toMatch(
     /redis-slave-1 is down\.[^]*What to do:[^]*href="\/job\/start\?node=redis-slave-1"/,
   );

@@ -73,7 +73,9 @@ const findingSchema = z.strictObject({
   node: stringSchema.nullable(),
   message: stringSchema,
   action: stringSchema,
-  remedy: REMEDY_SCHEMA,
+  remedy: REMEDY_SCHEMA.describe(
+    "The action as prose, commands and settings; see Remedies in docs/reference/json-output.md",
+  ),
 });
 
 const switchoverScheduleSchema = z.strictObject({

@@ -63,7 +63,9 @@ function layOutTable(columns: readonly Column[], rows: readonly (readonly string
 export function wrapText(text: string, width: number): string[] {
   const lines: string[] = [];
   let line = "";
-  for (const word of text.split(" ")) {
+  // A code span stays on one line, so that a command can be copied.
+  const words = text.replaceAll(/`[^`]*`/g, (span) => span.replaceAll(" ", "\0")).split(" ");
+  for (const word of words.map((each) => each.replaceAll("\0", " "))) {
     const extended = line === "" ? word : `${line} ${word}`;
     if (extended.length > width && line !== "") {
       lines.push(line);

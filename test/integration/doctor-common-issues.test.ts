@@ -102,7 +102,7 @@ describe("vedette doctor on common issues", () => {
     expect(up.code, up.err).toBe(0);
     const output = await waitForDoctorFinding("MEMORY_HIGH");
     expect(output).toMatch(/MiB of 40(\.0)? MiB maxmemory/);
-    expect(output).toContain("raise maxmemory in vedette.yaml, then run vedette up");
+    expect(output).toContain("raise maxmemory in vedette.yaml, then run `vedette up`");
     writeFileSync(file, text);
     expect((await runVedetteInProcess(cluster.dir, "up", "--no-supervisor")).code).toBe(0);
     await expectResolved();

@@ -3,6 +3,7 @@ import { appendFileSync, readdirSync, readFileSync, truncateSync, writeFileSync 
 import { connect, type Socket } from "node:net";
 import { join } from "node:path";
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from "vitest";
+import { renderAdvice } from "../../src/base/remedy.ts";
 import { pollUntil } from "../../src/base/clock.ts";
 import type { Finding } from "../../src/cluster/finding.ts";
 import { evaluateFindings } from "../../src/cluster/evaluate-findings.ts";
@@ -49,19 +50,18 @@ async function waitForFinding(
 }
 
 /** Runs every command in the finding's recommended action, in order and as written. */
-async function runRecommendedAction(cluster: LiveCluster, { action }: Finding): Promise<void> {
-  const commands =
-    action.match(
-      /cp -a \S+ \S+ && redis-check-aof \S+ [^\s,]+|vedette [a-z-]+(?: (?:latest|--fix|--from|[a-z]+-[a-z0-9-]+))*/g,
-    ) ?? [];
+async function runRecommendedAction(cluster: LiveCluster, { action, remedy }: Finding): Promise<void> {
+  const commands = remedy
+    .filter((part) => typeof part !== "string")
+    .filter(({ type }) => type === "command" || type === "shell");
   expect(commands.length, action).toBeGreaterThan(0);
-  for (const command of commands) {
-    const [binary = "", ...args] = command.split(" ");
-    if (command === "vedette status") continue; // the action uses `--watch`; the test polls instead
-    if (binary === "vedette") {
-      const { code, err } = await runVedetteInProcess(cluster.dir, ...args, "--yes");
-      if (args[0] !== "doctor") expect(code, `${command}: ${err}`).toBe(0); // `doctor` also reports host problems
-    } else execFileSync("sh", ["-c", command], { input: "y\n" });
+  for (const part of commands) {
+    if (part.type === "shell") execFileSync("sh", ["-c", part.line], { input: "y\n" });
+    if (part.type !== "command") continue;
+    const args = part.args.map((word) => (typeof word === "string" ? word : word.placeholder));
+    if (args[0] === "status") continue; // the action uses `--watch`; the test polls instead
+    const { code, err } = await runVedetteInProcess(cluster.dir, ...args, "--yes");
+    if (args[0] !== "doctor") expect(code, `${args.join(" ")}: ${err}`).toBe(0); // `doctor` also reports host problems
   }
 }
 
@@ -246,7 +246,7 @@ describe("a single node without replicas", () => {
     );
     const up = await runVedetteInProcess(cluster.dir, "up");
     expect(up.code).toBe(1);
-    expect(up.err).toContain(finding.action);
+    expect(up.err).toContain(renderAdvice(finding.remedy));
     // `up` fails without waiting for the timeout
     expect(up.err).not.toContain(`after ${SETTLE_TIMEOUT_MS / 1000} s`);
     // Retry: on a busy host, the node may still be waiting for the Sentinels when `start` returns.
@@ -256,7 +256,7 @@ describe("a single node without replicas", () => {
     };
     const startError = await pollUntil(getStartError, { timeoutMs: 60_000, intervalMs: 500 });
     expect(startError).toContain("the process exited during startup: Bad file format");
-    expect(startError).toContain(finding.action);
+    expect(startError).toContain(renderAdvice(finding.remedy));
     await runRecommendedAction(cluster, finding);
     await expectResolved(cluster);
     expect(await readTestKey()).toBe("1");

@@ -52,7 +52,7 @@ it("keeps roles, data and epochs when nodes swap addresses", async () => {
   cluster = LiveCluster.open(cluster.dir);
   expect(await getMostSevereFinding()).toMatchObject({
     code: "ADDRESS_MISMATCH",
-    action: expect.stringMatching(/^run `vedette restart --all-at-once` to apply/),
+    action: expect.stringMatching(/^run vedette restart --all-at-once to apply/),
   });
   expect(await runCommand("switchover --yes", 1)).toContain("the addresses in vedette.yaml have changed");
   expect(await runCommand("up", 2)).toMatch(

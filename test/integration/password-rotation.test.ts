@@ -188,7 +188,7 @@ async function expectOverlappingPasswords(security: string): Promise<void> {
   const user = security.includes("acl") ? ["--user", "app"] : [];
   const rotation = run("rotate", "password", ...user);
   expect(rotation.code, rotation.err).toBe(0);
-  expect(rotation.out).toContain("then run: vedette rotate --commit");
+  expect(rotation.out).toContain("then run `vedette rotate --commit`");
   const fresh = readAccessByUser().application;
   expect(fresh.password).not.toBe(old.password);
   for (const access of [old, fresh]) expect((await tryAuthenticate(access)).every(Boolean)).toBe(true);

@@ -119,6 +119,9 @@ export function createMaxClientsFinding({ topology }: SnapshotWithTopology, id: 
 function getMaxClientsHint(topology: Topology, id: NodeId): Advice {
   const kind = findNode(topology, id)?.kind ?? "redis";
   // A Sentinel reads `maxclients` only at startup.
-  const applyCommand = kind === "redis" ? APPLY_CONFIG : vedette`restart ${id}`;
-  return advise`close unneeded client connections, or raise ${setting(`${kind}.config.maxclients`)} in ${CONFIG_FILE} and run ${applyCommand}`;
+  const [limit, applyCommand] =
+    kind === "redis"
+      ? [setting("redis.config.maxclients"), APPLY_CONFIG]
+      : [setting("sentinel.config.maxclients"), vedette`restart ${id}`];
+  return advise`close unneeded client connections, or raise ${limit} in ${CONFIG_FILE} and run ${applyCommand}`;
 }

@@ -7,6 +7,7 @@ import {
   shell,
   START_PROCESSES,
   vedette,
+  type Remedy,
 } from "../../base/remedy.ts";
 import { listAuxServices, getAuxServiceUrl, requireAuxService } from "../../config/aux-services.ts";
 import type { Topology } from "../../config/topology.ts";
@@ -181,13 +182,19 @@ function checkStoppedProxy(topology: Topology, snapshot: Snapshot, service: AuxS
   ];
 }
 
+const PORT_SETTINGS: Record<AuxServiceStatus["kind"], Remedy> = {
+  console: setting("console.port"),
+  proxy: setting("proxy.writePort"),
+  exporter: setting("monitoring.exporters.port"),
+  prometheus: setting("monitoring.prometheus.port"),
+  alertmanager: setting("monitoring.alertmanager.port"),
+  grafana: setting("monitoring.grafana.port"),
+};
+
 function createPortConflictFinding(reason: string, services: readonly AuxServiceStatus[]): Finding {
   const consoles = services.filter(({ kind }) => kind === "console");
   const monitors = services.filter(({ kind }) => kind !== "console");
-  const keys = new Set([
-    ...consoles.map(() => "console.port"),
-    ...monitors.map(({ kind }) => `monitoring.${kind === "exporter" ? "exporters" : kind}.port`),
-  ]);
+  const keys = new Set([...consoles, ...monitors].map(({ kind }) => PORT_SETTINGS[kind]));
   const disableSettings = [
     ...(consoles.length > 0 ? [setting("console", "off")] : []),
     ...(monitors.length > 0 ? [setting("monitoring", "off")] : []),
@@ -196,7 +203,7 @@ function createPortConflictFinding(reason: string, services: readonly AuxService
   const severity = monitors.length === 0 ? "info" : "warning";
   return createFinding("AUX_SERVICE_PORT_CONFLICT", severity, getSoleServiceId(services), {
     message: `${formatServiceList(services)} cannot run: ${reason}`,
-    action: advise`set ${listAdvice([...keys].map((key) => setting(key)))} to ${keys.size === 1 ? "a free port" : "free ports"} and run ${APPLY_CONFIG}, or set ${listAdvice(disableSettings)}`,
+    action: advise`set ${listAdvice([...keys])} to ${keys.size === 1 ? "a free port" : "free ports"} and run ${APPLY_CONFIG}, or set ${listAdvice(disableSettings)}`,
   });
 }
 

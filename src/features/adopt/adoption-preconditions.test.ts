@@ -1,4 +1,5 @@
 import { expect, it } from "vitest";
+import { renderAdvice } from "../../base/remedy.ts";
 import { createClusterBuilder } from "../../../test/support/cluster-builder.ts";
 import { checkAdoptionPreconditions, type ExternalMasterStatus } from "./adoption-preconditions.ts";
 
@@ -31,9 +32,11 @@ it.each<[string, Partial<ExternalMasterStatus>, string]>([
   ],
   ["a server with more Sentinels than the cluster", { sentinelCount: 5 }, "sentinel.count: 5"],
 ])("refuses %s", (_, change, next) => {
-  expect(checkAdoptionPreconditions(topology, snapshot, SERVER, { ...STATUS, ...change })?.next).toContain(
-    next,
-  );
+  expect(
+    renderAdvice(
+      checkAdoptionPreconditions(topology, snapshot, SERVER, { ...STATUS, ...change })?.next ?? "",
+    ),
+  ).toContain(next);
 });
 
 it("refuses a node of the cluster, a server that cannot reach the nodes, and a cluster that holds keys", () => {
@@ -59,5 +62,5 @@ it("accepts keys on replicas when an adoption resumes, but not on a node that ha
   expect(check("replica")).toBeNull();
   expect(check("master")?.reason).toContain("has 8 keys");
   const demoted = { ...STATUS, replicaOf: { host: "127.0.0.1", port: 6380 } };
-  expect(check("master", demoted)?.next).toContain("vedette adopt --rollback");
+  expect(renderAdvice(check("master", demoted)?.next ?? "")).toContain("vedette adopt --rollback");
 });

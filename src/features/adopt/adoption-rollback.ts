@@ -1,7 +1,7 @@
 import { pollUntil } from "../../base/clock.ts";
 import { describeError, VedetteError, createRefusalError } from "../../base/errors.ts";
 import { formatAdvice } from "../../base/program-name.ts";
-import { advise, vedette } from "../../base/remedy.ts";
+import { advise, shell, vedette } from "../../base/remedy.ts";
 import type { Address, Snapshot } from "../../cluster/snapshot.ts";
 import type { NodeId } from "../../config/topology.ts";
 import { rewriteConfigFile } from "../../engine/actions/config-rewrite.ts";
@@ -351,7 +351,7 @@ async function assertSameData(
       `${formatHostPort(externalMaster)} has not replicated all writes from ${node.id}; nothing was changed`,
       {
         code: "REFUSED",
-        next: `check its replication from ${node.host}:${node.port}: redis-cli -h ${externalMaster.host} -p ${externalMaster.port} INFO replication`,
+        next: advise`check its replication from ${node.host}:${node.port}: ${shell`redis-cli -h ${externalMaster.host} -p ${externalMaster.port} INFO replication`}`,
       },
     );
   const info = await queryInfo(redis, "everything");

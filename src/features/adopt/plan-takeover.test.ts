@@ -1,4 +1,5 @@
 import { expect, it } from "vitest";
+import { renderAdvice } from "../../base/remedy.ts";
 import { createClusterBuilder } from "../../../test/support/cluster-builder.ts";
 import { checkPreconditions } from "../../cluster/check-preconditions.ts";
 import { evaluateFindings } from "../../cluster/evaluate-findings.ts";
@@ -67,11 +68,15 @@ it("advises only the commit after the whole old deployment has stopped", () => {
     { code: "MASTER_DOWN", action: expect.stringContaining("adopt --commit") },
   ]);
   for (const intent of [SWITCHOVER, { operation: "reset" } as const])
-    expect(checkPreconditions(topology, snapshot, intent)?.next).toContain("vedette adopt --commit");
+    expect(renderAdvice(checkPreconditions(topology, snapshot, intent)?.next ?? "")).toContain(
+      "vedette adopt --commit",
+    );
 });
 
 it("advises and allows a reset if only the old Sentinels have stopped", () => {
   const { topology, snapshot } = buildAdoption([synced(1), synced(1)], STOPPED_SENTINELS);
-  expect(checkPreconditions(topology, snapshot, SWITCHOVER)?.next).toContain("vedette sentinel reset");
+  expect(renderAdvice(checkPreconditions(topology, snapshot, SWITCHOVER)?.next ?? "")).toContain(
+    "vedette sentinel reset",
+  );
   expect(checkPreconditions(topology, snapshot, { operation: "reset" })).toBeNull();
 });

@@ -74,7 +74,7 @@ export function renderConnectInfo({ cluster, proxy }: ConnectInfo, colors: Color
       CLIENT_SNIPPETS.map((client) => [colors.cyan(client.name), client.description]),
     ),
     "",
-    `${formatAdvice(vedette`connect-info --client`)} ioredis    print example code; see docs/guides/clients.md for each client's behavior`,
+    `Run ${formatAdvice(vedette`connect-info --client ioredis`)} for example code; see docs/guides/clients.md for each client's behavior`,
     ...(exportCommand === null
       ? []
       : [

@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { createInterface } from "node:readline";
 import type { Readable } from "node:stream";
 import { VedetteError } from "../../base/errors.ts";
-import { formatAdvice } from "../../base/program-name.ts";
+import { formatAdvice, PROGRAM_VARIABLE } from "../../base/program-name.ts";
 import { advise, vedette } from "../../base/remedy.ts";
 import { getHostUnitName } from "../../config/settings/host-settings.ts";
 import { mapNodes, type Topology } from "../../config/topology.ts";
@@ -38,7 +38,7 @@ while read -r -t ${HEARTBEAT_TIMEOUT_S} word; do case $word in done) exit ;; INT
 send HUP "$1"; sleep 5; send HUP "$1"`;
 
 /** The variables of the workstation that affect the output. */
-const FORWARDED_VARIABLES = ["NO_COLOR", "FORCE_COLOR", "COLORTERM", "VEDETTE_REASON"];
+const FORWARDED_VARIABLES = ["NO_COLOR", "FORCE_COLOR", "COLORTERM", "VEDETTE_REASON", PROGRAM_VARIABLE];
 
 interface ProbedHost {
   session: SshSession;

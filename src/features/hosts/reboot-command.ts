@@ -21,7 +21,7 @@ export async function runRollingRebootCommand(invocation: WorkstationInvocation)
     throw new UsageError(
       "--reboot reboots every host in turn and cannot be combined with a node, --all-at-once or --wait",
       {
-        next: "to reboot one host, run `sudo reboot` on it; a master switches over first",
+        next: advise`to reboot one host, run ${shell`sudo reboot`} on it; a master switches over first`,
       },
     );
   if (options.excludeHost !== undefined)

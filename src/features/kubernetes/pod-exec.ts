@@ -1,5 +1,5 @@
 import { UsageError, VedetteError } from "../../base/errors.ts";
-import { getProgramName } from "../../base/program-name.ts";
+import { getProgramName, PROGRAM_VARIABLE } from "../../base/program-name.ts";
 import { advise, vedette, type Advice } from "../../base/remedy.ts";
 import { POD_SECRET_UPLOADS_DIR, POD_UPLOADS_DIR } from "../../render/kubernetes/pod-paths.ts";
 import { ROLE_LABELER_COMPONENT, SUPERVISOR_COMPONENT } from "../../render/kubernetes/object-helpers.ts";
@@ -55,8 +55,10 @@ export async function runInSupervisorPod(
 ): Promise<number> {
   const { io, topology, options } = invocation;
   const terminal = io.terminal && io.interactive ? ["--tty"] : [];
+  const program = process.env[PROGRAM_VARIABLE];
+  const environment = program ? ["env", `${PROGRAM_VARIABLE}=${program}`] : [];
   const execInPod = (pod?: { name: string; container: string }) => {
-    const args = buildPodExecArgs(topology, terminal, argv, wrapper, pod);
+    const args = buildPodExecArgs(topology, terminal, argv, [...environment, ...wrapper], pod);
     const onStderr = (line: string) => io.log(rewriteLine?.(line) ?? line);
     const onStdout =
       rewriteLine && terminal.length === 0 ? (line: string) => io.out(rewriteLine(line)) : undefined;

@@ -1,7 +1,7 @@
 import { connect } from "node:net";
 import { createInterface } from "node:readline";
 import { VedetteError } from "../../base/errors.ts";
-import { getProgramName } from "../../base/program-name.ts";
+import { getProgramName, listProgramWords } from "../../base/program-name.ts";
 import { advise, vedette } from "../../base/remedy.ts";
 import { tryParseJson } from "../../base/file-reads.ts";
 import type { Topology } from "../../config/topology.ts";
@@ -44,7 +44,14 @@ export async function runAsViewer(
   const command = toViewerCommand(commandName);
   if (command === null) throw createNotAllowedError(commandName ?? "");
   const colors = io.colors.bold("") !== "";
-  const request = { command, args, options: selectViewerOptions(options), terminal: io.terminal, colors };
+  const request = {
+    command,
+    args,
+    options: selectViewerOptions(options),
+    terminal: io.terminal,
+    colors,
+    program: listProgramWords(),
+  };
   // The pod has sanitized the output. Sanitizing it again would escape its colors.
   const unsanitized = createProcessIo();
   const code = await withViewerTunnel(topology, (tunnel) => sendRequest(tunnel, request, unsanitized));
@@ -158,9 +165,12 @@ async function sendRequest(
   return new Promise((resolve, reject) => {
     const fail = (reason: string) =>
       reject(
-        new VedetteError(`running \`vedette ${request.command}\` in the supervisor's pod: ${reason}`, {
-          next: advise`run the command again; if it keeps failing, ask an operator to check ${vedette`logs supervisor`}`,
-        }),
+        new VedetteError(
+          `running \`${getProgramName()} ${request.command}\` in the supervisor's pod: ${reason}`,
+          {
+            next: advise`run the command again; if it keeps failing, ask an operator to check ${vedette`logs supervisor`}`,
+          },
+        ),
       );
     socket.on("timeout", () => fail(`no response within ${RESPONSE_TIMEOUT_MS / 1000} s`));
     socket.on("close", () => fail("the connection closed before the command finished"));

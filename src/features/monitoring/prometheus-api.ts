@@ -172,8 +172,9 @@ export async function requireMonitoringServiceUrl(
   const action = `querying ${name} for cluster ${topology.name}${formatLocalHostSuffix(topology)}`;
   const service = listLocalAuxServices(topology).find((each) => each.kind === kind);
   if (service === undefined) {
-    const settingKey = topology.monitoring === null ? "monitoring" : `monitoring.${kind}`;
-    const enableAdvice = advise`enable ${setting(settingKey)} in ${CONFIG_FILE}, then run ${APPLY_CONFIG}`;
+    const component =
+      kind === "prometheus" ? setting("monitoring.prometheus") : setting("monitoring.alertmanager");
+    const enableAdvice = advise`enable ${topology.monitoring === null ? setting("monitoring") : component} in ${CONFIG_FILE}, then run ${APPLY_CONFIG}`;
     const advice: Record<RuntimeKind, Advice> = {
       local: enableAdvice,
       docker: enableAdvice,

@@ -145,7 +145,7 @@ function requireGroupId(group: string | number): number {
   const gid = typeof group === "number" ? group : lookUpGroupId(group);
   if (gid === null)
     throw new UsageError(`using ${group} as logs.group: this host has no such group`, {
-      next: `correct the name, or run: sudo groupadd ${group}`,
+      next: advise`correct the name, or run ${shell`sudo groupadd ${group}`}`,
     });
   if (process.geteuid?.() === 0 || process.getgroups?.().includes(gid) === true) return gid;
   throw new UsageError(

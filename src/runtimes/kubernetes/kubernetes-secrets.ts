@@ -6,7 +6,7 @@ import {
   type PemKeyPair,
 } from "../../certificates/pem.ts";
 import { VedetteError } from "../../base/errors.ts";
-import { advise, setting } from "../../base/remedy.ts";
+import { advise, setting, shell } from "../../base/remedy.ts";
 import {
   listPasswordSecretKeys,
   buildObjectMetadata,
@@ -130,7 +130,7 @@ export async function ensureUsersSecret(operation: KubectlOperation): Promise<vo
   const missing = keys.filter((key) => !found.split(" ").includes(key));
   if (missing.length > 0)
     throw new VedetteError(`${action}: the Secret ${secret} has no password for ${missing.join(", ")}`, {
-      next: `create the Secret with a password for each of ${keys.join(", ")}: kubectl create secret generic ${secret} --from-file=${keys[0]} ...`,
+      next: advise`create the Secret with a password for each of ${keys.join(", ")}: ${shell`kubectl create secret generic ${secret} ${keys.map((key) => `--from-file=${key}`)}`}`,
     });
 }
 

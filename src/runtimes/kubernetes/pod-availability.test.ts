@@ -53,7 +53,7 @@ const evaluate = (workloads: (StatefulSet | Pod)[], events: Event[] = []) =>
 it.each([
   [null, [createStartedPod("cache-supervisor-0", "supervisor", RUNNING)]],
   ["the cluster is not deployed in this namespace", []],
-  ["it is scaled to zero, as after `vedette down`", [createSupervisorSet(0, 0)]],
+  ["it is scaled to zero, for example by vedette down", [createSupervisorSet(0, 0)]],
   ["its pod does not exist", [createSupervisorSet(1, 0)]],
   ["its pod has not started", [createPendingPod("cache-supervisor-0", RUNNING)]],
   ["its container has exited", [createStartedPod("cache-supervisor-0", "supervisor", { waiting: {} })]],

@@ -85,7 +85,7 @@ export function createSupervisorUnavailableError(
 }
 
 const NOT_DEPLOYED = "the cluster is not deployed in this namespace";
-const STOPPED = "it is scaled to zero, as after `vedette down`";
+const STOPPED = "it is scaled to zero, for example by vedette down";
 
 function findSupervisorProblem(cluster: string, workloads: Workloads, pods: readonly Pod[]): string | null {
   const name = getKubernetesObjectName(cluster, SUPERVISOR_COMPONENT);

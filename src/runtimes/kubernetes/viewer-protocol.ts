@@ -37,6 +37,8 @@ export const viewerRequestSchema = z.object({
   /** True if the client's stdout is a terminal. */
   terminal: z.boolean(),
   colors: z.boolean(),
+  /** The words that start Vedette on the client, for suggested commands. They are only displayed. */
+  program: z.array(z.string().regex(/^\P{Cc}+$/u)).optional(),
 });
 
 export type ViewerRequest = z.infer<typeof viewerRequestSchema>;

@@ -1,4 +1,5 @@
-import { advise, vedette } from "../../../base/remedy.ts";
+import { formatAdvice } from "../../../base/program-name.ts";
+import { vedette } from "../../../base/remedy.ts";
 import {
   readBackupCatalog,
   selectBackup,
@@ -60,7 +61,7 @@ export async function resolveLatestBackup(repository: BackupRepository): Promise
     undecryptable &&
       `${undecryptable.id} is newer than ${newest.id}, but is unreadable: ${undecryptable.reason}`,
     unverified &&
-      advise`${unverified.id} is newer than ${newest.id}, but has not passed verification; run ${vedette`restore ${unverified.id}`} to verify it again and restore it`,
+      `${unverified.id} is newer than ${newest.id}, but has not passed verification; run ${formatAdvice(vedette`restore ${unverified.id}`)} to verify it again and restore it`,
     futureDated &&
       `${futureDated.id} has a timestamp in the future (${futureDated.time}) and is not treated as the latest backup`,
     withMoreKeys === null &&

@@ -1,4 +1,5 @@
 import { expect, it } from "vitest";
+import { vedette } from "../../../base/remedy.ts";
 import { createClusterBuilder } from "../../../../test/support/cluster-builder.ts";
 import type { FileSizes } from "../../../runtimes/interface/node-data.ts";
 import { listCurrentNodes } from "./previous-data.ts";
@@ -40,7 +41,7 @@ it("chooses a replica that was not in sync only on request", () => {
       "b: its copy is missing",
       "c: has a copy that may lack recent writes",
     ],
-    next: expect.stringContaining("--rollback --node c"),
+    next: expect.arrayContaining([...vedette`restore --rollback --node c`]),
   });
   expect(choose({ a: {}, b: {} }, ["a", "b"], "c")).toMatchObject({ node: "c", isCurrent: false });
 });

@@ -58,7 +58,7 @@ export function chooseRollbackSource(
         ? "no remaining copy is known to have all of the previous data"
         : `${requested} has no complete copy of the previous data`,
     evidence,
-    next: `run ${joinAdvice(commands, " or ")} to load that node's copy`,
+    next: advise`run ${joinAdvice(commands, " or ")} to load that node's copy`,
   };
 }
 

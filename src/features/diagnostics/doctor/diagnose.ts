@@ -4,7 +4,7 @@ import type { ClusterDiagnostics } from "../../../cluster/diagnostic-data.ts";
 import { FINDINGS } from "../../../cluster/finding-codes/finding-table.ts";
 import { compareBySeriousness, type Finding } from "../../../cluster/finding.ts";
 import { evaluateFindings, shouldReportFinding } from "../../../cluster/evaluate-findings.ts";
-import { adaptAction } from "../../../cluster/adapt-remedy.ts";
+import { adaptActions } from "../../../cluster/adapt-remedy.ts";
 import type { Snapshot } from "../../../cluster/snapshot.ts";
 import { diagnoseAccess, diagnoseAclUsers } from "./doctor-access-checks.ts";
 import { diagnoseBackups, diagnoseMissingDataFiles } from "./doctor-backup-checks.ts";
@@ -43,7 +43,7 @@ export function diagnoseCluster(
   const baseFindings = evaluateFindings(topology, snapshot);
   if (baseFindings.some(({ code, node }) => node === null && BLOCKING_CODES.has(code)))
     return baseFindings.map((finding) => withCause(ctx, finding));
-  const doctorFindings = runDoctorChecks(ctx).map((diagnosis) => adaptAction(topology, diagnosis));
+  const doctorFindings = adaptActions(topology, runDoctorChecks(ctx));
   const withCauses = baseFindings
     .filter((finding) => !doctorFindings.some((each) => isCauseOf(each, finding)))
     .map((finding) => withCause(ctx, finding));

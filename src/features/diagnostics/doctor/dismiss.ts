@@ -35,7 +35,7 @@ export const dismissFindingOperation: Operation<DismissFindingRequest, object, D
       throw new UsageError(
         `${activity}: --reason is required, so that other operators know why the finding is suppressed`,
         {
-          next: advise`${vedette`dismiss ${code} --reason`} "..."`,
+          next: advise`run ${vedette`dismiss ${code} --reason TEXT`}`,
         },
       );
     const currentFindings = reason === null ? [] : evaluateFindings(ctx.topology, await observeCluster(ctx));

@@ -38,7 +38,7 @@ describe("setting drift", () => {
     const [outlier, ...others] = diagnoseProblems(withSettings({ timeout: "0" }, { timeout: "5" }));
     expect(outlier).toMatchObject({ code: "SETTING_DRIFT", node: "redis-slave-1", fix: null });
     expect(outlier?.action).toBe(
-      "set timeout to the intended value in vedette.yaml (redis.config), then run vedette up",
+      "set timeout to the intended value in vedette.yaml (redis.config), then run vedette up; vedette init creates vedette.yaml",
     );
     expect(others).toEqual([]);
   });

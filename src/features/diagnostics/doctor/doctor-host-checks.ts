@@ -1,4 +1,4 @@
-import { advise, setting, vedette, withSudo } from "../../../base/remedy.ts";
+import { advise, setting, shell, vedette, withSudo } from "../../../base/remedy.ts";
 import {
   formatBuildName,
   findNodesOnOtherBuild,
@@ -64,8 +64,7 @@ function checkOvercommitSetting({ nodes, diagnostics, now }: DoctorContext): Doc
   const isMemoryTight = availableBytes !== null && largestNodeBytes > availableBytes;
   return createDoctorFinding("OVERCOMMIT_OFF", hasForkFailed || isMemoryTight ? "warning" : "info", null, {
     message: `vm.overcommit_memory is ${mode}: the fork for a save or a full resync fails if free memory is less than the node's memory usage${hasForkFailed ? "; a fork failed in the last 24 hours" : ""}`,
-    action:
-      "run sysctl vm.overcommit_memory=1 as root, and add the setting to /etc/sysctl.d/ to make it permanent",
+    action: advise`run ${shell`sysctl vm.overcommit_memory=1`} as root, and add the setting to /etc/sysctl.d/ to make it permanent`,
     evidence: {
       "vm.overcommit_memory": mode,
       largestNodeBytes,
@@ -125,12 +124,15 @@ function checkServiceCgroup({ diagnostics: { service } }: DoctorContext): Doctor
   const { unit, user, nodesOutside, supervisorPidOutside: pid } = service;
   const outside = [...nodesOutside, ...(pid === null ? [] : ["the supervisor"])];
   if (outside.length === 0) return null;
-  const systemctl = user ? "systemctl --user" : "sudo systemctl";
+  const systemctl = user ? ["systemctl", "--user"] : ["sudo", "systemctl"];
   // The supervisor survives a rolling restart, and the nodes that it starts inherit its cgroup.
-  const stopSupervisor = pid === null ? "" : `kill ${pid} && `;
+  const restart =
+    pid === null
+      ? shell`${systemctl} start ${unit} && ${systemctl} restart ${unit}`
+      : shell`kill ${pid} && ${systemctl} start ${unit} && ${systemctl} restart ${unit}`;
   return createDoctorFinding("OUTSIDE_SERVICE", "warning", null, {
     message: `processes run outside the systemd unit ${unit}: ${outside.join(", ")}`,
-    action: `${stopSupervisor}${systemctl} start ${unit} && ${systemctl} restart ${unit} (a rolling restart)`,
+    action: advise`${restart} (a rolling restart)`,
   });
 }
 
@@ -139,8 +141,7 @@ function checkHugePages({ diagnostics }: DoctorContext): DoctorFinding | null {
   return createDoctorFinding("HUGE_PAGES", "info", null, {
     message:
       "transparent huge pages are set to always: after a fork, even a one-byte write copies a 2 MiB page",
-    action:
-      "run echo madvise > /sys/kernel/mm/transparent_hugepage/enabled as root, and repeat it at every boot",
+    action: advise`run ${shell`echo madvise > /sys/kernel/mm/transparent_hugepage/enabled`} as root, and repeat it at every boot`,
     evidence: { transparent_hugepage: "always" },
   });
 }
@@ -160,7 +161,7 @@ function checkFileLimit(
     action:
       node.hostName === undefined
         ? advise`raise the limit (ulimit -n, or LimitNOFILE in the systemd unit that starts Vedette), then run ${vedette`restart ${id}`}`
-        : advise`on host ${node.hostName}, raise LimitNOFILE with sudo systemctl edit ${getHostUnitName(topology.name, "redis")}, then run ${vedette`restart ${id}`}`,
+        : advise`on host ${node.hostName}, raise LimitNOFILE with ${shell`sudo systemctl edit ${getHostUnitName(topology.name, "redis")}`}, then run ${vedette`restart ${id}`}`,
     risk: `at most ${limit - RESERVED_FDS} clients can connect, or half as many through the proxy`,
     evidence: { limit, needed: requiredFds },
   });

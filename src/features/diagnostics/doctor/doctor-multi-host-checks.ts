@@ -1,4 +1,4 @@
-import { advise, vedette } from "../../../base/remedy.ts";
+import { advise, shell, vedette } from "../../../base/remedy.ts";
 import type { InspectedHost } from "../../../cluster/diagnostic-data.ts";
 import { formatHostNames } from "../../../cluster/host-status.ts";
 import { createDoctorFinding, type DoctorContext, type DoctorFinding } from "./diagnosis.ts";
@@ -69,7 +69,7 @@ function checkStartsAtBoot(
   const target = getHostTargetName(topology.name);
   return createDoctorFinding("UNITS_DISABLED", "warning", null, {
     message: `${target} is ${bootState} on host ${name}`,
-    action: `on host ${name}, run ${bootState === "masked" ? `sudo systemctl unmask ${target} && ` : ""}sudo systemctl enable ${target}`,
+    action: advise`on host ${name}, run ${bootState === "masked" ? shell`sudo systemctl unmask ${target} && sudo systemctl enable ${target}` : shell`sudo systemctl enable ${target}`}`,
   });
 }
 

@@ -1,5 +1,5 @@
 import prettyBytes from "pretty-bytes";
-import { advise, APPLY_CONFIG, CONFIG_FILE, setting, vedette } from "../../../base/remedy.ts";
+import { advise, APPLY_CONFIG, CONFIG_FILE, setting, shell, vedette } from "../../../base/remedy.ts";
 import type { Finding } from "../../../cluster/finding.ts";
 import {
   findMasterDoctorContext,
@@ -68,7 +68,7 @@ function checkAnnouncedAddresses({ diagnostics }: DoctorContext): DoctorFinding[
   return diagnostics.unreachableAddresses.map(({ host, port, node, reason }) =>
     createDoctorFinding("ADDRESS_UNREACHABLE", "warning", node, {
       message: `the Sentinels announce ${host}:${port} for ${node}, but that address is unreachable from this host: ${reason}`,
-      action: advise`set announce in ${CONFIG_FILE} to an address that clients can reach, or configure a natMap in the clients (${vedette`connect-info`}); for clients without that option, see docs/guides/proxy.md`,
+      action: advise`set ${setting("announce")} in ${CONFIG_FILE} to an address that clients can reach, or configure a natMap in the clients (${vedette`connect-info`}); for clients without that option, see docs/guides/proxy.md`,
       evidence: { address: `${host}:${port}` },
     }),
   );
@@ -86,7 +86,7 @@ function checkProxyRouting(ctx: DoctorContext): DoctorFinding[] {
   return proxies.map((proxy) =>
     createDoctorFinding("PROXY_NOT_ROUTING", "error", proxy.node, {
       message: `${proxy.node} is running at ${proxy.url} but does not route connections to the master`,
-      action: advise`fix the other findings first; then run kill -9 ${proxy.pid ?? "on its process"}${proxy.hostName === undefined ? "" : ` on host ${proxy.hostName}`}, and the supervisor restarts the proxy; see ${vedette`logs ${proxy.node}`}`,
+      action: advise`fix the other findings first; then run ${shell`kill -9 ${proxy.pid ?? "PID"}`}${proxy.hostName === undefined ? "" : ` on host ${proxy.hostName}`}, and the supervisor restarts the proxy; see ${vedette`logs ${proxy.node}`}`,
     }),
   );
 }

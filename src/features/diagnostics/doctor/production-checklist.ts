@@ -20,7 +20,7 @@ import { getRunbookBaseUrl } from "../../../render/monitoring/prometheus-config.
 import { RUNTIME_TRAITS } from "../../../config/runtime-traits.ts";
 import { listAlertChannels } from "../../../config/settings/monitoring-settings.ts";
 import type { ClusterDiagnostics, NodeAuthExposure } from "../../../cluster/diagnostic-data.ts";
-import { adaptAction } from "../../../cluster/adapt-remedy.ts";
+import { adaptActions } from "../../../cluster/adapt-remedy.ts";
 import type { Snapshot } from "../../../cluster/snapshot.ts";
 import { formatList } from "../../../cluster/cluster-view.ts";
 import { formatTimeAgo, formatCoarseDuration, isRecent } from "./relative-time.ts";
@@ -70,11 +70,12 @@ interface ChecklistInputs {
  */
 export function evaluateProductionChecklist(inputs: ChecklistInputs): ProductionChecklistItem[] {
   const isNoNodeReachable = inputs.diagnostics.nodes.length === 0;
-  return CHECKLIST.map(([item, title, check]) => {
+  const items = CHECKLIST.map(([item, title, check]) => {
     const { action, ...outcome } =
       isNoNodeReachable && ITEMS_REQUIRING_NODES.has(item) ? NO_NODE_REACHABLE : check(inputs);
-    return adaptAction(inputs.topology, { item, title, ...outcome, ...toSuggestedAction(action) });
+    return { item, title, ...outcome, ...toSuggestedAction(action) };
   });
+  return adaptActions(inputs.topology, items);
 }
 
 /** The checklist items that cannot be evaluated unless a data node replies. */

@@ -1,9 +1,9 @@
 import { VedetteError } from "../../../base/errors.ts";
-import { formatAdvice } from "../../../base/program-name.ts";
 import {
   advise,
   APPLY_CONFIG,
   CONFIG_FILE,
+  renderAdvice,
   setting,
   toRemedy,
   toSuggestedAction,
@@ -225,7 +225,7 @@ export class PreflightRefusal extends VedetteError {
   constructor(action: string, report: PreflightReport) {
     const { blockers } = report;
     const lines = blockers
-      .map(({ reason, remedy }) => `\n  ${reason}\n    fix: ${formatAdvice(remedy)}`)
+      .map(({ reason, remedy }) => `\n  ${reason}\n    fix: ${renderAdvice(remedy)}`)
       .join("");
     const names = allOrNull(blockers.map(({ accept }) => accept));
     super(`${action}: the preflight check failed; nothing was changed${lines}`, {
