@@ -1,6 +1,53 @@
+import { spawnSync } from "node:child_process";
 import { createMeasurement, type Measurement } from "./measurement.ts";
-import { ManagedCluster, timeNodeProcess } from "./managed-cluster.ts";
+import { CLI_PATH, ManagedCluster, timeNodeProcess } from "./managed-cluster.ts";
 import type { BenchContext } from "./cleanup-stack.ts";
+
+/** The commands whose CPU time is measured, and their limits as multiples of the CPU time of `node -e 0`. */
+const CPU_TIME_CASES = [
+  { label: "vedette --help", args: ["--help"], maxRatio: 2 },
+  { label: "Tab completion of a command", args: ["complete", "--", "st"], maxRatio: 2 },
+  { label: "Tab completion of a flag", args: ["complete", "--", "status", "--"], maxRatio: 2 },
+  { label: "Tab completion of a node name", args: ["complete", "--", "start", ""], maxRatio: 2 },
+  { label: "vedette status", args: ["status"], maxRatio: 5 },
+];
+
+/** Measures the CPU time of the most frequent commands against an empty Node.js process. */
+export async function benchCliCpuTime(bench: BenchContext): Promise<Measurement[]> {
+  const cluster = await ManagedCluster.create(bench.cleanup);
+  await cluster.timeCommand("up");
+  const measurements = CPU_TIME_CASES.map(({ label, args, maxRatio }) => {
+    const measurePair = () => ({
+      emptyNode: measureCpuTime(["-e", "0"], cluster.dir),
+      command: measureCpuTime([CLI_PATH, ...args], cluster.dir),
+    });
+    measurePair(); // fills the page cache
+    const pairs = Array.from({ length: bench.runs * 4 }, measurePair);
+    const samples = pairs.map(({ command }) => command);
+    return createMeasurement("cli-cpu", label, "ms", samples, {
+      baseline: { label: "node -e 0", samples: pairs.map(({ emptyNode }) => emptyNode) },
+      targets: [{ field: "ratio", bound: "most", value: maxRatio }],
+    });
+  });
+  await cluster.destroy();
+  return measurements;
+}
+
+/**
+ * Runs `node ARGS` and returns its user and system CPU time in ms, including that of its children. Bash measures it,
+ * because Node.js does not report the CPU time of a child process.
+ *
+ * @throws if the process fails
+ */
+function measureCpuTime(args: readonly string[], cwd: string): number {
+  // Variables such as NODE_EXTRA_CA_CERTS can triple the baseline, which would hide the cost of a command.
+  const env = { PATH: process.env["PATH"], HOME: process.env["HOME"], TIMEFORMAT: "%3U %3S" };
+  const bashArgs = ["-c", 'time "$@"', "bash", process.execPath, ...args];
+  const { status, stderr } = spawnSync("bash", bashArgs, { cwd, env, encoding: "utf8" });
+  const [, user, system] = /([\d.]+) ([\d.]+)\n$/.exec(stderr) ?? [];
+  if (status !== 0 || user === undefined) throw new Error(`measuring node ${args.join(" ")}: ${stderr}`);
+  return (Number(user) + Number(system)) * 1000;
+}
 
 /** Measures the wall-clock time of the interactive commands, which must respond quickly even if nodes hang. */
 export async function benchCliStartup(bench: BenchContext): Promise<Measurement[]> {

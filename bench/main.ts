@@ -21,7 +21,7 @@ import { benchScale } from "./scale.ts";
 import { renderScaleChart, type SavedResults } from "./scale-chart.ts";
 import { getInstalledServer } from "./unmanaged-cluster.ts";
 import { CleanupStack, type BenchContext } from "./cleanup-stack.ts";
-import { benchCliStartup } from "./cli-startup.ts";
+import { benchCliCpuTime, benchCliStartup } from "./cli-startup.ts";
 import { benchSupervisor } from "./supervisor.ts";
 import { benchSwitchover } from "./switchover.ts";
 import { benchThroughput } from "./throughput.ts";
@@ -34,6 +34,7 @@ const BENCHMARKS: Record<string, (bench: BenchContext) => Promise<Measurement[]>
   up: benchUpAndDown,
   "config-dry-run": benchConfigDryRun,
   status: benchCliStartup,
+  "cli-cpu": benchCliCpuTime,
   supervisor: benchSupervisor,
   "supervisor-restart": benchSupervisorRestart,
   switchover: benchSwitchover,

@@ -28,7 +28,7 @@ export const REDIS_NODE_COUNT = 4;
 /** A client counts as writing if its last acknowledged write is more recent than this, in ms. */
 const MAX_ACTIVE_GAP_MS = 250;
 
-const CLI_PATH = resolvePackageFile("dist/vedette.js");
+export const CLI_PATH = resolvePackageFile("dist/vedette.js");
 
 /** A benchmark cluster with its own directory and ports, operated through the built CLI as a user would. */
 export class ManagedCluster {

@@ -58,6 +58,24 @@ it("loads a command's code after dist/ has been deleted under the running proces
   expect(stdout, stderr).toContain("redis.port");
 });
 
+it.each([
+  { command: "--help", maxKb: 200 },
+  { command: "status --help", maxKb: 200 },
+  { command: "complete -- st", maxKb: 160 },
+  { command: "complete -- status --", maxKb: 160 },
+  { command: "complete -- start redis", maxKb: 750 },
+])("loads at most $maxKb KB of code for `vedette $command`", ({ command, maxKb }) => {
+  const countCompiledBytes = `const vm = require("node:vm"), { compileFunction } = vm;
+    let bytes = 0;
+    vm.compileFunction = (source, ...args) => ((bytes += source.length), compileFunction(source, ...args));
+    process.on("exit", () => console.error(bytes));`;
+  const { status, stdout, stderr } = runWithPreload(countCompiledBytes, command.split(" "));
+  expect({ status, stdout }).toEqual({ status: 0, stdout: expect.stringMatching(/status|--json|redis-/) });
+  expect(Number(stderr)).toBeGreaterThan(0);
+  // Above the limit, a static import has probably pulled in a package or the configuration schema.
+  expect(Number(stderr) / 1000).toBeLessThan(maxKb);
+});
+
 it("fails if a program runs out of work before it has finished", () => {
   const neverFinish = `require("node:vm").compileFunction = () => (chunk) => (chunk.exports.ended = new Promise(() => {}));`;
   expect(runWithPreload(neverFinish, []).status).toBe(13);
