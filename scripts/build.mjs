@@ -94,6 +94,17 @@ const ioredisStartupPlugin = {
   },
 };
 
+// commander needs child_process only for subcommands that are separate executables, and Vedette has none.
+const commanderStartupPlugin = {
+  name: "no-child-process",
+  setup(build) {
+    build.onLoad({ filter: /commander[\\/]lib[\\/]command\.js$/ }, async ({ path }) => ({
+      contents: (await readFile(path, "utf8")).replace("require('node:child_process')", "null"),
+      loader: "js",
+    }));
+  },
+};
+
 /**
  * Escapes the non-ASCII characters that esbuild leaves in tagged templates, regular expressions and comments. One such
  * character makes V8 store the whole source with two bytes per character, and the entry points read the bundle as
@@ -118,7 +129,7 @@ async function bundle(options, { dev, version }) {
     minifySyntax: true,
     sourcemap: dev ? "linked" : false,
     legalComments: "none",
-    plugins: [ioredisStartupPlugin],
+    plugins: [ioredisStartupPlugin, commanderStartupPlugin],
     // The same code as ES modules, which need no wrapper functions. V8 parses the code in a function twice.
     alias: { yaml: "./node_modules/yaml/browser/index.js" },
     metafile: true,
