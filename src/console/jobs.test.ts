@@ -41,7 +41,7 @@ it("links a finding's command to a job form only if the console can run it", () 
     ["vedette up"],
     vedette`start NODE`,
     vedette`restart --all-at-once`,
-    vedette`start redis-master --force-master`,
+    vedette`start redis-master --as-master`,
     vedette`backup list`,
     advise`${vedette`logs redis-master`}, then ${vedette`restart redis-master`}`,
     advise`${shell`docker rm redis-master`}, then ${vedette`up`}`,

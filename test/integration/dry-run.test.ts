@@ -29,7 +29,7 @@ const CASES: Record<string, DryRunCase[]> = {
   "sentinel reset": [{ args: "--all" }],
   switchover: [
     { args: "", needsIdleCluster: true },
-    { args: "--at 1h", needsIdleCluster: true },
+    { args: "--at 1h", needsIdleCluster: true, refusal: /supervisor.* is not running/ },
     { args: "--cancel" },
   ],
   adopt: [{ args: "127.0.0.1:CLOSED_PORT", refusal: /127\.0\.0\.1/ }],
