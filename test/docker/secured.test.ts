@@ -7,7 +7,6 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vites
 import { pollUntil } from "../../src/base/clock.ts";
 import { buildCertificateReports } from "../../src/features/security/certificate-operations.ts";
 import { NO_CREDENTIALS } from "../../src/redis/access.ts";
-import { connect } from "../../src/redis/connection.ts";
 import { listAllNodes } from "../../src/config/topology.ts";
 import { ATTACKS } from "../support/attacks.ts";
 import { runVedetteInProcess, runVedetteSync } from "../support/cli.ts";

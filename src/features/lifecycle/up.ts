@@ -1,4 +1,3 @@
-import { vedette } from "../../base/remedy.ts";
 import { evaluateFindings } from "../../cluster/evaluate-findings.ts";
 import type { NodeProcess, Snapshot } from "../../cluster/snapshot.ts";
 import { toStatusJson } from "../../cluster/status-json.ts";
