@@ -2,10 +2,11 @@ import { execFile as execFileCallback } from "node:child_process";
 import { posix } from "node:path";
 import { promisify } from "node:util";
 import { parser as promqlParser } from "@prometheus-io/lezer-promql";
-import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
+import type { CommanderError } from "commander";
+import { describe, expect, test } from "vitest";
 import { createSilentIo } from "./support/cli.ts";
 import { COMMANDS } from "../src/cli/commands.ts";
-import { runCli } from "../src/cli/main.ts";
+import { buildArgumentParser, splitArguments } from "../src/cli/argument-parser.ts";
 import { findInvocations } from "./commands-in-docs.ts";
 import { parseMarkdownPage, type CodeSnippet, type MarkdownPage } from "./markdown.ts";
 import { repoFiles, readRepoFile, repoRoot } from "./repo-files.ts";
@@ -51,12 +52,13 @@ function checkExternalLink(link: string): string | null {
  * valid.
  */
 async function checkVedetteArgs(args: readonly string[]): Promise<string | null> {
-  let output = "";
-  const io = {
-    ...createSilentIo(),
-    log: (text: string) => void (output += text),
-  };
-  return (await runCli(args, io)) === 0 ? null : `vedette ${args.join(" ")}: ${output}`;
+  const parser = buildArgumentParser(createSilentIo(), [], async () => {}, false);
+  return parser.parseAsync(splitArguments(args).args, { from: "user" }).then(
+    () => null,
+    // The parser also reports --help and --version as errors.
+    ({ exitCode, message }: CommanderError) =>
+      exitCode === 0 ? null : `vedette ${args.join(" ")}: ${message}`,
+  );
 }
 
 /** The usage strings of the commands as reference tables show them, such as `start <node>`. */
@@ -109,12 +111,6 @@ function isValidPromql(query: string): boolean {
 const omitNulls = (results: readonly (string | null)[]) => results.filter((each) => each !== null);
 const createInlineCode = (text: string) => ({ language: null, text });
 const createShellBlock = (text: string) => ({ language: "sh", text });
-
-// Use the real CLI parser, but stub the implementation of every command.
-beforeAll(() => {
-  for (const spec of COMMANDS) vi.spyOn(spec, "load").mockResolvedValue(async () => 0);
-});
-afterAll(() => void vi.restoreAllMocks());
 
 test("finds every test title that a document cites in the linked test file", () => {
   const citations = documents.flatMap((from) =>
