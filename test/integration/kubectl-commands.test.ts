@@ -5,6 +5,7 @@ import { expect, it } from "vitest";
 import { DAY_MS } from "../../src/base/units.ts";
 import { runVedetteWithEnv } from "../support/cli.ts";
 import { HELM_BINARY } from "../support/kubernetes-cluster.ts";
+import { toRemedy } from "../../src/base/remedy.ts";
 
 /**
  * Tests CLI commands that reach a Kubernetes cluster only through `kubectl`, using a fake one.
@@ -179,8 +180,9 @@ it("replaces no pod if the impact differs from the plan that was shown", () => {
 
 it("passes through the message and exit code when the supervisor's pod refuses a restart", () => {
   const refusal = "vedette: restarting cache: no\n  vedette up\n";
+  const error = { code: "USAGE", message: "restarting cache: no", remedy: toRemedy("vedette up") };
   const result = runWithFakeKubectl(
-    `printf '${refusal}command terminated with exit code 2\n' >&2; exit 2`,
+    `echo '${JSON.stringify({ error })}'; printf '${refusal}command terminated with exit code 2\n' >&2; exit 2`,
     "restart",
     "--dry-run",
   );

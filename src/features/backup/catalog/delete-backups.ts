@@ -1,5 +1,4 @@
 import { describeError, VedetteError } from "../../../base/errors.ts";
-import { vedette } from "../../../base/remedy.ts";
 import { appendHistory, type Context } from "../../../engine/context.ts";
 import type { Operation } from "../../../engine/operation.ts";
 import {

@@ -3,7 +3,6 @@ import { dirname, resolve } from "node:path";
 import prettyBytes from "pretty-bytes";
 import { UsageError } from "../../../base/errors.ts";
 import { shellQuote } from "../../../base/shell-quote.ts";
-import { parseDuration } from "../../../base/units.ts";
 import { VERSION } from "../../../base/version.ts";
 import type { Colors } from "../../../terminal/colors.ts";
 import type { Invocation } from "../../../terminal/command.ts";
