@@ -19,7 +19,7 @@ function isTextMatch(node: ts.Node): boolean {
   if (ts.isBinaryExpression(node) && /^[!=]==$/.test(node.operatorToken.getText())) {
     // A typed cause may be a phrase too, and the compiler checks that comparison.
     const isSentence = ts.isStringLiteralLike(node.right) && node.right.text.includes(" ");
-    return isSentence && isHumanText(node.left) && !/cause$/.test(node.left.getText());
+    return isSentence && isHumanText(node.left) && !node.left.getText().endsWith("cause");
   }
   if (!ts.isCallExpression(node) || !ts.isPropertyAccessExpression(node.expression)) return false;
   const { name, expression: receiver } = node.expression;
