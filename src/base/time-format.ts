@@ -20,6 +20,12 @@ export function formatDayMonth(time: number): string {
   return `${date.getDate()} ${MONTHS[date.getMonth()]?.slice(0, 3)}`;
 }
 
+/** Formats a timestamp as a local date, such as `Monday 21 December 2026`. */
+export function formatLongDate(time: number): string {
+  const date = new Date(time);
+  return `${DAYS[date.getDay()]} ${date.getDate()} ${MONTHS[date.getMonth()]} ${date.getFullYear()}`;
+}
+
 /** Formats a timestamp as a local date and time, such as `2026-12-21 14:03`. */
 export function formatDateAndMinute(time: number): string {
   const date = new Date(time);

@@ -2,7 +2,8 @@ import { html } from "hono/html";
 import prettyMs from "pretty-ms";
 import { renderRemedy } from "../remedy-html.ts";
 import { vedette } from "../../base/remedy.ts";
-import { pluralize } from "../../base/units.ts";
+import { formatLongDate } from "../../base/time-format.ts";
+import { formatUtcOffset, pluralize } from "../../base/units.ts";
 import { listAllNodes, type NodeId, type Topology } from "../../config/topology.ts";
 import { isMasterChange } from "../../features/history/failover-correlation.ts";
 import {
@@ -16,11 +17,12 @@ import {
   mergeHistoryEntries,
   type HistoryEntry,
 } from "../../features/history/history-entries.ts";
-import type { Html } from "../../html/html.ts";
+import { renderHeaderRow, type Html } from "../../html/html.ts";
 import type { HistoryEvent } from "../../state/history-file.ts";
+import { getLocalUtcOffset } from "../../terminal/time-options.ts";
 import { getLoadedValue } from "../background-data.ts";
 import {
-  formatTimestamp,
+  formatTimeOfDay,
   linkNodes,
   PageInputError,
   parseTimeRange,
@@ -152,7 +154,7 @@ function renderSelect(
 }
 
 /**
- * Renders the first `maxRows` entries. A failover opens as a step-by-step timeline.
+ * Renders the first `maxRows` entries, grouped by day. A failover opens as a step-by-step timeline.
  * @param moreUrl the page that lists the other entries, or null if only the CLI does
  */
 export function renderEventList(
@@ -161,26 +163,50 @@ export function renderEventList(
   maxRows: number,
   moreUrl: string | null,
 ): Html {
-  const items = entries.slice(0, maxRows).map((entry) => {
-    const { kind, nodes, details, epoch } = formatHistoryRow(entry);
-    // A failover's start time can change when more log lines become available.
-    const key = "failover" in entry && epoch !== "" ? `epoch ${epoch}` : `${entry.time} ${kind} ${nodes}`;
-    return html`<li class="event" data-key="${key}">
-      <time>${formatTimestamp(entry.time)}</time>
-      <span>${renderBadge(...getKindBadge(kind))}</span>
-      <span>${linkNodes(topology, nodes)}</span>
-      ${"failover" in entry ? renderFailover(topology, entry.failover) : html`<span>${linkNodes(topology, details)}</span>`}
-    </li>`;
-  });
-  const omittedCount = entries.length - items.length;
+  const days = new Map<string, Html[]>();
+  for (const entry of entries.slice(0, maxRows)) {
+    const day = formatDayHeading(entry.time);
+    days.set(day, [...(days.get(day) ?? []), renderEventRow(topology, entry)]);
+  }
+  const groups = [...days].map(
+    ([day, rows]) =>
+      html`<tbody data-key="${day}">
+        <tr>
+          <th colspan="4" scope="rowgroup">${day}</th>
+        </tr>
+        ${rows}
+      </tbody>`,
+  );
+  const omittedCount = entries.length - maxRows;
   const more =
     moreUrl === null
       ? html`Run ${renderRemedy(vedette`history --lines all`)} to see ${omittedCount} more.`
       : html`<a href="${moreUrl}">${pluralize(omittedCount, "more event")}</a>`;
-  return html`<ul class="rows" data-key="events">
-      ${items}
-    </ul>
+  return html`<table class="event-list" data-key="events">
+      <thead>
+        ${renderHeaderRow("Time", "Event", "Nodes", "Details")}
+      </thead>
+      ${groups}
+    </table>
     ${omittedCount > 0 ? html`<p class="soft">${more}</p>` : null}`;
+}
+
+/** Includes the UTC offset, so that a day on which the clocks change has a group for each offset. */
+function formatDayHeading(time: number): string {
+  const offset = getLocalUtcOffset(time);
+  return `${formatLongDate(time)} (UTC${offset === 0 ? "" : formatUtcOffset(offset)})`;
+}
+
+function renderEventRow(topology: Topology, entry: HistoryEntry): Html {
+  const { kind, nodes, details, epoch } = formatHistoryRow(entry);
+  // A failover's start time can change when more log lines become available.
+  const key = "failover" in entry && epoch !== "" ? `epoch ${epoch}` : `${entry.time} ${kind} ${nodes}`;
+  return html`<tr class="event" data-key="${key}">
+    <td><time>${formatTimeOfDay(entry.time)}</time></td>
+    <td>${renderBadge(...getKindBadge(kind))}</td>
+    <td>${linkNodes(topology, nodes)}</td>
+    <td>${"failover" in entry ? renderFailover(topology, entry.failover) : linkNodes(topology, details)}</td>
+  </tr>`;
 }
 
 function renderFailover(topology: Topology, failover: ReconstructedFailover): Html {

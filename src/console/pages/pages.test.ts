@@ -1,4 +1,4 @@
-import { describe, expect, it } from "vitest";
+import { describe, expect, it, onTestFinished, vi } from "vitest";
 import { toSuggestedAction } from "../../base/remedy.ts";
 import {
   createClusterBuilder,
@@ -204,6 +204,20 @@ it.each([
   const { html } = await fetchPage(`/events?${query}`);
   expect([...html.matchAll(/class="badge \w+">([\w ]+)/g)].map(([, kind]) => kind)).toEqual(kinds);
 });
+
+it.each(["/events?range=7d", "/?range=7d", "/backups"])(
+  "lists the events on %s under column headings, grouped by day with the time zone",
+  async (path) => {
+    vi.stubEnv("TZ", "America/St_Johns");
+    onTestFinished(() => void vi.unstubAllEnvs());
+    const history = ["2026-01-01T03:29:59Z", "2026-01-01T03:30:00Z", "2026-01-01T12:00:00Z"].map(
+      (time) => ({ time: Date.parse(time), kind: "backup", by: "supervisor" }) as const,
+    );
+    expect((await fetchPage(path, { history })).text).toContain(
+      "Time Event Nodes Details Thursday 1 January 2026 (UTC-03:30) 08:30:00 Backup 00:00:00 Backup Wednesday 31 December 2025 (UTC-03:30) 23:59:59 Backup",
+    );
+  },
+);
 
 it("labels availability events and failed backups, and hides availability checkpoints", async () => {
   const history = (["protection-lost", "availability", "backup-failed"] as const).map((kind) => ({
