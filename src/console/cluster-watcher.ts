@@ -137,12 +137,14 @@ export class ConsolePageModelProvider {
 
   /**
    * Returns memory usage by key prefix. The result is cached for a minute, because each sample scans keys on
-   * a node.
+   * a node. A failure is not cached, so that the page works as soon as the node does.
    */
   getKeyPrefixes(): Promise<KeyPrefixReport> {
     const now = this.ctx.clock.monotonic();
-    if (this.keySample === null || now - this.keySample.at >= KEY_SAMPLE_MAX_AGE_MS)
+    if (this.keySample === null || now - this.keySample.at >= KEY_SAMPLE_MAX_AGE_MS) {
       this.keySample = { at: now, prefixes: analyzeKeyPrefixes(this.ctx) };
+      this.keySample.prefixes.catch(() => (this.keySample = null));
+    }
     return this.keySample.prefixes;
   }
 

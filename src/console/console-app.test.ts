@@ -455,6 +455,21 @@ it.each([
   },
 );
 
+it.each(["/", "/memory", "/report", "/api/status", "/api/memory", "/api/backups", "/readiness"])(
+  "answers %s with the reason and the remedy of an expected failure",
+  async (path) => {
+    const fail = () => Promise.reject(new VedetteError("<b> is down", { next: advise`run ${vedette`up`}` }));
+    const watcher = { getView: fail, getLiveView: fail, getKeyPrefixes: fail, getMonthReport: fail };
+    const app = createApp("127.0.0.1", "off", watcher);
+    const response = await app.request(`${ORIGIN}${path}`);
+    expect(response.status).toBe(503);
+    expect(await response.text()).toBe("not available: <b> is down; run `vedette up`\n");
+    expect(logEntries.at(-1)).toMatchObject({ event: "request-failed", level: "warn" });
+    const page = await app.request(`${ORIGIN}${path}`, { headers: { accept: "text/html" } });
+    expect(await page.text()).toContain("&lt;b&gt; is down; run <code>vedette up</code>");
+  },
+);
+
 it("logs logins, started jobs and errors without passwords, tokens or query strings", async () => {
   logEntries.length = 0;
   const app = createApp("0.0.0.0", "acl", { getKeyPrefixes: () => Promise.reject(new Error("no replica")) });

@@ -6,7 +6,9 @@ import { HTTPException } from "hono/http-exception";
 import { html } from "hono/html";
 import { secureHeaders } from "hono/secure-headers";
 import type { ContentfulStatusCode } from "hono/utils/http-status";
-import { describeError } from "../base/errors.ts";
+import { classifyError, describeError, VedetteError } from "../base/errors.ts";
+import { formatAdvice } from "../base/program-name.ts";
+import { advise, type Advice } from "../base/remedy.ts";
 import type { Context } from "../engine/context.ts";
 import { isConsoleOnLoopback, type ConsoleSettings } from "../config/settings/console-settings.ts";
 import { isLoopback } from "../config/names-and-addresses.ts";
@@ -32,6 +34,7 @@ import type { ConsolePageModelProvider } from "./cluster-watcher.ts";
 import type { CliRunner } from "./background-data.ts";
 import type { ConsoleJobRunner } from "./jobs.ts";
 import { logRequestErrors } from "./console-log.ts";
+import { renderRemedy } from "./remedy-html.ts";
 
 /** The dependencies of the console. The caller supplies them because they depend on the runtime. */
 export interface ConsoleDependencies {
@@ -140,12 +143,7 @@ export function createConsoleApp(
   app.onError((error, request) =>
     error instanceof HTTPException
       ? respondWithError(request, error.status, "Request rejected", REQUEST_REJECTED_MESSAGE)
-      : respondWithError(
-          request,
-          isClusterProbePath(request.req.path) ? 503 : 500,
-          "Internal error",
-          isAuthorized(request) ? describeError(error) : "log in to see the cause",
-        ),
+      : respondWithFailure(request, error, isAuthorized(request)),
   );
   return app;
 }
@@ -163,14 +161,27 @@ function limitReads(app: Hono): void {
   app.on("GET", ["/report", "/api/report"], limitConcurrency(CONSOLE_LIMITS.reports, "reports"));
 }
 
+/** Responds to a request whose handler threw. Only a bug is an internal error; a node that is down is not. */
+function respondWithFailure(request: Request, error: Error, canSeeCause: boolean): Response | Promise<Response> {
+  const isBug = classifyError(error) === "BUG";
+  const remedy = error instanceof VedetteError ? error.remedy : null;
+  const cause = remedy === null ? describeError(error) : advise`${describeError(error)}; ${remedy}`;
+  return respondWithError(
+    request,
+    isBug && !isClusterProbePath(request.req.path) ? 500 : 503,
+    isBug ? "Internal error" : "Not available",
+    canSeeCause ? cause : "log in to see the cause",
+  );
+}
+
 /** Responds with an error: an HTML page for browsers, or plain text for other clients. */
 function respondWithError(
   request: Request,
   code: ContentfulStatusCode,
   title: string,
-  message: string,
+  message: Advice,
 ): Response | Promise<Response> {
   return request.req.header("accept")?.includes("text/html") === true
-    ? request.html(renderStaticConsolePage(title, html`<p class="refused">${message}</p>`), code)
-    : request.text(`${title.toLowerCase()}: ${message}\n`, code);
+    ? request.html(renderStaticConsolePage(title, html`<p class="refused">${renderRemedy(message)}</p>`), code)
+    : request.text(`${title.toLowerCase()}: ${formatAdvice(message)}\n`, code);
 }

@@ -2,7 +2,7 @@ import type { Context as Request, MiddlewareHandler } from "hono";
 import { HTTPException } from "hono/http-exception";
 import { routePath } from "hono/route";
 import * as z from "zod";
-import { describeError } from "../base/errors.ts";
+import { classifyError, describeError } from "../base/errors.ts";
 import type { Context } from "../engine/context.ts";
 
 // What the console logs about requests. It never logs a URL, a header or a form, which can contain a token or a
@@ -53,7 +53,7 @@ export class LoginLog {
   }
 }
 
-/** Returns a middleware that logs each request that failed with an unexpected error, by its route pattern. */
+/** Returns a middleware that logs each request that failed, by its route pattern. Only a bug has a stack trace. */
 export function logRequestErrors(ctx: LogContext): MiddlewareHandler {
   const report = limitRate(ctx);
   return async (request, next) => {
@@ -62,10 +62,9 @@ export function logRequestErrors(ctx: LogContext): MiddlewareHandler {
     if (error === undefined || error instanceof HTTPException) return;
     const route = `${request.req.method} ${routePath(request)}`;
     report(`${route} failed: ${describeError(error)}`, {
-      level: "error",
       event: "request-failed",
       route,
-      err: error,
+      ...(classifyError(error) === "BUG" ? { level: "error", err: error } : { level: "warn" }),
     });
   };
 }

@@ -1,9 +1,12 @@
+import { VedetteError } from "../../base/errors.ts";
+import { advise, vedette } from "../../base/remedy.ts";
+import type { Snapshot } from "../../cluster/snapshot.ts";
 import type { BigKey, NodeDiagnostics } from "../../cluster/diagnostic-data.ts";
 import type { RedisConnection } from "../../redis/connection.ts";
 import { withNodeConnection, type Context } from "../../engine/context.ts";
 import { observeCluster } from "../../engine/observe-cluster.ts";
 import { selectConnectionTarget } from "../../engine/choose-node.ts";
-import type { NodeId } from "../../config/topology.ts";
+import type { NodeId, Topology } from "../../config/topology.ts";
 
 /**
  * A database with up to this many keys is scanned completely. From a larger one, this many keys are picked at
@@ -125,14 +128,20 @@ const SAMPLE_QUERY_TIMEOUT_MS = 5_000;
  * are not delayed, or the master if the topology has no replicas.
  */
 export async function analyzeKeyPrefixes(ctx: Context): Promise<KeyPrefixReport> {
-  const snapshot = await observeCluster(ctx);
-  const hasReplicas = ctx.topology.redis.nodes.length > 1;
-  const { node } = selectConnectionTarget(ctx.topology, snapshot, {
-    role: hasReplicas ? "replica" : "master",
-  });
+  const node = selectNodeToSample(ctx.topology, await observeCluster(ctx));
   const samples = await withNodeConnection(ctx, node, sampleKeys, SAMPLE_QUERY_TIMEOUT_MS);
   const sampled = samples.reduce((sum, { keys }) => sum + keys.length, 0);
   return { node, sampled, prefixes: groupKeysByPrefix(samples) };
+}
+
+function selectNodeToSample(topology: Topology, snapshot: Snapshot): NodeId {
+  const role = topology.redis.nodes.length > 1 ? "replica" : "master";
+  try {
+    return selectConnectionTarget(topology, snapshot, { role }).node;
+  } catch (cause) {
+    // The cause's remedy is for a user of `vedette connect`.
+    throw new VedetteError("sampling the keys", { cause, next: advise`run ${vedette`status`} for details` });
+  }
 }
 
 /**
