@@ -1007,6 +1007,14 @@ describe("evidence that the AOF is current", () => {
     expect(readdirSync(getKeptPath("2"))).toContain("description");
   });
 
+  it("does not reuse the name of a start that it could not describe", async () => {
+    mkdirSync(getDataPath("held/unclean-stop"), { recursive: true });
+    writeFileSync(getDataPath("held/unclean-stop/served.1.at"), "");
+    expect(await startNode(NODE)).toBe(FENCED_MASTER_ARGS);
+    const names = readdirSync(getDataPath("held/unclean-stop")).filter((name) => name.startsWith("served"));
+    expect(names).toEqual(["served.1.at", "served.2", "served.2.at"]);
+  });
+
   it("never replaces kept files with those of a later unclean stop", async () => {
     for (const set of ["1", "2"]) {
       mkdirSync(getDataPath(`held/unclean-stop/${set}`), { recursive: true });

@@ -952,10 +952,11 @@ keep_files() {
 
 # choose_served_file: sets `served_file` to a free name for the description of a master's files. The supervisor deletes these
 # files once it has compared them. Without a supervisor, the ninth is replaced, because the oldest matter most.
+# A `served.N.at` without its description is the only trace of a start on a full disk, so that name is not free.
 choose_served_file() {
   for served_number in 1 2 3 4 5 6 7 8 9; do
     served_file=$kept_dir/served.$served_number
-    [ -e "$served_file" ] || break
+    [ -e "$served_file" ] || [ -e "$served_file.at" ] || break
   done
 }
 

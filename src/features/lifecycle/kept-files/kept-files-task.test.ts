@@ -112,6 +112,16 @@ it.each([
   expect(await listFindings()).toEqual([`info KEPT_FILES_UNVERIFIED ${REPLICA}`]);
 });
 
+it.each([
+  ["keeps", "an earlier start", 150, { isKept: true, verdicts: ["unknown redis-master"] }],
+  ["deletes", "the start whose description is being renamed", 200, { isKept: false }],
+])("%s the files if a start time without a description belongs to %s", async (_, __, time, result) => {
+  const { write, check } = setUpCluster();
+  write("redis-master", "loaded", SAME_DATA);
+  write("redis-master", "served.1.at", "", time);
+  expect(await check()).toEqual(result);
+});
+
 it("reports that a node has both sets, until one is deleted", async () => {
   const { root, write, keepSecondSet, check, listFindings } = setUpCluster();
   keepSecondSet();

@@ -97,10 +97,12 @@ export class KeptFilesMonitor implements SupervisorTask {
     for (const node of nodes) {
       const listing = await this.runtime.data.list(node, KEPT_DIR);
       const isLoaded = listing.some(({ name }) => name === "loaded");
-      // The start script renames `loaded` up to a second after a promotion. Otherwise, `served.N.at` without its
-      // description shows a start that the script could not describe, as on a full disk.
+      const loadedAt = isLoaded ? listing.find(({ name }) => name === "loaded.at")?.modifiedAtMs : undefined;
+      // After a promotion, the start script copies the time of `loaded.at` and then renames `loaded`. Any other
+      // `served.N.at` without its description shows a start that the script could not describe, as on a full disk.
       const names = listing.flatMap(
-        ({ name }) => (isLoaded ? /^served\.\d$/ : /^served\.\d(?=$|\.at$)/).exec(name) ?? [],
+        ({ name, modifiedAtMs }) =>
+          (modifiedAtMs === loadedAt ? /^served\.\d$/ : /^served\.\d(?=$|\.at$)/).exec(name) ?? [],
       );
       for (const name of new Set(isLoaded && node === master ? [...names, "loaded"] : names)) {
         const files = await this.readDescription(node, KEPT_DIR, listing, name);
