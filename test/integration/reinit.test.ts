@@ -6,6 +6,7 @@ import type { Diagnosis } from "../../src/features/diagnostics/doctor/diagnosis.
 import { reinitReplica, reinitOperation } from "../../src/features/lifecycle/reinit.ts";
 import { runVedetteSync, runVedetteInProcess, spawnVedette } from "../support/cli.ts";
 import { LiveCluster, ONE_SENTINEL_YAML } from "../support/live-cluster.ts";
+import { writeKeptSet } from "../support/kept-sets.ts";
 import { overrideRuntimePart } from "../support/fake-runtime.ts";
 
 let cluster: LiveCluster;
@@ -79,6 +80,25 @@ describe("reinit", () => {
       /has an impact that was not in the confirmed plan: no other replica is eligible for promotion/,
     );
     expect(await getDataId()).toBe(before);
+  });
+
+  it("deletes kept files only after a confirmation that names them", async () => {
+    cluster = await LiveCluster.createAndStart(ONE_SENTINEL_YAML);
+    const request = { node: NODE, keepOldData: false };
+    const { plan } = await reinitOperation.propose(cluster.ctx, request, true);
+    const sets = [writeKeptSet(getDataDir(), "1"), writeKeptSet(join(getDataDir(), "aside-7"), "2")];
+    const loss = `${NODE} kept after an unclean stop (held/unclean-stop/1 and aside-7/held/unclean-stop/2 in`;
+    await expect(
+      reinitOperation.run(cluster.ctx, request, plan, new AbortController().signal),
+    ).rejects.toThrow(loss);
+    expect(sets.filter(existsSync)).toEqual(sets);
+    for (const flags of [[], ["--no-keep"]]) {
+      const dryRun = await runVedetteInProcess(cluster.dir, "reinit", NODE, ...flags, "--dry-run", "--json");
+      const naming = expect.stringContaining(loss);
+      expect(JSON.parse(dryRun.out)).toMatchObject({ output: naming, question: { text: naming } });
+    }
+    expect(await runVedetteInProcess(cluster.dir, "reinit", NODE, "--yes")).toMatchObject({ code: 0 });
+    expect(sets.filter(existsSync)).toEqual([]);
   });
 
   it("keeps the old data and reports its path on failure, and deletes it after a successful retry", async () => {

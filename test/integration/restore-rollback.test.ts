@@ -13,6 +13,7 @@ import { runVedetteInProcess } from "../support/cli.ts";
 import { CURRENT_SERVERS } from "../support/current-servers.ts";
 import { itExtended } from "../support/extended-tests.ts";
 import { overrideRuntimePart } from "../support/fake-runtime.ts";
+import { writeKeptSet } from "../support/kept-sets.ts";
 import { LiveCluster, ONE_SENTINEL_YAML } from "../support/live-cluster.ts";
 
 const [MASTER, FIRST, SECOND] = ["redis-master", "redis-slave-1", "redis-slave-2"];
@@ -111,6 +112,21 @@ for (const server of [{ name: "the Redis on the PATH", yaml: "", isSkipped: fals
       expect(output).toContain(`${SECOND} loads its copy`);
     });
   });
+
+itExtended("deletes kept files in a commit only after a confirmation that names them", async () => {
+  const { cluster, run, getDataDir, listNodesWithAsideData } = await createCluster();
+  writeKeptSet(getDataDir(FIRST), "1");
+  await run("restore", "latest", "--yes");
+  const loss = /redis-slave-1 kept after an unclean stop \(aside-\d+\/held\/unclean-stop\/1 in/;
+  expect(await run("restore", "--commit", "--dry-run")).toMatch(loss);
+  const { plan } = await commitRestoreOperation.propose(cluster.ctx, { force: false }, false);
+  await expect(
+    commitRestoreOperation.run(cluster.ctx, { force: false }, { ...plan, losses: [] }, neverAborted),
+  ).rejects.toThrow(loss);
+  expect(listNodesWithAsideData()).toContain(FIRST);
+  await run("restore", "--commit", "--yes");
+  expect(listNodesWithAsideData()).toEqual([]);
+});
 
 describe("rollback with missing or outdated copies", () => {
   itExtended(

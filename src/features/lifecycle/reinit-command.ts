@@ -20,13 +20,13 @@ export async function runReinitCommand(invocation: Invocation): Promise<number> 
 }
 
 /** Renders the data that a reinit deletes and its impact on the cluster while it runs. */
-function renderReinitImpact(node: NodeId, { diskSpace, costs }: ReinitPlan, colors: Colors): string {
+function renderReinitImpact(node: NodeId, { diskSpace, costs, losses }: ReinitPlan, colors: Colors): string {
   const leftovers = diskSpace.asideLocations
     .map((path) => ` and ${path} (set aside by an earlier operation)`)
     .join("");
   const lines = [
     `This deletes the data of ${colors.bold(node)} (${prettyBytes(diskSpace.bytes)})${leftovers}.`,
-    ...costs.map((cost) => colors.yellow(`Warning: ${cost}.`)),
+    ...[...losses, ...costs].map((cost) => colors.yellow(`Warning: ${cost}.`)),
   ];
   return `${lines.join("\n")}\n`;
 }

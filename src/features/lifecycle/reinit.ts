@@ -20,14 +20,17 @@ import {
 import { assertConfigDryRunPasses } from "../configuration/dry-run/config-dry-run.ts";
 import { runSteps } from "../../engine/step-runner.ts";
 import type { Step } from "../../engine/steps.ts";
-import { assertImpactsConfirmed, type Operation } from "../../engine/operation.ts";
+import { assertImpactsConfirmed, createImpactConfirmationPrompt, type Operation } from "../../engine/operation.ts";
 import { assertNoEviction } from "./eviction-check.ts";
+import { listKeptFilesLosses } from "./kept-files/kept-files-loss.ts";
 
 export interface ReinitPlan {
   steps: Step[];
   diskSpace: DataDiskUsage;
   /** The impact on the cluster while the replica is rebuilt, one sentence each. */
   costs: string[];
+  /** The kept files that are deleted with the old data; see `listKeptFilesLosses`. */
+  losses: string[];
 }
 
 export const reinitOperation: Operation<
@@ -35,35 +38,36 @@ export const reinitOperation: Operation<
   ReinitPlan,
   { node: NodeId; state: "in-sync"; seconds: number }
 > = {
-  propose: async (ctx, request) => ({
-    plan: await prepareReinit(ctx, request, await observeCluster(ctx)),
-    question: { text: `Rebuild ${request.node}?`, answer: "yes" },
-  }),
-  run: async (ctx, request, { costs }) => {
+  propose: async (ctx, request) => {
+    const plan = await prepareReinit(ctx, request, await observeCluster(ctx));
+    const text = `Rebuild ${request.node}?`;
+    return { plan, question: createImpactConfirmationPrompt(plan.losses, text) ?? { text, answer: "yes" } };
+  },
+  run: async (ctx, request, plan) => {
     const startedAt = ctx.clock.monotonic();
-    await reinitReplica(ctx, request, costs);
+    await reinitReplica(ctx, request, plan);
     return { node: request.node, state: "in-sync", seconds: (ctx.clock.monotonic() - startedAt) / 1000 };
   },
 };
 
 /**
  * Rebuilds a replica from its master's data.
- * @param confirmedCosts the impacts that the user confirmed; the operation is refused if a new one has
- *   appeared since
+ * @param confirmed the impacts that the user confirmed; the operation is refused if a new one has appeared
+ *   since. Without `costs`, any cost is accepted.
  */
 export async function reinitReplica(
   ctx: Context,
   request: ReinitRequest,
-  confirmedCosts?: readonly string[],
+  confirmed: { losses: readonly string[]; costs?: readonly string[] } = { losses: [] },
 ): Promise<void> {
   await assertConfigDryRunPasses(ctx); // it restarts with the current configuration
   await withLease(ctx, `reinit ${request.node}`, "change", async (lease) => {
-    const { steps, costs } = await prepareReinit(
+    const { steps, costs, losses } = await prepareReinit(
       ctx,
       request,
       withoutOwnOperation(await observeCluster(ctx)),
     );
-    assertImpactsConfirmed(`rebuilding ${request.node}`, costs, confirmedCosts ?? costs);
+    assertImpactsConfirmed(`rebuilding ${request.node}`, [...losses, ...costs], [...confirmed.losses, ...(confirmed.costs ?? costs)]);
     try {
       await runSteps(ctx, `reinit ${request.node}`, lease, steps);
     } catch (error) {
@@ -100,11 +104,17 @@ async function prepareReinit(ctx: Context, request: ReinitRequest, snapshot: Sna
     throw createRefusalError(`${activity}: ${shortage}`, next);
   }
   const costs = listReplicaDowntimeRisks(ctx.topology, snapshot, request.node);
+  const earlierStamps = request.keepEarlierCopies === true ? [] : listAsideStamps(diskSpace);
   return {
     steps: planReinit(request, ctx.clock.now(), node.kind === "redis" && node.appendOnly),
     diskSpace,
     costs,
+    losses: await listKeptFilesLosses(ctx.runtime.data, request.node, [null, ...earlierStamps]),
   };
+}
+
+function listAsideStamps({ asideLocations }: DataDiskUsage): number[] {
+  return asideLocations.flatMap((path) => /^(?:.*\/)?aside-(\d+)/.exec(path)?.slice(1) ?? []).map(Number);
 }
 
 /** Adds the location of the node's old data to an error, because it may be the only copy left to inspect. */

@@ -131,7 +131,7 @@ function resolveBinaryDirectory(to: string): string {
   });
 }
 
-function renderUpgradePlan({ from, to, failing, switchoverFrom, preflight }: UpgradePlan): string {
+function renderUpgradePlan({ from, to, failing, losses, switchoverFrom, preflight }: UpgradePlan): string {
   const lines = [
     ...(preflight === null ? [] : [formatPreflight(preflight)]),
     ...failing.map((node) => `${node}  not running → ${to.version}`),
@@ -139,7 +139,7 @@ function renderUpgradePlan({ from, to, failing, switchoverFrom, preflight }: Upg
   ];
   if (switchoverFrom !== null)
     lines.push(`the master role switches to another node before ${switchoverFrom} is restarted`);
-  return lines.join("\n");
+  return [...lines, ...losses].join("\n");
 }
 
 function renderUpgradeResult({ restarted, to, master, seconds }: UpgradeResult): string {

@@ -27,6 +27,7 @@ import {
 } from "./preflight/preflight-report.ts";
 import { preflightUpgrade } from "./preflight/preflight.ts";
 import { findNodesWithTooNewDataFormat } from "../lifecycle/data-compatibility.ts";
+import { listKeptFilesLosses } from "../lifecycle/kept-files/kept-files-loss.ts";
 import { reinitReplica } from "../lifecycle/reinit.ts";
 import { assertReadyForRollingRestart, type RestartResult } from "../lifecycle/restart.ts";
 import { planRollingRestart, type RestartPlan } from "../lifecycle/plan-restart.ts";
@@ -50,6 +51,8 @@ export interface UpgradePlan extends Pick<RestartPlan, "order" | "switchoverFrom
    * the master.
    */
   rebuilt: NodeId[];
+  /** The kept files that those rebuilds delete; see `listKeptFilesLosses`. */
+  losses: string[];
   /** The preflight report, or null if there is nothing to do. */
   preflight: PreflightReport | null;
   /** On plain hosts, the value of `binaries` that `--target` or `--rollback` selects. */
@@ -78,7 +81,7 @@ export type UpgradeResult = RestartResult & Pick<UpgradePlan, "to" | "preflight"
 export const upgradeOperation: Operation<UpgradeRequest, UpgradePlan, UpgradeResult> = {
   propose: proposeUpgrade,
   run: async (ctx, { isRollback }, plan, signal) => {
-    const { from, to, failing, rebuilt, switchoverFrom } = plan;
+    const { from, to, failing, rebuilt, losses, switchoverFrom } = plan;
     const startedAt = ctx.clock.monotonic();
     const restartFirst = [...failing, ...rebuilt];
     const pending = from.map(({ node }) => node).filter((node) => !restartFirst.includes(node));
@@ -89,7 +92,7 @@ export const upgradeOperation: Operation<UpgradeRequest, UpgradePlan, UpgradeRes
     for (const node of failing) await restartNode(ctx, node, false);
     for (const node of rebuilt) {
       await waitUntilRedundant(ctx, describeActivity(ctx.topology), signal);
-      await reinitReplica(ctx, { node, keepOldData: true, keepEarlierCopies: true });
+      await reinitReplica(ctx, { node, keepOldData: true, keepEarlierCopies: true }, { losses });
     }
     const switchoverTiming = master !== undefined && isOlderRelease(to, master) ? "first" : "last";
     const advice = advise`check ${vedette`status`}, then repeat the command to resume, or run ${vedette`upgrade --rollback`}`;
@@ -155,6 +158,7 @@ async function proposeUpgrade(ctx: Context, { accept = [] }: UpgradeRequest): Pr
       from: [],
       failing: [],
       rebuilt: [],
+      losses: [],
       order: [],
       switchoverFrom: null,
       costs: [],
@@ -201,8 +205,11 @@ async function proposeUpgrade(ctx: Context, { accept = [] }: UpgradeRequest): Pr
     (node) => `${node} needs a full resync from the master, because ${to.version} cannot read its data`,
   );
   const costs = [...restartCosts, ...rebuildCosts, ...(await listWarnings(ctx, preflight))];
+  const losses = (
+    await Promise.all(rebuilt.map((node) => listKeptFilesLosses(ctx.runtime.data, node, [null])))
+  ).flat();
   const question = createImpactConfirmationPrompt(
-    costs,
+    [...costs, ...losses],
     `Restart the nodes one at a time with ${to.version}?`,
   );
   return {
@@ -211,6 +218,7 @@ async function proposeUpgrade(ctx: Context, { accept = [] }: UpgradeRequest): Pr
       from,
       failing,
       rebuilt,
+      losses,
       order: [...restartFirst, ...order],
       switchoverFrom,
       costs,

@@ -24,7 +24,8 @@ import { findMissingDataReason, hasDataFiles, listSurvivingFiles } from "./previ
 import { chooseRollbackSource, type RollbackSource } from "./rollback-source.ts";
 import { runSteps } from "../../../engine/step-runner.ts";
 import type { Step } from "../../../engine/steps.ts";
-import type { Operation } from "../../../engine/operation.ts";
+import { assertImpactsConfirmed, createImpactConfirmationPrompt, type Operation } from "../../../engine/operation.ts";
+import { listKeptFilesLosses } from "../../lifecycle/kept-files/kept-files-loss.ts";
 import {
   getDataNodeOrFirst,
   appendRestoreHistory,
@@ -41,11 +42,14 @@ interface RestoreOutcome {
   state: "committed" | "rolled-back";
 }
 
+/** `losses` names the kept files among the old data; see `listKeptFilesLosses`. */
+type CommitPlan = RestoreRecord & { losses: string[] };
+
 /**
  * Commits a restore by deleting the old data. A rollback is no longer possible afterward. With `force`, the
  * cluster need not hold the restored data.
  */
-export const commitRestoreOperation: Operation<{ force: boolean }, RestoreRecord, RestoreOutcome> = {
+export const commitRestoreOperation: Operation<{ force: boolean }, CommitPlan, RestoreOutcome> = {
   propose: async (ctx, { force }) => {
     const record = await requirePendingRestore(ctx);
     await assertCommitAllowed(ctx, record, force);
@@ -53,16 +57,26 @@ export const commitRestoreOperation: Operation<{ force: boolean }, RestoreRecord
       ? ""
       : " The restore was interrupted, so the nodes may have no complete data afterward.";
     const text = `Delete the data that ${ctx.topology.name} had before the restore of ${record.source}?${warning}`;
-    return { plan: record, question: { text, answer: "yes" } };
+    const losses = await listCommitLosses(ctx, record);
+    return {
+      plan: { ...record, losses },
+      question: createImpactConfirmationPrompt(losses, text) ?? { text, answer: "yes" },
+    };
   },
-  run: async (ctx, { force }, record) => {
+  run: async (ctx, { force }, { losses, ...record }) => {
     await withRestoreLease(ctx, record, "restore --commit", async () => {
       await assertCommitAllowed(ctx, record, force); // the data may have been lost during the prompt
+      assertImpactsConfirmed("the commit", await listCommitLosses(ctx, record), losses);
       await deletePreRestoreData(ctx, record);
     });
     return { source: record.source, state: "committed" };
   },
 };
+
+async function listCommitLosses({ topology, runtime }: Context, { stamp }: RestoreRecord): Promise<string[]> {
+  const losses = topology.redis.nodes.map(({ id }) => listKeptFilesLosses(runtime.data, id, [stamp]));
+  return (await Promise.all(losses)).flat();
+}
 
 async function assertCommitAllowed(ctx: Context, record: RestoreRecord, force: boolean): Promise<void> {
   const action = `committing the restore of ${record.source}`;
