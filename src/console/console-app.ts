@@ -162,7 +162,11 @@ function limitReads(app: Hono): void {
 }
 
 /** Responds to a request whose handler threw. Only a bug is an internal error; a node that is down is not. */
-function respondWithFailure(request: Request, error: Error, canSeeCause: boolean): Response | Promise<Response> {
+function respondWithFailure(
+  request: Request,
+  error: Error,
+  canSeeCause: boolean,
+): Response | Promise<Response> {
   const isBug = classifyError(error) === "BUG";
   const remedy = error instanceof VedetteError ? error.remedy : null;
   const cause = remedy === null ? describeError(error) : advise`${describeError(error)}; ${remedy}`;
@@ -182,6 +186,9 @@ function respondWithError(
   message: Advice,
 ): Response | Promise<Response> {
   return request.req.header("accept")?.includes("text/html") === true
-    ? request.html(renderStaticConsolePage(title, html`<p class="refused">${renderRemedy(message)}</p>`), code)
+    ? request.html(
+        renderStaticConsolePage(title, html`<p class="refused">${renderRemedy(message)}</p>`),
+        code,
+      )
     : request.text(`${title.toLowerCase()}: ${formatAdvice(message)}\n`, code);
 }

@@ -170,7 +170,7 @@ const NODE_CHECK_RESPONSES = {
 /** The errors that every endpoint under `/api` can return. */
 const API_ERROR_RESPONSES = {
   401: createTextResponse("A login is required, and the request has no valid session"),
-  503: createTextResponse("The console is handling too many requests"),
+  503: createTextResponse("The data is unavailable, or the console is handling too many requests"),
 };
 
 const nodeParameter = {

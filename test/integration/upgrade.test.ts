@@ -298,8 +298,16 @@ describe.each(CURRENT_SERVERS)("upgrade to $name", (server) => {
       };
       expect(await pollUntil(getPlannedRebuild, { timeoutMs: 30_000 })).toBe(upgradedReplica);
       writeKeptSet(join(ownCluster.topology.stateDir, "redis", upgradedReplica, "data"), "1");
-      const dryRun = await runVedetteInProcess(ownCluster.dir, "upgrade", "--rollback", "--dry-run", "--json");
-      const naming = expect.stringContaining(`${upgradedReplica} kept after an unclean stop (held/unclean-stop/1`);
+      const dryRun = await runVedetteInProcess(
+        ownCluster.dir,
+        "upgrade",
+        "--rollback",
+        "--dry-run",
+        "--json",
+      );
+      const naming = expect.stringContaining(
+        `${upgradedReplica} kept after an unclean stop (held/unclean-stop/1`,
+      );
       expect(JSON.parse(dryRun.out)).toMatchObject({ output: naming, question: { text: naming } });
       const rollback = await runVedetteInProcess(ownCluster.dir, "upgrade", "--rollback", "--yes");
       expect(rollback.code, rollback.err).toBe(0);

@@ -140,8 +140,7 @@ export function renderLoaded<T>(subject: string, latest: LoadResult<T>, render: 
 export const formatTimeOfDay = (time: number): string => new Date(time).toTimeString().slice(0, 8);
 
 /** Formats a Unix time in ms as local time, such as `21 Dec 14:03:07`. */
-export const formatTimestamp = (time: number): string =>
-  `${formatDayMonth(time)} ${formatTimeOfDay(time)}`;
+export const formatTimestamp = (time: number): string => `${formatDayMonth(time)} ${formatTimeOfDay(time)}`;
 
 /** Formats a duration in its largest unit, such as `3 hours`. */
 export const formatRoughDuration = (ms: number): string =>

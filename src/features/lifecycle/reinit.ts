@@ -20,7 +20,11 @@ import {
 import { assertConfigDryRunPasses } from "../configuration/dry-run/config-dry-run.ts";
 import { runSteps } from "../../engine/step-runner.ts";
 import type { Step } from "../../engine/steps.ts";
-import { assertImpactsConfirmed, createImpactConfirmationPrompt, type Operation } from "../../engine/operation.ts";
+import {
+  assertImpactsConfirmed,
+  createImpactConfirmationPrompt,
+  type Operation,
+} from "../../engine/operation.ts";
 import { assertNoEviction } from "./eviction-check.ts";
 import { listKeptFilesLosses } from "./kept-files/kept-files-loss.ts";
 
@@ -67,7 +71,11 @@ export async function reinitReplica(
       request,
       withoutOwnOperation(await observeCluster(ctx)),
     );
-    assertImpactsConfirmed(`rebuilding ${request.node}`, [...losses, ...costs], [...confirmed.losses, ...(confirmed.costs ?? costs)]);
+    assertImpactsConfirmed(
+      `rebuilding ${request.node}`,
+      [...losses, ...costs],
+      [...confirmed.losses, ...(confirmed.costs ?? costs)],
+    );
     try {
       await runSteps(ctx, `reinit ${request.node}`, lease, steps);
     } catch (error) {

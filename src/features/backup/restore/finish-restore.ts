@@ -24,7 +24,11 @@ import { findMissingDataReason, hasDataFiles, listSurvivingFiles } from "./previ
 import { chooseRollbackSource, type RollbackSource } from "./rollback-source.ts";
 import { runSteps } from "../../../engine/step-runner.ts";
 import type { Step } from "../../../engine/steps.ts";
-import { assertImpactsConfirmed, createImpactConfirmationPrompt, type Operation } from "../../../engine/operation.ts";
+import {
+  assertImpactsConfirmed,
+  createImpactConfirmationPrompt,
+  type Operation,
+} from "../../../engine/operation.ts";
 import { listKeptFilesLosses } from "../../lifecycle/kept-files/kept-files-loss.ts";
 import {
   getDataNodeOrFirst,
