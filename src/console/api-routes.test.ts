@@ -55,7 +55,7 @@ it("fails the probes if writes or the lag are unknown", async () => {
 
 it.each(["/primary/redis-x", "/replica/redis-sentinel-1"])("returns 404 with advice for %s", async (path) => {
   const response = await createApi().request(path);
-  expect([response.status, await response.text()]).toEqual([404, expect.stringContaining("vedette status")]);
+  expect([response.status, await response.text()]).toEqual([404, expect.stringContaining("/api/status")]);
 });
 
 it.each([

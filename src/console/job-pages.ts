@@ -213,7 +213,7 @@ export function renderJobProgress(job: ConsoleJobStatus): Html {
               ${facts.map(
                 ([label, value]) =>
                   html`<dt>${label}</dt>
-                    <dd>${value}</dd>`,
+                    <dd>${renderInlineCode(value)}</dd>`,
               )}
             </dl>
           </section>`

@@ -1,6 +1,8 @@
 import { html } from "hono/html";
+import { adaptRemedy } from "../../cluster/adapt-remedy.ts";
 import { renderRemedy } from "../remedy-html.ts";
-import { vedette } from "../../base/remedy.ts";
+import { advise, CONFIG_FILE, setting, vedette } from "../../base/remedy.ts";
+import type { Topology } from "../../config/topology.ts";
 import { formatBytes, pluralize } from "../../base/units.ts";
 import { describeFailover, describeLostWrites } from "../../cluster/checks/lost-writes-checks.ts";
 import { FINDINGS } from "../../cluster/finding-codes/finding-table.ts";
@@ -47,13 +49,20 @@ export function renderBackupsPage(input: PageInput): Html {
     ${activity.length === 0 ? null : renderCard("activity", "Recent activity", renderEventList(topology, activity, MAX_ACTIVITY_ROWS, "/events?range=31d"))}`;
 }
 
-function renderRecoveryWindow({ topology: { backup }, view }: PageInput, list: BackupList): Html {
+function renderRecoveryWindow({ topology, view }: PageInput, list: BackupList): Html {
+  const { backup } = topology;
   const { newestVerified, oldestVerified, recoveryWindow } = list;
   const describeTime = (time: number | null) =>
     time === null ? "none" : `${formatTimestamp(time)} (${formatAge(view, time)})`;
   const missingWindow = backup.pointInTime
     ? "no recovery point yet"
-    : html`off; set <code>backup.pointInTime</code> in vedette.yaml to restore to any second`;
+    : renderRemedy(
+        adaptRemedy(
+          topology,
+          advise`off; to restore to any second, set ${setting("backup.pointInTime", "true")} in ${CONFIG_FILE}`,
+          false,
+        ),
+      );
   return html`${renderFacts([
     ["Newest verified backup", describeTime(newestVerified)],
     ["Oldest verified backup", describeTime(oldestVerified)],
@@ -65,7 +74,7 @@ function renderRecoveryWindow({ topology: { backup }, view }: PageInput, list: B
     ],
     ["Schedule", backup.schedule === null ? "none" : html`<code>${backup.schedule}</code>`],
   ])}
-  ${renderBackupNotes(list)}`;
+  ${renderBackupNotes(topology, list)}`;
 }
 
 function renderBackupTable({ backups }: BackupList): Html {
@@ -99,8 +108,9 @@ function renderBackupTable({ backups }: BackupList): Html {
     </p>`;
 }
 
-function renderBackupNotes({ newestVerified, unreadable }: BackupList): Html {
-  return html`${newestVerified === null ? html`<p class="note">There is no verified backup, and replicas do not protect against accidental deletion. Run ${renderRemedy(vedette`backup`)} to create and verify a backup, and set <code>backup.schedule</code> in vedette.yaml for nightly backups.</p>` : null}
+function renderBackupNotes(topology: Topology, { newestVerified, unreadable }: BackupList): Html {
+  const advice = advise`Run ${vedette`backup`} to create and verify a backup, and set ${setting("backup.schedule")} in ${CONFIG_FILE} for nightly backups`;
+  return html`${newestVerified === null ? html`<p class="note">There is no verified backup, and replicas do not protect against accidental deletion. ${renderRemedy(adaptRemedy(topology, advice))}.</p>` : null}
   ${unreadable > 0 ? html`<p class="note">${pluralize(unreadable, "backup")} cannot be read. Run ${renderRemedy(vedette`backup list`)} for details.</p>` : null}`;
 }
 
@@ -108,7 +118,7 @@ const formatAge = ({ snapshot }: ConsolePageModel, time: number) =>
   `${formatRoughDuration(snapshot.observedAt - time)} ago`;
 
 /** Renders the overview's card on backups, the last restore drill, and writes that a failover has lost. */
-export function renderDataSafetyCard(view: ConsolePageModel): Html {
+export function renderDataSafetyCard({ topology, view }: PageInput): Html {
   const { lostWrites = [], unreadableLostWrites = [], unknownLosses = [] } = view.snapshot;
   const lostWriteRecordCount = lostWrites.length + unreadableLostWrites.length;
   const restoreVerifiedAt = findLastRestoreDrillTime(view.history);
@@ -129,7 +139,7 @@ export function renderDataSafetyCard(view: ConsolePageModel): Html {
       ${renderTile(restoreVerifiedAt === null ? "never" : formatAge(view, restoreVerifiedAt), "last successful restore drill")}
       ${renderTile([unknownLosses.length === 0 ? "none" : "unknown", "once"][lostWriteRecordCount] ?? `${lostWriteRecordCount} times`, "writes lost in a failover and not yet replayed", lostWriteRecordCount > 0 ? " bad" : "")}
     </div>
-    ${renderLoaded("the list of backups", view.backups, renderBackupNotes)}
+    ${renderLoaded("the list of backups", view.backups, (list) => renderBackupNotes(topology, list))}
     ${restoreVerifiedAt === null ? html`<p class="soft">No restore drill has passed yet. Run ${renderRemedy(vedette`drill restore --sandbox`)} to test a restore on a copy of the cluster.</p>` : null}
     ${lostWrites.map((lost) => html`<p class="note">${describeLostWrites(lost)}: ${renderRemedy(vedette`lost-writes ${lost.id}`)}</p>`)}
     ${unreadableLostWrites.map(({ id }) => html`<p class="note">A record of lost writes cannot be read. Run ${renderRemedy(vedette`lost-writes ${id}`)} for details.</p>`)}

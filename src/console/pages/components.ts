@@ -107,7 +107,7 @@ export function renderFacts(facts: readonly (readonly [label: string, value: str
     value === null
       ? null
       : html`<dt data-key="${label}">${label}</dt>
-          <dd data-key="${label}">${value}</dd>`,
+          <dd data-key="${label}">${typeof value === "string" ? renderInlineCode(value) : value}</dd>`,
   );
   return html`<dl class="facts">${items}</dl>`;
 }

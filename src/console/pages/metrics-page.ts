@@ -1,7 +1,8 @@
 import { html } from "hono/html";
 import prettyMs from "pretty-ms";
+import { adaptRemedy } from "../../cluster/adapt-remedy.ts";
 import { renderRemedy, renderInlineCode } from "../remedy-html.ts";
-import { vedette } from "../../base/remedy.ts";
+import { advise, APPLY_CONFIG, CONFIG_FILE, setting } from "../../base/remedy.ts";
 import { HOUR_MS } from "../../base/units.ts";
 import { estimateMsUntilMemoryFull } from "../../cluster/memory-trend.ts";
 import type { Topology } from "../../config/topology.ts";
@@ -50,7 +51,7 @@ export function renderMetricsPage(input: PageInput): Html {
       <span class="soft">Drag across a chart to zoom.</span>
       ${renderRangeLinks(range)}
     </div>
-    ${isBeyondSamples ? html`<p class="note">Without Prometheus, the console keeps only the last hour; to see more, enable <code>monitoring</code> in vedette.yaml and run ${renderRemedy(vedette`up`)}, or on Kubernetes use your own Grafana.</p>` : null}
+    ${isBeyondSamples ? html`<p class="note">Without Prometheus, the console keeps only the last hour; to see more, ${renderRemedy(adaptRemedy(topology, advise`set ${setting("monitoring", "on")} in ${CONFIG_FILE} and run ${APPLY_CONFIG}`, false))}, or on Kubernetes use your own Grafana.</p>` : null}
     ${renderLoaded("the metrics", view.getMetrics(rangeMs), renderMetrics)}`;
 }
 

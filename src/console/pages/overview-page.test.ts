@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { toSuggestedAction } from "../../base/remedy.ts";
+import { advise, toSuggestedAction, vedette } from "../../base/remedy.ts";
 import {
   createClusterBuilder,
   FIXTURE_NOW,
@@ -15,6 +15,7 @@ import {
   formatMonth,
   parseMonthSpan,
 } from "../../features/history/monthly-report.ts";
+import { createFinding } from "../../cluster/finding.ts";
 import type { HistoryEvent } from "../../state/history-file.ts";
 import type { ConsolePageModel } from "../cluster-watcher.ts";
 import { renderFindingHelpPage } from "../static-pages.ts";
@@ -207,6 +208,17 @@ it("escapes HTML in finding messages", async () => {
   const text = await renderOverview(buildDefaultCluster(), { findings: [finding] });
   expect(text).toContain("&lt;script&gt;");
   expect(text).not.toContain("<script>");
+});
+
+it("shows no backticks in the banner or a finding", async () => {
+  const finding = createFinding("CONFIG_NOT_APPLIED", "warning", null, {
+    message: "`bind` has changed",
+    action: advise`run ${vedette`restart redis-slave-1`} to apply \`bind\``,
+  });
+  const text = await renderOverview(buildDefaultCluster(), { findings: [finding] });
+  expect(text).toContain('<p class="reason"><code>bind</code> has changed</p>');
+  expect(text).toContain("run <code>vedette restart redis-slave-1</code> to apply");
+  expect(text).not.toContain("`");
 });
 
 it("shows hosts only when the cluster spans several hosts", async () => {

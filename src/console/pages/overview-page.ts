@@ -30,7 +30,7 @@ export function renderOverviewPage(input: PageInput): Html {
       </div>
       ${renderTimeline(input, range)}
     </section>
-    ${renderClientsCard(view)} ${renderDataSafetyCard(view)} ${renderAdviceCard(input, view.findings)}`;
+    ${renderClientsCard(view)} ${renderDataSafetyCard(input)} ${renderAdviceCard(input, view.findings)}`;
 }
 
 /** Renders the page for a wall display, which is readable from a distance. */

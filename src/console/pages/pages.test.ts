@@ -111,7 +111,7 @@ it.each([
   ["/?range=week", 400, '"week" is not a time range; choose one of 15m, 1h'],
   ["/metrics?range=-1h", 400, '"-1h" is not a time range'],
   ["/events?range=constructor", 400, '"constructor" is not a time range'],
-  ["/metrics?range=7d", 200, "keeps only the last hour; to see more, enable monitoring"],
+  ["/metrics?range=7d", 200, "keeps only the last hour; to see more, set monitoring: on"],
   ["/events?kind=flush", 200, "No events match; choose a longer time range"],
 ])("answers %s with advice inside the layout", async (path, status, advice) => {
   const page = await fetchPage(path);

@@ -1,4 +1,5 @@
 import { describe, expect, it } from "vitest";
+import { renderAdvice } from "../../base/remedy.ts";
 import { createClusterBuilder } from "../../../test/support/cluster-builder.ts";
 import { toStatusJson } from "../../cluster/status-json.ts";
 import { selectAgentKey } from "./agent-key.ts";
@@ -160,7 +161,9 @@ describe("getExclusionAdvice", () => {
   };
 
   it("names every member that is not connected", () => {
-    expect(getAdvice("a b c d e", "a b c", "a b c d e")).toContain("add --exclude-host d --exclude-host e;");
+    expect(renderAdvice(getAdvice("a b c d e", "a b c", "a b c d e") ?? "")).toContain(
+      "add --exclude-host d --exclude-host e;",
+    );
   });
 
   it.each([
