@@ -79,7 +79,7 @@ the affected pods wait or halt the rollout (src/runtimes/kubernetes/running-peer
 {{- if and (gt $podCount 1) (eq (int .Values.replica.replicas) 0) }}
 {{- range untilStep 1 $podCount 1 }}
 {{- if eq (lookup "v1" "Pod" $namespace (printf "%s-redis-%d" $name .) | dig "metadata" "labels" "vedette.io/role" "") "master" }}
-{{- $errors = append $errors (printf "replica.replicas: redis-%d is the master, and no running replica would remain to take over. First run `kubectl vedette -n %s --cluster %s switchover --target redis-0`" . $namespace $name) }}
+{{- $errors = append $errors (printf "replica.replicas: redis-%d is the master, and no running replica would remain to take over. First run `kubectl vedette -n %s --cluster %s switchover --to redis-0`" . $namespace $name) }}
 {{- end }}
 {{- end }}
 {{- end }}
