@@ -14,7 +14,7 @@ import {
   splitArguments,
 } from "./argument-parser.ts";
 import { formatErrorDocument, toErrorJson } from "../base/error-json.ts";
-import { formatAdvice } from "../base/program-name.ts";
+import { formatAdvice, PROGRAM_VARIABLE } from "../base/program-name.ts";
 
 /**
  * Runs one command line and returns its exit code: 0 for success, 1 for an unhealthy cluster or a failure, 2
@@ -30,6 +30,7 @@ export async function runCli(argv: readonly string[], terminal: Io): Promise<num
       terminal.out(text);
     },
   });
+  const programWords = process.env[PROGRAM_VARIABLE];
   let code = 0;
   let options: CliOptions | undefined; // stays undefined if no command runs, as with --help
   try {
@@ -61,6 +62,10 @@ export async function runCli(argv: readonly string[], terminal: Io): Promise<num
       debug: argv.includes("--debug"),
     });
     return failure instanceof UsageError ? 2 : 1;
+  } finally {
+    // The router adds the options of this command line.
+    if (programWords === undefined) delete process.env[PROGRAM_VARIABLE];
+    else process.env[PROGRAM_VARIABLE] = programWords;
   }
 }
 

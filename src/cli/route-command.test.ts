@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { afterEach, expect, it, onTestFinished, vi } from "vitest";
 import { createSilentIo } from "../../test/support/cli.ts";
 import { POD_FILES, POD_NAMESPACE_ENV } from "../config/load-topology.ts";
+import { getProgramName, PROGRAM_VARIABLE } from "../base/program-name.ts";
 import { runCli } from "./main.ts";
 import { COMMANDS } from "./commands.ts";
 import type { CommandRoute, CommandRouting } from "../terminal/command.ts";
@@ -53,16 +54,16 @@ const HANDLER_NAMES = new Map<LoadingRoute, string>();
 for (const each of LOADING_ROUTES) HANDLER_NAMES.set(each, (await each.load()).name);
 
 /** Runs a command line with all handlers replaced. Returns `here`, the name of the workstation's handler, or `refused`. */
-async function route(line: string): Promise<{ handler: string; argv: string; error: string }> {
-  const result = { handler: "refused", argv: "", error: "" };
+async function route(line: string): Promise<{ handler: string; argv: string; error: string; program: string }> {
+  const result = { handler: "refused", argv: "", error: "", program: "" };
   for (const spec of COMMANDS)
     vi.spyOn(spec, "load").mockResolvedValue(async () => {
-      result.handler = "here";
+      Object.assign(result, { handler: "here", program: getProgramName() });
       return 0;
     });
   for (const [each, handler] of HANDLER_NAMES)
     vi.spyOn(each, "load").mockResolvedValue(async (_, argv) => {
-      Object.assign(result, { handler, argv: argv.join(" ") });
+      Object.assign(result, { handler, argv: argv.join(" "), program: getProgramName() });
       return 0;
     });
   const code = await runCli(line.split(" "), { ...createSilentIo(), log: (text) => (result.error ||= text) });
@@ -151,4 +152,19 @@ it("refuses to open a remote cluster on the workstation", () => {
   expect(() => selectTopology({ file: writeConfig(CONFIGS.hosts) }, () => {})).toThrow(
     "does not run on this host",
   );
+});
+
+it("suggests commands for the cluster that the command line selects", async () => {
+  const getProgram = async (line: string) => (await route(line)).program;
+  const [file, other] = [writeConfig(CONFIGS.local), writeConfig(CONFIGS.local)];
+  expect(await getProgram(`-f ${file} status`)).toBe(`vedette -f ${file}`);
+  expect(await getProgram(`-f ${file} restore latest --into ${other}`)).toBe(`vedette -f ${other}`);
+  const remote = `-f ${file} --runtime kubernetes`;
+  expect(await getProgram(`${remote} status`)).toBe(`vedette ${remote}`);
+  expect(await getProgram(`-f ${writeConfig(CONFIGS.hosts, "10.0.0.1")} status`)).toBe("vedette");
+
+  vi.spyOn(process, "cwd").mockReturnValue(join(file, ".."));
+  expect(await getProgram(`-f ${file} status`)).toBe("vedette");
+  vi.stubEnv(PROGRAM_VARIABLE, "kubectl\tvedette");
+  expect(await getProgram(`${remote} status`)).toBe("kubectl vedette");
 });

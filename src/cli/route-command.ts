@@ -1,5 +1,6 @@
+import { resolve } from "node:path";
 import { UsageError } from "../base/errors.ts";
-import { getProgramName } from "../base/program-name.ts";
+import { getProgramName, listProgramWords, setProgramWords } from "../base/program-name.ts";
 import type { RuntimeKind, Topology } from "../config/topology.ts";
 import type {
   CliCommandSpec,
@@ -45,13 +46,18 @@ export async function runRoutedCommand(
   const { loadTopologyKeepingRoot, preloadTopology } = await import("../terminal/select-topology.ts");
   const topology = spec.runs.keepsRoot ? loadTopologyKeepingRoot(options).topology : preloadTopology(options);
   const routeName = ROUTE_NAMES[topology.runtime];
-  if (routeName === null) return runHere();
+  if (routeName === null) {
+    // The state directory records the runtime. The follow-up of `restore --into` concerns its target.
+    selectClusterInSuggestions(options.into ?? options.file);
+    return runHere();
+  }
   const route = routes[routeName];
   const { isRemoteCluster } = await import("../config/load-topology.ts");
   if (!isRemoteCluster(topology)) {
     if (route.refusalInCluster !== undefined) throw createRefusalError(route, route.refusalInCluster);
     return runHere();
   }
+  selectClusterInSuggestions(options.file, options.runtime);
   switch (route.kind) {
     case "workstation":
       return runHere();
@@ -61,6 +67,18 @@ export async function runRoutedCommand(
     case "remote-control":
       return runFromWorkstation(await route.load(), invocation, topology, argv);
   }
+}
+
+/**
+ * Adds the options that select the cluster to suggested commands, which would otherwise act on the cluster of the
+ * working directory. Not for a host or a pod, where Vedette passes these options itself.
+ */
+function selectClusterInSuggestions(file: string | undefined, runtime?: string): void {
+  const words = listProgramWords();
+  if (words.length > 1) return; // the kubectl plugin or a parent process has selected it
+  if (file !== undefined && resolve(file) !== resolve("vedette.yaml")) words.push("-f", file);
+  if (runtime !== undefined) words.push("--runtime", runtime);
+  if (words.length > 1) setProgramWords(words);
 }
 
 /** A route, and the words of the command line that have selected it, such as `restart --reboot`. */

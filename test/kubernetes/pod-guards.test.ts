@@ -61,7 +61,7 @@ describe("with persistent volumes", () => {
     await cluster.vedetteInPod("backup");
     await runInNode("redis-1", 'for file in /data/appendonlydir/*.incr.aof; do echo garbage >>"$file"; done');
     await cluster.signalServer("redis-1", "KILL");
-    await waitForStatus(cluster, /Bad file format[^]*vedette reinit redis-1/);
+    await waitForStatus(cluster, /Bad file format[^]*vedette.* reinit redis-1/);
     const getRestarts = () =>
       cluster.getField("pod/cache-redis-1", ".status.containerStatuses[0].restartCount");
     const restarts = await getRestarts();
