@@ -54,7 +54,9 @@ const HANDLER_NAMES = new Map<LoadingRoute, string>();
 for (const each of LOADING_ROUTES) HANDLER_NAMES.set(each, (await each.load()).name);
 
 /** Runs a command line with all handlers replaced. Returns `here`, the name of the workstation's handler, or `refused`. */
-async function route(line: string): Promise<{ handler: string; argv: string; error: string; program: string }> {
+async function route(
+  line: string,
+): Promise<{ handler: string; argv: string; error: string; program: string }> {
   const result = { handler: "refused", argv: "", error: "", program: "" };
   for (const spec of COMMANDS)
     vi.spyOn(spec, "load").mockResolvedValue(async () => {

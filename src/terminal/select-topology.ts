@@ -16,7 +16,7 @@ export function loadTopologyFromOptions(options: CliOptions): ResolvedTopology {
 
 /**
  * Loads the topology, and returns its owner if root opened another user's cluster. Changing a system unit needs root and
- * executes nothing that the topology names, so the `service` commands keep their privileges, except with `--user`.
+ * executes nothing that the topology names, so the `service` commands keep their privileges, except with `--user-unit`.
  */
 export function loadTopologyKeepingRoot(options: CliOptions): { topology: Topology; owner?: number } {
   try {

@@ -43,11 +43,6 @@ const STICKY_CLIENT_COUNT = 4;
 
 /** The settings of the clients that observe a drill run. */
 export interface DrillObserverOptions {
-  /**
-   * If true, several clients write and read, including on the original master, and every node's role is
-   * polled. Otherwise a single client writes, which measures a failover without adding load.
-   */
-  isDetailed: boolean;
   /** The number of replicas that must confirm a write before it counts as acknowledged; 0 for none. */
   requiredReplicas: number;
   through: DrillClientRouting;
@@ -69,7 +64,7 @@ export class DrillObserver {
   constructor(
     private readonly ctx: Context,
     master: RedisNode,
-    { isDetailed, requiredReplicas, through }: DrillObserverOptions,
+    { requiredReplicas, through }: DrillObserverOptions,
     listAccessOptions: () => readonly ConnectionCredentials[],
     private readonly onEvent: (event: DrillEvent) => void,
   ) {
@@ -82,14 +77,9 @@ export class DrillObserver {
         ? createSentinelDiscoveryStrategy(topology, listMasterCandidates)
         : createProxyDiscoveryStrategy(topology, proxy);
     const prefix = `${TEST_KEY_PREFIX}drill:${randomUUID().slice(0, 8)}:`;
-    this.workload = new DrillWorkload(ctx, prefix, isDetailed, route, listAccessOptions, requiredReplicas);
-    this.sticky = new FixedAddressWriters(
-      ctx,
-      master,
-      this.workload.roleKey,
-      isDetailed ? STICKY_CLIENT_COUNT : 0,
-    );
-    this.timelines = (isDetailed ? listAllNodes(topology) : []).map(
+    this.workload = new DrillWorkload(ctx, prefix, route, listAccessOptions, requiredReplicas);
+    this.sticky = new FixedAddressWriters(ctx, master, this.workload.roleKey, STICKY_CLIENT_COUNT);
+    this.timelines = listAllNodes(topology).map(
       (node) =>
         new NodeRoleRecorder(ctx, node, this.workload.roleKey, (id, state, at) =>
           this.recordEvent({ node: id, kind: "state", text: state, channel: null }, at),

@@ -8,7 +8,7 @@ import { DrillWorkload } from "./drill-workload.ts";
 import type { MasterDiscoveryStrategy } from "./drill-writer.ts";
 
 /**
- * Starts a one-writer workload against a fake master that gives every command the same reply after `slowMs`.
+ * Starts a workload without readers against a fake master that gives every command the same reply after `slowMs`.
  */
 async function startWorkload(master: { reply: string; slowMs: number }, clock: Clock = systemClock) {
   const server = createServer((socket) => {
@@ -26,7 +26,8 @@ async function startWorkload(master: { reply: string; slowMs: number }, clock: C
     identifyMaster: async (redis) => (await redis.call("ROLE"), address),
     receivesSwitchEvents: false,
   };
-  const workload = new DrillWorkload({ clock } as Context, "", false, route, () => [NO_CREDENTIALS], 0);
+  const ctx = { clock, topology: { redis: { nodes: [] } } } as unknown as Context;
+  const workload = new DrillWorkload(ctx, "", route, () => [NO_CREDENTIALS], 0);
   workload.start();
   onTestFinished(() => workload.stop().then(() => void server.close()));
   return workload;
@@ -44,10 +45,10 @@ it("stops increasing the timeout after warm-up, which would inflate the write ga
   const workload = await startWorkload(master);
   await workload.warmUp(2, "a drill");
   master.slowMs = 1_500; // With a growing timeout, the fourth attempt would succeed.
-  const before = workload.listFailedWrites().length;
-  expect(
-    await pollUntil(async () => workload.listFailedWrites().length > before + 5, { timeoutMs: 15_000 }),
-  ).toBe(true);
+  const limit = workload.listFailedWrites().length + 5 * workload.writerCount;
+  expect(await pollUntil(async () => workload.listFailedWrites().length > limit, { timeoutMs: 15_000 })).toBe(
+    true,
+  );
 });
 
 it("reports the error that prevented a client from writing", async () => {

@@ -19,7 +19,7 @@ import {
   type LostAndDuplicatedWrites,
 } from "./drill-writer.ts";
 
-/** The number of concurrent writers in a detailed drill. */
+/** The number of concurrent writers. */
 const WRITER_COUNT = 4;
 
 /** The timeout for each batch when the drill's writes are read back or deleted, in ms. */
@@ -45,14 +45,12 @@ export class DrillWorkload {
     private readonly ctx: Context,
     /** The prefix of all keys. The suffix `lane` is reserved for the role timelines. */
     private readonly prefix: string,
-    /** If false, runs a single writer and no readers. */
-    isDetailed: boolean,
     route: MasterDiscoveryStrategy,
     listAccessOptions: () => readonly ConnectionCredentials[],
     readonly requiredReplicas: number,
   ) {
     this.writers = Array.from(
-      { length: isDetailed ? WRITER_COUNT : 1 },
+      { length: WRITER_COUNT },
       (_, i) =>
         new DrillWriter(
           ctx,
@@ -61,8 +59,9 @@ export class DrillWorkload {
           requiredReplicas,
         ),
     );
-    const readNodes = isDetailed ? ctx.topology.redis.nodes : [];
-    this.readers = readNodes.map((node) => new ReadStalenessProbe(ctx, node, () => this.lastAcknowledged()));
+    this.readers = ctx.topology.redis.nodes.map(
+      (node) => new ReadStalenessProbe(ctx, node, () => this.lastAcknowledged()),
+    );
   }
 
   get writerCount(): number {

@@ -96,7 +96,7 @@ export async function runDrill(
       if (scenario.requirements.includes("candidate"))
         assertOperationAllowed(ctx, before, { operation: "testFailover" }, action);
       const master = requireMajorityMasterNode(ctx, before, action);
-      const observerOptions = { isDetailed: true, requiredReplicas, through };
+      const observerOptions = { requiredReplicas, through };
       const { steps, alert } = scenario;
       const spec = { steps, alert, before, master, action, run, lease, observerOptions };
       return executeDrill(ctx, spec, onEvent, signal, (execution) =>

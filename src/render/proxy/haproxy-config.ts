@@ -212,7 +212,7 @@ function renderFrontends(topology: Topology, proxy: ProxySettings, layout: Proxy
     ...(needsVirtualIpBind ? [`bind ${proxy.virtualIp}:${port} transparent${tls}`] : []),
   ];
   const renderClientFrontend = (name: string, port: number, routes: string[]): string => {
-    const [head, tls] = [`frontend ${name}`, formatBindTlsOptions(topology, layout, true)];
+    const [head, tls] = [`frontend ${name}`, formatBindTlsOptions(topology, layout)];
     const rules = [...listConnectionLimitRules(proxy), ...listIdleClientRules(topology)];
     return renderSection(head, [...listClientBindLines(port, tls), ...rules, ...routes]);
   };
@@ -227,14 +227,10 @@ function renderFrontends(topology: Topology, proxy: ProxySettings, layout: Proxy
  * Returns the TLS options of a `bind` line. The proxy enforces the nodes' client certificate policy itself,
  * because the nodes see only the proxy's certificate.
  */
-function formatBindTlsOptions(
-  topology: Topology,
-  { tls }: ProxyAddressesAndPaths,
-  isClientPort: boolean,
-): string {
+function formatBindTlsOptions(topology: Topology, { tls }: ProxyAddressesAndPaths): string {
   const settings = topology.security.tls;
   if (tls === null || settings === null) return "";
-  const verifyMode = isClientPort ? settings.clients : "off";
+  const verifyMode = settings.clients;
   const verify = verifyMode === "off" ? "" : ` ca-file ${quotePath(tls.ca)} verify ${verifyMode}`;
   return ` ssl crt ${quotePath(tls.cert)}${verify}`;
 }

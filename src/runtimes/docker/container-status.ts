@@ -85,7 +85,6 @@ export function parseContainer(response: unknown) {
     networks: Object.fromEntries(
       Object.entries(NetworkSettings?.Networks ?? {}).map(([name, { NetworkID }]) => [name, NetworkID]),
     ),
-    /** The mount points inside the container. */
     image: Config.Image,
     /** The ID that the image name resolved to when the container was created. */
     imageId: Image ?? null,
