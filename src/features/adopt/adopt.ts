@@ -9,11 +9,8 @@ import { applyProxyOverrides } from "../../engine/actions/aux-service-steps.ts";
 import { withLease, type Context } from "../../engine/context.ts";
 import { observeCluster } from "../../engine/observe-cluster.ts";
 import type { AdoptPlan } from "./plan-adopt.ts";
-import {
-  assertPreflightPassed,
-  listPreflightWarnings,
-  type PreflightReport,
-} from "../upgrade/preflight/preflight-report.ts";
+import { listPreflightWarnings, type PreflightReport } from "../upgrade/preflight/preflight-report.ts";
+import { assertPreflightPassed } from "../upgrade/preflight/preflight-refusal.ts";
 import { preflightAdoption } from "../upgrade/preflight/preflight.ts";
 import {
   assertOperationAllowed,

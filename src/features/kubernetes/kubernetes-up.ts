@@ -21,11 +21,8 @@ import {
 import type { Topology } from "../../config/topology.ts";
 import type { Context } from "../../engine/context.ts";
 import { resolveUpgradeImage, prepareServerVersionChange } from "../lifecycle/server-version.ts";
-import {
-  assertPreflightPassed,
-  buildPreflightReport,
-  type PreflightReport,
-} from "../upgrade/preflight/preflight-report.ts";
+import { buildPreflightReport, type PreflightReport } from "../upgrade/preflight/preflight-report.ts";
+import { assertPreflightPassed } from "../upgrade/preflight/preflight-refusal.ts";
 import { createImpactConfirmationPrompt, type Operation } from "../../engine/operation.ts";
 import { getMemorySettings, sortConfigSetsToAvoidEviction } from "../../cluster/eviction.ts";
 import { describeEviction } from "../../cluster/memory-change.ts";

@@ -20,11 +20,8 @@ import { collectBackupDiagnostics } from "../backup/backup-diagnostics.ts";
 import { detectInstalledServerBuild, detectServerBuildsByHost } from "../../engine/installed-server.ts";
 import { performRollingRestart, waitUntilRedundant } from "../lifecycle/rolling-restart.ts";
 import { restartNode } from "../lifecycle/node-operations.ts";
-import {
-  assertPreflightPassed,
-  listPreflightWarnings,
-  type PreflightReport,
-} from "./preflight/preflight-report.ts";
+import { listPreflightWarnings, type PreflightReport } from "./preflight/preflight-report.ts";
+import { assertPreflightPassed } from "./preflight/preflight-refusal.ts";
 import { preflightUpgrade } from "./preflight/preflight.ts";
 import { findNodesWithTooNewDataFormat } from "../lifecycle/data-compatibility.ts";
 import { listKeptFilesLosses } from "../lifecycle/kept-files/kept-files-loss.ts";

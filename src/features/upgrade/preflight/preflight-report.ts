@@ -1,9 +1,7 @@
-import { VedetteError } from "../../../base/errors.ts";
 import {
   advise,
   APPLY_CONFIG,
   CONFIG_FILE,
-  renderAdvice,
   setting,
   toRemedy,
   toSuggestedAction,
@@ -216,29 +214,6 @@ export function listPreflightWarnings({ rollback, users }: PreflightReport): str
       .filter(({ canAuthenticate }) => !canAuthenticate)
       .map(({ name }) => `the clients of user ${name} need new credentials before the switchover`),
   ];
-}
-
-/** The error for a migration that failed the preflight check. It carries the report. */
-export class PreflightRefusal extends VedetteError {
-  readonly report: PreflightReport;
-
-  constructor(action: string, report: PreflightReport) {
-    const { blockers } = report;
-    const lines = blockers
-      .map(({ reason, remedy }) => `\n  ${reason}\n    fix: ${renderAdvice(remedy)}`)
-      .join("");
-    const names = allOrNull(blockers.map(({ accept }) => accept));
-    super(`${action}: the preflight check failed; nothing was changed${lines}`, {
-      code: "REFUSED",
-      next: names && `to continue despite these risks, add --accept ${[...new Set(names)].join(",")}`,
-    });
-    this.report = report;
-  }
-}
-
-/** Throws a `PreflightRefusal` if the report has a blocker. */
-export function assertPreflightPassed(action: string, report: PreflightReport): void {
-  if (report.blockers.length > 0) throw new PreflightRefusal(action, report);
 }
 
 /** Values as `CONFIG GET` returns them, by setting name. */

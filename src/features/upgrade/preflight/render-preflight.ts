@@ -1,11 +1,11 @@
 import {
   formatRdbVersion,
-  PreflightRefusal,
   type PreflightReport,
   type SettingDifference,
   formatUserClients,
   type AclUserMigrationCheck,
 } from "./preflight-report.ts";
+import { PreflightRefusal } from "./preflight-refusal.ts";
 import type { Invocation } from "../../../terminal/command.ts";
 import { printJson } from "../../../terminal/io.ts";
 import type { CliOptions } from "../../../terminal/options.ts";
