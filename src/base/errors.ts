@@ -1,4 +1,4 @@
-import { renderAdvice, toRemedy, type Advice, type Remedy } from "./remedy.ts";
+import { advise, renderAdvice, toRemedy, type Advice, type Remedy } from "./remedy.ts";
 
 /** The codes of errors, a stable interface for scripts. docs/reference/json-output.md describes them. */
 export const ERROR_CODES = [
@@ -42,9 +42,12 @@ export class VedetteError extends Error {
   readonly remedy: Remedy | null;
   /** The remedy as text. To pass it on to another error, use `remedy`, which can still be adapted to the user. */
   readonly next: string | null;
+  /** The message as data, if it lists several problems with their own remedies. */
+  readonly messageParts: Remedy | null;
 
-  constructor(message: string, { code, cause, next = null }: VedetteErrorOptions = {}) {
-    super(message, cause === undefined ? {} : { cause });
+  constructor(message: Advice, { code, cause, next = null }: VedetteErrorOptions = {}) {
+    super(renderAdvice(message), cause === undefined ? {} : { cause });
+    this.messageParts = typeof message === "string" ? null : message;
     this.code = code ?? INHERITED_CODES.find((each) => each === classifyError(cause)) ?? "FAILED";
     this.remedy = next === null ? null : toRemedy(next);
     this.next = next === null ? null : renderAdvice(next);
@@ -64,7 +67,7 @@ export function createRefusalError(message: string, next: Advice): VedetteError 
 export class UsageError extends VedetteError {
   override readonly name = "UsageError";
 
-  constructor(message: string, options: VedetteErrorOptions<"USAGE" | "INVALID_CONFIG"> = {}) {
+  constructor(message: Advice, options: VedetteErrorOptions<"USAGE" | "INVALID_CONFIG"> = {}) {
     super(message, { ...options, code: options.code ?? "USAGE" });
   }
 
@@ -91,12 +94,17 @@ export function toSingleLine(text: string): string {
 
 /** Joins the messages of `error` and its chain of causes into one string. */
 export function describeError(error: unknown): string {
+  return renderAdvice(describeErrorAsAdvice(error));
+}
+
+/** Like `describeError`, but keeps the remedies inside the messages as data, for `formatAdvice`. */
+export function describeErrorAsAdvice(error: unknown): Advice {
   if (!(error instanceof Error)) return toSingleLine(String(error));
-  const rawMessage = error.message || error.name;
-  const message = error instanceof VedetteError ? rawMessage : toSingleLine(rawMessage);
+  const text = error.message || error.name;
+  const message = error instanceof VedetteError ? (error.messageParts ?? text) : toSingleLine(text);
   if (error.cause === undefined) return message;
-  const cause = describeError(error.cause);
-  return message.includes(cause) ? message : `${message}: ${cause}`;
+  const cause = describeErrorAsAdvice(error.cause);
+  return renderAdvice(message).includes(renderAdvice(cause)) ? message : advise`${message}: ${cause}`;
 }
 
 /** Lists an error and its causes, outermost first. */

@@ -4,7 +4,7 @@ import { shellQuote } from "./shell-quote.ts";
 /** The environment variable with the words that start Vedette in the user's shell, separated by tabs. */
 export const PROGRAM_VARIABLE = "VEDETTE_PROGRAM";
 
-/** Returns the words that start Vedette in the user's shell: `vedette`, a launcher's path, or `kubectl vedette`. */
+/** Returns the words that start Vedette in the user's shell: `vedette`, `./vedette`, `sudo vedette-NAME` or `kubectl vedette`. */
 export function listProgramWords(): string[] {
   return (process.env[PROGRAM_VARIABLE] || "vedette").split("\t");
 }
@@ -21,7 +21,14 @@ export function getProgramName(): string {
     .join(" ");
 }
 
-/** Renders advice for the user of this process, with each command in backticks. */
+let adaptAdvice: ((advice: Advice) => Advice) | null = null;
+
+/** Sets how `formatAdvice` adapts advice to the cluster of this process. With null, it adapts nothing. */
+export function setAdviceAdapter(adapter: typeof adaptAdvice): void {
+  adaptAdvice = adapter;
+}
+
+/** Renders advice for the user and the cluster of this process, with each command in backticks. */
 export function formatAdvice(advice: Advice): string {
-  return renderAdvice(advice, getProgramName());
+  return renderAdvice(adaptAdvice?.(advice) ?? advice, getProgramName());
 }

@@ -126,7 +126,8 @@ export function renderRemedyPart(part: RemedyPart, program = "vedette"): RemedyS
       const args = part.args.map((word) =>
         typeof word === "string" ? shellQuoteIfNeeded(word) : word.placeholder,
       );
-      return { kind: "command", text: [...(part.sudo ? ["sudo"] : []), program, ...args].join(" ") };
+      const prefix = part.sudo && !program.startsWith("sudo ") ? ["sudo"] : [];
+      return { kind: "command", text: [...prefix, program, ...args].join(" ") };
     }
     case "apply-config":
     case "start-processes":

@@ -9,6 +9,7 @@ import { POD_STATE_DIR, TOPOLOGY_FILE } from "../render/kubernetes/pod-paths.ts"
 import type { Secrets } from "../runtimes/interface/credentials.ts";
 import { readSecrets } from "../runtimes/control-plane/secrets/cluster-secrets.ts";
 import { CONSOLE_PASSWORD_FILE_ENV } from "../runtimes/kubernetes/pod-services.ts";
+import { selectAdviceCluster } from "../terminal/advice-cluster.ts";
 import { openRuntime } from "../terminal/open-runtime.ts";
 import { createProcessLogger } from "../terminal/process-logger.ts";
 
@@ -24,6 +25,7 @@ let log = createProcessLogger("console", null);
 async function main(): Promise<void> {
   const { topology } = loadTopology(join(POD_STATE_DIR, TOPOLOGY_FILE), POD_STATE_DIR, "kubernetes");
   log = createProcessLogger("console", topology);
+  selectAdviceCluster(topology);
   const secrets = readSecrets(topology);
   const ctx = createContext(topology, openRuntime(topology, secrets, log), secrets, log);
   const deps = createServiceConsoleDependencies(topology, process.env[CONSOLE_PASSWORD_FILE_ENV] ?? "");

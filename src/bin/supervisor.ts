@@ -35,6 +35,7 @@ import { toContainerNetworkTopology } from "../config/container-view.ts";
 import type { NodeId } from "../config/topology.ts";
 import { createAuxServiceLogTask } from "../supervisor/aux-service-log-task.ts";
 import { loadUntrustedTopology } from "../config/load-topology.ts";
+import { selectAdviceCluster } from "../terminal/advice-cluster.ts";
 import { loadTopologyWithRuntime, openRuntime } from "../terminal/open-runtime.ts";
 import { createFileWriter, createProcessLogger, writeToStdout } from "../terminal/process-logger.ts";
 import { PeriodicAofArchiver } from "../features/backup/archive-task.ts";
@@ -231,6 +232,7 @@ async function retryUntilSuccess<T>(task: () => Promise<T>, log: Reporter): Prom
 
 function openManagedCluster(file: string | null, runtimeName: string | undefined, log: Reporter) {
   const { topology } = loadTopologyWithRuntime(file, runtimeName, () => {});
+  selectAdviceCluster(topology);
   const secrets = createReloadingSecrets(topology);
   return { topology, secrets, runtime: openRuntime(topology, secrets, log) };
 }

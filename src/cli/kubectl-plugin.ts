@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parse, stringify } from "yaml";
 import { describeError, UsageError, VedetteError } from "../base/errors.ts";
-import { setProgramWords } from "../base/program-name.ts";
+import { formatAdvice, setProgramWords } from "../base/program-name.ts";
 import { advise, CONFIG_FILE, renderAdvice, shell, vedette } from "../base/remedy.ts";
 import { parseTopology } from "../config/load-topology.ts";
 import {
@@ -54,7 +54,7 @@ export async function runKubectlPlugin(argv: readonly string[], io: Io): Promise
     if (error instanceof CommanderError) return error.exitCode === 0 ? 0 : 2;
     if (!(error instanceof VedetteError)) throw error;
     io.log(`kubectl vedette: ${describeError(error)}`);
-    if (error.remedy !== null) io.log(`  ${renderAdvice(error.remedy)}`);
+    if (error.remedy !== null) io.log(`  ${formatAdvice(error.remedy)}`);
     return error.exitCode;
   }
 }

@@ -1,9 +1,10 @@
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
+import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from "vitest";
 import { createSilentIo } from "../../test/support/cli.ts";
 import { VedetteError } from "../base/errors.ts";
+import { formatAdvice, PROGRAM_VARIABLE } from "../base/program-name.ts";
 import { advise, APPLY_CONFIG, CONFIG_FILE, setting, START_PROCESSES, vedette } from "../base/remedy.ts";
 import { COMMANDS } from "./commands.ts";
 import type { Invocation } from "../terminal/command.ts";
@@ -39,6 +40,40 @@ function stubCommand(
   });
   return calls;
 }
+
+describe("advice outside an error's remedy", () => {
+  const applySetting = advise`set ${setting("sentinel.count", 3)}, then run ${APPLY_CONFIG} and ${vedette`status`}`;
+  const forHelm = "set sentinel.replicas: 3, then run `helm upgrade shop CHART` and `./vedette status`";
+  const helmConfig = "runtime: kubernetes\nkubernetes: { helmRelease: shop }";
+
+  function writeConfig(text: string): string {
+    const dir = mkdtempSync(join(tmpdir(), "vedette-advice-"));
+    vi.stubEnv(PROGRAM_VARIABLE, "./vedette");
+    onTestFinished(() => {
+      vi.unstubAllEnvs();
+      rmSync(dir, { recursive: true });
+    });
+    writeFileSync(join(dir, "vedette.yaml"), text);
+    return join(dir, "vedette.yaml");
+  }
+
+  it("adapts progress lines and the lines of an error to the program and the runtime of the command", async () => {
+    const route = COMMANDS.find(({ usage }) => usage === "status")?.runs.kubernetes;
+    if (route === undefined || !("load" in route)) throw new Error("status is not forwarded");
+    vi.spyOn(route, "load").mockResolvedValue(async () => {
+      io.log(formatAdvice(applySetting));
+      throw new VedetteError("checking", { cause: new VedetteError(advise`failed\n  fix: ${applySetting}`) });
+    });
+    expect(await runCli(["status", "-f", writeConfig(helmConfig)], io)).toBe(1);
+    expect(stderr).toBe(`${forHelm}\nvedette: checking: failed\n  fix: ${forHelm}\n`);
+    expect(formatAdvice(APPLY_CONFIG)).toBe("`./vedette up`");
+  });
+
+  it("uses the program name in the problems of an invalid configuration", async () => {
+    expect(await runCli(["status", "-f", writeConfig("proxy: { statsPort: 1 }")], io)).toBe(2);
+    expect(stderr).toContain("`./vedette doctor`");
+  });
+});
 
 it("escapes terminal control characters in all output and keeps an error on one line", async () => {
   const untrusted = "\u001b[2J\u202e\u009b1m";

@@ -1,5 +1,5 @@
 import { CommanderError } from "commander";
-import { getErrorCode, tryOrNull, UsageError, VedetteError, listErrorChain } from "../base/errors.ts";
+import { describeErrorAsAdvice, getErrorCode, tryOrNull, UsageError, VedetteError, listErrorChain } from "../base/errors.ts";
 import type { Remedy } from "../base/remedy.ts";
 import { MustRunAsClusterOwnerError } from "../config/file-ownership.ts";
 import { resolvePackageFile } from "../runtimes/control-plane/package-files.ts";
@@ -14,7 +14,7 @@ import {
   splitArguments,
 } from "./argument-parser.ts";
 import { formatErrorDocument, toErrorJson } from "../base/error-json.ts";
-import { formatAdvice, PROGRAM_VARIABLE } from "../base/program-name.ts";
+import { formatAdvice, PROGRAM_VARIABLE, setAdviceAdapter } from "../base/program-name.ts";
 
 /**
  * Runs one command line and returns its exit code: 0 for success, 1 for an unhealthy cluster or a failure, 2
@@ -66,6 +66,7 @@ export async function runCli(argv: readonly string[], terminal: Io): Promise<num
     // The router adds the options of this command line.
     if (programWords === undefined) delete process.env[PROGRAM_VARIABLE];
     else process.env[PROGRAM_VARIABLE] = programWords;
+    setAdviceAdapter(null);
   }
 }
 
@@ -121,7 +122,7 @@ async function reportError(
   if (asJson) io.out(formatErrorDocument(json));
   // The console reads a job's error from the end of its progress, because a job can also fail after its result.
   if (options?.progress === true) return io.log(formatErrorDocument(json));
-  io.log(`vedette: ${json.message}`);
+  io.log(`vedette: ${formatAdvice(describeErrorAsAdvice(error))}`);
   if (remedy !== null) io.log(`  ${formatAdvice(remedy)}`);
   if (debug && error instanceof Error) io.log(error.stack ?? "");
   if (json.code === "BUG")

@@ -45,6 +45,7 @@ export async function runRoutedCommand(
 
   const { loadTopologyKeepingRoot, preloadTopology } = await import("../terminal/select-topology.ts");
   const topology = spec.runs.keepsRoot ? loadTopologyKeepingRoot(options).topology : preloadTopology(options);
+  (await import("../terminal/advice-cluster.ts")).selectAdviceCluster(topology);
   const routeName = ROUTE_NAMES[topology.runtime];
   if (routeName === null) {
     // The state directory records the runtime. The follow-up of `restore --into` concerns its target.

@@ -1,7 +1,7 @@
 import { UsageError } from "../base/errors.ts";
 import {
   advise,
-  renderAdvice,
+  joinAdvice,
   toSuggestedAction,
   vedette,
   type Advice,
@@ -42,16 +42,16 @@ export interface SourcePosition {
 }
 
 /**
- * Formats a problem as one line, such as `vedette.yaml:5:3 sentinel.quorum: must be … (found 4); did you mean
+ * Describes a problem in one line, such as `vedette.yaml:5:3 sentinel.quorum: must be … (found 4); did you mean
  * …`.
  */
-export function formatConfigProblem(problem: ConfigProblem, program?: string): string {
+export function describeConfigProblem(problem: ConfigProblem): Remedy {
   const location =
     problem.line === null ? problem.file : `${problem.file}:${problem.line}:${problem.column ?? 1}`;
   const key = problem.key === null ? "" : ` ${escapeControlCharacters(problem.key)}:`;
   const found = problem.found === null ? "" : ` (found ${problem.found})`;
-  const hint = problem.remedy === null ? "" : `; ${renderAdvice(problem.remedy, program)}`;
-  return `${location}${key} ${problem.message}${found}${hint}`;
+  const hint = problem.remedy === null ? "" : advise`; ${problem.remedy}`;
+  return advise`${location}${key} ${problem.message}${found}${hint}`;
 }
 
 /** Escapes control characters and line separators, which keys can contain because they are user input. */
@@ -64,7 +64,7 @@ export class TopologyError extends UsageError {
   readonly problems: readonly ConfigProblem[];
 
   constructor(problems: readonly ConfigProblem[]) {
-    super(problems.map((problem) => formatConfigProblem(problem)).join("\n"), {
+    super(joinAdvice(problems.map(describeConfigProblem), "\n"), {
       code: "INVALID_CONFIG",
       next: advise`Fix ${problems.length === 1 ? "it" : "them"} and then run ${vedette`validate`}`,
     });

@@ -5,7 +5,8 @@ import { expect, it } from "vitest";
 import { describeSettingOrigin } from "./effective-config.ts";
 import { parseTopology } from "./load-topology.ts";
 import type { Directive } from "./topology.ts";
-import { formatConfigProblem, TopologyError } from "./config-problems.ts";
+import { renderAdvice } from "../base/remedy.ts";
+import { describeConfigProblem, TopologyError } from "./config-problems.ts";
 
 const dir = mkdtempSync(join(tmpdir(), "vedette-included-"));
 const writeConf = (name: string, text: string) => writeFileSync(join(dir, name), text);
@@ -19,7 +20,7 @@ function listProblems(yaml: string): string[] {
     load(yaml);
   } catch (error) {
     if (error instanceof TopologyError)
-      return error.problems.map((problem) => formatConfigProblem(problem).replaceAll(dir, "DIR"));
+      return error.problems.map((problem) => renderAdvice(describeConfigProblem(problem)).replaceAll(dir, "DIR"));
     throw error;
   }
   return [];

@@ -9,7 +9,8 @@ import { requireRedisBinaries } from "../../src/runtimes/control-plane/processes
 import { removeTree } from "../../src/state/state-files.ts";
 import { readSecrets } from "../../src/runtimes/control-plane/secrets/cluster-secrets.ts";
 import { parseTopology } from "../../src/config/load-topology.ts";
-import { formatConfigProblem } from "../../src/config/config-problems.ts";
+import { renderAdvice } from "../../src/base/remedy.ts";
+import { describeConfigProblem } from "../../src/config/config-problems.ts";
 
 const dir = mkdtempSync(join(tmpdir(), "vedette-dry-run-"));
 afterAll(() => removeTree(dir));
@@ -37,7 +38,7 @@ async function findProblems(
   };
   const problems = await runConfigDryRun({ topology, secrets: readSecrets(topology) }, sandbox);
   return problems.map((problem) =>
-    formatConfigProblem(problem)
+    renderAdvice(describeConfigProblem(problem))
       .replace(/^\S*vedette\.yaml(?::\d+:\d+)? /, "")
       .replaceAll(dir, "DIR"),
   );

@@ -1,5 +1,6 @@
 import { parseTopology } from "../../src/config/load-topology.ts";
-import { formatConfigProblem, TopologyError } from "../../src/config/config-problems.ts";
+import { renderAdvice } from "../../src/base/remedy.ts";
+import { describeConfigProblem, TopologyError } from "../../src/config/config-problems.ts";
 
 /** Parses YAML text as if it were the configuration file `/srv/app/vedette.yaml`. */
 export const parseTestTopology = (text: string) =>
@@ -10,7 +11,7 @@ export function listTopologyProblems(text: string): string[] {
   try {
     parseTestTopology(text);
   } catch (error) {
-    if (error instanceof TopologyError) return error.problems.map((problem) => formatConfigProblem(problem));
+    if (error instanceof TopologyError) return error.problems.map((problem) => renderAdvice(describeConfigProblem(problem)));
     throw error;
   }
   return [];

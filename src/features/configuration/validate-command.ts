@@ -1,6 +1,6 @@
 import { basename } from "node:path";
 import { UsageError, VedetteError, describeError } from "../../base/errors.ts";
-import { getProgramName } from "../../base/program-name.ts";
+import { formatAdvice } from "../../base/program-name.ts";
 import { advise, vedette } from "../../base/remedy.ts";
 import { runConfigDryRun } from "./dry-run/config-dry-run.ts";
 import { createDockerValidationSandbox } from "../../runtimes/docker/container-binaries.ts";
@@ -23,11 +23,12 @@ import {
 } from "../../config/load-topology.ts";
 import { isOnWorkstation, type ResolvedTopology, type Topology } from "../../config/topology.ts";
 import {
-  formatConfigProblem,
+  describeConfigProblem,
   sortProblemsByPosition,
   toProblemHint,
   type ConfigProblem,
 } from "../../config/config-problems.ts";
+import { selectAdviceCluster } from "../../terminal/advice-cluster.ts";
 import type { Invocation } from "../../terminal/command.ts";
 import { printJson, type Io } from "../../terminal/io.ts";
 import { parseRuntimeKind } from "../../terminal/open-runtime.ts";
@@ -43,7 +44,7 @@ export async function runValidateCommand({ io, options }: Invocation): Promise<n
   const problems = ok ? result.advice : result.problems;
   if (options.json) printJson(io, { schema: 1, ok, problems });
   else if (ok) printValidConfig(io, result);
-  else for (const problem of problems) io.out(formatConfigProblem(problem, getProgramName()));
+  else for (const problem of problems) io.out(formatAdvice(describeConfigProblem(problem)));
   return ok ? 0 : 2;
 }
 
@@ -53,6 +54,7 @@ async function validateConfig(
   const { file = null, runtime } = options;
   const runtimeKind = runtime === undefined ? undefined : parseRuntimeKind(runtime);
   const { resolved, errors } = loadTopologyWithProblems(file, process.cwd(), runtimeKind);
+  if (resolved !== null) selectAdviceCluster(resolved.topology);
   const dryRunProblems = resolved === null ? [] : await dryRunConfig(resolved);
   if (resolved !== null && errors.length === 0 && dryRunProblems.every(({ level }) => level === "info"))
     return { ...resolved, advice: [...resolved.advice, ...dryRunProblems] };
@@ -66,7 +68,7 @@ function printValidConfig(io: Io, { topology, advice }: ResolvedTopology): void 
   const counts = `1 master, ${replicas} ${replicas === 1 ? "replica" : "replicas"}, ${sentinel.nodes.length} Sentinels, quorum ${sentinel.quorum}`;
   io.out(`${io.colors.green("ok")}  ${source}: cluster ${topology.name}, ${counts}`);
   for (const problem of advice)
-    io.out(`${io.colors.dim("info")}  ${formatConfigProblem(problem, getProgramName())}`);
+    io.out(`${io.colors.dim("info")}  ${formatAdvice(describeConfigProblem(problem))}`);
 }
 
 /**

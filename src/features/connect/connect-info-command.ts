@@ -1,6 +1,6 @@
 import { UsageError } from "../../base/errors.ts";
 import { formatAdvice } from "../../base/program-name.ts";
-import { vedette } from "../../base/remedy.ts";
+import { START_PROCESSES, vedette } from "../../base/remedy.ts";
 import { formatHostPort } from "../../config/names-and-addresses.ts";
 import type { Colors } from "../../terminal/colors.ts";
 import type { Invocation } from "../../terminal/command.ts";
@@ -114,7 +114,7 @@ export function getConnectInfoWarnings(
   const total = cluster.sentinels.length;
   if (reachableSentinels === 0)
     return [
-      `no Sentinel of ${cluster.name} is responding, so these addresses come from vedette.yaml; run ${formatAdvice(vedette`up`)} to start the cluster`,
+      `no Sentinel of ${cluster.name} is responding, so these addresses come from vedette.yaml; run ${formatAdvice(START_PROCESSES)}`,
     ];
   return [
     ...(reachableSentinels < total ? [`${reachableSentinels} of ${total} Sentinels are responding`] : []),

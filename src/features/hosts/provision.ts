@@ -1,6 +1,6 @@
 import { UsageError, VedetteError } from "../../base/errors.ts";
-import { advise } from "../../base/remedy.ts";
-import { formatConfigProblem, type ConfigProblem } from "../../config/config-problems.ts";
+import { advise, joinAdvice } from "../../base/remedy.ts";
+import { describeConfigProblem, type ConfigProblem } from "../../config/config-problems.ts";
 import { getHostUnitName } from "../../config/settings/host-settings.ts";
 import type { Topology } from "../../config/topology.ts";
 import { getHostConfigPath } from "../../render/systemd/host-layout.ts";
@@ -64,10 +64,10 @@ export async function validateOnHost({ hosts, deployment }: Preflight): Promise<
   // The positions refer to the host's copy of the file.
   const errors = problems
     .filter(({ level }) => level === "error")
-    .map((problem) => `  ${formatConfigProblem({ ...problem, file: "vedette.yaml", line: null })}`);
+    .map((problem) => advise`\n  ${describeConfigProblem({ ...problem, file: "vedette.yaml", line: null })}`);
   if (errors.length > 0)
     throw new UsageError(
-      `host ${host.name} rejects the configuration, which was not deployed\n${errors.join("\n")}`,
+      advise`host ${host.name} rejects the configuration, which was not deployed${joinAdvice(errors)}`,
       { code: "INVALID_CONFIG" },
     );
 }

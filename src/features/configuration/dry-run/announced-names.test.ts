@@ -1,6 +1,7 @@
 import { expect, it } from "vitest";
 import { parseTopology } from "../../../config/load-topology.ts";
-import { formatConfigProblem } from "../../../config/config-problems.ts";
+import { renderAdvice } from "../../../base/remedy.ts";
+import { describeConfigProblem } from "../../../config/config-problems.ts";
 import { checkAnnouncedNames } from "./announced-names.ts";
 
 async function listProblems(yaml: string, address: string | null, code = "ENOTFOUND"): Promise<string[]> {
@@ -9,7 +10,7 @@ async function listProblems(yaml: string, address: string | null, code = "ENOTFO
     if (address === null) throw Object.assign(new Error(`getaddrinfo ${code} ${name}`), { code });
     return address;
   });
-  return problems.map((problem) => formatConfigProblem(problem));
+  return problems.map((problem) => renderAdvice(describeConfigProblem(problem)));
 }
 
 const WITH_PASSWORD = "security: { passwordFile: pw }";

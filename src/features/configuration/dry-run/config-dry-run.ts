@@ -1,13 +1,13 @@
 import { createHash, randomUUID } from "node:crypto";
 import { statSync } from "node:fs";
 import * as z from "zod";
-import { getProgramName } from "../../../base/program-name.ts";
+import { formatAdvice } from "../../../base/program-name.ts";
 import { advise, setting, vedette, type Advice } from "../../../base/remedy.ts";
 import { tryParseJson } from "../../../base/file-reads.ts";
 import { formatTypoSuggestion } from "../../../base/typo-suggestions.ts";
 import { ACL_USERS, type UserPasswords } from "../../../config/acl-users.ts";
 import {
-  formatConfigProblem,
+  describeConfigProblem,
   sortProblemsByPosition,
   TopologyError,
   formatInvalidConfigValue,
@@ -113,7 +113,7 @@ export async function assertConfigDryRunPasses(ctx: Context): Promise<void> {
   const problems = await runConfigDryRun(ctx, await ctx.runtime.binaries.getValidationSandbox());
   const errors = problems.filter(({ level }) => level === "error");
   if (errors.length > 0) throw new TopologyError(errors);
-  for (const problem of problems) ctx.report(formatConfigProblem(problem, getProgramName()));
+  for (const problem of problems) ctx.report(formatAdvice(describeConfigProblem(problem)));
 }
 
 /** Creates a test runner that runs each distinct configuration only once, unless asked to skip its cache. */
