@@ -46,3 +46,7 @@ it("accepts its own JSON from another process, and rejects other shapes", () => 
   for (const part of [{ type: "run" }, { type: "command", args: [{ placeholder: "$(id)" }] }])
     expect(REMEDY_SCHEMA.safeParse([part]).success).toBe(false);
 });
+
+it("does not repeat sudo if the program name starts with it", () => {
+  expect(renderAdvice(withSudo(vedette`status`), "sudo vedette-shop")).toBe("`sudo vedette-shop status`");
+});

@@ -2,7 +2,7 @@ import { UsageError } from "../../base/errors.ts";
 import { advise, vedette } from "../../base/remedy.ts";
 import { describeEviction, listMemoryChanges, type MemoryChange } from "../../cluster/memory-change.ts";
 import type { ConfirmationPrompt } from "../../engine/operation.ts";
-import { getLauncherPath } from "../../render/systemd/host-layout.ts";
+import { buildLauncherCommand } from "./launcher-command.ts";
 import { confirmAction } from "../../terminal/io.ts";
 import {
   createEvictionRefusal,
@@ -38,7 +38,7 @@ export async function planOnHost(
   argv: readonly string[],
 ): Promise<RemotePlan | number> {
   try {
-    const command = [getLauncherPath(invocation.topology.name), ...argv, "--dry-run", "--json"];
+    const command = [...buildLauncherCommand(invocation.topology.name), ...argv, "--dry-run", "--json"];
     return JSON.parse(await session.run("planning the command", command)) as RemotePlan;
   } catch (error) {
     // Let the host print its refusal, which may include the preflight report, in the requested format.
@@ -91,7 +91,7 @@ export function assertRestartCanDeploy({ deployment, hosts }: Preflight, evictio
 export async function getDeploymentEvictionWarning(preflight: Preflight): Promise<string | null> {
   const changes = listDeploymentMemoryChanges(preflight);
   if (changes.length === 0) return null;
-  const command = [getLauncherPath(preflight.deployment.topology.name), "info", "--json"];
+  const command = [...buildLauncherCommand(preflight.deployment.topology.name), "info", "--json"];
   for (const { session } of listClusterMembers(preflight.hosts)) {
     // A failure leaves the size unknown, which `describeEviction` reports.
     const master = parseMasterMemory(await session.run("measuring the data", command).catch(() => ""));

@@ -3,11 +3,12 @@ import { readFileSync } from "node:fs";
 import { createInterface } from "node:readline";
 import type { Readable } from "node:stream";
 import { VedetteError } from "../../base/errors.ts";
-import { formatAdvice, PROGRAM_VARIABLE } from "../../base/program-name.ts";
+import { formatAdvice } from "../../base/program-name.ts";
 import { advise, vedette } from "../../base/remedy.ts";
 import { getHostUnitName } from "../../config/settings/host-settings.ts";
 import { mapNodes, type Topology } from "../../config/topology.ts";
 import { getHostConfigPath, getLauncherPath } from "../../render/systemd/host-layout.ts";
+import { buildLauncherCommand } from "./launcher-command.ts";
 import { LAUNCHER_EXEC_OPTION } from "../../render/systemd/host-units.ts";
 import { getCurrentUser } from "../../terminal/current-user.ts";
 import { parseDeployedConfig, renderDeployedConfig } from "./deployed-config.ts";
@@ -38,7 +39,7 @@ while read -r -t ${HEARTBEAT_TIMEOUT_S} word; do case $word in done) exit ;; INT
 send HUP "$1"; sleep 5; send HUP "$1"`;
 
 /** The variables of the workstation that affect the output. */
-const FORWARDED_VARIABLES = ["NO_COLOR", "FORCE_COLOR", "COLORTERM", "VEDETTE_REASON", PROGRAM_VARIABLE];
+const FORWARDED_VARIABLES = ["NO_COLOR", "FORCE_COLOR", "COLORTERM", "VEDETTE_REASON"];
 
 interface ProbedHost {
   session: SshSession;
@@ -168,8 +169,8 @@ export async function runOnHost(
     process.env[name] ? [`${name}=${process.env[name]}`] : [],
   );
   if (topology.sshConfig !== null) variables.push(`VEDETTE_SSH_CONFIG=${topology.sshConfig}`);
-  const launcher = getLauncherPath(topology.name);
-  const program = wrapper.length === 0 ? [launcher] : [launcher, LAUNCHER_EXEC_OPTION, ...wrapper, launcher];
+  const wrapped = wrapper.length === 0 ? [] : [LAUNCHER_EXEC_OPTION, ...wrapper, getLauncherPath(topology.name)];
+  const program = [...buildLauncherCommand(topology.name), ...wrapped];
   const command = ["env", marker, `VEDETTE_FOR=${getCurrentUser()}`, ...variables, ...program];
   const relay = session.hold("relaying signals", ["bash", "-c", SIGNAL_RELAY_SCRIPT, "bash", marker]);
   // A terminal merges stderr into stdout, so request one only if neither is redirected.

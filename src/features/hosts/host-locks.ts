@@ -2,6 +2,7 @@ import { VedetteError } from "../../base/errors.ts";
 import { AGENT_KEY_FILE, getHostUnitName } from "../../config/settings/host-settings.ts";
 import { getMajority } from "../../config/topology.ts";
 import { getLauncherPath } from "../../render/systemd/host-layout.ts";
+import { buildLauncherCommand } from "./launcher-command.ts";
 import type { ConnectedHost } from "./host-inspection.ts";
 import { HEARTBEAT_TIMEOUT_S, type HeldCommand, type SshSession } from "./ssh-session.ts";
 
@@ -83,7 +84,7 @@ export async function withClusterLease<T>(
       continue;
     const exclusions = names.filter((name) => !isAvailable(name)).flatMap((name) => ["--exclude-host", name]);
     const lease = session.hold("locking the cluster", [
-      getLauncherPath(cluster),
+      ...buildLauncherCommand(cluster),
       "hold-lease",
       ...exclusions,
     ]);

@@ -2,7 +2,7 @@ import { pollUntil } from "../../base/clock.ts";
 import { describeError, UsageError, VedetteError } from "../../base/errors.ts";
 import { advise, CONFIG_FILE, shell, vedette } from "../../base/remedy.ts";
 import { createImpactConfirmationPrompt, type Operation } from "../../engine/operation.ts";
-import { getLauncherPath } from "../../render/systemd/host-layout.ts";
+import { buildLauncherCommand } from "./launcher-command.ts";
 import { runOperationInCli } from "../../terminal/run-operation.ts";
 import type { RebootPlan } from "../lifecycle/plan-reboot.ts";
 import { selectCommandHost } from "./forward-command.ts";
@@ -117,5 +117,5 @@ async function rebootHost(
 
 /** `--json` suppresses the progress, so that stderr contains only an error. */
 function buildPhaseCommand(cluster: string, phase: "plan" | "drain" | "rejoin"): string[] {
-  return [getLauncherPath(cluster), "restart", "--reboot-phase", phase, "--json"];
+  return [...buildLauncherCommand(cluster), "restart", "--reboot-phase", phase, "--json"];
 }

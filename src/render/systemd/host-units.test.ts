@@ -1,7 +1,8 @@
+import { execFileSync } from "node:child_process";
 import { basename } from "node:path";
 import { expect, it } from "vitest";
 import { parseTestTopology } from "../../../test/support/topology-text.ts";
-import { renderHostUnits } from "./host-units.ts";
+import { renderHostUnits, renderLauncher } from "./host-units.ts";
 
 /** Returns the text of a host's units by component. Host w is a witness. */
 function render(hostName: string, yaml = ""): Record<string, string> {
@@ -58,4 +59,16 @@ it("allows more open files than maxclients", () => {
   expect(getSetting(render("a", "redis: { config: { maxclients: 100000 } }")["redis"], "LimitNOFILE")).toBe(
     "101024",
   );
+});
+
+it.each([
+  ["root", "", "sudo\tvedette-shop"],
+  ["vedette", "", "vedette-shop"],
+  ["root", "./vedette", "./vedette"],
+])("sets the program name in the launcher for user %s and the caller's name '%s'", (user, caller, expected) => {
+  const { topology } = parseTestTopology("name: shop\nhosts: [a, b, c]");
+  const { content } = renderLauncher({ topology, hostName: "a", build: "v1" });
+  const script = `id() { echo ${user}; }\n${content.replaceAll(/exec .*/g, "exec printenv VEDETTE_PROGRAM")}`;
+  const output = execFileSync("/bin/sh", ["-c", script], { env: { VEDETTE_PROGRAM: caller }, encoding: "utf8" });
+  expect(output).toBe(`${expected}\n`);
 });
