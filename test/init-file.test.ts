@@ -5,6 +5,7 @@ import { describe, expect, it, onTestFinished } from "vitest";
 import { parse, stringify } from "yaml";
 import { renderConfigTemplate, renderHostsConfigTemplate } from "../src/config/config-template.ts";
 import { loadTopology } from "../src/config/load-topology.ts";
+import { RUNTIME_KINDS } from "../src/config/settings/cluster-settings.ts";
 import { runInitCommand } from "../src/features/configuration/init-command.ts";
 import { assertStateDirUsable, writeStateDirMarker } from "../src/state/state-marker.ts";
 import { getStatePaths } from "../src/state/state-paths.ts";
@@ -107,4 +108,12 @@ it.each([
   expect(topology.redis.nodes[0]?.id, readFileSync(out, "utf8")).toBe(firstNode);
   expect(existsSync(topology.stateDir)).toBe(wasStarted);
   expect(() => assertStateDirUsable(topology, getStatePaths(topology))).not.toThrow();
+});
+
+it.each(RUNTIME_KINDS)("writes a valid file that selects --runtime %s", async (runtime) => {
+  const dir = mkdtempSync(join(tmpdir(), "vedette-init-"));
+  onTestFinished(() => rmSync(dir, { recursive: true }));
+  const options = { out: join(dir, "vedette.yaml"), runtime, security: "on" };
+  await runInitCommand({ io: createSilentIo(), args: [], options, passthroughArgs: [] });
+  expect(loadTopology(null, dir).topology.runtime).toBe(runtime);
 });

@@ -1,10 +1,12 @@
 import type { NAMING_SCHEMES } from "./names-and-addresses.ts";
+import type { RuntimeKind } from "./topology.ts";
 
 interface TemplateOptions {
   /** The path of the JSON Schema for editors, relative to the configuration file; null if there is no portable one. */
   schemaPath: string | null;
   naming: (typeof NAMING_SCHEMES)[number];
   isSecured: boolean;
+  runtime?: RuntimeKind | undefined;
 }
 
 /**
@@ -13,7 +15,7 @@ interface TemplateOptions {
  * YAML forbids repeating a key, so the file sets as few keys as possible and a guide's snippet can be appended. Each
  * example is one line, so that it is valid when uncommented on its own.
  */
-export function renderConfigTemplate({ schemaPath, naming, isSecured }: TemplateOptions): string {
+export function renderConfigTemplate({ schemaPath, naming, isSecured, runtime }: TemplateOptions): string {
   return `${renderHeader(schemaPath)}
 # The data nodes' names: redis-1, redis-2 (numbered), or redis-master, redis-slave-1 (roles). A node keeps its name
 # after a failover. Choose this before the first start.
@@ -31,8 +33,7 @@ ${DATA_EXAMPLES}
 # The number of Sentinels, and the first port.
 # sentinel: { count: 3, port: 26379 }
 
-# Run the nodes in containers instead of local processes. See docs/guides/docker.md.
-# runtime: docker
+${runtime === undefined ? RUNTIME_EXAMPLE : `# Where the nodes run.\nruntime: ${runtime}`}
 
 # Create a backup every night. See docs/guides/backups.md.
 # backup: { schedule: "0 2 * * *" }
@@ -70,6 +71,9 @@ function renderHeader(schemaPath: string | null): string {
 
 const NAME_EXAMPLE = `# The cluster's name, for which clients ask the Sentinels. Choose this before the first start.
 # name: mymaster`;
+
+const RUNTIME_EXAMPLE = `# Run the nodes in containers instead of local processes. See docs/guides/docker.md.
+# runtime: docker`;
 
 const SECURITY_SECTION = `# Add further security keys to this section, because a key can appear only once.
 security:

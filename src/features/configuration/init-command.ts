@@ -52,7 +52,8 @@ export async function runInitCommand({ io, options }: Invocation): Promise<numbe
     else if (!createFileIfAbsent(file, text)) throw createExistsError();
   };
   const flag = displayPath === "vedette.yaml" ? [] : ["-f", displayPath];
-  if (options.runtime !== undefined && NEEDS_HOST_LIST[parseRuntimeKind(options.runtime)]) {
+  const runtime = options.runtime === undefined ? undefined : parseRuntimeKind(options.runtime);
+  if (runtime !== undefined && NEEDS_HOST_LIST[runtime]) {
     if ((options.security ?? "on") !== "on")
       throw new UsageError(
         `reading --security ${options.security}: nodes on several hosts require authentication`,
@@ -77,6 +78,7 @@ export async function runInitCommand({ io, options }: Invocation): Promise<numbe
       schemaPath: getRelativeSchemaPath(directory),
       naming,
       isSecured: security === "on",
+      runtime,
     }),
   );
   if (naming === "roles") io.log("the cluster in this directory keeps its node names (naming: roles)");
