@@ -68,7 +68,7 @@ it.each([
 ])("sets the program name in the launcher for user %s and the caller's name '%s'", (user, caller, expected) => {
   const { topology } = parseTestTopology("name: shop\nhosts: [a, b, c]");
   const { content } = renderLauncher({ topology, hostName: "a", build: "v1" });
-  const script = `id() { echo ${user}; }\n${content.replaceAll(/exec .*/g, "exec printenv VEDETTE_PROGRAM")}`;
+  const script = `id() { echo ${user}; }\n${content.replaceAll(/^ *exec .*/gm, "exec printenv VEDETTE_PROGRAM")}`;
   const output = execFileSync("/bin/sh", ["-c", script], { env: { VEDETTE_PROGRAM: caller }, encoding: "utf8" });
   expect(output).toBe(`${expected}\n`);
 });
