@@ -154,7 +154,7 @@ function withRedisNames(conf: string): string {
 
 /**
  * Restores the template's save points if the configuration has `save ""`. A stopping node is configured to
- * skip the RDB save when it has an AOF (skip-save.ts), and a Sentinel's `CONFIG REWRITE` at that moment would
+ * skip the RDB save when it has an AOF (persist-before-stop.ts), and a Sentinel's `CONFIG REWRITE` at that moment would
  * make this permanent.
  */
 function restoreSavePoints(template: string, conf: string): string {
