@@ -43,7 +43,6 @@ function stubCommand(
 
 describe("advice outside an error's remedy", () => {
   const applySetting = advise`set ${setting("sentinel.count", 3)}, then run ${APPLY_CONFIG} and ${vedette`status`}`;
-  const forHelm = "set sentinel.replicas: 3, then run `helm upgrade shop CHART` and `./vedette status`";
   const helmConfig = "runtime: kubernetes\nkubernetes: { helmRelease: shop }";
 
   function writeConfig(text: string): string {
@@ -64,7 +63,9 @@ describe("advice outside an error's remedy", () => {
       io.log(formatAdvice(applySetting));
       throw new VedetteError("checking", { cause: new VedetteError(advise`failed\n  fix: ${applySetting}`) });
     });
-    expect(await runCli(["status", "-f", writeConfig(helmConfig)], io)).toBe(1);
+    const file = writeConfig(helmConfig);
+    expect(await runCli(["status", "-f", file], io)).toBe(1);
+    const forHelm = `set sentinel.replicas: 3, then run \`helm upgrade shop CHART\` and \`./vedette -f ${file} status\``;
     expect(stderr).toBe(`${forHelm}\nvedette: checking: failed\n  fix: ${forHelm}\n`);
     expect(formatAdvice(APPLY_CONFIG)).toBe("`./vedette up`");
   });

@@ -1,5 +1,12 @@
 import { CommanderError } from "commander";
-import { describeErrorAsAdvice, getErrorCode, tryOrNull, UsageError, VedetteError, listErrorChain } from "../base/errors.ts";
+import {
+  describeErrorAsAdvice,
+  getErrorCode,
+  tryOrNull,
+  UsageError,
+  VedetteError,
+  listErrorChain,
+} from "../base/errors.ts";
 import type { Remedy } from "../base/remedy.ts";
 import { MustRunAsClusterOwnerError } from "../config/file-ownership.ts";
 import { resolvePackageFile } from "../runtimes/control-plane/package-files.ts";

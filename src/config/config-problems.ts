@@ -1,12 +1,5 @@
 import { UsageError } from "../base/errors.ts";
-import {
-  advise,
-  joinAdvice,
-  toSuggestedAction,
-  vedette,
-  type Advice,
-  type Remedy,
-} from "../base/remedy.ts";
+import { advise, joinAdvice, toSuggestedAction, vedette, type Advice, type Remedy } from "../base/remedy.ts";
 
 /**
  * An error or a piece of advice about a configuration file. Advice has level `info` and never blocks a

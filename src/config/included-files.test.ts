@@ -20,7 +20,9 @@ function listProblems(yaml: string): string[] {
     load(yaml);
   } catch (error) {
     if (error instanceof TopologyError)
-      return error.problems.map((problem) => renderAdvice(describeConfigProblem(problem)).replaceAll(dir, "DIR"));
+      return error.problems.map((problem) =>
+        renderAdvice(describeConfigProblem(problem)).replaceAll(dir, "DIR"),
+      );
     throw error;
   }
   return [];

@@ -11,7 +11,8 @@ export function listTopologyProblems(text: string): string[] {
   try {
     parseTestTopology(text);
   } catch (error) {
-    if (error instanceof TopologyError) return error.problems.map((problem) => renderAdvice(describeConfigProblem(problem)));
+    if (error instanceof TopologyError)
+      return error.problems.map((problem) => renderAdvice(describeConfigProblem(problem)));
     throw error;
   }
   return [];

@@ -169,7 +169,8 @@ export async function runOnHost(
     process.env[name] ? [`${name}=${process.env[name]}`] : [],
   );
   if (topology.sshConfig !== null) variables.push(`VEDETTE_SSH_CONFIG=${topology.sshConfig}`);
-  const wrapped = wrapper.length === 0 ? [] : [LAUNCHER_EXEC_OPTION, ...wrapper, getLauncherPath(topology.name)];
+  const wrapped =
+    wrapper.length === 0 ? [] : [LAUNCHER_EXEC_OPTION, ...wrapper, getLauncherPath(topology.name)];
   const program = [...buildLauncherCommand(topology.name), ...wrapped];
   const command = ["env", marker, `VEDETTE_FOR=${getCurrentUser()}`, ...variables, ...program];
   const relay = session.hold("relaying signals", ["bash", "-c", SIGNAL_RELAY_SCRIPT, "bash", marker]);

@@ -65,10 +65,16 @@ it.each([
   ["root", "", "sudo\tvedette-shop"],
   ["vedette", "", "vedette-shop"],
   ["root", "./vedette", "./vedette"],
-])("sets the program name in the launcher for user %s and the caller's name '%s'", (user, caller, expected) => {
-  const { topology } = parseTestTopology("name: shop\nhosts: [a, b, c]");
-  const { content } = renderLauncher({ topology, hostName: "a", build: "v1" });
-  const script = `id() { echo ${user}; }\n${content.replaceAll(/^ *exec .*/gm, "exec printenv VEDETTE_PROGRAM")}`;
-  const output = execFileSync("/bin/sh", ["-c", script], { env: { VEDETTE_PROGRAM: caller }, encoding: "utf8" });
-  expect(output).toBe(`${expected}\n`);
-});
+])(
+  "sets the program name in the launcher for user %s and the caller's name '%s'",
+  (user, caller, expected) => {
+    const { topology } = parseTestTopology("name: shop\nhosts: [a, b, c]");
+    const { content } = renderLauncher({ topology, hostName: "a", build: "v1" });
+    const script = `id() { echo ${user}; }\n${content.replaceAll(/^ *exec .*/gm, "exec printenv VEDETTE_PROGRAM")}`;
+    const output = execFileSync("/bin/sh", ["-c", script], {
+      env: { VEDETTE_PROGRAM: caller },
+      encoding: "utf8",
+    });
+    expect(output).toBe(`${expected}\n`);
+  },
+);
