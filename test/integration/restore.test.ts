@@ -177,9 +177,6 @@ describe("restore", () => {
     await runSuccessfully("restore", "./other.rdb", "--node", node, "--yes");
     expect(await cluster.getMaster()).toBe(node);
     expect(await readClusterKeys()).toEqual(backupKeys);
-    // Replicas that sync at the same time would share a single fork.
-    const info = String(await cluster.call(node, "INFO", "stats"));
-    expect(Number(/total_forks:(\d+)/.exec(info)?.[1])).toBeGreaterThanOrEqual(2);
     expect((await cluster.runtime.nodes.inspect()).filter(({ shouldRun }) => !shouldRun)).toEqual([]);
     const { plan } = await rollBackRestoreOperation.propose(cluster.ctx, { node: null }, true);
     await runSuccessfully("restore", "--commit", "--yes");

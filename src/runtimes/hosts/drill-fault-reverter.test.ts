@@ -32,7 +32,7 @@ describe("DrillFaultReverter", () => {
     drill.isRunning = false;
     expect(await listReverts()).toEqual([
       "inject redis-a continue",
-      "stop redis-a restart",
+      "stop redis-a graceful",
       "start redis-a",
       "start supervisor",
     ]);
