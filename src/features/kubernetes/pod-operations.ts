@@ -112,7 +112,7 @@ async function cancelScheduleInPod({ topology, report }: KubectlContext): Promis
       report(`canceled the switchover that was scheduled for ${canceled.at}`);
   } catch {
     report(
-      `could not check for a scheduled switchover; if there is one, ${formatAdvice(vedette`up`)} shows it`,
+      `could not check for a scheduled switchover; if there is one, ${formatAdvice(vedette`status`)} shows it after the next start`,
     );
   }
 }

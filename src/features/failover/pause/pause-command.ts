@@ -106,6 +106,6 @@ function renderResumeResult(
   return [
     `${topology.name} is no longer paused, but some settings were not restored:`,
     ...lines,
-    `The supervisor will restore the remaining settings, or you can run ${formatAdvice(vedette`up`)}.`,
+    "The supervisor will restore the remaining settings.",
   ].join("\n");
 }
