@@ -106,10 +106,11 @@ has_aof_shrunk() {
 }
 
 # has_current_files: succeeds if there is evidence that the node's files lack at most the writes that Redis had not yet
-# written or synced (see may_lack_last_writes). Otherwise sets `loss_reason`.
+# written or synced (see may_lack_last_writes). Otherwise sets `loss_reason`. A node that ran with `appendonly no` in CONF
+# was stopped like a node without AOF, so its newer RDB file is the evidence.
 has_current_files() {
   [ ! -e "$installed_file" ] || return 0
-  if [ "$APPEND_ONLY" = yes ]; then
+  if loads_aof || { [ "$APPEND_ONLY" = yes ] && is_aof_configured; }; then
     loss_reason='its AOF was being rebuilt, disabled or failing when it stopped'
     [ -e "$aof_state_file" ] || loss_reason='there is no record that its AOF was current when it stopped'
     is_aof_complete || return 1

@@ -126,7 +126,8 @@ assign_data_id() {
 # how the process ended, and proves that the files contain nothing that the node received as a replica afterward.
 preserve_aof() {
   [ -z "$(read_configured_master)" ] && has_files "$DATA_DIR/$AOF_DIR" || return 0
-  if lost_unsynced_writes; then process_end=power-cut; elif ! has_current_files; then process_end=outdated; else process_end=exited; fi
+  process_end=outdated
+  if lost_unsynced_writes; then process_end=power-cut; elif loads_aof && has_current_files; then process_end=exited; fi
   { link_aof_files "$DATA_DIR/held/lost-writes" "$epoch." && true >"$DATA_DIR/held/lost-writes/$epoch.$process_end"; } ||
     log_message "cannot preserve the AOF files: any writes that were not replicated to $reported_master are lost"
 }

@@ -627,7 +627,8 @@ assign_data_id() {
 # how the process ended, and proves that the files contain nothing that the node received as a replica afterward.
 preserve_aof() {
   [ -z "$(read_configured_master)" ] && has_files "$DATA_DIR/$AOF_DIR" || return 0
-  if lost_unsynced_writes; then process_end=power-cut; elif ! has_current_files; then process_end=outdated; else process_end=exited; fi
+  process_end=outdated
+  if lost_unsynced_writes; then process_end=power-cut; elif loads_aof && has_current_files; then process_end=exited; fi
   { link_aof_files "$DATA_DIR/held/lost-writes" "$epoch." && true >"$DATA_DIR/held/lost-writes/$epoch.$process_end"; } ||
     log_message "cannot preserve the AOF files: any writes that were not replicated to $reported_master are lost"
 }
@@ -741,10 +742,11 @@ has_aof_shrunk() {
 }
 
 # has_current_files: succeeds if there is evidence that the node's files lack at most the writes that Redis had not yet
-# written or synced (see may_lack_last_writes). Otherwise sets `loss_reason`.
+# written or synced (see may_lack_last_writes). Otherwise sets `loss_reason`. A node that ran with `appendonly no` in CONF
+# was stopped like a node without AOF, so its newer RDB file is the evidence.
 has_current_files() {
   [ ! -e "$installed_file" ] || return 0
-  if [ "$APPEND_ONLY" = yes ]; then
+  if loads_aof || { [ "$APPEND_ONLY" = yes ] && is_aof_configured; }; then
     loss_reason='its AOF was being rebuilt, disabled or failing when it stopped'
     [ -e "$aof_state_file" ] || loss_reason='there is no record that its AOF was current when it stopped'
     is_aof_complete || return 1

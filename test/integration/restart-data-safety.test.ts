@@ -8,6 +8,7 @@ import {
   LONG_DOWN_AFTER_YAML,
   NO_AUTH_YAML,
 } from "../support/live-cluster.ts";
+import { waitFor } from "../support/wait-timeout.ts";
 
 /** A minimal cluster, for tests that do not depend on which node is the master. */
 const MINIMAL_CLUSTER = "redis: { port: BASE, replicas: 1 }\nsentinel: { port: SENTINELS, count: 1 }\n";
@@ -57,6 +58,12 @@ it("keeps writes made while the AOF was off across a restart with changed ports 
   await cluster.call(await cluster.getMaster(), "CONFIG", "SET", "appendonly", "no");
   await cluster.call(await cluster.getMaster(), "CONFIG", "REWRITE");
   await cluster.writeReplicated("rewritten", "yes");
+  // Once the start script has seen that the AOF is outdated, only the RDB file is evidence for the next start.
+  const lastMaster = await cluster.getMaster();
+  const dataDir = cluster.topology.redis.nodes.find(({ id }) => id === lastMaster)!.dataDir;
+  const isOutdated = async () =>
+    readFileSync(join(dataDir, "vedette-aof-state"), "utf8").startsWith("outdated");
+  await waitFor("the AOF to be recorded as outdated", isOutdated, { timeoutMs: 30_000 });
   expect(await readKeyAfter("rewritten", "restart", "--all-at-once", "--yes")).toBe("yes");
 });
 
