@@ -1,6 +1,7 @@
-import { basename } from "node:path";
+import { basename, resolve } from "node:path";
 import { RootCommand } from "@bomb.sh/tab";
 import { UsageError } from "../base/errors.ts";
+import { listProgramWords } from "../base/program-name.ts";
 import type { Invocation } from "../terminal/command.ts";
 
 /** For each shell, the command that enables completion, with a hint on making it permanent. */
@@ -40,7 +41,18 @@ export async function runCompletionScriptCommand({ io, args }: Invocation): Prom
     });
   }
   if (shell === "bash") io.out(BASH_COMPLETION_FALLBACK);
-  new RootCommand().setup("vedette", "vedette", shell);
-  if (io.terminal) io.log(`\n# to enable completion, run:\n#   ${install}`);
+  const executable = findExecutable();
+  new RootCommand().setup("vedette", executable, shell);
+  if (io.terminal) io.log(`\n# to enable completion, run:\n#   ${install.replace("vedette", executable)}`);
   return 0;
+}
+
+/**
+ * Returns the program that the script calls at each Tab. A checkout's launcher is not on the `PATH`, so it needs its
+ * absolute path. The script evaluates that path, which therefore must not contain special characters.
+ */
+function findExecutable(): string {
+  const [program = ""] = listProgramWords();
+  const path = resolve(program);
+  return program.includes("/") && /^[\w./-]+$/.test(path) ? path : "vedette";
 }

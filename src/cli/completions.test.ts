@@ -50,6 +50,8 @@ describe("shell completion", () => {
       ["redis-master", "redis-slave-1"],
     ],
     [["logs", "--follow", "redis-master", "sup"], ["supervisor"]],
+    [["switchover", "--to", "redis-s"], ["redis-slave-1"]],
+    [["backup", "--from=redis-s"], ["redis-slave-1"]],
     [["config", ""], ["show"]],
     [["config", "show", "--js"], ["--json"]],
     [["service", "install", "--pr"], ["--print"]],

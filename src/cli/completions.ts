@@ -29,16 +29,15 @@ const INFO_SECTIONS =
 
 /**
  * Returns the completion values of each option, keyed by its long name. Options without an entry take
- * free-form values.
+ * a node name or a free-form value.
  */
-function getOptionValues({ redis, files, clients }: CompletionCandidates): Record<string, readonly string[]> {
+function getOptionValues({ files, clients }: CompletionCandidates): Record<string, readonly string[]> {
   return {
     file: files,
     runtime: Object.keys(RUNTIME_TRAITS),
     role: ["master", "replica"],
     section: INFO_SECTIONS.split(" "),
     tests: ["set", "get", "incr", "lpush", "rpush", "hset", "sadd", "ping"],
-    "force-master": redis,
     security: ["on", "off"],
     through: ["sentinels", "proxy"],
     client: clients,
@@ -111,8 +110,8 @@ function addOptions(
     const long = /--([\w-]+)/.exec(flags)?.[1];
     const short = /^-(\w)/.exec(flags)?.[1];
     if (long === undefined) continue;
-    if (flags.includes("<"))
-      command.option(long, description, createCompletionHandler(values[long] ?? []), short);
+    const choices = flags.endsWith("<node>") ? candidates.redis : (values[long] ?? []);
+    if (flags.includes("<")) command.option(long, description, createCompletionHandler(choices), short);
     else if (short === undefined) command.option(long, description);
     else command.option(long, description, short);
   }
@@ -139,11 +138,10 @@ export function canBeNodeName(words: readonly string[]): boolean {
   if (/^-[^=]*$/.test(current)) return false;
   const takesNode = ({ usage }: CliCommandSpec) =>
     usage.includes("node") && words.slice(0, -1).includes(usage.split(" ")[0] ?? "");
-  return (
-    current.startsWith("connect-") ||
-    words.slice(-2).some((word) => word.startsWith("--force-master")) ||
-    COMMANDS.some(takesNode)
-  );
+  const flag = (current.startsWith("-") ? current : (words.at(-2) ?? "")).split("=")[0];
+  const hasNodeOption = ({ options = [] }: CliCommandSpec) =>
+    options.some(([flags]) => flags === `${flag} <node>`);
+  return current.startsWith("connect-") || COMMANDS.some((spec) => takesNode(spec) || hasNodeOption(spec));
 }
 
 /** Loads only the candidates that a partial command line may need, because the user is waiting for them. */
