@@ -49,7 +49,9 @@ describe("the documentation's snippets", () => {
   it.each(general.filter(setsSecurity))(
     "says how to add $keys of $path to the secured file, and accepts the result",
     ({ text }) => {
-      expect(listTopologyProblems(SECURED + text)).toEqual([expect.stringContaining("merge the two")]);
+      expect(listTopologyProblems(SECURED + text)).toEqual([
+        expect.stringMatching(/"security", first set on line \d+; .*merge the two/),
+      ]);
       const [file, { security, ...others }] = [parse(SECURED), parse(text)];
       Object.assign(file.security, security === "on" ? {} : security);
       expect(listTopologyProblems(stringify({ ...file, ...others }))).toEqual([]);

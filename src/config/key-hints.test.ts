@@ -34,3 +34,11 @@ it.each([
 ])("says where %s belongs", (key, hint) => {
   expect(listTopologyProblems(renderKey(key))).toEqual([expect.stringContaining(hint)]);
 });
+
+it.each([
+  ["backup.schedule: x", "a dot stands for a nested key, so write backup: { schedule: VALUE }"],
+  ["redis: { config.maxmemory: 1gb }", "so write config: { maxmemory: VALUE }"],
+  ["redis.maxmemory: 1gb", "set redis.config.maxmemory; a dot stands for a nested key"],
+])("explains the dot in `%s`", (text, hint) => {
+  expect(listTopologyProblems(text)).toEqual([expect.stringContaining(hint)]);
+});

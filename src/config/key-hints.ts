@@ -31,6 +31,7 @@ export const KEY_HINTS: Readonly<Record<string, Remedy>> = {
 export function findKeyHint(section: string, key: string): Advice | null {
   const dottedKey = section === "" ? key : `${section}.${key}`;
   if (Object.hasOwn(KEY_HINTS, dottedKey)) return KEY_HINTS[dottedKey] ?? null;
+  if (/^[\w-]+(?:\.[\w-]+)+$/.test(key)) return explainDottedKey(dottedKey, key);
   const file = section === "" ? "redis" : section;
   if (file !== "redis" && file !== "sentinel") return null;
   const directive = normalizeDirectiveName(key);
@@ -40,4 +41,13 @@ export function findKeyHint(section: string, key: string): Advice | null {
       ? null
       : advise`it is a directive of ${file}.conf, so set ${[{ type: "setting", key: `${file}.config.${directive}` }]}`)
   );
+}
+
+/** Explains a key such as `backup.schedule`, which is how advice and the documentation name a nested key. */
+function explainDottedKey(fullKey: string, writtenKey: string): Advice {
+  const lastDot = fullKey.lastIndexOf(".");
+  const hint = findKeyHint(fullKey.slice(0, lastDot), fullKey.slice(lastDot + 1));
+  if (hint !== null) return advise`${hint}; a dot stands for a nested key`;
+  const nested = writtenKey.split(".").reduceRight((value, name) => `{ ${name}: ${value} }`, "VALUE");
+  return `a dot stands for a nested key, so write ${nested.slice(2, -2)}`;
 }

@@ -19,7 +19,9 @@ const INVALID_CONFIGS: [what: string, text: string, problems: string[]][] = [
   [
     "a duplicate key",
     "name: a\nname: b\n",
-    ["vedette.yaml:2:1 duplicate key; a key can appear only once, so merge the two or remove one"],
+    [
+      'vedette.yaml:2:1 duplicate key "name", first set on line 1; a key can appear only once, so merge the two or remove one',
+    ],
   ],
   ["a mapping as key", "? {a: 1}\n: 2\n", ["vedette.yaml:1:3 a key must be a string"]],
   ["an unknown alias", "name: a\nbind: *b\n", ["vedette.yaml:2:7 bind: refers to the undefined anchor &b"]],
@@ -188,7 +190,7 @@ const INVALID_CONFIGS: [what: string, text: string, problems: string[]][] = [
   [
     "the same node twice",
     "redis:\n  nodes:\n    redis-slave-1: {}\n    redis-slave-1: {}\n",
-    ["vedette.yaml:4:5 duplicate key"],
+    ['vedette.yaml:4:5 duplicate key "redis-slave-1", first set on line 3'],
   ],
   [
     "a duplicate port",

@@ -1,5 +1,15 @@
-import { isAlias, isMap, isScalar, isSeq, LineCounter, parseDocument, type Alias, type Document } from "yaml";
-import { ConfigProblemCollector, type SourcePosition } from "./config-problems.ts";
+import {
+  isAlias,
+  isMap,
+  isScalar,
+  isSeq,
+  LineCounter,
+  parseDocument,
+  visit,
+  type Alias,
+  type Document,
+} from "yaml";
+import { ConfigProblemCollector, formatInvalidConfigValue, type SourcePosition } from "./config-problems.ts";
 
 /** Parses YAML into plain values and records the source position of every key and value. */
 
@@ -32,7 +42,9 @@ export function parseYamlDocument(text: string, file: string): ParsedYamlDocumen
     problems.errorAt(
       getPosition(issue.pos[0]),
       null,
-      describeYamlError(issue.code, issue.message),
+      issue.code === "DUPLICATE_KEY"
+        ? describeDuplicateKey(document, lines, issue.pos[0])
+        : describeYamlError(issue.code, issue.message),
       getYamlErrorHint(issue.code),
     );
   }
@@ -61,8 +73,24 @@ function tryParseDocument(
   }
 }
 
+/** Names the repeated key at `offset` and the line of its first occurrence, which the parser does not report. */
+function describeDuplicateKey(document: Document, lines: LineCounter, offset: number): string {
+  let message = "duplicate key";
+  visit(document, {
+    Map(_, map) {
+      const keys = map.items.map(({ key }) => key).filter(isScalar);
+      const repeated = keys.find(({ range }) => range?.[0] === offset);
+      if (repeated === undefined) return undefined;
+      const first = keys.find(({ value }) => value === repeated.value);
+      const { line } = lines.linePos(first?.range?.[0] ?? offset);
+      message = `duplicate key ${formatInvalidConfigValue(repeated.value)}, first set on line ${line}`;
+      return visit.BREAK;
+    },
+  });
+  return message;
+}
+
 function describeYamlError(code: string, message: string): string {
-  if (code === "DUPLICATE_KEY") return "duplicate key";
   if (code === "MULTIPLE_DOCS") return "contains more than one YAML document";
   return `invalid YAML: ${message.replaceAll(/\s*\n\s*/g, " ")}`;
 }
