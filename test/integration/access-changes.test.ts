@@ -115,10 +115,12 @@ async function killRestartAfter({ dir }: LiveCluster, line: string): Promise<voi
 
 it("refuses new ports and authentication in up, and applies them with restart --all-at-once", async () => {
   const before = await startCluster();
-  const changePorts = await createPortEdit();
+  editConfig(before, await createPortEdit());
+  const { code, err } = await runVedetteAsync(before.dir, "connect-master", "--", "PING");
+  expect([code, err]).toEqual([2, expect.stringMatching(/with the old addresses[^]*restart --all-at-once/)]);
   const after = await applyEdit(
     before,
-    (yaml) => changePorts(setSecurity("{ auth: acl }")(yaml)),
+    setSecurity("{ auth: acl }"),
     /redis-master port \d+ → \d+, redis-sentinel-1 port \d+ → \d+[^]*security\.auth acl/,
     () => expectManageable(before),
   );

@@ -2,6 +2,7 @@ import { UsageError } from "../../base/errors.ts";
 import { selectConnectionTarget, type NodeSelector } from "../../engine/choose-node.ts";
 import { requireNode } from "../../engine/context.ts";
 import { observeCluster } from "../../engine/observe-cluster.ts";
+import { APPLY_BY_RESTART_ADVICE } from "../../config/drift-advice.ts";
 import { listAllNodes, type Topology } from "../../config/topology.ts";
 import type { Invocation } from "../../terminal/command.ts";
 import { openContext } from "../../terminal/open-context.ts";
@@ -28,6 +29,10 @@ async function connectToNode(
 ): Promise<number> {
   const ctx = openContext(io, options);
   const request = getRequest(ctx.topology);
+  // Otherwise, redis-cli would use the addresses and TLS settings that the nodes do not have yet.
+  const drift = await ctx.runtime.stateDirectory.describeAddressDrift();
+  if (drift !== null)
+    throw new UsageError(`connecting to ${ctx.topology.name}: ${drift}`, { next: APPLY_BY_RESTART_ADVICE });
   const selected = selectConnectionTarget(ctx.topology, await observeCluster(ctx), request);
   io.log(selected.description);
   const terminal = process.stdin.isTTY && process.stdout.isTTY;
