@@ -1,6 +1,6 @@
 import { request } from "node:http";
 import type { Page } from "playwright-core";
-import { beforeEach, describe, expect, it } from "vitest";
+import { beforeEach, describe, expect, it, onTestFinished, vi } from "vitest";
 import { pollUntil } from "../../src/base/clock.ts";
 import { getConsolePassword } from "../../src/runtimes/control-plane/secrets/aux-service-secrets.ts";
 import { shouldSkipBrowserTests, readHeading, useBrowserPage, waitForHeading } from "../support/browser.ts";
@@ -220,4 +220,14 @@ describe.skipIf(shouldSkipBrowserTests())("console in a browser", () => {
       for (const id of frozen) await getCluster().runtime.control.injectFault(id, "continue");
     }
   });
+});
+
+itExtended("suggests commands with the program name of the command that started it", async () => {
+  vi.stubEnv("VEDETTE_PROGRAM", "./vedette");
+  onTestFinished(() => void vi.unstubAllEnvs());
+  for (const command of ["down", "up"])
+    expect((await runVedetteInProcess(getCluster().dir, command)).code).toBe(0);
+  const suggestsLauncher = async () =>
+    (await (await fetch(getConsoleUrl())).text()).includes("<code>./vedette ");
+  expect(await pollUntil(suggestsLauncher, POLL_OPTIONS)).toBe(true);
 });

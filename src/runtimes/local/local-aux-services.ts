@@ -52,6 +52,7 @@ import {
   getConsolePassword,
   getGrafanaPassword,
 } from "../control-plane/secrets/aux-service-secrets.ts";
+import { listProgramWords, PROGRAM_VARIABLE } from "../../base/program-name.ts";
 import { getSupervisorEnv } from "../control-plane/processes/child-environment.ts";
 import { getPackageDocsDir, resolvePackageFile } from "../control-plane/package-files.ts";
 import { withProxyTopologyOverrides } from "../control-plane/aux-services/proxy-overrides.ts";
@@ -258,8 +259,10 @@ class LocalAuxServices implements AuxServiceHost {
    * host.
    */
   private buildEnv({ target, kind }: AuxService): Record<string, string> {
-    // The commands that the console starts may need the supervisor's full environment.
-    if (kind === "console") return getSupervisorEnv(this.topology);
+    // The commands that the console starts may need the supervisor's full environment. The commands that it
+    // suggests must start as in the user's shell, such as `./vedette`.
+    if (kind === "console")
+      return { ...getSupervisorEnv(this.topology), [PROGRAM_VARIABLE]: listProgramWords().join("\t") };
     const { passwords, tls } = this.secrets;
     const env = target?.kind === "sentinel" ? SENTINEL_EXPORTER_ENV : {};
     if (target === null || this.topology.security.auth === "off") return env;
