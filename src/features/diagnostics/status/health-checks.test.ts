@@ -120,6 +120,16 @@ describe("health checks", () => {
     expect(checks.map(({ check }) => check)).not.toContain("monitoring");
   });
 
+  it("counts the services that are not installed separately", () => {
+    const { topology, snapshot, availability } = buildDefaultCluster();
+    const grafana = { kind: "grafana", state: "stopped", unavailableReason: "not found" } as const;
+    const auxServices = [createAuxServiceStatus(), createAuxServiceStatus(grafana)];
+    const checks = buildHealthChecks(topology, { ...snapshot, auxServices }, [], availability);
+    expect(Object.values(checks.find(({ check }) => check === "monitoring") ?? {})).toContain(
+      "1 of 1 services running, 1 not installed",
+    );
+  });
+
   it("fails for a replica that rejects the password, is loading, lags or cannot save", () => {
     const listFailuresForReplica = (status: Parameters<ClusterBuilder["replica"]>[1]) =>
       listFailedChecks(

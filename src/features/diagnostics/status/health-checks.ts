@@ -236,7 +236,8 @@ function summarizeMonitoring({ snapshot }: SnapshotWithTopology): ComponentHealt
   if (services.length === 0) return [];
   const installed = services.filter(({ unavailableReason }) => unavailableReason === null);
   const running = installed.filter(({ state }) => state === "running").length;
-  const summary = `${running} of ${services.length} services running`;
+  const missing = services.length - installed.length;
+  const summary = `${running} of ${installed.length} services running${missing === 0 ? "" : `, ${missing} not installed`}`;
   return [{ kind: "monitoring", summary, isOk: running === installed.length }];
 }
 
