@@ -24,7 +24,7 @@ help:
 # Any other target is probably a command. `config` must be named, because make would find the directory up to date.
 .PHONY: config
 .DEFAULT config:
-	$(error there is no target `$@`. Run `./vedette $(strip $@ $(ARGS))`, or `make help` to list the targets)
+	$(error there is no target `$@`. If it is a Vedette command, run `./vedette $(strip $@ $(ARGS))`; `make help` lists the targets)
 
 .PHONY: up down restart clean
 up: ## Lifecycle: Start the cluster, or apply changes from vedette.yaml

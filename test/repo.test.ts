@@ -297,7 +297,7 @@ describe("the Makefile", () => {
       env,
       encoding: "utf8",
     });
-    expect([status, stderr]).toEqual([2, expect.stringContaining(`Run \`./vedette ${target} x\``)]);
+    expect([status, stderr]).toEqual([2, expect.stringContaining(`run \`./vedette ${target} x\``)]);
   });
 
   test("fails outside a terminal when the status command reports an unhealthy cluster", () => {

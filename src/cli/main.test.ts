@@ -113,7 +113,7 @@ describe("exit codes", () => {
   ])("returns 2 and explains the problem on stderr for the invalid command line %j", async (argv, text) => {
     expect(await runCli(argv, io)).toBe(2);
     expect(stderr).toMatch(text);
-    expect(stderr).toContain("vedette --help");
+    expect(stderr).toMatch(/run `vedette (?:up|(?:\w+ )?--help)/);
     expect(stdout).toBe("");
   });
 

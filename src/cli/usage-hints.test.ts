@@ -56,6 +56,8 @@ it.each([
   ["logs -f redis-1", "vedette logs --follow"],
   ["drill kill --json results.json", "redirect the output"],
   ["backup-list", "run `vedette backup list`\n"],
+  ["stop", "to stop the whole cluster, run `vedette down`"],
+  ["start", "to start the whole cluster, run `vedette up`"],
   ["certs", "a subcommand is missing\n  run `vedette certs show` or `vedette certs renew`"],
 ])("suggests the right form of `%s`", async (line, hint) => {
   expect(await getUsageError(line)).toContain(hint);
@@ -63,9 +65,11 @@ it.each([
 
 it.each([
   ["logs -f missing.yaml", "vedette init"],
-  ["logs -f shop.yaml --nonsense", "vedette --help"],
-  ["switchover --nonsense", "vedette --help"],
-  ["constructor", "vedette --help"],
+  ["logs -f shop.yaml --nonsense", "`vedette logs --help`"],
+  ["switchover --nonsense", "`vedette switchover --help`"],
+  ["backup list --nonsense", "`vedette backup list --help`"],
+  ["backup nonsense", "`vedette backup --help`"],
+  ["constructor", "`vedette --help --all`"],
 ])("gives no hint for another mistake in `%s`", async (line, advice) => {
   expect(await getUsageError(line)).toContain(advice);
 });

@@ -183,7 +183,7 @@ function checkIsReplica({ snapshot, topology }: SnapshotWithTopology, id: NodeId
       next: advise`run ${vedette`restart ${id}`} instead`,
     };
   }
-  const next = "only replicas can be rebuilt; move the master role to another node first";
+  const next = advise`only replicas can be rebuilt; first move the master role to another node with ${vedette`switchover`}`;
   if (snapshot.master?.node === id) return { reason: `${id} is the master`, next };
   const status = snapshot.nodes.find((node) => node.node === id);
   return status?.role === "master" ? { reason: `${id} reports the master role`, next } : null;
