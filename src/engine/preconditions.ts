@@ -207,19 +207,17 @@ export async function assertAccessSettingsUnchanged(
     new UsageError(`${activity}: ${reason}; nothing was changed`, { next: APPLY_BY_RESTART_ADVICE });
   const drift = await runtime.stateDirectory.describeAddressDrift();
   if (drift !== null) throw refuse(drift);
-  // During a password rotation, every node accepts both passwords.
-  if ((await runtime.store.read(PASSWORD_ROTATION_RECORD)) !== null) return;
+  const isRotating = (await runtime.store.read(PASSWORD_ROTATION_RECORD)) !== null;
   const pending = await Promise.all(running.map((id) => runtime.config.getPendingChanges(id)));
-  const settings = listChangedPeerSettings(pending.flat());
+  const settings = listChangedPeerSettings(pending.flat(), isRotating);
   if (settings.length > 0)
     throw refuse(
       `${settings.join(" and ")} changed, but the cluster is still running with the previous settings`,
     );
 }
 
-/** Throws if every running node rejects the configured password. Skipped during a password rotation. */
+/** Throws if every running node rejects the configured password. They accept it in every phase of a rotation. */
 export async function assertPasswordAccepted(ctx: Context, activity: string): Promise<void> {
-  if ((await ctx.runtime.store.read(PASSWORD_ROTATION_RECORD)) !== null) return;
   const { nodes, sentinels } = await observeCluster(ctx);
   const running = [...nodes, ...sentinels].filter(({ pid }) => pid !== null);
   if (running.length === 0 || running.some(({ authError }) => !authError)) return;

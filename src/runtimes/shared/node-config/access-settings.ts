@@ -47,11 +47,12 @@ const PEER_TLS_DIRECTIVES = new Set(["tls-replication", "tls-ca-cert-file"]);
 /**
  * Names the settings among the changes that must take effect on all nodes together, because a node that applied them
  * alone could not replicate to or from the others.
+ * @param isRotating true during a password rotation, in which every node accepts both passwords
  */
-export function listChangedPeerSettings(changes: readonly ConfChange[]): string[] {
+export function listChangedPeerSettings(changes: readonly ConfChange[], isRotating: boolean): string[] {
   const hasChanged = (directives: ReadonlySet<string>) => changes.some(({ name }) => directives.has(name));
   return [
-    ...(hasChanged(LOGIN_DIRECTIVES) ? ["a password in `security`"] : []),
+    ...(!isRotating && hasChanged(LOGIN_DIRECTIVES) ? ["a password in `security`"] : []),
     ...(hasChanged(PEER_TLS_DIRECTIVES) ? ["the CA in `security`"] : []),
   ];
 }
