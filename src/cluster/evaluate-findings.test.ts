@@ -627,6 +627,16 @@ describe("cluster-wide findings", () => {
     expect(getMessageForHosts("async", "m1", "m1", "m2", "m2")).toBeUndefined();
   });
 
+  it("names the way out if up would be refused because of an edit that is not applied", () => {
+    const { topology, snapshot } = buildDefaultCluster().supervisor({ running: false });
+    const getAction = (unappliedChanges: string | null) =>
+      evaluateFindings(topology, { ...snapshot, unappliedChanges }).find(
+        ({ code }) => code === "SUPERVISOR_DOWN",
+      )?.action;
+    expect(getAction(null)).toBe("vedette up");
+    expect(getAction("the ports have changed")).toMatch(/^first undo the edit .*--all-at-once.*vedette up/);
+  });
+
   it("sorts errors before warnings and warnings before informational findings", () => {
     const builder = withReplica({ link: "down" }).supervisor({ running: false });
     const severities = getFindings(builder).map(({ severity }) => severity);

@@ -1,4 +1,4 @@
-import { START_PROCESSES } from "../base/remedy.ts";
+import { advise, CONFIG_FILE, START_PROCESSES, toSuggestedAction, vedette } from "../base/remedy.ts";
 import type { Topology } from "../config/topology.ts";
 import { createFinding, compareBySeriousness, type Finding } from "./finding.ts";
 import {
@@ -45,7 +45,21 @@ import type { Severity } from "./finding-codes/finding-definition.ts";
  * gets no finding about its replication link.
  */
 export function evaluateFindings(topology: Topology, snapshot: Snapshot): Finding[] {
-  return adaptActions(topology, runChecks(topology, snapshot));
+  const findings = runChecks(topology, snapshot);
+  return adaptActions(
+    topology,
+    snapshot.unappliedChanges == null ? findings : findings.map(adviseAroundEdit),
+  );
+}
+
+/** Corrects the advice to run `up`, which is refused while an edit waits for `restart --all-at-once`. */
+function adviseAroundEdit(finding: Finding): Finding {
+  const needsUp = finding.remedy.some(
+    (part) => typeof part !== "string" && (part.type === "start-processes" || part.type === "apply-config"),
+  );
+  if (!needsUp || finding.severity === "info") return finding;
+  const advice = advise`first undo the edit of ${CONFIG_FILE} or apply it with ${vedette`restart --all-at-once`}; if the problem remains: ${finding.remedy}`;
+  return { ...finding, ...toSuggestedAction(advice) };
 }
 
 function runChecks(topology: Topology, snapshot: Snapshot): Finding[] {
