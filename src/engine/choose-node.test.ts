@@ -19,6 +19,13 @@ const createFailedOverCluster = () =>
     .sentinels(3);
 
 describe("connection target selection", () => {
+  it("refuses while the nodes run with other addresses, because a port may belong to another node", () => {
+    const { topology, snapshot } = createFailedOverCluster();
+    const moved = { ...snapshot, addressMismatch: "the ports have changed" };
+    for (const selector of [{ node: "redis-master" }, { role: "master" }] as const)
+      expect(() => selectConnectionTarget(topology, moved, selector)).toThrow("the ports have changed");
+  });
+
   it("selects the master that the Sentinels report for the master role", () => {
     expect(choose(createFailedOverCluster(), { role: "master" })).toEqual({
       node: "redis-slave-1",

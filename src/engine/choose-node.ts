@@ -7,6 +7,7 @@ import type { RedisStatus, SentinelStatus, Snapshot } from "../cluster/snapshot.
 import { formatNodeOrAddress, describeMissingMaster } from "../cluster/cluster-view.ts";
 import { VedetteError } from "../base/errors.ts";
 import { advise, CONFIG_FILE, vedette, type Advice } from "../base/remedy.ts";
+import { APPLY_BY_RESTART_ADVICE } from "../config/drift-advice.ts";
 import type { NodeId, Topology } from "../config/topology.ts";
 
 /** A node to connect to, with a description of its current role. */
@@ -23,13 +24,17 @@ export type NodeSelector = { node: NodeId } | { role: "master" | "replica" };
 
 /**
  * Resolves a node name or role to the node to connect to.
- * @throws {VedetteError} if no node matches or the node is unreachable
+ * @throws {VedetteError} if no node matches, the node is unreachable, or its configured address may be another node's
  */
 export function selectConnectionTarget(
   topology: Topology,
   snapshot: Snapshot,
   selector: NodeSelector,
 ): ConnectionTarget {
+  if (snapshot.addressMismatch != null)
+    throw new VedetteError(`connecting to ${snapshot.cluster}: ${snapshot.addressMismatch}`, {
+      next: APPLY_BY_RESTART_ADVICE,
+    });
   const status = findRequestedNode(snapshot, selector);
   const { node, host, port } = status;
   const address = `${host}:${port}`;

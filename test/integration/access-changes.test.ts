@@ -92,9 +92,12 @@ async function applyEdit(
   return changed;
 }
 
-/** Checks that `status` and `backup` reach the nodes with the settings that they run with. */
+/** Checks that `status`, `info` and `backup` reach the nodes with the settings that they run with. */
 async function expectManageable(cluster: LiveCluster): Promise<void> {
   expect(await run(cluster, "status")).toMatch(/CONFIG_NOT_APPLIED[^]*--all-at-once/);
+  const [{ id, port }] = cluster.topology.redis.nodes;
+  expect(await run(cluster, "info", id)).toContain(`tcp_port:${port}`);
+  expect((await runVedetteAsync(cluster.dir, "connect-info")).err).toContain("not in effect yet");
   await run(cluster, "backup");
 }
 
@@ -138,6 +141,17 @@ itExtended("switches authentication from off to password, to acl, and off again"
     );
     await expectAnonymousReply(cluster, auth === "off" ? /^PONG$/ : /NOAUTH/);
   }
+});
+
+itExtended("refuses a password that was edited during a rotation, and keeps the supervisor", async () => {
+  const cluster = await LiveCluster.createAndStart("security: { auth: password }\n", { supervisor: true });
+  onTestFinished(() => cluster.destroy());
+  await run(cluster, "rotate", "password", "--yes");
+  const { pid } = await cluster.runtime.supervisor.getStatus();
+  writeFileSync(join(cluster.topology.stateDir, "secrets", "password"), "edited-0123456789abcdef\n");
+  const { err } = await runVedetteAsync(cluster.dir, "up");
+  expect(err).toMatch(/reject the configured password; nothing was changed/);
+  expect((await cluster.runtime.supervisor.getStatus()).pid).toBe(pid);
 });
 
 itExtended("switches TLS on and off on the same ports", async () => {

@@ -7,6 +7,7 @@ import type { Invocation } from "../../terminal/command.ts";
 import { printJson } from "../../terminal/io.ts";
 import { openPasswordOptionalContext } from "../../terminal/open-context.ts";
 import { renderTable } from "../../terminal/table.ts";
+import { APPLY_BY_RESTART_ADVICE } from "../../config/drift-advice.ts";
 import { toConnectInfoJson, fetchConnectInfo, type ConnectInfo } from "./connect-info.ts";
 import { CLIENT_SNIPPETS } from "./snippets/client-snippets.ts";
 import { formatCaFetchCommand, formatPasswordExport } from "./snippets/snippet-helpers.ts";
@@ -22,8 +23,13 @@ export async function runConnectInfoCommand({ io, options }: Invocation): Promis
     printJson(io, toConnectInfoJson(info, client));
     return 0;
   }
+  const drift = await ctx.runtime.stateDirectory.describeAddressDrift();
+  const notes =
+    drift === null
+      ? getConnectInfoWarnings(info, ctx.topology.localHost)
+      : [`these settings are not in effect yet: ${drift}; ${formatAdvice(APPLY_BY_RESTART_ADVICE)}`];
   // Notes go to stderr, because the code on stdout may be redirected to a file.
-  for (const note of getConnectInfoWarnings(info, ctx.topology.localHost)) io.log(note);
+  for (const note of notes) io.log(note);
   io.out(client === null ? renderConnectInfo(info, io.colors) : client.render(info.cluster));
   return 0;
 }

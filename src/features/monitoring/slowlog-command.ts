@@ -7,7 +7,7 @@ import type { Colors } from "../../terminal/colors.ts";
 import type { Invocation } from "../../terminal/command.ts";
 import { warnAboutForeignNodes } from "../../terminal/foreign-node-warning.ts";
 import { createStopAbortSignal } from "../../terminal/io.ts";
-import { openPasswordOptionalContext } from "../../terminal/open-context.ts";
+import { openReadOnlyContext } from "../../terminal/open-context.ts";
 import {
   escapeControlChars,
   formatPreciseTimestamp,
@@ -17,7 +17,7 @@ import { formatSlowlogEventJson, watchSlowCommands, type SlowlogEvent } from "./
 
 /** Implements `vedette slowlog`: streams slow log entries and latency events until Ctrl-C. */
 export async function runSlowlogCommand({ io, args, options }: Invocation): Promise<number> {
-  const ctx = openPasswordOptionalContext(io, options);
+  const ctx = await openReadOnlyContext(io, options);
   await warnAboutForeignNodes(io, ctx);
   const nodes = selectNodes(ctx.topology, args[0]);
   const names = nodes.map(({ id }) => id);

@@ -5,13 +5,13 @@ import type { Colors } from "../../../terminal/colors.ts";
 import type { Invocation } from "../../../terminal/command.ts";
 import { warnAboutForeignNodes } from "../../../terminal/foreign-node-warning.ts";
 import { printJson } from "../../../terminal/io.ts";
-import { openContext } from "../../../terminal/open-context.ts";
+import { openContext, withRunningAddresses } from "../../../terminal/open-context.ts";
 import { escapeControlChars } from "../../../terminal/text-format.ts";
 import { toNodeInfoReplyJson, fetchNodeInfoReply, type NodeInfoReply } from "./node-info.ts";
 
 /** Implements `vedette info`: prints the INFO reply of one or all nodes. Returns 1 if no node replies. */
 export async function runInfoCommand({ io, args, options }: Invocation): Promise<number> {
-  const ctx = openContext(io, options);
+  const ctx = await withRunningAddresses(openContext(io, options));
   await warnAboutForeignNodes(io, ctx);
   const [name] = args;
   const nodes = name === undefined ? listAllNodes(ctx.topology) : [requireNode(ctx.topology, name)];
