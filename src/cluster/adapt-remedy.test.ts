@@ -1,10 +1,11 @@
-import { expect, it } from "vitest";
+import { expect, it, onTestFinished, vi } from "vitest";
 import { adaptRemedy, adaptActions } from "./adapt-remedy.ts";
 import {
   advise,
   APPLY_CONFIG,
   CONFIG_FILE,
   setting,
+  shell,
   START_PROCESSES,
   toSuggestedAction,
   vedette,
@@ -32,6 +33,26 @@ it.each([
   ["vedette restart --all-at-once", `kubectl delete ${PODS}`, vedette`restart --all-at-once`],
 ])("replaces `%s` for every cluster on Kubernetes, and for no other", (local, expected, remedy) => {
   expect([LOCAL, KUBERNETES, HELM].map((each) => render(each, remedy))).toEqual([local, expected, expected]);
+});
+
+it.each([
+  [`kubectl delete ${PODS} --namespace data --context prod`, vedette`restart --all-at-once`],
+  ["kubectl exec a --namespace data --context prod -- rm -r b", shell`kubectl exec a -- rm -r b`],
+  ["helm uninstall shop --namespace data --kube-context prod", shell`helm uninstall shop`],
+  ["kubectl get pods --all-namespaces --context prod", shell`kubectl get pods --all-namespaces`],
+  ["kubectl config get-contexts", shell`kubectl config get-contexts`],
+  ["df -h", shell`df -h`],
+])("selects the namespace and the context once in `%s`", (expected, remedy) => {
+  const { topology } = parseTestTopology(
+    "name: cache\nruntime: kubernetes\nkubernetes: { namespace: data, context: prod }",
+  );
+  expect(render(topology, adaptRemedy(topology, remedy))).toBe(expected);
+});
+
+it("selects the namespace of the pod for a Helm release", () => {
+  vi.stubEnv("VEDETTE_NAMESPACE", "data");
+  onTestFinished(() => void vi.unstubAllEnvs());
+  expect(render(HELM, vedette`restart --all-at-once`)).toBe(`kubectl delete ${PODS} --namespace data`);
 });
 
 it("warns that deleting all pods erases ephemeral data", () => {

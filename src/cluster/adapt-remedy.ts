@@ -15,6 +15,7 @@ import {
 import { HOST_ONLY_KEYS } from "../config/rules/kubernetes-rules.ts";
 import type { RuntimeKind, Topology } from "../config/topology.ts";
 import { formatLabelSelector } from "../render/kubernetes/object-helpers.ts";
+import { addKubernetesScope } from "./kubernetes-scope.ts";
 
 /** Returns the replacement of a part, or null to keep it. */
 type PartAdapter = (part: Exclude<RemedyPart, string>, topology: Topology) => Advice | null;
@@ -43,7 +44,11 @@ export function adaptRemedy(topology: Topology, advice: Advice, suggestsInit = t
   return joinAdvice([
     ...remedy.map(adaptPart),
     initHint ? advise`; ${vedette`init`} creates vedette.yaml` : "",
-  ]);
+  ]).map((part) =>
+    typeof part !== "string" && part.type === "shell"
+      ? { ...part, line: addKubernetesScope(topology, part.line) }
+      : part,
+  );
 }
 
 /** Adapts the actions of findings or checklist items. Only the first that needs a missing file says how to create it. */

@@ -1,3 +1,4 @@
+import { addKubernetesScope } from "../../../cluster/kubernetes-scope.ts";
 import type { Topology } from "../../../config/topology.ts";
 import {
   describeSecretSource,
@@ -122,7 +123,7 @@ function getClientCredentials(topology: Topology): ClientCredentials | null {
   switch (runtime) {
     case "kubernetes": {
       const secret = getUsersSecretName(topology);
-      const command = `kubectl get secret ${secret} -o jsonpath='{.data.${username ?? "password"}}' | base64 -d`;
+      const command = addKubernetesScope(topology, `kubectl get secret ${secret} -o jsonpath='{.data.${username ?? "password"}}' | base64 -d`);
       return { username, variable: PASSWORD_VARIABLE, source: `the Secret ${secret}`, command };
     }
     case "hosts": {
@@ -150,7 +151,11 @@ function buildPasswordCommand(password: SecretSource): string | null {
 function getClientTlsFiles(topology: Topology): ClientConnectionConfig["tls"] {
   const { tls } = topology.security;
   if (tls === null) return null;
-  if (tls.secret !== undefined) return { ca: "ca.crt", client: null, secret: tls.secret.name };
+  if (tls.secret !== undefined) {
+    const secret = tls.secret.name;
+    const command = `kubectl get secret ${secret} -o jsonpath='{.data.ca\\.crt}' | base64 -d >ca.crt`;
+    return { ca: "ca.crt", client: null, secret, command: addKubernetesScope(topology, command) };
+  }
   const { ca, cert, key } = getTlsFiles(tls, "client");
   const needsCertificate = tls.clients === "required";
   if (!RUNTIME_TRAITS[topology.runtime].deploysOverSsh)

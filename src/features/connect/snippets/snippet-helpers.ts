@@ -45,8 +45,7 @@ export function formatPasswordExport(auth: ClientCredentials | null): string | n
  * local files.
  */
 export function formatCaFetchCommand(tls: ClientConnectionConfig["tls"]): string | null {
-  if (tls?.secret === undefined) return tls?.command ?? null;
-  return `kubectl get secret ${tls.secret} -o jsonpath='{.data.ca\\.crt}' | base64 -d >${tls.ca}`;
+  return tls?.command ?? null;
 }
 
 /**
