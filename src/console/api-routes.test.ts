@@ -16,7 +16,8 @@ function createApi(master: Partial<RedisStatus> = {}, replica: Partial<RedisStat
     .sentinels(1)
     .sentinelDown("redis-sentinel-2", { pid: 801 })
     .sentinelDown("redis-sentinel-3", { pid: 802 });
-  const watcher = { getView: async () => ({ snapshot, findings: [], writes: availability.writes }) };
+  const failovers = { error: "reading the logs: permission denied" };
+  const watcher = { getView: async () => ({ snapshot, findings: [], writes: availability.writes, history: [], failovers }) };
   const app = new Hono();
   registerApiRoutes(
     app,
@@ -51,6 +52,11 @@ it("fails the probes if writes or the lag are unknown", async () => {
   const app = createApi({ ...createUnreachableStatus("unreachable"), authError: true }, { lagBytes: null });
   expect(await getStatuses(app, "/readiness", "/primary/redis-a")).toEqual([503, 503]);
   expect(await getStatuses(app, "/replica/redis-b", "/replica/redis-b?lag=1mb")).toEqual([200, 503]);
+});
+
+it("fails /api/history if the failovers could not be loaded", async () => {
+  const response = await createApi().request("/api/history");
+  expect([response.status, await response.text()]).toEqual([503, "reading the logs: permission denied\n"]);
 });
 
 it.each(["/primary/redis-x", "/replica/redis-sentinel-1"])("returns 404 with advice for %s", async (path) => {

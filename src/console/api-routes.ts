@@ -8,7 +8,6 @@ import { evaluateAvailability, isConfirmedMaster } from "../cluster/availability
 import type { Topology } from "../config/topology.ts";
 import { parseSize } from "../base/units.ts";
 import { buildOpenApiDocument } from "./openapi.ts";
-import { getLoadedValue } from "./background-data.ts";
 import type { SseStreamServer } from "./console-limits.ts";
 import type { ConsolePageModelProvider } from "./cluster-watcher.ts";
 
@@ -39,10 +38,11 @@ export function registerApiRoutes(
   app.get("/api/history", async (request) => {
     const { history, failovers } = await watcher.getView();
     if (failovers === null) return request.text(NOT_LOADED_MESSAGE, 503);
+    if ("error" in failovers) return request.text(`${failovers.error}\n`, 503);
     const events = history.filter((event) => !isMasterChange(event));
     const json = formatHistoryJson(
       topology.name,
-      mergeHistoryEntries(getLoadedValue(failovers) ?? [], events, 0),
+      mergeHistoryEntries(failovers.value, events, 0),
     );
     return request.body(json, 200, { "content-type": "application/json" });
   });

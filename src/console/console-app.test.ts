@@ -1,4 +1,4 @@
-import { beforeEach, expect, it, vi } from "vitest";
+import { beforeEach, expect, it, onTestFinished, vi } from "vitest";
 import { FIXTURE_NOW, buildDefaultCluster } from "../../test/support/cluster-builder.ts";
 import { buildPageModel } from "../../test/support/console-fixtures.ts";
 import type { Clock } from "../base/clock.ts";
@@ -149,7 +149,11 @@ it("explains the error for an unknown page, an expired link and a cross-site req
   expect(await fetchText("/nowhere")).toMatch(/^404 .*Overview Nodes.*Page not found.*link is incorrect/);
   expect(await fetchText("/finding/NONE")).toMatch(/^404 .*Page not found/);
   expect(await fetchText("/report?month=13")).toMatch(/^400 .*Invalid month .*\?month=2026-12/);
-  expect(await fetchText("/share/old")).toMatch(/^403 .*This link has expired.*vedette console/);
+  vi.stubEnv("VEDETTE_PROGRAM", "./vedette");
+  onTestFinished(() => void vi.unstubAllEnvs());
+  expect(await fetchText("/share/old")).toMatch(/^403 .*This link has expired.*\.\/vedette console/);
+  expect(await fetchText("/login")).toContain("./vedette console");
+  expect(await fetchText("/login")).toMatch(/This page is stale.*\.\/vedette status/);
   const crossSiteHeaders = {
     ...headers,
     origin: "https://evil.example",

@@ -3,6 +3,7 @@ import type { Context as Request, Hono } from "hono";
 import { deleteCookie, getCookie, setCookie } from "hono/cookie";
 import { html } from "hono/html";
 import type { Clock } from "../base/clock.ts";
+import { getProgramName } from "../base/program-name.ts";
 import { HOUR_MS } from "../base/units.ts";
 import type { Context } from "../engine/context.ts";
 import { isLoginRequired, type ConsoleSettings } from "../config/settings/console-settings.ts";
@@ -121,7 +122,7 @@ export function registerAuthRoutes(
         renderStaticConsolePage(
           "This link has expired",
           html`<p>
-            The console was restarted or its password was changed. Run <code>vedette console</code> to get the
+            The console was restarted or its password was changed. Run <code>${getProgramName()} console</code> to get the
             current link.
           </p>`,
         ),
@@ -164,15 +165,15 @@ function sanitizeUserName(input: unknown): string {
   return typeof input === "string" ? sanitizeInputLine(input, 60) : "";
 }
 
-const COMMAND_HINT = html`The cluster's owner can get the password by running <code>vedette console</code>.`;
+const renderCommandHint = () => html`The cluster's owner can get the password by running <code>${getProgramName()} console</code>.`;
 
 /** Where to get the password. */
-const LOGIN_HINTS: Record<ConsoleExposure, Html> = {
-  direct: COMMAND_HINT,
-  "port-forward": COMMAND_HINT,
-  viewer: html`This console is read-only and has no password. Open the link from
-    <code>vedette console</code>.`,
-  service: html`The cluster's owner can read the password from the console's Kubernetes Secret.`,
+const LOGIN_HINTS: Record<ConsoleExposure, () => Html> = {
+  direct: renderCommandHint,
+  "port-forward": renderCommandHint,
+  viewer: () => html`This console is read-only and has no password. Open the link from
+    <code>${getProgramName()} console</code>.`,
+  service: () => html`The cluster's owner can read the password from the console's Kubernetes Secret.`,
 };
 
 function renderLoginPage(
@@ -207,7 +208,7 @@ function renderLoginPage(
       /></label>
       <input type="hidden" name="to" value="${returnPath}" />
       <button class="button primary">Log in</button>
-      <p>${LOGIN_HINTS[exposure]}</p>
+      <p>${LOGIN_HINTS[exposure]()}</p>
     </form>`,
   );
 }

@@ -5,7 +5,7 @@ import { formatDateAndMinute } from "../base/time-format.ts";
 import { listAllNodes, type NodeId, type Topology } from "../config/topology.ts";
 import { IMPACT_AREAS, type Impact } from "../engine/operation.ts";
 import { isActingMaster } from "../features/lifecycle/lifecycle-impacts.ts";
-import { LIVE_UPDATE_SCRIPT_TAG, renderHtmlDocument, STALE_NOTICE, type Html } from "../html/html.ts";
+import { LIVE_UPDATE_SCRIPT_TAG, renderHtmlDocument, renderStaleNotice, type Html } from "../html/html.ts";
 import type { ConsoleJobStatus } from "../runtimes/control-plane/job-files.ts";
 import type { ConsolePageModel } from "./cluster-watcher.ts";
 import { listJobResultFacts, parseJobLog, type JobFailure } from "./job-output.ts";
@@ -300,7 +300,7 @@ function renderActionPage(title: string, content: Html): Html {
         <h1>${title}</h1>
         ${content}
       </main>
-      ${STALE_NOTICE}`,
+      ${renderStaleNotice()}`,
     LIVE_UPDATE_SCRIPT_TAG,
   );
 }

@@ -1,7 +1,7 @@
 import type { Context as Request, Hono } from "hono";
 import { html, raw } from "hono/html";
 import type { Topology } from "../config/topology.ts";
-import { LIVE_UPDATE_SCRIPT_TAG, renderHtmlDocument, STALE_NOTICE, type Html } from "../html/html.ts";
+import { LIVE_UPDATE_SCRIPT_TAG, renderHtmlDocument, renderStaleNotice, type Html } from "../html/html.ts";
 import type { ConsolePageModel, ConsolePageModelProvider } from "./cluster-watcher.ts";
 import { CONSOLE_LIMITS, type SseStreamServer } from "./console-limits.ts";
 import { renderAlertsPage } from "./pages/alerts-page.ts";
@@ -110,7 +110,7 @@ function renderDocument({ title, isWall, script }: LivePage, request: Request, c
     html`<main id="now" class="${isWall ? "wall" : ""}" data-from="${getStreamPath(pathname)}${search}">
         ${raw(content)}
       </main>
-      ${STALE_NOTICE}`,
+      ${renderStaleNotice()}`,
     html`${LIVE_UPDATE_SCRIPT_TAG}${script === undefined ? null : html`<script src="${script}" defer></script>`}`,
   );
 }

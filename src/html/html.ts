@@ -1,6 +1,7 @@
 import { readFileSync } from "node:fs";
 import { tryGetContext } from "hono/context-storage";
 import { html, raw } from "hono/html";
+import { getProgramName } from "../base/program-name.ts";
 import { resolvePackageFile } from "../runtimes/control-plane/package-files.ts";
 
 /** An HTML fragment that is safe to insert into a page. Only `html` templates create one. */
@@ -146,9 +147,9 @@ export function renderHtmlDocument(title: string, body: Html, head: Html | null 
  */
 export const LIVE_UPDATE_SCRIPT_TAG: Html = html`<script src="/live.js" defer></script>`;
 
-/** The notice that a page shows while the console does not respond. */
-export const STALE_NOTICE: Html = html`<p id="lost" role="status" hidden>
-  This page is stale: the console is not responding. Run <code>vedette status</code> to check the cluster.
+/** Renders the notice that a page shows while the console does not respond. */
+export const renderStaleNotice = (): Html => html`<p id="lost" role="status" hidden>
+  This page is stale: the console is not responding. Run <code>${getProgramName()} status</code> to check the cluster.
 </p>`;
 
 /** Renders a console page for a form or a message, whose content does not change. */
@@ -159,7 +160,7 @@ export function renderStaticConsolePage(title: string, content: Html, head: Html
         <h1>${title}</h1>
         ${content}
       </main>
-      ${STALE_NOTICE}`,
+      ${renderStaleNotice()}`,
     html`${LIVE_UPDATE_SCRIPT_TAG}${head}`,
   );
 }
