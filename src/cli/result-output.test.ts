@@ -238,6 +238,11 @@ it("shows a backup directory as a relative path only if it is inside the working
   expect(toDisplayPath("/mnt/backups", "/srv/app")).toBe("/mnt/backups");
 });
 
+it("uses the singular for one sampled key", () => {
+  const manifest = { ...goodBackup, verified: goodBackup.verified && { ...goodBackup.verified, samples: 1 } };
+  expect(renderBackupResult(manifest, "backups", NO_COLORS)).toContain("1 sampled key compared");
+});
+
 /**
  * Lists a value's field paths as docs/reference/json-output.md writes them: `a`, `b.c`, `d[].e`, `f[]`. A map of counts
  * by database is one field.

@@ -6,5 +6,5 @@ export function renderPlanSteps(operation: string, steps: readonly Step[], color
   const visible = describeVisibleSteps(steps);
   if (visible.length === 0) return "";
   const lines = visible.map((step, i) => `  ${String(i + 1).padStart(2)}. ${step}`);
-  return [colors.bold(`${operation} would`), ...lines, ""].join("\n");
+  return [colors.bold(`plan for ${operation}:`), ...lines, ""].join("\n");
 }

@@ -33,7 +33,9 @@ itExtended(
     await cluster.waitForConvergence();
     expect(await schedule()).toMatchObject(refusal("the supervisor, which would start it, is not running"));
     await supervisor.start();
-    expect(await schedule("--to", "redis-9")).toMatchObject(refusal("there is no node named redis-9"));
+    const unknownNode = { code: 2, err: expect.stringContaining("has no node with that name") };
+    expect(await schedule("--to", "redis-9")).toMatchObject(unknownNode);
+    expect(await run("switchover", "--yes", "--to", "redis-9")).toMatchObject(unknownNode);
     expect(await schedule("--dry-run")).toMatchObject({
       code: 0,
       out: expect.stringContaining("starts the switchover at"),

@@ -12,7 +12,7 @@ import {
   type BackupManifest,
   type BackupVerification,
 } from "./backup-manifest.ts";
-import { formatBytes } from "../../base/units.ts";
+import { formatBytes, pluralize } from "../../base/units.ts";
 import type { Colors } from "../../terminal/colors.ts";
 import { renderTable, alignRight } from "../../terminal/table.ts";
 import { formatAge } from "../../terminal/text-format.ts";
@@ -41,7 +41,7 @@ function formatVerification(verified: BackupVerification | null, colors: Colors)
   if (!verified.ok) return colors.red(`VERIFICATION FAILED: ${verified.problems.join("; ")}`);
   const digest = verified.digest === null ? "" : ", full digest stored";
   return colors.green(
-    `verified: loaded in ${prettyMs(verified.ms)}, key count matches the source, ${verified.samples} sampled keys compared${digest}`,
+    `verified: loaded in ${prettyMs(verified.ms)}, key count matches the source, ${pluralize(verified.samples, "sampled key")} compared${digest}`,
   );
 }
 

@@ -80,7 +80,7 @@ export async function runServiceUninstallCommand(invocation: Invocation): Promis
     plan: ({ commands }) => {
       if (commands.length === 0) return invocation.options.dryRun === true ? noUnitText : "";
       const lines = commands.map((command) => `  ${command.map(shellQuoteIfNeeded).join(" ")}`);
-      return ["service uninstall would run", ...lines].join("\n");
+      return ["plan for service uninstall:", ...lines].join("\n");
     },
     result: ({ deleted }) =>
       deleted.length === 0

@@ -49,6 +49,19 @@ it("fails the partition check when the nodes do not run with the configured min-
   expect(evaluateItem("writes", "durability: fenced", () => ({}))?.result).toBe("fail");
 });
 
+it("passes the partition check with profile: store, and names the setting that causes it", () => {
+  const { topology } = parseTopology("profile: store", "/srv/vedette.yaml", "vedette.yaml");
+  const builder = buildDefaultCluster();
+  const diagnostics = createClusterDiagnostics(builder);
+  for (const { settings } of diagnostics.nodes) Object.assign(settings, { "min-replicas-to-write": "1" });
+  const lastTests = { failover: null, restore: null };
+  const items = evaluateProductionChecklist({ topology, snapshot: builder.snapshot, diagnostics, lastTests });
+  expect(items.find(({ item }) => item === "writes")).toMatchObject({
+    result: "pass",
+    observed: expect.stringMatching(/^min-replicas-to-write is set/),
+  });
+});
+
 describe("security checks when the configuration file has security: on", () => {
   const { topology } = parseTopology("security: on", "/srv/vedette.yaml", "vedette.yaml");
   const { snapshot } = buildDefaultCluster();

@@ -393,7 +393,7 @@ function checkWriteDurability({ topology, diagnostics }: ChecklistInputs): Check
     isConfigured &&
     diagnostics.nodes.every(({ settings }) => Number(settings["min-replicas-to-write"]) > 0)
   )
-    return pass(`durability: ${topology.durability}; a master without replicas does not accept writes`);
+    return pass("min-replicas-to-write is set, so a master without replicas does not accept writes");
   return fail(
     `an isolated master keeps accepting writes${RUNTIME_TRAITS[topology.runtime].fencesIsolatedMaster ? " for a few seconds" : ""}`,
     advise`set ${setting("durability", "fenced")} (or confirmed) in ${CONFIG_FILE}, then run ${APPLY_CONFIG}`,

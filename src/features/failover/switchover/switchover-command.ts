@@ -4,6 +4,7 @@ import { advise, vedette } from "../../../base/remedy.ts";
 import { formatDuration, formatZonedTime } from "../../../base/units.ts";
 import type { SwitchoverSchedule } from "../../../cluster/maintenance-status.ts";
 import { formatSwitchoverSchedule, SWITCHOVER_GRACE_MS } from "../../../cluster/switchover-schedule.ts";
+import { requireNode } from "../../../engine/context.ts";
 import type { Colors } from "../../../terminal/colors.ts";
 import type { Invocation } from "../../../terminal/command.ts";
 import { getCurrentUser } from "../../../terminal/current-user.ts";
@@ -30,6 +31,7 @@ export async function runSwitchoverCommand(invocation: Invocation): Promise<numb
   if (options.at !== undefined) return runScheduleCommand(invocation, options.at);
   if (options.ifDue === true) return runIfDueCommand(invocation);
   const ctx = openContext(io, options);
+  if (options.to !== undefined) requireNode(ctx.topology, options.to);
   const request = { to: options.to ?? null, reason: options.reason ?? null };
   return runOperationInCli(invocation, ctx, switchoverOperation, request, {
     plan: (plan, colors) => renderSwitchoverPlan(ctx.topology.name, plan, colors),
@@ -52,6 +54,7 @@ async function runScheduleCommand(invocation: Invocation, timeText: string): Pro
     by: getCurrentUser(),
   };
   const ctx = openContext(io, options);
+  if (request.to !== null) requireNode(ctx.topology, request.to);
   return runOperationInCli(invocation, ctx, scheduleSwitchoverOperation, request, {
     plan: (plan, colors) =>
       `${renderSwitchoverPlan(ctx.topology.name, plan, colors)}\n${renderScheduleTerms(request, ctx.clock.now(), colors)}`,
