@@ -52,3 +52,6 @@ export function describeFailoverPause({ by, reason, until }: FailoverPauseStatus
   const left = prettyMs(Math.max(0, until - now), { secondsDecimalDigits: 0, unitCount: 2 });
   return `paused by ${by} until ${formatUtcTime(until)} (${left} left)${reason === "" ? "" : `: ${reason}`}`;
 }
+
+/** The name of the lease with which a command ends a pause. It is granted even while an edit is not applied. */
+export const RESUME_LEASE_NAME = "resume";

@@ -17,7 +17,9 @@ function createApi(master: Partial<RedisStatus> = {}, replica: Partial<RedisStat
     .sentinelDown("redis-sentinel-2", { pid: 801 })
     .sentinelDown("redis-sentinel-3", { pid: 802 });
   const failovers = { error: "reading the logs: permission denied" };
-  const watcher = { getView: async () => ({ snapshot, findings: [], writes: availability.writes, history: [], failovers }) };
+  const watcher = {
+    getView: async () => ({ snapshot, findings: [], writes: availability.writes, history: [], failovers }),
+  };
   const app = new Hono();
   registerApiRoutes(
     app,

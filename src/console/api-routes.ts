@@ -40,10 +40,7 @@ export function registerApiRoutes(
     if (failovers === null) return request.text(NOT_LOADED_MESSAGE, 503);
     if ("error" in failovers) return request.text(`${failovers.error}\n`, 503);
     const events = history.filter((event) => !isMasterChange(event));
-    const json = formatHistoryJson(
-      topology.name,
-      mergeHistoryEntries(failovers.value, events, 0),
-    );
+    const json = formatHistoryJson(topology.name, mergeHistoryEntries(failovers.value, events, 0));
     return request.body(json, 200, { "content-type": "application/json" });
   });
   app.get("/api/report", async (request) => {

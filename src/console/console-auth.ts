@@ -122,8 +122,8 @@ export function registerAuthRoutes(
         renderStaticConsolePage(
           "This link has expired",
           html`<p>
-            The console was restarted or its password was changed. Run <code>${getProgramName()} console</code> to get the
-            current link.
+            The console was restarted or its password was changed. Run
+            <code>${getProgramName()} console</code> to get the current link.
           </p>`,
         ),
         403,
@@ -165,14 +165,16 @@ function sanitizeUserName(input: unknown): string {
   return typeof input === "string" ? sanitizeInputLine(input, 60) : "";
 }
 
-const renderCommandHint = () => html`The cluster's owner can get the password by running <code>${getProgramName()} console</code>.`;
+const renderCommandHint = () =>
+  html`The cluster's owner can get the password by running <code>${getProgramName()} console</code>.`;
 
 /** Where to get the password. */
 const LOGIN_HINTS: Record<ConsoleExposure, () => Html> = {
   direct: renderCommandHint,
   "port-forward": renderCommandHint,
-  viewer: () => html`This console is read-only and has no password. Open the link from
-    <code>${getProgramName()} console</code>.`,
+  viewer: () =>
+    html`This console is read-only and has no password. Open the link from
+      <code>${getProgramName()} console</code>.`,
   service: () => html`The cluster's owner can read the password from the console's Kubernetes Secret.`,
 };
 

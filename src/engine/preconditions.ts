@@ -15,7 +15,7 @@ import type { RedisStatus, Snapshot } from "../cluster/snapshot.ts";
 import { listChangedPeerSettings } from "../runtimes/shared/node-config/access-settings.ts";
 import { UsageError, VedetteError, createRefusalError } from "../base/errors.ts";
 import { advise, setting, vedette } from "../base/remedy.ts";
-import { APPLY_BY_RESTART_ADVICE } from "../config/drift-advice.ts";
+import { APPLY_BY_RESTART_ADVICE, UNDO_FOR_RESTORE_ADVICE } from "../config/drift-advice.ts";
 import { listAllNodes, type NodeId, type RedisNode } from "../config/topology.ts";
 import { loadContextForRunningNodes, requireNode, type Context } from "./context.ts";
 import { observeCluster } from "./observe-cluster.ts";
@@ -186,8 +186,11 @@ export async function assertNewPortsFree(ctx: Context): Promise<void> {
 export async function assertNoInterruptedRestore({ runtime, topology }: Context): Promise<void> {
   const record = await runtime.store.read(RESTORE_RECORD);
   if (record === null || isRestoreComplete(record)) return;
+  const problem = `starting cluster ${topology.name}: the restore of ${record.source} was interrupted`;
+  const drift = await runtime.stateDirectory.describeAddressDrift();
+  if (drift !== null) throw createRefusalError(`${problem}, and ${drift}`, UNDO_FOR_RESTORE_ADVICE);
   throw createRefusalError(
-    `starting cluster ${topology.name}: the restore of ${record.source} was interrupted`,
+    problem,
     advise`run ${vedette`restore --resume`} to continue the restore, or ${vedette`restore --rollback`} to return to the previous data`,
   );
 }

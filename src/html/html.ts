@@ -148,9 +148,11 @@ export function renderHtmlDocument(title: string, body: Html, head: Html | null 
 export const LIVE_UPDATE_SCRIPT_TAG: Html = html`<script src="/live.js" defer></script>`;
 
 /** Renders the notice that a page shows while the console does not respond. */
-export const renderStaleNotice = (): Html => html`<p id="lost" role="status" hidden>
-  This page is stale: the console is not responding. Run <code>${getProgramName()} status</code> to check the cluster.
-</p>`;
+export const renderStaleNotice = (): Html =>
+  html`<p id="lost" role="status" hidden>
+    This page is stale: the console is not responding. Run <code>${getProgramName()} status</code> to check
+    the cluster.
+  </p>`;
 
 /** Renders a console page for a form or a message, whose content does not change. */
 export function renderStaticConsolePage(title: string, content: Html, head: Html | null = null): Html {

@@ -151,7 +151,7 @@ export interface StateDirectoryBinding {
   getOrigin(): Promise<OwnBackupOrigin | null>;
   /**
    * Acquires the operation lease from the store. If the cluster's addresses differ from the topology, only
-   * operations that stop nodes are allowed.
+   * operations that stop nodes or end a pause are allowed.
    */
   acquireLease(name: string, kind: OperationKind, wait?: LeaseWaitOptions): Promise<Lease>;
 }

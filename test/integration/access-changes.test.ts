@@ -4,11 +4,13 @@ import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
 import { listAllNodes } from "../../src/config/topology.ts";
 import { NO_CREDENTIALS } from "../../src/redis/access.ts";
+import { FAILOVER_PAUSE_RECORD } from "../../src/state/state-records.ts";
 import { tryNodeCommand } from "../support/access-probes.ts";
 import { runVedetteAsync, spawnVedette } from "../support/cli.ts";
 import { itExtended } from "../support/extended-tests.ts";
 import { LiveCluster, NO_AUTH_YAML, reserveTestPorts } from "../support/live-cluster.ts";
 import { TrackingWriter } from "../support/tracking-writer.ts";
+import { waitFor } from "../support/wait-timeout.ts";
 
 const RESTART = ["restart", "--all-at-once", "--yes"];
 
@@ -119,8 +121,7 @@ async function killRestartAfter({ dir }: LiveCluster, line: string): Promise<voi
 it("refuses new ports and authentication in up, and applies them with restart --all-at-once", async () => {
   const before = await startCluster();
   editConfig(before, await createPortEdit());
-  const { code, err } = await runVedetteAsync(before.dir, "connect-master", "--", "PING");
-  expect([code, err]).toEqual([2, expect.stringMatching(/with the old addresses[^]*restart --all-at-once/)]);
+  expect(await run(before, "connect-master", "--", "ROLE")).toMatch(/^master\n/);
   const after = await applyEdit(
     before,
     setSecurity("{ auth: acl }"),
@@ -129,6 +130,34 @@ it("refuses new ports and authentication in up, and applies them with restart --
   );
   await expectAnonymousReply(after, /NOAUTH/);
   await expectAnonymousReply(before, /ECONNREFUSED|connection refused/);
+});
+
+itExtended("ends a pause without a supervisor, and connects, while an edit is not applied", async () => {
+  const cluster = await LiveCluster.createAndStart(NO_AUTH_YAML);
+  onTestFinished(() => cluster.destroy());
+  const original = readFileSync(join(cluster.dir, "vedette.yaml"), "utf8");
+  const movePorts = await createPortEdit();
+  const edit = (security: string) => editConfig(cluster, () => setSecurity(security)(movePorts(original)));
+  const readDownAfter = async () =>
+    (await cluster.waitForConvergence()).sentinels.map(({ downAfterMs }) => downAfterMs);
+  const normal = await readDownAfter();
+
+  await run(cluster, "pause", "--for", "1h");
+  edit("{ auth: acl }");
+  expect(await run(cluster, "connect", "redis-slave-1", "--", "ROLE")).toMatch(/^slave\n/);
+  expect(await run(cluster, "resume")).toContain("down-after is back to");
+
+  editConfig(cluster, () => original);
+  await run(cluster, "pause", "--for", "4s");
+  edit("on");
+  const { code, err } = await runVedetteAsync(cluster.dir, "connect-master", "--", "PING");
+  expect([code, err]).toEqual([2, expect.stringMatching(/tls on[^]*--all-at-once.*undo the edit/)]);
+  await waitFor(
+    "the end of the pause",
+    async () => (await cluster.runtime.store.read(FAILOVER_PAUSE_RECORD)) === null,
+    { timeoutMs: 30_000 },
+  );
+  expect(await readDownAfter()).toEqual(normal);
 });
 
 itExtended("switches authentication from off to password, to acl, and off again", async () => {

@@ -1,11 +1,11 @@
 import { UsageError } from "../../base/errors.ts";
 import { selectConnectionTarget, type NodeSelector } from "../../engine/choose-node.ts";
-import { requireNode } from "../../engine/context.ts";
+import { requireNode, type Context } from "../../engine/context.ts";
 import { observeCluster } from "../../engine/observe-cluster.ts";
 import { APPLY_BY_RESTART_ADVICE } from "../../config/drift-advice.ts";
 import { listAllNodes, type Topology } from "../../config/topology.ts";
 import type { Invocation } from "../../terminal/command.ts";
-import { openContext } from "../../terminal/open-context.ts";
+import { openContext, withRunningAddresses } from "../../terminal/open-context.ts";
 import { runRedisCli, buildRedisCliCommand } from "../../terminal/redis-cli.ts";
 
 /** Implements `vedette connect`: opens redis-cli on a node selected by name or by `--role`. */
@@ -27,12 +27,9 @@ async function connectToNode(
   { io, options, passthroughArgs }: Invocation,
   getRequest: (topology: Topology) => NodeSelector,
 ): Promise<number> {
-  const ctx = openContext(io, options);
+  const ctx = await withRunningAddresses(openContext(io, options));
   const request = getRequest(ctx.topology);
-  // Otherwise, redis-cli would use the addresses and TLS settings that the nodes do not have yet.
-  const drift = await ctx.runtime.stateDirectory.describeAddressDrift();
-  if (drift !== null)
-    throw new UsageError(`connecting to ${ctx.topology.name}: ${drift}`, { next: APPLY_BY_RESTART_ADVICE });
+  await assertRunningSettingsUsable(ctx);
   const selected = selectConnectionTarget(ctx.topology, await observeCluster(ctx), request);
   io.log(selected.description);
   const terminal = process.stdin.isTTY && process.stdout.isTTY;
@@ -40,6 +37,17 @@ async function connectToNode(
   return runRedisCli(
     buildRedisCliCommand(binary, requireNode(ctx.topology, selected.node), ctx.access, passthroughArgs),
   );
+}
+
+/**
+ * Throws if an edit is not applied, and the running settings are unknown or differ in TLS. The TLS arguments of
+ * redis-cli come from the configuration file.
+ */
+async function assertRunningSettingsUsable({ runtime, topology, unapplied }: Context): Promise<void> {
+  if (unapplied === undefined) return;
+  const running = await runtime.effectiveConfig.getAccess();
+  if (running !== null && (running.access.tls === null) === (topology.security.tls === null)) return;
+  throw new UsageError(`connecting to ${topology.name}: ${unapplied}`, { next: APPLY_BY_RESTART_ADVICE });
 }
 
 function parseNodeRequest(

@@ -55,6 +55,7 @@ describe("the state directory", () => {
     await expect(moved.stateDirectory.acquireLease("up", "change")).rejects.toThrow(
       /redis-master port \d+ → 7000/,
     );
+    await (await moved.stateDirectory.acquireLease("resume", "change")).release();
     await moved.control.stop(SENTINEL, "kill", 5_000);
     const getRecordedMaster = async () => (await moved.nodeRecords.read()).redis[1]?.replicaOf;
     expect(await getRecordedMaster()).toEqual({ host: "127.0.0.1", port: 7000 });

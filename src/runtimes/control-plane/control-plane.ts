@@ -3,7 +3,9 @@ import { join } from "node:path";
 import { systemClock, type Clock } from "../../base/clock.ts";
 import { UsageError, VedetteError } from "../../base/errors.ts";
 import type { OperationKind, SupervisorStatus } from "../../cluster/snapshot.ts";
-import { APPLY_BY_RESTART_ADVICE } from "../../config/drift-advice.ts";
+import { APPLY_BY_RESTART_ADVICE, UNDO_FOR_RESTORE_ADVICE } from "../../config/drift-advice.ts";
+import { RESUME_LEASE_NAME } from "../../cluster/failover-pause.ts";
+import { isRestoreComplete, RESTORE_RECORD } from "../../state/restore-record.ts";
 import { getTlsFiles, type TlsFiles } from "../../config/settings/security-settings.ts";
 import {
   findNode,
@@ -123,8 +125,10 @@ export function createStateDirectoryBinding(
   async function assertNoAddressDrift(action: string): Promise<void> {
     const drift = await describeAddressDrift();
     if (drift === null) return;
+    const restore = await store.read(RESTORE_RECORD);
     throw new UsageError(`${action} (cluster ${topology.name}): ${drift}`, {
-      next: APPLY_BY_RESTART_ADVICE,
+      next:
+        restore === null || isRestoreComplete(restore) ? APPLY_BY_RESTART_ADVICE : UNDO_FOR_RESTORE_ADVICE,
     });
   }
 
@@ -156,8 +160,8 @@ export function createStateDirectoryBinding(
     },
 
     async acquireLease(name: string, kind: OperationKind, wait?: LeaseWaitOptions): Promise<Lease> {
-      // A stop acts on processes, so their addresses do not matter.
-      if (kind !== "stop") await assertNoAddressDrift(`starting ${name}`);
+      // A stop acts on processes, so their addresses do not matter. `resume` connects with the running settings.
+      if (kind !== "stop" && name !== RESUME_LEASE_NAME) await assertNoAddressDrift(`starting ${name}`);
       return store.acquireLease(name, kind, wait);
     },
   };

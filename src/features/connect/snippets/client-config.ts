@@ -123,7 +123,10 @@ function getClientCredentials(topology: Topology): ClientCredentials | null {
   switch (runtime) {
     case "kubernetes": {
       const secret = getUsersSecretName(topology);
-      const command = addKubernetesScope(topology, `kubectl get secret ${secret} -o jsonpath='{.data.${username ?? "password"}}' | base64 -d`);
+      const command = addKubernetesScope(
+        topology,
+        `kubectl get secret ${secret} -o jsonpath='{.data.${username ?? "password"}}' | base64 -d`,
+      );
       return { username, variable: PASSWORD_VARIABLE, source: `the Secret ${secret}`, command };
     }
     case "hosts": {

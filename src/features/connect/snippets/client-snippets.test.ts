@@ -61,8 +61,11 @@ describe("client connection settings", () => {
   });
 
   it("shows how to fetch the CA certificate from Kubernetes", () => {
-    const cluster = createClientConfig("name: cache\nruntime: kubernetes\nsecurity: on\nkubernetes: { namespace: data }");
-    const command = "kubectl get secret cache-tls -o jsonpath='{.data.ca\\.crt}' --namespace data | base64 -d >ca.crt";
+    const cluster = createClientConfig(
+      "name: cache\nruntime: kubernetes\nsecurity: on\nkubernetes: { namespace: data }",
+    );
+    const command =
+      "kubectl get secret cache-tls -o jsonpath='{.data.ca\\.crt}' --namespace data | base64 -d >ca.crt";
     expect(cluster.tls).toEqual({ ca: "ca.crt", client: null, secret: "cache-tls", command });
     expect(cluster.auth?.command).toContain(" --namespace data | ");
     for (const { name, render } of CLIENT_SNIPPETS)

@@ -9,7 +9,7 @@ import type { Topology } from "../../../config/topology.ts";
 import { formatDuration, parseDuration } from "../../../base/units.ts";
 import { runOperationInCli } from "../../../terminal/run-operation.ts";
 import type { Invocation } from "../../../terminal/command.ts";
-import { openContext } from "../../../terminal/open-context.ts";
+import { openContext, withRunningAddresses } from "../../../terminal/open-context.ts";
 import type { Colors } from "../../../terminal/colors.ts";
 import { renderPlanSteps } from "../../../terminal/render-steps.ts";
 import { formatPreciseTimestamp } from "../../../terminal/text-format.ts";
@@ -39,7 +39,8 @@ export async function runPauseCommand(invocation: Invocation): Promise<number> {
  */
 export async function runResumeCommand(invocation: Invocation): Promise<number> {
   const { io, options } = invocation;
-  const ctx = openContext(io, options);
+  // An edit that is not applied must not keep failover disabled.
+  const ctx = await withRunningAddresses(openContext(io, options));
   const expired = options.expired === true;
   const request = { expired };
   return runOperationInCli(invocation, ctx, resumeFailoverOperation, request, {

@@ -1,4 +1,5 @@
 import { randomUUID } from "node:crypto";
+import { RESUME_LEASE_NAME } from "../../../cluster/failover-pause.ts";
 import type { Snapshot } from "../../../cluster/snapshot.ts";
 import { describeError, VedetteError } from "../../../base/errors.ts";
 import { advise, vedette } from "../../../base/remedy.ts";
@@ -122,7 +123,7 @@ export async function pauseFailover(ctx: Context, request: FailoverPauseRequest)
  * @returns one message for each setting that could not be restored yet, or null if there was no pause
  */
 export async function resumeFailover(ctx: Context): Promise<string[] | null> {
-  return withLease(ctx, "resume", "change", async (lease) => {
+  return withLease(ctx, RESUME_LEASE_NAME, "change", async (lease) => {
     if ((await ctx.runtime.store.read(FAILOVER_PAUSE_RECORD)) === null) return null;
     await assertManagedCluster(ctx, `resuming ${ctx.topology.name}`);
     await runSteps(ctx, "resume", lease, planFailoverResume());
@@ -135,7 +136,7 @@ export async function resumeFailover(ctx: Context): Promise<string[] | null> {
 async function resumeExpired(ctx: Context): Promise<string[] | null> {
   const record = await ctx.runtime.store.read(FAILOVER_PAUSE_RECORD);
   if (record === null || isTimeWindowActive(record, ctx.clock.now())) return null;
-  return withLease(ctx, "resume", "change", () =>
+  return withLease(ctx, RESUME_LEASE_NAME, "change", () =>
     endExpiredFailoverPause(ctx, "the pause timer", getPostPauseFailoverTimeoutMs(ctx.topology)),
   );
 }
