@@ -5,6 +5,7 @@ import { waitForHealthSuccess, runVedetteInProcess } from "../support/cli.ts";
 import { issueCertificateChain, type CertificateChain } from "../support/certificate-chain.ts";
 import { LiveCluster } from "../support/live-cluster.ts";
 import { itExtended } from "../support/extended-tests.ts";
+import { waitFor } from "../support/wait-timeout.ts";
 
 const SECURITY =
   "security: { auth: acl, tls: on, certificates: { ca: ca.crt, cert: redis.crt, key: redis.key } }";
@@ -51,7 +52,15 @@ itExtended(
         await initialChain.renew({ usages: ["server"], hosts: ["redis.example.com"] }),
       );
       expect(await run("health")).toMatchObject({ code: 0 });
-      const renewed = await run("certs", "renew");
+      // The supervisor also runs this command when it notices the new files, and may hold the lease.
+      const renewed = await waitFor(
+        "the lease",
+        async () => {
+          const result = await run("certs", "renew", "--json");
+          return !result.out.includes('"LEASE_HELD"') && result;
+        },
+        { timeoutMs: 120_000, intervalMs: 500 },
+      );
       expect(renewed.code, renewed.err).toBe(0);
     }
     const down = await run("down");

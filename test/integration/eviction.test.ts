@@ -137,7 +137,7 @@ itExtended("generates no password or certificate for a command that is not confi
     code: 2,
     err: expect.stringContaining("cannot ask"),
   });
-  expect((await run("restart", "--yes")).code).toBe(1);
+  expect((await run("restart", "--yes")).code).toBe(2);
   edit(STORE, SMALL_CACHE);
   expect((await run("up", "--yes")).code).toBe(2);
   expect(listSecrets()).toEqual(before);

@@ -4,6 +4,7 @@ import { cpSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { text as readAll } from "node:stream/consumers";
 import { pollUntil } from "../../src/base/clock.ts";
+import { listProgramWords, PROGRAM_VARIABLE } from "../../src/base/program-name.ts";
 import type { Io } from "../../src/terminal/io.ts";
 import { runCli } from "../../src/cli/main.ts";
 import { NO_COLORS } from "../../src/terminal/colors.ts";
@@ -140,6 +141,8 @@ export async function runVedetteInProcess(cwd: string, ...args: string[]): Promi
     return { code, ...output };
   } finally {
     process.chdir(originalCwd);
+    // Overlapping commands would leave one command's `-f FILE` in the suggestions of all later tests.
+    if (listProgramWords().length > 1) delete process.env[PROGRAM_VARIABLE];
     // Remove the signal handlers that the command installed, because the test process keeps running.
     for (const [name, listeners] of originalListeners)
       for (const listener of process.listeners(name))
