@@ -3,7 +3,6 @@ import type { Context as Request, Hono } from "hono";
 import { deleteCookie, getCookie, setCookie } from "hono/cookie";
 import { html } from "hono/html";
 import type { Clock } from "../base/clock.ts";
-import { getProgramName } from "../base/program-name.ts";
 import { HOUR_MS } from "../base/units.ts";
 import type { Context } from "../engine/context.ts";
 import { isLoginRequired, type ConsoleSettings } from "../config/settings/console-settings.ts";
@@ -123,7 +122,7 @@ export function registerAuthRoutes(
           "This link has expired",
           html`<p>
             The console was restarted or its password was changed. Run
-            <code>${getProgramName()} console</code> to get the current link.
+            <code>vedette console</code> to get the current link.
           </p>`,
         ),
         403,
@@ -165,16 +164,16 @@ function sanitizeUserName(input: unknown): string {
   return typeof input === "string" ? sanitizeInputLine(input, 60) : "";
 }
 
+// These pages need no login, so they omit the program name, which may contain the path of the configuration file.
 const renderCommandHint = () =>
-  html`The cluster's owner can get the password by running <code>${getProgramName()} console</code>.`;
+  html`The cluster's owner can get the password by running <code>vedette console</code>.`;
 
 /** Where to get the password. */
 const LOGIN_HINTS: Record<ConsoleExposure, () => Html> = {
   direct: renderCommandHint,
   "port-forward": renderCommandHint,
   viewer: () =>
-    html`This console is read-only and has no password. Open the link from
-      <code>${getProgramName()} console</code>.`,
+    html`This console is read-only and has no password. Open the link from <code>vedette console</code>.`,
   service: () => html`The cluster's owner can read the password from the console's Kubernetes Secret.`,
 };
 
