@@ -21,5 +21,5 @@ Type "vedette test-failover --yes"
 Sleep 1s
 Enter
 # Wait for the next prompt.
-Wait@30s
+Wait@90s
 Sleep 7s
