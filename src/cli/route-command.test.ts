@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, expect, it, onTestFinished, vi } from "vitest";
 import { createSilentIo } from "../../test/support/cli.ts";
-import { POD_FILES, POD_NAMESPACE_ENV } from "../config/load-topology.ts";
+import { loadTopology, POD_FILES, POD_NAMESPACE_ENV } from "../config/load-topology.ts";
 import { getProgramName, PROGRAM_VARIABLE } from "../base/program-name.ts";
 import { runCli } from "./main.ts";
 import { COMMANDS } from "./commands.ts";
@@ -114,6 +114,15 @@ it("names the option in a refusal, and refuses inside a pod without reading the 
   expect((await route("-f /nonexistent/cache.yaml restart --all-at-once")).error).toBe(
     "vedette: `vedette restart --all-at-once` cannot run inside a pod; nothing was changed",
   );
+});
+
+it("takes the namespace from the environment only in a pod", () => {
+  const file = writeConfig(CONFIGS.kubernetes);
+  const loadNamespace = () => loadTopology(file, process.cwd()).topology.kubernetes.namespace;
+  vi.stubEnv(POD_NAMESPACE_ENV, "data");
+  expect(loadNamespace()).toBeNull();
+  simulatePod();
+  expect(loadNamespace()).toBe("data");
 });
 
 it("does not treat a process as a pod because of its environment alone", async () => {

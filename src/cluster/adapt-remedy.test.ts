@@ -1,4 +1,4 @@
-import { expect, it, onTestFinished, vi } from "vitest";
+import { expect, it } from "vitest";
 import { adaptRemedy, adaptActions } from "./adapt-remedy.ts";
 import {
   advise,
@@ -50,9 +50,8 @@ it.each([
 });
 
 it("selects the namespace of the pod for a Helm release", () => {
-  vi.stubEnv("VEDETTE_NAMESPACE", "data");
-  onTestFinished(() => void vi.unstubAllEnvs());
-  expect(render(HELM, vedette`restart --all-at-once`)).toBe(`kubectl delete ${PODS} --namespace data`);
+  const inPod = { ...HELM, kubernetes: { ...HELM.kubernetes, namespace: "data" } };
+  expect(render(inPod, vedette`restart --all-at-once`)).toBe(`kubectl delete ${PODS} --namespace data`);
 });
 
 it("warns that deleting all pods erases ephemeral data", () => {

@@ -1,5 +1,4 @@
 import { shellQuoteIfNeeded } from "../base/shell-quote.ts";
-import { POD_NAMESPACE_ENV } from "../config/load-topology.ts";
 import type { Topology } from "../config/topology.ts";
 
 /**
@@ -9,15 +8,13 @@ import type { Topology } from "../config/topology.ts";
 export function addKubernetesScope({ kubernetes }: Topology, line: string): string {
   const [program, subcommand] = line.split(" ");
   if ((program !== "kubectl" && program !== "helm") || subcommand === "config") return line;
-  // The configuration of a Helm release has no namespace, but its pod knows it.
-  const namespace = process.env[POD_NAMESPACE_ENV] ?? kubernetes.namespace;
   const end = line.search(/ -- | \| |$/);
   const command = line.slice(0, end);
   const formatFlag = (flag: string, value: string | null) =>
     value === null || command.includes(` ${flag} `) ? "" : ` ${flag} ${shellQuoteIfNeeded(value)}`;
   return [
     command,
-    formatFlag("--namespace", command.includes(" --all-namespaces") ? null : namespace),
+    formatFlag("--namespace", command.includes(" --all-namespaces") ? null : kubernetes.namespace),
     formatFlag(program === "helm" ? "--kube-context" : "--context", kubernetes.context),
     line.slice(end),
   ].join("");

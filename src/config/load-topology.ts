@@ -58,7 +58,15 @@ export function loadTopologyWithProblems(
   // A pod has only one user, and the owners on its volumes depend on the storage driver.
   if (checked.resolved !== null && currentUid !== undefined && !isInSupervisorPod())
     assertTrustedFiles(currentUid, checked.resolved.topology, opened);
-  return checked;
+  return checked.resolved === null ? checked : { ...checked, resolved: withPodNamespace(checked.resolved) };
+}
+
+/** Adds the pod's namespace, which suggested commands need and the configuration of a Helm release lacks. */
+function withPodNamespace(resolved: ResolvedTopology): ResolvedTopology {
+  if (!isInSupervisorPod()) return resolved;
+  const { topology } = resolved;
+  const namespace = process.env[POD_NAMESPACE_ENV] ?? null;
+  return { ...resolved, topology: { ...topology, kubernetes: { ...topology.kubernetes, namespace } } };
 }
 
 /**
