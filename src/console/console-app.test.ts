@@ -149,11 +149,11 @@ it("explains the error for an unknown page, an expired link and a cross-site req
   expect(await fetchText("/nowhere")).toMatch(/^404 .*Overview Nodes.*Page not found.*link is incorrect/);
   expect(await fetchText("/finding/NONE")).toMatch(/^404 .*Page not found/);
   expect(await fetchText("/report?month=13")).toMatch(/^400 .*Invalid month .*\?month=2026-12/);
-  vi.stubEnv("VEDETTE_PROGRAM", "./vedette");
+  vi.stubEnv("VEDETTE_PROGRAM", "vedette\t-f\t/srv/private.yaml");
   onTestFinished(() => void vi.unstubAllEnvs());
-  expect(await fetchText("/share/old")).toMatch(/^403 .*This link has expired.*\.\/vedette console/);
-  expect(await fetchText("/login")).toContain("./vedette console");
-  expect(await fetchText("/login")).toMatch(/This page is stale.*\.\/vedette status/);
+  expect(await fetchText("/share/old")).toMatch(/^403 .*This link has expired.*vedette console/);
+  expect(await fetchText("/login")).toMatch(/vedette console.*This page is stale.*vedette status/);
+  for (const path of ["/share/old", "/login"]) expect(await fetchText(path)).not.toContain("private.yaml");
   const crossSiteHeaders = {
     ...headers,
     origin: "https://evil.example",

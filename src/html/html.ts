@@ -148,13 +148,13 @@ export function renderHtmlDocument(title: string, body: Html, head: Html | null 
 export const LIVE_UPDATE_SCRIPT_TAG: Html = html`<script src="/live.js" defer></script>`;
 
 /** Renders the notice that a page shows while the console does not respond. */
-export const renderStaleNotice = (): Html =>
+export const renderStaleNotice = (program = getProgramName()): Html =>
   html`<p id="lost" role="status" hidden>
-    This page is stale: the console is not responding. Run <code>${getProgramName()} status</code> to check
-    the cluster.
+    This page is stale: the console is not responding. Run <code>${program} status</code> to check the
+    cluster.
   </p>`;
 
-/** Renders a console page for a form or a message, whose content does not change. */
+/** Renders a console page for a form or a message, whose content does not change. Such a page may need no login. */
 export function renderStaticConsolePage(title: string, content: Html, head: Html | null = null): Html {
   return renderHtmlDocument(
     title,
@@ -162,7 +162,7 @@ export function renderStaticConsolePage(title: string, content: Html, head: Html
         <h1>${title}</h1>
         ${content}
       </main>
-      ${renderStaleNotice()}`,
+      ${renderStaleNotice("vedette")}`,
     html`${LIVE_UPDATE_SCRIPT_TAG}${head}`,
   );
 }
