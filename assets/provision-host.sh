@@ -151,6 +151,15 @@ print_used_unit() {
     grep -qxE 'ActiveState=(active|activating|reloading)|UnitFileState=enabled' || echo "used-unit $1"
 }
 
+# print_absent_unit UNIT: prints the unit if it is neither installed nor masked.
+print_absent_unit() { [ "$(systemctl show --property LoadState --value "$1" 2>/dev/null)" != not-found ] || echo "absent-unit $1"; }
+
+# print_boot_port UNIT CONFIG_FILE: prints the port of a Redis or Sentinel unit if it starts at boot.
+print_boot_port() {
+  [ -f "$2" ] && systemctl --quiet is-enabled "$1" 2>/dev/null || return 0
+  print_line "boot-port $1 $(awk '$1 == "port" { port = $2 } END { print port }' "$2")"
+}
+
 print_group() { ! getent group "$1" >/dev/null || echo "group $1"; }
 
 # print_redis [DIRECTORY]: prints the version of the Redis in DIRECTORY or on PATH, or else the one that apt offers.

@@ -49,6 +49,14 @@ describe.runIf(HAS_HOSTS)("provisioning", () => {
     expect(await readProvisionedState()).toEqual(before);
   });
 
+  it("keeps a package that is installed later from starting its own Sentinel", async () => {
+    onTestFinished(async () => void (await runOnHost(THIRD, "dpkg", "--remove", "redis-sentinel")));
+    await runScriptOnHost(THIRD, "DEBIAN_FRONTEND=noninteractive apt-get -qq install redis-sentinel");
+    const state = await runScriptOnHost(THIRD, "systemctl show -p LoadState -p ActiveState redis-sentinel");
+    expect(state.split("\n")).toEqual(["LoadState=masked", "ActiveState=inactive"]);
+    expect(await cluster.vedette("up", "--dry-run")).not.toContain("mask");
+  });
+
   it("reports the problems of all hosts at once, and changes nothing", async () => {
     const hosts = [
       FIRST,

@@ -1,6 +1,7 @@
 import { parseBindEntry, isIpAddress, isWildcardAddress } from "../../config/names-and-addresses.ts";
 import type { Topology } from "../../config/topology.ts";
 import { BUILDS_DIR, listHostDirectories, listHostPackages } from "../../render/systemd/host-layout.ts";
+import { DISTRIBUTION_UNITS, listCompetingUnits } from "./distribution-units.ts";
 import { formatCall, runHostScript } from "./host-script.ts";
 import type { SshSession } from "./ssh-session.ts";
 
@@ -23,6 +24,10 @@ export interface HostFacts {
   packages: string[];
   /** The units that have the name of a needed package's unit, and that run or start at boot. */
   usedUnits: string[];
+  /** The units that could take one of the cluster's ports, and that are neither installed nor masked. */
+  absentUnits: string[];
+  /** The distribution's Redis and Sentinel units that start at boot, with their configured ports. */
+  bootPorts: { unit: string; port: number }[];
   /** The names of the directories in /opt/vedette. */
   builds: string[];
   /** The Vedette that was installed from the .deb or the archive, with the path of its Node.js. */
@@ -86,6 +91,10 @@ export async function readHostFacts(session: SshSession, topology: Topology): Pr
       formatCall("print_package", each.name, ...each.commands),
       ...each.units.map((unit) => formatCall("print_used_unit", unit)),
     ]),
+    ...listCompetingUnits(topology, name).map((unit) => formatCall("print_absent_unit", unit)),
+    ...DISTRIBUTION_UNITS.flatMap(({ unit, configFile }) =>
+      configFile === undefined ? [] : formatCall("print_boot_port", unit, configFile),
+    ),
     "true",
   ]);
   return parseHostFacts(output, sentAt, Date.now());
@@ -111,6 +120,8 @@ export function parseHostFacts(output: string, sentAt: number, receivedAt: numbe
     userShell: getValue("user-shell"),
     packages: listValues("package"),
     usedUnits: listValues("used-unit"),
+    absentUnits: listValues("absent-unit"),
+    bootPorts: list("boot-port").map(([unit = "", port]) => ({ unit, port: Number(port) })),
     builds: listValues("build"),
     release: release === undefined ? null : { version: release[0] ?? "", node: release.slice(1).join(" ") },
     redis: { installed: getValue("redis-installed"), offered: getValue("redis-offered") },

@@ -49,6 +49,14 @@ it.each([
   );
 });
 
+it("masks the units whose packages would take one of its ports, unless they are installed", () => {
+  const absentUnits = ["redis-sentinel.service", "valkey-server.service", "grafana-server.service"];
+  const listMasked = (target: Deployment) =>
+    planHostDeployment(target, "a", "v1", { ...facts, absentUnits }).maskedUnits;
+  expect(listMasked(deployment)).toEqual(["redis-sentinel.service", "valkey-server.service"]);
+  expect(listMasked(createTestDeployment("sentinel: { port: 27000 }"))).toEqual(["valkey-server.service"]);
+});
+
 it("restarts only the agent if a deployment was interrupted after the files were written", () => {
   const plan = planHostDeployment(deployment, "a", "v1", { ...facts, deployment: "previous" });
   expect(describeHostPlan(plan)).toEqual(["restart the agent"]);

@@ -19,6 +19,7 @@ import {
   renderLauncher,
   type HostFile,
 } from "../../render/systemd/host-units.ts";
+import { listCompetingUnits } from "./distribution-units.ts";
 import type { HostFacts } from "./host-facts.ts";
 
 /** Everything that all hosts of a cluster get. Contains secrets. */
@@ -131,8 +132,12 @@ export function planHostDeployment(
     needsBuild: !facts.builds.includes(build),
     packages,
     maskedUnits: [
-      ...packages.flatMap(({ units }) => units),
-      ...(blocksPort && facts.distributionRedis?.isUsed === false ? ["redis-server.service"] : []),
+      ...new Set([
+        ...packages.flatMap(({ units }) => units),
+        ...(blocksPort && facts.distributionRedis?.isUsed === false ? ["redis-server.service"] : []),
+        // An installed unit is left to the host's owner, who may use it on another port.
+        ...listCompetingUnits(topology, hostName).filter((unit) => facts.absentUnits.includes(unit)),
+      ]),
     ],
     directories: listHostDirectories(topology, hostName)
       .map(({ path }) => path)

@@ -53,6 +53,7 @@ describe("checkHost", () => {
       ["resource cart port 7000", "resource cart state /var/lib/vedette/shop2"],
     ],
     ["a running unit of an installed package", ["package redis-server", "used-unit redis-server.service"]],
+    ["a Sentinel of the distribution on another port", ["boot-port redis-sentinel.service 26390"]],
     ["an empty mount point", ["directory root empty 4000000 /var/lib/vedette/shop"]],
   ])("accepts %s", (_, lines) => {
     expect(check(createHostFacts(...lines))).toEqual([]);
@@ -69,6 +70,7 @@ describe("checkHost", () => {
     [["listener *:26379 - java"], "port 26379, which redis-sentinel-a needs, is in use by java"],
     [["listener *:6379 vedette-redis@myshop.service redis-server"], "is in use by another Redis"],
     [["distribution-redis 6379 used"], "belongs to another Redis (redis-server.service)"],
+    [["boot-port redis-sentinel.service 26379"], "belongs to redis-sentinel.service, which starts at boot"],
     [["resource cart port 9121"], "(monitoring.exporters.port) needs, belongs to cluster cart"],
     [["resource cart backup /var/backups/vedette"], "overlaps /var/backups/vedette of cluster cart"],
     [["directory redis used 4000000 /var/lib/vedette/shop"], "already contains files, and belongs to redis"],

@@ -144,6 +144,9 @@ function* checkPorts(topology: Topology, { name, facts }: InspectedHost): Genera
       (each) => each.port === port && !isClusterUnit(topology.name, each.unit),
     );
     const distributionRedis = facts.distributionRedis?.port === port ? facts.distributionRedis : null;
+    const bootUnit = facts.bootPorts.find(
+      (each) => each.port === port && each.unit !== "redis-server.service",
+    );
     if (claim !== undefined)
       yield [
         `${subject} belongs to cluster ${claim.cluster}`,
@@ -153,6 +156,11 @@ function* checkPorts(topology: Topology, { name, facts }: InspectedHost): Genera
       yield [
         `${subject} belongs to another Redis (redis-server.service), which has data, clients or a password`,
         advise`set another ${setting("redis.port")}, and move the data with ${vedette`adopt`}; or run ${shell`systemctl disable --now redis-server`} on the host`,
+      ];
+    else if (bootUnit !== undefined)
+      yield [
+        `${subject} belongs to ${bootUnit.unit}, which starts at boot`,
+        advise`run ${shell`systemctl disable --now ${bootUnit.unit}`} on the host, or set another port in ${CONFIG_FILE}`,
       ];
     else if (
       listener !== undefined &&
