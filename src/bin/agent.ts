@@ -1,5 +1,4 @@
 import { parseArgs } from "node:util";
-import { systemClock } from "../base/clock.ts";
 import { describeError, UsageError } from "../base/errors.ts";
 import { loadTopology } from "../config/load-topology.ts";
 import { getBackupDir, type Topology } from "../config/topology.ts";
@@ -9,6 +8,7 @@ import { collectOwnSupportFiles } from "../features/diagnostics/support-bundle/c
 import { readAvailableSecrets } from "../runtimes/control-plane/secrets/cluster-secrets.ts";
 import type { AgentApi } from "../runtimes/hosts/agent-api.ts";
 import { AgentLocks } from "../runtimes/hosts/agent-locks.ts";
+import { runAgentCall } from "../runtimes/hosts/agent-methods.ts";
 import { createAgentService } from "../runtimes/hosts/agent-service.ts";
 import {
   createAgentKeyReader,
@@ -16,16 +16,13 @@ import {
   listenOnBindEntry,
 } from "../runtimes/hosts/agent-transport.ts";
 import { DrillFaultReverter } from "../runtimes/hosts/drill-fault-reverter.ts";
-import { HostGroup } from "../runtimes/hosts/host-group.ts";
-import { StateReplica } from "../runtimes/hosts/state-replica.ts";
+import { ClusterStateFile } from "../runtimes/hosts/cluster-state-file.ts";
 import { getLockHolder } from "../state/file-locks.ts";
 import { deleteOldUploads, UPLOAD_RETENTION_MS } from "../runtimes/shared/node-data/work-dir.ts";
 import { ensureLogDir } from "../state/log-files.ts";
 import { getStatePaths } from "../state/state-paths.ts";
 import { createFileWriter, createProcessLogger, writeToStdout } from "../terminal/process-logger.ts";
 
-/** How often the agent fetches the other hosts' changes, in ms. Only the history and missed writes depend on it. */
-const PULL_INTERVAL_MS = 2_000;
 const LOCK_CHECK_INTERVAL_MS = 1_000;
 const CLEANUP_INTERVAL_MS = 10 * 60_000;
 
@@ -35,7 +32,7 @@ let log = createProcessLogger("agent", null);
  * Runs a host's agent: `node dist/agent.js -f FILE`. systemd starts it. It acts only on request, and it may exit at
  * any time: no node depends on it.
  */
-async function runAgent(args: string[]): Promise<never> {
+async function runAgent(args: string[]): Promise<void> {
   const { values } = parseArgs({ args, options: { file: { type: "string", short: "f" } } });
   const { topology } = loadTopology(values.file ?? null, process.cwd());
   const paths = getStatePaths(topology);
@@ -45,9 +42,8 @@ async function runAgent(args: string[]): Promise<never> {
     writeToStdout(line);
     writeToFile(line);
   });
-  const group = new HostGroup(topology);
   const locks = new AgentLocks(paths);
-  const replica = new StateReplica(paths, group);
+  const state = new ClusterStateFile(paths);
   // Keep serving on a full disk, so that the other hosts can still observe this one.
   const errors = new ErrorDeduplicator((reason) => log(reason, { level: "error" }));
   const runLoggingErrors = (action: string, work: () => void) => {
@@ -58,7 +54,7 @@ async function runAgent(args: string[]): Promise<never> {
     }
   };
   runLoggingErrors("creating the log directory", () => ensureLogDir(paths.logs));
-  runLoggingErrors("restoring the shared files", () => replica.restoreFiles());
+  runLoggingErrors("restoring the files of the cluster state", () => state.restoreFiles());
   setInterval(
     () => runLoggingErrors("releasing expired locks", () => locks.releaseExpired()),
     LOCK_CHECK_INTERVAL_MS,
@@ -71,17 +67,17 @@ async function runAgent(args: string[]): Promise<never> {
   }, CLEANUP_INTERVAL_MS);
 
   const backups = createHostBackupFiles(getBackupDir(topology));
-  const service = addDiagnostics(topology, createAgentService(topology, locks, replica, backups));
+  const service = addDiagnostics(topology, createAgentService(topology, locks, state, backups));
   const addresses = topology.hosts.find(({ name }) => name === topology.localHost)?.bind ?? [];
   for (const address of addresses) {
-    const server = createAgentServer(service, createAgentKeyReader(topology));
+    const server = createAgentServer({
+      hostName: topology.localHost ?? "",
+      getKey: createAgentKeyReader(topology),
+      run: (call, stream) => runAgentCall(service, locks, call, stream),
+    });
     await listenOnBindEntry(server, address, topology.agentPort);
   }
   log(`listening on ${addresses.join(", ")}, port ${topology.agentPort}`);
-  for (;;) {
-    await replica.pull();
-    await systemClock.sleep(PULL_INTERVAL_MS);
-  }
 }
 
 /** Adds the support bundle's files to the agent's methods, and starts reverting the faults of killed drills. */

@@ -4,14 +4,15 @@ import type { Advice } from "../base/remedy.ts";
 import type { HistoryEvent } from "./history-file.ts";
 import type { OperationKind, RunningOperationStatus } from "../cluster/snapshot.ts";
 
-/** An exclusive lock on the cluster. `token` increases with every acquisition. */
+/** An exclusive lock on the cluster. */
 export interface Lock {
-  readonly token: number;
   release(): Promise<void>;
 }
 
 /** The operation lease, which its holder needs to change the cluster. */
 export interface Lease extends Lock {
+  /** Increases with every operation. */
+  readonly token: number;
   /**
    * Runs `work`, which must only wait for the cluster and not change it. Meanwhile the supervisor may repair
    * the cluster. Resolves after `work` and any such repair have finished.
@@ -28,7 +29,8 @@ export interface LeaseWaitOptions {
 }
 
 /** Tasks that run independently of the operation lease. Only one task of each kind may run at a time. */
-export type ExclusiveTask = "backup" | "archive" | "benchmark" | "lost-writes";
+export const EXCLUSIVE_TASKS = ["backup", "archive", "benchmark", "lost-writes"] as const;
+export type ExclusiveTask = (typeof EXCLUSIVE_TASKS)[number];
 
 /**
  * Describes a piece of state that is persisted for the next process that works on the cluster. The module

@@ -2,6 +2,7 @@ import { existsSync, rmSync, statSync, truncateSync, utimesSync } from "node:fs"
 import { join } from "node:path";
 import * as z from "zod";
 import { systemClock, pollUntil } from "../base/clock.ts";
+import { syncToDisk } from "../base/disk-sync.ts";
 import type { OperationKind } from "../cluster/snapshot.ts";
 import {
   createFileExclusively,
@@ -31,12 +32,25 @@ export interface LockRecord extends ProcessIdentity {
   released: boolean;
   /** True while the holder only waits for the cluster and changes nothing. */
   waiting?: boolean;
-  /** The process on whose behalf a host's agent holds the lock. */
+  /** The process on whose behalf a host's agent holds the lock. Such a lock outlasts the agent. */
   remoteHolder?: RemoteLockHolder;
+  /** See `RemoteLockRequest.id`. */
+  id?: string;
+  /** See `AgentLocks.renew`. */
+  phase?: number;
+}
+
+/** Describes a lock that a host's agent takes for another process. */
+export interface RemoteLockRequest {
+  /** Identifies one acquisition on all hosts. */
+  id: string;
+  remoteHolder: RemoteLockHolder;
+  /** The token to use instead of the next one. It must be higher than the last one. */
+  token?: number;
 }
 
 /** A process that may run on another host. */
-export interface RemoteLockHolder {
+interface RemoteLockHolder {
   hostName: string;
   pid: number;
 }
@@ -54,6 +68,11 @@ export function getLockHolder(dir: string): LockRecord | null {
   return last !== null && isHeld(last) ? last : null;
 }
 
+/** Returns the highest token of the lock in `dir`, or 0 if it was never acquired. */
+export function getLastLockToken(dir: string): number {
+  return listTokens(dir).at(-1) ?? 0;
+}
+
 /**
  * Acquires the lock in `dir` for this process. If it is already held, returns the holder's record instead.
  */
@@ -62,18 +81,18 @@ export function tryAcquireLock(
   name: string,
   now: number,
   kind?: OperationKind,
-  remoteHolder?: RemoteLockHolder,
+  remote?: RemoteLockRequest,
 ): FileLock | LockRecord {
   createPrivateDir(dir);
   for (;;) {
     const last = readLatestLock(dir);
     if (last !== null && isHeld(last)) return last;
-    const token = (last?.token ?? 0) + 1;
+    const token = Math.max((last?.token ?? 0) + 1, remote?.token ?? 0);
     const record: LockRecord = {
       token,
       name,
       ...(kind && { kind }),
-      ...(remoteHolder && { remoteHolder }),
+      ...(remote && { id: remote.id, remoteHolder: remote.remoteHolder }),
       ...getOwnProcessIdentity(),
       since: now,
       released: false,
@@ -88,7 +107,7 @@ export function tryAcquireLock(
     deleteOlderLocks(dir, token);
     return {
       token,
-      setWaiting: (waits) => updateLockFile(dir, { ...record, waiting: waits }),
+      setWaiting: (waits) => updateLock(dir, { ...record, waiting: waits }),
       release: () => releaseLock(dir, record),
     };
   }
@@ -114,12 +133,18 @@ export function acquireLock(
  */
 export function releaseLock(dir: string, record: LockRecord): void {
   try {
-    updateLockFile(dir, { ...record, released: true });
+    updateLock(dir, { ...record, released: true });
   } catch {
     // Without a release, a supervisor would hold the lock until it exits. Truncating works on a full disk,
     // and `readLatestLock` treats an empty file as released.
     withFileErrorAdvice(`releasing ${record.name}`, () => truncateSync(getLockFile(dir, record.token)));
   }
+}
+
+/** Makes a lock survive a power failure. */
+export async function syncLock(dir: string, token: number): Promise<void> {
+  await syncToDisk(getLockFile(dir, token));
+  await syncToDisk(dir);
 }
 
 /** Sets the modification time of a lock file to `now` (Unix ms). This also works on a full disk. */
@@ -141,12 +166,12 @@ export function isLockAcquired(result: FileLock | LockRecord): result is FileLoc
  * Updates a lock file if it still exists. `clean` deletes the whole state directory, which must not be
  * recreated.
  */
-function updateLockFile(dir: string, record: LockRecord): void {
+export function updateLock(dir: string, record: LockRecord): void {
   if (existsSync(getLockFile(dir, record.token))) replaceJson(getLockFile(dir, record.token), record);
 }
 
 function isHeld(record: LockRecord): boolean {
-  return !record.released && isProcessAlive(record);
+  return !record.released && (record.remoteHolder !== undefined || isProcessAlive(record));
 }
 
 function readLatestLock(dir: string): LockRecord | null {

@@ -36,6 +36,8 @@ export function getStatePaths(topology: Topology) {
     rotation: join(root, "rotation.json"),
     desiredState: join(run, "desired-state.json"),
     restartState: join(run, "restart-state.json"),
+    /** On plain hosts, this host's copy of what all hosts share, including the secrets. */
+    clusterState: join(root, "cluster-state", "state.json"),
     marker: join(root, "cluster.json"),
     lockDir: (name: "operation" | "repair" | "supervisor" | "records" | "proxy" | ExclusiveTask) =>
       join(run, "locks", name),

@@ -62,7 +62,7 @@ it("puts every host's files into the support bundle, and no secret of any host",
     for (const file of ["facts.json", "host.json", "state/files.txt", "state/cluster-id.json"])
       expect([...files.keys()]).toContain(`hosts/${name}/${file}`);
   expect(files.get("logs/supervisor-c.log")).toContain("leaked ");
-  expect(files.get("hosts/c/state/files.txt")).toContain("shared/secrets");
+  expect(files.get("hosts/c/state/files.txt")).toContain("cluster-state/state.json");
   expect([...files.keys()].filter((name) => /shared\/|\.launch$|\.key$/.test(name))).toEqual([]);
   for (const secret of secrets)
     expect([...files].filter(([, text]) => text.includes(secret)).map(([name]) => name)).toEqual([]);

@@ -9,16 +9,63 @@ import type { Topology } from "../../src/config/topology.ts";
 import { FileClusterStore } from "../../src/runtimes/control-plane/file-store.ts";
 import type { AgentApi } from "../../src/runtimes/hosts/agent-api.ts";
 import { AgentLocks } from "../../src/runtimes/hosts/agent-locks.ts";
-import { HostUnreachableError } from "../../src/runtimes/hosts/agent-transport.ts";
+import { runAgentCall, type AgentCall } from "../../src/runtimes/hosts/agent-methods.ts";
+import { createAgentProxy, HostUnreachableError } from "../../src/runtimes/hosts/agent-transport.ts";
+import { ClusterStateFile } from "../../src/runtimes/hosts/cluster-state-file.ts";
 import { HostGroup } from "../../src/runtimes/hosts/host-group.ts";
 import { HostsClusterStore } from "../../src/runtimes/hosts/hosts-store.ts";
-import { StateReplica } from "../../src/runtimes/hosts/state-replica.ts";
 import { getStatePaths, type StatePaths } from "../../src/state/state-paths.ts";
 import { parseTestTopology } from "./topology-text.ts";
 
+/** The parts of an agent that need no servers. */
+export interface InMemoryAgent {
+  locks: AgentLocks;
+  /** Runs a call like the agent's server does, including the check of the lease. */
+  run: (call: AgentCall) => Promise<unknown>;
+}
+
+/** Starts an agent's locks, cluster state and blobs from the host's disk. Nothing else survives from an earlier agent. */
+export function startInMemoryAgent(topology: Topology, clock: Clock): InMemoryAgent {
+  const paths = getStatePaths(topology);
+  const [locks, state] = [new AgentLocks(paths, clock), new ClusterStateFile(paths)];
+  const store = new FileClusterStore(topology, paths, clock);
+  state.restoreFiles();
+  const parts: Pick<AgentApi, "locks" | "state" | "blobs"> = {
+    locks: {
+      getLastToken: () => locks.getLastToken(),
+      acquire: (request) => locks.acquire(request),
+      renew: (id, phase) => locks.renew(id, phase),
+      release: (id) => locks.release(id),
+    },
+    state: {
+      getSummary: () => state.getSummary(),
+      read: () => state.read(),
+      write: (next) => state.write(next),
+    },
+    blobs: {
+      exists: (name) => store.getBlob(name).exists(),
+      read: async (name) => Readable.from(store.getBlob(name).read()),
+      delete: (name) => store.getBlob(name).delete(),
+    },
+  };
+  return { locks, run: (call) => runAgentCall(parts, locks, call) };
+}
+
+/** Creates a group whose calls go to `send` instead of the network. */
+export function openInMemoryGroup(
+  topology: Topology,
+  excluded: readonly string[],
+  send: (to: string, call: AgentCall, silenceTimeoutMs: number) => Promise<unknown>,
+): HostGroup {
+  return new HostGroup(topology, excluded, (to, getLeaseId) => ({
+    createProxy: (timeoutMs) =>
+      createAgentProxy((method, args) => send(to, { method, args, leaseId: getLeaseId() }, timeoutMs)),
+  }));
+}
+
 /**
- * The locks, state replicas and blobs of the hosts `a`, `b` and `c` in one process, with a network that a test can
- * partition and a clock that it can advance. Create it inside a test.
+ * The agents of the hosts `a`, `b` and `c` in one process, with a network that a test can partition and a clock that
+ * it can advance. Create it inside a test.
  */
 export class InMemoryHosts {
   /** The errors with which lock holders were told to stop. */
@@ -33,7 +80,7 @@ export class InMemoryHosts {
   };
   private readonly dir = mkdtempSync(join(process.env["TEST_CLUSTERS_IN"] ?? tmpdir(), "vedette-agents-"));
   private readonly topology = parseTestTopology("hosts: [a, b, c]\n").topology;
-  private readonly agents = new Map<string, { locks: AgentLocks; replica: StateReplica }>();
+  private readonly agents = new Map<string, InMemoryAgent>();
   private readonly isolated = new Set<string>();
   private skippedMs = 0;
 
@@ -54,12 +101,16 @@ export class InMemoryHosts {
 
   /** Replaces a host's agent, which then reads its state from disk. */
   restartAgent(name: string): void {
-    const paths = this.getPaths(name);
-    const replica = new StateReplica(paths, this.openGroup(name), this.clock);
-    this.agents.set(name, { locks: new AgentLocks(paths, this.clock), replica });
+    this.agents.set(name, startInMemoryAgent(this.getTopology(name), this.clock));
   }
 
-  getAgent(name: string): { locks: AgentLocks; replica: StateReplica } {
+  /** Deletes everything on a host, and starts its agent again. */
+  wipe(name: string): void {
+    rmSync(this.getPaths(name).root, { recursive: true, force: true });
+    this.restartAgent(name);
+  }
+
+  getAgent(name: string): InMemoryAgent {
     const agent = this.agents.get(name);
     if (agent === undefined) throw new Error(`there is no host ${name}`);
     return agent;
@@ -80,24 +131,12 @@ export class InMemoryHosts {
     return { ...this.topology, localHost: name, stateDir: join(this.dir, name) };
   }
 
-  private getBlobs(hostName: string): AgentApi["blobs"] {
-    const store = new FileClusterStore(this.getTopology(hostName), this.getPaths(hostName), this.clock);
-    return {
-      exists: (name) => store.getBlob(name).exists(),
-      read: async (name) => Readable.from(store.getBlob(name).read()),
-      delete: (name) => store.getBlob(name).delete(),
-    };
-  }
-
-  private openGroup(from: string, excluded: readonly string[] = []): HostGroup {
-    const connect = (to: string) => {
-      const getPart = (_: object, part: "locks" | "replica" | "blobs") => {
-        if (from !== to && (this.isolated.has(from) || this.isolated.has(to)))
-          return new Proxy({}, { get: () => () => Promise.reject(new HostUnreachableError(to, "cut off")) });
-        return part === "blobs" ? this.getBlobs(to) : this.getAgent(to)[part];
-      };
-      return { createProxy: () => new Proxy({}, { get: getPart }) as AgentApi };
-    };
-    return new HostGroup(this.getTopology(from), excluded, connect);
+  /** Connects to the agents as a process on the host `from` would. */
+  openGroup(from: string, excluded: readonly string[] = []): HostGroup {
+    return openInMemoryGroup(this.getTopology(from), excluded, async (to, call) => {
+      if (from !== to && (this.isolated.has(from) || this.isolated.has(to)))
+        throw new HostUnreachableError(to, "cut off");
+      return this.getAgent(to).run(call);
+    });
   }
 }

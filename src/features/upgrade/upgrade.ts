@@ -14,7 +14,7 @@ import { formatAdvice } from "../../base/program-name.ts";
 import { advise, vedette } from "../../base/remedy.ts";
 import { EXTERNAL_MASTER_RECORD, PREVIOUS_BINARY_RECORD } from "../../state/state-records.ts";
 import { listAllNodes, type NodeId, type Topology } from "../../config/topology.ts";
-import type { Context } from "../../engine/context.ts";
+import { withLease, type Context } from "../../engine/context.ts";
 import { observeCluster } from "../../engine/observe-cluster.ts";
 import { collectBackupDiagnostics } from "../backup/backup-diagnostics.ts";
 import { detectInstalledServerBuild, detectServerBuildsByHost } from "../../engine/installed-server.ts";
@@ -83,9 +83,11 @@ export const upgradeOperation: Operation<UpgradeRequest, UpgradePlan, UpgradeRes
     const restartFirst = [...failing, ...rebuilt];
     const pending = from.map(({ node }) => node).filter((node) => !restartFirst.includes(node));
     const master = from.find(({ node }) => node === switchoverFrom);
-    if (!isRollback) await recordRollbackTarget(ctx, master ?? from[0]);
-    // Restart the supervisor, which would otherwise keep starting nodes with the old binaries.
-    if ((await ctx.runtime.supervisor.getStatus()).pid !== null) await ctx.runtime.supervisor.start();
+    await withLease(ctx, "upgrade", "change", async () => {
+      if (!isRollback) await recordRollbackTarget(ctx, master ?? from[0]);
+      // Restart the supervisor, which would otherwise keep starting nodes with the old binaries.
+      if ((await ctx.runtime.supervisor.getStatus()).pid !== null) await ctx.runtime.supervisor.start();
+    });
     for (const node of failing) await restartNode(ctx, node, false);
     for (const node of rebuilt) {
       await waitUntilRedundant(ctx, describeActivity(ctx.topology), signal);

@@ -42,7 +42,7 @@ import {
   isLockAcquired,
   type FileLock,
   type LockRecord,
-  type RemoteLockHolder,
+  type RemoteLockRequest,
 } from "../../state/file-locks.ts";
 import { createPrivateDir, readText, replaceJson } from "../../state/state-files.ts";
 import type { StatePaths } from "../../state/state-paths.ts";
@@ -68,7 +68,7 @@ export const WAIT_NOTICE_DELAY_MS = 1_000;
 export interface LeaseRequest {
   name: string;
   kind: OperationKind;
-  remoteHolder?: RemoteLockHolder;
+  remote?: RemoteLockRequest;
 }
 
 /**
@@ -120,7 +120,7 @@ export class FileClusterStore implements ClusterStore {
 
   async acquireLock(work: ExclusiveTask): Promise<Lock> {
     const lock = tryAcquireLock(this.paths.lockDir(work), work, this.clock.now());
-    if (isLockAcquired(lock)) return { token: lock.token, release: async () => lock.release() };
+    if (isLockAcquired(lock)) return { release: async () => lock.release() };
     throw new VedetteError(
       `starting the ${work} task: another ${work} task (pid ${lock.pid}) is in progress on cluster ${this.topology.name}`,
       { next: "wait for that task to finish, or stop it" },
@@ -248,7 +248,7 @@ function tryLockOperation(paths: StatePaths, operation: LeaseRequest, now: numbe
     operation.name,
     now,
     operation.kind,
-    operation.remoteHolder,
+    operation.remote,
   );
   const repair = getLockHolder(paths.lockDir("repair"));
   if (!isLockAcquired(lock) || repair === null) return lock;
@@ -266,7 +266,7 @@ function tryLockOperation(paths: StatePaths, operation: LeaseRequest, now: numbe
 function tryLockRepair(paths: StatePaths, repair: LeaseRequest, now: number): FileLock | LockRecord {
   const waiting = getLockHolder(paths.lockDir("operation"));
   if (waiting?.waiting !== true) return tryLockOperation(paths, repair, now);
-  const lock = tryAcquireLock(paths.lockDir("repair"), repair.name, now, repair.kind, repair.remoteHolder);
+  const lock = tryAcquireLock(paths.lockDir("repair"), repair.name, now, repair.kind, repair.remote);
   if (!isLockAcquired(lock)) return lock;
   const current = getLockHolder(paths.lockDir("operation"));
   if (current?.token === waiting.token && current.waiting === true) return lock;

@@ -15,6 +15,7 @@ import type {
 import type { RedisBinaryProvider, SupervisorControl } from "../runtime.ts";
 import type { NodeId } from "../../config/topology.ts";
 import type { AgentLocks } from "./agent-locks.ts";
+import type { ClusterStateFile } from "./cluster-state-file.ts";
 import type { HostBackupFiles } from "../interface/backup-hosts.ts";
 
 /** A log file on a host. `identity` stays the same when the file is rotated. */
@@ -25,48 +26,10 @@ export interface RemoteLogFile {
   modifiedAtMs: number;
 }
 
-/** Identifies a write to a file that all hosts share. */
-export interface SharedFileStamp {
-  /** Relative to the state directory. */
-  path: string;
-  /** Orders the writes to one path. It is the time (Unix ms), or higher if an earlier write had a later time. */
-  version: number;
-  /** The name of the host, which orders writes with the same version. */
-  writer: string;
-}
-
-/** The latest known write to a shared file. `content` is null if the file was deleted. */
-export interface SharedFileEntry extends SharedFileStamp {
-  content: string | null;
-}
-
-/** A position in a host's history file. The inode changes when the file is rotated. */
-export interface HistoryCursor {
-  inode: number;
-  bytes: number;
-}
-
-export interface PublishOptions {
-  /** If true, the call fails unless a majority of the hosts has synced the files to disk. */
-  synced: boolean;
-  /** Directories whose other shared files are deleted. */
-  replacedDirs?: readonly string[];
-}
-
-/** The methods of `StateReplica` that other processes call. */
-export interface ReplicaApi {
-  publish(files: Record<string, string | null>, options: PublishOptions): Promise<void>;
-  refresh(): Promise<void>;
-  synchronize(hostNames: readonly string[]): Promise<void>;
-  receive(entries: readonly SharedFileEntry[], synced: boolean): Promise<void>;
-  getSummary(): Promise<{ stamps: SharedFileStamp[]; history: HistoryCursor }>;
-  getEntries(paths: readonly string[]): Promise<SharedFileEntry[]>;
-  readHistory(after: HistoryCursor | null): Promise<{ lines: string[]; cursor: HistoryCursor }>;
-}
-
 /**
  * The methods that a host's agent offers to the commands and supervisors on all hosts. They act on that host only.
- * Every method is asynchronous, and its arguments and result are JSON or a stream.
+ * Every method is asynchronous, and its arguments and result are JSON or a stream. `agent-methods.ts` says which
+ * ones need the lease.
  */
 export interface AgentApi {
   nodes: Pick<NodeObserver, "inspect">;
@@ -104,6 +67,6 @@ export interface AgentApi {
     read(name: string): Promise<Readable>;
     delete(name: string): Promise<void>;
   };
-  locks: Pick<AgentLocks, "acquire" | "setWaiting" | "isRepairRunning" | "release">;
-  replica: ReplicaApi;
+  locks: Pick<AgentLocks, "getLastToken" | "acquire" | "renew" | "release">;
+  state: Pick<ClusterStateFile, "getSummary" | "read" | "write">;
 }

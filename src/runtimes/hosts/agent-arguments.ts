@@ -3,7 +3,7 @@ import { advise, vedette } from "../../base/remedy.ts";
 import { canLeaveDirectory } from "../../base/paths.ts";
 
 /** The methods that receive the content of files, which may be any text. They validate their paths themselves. */
-const CONTENT_METHODS = ["replica.publish", "replica.receive", "backups.replace", "config.markApplied"];
+const CONTENT_METHODS = ["state.write", "backups.replace", "config.markApplied"];
 
 /**
  * Refuses a call from a peer if any text in its arguments could lead out of a directory. Node IDs, file names, tasks

@@ -1,13 +1,18 @@
 import { systemClock, type Clock } from "../../base/clock.ts";
+import { VedetteError } from "../../base/errors.ts";
+import { advise, vedette } from "../../base/remedy.ts";
 import type { OperationKind } from "../../cluster/snapshot.ts";
-import type { ExclusiveTask } from "../../state/cluster-store.ts";
+import { EXCLUSIVE_TASKS, type ExclusiveTask } from "../../state/cluster-store.ts";
 import {
+  getLastLockToken,
   getLockHolder,
   isLockAcquired,
+  releaseLock,
+  syncLock,
   tryAcquireLock,
-  type FileLock,
+  updateLock,
   type LockRecord,
-  type RemoteLockHolder,
+  type RemoteLockRequest,
 } from "../../state/file-locks.ts";
 import type { StatePaths } from "../../state/state-paths.ts";
 import { tryLockLease } from "../control-plane/file-store.ts";
@@ -15,71 +20,156 @@ import { tryLockLease } from "../control-plane/file-store.ts";
 /** How long an agent holds a lock after the last heartbeat, in ms. */
 export const LOCK_TTL_MS = 12_000;
 
-/** The locks besides the operation lease. `records` serializes the updates of state records. */
-export type HostLockTask = ExclusiveTask | "records";
+/** A request for the lease (`kind`) or for a task's lock (`task`). */
+export type HostLockRequest = RemoteLockRequest & { name: string } & (
+    | { kind: OperationKind }
+    | { task: ExclusiveTask }
+  );
 
-/** A request for the operation lease (`kind`) or for a task's lock (`task`). */
-export type HostLockRequest = ({ kind: OperationKind } | { task: HostLockTask }) & {
-  /** Identifies one acquisition on all hosts. */
-  id: string;
-  name: string;
-  remoteHolder: RemoteLockHolder;
-  /** True while the holder only waits; see `Lease.whileWaiting`. */
-  isWaiting: boolean;
-};
+/** `holder` is null if the lock is free, but the requested token has been used. */
+export type HostLockReply = { isGranted: true } | { isGranted: false; holder: LockRecord | null };
 
-export type HostLockReply = { token: number } | { holder: LockRecord };
+/** `isRepairRunning` is true if a repair runs next to the waiting operation. */
+export type HostLockStatus = { isHeld: true; isRepairRunning: boolean } | { isHeld: false };
+
+interface HeldLock {
+  dir: string;
+  record: LockRecord;
+  /** Monotonic ms. */
+  renewedAt: number;
+  /** The number of unfinished calls that need this lock. */
+  callCount: number;
+  /** True once it was released or has expired. It stays on disk until its calls have finished. */
+  isEnded: boolean;
+}
 
 /**
- * Holds this host's file locks on behalf of processes on any host. A lock expires unless its holder keeps
- * renewing it, because the agent cannot tell a dead holder from an unreachable one.
+ * Holds this host's file locks on behalf of processes on any host. A lock outlasts the agent, and an operation's lease
+ * also outlasts a power failure. A lock expires unless its holder keeps renewing it, because the agent cannot tell a
+ * dead holder from an unreachable one.
  */
 export class AgentLocks {
-  private readonly held = new Map<string, { lock: FileLock; renewedAt: number }>();
+  private readonly held = new Map<string, HeldLock>();
 
   constructor(
     private readonly paths: StatePaths,
     private readonly clock: Clock = systemClock,
-  ) {}
+  ) {
+    this.trackLocksOnDisk();
+  }
 
-  /** Acquires a lock, or renews it if this request already holds it. Does not wait. */
+  /** Returns the highest token that this host has granted. An operation must request a higher one. */
+  async getLastToken(): Promise<number> {
+    return getLastLockToken(this.paths.lockDir("operation"));
+  }
+
+  /** Takes a lock without waiting. A request may be repeated. */
   async acquire(request: HostLockRequest): Promise<HostLockReply> {
     this.releaseExpired();
-    const known = this.held.get(request.id);
-    const lock = known?.lock ?? this.tryLock(request);
-    if (!isLockAcquired(lock)) return { holder: lock };
-    this.held.set(request.id, { lock, renewedAt: this.clock.monotonic() });
-    if (known === undefined && request.isWaiting) lock.setWaiting(true);
-    return { token: lock.token };
+    if (!this.held.has(request.id)) {
+      const dir = this.paths.lockDir("operation");
+      if (request.token !== undefined && request.token <= getLastLockToken(dir))
+        return { isGranted: false, holder: getLockHolder(dir) };
+      const result = this.tryLock(request);
+      if (!isLockAcquired(result)) return { isGranted: false, holder: result };
+      this.trackLocksOnDisk();
+    }
+    const lock = this.findActive(request.id);
+    if (lock === null) return { isGranted: false, holder: null };
+    lock.renewedAt = this.clock.monotonic();
+    // A repair or a task can run twice, so only an operation is worth the delay.
+    if (request.token !== undefined) await syncLock(lock.dir, lock.record.token);
+    return { isGranted: true };
   }
 
-  async setWaiting(id: string, isWaiting: boolean): Promise<void> {
-    this.held.get(id)?.lock.setWaiting(isWaiting);
-  }
-
-  /** Returns true if a repair runs next to a waiting operation. */
-  async isRepairRunning(): Promise<boolean> {
-    return getLockHolder(this.paths.lockDir("repair")) !== null;
+  /**
+   * Extends a lock. Never takes it again once it has ended.
+   * @param phase counts the starts and ends of `Lease.whileWaiting`, so it is odd while the holder waits
+   */
+  async renew(id: string, phase: number): Promise<HostLockStatus> {
+    this.releaseExpired();
+    const lock = this.findActive(id);
+    if (lock === null) return { isHeld: false };
+    lock.renewedAt = this.clock.monotonic();
+    if (phase > (lock.record.phase ?? 0)) {
+      const record = { ...lock.record, phase, waiting: phase % 2 === 1 };
+      updateLock(lock.dir, record);
+      lock.record = record;
+      await syncLock(lock.dir, record.token);
+    }
+    return { isHeld: true, isRepairRunning: getLockHolder(this.paths.lockDir("repair")) !== null };
   }
 
   async release(id: string): Promise<void> {
-    this.held.get(id)?.lock.release();
-    this.held.delete(id);
+    const lock = this.held.get(id);
+    if (lock !== undefined) lock.isEnded = true;
+    this.releaseExpired();
   }
 
-  /** Releases the locks whose holders have stopped sending heartbeats. Call it every second. */
-  releaseExpired(): void {
-    for (const [id, { lock, renewedAt }] of this.held) {
-      if (this.clock.monotonic() - renewedAt < LOCK_TTL_MS) continue;
-      this.held.delete(id);
-      lock.release();
+  /**
+   * Runs a call that needs this host's lease. No other process gets the lease before the call has finished.
+   *
+   * @param leaseId the ID that the caller has sent
+   * @param needs `operation` refuses the lease of a repair
+   * @throws {VedetteError} without running the call, if the caller does not hold the lease
+   */
+  async runWithLease<T>(
+    { method, leaseId }: { method: string; leaseId: string | null },
+    needs: "lease" | "operation",
+    call: () => T | Promise<T>,
+  ): Promise<T> {
+    this.releaseExpired();
+    const lock = leaseId === null ? null : this.findActive(leaseId);
+    const kind = lock?.record.kind;
+    if (lock === null || kind === undefined || (needs === "operation" && kind === "repair"))
+      throw new VedetteError(`refusing ${method}: the caller does not hold the cluster's lock`, {
+        next: advise`run ${vedette`status`}, then run the command again`,
+      });
+    lock.callCount += 1;
+    try {
+      return await call();
+    } finally {
+      lock.callCount -= 1;
+      this.releaseExpired();
     }
   }
 
-  private tryLock(request: HostLockRequest): FileLock | LockRecord {
+  /** Releases the locks that have ended, or whose holders have stopped sending heartbeats. Call it every second. */
+  releaseExpired(): void {
+    for (const [id, lock] of this.held) {
+      lock.isEnded ||= this.clock.monotonic() - lock.renewedAt >= LOCK_TTL_MS;
+      if (!lock.isEnded || lock.callCount > 0) continue;
+      this.held.delete(id);
+      releaseLock(lock.dir, lock.record);
+    }
+  }
+
+  private findActive(id: string): HeldLock | null {
+    const lock = this.held.get(id);
+    return lock === undefined || lock.isEnded ? null : lock;
+  }
+
+  /** A lock of an earlier agent gets a full TTL, because its last heartbeat is unknown. */
+  private trackLocksOnDisk(): void {
+    for (const name of ["operation", "repair", ...EXCLUSIVE_TASKS] as const) {
+      const dir = this.paths.lockDir(name);
+      const record = getLockHolder(dir);
+      if (record?.id === undefined || this.held.has(record.id)) continue;
+      this.held.set(record.id, {
+        dir,
+        record,
+        renewedAt: this.clock.monotonic(),
+        callCount: 0,
+        isEnded: false,
+      });
+    }
+  }
+
+  private tryLock({ name, id, token, remoteHolder, ...target }: HostLockRequest) {
+    const remote = { id, remoteHolder, ...(token !== undefined && { token }) };
     const now = this.clock.now();
-    return "task" in request
-      ? tryAcquireLock(this.paths.lockDir(request.task), request.name, now, undefined, request.remoteHolder)
-      : tryLockLease(this.paths, request, now);
+    return "task" in target
+      ? tryAcquireLock(this.paths.lockDir(target.task), name, now, undefined, remote)
+      : tryLockLease(this.paths, { name, kind: target.kind, remote }, now);
   }
 }

@@ -2,19 +2,19 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
-import { InMemoryHosts } from "../../../test/support/in-memory-hosts.ts";
 import { parseTestTopology } from "../../../test/support/topology-text.ts";
 import { getStatePaths } from "../../state/state-paths.ts";
 import { AgentLocks } from "./agent-locks.ts";
 import { createAgentService } from "./agent-service.ts";
+import { ClusterStateFile } from "./cluster-state-file.ts";
 
 it("serves no other file as a blob, and installs only uploaded files", async () => {
   const dir = mkdtempSync(join(tmpdir(), "vedette-agent-"));
   onTestFinished(() => rmSync(dir, { recursive: true }));
   const { topology } = parseTestTopology(`hosts: [a, b, c]\nstateDir: ${dir}`);
   const locks = new AgentLocks(getStatePaths(topology));
-  const { replica } = new InMemoryHosts().getAgent("a");
-  const { blobs, data } = createAgentService({ ...topology, localHost: "a" }, locks, replica, {} as never);
+  const state = new ClusterStateFile(getStatePaths(topology));
+  const { blobs, data } = createAgentService({ ...topology, localHost: "a" }, locks, state, {} as never);
   expect(await blobs.exists("lost-writes/1.aof")).toBe(false);
   await expect(blobs.delete("redis/redis-a/data/dump.rdb")).rejects.toThrow("invalid name");
   await expect(data.install("redis-a", [{ path: "x", content: { from: "/etc/passwd" } }])).rejects.toThrow(

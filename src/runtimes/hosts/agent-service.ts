@@ -28,7 +28,7 @@ import { createUnsafeNameError } from "./agent-arguments.ts";
 import type { AgentLocks } from "./agent-locks.ts";
 import { probeAuxService, withVirtualIp } from "./hosts-aux-services.ts";
 import { createHostFactsReader } from "./host-facts.ts";
-import type { StateReplica } from "./state-replica.ts";
+import type { ClusterStateFile } from "./cluster-state-file.ts";
 import { UnitLauncher } from "./unit-launcher.ts";
 import { writeStartFiles } from "../local/start-files.ts";
 import { affectsDataLoading } from "../shared/node-data/orphaned-data.ts";
@@ -41,7 +41,7 @@ const SUPERVISOR_ID = "supervisor";
 export function createAgentService(
   topology: Topology,
   locks: AgentLocks,
-  replica: StateReplica,
+  state: ClusterStateFile,
   backups: AgentApi["backups"],
 ): Omit<AgentApi, "support"> {
   const paths = getStatePaths(topology);
@@ -145,16 +145,8 @@ export function createAgentService(
       read: async (name) => Readable.from(getBlob(name).read()),
       delete: async (name) => getBlob(name).delete(),
     },
-    locks: pickMethods(locks, ["acquire", "setWaiting", "isRepairRunning", "release"]),
-    replica: pickMethods(replica, [
-      "publish",
-      "refresh",
-      "synchronize",
-      "receive",
-      "getSummary",
-      "getEntries",
-      "readHistory",
-    ]),
+    locks: pickMethods(locks, ["getLastToken", "acquire", "renew", "release"]),
+    state: pickMethods(state, ["getSummary", "read", "write"]),
   };
 }
 

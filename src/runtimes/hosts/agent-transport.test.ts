@@ -7,6 +7,7 @@ import { text } from "node:stream/consumers";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { systemClock } from "../../base/clock.ts";
 import { UsageError } from "../../base/errors.ts";
+import { runAgentCall, type AgentCall } from "./agent-methods.ts";
 import {
   AgentConnection,
   createAgentServer,
@@ -32,8 +33,18 @@ async function listen(server: Server): Promise<number> {
 const connect = (port: number, key = KEY) =>
   new AgentConnection({ hostName: "a", host: "127.0.0.1", port, getKey: () => key });
 
+/** Creates the server of a host that accepts any lease. */
+function createServerOf(parts: object, hostName = "a") {
+  const locks = { runWithLease: async <T>(_: unknown, __: unknown, call: () => T | Promise<T>) => call() };
+  return createAgentServer({
+    hostName,
+    getKey: () => KEY,
+    run: (call, stream) => runAgentCall(parts, locks, call, stream),
+  });
+}
+
 async function serve(parts: object, silenceTimeoutMs = 10_000) {
-  return connect(await listen(createAgentServer(parts, () => KEY))).createProxy(silenceTimeoutMs);
+  return connect(await listen(createServerOf(parts))).createProxy(silenceTimeoutMs);
 }
 
 describe("calls to an agent", () => {
@@ -113,7 +124,7 @@ describe("calls to an agent", () => {
 
   it("runs nothing for a client with another key or without one", async () => {
     let calls = 0;
-    const port = await listen(createAgentServer({ nodes: { inspect: async () => (calls += 1) } }, () => KEY));
+    const port = await listen(createServerOf({ nodes: { inspect: async () => (calls += 1) } }));
     await expect(connect(port, randomBytes(32)).createProxy(10_000).nodes.inspect()).rejects.toThrow(
       HostUnreachableError,
     );
@@ -125,6 +136,31 @@ describe("calls to an agent", () => {
     expect(calls).toBe(0);
   });
 
+  it("runs nothing if the connection leads to the agent of another host", async () => {
+    let calls = 0;
+    const port = await listen(createServerOf({ locks: { acquire: async () => (calls += 1) } }, "b"));
+    await expect(
+      connect(port)
+        .createProxy(10_000)
+        .locks.acquire({} as never),
+    ).rejects.toMatchObject({
+      message: `host a is unreachable: the agent at 127.0.0.1:${port} belongs to host "b"`,
+      next: expect.stringContaining("correct the address of a"),
+    });
+    expect(calls).toBe(0);
+  });
+
+  it("sends the ID of the caller's current lease with every call", async () => {
+    const run = async ({ leaseId }: AgentCall) => leaseId;
+    const port = await listen(createAgentServer({ hostName: "a", getKey: () => KEY, run }));
+    let leaseId: string | null = "first";
+    const endpoint = { hostName: "a", host: "127.0.0.1", port, getKey: () => KEY };
+    const api = new AgentConnection(endpoint, () => leaseId).createProxy(10_000);
+    expect(await api.uploads.create(Readable.from([]))).toBe("first");
+    leaseId = null;
+    expect(await api.control.start("x")).toBeNull();
+  });
+
   it("keeps serving old and new callers while unauthenticated clients hold idle connections", async () => {
     const calls = new EventEmitter();
     const reply = once(calls, "reply");
@@ -132,7 +168,7 @@ describe("calls to an agent", () => {
       calls.emit("call");
       return reply;
     };
-    const server = createAgentServer({ nodes: { inspect } }, () => KEY);
+    const server = createServerOf({ nodes: { inspect } });
     server.maxConnections = MAX_PENDING_HANDSHAKES + 10;
     const port = await listen(server);
     const earlierCall = connect(port).createProxy(10_000).nodes.inspect();
@@ -162,12 +198,7 @@ describe("calls to an agent", () => {
 });
 
 it("skips an unavailable bind address only if it starts with a dash", async () => {
-  const listenOn = (entry: string) =>
-    listenOnBindEntry(
-      createAgentServer({}, () => KEY),
-      entry,
-      0,
-    );
+  const listenOn = (entry: string) => listenOnBindEntry(createServerOf({}), entry, 0);
   await expect(listenOn("-198.51.100.77")).resolves.toBeUndefined();
   await expect(listenOn("198.51.100.77")).rejects.toThrow("EADDRNOTAVAIL");
 });

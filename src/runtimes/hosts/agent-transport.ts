@@ -7,19 +7,20 @@ import { json } from "node:stream/consumers";
 import { pipeline } from "node:stream/promises";
 import type { ConnectionOptions, TLSSocket } from "node:tls";
 import { describeError, getErrorCode, tryOrNull, UsageError, VedetteError } from "../../base/errors.ts";
-import { advise, shell, vedette } from "../../base/remedy.ts";
+import { advise, CONFIG_FILE, shell, vedette } from "../../base/remedy.ts";
 import { formatHostPort, parseBindEntry } from "../../config/names-and-addresses.ts";
 import { AGENT_KEY_FILE, AGENT_KEY_PATTERN } from "../../config/settings/host-settings.ts";
 import type { Topology } from "../../config/topology.ts";
 import { readText } from "../../state/state-files.ts";
 import type { AgentApi } from "./agent-api.ts";
-import { assertSafeArguments } from "./agent-arguments.ts";
+import type { AgentCall } from "./agent-methods.ts";
 import { restoreError } from "../../base/reported-error.ts";
 import { toErrorJson, type ErrorJson } from "../../base/error-json.ts";
 
 // Calls between hosts: `POST /PART/METHOD` over HTTPS, with the arguments and the result as JSON. A last argument or
 // a result that is a stream is sent as the body. Both sides authenticate with the cluster's pre-shared key, which
-// does not expire and does not depend on `security.tls`.
+// does not expire and does not depend on `security.tls`. All hosts have the same key, so each call also names the host
+// that it is meant for. Otherwise a wrong address, or a relay without the key, could make one agent answer for two hosts.
 
 /** Node.js selects a pre-shared key's cipher reliably only with TLS 1.2. This one has forward secrecy. */
 const TLS_OPTIONS = { ciphers: "ECDHE-PSK-CHACHA20-POLY1305", maxVersion: "TLSv1.2" } as const;
@@ -29,6 +30,8 @@ const KEEPALIVE_INTERVAL_MS = 250;
 
 /** Carries the other arguments, as URI-encoded JSON, if the body is a stream. */
 const ARGS_HEADER = "vedette-args";
+const HOST_HEADER = "vedette-host";
+const LEASE_HEADER = "vedette-lease";
 const STREAM_TYPE = "application/octet-stream";
 
 const MAX_CONNECTIONS = 1024;
@@ -49,19 +52,25 @@ export class HostUnreachableError extends VedetteError {
   constructor(
     readonly hostName: string,
     readonly reason: string,
-    cause?: unknown,
+    next = advise`check the host, its network and ${shell`systemctl status 'vedette-agent@*'`} on it`,
   ) {
-    super(`host ${hostName} is unreachable: ${reason}`, {
-      code: "UNREACHABLE",
-      cause,
-      next: advise`check the host, its network and ${shell`systemctl status 'vedette-agent@*'`} on it`,
-    });
+    super(`host ${hostName} is unreachable: ${reason}`, { code: "UNREACHABLE", next });
   }
 }
 
 interface CallReply {
   result?: unknown;
   error?: ErrorJson & { systemCode: string | null };
+  /** The agent's own host, if the call was meant for another one. */
+  otherHost?: string;
+}
+
+/** What an agent's server needs. */
+export interface AgentServerOptions {
+  hostName: string;
+  getKey: () => Buffer;
+  /** @param stream the call's last argument, if that is a stream */
+  run: (call: AgentCall, stream?: Readable) => Promise<unknown>;
 }
 
 /**
@@ -86,8 +95,8 @@ export function createAgentKeyReader(topology: Topology): () => Buffer {
   return () => (key = tryOrNull(() => readAgentKey(topology)) ?? key);
 }
 
-/** Creates a server that exposes the methods of the objects in `parts`, which must be plain objects. */
-export function createAgentServer(parts: object, getKey: () => Buffer): Server {
+/** Creates an agent's server, which does not listen yet. */
+export function createAgentServer({ hostName, getKey, run }: AgentServerOptions): Server {
   const options = {
     ...TLS_OPTIONS,
     pskCallback: getKey,
@@ -95,7 +104,8 @@ export function createAgentServer(parts: object, getKey: () => Buffer): Server {
     requestTimeout: 0,
   };
   const server = createServer(options, (call, response) => {
-    handleCall(parts, call, response).catch(() => response.destroy());
+    if (call.headers[HOST_HEADER] !== hostName) response.end(JSON.stringify({ otherHost: hostName }));
+    else handleCall(run, call, response).catch(() => response.destroy());
   });
   server.maxConnections = MAX_CONNECTIONS;
   server.keepAliveTimeout = 60_000;
@@ -135,9 +145,13 @@ function limitPendingHandshakes(server: Server): void {
   });
 }
 
-async function handleCall(parts: object, call: IncomingMessage, response: ServerResponse): Promise<void> {
+async function handleCall(
+  run: AgentServerOptions["run"],
+  call: IncomingMessage,
+  response: ServerResponse,
+): Promise<void> {
   const keepalive = setInterval(() => response.writeProcessing(), KEEPALIVE_INTERVAL_MS);
-  const reply = await invokeMethod(parts, call).then(
+  const reply = await invokeMethod(run, call).then(
     (result): CallReply => ({ result }),
     (error: unknown): CallReply => ({
       error: { ...toErrorJson(error), systemCode: getErrorCode(error) },
@@ -148,29 +162,42 @@ async function handleCall(parts: object, call: IncomingMessage, response: Server
   await pipeline(reply.result, response.setHeader("content-type", STREAM_TYPE));
 }
 
-async function invokeMethod(parts: object, call: IncomingMessage): Promise<unknown> {
+async function invokeMethod(run: AgentServerOptions["run"], call: IncomingMessage): Promise<unknown> {
   const header = call.headers[ARGS_HEADER];
   const hasStream = typeof header === "string";
   const args = (hasStream ? JSON.parse(decodeURIComponent(header)) : await json(call)) as unknown[];
-  const [, part = "", name = ""] = (call.url ?? "").split("/");
-  const method = getOwnProperty(getOwnProperty(parts, part), name);
-  if (typeof method !== "function")
-    throw new VedetteError(`the agent does not support ${part}.${name}`, {
-      next: advise`run ${vedette`up`} from a workstation, so that all hosts have the same version of Vedette`,
-    });
-  assertSafeArguments(`${part}.${name}`, args);
-  return (method as (...values: unknown[]) => unknown)(...args, ...(hasStream ? [call] : []));
+  const method = (call.url ?? "").slice(1).replace("/", ".");
+  const leaseId = call.headers[LEASE_HEADER];
+  return run(
+    { method, args, leaseId: typeof leaseId === "string" ? leaseId : null },
+    hasStream ? call : undefined,
+  );
 }
 
-function getOwnProperty(object: unknown, name: string): unknown {
-  return Object.getOwnPropertyDescriptor(object ?? {}, name)?.value;
+/** Returns an object whose `part.method(...args)` calls `send("part.method", args)`. */
+export function createAgentProxy(send: (method: string, args: unknown[]) => Promise<unknown>): AgentApi {
+  const createPart = (part: string) =>
+    new Proxy(
+      {},
+      {
+        get:
+          (_, method) =>
+          (...args: unknown[]) =>
+            send(`${part}.${String(method)}`, args),
+      },
+    );
+  return new Proxy({}, { get: (_, part) => createPart(String(part)) }) as AgentApi;
 }
 
 /** Sends calls to one agent, and reuses its connections. */
 export class AgentConnection {
   private readonly pool: Agent;
 
-  constructor(private readonly endpoint: AgentEndpoint) {
+  /** @param getLeaseId returns the ID of the lease that this process holds, which every call carries */
+  constructor(
+    private readonly endpoint: AgentEndpoint,
+    private readonly getLeaseId: () => string | null = () => null,
+  ) {
     const tls: ConnectionOptions = {
       ...TLS_OPTIONS,
       pskCallback: () => ({ psk: endpoint.getKey(), identity: "vedette" }),
@@ -187,27 +214,22 @@ export class AgentConnection {
    * @param silenceTimeoutMs how long the agent may be silent; a call may take any time while the agent responds
    */
   createProxy(silenceTimeoutMs: number): AgentApi {
-    const createPart = (part: string) =>
-      new Proxy(
-        {},
-        {
-          get:
-            (_, method) =>
-            (...args: unknown[]) =>
-              this.call(`/${part}/${String(method)}`, args, silenceTimeoutMs),
-        },
-      );
-    return new Proxy({}, { get: (_, part) => createPart(String(part)) }) as AgentApi;
+    return createAgentProxy((method, args) =>
+      this.call(`/${method.replace(".", "/")}`, args, silenceTimeoutMs),
+    );
   }
 
   private async call(path: string, args: unknown[], silenceTimeoutMs: number): Promise<unknown> {
     const { hostName, host, port } = this.endpoint;
+    const leaseId = this.getLeaseId();
+    const headers = { [HOST_HEADER]: hostName, ...(leaseId !== null && { [LEASE_HEADER]: leaseId }) };
+    const send = () => this.send(path, headers, args, silenceTimeoutMs);
     let reply: CallReply;
     try {
-      const response = await this.send(path, args, silenceTimeoutMs).catch((error: unknown) => {
+      const response = await send().catch((error: unknown) => {
         if (!(error instanceof StaleConnectionError)) throw error;
         this.pool.destroy(); // the other idle connections are as old
-        return this.send(path, args, silenceTimeoutMs);
+        return send();
       });
       if (response.headers["content-type"] === STREAM_TYPE) return response;
       reply = (await json(response)) as CallReply;
@@ -215,6 +237,12 @@ export class AgentConnection {
       const reason = `no reply from its agent at ${formatHostPort({ host, port })} (${getErrorCode(error) ?? describeError(error)})`;
       throw new HostUnreachableError(hostName, reason);
     }
+    if (reply.otherHost !== undefined)
+      throw new HostUnreachableError(
+        hostName,
+        `the agent at ${formatHostPort({ host, port })} belongs to host ${JSON.stringify(reply.otherHost)}`,
+        advise`correct the address of ${hostName} in ${CONFIG_FILE} or its route, then run ${vedette`up`} from a workstation`,
+      );
     if (reply.error === undefined) return reply.result;
     const suffix = ` (on host ${hostName})`;
     const error = restoreError(reply.error, suffix) ?? new VedetteError(`the call failed${suffix}`);
@@ -222,14 +250,19 @@ export class AgentConnection {
     throw error;
   }
 
-  private send(path: string, args: unknown[], silenceTimeoutMs: number): Promise<IncomingMessage> {
+  private send(
+    path: string,
+    callHeaders: Record<string, string>,
+    args: unknown[],
+    silenceTimeoutMs: number,
+  ): Promise<IncomingMessage> {
     const { host, port } = this.endpoint;
     const upload = args.at(-1) instanceof Readable ? (args.at(-1) as Readable) : null;
     // JSON would turn an omitted last argument into null.
     const text = JSON.stringify(
       args.slice(0, args.findLastIndex((arg) => arg !== undefined && !(arg instanceof Readable)) + 1),
     );
-    const headers = upload === null ? {} : { [ARGS_HEADER]: encodeURIComponent(text) };
+    const headers = { ...callHeaders, ...(upload !== null && { [ARGS_HEADER]: encodeURIComponent(text) }) };
     return new Promise((resolve, reject) => {
       const call = request({
         agent: this.pool,

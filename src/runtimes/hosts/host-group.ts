@@ -17,7 +17,8 @@ export type HostResult<T> = { hostName: string; value: T } | { hostName: string;
 export class HostAgent {
   /** Waits up to 10 s for a silent agent. */
   readonly api: AgentApi;
-  private readonly quickApi: AgentApi;
+  /** Waits up to 1 s for a silent agent. */
+  readonly quickApi: AgentApi;
   /** The timeout of the last quick call. Null after a reply, or after an error that took no time. */
   private lastTimeout: HostUnreachableError | null = null;
   private isProbing = false;
@@ -38,7 +39,7 @@ export class HostAgent {
     if (this.lastTimeout === null) return this.callAndTrack(call);
     if (!this.isProbing) {
       this.isProbing = true;
-      void this.callAndTrack((api) => api.locks.isRepairRunning())
+      void this.callAndTrack((api) => api.locks.getLastToken())
         .catch(() => {})
         .finally(() => (this.isProbing = false));
     }
@@ -64,8 +65,11 @@ export class HostGroup {
   /** The hosts that are not excluded, sorted by name. Locks are acquired in this order. */
   readonly members: readonly HostAgent[];
   readonly local: HostAgent;
-  /** A majority of all hosts, including the excluded ones. */
+  /** A majority of all hosts, including the excluded ones. At least this many must remain. */
   readonly majority: number;
+  readonly excluded: readonly string[];
+  /** The ID of the lease that this process holds. Every call carries it. */
+  leaseId: string | null = null;
 
   /**
    * @param excluded the names of hosts that the operator has told this command to ignore
@@ -74,7 +78,7 @@ export class HostGroup {
   constructor(
     topology: Topology,
     excluded: readonly string[] = [],
-    connect = (name: string) => connectToAgent(topology, name),
+    connect = (name: string, getLeaseId: () => string | null) => connectToAgent(topology, name, getLeaseId),
   ) {
     const names = topology.hosts.map(({ name }) => name);
     const unknown = excluded.find((name) => !names.includes(name));
@@ -83,10 +87,17 @@ export class HostGroup {
         next: `use one of these hosts: ${names.join(", ")}`,
       });
     this.majority = getMajority(names.length);
+    this.excluded = names.filter((name) => excluded.includes(name));
     this.members = names
       .filter((name) => !excluded.includes(name))
       .toSorted()
-      .map((name) => new HostAgent(name, connect(name)));
+      .map(
+        (name) =>
+          new HostAgent(
+            name,
+            connect(name, () => this.leaseId),
+          ),
+      );
     if (this.members.length < this.majority)
       throw new UsageError(
         `excluding ${excluded.join(", ")}: only ${this.members.length} of ${names.length} hosts would remain, and ${this.majority} are required`,
@@ -117,7 +128,10 @@ export class HostGroup {
   }
 
   /** Makes a quick call to each host concurrently, and returns every result or error. */
-  observe<T>(call: (api: AgentApi) => Promise<T>, hosts = this.members): Promise<HostResult<T>[]> {
+  observe<T>(
+    call: (api: AgentApi) => Promise<T>,
+    hosts: readonly HostAgent[] = this.members,
+  ): Promise<HostResult<T>[]> {
     return Promise.all(hosts.map((host) => settleHostCall(host.name, host.callQuickly(call))));
   }
 
@@ -149,14 +163,21 @@ export function describeHostErrors(results: readonly HostResult<unknown>[]): str
   return results.flatMap((result) => ("error" in result ? [describeError(result.error)] : [])).join("; ");
 }
 
-function connectToAgent(topology: Topology, hostName: string): Pick<AgentConnection, "createProxy"> {
+function connectToAgent(
+  topology: Topology,
+  hostName: string,
+  getLeaseId: () => string | null,
+): Pick<AgentConnection, "createProxy"> {
   const { address = "", bind = [] } = topology.hosts.find(({ name }) => name === hostName) ?? {};
   // A host behind NAT may be unable to reach its own public address.
   const host = hostName === topology.localHost ? getLocalConnectHost(bind[0] ?? address) : address;
-  return new AgentConnection({
-    hostName,
-    host,
-    port: topology.agentPort,
-    getKey: createAgentKeyReader(topology),
-  });
+  return new AgentConnection(
+    {
+      hostName,
+      host,
+      port: topology.agentPort,
+      getKey: createAgentKeyReader(topology),
+    },
+    getLeaseId,
+  );
 }

@@ -1,7 +1,8 @@
-import { readdirSync, existsSync, writeSync } from "node:fs";
-import { join } from "node:path";
+import { writeSync } from "node:fs";
+import { dirname, join } from "node:path";
 import type { Clock } from "../../base/clock.ts";
 import { tryOrNull, VedetteError } from "../../base/errors.ts";
+import { tryReadDir } from "../../base/file-reads.ts";
 import { advise, CONFIG_FILE, vedette } from "../../base/remedy.ts";
 import type { OperationKind } from "../../cluster/snapshot.ts";
 import type { Topology } from "../../config/topology.ts";
@@ -27,7 +28,8 @@ import {
 } from "../control-plane/file-store.ts";
 import { LOCK_TTL_MS } from "./agent-locks.ts";
 import type { HostAgent, HostGroup } from "./host-group.ts";
-import { HostsLock, type HostsLockTarget } from "./hosts-lock.ts";
+import { HostsLease } from "./hosts-lease.ts";
+import { HostsLock, type LockEnvironment } from "./hosts-lock.ts";
 
 /** The directories in the state directory whose files all hosts need. */
 const SECRET_DIRS = ["secrets", "tls"];
@@ -38,69 +40,83 @@ const LOCK_RETRY_INTERVAL_MS = 100;
 const COMMAND_WAIT_MS = LOCK_TTL_MS + LEASE_TIMEOUT_MS;
 
 /**
- * The cluster store on plain hosts. It reads this host's copy of the state, and writes through this host's agent,
- * which replicates it (see `StateReplica`).
+ * The cluster store on plain hosts. It reads this host's copy of the cluster state, and writes it to all hosts under the
+ * lease (see `HostsLease`).
  */
 export class HostsClusterStore extends FileClusterStore {
-  /** @param onLockLost must stop this process's work; an operation must be recoverable after an exit at any point */
+  private readonly lockEnvironment: LockEnvironment;
+  private lastLease: HostsLease | null = null;
+
+  /** @param onLost must stop this process's work; an operation must be recoverable after an exit at any point */
   constructor(
     topology: Topology,
     paths: StatePaths,
     clock: Clock,
     private readonly group: HostGroup,
-    private readonly onLockLost: (error: VedetteError) => void = exitWithError,
+    onLost: (error: VedetteError) => void = exitWithError,
   ) {
     super(topology, paths, clock);
+    this.lockEnvironment = { group, clock, onLost };
   }
 
-  /** A repair needs only a majority of the hosts, because it usually follows the loss of one. */
+  /** The lease that this process holds. */
+  get lease(): HostsLease | null {
+    return this.lastLease?.isHeld === true ? this.lastLease : null;
+  }
+
   override async acquireLease(
     name: string,
     kind: OperationKind,
-    wait: LeaseWaitOptions = {},
+    { onWait, signal }: LeaseWaitOptions = {},
   ): Promise<Lease> {
-    if (kind === "repair") return this.acquire({ name, kind }, "majority", () => LEASE_TIMEOUT_MS, wait);
-    const getTimeoutMs = (holder: LockRecord) =>
-      holder.kind === "repair" ? REPAIR_WAIT_TIMEOUT_MS : COMMAND_WAIT_MS;
-    const lease = await this.acquire({ name, kind }, "all", getTimeoutMs, wait);
-    const hostNames = this.group.members.map((host) => host.name);
-    return releaseOnFailure(lease, this.group.local.api.replica.synchronize(hostNames));
-  }
-
-  override async acquireLock(task: ExclusiveTask): Promise<Lock> {
-    const lock = await this.acquire({ name: `the ${task} task`, task }, "majority", () => 0, {});
-    return releaseOnFailure(lock, this.group.local.api.replica.refresh());
-  }
-
-  /** Fails without a majority of the hosts, so that an isolated host cannot overwrite a newer value later. */
-  override async update<T>(record: StateRecord<T>, change: (before: T | null) => T | null): Promise<void> {
-    const target = { name: `the update of ${record.name}`, task: "records" } as const;
-    const lock = await this.acquire(target, "majority", () => COMMAND_WAIT_MS, {});
-    try {
-      await this.group.local.api.replica.refresh();
-      await this.write(record, change(await this.read(record)));
-    } finally {
-      await lock.release();
+    const { clock } = this;
+    const startedAt = clock.monotonic();
+    for (let isReported = false; ;) {
+      const result = await HostsLease.tryAcquire(this.lockEnvironment, this.paths, { name, kind });
+      if (result instanceof HostsLease) return (this.lastLease = result);
+      const { holder } = result;
+      const waitedMs = clock.monotonic() - startedAt;
+      const commandWaitMs = holder?.kind === "repair" ? REPAIR_WAIT_TIMEOUT_MS : COMMAND_WAIT_MS;
+      if (waitedMs >= (kind === "repair" ? LEASE_TIMEOUT_MS : commandWaitMs))
+        throw this.createBusyError(name, holder);
+      if (waitedMs >= WAIT_NOTICE_DELAY_MS && !isReported) {
+        isReported = true;
+        onWait?.(describeHolder(holder));
+      }
+      await clock.sleep(LOCK_RETRY_INTERVAL_MS, signal);
+      signal?.throwIfAborted();
     }
   }
 
+  /** A task needs only this host, so that the last survivor can take a backup. It also locks the peers that reply. */
+  override async acquireLock(task: ExclusiveTask): Promise<Lock> {
+    const name = `the ${task} task`;
+    const lock = new HostsLock(this.lockEnvironment, { name, task }, [this.group.local], this.group.peers);
+    const reply = await lock.tryAcquire();
+    if (!reply.isGranted) throw this.createBusyError(name, reply.holder);
+    return lock;
+  }
+
   override async write<T>(
-    { name }: StateRecord<T>,
+    record: StateRecord<T>,
     value: T | null,
-    { synced } = { synced: true },
+    options = { synced: true },
   ): Promise<void> {
+    const { lease } = this;
+    if (lease === null || lease.kind === "repair") return super.write(record, value, options);
     const content = value === null ? null : `${JSON.stringify(value, null, 2)}\n`;
-    await this.group.local.api.replica.publish({ [`${name}.json`]: content }, { synced });
+    await lease.writeFiles({ [`${record.name}.json`]: content });
   }
 
   /** Sends this host's passwords and certificates to the others. Call it while holding the lease. */
   async publishSecrets(): Promise<void> {
-    const { root } = this.paths;
-    const names = SECRET_DIRS.filter((dir) => existsSync(join(root, dir))).flatMap((dir) =>
-      readdirSync(join(root, dir)).map((name) => `${dir}/${name}`),
+    const { lease, paths } = this;
+    if (lease === null) throw new Error("the secrets were changed without the lease");
+    const onDisk = SECRET_DIRS.flatMap((dir) =>
+      tryReadDir(join(paths.root, dir)).map((name) => `${dir}/${name}`),
     );
-    const files = Object.fromEntries(names.map((name) => [name, readText(join(root, name))]));
-    await this.group.local.api.replica.publish(files, { synced: true, replacedDirs: SECRET_DIRS });
+    const names = [...onDisk, ...lease.paths.filter((path) => SECRET_DIRS.includes(dirname(path)))];
+    await lease.writeFiles(Object.fromEntries(names.map((name) => [name, readText(join(paths.root, name))])));
   }
 
   /** A blob is too large to replicate. It stays on the host that wrote it, and the others read it from there. */
@@ -162,34 +178,14 @@ export class HostsClusterStore extends FileClusterStore {
     };
   }
 
-  private async acquire(
-    target: HostsLockTarget,
-    needs: "all" | "majority",
-    getTimeoutMs: (holder: LockRecord) => number,
-    { onWait, signal }: LeaseWaitOptions,
-  ): Promise<Lease> {
-    const { clock } = this;
-    const startedAt = clock.monotonic();
-    for (let isReported = false; ;) {
-      const lock = new HostsLock(this.group, target, clock, this.onLockLost);
-      const holder = await lock.tryAcquire(needs);
-      if (holder === null) return lock;
-      const waitedMs = clock.monotonic() - startedAt;
-      if (waitedMs >= getTimeoutMs(holder))
-        throw new VedetteError(
-          `starting ${target.name}: ${describeHolder(holder)} is in progress on cluster ${this.topology.name}`,
-          {
-            code: "LEASE_HELD",
-            next: `wait for it to finish, or stop it; if it was killed or its host failed, its lock expires after ${LOCK_TTL_MS / 1000} s`,
-          },
-        );
-      if (waitedMs >= WAIT_NOTICE_DELAY_MS && !isReported) {
-        isReported = true;
-        onWait?.(describeHolder(holder));
-      }
-      await clock.sleep(LOCK_RETRY_INTERVAL_MS, signal);
-      signal?.throwIfAborted();
-    }
+  private createBusyError(name: string, holder: LockRecord | null): VedetteError {
+    return new VedetteError(
+      `starting ${name}: ${describeHolder(holder)} is in progress on cluster ${this.topology.name}`,
+      {
+        code: "LEASE_HELD",
+        next: `wait for it to finish, or stop it; if it was killed or its host failed, its lock expires after ${LOCK_TTL_MS / 1000} s`,
+      },
+    );
   }
 }
 
@@ -216,18 +212,9 @@ export function mergeHostEvents(events: readonly HistoryEvent[], seenFailovers: 
     .toSorted((a, b) => a.time - b.time);
 }
 
-/** Returns the lock once `preparation` has succeeded. Otherwise releases the lock and throws. */
-async function releaseOnFailure<T extends Lock>(lock: T, preparation: Promise<void>): Promise<T> {
-  try {
-    await preparation;
-    return lock;
-  } catch (error) {
-    await lock.release();
-    throw error;
-  }
-}
-
-function describeHolder({ name, remoteHolder }: LockRecord): string {
+function describeHolder(holder: LockRecord | null): string {
+  if (holder === null) return "another operation";
+  const { name, remoteHolder } = holder;
   return remoteHolder === undefined
     ? `\`${name}\``
     : `\`${name}\` (pid ${remoteHolder.pid} on host ${remoteHolder.hostName})`;

@@ -180,7 +180,7 @@ const MAX_LISTING_ENTRIES = 2_000;
 
 /**
  * Matches the state files that are included in the bundle: state records, hints and journals. None of them
- * contains secrets or user data. It must never match `shared/` or a launch file, which contain secrets.
+ * contains secrets or user data. It must never match `cluster-state/` or a launch file, which contain secrets.
  */
 const STATE_FILE_PATTERN =
   /^(?:[\w-]+\.json|run\/[\w-]+\.(?:json|wait|hold|force)|plans\/[\w-]+\.json|docker\/(?:container-hashes\.json|run\/[\w-]+\/(?:\w+|peers\.env)))$/;

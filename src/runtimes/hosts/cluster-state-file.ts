@@ -1,0 +1,67 @@
+import { rmSync } from "node:fs";
+import { dirname, join } from "node:path";
+import * as z from "zod";
+import { syncToDisk } from "../../base/disk-sync.ts";
+import { VedetteError } from "../../base/errors.ts";
+import { readJson, replaceFileIfChanged, replaceJson } from "../../state/state-files.ts";
+import type { StatePaths } from "../../state/state-paths.ts";
+import {
+  clusterFilePathSchema,
+  clusterStateSchema,
+  compareRevisions,
+  type ClusterState,
+  type ClusterStateSummary,
+} from "./cluster-state.ts";
+
+const savedStateSchema = z.object({
+  state: clusterStateSchema,
+  /** The files that only earlier revisions on this host had. */
+  deleted: z.array(clusterFilePathSchema),
+});
+
+/**
+ * This host's copy of the cluster state. One file holds all of it, so that a write is atomic. The files that it
+ * contains are also written to their paths in the state directory, where the other processes read them.
+ */
+export class ClusterStateFile {
+  constructor(private readonly paths: StatePaths) {}
+
+  /** Returns null if the state is missing or damaged. */
+  async read(): Promise<ClusterState | null> {
+    return this.load()?.state ?? null;
+  }
+
+  async getSummary(): Promise<ClusterStateSummary | null> {
+    const state = await this.read();
+    return state && { id: state.id, revision: state.revision, excluded: state.excluded };
+  }
+
+  /**
+   * Replaces the state, and resolves once it would survive a power failure. A write may be repeated.
+   * @throws {VedetteError} if this host has a newer revision, because the call was delayed
+   */
+  async write(received: ClusterState): Promise<void> {
+    const state = clusterStateSchema.parse(received);
+    const previous = this.load();
+    if (previous !== null && compareRevisions(state.revision, previous.state.revision) < 0)
+      throw new VedetteError("saving the cluster state: this host has a newer revision");
+    const earlier = new Set([...(previous?.deleted ?? []), ...Object.keys(previous?.state.files ?? {})]);
+    const deleted = [...earlier].filter((path) => !Object.hasOwn(state.files, path));
+    replaceJson(this.paths.clusterState, { state, deleted });
+    this.restoreFiles();
+    await syncToDisk(dirname(this.paths.clusterState));
+    if (previous === null) await syncToDisk(this.paths.root);
+  }
+
+  /** Makes the files match the state. This repairs damaged files, and discards changes that were never saved in it. */
+  restoreFiles(): void {
+    const { state, deleted = [] } = this.load() ?? {};
+    for (const [path, content] of Object.entries(state?.files ?? {}))
+      replaceFileIfChanged(join(this.paths.root, path), content);
+    for (const path of deleted) rmSync(join(this.paths.root, path), { force: true });
+  }
+
+  private load(): z.infer<typeof savedStateSchema> | null {
+    return savedStateSchema.safeParse(readJson(this.paths.clusterState)).data ?? null;
+  }
+}
