@@ -256,6 +256,28 @@ export function getRecoveryLeaseKind({ runtime }: Topology): OperationKind {
 }
 
 /**
+ * Runs `work`, which changes only cluster records. On plain hosts, that requires the lease. The other runtimes take
+ * none, so that the change is also possible during an operation.
+ *
+ * @param kind `repair` for the supervisor, which only concludes a record; see `getRecoveryLeaseKind`
+ */
+export async function withRecordLease<T>(
+  { topology, runtime, report }: ObservingContext,
+  name: string,
+  kind: "change" | "repair",
+  work: () => Promise<T>,
+): Promise<T> {
+  if (!RUNTIME_TRAITS[topology.runtime].hasHostAgents) return work();
+  const onWait = (holder: string) => (kind === "repair" ? undefined : report(`waiting for ${holder} ...`));
+  const lease = await runtime.store.acquireLease(name, kind, { onWait });
+  try {
+    return await work();
+  } finally {
+    await lease.release();
+  }
+}
+
+/**
  * Runs `work` while holding the lock for a task that may run concurrently with operations. Throws an error
  * that names the holder if the lock is taken.
  */

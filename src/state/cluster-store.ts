@@ -39,7 +39,20 @@ export type ExclusiveTask = (typeof EXCLUSIVE_TASKS)[number];
 export interface StateRecord<T> {
   /** The record's path relative to the state directory, without `.json`. */
   name: string;
+  /**
+   * Who owns the record on plain hosts. The other runtimes have a single copy.
+   *
+   * - `cluster`: it is never lost or outdated. Writing it requires the lease.
+   * - `host`: any process may write it, to its own host. A reader may miss the newest value while that host is
+   *   unreachable, so an older value, or none, must be safe.
+   */
+  scope: "cluster" | "host";
   schema: z.ZodType<T>;
+  /**
+   * Combines two values of a host record that were written without knowledge of each other. It must be pure. By
+   * default, `preferred` wins.
+   */
+  merge?(preferred: T, other: T): T;
   /**
    * Set for a record that protects data: reading it throws if it is corrupt, with this description and
    * suggested next step. Any other corrupt record is treated as missing.
@@ -101,7 +114,7 @@ export interface ClusterStore {
   write<T>(record: StateRecord<T>, value: T | null, options?: { synced: boolean }): Promise<void>;
   /**
    * Atomically replaces a state record with the result of the callback. Use it for records that several
-   * processes may update concurrently.
+   * processes may update concurrently. On plain hosts, the update of a host record is atomic only within this host.
    */
   update<T>(record: StateRecord<T>, change: (before: T | null) => T | null): Promise<void>;
   /** Returns the names of the state records in a folder, without the folder prefix. */

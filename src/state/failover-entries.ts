@@ -106,3 +106,46 @@ export function appendEpochs(
   });
   return [...log, ...added];
 }
+
+/**
+ * Combines two logs that were changed independently. Each failover keeps the entry with the most evidence. Its ID may
+ * differ between the logs, because it contains the time of the entry's creation.
+ */
+export function mergeFailoverLogs(
+  preferred: readonly FailoverEntry[],
+  other: readonly FailoverEntry[],
+): FailoverEntry[] {
+  const log = [...preferred];
+  for (const entry of other) {
+    const known = log.find((each) => isSameFailover(each, entry));
+    const next = log.findIndex(({ epoch }) => (epoch ?? -Infinity) > (entry.epoch ?? Infinity));
+    if (known === undefined) log.splice(next === -1 ? log.length : next, 0, entry);
+    else if (hasMoreEvidence(entry, known)) log[log.indexOf(known)] = entry;
+  }
+  return log;
+}
+
+function isSameFailover(a: FailoverEntry, b: FailoverEntry): boolean {
+  if (a.epoch !== null || b.epoch !== null) return a.epoch === b.epoch;
+  const isShared = ({ node, prefix }: FailoverEntry["files"][number]) =>
+    b.files.some((each) => each.node === node && each.prefix === prefix);
+  return a.id === b.id || a.files.some(isShared);
+}
+
+function hasMoreEvidence(entry: FailoverEntry, other: FailoverEntry): boolean {
+  // Most important first. An open entry outranks a closed one, because it protects its files.
+  const listEvidence = ({ answer, state, divergence, from, to }: FailoverEntry) => [
+    answer === "lost",
+    state === "assigned",
+    answer === "none",
+    divergence !== null,
+    divergence?.aof != null,
+    divergence?.didFullResync === true,
+    state === "open",
+    state === "closed",
+    from !== null,
+    to !== null,
+  ];
+  const otherEvidence = listEvidence(other);
+  return listEvidence(entry).find((has, index) => has !== otherEvidence[index]) ?? false;
+}

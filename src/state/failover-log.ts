@@ -1,11 +1,19 @@
 import * as z from "zod";
 import type { ClusterStore, StateRecord, StoredBlob } from "./cluster-store.ts";
-import { FailoverEntry, createFailoverEntry, getLastEpoch, appendEpochs } from "./failover-entries.ts";
+import {
+  FailoverEntry,
+  createFailoverEntry,
+  getLastEpoch,
+  appendEpochs,
+  mergeFailoverLogs,
+} from "./failover-entries.ts";
 
 /** If the log is lost or corrupt, the config epochs restore its entries as unknown. */
 const FAILOVER_LOG_RECORD: StateRecord<FailoverEntry[]> = {
   name: "lost-writes/failovers",
+  scope: "host",
   schema: z.array(FailoverEntry),
+  merge: mergeFailoverLogs,
 };
 
 /** The number of latest entries that remain in the log after they are closed. */

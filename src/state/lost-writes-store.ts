@@ -46,11 +46,13 @@ export const LOST_WRITES_FOLDER = "lost-writes";
 type LostWritesRef = Pick<LostWrites, "id">;
 const getEntryRecord = ({ id }: LostWritesRef): StateRecord<LostWrites> => ({
   name: `${LOST_WRITES_FOLDER}/${id}`,
+  scope: "host",
   schema: lostWritesSchema,
   critical: { description: "the writes that were lost in a failover", next: advise`run ${vedette`status`}` },
 });
 const getKeyDigestsRecord = ({ id }: LostWritesRef): StateRecord<KeyDigests> => ({
   name: `${LOST_WRITES_FOLDER}/${id}.keys`,
+  scope: "host",
   schema: KeyDigests,
 });
 

@@ -78,6 +78,7 @@ export function isRestoreComplete({ phase }: Pick<RestoreRecord, "phase">): bool
 /** The restore that is in progress or not yet committed. */
 export const RESTORE_RECORD: StateRecord<RestoreRecord> = {
   name: "restore",
+  scope: "cluster",
   schema: restoreRecordSchema,
   critical: {
     description: "the progress of a restore",

@@ -26,6 +26,7 @@ export type PasswordRotationRecord = z.infer<typeof rotationRecordSchema>;
 /** The password rotation that is in progress. */
 export const PASSWORD_ROTATION_RECORD: StateRecord<PasswordRotationRecord> = {
   name: "rotation",
+  scope: "cluster",
   schema: rotationRecordSchema,
   critical: {
     description: "the progress of a password rotation",

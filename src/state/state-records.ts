@@ -36,12 +36,14 @@ export type FailoverPauseRecord = z.infer<typeof pauseRecordSchema>;
 /** The current pause. An expired pause stays recorded until its changes are reverted. */
 export const FAILOVER_PAUSE_RECORD: StateRecord<FailoverPauseRecord> = {
   name: "run/pause",
+  scope: "cluster",
   schema: pauseRecordSchema,
 };
 
 /** The cluster's scheduled switchover. Change it only with `ClusterStore.update`. */
 export const SWITCHOVER_SCHEDULE_RECORD: StateRecord<SwitchoverSchedule> = {
   name: "run/switchover-schedule",
+  scope: "cluster",
   schema: z.object({
     id: z.string(),
     at: z.object({ time: z.number(), utcOffsetMinutes: z.number() }),
@@ -58,12 +60,14 @@ export const SWITCHOVER_SCHEDULE_RECORD: StateRecord<SwitchoverSchedule> = {
 /** The supervisor's latest comparison of the Kubernetes password Secret. Absent if it found no changes. */
 export const PASSWORD_SECRET_CHANGES_RECORD: StateRecord<PasswordSecretChanges> = {
   name: "run/password-secret",
+  scope: "host",
   schema: z.object({ secret: z.string(), users: z.array(z.enum(ACL_USERS)), problems: z.array(z.string()) }),
 };
 
 /** The latest overload of each cause and node that the supervisor has detected. */
 export const APPLICATION_OVERLOAD_RECORD: StateRecord<OverloadEvent[]> = {
   name: "run/overloads",
+  scope: "host",
   schema: z.array(
     z.object({
       cause: z.enum(["endless-scripts", "blocked-nodes", "sentinel-memory"]),
@@ -136,6 +140,7 @@ export type ExternalMaster = z.infer<typeof externalMasterSchema>;
 /** The server that is being adopted. The record is written before the server is changed. */
 export const EXTERNAL_MASTER_RECORD: StateRecord<ExternalMaster> = {
   name: "external-master",
+  scope: "cluster",
   schema: externalMasterSchema,
 };
 
@@ -157,12 +162,14 @@ const externalMasterLoginSchema = z.object({
  */
 export const EXTERNAL_MASTER_LOGIN_RECORD: StateRecord<z.infer<typeof externalMasterLoginSchema>> = {
   name: "secrets/external-master-login",
+  scope: "cluster",
   schema: externalMasterLoginSchema,
 };
 
 /** Exists during a write outage whose start the supervisor observed, and holds that time (Unix ms). */
 export const WRITE_OUTAGE_RECORD: StateRecord<{ since: number }> = {
   name: "run/outage",
+  scope: "host",
   schema: z.object({ since: z.number() }),
 };
 
@@ -172,6 +179,7 @@ export const WRITE_OUTAGE_RECORD: StateRecord<{ since: number }> = {
  */
 export const AVAILABILITY_HEARTBEAT_RECORD: StateRecord<AvailabilityHeartbeat> = {
   name: "availability/heartbeat",
+  scope: "host",
   schema: z.object({
     at: z.number(),
     periods: z.array(
@@ -194,6 +202,7 @@ export const AVAILABILITY_HEARTBEAT_RECORD: StateRecord<AvailabilityHeartbeat> =
  */
 export const PREVIOUS_BINARY_RECORD: StateRecord<{ by: string; version: string | null }> = {
   name: "previous-binary",
+  scope: "cluster",
   schema: z.object({ by: z.string(), version: z.string().nullable() }),
 };
 
@@ -211,6 +220,7 @@ const scheduledRunSchema = z.object({
 /** Returns the state record with the outcome of a scheduled task's last run. */
 export const getScheduledRunRecord = (task: ScheduledTask): StateRecord<ScheduledTaskStatus> => ({
   name: `run/${task}`,
+  scope: "host",
   schema: scheduledRunSchema,
 });
 
@@ -262,6 +272,7 @@ export type AofArchiveState = z.infer<typeof archiveStateSchema>;
  */
 export const AOF_ARCHIVE_POSITION_RECORD: StateRecord<AofArchiveState> = {
   name: "run/archive",
+  scope: "host",
   schema: archiveStateSchema,
 };
 
@@ -272,6 +283,7 @@ const keyCountsSchema = z.record(z.string(), z.number());
  */
 export const KEY_COUNT_BASELINE_RECORD: StateRecord<KeyCountBaseline> = {
   name: "run/keys",
+  scope: "host",
   schema: z.object({
     id: z.string().nullable(),
     location: z.string(),
@@ -281,11 +293,14 @@ export const KEY_COUNT_BASELINE_RECORD: StateRecord<KeyCountBaseline> = {
     sampledExpiryTimes: z.array(z.number()),
     drop: z.object({ time: z.number(), keys: z.number() }).nullable(),
   }),
+  // Only the drop makes the next backup pin the last one that has the keys.
+  merge: (preferred, other) => (preferred.drop === null && other.drop !== null ? other : preferred),
 };
 
 /** The kept files that the supervisor cannot delete, because they may be newer than the master's data. */
 export const KEPT_FILES_RECORD: StateRecord<KeptFiles[]> = {
   name: "run/kept-files",
+  scope: "host",
   schema: z.array(
     z.object({
       node: z.string(),
@@ -297,11 +312,20 @@ export const KEPT_FILES_RECORD: StateRecord<KeptFiles[]> = {
       isSetAside: z.boolean(),
     }),
   ),
+  merge: mergeKeptFiles,
 };
+
+/** Keeps every set of files, with the verdict that protects it best. The evidence for a verdict can be lost later. */
+function mergeKeptFiles(preferred: KeptFiles[], other: KeptFiles[]): KeptFiles[] {
+  const getRank = ({ verdict }: KeptFiles) => ["pending", "unknown", "newer"].indexOf(verdict);
+  const ranked = [...other, ...preferred].toSorted((a, b) => getRank(a) - getRank(b));
+  return [...new Map(ranked.map((set) => [`${set.node} ${set.dir} ${set.lastWriteAt}`, set])).values()];
+}
 
 /** The Alertmanager notification channels that the supervisor has observed failing. */
 export const FAILED_ALERT_DELIVERIES_RECORD: StateRecord<AlertDeliveryFailures> = {
   name: "run/undelivered",
+  scope: "host",
   schema: z.object({ receivers: z.array(z.object({ id: z.string(), reason: z.string().nullable() })) }),
 };
 
@@ -311,17 +335,20 @@ export const FAILED_ALERT_DELIVERIES_RECORD: StateRecord<AlertDeliveryFailures> 
  */
 export const TEST_ALERT_RECORD: StateRecord<{ id: string; until: number }> = {
   name: "run/test-alert",
+  scope: "host",
   schema: z.object({ id: z.string(), until: z.number() }),
 };
 
 /** The suppressed informational findings, by finding code. */
 export const DISMISSED_FINDINGS_RECORD: StateRecord<Record<string, FindingDismissal>> = {
   name: "dismissed",
+  scope: "host",
   schema: z.record(z.string(), z.object({ reason: z.string(), by: z.string(), at: z.number() })),
 };
 
 /** The other clusters whose backups this cluster has imported. */
 export const IMPORTED_BACKUP_ORIGINS_RECORD: StateRecord<ImportedBackupOrigin[]> = {
   name: "imported",
+  scope: "cluster",
   schema: z.array(ImportedBackupOrigin),
 };

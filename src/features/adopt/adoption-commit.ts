@@ -92,10 +92,10 @@ export async function commitAdoption(
   // stopped old Sentinels may prevent a failover majority.
   // Reset all of them: a forged peer that still answers is not stale, and would receive the rotated password.
   await resetSentinels(ctx, { all: true, spacingMs: 0 });
-  warnings.push(
-    ...(await withLease(ctx, "adopt --commit", "change", () => beginRevokingExternalAccess(ctx))),
-  );
-  await deleteExternalMasterRecords(ctx);
+  await withLease(ctx, "adopt --commit", "change", async () => {
+    warnings.push(...(await beginRevokingExternalAccess(ctx)));
+    await deleteExternalMasterRecords(ctx);
+  });
   return { keys: null, problems: [], warnings };
 }
 

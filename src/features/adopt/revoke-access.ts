@@ -6,7 +6,7 @@ import type { AclUser } from "../../config/acl-users.ts";
 import { listAllNodes, findNodeByAddress, type ClusterNode } from "../../config/topology.ts";
 import { setNodeAclUsers, buildSetUserCommand } from "../../engine/actions/node-settings.ts";
 import { SETTLE_TIMEOUT_MS } from "../../engine/common-steps.ts";
-import { queryNode, withNodeConnection, type Context } from "../../engine/context.ts";
+import { withRecordLease, queryNode, withNodeConnection, type Context } from "../../engine/context.ts";
 import { observeCluster } from "../../engine/observe-cluster.ts";
 import { createImpactConfirmationPrompt, type Operation } from "../../engine/operation.ts";
 import { runSteps } from "../../engine/step-runner.ts";
@@ -36,6 +36,7 @@ import type { AdoptionWarningsAndProblems } from "./adoption-report.ts";
  */
 const SAVED_USERS_RECORD: StateRecord<Record<string, string[][]>> = {
   name: "secrets/users-before-adoption",
+  scope: "cluster",
   schema: z.record(z.string(), z.array(z.array(z.string()))),
 };
 
@@ -123,7 +124,7 @@ export async function finishRevokingExternalAccess(
   };
   if (rotation?.endsAdoption === true)
     await completeInternalPasswordRotation(rotation, { reloadContext: reopen, afterRetire });
-  await store.write(SAVED_USERS_RECORD, null);
+  await withRecordLease(initial, "adopt", "change", () => store.write(SAVED_USERS_RECORD, null));
   return report;
 }
 

@@ -28,6 +28,7 @@ import type { SupervisableRuntime } from "../runtime.ts";
 
 const COUNTS: StateRecord<Record<string, number>> = {
   name: "counts",
+  scope: "host",
   schema: z.record(z.string(), z.number()),
 };
 const stateDir = mkdtempSync(join(tmpdir(), "vedette-store-"));

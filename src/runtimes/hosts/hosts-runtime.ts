@@ -40,6 +40,7 @@ import { getHostNodeId } from "../../config/settings/host-settings.ts";
 /** The cluster's identity. Each host has a state marker with an ID of its own, so backups use this one. */
 const CLUSTER_ID_RECORD: StateRecord<{ id: string }> = {
   name: "cluster-id",
+  scope: "cluster",
   schema: z.object({ id: z.string() }),
 };
 

@@ -1,3 +1,4 @@
+import { withRecordLease } from "../../../engine/context.ts";
 import { UsageError } from "../../../base/errors.ts";
 import { advise, vedette } from "../../../base/remedy.ts";
 import { IMPORTED_BACKUP_ORIGINS_RECORD } from "../../../state/state-records.ts";
@@ -40,12 +41,12 @@ export const importBackupsOperation: Operation<
       question: { text, answer: "yes" },
     };
   },
-  run: async ({ runtime, clock }, _, { group }) => {
+  run: async (ctx, _, { group }) => {
+    const { runtime, clock } = ctx;
     const importedOrigin = { cluster: group.cluster, id: group.origin?.id ?? null, at: clock.now() };
-    await runtime.store.update(IMPORTED_BACKUP_ORIGINS_RECORD, (before) => [
-      ...(before ?? []),
-      importedOrigin,
-    ]);
+    await withRecordLease(ctx, "backup import", "change", () =>
+      runtime.store.update(IMPORTED_BACKUP_ORIGINS_RECORD, (before) => [...(before ?? []), importedOrigin]),
+    );
     return { group };
   },
   toJson: ({ group }) => ({ imported: toForeignBackupsJson([group]) }),

@@ -8,7 +8,12 @@ import { withLease, type Context } from "../../../engine/context.ts";
 import type { SupervisorTask } from "../../../engine/supervisor-task.ts";
 import type { Lease } from "../../../state/cluster-store.ts";
 import { SWITCHOVER_SCHEDULE_RECORD } from "../../../state/state-records.ts";
-import { abandonSchedule, failInterruptedSchedule, replaceSchedule } from "./schedule-record.ts";
+import {
+  abandonSchedule,
+  failInterruptedSchedule,
+  repairSchedule,
+  replaceSchedule,
+} from "./schedule-record.ts";
 import { prepareSwitchover, switchoverUnderHeldLease, type SwitchoverResult } from "./switchover.ts";
 
 /** The minimum time between two attempts to start a refused switchover, in ms. */
@@ -40,13 +45,15 @@ export class ScheduledSwitchoverLauncher implements SupervisorTask {
     const dropReason = findScheduleDropReason(schedule, snapshot);
     // A restore raises the config epoch without moving the master. Keep the finding a warning in that case.
     if (dropReason !== null)
-      return abandonSchedule(ctx, { ...schedule, epoch: snapshot.epoch ?? schedule.epoch }, dropReason);
+      return repairSchedule(ctx, () =>
+        abandonSchedule(ctx, { ...schedule, epoch: snapshot.epoch ?? schedule.epoch }, dropReason),
+      );
     if (!isDue(schedule, snapshot.observedAt) || ctx.clock.monotonic() < this.nextAttemptAt) return;
     const error = await this.attempt(schedule, snapshot);
     this.nextAttemptAt = ctx.clock.monotonic() + RETRY_INTERVAL_MS;
     // This has no effect if the switchover has started, because the schedule is then no longer pending.
     if (error !== null && error !== schedule.error)
-      await replaceSchedule(ctx, schedule, { ...schedule, error });
+      await repairSchedule(ctx, () => replaceSchedule(ctx, schedule, { ...schedule, error }));
   }
 
   /** Returns null on success, and otherwise why the switchover was refused or failed. */

@@ -1,12 +1,13 @@
-import { createRefusalError } from "../../../base/errors.ts";
+import { createRefusalError, VedetteError } from "../../../base/errors.ts";
 import { advise, vedette } from "../../../base/remedy.ts";
 import type { SwitchoverSchedule } from "../../../cluster/maintenance-status.ts";
 import { describeScheduleFailure, formatSwitchoverSchedule } from "../../../cluster/switchover-schedule.ts";
-import { appendHistory, type Context } from "../../../engine/context.ts";
+import { withRecordLease, appendHistory, type Context } from "../../../engine/context.ts";
 import { SWITCHOVER_SCHEDULE_RECORD } from "../../../state/state-records.ts";
 
 // The transitions of a scheduled switchover. Commands and the supervisors of several hosts race for them, so each is
-// one atomic update. A schedule never returns to `pending`, which is why it runs at most once.
+// one atomic update, on plain hosts under the lease. A schedule that has started never returns to `pending`, which is
+// why it runs at most once.
 //
 //   pending ──→ running ──→ deleted (success) or failed
 //      └──→ dropped, or deleted (canceled)
@@ -44,6 +45,15 @@ export async function abandonSchedule(
   });
 }
 
+/** Runs a transition outside an operation. Skips it while another process holds the lease; the supervisor retries. */
+export async function repairSchedule(ctx: Context, transition: () => Promise<unknown>): Promise<void> {
+  try {
+    await withRecordLease(ctx, "the update of the scheduled switchover", "repair", transition);
+  } catch (error) {
+    if (!(error instanceof VedetteError && error.code === "LEASE_HELD")) throw error;
+  }
+}
+
 /**
  * Marks a running schedule as failed if its process has died. That process holds the lease for as long as the
  * schedule is `running`.
@@ -53,7 +63,9 @@ export async function failInterruptedSchedule(ctx: Context): Promise<void> {
   // Read the schedule first. Otherwise the switchover could take the lease and start between the two reads.
   const schedule = await store.read(SWITCHOVER_SCHEDULE_RECORD);
   if (schedule?.state === "running" && (await store.getOperation()) === null)
-    await abandonSchedule(ctx, schedule, "its process exited without a result, and it is not repeated");
+    await repairSchedule(ctx, () =>
+      abandonSchedule(ctx, schedule, "its process exited without a result, and it is not repeated"),
+    );
 }
 
 /**
@@ -66,7 +78,7 @@ export async function failInterruptedSchedule(ctx: Context): Promise<void> {
 export async function cancelSchedule(ctx: Context, by: string): Promise<SwitchoverSchedule | null> {
   await failInterruptedSchedule(ctx);
   let deleted = null as SwitchoverSchedule | null;
-  await ctx.runtime.store.update(SWITCHOVER_SCHEDULE_RECORD, (current) => {
+  const cancel = (current: SwitchoverSchedule | null) => {
     if (current?.state === "running")
       throw createRefusalError(
         `canceling the ${formatSwitchoverSchedule(current)}: it has already started`,
@@ -74,7 +86,10 @@ export async function cancelSchedule(ctx: Context, by: string): Promise<Switchov
       );
     deleted = current;
     return null;
-  });
+  };
+  await withRecordLease(ctx, "switchover --cancel", "change", () =>
+    ctx.runtime.store.update(SWITCHOVER_SCHEDULE_RECORD, cancel),
+  );
   if (deleted?.state === "pending")
     await appendHistory(ctx, { kind: "switchover-canceled", cause: formatSwitchoverSchedule(deleted), by });
   return deleted;

@@ -9,7 +9,7 @@ import {
   isScheduleActive,
   toSwitchoverScheduleJson,
 } from "../../../cluster/switchover-schedule.ts";
-import { appendHistory, type Context } from "../../../engine/context.ts";
+import { withRecordLease, appendHistory, type Context } from "../../../engine/context.ts";
 import { observeCluster } from "../../../engine/observe-cluster.ts";
 import type { Operation } from "../../../engine/operation.ts";
 import { describeVisibleSteps } from "../../../engine/steps.ts";
@@ -52,10 +52,12 @@ export const scheduleSwitchoverOperation: Operation<
       state: "pending",
       error: null,
     };
-    await ctx.runtime.store.update(SWITCHOVER_SCHEDULE_RECORD, (current) => {
-      assertNoActiveSchedule(ctx, current);
-      return schedule;
-    });
+    await withRecordLease(ctx, "switchover --at", "change", () =>
+      ctx.runtime.store.update(SWITCHOVER_SCHEDULE_RECORD, (current) => {
+        assertNoActiveSchedule(ctx, current);
+        return schedule;
+      }),
+    );
     const reason = request.reason === null ? "" : `; ${request.reason}`;
     await appendHistory(ctx, {
       kind: "switchover-scheduled",

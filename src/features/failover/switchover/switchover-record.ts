@@ -71,6 +71,7 @@ const requiredFieldsSchema = z.object({
 
 export const SWITCHOVER_RECORD: StateRecord<SwitchoverRecord> = {
   name: "plans/switchover",
+  scope: "cluster",
   schema: z.custom<SwitchoverRecord>((value) => requiredFieldsSchema.safeParse(value).success),
 };
 
