@@ -25,6 +25,11 @@ import {
   UP_ROUTES,
 } from "./command-routes.ts";
 
+const OVERWRITE_REVISION_OPTION = [
+  "--overwrite-revision <number>",
+  "on Linux hosts, let vedette.yaml undo earlier changes if this is the deployed revision",
+] as const;
+
 const LIFECYCLE_COMMANDS = defineCommandGroup("Lifecycle", [
   {
     usage: "up",
@@ -34,6 +39,7 @@ const LIFECYCLE_COMMANDS = defineCommandGroup("Lifecycle", [
       ["--force-master <node>", "start with this node as master, ignoring the recorded state"],
       ["--accept <risks>", "`eviction`: apply a maxmemory or eviction policy that evicts existing keys"],
       ["--no-supervisor", "do not start the supervisor"],
+      OVERWRITE_REVISION_OPTION,
       DRY_RUN_OPTION,
       JSON_OPTION,
     ],
@@ -61,6 +67,7 @@ const LIFECYCLE_COMMANDS = defineCommandGroup("Lifecycle", [
       ["--all-at-once", "stop all nodes first; reads and writes fail until the data is loaded"],
       ["--reboot", "reboot the Linux hosts one at a time, for example after OS patches"],
       ["--wait <duration>", "sync timeout (default: wait while the sync makes progress)"],
+      OVERWRITE_REVISION_OPTION,
       DRY_RUN_OPTION,
       JSON_OPTION,
     ],
@@ -80,6 +87,7 @@ const LIFECYCLE_COMMANDS = defineCommandGroup("Lifecycle", [
       ],
       ["--rollback", "return to the version from before the last upgrade"],
       ["--accept <risks>", "continue despite these risks from the preflight report (comma-separated)"],
+      OVERWRITE_REVISION_OPTION,
       DRY_RUN_OPTION,
       JSON_OPTION,
     ],

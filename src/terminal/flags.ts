@@ -23,6 +23,7 @@ export const FLAGS = [
   "--json", // print the result as JSON on stdout
   "-n, --lines <count>", // the number of most recent entries
   "-o, --out <path>", // where to write the command's files
+  "--overwrite-revision <number>", // the deployed revision whose changes an outdated file may undo
   "--reason <text>", // a note for other operators
   "--rollback", // return to the state before the operation
   "--since <time>", // a time, or a duration before now

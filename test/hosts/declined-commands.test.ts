@@ -85,6 +85,8 @@ describe.runIf(HAS_HOSTS)("a declined or refused command", () => {
       err: expect.stringContaining("previous vedette.yaml again"),
     });
     expect(await readConfigs()).toEqual(before);
+    cluster.configure(STORE);
+    await cluster.vedette("up"); // the refused edit is not a change that this file undoes
     await cluster.waitUntilHealthy();
   });
 
@@ -93,7 +95,11 @@ describe.runIf(HAS_HOSTS)("a declined or refused command", () => {
     await cluster.vedette("restart", "--all-at-once", "--yes");
     expect(await countKeys()).toBe(KEY_COUNT);
     cluster.configure(`${OUTDATED}\nredis: { port: 7000 }`);
-    const { code, output } = await answerPrompt("y", "up");
+    expect(await answerPrompt("n", "up", "--yes")).toEqual({
+      code: 1,
+      output: expect.stringMatching(/redis.config.maxmemory, changed in revision 2[^]*Undo these changes/),
+    });
+    const { code, output } = await answerPrompt("y", "up", ...(await cluster.allowUndo()));
     expect(code, output).toBe(0);
     expect(await countKeys()).toBeLessThan(KEY_COUNT);
   });

@@ -91,7 +91,7 @@ describe.runIf(CAN_INJECT_FAULTS && SPARE_HOST !== undefined)("membership and ro
     await controlHost("wipe", third);
     await ensureMasterOn(first);
     setHosts(first, second, third);
-    await cluster.vedette("up", "--yes");
+    await cluster.vedette("up", "--yes", ...(await cluster.allowUndo()));
     await expectNoStaleEntries();
   });
 
@@ -102,7 +102,7 @@ describe.runIf(CAN_INJECT_FAULTS && SPARE_HOST !== undefined)("membership and ro
     await expectNoStaleEntries();
     await cluster.vedetteOn(third, "switchover", "--yes");
     setHosts(first, second, third);
-    await cluster.vedette("up");
+    await cluster.vedette("up", ...(await cluster.allowUndo()));
     await expectNoStaleEntries();
   });
 
@@ -137,7 +137,7 @@ describe.runIf(CAN_INJECT_FAULTS && SPARE_HOST !== undefined)("membership and ro
     for (const { id } of cluster.topology.redis.nodes)
       expect(await cluster.vedette("connect", id, "--", "CONFIG", "GET", "tcp-backlog")).toContain("600");
     cluster.configure();
-    await cluster.vedette("restart", "--all-at-once", "--yes");
+    await cluster.vedette("restart", "--all-at-once", "--yes", ...(await cluster.allowUndo()));
   });
 
   it("rebuilds a wiped host under the same name and address", async () => {
@@ -152,17 +152,19 @@ describe.runIf(CAN_INJECT_FAULTS && SPARE_HOST !== undefined)("membership and ro
 
   it("adds a host, refuses to remove it while it has the master, and then uninstalls it", async () => {
     setHosts(first, second, third, spare);
-    await cluster.vedette("up");
+    await cluster.vedette("up", ...(await cluster.allowUndo()));
     await expectNoStaleEntries();
     await ensureMasterOn(spare);
     const oldKey = await readAgentKey(spare);
 
     setHosts(first, second, third);
-    const refusal = await cluster.run("up", "--yes");
+    expect((await cluster.run("up", "--yes")).err).toContain(`hosts.${spare}.ssh, changed in revision`);
+    const undo = await cluster.allowUndo();
+    const refusal = await cluster.run("up", "--yes", ...undo);
     expect(refusal.err).toContain(`${cluster.getNode(spare)} is the master; nothing was changed`);
     await cluster.vedette("switchover", "--to", cluster.getNode(first), "--yes");
-    expect((await cluster.run("up")).err).toContain("cannot ask for confirmation");
-    await runWithoutLoss("up");
+    expect((await cluster.run("up", ...undo)).err).toContain("cannot ask for confirmation");
+    await runWithoutLoss("up", ...undo);
 
     await expectNoStaleEntries();
     expect(await readAgentKey(first)).not.toBe(oldKey);

@@ -1,6 +1,7 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { writeFileSync } from "node:fs";
+import { userInfo } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished, vi } from "vitest";
 import { pollUntil } from "../../src/base/clock.ts";
@@ -105,19 +106,49 @@ describe.runIf(HAS_HOSTS)("provisioning", () => {
       await cluster.vedette("connect", cluster.getNode(THIRD), "--", "CONFIG", "GET", "timeout"),
     ).toContain("777");
     expect(await readDataNodePids(cluster)).toEqual(pids);
+    cluster.configure();
+    await cluster.vedette("up", ...(await cluster.allowUndo()));
   });
 
-  it("prints the changed settings, and refuses to replace the S3 credentials without confirmation", async () => {
+  it("refuses an outdated file, also if a host missed the change, until the revision is named", async () => {
+    const [, before] = await cluster.allowUndo();
+    const revision = Number(before) + 1;
+    cluster.configure("redis: { config: { hz: 21 } }");
+    await cluster.vedette("up", "--exclude-host", FIRST);
+    const state = await readProvisionedState();
+
+    cluster.configure("redis: { config: { timeout: 55 } }");
+    const undone = `redis.config.hz, changed in revision ${revision} (${userInfo().username}@`;
+    for (const args of [["up"], ["restart"], ["upgrade"], ["up", "--overwrite-revision", before!]])
+      expect(await cluster.run(...args, "--yes")).toMatchObject({ code: 1, err: expect.stringContaining(undone) });
+    expect(JSON.parse(await cluster.vedette("up", "--dry-run", "--json"))).toMatchObject({
+      deployedRevision: { revision },
+      settingChanges: ["remove redis.config.hz: 21", "add redis.config.timeout: 55"],
+      undoneChanges: [{ key: "redis.config.hz", revision }],
+    });
+    expect(await readProvisionedState()).toEqual(state);
+    expect((await cluster.run("status")).out).toMatch(new RegExp(`(?:${SECOND}|${THIRD}).*this host`));
+
+    cluster.configure();
+    await cluster.vedette("up", "--overwrite-revision", String(revision));
+    expect(await cluster.allowUndo(FIRST)).toEqual(["--overwrite-revision", String(revision + 1)]);
+  });
+
+  it("prints the changed settings, and refuses to store or replace the S3 credentials without confirmation", async () => {
     onTestFinished(async () => {
       vi.unstubAllEnvs();
       cluster.configure();
-      await cluster.vedette("up");
+      await cluster.vedette("up", ...(await cluster.allowUndo()));
     });
     // The bucket need not exist, because `up` does not access it.
     cluster.configure('backup: { s3: { url: "s3://backups", endpoint: "http://127.0.0.1:1" } }');
     vi.stubEnv("AWS_ACCESS_KEY_ID", "first");
     vi.stubEnv("AWS_SECRET_ACCESS_KEY", "secret");
-    const { code, err } = await cluster.run("up");
+    expect(await cluster.run("up")).toMatchObject({
+      code: 2,
+      err: expect.stringMatching(/stores the AWS_\* variables .*cannot ask for confirmation/s),
+    });
+    const { code, err } = await cluster.run("up", "--yes");
     expect([code, err]).toEqual([0, expect.stringContaining('add backup.s3.url: "s3://backups"')]);
     await cluster.vedette("up"); // the same credentials need no confirmation
 

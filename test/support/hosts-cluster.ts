@@ -82,6 +82,12 @@ export class HostsCluster {
     return requireSuccess(`vedette ${args.join(" ")}`, await this.run(...args));
   }
 
+  /** Returns the options that let the workstation's file undo the changes up to the deployed revision. */
+  async allowUndo(host = this.firstHost): Promise<string[]> {
+    const text = await runScriptOnHost(host, `cat /etc/vedette/${this.name}/revision.json`);
+    return ["--overwrite-revision", String((JSON.parse(text) as { revision: number }).revision)];
+  }
+
   /** Runs a command on a host through its launcher, and returns the result even if it fails. */
   runOn(host: string, ...args: string[]): Promise<CliResult> {
     return runOnHost(host, `/usr/local/bin/vedette-${this.name}`, ...args);

@@ -8,6 +8,14 @@ import { parseRestartRequest } from "../lifecycle/restart-command.ts";
 import { runOnHost } from "./forward-command.ts";
 import { connectToHosts, createHostProblemsError, openHostSessions } from "./host-inspection.ts";
 import { withProvisioningLock } from "./host-locks.ts";
+import {
+  compareWithRevision,
+  confirmUndoneChanges,
+  describeComparison,
+  describeUndoneChanges,
+  recordRevision,
+} from "./outdated-config.ts";
+import { findDeployedRevision } from "./deployment-revision.ts";
 import { describeHostPlan } from "./plan-deployment.ts";
 import type { HostProblem } from "./preflight-checks.ts";
 import { runPreflight, type Preflight } from "./preflight.ts";
@@ -18,7 +26,7 @@ import {
   removeLeftovers,
   validateOnHost,
 } from "./provision.ts";
-import { getS3CredentialsWarning, listSettingChanges } from "./setting-changes.ts";
+import { getS3CredentialsWarning } from "./setting-changes.ts";
 import type { SshSession } from "./ssh-session.ts";
 import {
   confirmHostRemoval,
@@ -68,15 +76,15 @@ export async function runDeployingCommand(
   const sessions = openHostSessions(invocation);
   const { connected, problems } = await connectToHosts(sessions);
   if (problems.length > 0 || options.dryRun === true)
-    return showPlan(
-      invocation,
-      await requirePreflight(invocation, connected, problems, command),
-      command.argv,
-    );
+    return showPlan(invocation, await requirePreflight(invocation, connected, problems, command), command);
   return withProvisioningLock(topology.name, connected, report, async (assertLocked) => {
     const preflight = await requirePreflight(invocation, connected, [], command);
+    // This comes first, because the other refusals would explain how to apply an outdated file.
+    const comparison = compareWithRevision(preflight, selectsBinaries(invocation));
+    describeComparison(comparison).forEach(report);
+    if (!(await confirmUndoneChanges(invocation, preflight, comparison))) return 1;
+    assertCommandCanApply(invocation, preflight, command);
     const removal = await planHostRemoval(invocation, preflight);
-    for (const change of listSettingChanges(preflight.deployment, preflight.hosts)) report(change);
     // A host can test the configuration only with this version of Vedette.
     const needsBuild = listClusterMembers(preflight.hosts).some(({ plan }) => plan.needsBuild);
     if (!needsBuild) await validateOnHost(preflight);
@@ -102,10 +110,16 @@ export async function runDeployingCommand(
     });
     if (typeof argv === "number") return argv;
     command.edit?.write();
+    assertLocked();
+    await recordRevision(preflight);
     const code = await runOnHost(invocation, session, argv);
     if (code === 0) await removeLeftovers(preflight);
     return lockOutLostHosts(invocation, session, removal, code);
   });
+}
+
+function selectsBinaries({ options }: WorkstationInvocation): boolean {
+  return options.target !== undefined || options.rollback === true;
 }
 
 /** Obtains the host's questions and refusals before the deployment. If there is nothing to deploy, the host asks. */
@@ -160,7 +174,7 @@ async function requirePreflight(
   invocation: WorkstationInvocation,
   connected: readonly SshSession[],
   connectionProblems: readonly HostProblem[],
-  { isUp, edit }: DeployingCommand,
+  { edit }: DeployingCommand,
 ): Promise<Preflight> {
   const { topology, options } = invocation;
   const preflight = await runPreflight(topology, connected, edit?.text);
@@ -187,6 +201,16 @@ async function requirePreflight(
       problems,
       connectionProblems.length > 0 ? advice : null,
     );
+  return preflight;
+}
+
+/** Throws if the deployment has a change that needs another command, or that must be made in several steps. */
+function assertCommandCanApply(
+  invocation: WorkstationInvocation,
+  preflight: Preflight,
+  { isUp }: DeployingCommand,
+): void {
+  const { topology, options } = invocation;
   const changes = preflight.restartOnlyChanges.join(", ");
   if (hasMembershipChange(preflight.membership) && (isUp !== true || changes !== ""))
     throw new UsageError(
@@ -199,7 +223,7 @@ async function requirePreflight(
       },
     );
   throwIfChangeRefused(topology.name, checkSingleHostChange(preflight.membership));
-  if (changes === "") return preflight;
+  if (changes === "") return;
   if (options.allAtOnce !== true || options.excludeHost !== undefined)
     throw new UsageError(
       `deploying vedette.yaml: the running cluster can apply these changes only by restarting all nodes at once: ${changes}; nothing was changed`,
@@ -211,17 +235,16 @@ async function requirePreflight(
       },
     );
   parseRestartRequest(invocation); // reject invalid arguments before the cluster is stopped
-  return preflight;
 }
 
-/** Prefers a host that already has the cluster's state. */
+/** Prefers a host that has the deployed revision, and therefore the cluster's state. */
 function selectSession({ hosts }: Preflight): SshSession {
-  const host = listClusterMembers(hosts)[0] ?? hosts[0];
+  const host = findDeployedRevision(hosts).hosts[0] ?? hosts[0];
   if (host === undefined) throw new Error("the preflight checks passed without any host");
   return host.session;
 }
 
-/** Asks before a deployment replaces the hosts' S3 credentials. Returns true without asking if it keeps them. */
+/** Asks before a deployment sets or replaces the hosts' S3 credentials. Returns true without asking if it keeps them. */
 export async function confirmS3Credentials(
   { io, options, topology }: WorkstationInvocation,
   { deployment, hosts }: Preflight,
@@ -245,23 +268,34 @@ function confirmFullRestart(
 async function showPlan(
   invocation: WorkstationInvocation,
   preflight: Preflight,
-  argv: readonly string[],
+  command: DeployingCommand,
 ): Promise<number> {
   const { io, options, topology } = invocation;
+  const comparison = compareWithRevision(preflight, selectsBinaries(invocation));
+  const undone = describeUndoneChanges(preflight, comparison);
+  const undoneLines = undone === null ? [] : [`warning: ${undone.text}`, formatAdvice(undone.next)];
   const hosts = preflight.hosts.map(({ name, plan, deployed }) => ({
     name,
     changes: [...(deployed === null ? FIRST_DEPLOYMENT_CHANGES : []), ...describeHostPlan(plan)],
   }));
-  if (hosts.every(({ changes }) => changes.length === 0))
-    return runOnHost(invocation, selectSession(preflight), argv);
+  if (undone === null && hosts.every(({ changes }) => changes.length === 0))
+    return runOnHost(invocation, selectSession(preflight), command.argv);
   const { restartOnlyChanges } = preflight;
-  const { steps: removalSteps, costs: removalCosts } = await planHostRemoval(invocation, preflight);
-  const settingChanges = listSettingChanges(preflight.deployment, preflight.hosts);
+  const planRemoval = async () => {
+    assertCommandCanApply(invocation, preflight, command);
+    return planHostRemoval(invocation, preflight);
+  };
+  const { steps: removalSteps, costs: removalCosts } = await planRemoval().catch((error: unknown) => {
+    // The refusal may only be a consequence of the outdated file.
+    for (const line of undoneLines) io.log(line);
+    throw error;
+  });
   const s3Warning = getS3CredentialsWarning(preflight.deployment, preflight.hosts);
   const eviction = await getDeploymentEvictionWarning(preflight);
   const costs = [...removalCosts, s3Warning, eviction].filter((cost) => cost !== null);
   const output = [
-    ...settingChanges,
+    ...describeComparison(comparison),
+    ...undoneLines,
     ...(restartOnlyChanges.length > 0 ? [`stop all nodes, to apply: ${restartOnlyChanges.join(", ")}`] : []),
     ...removalSteps,
     ...costs.map((cost) => `warning: ${cost}`),
@@ -270,7 +304,7 @@ async function showPlan(
     ),
     "All checks passed. The steps for the nodes are planned after these changes.",
   ].join("\n");
-  const plan = { hosts, settingChanges, restartOnlyChanges, removalSteps, costs, output };
+  const plan = { hosts, ...comparison, restartOnlyChanges, removalSteps, costs, output };
   if (options.json === true) printJson(io, { schema: 1, cluster: topology.name, ...plan });
   else io.out(output);
   return 0;

@@ -18,6 +18,7 @@ import {
   listHostPorts,
   UNIT_DIR,
 } from "../../render/systemd/host-layout.ts";
+import { findDeployedRevision, parseHostRevision, REVISION_FILE } from "./deployment-revision.ts";
 import type { HostFacts, InspectedHost, NetworkFacts } from "./host-facts.ts";
 import { getAgentKeyClusterId } from "./plan-membership.ts";
 
@@ -326,7 +327,31 @@ export function checkHostGroup(topology: Topology, hosts: readonly InspectedHost
       message: `host ${ahead?.name}: its clock is at least ${formatDuration(Math.floor(skewMs / 1000) * 1000)} ahead of that of host ${behind?.name}, and the limit is ${formatDuration(MAX_CLOCK_SKEW_MS)}`,
       next: "synchronize the clocks, for example with `timedatectl set-ntp true`",
     });
-  return [...problems, ...checkSameCluster(topology, hosts)];
+  return [...problems, ...checkSameCluster(topology, hosts), ...checkRevisionKnown(topology, hosts)];
+}
+
+/** Checks that no excluded host or damaged file can hide a later revision, which the deployment could undo unnoticed. */
+function checkRevisionKnown({ name: cluster, hosts: listed }: Topology, hosts: readonly InspectedHost[]): HostProblem[] {
+  const { revision, hosts: current } = findDeployedRevision(hosts);
+  const file = getHostConfigPath(cluster, REVISION_FILE);
+  const damaged = hosts
+    .filter((host) => host.facts.contents[REVISION_FILE] !== undefined && parseHostRevision(host) === null)
+    .map(({ name }) => ({
+      message: `host ${name}: its ${file} is damaged, or needs another version of Vedette`,
+      next: advise`run ${shell`sudo rm ${file}`} on the host; it then gets the revision of the other hosts`,
+    }));
+  const members = current[0]?.deployed?.hosts ?? [];
+  const isMember = ({ name }: { name: string }) => members.some((member) => member.name === name);
+  const excluded = listed.filter((host) => isMember(host) && !hosts.some(({ name }) => name === host.name));
+  const informed = hosts.filter((host) => isMember(host) && parseHostRevision(host) !== null);
+  if (revision === null || excluded.length === 0 || informed.length >= getMajority(members.length)) return damaged;
+  return [
+    ...damaged,
+    ...excluded.map(({ name }) => ({
+      message: `host ${name}: it may have a later configuration, because only ${informed.length} of the ${members.length} hosts can show a deployed revision`,
+      next: "bring the host back; if it is lost for good, rebuild it under its old name and address",
+    })),
+  ];
 }
 
 /** Two clusters can have the same name and the same host names, as with db1.staging and db1.production. */

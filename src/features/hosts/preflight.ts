@@ -1,9 +1,12 @@
 import { readFileSync } from "node:fs";
+import { UsageError } from "../../base/errors.ts";
+import { advise, shell } from "../../base/remedy.ts";
 import { VERSION } from "../../base/version.ts";
 import { getSecretFilePath } from "../../config/settings/security-settings.ts";
 import type { Topology } from "../../config/topology.ts";
 import { ENVIRONMENT_FILE } from "../../render/systemd/host-layout.ts";
 import { parseDeployedConfig, readCopiedFile, renderDeployedConfig } from "./deployed-config.ts";
+import { findDeployedRevision } from "./deployment-revision.ts";
 import { readNetworkFacts, type InspectedHost } from "./host-facts.ts";
 import { inspectHost, type ConnectedHost } from "./host-inspection.ts";
 import { runOnAllHosts } from "./host-script.ts";
@@ -40,7 +43,7 @@ export interface Preflight {
 
 /** The variables of the workstation that S3 backups need. A profile or a file name would mean nothing on a host. */
 const S3_VARIABLE =
-  /^AWS_(?:ACCESS_KEY_ID|SECRET_ACCESS_KEY|SESSION_TOKEN|(?:DEFAULT_)?REGION|ENDPOINT_URL(?:_S3)?)$/;
+  /^AWS_(?:ACCESS_KEY_ID|SECRET_ACCESS_KEY|(?:DEFAULT_)?REGION|ENDPOINT_URL(?:_S3)?)$/;
 
 /**
  * Inspects the hosts concurrently, checks them and plans their changes. Changes nothing.
@@ -82,6 +85,8 @@ export async function runPreflight(
 /**
  * Combines the workstation's files with the values that the hosts already have, so that every workstation arrives
  * at the same deployment.
+ *
+ * @throws {UsageError} if a copied file cannot be read, or the S3 credentials in `env` expire
  */
 export function createDeployment(
   topology: Topology,
@@ -92,21 +97,20 @@ export function createDeployment(
   const read = (file: string) => readFileSync(file, "utf8");
   const config = renderDeployedConfig(topology, text, selectDefaultAddresses(hosts));
   const copies = new Map(config.copies.map((copy) => [copy.target, readCopiedFile(copy, read)]));
-  const findDeployed = (name: string) => hosts.map(({ facts }) => facts.contents[name]).find(Boolean);
-  const s3Environment = env["AWS_ACCESS_KEY_ID"] ? renderS3Environment(env) : findDeployed(ENVIRONMENT_FILE);
   const target = parseDeployedConfig(topology.name, config.text, copies);
   return {
     topology: target,
     configText: config.text,
     copies,
     agentKey: selectAgentKey(hosts, planMembershipChange(target.hosts, hosts).removed),
-    environment: topology.backup.s3 === null ? null : (s3Environment ?? null),
+    environment: topology.backup.s3 === null ? null : selectS3Environment(hosts, env),
   };
 }
 
 /** Returns the address that each host already has in the cluster, or else the one on which it accepted SSH. */
 function selectDefaultAddresses(hosts: readonly InspectedHost[]): Map<string, string> {
-  const known = hosts.flatMap(({ deployed }) => deployed?.hosts ?? []);
+  // The last entry of a name counts.
+  const known = [...hosts, ...findDeployedRevision(hosts).hosts].flatMap(({ deployed }) => deployed?.hosts ?? []);
   const addresses = new Map(known.map(({ name, address }) => [name, address]));
   for (const { name, facts, deployed } of hosts) {
     const own = deployed?.hosts.find((host) => host.name === name)?.address;
@@ -115,6 +119,20 @@ function selectDefaultAddresses(hosts: readonly InspectedHost[]): Map<string, st
     addresses.set(name, own ?? previous ?? facts.sshAddress);
   }
   return addresses;
+}
+
+/** Returns the credentials in the shell, or else those of the deployed revision. Null means an IAM role. */
+function selectS3Environment(hosts: readonly InspectedHost[], env: NodeJS.ProcessEnv): string | null {
+  if (!env["AWS_ACCESS_KEY_ID"])
+    return findDeployedRevision(hosts).hosts.map(({ facts }) => facts.contents[ENVIRONMENT_FILE]).find(Boolean) ?? null;
+  if (env["AWS_SESSION_TOKEN"])
+    throw new UsageError(
+      "copying the S3 credentials of this shell to the hosts: they are temporary (AWS_SESSION_TOKEN), and backups would fail once they expire; nothing was changed",
+      {
+        next: advise`run ${shell`unset AWS_ACCESS_KEY_ID AWS_SESSION_TOKEN`} to keep the hosts' credentials or use their IAM role, or set the long-lived credentials of a backup user`,
+      },
+    );
+  return renderS3Environment(env);
 }
 
 /** Renders the variables in double quotes, which systemd and the shell read in the same way. */

@@ -1,5 +1,6 @@
 import { ENVIRONMENT_FILE } from "../../render/systemd/host-layout.ts";
 import { parseDeployedConfig } from "./deployed-config.ts";
+import { findDeployedRevision } from "./deployment-revision.ts";
 import { inspectHost } from "./host-inspection.ts";
 import { runOnAllHosts } from "./host-script.ts";
 import { planHostDeployment, type Deployment } from "./plan-deployment.ts";
@@ -9,8 +10,8 @@ import { deployFiles, removeLeftovers } from "./provision.ts";
 
 /**
  * Returns the deployment that an edit of `vedette.yaml` replaces. Returns null if the file is unchanged, or if the
- * previous state cannot be restored: the hosts differ from each other, the deployment changes the members or stops
- * the cluster, or it replaces a copied file, whose content the workstation never reads.
+ * previous state cannot be restored: the hosts with the deployed revision differ from each other, the deployment
+ * changes the members or stops the cluster, or it replaces a copied file, whose content the workstation never reads.
  */
 export function findPreviousDeployment({
   deployment,
@@ -18,11 +19,12 @@ export function findPreviousDeployment({
   membership,
   restartOnlyChanges,
 }: Preflight): Deployment | null {
-  const [configText, ...others] = hosts.map(({ facts }) => facts.contents["vedette.yaml"]);
+  const current = findDeployedRevision(hosts).hosts;
+  const [configText, ...others] = current.map(({ facts }) => facts.contents["vedette.yaml"]);
   if (configText === undefined || configText === deployment.configText) return null;
   if (others.some((text) => text !== configText)) return null;
   if (hasMembershipChange(membership) || restartOnlyChanges.length > 0) return null;
-  const replacesCopy = hosts.some(
+  const replacesCopy = current.some(
     ({ plan }) =>
       plan.deletedFiles.length > 0 || plan.writtenFiles.some(({ path }) => deployment.copies.has(path)),
   );
@@ -32,7 +34,7 @@ export function findPreviousDeployment({
     ...deployment,
     topology,
     configText,
-    environment: hosts[0]?.facts.contents[ENVIRONMENT_FILE] ?? null,
+    environment: current[0]?.facts.contents[ENVIRONMENT_FILE] ?? null,
   };
 }
 

@@ -30,7 +30,8 @@ describe("listSettingChanges", () => {
   it("lists each setting and host that an outdated file reverts, once for all hosts", () => {
     const current = createTestDeployment("size: large\nredis: { config: { hz: 20 } }", "[a, b, c, d]");
     expect(listSettingChanges(createTestDeployment("size: small\nproxy: on"), createHosts(current))).toEqual([
-      'remove hosts.d: {"name":"d","ssh":"d","address":"d"}',
+      'remove hosts.d.ssh: "d"',
+      'remove hosts.d.address: "d"',
       'change size: "large" → "small"',
       "remove redis.config.hz: 20",
       'add proxy: "on"',
@@ -75,9 +76,17 @@ describe("getS3CredentialsWarning", () => {
     expect(getS3CredentialsWarning(withS3("old"), hosts)).toContain("on hosts b, c with those of host a");
   });
 
-  it("does not warn if the credentials are unchanged, or if the cluster did not use S3", () => {
+  it.each([
+    ["a cluster that did not use S3", createHosts(createTestDeployment())],
+    ["a new cluster", createHosts(createTestDeployment()).map((host) => ({ ...host, deployed: null }))],
+  ])("warns before it copies the shell's credentials to %s", (_, hosts) => {
+    expect(getS3CredentialsWarning(withS3("new"), hosts)).toContain(
+      "stores the AWS_* variables of this shell on hosts a, b, c",
+    );
+  });
+
+  it("does not warn if the credentials are unchanged", () => {
     expect(getS3CredentialsWarning(withS3("same"), createHosts(withS3("same")))).toBeNull();
     expect(getS3CredentialsWarning(withS3(null), createHosts(withS3(null)))).toBeNull();
-    expect(getS3CredentialsWarning(withS3("new"), createHosts(createTestDeployment()))).toBeNull();
   });
 });

@@ -156,7 +156,12 @@ export class SshSession {
 
   /** Returns the shell command with which the user can log in to the host. */
   formatLoginCommand(): string {
-    return ["ssh", ...this.listConfigArgs(), this.host.ssh].map(shellQuoteIfNeeded).join(" ");
+    return ["ssh", ...this.listLoginArgs()].map(shellQuoteIfNeeded).join(" ");
+  }
+
+  /** Returns the arguments of `ssh` in `formatLoginCommand`. */
+  listLoginArgs(): string[] {
+    return [...this.listConfigArgs(), this.host.ssh];
   }
 
   private listConfigArgs(): string[] {

@@ -4,7 +4,7 @@ import { advise, CONFIG_FILE, setting, vedette } from "../../base/remedy.ts";
 import { isPlainRelativePath } from "../../base/paths.ts";
 import { prepareServerVersionChange } from "../lifecycle/server-version.ts";
 import { runDeployingCommand } from "./deploy-command.ts";
-import { runOnHost, selectCommandHost } from "./forward-command.ts";
+import { selectCommandHost } from "./forward-command.ts";
 import { confirmRemotePlan, planOnHost } from "./confirm-command.ts";
 import type { WorkstationInvocation } from "../../terminal/command.ts";
 
@@ -26,8 +26,8 @@ export async function runUpgradeToTargetCommand(
         next: "pass a directory such as /opt/redis-8/bin, or upgrade the package on every host and omit --target",
       },
     );
+  if (options.dryRun === true) return runDeployingCommand(invocation, { argv });
   const session = await selectCommandHost(invocation);
-  if (options.dryRun === true) return runOnHost(invocation, session, argv);
   const plan = await planOnHost(invocation, session, argv);
   if (typeof plan === "number") return plan;
   if (!isExpectedBinaryDir(plan.binaries, options.target))
