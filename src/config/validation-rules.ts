@@ -11,7 +11,7 @@ import * as kubernetes from "./rules/kubernetes-rules.ts";
 import * as logs from "./rules/log-rules.ts";
 import type { ValidationRuleContext, ValidationRule } from "./rules/validation-rule.ts";
 import * as security from "./rules/security-rules.ts";
-import { checkZoneRedundancy } from "./rules/zone-rules.ts";
+import { checkFailureDomains } from "./rules/zone-rules.ts";
 
 const RUNTIME_RULES: Record<RuntimeKind, ValidationRule[]> = {
   local: [hosts.checkHostsAreUsed],
@@ -49,7 +49,7 @@ const RULES: ValidationRule[] = [
   addresses.checkAnnouncedAddresses,
   failover.checkQuorumAttainable,
   failover.checkSentinelCountAndQuorum,
-  checkZoneRedundancy,
+  checkFailureDomains,
   failover.checkPromotableReplicas,
   failover.checkClientLimits,
   failover.checkMinDownAfter,
@@ -59,7 +59,7 @@ const RULES: ValidationRule[] = [
   data.checkMinReplicasAttainable,
   durability.checkMinReplicasForDurability,
   durability.checkPrioritiesForDurability,
-  durability.checkDurabilityReplicaCount,
+  durability.checkSpareReplica,
   data.checkRenamedCommandsMatch,
   data.checkDualChannelReplication,
   data.checkDirectoryOverlap,

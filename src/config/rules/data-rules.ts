@@ -22,11 +22,8 @@ export function checkMinReplicasAttainable(
   const replicas = topology.redis.nodes.length - 1;
   for (const node of topology.redis.nodes) {
     if (node.minReplicas.toWrite <= replicas) continue;
-    const origin = node.directives.find(({ name }) => name === "min-replicas-to-write")?.origin;
-    const key =
-      origin?.from === "file" ? origin.key : origin?.from === "durability" ? "durability" : "profile";
     const text = `requires ${pluralize(node.minReplicas.toWrite, "connected replica")} to accept writes, but redis.replicas is ${replicas}`;
-    oncePerKey.error(key, text, {
+    oncePerKey.error(getMinReplicasKey(node), text, {
       hint: "no write would ever be accepted; add replicas or lower min-replicas-to-write",
     });
   }
@@ -229,12 +226,22 @@ export function checkPrioritiesForDurability(topology: Topology, { problems }: V
 }
 
 /**
- * Gives advice if `fenced` or `confirmed` durability is used with one replica, because writes then fail while
- * either node is down.
+ * Gives advice if `min-replicas-to-write` requires every replica, because writes then fail while any node is down.
+ * With `hosts`, `checkFailureDomains` names the hosts instead.
  */
-export function checkDurabilityReplicaCount(topology: Topology, { problems }: ValidationRuleContext): void {
-  if (topology.durability === "async" || topology.redis.nodes.length !== 2) return;
-  problems.info("durability", "with only one replica, writes are rejected while either node is down", {
-    hint: "use two replicas to tolerate the loss of one node",
-  });
+export function checkSpareReplica({ redis, hosts }: Topology, { problems }: ValidationRuleContext): void {
+  const replicas = redis.nodes.length - 1;
+  const node = redis.nodes.find(({ minReplicas }) => minReplicas.toWrite === replicas);
+  if (node === undefined || replicas === 0 || hosts.length > 0) return;
+  const text =
+    replicas === 1
+      ? "with only one replica, writes are rejected while either node is down"
+      : `min-replicas-to-write requires all ${replicas} replicas, so writes are rejected while any node is down`;
+  problems.info(getMinReplicasKey(node), text, { hint: "add a replica to tolerate the loss of one node" });
+}
+
+/** Returns the key in the file that sets a node's `min-replicas-to-write`. */
+function getMinReplicasKey({ directives }: RedisNode): string {
+  const origin = directives.find(({ name }) => name === "min-replicas-to-write")?.origin;
+  return origin?.from === "file" ? origin.key : origin?.from === "durability" ? "durability" : "profile";
 }

@@ -48,11 +48,25 @@ it.each([
   );
 });
 
-it("gives advice about failure domains only if a host has a zone", () => {
-  const listAdvice = (zones: string[]) =>
-    parseHosts(zones, "sentinel: { quorum: 3 }").advice.filter(({ message }) =>
-      message.includes("would not survive"),
-    );
-  expect(listAdvice(["x", "y", "z"])).toHaveLength(3);
-  expect(listAdvice(["-", "-", "-"])).toEqual([]);
+it.each([
+  [["x", "y", "z"], "sentinel: { quorum: 3 }", 3],
+  [["-", "-", "-"], "sentinel: { quorum: 3 }", 3],
+  [["-", "-", "- witness"], "profile: store", 2],
+  [["-", "-", "- witness"], "durability: fenced", 2],
+  [["-", "-", "-"], "redis: { config: { min-replicas-to-write: 2 } }", 3],
+  [["-", "-", "- witness"], "redis: { nodes: { redis-h0: { config: { replica-priority: 0 } } } }", 1],
+  [["-", "-", "- witness"], "profile: store\nredis: { config: { min-replicas-to-write: 0 } }", 0],
+  [["-", "-", "-"], "profile: store", 0],
+])("gives advice about the critical failure domains of %j with %j", (zones, settings, count) => {
+  const { advice } = parseHosts(zones, settings);
+  expect(advice.filter(({ message }) => message.includes("would not survive"))).toHaveLength(count);
+});
+
+it.each([
+  ["profile: store\nredis: { replicas: 1 }", ["profile"]],
+  ["redis: { replicas: 2, config: { min-replicas-to-write: 2 } }", ["redis.config.min-replicas-to-write"]],
+  ["profile: store\nredis: { replicas: 2 }", []],
+])("gives advice without hosts if writes need every node: %j", (settings, keys) => {
+  const advice = parseTestTopology(settings).advice.filter(({ message }) => message.includes("writes are rejected"));
+  expect(advice.map(({ key }) => key)).toEqual(keys);
 });

@@ -33,11 +33,11 @@ function describeLoss(topology: Topology, survives: (node: ClusterNode) => boole
   return `the master would reject writes, because min-replicas-to-write is ${minReplicas} and ${dataNodes.length - 1} replicas would remain`;
 }
 
-/** Gives advice for each zone whose loss the cluster would not survive. Does nothing unless a host has a zone. */
-export function checkZoneRedundancy(topology: Topology, { problems }: ValidationRuleContext): void {
-  if (problems.hasError("hosts") || topology.hosts.every(({ zone }) => zone === null)) return;
+/** Gives advice for each zone or host whose loss the cluster would not survive. */
+export function checkFailureDomains(topology: Topology, { problems }: ValidationRuleContext): void {
+  if (problems.hasError("hosts", "sentinel.quorum")) return;
   for (const text of listCriticalFailureDomains(topology))
     problems.info("hosts", text, {
-      hint: advise`spread the hosts evenly over three zones; with ${setting("durability", "async")}, a witness is enough in the third`,
+      hint: advise`use three data hosts in three zones, and the default quorum and priorities; the third can be a witness only with ${setting("durability", "async")} and without ${setting("profile", "store")}`,
     });
 }

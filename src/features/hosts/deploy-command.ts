@@ -2,6 +2,7 @@ import { UsageError } from "../../base/errors.ts";
 import { formatAdvice } from "../../base/program-name.ts";
 import { advise, CONFIG_FILE, vedette } from "../../base/remedy.ts";
 import { APPLY_BY_RESTART_ADVICE } from "../../config/drift-advice.ts";
+import { listCriticalFailureDomains } from "../../config/rules/zone-rules.ts";
 import { createImpactConfirmationPrompt } from "../../engine/operation.ts";
 import { confirmAction, printJson } from "../../terminal/io.ts";
 import { parseRestartRequest } from "../lifecycle/restart-command.ts";
@@ -84,6 +85,7 @@ export async function runDeployingCommand(
     describeComparison(comparison).forEach(report);
     if (!(await confirmUndoneChanges(invocation, preflight, comparison))) return 1;
     assertCommandCanApply(invocation, preflight, command);
+    for (const warning of listRedundancyWarnings(preflight)) report(`warning: ${warning}`);
     const removal = await planHostRemoval(invocation, preflight);
     // A host can test the configuration only with this version of Vedette.
     const needsBuild = listClusterMembers(preflight.hosts).some(({ plan }) => plan.needsBuild);
@@ -116,6 +118,13 @@ export async function runDeployingCommand(
     if (code === 0) await removeLeftovers(preflight);
     return lockOutLostHosts(invocation, session, removal, code);
   });
+}
+
+/** Lists the hosts and zones that the deployment makes critical. Omits those that already are. */
+function listRedundancyWarnings({ deployment, hosts }: Preflight): string[] {
+  const deployed = findDeployedRevision(hosts).hosts[0]?.deployed;
+  const known = deployed == null ? [] : listCriticalFailureDomains(deployed);
+  return listCriticalFailureDomains(deployment.topology).filter((text) => !known.includes(text));
 }
 
 function selectsBinaries({ options }: WorkstationInvocation): boolean {
@@ -292,7 +301,7 @@ async function showPlan(
   });
   const s3Warning = getS3CredentialsWarning(preflight.deployment, preflight.hosts);
   const eviction = await getDeploymentEvictionWarning(preflight);
-  const costs = [...removalCosts, s3Warning, eviction].filter((cost) => cost !== null);
+  const costs = [...removalCosts, ...listRedundancyWarnings(preflight), s3Warning, eviction].filter((cost) => cost !== null);
   const output = [
     ...describeComparison(comparison),
     ...undoneLines,
