@@ -71,9 +71,14 @@ const LIFECYCLE_COMMANDS = defineCommandGroup("Lifecycle", [
       DRY_RUN_OPTION,
       JSON_OPTION,
     ],
-    // The workstation passes --reboot-phase to a host during `restart --reboot`, and --eviction-checked after it has
-    // stopped the cluster.
-    hiddenFlags: ["--reboot-phase <phase>", "--eviction-checked", ...CONSOLE_JOB_FLAGS],
+    // The workstation passes the --reboot-* flags to a host during `restart --reboot`, and --eviction-checked after it
+    // has stopped the cluster.
+    hiddenFlags: [
+      "--reboot-phase <phase>",
+      "--reboot-remaining <hosts>",
+      "--eviction-checked",
+      ...CONSOLE_JOB_FLAGS,
+    ],
     runs: RESTART_ROUTES,
     load: async () => (await import("../features/lifecycle/restart-command.ts")).runRestartCommand,
   },

@@ -9,7 +9,7 @@ import { VedetteError } from "../base/errors.ts";
 import { createLocalRuntime } from "../runtimes/local/local-runtime.ts";
 import { createContext, type Context } from "./context.ts";
 import { readHistoryFile } from "../state/history-file.ts";
-import { runSteps } from "./step-runner.ts";
+import { findInterruptedOperation, runSteps } from "./step-runner.ts";
 import type { Step } from "./steps.ts";
 
 let dir: string;
@@ -107,6 +107,9 @@ describe("step runner", () => {
       error: "up: could not start bad: no such program",
     });
     expect(readJournal().steps.map(({ done }) => done)).toEqual([true, false, false]);
+    expect(await ctx.runtime.store.readHistory()).toMatchObject([
+      { ok: false, remaining: ["start bad", "start b"] },
+    ]);
   });
 
   it("rethrows a VedetteError unchanged", async () => {
@@ -115,7 +118,7 @@ describe("step runner", () => {
     );
   });
 
-  it("reports an interrupted operation when the next one runs", async () => {
+  it("reports an interrupted operation at once, and adds it to the history when the next one runs", async () => {
     await runSteps(ctx, "up", createFakeLease(1), [createStartStep("a"), createStartStep("b")]);
     const file = join(dir, "plans", "last.json");
     const interrupted = {
@@ -124,9 +127,17 @@ describe("step runner", () => {
       steps: readJournal().steps.map((step, i) => ({ ...step, done: i === 0 })),
     };
     writeFileSync(file, JSON.stringify(interrupted));
+    const { store } = ctx.runtime;
+    const event = { operation: "up", ok: false, cause: "up: interrupted", remaining: ["start b"] };
+    expect(await findInterruptedOperation(store)).toMatchObject(event);
+    const lease = await store.acquireLease("up", "change");
+    expect(await findInterruptedOperation(store)).toBeNull();
+    await lease.release();
     messages = [];
     await runSteps(ctx, "down", createFakeLease(2), []);
     expect(messages).toEqual([expect.stringContaining('(`up`) was interrupted at the step "start b"')]);
+    expect(await store.readHistory()).toContainEqual(expect.objectContaining(event));
+    expect(await findInterruptedOperation(store)).toBeNull();
   });
 
   it("throws the original error even if the journal cannot be written", async () => {

@@ -1,6 +1,7 @@
 import * as z from "zod";
 import { describeError, VedetteError } from "../base/errors.ts";
 import type { Lease, ClusterStore, StateRecord } from "../state/cluster-store.ts";
+import type { HistoryEvent } from "../state/history-file.ts";
 import type { Context } from "./context.ts";
 import { endExpiredFailoverPause } from "./actions/pause-timing.ts";
 import { coreStepExecutors, type StepExecutors } from "./step-executors.ts";
@@ -34,7 +35,7 @@ export async function runSteps(
   if (unsupported !== undefined) throw new Error(`${operation} has no executor for step ${unsupported.do}`);
   const { store } = ctx.runtime;
   const deletesState = steps.some((step) => step.do === "delete");
-  reportInterruptedOperation(ctx, await store.read(JOURNAL_RECORD));
+  await recordInterruptedOperation(ctx, await store.read(JOURNAL_RECORD));
   // The first operation after an expired pause restores the Sentinel settings that the pause changed.
   if (operation !== "pause" && operation !== "resume")
     await endExpiredFailoverPause(ctx, `vedette ${operation}`);
@@ -82,12 +83,46 @@ async function recordFailure(error: unknown, ctx: Context, journal: Journal): Pr
   }
 }
 
-function reportInterruptedOperation(ctx: Context, last: Journal | null): void {
+/** Reports an interrupted operation, and adds it to the history before its journal is replaced. */
+async function recordInterruptedOperation(ctx: Context, last: Journal | null): Promise<void> {
   if (last?.state !== "running") return;
-  const next = last.steps.find((step) => !step.done);
+  const [next] = listRemainingSteps(last);
   ctx.report(
-    `the previous operation (\`${last.operation}\`) was interrupted${next === undefined ? "" : ` at the step "${describeStep(next)}"`}; continuing from the current state`,
+    `the previous operation (\`${last.operation}\`) was interrupted${next === undefined ? "" : ` at the step "${next}"`}; continuing from the current state`,
   );
+  await ctx.runtime.store.appendEvent({ ...createInterruptionEvent(last), time: ctx.clock.now() });
+}
+
+/**
+ * Returns the event of an operation whose process has died, if no later operation has added it to the history yet.
+ * Such a process cannot record its own end.
+ */
+export async function findInterruptedOperation(store: ClusterStore): Promise<HistoryEvent | null> {
+  const isUnfinished = (journal: Journal | null): journal is Journal => journal?.state === "running";
+  const before = await store.read(JOURNAL_RECORD);
+  if (!isUnfinished(before)) return null;
+  // An operation that holds the lease is either this one, or records the interruption itself.
+  const holder = await store.getOperation();
+  if (holder !== null && (holder.kind !== "repair" || holder.name === before.operation)) return null;
+  const after = await store.read(JOURNAL_RECORD); // it may have finished in the meantime
+  return isUnfinished(after) && after.token === before.token ? createInterruptionEvent(after) : null;
+}
+
+function createInterruptionEvent(journal: Journal): HistoryEvent {
+  const { operation, startedAt } = journal;
+  return {
+    time: startedAt,
+    kind: "operation",
+    operation,
+    ok: false,
+    cause: `${operation}: interrupted`,
+    remaining: listRemainingSteps(journal),
+    by: `vedette ${operation}`,
+  };
+}
+
+function listRemainingSteps({ steps }: Journal): string[] {
+  return steps.filter((step) => !step.done).map(describeStep);
 }
 
 async function recordOutcome(ctx: Context, journal: Journal): Promise<void> {
@@ -99,6 +134,7 @@ async function recordOutcome(ctx: Context, journal: Journal): Promise<void> {
     operation: journal.operation,
     ok: journal.error === null,
     cause: journal.error === null ? `${journal.operation}: done` : `${journal.operation}: ${journal.error}`,
+    ...(journal.error !== null && { remaining: listRemainingSteps(journal) }),
     durationsMs: { total: now - journal.startedAt },
     by: `vedette ${journal.operation}`,
   });

@@ -71,6 +71,8 @@ export interface HistoryEvent {
   ok?: boolean;
   /** For an operation, its name, such as `up`. */
   operation?: string;
+  /** For an operation that has not finished, the steps, nodes or hosts that remain. Without `ok`, it reports progress. */
+  remaining?: string[];
   /** For a drill, its scenario. */
   scenario?: string;
   /** The backup that was created. */

@@ -95,6 +95,7 @@ export const FLAGS = [
   "--if-due",
   "--progress", // report progress on stderr even with --json
   "--reboot-phase <phase>",
+  "--reboot-remaining <hosts>", // the hosts that a rolling reboot still needs to reboot, separated by commas
 ] as const;
 
 export type Flag = (typeof FLAGS)[number];

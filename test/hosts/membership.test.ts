@@ -71,6 +71,9 @@ describe.runIf(CAN_INJECT_FAULTS && SPARE_HOST !== undefined)("membership and ro
     );
     expect(lost).toEqual([]);
     expect((await readBootIds()).filter((id) => before.includes(id))).toEqual([]);
+    expect((await cluster.vedette("history")).match(/rolling reboot: \w+/g)).toEqual([
+      "rolling reboot: done",
+    ]);
   });
 
   it("replaces a dead host, and keeps it out when it returns", async () => {

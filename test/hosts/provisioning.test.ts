@@ -120,7 +120,10 @@ describe.runIf(HAS_HOSTS)("provisioning", () => {
     cluster.configure("redis: { config: { timeout: 55 } }");
     const undone = `redis.config.hz, changed in revision ${revision} (${userInfo().username}@`;
     for (const args of [["up"], ["restart"], ["upgrade"], ["up", "--overwrite-revision", before!]])
-      expect(await cluster.run(...args, "--yes")).toMatchObject({ code: 1, err: expect.stringContaining(undone) });
+      expect(await cluster.run(...args, "--yes")).toMatchObject({
+        code: 1,
+        err: expect.stringContaining(undone),
+      });
     expect(JSON.parse(await cluster.vedette("up", "--dry-run", "--json"))).toMatchObject({
       deployedRevision: { revision },
       settingChanges: ["remove redis.config.hz: 21", "add redis.config.timeout: 55"],
@@ -160,6 +163,14 @@ describe.runIf(HAS_HOSTS)("provisioning", () => {
       err: expect.stringMatching(/replaces the S3 credentials on hosts .*cannot ask for confirmation/s),
     });
     expect(await readProvisionedState()).toEqual(before);
+  });
+
+  it("shows which nodes remain when the workstation is lost during a rolling restart", async () => {
+    await killAfterOutput(cluster, ["restart", "--yes"], "restarted (1 of");
+    await expect
+      .poll(() => cluster.vedette("history"), { timeout: 60_000, interval: 2_000 })
+      .toMatch(/rolling restart: stopped: .*remaining: redis-/);
+    await cluster.waitUntilHealthy();
   });
 
   it("ends a command that follows the logs when the workstation is gone", async () => {

@@ -145,9 +145,13 @@ it("switches over first when the replica to restart was promoted while the resta
     ...cluster.ctx,
     runtime: overrideRuntimePart(runtime, "stateDirectory", { acquireLease: lease }),
   };
-  const options = { switchoverTiming: "last", advice: "" } as const;
+  const options = { switchoverTiming: "last", advice: "", by: "vedette restart" } as const;
   expect(await performRollingRestart(ctx, "restarting", [replica], signal, options)).toEqual([replica]);
   expect(leases.join()).toMatch(new RegExp(`^restart ${replica},switchover.*,restart ${replica}$`));
+  const progress = (await runtime.store.readHistory()).filter(
+    ({ operation }) => operation === "rolling restart",
+  );
+  expect(progress.slice(-2)).toMatchObject([{ remaining: [replica] }, { ok: true }]);
 });
 
 it("delays the switchover until no node is rewriting its AOF", async () => {

@@ -67,6 +67,8 @@ it.each([
   ["redis: { replicas: 2, config: { min-replicas-to-write: 2 } }", ["redis.config.min-replicas-to-write"]],
   ["profile: store\nredis: { replicas: 2 }", []],
 ])("gives advice without hosts if writes need every node: %j", (settings, keys) => {
-  const advice = parseTestTopology(settings).advice.filter(({ message }) => message.includes("writes are rejected"));
+  const advice = parseTestTopology(settings).advice.filter(({ message }) =>
+    message.includes("writes are rejected"),
+  );
   expect(advice.map(({ key }) => key)).toEqual(keys);
 });

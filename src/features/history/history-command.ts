@@ -1,6 +1,7 @@
 import { UsageError } from "../../base/errors.ts";
 import { formatDateAndMinute } from "../../base/time-format.ts";
 import { formatList } from "../../cluster/cluster-view.ts";
+import { findInterruptedOperation } from "../../engine/step-runner.ts";
 import { AVAILABILITY_HEARTBEAT_RECORD } from "../../state/state-records.ts";
 import type { Colors } from "../../terminal/colors.ts";
 import type { Invocation } from "../../terminal/command.ts";
@@ -27,6 +28,7 @@ import {
   type HistoryEntry,
 } from "./history-entries.ts";
 import { parseHistoryRange } from "./history-range.ts";
+import { dropSupersededProgress } from "./operation-progress.ts";
 import { readFailovers, findUnparsableSentinelLogs } from "./read-failovers.ts";
 import { createEventFormatter, createEventNoiseFilter } from "./render-events.ts";
 import { fetchSentinelVoterIds } from "./sentinel-subscription.ts";
@@ -60,7 +62,9 @@ export async function runHistoryCommand(invocation: Invocation): Promise<number>
     io.log(
       `some failovers may not be listed: the logs of ${formatList(unreadable)} are in an unrecognized format`,
     );
-  const relevant = options.json ? events : filterNotableEvents(ctx.topology, events);
+  const interrupted = await findInterruptedOperation(ctx.runtime.store);
+  const all = interrupted === null ? events : [...events, interrupted];
+  const relevant = options.json ? dropSupersededProgress(all) : filterNotableEvents(ctx.topology, all);
   const others = options.failovers ? [] : relevant.filter((event) => !isMasterChange(event));
   const entries = mergeHistoryEntries(failovers, others, range.since).slice(-range.count);
   if (options.json) io.out(formatHistoryJson(ctx.topology.name, entries, periods));

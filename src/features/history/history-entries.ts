@@ -3,6 +3,7 @@ import type { HistoryEvent } from "../../state/history-file.ts";
 import { listAuxServices } from "../../config/aux-services.ts";
 import type { NodeId, Topology } from "../../config/topology.ts";
 import { findFirstStartup, findShutdownPeriods, type AvailabilityPeriods } from "./availability-periods.ts";
+import { dropSupersededProgress } from "./operation-progress.ts";
 import { toAvailabilityJson } from "./write-gaps.ts";
 
 /**
@@ -47,7 +48,7 @@ export function formatHistoryJson(
 
 /** Converts an event from `history.jsonl` to its JSON output form, in which every key is always present. */
 export function toHistoryEventJson(event: HistoryEvent): { by: string } & Record<string, unknown> {
-  const { time, kind, node, from, to, epoch, cause, durationsMs, by } = event;
+  const { time, kind, node, from, to, epoch, cause, remaining, durationsMs, by } = event;
   return {
     time: new Date(time).toISOString(),
     kind,
@@ -56,6 +57,7 @@ export function toHistoryEventJson(event: HistoryEvent): { by: string } & Record
     to: to ?? null,
     epoch: epoch ?? null,
     cause: cause ?? null,
+    remaining: remaining ?? [],
     durationsMs: durationsMs ?? {},
     by,
   };
@@ -65,7 +67,7 @@ export function toHistoryEventJson(event: HistoryEvent): { by: string } & Record
  * Filters history events for human-readable output; `--json` shows all of them.
  *
  * Omits node starts that an operation's entry already covers, routine starts and stops of auxiliary services
- * such as exporters, the supervisor's availability checkpoints, and failed checks of a cluster that was still
+ * such as exporters, superseded progress, the supervisor's availability checkpoints, and failed checks of a cluster that was still
  * starting.
  */
 export function filterNotableEvents(topology: Topology, events: readonly HistoryEvent[]): HistoryEvent[] {
@@ -73,7 +75,7 @@ export function filterNotableEvents(topology: Topology, events: readonly History
   const downNodes = new Set<NodeId>();
   const stopped = [findFirstStartup(events, Infinity) ?? [], findShutdownPeriods(events, Infinity)].flat();
   const isStopped = (time: number) => stopped.some(({ fromMs, toMs }) => time >= fromMs && time <= toMs);
-  return events.filter(({ kind, node, time, periods }) => {
+  return dropSupersededProgress(events).filter(({ kind, node, time, periods }) => {
     if (periods !== undefined) return kind !== "availability" && !isStopped(time);
     if (node === undefined || (kind !== "node-down" && kind !== "node-up")) return true;
     if (kind === "node-up") return downNodes.delete(node) && !auxServiceIds.has(node);
@@ -120,7 +122,8 @@ function formatFailoverRow({
   };
 }
 
-function formatEventRow({ kind, node, from, to, epoch, cause, durationsMs, by }: HistoryEvent): HistoryRow {
+function formatEventRow(event: HistoryEvent): HistoryRow {
+  const { kind, node, from, to, epoch, cause, remaining = [], durationsMs, by } = event;
   const times = Object.entries(durationsMs ?? {}).map(([label, ms]) => `${label} ${Math.round(ms)} ms`);
   return {
     kind,
@@ -128,6 +131,7 @@ function formatEventRow({ kind, node, from, to, epoch, cause, durationsMs, by }:
     epoch: epoch === undefined || epoch === null ? "" : String(epoch),
     details: joinNonEmpty([
       kind === "node-up" ? "running again" : (cause?.split("\n")[0] ?? ""),
+      remaining.length === 0 ? "" : `remaining: ${remaining.join(", ")}`,
       times.join(", "),
       by === "supervisor" ? "" : `by ${by}`,
     ]),

@@ -51,7 +51,7 @@ export function createEventNoiseFilter(): (event: ClusterEvent) => boolean {
   };
 }
 
-function describeHistoryEvent({ kind, node, from, to, epoch, cause }: HistoryEvent): string {
+function describeHistoryEvent({ kind, node, from, to, epoch, cause, remaining = [] }: HistoryEvent): string {
   const causeSuffix = cause === undefined ? "" : `: ${cause.split("\n")[0] ?? ""}`;
   switch (kind) {
     case "node-down":
@@ -66,6 +66,7 @@ function describeHistoryEvent({ kind, node, from, to, epoch, cause }: HistoryEve
       return `${kind} ${from ?? "?"} → ${to ?? "?"}${epochSuffix}${causeSuffix}`;
     }
     case "operation":
+      return `${cause?.split("\n")[0] ?? kind}${remaining.length === 0 ? "" : `; remaining: ${remaining.join(", ")}`}`;
     case "supervisor":
       return cause?.split("\n")[0] ?? kind;
     default:

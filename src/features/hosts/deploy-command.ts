@@ -301,7 +301,9 @@ async function showPlan(
   });
   const s3Warning = getS3CredentialsWarning(preflight.deployment, preflight.hosts);
   const eviction = await getDeploymentEvictionWarning(preflight);
-  const costs = [...removalCosts, ...listRedundancyWarnings(preflight), s3Warning, eviction].filter((cost) => cost !== null);
+  const costs = [...removalCosts, ...listRedundancyWarnings(preflight), s3Warning, eviction].filter(
+    (cost) => cost !== null,
+  );
   const output = [
     ...describeComparison(comparison),
     ...undoneLines,

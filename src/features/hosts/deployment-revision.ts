@@ -73,7 +73,10 @@ export function findDeployedRevision<Host extends InspectedHost>(
  * Returns the changes that a deployment would undo: it sets their keys back to the values that they replaced, or omits
  * the keys that they added. A value that the key never had is a new edit.
  */
-export function listUndoneChanges(deployed: DeploymentRevision | null, settings: SettingHashes): LoggedChange[] {
+export function listUndoneChanges(
+  deployed: DeploymentRevision | null,
+  settings: SettingHashes,
+): LoggedChange[] {
   if (deployed === null) return [];
   // `proxy: { writePort: 6500 }` replaces `proxy: on`, and does not omit it.
   const isExpanded = (key: string) =>
@@ -82,7 +85,9 @@ export function listUndoneChanges(deployed: DeploymentRevision | null, settings:
     .filter((key) => !isExpanded(key))
     .flatMap(
       (key) =>
-        deployed.changes.findLast((change) => change.key === key && change.previous === (settings.get(key) ?? null)) ?? [],
+        deployed.changes.findLast(
+          (change) => change.key === key && change.previous === (settings.get(key) ?? null),
+        ) ?? [],
     );
 }
 
@@ -95,7 +100,11 @@ export function createNextRevision(
   const next = { revision: (deployed?.revision ?? 0) + 1, ...author };
   if (deployed === null) return { ...next, settings: Object.fromEntries(settings), changes: [] };
   const before = new Map(Object.entries(deployed.settings));
-  const added = listChangedKeys(deployed, settings).map((key) => ({ ...next, key, previous: before.get(key) ?? null }));
+  const added = listChangedKeys(deployed, settings).map((key) => ({
+    ...next,
+    key,
+    previous: before.get(key) ?? null,
+  }));
   if (added.length === 0) return deployed;
   const changes = [...deployed.changes, ...added].slice(-MAX_LOGGED_CHANGES);
   return { ...next, settings: Object.fromEntries(settings), changes };
@@ -103,5 +112,7 @@ export function createNextRevision(
 
 function listChangedKeys(deployed: DeploymentRevision, settings: SettingHashes): string[] {
   const before = new Map(Object.entries(deployed.settings));
-  return [...new Set([...before.keys(), ...settings.keys()])].filter((key) => before.get(key) !== settings.get(key));
+  return [...new Set([...before.keys(), ...settings.keys()])].filter(
+    (key) => before.get(key) !== settings.get(key),
+  );
 }

@@ -23,7 +23,8 @@ import { SshSession } from "./ssh-session.ts";
 const TIME = "2026-03-01T12:00:00.000Z";
 const S3 = "backup: { s3: { url: s3://backups } }";
 
-const toDeployment = (each: string | Deployment) => (typeof each === "string" ? createTestDeployment(each) : each);
+const toDeployment = (each: string | Deployment) =>
+  typeof each === "string" ? createTestDeployment(each) : each;
 
 /** Returns a host after these deployments have completed. Revision N is by `operator-N`. */
 function createHost(name: string, ...history: (string | Deployment)[]): PlannedHost {
@@ -47,7 +48,8 @@ function createHost(name: string, ...history: (string | Deployment)[]): PlannedH
   } as unknown as PlannedHost;
 }
 
-const createHosts = (...history: (string | Deployment)[]) => ["a", "b", "c"].map((name) => createHost(name, ...history));
+const createHosts = (...history: (string | Deployment)[]) =>
+  ["a", "b", "c"].map((name) => createHost(name, ...history));
 
 function withContents(host: PlannedHost, contents: Record<string, string>): PlannedHost {
   return { ...host, facts: { ...host.facts, contents: { ...host.facts.contents, ...contents } } };
@@ -61,7 +63,12 @@ function listUndoneKeys(hosts: PlannedHost[], file: string | Deployment, selects
 describe("compareWithRevision", () => {
   it.each([
     ["an old value", ["size: small", "size: large"], "size: small", ["size by operator-2"]],
-    ["a value from two revisions ago", ["size: dev", "size: small", "size: large"], "size: dev", ["size by operator-2"]],
+    [
+      "a value from two revisions ago",
+      ["size: dev", "size: small", "size: large"],
+      "size: dev",
+      ["size by operator-2"],
+    ],
     ["an omitted key", ["", "size: large"], "", ["size by operator-2"]],
     ["a removed key", ["size: large", ""], "size: large", ["size by operator-2"]],
     ["an old value next to a new edit", ["", "size: large"], "proxy: on", ["size by operator-2"]],
@@ -105,7 +112,11 @@ describe("compareWithRevision", () => {
   });
 
   it("ignores a host that was excluded or wiped", () => {
-    const hosts = [createHost("a", "size: small"), createHost("b"), createHost("c", "size: small", "size: large")];
+    const hosts = [
+      createHost("a", "size: small"),
+      createHost("b"),
+      createHost("c", "size: small", "size: large"),
+    ];
     expect(listUndoneKeys(hosts, "size: small")).toEqual(["size by operator-2"]);
     expect(compareWithRevision({ deployment: toDeployment("size: large"), hosts }, false)).toEqual({
       deployedRevision: { revision: 2, by: "operator-2", time: TIME },
@@ -116,7 +127,9 @@ describe("compareWithRevision", () => {
 
   it("accepts both the old and the new file after an interrupted deployment", () => {
     const contents = { "vedette.yaml": toDeployment("size: large").configText };
-    const hosts = createHosts("size: small").map((host) => (host.name === "a" ? withContents(host, contents) : host));
+    const hosts = createHosts("size: small").map((host) =>
+      host.name === "a" ? withContents(host, contents) : host,
+    );
     expect([listUndoneKeys(hosts, "size: small"), listUndoneKeys(hosts, "size: large")]).toEqual([[], []]);
   });
 });
@@ -140,11 +153,14 @@ describe("the deployed revision", () => {
   });
 
   it("is unknown if a file is damaged, or if one host is excluded and another was wiped", () => {
-    const check = (...hosts: PlannedHost[]) => checkHostGroup(toDeployment("").topology, hosts).map(({ message }) => message);
+    const check = (...hosts: PlannedHost[]) =>
+      checkHostGroup(toDeployment("").topology, hosts).map(({ message }) => message);
     const [a, b] = [createHost("a", ""), createHost("b", "")];
     expect(check(a, b)).toEqual([]);
     expect(check(a, createHost("b"), createHost("c"))).toEqual([]);
-    expect(check(a, createHost("b"))).toEqual([expect.stringContaining("host c: it may have a later configuration")]);
+    expect(check(a, createHost("b"))).toEqual([
+      expect.stringContaining("host c: it may have a later configuration"),
+    ]);
     expect(check(a, b, withContents(createHost("c", ""), { [REVISION_FILE]: "{" }))).toEqual([
       expect.stringContaining("host c: its /etc/vedette/shop/revision.json is damaged"),
     ]);
@@ -165,22 +181,33 @@ describe("the deployed revision", () => {
 describe("confirmUndoneChanges", () => {
   function confirmFile(file: string, options: CliOptions): Promise<boolean> {
     const deployment = toDeployment(file);
-    const preflight = { deployment, hosts: [createHost("a", ""), ...createHosts("", "size: large").slice(1)] };
+    const preflight = {
+      deployment,
+      hosts: [createHost("a", ""), ...createHosts("", "size: large").slice(1)],
+    };
     const invocation = { io: { log: () => {}, interactive: false }, options, topology: deployment.topology };
-    return confirmUndoneChanges(invocation as unknown as WorkstationInvocation, preflight, compareWithRevision(preflight, false));
+    return confirmUndoneChanges(
+      invocation as unknown as WorkstationInvocation,
+      preflight,
+      compareWithRevision(preflight, false),
+    );
   }
 
   it("refuses an undo with --yes, and says who made the change and where the deployed file is", async () => {
     await expect(confirmFile("", { yes: true })).rejects.toMatchObject({
       code: "OUTDATED_CONFIG",
       message: expect.stringContaining("size, changed in revision 2 (operator-2, 2026-03-0"),
-      next: expect.stringMatching(/ssh admin@b sudo cat \/etc\/vedette\/shop\/vedette.yaml.*--overwrite-revision 2/),
+      next: expect.stringMatching(
+        /ssh admin@b sudo cat \/etc\/vedette\/shop\/vedette.yaml.*--overwrite-revision 2/,
+      ),
     });
   });
 
   it("accepts an undo only with the number of the deployed revision", async () => {
     expect(await confirmFile("", { overwriteRevision: "2" })).toBe(true);
-    await expect(confirmFile("", { overwriteRevision: "1" })).rejects.toThrow("the deployed revision is 2, not 1");
+    await expect(confirmFile("", { overwriteRevision: "1" })).rejects.toThrow(
+      "the deployed revision is 2, not 1",
+    );
   });
 
   it("accepts a new edit, also with the flag of an earlier run", async () => {
@@ -194,11 +221,16 @@ describe("the S3 credentials of a deployment", () => {
     createDeployment(parseTestTopology(text).topology, hosts, env, text).environment;
 
   it("are those of the deployed revision if the shell has none", () => {
-    const [old, current] = [{ ...toDeployment(S3), environment: "old" }, { ...toDeployment(S3), environment: "current" }];
+    const [old, current] = [
+      { ...toDeployment(S3), environment: "old" },
+      { ...toDeployment(S3), environment: "current" },
+    ];
     expect(select([createHost("a", old), createHost("b", old, current)], {})).toBe("current");
   });
 
   it("must not expire", () => {
-    expect(() => select([], { AWS_ACCESS_KEY_ID: "id", AWS_SESSION_TOKEN: "token" })).toThrow("they are temporary");
+    expect(() => select([], { AWS_ACCESS_KEY_ID: "id", AWS_SESSION_TOKEN: "token" })).toThrow(
+      "they are temporary",
+    );
   });
 });

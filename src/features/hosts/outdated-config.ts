@@ -63,7 +63,9 @@ export function describeUndoneChanges(
   const lines = undoneChanges.map((change) => `  ${change.key}, changed in ${describeRevision(change)}`);
   const file = getHostConfigPath(topology.name, "vedette.yaml");
   return {
-    text: ["vedette.yaml may be outdated, because it undoes earlier changes:", ...lines].map(escapeControlChars).join("\n"),
+    text: ["vedette.yaml may be outdated, because it undoes earlier changes:", ...lines]
+      .map(escapeControlChars)
+      .join("\n"),
     next: advise`update ${CONFIG_FILE} and the files that it names; ${shell`ssh ${source.session.listLoginArgs()} sudo cat ${file}`} prints the deployed file. To undo these changes, add --overwrite-revision ${deployedRevision.revision}`,
   };
 }
@@ -95,10 +97,13 @@ export async function confirmUndoneChanges(
     return confirmAction(io, false, { text: "Undo these changes?", answer: "yes" }, topology.name);
   }
   const reason = reviewed === undefined ? "" : `: the deployed revision is ${deployed}, not ${reviewed}`;
-  throw new VedetteError(`deploying to ${topology.name} was refused${reason}; nothing was changed\n${undone.text}`, {
-    code: "OUTDATED_CONFIG",
-    next: undone.next,
-  });
+  throw new VedetteError(
+    `deploying to ${topology.name} was refused${reason}; nothing was changed\n${undone.text}`,
+    {
+      code: "OUTDATED_CONFIG",
+      next: undone.next,
+    },
+  );
 }
 
 /** Records a deployment as the deployed revision on every host that lacks it. Call it once all hosts have the files. */

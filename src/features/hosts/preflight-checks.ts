@@ -331,7 +331,10 @@ export function checkHostGroup(topology: Topology, hosts: readonly InspectedHost
 }
 
 /** Checks that no excluded host or damaged file can hide a later revision, which the deployment could undo unnoticed. */
-function checkRevisionKnown({ name: cluster, hosts: listed }: Topology, hosts: readonly InspectedHost[]): HostProblem[] {
+function checkRevisionKnown(
+  { name: cluster, hosts: listed }: Topology,
+  hosts: readonly InspectedHost[],
+): HostProblem[] {
   const { revision, hosts: current } = findDeployedRevision(hosts);
   const file = getHostConfigPath(cluster, REVISION_FILE);
   const damaged = hosts
@@ -344,7 +347,8 @@ function checkRevisionKnown({ name: cluster, hosts: listed }: Topology, hosts: r
   const isMember = ({ name }: { name: string }) => members.some((member) => member.name === name);
   const excluded = listed.filter((host) => isMember(host) && !hosts.some(({ name }) => name === host.name));
   const informed = hosts.filter((host) => isMember(host) && parseHostRevision(host) !== null);
-  if (revision === null || excluded.length === 0 || informed.length >= getMajority(members.length)) return damaged;
+  if (revision === null || excluded.length === 0 || informed.length >= getMajority(members.length))
+    return damaged;
   return [
     ...damaged,
     ...excluded.map(({ name }) => ({

@@ -42,8 +42,7 @@ export interface Preflight {
 }
 
 /** The variables of the workstation that S3 backups need. A profile or a file name would mean nothing on a host. */
-const S3_VARIABLE =
-  /^AWS_(?:ACCESS_KEY_ID|SECRET_ACCESS_KEY|(?:DEFAULT_)?REGION|ENDPOINT_URL(?:_S3)?)$/;
+const S3_VARIABLE = /^AWS_(?:ACCESS_KEY_ID|SECRET_ACCESS_KEY|(?:DEFAULT_)?REGION|ENDPOINT_URL(?:_S3)?)$/;
 
 /**
  * Inspects the hosts concurrently, checks them and plans their changes. Changes nothing.
@@ -110,7 +109,9 @@ export function createDeployment(
 /** Returns the address that each host already has in the cluster, or else the one on which it accepted SSH. */
 function selectDefaultAddresses(hosts: readonly InspectedHost[]): Map<string, string> {
   // The last entry of a name counts.
-  const known = [...hosts, ...findDeployedRevision(hosts).hosts].flatMap(({ deployed }) => deployed?.hosts ?? []);
+  const known = [...hosts, ...findDeployedRevision(hosts).hosts].flatMap(
+    ({ deployed }) => deployed?.hosts ?? [],
+  );
   const addresses = new Map(known.map(({ name, address }) => [name, address]));
   for (const { name, facts, deployed } of hosts) {
     const own = deployed?.hosts.find((host) => host.name === name)?.address;
@@ -124,7 +125,11 @@ function selectDefaultAddresses(hosts: readonly InspectedHost[]): Map<string, st
 /** Returns the credentials in the shell, or else those of the deployed revision. Null means an IAM role. */
 function selectS3Environment(hosts: readonly InspectedHost[], env: NodeJS.ProcessEnv): string | null {
   if (!env["AWS_ACCESS_KEY_ID"])
-    return findDeployedRevision(hosts).hosts.map(({ facts }) => facts.contents[ENVIRONMENT_FILE]).find(Boolean) ?? null;
+    return (
+      findDeployedRevision(hosts)
+        .hosts.map(({ facts }) => facts.contents[ENVIRONMENT_FILE])
+        .find(Boolean) ?? null
+    );
   if (env["AWS_SESSION_TOKEN"])
     throw new UsageError(
       "copying the S3 credentials of this shell to the hosts: they are temporary (AWS_SESSION_TOKEN), and backups would fail once they expire; nothing was changed",

@@ -72,7 +72,7 @@ const rollingRebootOperation: Operation<
     const report = (line: string) => (options.json === true ? undefined : io.log(`  ${line}`));
     const ordered = order.flatMap((name) => sessions.filter(({ host }) => host.name === name));
     for (const [index, session] of ordered.entries()) {
-      await rebootHost(topology.name, session, report).catch((error: unknown) => {
+      await rebootHost(topology.name, session, order, report).catch((error: unknown) => {
         throw new VedetteError(
           `${describeError(error)}\n  the reboot is unfinished on ${order.slice(index).join(", ")}`,
           {
@@ -86,15 +86,21 @@ const rollingRebootOperation: Operation<
   },
 };
 
+/** @param order all hosts of the rolling reboot, whose progress the host records in the history */
 async function rebootHost(
   cluster: string,
   session: SshSession,
+  order: readonly string[],
   report: (line: string) => void,
 ): Promise<void> {
   const { name } = session.host;
   const readBootId = () => session.run("reading the boot ID", ["cat", "/proc/sys/kernel/random/boot_id"]);
   const bootId = await readBootId();
-  const drain = session.hold("preparing the reboot", buildPhaseCommand(cluster, "drain"));
+  const index = order.indexOf(name);
+  const drain = session.hold(
+    "preparing the reboot",
+    buildPhaseCommand(cluster, "drain", index === 0 ? order : undefined),
+  );
   try {
     await drain.waitForLine("drained");
     report(`${name}: rebooting`);
@@ -112,10 +118,15 @@ async function rebootHost(
     await drain.release();
   }
   report(`${name}: booted; waiting for its nodes`);
-  await session.run("waiting for its nodes", buildPhaseCommand(cluster, "rejoin"));
+  await session.run("waiting for its nodes", buildPhaseCommand(cluster, "rejoin", order.slice(index + 1)));
 }
 
 /** `--json` suppresses the progress, so that stderr contains only an error. */
-function buildPhaseCommand(cluster: string, phase: "plan" | "drain" | "rejoin"): string[] {
-  return [...buildLauncherCommand(cluster), "restart", "--reboot-phase", phase, "--json"];
+function buildPhaseCommand(
+  cluster: string,
+  phase: "plan" | "drain" | "rejoin",
+  remaining?: readonly string[],
+): string[] {
+  const progress = remaining === undefined ? [] : [`--reboot-remaining=${remaining.join()}`];
+  return [...buildLauncherCommand(cluster), "restart", "--reboot-phase", phase, ...progress, "--json"];
 }

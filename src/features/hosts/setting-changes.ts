@@ -58,7 +58,12 @@ function parseSettings(text: string): Map<string, string> {
         return flatten(fields, [HOST_LIST_KEY, String(name)]);
       });
     // An empty mapping is a value, because it can enable a feature.
-    if (typeof value !== "object" || value === null || Array.isArray(value) || Object.keys(value).length === 0)
+    if (
+      typeof value !== "object" ||
+      value === null ||
+      Array.isArray(value) ||
+      Object.keys(value).length === 0
+    )
       return [[keys.join("."), JSON.stringify(value)]];
     return Object.entries(value).flatMap(([key, child]) => flatten(child, [...keys, key]));
   };

@@ -6,6 +6,7 @@ import type { Invocation } from "../../terminal/command.ts";
 import { openContext, openContextForPlan, withGeneratedSecrets } from "../../terminal/open-context.ts";
 import { parseWaitOption } from "../../terminal/options.ts";
 import { createInterruptAbortSignal, printJson } from "../../terminal/io.ts";
+import { recordProgress } from "../history/operation-progress.ts";
 import { drainLocalHost, prepareRollingReboot, waitForLocalHostRejoin } from "./reboot-phases.ts";
 
 /** Implements `vedette restart`: restarts one node, all nodes in turn, or all nodes at once. */
@@ -30,9 +31,18 @@ export async function runRestartCommand(invocation: Invocation): Promise<number>
 /** Runs one phase of a rolling reboot on this host, for the workstation that coordinates it. */
 async function runRebootPhase({ io, options }: Invocation): Promise<number> {
   const ctx = openContext(io, options);
+  const recordRemainingHosts = async () => {
+    const remaining = options.rebootRemaining?.split(",").filter(Boolean);
+    if (remaining !== undefined) await recordProgress(ctx, "rolling reboot", "vedette restart", remaining);
+  };
   if (options.rebootPhase === "plan") printJson(io, await prepareRollingReboot(ctx));
-  else if (options.rebootPhase === "rejoin") await waitForLocalHostRejoin(ctx);
-  else await drainLocalHost(ctx, new AbortController().signal, () => io.out("drained"));
+  else if (options.rebootPhase === "rejoin") {
+    await waitForLocalHostRejoin(ctx);
+    await recordRemainingHosts();
+  } else {
+    await recordRemainingHosts();
+    await drainLocalHost(ctx, new AbortController().signal, () => io.out("drained"));
+  }
   return 0;
 }
 

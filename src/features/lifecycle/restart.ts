@@ -209,6 +209,7 @@ async function restartAll(ctx: Context, { strategy }: RestartPlan, signal: Abort
     return performRollingRestart(ctx, `restarting ${ctx.topology.name}`, all, signal, {
       switchoverTiming: "last",
       advice,
+      by: "vedette restart",
     });
   if (strategy === "all-at-once") await bringClusterDown(ctx, false);
   await bringClusterUp(ctx, { force: null, supervisor: true });

@@ -15,6 +15,7 @@ import { computeRestartOrder } from "./plan-restart.ts";
 import { observeCluster } from "../../engine/observe-cluster.ts";
 import { PreconditionError } from "../../engine/preconditions.ts";
 import { prepareSwitchover, switchover } from "../failover/switchover/switchover.ts";
+import { recordProgress } from "../history/operation-progress.ts";
 import { queryInfo } from "../../redis/connection.ts";
 import { SETTLE_TIMEOUT_MS } from "../../engine/common-steps.ts";
 
@@ -27,6 +28,8 @@ interface RollingRestartOptions {
   switchoverTiming: "first" | "last";
   /** The remediation to suggest if the rolling restart fails partway. */
   advice: Advice;
+  /** The initiator in the history, such as `vedette restart`. */
+  by: string;
 }
 
 /**
@@ -40,17 +43,22 @@ export async function performRollingRestart(
   activity: string,
   nodes: readonly NodeId[],
   signal: AbortSignal,
-  { switchoverTiming, advice }: RollingRestartOptions,
+  { switchoverTiming, advice, by }: RollingRestartOptions,
 ): Promise<NodeId[]> {
   const pending = new Set(nodes);
   const restarted: NodeId[] = [];
+  const record = (failure?: string) => recordProgress(ctx, "rolling restart", by, [...pending], failure);
   try {
+    if (pending.size > 0) await record();
     for (;;) {
       let snapshot = await waitUntilRedundant(ctx, activity, signal);
       if (pending.size > 0 && (await waitForDataOnDisk(ctx, restarted.at(-1), signal)))
         snapshot = await waitUntilRedundant(ctx, activity, signal);
       const next = computeRestartOrder(snapshot).find((id) => pending.has(id));
-      if (next === undefined) return restarted;
+      if (next === undefined) {
+        await record();
+        return restarted;
+      }
       const master = snapshot.master?.node ?? "";
       const earlySuccessor =
         switchoverTiming === "first"
@@ -63,11 +71,13 @@ export async function performRollingRestart(
       if (!(await restartUnlessMaster(ctx, next))) continue;
       pending.delete(next);
       restarted.push(next);
+      if (pending.size > 0) await record();
       ctx.report(`${next} restarted (${restarted.length} of ${restarted.length + pending.size})`);
       if (ctx.topology.redis.nodes.some(({ id }) => id === next))
         await waitForRestartedReplica(ctx, activity, next, signal);
     }
   } catch (error) {
+    await record(describeError(error)).catch(() => {}); // the last progress event also lists what remains
     throw new VedetteError(`${describeError(error)}; not restarted: ${[...pending].join(", ")}`, {
       cause: error,
       next: advice,

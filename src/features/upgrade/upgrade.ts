@@ -99,6 +99,7 @@ export const upgradeOperation: Operation<UpgradeRequest, UpgradePlan, UpgradeRes
       performRollingRestart(ctx, describeActivity(ctx.topology), pending, signal, {
         switchoverTiming,
         advice,
+        by: "vedette upgrade",
       });
     const isDone = pending.length + restartFirst.length === 0;
     const restarted = isDone ? [] : [...restartFirst, ...(await restartRemaining())];
