@@ -1,4 +1,5 @@
 import { parseArgs } from "node:util";
+import { systemClock } from "../base/clock.ts";
 import { describeError, UsageError } from "../base/errors.ts";
 import { loadTopology } from "../config/load-topology.ts";
 import { getBackupDir, type Topology } from "../config/topology.ts";
@@ -17,6 +18,8 @@ import {
 } from "../runtimes/hosts/agent-transport.ts";
 import { DrillFaultReverter } from "../runtimes/hosts/drill-fault-reverter.ts";
 import { ClusterStateFile } from "../runtimes/hosts/cluster-state-file.ts";
+import { HostGroup } from "../runtimes/hosts/host-group.ts";
+import { RecordExchange } from "../runtimes/hosts/records/record-exchange.ts";
 import { getLockHolder } from "../state/file-locks.ts";
 import { deleteOldUploads, UPLOAD_RETENTION_MS } from "../runtimes/shared/node-data/work-dir.ts";
 import { ensureLogDir } from "../state/log-files.ts";
@@ -67,7 +70,13 @@ async function runAgent(args: string[]): Promise<void> {
   }, CLEANUP_INTERVAL_MS);
 
   const backups = createHostBackupFiles(getBackupDir(topology));
-  const service = addDiagnostics(topology, createAgentService(topology, locks, state, backups));
+  const exchange = new RecordExchange(topology, new HostGroup(topology), systemClock, (action, error) =>
+    errors.reportOnce(`${action}: ${describeError(error)}`),
+  );
+  const service = addDiagnostics(topology, {
+    ...createAgentService(topology, locks, state, backups),
+    records: exchange.api,
+  });
   const addresses = topology.hosts.find(({ name }) => name === topology.localHost)?.bind ?? [];
   for (const address of addresses) {
     const server = createAgentServer({

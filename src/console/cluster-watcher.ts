@@ -52,6 +52,8 @@ const NO_UNRESPONSIVE_NODES: readonly UnresponsiveNode[] = [];
 const KEY_SAMPLE_MAX_AGE_MS = 60_000;
 /** A full history has ten times as many events, and does not fit in the console's heap. */
 const MAX_HISTORY_EVENTS = 10_000;
+/** On plain hosts, another host's event can arrive after later ones. */
+const FINGERPRINT_EVENTS = 20;
 
 const UNKNOWN = {
   ok: null,
@@ -221,11 +223,11 @@ export class ConsolePageModelProvider {
   }
 
   /**
-   * Returns the newest events of the cluster's history. They are read again only when the last one has changed.
+   * Returns the newest events of the cluster's history. They are read again only when the last few have changed.
    */
   private async loadHistory(): Promise<HistoryEvent[]> {
     const { store } = this.ctx.runtime;
-    const fingerprint = JSON.stringify(await store.followHistory().tail(1));
+    const fingerprint = JSON.stringify(await store.followHistory().tail(FINGERPRINT_EVENTS));
     if (this.historyCache.fingerprint !== fingerprint)
       this.historyCache = { fingerprint, events: await store.followHistory().tail(MAX_HISTORY_EVENTS) };
     return this.historyCache.events;

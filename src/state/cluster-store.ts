@@ -117,7 +117,7 @@ export interface ClusterStore {
    * processes may update concurrently. On plain hosts, the update of a host record is atomic only within this host.
    */
   update<T>(record: StateRecord<T>, change: (before: T | null) => T | null): Promise<void>;
-  /** Returns the names of the state records in a folder, without the folder prefix. */
+  /** Returns the names of the host records in a folder, without the folder prefix. */
   listRecords(folder: string): Promise<string[]>;
   /**
    * Returns a handle to a blob.

@@ -5,6 +5,9 @@ import type { RecordedPeriod } from "../cluster/recorded-availability.ts";
 import type { NodeId } from "../config/topology.ts";
 import { tryParseJson, withOpenFile, readBytesAt } from "../base/file-reads.ts";
 
+/** The size at which a history file is rotated, in bytes. One rotated file is kept. */
+export const HISTORY_MAX_BYTES = 10_000_000;
+
 /** A replica that Sentinel could promote, as last observed before the selection. Unknown values are null. */
 export interface RecordedPromotionCandidate {
   node: NodeId;
@@ -103,14 +106,15 @@ export interface HistoryEvent {
  */
 export function appendToHistoryFile(file: string, event: HistoryEvent): void {
   mkdirSync(dirname(file), { recursive: true, mode: 0o700 });
-  // A power failure can leave a partial last line. Start a new line so that this event stays readable.
-  const prefix = endsMidLine(file) ? "\n" : "";
-  appendFileSync(file, `${prefix}${JSON.stringify(event)}\n`, { mode: 0o600 });
+  appendFileSync(file, `${getLineStart(file)}${JSON.stringify(event)}\n`, { mode: 0o600 });
 }
 
-function endsMidLine(file: string): boolean {
+/** Returns a newline if a power failure has left a partial last line, so that the next event stays readable. */
+export function getLineStart(file: string): string {
   const size = statSync(file, { throwIfNoEntry: false })?.size ?? 0;
-  return size > 0 && withOpenFile(file, (fd) => readBytesAt(fd, size - 1, 1)).toString() !== "\n";
+  const endsMidLine =
+    size > 0 && withOpenFile(file, (fd) => readBytesAt(fd, size - 1, 1)).toString() !== "\n";
+  return endsMidLine ? "\n" : "";
 }
 
 /**

@@ -14,6 +14,7 @@ import { createAgentProxy, HostUnreachableError } from "../../src/runtimes/hosts
 import { ClusterStateFile } from "../../src/runtimes/hosts/cluster-state-file.ts";
 import { HostGroup } from "../../src/runtimes/hosts/host-group.ts";
 import { HostsClusterStore } from "../../src/runtimes/hosts/hosts-store.ts";
+import { RecordExchange } from "../../src/runtimes/hosts/records/record-exchange.ts";
 import { getStatePaths, type StatePaths } from "../../src/state/state-paths.ts";
 import { parseTestTopology } from "./topology-text.ts";
 
@@ -24,13 +25,24 @@ export interface InMemoryAgent {
   run: (call: AgentCall) => Promise<unknown>;
 }
 
-/** Starts an agent's locks, cluster state and blobs from the host's disk. Nothing else survives from an earlier agent. */
-export function startInMemoryAgent(topology: Topology, clock: Clock): InMemoryAgent {
+/**
+ * Starts an agent's locks, cluster state, records and blobs from the host's disk. Nothing else survives from an earlier
+ * agent.
+ *
+ * @param group the agent's connections to its peers
+ */
+export function startInMemoryAgent(
+  topology: Topology,
+  clock: Clock,
+  group: HostGroup,
+  onError: (action: string, error: unknown) => void = () => {},
+): InMemoryAgent {
   const paths = getStatePaths(topology);
   const [locks, state] = [new AgentLocks(paths, clock), new ClusterStateFile(paths)];
   const store = new FileClusterStore(topology, paths, clock);
   state.restoreFiles();
-  const parts: Pick<AgentApi, "locks" | "state" | "blobs"> = {
+  const parts: Pick<AgentApi, "locks" | "state" | "records" | "blobs"> = {
+    records: new RecordExchange(topology, group, clock, onError).api,
     locks: {
       getLastToken: () => locks.getLastToken(),
       acquire: (request) => locks.acquire(request),
@@ -70,6 +82,13 @@ export function openInMemoryGroup(
 export class InMemoryHosts {
   /** The errors with which lock holders were told to stop. */
   readonly lostLocks: VedetteError[] = [];
+  /** The actions that agents have logged as failed. */
+  readonly agentErrors: string[] = [];
+  /** Wraps every call, so that a test can count it, delay it or change its result. */
+  intercept: (
+    call: AgentCall & { from: string; to: string },
+    send: () => Promise<unknown>,
+  ) => Promise<unknown> = (_, send) => send();
   readonly clock: Clock = {
     now: () => Date.now() + this.skippedMs,
     monotonic: () => performance.now() + this.skippedMs,
@@ -79,7 +98,7 @@ export class InMemoryHosts {
     },
   };
   private readonly dir = mkdtempSync(join(process.env["TEST_CLUSTERS_IN"] ?? tmpdir(), "vedette-agents-"));
-  private readonly topology = parseTestTopology("hosts: [a, b, c]\n").topology;
+  private topology = parseTestTopology("hosts: [a, b, c]\n").topology;
   private readonly agents = new Map<string, InMemoryAgent>();
   private readonly isolated = new Set<string>();
   private skippedMs = 0;
@@ -101,13 +120,23 @@ export class InMemoryHosts {
 
   /** Replaces a host's agent, which then reads its state from disk. */
   restartAgent(name: string): void {
-    this.agents.set(name, startInMemoryAgent(this.getTopology(name), this.clock));
+    const onError = (action: string) => void this.agentErrors.push(action);
+    this.agents.set(
+      name,
+      startInMemoryAgent(this.getTopology(name), this.clock, this.openGroup(name), onError),
+    );
   }
 
   /** Deletes everything on a host, and starts its agent again. */
   wipe(name: string): void {
     rmSync(this.getPaths(name).root, { recursive: true, force: true });
     this.restartAgent(name);
+  }
+
+  /** Deploys another list of hosts, which restarts every agent. */
+  setHosts(...names: string[]): void {
+    this.topology = parseTestTopology(`hosts: [${names.join(", ")}]\n`).topology;
+    for (const name of names) this.restartAgent(name);
   }
 
   getAgent(name: string): InMemoryAgent {
@@ -136,7 +165,7 @@ export class InMemoryHosts {
     return openInMemoryGroup(this.getTopology(from), excluded, async (to, call) => {
       if (from !== to && (this.isolated.has(from) || this.isolated.has(to)))
         throw new HostUnreachableError(to, "cut off");
-      return this.getAgent(to).run(call);
+      return this.intercept({ ...call, from, to }, () => this.getAgent(to).run(call));
     });
   }
 }

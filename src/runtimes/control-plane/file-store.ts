@@ -20,7 +20,7 @@ import {
   type HistoryEvent,
 } from "../../state/history-file.ts";
 import type { OperationKind, RunningOperationStatus } from "../../cluster/snapshot.ts";
-import { VedetteError } from "../../base/errors.ts";
+import { tryOrNull, VedetteError } from "../../base/errors.ts";
 import type { Topology } from "../../config/topology.ts";
 import type {
   ClusterStore,
@@ -33,7 +33,6 @@ import type {
   StoredBlob,
 } from "../../state/cluster-store.ts";
 import { syncToDisk } from "../../base/disk-sync.ts";
-import { tryParseJson } from "../../base/file-reads.ts";
 import { LogReader } from "../shared/logs/log-reader.ts";
 import {
   tryAcquireLock,
@@ -142,6 +141,11 @@ export class FileClusterStore implements ClusterStore {
   }
 
   async update<T>(record: StateRecord<T>, change: (before: T | null) => T | null): Promise<void> {
+    await this.withRecordsLock(record, async () => this.write(record, change(await this.read(record))));
+  }
+
+  /** Runs `work` while no other process on this host updates a state record. */
+  protected async withRecordsLock(record: { name: string }, work: () => Promise<void>): Promise<void> {
     const lock = await acquireLock(
       this.paths.lockDir("records"),
       record.name,
@@ -156,7 +160,7 @@ export class FileClusterStore implements ClusterStore {
         },
       );
     try {
-      await this.write(record, change(await this.read(record)));
+      await work();
     } finally {
       lock.release();
     }
@@ -199,13 +203,18 @@ export class FileClusterStore implements ClusterStore {
   }
 
   followHistory(): HistoryReader {
-    const reader = new LogReader("history", async () => listHistoryFiles(this.paths.history));
-    const parseEvents = (lines: string[]) => lines.flatMap((line) => parseHistoryLine(line) ?? []);
-    return {
-      tail: async (count) => parseEvents(await reader.tailText(count)),
-      readNew: async () => parseEvents(await reader.readNewText()),
-    };
+    return followHistoryFile(this.paths.history);
   }
+}
+
+/** Returns a reader of a history file and its rotated file. */
+export function followHistoryFile(file: string): HistoryReader {
+  const reader = new LogReader("history", async () => listHistoryFiles(file));
+  const parseEvents = (lines: string[]) => lines.flatMap((line) => parseHistoryLine(line) ?? []);
+  return {
+    tail: async (count) => parseEvents(await reader.tailText(count)),
+    readNew: async () => parseEvents(await reader.readNewText()),
+  };
 }
 
 /**
@@ -213,13 +222,24 @@ export class FileClusterStore implements ClusterStore {
  * @param root the state directory
  * @throws {VedetteError} if a critical record (one with `StateRecord.critical`) is invalid
  */
-export function readStateRecord<T>(root: string, { name, schema, critical }: StateRecord<T>): T | null {
-  const file = getRecordFile(root, name);
+export function readStateRecord<T>(root: string, record: StateRecord<T>): T | null {
+  const file = getRecordFile(root, record.name);
   const text = readText(file);
-  if (text === null) return null;
-  if (critical === undefined) return schema.safeParse(tryParseJson(text)).data ?? null;
+  return text === null ? null : parseStateRecord(record, file, () => JSON.parse(text));
+}
+
+/**
+ * Validates the value of a state record, like `readStateRecord`.
+ * @param decode returns the value in `file`, or throws if that is corrupt
+ */
+export function parseStateRecord<T>(
+  { schema, critical }: StateRecord<T>,
+  file: string,
+  decode: () => unknown,
+): T | null {
+  if (critical === undefined) return schema.safeParse(tryOrNull(decode)).data ?? null;
   try {
-    const parsed = schema.safeParse(JSON.parse(text));
+    const parsed = schema.safeParse(decode());
     if (parsed.success) return parsed.data;
     const [first] = parsed.error.issues; // the error's own message lists all issues as JSON
     throw new Error(`${first?.path.join(".") || "the content"} is invalid (${first?.message})`);
@@ -231,7 +251,8 @@ export function readStateRecord<T>(root: string, { name, schema, critical }: Sta
   }
 }
 
-const getRecordFile = (root: string, name: string) => join(root, `${name}.json`);
+/** Returns the path of a state record in the state directory `root`. */
+export const getRecordFile = (root: string, name: string) => join(root, `${name}.json`);
 
 /** Tries to acquire the lock behind the operation lease. Returns the holder's record if the lease is taken. */
 export function tryLockLease(paths: StatePaths, request: LeaseRequest, now: number): FileLock | LockRecord {

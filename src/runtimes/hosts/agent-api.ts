@@ -16,6 +16,7 @@ import type { RedisBinaryProvider, SupervisorControl } from "../runtime.ts";
 import type { NodeId } from "../../config/topology.ts";
 import type { AgentLocks } from "./agent-locks.ts";
 import type { ClusterStateFile } from "./cluster-state-file.ts";
+import type { RecordExchangeApi } from "./records/record-exchange.ts";
 import type { HostBackupFiles } from "../interface/backup-hosts.ts";
 
 /** A log file on a host. `identity` stays the same when the file is rotated. */
@@ -67,6 +68,7 @@ export interface AgentApi {
     read(name: string): Promise<Readable>;
     delete(name: string): Promise<void>;
   };
+  records: RecordExchangeApi;
   locks: Pick<AgentLocks, "getLastToken" | "acquire" | "renew" | "release">;
   state: Pick<ClusterStateFile, "getSummary" | "read" | "write">;
 }

@@ -36,6 +36,8 @@ const REQUIRED_LOCKS: {
   host: "none",
   support: "none",
   locks: "none",
+  // A fetch changes only the copies of what other hosts own.
+  records: "none",
   // A hold only delays a start, and expires. A crash failover sets it before it has the lease.
   holds: "none",
   // The tasks that own these files run next to operations.

@@ -43,7 +43,7 @@ export function createAgentService(
   locks: AgentLocks,
   state: ClusterStateFile,
   backups: AgentApi["backups"],
-): Omit<AgentApi, "support"> {
+): Omit<AgentApi, "support" | "records"> {
   const paths = getStatePaths(topology);
   const launcher = new UnitLauncher(topology, paths);
   const secrets = createCurrentSecrets(topology);

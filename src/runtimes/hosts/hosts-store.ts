@@ -22,7 +22,9 @@ import { readText } from "../../state/state-files.ts";
 import type { StatePaths } from "../../state/state-paths.ts";
 import {
   FileClusterStore,
+  getRecordFile,
   LEASE_TIMEOUT_MS,
+  parseStateRecord,
   REPAIR_WAIT_TIMEOUT_MS,
   WAIT_NOTICE_DELAY_MS,
 } from "../control-plane/file-store.ts";
@@ -30,6 +32,17 @@ import { LOCK_TTL_MS } from "./agent-locks.ts";
 import type { HostAgent, HostGroup } from "./host-group.ts";
 import { HostsLease } from "./hosts-lease.ts";
 import { HostsLock, type LockEnvironment } from "./hosts-lock.ts";
+import {
+  avoidAmendments,
+  listAmendedFiles,
+  listHostRecords,
+  readAmendedContent,
+  readHostRecord,
+  writeAmendment,
+  writeHostRecord,
+} from "./records/host-records.ts";
+import { followMergedHistory, readMergedHistory } from "./records/merged-history.ts";
+import { RecordFetcher } from "./records/record-fetcher.ts";
 
 /** The directories in the state directory whose files all hosts need. */
 const SECRET_DIRS = ["secrets", "tls"];
@@ -41,10 +54,12 @@ const COMMAND_WAIT_MS = LOCK_TTL_MS + LEASE_TIMEOUT_MS;
 
 /**
  * The cluster store on plain hosts. It reads this host's copy of the cluster state, and writes it to all hosts under the
- * lease (see `HostsLease`).
+ * lease (see `HostsLease`). Host records and events are written to this host only, and merged by readers (see
+ * `RecordExchange`).
  */
 export class HostsClusterStore extends FileClusterStore {
   private readonly lockEnvironment: LockEnvironment;
+  private readonly fetcher: RecordFetcher;
   private lastLease: HostsLease | null = null;
 
   /** @param onLost must stop this process's work; an operation must be recoverable after an exit at any point */
@@ -57,6 +72,7 @@ export class HostsClusterStore extends FileClusterStore {
   ) {
     super(topology, paths, clock);
     this.lockEnvironment = { group, clock, onLost };
+    this.fetcher = new RecordFetcher(group, clock);
   }
 
   /** The lease that this process holds. */
@@ -73,7 +89,10 @@ export class HostsClusterStore extends FileClusterStore {
     const startedAt = clock.monotonic();
     for (let isReported = false; ;) {
       const result = await HostsLease.tryAcquire(this.lockEnvironment, this.paths, { name, kind });
-      if (result instanceof HostsLease) return (this.lastLease = result);
+      if (result instanceof HostsLease) {
+        this.lastLease = result;
+        return kind === "repair" ? result : this.beginOperation(result);
+      }
       const { holder } = result;
       const waitedMs = clock.monotonic() - startedAt;
       const commandWaitMs = holder?.kind === "repair" ? REPAIR_WAIT_TIMEOUT_MS : COMMAND_WAIT_MS;
@@ -94,18 +113,40 @@ export class HostsClusterStore extends FileClusterStore {
     const lock = new HostsLock(this.lockEnvironment, { name, task }, [this.group.local], this.group.peers);
     const reply = await lock.tryAcquire();
     if (!reply.isGranted) throw this.createBusyError(name, reply.holder);
-    return lock;
+    await this.fetcher.fetchNow(); // the previous holder may have run on another host
+    return { release: () => this.releaseAndNotify(lock) };
   }
 
+  /** A cluster record is read without waiting for a peer, because a crash failover and a write pause read it. */
+  override async read<T>(record: StateRecord<T>): Promise<T | null> {
+    await (record.scope === "host" ? this.fetcher.fetchUnlessRecent() : this.fetcher.fetchOnce());
+    return this.readFromDisk(record);
+  }
+
+  /** Under a repair lease, the write of a cluster record is an amendment that belongs to this host. */
   override async write<T>(
-    record: StateRecord<T>,
+    { name, scope }: StateRecord<T>,
     value: T | null,
-    options = { synced: true },
+    { synced } = { synced: true },
   ): Promise<void> {
-    const { lease } = this;
-    if (lease === null || lease.kind === "repair") return super.write(record, value, options);
-    const content = value === null ? null : `${JSON.stringify(value, null, 2)}\n`;
-    await lease.writeFiles({ [`${record.name}.json`]: content });
+    const { lease, topology } = this;
+    if (scope === "host") return writeHostRecord(topology, name, value, synced);
+    if (lease === null) throw new Error(`the cluster record ${name} was written without the lease`);
+    const content = formatRecord(value);
+    if (lease.kind === "repair") return writeAmendment(topology, name, content);
+    await lease.writeFiles({ [`${name}.json`]: content && avoidAmendments(topology, name, content) });
+  }
+
+  override async update<T>(record: StateRecord<T>, change: (before: T | null) => T | null): Promise<void> {
+    await this.fetcher.fetchOnce();
+    // Do not wait between the read and the write: the write would replace the copies that arrive meanwhile.
+    const apply = () => this.write(record, change(this.readFromDisk(record)));
+    await (record.scope === "host" ? this.withRecordsLock(record, apply) : apply());
+  }
+
+  override async listRecords(folder: string): Promise<string[]> {
+    await this.fetcher.fetchUnlessRecent();
+    return listHostRecords(this.topology, folder);
   }
 
   /** Sends this host's passwords and certificates to the others. Call it while holding the lease. */
@@ -166,16 +207,41 @@ export class HostsClusterStore extends FileClusterStore {
   }
 
   override async readHistory(): Promise<HistoryEvent[]> {
-    return mergeHostEvents(await super.readHistory(), new Set());
+    await this.fetcher.fetchUnlessRecent();
+    return readMergedHistory(this.topology);
   }
 
   override followHistory(): HistoryReader {
-    const reader = super.followHistory();
-    const seenFailovers = new Set<string>();
+    return followMergedHistory(this.topology, () => this.fetcher.fetchUnlessRecent());
+  }
+
+  private readFromDisk<T>(record: StateRecord<T>): T | null {
+    if (record.scope === "host") return readHostRecord(this.topology, record);
+    const content = readAmendedContent(this.topology, record.name);
+    const file = getRecordFile(this.paths.root, record.name);
+    return content === null ? null : parseStateRecord(record, file, () => JSON.parse(content));
+  }
+
+  /** Moves the supervisors' amendments into the cluster state, so that they outlast their hosts. */
+  private async beginOperation(lease: HostsLease): Promise<Lease> {
+    try {
+      await this.fetcher.fetchNow();
+      const amended = listAmendedFiles(this.topology);
+      if (Object.keys(amended).length > 0) await lease.writeFiles(amended);
+    } catch (error) {
+      await lease.release();
+      throw error;
+    }
     return {
-      tail: async (count) => mergeHostEvents(await reader.tail(count), seenFailovers),
-      readNew: async () => mergeHostEvents(await reader.readNew(), seenFailovers),
+      token: lease.token,
+      whileWaiting: (work) => lease.whileWaiting(work),
+      release: () => this.releaseAndNotify(lease),
     };
+  }
+
+  private async releaseAndNotify(lock: Lock): Promise<void> {
+    await lock.release();
+    await this.fetcher.notifyPeers();
   }
 
   private createBusyError(name: string, holder: LockRecord | null): VedetteError {
@@ -189,27 +255,8 @@ export class HostsClusterStore extends FileClusterStore {
   }
 }
 
-/**
- * Sorts the events of several hosts by time, and keeps one event per failover. After a crash, the supervisors of the
- * old and the new master both record it. The event of the one that requested it has more detail, and is preferred.
- *
- * @param seenFailovers identifies the failovers that earlier calls returned; this call adds to it
- */
-export function mergeHostEvents(events: readonly HistoryEvent[], seenFailovers: Set<string>): HistoryEvent[] {
-  const isRequested = ({ requestedAt }: HistoryEvent) => Number(requestedAt !== undefined);
-  const isFirstReport = ({ kind, by, from, to, epoch, time }: HistoryEvent) => {
-    if (kind !== "failover" || by !== "supervisor") return true;
-    // A restore resets the epoch, so the same failover can occur again later.
-    const minute = Math.floor(time / 60_000);
-    const getKey = (offset: number) => `${from} ${to} ${epoch} ${minute + offset}`;
-    if ([-1, 0, 1].some((offset) => seenFailovers.has(getKey(offset)))) return false;
-    seenFailovers.add(getKey(0));
-    return true;
-  };
-  return events
-    .toSorted((a, b) => isRequested(b) - isRequested(a))
-    .filter(isFirstReport)
-    .toSorted((a, b) => a.time - b.time);
+function formatRecord(value: unknown): string | null {
+  return value === null ? null : `${JSON.stringify(value, null, 2)}\n`;
 }
 
 function describeHolder(holder: LockRecord | null): string {

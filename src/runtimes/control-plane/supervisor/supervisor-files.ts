@@ -3,6 +3,7 @@ import { listAllNodes, type NodeId, type Topology } from "../../../config/topolo
 import type { ReplicationPositions } from "../../interface/node-records.ts";
 import { getLockHolder } from "../../../state/file-locks.ts";
 import { replaceJsonWithoutFsync, replaceJson } from "../../../state/state-files.ts";
+import { HISTORY_MAX_BYTES } from "../../../state/history-file.ts";
 import { ensureLogDir, rotateLog, shareLogFile } from "../../../state/log-files.ts";
 import {
   readRecordedPositions,
@@ -12,12 +13,6 @@ import {
   type MetricsListenError,
 } from "./supervisor-records.ts";
 import type { SupervisableRuntime } from "../../runtime.ts";
-
-/**
- * Size at which the history file is rotated, in bytes. Holds tens of thousands of events; one rotated file is
- * kept.
- */
-const HISTORY_MAX_BYTES = 10_000_000;
 
 /**
  * Returns the supervisor's accessors for the files that later commands and supervisors read. State is written
