@@ -1,7 +1,9 @@
-import { readFileSync, writeFileSync } from "node:fs";
+import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, expect, it } from "vitest";
+import { coreStepExecutors } from "../../src/engine/step-executors.ts";
 import { runVedetteInProcess } from "../support/cli.ts";
+import { itExtended } from "../support/extended-tests.ts";
 import {
   reserveTestPorts,
   LiveCluster,
@@ -13,6 +15,9 @@ import { waitFor } from "../support/wait-timeout.ts";
 /** A minimal cluster, for tests that do not depend on which node is the master. */
 const MINIMAL_CLUSTER = "redis: { port: BASE, replicas: 1 }\nsentinel: { port: SENTINELS, count: 1 }\n";
 
+const MASTER = "redis-master";
+const NO_PERSISTENCE = 'config: { appendonly: no, save: "" }';
+
 let cluster: LiveCluster;
 afterEach(() => cluster.destroy());
 
@@ -20,6 +25,11 @@ function editConfig(change: (text: string) => string): void {
   const file = join(cluster.dir, "vedette.yaml");
   writeFileSync(file, change(readFileSync(file, "utf8")));
 }
+
+const getDataPath = (name: string) => join(cluster.topology.redis.nodes[0].dataDir, name);
+const persistMaster = () => coreStepExecutors["persist-data"](cluster.ctx, { do: "persist-data", node: MASTER });
+const stopMaster = (timeoutMs = 30_000) =>
+  coreStepExecutors.stop(cluster.ctx, { do: "stop", node: MASTER, mode: "graceful", timeoutMs });
 
 /** Runs a command that starts or restarts the cluster, and returns the value of `key` on the master. */
 async function readKeyAfter(key: string, ...command: string[]): Promise<unknown> {
@@ -65,6 +75,20 @@ it("keeps writes made while the AOF was off across a restart with changed ports 
     readFileSync(join(dataDir, "vedette-aof-state"), "utf8").startsWith("outdated");
   await waitFor("the AOF to be recorded as outdated", isOutdated, { timeoutMs: 30_000 });
   expect(await readKeyAfter("rewritten", "restart", "--all-at-once", "--yes")).toBe("yes");
+});
+
+itExtended("keeps serving without persistence until the stop, and stops only once it has saved every write", async () => {
+  cluster = await LiveCluster.createAndStart(MINIMAL_CLUSTER.replace("replicas: 1", `replicas: 0, ${NO_PERSISTENCE}`));
+  await persistMaster();
+  expect(await cluster.call(MASTER, "SET", "late", "1")).toBe("OK");
+
+  mkdirSync(getDataPath("dump.rdb")); // Redis cannot rename its temporary file to this name
+  await expect(stopMaster(2_000)).rejects.toThrow("killing it would lose unsaved data");
+  expect(await cluster.call(MASTER, "INCR", "late")).toBe(2);
+
+  rmSync(getDataPath("dump.rdb"), { recursive: true });
+  await stopMaster();
+  expect(await readKeyAfter("late", "up")).toBe("2");
 });
 
 it("stops an unresponsive master only if all its data is on disk", async () => {

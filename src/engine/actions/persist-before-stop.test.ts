@@ -25,6 +25,8 @@ interface FakeNodeOptions {
   /** The kind of file that the node's next start loads. */
   loads?: "appendonly" | "rdb";
   save?: string;
+  /** The value of `shutdown-on-sigterm`. */
+  onSigterm?: string;
   role?: "master" | "slave";
   link?: "up" | "down";
   freeBytes?: number;
@@ -42,6 +44,7 @@ async function getSentCommands(
     later,
     loads = "appendonly",
     save = "60 1",
+    onSigterm = "default",
     role = "slave",
     link = "down",
     freeBytes = 2000,
@@ -53,6 +56,7 @@ async function getSentCommands(
     commands.push([command, ...args].join(" "));
     if (args.join(" ") === "SET appendonly yes" || command === "BGREWRITEAOF") infoFields = after;
     if (args.join(" ") === "GET save") return ["save", save];
+    if (args.join(" ") === "GET shutdown-on-sigterm") return ["shutdown-on-sigterm", onSigterm];
     const lines = Object.entries(infoFields).map(([name, value]) => `${name}:${value}\r\n`);
     if (command === "INFO" && later !== undefined) infoFields = later;
     const otherSections = `# Memory\r\nused_memory:1000\r\n# Replication\r\nrole:${role}\r\nmaster_link_status:${link}\r\n`;
@@ -132,15 +136,14 @@ it("repeats a master's failed first AOF rewrite, and throws if it fails again", 
   );
 });
 
-it("saves and then pauses writes on a node that starts from its RDB, unless it has save points", async () => {
+it("makes a node that starts from its RDB save at its shutdown, without pausing writes", async () => {
   // This also applies if AOF is currently enabled, because the next start does not load it.
   for (const persistence of [COMPLETE_AOF, { ...COMPLETE_AOF, aof_enabled: 0 }]) {
     expect(await getSentCommands(persistence, { loads: "rdb" })).toEqual([]);
-    expect(await getSentCommands(persistence, { loads: "rdb", save: "" })).toEqual([
-      "CONFIG SET replica-serve-stale-data yes",
-      "SAVE",
-      "CLIENT PAUSE 30000 WRITE",
-    ]);
+    for (const settings of [{ save: "" }, { onSigterm: "nosave" }, { onSigterm: "now force" }])
+      expect(await getSentCommands(persistence, { loads: "rdb", ...settings })).toEqual([
+        "CONFIG SET shutdown-on-sigterm save",
+      ]);
   }
 });
 

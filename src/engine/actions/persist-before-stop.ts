@@ -1,4 +1,4 @@
-import { pollUntil, MAX_TIMER_MS } from "../../base/clock.ts";
+import { pollUntil } from "../../base/clock.ts";
 import { VedetteError } from "../../base/errors.ts";
 import { advise, vedette } from "../../base/remedy.ts";
 import { queryInfo, type RedisConnection } from "../../redis/connection.ts";
@@ -16,10 +16,7 @@ import { RedisError } from "../../redis/redis-error.ts";
 
 /** How long an AOF rewrite may show no progress. */
 const AOF_REWRITE_STALL_TIMEOUT_MS = 120_000;
-/**
- * How long a `SAVE` may show no progress. It is longer because not every system reports the progress of a
- * save.
- */
+/** How long a background save may show no progress. */
 const SAVE_STALL_TIMEOUT_MS = 600_000;
 
 /**
@@ -37,8 +34,10 @@ export async function persistBeforeStop(ctx: Context, id: NodeId): Promise<void>
     const info = await queryPersistenceInfo(redis);
     if (info.loading === true) return; // it has not accepted any writes yet
     if (loadsAof) await prepareAofForShutdown(ctx, redis, id, info);
-    else if (!(await hasSavePoints(redis)))
-      await withProgressReports(ctx, id, `${id} is saving its data`, saveNow(ctx, redis, id));
+    // Redis then saves and exits in one step, and keeps running if the save fails (`finishShutdown`). If the stop
+    // never follows, the setting has no effect on clients.
+    else if (!(await querySavesOnSigterm(redis)))
+      await redis.call("CONFIG", "SET", "shutdown-on-sigterm", "save");
   });
 }
 
@@ -195,43 +194,25 @@ export async function saveBeforeDisablingAof(
   );
 }
 
-/** How long writes stay paused after the last save, in ms. The node normally stops within a second. */
-const PAUSE_AFTER_SAVE_MS = 30_000;
-
-/**
- * Runs a blocking `SAVE`, during which the server answers no other client, and then pauses writes. The node does not
- * save again at its shutdown, so it must not acknowledge another write. Both commands are sent in one pipeline, which
- * the server executes before it serves other clients.
- */
-async function saveNow(ctx: Context, redis: RedisConnection, id: NodeId): Promise<void> {
-  // The master stops first, and a replica without its master rejects `SAVE` with `MASTERDOWN` unless it may
-  // serve stale data. This setting lasts only until the process exits.
-  await redis.call("CONFIG", "SET", "replica-serve-stale-data", "yes");
-  let isFinished = false;
-  const saved = redis
-    .callPipelined([["SAVE"], ["CLIENT", "PAUSE", PAUSE_AFTER_SAVE_MS, "WRITE"]], MAX_TIMER_MS)
-    .finally(() => (isFinished = true));
-  saved.catch(() => {}); // awaited below, or abandoned together with its connection
-  const progress = async () => (await ctx.runtime.processMonitor?.getProgress(id))?.done;
-  const options = { timeoutMs: SAVE_STALL_TIMEOUT_MS, intervalMs: 10, clock: ctx.clock, progress };
-  if ((await pollUntil(async () => isFinished, options)) === null) {
-    const message = `saving the data of ${id}: no progress for ${SAVE_STALL_TIMEOUT_MS / 1000} s`;
-    throw new VedetteError(message, { next: advise`run ${vedette`logs ${id}`}` });
-  }
-  const replies = await saved;
-  const error = replies.find((reply) => reply instanceof Error);
-  if (error === undefined) return;
-  await redis.callPipelined([["CLIENT", "UNPAUSE"]]); // the node keeps running
-  throw error;
+async function querySavesOnSigterm(redis: RedisConnection): Promise<boolean> {
+  const [savePoints, flags] = (
+    await redis.callPipelined([
+      ["CONFIG", "GET", "save"],
+      ["CONFIG", "GET", "shutdown-on-sigterm"],
+    ])
+  ).map((reply) => (Array.isArray(reply) && typeof reply[1] === "string" ? reply[1] : null));
+  return typeof savePoints === "string" && typeof flags === "string" && savesOnSigterm(savePoints, flags);
 }
 
 /**
- * Returns true if the server has save points and therefore saves at shutdown. Returns false if that cannot be
- * determined, because saving twice only costs time.
+ * Returns true if a server with these settings exits on SIGTERM only after it has saved its RDB file.
+ * @param savePoints the value of `save`
+ * @param flags the value of `shutdown-on-sigterm`; with `force`, the server exits even if the save fails
  */
-async function hasSavePoints(redis: RedisConnection): Promise<boolean> {
-  const [points] = await redis.callPipelined([["CONFIG", "GET", "save"]]);
-  return Array.isArray(points) && typeof points[1] === "string" && points[1] !== "";
+export function savesOnSigterm(savePoints: string, flags: string): boolean {
+  const words = flags.split(" ");
+  if (words.includes("nosave") || words.includes("force")) return false;
+  return words.includes("save") || savePoints !== "";
 }
 
 /**
