@@ -2,6 +2,7 @@ import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, expect, it } from "vitest";
 import { coreStepExecutors } from "../../src/engine/step-executors.ts";
+import { readText } from "../../src/state/state-files.ts";
 import { runVedetteInProcess } from "../support/cli.ts";
 import { itExtended } from "../support/extended-tests.ts";
 import {
@@ -40,6 +41,19 @@ async function readKeyAfter(key: string, ...command: string[]): Promise<unknown>
   return cluster.call(await cluster.getMaster(), "GET", key);
 }
 
+/** Returns the value of `key` once the master has started, or the reason if it waits for the other nodes. */
+function readKeyOnceStarted(key: string): Promise<unknown> {
+  const readOutcome = async () => {
+    const wait = readText(cluster.runtime.paths.wait(MASTER));
+    if (wait?.includes("newer writes") === true) return wait;
+    return cluster.call(MASTER, "GET", key).then(
+      (value) => value ?? "missing",
+      () => null,
+    );
+  };
+  return waitFor("the master to start or to wait", readOutcome, { timeoutMs: 30_000 });
+}
+
 it("keeps writes made while the AOF was off across a restart with changed ports or security settings", async () => {
   cluster = await LiveCluster.createAndStart(`${MINIMAL_CLUSTER}${NO_AUTH_YAML}`);
   const master = await cluster.getMaster();
@@ -62,19 +76,20 @@ it("keeps writes made while the AOF was off across a restart with changed ports 
   await cluster.writeReplicated("users", "added");
   editConfig((text) => text.replace("auth: off", "auth: acl, tls: on"));
   expect(await readKeyAfter("users", "restart", "--all-at-once", "--yes")).toBe("added");
+});
 
-  // The node saves `appendonly no` to its configuration file, as Sentinel makes it do at each failover. The
-  // next start then loads the RDB.
-  await cluster.call(await cluster.getMaster(), "CONFIG", "SET", "appendonly", "no");
-  await cluster.call(await cluster.getMaster(), "CONFIG", "REWRITE");
+itExtended("starts a master from its RDB file alone if its own configuration has disabled the AOF", async () => {
+  cluster = await LiveCluster.createAndStart(`redis: { port: BASE, replicas: 1 }\n${LONG_DOWN_AFTER_YAML}`);
+  // The node saves `appendonly no` to its configuration file, as Sentinel makes it do at each failover.
+  await cluster.call(MASTER, "CONFIG", "SET", "appendonly", "no");
+  await cluster.call(MASTER, "CONFIG", "REWRITE");
   await cluster.writeReplicated("rewritten", "yes");
-  // Once the start script has seen that the AOF is outdated, only the RDB file is evidence for the next start.
-  const lastMaster = await cluster.getMaster();
-  const dataDir = cluster.topology.redis.nodes.find(({ id }) => id === lastMaster)!.dataDir;
-  const isOutdated = async () =>
-    readFileSync(join(dataDir, "vedette-aof-state"), "utf8").startsWith("outdated");
+  const isOutdated = async () => readFileSync(getDataPath("vedette-aof-state"), "utf8").startsWith("outdated");
   await waitFor("the AOF to be recorded as outdated", isOutdated, { timeoutMs: 30_000 });
-  expect(await readKeyAfter("rewritten", "restart", "--all-at-once", "--yes")).toBe("yes");
+  expect((await runVedetteInProcess(cluster.dir, "down")).code).toBe(0);
+  // The replica stays down, so the master needs evidence of its own.
+  await cluster.start(...cluster.listSentinelIds(), MASTER);
+  expect(await readKeyOnceStarted("rewritten")).toBe("yes");
 });
 
 itExtended("keeps serving without persistence until the stop, and stops only once it has saved every write", async () => {
