@@ -40,6 +40,7 @@ node_dir=$1
 [ ! -s "${PEERS_FILE:-}" ] || . "$PEERS_FILE"
 secret_file=${SECRET_FILE:-$node_dir/secret}
 clean_stop_file=${CLEAN_STOP_FILE:-$node_dir/clean-stop}
+saved_stop_file=$clean_stop_file.saved
 
 . "${0%/*}/lib/common.sh"
 . "${0%/*}/lib/process.sh"

@@ -243,10 +243,10 @@ function setAllPeers(...lines: string[]): void {
 /** Writes the record of the last observation of a node's server. */
 function writeLastSeen(
   id: string,
-  { bootId = getBootId(), base = 0, bytes = 0, unsavedAt = 0, replId = "-" },
+  { bootId = getBootId(), base = 0, bytes = 0, servingAt = 0, replId = "-" },
 ): void {
   writeFileSync(join(getNode(id).dataDir, "vedette-data-id"), "id\n");
-  writeNodeFile(id, "last-seen", `${bootId} id ${base} ${bytes} ${unsavedAt} ${replId} 0\n`);
+  writeNodeFile(id, "last-seen", `${bootId} id ${base} ${bytes} ${servingAt} ${replId} 0\n`);
 }
 
 function spawnScript(id: string, env: Record<string, string> = {}): ChildProcess {
@@ -862,20 +862,64 @@ describe("a node without an append-only file", () => {
     writeFileSync(join(getNode("redis-master").dataDir, "dump.rdb"), header, "latin1");
   }
 
-  it("restarts as master after a clean stop and removes the clean-stop marker", async () => {
+  /** Leaves the files of a clean stop, with an RDB file that is not older than the last observation by default. */
+  function stopCleanly({ isSaved = true, servingAt = 1000 } = {}): void {
     writeRdb();
-    writeLastSeen("redis-master", { unsavedAt: 1000 });
+    writeLastSeen("redis-master", { servingAt });
     writeNodeFile("redis-master", "clean-stop", "");
+    if (isSaved) writeNodeFile("redis-master", "clean-stop.saved", "");
+  }
+
+  it("restarts as master after a stop that saved its data, and removes the markers", async () => {
+    stopCleanly();
     expect(await startNode("redis-master")).toBe(FENCED_MASTER_ARGS);
-    expect(existsSync(join(paths.redis("redis-master"), "clean-stop"))).toBe(false);
+    expect(readdirSync(paths.redis("redis-master")).filter((name) => name.startsWith("clean-stop"))).toEqual(
+      [],
+    );
   });
 
-  it("waits after a clean stop that did not save its last writes", async () => {
-    writeRdb();
-    writeLastSeen("redis-master", { unsavedAt: 1001 });
-    writeNodeFile("redis-master", "clean-stop", "");
+  it.each([
+    ["the server had not confirmed that it would save", { isSaved: false }],
+    ["the RDB file is older than the last observation", { servingAt: 1001 }],
+  ])("waits after a clean stop if %s", async (_, stop) => {
+    stopCleanly(stop);
     expect(await startNode("redis-master")).toMatch(/^waits: its RDB file may be older than its last writes/);
   });
+
+  describe.each(["outdated", "current"])(
+    "because it has disabled an AOF that was last seen as %s",
+    (state) => {
+      const getDataPath = (name: string) => join(getNode("redis-master").dataDir, name);
+
+      beforeEach(() => {
+        getNode("redis-master").appendOnly = true;
+        writeNodeFile("redis-master", "redis.conf", "appendonly no\n");
+        writeFileSync(getDataPath("vedette-aof-state"), `${state} 0\n`);
+      });
+
+      it("restarts as master after a stop that saved its data", async () => {
+        stopCleanly();
+        expect(await startNode("redis-master")).toContain(FENCED_MASTER_ARGS);
+      });
+
+      it("waits after a clean stop without a save", async () => {
+        stopCleanly({ isSaved: false });
+        expect(await startNode("redis-master")).toMatch(
+          /^waits: its RDB file may be older than its last writes/,
+        );
+      });
+
+      it("marks the preserved AOF as outdated after a failover, although its RDB file is current", async () => {
+        stopCleanly();
+        setSentinelViews(...Array.from({ length: 3 }, () => ({ ...OTHER, epoch: 1 })));
+        expect(await startNode("redis-master")).toContain(REPLICA_ARGS);
+        expect(readdirSync(getDataPath("held/lost-writes"))).toEqual([
+          "1.appendonly.aof.1.incr.aof",
+          "1.outdated",
+        ]);
+      });
+    },
+  );
 
   it.each([
     ["the same offset", HISTORY, 70_000, HISTORY, FENCED_MASTER_ARGS],
@@ -996,6 +1040,12 @@ describe("evidence that the AOF is current", () => {
     );
   });
 
+  it("marks the preserved AOF as complete after a failover if it was current", async () => {
+    setSentinelViews(...Array.from({ length: 3 }, () => ({ ...OTHER, epoch: 1 })));
+    expect(await startNode(NODE)).toBe(REPLICA_ARGS);
+    expect(readdirSync(getDataPath("held/lost-writes"))).toContain("1.exited");
+  });
+
   it("does not replace a set that has the only link to a temporary AOF", async () => {
     const getKeptPath = (name: string) => getDataPath(`held/unclean-stop/${name}`);
     mkdirSync(getKeptPath("1"), { recursive: true });
@@ -1033,13 +1083,7 @@ describe("evidence that the AOF is current", () => {
     ["master_sync_in_progress:1", "outdated"],
     ["aof_rewrite_in_progress:1", "current"],
   ])("records a running server that reports %s as %s", async (field, state) => {
-    const info = [
-      "server_time_usec:7000000",
-      "aof_enabled:1",
-      field,
-      "rdb_changes_since_last_save:1",
-      "role:master",
-    ];
+    const info = ["server_time_usec:7000000", "aof_enabled:1", field, "role:master"];
     writeFileSync(join(stubDataDir, `${MASTER_PORT}.watched`), `${info.join("\r\n")}\r\n`);
     expect(await startNode(NODE)).toBe(FENCED_MASTER_ARGS);
     const readLastSeen = () => readFileSync(join(paths.redis(NODE), "last-seen"), "utf8");

@@ -6,6 +6,7 @@ import { dirname, join } from "node:path";
 import { afterEach, beforeEach, describe, expect, it, onTestFinished } from "vitest";
 import { pollUntil } from "../src/base/clock.ts";
 import type { SentinelStatus } from "../src/cluster/snapshot.ts";
+import { savesOnSigterm } from "../src/engine/actions/persist-before-stop.ts";
 import { getSentinelMajorityMaster } from "../src/features/failover/stale-master-decision.ts";
 import { findUidInSocketTables } from "../src/redis/socket-owner.ts";
 import { buildContainerStartEnv, isRestartHoldActive } from "../src/render/node-start-env.ts";
@@ -40,7 +41,7 @@ function writeTestFile(name: string, text: string): string {
 function runShell(code: string, env: Record<string, string> = {}): string {
   const script = `set -u
     node_dir=$1 secret_file=$1/secret
-    for part in common process redis-cli sentinels node-data isolation-fence; do . "assets/lib/$part.sh"; done
+    for part in common process redis-cli sentinels node-data file-evidence isolation-fence; do . "assets/lib/$part.sh"; done
     ${code}`;
   const { stdout, stderr } = spawnSync("sh", ["-c", script, "sh", dir], {
     encoding: "utf8",
@@ -405,5 +406,28 @@ it.each([
     const epoch = runShell("read_min_epoch", { CONF: writeTestFile("redis.conf", conf) });
     const typescript = computeReachedEpoch(record, parseReplicaOf(conf));
     expectResults({ shell: epoch === "" ? null : Number(epoch), typescript }, { both });
+  },
+);
+
+it.each([
+  ["3600 1", "default", true],
+  ["3600 1", "now", true],
+  ["", "save", true],
+  ["", "save now", true],
+  ["", "default", false],
+  ["3600 1", "nosave", false],
+  ["3600 1", "force", false],
+  ["", "save force", false],
+])(
+  "decides whether a server with the save points %j and shutdown-on-sigterm %s saves",
+  (points, flags, both) => {
+    const shell = isTrueInShell("will_save_on_sigterm", {
+      CONF: writeTestFile("redis.conf", "appendonly no\n"),
+      REDIS_CLI: writeTestFile(
+        "cli",
+        `#!/bin/sh\ncat >/dev/null\necho 'save\n${points}\nshutdown-on-sigterm\n${flags}'\n`,
+      ),
+    });
+    expectResults({ shell, typescript: savesOnSigterm(points, flags) }, { both });
   },
 );

@@ -4,16 +4,18 @@
 # watch_files observes the running server and keeps two records, which has_current_files evaluates at the next start:
 #   aof_state_file  "current BASE" or "outdated BASE", where BASE is the sequence number of the AOF's base file. It is
 #                   synced to disk, and moves with the data.
-#   last_seen_file  "BOOT_ID DATA_ID BASE AOF_BYTES UNSAVED_AT REPLICATION_ID ACTIVE_AT" of the last observation. The two
-#                   times (Unix seconds) say when the server last had unsaved changes, and when it was last a master or a
+#   last_seen_file  "BOOT_ID DATA_ID BASE AOF_BYTES SERVING_AT REPLICATION_ID ACTIVE_AT" of the last observation. The two
+#                   times (Unix seconds) say when the server last had its data loaded, and when it was last a master or a
 #                   replica in sync. The file is not synced. It stays outside the data directory, to detect files that were
 #                   replaced with an older copy.
+# No observation can show that an RDB file has the last writes. That takes a third record, from the process that stops the server:
+#   saved_stop_file The server has exited after a SIGTERM, and was configured to save first (will_save_on_sigterm).
 # See docs/decisions/safe-start.md.
 #
-# Reads: node_dir, clean_stop_file, boot_id, CONF, DATA_DIR, APPEND_ONLY, AOF_DIR, AOF_FILE, RDB_FILE,
+# Reads: node_dir, clean_stop_file, saved_stop_file, boot_id, CONF, DATA_DIR, APPEND_ONLY, AOF_DIR, AOF_FILE, RDB_FILE,
 #        starting_file, aof_options
 # Sets:  installed_file, and the results listed at each function
-# shellcheck disable=SC2034,SC2154 # node-runner.sh uses only is_aof_complete
+# shellcheck disable=SC2034,SC2154 # node-runner.sh uses only some of the functions
 
 aof_state_file=${DATA_DIR:-}/vedette-aof-state
 last_seen_file=$node_dir/last-seen
@@ -25,6 +27,20 @@ temp_aof_file=${DATA_DIR:-}/${AOF_DIR:-}/temp-${AOF_FILE:-}.incr
 
 # is_number TEXT: succeeds if TEXT consists of digits.
 is_number() { case $1 in '' | *[!0-9]*) return 1 ;; esac; }
+
+# is_aof_configured: succeeds if CONF enables the AOF.
+is_aof_configured() { grep -qi '^appendonly "\{0,1\}yes' "$CONF"; }
+
+# will_save_on_sigterm: succeeds if the next start loads the RDB file, and the running server confirms that it exits on
+# SIGTERM only after it has saved that file. With `force`, it would exit even if the save failed.
+will_save_on_sigterm() {
+  ! is_aof_configured || return 1
+  case $(send_to_self 'CONFIG GET save' 'CONFIG GET shutdown-on-sigterm') in
+    *nosave* | *force*) return 1 ;;
+    "save$nl"[0-9]*"${nl}shutdown-on-sigterm$nl"* | *"shutdown-on-sigterm$nl"*save*) ;;
+    *) return 1 ;;
+  esac
+}
 
 # read_manifest: sets `aof_base` to the sequence number of the AOF's base file, which every completed rewrite increases
 # (0 without one), and `aof_incr` to the path of the incremental file that Redis appends to (empty without one).
@@ -69,12 +85,12 @@ $(head -c 512 "${1:-$DATA_DIR/$RDB_FILE}" 2>/dev/null | od -An -v -tu1 | awk '
 FIELDS
 }
 
-# read_last_seen: sets `seen_boot_id`, `seen_base`, `seen_bytes`, `seen_unsaved_at`, `seen_repl_id` and `seen_active_at` from
+# read_last_seen: sets `seen_boot_id`, `seen_base`, `seen_bytes`, `seen_serving_at`, `seen_repl_id` and `seen_active_at` from
 # the last observation. Fails if that record is missing or damaged, or describes another data set.
 read_last_seen() {
-  read -r seen_boot_id seen_data_id seen_base seen_bytes seen_unsaved_at seen_repl_id seen_active_at 2>/dev/null <"$last_seen_file" &&
+  read -r seen_boot_id seen_data_id seen_base seen_bytes seen_serving_at seen_repl_id seen_active_at 2>/dev/null <"$last_seen_file" &&
     read -r data_id 2>/dev/null <"$DATA_DIR/vedette-data-id" && [ "$seen_data_id" = "$data_id" ] &&
-    is_number "$seen_base" && is_number "$seen_bytes" && is_number "$seen_unsaved_at" && is_number "$seen_active_at" && return 0
+    is_number "$seen_base" && is_number "$seen_bytes" && is_number "$seen_serving_at" && is_number "$seen_active_at" && return 0
   seen_boot_id='' seen_repl_id='' seen_active_at=0
   return 1
 }
@@ -106,11 +122,11 @@ has_aof_shrunk() {
 }
 
 # has_current_files: succeeds if there is evidence that the node's files lack at most the writes that Redis had not yet
-# written or synced (see may_lack_last_writes). Otherwise sets `loss_reason`. A node that ran with `appendonly no` in CONF
-# was stopped like a node without AOF, so its newer RDB file is the evidence.
+# written or synced (see may_lack_last_writes). Otherwise sets `loss_reason`. A node with `appendonly no` in CONF
+# loads its RDB file, whatever the state of its AOF.
 has_current_files() {
   [ ! -e "$installed_file" ] || return 0
-  if loads_aof || { [ "$APPEND_ONLY" = yes ] && is_aof_configured; }; then
+  if [ "$APPEND_ONLY" = yes ] && is_aof_configured; then
     loss_reason='its AOF was being rebuilt, disabled or failing when it stopped'
     [ -e "$aof_state_file" ] || loss_reason='there is no record that its AOF was current when it stopped'
     is_aof_complete || return 1
@@ -120,8 +136,10 @@ has_current_files() {
     loss_reason='it did not shut down cleanly and appendonly is disabled'
     [ -e "$clean_stop_file" ] || return 1
     loss_reason='its RDB file may be older than its last writes'
+    [ -e "$saved_stop_file" ] || return 1
+    # The server may have been killed during that save.
     read_rdb_position
-    read_last_seen && is_number "$rdb_time" && [ "$rdb_time" -ge "$seen_unsaved_at" ]
+    read_last_seen && is_number "$rdb_time" && [ "$rdb_time" -ge "$seen_serving_at" ]
   fi
 }
 
@@ -135,7 +153,7 @@ record_aof_state() {
 # record_observation AOF_BYTES: writes `last_seen_file`. Overwrites it in place, which needs no subprocess.
 record_observation() {
   read -r data_id 2>/dev/null <"$DATA_DIR/vedette-data-id" || return 0
-  { printf '%s\n' "$boot_id $data_id $aof_base $1 $unsaved_at $own_repl_id $active_at" >"$last_seen_file"; } 2>/dev/null
+  { printf '%s\n' "$boot_id $data_id $aof_base $1 $serving_at $own_repl_id $active_at" >"$last_seen_file"; } 2>/dev/null
 }
 
 # reset_evidence ROLE: replaces the evidence of the previous run before the server starts. A master's files define the
@@ -152,20 +170,19 @@ reset_evidence() {
   fi
   remove_files "$temp_aof_file" "$installed_file"
   read_last_seen
-  unsaved_at=0 own_repl_id=- active_at=$seen_active_at
-  [ "$APPEND_ONLY" = yes ] || { read_rdb_position && is_number "$rdb_time" && unsaved_at=$rdb_time; }
+  serving_at=0 own_repl_id=- active_at=$seen_active_at
+  [ "$APPEND_ONLY" = yes ] || { read_rdb_position && is_number "$rdb_time" && serving_at=$rdb_time; }
   record_observation 0
 }
 
-# parse_info: sets `aof_size`, `server_time` (Unix seconds), `unsaved_changes` and `own_repl_id` from `info`.
+# parse_info: sets `aof_size`, `server_time` (Unix seconds) and `own_repl_id` from `info`.
 parse_info() {
-  aof_size=0 server_time=0 unsaved_changes='' own_repl_id=-
+  aof_size=0 server_time=0 own_repl_id=-
   for field in $info; do
     field=${field%?} # the carriage return
     case $field in
       aof_current_size:*) aof_size=${field#*:} ;;
       server_time_usec:*) field=${field#*:} && server_time=${field%??????} ;;
-      rdb_changes_since_last_save:*) unsaved_changes=${field#*:} ;;
       master_replid:*) own_repl_id=${field#*:} ;;
     esac
   done
@@ -187,7 +204,7 @@ observe_files() {
     record_aof_state "$observed_state" "$aof_base"
     [ "$recorded_line" = "$observed_state $aof_base" ] || sync "$DATA_DIR" 2>/dev/null
   fi
-  [ "$unsaved_changes" = 0 ] || unsaved_at=$server_time
+  case $info in *"${nl}loading:1"*) ;; *) serving_at=$server_time ;; esac
   case $info in *role:master* | *master_link_status:up*) active_at=$server_time ;; esac
   record_observation "$observed_bytes"
 }

@@ -127,7 +127,11 @@ assign_data_id() {
 preserve_aof() {
   [ -z "$(read_configured_master)" ] && has_files "$DATA_DIR/$AOF_DIR" || return 0
   process_end=outdated
-  if lost_unsynced_writes; then process_end=power-cut; elif loads_aof && has_current_files; then process_end=exited; fi
+  if lost_unsynced_writes; then
+    process_end=power-cut
+  elif loads_aof && is_aof_configured && has_current_files; then # a current RDB file says nothing about the AOF
+    process_end=exited
+  fi
   { link_aof_files "$DATA_DIR/held/lost-writes" "$epoch." && true >"$DATA_DIR/held/lost-writes/$epoch.$process_end"; } ||
     log_message "cannot preserve the AOF files: any writes that were not replicated to $reported_master are lost"
 }

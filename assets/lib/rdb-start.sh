@@ -9,9 +9,6 @@
 # The server options that disable the AOF. Empty unless the server starts from its RDB file and has yet to enable its AOF.
 aof_options=''
 
-# is_aof_configured: succeeds if CONF enables the AOF.
-is_aof_configured() { grep -qi '^appendonly "\{0,1\}yes' "$CONF"; }
-
 # read_rdb_header FILE BYTES: prints the first BYTES of an RDB file, without the binary characters.
 read_rdb_header() { head -c "$2" "$1" 2>/dev/null | LC_ALL=C tr -cd 'A-Za-z0-9(-'; }
 

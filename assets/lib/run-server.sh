@@ -7,6 +7,7 @@ stopped_file=$node_dir/stopped
 failed_file=$node_dir/failed
 ready_file=$node_dir/ready
 leaving_file=$node_dir/leaving
+saved_stop_file=$node_dir/clean-stop.saved
 
 # is_started: succeeds if the server replies to PING, even with a LOADING, BUSY or MASTERDOWN error.
 is_started() {
@@ -36,6 +37,14 @@ check_ready() {
 # its initial AOF, as it does after every full resync, and does not retry (finishShutdown in the Redis source).
 terminate_server() {
   while kill -TERM "$1" 2>/dev/null; do sleep 1; done
+}
+
+# begin_termination: handles SIGTERM and SIGINT. Sets `terminating`, and `is_saving` if the server will save before it exits.
+begin_termination() {
+  was_terminating=$terminating terminating=yes
+  [ -n "$server_pid" ] || return 0
+  if [ -z "$was_terminating" ] && [ "$KIND" = redis ] && will_save_on_sigterm; then is_saving=yes; fi
+  terminate_server "$server_pid" &
 }
 
 # clean_up_after_switchover: deletes the AOF files that were preserved after a switchover on shutdown. That master had no
@@ -88,14 +97,14 @@ wait_while_stopped() {
 
 # run_server: runs node-start.sh and exits with the server's exit code. It starts the server again instead if it was
 # stopped on request, or if it failed in a pod.
-# Sets `server_pid`. The trap for SIGTERM and SIGINT sets `terminating`.
+# Sets `server_pid`.
 run_server() {
-  terminating='' server_pid='' retry_delay=1
+  terminating='' is_saving='' server_pid='' retry_delay=1
   rm -f "$leaving_file"
   # These files outlive a container, and the next container assigns the same PIDs again.
   [ -z "${IN_POD:-}" ] || rm -f "$PID_FILE" "$PID_FILE".* "$ready_file" "$failed_file"
   clean_up_after_switchover
-  trap 'terminating=yes; [ -z "$server_pid" ] || { terminate_server "$server_pid" & }' TERM INT
+  trap begin_termination TERM INT
   while :; do
     wait_while_stopped
     started_at=$(date +%s)
@@ -106,8 +115,11 @@ run_server() {
     # A signal interrupts `wait`, so repeat it until the server has exited.
     while wait "$server_pid"; exit_code=$?; kill -0 "$server_pid" 2>/dev/null; do :; done
     server_pid=''
-    # Exit code 0 means that the server shut down on request and saved its data.
-    if [ "$exit_code" -eq 0 ] && [ "$KIND" = redis ]; then : >"$node_dir/clean-stop"; fi
+    # Exit code 0 means that the server shut down on request and flushed its AOF. It may not have saved its RDB file.
+    if [ "$exit_code" -eq 0 ] && [ "$KIND" = redis ]; then
+      : >"$node_dir/clean-stop"
+      [ -z "$is_saving" ] || : >"$saved_stop_file"
+    fi
     [ ! -e "$stopped_file" ] || continue
     should_retry_in_container "$exit_code" || exit "$exit_code"
     wait_before_retry "$exit_code" $(($(date +%s) - started_at))
@@ -144,6 +156,8 @@ stop_server() {
     echo not-running
     return
   fi
+  is_saving=''
+  if [ "$1" != KILL ] && [ "$KIND" = redis ] && will_save_on_sigterm; then is_saving=yes; fi
   kill "-$1" "$owner_pid"
   [ "$1" = KILL ] || kill -CONT "$owner_pid" # a stopped process handles the signal only after SIGCONT
   ticks_left=$(($2 * 10)) last_listing=''
@@ -153,9 +167,11 @@ stop_server() {
       return
     fi
     ticks_left=$((ticks_left - 1))
-    [ $((ticks_left % 10)) -ne 1 ] || kill "-$1" "$owner_pid" 2>/dev/null # repeat every second; see terminate_server
+    # Repeat every second (see terminate_server), unless that would repeat a failed save, which blocks the clients.
+    [ $((ticks_left % 10)) -ne 1 ] || [ -n "$is_saving" ] || kill "-$1" "$owner_pid" 2>/dev/null
     if listing=$(ls -l "${DATA_DIR:-}"/temp-* 2>/dev/null) && [ "$listing" != "$last_listing" ]; then last_listing=$listing ticks_left=$(($2 * 10)); fi
     sleep 0.1
   done
+  [ -z "$is_saving" ] || : >"$saved_stop_file"
   echo exited
 }

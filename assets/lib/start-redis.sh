@@ -1,8 +1,8 @@
 # The start decision: starts a Redis node as a replica or as a fenced master, or waits and reports why.
 #
-# Reads: node_dir, secret_file, clean_stop_file, NODE, ADDRESS, REDIS_NODES, SENTINEL_COUNT, MAJORITY, REDIS_SERVER, CONF,
-#        WAIT_FILE, FORCE_FILE, PRIORITY, FENCE, MIN_REPLICAS, MIN_REPLICAS_MAX_LAG, RESTART_GRACE, EXTERNAL_MASTER,
-#        TRUST_CONFIGURED_MASTER, IN_POD, EPHEMERAL_STORAGE, hold_reason, ignored_rdb_reason, loss_reason,
+# Reads: node_dir, secret_file, clean_stop_file, saved_stop_file, NODE, ADDRESS, REDIS_NODES, SENTINEL_COUNT, MAJORITY,
+#        REDIS_SERVER, CONF, WAIT_FILE, FORCE_FILE, PRIORITY, FENCE, MIN_REPLICAS, MIN_REPLICAS_MAX_LAG, RESTART_GRACE,
+#        EXTERNAL_MASTER, TRUST_CONFIGURED_MASTER, IN_POD, EPHEMERAL_STORAGE, hold_reason, ignored_rdb_reason, loss_reason,
 #        QUORUM, APPEND_ONLY, aof_options, and the results of poll_sentinels and file-evidence.sh
 # Sets:  server_pid and server_identity, for finish_start
 
@@ -216,7 +216,7 @@ exec_redis() {
   protect_files "$role" "$evidence"
   assign_data_id
   reset_evidence "$role"
-  remove_files "$WAIT_FILE" "$FORCE_FILE" "$clean_stop_file" "$node_dir/bootstrap"
+  remove_files "$WAIT_FILE" "$FORCE_FILE" "$saved_stop_file" "$clean_stop_file" "$node_dir/bootstrap"
   sync_directories
   mark_starting
   read_identity $$

@@ -24,7 +24,7 @@ import {
   endExpiredFailoverPause,
   getPostPauseFailoverTimeoutMs,
 } from "./actions/pause-timing.ts";
-import { killBlockingScript, persistBeforeStop } from "./actions/persist-before-stop.ts";
+import { killBlockingScript, persistBeforeStop, willSaveOnSigterm } from "./actions/persist-before-stop.ts";
 import { reconfigureNodes } from "./actions/reconfigure.ts";
 import { shortenInfoPeriod, applyTimingToAllSentinels } from "./actions/sentinel-periods.ts";
 import { withProgressReports } from "./actions/wait-reporter.ts";
@@ -89,7 +89,9 @@ export const coreStepExecutors: StepExecutors<CoreStepKind> = {
       ctx.report(
         `killing ${node}: it is blocked by a script that has already written data and cannot be interrupted`,
       );
-    const stopping = ctx.runtime.control.stop(node, isResponsive ? step.mode : "kill", timeoutMs);
+    let mode = isResponsive ? step.mode : "kill";
+    if (mode === "graceful" && (await willSaveOnSigterm(ctx, node))) mode = "saving";
+    const stopping = ctx.runtime.control.stop(node, mode, timeoutMs);
     const result = await withProgressReports(ctx, node, `${node} has not exited yet`, stopping);
     if (result.outcome === "graceful") ctx.report(`${step.node} stopped (${result.durationMs} ms)`);
     else if (result.outcome === "killed") ctx.report(`${step.node} killed (${result.durationMs} ms)`);

@@ -1,10 +1,13 @@
+import { execFile, spawn } from "node:child_process";
+import { once } from "node:events";
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterEach, expect, it } from "vitest";
+import { promisify } from "node:util";
+import { afterEach, expect, it, onTestFinished } from "vitest";
 import { coreStepExecutors } from "../../src/engine/step-executors.ts";
 import { readText } from "../../src/state/state-files.ts";
 import { runVedetteInProcess } from "../support/cli.ts";
-import { itExtended } from "../support/extended-tests.ts";
+import { describeExtended, itExtended } from "../support/extended-tests.ts";
 import {
   reserveTestPorts,
   LiveCluster,
@@ -28,7 +31,8 @@ function editConfig(change: (text: string) => string): void {
 }
 
 const getDataPath = (name: string) => join(cluster.topology.redis.nodes[0].dataDir, name);
-const persistMaster = () => coreStepExecutors["persist-data"](cluster.ctx, { do: "persist-data", node: MASTER });
+const persistMaster = () =>
+  coreStepExecutors["persist-data"](cluster.ctx, { do: "persist-data", node: MASTER });
 const stopMaster = (timeoutMs = 30_000) =>
   coreStepExecutors.stop(cluster.ctx, { do: "stop", node: MASTER, mode: "graceful", timeoutMs });
 
@@ -78,32 +82,107 @@ it("keeps writes made while the AOF was off across a restart with changed ports 
   expect(await readKeyAfter("users", "restart", "--all-at-once", "--yes")).toBe("added");
 });
 
-itExtended("starts a master from its RDB file alone if its own configuration has disabled the AOF", async () => {
-  cluster = await LiveCluster.createAndStart(`redis: { port: BASE, replicas: 1 }\n${LONG_DOWN_AFTER_YAML}`);
-  // The node saves `appendonly no` to its configuration file, as Sentinel makes it do at each failover.
-  await cluster.call(MASTER, "CONFIG", "SET", "appendonly", "no");
-  await cluster.call(MASTER, "CONFIG", "REWRITE");
-  await cluster.writeReplicated("rewritten", "yes");
-  const isOutdated = async () => readFileSync(getDataPath("vedette-aof-state"), "utf8").startsWith("outdated");
-  await waitFor("the AOF to be recorded as outdated", isOutdated, { timeoutMs: 30_000 });
-  expect((await runVedetteInProcess(cluster.dir, "down")).code).toBe(0);
-  // The replica stays down, so the master needs evidence of its own.
-  await cluster.start(...cluster.listSentinelIds(), MASTER);
-  expect(await readKeyOnceStarted("rewritten")).toBe("yes");
-});
+itExtended(
+  "starts a master from its RDB file alone if its own configuration has disabled the AOF",
+  async () => {
+    cluster = await LiveCluster.createAndStart(`redis: { port: BASE, replicas: 1 }\n${LONG_DOWN_AFTER_YAML}`);
+    // The node saves `appendonly no` to its configuration file, as Sentinel makes it do at each failover.
+    await cluster.call(MASTER, "CONFIG", "SET", "appendonly", "no");
+    await cluster.call(MASTER, "CONFIG", "REWRITE");
+    await cluster.writeReplicated("rewritten", "yes");
+    const isOutdated = async () =>
+      readFileSync(getDataPath("vedette-aof-state"), "utf8").startsWith("outdated");
+    await waitFor("the AOF to be recorded as outdated", isOutdated, { timeoutMs: 30_000 });
+    expect((await runVedetteInProcess(cluster.dir, "down")).code).toBe(0);
+    // The replica stays down, so the master needs evidence of its own.
+    await cluster.start(...cluster.listSentinelIds(), MASTER);
+    expect(await readKeyOnceStarted("rewritten")).toBe("yes");
+  },
+);
 
-itExtended("keeps serving without persistence until the stop, and stops only once it has saved every write", async () => {
-  cluster = await LiveCluster.createAndStart(MINIMAL_CLUSTER.replace("replicas: 1", `replicas: 0, ${NO_PERSISTENCE}`));
-  await persistMaster();
-  expect(await cluster.call(MASTER, "SET", "late", "1")).toBe("OK");
+itExtended(
+  "keeps serving without persistence until the stop, and stops only once it has saved every write",
+  async () => {
+    cluster = await LiveCluster.createAndStart(
+      MINIMAL_CLUSTER.replace("replicas: 1", `replicas: 0, ${NO_PERSISTENCE}`),
+    );
+    await persistMaster();
+    expect(await cluster.call(MASTER, "SET", "late", "1")).toBe("OK");
 
-  mkdirSync(getDataPath("dump.rdb")); // Redis cannot rename its temporary file to this name
-  await expect(stopMaster(2_000)).rejects.toThrow("killing it would lose unsaved data");
-  expect(await cluster.call(MASTER, "INCR", "late")).toBe(2);
+    mkdirSync(getDataPath("dump.rdb")); // Redis cannot rename its temporary file to this name
+    await expect(stopMaster(2_000)).rejects.toThrow("killing it would lose unsaved data");
+    expect(await cluster.call(MASTER, "INCR", "late")).toBe(2);
 
-  rmSync(getDataPath("dump.rdb"), { recursive: true });
-  await stopMaster();
-  expect(await readKeyAfter("late", "up")).toBe("2");
+    rmSync(getDataPath("dump.rdb"), { recursive: true });
+    await stopMaster();
+    expect(await readKeyAfter("late", "up")).toBe("2");
+  },
+);
+
+itExtended(
+  "starts a master without its replica after `up` has turned the AOF off, and on again",
+  async () => {
+    const redis = "redis: { port: BASE, replicas: 1, config: { appendonly: yes } }";
+    cluster = await LiveCluster.createAndStart(`${redis}\n${LONG_DOWN_AFTER_YAML}`);
+    for (const value of ["no", "yes"]) {
+      editConfig((text) => text.replace(/appendonly: \w+/, `appendonly: ${value}`));
+      await readKeyAfter("aof", "up", "--yes", "--no-supervisor");
+      await cluster.writeReplicated("aof", value);
+      expect((await runVedetteInProcess(cluster.dir, "down")).code).toBe(0);
+      await cluster.start(...cluster.listSentinelIds(), MASTER);
+      expect(await readKeyOnceStarted("aof")).toBe(value);
+      expect(await readKeyAfter("aof", "up", "--no-supervisor")).toBe(value);
+    }
+  },
+);
+
+describeExtended("a master without an AOF in a pod or a systemd unit", () => {
+  /** Starts the master in `node-runner.sh`, and returns a function that terminates the runner. */
+  async function startInRunner(config: string): Promise<() => Promise<unknown>> {
+    cluster = await LiveCluster.createAndStart(
+      `redis: { port: BASE, replicas: 1, ${config} }\n${LONG_DOWN_AFTER_YAML}`,
+    );
+    await cluster.writeReplicated("early", "1");
+    await persistMaster();
+    await stopMaster();
+    const runner = spawn("sh", ["assets/node-runner.sh", cluster.runtime.paths.redis(MASTER), "serve"], {
+      stdio: "ignore",
+    });
+    const exited = once(runner, "exit");
+    onTestFinished(() => void runner.kill());
+    await cluster.waitForConvergence();
+    return () => (runner.kill(), exited);
+  }
+
+  it("waits after a SIGTERM without a save, however recent its RDB file is", async () => {
+    const terminate = await startInRunner(NO_PERSISTENCE);
+    await cluster.call(MASTER, "SAVE");
+    await cluster.writeReplicated("late", "1");
+    await terminate();
+    await cluster.start(MASTER);
+    expect(await readKeyOnceStarted("late")).toMatch(/redis-slave-1 may have newer writes/);
+    expect(await cluster.call("redis-slave-1", "GET", "late")).toBe("1");
+  });
+
+  it.each(["SIGTERM", "vedette stop"])(
+    "starts without its replica after it has saved at %s",
+    async (cause) => {
+      const terminate = await startInRunner("config: { appendonly: no }");
+      await cluster.writeReplicated("late", "1");
+      await cluster.kill("redis-slave-1");
+      if (cause === "vedette stop")
+        await promisify(execFile)("sh", [
+          "assets/node-runner.sh",
+          cluster.runtime.paths.redis(MASTER),
+          "stop",
+          "TERM",
+          "20",
+        ]);
+      await terminate();
+      await cluster.start(MASTER);
+      expect(await readKeyOnceStarted("late")).toBe("1");
+    },
+  );
 });
 
 it("stops an unresponsive master only if all its data is on disk", async () => {

@@ -194,6 +194,20 @@ export async function saveBeforeDisablingAof(
   );
 }
 
+/**
+ * Returns true if the node's next start loads its RDB file, and the server confirms that it saves that file when it is
+ * stopped. Returns false if the node is unreachable.
+ */
+export async function willSaveOnSigterm(ctx: Context, id: NodeId): Promise<boolean> {
+  if (findNode(ctx.topology, id)?.kind !== "redis") return false;
+  try {
+    if (await ctx.runtime.effectiveConfig.startsFromAof(id)) return false;
+    return await withNodeConnection(await loadContextForRunningNodes(ctx), id, querySavesOnSigterm);
+  } catch {
+    return false; // safe start then compares the node's file with the data of the other nodes
+  }
+}
+
 async function querySavesOnSigterm(redis: RedisConnection): Promise<boolean> {
   const [savePoints, flags] = (
     await redis.callPipelined([

@@ -58,7 +58,14 @@ const READABLE_FILE_MODE = 0o644;
  */
 const SHARED_DIR_MODE = 0o777;
 
-type SharedFile = "wait" | "wait.starting" | "hold" | "force" | "clean-stop" | "peers.env";
+type SharedFile =
+  | "wait"
+  | "wait.starting"
+  | "hold"
+  | "force"
+  | "clean-stop"
+  | "clean-stop.saved"
+  | "peers.env";
 
 /** The Compose project directory from which `vedette up` creates the containers. */
 export class ComposeProject {

@@ -271,6 +271,8 @@ function createNodeControl(docker: DockerCluster, effectiveConfig: EffectiveConf
       const outcome = await stopContainer(engine, target, mode, { timeoutMs, clock });
       const isCleanStop = outcome === "graceful" && node?.kind === "redis" && wasServing;
       if (isCleanStop) replaceWorldReadableFile(project.getSharedPath(id, "clean-stop"), "");
+      if (isCleanStop && mode === "saving")
+        replaceWorldReadableFile(project.getSharedPath(id, "clean-stop.saved"), "");
       return { node: id, outcome, durationMs: getElapsedMs() };
     },
 

@@ -16,9 +16,10 @@ import type { PortOwner } from "../../cluster/node-causes.ts";
 
 /**
  * How to stop a process. `graceful` requests a shutdown and kills the process after a timeout. `kill` kills
- * it immediately.
+ * it immediately. `saving` is `graceful` for a node without an AOF that has confirmed that it saves on SIGTERM. The
+ * runtime records its exit as evidence for safe start (assets/lib/file-evidence.sh).
  */
-export type StopMode = "graceful" | "kill";
+export type StopMode = "graceful" | "saving" | "kill";
 
 /** The faults that a drill can inject into a process. */
 export type ProcessFault = "kill" | "stop" | "hang" | "continue" | NetworkFault;

@@ -320,7 +320,8 @@ function createNodeControl(
       if (target === null) return { node: id, outcome: "already-stopped", durationMs: 0 };
       const wasServing = !existsSync(paths.wait(id));
       const progress = async () => (await processMonitor.getProgress(id))?.done;
-      const resendSigterm = mode !== "kill" ? createSigtermRepeater(target.pid, clock) : () => {};
+      // Another SIGTERM would repeat a failed save, which blocks the clients.
+      const resendSigterm = mode === "graceful" ? createSigtermRepeater(target.pid, clock) : () => {};
       const hasExited = async () => {
         if (findLiveProcess(id, paths) !== null) {
           resendSigterm();
@@ -338,7 +339,10 @@ function createNodeControl(
         if (await waitForExit()) {
           // A node that was only waiting to start has saved nothing, so the record of its previous shutdown
           // still applies.
-          if (node?.kind === "redis" && wasServing) replaceFile(`${paths.nodeDir(node)}/clean-stop`, "");
+          if (node?.kind === "redis" && wasServing) {
+            replaceFile(`${paths.nodeDir(node)}/clean-stop`, "");
+            if (mode === "saving") replaceFile(`${paths.nodeDir(node)}/clean-stop.saved`, "");
+          }
           return { node: id, outcome: "graceful", durationMs: getElapsedMs() };
         }
         if (node?.kind === "redis" && !(await effectiveConfig.startsFromAof(id)))
