@@ -135,7 +135,7 @@ it("reports the unreplicated writes of a crashed master once, and replays them o
   await queryNode(ctx, node, "ACL", "SETUSER", "replication", "off");
   await queryNode(ctx, node, "CLIENT", "KILL", "TYPE", "replica");
   for (let i = 0; i < 3; i += 1) await queryNode(ctx, node, "INCR", "lost");
-  await ctx.runtime.control.injectFault(node, "kill");
+  await hosts.crash(node);
   await waitFor(
     "the master is replaced",
     async () => ![node, undefined].includes((await observe()).master?.node ?? undefined),

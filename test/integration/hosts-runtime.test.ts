@@ -55,7 +55,7 @@ const waitForMasterOtherThan = (host: string, old: string) =>
 
 it("fails over after a crash, hands over at shutdown, and refuses operations while a host is down", async () => {
   const ctx = hosts.openContext("c");
-  await ctx.runtime.control.injectFault("redis-a", "kill");
+  await hosts.crash("redis-a");
   const second = (await waitForMasterOtherThan("c", "redis-a")).master!.node!;
   await waitForConvergence("c");
   const countFailovers = async () =>

@@ -152,6 +152,14 @@ export class LoopbackHosts {
     await Promise.all(units.map(([, unit]) => unit.stop("kill")));
   }
 
+  /** Kills a node's process with SIGKILL. Its unit keeps running, and starts it again. */
+  async crash(node: string): Promise<void> {
+    const processes = await this.openContext(this.names[0] ?? "").runtime.nodes.inspect();
+    const pid = processes.find((each) => each.node === node)?.pid ?? null;
+    if (pid === null) throw new Error(`${node} is not running`);
+    process.kill(pid, "SIGKILL");
+  }
+
   /** Kills a host, deletes its state and data, and installs it again. */
   async wipe(name: string): Promise<void> {
     await this.kill(name);
