@@ -87,6 +87,7 @@ export default defineConfig({
       {
         test: {
           name: "unit",
+          tags,
           include: UNIT_TESTS,
           isolate: false,
           maxWorkers: 2,

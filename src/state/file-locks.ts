@@ -142,9 +142,9 @@ export function releaseLock(dir: string, record: LockRecord): void {
 }
 
 /** Makes a lock survive a power failure. */
-export async function syncLock(dir: string, token: number): Promise<void> {
-  await syncToDisk(getLockFile(dir, token));
-  await syncToDisk(dir);
+export async function syncLock(dir: string, token: number, sync = syncToDisk): Promise<void> {
+  await sync(getLockFile(dir, token));
+  await sync(dir);
 }
 
 /** Sets the modification time of a lock file to `now` (Unix ms). This also works on a full disk. */

@@ -35,10 +35,14 @@ export function startInMemoryAgent(
   topology: Topology,
   clock: Clock,
   group: HostGroup,
-  onError: (action: string, error: unknown) => void = () => {},
+  {
+    moreParts = {},
+    sync = async (_path: string) => {},
+    onError = (_action: string, _error: unknown) => {},
+  } = {},
 ): InMemoryAgent {
   const paths = getStatePaths(topology);
-  const [locks, state] = [new AgentLocks(paths, clock), new ClusterStateFile(paths)];
+  const [locks, state] = [new AgentLocks(paths, clock, sync), new ClusterStateFile(paths, sync)];
   const store = new FileClusterStore(topology, paths, clock);
   state.restoreFiles();
   const parts: Pick<AgentApi, "locks" | "state" | "records" | "blobs"> = {
@@ -60,7 +64,7 @@ export function startInMemoryAgent(
       delete: (name) => store.getBlob(name).delete(),
     },
   };
-  return { locks, run: (call) => runAgentCall(parts, locks, call) };
+  return { locks, run: (call) => runAgentCall({ ...parts, ...moreParts }, locks, call) };
 }
 
 /** Creates a group whose calls go to `send` instead of the network. */
@@ -123,7 +127,7 @@ export class InMemoryHosts {
     const onError = (action: string) => void this.agentErrors.push(action);
     this.agents.set(
       name,
-      startInMemoryAgent(this.getTopology(name), this.clock, this.openGroup(name), onError),
+      startInMemoryAgent(this.getTopology(name), this.clock, this.openGroup(name), { onError }),
     );
   }
 

@@ -1,4 +1,5 @@
 import { systemClock, type Clock } from "../../base/clock.ts";
+import { syncToDisk } from "../../base/disk-sync.ts";
 import { VedetteError } from "../../base/errors.ts";
 import { advise, vedette } from "../../base/remedy.ts";
 import type { OperationKind } from "../../cluster/snapshot.ts";
@@ -54,6 +55,7 @@ export class AgentLocks {
   constructor(
     private readonly paths: StatePaths,
     private readonly clock: Clock = systemClock,
+    private readonly sync = syncToDisk,
   ) {
     this.trackLocksOnDisk();
   }
@@ -78,7 +80,7 @@ export class AgentLocks {
     if (lock === null) return { isGranted: false, holder: null };
     lock.renewedAt = this.clock.monotonic();
     // A repair or a task can run twice, so only an operation is worth the delay.
-    if (request.token !== undefined) await syncLock(lock.dir, lock.record.token);
+    if (request.token !== undefined) await syncLock(lock.dir, lock.record.token, this.sync);
     return { isGranted: true };
   }
 
@@ -95,7 +97,7 @@ export class AgentLocks {
       const record = { ...lock.record, phase, waiting: phase % 2 === 1 };
       updateLock(lock.dir, record);
       lock.record = record;
-      await syncLock(lock.dir, record.token);
+      await syncLock(lock.dir, record.token, this.sync);
     }
     return { isHeld: true, isRepairRunning: getLockHolder(this.paths.lockDir("repair")) !== null };
   }

@@ -24,7 +24,10 @@ const savedStateSchema = z.object({
  * contains are also written to their paths in the state directory, where the other processes read them.
  */
 export class ClusterStateFile {
-  constructor(private readonly paths: StatePaths) {}
+  constructor(
+    private readonly paths: StatePaths,
+    private readonly sync = syncToDisk,
+  ) {}
 
   /** Returns null if the state is missing or damaged. */
   async read(): Promise<ClusterState | null> {
@@ -49,8 +52,8 @@ export class ClusterStateFile {
     const deleted = [...earlier].filter((path) => !Object.hasOwn(state.files, path));
     replaceJson(this.paths.clusterState, { state, deleted });
     this.restoreFiles();
-    await syncToDisk(dirname(this.paths.clusterState));
-    if (previous === null) await syncToDisk(this.paths.root);
+    await this.sync(dirname(this.paths.clusterState));
+    if (previous === null) await this.sync(this.paths.root);
   }
 
   /** Makes the files match the state. This repairs damaged files, and discards changes that were never saved in it. */
