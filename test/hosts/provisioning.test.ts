@@ -165,6 +165,14 @@ describe.runIf(HAS_HOSTS)("provisioning", () => {
     expect(await readProvisionedState()).toEqual(before);
   });
 
+  it("changes the agents' port, although the deployment then loses its lease", async () => {
+    cluster.configure("agentPort: 16400");
+    await cluster.vedette("restart", "--all-at-once", "--yes");
+    cluster.configure();
+    await cluster.vedette("restart", "--all-at-once", "--yes", ...(await cluster.allowUndo()));
+    await cluster.waitUntilHealthy();
+  });
+
   it("shows which nodes remain when the workstation is lost during a rolling restart", async () => {
     await killAfterOutput(cluster, ["restart", "--yes"], "restarted (1 of");
     await expect

@@ -73,7 +73,7 @@ const cleanHostsOperation: Operation<
       const hosts = await findClusterHosts(invocation, confirmed);
       // Wait for a running operation. The lease cannot be kept, because the agents that hold it are killed.
       await withClusterLease(name, hosts, async () => {});
-      // Kill all hosts' processes first, so that no agent sends the state back to a host that was cleaned.
+      // Kill all hosts' processes first, so that no supervisor or node acts on a partly deleted cluster.
       await runOnAllHosts(hosts, ({ session }) =>
         changeHost(session, "stopping the cluster", [formatCall("kill_cluster", name)]),
       );

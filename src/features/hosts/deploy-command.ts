@@ -29,6 +29,7 @@ import {
 } from "./provision.ts";
 import { getS3CredentialsWarning } from "./setting-changes.ts";
 import type { SshSession } from "./ssh-session.ts";
+import { filterCurrentState } from "./state-summary.ts";
 import {
   confirmHostRemoval,
   lockOutLostHosts,
@@ -246,9 +247,10 @@ function assertCommandCanApply(
   parseRestartRequest(invocation); // reject invalid arguments before the cluster is stopped
 }
 
-/** Prefers a host that has the deployed revision, and therefore the cluster's state. */
+/** Prefers a host that has the deployed revision and the newest cluster state. */
 function selectSession({ hosts }: Preflight): SshSession {
-  const host = findDeployedRevision(hosts).hosts[0] ?? hosts[0];
+  const host =
+    filterCurrentState(findDeployedRevision(hosts).hosts, ({ facts }) => facts.state)[0] ?? hosts[0];
   if (host === undefined) throw new Error("the preflight checks passed without any host");
   return host.session;
 }

@@ -6,26 +6,26 @@ import { VedetteError } from "../../base/errors.ts";
 import { formatAdvice } from "../../base/program-name.ts";
 import { advise, vedette } from "../../base/remedy.ts";
 import { getHostUnitName } from "../../config/settings/host-settings.ts";
-import { mapNodes, type Topology } from "../../config/topology.ts";
+import { getMajority, mapNodes, type Topology } from "../../config/topology.ts";
 import { getHostConfigPath, getLauncherPath } from "../../render/systemd/host-layout.ts";
 import { buildLauncherCommand } from "./launcher-command.ts";
 import { LAUNCHER_EXEC_OPTION } from "../../render/systemd/host-units.ts";
+import type { ClusterStateSummary } from "../../runtimes/hosts/cluster-state.ts";
 import { getCurrentUser } from "../../terminal/current-user.ts";
 import { parseDeployedConfig, renderDeployedConfig } from "./deployed-config.ts";
+import { REVISION_FILE } from "./deployment-revision.ts";
 import { createHostProblemsError, openHostSessions, toHostProblem } from "./host-inspection.ts";
 import type { HostProblem } from "./preflight-checks.ts";
 import { HEARTBEAT_TIMEOUT_S, SSH_FAILURE_CODE, waitForSsh, type SshSession } from "./ssh-session.ts";
+import { filterCurrentState, formatStateSummaryProbe, parseStateSummary } from "./state-summary.ts";
 import type { WorkstationInvocation } from "../../terminal/command.ts";
 
 const STDERR_FD = 2;
 
-/** How long to wait for an earlier host in the list after another one has replied, in ms. */
+/** How long to wait for an earlier host in the list after a majority has replied, in ms. */
 const PREFERRED_HOST_GRACE_MS = 150;
-/** How long to wait for a host whose agent runs after one without an agent has replied, in ms. */
-const AGENT_GRACE_MS = 3_000;
-
-/** Prints the state of the agent's unit and then the configuration, or nothing if the cluster is not deployed. */
-const PROBE_SCRIPT = '[ -x "$1" ] || exit 0; echo "agent: $(systemctl is-active "$2")"; cat "$3"';
+/** How long to wait for a majority, which includes a current host, after the first host has replied, in ms. */
+const MAJORITY_GRACE_MS = 3_000;
 
 /**
  * Sends each signal that is named on stdin to root's process of one command, which it finds by its environment. sshd
@@ -41,16 +41,24 @@ send HUP "$1"; sleep 5; send HUP "$1"`;
 /** The variables of the workstation that affect the output. */
 const FORWARDED_VARIABLES = ["NO_COLOR", "FORCE_COLOR", "COLORTERM", "VEDETTE_REASON"];
 
-interface ProbedHost {
-  session: SshSession;
+/** What decides whether a host should run a command. */
+interface HostCurrency {
+  name: string;
   hasAgent: boolean;
+  /** The number of its deployed revision, or 0. */
+  revision: number;
+  state: ClusterStateSummary | null;
+}
+
+interface ProbedHost extends HostCurrency {
+  session: SshSession;
   configText: string;
 }
 
 /**
- * Selects the host that runs a command: the first one in `hosts` that replies promptly and has the cluster. Warns about
- * the earlier hosts that failed, which may mean a changed host key, and if the configuration differs from the
- * workstation's.
+ * Selects the host that runs a command: the first one in `hosts` that replies promptly and is current. Warns about the
+ * earlier hosts that are outdated or failed, which may mean a changed host key, and if the configuration differs from
+ * the workstation's.
  *
  * @throws {VedetteError} that lists the reason for each host, if there is none
  */
@@ -87,38 +95,32 @@ export async function fetchDeployedAddresses(invocation: WorkstationInvocation):
   });
 }
 
-/** @returns the selected host, and the problems of the earlier hosts that had failed by then */
+/** Prefers a host whose agent runs, then the highest revision, then the newest cluster state, and then the first one. */
+export function selectProbedHost<Host extends HostCurrency>(hosts: readonly Host[]): Host | undefined {
+  const current = filterCurrentState(hosts, ({ state }) => state);
+  return hosts.toSorted(
+    (a, b) =>
+      Number(b.hasAgent) - Number(a.hasAgent) ||
+      b.revision - a.revision ||
+      Number(current.includes(b)) - Number(current.includes(a)),
+  )[0];
+}
+
+/** @returns the selected host, and the problems of the earlier hosts that were known by then */
 async function findDeployedHost(
   topology: Topology,
   sessions: readonly SshSession[],
 ): Promise<ProbedHost & { skipped: HostProblem[] }> {
-  const { name } = topology;
-  const args = [
-    getLauncherPath(name),
-    getHostUnitName(name, "agent"),
-    getHostConfigPath(name, "vedette.yaml"),
-  ];
   const controller = new AbortController();
   const replies: (ProbedHost | undefined)[] = [];
   const errors: unknown[] = [];
   await new Promise<void>((resolve) => {
     const probe = async (session: SshSession, index: number) => {
-      const output = await session.run(
-        "reading the configuration",
-        ["sh", "-c", PROBE_SCRIPT, "sh", ...args],
-        {
-          signal: controller.signal,
-        },
-      );
-      const [, agentState, configText] = /^agent: (\w*)\n(.*)/ms.exec(output) ?? [];
-      if (configText === undefined)
-        throw new VedetteError(`host ${session.host.name}: cluster ${name} is not deployed on it`, {
-          next: advise`run ${vedette`up`}`,
-        });
-      const hasAgent = agentState === "active";
-      replies[index] = { session, hasAgent, configText };
-      if (hasAgent && index === 0) resolve();
-      else setTimeout(resolve, hasAgent ? PREFERRED_HOST_GRACE_MS : AGENT_GRACE_MS).unref();
+      replies[index] = await probeHost(topology, session, controller.signal);
+      const hasMajority =
+        replies.filter((reply) => reply?.hasAgent).length >= getMajority(topology.hosts.length);
+      if (hasMajority && replies[0] !== undefined) resolve();
+      else setTimeout(resolve, hasMajority ? PREFERRED_HOST_GRACE_MS : MAJORITY_GRACE_MS).unref();
     };
     const probes = sessions.map((session, index) =>
       probe(session, index).catch((error: unknown) => (errors[index] = error)),
@@ -126,17 +128,42 @@ async function findDeployedHost(
     void Promise.all(probes).then(() => resolve());
   });
   controller.abort();
-  const selected = replies.find((reply) => reply?.hasAgent === true) ?? replies.find(Boolean);
-  if (selected !== undefined)
-    return {
-      ...selected,
-      skipped: errors.slice(0, replies.indexOf(selected)).filter(Boolean).map(toHostProblem),
-    };
-  throw createHostProblemsError(
-    topology,
-    `no host of cluster ${name} can run the command`,
-    errors.map(toHostProblem),
-  );
+  const selected = selectProbedHost(replies.filter((reply) => reply !== undefined));
+  if (selected === undefined)
+    throw createHostProblemsError(
+      topology,
+      `no host of cluster ${topology.name} can run the command`,
+      errors.map(toHostProblem),
+    );
+  const skipped = sessions.slice(0, replies.indexOf(selected)).flatMap(({ host }, index) => {
+    if (errors[index] !== undefined) return toHostProblem(errors[index]);
+    const message = `host ${host.name}: its configuration or state is outdated until you run ${formatAdvice(vedette`up`)}`;
+    return replies[index]?.hasAgent === true ? { message, next: null } : [];
+  });
+  return { ...selected, skipped };
+}
+
+/** @throws {VedetteError} if the host is unreachable, or the cluster is not deployed on it */
+async function probeHost(topology: Topology, session: SshSession, signal: AbortSignal): Promise<ProbedHost> {
+  const { name: cluster } = topology;
+  const script = `[ -x "$1" ] || exit 0
+echo "agent $(systemctl is-active "$2")"
+echo "revision $(sed -n 's/^{"revision":\\([0-9]*\\).*/\\1/p' "$3/${REVISION_FILE}" 2>/dev/null)"
+${formatStateSummaryProbe(topology)}
+cat "$3/vedette.yaml"`;
+  const args = [getLauncherPath(cluster), getHostUnitName(cluster, "agent"), getHostConfigPath(cluster)];
+  const output = await session.run("reading the configuration", ["sh", "-c", script, "sh", ...args], {
+    signal,
+  });
+  const [, agent, revision, state = "", configText] =
+    /^agent (\w*)\nrevision (\d*)\nstate ([^\n]*)\n(.*)/ms.exec(output) ?? [];
+  const { name } = session.host;
+  if (configText === undefined)
+    throw new VedetteError(`host ${name}: cluster ${cluster} is not deployed on it`, {
+      next: advise`run ${vedette`up`}`,
+    });
+  const hasAgent = agent === "active";
+  return { name, session, hasAgent, revision: Number(revision), state: parseStateSummary(state), configText };
 }
 
 /** How `runOnHost` runs a command. */

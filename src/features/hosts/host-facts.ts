@@ -1,9 +1,11 @@
 import { parseBindEntry, isIpAddress, isWildcardAddress } from "../../config/names-and-addresses.ts";
 import type { Topology } from "../../config/topology.ts";
 import { BUILDS_DIR, listHostDirectories, listHostPackages } from "../../render/systemd/host-layout.ts";
+import type { ClusterStateSummary } from "../../runtimes/hosts/cluster-state.ts";
 import { DISTRIBUTION_UNITS, listCompetingUnits } from "./distribution-units.ts";
 import { formatCall, runHostScript } from "./host-script.ts";
 import type { SshSession } from "./ssh-session.ts";
+import { formatStateSummaryProbe, parseStateSummary } from "./state-summary.ts";
 
 /** What a host has installed and what runs on it, as the `print_*` functions in assets/provision-host.sh report it. */
 export interface HostFacts {
@@ -55,6 +57,8 @@ export interface HostFacts {
   isEnabled: boolean;
   /** The deployment with which the running agent was started. */
   deployment: string | null;
+  /** Null if the host has no cluster state. */
+  state: ClusterStateSummary | null;
 }
 
 /** A host that was inspected. */
@@ -84,6 +88,7 @@ export async function readHostFacts(session: SshSession, topology: Topology): Pr
     "print_listeners",
     "print_distribution_redis",
     formatCall("print_cluster", topology.name),
+    formatStateSummaryProbe(topology),
     formatCall("print_redis", topology.binaries ?? ""),
     ...(topology.logs.group === null ? [] : [formatCall("print_group", topology.logs.group)]),
     ...directories.map((path) => formatCall("print_directory", path)),
@@ -158,6 +163,7 @@ export function parseHostFacts(output: string, sentAt: number, receivedAt: numbe
     activeUnits: listValues("active"),
     isEnabled: list("enabled").length > 0,
     deployment: getValue("deployment"),
+    state: parseStateSummary(getValue("state") ?? ""),
   };
 }
 

@@ -3,6 +3,7 @@ import { AGENT_KEY_FILE, getHostUnitName } from "../../config/settings/host-sett
 import { getMajority } from "../../config/topology.ts";
 import { getLauncherPath } from "../../render/systemd/host-layout.ts";
 import { buildLauncherCommand } from "./launcher-command.ts";
+import { findDeployedRevision } from "./deployment-revision.ts";
 import type { ConnectedHost } from "./host-inspection.ts";
 import { HEARTBEAT_TIMEOUT_S, type HeldCommand, type SshSession } from "./ssh-session.ts";
 
@@ -56,16 +57,19 @@ export async function withProvisioningLock<T>(
  * configuration or agents replaced. If no operation holds the lease but the agents cannot grant it either, runs
  * `work` without it: a deployment is the only way to repair a wrong address, and `clean` must work on a full disk.
  *
- * @param work receives true if the lease is held
+ * `work` also continues if the lease is lost, as it always is when the agents move to another port or address. The agents
+ * then keep the lock until it expires, and the next operation waits for that.
  */
 export async function withClusterLease<T>(
   cluster: string,
   hosts: readonly ConnectedHost[],
-  work: (isHeld: boolean) => Promise<T>,
+  work: () => Promise<T>,
 ): Promise<T> {
   const agentUnit = getHostUnitName(cluster, "agent");
   const listening = hosts.filter(({ facts }) => facts.listeners.some(({ unit }) => unit === agentUnit));
-  for (const { session, facts, deployed } of listening) {
+  // A host that missed a deployment may not know every member.
+  const candidates = findDeployedRevision(hosts).hosts.filter((host) => listening.includes(host));
+  for (const { session, facts, deployed } of candidates) {
     // An interrupted deployment may have left agents with different ports or keys.
     const isAvailable = (name: string) =>
       listening.some(
@@ -89,10 +93,10 @@ export async function withClusterLease<T>(
       ...exclusions,
     ]);
     try {
-      if ((await lease.waitForLine("locked", "unavailable")) === "locked") return await work(true);
+      if ((await lease.waitForLine("locked", "unavailable")) === "locked") return await work();
     } finally {
       await lease.release();
     }
   }
-  return work(false);
+  return work();
 }

@@ -40,7 +40,7 @@ const MIN_REDIS_MAJOR = 7;
 const MIN_OS_VERSIONS: Record<string, number> = { debian: 12, ubuntu: 24.04 };
 /** The space for a build and the packages, and for a new cluster's state. */
 const MIN_FREE_BYTES = 500 * 1024 * 1024;
-/** The hosts order their writes to the shared state by time, and check each other's new certificates. */
+/** The hosts merge their histories by time, and check each other's new certificates. */
 const MAX_CLOCK_SKEW_MS = 2_000;
 
 /**

@@ -83,16 +83,15 @@ export async function deployFiles(
     report(`${name}: deploying the configuration and the units`);
     return changeHost(session, "deploying the configuration", listDeployCalls(topology, plan));
   };
-  await withClusterLease(topology.name, hosts, async (isLeaseHeld) => {
-    // An agent that restarts forgets the lease, so the others must keep it in the meantime.
-    // New hosts are last, so that they cannot form a majority while other hosts still have the old list.
-    const members = listClusterMembers(hosts);
-    const groups = [
-      outdated.filter((host) => members.includes(host)),
-      outdated.filter((host) => !members.includes(host)),
-    ];
-    const batches = isLeaseHeld ? groups.flat().map((host) => [host]) : groups;
-    for (const batch of batches) await runOnAllHosts(batch, deploy).catch(throwWithResumeAdvice);
+  // The members go first, so that an interrupted run can still tell a new machine from the one that it replaces.
+  const members = listClusterMembers(hosts);
+  const groups = [
+    outdated.filter((host) => members.includes(host)),
+    outdated.filter((host) => !members.includes(host)),
+  ];
+  await withClusterLease(topology.name, hosts, async () => {
+    // Deploy concurrently: while the agent keys differ, the lease cannot be renewed.
+    for (const group of groups) await runOnAllHosts(group, deploy).catch(throwWithResumeAdvice);
   });
 }
 

@@ -2,7 +2,7 @@ import { randomUUID } from "node:crypto";
 import { dirname } from "node:path";
 import { pollUntil } from "../../base/clock.ts";
 import { createRefusalError, VedetteError } from "../../base/errors.ts";
-import { advise, CONFIG_FILE, shell, vedette } from "../../base/remedy.ts";
+import { advise, shell, vedette } from "../../base/remedy.ts";
 import { formatHostNames } from "../../cluster/host-status.ts";
 import type { OperationKind } from "../../cluster/snapshot.ts";
 import type { Lease } from "../../state/cluster-store.ts";
@@ -222,6 +222,6 @@ function createStateError(
     );
   return createRefusalError(
     `starting ${operation}: there is no cluster state on ${hosts}, so fewer than ${majority} hosts with state remain, and the newest may be only on ${formatHostNames(excluded)}`,
-    advise`bring every host back, or replace a lost one in ${CONFIG_FILE}; then run ${vedette`up`} without --exclude-host`,
+    advise`bring every host back, or rebuild a lost one under its old name and address; then run ${vedette`up`} without --exclude-host`,
   );
 }
