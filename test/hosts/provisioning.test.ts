@@ -42,6 +42,15 @@ describe.runIf(HAS_HOSTS)("provisioning", () => {
     await cluster.destroy();
   });
 
+  /** Deploys the original file after the test, because the next test's file would undo this one's changes. */
+  function restoreFileAfterTest(): void {
+    onTestFinished(async () => {
+      vi.unstubAllEnvs();
+      cluster.configure();
+      await cluster.vedette("up", ...(await cluster.allowUndo(SECOND)));
+    });
+  }
+
   it("changes nothing in a second up", async () => {
     await cluster.vedette("up");
     const before = await readProvisionedState();
@@ -98,6 +107,7 @@ describe.runIf(HAS_HOSTS)("provisioning", () => {
   });
 
   it("continues an interrupted up without restarting a data node", async () => {
+    restoreFileAfterTest();
     const pids = await readDataNodePids(cluster);
     cluster.configure("redis: { config: { timeout: 777 } }");
     await killAfterOutput(cluster, ["up"], `${SECOND}: deploying`);
@@ -106,11 +116,10 @@ describe.runIf(HAS_HOSTS)("provisioning", () => {
       await cluster.vedette("connect", cluster.getNode(THIRD), "--", "CONFIG", "GET", "timeout"),
     ).toContain("777");
     expect(await readDataNodePids(cluster)).toEqual(pids);
-    cluster.configure();
-    await cluster.vedette("up", ...(await cluster.allowUndo()));
   });
 
   it("refuses an outdated file, also if a host missed the change, until the revision is named", async () => {
+    restoreFileAfterTest();
     const [, before] = await cluster.allowUndo();
     const revision = Number(before) + 1;
     cluster.configure("redis: { config: { hz: 21 } }");
@@ -138,11 +147,7 @@ describe.runIf(HAS_HOSTS)("provisioning", () => {
   });
 
   it("prints the changed settings, and refuses to store or replace the S3 credentials without confirmation", async () => {
-    onTestFinished(async () => {
-      vi.unstubAllEnvs();
-      cluster.configure();
-      await cluster.vedette("up", ...(await cluster.allowUndo()));
-    });
+    restoreFileAfterTest();
     // The bucket need not exist, because `up` does not access it.
     cluster.configure('backup: { s3: { url: "s3://backups", endpoint: "http://127.0.0.1:1" } }');
     vi.stubEnv("AWS_ACCESS_KEY_ID", "first");
