@@ -66,6 +66,10 @@ export interface BenchContext {
   runs: number;
   /** Use shorter runs and less data, to check that a benchmark works. The results are not meaningful. */
   quick: boolean;
+  /** The data set sizes for the benchmarks on hosts, in MB. 0 is an empty cluster. */
+  dataSizesMb: readonly number[];
+  /** How long to count false failovers, in ms. */
+  durationMs: number;
   cleanup: CleanupStack;
   log: (line: string) => void;
   /** Logs a failure after which the benchmark continues, and makes the exit code 1. */

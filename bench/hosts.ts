@@ -1,23 +1,20 @@
-import { cutPower, killDataNode } from "../test/support/host-faults.ts";
-import { getWriterTarget, HostWriters, type WriterTarget } from "../test/support/host-writers.ts";
+import { cutPower } from "../test/support/host-faults.ts";
 import { HostsCluster } from "../test/support/hosts-cluster.ts";
-import { CAN_INJECT_FAULTS, controlHost, HOST_NAMES, restoreHosts } from "../test/support/test-hosts.ts";
-import { waitFor } from "../test/support/wait-timeout.ts";
+import { controlHost, restoreHosts } from "../test/support/test-hosts.ts";
 import type { BenchContext } from "./cleanup-stack.ts";
+import {
+  canUseHosts,
+  createStockTarget,
+  createVedetteTarget,
+  measureWriteGap,
+  STOCK_LABEL,
+  type FaultTarget,
+} from "./hosts-targets.ts";
 import { createMeasurement, type Measurement } from "./measurement.ts";
 import { StockHostsCluster } from "./stock-hosts-cluster.ts";
 
-/** A cluster whose master the benchmark disrupts: Vedette's or the baseline. */
-interface FaultTarget {
-  writerTarget: WriterTarget;
-  /** Waits until the cluster is healthy, and returns the master's host. */
-  waitForMasterHost: () => Promise<string>;
-  killRedis: (host: string) => Promise<void>;
-}
-
 /** The longest write gap in each fault, in ms. */
 interface WriteGaps {
-  crash: number;
   reboot: number;
   hostLoss: number;
 }
@@ -33,10 +30,7 @@ interface VedetteRun extends WriteGaps {
  * `downAfter`. Measures nothing unless those hosts and the fault command are set.
  */
 export async function benchHosts(bench: BenchContext): Promise<Measurement[]> {
-  if (!CAN_INJECT_FAULTS) {
-    bench.log("skipped: set TEST_HOSTS, TEST_HOSTS_SSH_CONFIG and TEST_HOSTS_MACHINE (see CONTRIBUTING.md)");
-    return [];
-  }
+  if (!canUseHosts(bench)) return [];
   const [cluster, stock] = [new HostsCluster(), new StockHostsCluster()];
   bench.cleanup.defer(() => cluster.destroy());
   bench.cleanup.defer(() => restoreHosts().then(() => stock.destroy()));
@@ -60,13 +54,12 @@ export async function benchHosts(bench: BenchContext): Promise<Measurement[]> {
       {
         targets: [{ field: "value", bound: "most", value: targetMs }],
         ...(baseline && {
-          baseline: { label: "stock Redis and Sentinel", samples: stockRuns.map((run) => run[baseline]) },
+          baseline: { label: STOCK_LABEL, samples: stockRuns.map((run) => run[baseline]) },
         }),
       },
     );
   return [
     measure("first up, with the packages installed", "up", 60_000),
-    measure("master process crash: write gap", "crash", 500, "crash"),
     measure("master's host reboots: write gap", "reboot", 500, "reboot"),
     measure(
       "master's host lost: write gap",
@@ -83,12 +76,7 @@ async function measureVedette(cluster: HostsCluster): Promise<VedetteRun> {
   const up = await measureDurationMs(() => cluster.vedette("up", "--yes"));
   const status = await measureDurationMs(() => cluster.vedette("status"));
   let statusWithDeadHost = NaN;
-  const target: FaultTarget = {
-    writerTarget: getWriterTarget(cluster),
-    waitForMasterHost: () => cluster.waitUntilHealthy().then(() => cluster.getMasterHost()),
-    killRedis: (host) => killDataNode(cluster, host),
-  };
-  const gaps = await measureWriteGaps(target, async () => {
+  const gaps = await measureWriteGaps(createVedetteTarget(cluster), async () => {
     statusWithDeadHost = await measureDurationMs(async () => {
       const { out, err } = await cluster.run("status", "--json");
       if (!out.includes("HOST_UNREACHABLE"))
@@ -101,37 +89,16 @@ async function measureVedette(cluster: HostsCluster): Promise<VedetteRun> {
 async function measureStock(stock: StockHostsCluster, { topology }: HostsCluster): Promise<WriteGaps> {
   await stock.destroy();
   await stock.create(topology.sentinel.downAfterMs, topology.sentinel.failoverTimeoutMs);
-  const options = { timeoutMs: 120_000, intervalMs: 500 };
-  const gaps = await measureWriteGaps({
-    writerTarget: stock.writerTarget,
-    waitForMasterHost: () => waitFor("the stock cluster", () => stock.findSettledMasterHost(), options),
-    killRedis: (host) => stock.killRedis(host),
-  });
+  const gaps = await measureWriteGaps(createStockTarget(stock));
   await stock.destroy();
   return gaps;
 }
 
 /** @param whileHostIsOff runs after the failover, before the lost host starts again */
 async function measureWriteGaps(target: FaultTarget, whileHostIsOff = async () => {}): Promise<WriteGaps> {
-  const measureFault = async (inject: (host: string, writers: HostWriters) => Promise<unknown>) => {
-    const masterHost = await target.waitForMasterHost();
-    const writers = new HostWriters(
-      target.writerTarget,
-      HOST_NAMES.filter((host) => host !== masterHost).slice(0, 1),
-    );
-    try {
-      await writers.waitForWrites();
-      await inject(masterHost, writers);
-      await writers.waitForWrites();
-      return writers.getLongestGapMs();
-    } finally {
-      await writers.stop();
-    }
-  };
   return {
-    crash: await measureFault((host) => target.killRedis(host)),
-    reboot: await measureFault((host) => controlHost("reboot", host)),
-    hostLoss: await measureFault((host, writers) => {
+    reboot: await measureWriteGap(target, (host) => controlHost("reboot", host)),
+    hostLoss: await measureWriteGap(target, (host, writers) => {
       const { master } = writers;
       return cutPower([host], () => writers.waitForFailover(master).then(whileHostIsOff));
     }),

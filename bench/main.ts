@@ -12,6 +12,7 @@ import { benchFailover } from "./failover.ts";
 import { meetsTargets, type Measurement } from "./measurement.ts";
 import { benchKubernetes } from "./kubernetes.ts";
 import { benchHosts } from "./hosts.ts";
+import { benchFalseFailovers, benchHostLoss, benchHostsCrash, benchHostsSwitchover } from "./hosts-failover.ts";
 import { benchLostWrites } from "./lost-writes.ts";
 import { benchConfigDryRun } from "./config-dry-run.ts";
 import { renderResultsTable } from "./results-table.ts";
@@ -52,21 +53,23 @@ const BENCHMARKS: Record<string, (bench: BenchContext) => Promise<Measurement[]>
   scale: benchScale,
   kubernetes: benchKubernetes,
   hosts: benchHosts,
+  "hosts-crash": benchHostsCrash,
+  "hosts-switchover": benchHostsSwitchover,
+  "hosts-loss": benchHostLoss,
+  "hosts-false-failovers": benchFalseFailovers,
 };
 /**
- * The benchmarks that run when none is named. Excludes `kubernetes` and `hosts`, which would create clusters on
+ * The benchmarks that run when none is named. Excludes `kubernetes` and `hosts*`, which would create clusters on
  * other machines, and `scale`, which needs about 18 GB of memory.
  */
 const DEFAULT_BENCHMARKS = Object.keys(BENCHMARKS).filter(
-  (name) => !["scale", "kubernetes", "hosts"].includes(name),
+  (name) => !["scale", "kubernetes"].includes(name) && !name.startsWith("hosts"),
 );
 const DEFAULT_RUNS = 5;
 const QUICK_RUNS = 2;
 
-interface BenchOptions {
+interface BenchOptions extends Pick<BenchContext, "runs" | "quick" | "dataSizesMb" | "durationMs"> {
   names: string[];
-  runs: number;
-  quick: boolean;
   markdown: boolean;
   /** A results file whose chart is rendered again, instead of running any benchmark. */
   chart: string | undefined;
@@ -114,6 +117,8 @@ async function measureAll(
     const bench = {
       runs: options.runs,
       quick: options.quick,
+      dataSizesMb: options.dataSizesMb,
+      durationMs: options.durationMs,
       cleanup: scratch,
       log: (line: string) => log(`  ${line}`),
       reportFailure: (message: string) => {
@@ -134,6 +139,8 @@ function parseBenchArgs(args: string[]): BenchOptions | null {
       only: { type: "string", multiple: true },
       runs: { type: "string" },
       quick: { type: "boolean", default: false },
+      "data-mb": { type: "string", multiple: true },
+      minutes: { type: "string" },
       markdown: { type: "boolean", default: false },
       chart: { type: "string" },
     },
@@ -142,15 +149,21 @@ function parseBenchArgs(args: string[]): BenchOptions | null {
   const names = requested.length > 0 ? requested : DEFAULT_BENCHMARKS;
   const unknown = names.filter((name) => !Object.hasOwn(BENCHMARKS, name));
   const runs = Number(values.runs ?? (values.quick ? QUICK_RUNS : DEFAULT_RUNS));
-  if (unknown.length === 0 && Number.isInteger(runs) && runs > 0) {
-    return { names, runs, quick: values.quick, markdown: values.markdown, chart: values.chart };
+  const { quick, markdown, chart } = values;
+  const dataSizesMb = values["data-mb"]?.map(Number) ?? (quick ? [0] : [0, 1024]);
+  const durationMs = Number(values.minutes ?? (quick ? 0.25 : 60)) * 60_000;
+  const areNumbersValid =
+    Number.isInteger(runs) && runs > 0 && durationMs > 0 && dataSizesMb.every((size) => size >= 0);
+  if (unknown.length === 0 && areNumbersValid) {
+    return { names, runs, quick, dataSizesMb, durationMs, markdown, chart };
   }
   log(
     unknown.length > 0
       ? `bench: unknown benchmark ${unknown.join(", ")}`
-      : "bench: --runs must be a positive integer",
+      : "bench: --runs must be a positive integer, --minutes positive, and --data-mb at least 0",
   );
   log(`usage: npm run bench -- [${Object.keys(BENCHMARKS).join("|")}]... [--runs N] [--quick] [--markdown]`);
+  log("       the benchmarks hosts-* also take [--data-mb N]... [--minutes N]");
   log("       npm run bench -- --chart RESULTS.json");
   return null;
 }

@@ -5,7 +5,7 @@ import { getMemoryInfo, parseInfo } from "../src/redis/info.ts";
  * A Lua script that writes about a hundred keys of mixed types per call. The values are about 50%
  * compressible, like typical application data.
  */
-const FILL_SCRIPT = `
+export const FILL_SCRIPT = `
 math.randomseed(tonumber(ARGV[1]))
 local function text(n)
   local parts = {}

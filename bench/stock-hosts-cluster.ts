@@ -1,5 +1,7 @@
+import { shellQuote } from "../src/base/shell-quote.ts";
 import type { WriterTarget } from "../test/support/host-writers.ts";
 import { HOST_NAMES, runOnHost, runScriptOnHost } from "../test/support/test-hosts.ts";
+import { waitFor } from "../test/support/wait-timeout.ts";
 
 const DIR = "/var/lib/stock-redis";
 const MASTER_NAME = "stock";
@@ -62,6 +64,20 @@ export class StockHostsCluster {
     const masterIndex = infos.findIndex((info) => info.match(/state=online/g)?.length === 2);
     const isDiscovered = infos.every((info) => /status=ok,.*slaves=2,sentinels=3/.test(info));
     return isDiscovered ? (HOST_NAMES[masterIndex] ?? null) : null;
+  }
+
+  /** Runs `redis-cli` against the data node of a host, and returns its output. */
+  queryRedis(host: string, ...args: string[]): Promise<string> {
+    return runScriptOnHost(host, `redis-cli -p ${REDIS_PORT} ${args.map(shellQuote).join(" ")}`);
+  }
+
+  /** Sends `SENTINEL FAILOVER`, which pauses no writes and loses those that the old master still accepts. */
+  async forceFailover(host: string): Promise<void> {
+    const command = `redis-cli -p ${SENTINEL_PORT} SENTINEL FAILOVER ${MASTER_NAME}`;
+    await waitFor("a forced failover", async () => (await runScriptOnHost(host, command)) === "OK", {
+      timeoutMs: 60_000,
+      intervalMs: 500,
+    });
   }
 
   async killRedis(host: string): Promise<void> {
