@@ -46,6 +46,7 @@ import {
 import { readLastWriteTime } from "./last-write-time.ts";
 import { addNodeLogErrorsToSnapshot } from "./log-reasons.ts";
 import { inspectAuxServices } from "../runtimes/interface/aux-service-host.ts";
+import { inspectLocalNodes } from "../runtimes/interface/node-host.ts";
 import { RUNTIME_TRAITS } from "../config/runtime-traits.ts";
 
 /**
@@ -58,22 +59,41 @@ export async function observeCluster(ctx: ObservingContext, pool = ctx.pool): Pr
   return addNodeLogErrorsToSnapshot(ctx.runtime, snapshot);
 }
 
+/** Observes the cluster like `observeCluster`, but without reading the nodes' logs, which may be remote and slow. */
+export function observeWithoutLogs(ctx: ObservingContext, pool = ctx.pool): Promise<Snapshot> {
+  return observeAndConfirm(ctx, pool, (timeoutMs) => observeOnce(ctx, pool, timeoutMs));
+}
+
 /**
- * Observes the cluster like `observeCluster`, but without reading the nodes' logs, which may be remote and
- * slow. Use it while clients are waiting.
+ * Observes only what a failover depends on: the servers' replies, this host's processes and the failover pause. It
+ * waits for no other host's agent, so use it while clients are waiting.
+ *
+ * The snapshot is not fit for findings: it has no supervisor, operation or services, and other hosts count as unreachable.
  */
-export async function observeWithoutLogs(ctx: ObservingContext, pool = ctx.pool): Promise<Snapshot> {
-  const first = await observeOnce(ctx, pool);
+export function observeServers(ctx: ObservingContext, pool = ctx.pool): Promise<Snapshot> {
+  return observeAndConfirm(ctx, pool, async (timeoutMs) => {
+    const [processes, pause] = await Promise.all([inspectLocalNodes(ctx.runtime.nodes), readActivePause(ctx)]);
+    const supervisor = { running: false, pid: null, startedAt: null };
+    const facts = { processes, pause, supervisor, operation: null, auxServices: [], addressMismatch: null };
+    return collectSnapshot(ctx.topology, facts, createObserveOptions({ ...ctx, ...(pool && { pool }) }, timeoutMs));
+  });
+}
+
+/** Calls `observe`, and calls it again if the result may be an effect of timing. */
+async function observeAndConfirm(
+  ctx: ObservingContext,
+  pool: ConnectionPool | undefined,
+  observe: (timeoutMs?: number) => Promise<Snapshot>,
+): Promise<Snapshot> {
+  const first = await observe();
   const observed =
     ctx.idleTimeoutMs === undefined && shouldRetryObservation(first, pool)
-      ? await observeOnce(ctx, pool, SLOW_QUERY_TIMEOUT_MS)
+      ? await observe(SLOW_QUERY_TIMEOUT_MS)
       : first;
   const snapshot = await addLoadProgress(ctx, observed);
   // A node that started between the process inspection and its reply appears to be a foreign process, so
   // observe again to confirm.
-  return listNodesWithAddressTaken(snapshot).length === 0
-    ? snapshot
-    : addForeignPortOwners(ctx, await observeOnce(ctx, pool));
+  return listNodesWithAddressTaken(snapshot).length === 0 ? snapshot : addForeignPortOwners(ctx, await observe());
 }
 
 /**
@@ -149,7 +169,7 @@ async function addLastWriteTimes(
 
 async function addForeignPortOwners(ctx: ObservingContext, snapshot: Snapshot): Promise<Snapshot> {
   const addOwner = async <T extends RedisStatus | SentinelStatus>(status: T): Promise<T> => {
-    if (status.foreignListener === null) return status;
+    if (status.foreignListener === null || status.isProcessUnknown === true) return status;
     const owner = await ctx.runtime.conflicts?.findPortOwner(status.node);
     const foreign = owner?.description ?? "another process";
     return {

@@ -90,7 +90,10 @@ export class Supervisor {
   private readonly failoverListener: FailoverListener;
   /** The sleep between two passes, which events can interrupt. */
   private readonly passSleep: WakeableSleep;
-  private masterMayHaveExited = false;
+  /** Settles when the checks for an exit of the master that have been requested so far are done. Never rejects. */
+  private masterExitChecks: Promise<void> = Promise.resolve();
+  /** Null between two passes. */
+  private currentPass: { tilted: boolean } | null = null;
   private readonly masterChanges: MasterChangeDetector;
   private readonly lostWrites: LostWritesRecorder;
   private readonly historyLogger: HistoryLogger;
@@ -169,6 +172,7 @@ export class Supervisor {
       await this.runPass();
       await this.passSleep.sleep(PASS_INTERVAL_MS, signal);
     }
+    await this.masterExitChecks;
     this.failoverListener.close();
     this.taskRunner.stop();
     this.leadTaskRunner?.stop();
@@ -182,12 +186,12 @@ export class Supervisor {
   }
 
   /**
-   * Starts the next pass early because a pooled connection closed. This is only a hint; the process status
-   * decides whether a node exited.
+   * Starts the next pass early because a pooled connection closed, and checks the master's process if it was the
+   * master's connection. This is only a hint; the process status decides whether a node exited.
    */
   onConnectionClosed(host: string, port: number): void {
-    if (findNodeByAddress(this.ctx.topology, host, port)?.id === this.snapshot?.master?.node)
-      this.masterMayHaveExited = true;
+    if (this.masterWatcher.isWatching(host, port))
+      void this.checkMasterExit(() => this.masterWatcher.waitForMasterExit());
     this.passSleep.wake();
   }
 
@@ -202,15 +206,17 @@ export class Supervisor {
 
   private async runPass(): Promise<void> {
     const now = this.ctx.clock.monotonic();
-    const tilted = now - this.lastPassAt > TILT_THRESHOLD_MS;
+    const tilted = this.isTilted();
+    this.currentPass = { tilted };
     if (tilted)
       this.ctx.report(
         "the supervisor was suspended or the clock jumped; observing the cluster again before taking any action",
         { level: "warn" },
       );
     try {
-      const processes = await this.inspectProcesses();
-      await this.reactToMasterExit(processes, tilted);
+      await this.masterExitChecks;
+      const processes = await this.ctx.runtime.nodes.inspect();
+      await this.checkMasterExit(async () => processes);
       const pids = processes.map((each) => each.pid).join();
       if (tilted || pids !== this.lastPids || now - this.lastObservedAt >= this.observeIntervalMs)
         await this.observeAndReconcile(processes, tilted);
@@ -231,18 +237,34 @@ export class Supervisor {
     }
     // Measure from the end of the pass, so that a slow pass is not mistaken for a suspension.
     this.lastPassAt = this.ctx.clock.monotonic();
+    this.currentPass = null;
   }
 
-  private inspectProcesses(): Promise<NodeProcess[]> {
-    const mayHaveExited = this.masterMayHaveExited;
-    this.masterMayHaveExited = false;
-    return mayHaveExited ? this.masterWatcher.waitForMasterExit() : this.ctx.runtime.nodes.inspect();
+  private isTilted(): boolean {
+    return this.currentPass?.tilted ?? this.ctx.clock.monotonic() - this.lastPassAt > TILT_THRESHOLD_MS;
+  }
+
+  /**
+   * Reacts if the processes that `inspect` returns show an exit of the master. The checks run one at a time, but
+   * outside the main loop, which may be waiting for another host's agent.
+   */
+  private checkMasterExit(inspect: () => Promise<NodeProcess[]>): Promise<void> {
+    const tilted = this.isTilted();
+    this.masterExitChecks = this.masterExitChecks
+      .then(async () => this.reactToMasterExit(await inspect(), tilted))
+      .catch((error: unknown) =>
+        this.ctx.report(`could not check the master's process: ${describeError(error)}`, {
+          level: "error",
+          err: error,
+        }),
+      );
+    return this.masterExitChecks;
   }
 
   private async reactToMasterExit(processes: readonly NodeProcess[], tilted: boolean): Promise<void> {
     const reaction = await this.masterWatcher.handleMasterExit(processes, tilted);
     if (reaction === null) return;
-    this.lastObservedAt = -Infinity;
+    this.requestObservation();
     const { from } = reaction;
     if ("skipReason" in reaction) {
       this.ctx.report(
@@ -269,6 +291,7 @@ export class Supervisor {
     const startedAt = this.ctx.clock.monotonic();
     this.lastObservedAt = startedAt;
     const snapshot = await observeCluster(this.ctx);
+    await this.masterExitChecks; // a failover in progress records its own result
     this.failoverListener.onSnapshot(snapshot);
     const isLead = isLeadSupervisor(this.ctx.topology, snapshot);
     await this.detectMasterChange(snapshot);

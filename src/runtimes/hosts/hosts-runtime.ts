@@ -203,32 +203,37 @@ function findHostName(topology: Topology, id: NodeId): string {
 }
 
 function createNodeObserver({ topology, group }: HostsCluster): NodeObserver {
+  const addUnknown = (known: readonly NodeProcess[], explain: (hostName: string) => string): NodeProcess[] =>
+    listAllNodes(topology).map(
+      ({ id, hostName = "" }) =>
+        known.find(({ node }) => node === id) ?? {
+          node: id,
+          hostName,
+          state: "unknown",
+          reason: explain(hostName),
+          pid: null,
+          startedAt: null,
+          shouldRun: true,
+          isInBackoff: false,
+          isExcluded: group.excluded.includes(hostName),
+        },
+    );
   return {
     async inspect(): Promise<NodeProcess[]> {
       const results = await group.observe((api) => api.nodes.inspect());
-      const known = listHostValues(results).flat();
-      const describeFailure = (hostName: string) => {
+      return addUnknown(listHostValues(results).flat(), (hostName) => {
         const result = results.find((each) => each.hostName === hostName);
         if (result === undefined) return "it was excluded with --exclude-host";
         if (!("error" in result)) return "its copy of vedette.yaml differs from this host's";
         return result.error instanceof HostUnreachableError
           ? result.error.reason
           : describeError(result.error);
-      };
-      return listAllNodes(topology).map(
-        ({ id, hostName = "" }) =>
-          known.find(({ node }) => node === id) ?? {
-            node: id,
-            hostName,
-            state: "unknown",
-            reason: describeFailure(hostName),
-            pid: null,
-            startedAt: null,
-            shouldRun: true,
-            isInBackoff: false,
-            isExcluded: !results.some((each) => each.hostName === hostName),
-          },
-      );
+      });
+    },
+
+    async inspectLocal(): Promise<NodeProcess[]> {
+      const results = await group.observe((api) => api.nodes.inspect(), [group.local]);
+      return addUnknown(listHostValues(results).flat(), () => "its agent was not asked, or did not reply");
     },
 
     watch: null,

@@ -68,11 +68,18 @@ export interface InitialMaster {
 export interface NodeObserver {
   /** Returns the status of every process in the topology. A dead process is not an error. */
   inspect(): Promise<NodeProcess[]>;
+  /** Like `inspect`, but asks no other host and reports their processes as unknown. Only plain hosts have it. */
+  inspectLocal?(): Promise<NodeProcess[]>;
   /**
    * Calls `onChange` whenever a node's process may have changed, until `signal` aborts or the platform ends
    * the subscription. Null if the platform has no such events.
    */
   readonly watch: ((signal: AbortSignal, onChange: () => void) => Promise<void>) | null;
+}
+
+/** Returns the status of the nodes' processes without waiting for another host's agent. */
+export function inspectLocalNodes(nodes: NodeObserver): Promise<NodeProcess[]> {
+  return nodes.inspectLocal?.() ?? nodes.inspect();
 }
 
 /**

@@ -1,22 +1,22 @@
-import { pollUntil } from "../../../base/clock.ts";
+import { pollLastValue, pollUntil } from "../../../base/clock.ts";
 import { getActiveOperation } from "../../../cluster/cluster-view.ts";
 import type { NodeProcess, Snapshot } from "../../../cluster/snapshot.ts";
 import { describeError } from "../../../base/errors.ts";
 import type { RecordedPromotionCandidate } from "../../../state/history-file.ts";
 import { listPromotionCandidates } from "../../history/promotion-choice.ts";
 import type { ObservingContext } from "../../../engine/context.ts";
-import { observeWithoutLogs } from "../../../engine/observe-cluster.ts";
+import { observeServers } from "../../../engine/observe-cluster.ts";
 import { requestFailover, type RequestedFailoverResult } from "../promotion/request-failover.ts";
 import { forceSentinelToPollReplicas } from "../promotion/refresh-replica-info.ts";
 import { RedisError } from "../../../redis/redis-error.ts";
 import type { Lease } from "../../../state/cluster-store.ts";
-import { isOnLocalHost, type NodeId } from "../../../config/topology.ts";
+import { findNodeByAddress, isOnLocalHost, type NodeId } from "../../../config/topology.ts";
 import {
   decideFastFailover,
   type FastFailoverDecision,
   type MasterProcessExit,
 } from "./fast-failover-decision.ts";
-import type { RestartHolds } from "../../../runtimes/interface/node-host.ts";
+import { inspectLocalNodes, type RestartHolds } from "../../../runtimes/interface/node-host.ts";
 
 /**
  * The result of reacting to a master's exit: the promotion, or the reason why the failover was left to
@@ -54,8 +54,13 @@ const SENTINEL_READY_TIMEOUT_MS = 1_000;
  * informs its peers after its next poll, within 1 s.
  */
 const AGREEMENT_TIMEOUT_MS = 5_000;
+/** How long to wait for a repair by this supervisor that is in progress when the master exits, in ms. */
+const REPAIR_TIMEOUT_MS = 3_000;
 
-/** Watches the master's process and reacts once when it exits, by forcing a failover if that is safe. */
+/**
+ * Watches the master's process and reacts once when it exits, by forcing a failover if that is safe. It waits for no
+ * other host's agent.
+ */
 export class MasterProcessExitWatcher {
   /** True while a failover requested by this watcher is in progress. */
   isRequestingFailover = false;
@@ -100,15 +105,23 @@ export class MasterProcessExitWatcher {
     return process.state === "stopped" || replaced ? process : null;
   }
 
+  /** Returns true if the address is that of the known master, and its process is on this host. */
+  isWatching(host: string, port: number): boolean {
+    const node = findNodeByAddress(this.ctx.topology, host, port);
+    return node !== null && node.id === this.knownMaster?.master && isOnLocalHost(this.ctx.topology, node);
+  }
+
   /**
-   * Waits briefly for the master's process to exit and returns all processes. A process closes its
+   * Waits briefly for the master's process to exit and returns this host's processes. A process closes its
    * connections shortly before it exits.
    */
   async waitForMasterExit(): Promise<NodeProcess[]> {
     const { runtime, clock } = this.ctx;
-    let processes = await runtime.nodes.inspect();
-    const hasExited = async () =>
-      this.findExitedMaster(processes) ?? void (processes = await runtime.nodes.inspect());
+    let processes: NodeProcess[] = [];
+    const hasExited = async () => {
+      processes = await inspectLocalNodes(runtime.nodes);
+      return this.handledPid === this.knownMaster?.pid || this.findExitedMaster(processes) !== null;
+    };
     await pollUntil(hasExited, { timeoutMs: PROCESS_EXIT_TIMEOUT_MS, intervalMs: 2, clock });
     return processes;
   }
@@ -124,12 +137,20 @@ export class MasterProcessExitWatcher {
     // Without a restart hold, the old master could return as master during the failover.
     if (process === null || knownMaster === null || holds === null) return null;
     this.handledPid = knownMaster.pid;
-    const operation = getActiveOperation(await this.ctx.runtime.store.getOperation());
-    const { runtime, topology } = this.ctx;
-    const holdEarly = runtime.autoRestarts && topology.failover.onCrash && operation === null;
+    const { runtime, topology, clock } = this.ctx;
+    const readOperation = async () => getActiveOperation(await runtime.store.getOperation());
+    let operation = await readOperation();
+    const isUnattended = operation === null || operation.kind === "repair";
+    const holdEarly = runtime.autoRestarts && topology.failover.onCrash && isUnattended;
     // The runtime is already restarting the node, which would become master again before the decision is
     // made.
     if (holdEarly) await this.holdRestart(holds, knownMaster.master);
+    if (operation?.kind === "repair")
+      operation = await pollLastValue(readOperation, (last) => last?.kind !== "repair", {
+        timeoutMs: REPAIR_TIMEOUT_MS,
+        intervalMs: 10,
+        clock,
+      });
     const exit: MasterProcessExit = {
       master: knownMaster.master,
       epoch: knownMaster.epoch,
@@ -178,7 +199,7 @@ export class MasterProcessExitWatcher {
     const { clock, topology } = this.ctx;
     const deadline = clock.monotonic() + SENTINEL_READY_TIMEOUT_MS;
     for (;;) {
-      const snapshot = await observeWithoutLogs(this.ctx);
+      const snapshot = await observeServers(this.ctx);
       const decision = decideFastFailover(topology, exit, snapshot);
       if (decision.action !== "wait" || clock.monotonic() > deadline) return { decision, snapshot };
       await clock.sleep(20);
@@ -202,7 +223,7 @@ export class MasterProcessExitWatcher {
         skipReason:
           "durability is set to confirmed, and the Sentinel does not know which replica has the most data",
       };
-    const later = await observeWithoutLogs(this.ctx);
+    const later = await observeServers(this.ctx);
     const decision = decideFastFailover(topology, exit, later, sentinel);
     return decision.action === "request" ? later : { skipReason: decision.reason };
   }
@@ -250,7 +271,7 @@ export class MasterProcessExitWatcher {
    */
   private async waitForAgreement(from: NodeId): Promise<boolean> {
     const agreed = await pollUntil(
-      async () => ![null, undefined, from].includes((await observeWithoutLogs(this.ctx)).master?.node),
+      async () => ![null, undefined, from].includes((await observeServers(this.ctx)).master?.node),
       {
         timeoutMs: AGREEMENT_TIMEOUT_MS,
         intervalMs: 20,

@@ -4,7 +4,7 @@ import type { Snapshot } from "../../../cluster/snapshot.ts";
 import { describeError } from "../../../base/errors.ts";
 import type { NodeId } from "../../../config/topology.ts";
 import { withNodeConnection, type ObservingContext } from "../../../engine/context.ts";
-import { observeWithoutLogs } from "../../../engine/observe-cluster.ts";
+import { observeServers } from "../../../engine/observe-cluster.ts";
 import { FAILOVER_COMMAND_TIMEOUT_MS } from "./propagate-failover.ts";
 import type { RedisConnection } from "../../../redis/connection.ts";
 
@@ -36,7 +36,7 @@ export async function forceSentinelToPollReplicas(
   try {
     return await pollUntil(
       async () => {
-        const snapshot = next ?? (await observeWithoutLogs(ctx));
+        const snapshot = next ?? (await observeServers(ctx));
         next = null;
         const status = snapshot.sentinels.find((each) => each.node === sentinel);
         if (status?.up !== true) return null;

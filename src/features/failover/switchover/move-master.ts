@@ -19,7 +19,7 @@ import {
 } from "../../../config/topology.ts";
 import { withoutOwnOperation } from "../../../engine/preconditions.ts";
 import { requireNode, withPooledConnections, type Context } from "../../../engine/context.ts";
-import { observeWithoutLogs, observeCluster } from "../../../engine/observe-cluster.ts";
+import { observeServers, observeCluster } from "../../../engine/observe-cluster.ts";
 import { listRunningProxyAddresses } from "../../../engine/proxy-probe.ts";
 import { FAILOVER_COMMAND_TIMEOUT_MS } from "../promotion/propagate-failover.ts";
 import { runCoordinatedFailover } from "./coordinated-failover.ts";
@@ -146,7 +146,7 @@ function listPropagationTargets({ topology }: Context, { nodes, sentinels }: Sna
  */
 async function waitForSentinelAgreement(ctx: Context, from: string): Promise<void> {
   const hasNewMaster = async () =>
-    ![null, undefined, from].includes((await observeWithoutLogs(ctx, ctx.connections)).master?.node);
+    ![null, undefined, from].includes((await observeServers(ctx, ctx.connections)).master?.node);
   const timeoutMs = AGREEMENT_TIMEOUT_MS;
   if ((await pollUntil(hasNewMaster, { timeoutMs, intervalMs: 20, clock: ctx.clock })) !== null) return;
   throw new VedetteError(
@@ -175,7 +175,7 @@ async function waitForMinReplicas(ctx: Context, { id, minReplicas }: RedisNode):
   const { toWrite, maxLag } = minReplicas;
   if (toWrite === 0) return;
   const hasEnoughReplicas = async () => {
-    const status = (await observeWithoutLogs(ctx, ctx.connections)).nodes.find(({ node }) => node === id);
+    const status = (await observeServers(ctx, ctx.connections)).nodes.find(({ node }) => node === id);
     return (status?.connectedReplicas ?? 0) >= toWrite;
   };
   await pollUntil(hasEnoughReplicas, { timeoutMs: maxLag * 1_000, intervalMs: 20, clock: ctx.clock });
