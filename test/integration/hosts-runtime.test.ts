@@ -117,7 +117,7 @@ itExtended("rolls back an interrupted switchover while the host that ran it is l
     startedAt: Date.now(),
     state: "running",
     requestedSentinel: null,
-    changed: [{ node: "redis-b", name: "replica-priority", previous: "100" }],
+    changed: [{ node: "redis-b", name: "replica-priority", previous: "100", temporary: ["1"] }],
     moved: null,
   });
   const isUndone = async () => (await store.read(SWITCHOVER_RECORD))?.state === "undone";

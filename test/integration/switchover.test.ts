@@ -6,14 +6,19 @@ import { afterEach, describe, expect, it } from "vitest";
 import { systemClock, pollUntil, type Clock } from "../../src/base/clock.ts";
 import { evaluateFindings } from "../../src/cluster/evaluate-findings.ts";
 import { readHistoryFile } from "../../src/state/history-file.ts";
-import { SWITCHOVER_RECORD } from "../../src/features/failover/switchover/switchover-record.ts";
+import { VedetteError } from "../../src/base/errors.ts";
+import { withNodeConnection } from "../../src/engine/context.ts";
+import type { RedisConnection } from "../../src/redis/connection.ts";
+import { RedisError } from "../../src/redis/redis-error.ts";
+import { concludeSwitchover } from "../../src/features/failover/switchover/conclude-switchover.ts";
+import { SWITCHOVER_FENCE, SWITCHOVER_RECORD } from "../../src/features/failover/switchover/switchover-record.ts";
 import { switchover } from "../../src/features/failover/switchover/switchover.ts";
 import { createClientOptions } from "../../src/client/connector/sentinel-connector.ts";
 import type { NodeId } from "../../src/config/topology.ts";
 import { runVedetteInProcess } from "../support/cli.ts";
 import { LiveCluster, ONE_SENTINEL_YAML, NO_AUTH_YAML } from "../support/live-cluster.ts";
 import { WriteProber } from "../support/write-prober.ts";
-import { itExtended } from "../support/extended-tests.ts";
+import { EXTENDED, itExtended } from "../support/extended-tests.ts";
 import { TrackingWriter } from "../support/tracking-writer.ts";
 import { overrideRuntimePart } from "../support/fake-runtime.ts";
 
@@ -241,10 +246,7 @@ describe("failed switchover", () => {
     const failed = expect(pending).rejects.toThrow(/redis-slave-1/);
     expect(await pollUntil(async () => hung, { timeoutMs: 20_000 })).not.toBeNull();
     // Writes are blocked once the fence is set, and resume when it is removed.
-    const isFenceSet = async () =>
-      (await cluster.runtime.store.read(SWITCHOVER_RECORD))?.changed.some(
-        ({ name }) => name === "min-replicas-to-write",
-      );
+    const isFenceSet = async () => (await getSetting("redis-master", "min-replicas-to-write")) !== "0";
     expect(await pollUntil(isFenceSet, { timeoutMs: 20_000, intervalMs: 5 })).toBe(true);
     const isFenceRemoved = async () => (await getSetting("redis-master", "min-replicas-to-write")) === "0";
     expect(await pollUntil(isFenceRemoved, { timeoutMs: 30_000 })).toBe(true);
@@ -260,26 +262,68 @@ describe("failed switchover", () => {
     expect(await writer?.findLostWrites(true)).toEqual([]);
   });
 
-  it("requests no failover if a slow disk write outlasts the write pause", async () => {
+  it("accepts writes during every write to the store, however slow", async () => {
     cluster = await LiveCluster.createAndStart(ONE_SENTINEL_YAML);
-    const [writer] = await startWriters(1);
     const { store } = cluster.runtime;
-    let wasSlow = false;
+    const pausedDuring: string[] = [];
+    const write: typeof store.write = async (record, value, options) => {
+      // A paused write is blocked, and so is this command, which changes nothing.
+      const probe = (redis: RedisConnection) => redis.callWithTimeout(1_000, "DEL", "probe");
+      await withNodeConnection(cluster.ctx, "redis-master", probe).catch((error: unknown) => {
+        if (error instanceof RedisError && error.kind === "timeout") pausedDuring.push(JSON.stringify(value));
+      });
+      await store.write(record, value, options);
+    };
+    const runtime = overrideRuntimePart(cluster.runtime, "store", { write });
+    const pending = switchover({ ...cluster.ctx, runtime }, { to: "redis-slave-1", reason: null }, neverAborted);
+    expect(await pending.then(({ lost }) => ({ lost, pausedDuring }), () => ({ pausedDuring }))).toEqual({ lost: 0, pausedDuring: [] });
+  });
+
+  it.for([
+    ["before the request", "requestedSentinel", "redis-master", /rolled back and redis-master is still master/],
+    ["after the move", "moved", "redis-slave-1", /has moved the master/],
+  ] as const)("restores the settings and reports the outcome if the store fails %s", EXTENDED, async ([, field, master, message]) => {
+    await startTestCluster();
+    const before = await getSwitchoverSettings();
+    const { store } = cluster.runtime;
+    let hasFailed = false;
+    // As on plain hosts, the failed write takes effect on this host.
     const write: typeof store.write = async (record, value, options) => {
       await store.write(record, value, options);
-      if (wasSlow || !(await store.read(SWITCHOVER_RECORD))?.requestedSentinel) return;
-      wasSlow = true;
-      await writer?.waitForWrite();
+      hasFailed ||= (await store.read(SWITCHOVER_RECORD))?.[field] != null;
+      if (hasFailed && record.name === SWITCHOVER_RECORD.name) throw new VedetteError("the disk of host c is full");
     };
-    const slowStore = { value: Object.create(store, { write: { value: write } }) };
-    const ctx = { ...cluster.ctx, runtime: Object.create(cluster.runtime, { store: slowStore }) };
-    await expect(switchover(ctx, { to: "redis-slave-1", reason: null }, neverAborted)).rejects.toThrow(
-      "not enough time remains in the write pause",
-    );
-    expect(await cluster.waitForConvergence()).toMatchObject({ master: { node: "redis-master" }, epoch: 0 });
-    expect((await store.read(SWITCHOVER_RECORD))?.state).toBe("undone");
-    expect(cluster.messages.join("\n")).not.toContain("does not accept writes");
-    await writer?.waitForWrite();
+    const runtime = overrideRuntimePart(cluster.runtime, "store", { write });
+    await expect(
+      switchover({ ...cluster.ctx, runtime }, { to: "redis-slave-1", reason: null }, neverAborted),
+    ).rejects.toThrow(message);
+    expect(await getSwitchoverSettings()).toEqual(before);
+    expect(await cluster.call(master, "SET", "key", "1")).toBe("OK");
+  });
+
+  itExtended("keeps newer settings and ends no write pause when it concludes an old record twice", async () => {
+    cluster = await LiveCluster.createAndStart(ONE_SENTINEL_YAML);
+    await cluster.runtime.store.write(SWITCHOVER_RECORD, {
+      from: "redis-master",
+      to: "redis-slave-1",
+      epoch: 0,
+      reason: null,
+      startedAt: Date.now() - 86_400_000,
+      state: "running",
+      requestedSentinel: null,
+      changed: [
+        { node: "redis-slave-1", name: "replica-priority", previous: "100", temporary: ["1"] },
+        { node: "redis-master", name: "min-replicas-to-write", previous: "0", temporary: ["1", SWITCHOVER_FENCE] },
+      ],
+      moved: null,
+    });
+    await cluster.call("redis-slave-1", "CONFIG", "SET", "replica-priority", "0");
+    await cluster.call("redis-master", "CONFIG", "SET", "min-replicas-to-write", "1000");
+    await Promise.all([concludeSwitchover(cluster.ctx), concludeSwitchover(cluster.ctx)]);
+    expect((await cluster.runtime.store.read(SWITCHOVER_RECORD))?.state).toBe("undone");
+    expect(await getSetting("redis-slave-1", "replica-priority")).toBe("0");
+    expect(await getSetting("redis-master", "min-replicas-to-write")).toBe("1000");
+    expect(await cluster.call("redis-master", "INFO", "commandstats")).not.toContain("client|unpause");
   });
 
   it("requests no failover if the process is frozen past the write pause just before the request", async () => {
@@ -367,7 +411,12 @@ describe("switchover killed with SIGKILL", () => {
   const isFenced = async () =>
     (await readRecord())?.changed.some(({ name }) => name === "min-replicas-to-write") === true;
   const hasRequestedFailover = async () =>
-    (await readRecord())?.requestedSentinel !== null && (await readRecord())?.state === "running";
+  {
+    const record = await readRecord();
+    if (record?.state !== "running" || record.requestedSentinel === null) return false;
+    const entry = await cluster.call(record.requestedSentinel, "SENTINEL", "MASTER", cluster.topology.name);
+    return record.moved !== null || String(entry).includes("failover_in_progress");
+  };
   const hasMasterMoved = async () =>
     (await readRecord())?.moved !== null && (await readRecord())?.state === "running";
 
@@ -412,7 +461,7 @@ describe("switchover killed with SIGKILL", () => {
       startedAt: Date.now(),
       state: "running",
       requestedSentinel: null,
-      changed: [{ node: "redis-slave-1", name: "replica-priority", previous: "100" }],
+      changed: [{ node: "redis-slave-1", name: "replica-priority", previous: "100", temporary: ["1"] }],
       moved: null,
     });
     await control.injectFault("redis-slave-1", "hang");

@@ -7,7 +7,7 @@ const seed = Number(process.env["SOAK_SEED"] ?? Math.floor(Math.random() * 2 ** 
 /** The supervisor is killed too in a third of the cases. */
 const victims: KillVictim[][] = [["command"], ["command"], ["command", "supervisor"]];
 
-const hasRequestedFailover = async ({ readSwitchover }: CommandProgress) =>
+const isAboutToRequestFailover = async ({ readSwitchover }: CommandProgress) =>
   ((await readSwitchover())?.requestedSentinel ?? null) !== null;
 
 /** All but the first are in the critical section, which lasts from a few to a few hundred ms. */
@@ -19,15 +19,12 @@ const KILL_POINTS: KillPoint[] = [
     victims,
   },
   {
-    // A switchover that pauses writes itself sets this fence just before the pause.
     name: "around the failover request",
-    isReached: async (progress) =>
-      (await progress.readSwitchover())?.changed.some(({ name }) => name === "min-replicas-to-write") ||
-      hasRequestedFailover(progress),
-    maxDelayMs: 15,
+    isReached: isAboutToRequestFailover,
+    maxDelayMs: 30,
     victims,
   },
-  { name: "while Sentinel runs the failover", isReached: hasRequestedFailover, maxDelayMs: 300, victims },
+  { name: "while Sentinel runs the failover", isReached: isAboutToRequestFailover, maxDelayMs: 300, victims },
   ...[3, 25].map((maxDelayMs): KillPoint => ({
     // A coordinated failover starts with the master's FAILOVER command, and any other with the promotion.
     name: "while the roles change",

@@ -2,7 +2,7 @@ import { pollUntil } from "../../../base/clock.ts";
 import type { Snapshot } from "../../../cluster/snapshot.ts";
 import { describeError, VedetteError } from "../../../base/errors.ts";
 import { advise, vedette } from "../../../base/remedy.ts";
-import { findNode, type NodeId } from "../../../config/topology.ts";
+import { findNode, findNodeByAddress, type NodeId } from "../../../config/topology.ts";
 import {
   getRecoveryLeaseKind,
   requireNode,
@@ -13,17 +13,19 @@ import {
   type ObservingContext,
 } from "../../../engine/context.ts";
 import { observeCluster } from "../../../engine/observe-cluster.ts";
-import { rewriteConfigFile } from "../../../engine/actions/config-rewrite.ts";
+import { queryInfo } from "../../../redis/connection.ts";
+import { getReplicationInfo } from "../../../redis/info.ts";
+import { startSentinelFailover } from "../promotion/request-failover.ts";
 import { assertNoErrorReply } from "../promotion/pending-demotion.ts";
 import { applyTimingToAllSentinels } from "../../../engine/actions/sentinel-periods.ts";
 import {
   resolveSwitchoverServerAddress,
   SWITCHOVER_RECORD,
-  type OriginalSettingValue,
   type SwitchoverRecord,
 } from "./switchover-record.ts";
 import { getReportedMasterIdOrAddress } from "../../../cluster/cluster-view.ts";
-import { evaluateSwitchover } from "./switchover-decision.ts";
+import { restoreChangedSettings } from "./restore-settings.ts";
+import { evaluateSwitchover, isSwitchoverRecent } from "./switchover-decision.ts";
 
 /** The outcome of concluding a switchover: rolled back or finished. */
 export type SwitchoverOutcome = "undone" | "finished";
@@ -32,7 +34,7 @@ export type SwitchoverOutcome = "undone" | "finished";
  * Waits until the Sentinels have settled a running switchover, then finishes or rolls it back and restores
  * its temporary settings.
  * @returns the outcome, or null if no switchover is running
- * @throws {VedetteError} on timeout
+ * @throws {VedetteError} on timeout, or if the outcome cannot be recorded
  */
 export async function concludeSwitchover(ctx: Context): Promise<SwitchoverOutcome | null> {
   const { failoverTimeoutMs, downAfterMs, periods } = ctx.topology.sentinel;
@@ -41,13 +43,13 @@ export async function concludeSwitchover(ctx: Context): Promise<SwitchoverOutcom
   const concluded = await pollUntil(
     async () => {
       const record = await ctx.runtime.store.read(SWITCHOVER_RECORD);
-      if (record?.state !== "running") return { outcome: null };
+      if (record?.state !== "running") return "none";
       const snapshot = await observeCluster(ctx);
       const decision = evaluateSwitchover(record, snapshot);
       reason = decision.do === "wait" ? decision.reason : `${record.from} is not responding`;
       try {
         const outcome = await tryConcludeSwitchover(ctx, record, snapshot);
-        return outcome === null ? null : { outcome };
+        return outcome === null ? null : { record, outcome };
       } catch (error) {
         reason = describeError(error);
         return null;
@@ -55,7 +57,11 @@ export async function concludeSwitchover(ctx: Context): Promise<SwitchoverOutcom
     },
     { timeoutMs, intervalMs: 50, clock: ctx.clock },
   );
-  if (concluded !== null) return concluded.outcome;
+  if (concluded === "none") return null;
+  if (concluded !== null) {
+    await saveSwitchoverOutcome(ctx, concluded.record, concluded.outcome);
+    return concluded.outcome;
+  }
   throw new VedetteError(
     `concluding the switchover of ${ctx.topology.name}: timed out after ${timeoutMs / 1000} s: ${reason}`,
     {
@@ -82,6 +88,7 @@ export async function concludeAbandonedSwitchover(
     const current = await observeCluster(ctx);
     const outcome = await tryConcludeSwitchover(ctx, record, current);
     if (outcome === null) return null;
+    await saveSwitchoverOutcome(ctx, record, outcome);
     const subject = `the interrupted switchover from ${record.from} to ${record.to}`;
     if (outcome === "undone") return `${subject} was rolled back`;
     const master = getReportedMasterIdOrAddress(current);
@@ -91,6 +98,9 @@ export async function concludeAbandonedSwitchover(
 
 /**
  * Finishes or rolls back the switchover and restores its settings. Returns null if it is too early to do so.
+ *
+ * On plain hosts, two supervisors may run this at once, or one may run it for an old record. Every command therefore
+ * depends on what the servers report now.
  */
 async function tryConcludeSwitchover(
   ctx: ObservingContext,
@@ -100,36 +110,59 @@ async function tryConcludeSwitchover(
   const decision = evaluateSwitchover(record, snapshot);
   if (decision.do === "wait") return null;
   if (decision.do === "request-failover") {
-    await queryNode(ctx, decision.sentinel, "SENTINEL", "FAILOVER", ctx.topology.name);
+    // This refuses if another process has completed the failover since the snapshot.
+    (await startSentinelFailover(ctx, decision.sentinel, snapshot)).epochListener.close();
     return null;
   }
-  if (decision.do === "undo" && record.isCoordinated === true)
-    await cancelRoleSwap(ctx, record.from, snapshot);
+  const isRecent = isSwitchoverRecent(ctx.topology, record, snapshot.observedAt);
+  if (decision.do === "undo" && record.isCoordinated === true) await cancelRoleSwap(ctx, record, snapshot);
   if (decision.do === "finish" && !(await demoteOldMaster(ctx, record, decision.master, snapshot)))
     return null;
-  await endWritePause(ctx, record.from, snapshot);
-  await restoreSwitchoverSettings(ctx);
+  if (isRecent) await endWritePause(ctx, record.from, snapshot);
+  const [failure] = await restoreChangedSettings(ctx, record);
+  if (failure !== undefined) throw failure.error;
   await applyTimingToAllSentinels(ctx);
-  await ctx.runtime.holds?.release(record.from);
-  const state = decision.do === "undo" ? "undone" : "done";
-  await ctx.runtime.store.write(SWITCHOVER_RECORD, { ...record, changed: [], state });
+  if (isRecent) await ctx.runtime.holds?.release(record.from);
   return decision.do === "undo" ? "undone" : "finished";
+}
+
+/** Records the outcome. Call it last, because on plain hosts it fails or blocks if any host has failed. */
+export async function saveSwitchoverOutcome(ctx: ObservingContext, record: SwitchoverRecord, outcome: SwitchoverOutcome): Promise<void> {
+  const state = outcome === "undone" ? "undone" : "done";
+  try {
+    await ctx.runtime.store.write(SWITCHOVER_RECORD, { ...record, changed: [], state });
+  } catch (error) {
+    const result = outcome === "undone" ? `was rolled back and ${record.from} is still master` : "has moved the master";
+    throw new VedetteError(
+      `the switchover ${result}, and its settings were restored, but that could not be recorded: ${describeError(error)}`,
+      { cause: error, next: advise`run ${vedette`status`}; the supervisor completes the record` },
+    );
+  }
 }
 
 /**
  * Cancels a `FAILOVER` command that no Sentinel is waiting for, and restores the master role of the node that
  * the Sentinels still report as master. Does nothing if that node never received the command.
  */
-async function cancelRoleSwap(ctx: ObservingContext, from: NodeId, snapshot: Snapshot): Promise<void> {
-  if (snapshot.nodes.find((each) => each.node === from)?.state !== "up") return;
-  const [, ...replies] = await withNodeConnection(ctx, from, (redis) =>
-    redis.callPipelined([
+async function cancelRoleSwap(
+  ctx: ObservingContext,
+  { from, to }: SwitchoverRecord,
+  snapshot: Snapshot,
+): Promise<void> {
+  const observed = snapshot.nodes.find((each) => each.node === from);
+  if (observed?.state !== "up") return;
+  await withNodeConnection(ctx, from, async (redis) => {
+    const { role, masterHost, masterPort } = getReplicationInfo(await queryInfo(redis, "replication"));
+    const source = findNodeByAddress(ctx.topology, masterHost ?? "", masterPort ?? 0)?.id;
+    if (role !== "master" && (observed.role === "master" || source !== to))
+      throw new VedetteError(`rolling back the switchover: the role of ${from} has just changed`);
+    const [, ...replies] = await redis.callPipelined([
       ["FAILOVER", "ABORT"], // fails if none is in progress
       ["REPLICAOF", "NO", "ONE"],
       ["CONFIG", "REWRITE"],
-    ]),
-  );
-  assertNoErrorReply(replies);
+    ]);
+    assertNoErrorReply(replies);
+  });
 }
 
 /**
@@ -139,10 +172,11 @@ async function cancelRoleSwap(ctx: ObservingContext, from: NodeId, snapshot: Sna
  */
 async function demoteOldMaster(
   ctx: ObservingContext,
-  { from, isCoordinated = false }: SwitchoverRecord,
+  record: SwitchoverRecord,
   master: NodeId,
   snapshot: Snapshot,
 ): Promise<boolean> {
+  const { from, isCoordinated = false } = record;
   // an external server stays fenced until the Sentinels demote it
   if (findNode(ctx.topology, from) === null) return !(await isExternalServerMaster(ctx, from));
   const status = snapshot.nodes.find((each) => each.node === from);
@@ -150,7 +184,8 @@ async function demoteOldMaster(
   if (status?.state === "down" || status?.state === "waiting") return true;
   if (status?.state !== "up") return false;
   // In a coordinated failover the node demotes itself, but keeps its clients and does not save its new role.
-  if (status.role !== "master" && !isCoordinated) return true;
+  const mayHaveClients = isCoordinated && isSwitchoverRecent(ctx.topology, record, snapshot.observedAt);
+  if (status.role !== "master" && !mayHaveClients) return true;
   const { host, port } = requireNode(ctx.topology, master);
   const [reply] = await withNodeConnection(ctx, from, (redis) =>
     redis.callPipelined([
@@ -178,49 +213,4 @@ async function isExternalServerMaster(ctx: ObservingContext, address: string): P
 async function endWritePause(ctx: ObservingContext, from: NodeId, snapshot: Snapshot): Promise<void> {
   if (snapshot.nodes.find((each) => each.node === from)?.state !== "up") return;
   await queryNode(ctx, from, "CLIENT", "UNPAUSE");
-}
-
-/**
- * Restores and persists the settings that a switchover changed. A stopped node is skipped, because its start
- * sets them again.
- */
-export async function restoreSwitchoverSettings(ctx: ObservingContext): Promise<void> {
-  const record = await ctx.runtime.store.read(SWITCHOVER_RECORD);
-  if (record === null || record.changed.length === 0) return;
-  const processes = await ctx.runtime.nodes.inspect();
-  const failures: { id: NodeId; error: unknown }[] = [];
-  for (const id of new Set(record.changed.map(({ node }) => node))) {
-    const nodeSettings = record.changed.filter(({ node }) => node === id);
-    const isManaged = findNode(ctx.topology, id) !== null;
-    const state = processes.find((each) => each.node === id)?.state;
-    if (isManaged && state !== "running" && state !== "unknown") continue;
-    await restoreServer(ctx, id, nodeSettings).catch((error: unknown) => {
-      if (state === "running") failures.push({ id, error });
-      else ctx.report(describeError(error), { level: "warn", err: error }); // an external server or a lost host may never come back
-    });
-  }
-  // Throw only after all nodes were tried, so that an unreachable node does not block the others.
-  const remaining = record.changed.filter(({ node }) => failures.some(({ id }) => id === node));
-  await ctx.runtime.store.write(SWITCHOVER_RECORD, { ...record, changed: remaining });
-  if (failures[0] !== undefined) throw failures[0].error;
-}
-
-async function restoreServer(
-  ctx: ObservingContext,
-  id: string,
-  changed: readonly OriginalSettingValue[],
-): Promise<void> {
-  try {
-    await withNodeConnection(ctx, resolveSwitchoverServerAddress(ctx.topology, id), async (redis) => {
-      for (const { name, previous } of changed) await redis.call("CONFIG", "SET", name, previous);
-      if (findNode(ctx.topology, id) !== null) await redis.call("CONFIG", "REWRITE");
-      else await rewriteConfigFile(redis);
-    });
-  } catch (error) {
-    const names = changed.map(({ name, previous }) => `${name} ${previous}`).join(", ");
-    throw new VedetteError(`restoring ${names} on ${id}: ${describeError(error)}`, {
-      cause: error,
-      next: advise`run ${vedette`up`} to retry; the supervisor and the next switchover also retry automatically`,
-    });
-  }
 }

@@ -1,7 +1,6 @@
 import { pollUntil } from "../../../base/clock.ts";
 import { VedetteError } from "../../../base/errors.ts";
 import { advise, vedette } from "../../../base/remedy.ts";
-import { START_FENCE_MIN_REPLICAS } from "../../../config/settings/durability.ts";
 import { findNodeByAddress, type RedisNode } from "../../../config/topology.ts";
 import {
   FAILOVER_COMMAND_TIMEOUT_MS,
@@ -21,7 +20,8 @@ import type { CoordinationIdentities } from "./coordination-check.ts";
 import type { MoveMasterState } from "./paused-failover.ts";
 import {
   recordRequestedSentinel,
-  setSwitchoverSetting,
+  recordSwitchoverSetting,
+  SWITCHOVER_FENCE,
   type MasterMoveMeasurements,
 } from "./switchover-record.ts";
 
@@ -46,10 +46,12 @@ export async function runCoordinatedFailover(
   coordination: CoordinationIdentities,
 ): Promise<MasterMoveMeasurements> {
   const { from, leader, snapshot } = state;
+  // From the request on, writes may be paused, so nothing may wait for the store.
+  const minReplicas = await recordSwitchoverSetting(ctx, from, "min-replicas-to-write", [SWITCHOVER_FENCE]);
   await recordRequestedSentinel(ctx, leader, true);
   const accepted = await startSentinelFailover(ctx, leader, snapshot, { isCoordinated: true });
   try {
-    const { demoted, pausedAt, caughtUpAt } = await waitForRoleSwap(ctx, state);
+    const { demoted, pausedAt, caughtUpAt } = await waitForRoleSwap(ctx, state, minReplicas);
     const promotedAt = ctx.clock.monotonic();
     const { promoted, promotionOffset } = await confirmPromotion(ctx, from, demoted);
     const epoch = accepted.epochListener.epoch();
@@ -92,7 +94,7 @@ interface RoleSwap {
 }
 
 /** Polls the old master until it is a replica, and prompts the candidate's acknowledgment while it waits for one. */
-async function waitForRoleSwap(ctx: Context, state: MoveMasterState): Promise<RoleSwap> {
+async function waitForRoleSwap(ctx: Context, state: MoveMasterState, minReplicas: string): Promise<RoleSwap> {
   const { clock } = ctx;
   const { from, leader, pauseMs, to } = state;
   let pausedAt = clock.monotonic();
@@ -123,7 +125,7 @@ async function waitForRoleSwap(ctx: Context, state: MoveMasterState): Promise<Ro
       );
     const swap = await pollUntil(getRoleSwap, { timeoutMs: pauseMs, intervalMs: 1, clock });
     if (swap !== null) return swap;
-    await abortRoleSwap(ctx, state);
+    await abortRoleSwap(state, minReplicas);
     throw new VedetteError(
       `waiting for ${to.id} to catch up: the replica did not take over from ${from} within ${pauseMs} ms`,
       {
@@ -141,14 +143,11 @@ async function waitForRoleSwap(ctx: Context, state: MoveMasterState): Promise<Ro
  *
  * If the master has already asked the candidate to take over, the candidate may still do so. The master is
  * therefore fenced first, and accepts writes again only if it had not asked.
+ *
+ * @param minReplicas the master's original `min-replicas-to-write`
  */
-async function abortRoleSwap(ctx: Context, { connection, from }: MoveMasterState): Promise<void> {
-  const minReplicas = await setSwitchoverSetting(
-    ctx,
-    from,
-    "min-replicas-to-write",
-    String(START_FENCE_MIN_REPLICAS),
-  );
+async function abortRoleSwap({ connection }: MoveMasterState, minReplicas: string): Promise<void> {
+  await connection.call("CONFIG", "SET", "min-replicas-to-write", SWITCHOVER_FENCE);
   const replies = await connection.callPipelined([
     ["MULTI"],
     ["INFO", "replication"],

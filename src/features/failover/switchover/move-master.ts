@@ -25,8 +25,9 @@ import { FAILOVER_COMMAND_TIMEOUT_MS } from "../promotion/propagate-failover.ts"
 import { runCoordinatedFailover } from "./coordinated-failover.ts";
 import { checkCoordination } from "./coordination-check.ts";
 import { runPausedFailover } from "./paused-failover.ts";
-import { fenceOnReplicaDisconnect } from "./switchover-settings.ts";
-import { setSwitchoverSetting, requireRunningSwitchover, SWITCHOVER_RECORD } from "./switchover-record.ts";
+import { restoreChangedSettings } from "./restore-settings.ts";
+import { selectFailoverSentinel } from "./switchover-decision.ts";
+import { setSwitchoverSetting, requireRunningSwitchover, SWITCHOVER_RECORD, type MasterMoveMeasurements } from "./switchover-record.ts";
 import type { StepOf } from "../../../engine/steps.ts";
 import { renewReplicationErrorBaseline } from "../../../engine/actions/replication-errors.ts";
 
@@ -53,7 +54,8 @@ export async function moveMaster(ctx: Context, step: MoveMasterStep): Promise<vo
   const snapshot = withoutOwnOperation(await observeCluster(ctx));
   assertPlanStillValid(ctx, snapshot, step);
   const to = requireRedisNode(ctx, step.to);
-  const leader = selectFailoverSentinel(snapshot);
+  const leader = selectFailoverSentinel(snapshot, to.id);
+  if (leader === null) throw new VedetteError("requesting a failover: no Sentinel is responding");
   const proxies = await listRunningProxyAddresses(ctx);
   const coordination = await checkCoordination(ctx, snapshot, {
     ...step,
@@ -71,7 +73,6 @@ export async function moveMaster(ctx: Context, step: MoveMasterStep): Promise<vo
   try {
     if (isExternalMaster(snapshot, snapshot.master)) await renewReplicationErrorBaseline(ctx, connection);
     await suspendMinReplicas(ctx, to);
-    if (coordination === null) await fenceOnReplicaDisconnect(ctx, step.from, connection);
     // Suspend replication PINGs: one that the promoted replica never received would force a full resync.
     if (proxies.length > 0)
       await setSwitchoverSetting(ctx, step.from, PING_PERIOD_DIRECTIVE, SWITCHOVER_PING_PERIOD_SECONDS);
@@ -81,9 +82,7 @@ export async function moveMaster(ctx: Context, step: MoveMasterStep): Promise<vo
         coordination === null
           ? await runPausedFailover(pooledCtx, state)
           : await runCoordinatedFailover(pooledCtx, state, coordination);
-      await ctx.runtime.store.write(SWITCHOVER_RECORD, { ...(await requireRunningSwitchover(ctx)), moved });
-      await waitForSentinelAgreement(pooledCtx, step.from);
-      if (moved.promoted === to.id) await waitForMinReplicas(pooledCtx, to);
+      await confirmMove(pooledCtx, to, moved);
     };
     await withPooledConnections(
       ctx,
@@ -94,6 +93,28 @@ export async function moveMaster(ctx: Context, step: MoveMasterStep): Promise<vo
   } finally {
     connection.close();
   }
+}
+
+/**
+ * Reports and records the move, and waits for the Sentinels. If another host has failed, the write blocks until this
+ * process loses the lease and exits, so nothing else waits for it.
+ */
+async function confirmMove(ctx: Context, to: RedisNode, moved: MasterMoveMeasurements): Promise<void> {
+  const record = await requireRunningSwitchover(ctx);
+  ctx.report(`${moved.promoted} is now master`);
+  let isSaved = false;
+  const save = async () => {
+    await ctx.runtime.store.write(SWITCHOVER_RECORD, { ...record, moved });
+    isSaved = true;
+  };
+  const settle = async () => {
+    await waitForSentinelAgreement(ctx, record.from);
+    if (moved.promoted === to.id) await waitForMinReplicas(ctx, to);
+    // The next step restores the settings and reports failures, but it may never run.
+    if (!isSaved) await restoreChangedSettings(ctx, record);
+  };
+  for (const result of await Promise.allSettled([save(), settle()]))
+    if (result.status === "rejected") throw result.reason;
 }
 
 /**
@@ -123,16 +144,6 @@ function requireRedisNode(ctx: Context, id: NodeId): RedisNode {
   const node = requireNode(ctx.topology, id);
   if (node.kind === "redis") return node;
   throw new VedetteError(`switching over ${ctx.topology.name}: ${id} is a Sentinel, not a data node`);
-}
-
-/**
- * Returns the last reachable Sentinel. Clients query the Sentinels in order, so the one that is busy with the
- * failover should be last.
- */
-function selectFailoverSentinel({ sentinels }: Snapshot): NodeId {
-  const last = sentinels.findLast((each) => each.up);
-  if (last === undefined) throw new VedetteError("requesting a failover: no Sentinel is responding");
-  return last.node;
 }
 
 function listPropagationTargets({ topology }: Context, { nodes, sentinels }: Snapshot): ClusterNode[] {

@@ -5,10 +5,9 @@ import { advise, vedette } from "../../../base/remedy.ts";
 import { queryInfo, type RedisConnection } from "../../../redis/connection.ts";
 import { RedisError } from "../../../redis/redis-error.ts";
 import { parseInfo, getPersistenceInfo, getReplicationInfo, getServerInfo } from "../../../redis/info.ts";
-import { START_FENCE_MIN_REPLICAS } from "../../../config/settings/durability.ts";
 import type { NodeId, RedisNode } from "../../../config/topology.ts";
 import { listPromotionCandidates } from "../../history/promotion-choice.ts";
-import { withNodeConnection, type Context } from "../../../engine/context.ts";
+import { queryNode, withNodeConnection, type Context } from "../../../engine/context.ts";
 import { identifyProxyBackend } from "../../../engine/proxy-probe.ts";
 import {
   propagatePromotion,
@@ -18,10 +17,11 @@ import {
   type AcceptedFailover,
   type PromotedFailover,
 } from "../promotion/request-failover.ts";
-import { fenceBeforeWritePauseEnds } from "./switchover-settings.ts";
+import { fenceBeforeWritePauseEnds, fenceOnReplicaDisconnect } from "./switchover-settings.ts";
 import {
   recordRequestedSentinel,
-  setSwitchoverSetting,
+  resolveSwitchoverServerAddress,
+  SWITCHOVER_FENCE,
   type MasterMoveMeasurements,
 } from "./switchover-record.ts";
 import type { StepOf } from "../../../engine/steps.ts";
@@ -52,7 +52,8 @@ export interface MoveMasterState extends Omit<StepOf<"move-master">, "to"> {
 
 /**
  * Takes the switchover through its phases: paused, caught up, requested, promoted and demoted. Clients cannot
- * write from the first phase until the last, so every wait added here extends the outage.
+ * write from the first phase until the last, so every wait added here extends the outage. The phases therefore use only
+ * the connections to the servers, and never the store or the runtime.
  *
  * If this process dies, Redis ends the pause by itself, and the old master rejects writes once the promoted
  * replica disconnects (`fenceOnReplicaDisconnect`).
@@ -65,6 +66,9 @@ export async function runPausedFailover(
   ctx: Context,
   state: MoveMasterState,
 ): Promise<MasterMoveMeasurements> {
+  await recordRequestedSentinel(ctx, state.leader, false);
+  // Fence last. If a host fails, a write to the store blocks, and the fence would reject writes in the meantime.
+  await fenceOnReplicaDisconnect(ctx, state.from, state.connection);
   const pause = await enterPaused(ctx, state);
   const caughtUpMs = await enterCaughtUp(ctx, state, pause);
   const request = await enterRequested(ctx, state, pause);
@@ -166,7 +170,7 @@ interface FailoverRequest {
 }
 
 /**
- * Phase 3, requested: the switchover record names a Sentinel, and that Sentinel has accepted the failover,
+ * Phase 3, requested: the Sentinel that the switchover record names has accepted the failover,
  * which cannot be canceled. The old master will be fenced shortly before the pause ends, in case the
  * promotion is late.
  *
@@ -177,7 +181,6 @@ async function enterRequested(
   { from, leader, pauseMs, snapshot }: MoveMasterState,
   { endsAt }: WritePause,
 ): Promise<FailoverRequest> {
-  await recordRequestedSentinel(ctx, leader, false);
   const fenceCancellation = new AbortController();
   const cancelFence = () => fenceCancellation.abort();
   const { assertInTime, settled } = fenceBeforeWritePauseEnds(
@@ -264,12 +267,10 @@ async function demoteOldMaster(
   }
 }
 
-/**
- * Fences the old master with the same `min-replicas-to-write` value as a safe start, so that the supervisor
- * lifts the fence if this process exits.
- */
+/** Fences the old master. `fenceOnReplicaDisconnect` has recorded the setting. */
 async function fenceOldMaster(ctx: Context, from: string): Promise<void> {
-  await setSwitchoverSetting(ctx, from, "min-replicas-to-write", String(START_FENCE_MIN_REPLICAS));
+  const address = resolveSwitchoverServerAddress(ctx.topology, from);
+  await queryNode(ctx, address, "CONFIG", "SET", "min-replicas-to-write", SWITCHOVER_FENCE);
   ctx.report(
     `the promotion is delayed; ${from} is fenced and does not accept writes until the Sentinels decide on a master`,
   );

@@ -1,8 +1,10 @@
 import { describe, expect, it } from "vitest";
 import { createClusterBuilder, buildDefaultCluster } from "../../../../test/support/cluster-builder.ts";
+import { START_FENCE_MIN_REPLICAS } from "../../../config/settings/durability.ts";
 import type { RedisStatus } from "../../../cluster/snapshot.ts";
-import type { SwitchoverRecord } from "./switchover-record.ts";
-import { evaluateSwitchover } from "./switchover-decision.ts";
+import { SWITCHOVER_FENCE, type SwitchoverRecord } from "./switchover-record.ts";
+import { buildHostsSnapshot } from "../../../../test/support/hosts-snapshot.ts";
+import { evaluateSwitchover, isSwitchoverRecent, selectFailoverSentinel, shouldRestoreSetting } from "./switchover-decision.ts";
 
 type ClusterFixture = ReturnType<typeof createClusterBuilder>;
 
@@ -65,7 +67,7 @@ it.each<[string, ClusterFixture, RegExp]>([
       .replica("redis-slave-1")
       .sentinels(2)
       .sentinelDown("redis-sentinel-3", { pid: 17 }),
-    /was sent the failover request/,
+    /have been sent the failover request/,
   ],
   [
     "the host of the Sentinel that received the request is unreachable",
@@ -74,7 +76,12 @@ it.each<[string, ClusterFixture, RegExp]>([
       .replica("redis-slave-1")
       .sentinels(2)
       .sentinelDown("redis-sentinel-3", { isProcessUnknown: true }),
-    /was sent the failover request/,
+    /have been sent the failover request/,
+  ],
+  [
+    "a later failover replaces the new master, and may promote the old one",
+    createSwitchedCluster({}).sentinel("redis-sentinel-4", { flags: ["master", "failover_in_progress"] }),
+    /redis-sentinel-4 reports a failover in progress/,
   ],
   [
     "the leader of a coordinated failover has not finished it",
@@ -98,7 +105,7 @@ it("does not wait for a Sentinel that has exited", () => {
 
 describe("a coordinated failover that no Sentinel leads any longer", () => {
   /** Evaluates the default cluster with changes to the old master, the candidate and its priority on the Sentinels. */
-  function evaluateWith(oldMaster: Partial<RedisStatus>, candidate: Partial<RedisStatus> = {}, priority = 1) {
+  function evaluateWith(oldMaster: Partial<RedisStatus>, candidate: Partial<RedisStatus> = {}, priority = 1, epoch = 0) {
     const { snapshot } = buildDefaultCluster();
     const changes = { [record.from]: oldMaster, [record.to]: { ...candidate, runId: "candidate" } };
     const nodes = snapshot.nodes.map((node) => ({ ...node, ...changes[node.node] }));
@@ -106,9 +113,10 @@ describe("a coordinated failover that no Sentinel leads any longer", () => {
       ...sentinel,
       replicas: sentinel.replicas.with(0, { ...sentinel.replicas[0]!, runId: "candidate", priority }),
     }));
-    return evaluateSwitchover({ ...record, isCoordinated: true }, { ...snapshot, nodes, sentinels });
+    return evaluateSwitchover({ ...record, isCoordinated: true }, { ...snapshot, nodes, sentinels, epoch });
   }
-  const demoted = { role: "replica", priority: 100 } as const;
+  const replicaOf = buildDefaultCluster().getAddress(record.to);
+  const demoted = { role: "replica", priority: 100, replicaOf } as const;
 
   it("is rolled back if the candidate is not master", () => {
     expect(evaluateWith({})).toEqual({ do: "undo" });
@@ -135,7 +143,18 @@ describe("a coordinated failover that no Sentinel leads any longer", () => {
       [demoted, { state: "unreachable", role: null, pid: null, isProcessUnknown: true }],
       /may have become master/,
     ],
-    ["the old master has restarted and may lack data", [{ role: "replica", priority: 0 }], /has restarted/],
+    ["the old master has restarted and may lack data", [{ ...demoted, priority: 0 }], /has restarted/],
+    [
+      "the old master replicates from another node",
+      [{ ...demoted, replicaOf: buildDefaultCluster().getAddress("redis-slave-2") }],
+      /not because of this switchover/,
+    ],
+    ["the record predates a later failover", [demoted, {}, 1, 7], /not because of this switchover/],
+    [
+      "the record predates a later failover, and the candidate is master",
+      [demoted, { role: "master" }, 1, 7],
+      /not because of this switchover/,
+    ],
     [
       "the Sentinels might select another replica",
       [demoted, { role: "master" }, 100],
@@ -143,5 +162,55 @@ describe("a coordinated failover that no Sentinel leads any longer", () => {
     ],
   ])("waits if %s", (_, args, reason) => {
     expect(evaluateWith(...args)).toEqual({ do: "wait", reason: expect.stringMatching(reason) });
+  });
+});
+
+describe("a request to a Sentinel whose host is lost", () => {
+  function evaluateOnHosts(to: string, isLostToPeers: boolean) {
+    const { snapshot } = buildHostsSnapshot({ c: "lost" });
+    const lost = snapshot.sentinels.at(-1)!;
+    const sentinels = snapshot.sentinels.map((sentinel) => ({
+      ...sentinel,
+      peers: sentinel.peers.map((peer) => ({ ...peer, up: !isLostToPeers || peer.port !== lost.port })),
+    }));
+    const requested = { ...record, from: "redis-a", to, requestedSentinel: lost.node };
+    return evaluateSwitchover(requested, { ...snapshot, sentinels }).do;
+  }
+
+  it("is rolled back once the other Sentinels have lost it too", () => {
+    expect([evaluateOnHosts("redis-b", false), evaluateOnHosts("redis-b", true)]).toEqual(["wait", "undo"]);
+  });
+
+  it("stays open if that Sentinel may have promoted a candidate on its own side", () => {
+    expect(evaluateOnHosts("redis-c", true)).toBe("wait");
+  });
+});
+
+it("selects the last Sentinel that is not on the candidate's host", () => {
+  const { snapshot } = buildHostsSnapshot();
+  expect(selectFailoverSentinel(snapshot, "redis-b")).toBe("redis-sentinel-c");
+  expect(selectFailoverSentinel(snapshot, "redis-c")).toBe("redis-sentinel-b");
+  expect(selectFailoverSentinel(buildDefaultCluster().snapshot, "redis-slave-3")).toBe("redis-sentinel-3");
+});
+
+describe("shouldRestoreSetting", () => {
+  const { topology } = buildDefaultCluster();
+  const temporary = ["3", SWITCHOVER_FENCE, "0"];
+  const minReplicas = { node: "redis-master", name: "min-replicas-to-write", previous: "1", temporary };
+  const priority = { node: "redis-slave-1", name: "replica-priority", previous: "100", temporary: ["1"] };
+
+  it("restores every value that the switchover may have set", () => {
+    for (const value of temporary) expect(shouldRestoreSetting(topology, minReplicas, value, true)).toBe(true);
+    expect(shouldRestoreSetting(topology, priority, "1", false)).toBe(true);
+  });
+
+  it("keeps the fence and the priority of a safe start", () => {
+    expect(shouldRestoreSetting(topology, minReplicas, String(START_FENCE_MIN_REPLICAS), true)).toBe(false);
+    expect(shouldRestoreSetting(topology, priority, "0", true)).toBe(false);
+  });
+
+  it("keeps the configured value if the record is a day old", () => {
+    const isRecent = isSwitchoverRecent(topology, record, record.startedAt + 86_400_000);
+    expect(shouldRestoreSetting(topology, minReplicas, "0", isRecent)).toBe(false);
   });
 });

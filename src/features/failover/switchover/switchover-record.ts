@@ -1,22 +1,31 @@
 import * as z from "zod";
 import { VedetteError } from "../../../base/errors.ts";
 import { advise, vedette } from "../../../base/remedy.ts";
+import { START_FENCE_MIN_REPLICAS } from "../../../config/settings/durability.ts";
 import type { StateRecord } from "../../../state/cluster-store.ts";
 import { findNode, type ServerEndpoint, type NodeId, type Topology } from "../../../config/topology.ts";
 import type { RecordedPromotionCandidate } from "../../../state/history-file.ts";
-import { withNodeConnection, type Context } from "../../../engine/context.ts";
+import { queryNode, type Context } from "../../../engine/context.ts";
 import type { RequestedFailoverResult } from "../promotion/request-failover.ts";
 
-/** The original value of a setting that a switchover has changed. */
+/**
+ * The `min-replicas-to-write` with which a switchover fences the old master. It counts as the fence of a safe start, so
+ * the supervisor lifts it. Its value differs, so that restoring the settings never lifts another fence.
+ */
+export const SWITCHOVER_FENCE = String(START_FENCE_MIN_REPLICAS + 1);
+
+/** The original value of a setting that a switchover has changed, or may change. */
 export interface OriginalSettingValue {
   node: NodeId;
   name: string;
   previous: string;
+  /** The values that the switchover may set. Any other value was set by another process, and is not replaced. */
+  temporary: string[];
 }
 
 /**
- * The state of a switchover, written to disk before each change. A process that finds it `running` while no
- * operation holds the lease rolls it back or finishes it.
+ * The state of a switchover, written to disk before each change, but never while writes are paused. A process that finds
+ * it `running` while no operation holds the lease rolls it back or finishes it.
  */
 export interface SwitchoverRecord {
   from: NodeId;
@@ -27,7 +36,7 @@ export interface SwitchoverRecord {
   /** The start time (Unix time in ms). */
   startedAt: number;
   state: "running" | "done" | "undone";
-  /** The Sentinel that receives the failover request. It is recorded just before the request is sent. */
+  /** The Sentinel that receives the failover request. It is recorded before writes are paused. */
   requestedSentinel: NodeId | null;
   /** True if that request is for a coordinated failover. */
   isCoordinated?: boolean;
@@ -116,27 +125,27 @@ export function resolveSwitchoverServerAddress(topology: Topology, name: string)
 }
 
 /**
- * Changes a setting on a node for the duration of a switchover, after recording its original value on disk.
- * If it is changed repeatedly, the first recorded value is restored.
- * @returns the value before this call
+ * Records the original value of a setting that the switchover may set to any of the values in `temporary`.
+ * @returns the current value
  */
-export async function setSwitchoverSetting(
+export async function recordSwitchoverSetting(
   ctx: Context,
   id: string,
   name: string,
-  value: string,
+  temporary: string[],
 ): Promise<string> {
-  return withNodeConnection(ctx, resolveSwitchoverServerAddress(ctx.topology, id), async (redis) => {
-    const reply = await redis.call("CONFIG", "GET", name);
-    const previous = Array.isArray(reply) ? String(reply[1]) : "";
-    const record = await requireRunningSwitchover(ctx);
-    if (!record.changed.some((each) => each.node === id && each.name === name)) {
-      await ctx.runtime.store.write(SWITCHOVER_RECORD, {
-        ...record,
-        changed: [...record.changed, { node: id, name, previous }],
-      });
-    }
-    await redis.call("CONFIG", "SET", name, value);
-    return previous;
-  });
+  const reply = await queryNode(ctx, resolveSwitchoverServerAddress(ctx.topology, id), "CONFIG", "GET", name);
+  const previous = Array.isArray(reply) ? String(reply[1]) : "";
+  const record = await requireRunningSwitchover(ctx);
+  const earlier = record.changed.find((each) => each.node === id && each.name === name);
+  const entry = { node: id, name, previous, ...earlier, temporary: [...(earlier?.temporary ?? []), ...temporary] };
+  const changed = [...record.changed.filter((each) => each !== earlier), entry];
+  await ctx.runtime.store.write(SWITCHOVER_RECORD, { ...record, changed });
+  return previous;
+}
+
+/** Changes a setting on a node for the duration of a switchover, after recording its original value on disk. */
+export async function setSwitchoverSetting(ctx: Context, id: string, name: string, value: string): Promise<void> {
+  await recordSwitchoverSetting(ctx, id, name, [value]);
+  await queryNode(ctx, resolveSwitchoverServerAddress(ctx.topology, id), "CONFIG", "SET", name, value);
 }

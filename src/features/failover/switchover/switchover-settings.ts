@@ -6,9 +6,9 @@ import type { Context } from "../../../engine/context.ts";
 import { observeCluster } from "../../../engine/observe-cluster.ts";
 import { findStalePriorityReason, computeSwitchoverPriorities } from "./plan-switchover.ts";
 import { shortenInfoPeriod } from "../../../engine/actions/sentinel-periods.ts";
-import { setSwitchoverSetting } from "./switchover-record.ts";
-import type { RedisConnection } from "../../../redis/connection.ts";
-import { parseInfo, getReplicationInfo } from "../../../redis/info.ts";
+import { recordSwitchoverSetting, setSwitchoverSetting, SWITCHOVER_FENCE } from "./switchover-record.ts";
+import { queryInfo, type RedisConnection } from "../../../redis/connection.ts";
+import { getReplicationInfo } from "../../../redis/info.ts";
 
 // Settings that a switchover changes temporarily. `setSwitchoverSetting` records each one, so that any
 // process that concludes the switchover can restore it.
@@ -50,6 +50,8 @@ const DEFAULT_MAX_LAG_SECONDS = 10;
  * Sets `min-replicas-to-write` to the number of healthy replicas, so that the old master rejects writes as
  * soon as one is promoted and disconnects. A connected replica that does not acknowledge is not counted,
  * because that would stop writes immediately.
+ *
+ * Also records the values that `runPausedFailover` may set during the write pause.
  * @param connection a connection to `from`
  */
 export async function fenceOnReplicaDisconnect(
@@ -57,17 +59,16 @@ export async function fenceOnReplicaDisconnect(
   from: string,
   connection: RedisConnection,
 ): Promise<void> {
-  const [replication, lag] = await connection.callPipelined([
-    ["INFO", "replication"],
-    ["CONFIG", "GET", "min-replicas-max-lag"],
-  ]);
+  const lag = await connection.call("CONFIG", "GET", "min-replicas-max-lag");
   // A `min-replicas-max-lag` of 0 disables the check entirely (`refreshGoodSlavesCount`).
   const configuredMaxLag = Array.isArray(lag) ? Number(lag[1]) : 0;
   const maxLag = configuredMaxLag || DEFAULT_MAX_LAG_SECONDS;
   if (configuredMaxLag === 0) await setSwitchoverSetting(ctx, from, "min-replicas-max-lag", String(maxLag));
-  const { replicas } = getReplicationInfo(parseInfo(String(replication)));
+  const { replicas } = getReplicationInfo(await queryInfo(connection, "replication"));
   const good = replicas.filter(({ state, lagSeconds }) => state === "online" && (lagSeconds ?? 0) <= maxLag);
-  await setSwitchoverSetting(ctx, from, "min-replicas-to-write", String(Math.max(1, good.length)));
+  const count = String(Math.max(1, good.length));
+  await recordSwitchoverSetting(ctx, from, "min-replicas-to-write", [count, SWITCHOVER_FENCE, "0"]);
+  await connection.call("CONFIG", "SET", "min-replicas-to-write", count);
 }
 
 /**
@@ -83,7 +84,7 @@ const FENCE_AT_PAUSE_FRACTION = 0.7;
  * `endsAt` is the end of the pause on the monotonic clock, in ms.
  * @returns `assertInTime`, which throws if the pause has ended before the fence was in place, and `settled`,
  *   which resolves when fencing is done or canceled and never rejects
- * @throws {VedetteError} if it is already too late to fence; one write to a slow disk can outlast the pause
+ * @throws {VedetteError} if it is already too late to fence
  */
 export function fenceBeforeWritePauseEnds(
   clock: Clock,
@@ -99,7 +100,7 @@ export function fenceBeforeWritePauseEnds(
       cause,
       next:
         cause === undefined
-          ? "retry when this host and its disk are less busy"
+          ? "retry when this host is less busy"
           : advise`run ${vedette`status`}`,
     });
   const fenceInMs = getRemainingMs() - (1 - FENCE_AT_PAUSE_FRACTION) * pauseMs;

@@ -24,7 +24,8 @@ import type { SwitchoverStepKind, StepExecutors } from "../../../engine/step-exe
 import { runSteps } from "../../../engine/step-runner.ts";
 import { describeVisibleSteps } from "../../../engine/steps.ts";
 import type { Lease } from "../../../state/cluster-store.ts";
-import { concludeSwitchover, restoreSwitchoverSettings } from "./conclude-switchover.ts";
+import { concludeSwitchover, saveSwitchoverOutcome } from "./conclude-switchover.ts";
+import { restoreSwitchoverSettings } from "./restore-settings.ts";
 import { moveMaster } from "./move-master.ts";
 import { getWritePauseMs, planSwitchover, type SwitchoverPlan } from "./plan-switchover.ts";
 import {
@@ -177,7 +178,7 @@ export async function switchoverUnderHeldLease(
     throw new VedetteError(
       `switching over ${ctx.topology.name}: the switchover state record is missing or incomplete`,
     );
-  await ctx.runtime.store.write(SWITCHOVER_RECORD, { ...record, state: "done" });
+  await saveSwitchoverOutcome(ctx, record, "finished");
   await ctx.runtime.holds.release(plan.from);
   return recordSwitchover(ctx, record, record.moved, ctx.clock.monotonic() - startedAt, request.by);
 }
@@ -296,7 +297,7 @@ async function rollBackSwitchover(ctx: Context, error: unknown): Promise<never> 
     outcome = await concludeSwitchover(ctx);
   } catch (rollbackError) {
     throw new VedetteError(
-      `${describeError(error)}; the cleanup also failed: ${describeError(rollbackError)}`,
+      `${describeError(error)}; the cleanup is incomplete: ${describeError(rollbackError)}`,
       {
         cause: error,
         next: advise`run ${vedette`status`}`,
