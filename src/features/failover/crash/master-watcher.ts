@@ -66,8 +66,12 @@ export class MasterProcessExitWatcher {
   isRequestingFailover = false;
   private knownMaster: KnownMaster | null = null;
   private handledPid: number | null = null;
+  private readonly ctx: ObservingContext;
 
-  constructor(private readonly ctx: ObservingContext) {}
+  constructor(ctx: ObservingContext) {
+    // Every command follows an observation, so reuse its connections instead of waiting for TLS handshakes.
+    this.ctx = { ...ctx, ...(ctx.pool && { connections: ctx.pool }) };
+  }
 
   /** Records the current master and its PID from a snapshot. */
   onSnapshot(snapshot: Snapshot, processes: readonly NodeProcess[]): void {
