@@ -116,8 +116,10 @@ async function runSupervisor(args: string[], signal: AbortSignal): Promise<numbe
       log,
       (error) => environment.noteUnserved(error),
     );
+    const overloads = new ApplicationOverloadRecorder(ctx);
     const createLeadTasks = () => [
-      ...createGuardTasks(ctx, pool),
+      ...new ConnectionSlotGuard(ctx, pool).tasks,
+      new SentinelMemoryGuard(ctx, overloads),
       ...(publisher === null ? [] : [createSlowLogMetricsTask(ctx, publisher.metrics)]),
       new WriteOutageMonitor(
         ctx,
@@ -129,6 +131,7 @@ async function runSupervisor(args: string[], signal: AbortSignal): Promise<numbe
     ];
     const tasks = [
       ...(publisher?.tasks ?? []),
+      ...createStuckNodeTasks(ctx, pool, overloads),
       ...(runtime.control === null ? [] : [createAuxServiceLogTask(topology, runtime.paths, log)]),
     ];
     const activeSupervisor = new Supervisor(
@@ -150,17 +153,14 @@ async function runSupervisor(args: string[], signal: AbortSignal): Promise<numbe
   return 0;
 }
 
-/** Creates the tasks that detect an overload, free connection slots and restart stuck nodes. */
-function createGuardTasks(ctx: ObservingContext, pool: ConnectionPool): SupervisorTask[] {
-  const overloads = new ApplicationOverloadRecorder(ctx);
+/** Creates the tasks that count runaway scripts and restart stuck nodes. Only a node's own host can kill it. */
+function createStuckNodeTasks(ctx: ObservingContext, pool: ConnectionPool, overloads: ApplicationOverloadRecorder): SupervisorTask[] {
   const runawayScripts = new RunawayScriptGuard(ctx, pool, overloads);
   const onNodesKilled = async (nodes: readonly NodeId[], snapshot: Snapshot) => {
     await runawayScripts.onNodesKilled(nodes);
     await overloads.onNodesKilled(snapshot);
   };
   return [
-    ...new ConnectionSlotGuard(ctx, pool).tasks,
-    new SentinelMemoryGuard(ctx, overloads),
     ...(canControlNodes(ctx) ? [new StuckNodeKiller(ctx, onNodesKilled)] : []),
     runawayScripts,
   ];

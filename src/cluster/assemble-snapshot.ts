@@ -21,8 +21,10 @@ export function assembleSnapshot(
     ),
   );
   const excludedNodes = new Set(processes.filter(({ isExcluded }) => isExcluded).map(({ node }) => node));
+  const outdatedHosts = new Set(processes.flatMap(({ isHostOutdated, hostName }) => (isHostOutdated ? (hostName ?? []) : [])));
   return {
     ...facts,
+    ...(outdatedHosts.size > 0 && { outdatedHosts }),
     ...(excludedNodes.size > 0 && { excludedNodes }),
     ...(unreachableHosts.size > 0 && { unreachableHosts }),
     cluster: topology.name,

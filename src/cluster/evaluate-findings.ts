@@ -20,7 +20,7 @@ import {
   checkUnappliedChanges,
   checkForeignReplicas,
 } from "./checks/foreign-server-checks.ts";
-import { checkHostIsolated, checkUnreachableHosts, isCausedByUnreachableHost } from "./checks/host-checks.ts";
+import { checkHostIsolated, checkOutdatedHosts, checkUnreachableHosts, isCausedByUnreachableHost } from "./checks/host-checks.ts";
 import { checkKeptFiles } from "./checks/kept-files-checks.ts";
 import { checkLostWrites } from "./checks/lost-writes-checks.ts";
 import { checkMaster, isCausedByAdoptedMaster } from "./checks/master-checks.ts";
@@ -77,6 +77,7 @@ function runChecks(topology: Topology, snapshot: Snapshot): Finding[] {
   const all = [
     ...checkForeignListeners(view),
     ...checkUnreachableHosts(view),
+    checkOutdatedHosts(view),
     ...checkMaster(view),
     ...checkAnonymousAccess(view),
     ...checkApplicationOverload(view),

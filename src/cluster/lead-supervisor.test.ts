@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
 import { buildDefaultCluster } from "../../test/support/cluster-builder.ts";
 import { parseTestTopology } from "../../test/support/topology-text.ts";
-import { isLeadSupervisor, selectLeadHost } from "./lead-supervisor.ts";
+import { isLeadSupervisor, selectLeadHost, shouldEndExpiredPause } from "./lead-supervisor.ts";
 import type { Snapshot } from "./snapshot.ts";
 
 const { topology } = parseTestTopology("hosts: [a, b, c]\n");
@@ -16,6 +16,10 @@ function createSnapshot(master: string | null, unreachable: string[], flags: str
   };
 }
 
+function withOutdated(snapshot: Snapshot, name: string): Snapshot {
+  return { ...snapshot, outdatedHosts: new Set([name]) };
+}
+
 describe("selectLeadHost", () => {
   it.each([
     ["the master's host", createSnapshot("b", []), "b"],
@@ -23,6 +27,8 @@ describe("selectLeadHost", () => {
     ["the master's host if only this observer cannot reach it", createSnapshot("b", ["b"], ["s_down"]), "b"],
     ["the first reachable host if the master's host is lost", createSnapshot("a", ["a"], ["o_down"]), "b"],
     ["the first reachable host if there is no master", createSnapshot(null, ["a"]), "b"],
+    ["another host if the master's host is outdated", withOutdated(createSnapshot("a", []), "a"), "b"],
+    ["no outdated host if there is no master", withOutdated(createSnapshot(null, []), "a"), "b"],
     ["no host on the minority side of a partition", createSnapshot("a", ["b", "c"]), null],
   ])("selects %s", (_, snapshot, expected) => {
     expect(selectLeadHost(topology, snapshot)).toBe(expected);
@@ -38,5 +44,23 @@ describe("isLeadSupervisor", () => {
 
   it("is true for the only supervisor of another runtime, even without a master", () => {
     expect(isLeadSupervisor(parseTestTopology("").topology, createSnapshot(null, []))).toBe(true);
+  });
+});
+
+describe("shouldEndExpiredPause", () => {
+  function listHosts(snapshot: Snapshot, supervisors: string[]): string[] {
+    const perHost = supervisors.map((hostName) => ({ ...snapshot.supervisor, hostName }));
+    const observed = { ...snapshot, supervisor: { ...snapshot.supervisor, perHost } };
+    return supervisors.filter((localHost) => shouldEndExpiredPause({ ...topology, localHost }, observed));
+  }
+
+  it("leaves the pause to the lead while it runs", () => {
+    expect(listHosts(createSnapshot("b", []), ["a", "b", "c"])).toEqual(["b"]);
+  });
+
+  it("lets the others stand in for a lost lead, unless they are outdated or in the minority", () => {
+    expect(listHosts(createSnapshot("b", ["b"]), ["a", "c"])).toEqual(["a", "c"]);
+    expect(listHosts(withOutdated(createSnapshot("b", ["b"]), "a"), ["a", "c"])).toEqual(["c"]);
+    expect(listHosts(createSnapshot("b", ["b", "c"]), ["a"])).toEqual([]);
   });
 });

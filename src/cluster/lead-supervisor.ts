@@ -12,16 +12,27 @@ export function isLeadSupervisor(topology: Topology, snapshot: Snapshot): boolea
 /**
  * Returns the host whose supervisor leads, or null if the observer cannot reach a majority of the hosts.
  *
- * The lead follows the master, so it needs no election of its own. The first reachable host stands in while there
- * is no master, or the master's host is lost. An unreachable host counts as lost only once the Sentinels agree
+ * The lead follows the master, so it needs no election of its own. The first reachable host that is not outdated stands
+ * in while there is no master, or the master's host is lost or outdated. An unreachable host counts as lost only once the Sentinels agree
  * (`o_down`): in a partial partition, its supervisor still leads.
  */
 export function selectLeadHost(topology: Topology, snapshot: Snapshot): string | null {
-  const { master, sentinels, unreachableHosts } = snapshot;
+  const { master, sentinels, unreachableHosts, outdatedHosts } = snapshot;
   const reachable = topology.hosts.map(({ name }) => name).filter((name) => !unreachableHosts?.has(name));
   if (reachable.length < getMajority(topology.hosts.length)) return null;
   const masterHost = findNode(topology, master?.node ?? "")?.hostName;
   const isMasterDown = sentinels.some(({ flags }) => flags.includes("o_down"));
-  if (masterHost !== undefined && (reachable.includes(masterHost) || !isMasterDown)) return masterHost;
-  return reachable[0] ?? null;
+  const candidates = masterHost === undefined || (isMasterDown && !reachable.includes(masterHost)) ? reachable : [masterHost, ...reachable];
+  return candidates.find((name) => !outdatedHosts?.has(name)) ?? null;
+}
+
+/**
+ * Returns whether the supervisor in this process ends an expired failover pause. The lead does. The others stand in if
+ * they do not see it running, because the Sentinels cannot declare its host lost during a pause.
+ */
+export function shouldEndExpiredPause(topology: Topology, snapshot: Snapshot): boolean {
+  const lead = selectLeadHost(topology, snapshot);
+  if (lead === topology.localHost) return true;
+  if (lead === null || snapshot.outdatedHosts?.has(topology.localHost ?? "")) return false;
+  return !snapshot.supervisor.perHost?.some(({ hostName, running }) => hostName === lead && running);
 }

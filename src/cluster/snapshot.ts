@@ -58,6 +58,8 @@ export interface NodeProcess {
   isTerminating?: boolean;
   /** True if the state is unknown because the operator excluded the host (`--exclude-host`). */
   isExcluded?: boolean;
+  /** True if the process's host may have missed a change of the cluster state. */
+  isHostOutdated?: boolean;
 }
 
 /** The state of a process that exits repeatedly. Cleared once the process has stayed up long enough. */
@@ -381,6 +383,8 @@ export interface Snapshot extends Omit<ProcessAndStoredState, "processes"> {
   hostByNode?: ReadonlyMap<NodeId, string>;
   /** The hosts whose agent does not respond, each with the reason. Absent if there are none. */
   unreachableHosts?: ReadonlyMap<string, string>;
+  /** The reachable hosts that the last operation excluded, or that have no cluster state. Absent if there are none. */
+  outdatedHosts?: ReadonlySet<string>;
   /** The nodes on the hosts that the operator excluded. An operation neither changes them nor waits for them. */
   excludedNodes?: ReadonlySet<NodeId>;
 }

@@ -248,6 +248,24 @@ export async function withLease<T>(
 }
 
 /**
+ * Runs `work` under the repair lease, which on plain hosts covers only this host's processes. Does nothing if the
+ * lease is unavailable, usually because an operation has just started; the supervisor retries.
+ */
+export async function tryWithRepairLease(
+  { runtime }: ObservingContext,
+  name: string,
+  work: () => Promise<void>,
+): Promise<void> {
+  const lease = await runtime.stateDirectory.acquireLease(name, "repair").catch(() => null);
+  if (lease === null) return;
+  try {
+    await work();
+  } finally {
+    await lease.release();
+  }
+}
+
+/**
  * Returns the kind of lease with which the supervisor completes an operation. On plain hosts, only a repair gets the
  * lease while a host is unreachable, and that may be the host on which the operation ran.
  */

@@ -2,7 +2,8 @@ import { getActiveOperation } from "../cluster/cluster-view.ts";
 import { canSentinelsReplaceMaster } from "../cluster/failover-readiness.ts";
 import type { NodeProcess, Snapshot } from "../cluster/snapshot.ts";
 import { describeError } from "../base/errors.ts";
-import type { Context } from "../engine/context.ts";
+import { tryWithRepairLease, type Context } from "../engine/context.ts";
+import { inspectLocalNodes } from "../runtimes/interface/node-host.ts";
 import { isOnLocalHost, type NodeId } from "../config/topology.ts";
 import { decideRestart } from "./restart-policy.ts";
 import type { HistoryEvent } from "../state/history-file.ts";
@@ -72,7 +73,7 @@ export class ProcessRestarter {
     private readonly events: ProcessRestarterEvents,
     private readonly exitInfo: ProcessExitDescriber,
     private readonly processes: StartableProcesses = {
-      inspect: () => ctx.runtime.nodes.inspect(),
+      inspect: () => inspectLocalNodes(ctx.runtime.nodes),
       start: (node) => ctx.runtime.control.start(node),
     },
   ) {}
@@ -184,16 +185,10 @@ export class ProcessRestarter {
    * started since the last check.
    */
   private async withLeaseIfStopped(node: NodeId, work: () => Promise<void>): Promise<void> {
-    const lease = await this.ctx.runtime.stateDirectory
-      .acquireLease(`restart of ${node}`, "repair")
-      .catch(() => null);
-    if (lease === null) return; // an operation has just started; retry in the next pass
-    try {
+    await tryWithRepairLease(this.ctx, `restart of ${node}`, async () => {
       const process = (await this.processes.inspect()).find((each) => each.node === node);
       if (process?.shouldRun && process.state === "stopped") await work();
-    } finally {
-      await lease.release();
-    }
+    });
   }
 
   private async reportCrashLoop(

@@ -221,7 +221,7 @@ export class Supervisor {
       if (tilted || pids !== this.lastPids || now - this.lastObservedAt >= this.observeIntervalMs)
         await this.observeAndReconcile(processes, tilted);
       this.lastPids = pids;
-      const canAct = (await reconcileFailoverPause(this.ctx)) === null && !tilted && this.snapshot !== null;
+      const canAct = (await reconcileFailoverPause(this.ctx, this.snapshot)) === null && !tilted && this.snapshot !== null;
       await this.nodeRestarter?.runPass(processes, this.snapshot, canAct);
       const auxServices =
         this.snapshot?.auxServices.filter((each) => (each.unavailableReason ?? each.portConflict) === null) ??
@@ -306,9 +306,10 @@ export class Supervisor {
         : OBSERVE_INTERVAL_MS;
     await this.recordPositions(snapshot);
     const due = await this.findDueRepairs(snapshot, processes, startedAt, tilted);
+    if (!tilted && snapshot.operation === null) await this.timing.restartIfClockSetBack(snapshot);
     if (!isLead) return;
     // An operation may set its own priorities and periods, and reverts them itself.
-    if (!tilted && snapshot.operation === null) await this.timing.reconcile(snapshot);
+    if (!tilted && snapshot.operation === null) await this.timing.restoreTimings(snapshot);
     if (!tilted && getActiveOperation(snapshot.operation) === null && snapshot.pause === null) {
       for (const repair of due) await this.applyRepair(repair);
       await this.makeFreshestPromotable(before, snapshot);

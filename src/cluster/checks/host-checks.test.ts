@@ -28,6 +28,18 @@ describe("findings about hosts", () => {
     ]);
   });
 
+  it("reports outdated hosts in one warning", () => {
+    const { topology, snapshot } = buildHostsSnapshot();
+    expect(evaluateFindings(topology, { ...snapshot, outdatedHosts: new Set(["a", "c"]) })).toMatchObject([
+      {
+        code: "HOST_OUTDATED",
+        severity: "warning",
+        message: expect.stringContaining("hosts a, c"),
+        action: "run `vedette up`",
+      },
+    ]);
+  });
+
   it("also says that a failover follows when the lost host has the master", () => {
     expect(listProblems({ a: "lost" })).toMatchObject([
       { code: "HOST_UNREACHABLE" },

@@ -2,7 +2,7 @@ import { advise, vedette } from "../../base/remedy.ts";
 import { describeIsolation } from "../availability.ts";
 import { formatList, type SnapshotWithTopology } from "../cluster-view.ts";
 import { createFinding, type Finding } from "../finding.ts";
-import { hasReplied, listUnreachableHosts, type UnreachableHost } from "../host-status.ts";
+import { formatHostNames, hasReplied, listUnreachableHosts, type UnreachableHost } from "../host-status.ts";
 import { getUnreachableHostHint } from "./remediation-hints.ts";
 
 /**
@@ -25,6 +25,15 @@ export function checkUnreachableHosts(view: SnapshotWithTopology): Finding[] {
     return host.condition === "agent-down"
       ? createFinding("AGENT_DOWN", "warning", null, text)
       : createFinding("HOST_UNREACHABLE", "error", null, text);
+  });
+}
+
+/** Returns one finding for the hosts that may lack the current cluster state. */
+export function checkOutdatedHosts({ snapshot: { outdatedHosts } }: SnapshotWithTopology): Finding | null {
+  if (outdatedHosts === undefined) return null;
+  return createFinding("HOST_OUTDATED", "warning", null, {
+    message: `the passwords, certificates and records on ${formatHostNames([...outdatedHosts])} may be outdated: the last operation excluded the host, or its cluster state is missing`,
+    action: advise`run ${vedette`up`}`,
   });
 }
 

@@ -34,6 +34,16 @@ export const HOST_FINDINGS = {
     action:
       "Run `sudo systemctl restart vedette-agent@NAME.service` on the host. If the agent is running, check that the firewall allows `agentPort` between the hosts.",
   },
+  HOST_OUTDATED: {
+    rank: 625,
+    reportedBy: "status",
+    group: "hosts",
+    severities: ["warning"],
+    risk: "the host may use old passwords or certificates, and its supervisor does not lead",
+    meaning:
+      "The last operation excluded a host, or the host has lost its cluster state. It may have missed a change of the passwords, certificates or records. Its supervisor still restarts its processes and fails over its master, but leaves the work for the whole cluster to another host.",
+    action: "Run `vedette up`, which copies the cluster state to the host.",
+  },
   HOSTS_DIFFER: {
     rank: 1220,
     reportedBy: "doctor",

@@ -2,14 +2,15 @@ import { isSentinelClockSetBack } from "../../cluster/checks/sentinel-checks.ts"
 import type { SentinelStatus, Snapshot, FailoverPauseStatus } from "../../cluster/snapshot.ts";
 import { VedetteError, describeError } from "../../base/errors.ts";
 import { advise, shell } from "../../base/remedy.ts";
-import { getRecoveryLeaseKind, withLease, type ObservingContext } from "../../engine/context.ts";
+import { getRecoveryLeaseKind, tryWithRepairLease, withLease, type ObservingContext } from "../../engine/context.ts";
 import { applySentinelTiming } from "../../engine/actions/sentinel-periods.ts";
 import {
   getDesiredSentinelTiming,
   describeSentinelTimingChange,
   planSentinelTimingChanges,
 } from "../../cluster/sentinel-timing.ts";
-import type { NodeId, SentinelNode, Topology } from "../../config/topology.ts";
+import { findNode, isOnLocalHost, type NodeId, type SentinelNode, type Topology } from "../../config/topology.ts";
+import { shouldEndExpiredPause } from "../../cluster/lead-supervisor.ts";
 import { getActiveFailoverPause } from "../../cluster/failover-pause.ts";
 import { endExpiredFailoverPause } from "../../engine/actions/pause-timing.ts";
 import { FAILOVER_PAUSE_RECORD } from "../../state/state-records.ts";
@@ -49,14 +50,23 @@ export class SentinelTimingReconciler {
 
   constructor(private readonly ctx: ObservingContext) {}
 
-  async reconcile(snapshot: Snapshot): Promise<void> {
+  /** Restores the timing of all Sentinels. It is safe to repeat, because it sets only the configured values. */
+  async restoreTimings(snapshot: Snapshot): Promise<void> {
     await Promise.all(
       findSentinelsWithTimingDrift(this.ctx.topology, snapshot).map((node) => this.restoreTiming(node)),
     );
+  }
+
+  /**
+   * Restarts this host's Sentinel if its clock was set back. All supervisors select the same Sentinel, so only one
+   * restarts at a time.
+   */
+  async restartIfClockSetBack(snapshot: Snapshot): Promise<void> {
+    const { topology } = this.ctx;
     const suspect = findSentinelWithClockSetBack(snapshot);
     const isConfirmed = suspect !== null && suspect.node === this.suspectedSentinel;
     this.suspectedSentinel = suspect?.node ?? null;
-    if (isConfirmed) await this.restart(suspect);
+    if (isConfirmed && isOnLocalHost(topology, findNode(topology, suspect.node) ?? {})) await this.restart(suspect);
   }
 
   /**
@@ -64,24 +74,20 @@ export class SentinelTimingReconciler {
    * the next supervisor starts it if this one dies.
    */
   private async restart({ node }: SentinelStatus): Promise<void> {
-    const { runtime } = this.ctx;
-    if (runtime.control === null)
+    const { control } = this.ctx.runtime;
+    if (control === null)
       throw new VedetteError(
         "managing a node: this supervisor runs in watch-only mode and cannot control containers",
         { next: advise`use ${shell`docker compose`}, or run Vedette directly on the host` },
       );
-    const lease = await runtime.stateDirectory.acquireLease(`restart of ${node}`, "repair").catch(() => null);
-    if (lease === null) return; // an operation has just started; retry in the next pass
-    try {
+    await tryWithRepairLease(this.ctx, `restart of ${node}`, async () => {
       this.ctx.report(`${node}: restarting this Sentinel because its system clock was set back`, {
         level: "warn",
         node,
       });
-      await runtime.control.stop(node, "graceful", STOP_TIMEOUT_MS);
-      await runtime.control.start(node);
-    } finally {
-      await lease.release();
-    }
+      await control.stop(node, "graceful", STOP_TIMEOUT_MS);
+      await control.start(node);
+    });
   }
 
   private async restoreTiming(node: SentinelNode): Promise<void> {
@@ -105,13 +111,16 @@ export class SentinelTimingReconciler {
 /**
  * Returns the active pause, or null. Ends an expired pause and restores its settings, unless an operation is
  * running, which does that itself.
+ *
+ * @param snapshot the last observation, which decides whether it is this supervisor's turn
  */
-export async function reconcileFailoverPause(ctx: ObservingContext): Promise<FailoverPauseStatus | null> {
+export async function reconcileFailoverPause(ctx: ObservingContext, snapshot: Snapshot | null): Promise<FailoverPauseStatus | null> {
   const { runtime, clock } = ctx;
   const record = await runtime.store.read(FAILOVER_PAUSE_RECORD);
   if (record === null) return null;
   const activePause = getActiveFailoverPause(record, clock.now());
   if (activePause !== null) return activePause;
+  if (snapshot === null || !shouldEndExpiredPause(ctx.topology, snapshot)) return null;
   if ((await runtime.store.getOperation()) !== null) return null;
   try {
     const kind = getRecoveryLeaseKind(ctx.topology);

@@ -15,6 +15,8 @@ import type {
 import type { RedisBinaryProvider, SupervisorControl } from "../runtime.ts";
 import type { NodeId } from "../../config/topology.ts";
 import type { AgentLocks } from "./agent-locks.ts";
+import type { NodeProcess } from "../../cluster/snapshot.ts";
+import type { ClusterStateSummary } from "./cluster-state.ts";
 import type { ClusterStateFile } from "./cluster-state-file.ts";
 import type { RecordExchangeApi } from "./records/record-exchange.ts";
 import type { HostBackupFiles } from "../interface/backup-hosts.ts";
@@ -33,7 +35,10 @@ export interface RemoteLogFile {
  * ones need the lease.
  */
 export interface AgentApi {
-  nodes: Pick<NodeObserver, "inspect">;
+  nodes: Pick<NodeObserver, "inspect"> & {
+    /** Combines `inspect` and `state.getSummary` in one round trip. */
+    inspectWithState(): Promise<{ processes: NodeProcess[]; summary: ClusterStateSummary | null }>;
+  };
   control: NodeControl;
   holds: RestartHolds;
   processMonitor: Omit<NodeProcessMonitor, "getExitReason">;

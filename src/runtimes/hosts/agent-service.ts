@@ -67,8 +67,9 @@ export function createAgentService(
     if (dirname(name) !== LOST_WRITES_FOLDER) throw createUnsafeNameError("accessing lost writes", name);
     return store.getBlob(name);
   };
+  const inspect = async () => (await local.nodes.inspect()).filter(isOwnNode).map(withUnitState);
   return {
-    nodes: { inspect: async () => (await local.nodes.inspect()).filter(isOwnNode).map(withUnitState) },
+    nodes: { inspect, inspectWithState: async () => ({ processes: await inspect(), summary: await state.getSummary() }) },
     control: local.control,
     holds: createHostRestartHolds(topology, paths, local.holds),
     processMonitor,

@@ -30,6 +30,7 @@ import type {
   SupervisorControl,
 } from "../runtime.ts";
 import { HostUnreachableError } from "./agent-transport.ts";
+import { listOutdatedHosts } from "./cluster-state-decision.ts";
 import { HostGroup, listHostValues, type HostAgent } from "./host-group.ts";
 import { createHostsAuxServices } from "./hosts-aux-services.ts";
 import { createHostsDataFileManager, listBackupHosts } from "./hosts-data.ts";
@@ -220,8 +221,13 @@ function createNodeObserver({ topology, group }: HostsCluster): NodeObserver {
     );
   return {
     async inspect(): Promise<NodeProcess[]> {
-      const results = await group.observe((api) => api.nodes.inspect());
-      return addUnknown(listHostValues(results).flat(), (hostName) => {
+      const results = await group.observe((api) => api.nodes.inspectWithState());
+      const replies = results.flatMap((each) => ("value" in each ? [{ hostName: each.hostName, ...each.value }] : []));
+      const outdated = listOutdatedHosts(replies);
+      const known = replies.flatMap(({ hostName, processes }) =>
+        processes.map((each) => (outdated.includes(hostName) ? { ...each, isHostOutdated: true } : each)),
+      );
+      return addUnknown(known, (hostName) => {
         const result = results.find((each) => each.hostName === hostName);
         if (result === undefined) return "it was excluded with --exclude-host";
         if (!("error" in result)) return "its copy of vedette.yaml differs from this host's";
@@ -357,7 +363,7 @@ function createSupervisorControl({ topology, group }: HostsCluster): SupervisorC
       await Promise.all(group.members.map(updateHost));
     },
 
-    // Every host's supervisor ends an expired pause, and systemd keeps the supervisors running.
+    // A supervisor ends an expired pause, and systemd keeps the supervisors running.
     startPauseTimer: async () => {},
   };
 }

@@ -3,20 +3,30 @@ import type { RedisStatus, Snapshot } from "../../cluster/snapshot.ts";
 import type { Context } from "../../engine/context.ts";
 import type { ProcessUsage } from "../../runtimes/interface/node-host.ts";
 import { StuckNodeKiller } from "./stuck-node-killer.ts";
+import { createFakeLease } from "../../../test/support/fake-lease.ts";
 import { runTasks } from "../../../test/support/supervisor-tasks.ts";
 
 /** Observes a node once per second for a minute and returns the nodes that were killed. */
 async function observeForOneMinute(
   status: Partial<RedisStatus>,
   usage: (second: number) => ProcessUsage | null,
-  { appendOnly = true, snapshot = {} }: { appendOnly?: boolean; snapshot?: Partial<Snapshot> } = {},
+  { appendOnly = true, snapshot = {}, localHost = "a", isLeaseFree = true, currentPid = 7 }: {
+    appendOnly?: boolean; snapshot?: Partial<Snapshot>; localHost?: string; isLeaseFree?: boolean; currentPid?: number } = {},
 ): Promise<string[]> {
   let second = 0;
   const killedNodes: string[] = [];
   const ctx = {
     clock: { monotonic: () => second * 1000 },
-    topology: { sentinel: { downAfterMs: 5_000, failoverTimeoutMs: 10_000 } },
+    topology: {
+      localHost,
+      redis: { nodes: [{ id: "redis-master", hostName: "a" }] },
+      sentinel: { nodes: [], downAfterMs: 5_000, failoverTimeoutMs: 10_000 },
+    },
     runtime: {
+      stateDirectory: {
+        acquireLease: async () => (isLeaseFree ? createFakeLease() : Promise.reject(new Error("held"))),
+      },
+      nodes: { inspect: async () => [{ node: "redis-master", pid: currentPid }] },
       effectiveConfig: { startsFromAof: async () => appendOnly },
       processMonitor: { getUsage: async () => usage(second) },
       control: { injectFault: async (node: string) => void killedNodes.push(node) },
@@ -65,4 +75,12 @@ it("spares a node that has the only copy of the data, and all nodes during an op
   expect(
     await observeForOneMinute({}, busy, { snapshot: { operation: { isWaiting: false } as never } }),
   ).toEqual([]);
+});
+
+it.each([
+  ["runs on another host", { localHost: "b" }],
+  ["is locked by another process", { isLeaseFree: false }],
+  ["has restarted since the observation", { currentPid: 8 }],
+])("spares a stuck node that %s", async (_, options) => {
+  expect(await observeForOneMinute({}, busy, options)).toEqual([]);
 });

@@ -1,7 +1,8 @@
 import { getActiveOperation } from "../../cluster/cluster-view.ts";
 import type { RedisStatus, Snapshot } from "../../cluster/snapshot.ts";
-import type { Context } from "../../engine/context.ts";
-import type { NodeId } from "../../config/topology.ts";
+import { tryWithRepairLease, type Context } from "../../engine/context.ts";
+import { inspectLocalNodes } from "../../runtimes/interface/node-host.ts";
+import { findNode, isOnLocalHost, type NodeId } from "../../config/topology.ts";
 import { runTaskOnNodesConcurrently, type SupervisorTask } from "../../engine/supervisor-task.ts";
 import {
   decideStuckNode,
@@ -11,7 +12,7 @@ import {
 } from "./stuck-node-decision.ts";
 
 /**
- * Kills data nodes that stay busy on the CPU and unresponsive, so that they are restarted.
+ * Kills this host's data nodes that stay busy on the CPU and unresponsive, so that they are restarted.
  *
  * A script inside a single Lua function call, such as `string.find` with many `.-` patterns, ignores SCRIPT
  * KILL and SIGTERM, because `luaMaskCountHook` counts only Lua instructions. An application can run such a
@@ -35,13 +36,23 @@ export class StuckNodeKiller implements SupervisorTask {
 
   async run(snapshot: Snapshot, signal: AbortSignal): Promise<void> {
     if (getActiveOperation(snapshot.operation) !== null || snapshot.pause !== null) return;
-    const results = await Promise.all(snapshot.nodes.map((status) => this.isStuck(status)));
-    const stuck = snapshot.nodes.filter((_, i) => results[i]).map(({ node }) => node);
-    // After a timeout, the snapshot is too old to justify a kill.
-    if (stuck.length === 0 || signal.aborted) return;
-    for (const node of stuck) this.unresponsive.delete(node);
-    await this.onStuck(stuck, snapshot);
-    await runTaskOnNodesConcurrently(stuck, (node) => this.kill(node, snapshot));
+    const { topology, runtime } = this.ctx;
+    const own = snapshot.nodes.filter(({ node }) => isOnLocalHost(topology, findNode(topology, node) ?? {}));
+    const results = await Promise.all(own.map((status) => this.isStuck(status)));
+    const suspects = own.filter((_, i) => results[i]);
+    if (suspects.length === 0) return;
+    await tryWithRepairLease(this.ctx, "restart of stuck nodes", async () => {
+      // An operation may have restarted a node before the lease was free.
+      const processes = await inspectLocalNodes(runtime.nodes);
+      const stuck = suspects
+        .filter(({ node, pid }) => processes.some((each) => each.node === node && each.pid === pid))
+        .map(({ node }) => node);
+      // After a timeout, the snapshot is too old to justify a kill.
+      if (stuck.length === 0 || signal.aborted) return;
+      for (const node of stuck) this.unresponsive.delete(node);
+      await this.onStuck(stuck, snapshot);
+      await runTaskOnNodesConcurrently(stuck, (node) => this.kill(node, snapshot));
+    });
   }
 
   private async isStuck(status: RedisStatus): Promise<boolean> {
