@@ -1,13 +1,18 @@
-import { afterEach, beforeEach, expect, it } from "vitest";
+import { afterEach, beforeEach, expect, it, onTestFinished } from "vitest";
 import { pollUntil } from "../../src/base/clock.ts";
 import { listConvergenceIssues } from "../../src/cluster/convergence.ts";
+import { selectLeadHost } from "../../src/cluster/lead-supervisor.ts";
 import type { Snapshot } from "../../src/cluster/snapshot.ts";
 import { queryNode, requireNode, withNodeConnection } from "../../src/engine/context.ts";
 import { observeCluster } from "../../src/engine/observe-cluster.ts";
 import { SWITCHOVER_RECORD } from "../../src/features/failover/switchover/switchover-record.ts";
+import { parseSentinelMaster } from "../../src/redis/sentinel-replies.ts";
+import { readRecordedPositions } from "../../src/runtimes/control-plane/supervisor/supervisor-records.ts";
+import { createAgentKeyReader, createAgentServer, listenOnBindEntry } from "../../src/runtimes/hosts/agent-transport.ts";
+import { getStatePaths } from "../../src/state/state-paths.ts";
 import { itExtended } from "../support/extended-tests.ts";
 import { LoopbackHosts } from "../support/loopback-hosts.ts";
-import { WaitTimeoutError } from "../support/wait-timeout.ts";
+import { waitFor as waitUntil, WaitTimeoutError } from "../support/wait-timeout.ts";
 
 let hosts: LoopbackHosts;
 
@@ -126,4 +131,62 @@ itExtended("rolls back an interrupted switchover while the host that ran it is l
     "replica-priority",
     "100",
   ]);
+});
+
+const POLL_OPTIONS = { timeoutMs: 60_000, intervalMs: 100 };
+
+itExtended("fails over after a crash while the calls to another host's agent never return", async () => {
+  const ctx = hosts.openContext("a");
+  const { topology } = ctx;
+  const hasSeenMaster = async () => readRecordedPositions(getStatePaths(topology))?.master === "redis-a";
+  await waitUntil("the supervisor's first observation", hasSeenMaster, POLL_OPTIONS);
+  const { pid } = (await observeCluster(ctx)).nodes.find(({ node }) => node === "redis-a")!;
+  await Promise.all([hosts.kill("b", "agent", "supervisor"), hosts.kill("c", "supervisor")]);
+  // The server keeps saying that it is working on each call, so no timeout ends the wait.
+  let isMainLoopWaiting = false;
+  const stuckAgent = createAgentServer({
+    hostName: "b",
+    getKey: createAgentKeyReader(topology),
+    run: ({ method }) => new Promise(() => (isMainLoopWaiting ||= method.startsWith("nodes."))),
+  });
+  onTestFinished(() => stuckAgent.close().closeAllConnections());
+  await listenOnBindEntry(stuckAgent, requireNode(topology, "redis-b").host, topology.agentPort);
+  await waitUntil("a call from the supervisor", async () => isMainLoopWaiting, POLL_OPTIONS);
+
+  process.kill(pid!, "SIGKILL");
+  const getEpoch = async () =>
+    parseSentinelMaster(await queryNode(ctx, "redis-sentinel-a", "SENTINEL", "MASTER", topology.name))?.configEpoch;
+  await expect.poll(getEpoch, { timeout: 20_000 }).toBe(1);
+});
+
+itExtended("accepts writes and restores the settings if a host is lost during a switchover", async () => {
+  const ctx = hosts.openContext("a");
+  const readRecord = () => ctx.runtime.store.read(SWITCHOVER_RECORD);
+  const command = hosts.run("a", "switchover", "--to", "redis-b", "--yes");
+  const hasSelectedSentinel = async () => (await readRecord())?.requestedSentinel === "redis-sentinel-c";
+  await waitUntil("the switchover", hasSelectedSentinel, { ...POLL_OPTIONS, intervalMs: 1 });
+  await hosts.kill("c");
+  const { code, out, err } = await command;
+  expect(code, err).toBe(1);
+  expect(err).toContain("host c");
+
+  await waitUntil("the conclusion", async () => (await readRecord())?.state !== "running", POLL_OPTIONS);
+  const master = (await observeCluster(ctx)).master!.node!;
+  expect((out + err).includes("redis-b is now master"), out + err).toBe(master === "redis-b");
+  expect(await queryNode(ctx, master, "SET", "order", "2")).toBe("OK");
+  for (const node of ["redis-a", "redis-b"]) {
+    const getSetting = async (name: string) => ((await queryNode(ctx, node, "CONFIG", "GET", name)) as string[])[1];
+    expect([await getSetting("min-replicas-to-write"), await getSetting("replica-priority")]).toEqual(["0", "100"]);
+  }
+});
+
+itExtended("reports an excluded host as outdated, and lets another host lead, until the next operation", async () => {
+  expect(await hosts.run("b", "up", "--exclude-host", "a")).toMatchObject({ code: 0 });
+  for (const name of ["a", "b"]) {
+    const ctx = hosts.openContext(name);
+    expect(selectLeadHost(ctx.topology, await observeCluster(ctx))).toBe("b");
+  }
+  expect((await hosts.run("a", "status")).out).toContain("HOST_OUTDATED");
+  expect(await hosts.run("a", "up")).toMatchObject({ code: 0 });
+  expect((await observeCluster(hosts.openContext("b"))).outdatedHosts).toBeUndefined();
 });
