@@ -47,10 +47,16 @@ export function benchHostsCrash(bench: BenchContext): Promise<Measurement[]> {
     const gaps = await repeatOnVedette(bench, contenders, measureCrash);
     const target = contenders.sizeMb === 0 ? atMost(350) : atMost(1, "ratio");
     return [
-      createMeasurement("hosts-crash", `master process crash, ${contenders.sizeLabel}: write gap`, "ms", gaps, {
-        baseline: { label: STOCK_LABEL, samples: stockGaps },
-        targets: [target],
-      }),
+      createMeasurement(
+        "hosts-crash",
+        `master process crash, ${contenders.sizeLabel}: write gap`,
+        "ms",
+        gaps,
+        {
+          baseline: { label: STOCK_LABEL, samples: stockGaps },
+          targets: [target],
+        },
+      ),
     ];
   });
 }
@@ -121,7 +127,9 @@ export function benchFalseFailovers(bench: BenchContext): Promise<Measurement[]>
     const clients: HostWriters[] = [];
     try {
       for (const target of targets) {
-        const writers = new HostWriters(target.writerTarget, [selectClientHost(await target.waitForMasterHost())]);
+        const writers = new HostWriters(target.writerTarget, [
+          selectClientHost(await target.waitForMasterHost()),
+        ]);
         clients.push(writers);
         await writers.waitForWrites();
       }
@@ -134,9 +142,15 @@ export function benchFalseFailovers(bench: BenchContext): Promise<Measurement[]>
     }
     const prefix = `busy hosts for ${bench.durationMs / 60_000} min, ${contenders.sizeLabel}`;
     const measure = (label: string, unit: "total" | "ms", getValue: (writers: HostWriters) => number) =>
-      createMeasurement("hosts-false-failovers", `${prefix}: ${label}`, unit, clients.slice(0, 1).map(getValue), {
-        baseline: { label: STOCK_LABEL, samples: clients.slice(1).map(getValue) },
-      });
+      createMeasurement(
+        "hosts-false-failovers",
+        `${prefix}: ${label}`,
+        unit,
+        clients.slice(0, 1).map(getValue),
+        {
+          baseline: { label: STOCK_LABEL, samples: clients.slice(1).map(getValue) },
+        },
+      );
     return [
       measure("false failovers", "total", countMasterChanges),
       measure("longest write gap", "ms", (writers) => writers.getLongestGapMs()),
@@ -203,7 +217,9 @@ async function measureEachSize(
     const cleanup = bench.cleanup.createChild();
     cleanup.defer(() => cluster.destroy());
     cleanup.defer(() => restoreHosts().then(() => stock.destroy()));
-    await cluster.create(`${yaml}${sizeMb === 0 ? "" : `redis: { config: { maxmemory: ${2 * sizeMb + 256}mb } }`}`);
+    await cluster.create(
+      `${yaml}${sizeMb === 0 ? "" : `redis: { config: { maxmemory: ${2 * sizeMb + 256}mb } }`}`,
+    );
     const sizeLabel = sizeMb === 0 ? "empty" : `${sizeMb} MB`;
     measurements.push(...(await measure({ cluster, stock, sizeMb, sizeLabel })));
     await cleanup.dispose();

@@ -54,7 +54,7 @@ export async function fillTarget(target: FaultTarget, sizeMb: number): Promise<v
   const script = `local ARGV = { tostring(redis.call('INCR', 'fill-seed')) }${FILL_SCRIPT}`;
   const getUsedBytes = async () =>
     getMemoryInfo(parseInfo(await target.queryMaster(host, "INFO", "memory"))).usedBytes ?? NaN;
-  for (let used = await getUsedBytes(); used < sizeMb * 2 ** 20; ) {
+  for (let used = await getUsedBytes(); used < sizeMb * 2 ** 20;) {
     const output = await target.queryMaster(host, "-r", "200", "EVAL", script, "0");
     const before = used;
     used = await getUsedBytes();

@@ -12,7 +12,12 @@ import { benchFailover } from "./failover.ts";
 import { meetsTargets, type Measurement } from "./measurement.ts";
 import { benchKubernetes } from "./kubernetes.ts";
 import { benchHosts } from "./hosts.ts";
-import { benchFalseFailovers, benchHostLoss, benchHostsCrash, benchHostsSwitchover } from "./hosts-failover.ts";
+import {
+  benchFalseFailovers,
+  benchHostLoss,
+  benchHostsCrash,
+  benchHostsSwitchover,
+} from "./hosts-failover.ts";
 import { benchLostWrites } from "./lost-writes.ts";
 import { benchConfigDryRun } from "./config-dry-run.ts";
 import { renderResultsTable } from "./results-table.ts";

@@ -154,16 +154,17 @@ async function runSupervisor(args: string[], signal: AbortSignal): Promise<numbe
 }
 
 /** Creates the tasks that count runaway scripts and restart stuck nodes. Only a node's own host can kill it. */
-function createStuckNodeTasks(ctx: ObservingContext, pool: ConnectionPool, overloads: ApplicationOverloadRecorder): SupervisorTask[] {
+function createStuckNodeTasks(
+  ctx: ObservingContext,
+  pool: ConnectionPool,
+  overloads: ApplicationOverloadRecorder,
+): SupervisorTask[] {
   const runawayScripts = new RunawayScriptGuard(ctx, pool, overloads);
   const onNodesKilled = async (nodes: readonly NodeId[], snapshot: Snapshot) => {
     await runawayScripts.onNodesKilled(nodes);
     await overloads.onNodesKilled(snapshot);
   };
-  return [
-    ...(canControlNodes(ctx) ? [new StuckNodeKiller(ctx, onNodesKilled)] : []),
-    runawayScripts,
-  ];
+  return [...(canControlNodes(ctx) ? [new StuckNodeKiller(ctx, onNodesKilled)] : []), runawayScripts];
 }
 
 function createKubernetesTasks(ctx: ObservingContext, runtime: KubernetesRuntime): SupervisorTask[] {

@@ -21,7 +21,9 @@ export function assembleSnapshot(
     ),
   );
   const excludedNodes = new Set(processes.filter(({ isExcluded }) => isExcluded).map(({ node }) => node));
-  const outdatedHosts = new Set(processes.flatMap(({ isHostOutdated, hostName }) => (isHostOutdated ? (hostName ?? []) : [])));
+  const outdatedHosts = new Set(
+    processes.flatMap(({ isHostOutdated, hostName }) => (isHostOutdated ? (hostName ?? []) : [])),
+  );
   return {
     ...facts,
     ...(outdatedHosts.size > 0 && { outdatedHosts }),

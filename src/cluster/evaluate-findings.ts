@@ -20,7 +20,12 @@ import {
   checkUnappliedChanges,
   checkForeignReplicas,
 } from "./checks/foreign-server-checks.ts";
-import { checkHostIsolated, checkOutdatedHosts, checkUnreachableHosts, isCausedByUnreachableHost } from "./checks/host-checks.ts";
+import {
+  checkHostIsolated,
+  checkOutdatedHosts,
+  checkUnreachableHosts,
+  isCausedByUnreachableHost,
+} from "./checks/host-checks.ts";
 import { checkKeptFiles } from "./checks/kept-files-checks.ts";
 import { checkLostWrites } from "./checks/lost-writes-checks.ts";
 import { checkMaster, isCausedByAdoptedMaster } from "./checks/master-checks.ts";

@@ -22,7 +22,10 @@ export function selectLeadHost(topology: Topology, snapshot: Snapshot): string |
   if (reachable.length < getMajority(topology.hosts.length)) return null;
   const masterHost = findNode(topology, master?.node ?? "")?.hostName;
   const isMasterDown = sentinels.some(({ flags }) => flags.includes("o_down"));
-  const candidates = masterHost === undefined || (isMasterDown && !reachable.includes(masterHost)) ? reachable : [masterHost, ...reachable];
+  const candidates =
+    masterHost === undefined || (isMasterDown && !reachable.includes(masterHost))
+      ? reachable
+      : [masterHost, ...reachable];
   return candidates.find((name) => !outdatedHosts?.has(name)) ?? null;
 }
 

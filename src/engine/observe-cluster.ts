@@ -72,10 +72,17 @@ export function observeWithoutLogs(ctx: ObservingContext, pool = ctx.pool): Prom
  */
 export function observeServers(ctx: ObservingContext, pool = ctx.pool): Promise<Snapshot> {
   return observeAndConfirm(ctx, pool, async (timeoutMs) => {
-    const [processes, pause] = await Promise.all([inspectLocalNodes(ctx.runtime.nodes), readActivePause(ctx)]);
+    const [processes, pause] = await Promise.all([
+      inspectLocalNodes(ctx.runtime.nodes),
+      readActivePause(ctx),
+    ]);
     const supervisor = { running: false, pid: null, startedAt: null };
     const facts = { processes, pause, supervisor, operation: null, auxServices: [], addressMismatch: null };
-    return collectSnapshot(ctx.topology, facts, createObserveOptions({ ...ctx, ...(pool && { pool }) }, timeoutMs));
+    return collectSnapshot(
+      ctx.topology,
+      facts,
+      createObserveOptions({ ...ctx, ...(pool && { pool }) }, timeoutMs),
+    );
   });
 }
 
@@ -93,7 +100,9 @@ async function observeAndConfirm(
   const snapshot = await addLoadProgress(ctx, observed);
   // A node that started between the process inspection and its reply appears to be a foreign process, so
   // observe again to confirm.
-  return listNodesWithAddressTaken(snapshot).length === 0 ? snapshot : addForeignPortOwners(ctx, await observe());
+  return listNodesWithAddressTaken(snapshot).length === 0
+    ? snapshot
+    : addForeignPortOwners(ctx, await observe());
 }
 
 /**

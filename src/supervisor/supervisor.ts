@@ -221,7 +221,8 @@ export class Supervisor {
       if (tilted || pids !== this.lastPids || now - this.lastObservedAt >= this.observeIntervalMs)
         await this.observeAndReconcile(processes, tilted);
       this.lastPids = pids;
-      const canAct = (await reconcileFailoverPause(this.ctx, this.snapshot)) === null && !tilted && this.snapshot !== null;
+      const canAct =
+        (await reconcileFailoverPause(this.ctx, this.snapshot)) === null && !tilted && this.snapshot !== null;
       await this.nodeRestarter?.runPass(processes, this.snapshot, canAct);
       const auxServices =
         this.snapshot?.auxServices.filter((each) => (each.unavailableReason ?? each.portConflict) === null) ??

@@ -8,7 +8,11 @@ import { observeCluster } from "../../src/engine/observe-cluster.ts";
 import { SWITCHOVER_RECORD } from "../../src/features/failover/switchover/switchover-record.ts";
 import { parseSentinelMaster } from "../../src/redis/sentinel-replies.ts";
 import { readRecordedPositions } from "../../src/runtimes/control-plane/supervisor/supervisor-records.ts";
-import { createAgentKeyReader, createAgentServer, listenOnBindEntry } from "../../src/runtimes/hosts/agent-transport.ts";
+import {
+  createAgentKeyReader,
+  createAgentServer,
+  listenOnBindEntry,
+} from "../../src/runtimes/hosts/agent-transport.ts";
 import { getStatePaths } from "../../src/state/state-paths.ts";
 import { itExtended } from "../support/extended-tests.ts";
 import { LoopbackHosts } from "../support/loopback-hosts.ts";
@@ -155,7 +159,8 @@ itExtended("fails over after a crash while the calls to another host's agent nev
 
   process.kill(pid!, "SIGKILL");
   const getEpoch = async () =>
-    parseSentinelMaster(await queryNode(ctx, "redis-sentinel-a", "SENTINEL", "MASTER", topology.name))?.configEpoch;
+    parseSentinelMaster(await queryNode(ctx, "redis-sentinel-a", "SENTINEL", "MASTER", topology.name))
+      ?.configEpoch;
   await expect.poll(getEpoch, { timeout: 20_000 }).toBe(1);
 });
 
@@ -175,18 +180,25 @@ itExtended("accepts writes and restores the settings if a host is lost during a 
   expect((out + err).includes("redis-b is now master"), out + err).toBe(master === "redis-b");
   expect(await queryNode(ctx, master, "SET", "order", "2")).toBe("OK");
   for (const node of ["redis-a", "redis-b"]) {
-    const getSetting = async (name: string) => ((await queryNode(ctx, node, "CONFIG", "GET", name)) as string[])[1];
-    expect([await getSetting("min-replicas-to-write"), await getSetting("replica-priority")]).toEqual(["0", "100"]);
+    const getSetting = async (name: string) =>
+      ((await queryNode(ctx, node, "CONFIG", "GET", name)) as string[])[1];
+    expect([await getSetting("min-replicas-to-write"), await getSetting("replica-priority")]).toEqual([
+      "0",
+      "100",
+    ]);
   }
 });
 
-itExtended("reports an excluded host as outdated, and lets another host lead, until the next operation", async () => {
-  expect(await hosts.run("b", "up", "--exclude-host", "a")).toMatchObject({ code: 0 });
-  for (const name of ["a", "b"]) {
-    const ctx = hosts.openContext(name);
-    expect(selectLeadHost(ctx.topology, await observeCluster(ctx))).toBe("b");
-  }
-  expect((await hosts.run("a", "status")).out).toContain("HOST_OUTDATED");
-  expect(await hosts.run("a", "up")).toMatchObject({ code: 0 });
-  expect((await observeCluster(hosts.openContext("b"))).outdatedHosts).toBeUndefined();
-});
+itExtended(
+  "reports an excluded host as outdated, and lets another host lead, until the next operation",
+  async () => {
+    expect(await hosts.run("b", "up", "--exclude-host", "a")).toMatchObject({ code: 0 });
+    for (const name of ["a", "b"]) {
+      const ctx = hosts.openContext(name);
+      expect(selectLeadHost(ctx.topology, await observeCluster(ctx))).toBe("b");
+    }
+    expect((await hosts.run("a", "status")).out).toContain("HOST_OUTDATED");
+    expect(await hosts.run("a", "up")).toMatchObject({ code: 0 });
+    expect((await observeCluster(hosts.openContext("b"))).outdatedHosts).toBeUndefined();
+  },
+);

@@ -11,7 +11,10 @@ import { withNodeConnection } from "../../src/engine/context.ts";
 import type { RedisConnection } from "../../src/redis/connection.ts";
 import { RedisError } from "../../src/redis/redis-error.ts";
 import { concludeSwitchover } from "../../src/features/failover/switchover/conclude-switchover.ts";
-import { SWITCHOVER_FENCE, SWITCHOVER_RECORD } from "../../src/features/failover/switchover/switchover-record.ts";
+import {
+  SWITCHOVER_FENCE,
+  SWITCHOVER_RECORD,
+} from "../../src/features/failover/switchover/switchover-record.ts";
 import { switchover } from "../../src/features/failover/switchover/switchover.ts";
 import { createClientOptions } from "../../src/client/connector/sentinel-connector.ts";
 import type { NodeId } from "../../src/config/topology.ts";
@@ -275,56 +278,83 @@ describe("failed switchover", () => {
       await store.write(record, value, options);
     };
     const runtime = overrideRuntimePart(cluster.runtime, "store", { write });
-    const pending = switchover({ ...cluster.ctx, runtime }, { to: "redis-slave-1", reason: null }, neverAborted);
-    expect(await pending.then(({ lost }) => ({ lost, pausedDuring }), () => ({ pausedDuring }))).toEqual({ lost: 0, pausedDuring: [] });
+    const pending = switchover(
+      { ...cluster.ctx, runtime },
+      { to: "redis-slave-1", reason: null },
+      neverAborted,
+    );
+    expect(
+      await pending.then(
+        ({ lost }) => ({ lost, pausedDuring }),
+        () => ({ pausedDuring }),
+      ),
+    ).toEqual({ lost: 0, pausedDuring: [] });
   });
 
   it.for([
-    ["before the request", "requestedSentinel", "redis-master", /rolled back and redis-master is still master/],
+    [
+      "before the request",
+      "requestedSentinel",
+      "redis-master",
+      /rolled back and redis-master is still master/,
+    ],
     ["after the move", "moved", "redis-slave-1", /has moved the master/],
-  ] as const)("restores the settings and reports the outcome if the store fails %s", EXTENDED, async ([, field, master, message]) => {
-    await startTestCluster();
-    const before = await getSwitchoverSettings();
-    const { store } = cluster.runtime;
-    let hasFailed = false;
-    // As on plain hosts, the failed write takes effect on this host.
-    const write: typeof store.write = async (record, value, options) => {
-      await store.write(record, value, options);
-      hasFailed ||= (await store.read(SWITCHOVER_RECORD))?.[field] != null;
-      if (hasFailed && record.name === SWITCHOVER_RECORD.name) throw new VedetteError("the disk of host c is full");
-    };
-    const runtime = overrideRuntimePart(cluster.runtime, "store", { write });
-    await expect(
-      switchover({ ...cluster.ctx, runtime }, { to: "redis-slave-1", reason: null }, neverAborted),
-    ).rejects.toThrow(message);
-    expect(await getSwitchoverSettings()).toEqual(before);
-    expect(await cluster.call(master, "SET", "key", "1")).toBe("OK");
-  });
+  ] as const)(
+    "restores the settings and reports the outcome if the store fails %s",
+    EXTENDED,
+    async ([, field, master, message]) => {
+      await startTestCluster();
+      const before = await getSwitchoverSettings();
+      const { store } = cluster.runtime;
+      let hasFailed = false;
+      // As on plain hosts, the failed write takes effect on this host.
+      const write: typeof store.write = async (record, value, options) => {
+        await store.write(record, value, options);
+        hasFailed ||= (await store.read(SWITCHOVER_RECORD))?.[field] != null;
+        if (hasFailed && record.name === SWITCHOVER_RECORD.name)
+          throw new VedetteError("the disk of host c is full");
+      };
+      const runtime = overrideRuntimePart(cluster.runtime, "store", { write });
+      await expect(
+        switchover({ ...cluster.ctx, runtime }, { to: "redis-slave-1", reason: null }, neverAborted),
+      ).rejects.toThrow(message);
+      expect(await getSwitchoverSettings()).toEqual(before);
+      expect(await cluster.call(master, "SET", "key", "1")).toBe("OK");
+    },
+  );
 
-  itExtended("keeps newer settings and ends no write pause when it concludes an old record twice", async () => {
-    cluster = await LiveCluster.createAndStart(ONE_SENTINEL_YAML);
-    await cluster.runtime.store.write(SWITCHOVER_RECORD, {
-      from: "redis-master",
-      to: "redis-slave-1",
-      epoch: 0,
-      reason: null,
-      startedAt: Date.now() - 86_400_000,
-      state: "running",
-      requestedSentinel: null,
-      changed: [
-        { node: "redis-slave-1", name: "replica-priority", previous: "100", temporary: ["1"] },
-        { node: "redis-master", name: "min-replicas-to-write", previous: "0", temporary: ["1", SWITCHOVER_FENCE] },
-      ],
-      moved: null,
-    });
-    await cluster.call("redis-slave-1", "CONFIG", "SET", "replica-priority", "0");
-    await cluster.call("redis-master", "CONFIG", "SET", "min-replicas-to-write", "1000");
-    await Promise.all([concludeSwitchover(cluster.ctx), concludeSwitchover(cluster.ctx)]);
-    expect((await cluster.runtime.store.read(SWITCHOVER_RECORD))?.state).toBe("undone");
-    expect(await getSetting("redis-slave-1", "replica-priority")).toBe("0");
-    expect(await getSetting("redis-master", "min-replicas-to-write")).toBe("1000");
-    expect(await cluster.call("redis-master", "INFO", "commandstats")).not.toContain("client|unpause");
-  });
+  itExtended(
+    "keeps newer settings and ends no write pause when it concludes an old record twice",
+    async () => {
+      cluster = await LiveCluster.createAndStart(ONE_SENTINEL_YAML);
+      await cluster.runtime.store.write(SWITCHOVER_RECORD, {
+        from: "redis-master",
+        to: "redis-slave-1",
+        epoch: 0,
+        reason: null,
+        startedAt: Date.now() - 86_400_000,
+        state: "running",
+        requestedSentinel: null,
+        changed: [
+          { node: "redis-slave-1", name: "replica-priority", previous: "100", temporary: ["1"] },
+          {
+            node: "redis-master",
+            name: "min-replicas-to-write",
+            previous: "0",
+            temporary: ["1", SWITCHOVER_FENCE],
+          },
+        ],
+        moved: null,
+      });
+      await cluster.call("redis-slave-1", "CONFIG", "SET", "replica-priority", "0");
+      await cluster.call("redis-master", "CONFIG", "SET", "min-replicas-to-write", "1000");
+      await Promise.all([concludeSwitchover(cluster.ctx), concludeSwitchover(cluster.ctx)]);
+      expect((await cluster.runtime.store.read(SWITCHOVER_RECORD))?.state).toBe("undone");
+      expect(await getSetting("redis-slave-1", "replica-priority")).toBe("0");
+      expect(await getSetting("redis-master", "min-replicas-to-write")).toBe("1000");
+      expect(await cluster.call("redis-master", "INFO", "commandstats")).not.toContain("client|unpause");
+    },
+  );
 
   it("requests no failover if the process is frozen past the write pause just before the request", async () => {
     cluster = await LiveCluster.createAndStart(ONE_SENTINEL_YAML);
@@ -410,8 +440,7 @@ describe("switchover killed with SIGKILL", () => {
     (await readRecord())?.state === "running" && ((await readRecord())?.changed.length ?? 0) > 0;
   const isFenced = async () =>
     (await readRecord())?.changed.some(({ name }) => name === "min-replicas-to-write") === true;
-  const hasRequestedFailover = async () =>
-  {
+  const hasRequestedFailover = async () => {
     const record = await readRecord();
     if (record?.state !== "running" || record.requestedSentinel === null) return false;
     const entry = await cluster.call(record.requestedSentinel, "SENTINEL", "MASTER", cluster.topology.name);

@@ -76,7 +76,9 @@ async function restorePauseSettings(
     );
   const cause = record.endedEarly === true ? "ended on request" : "the pause expired";
   // On plain hosts, an ended pause reappears if the host that ended it is lost.
-  const lastEvent = (await ctx.runtime.store.readHistory()).findLast(({ kind }) => kind === "pause" || kind === "resume");
+  const lastEvent = (await ctx.runtime.store.readHistory()).findLast(
+    ({ kind }) => kind === "pause" || kind === "resume",
+  );
   const isRecorded = lastEvent?.kind === "resume" && lastEvent.time >= record.until;
   if (!isRecorded) await appendHistory(ctx, { kind: "resume", cause, by });
   // Delete the record last: callers wait for its deletion and then expect the history entry.

@@ -40,7 +40,10 @@ it("restarts a Sentinel whose clock was set back only from its own host", async 
   for (const localHost of ["a", "b", "c"]) {
     const runtime = {
       stateDirectory: { acquireLease: async () => createFakeLease() },
-      control: { stop: async () => {}, start: async (node: string) => restarts.push(`${node} by ${localHost}`) },
+      control: {
+        stop: async () => {},
+        start: async (node: string) => restarts.push(`${node} by ${localHost}`),
+      },
     };
     const ctx = { topology: { ...topology, localHost }, runtime, report: () => {} } as unknown as Context;
     const reconciler = new SentinelTimingReconciler(ctx);

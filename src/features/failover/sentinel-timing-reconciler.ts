@@ -2,14 +2,25 @@ import { isSentinelClockSetBack } from "../../cluster/checks/sentinel-checks.ts"
 import type { SentinelStatus, Snapshot, FailoverPauseStatus } from "../../cluster/snapshot.ts";
 import { VedetteError, describeError } from "../../base/errors.ts";
 import { advise, shell } from "../../base/remedy.ts";
-import { getRecoveryLeaseKind, tryWithRepairLease, withLease, type ObservingContext } from "../../engine/context.ts";
+import {
+  getRecoveryLeaseKind,
+  tryWithRepairLease,
+  withLease,
+  type ObservingContext,
+} from "../../engine/context.ts";
 import { applySentinelTiming } from "../../engine/actions/sentinel-periods.ts";
 import {
   getDesiredSentinelTiming,
   describeSentinelTimingChange,
   planSentinelTimingChanges,
 } from "../../cluster/sentinel-timing.ts";
-import { findNode, isOnLocalHost, type NodeId, type SentinelNode, type Topology } from "../../config/topology.ts";
+import {
+  findNode,
+  isOnLocalHost,
+  type NodeId,
+  type SentinelNode,
+  type Topology,
+} from "../../config/topology.ts";
 import { shouldEndExpiredPause } from "../../cluster/lead-supervisor.ts";
 import { getActiveFailoverPause } from "../../cluster/failover-pause.ts";
 import { endExpiredFailoverPause } from "../../engine/actions/pause-timing.ts";
@@ -66,7 +77,8 @@ export class SentinelTimingReconciler {
     const suspect = findSentinelWithClockSetBack(snapshot);
     const isConfirmed = suspect !== null && suspect.node === this.suspectedSentinel;
     this.suspectedSentinel = suspect?.node ?? null;
-    if (isConfirmed && isOnLocalHost(topology, findNode(topology, suspect.node) ?? {})) await this.restart(suspect);
+    if (isConfirmed && isOnLocalHost(topology, findNode(topology, suspect.node) ?? {}))
+      await this.restart(suspect);
   }
 
   /**
@@ -114,7 +126,10 @@ export class SentinelTimingReconciler {
  *
  * @param snapshot the last observation, which decides whether it is this supervisor's turn
  */
-export async function reconcileFailoverPause(ctx: ObservingContext, snapshot: Snapshot | null): Promise<FailoverPauseStatus | null> {
+export async function reconcileFailoverPause(
+  ctx: ObservingContext,
+  snapshot: Snapshot | null,
+): Promise<FailoverPauseStatus | null> {
   const { runtime, clock } = ctx;
   const record = await runtime.store.read(FAILOVER_PAUSE_RECORD);
   if (record === null) return null;

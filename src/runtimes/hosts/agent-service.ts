@@ -69,7 +69,10 @@ export function createAgentService(
   };
   const inspect = async () => (await local.nodes.inspect()).filter(isOwnNode).map(withUnitState);
   return {
-    nodes: { inspect, inspectWithState: async () => ({ processes: await inspect(), summary: await state.getSummary() }) },
+    nodes: {
+      inspect,
+      inspectWithState: async () => ({ processes: await inspect(), summary: await state.getSummary() }),
+    },
     control: local.control,
     holds: createHostRestartHolds(topology, paths, local.holds),
     processMonitor,

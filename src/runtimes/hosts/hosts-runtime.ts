@@ -222,7 +222,9 @@ function createNodeObserver({ topology, group }: HostsCluster): NodeObserver {
   return {
     async inspect(): Promise<NodeProcess[]> {
       const results = await group.observe((api) => api.nodes.inspectWithState());
-      const replies = results.flatMap((each) => ("value" in each ? [{ hostName: each.hostName, ...each.value }] : []));
+      const replies = results.flatMap((each) =>
+        "value" in each ? [{ hostName: each.hostName, ...each.value }] : [],
+      );
       const outdated = listOutdatedHosts(replies);
       const known = replies.flatMap(({ hostName, processes }) =>
         processes.map((each) => (outdated.includes(hostName) ? { ...each, isHostOutdated: true } : each)),

@@ -10,8 +10,19 @@ import { runTasks } from "../../../test/support/supervisor-tasks.ts";
 async function observeForOneMinute(
   status: Partial<RedisStatus>,
   usage: (second: number) => ProcessUsage | null,
-  { appendOnly = true, snapshot = {}, localHost = "a", isLeaseFree = true, currentPid = 7 }: {
-    appendOnly?: boolean; snapshot?: Partial<Snapshot>; localHost?: string; isLeaseFree?: boolean; currentPid?: number } = {},
+  {
+    appendOnly = true,
+    snapshot = {},
+    localHost = "a",
+    isLeaseFree = true,
+    currentPid = 7,
+  }: {
+    appendOnly?: boolean;
+    snapshot?: Partial<Snapshot>;
+    localHost?: string;
+    isLeaseFree?: boolean;
+    currentPid?: number;
+  } = {},
 ): Promise<string[]> {
   let second = 0;
   const killedNodes: string[] = [];

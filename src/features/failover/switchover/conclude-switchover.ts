@@ -127,12 +127,17 @@ async function tryConcludeSwitchover(
 }
 
 /** Records the outcome. Call it last, because on plain hosts it fails or blocks if any host has failed. */
-export async function saveSwitchoverOutcome(ctx: ObservingContext, record: SwitchoverRecord, outcome: SwitchoverOutcome): Promise<void> {
+export async function saveSwitchoverOutcome(
+  ctx: ObservingContext,
+  record: SwitchoverRecord,
+  outcome: SwitchoverOutcome,
+): Promise<void> {
   const state = outcome === "undone" ? "undone" : "done";
   try {
     await ctx.runtime.store.write(SWITCHOVER_RECORD, { ...record, changed: [], state });
   } catch (error) {
-    const result = outcome === "undone" ? `was rolled back and ${record.from} is still master` : "has moved the master";
+    const result =
+      outcome === "undone" ? `was rolled back and ${record.from} is still master` : "has moved the master";
     throw new VedetteError(
       `the switchover ${result}, and its settings were restored, but that could not be recorded: ${describeError(error)}`,
       { cause: error, next: advise`run ${vedette`status`}; the supervisor completes the record` },

@@ -27,7 +27,12 @@ import { checkCoordination } from "./coordination-check.ts";
 import { runPausedFailover } from "./paused-failover.ts";
 import { restoreChangedSettings } from "./restore-settings.ts";
 import { selectFailoverSentinel } from "./switchover-decision.ts";
-import { setSwitchoverSetting, requireRunningSwitchover, SWITCHOVER_RECORD, type MasterMoveMeasurements } from "./switchover-record.ts";
+import {
+  setSwitchoverSetting,
+  requireRunningSwitchover,
+  SWITCHOVER_RECORD,
+  type MasterMoveMeasurements,
+} from "./switchover-record.ts";
 import type { StepOf } from "../../../engine/steps.ts";
 import { renewReplicationErrorBaseline } from "../../../engine/actions/replication-errors.ts";
 

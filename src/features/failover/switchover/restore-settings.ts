@@ -4,7 +4,11 @@ import { findNode } from "../../../config/topology.ts";
 import { rewriteConfigFile } from "../../../engine/actions/config-rewrite.ts";
 import { withNodeConnection, type ObservingContext } from "../../../engine/context.ts";
 import { isSwitchoverRecent, shouldRestoreSetting } from "./switchover-decision.ts";
-import { resolveSwitchoverServerAddress, SWITCHOVER_RECORD, type SwitchoverRecord } from "./switchover-record.ts";
+import {
+  resolveSwitchoverServerAddress,
+  SWITCHOVER_RECORD,
+  type SwitchoverRecord,
+} from "./switchover-record.ts";
 
 /**
  * Restores and persists the settings that the last switchover changed, and removes them from its record.

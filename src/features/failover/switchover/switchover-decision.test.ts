@@ -4,7 +4,12 @@ import { START_FENCE_MIN_REPLICAS } from "../../../config/settings/durability.ts
 import type { RedisStatus } from "../../../cluster/snapshot.ts";
 import { SWITCHOVER_FENCE, type SwitchoverRecord } from "./switchover-record.ts";
 import { buildHostsSnapshot } from "../../../../test/support/hosts-snapshot.ts";
-import { evaluateSwitchover, isSwitchoverRecent, selectFailoverSentinel, shouldRestoreSetting } from "./switchover-decision.ts";
+import {
+  evaluateSwitchover,
+  isSwitchoverRecent,
+  selectFailoverSentinel,
+  shouldRestoreSetting,
+} from "./switchover-decision.ts";
 
 type ClusterFixture = ReturnType<typeof createClusterBuilder>;
 
@@ -105,7 +110,12 @@ it("does not wait for a Sentinel that has exited", () => {
 
 describe("a coordinated failover that no Sentinel leads any longer", () => {
   /** Evaluates the default cluster with changes to the old master, the candidate and its priority on the Sentinels. */
-  function evaluateWith(oldMaster: Partial<RedisStatus>, candidate: Partial<RedisStatus> = {}, priority = 1, epoch = 0) {
+  function evaluateWith(
+    oldMaster: Partial<RedisStatus>,
+    candidate: Partial<RedisStatus> = {},
+    priority = 1,
+    epoch = 0,
+  ) {
     const { snapshot } = buildDefaultCluster();
     const changes = { [record.from]: oldMaster, [record.to]: { ...candidate, runId: "candidate" } };
     const nodes = snapshot.nodes.map((node) => ({ ...node, ...changes[node.node] }));
@@ -200,7 +210,8 @@ describe("shouldRestoreSetting", () => {
   const priority = { node: "redis-slave-1", name: "replica-priority", previous: "100", temporary: ["1"] };
 
   it("restores every value that the switchover may have set", () => {
-    for (const value of temporary) expect(shouldRestoreSetting(topology, minReplicas, value, true)).toBe(true);
+    for (const value of temporary)
+      expect(shouldRestoreSetting(topology, minReplicas, value, true)).toBe(true);
     expect(shouldRestoreSetting(topology, priority, "1", false)).toBe(true);
   });
 

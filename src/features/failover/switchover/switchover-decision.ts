@@ -41,7 +41,8 @@ export function evaluateSwitchover(
   const isMovingAgain = reachable.some(
     ({ flags, monitoredNode }) => flags.includes("failover_in_progress") && monitoredNode === reportedMaster,
   );
-  if (reportedMaster !== record.from && !isCoordinating && !isMovingAgain) return finishIfPromoted(reportedMaster, snapshot);
+  if (reportedMaster !== record.from && !isCoordinating && !isMovingAgain)
+    return finishIfPromoted(reportedMaster, snapshot);
   if (busy !== undefined) return { do: "wait", reason: `${busy.node} reports a failover in progress` };
   const swapDecision = record.isCoordinated === true ? evaluateRoleSwap(record, snapshot) : null;
   if (swapDecision !== null) return swapDecision;
@@ -140,7 +141,11 @@ const RECENT_SWITCHOVER_MS = 5 * 60_000;
  * Returns true if a write pause or a restart hold on the old master may stem from this switchover. Both expire, so a
  * wrong "false" only causes a delay. `now` is Unix time in ms.
  */
-export function isSwitchoverRecent({ sentinel }: Topology, { startedAt }: SwitchoverRecord, now: number): boolean {
+export function isSwitchoverRecent(
+  { sentinel }: Topology,
+  { startedAt }: SwitchoverRecord,
+  now: number,
+): boolean {
   // A coordinated failover pauses writes for `failover-timeout`.
   return Math.abs(now - startedAt) < RECENT_SWITCHOVER_MS + sentinel.failoverTimeoutMs;
 }

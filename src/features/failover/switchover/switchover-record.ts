@@ -138,14 +138,25 @@ export async function recordSwitchoverSetting(
   const previous = Array.isArray(reply) ? String(reply[1]) : "";
   const record = await requireRunningSwitchover(ctx);
   const earlier = record.changed.find((each) => each.node === id && each.name === name);
-  const entry = { node: id, name, previous, ...earlier, temporary: [...(earlier?.temporary ?? []), ...temporary] };
+  const entry = {
+    node: id,
+    name,
+    previous,
+    ...earlier,
+    temporary: [...(earlier?.temporary ?? []), ...temporary],
+  };
   const changed = [...record.changed.filter((each) => each !== earlier), entry];
   await ctx.runtime.store.write(SWITCHOVER_RECORD, { ...record, changed });
   return previous;
 }
 
 /** Changes a setting on a node for the duration of a switchover, after recording its original value on disk. */
-export async function setSwitchoverSetting(ctx: Context, id: string, name: string, value: string): Promise<void> {
+export async function setSwitchoverSetting(
+  ctx: Context,
+  id: string,
+  name: string,
+  value: string,
+): Promise<void> {
   await recordSwitchoverSetting(ctx, id, name, [value]);
   await queryNode(ctx, resolveSwitchoverServerAddress(ctx.topology, id), "CONFIG", "SET", name, value);
 }

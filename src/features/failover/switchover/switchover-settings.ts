@@ -98,10 +98,7 @@ export function fenceBeforeWritePauseEnds(
   const createTooLateError = () =>
     new VedetteError(`requesting the failover: not enough time remains in the write pause on ${from}`, {
       cause,
-      next:
-        cause === undefined
-          ? "retry when this host is less busy"
-          : advise`run ${vedette`status`}`,
+      next: cause === undefined ? "retry when this host is less busy" : advise`run ${vedette`status`}`,
     });
   const fenceInMs = getRemainingMs() - (1 - FENCE_AT_PAUSE_FRACTION) * pauseMs;
   if (fenceInMs < 0) throw createTooLateError();
