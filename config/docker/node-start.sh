@@ -74,6 +74,14 @@ run_or_exit() {
   exit 1
 }
 
+# read_clock: sets `now` to the uptime in centiseconds. Without /proc/uptime it uses the wall clock, in the same unit
+# but with a resolution of one second.
+read_clock() {
+  if read -r now _ 2>/dev/null </proc/uptime; then now=${now%.*}${now#*.}; else now=$(date +%s)00; fi
+  # In the first second of uptime, which a container can also see, the leading 0 would make the number octal.
+  case $now in 0*) now=$((1$now - 1000)) ;; esac
+}
+
 # commit_files FILE...: renames each FILE.tmp.PID to FILE. Syncs the files first, because a power failure could
 # otherwise leave an empty file under the new name.
 commit_files() {
@@ -1164,14 +1172,6 @@ master_sync_in_progress:1"*) ;;
     *"
 master_link_status:up"*) state="$state up" ;;
   esac
-}
-
-# read_clock: sets `now` to the uptime in centiseconds. Without /proc/uptime it uses the wall clock, in the same unit
-# but with a resolution of one second.
-read_clock() {
-  if read -r now _ 2>/dev/null </proc/uptime; then now=${now%.*}${now#*.}; else now=$(date +%s)00; fi
-  # In the first second of uptime, which a container can also see, the leading 0 would make the number octal.
-  case $now in 0*) now=$((1$now - 1000)) ;; esac
 }
 
 # finish_start: runs in the background after the server starts. Lifts the fence once the Sentinels confirm the node as master,
