@@ -63,6 +63,7 @@ case $* in
           cat "$FAKE/$port.sentinel"
           ;;
         'SENTINEL '*) ;;
+        'CONFIG '*) echo "$host $port $line" >>"$FAKE/asked"; [ -e "$FAKE/refuse-config" ] || echo OK ;;
         *) echo "$host $port $line" >>"$FAKE/asked" ;;
       esac
     done
@@ -1494,6 +1495,17 @@ describe("after the server has started", () => {
     expect(readSentCommands()).toBe(
       "127.0.0.1 6379 CONFIG SET min-replicas-max-lag 10\n127.0.0.1 6379 CONFIG SET min-replicas-to-write 0\n",
     );
+  });
+
+  it.each([
+    ["master", SELF, ["role:master"]],
+    ["replica", OTHER, ["role:slave", "master_link_status:up"]],
+  ])("tries again if a %s rejects the commands that lift its fence", async (_, view, info) => {
+    writeFileSync(join(stubDataDir, "refuse-config"), "");
+    setSentinelViews(view, view, view);
+    setInfoReply("redis-master", ["loading:0", ...info]);
+    await startNode("redis-master");
+    await expect.poll(readSentCommands, { timeout: 10_000 }).toMatch(/to-write 0[^]*to-write 0/);
   });
 
   it("stays fenced longer while a Sentinel is unreachable, because it may be running a failover", async () => {

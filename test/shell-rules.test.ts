@@ -83,7 +83,7 @@ while read -r line; do
   case $line in
     'connect '*) port=\${line##* } ;;
     'SENTINEL MASTER '*) cat "\${0%/*}/$port.reply" ;;
-    CONFIG*) echo "$line" >>"\${0%/*}/commands" ;;
+    CONFIG*) echo "$line" >>"\${0%/*}/commands" && echo OK ;;
   esac
 done
 `;

@@ -121,8 +121,10 @@ query_self() { query_server "${LOCAL_HOST:-127.0.0.1}" "$PORT" "$@"; }
 # replies. Use one CONFIG SET per setting: multiple settings require Redis 7.
 send_to_self() { printf '%s\n' "$@" | query_self; }
 
-# lift_fence [COMMAND...]: restores the configured min-replicas settings, and then sends the additional commands.
+# lift_fence [COMMAND...]: restores the configured min-replicas settings, and then sends the additional commands. Fails
+# unless the server replies OK to each.
 # shellcheck disable=SC2120 # node-runner.sh passes no commands
 lift_fence() {
-  send_to_self "CONFIG SET min-replicas-max-lag $MIN_REPLICAS_MAX_LAG" "CONFIG SET min-replicas-to-write $MIN_REPLICAS" "$@" >/dev/null
+  set -- "CONFIG SET min-replicas-max-lag $MIN_REPLICAS_MAX_LAG" "CONFIG SET min-replicas-to-write $MIN_REPLICAS" "$@"
+  [ "$(send_to_self "$@" | grep -cx OK)" -eq $# ]
 }

@@ -54,9 +54,10 @@ finish_start() {
       'slave up')
         # The node started as a replica, or was demoted while fenced. Restore both min-replicas and the priority.
         mark_files_replaced
-        lift_fence "CONFIG SET replica-priority $PRIORITY"
-        log_message "in sync with the master; replica-priority set to $PRIORITY"
-        return
+        if lift_fence "CONFIG SET replica-priority $PRIORITY"; then
+          log_message "in sync with the master; replica-priority set to $PRIORITY"
+          return
+        fi
         ;;
       master)
         read_clock
@@ -72,8 +73,7 @@ finish_start() {
           if [ "$sentinel_hangs" = no ]; then stable_period=120; else stable_period=500; fi
           # Between hosts, a partition can also make a query fail immediately ("No route to host").
           if [ -n "${SEPARATE_HOSTS:-}" ] && [ "$reply_count" -lt "$SENTINEL_COUNT" ]; then stable_period=500; fi
-          if [ "$confirmations" -ge 3 ] && [ $((polled_at - confirmed_since)) -ge "$stable_period" ]; then
-            lift_fence
+          if [ "$confirmations" -ge 3 ] && [ $((polled_at - confirmed_since)) -ge "$stable_period" ] && lift_fence; then
             log_message "confirmed as master at config epoch $epoch; accepting writes"
             return
           fi
