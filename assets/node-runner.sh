@@ -5,6 +5,7 @@
 #   sh node-runner.sh NODE_DIR serve|started|ready|switchover|pre-stop|pid
 #   sh node-runner.sh NODE_DIR stop TERM|KILL SECONDS
 #   sh node-runner.sh NODE_DIR hold "UNTIL REASON"
+#   sh node-runner.sh NODE_DIR guard PID
 #
 # serve      The container's main process. If the server is killed or shuts down, the container exits too, and
 #            Kubernetes restarts it and reports the cause. If the server fails, the container keeps running, so that an
@@ -22,6 +23,7 @@
 # stop       Stops the server but keeps the container and its volume available, for example for a restore. The server
 #            starts again when the file `stopped` is deleted.
 # hold       Takes a restart hold.
+# guard      Fences the server with this PID whenever it is an isolated master. `serve` does this itself.
 #
 # The uppercase settings come from NODE_DIR/start.env. The functions are in assets/lib; node-start.sh explains how they
 # use variables.
@@ -38,6 +40,7 @@ secret_file=$node_dir/secret
 . "${0%/*}/lib/sentinels.sh"
 . "${0%/*}/lib/file-evidence.sh"
 . "${0%/*}/lib/run-server.sh"
+. "${0%/*}/lib/fence-probes.sh"
 . "${0%/*}/lib/isolation-fence.sh"
 . "${0%/*}/lib/shutdown-switchover.sh"
 . "${0%/*}/lib/pod-termination.sh"
@@ -55,6 +58,7 @@ log_to_server() { log_message "$@" >>"/proc/$(cut -d' ' -f1 "$PID_FILE")/fd/1"; 
 
 case $2 in
   hold) set_restart_hold "$3" ;;
+  guard) guard_master "$3" ;;
   serve) run_server ;;
   stop) stop_server "$3" "$4" ;;
   pid) ! is_owner_alive "$PID_FILE" || echo "$owner_pid" ;;

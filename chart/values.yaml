@@ -112,8 +112,8 @@ sentinel:
   replicas: 3
   # -- How many Sentinels must agree that the master is down. Defaults to a majority.
   quorum:
-  # -- How long the master must be unreachable before a failover. Defaults to 5000. The minimum is 500, unless
-  # `config` shortens the ping period.
+  # -- How long the master must be unreachable before a failover. Defaults to 5000. The minimum is 1000, which an
+  # isolated master needs to stop accepting writes before it is replaced.
   downAfterMilliseconds:
   persistence:
     # -- The volume size of each Sentinel, which writes only a few kilobytes.

@@ -41,7 +41,7 @@ function writeTestFile(name: string, text: string): string {
 function runShell(code: string, env: Record<string, string> = {}): string {
   const script = `set -u
     node_dir=$1 secret_file=$1/secret
-    for part in common process redis-cli sentinels node-data file-evidence isolation-fence; do . "assets/lib/$part.sh"; done
+    for part in common process redis-cli sentinels node-data file-evidence fence-probes isolation-fence; do . "assets/lib/$part.sh"; done
     ${code}`;
   const { stdout, stderr } = spawnSync("sh", ["-c", script, "sh", dir], {
     encoding: "utf8",
@@ -83,7 +83,6 @@ while read -r line; do
   case $line in
     'connect '*) port=\${line##* } ;;
     'SENTINEL MASTER '*) cat "\${0%/*}/$port.reply" ;;
-    CONFIG*) echo "$line" >>"\${0%/*}/commands" && echo OK ;;
   esac
 done
 `;
@@ -164,9 +163,7 @@ done
     expectResults({ shell, typescript }, expected);
 
     // A pod that was isolated, and has no replicas yet, follows the same rule as a starting node.
-    writeTestFile("cut-off", "");
-    const isolationCheck = 'log_to_server() { :; }; check_isolation role:master; [ -e "$node_dir/commands" ]';
-    expect(isTrueInShell(isolationCheck, env)).toBe(shell);
+    expect(runShell("start_confirmation 3>&1", env)).toBe(shell ? "confirmed" : "unconfirmed");
   });
 
   it.each<[string, View[], boolean]>([

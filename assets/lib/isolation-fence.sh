@@ -1,12 +1,11 @@
 # Fences a master that is isolated by a network partition, and preserves its AOF.
 #
-# Reads: node_dir, REDIS_NODES, SENTINEL_COUNT, MAJORITY, FENCE, DATA_DIR, AOF_DIR, and the results of
-#        poll_sentinels
-# Sets:  isolated_file, preserved_dir
+# Reads: node_dir, REDIS_NODES, SENTINEL_COUNT, MAJORITY, FENCE, DATA_DIR, AOF_DIR, and the results of poll_sentinels
+#        and of fence-probes.sh
+# Sets:  preserved_dir, now_ms
 
 # A master that is partitioned together with some clients would keep accepting their writes, and a failover on the other
 # side would discard them. The fence only rejects writes. The Sentinels still decide which node is master.
-isolated_file=$node_dir/cut-off
 preserved_dir=${DATA_DIR:-}/held/cut-off
 
 # has_replica_majority INFO SECONDS: succeeds if a majority of the replicas have acknowledged within SECONDS, or if the
@@ -31,26 +30,91 @@ is_master_after_isolation() {
   fi
 }
 
-# check_isolation INFO: fences this master if it can reach neither a majority of its replicas nor a majority of the Sentinels, and
-# lifts the fence when the isolation ends. INFO is the reply to INFO replication.
-# Neither signal is enough alone: a replica may be on the same Kubernetes node, and all Sentinels may be restarting
-# while the master is healthy.
+# guard_master PID: fences the Redis process PID whenever it is an isolated master, until it exits. Also runs on a replica,
+# so that the probes are connected when it is promoted. Runs in the background.
+guard_master() {
+  while kill -0 "$1" 2>/dev/null; do
+    while sleep 1 && echo second; do :; done 2>/dev/null | read_probes "$1"
+  done
+}
+
+# read_probes PID: handles the lines on stdin, which must be a pipe, until the process PID exits. The probes and
+# start_confirmation write to the same pipe. Runs in a subshell.
+read_probes() {
+  exec 3>/proc/self/fd/0
+  trap 'stop_probes self $sentinel_keys $peer_keys' EXIT
+  own_role='' owns_fence='' isolated_since='' fence_not_before=0 confirmation='' confirm_not_before=0
+  while read -r line && kill -0 "$1" 2>/dev/null; do
+    read_clock
+    now_ms=$((now * 10))
+    handle_probe_line "$line"
+  done
+}
+
+# handle_probe_line LINE: acts on a probe's reply, on the result of start_confirmation, or on the line `second`.
+handle_probe_line() {
+  case $1 in
+    second)
+      # `vedette up` rewrites the file when hosts or settings change.
+      # shellcheck source=/dev/null
+      [ ! -s "$node_dir/start.env" ] || . "$node_dir/start.env"
+      update_probes
+      # The replicas still replicate from this node and receive all its writes, so the preserved AOF is not needed.
+      if [ "$own_role$owns_fence$isolated_since" = master ] && [ -d "$preserved_dir" ] && has_replica_majority "$(query_self INFO replication)" 1; then
+        rm -rf "$preserved_dir"
+      fi
+      ;;
+    confirmed | unconfirmed)
+      if [ "$1 $confirmation $owns_fence" = 'confirmed running yes' ] && ! is_isolated; then end_isolation; fi
+      confirmation='' confirm_not_before=$((now_ms + 1000))
+      ;;
+    *)
+      record_reply "$1"
+      [ -z "$role" ] || { own_role=$role && check_isolation; }
+      ;;
+  esac
+}
+
+# check_isolation: fences this master once it has been isolated for two probe intervals, and starts to lift the fence when
+# the isolation ends. Call it for each reply of this node's server. After a stall of the server or the host, all replies
+# are overdue, and the two intervals give them time to arrive.
 check_isolation() {
-  if [ -e "$isolated_file" ]; then
-    if is_master_after_isolation "$1"; then end_isolation; fi
-    return
+  if [ "$own_role" != master ]; then
+    isolated_since=''
+    [ -z "$owns_fence" ] || end_isolation
+  elif is_isolated; then
+    isolated_since=${isolated_since:-$now_ms} confirmation=${confirmation:+void}
+    # The replies arrive once per interval, with jitter.
+    [ $((now_ms - isolated_since)) -lt $((probe_interval * 3 / 2)) ] || [ "$now_ms" -lt "$fence_not_before" ] || set_fence
+  else
+    isolated_since=''
+    [ -z "$owns_fence" ] || [ -n "$confirmation" ] || [ "$now_ms" -lt "$confirm_not_before" ] || start_confirmation
   fi
-  # The replicas still replicate from this node and receive all its writes, so the preserved AOF is not needed.
-  if [ -d "$preserved_dir" ] && has_replica_majority "$1" 1; then rm -rf "$preserved_dir"; fi
-  # Detection takes 2 s for the replica lag, 1 s until the next check and 1.5 s for this query. The fence is therefore
-  # in place before the Sentinels' down-after of 5 s expires.
-  if has_replica_majority "$1" 1 || { poll_sentinels_within 1.5 && [ "$reply_count" -ge "$MAJORITY" ]; }; then return; fi
-  # Check the replicas again, because the queries can also time out on a healthy but overloaded host.
-  if has_replica_majority "$(query_self INFO replication)" 2; then return; fi
-  true >"$isolated_file" # unlike `:`, `true` does not end the shell if the disk is full
-  send_to_self 'CONFIG SET min-replicas-max-lag 10' "CONFIG SET min-replicas-to-write $FENCE" >/dev/null
+}
+
+# set_fence: makes this master reject writes, and preserves its AOF. The caller repeats it after a failure, and otherwise
+# once per second, because another process may reset the setting.
+# Sets `owns_fence`, unless safe start or a switchover has already fenced the node: they have their own conditions for
+# lifting it.
+set_fence() {
+  reply=$(send_to_self 'CONFIG GET min-replicas-to-write' "CONFIG SET min-replicas-to-write $FENCE" 'CONFIG SET min-replicas-max-lag 10')
+  case $reply in
+    *"${nl}OK${nl}OK") fence_not_before=$((now_ms + 1000)) outcome='rejecting writes because this master is isolated' ;;
+    *) outcome='this master is isolated, but has not confirmed that it rejects writes; retrying' ;;
+  esac
+  case $owns_fence$reply in yes* | "min-replicas-to-write$nl$FENCE$nl"*) return 0 ;; esac
+  owns_fence=yes
   preserve_isolated_aof
-  log_to_server "rejecting writes because this master is isolated: only $acked_count of $peer_count replicas and $reply_count of $SENTINEL_COUNT Sentinels are reachable"
+  log_to_server "$outcome: it is in contact with $contact_count of $SENTINEL_COUNT Sentinels and $replica_count of $peer_count replicas"
+}
+
+# start_confirmation: asks the Sentinels in the background whether this node is still the master, and writes the answer
+# to descriptor 3. The answer is void if the node is isolated again in the meantime, because a failover may have begun.
+start_confirmation() {
+  confirmation=running
+  (
+    if is_master_after_isolation "$(query_self INFO replication)" && ! is_hold_active; then echo confirmed; else echo unconfirmed; fi >&3 &
+  )
 }
 
 # preserve_isolated_aof: hard-links the AOF files into `preserved_dir`. After the partition, the node may resync from the
@@ -76,9 +140,10 @@ publish_preserved_aof() {
   rm -rf "$preserved_dir"
 }
 
-# end_isolation: lifts the fence and removes the isolation marker.
+# end_isolation: lifts the fence. After a failure, `owns_fence` stays set, so that check_isolation tries again.
 end_isolation() {
-  lift_fence && rm -f "$isolated_file"
+  lift_fence || return 0
+  owns_fence='' fence_not_before=0
   log_to_server 'no longer isolated; restored the min-replicas settings'
 }
 

@@ -1,6 +1,6 @@
 # Runs and stops the server in a pod, and checks whether it has started and is ready.
 #
-# Reads: node_dir, KIND, PID_FILE, WAIT_FILE, DATA_DIR, IN_POD, owner_pid, isolated_file, preserved_dir, starting_file
+# Reads: node_dir, KIND, PID_FILE, WAIT_FILE, DATA_DIR, IN_POD, owner_pid, preserved_dir, starting_file
 # Sets:  leaving_file
 
 stopped_file=$node_dir/stopped
@@ -17,16 +17,12 @@ is_started() {
 }
 
 # check_ready: succeeds if the node is a master, or a replica in sync that has rewritten its AOF after a start from the
-# RDB file. On a master, it also runs the isolation check (check_isolation) and returns its status. On a replica, it
-# cleans up after an earlier isolation.
-# Sets `info` to the reply to INFO replication.
+# RDB file. On a replica, it also publishes the AOF files from an earlier isolation.
 check_ready() {
-  info=$(query_self INFO replication)
-  case $info in
-    *role:master*) check_isolation "$info" ;;
+  case $(query_self INFO replication) in
+    *role:master*) ;;
     *master_link_status:up*)
       [ ! -d "$preserved_dir" ] || publish_preserved_aof
-      [ ! -e "$isolated_file" ] || end_isolation
       [ ! -e "$rdb_start_file" ] || is_aof_complete
       ;;
     *) return 1 ;;
@@ -112,6 +108,7 @@ run_server() {
     sh "${0%/*}/node-start.sh" "$node_dir" &
     server_pid=$!
     [ "$KIND" != redis ] || watch_server "$server_pid" &
+    [ "$KIND" != redis ] || guard_master "$server_pid" &
     # A signal interrupts `wait`, so repeat it until the server has exited.
     while wait "$server_pid"; exit_code=$?; kill -0 "$server_pid" 2>/dev/null; do :; done
     server_pid=''
@@ -126,11 +123,10 @@ run_server() {
   done
 }
 
-# watch_server PID: runs check_ready until the Redis process exits, and maintains the file `ready`. Checks a synced
-# replica every 3 s, and otherwise every second: a master must detect its isolation before the Sentinels promote another
-# node. Runs in the background.
+# watch_server PID: runs check_ready until the Redis process exits, and maintains the file `ready`. Checks a ready
+# node every 3 s, and otherwise every second. Runs in the background.
 watch_server() {
-  rm -f "$ready_file" "$isolated_file" # a leftover marker would lift the new server's startup fence
+  rm -f "$ready_file"
   while kill -0 "$1" 2>/dev/null; do
     interval=1
     # `vedette up` rewrites the file when hosts are added or removed.
@@ -138,7 +134,7 @@ watch_server() {
     [ ! -s "$node_dir/start.env" ] || . "$node_dir/start.env"
     if check_ready; then
       [ -e "$ready_file" ] || true >"$ready_file"
-      case $info in *role:master*) ;; *) interval=3 ;; esac
+      interval=3
     elif [ -e "$ready_file" ]; then
       rm -f "$ready_file"
     fi

@@ -119,12 +119,6 @@ template renders no objects. The init containers check the remaining rules of `v
 {{- end }}
 {{- end }}
 
-{{- /* The minimum is the ping period (300 ms by default) plus 200 ms. If `config` changes the period, the init containers check it. */}}
-{{- $hasDefaultPingPeriod := not (or (eq (toString (.Values.config.failover).detection) "fast") ((.Values.config.sentinel).periods).ping) }}
-{{- if and $hasDefaultPingPeriod (lt (int (.Values.sentinel.downAfterMilliseconds | default 5000)) 500) }}
-{{- $errors = append $errors "sentinel.downAfterMilliseconds: below 500, Sentinel can mark a healthy new master as down and fail over again. Raise this value, or lower config.sentinel.periods.ping" }}
-{{- end }}
-
 {{- $profiles := toJson .Values.config.profile }}
 {{- if and (contains `"store"` $profiles) (contains `"cache"` $profiles) }}
 {{- $errors = append $errors "config.profile: `cache` evicts keys and `store` does not. Choose one of them" }}

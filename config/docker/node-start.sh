@@ -348,10 +348,12 @@ query_self() { query_server "${LOCAL_HOST:-127.0.0.1}" "$PORT" "$@"; }
 # replies. Use one CONFIG SET per setting: multiple settings require Redis 7.
 send_to_self() { printf '%s\n' "$@" | query_self; }
 
-# lift_fence [COMMAND...]: restores the configured min-replicas settings, and then sends the additional commands.
+# lift_fence [COMMAND...]: restores the configured min-replicas settings, and then sends the additional commands. Fails
+# unless the server replies OK to each.
 # shellcheck disable=SC2120 # node-runner.sh passes no commands
 lift_fence() {
-  send_to_self "CONFIG SET min-replicas-max-lag $MIN_REPLICAS_MAX_LAG" "CONFIG SET min-replicas-to-write $MIN_REPLICAS" "$@" >/dev/null
+  set -- "CONFIG SET min-replicas-max-lag $MIN_REPLICAS_MAX_LAG" "CONFIG SET min-replicas-to-write $MIN_REPLICAS" "$@"
+  [ "$(send_to_self "$@" | grep -cx OK)" -eq $# ]
 }
 
 # --- assets/lib/sentinels.sh ---
@@ -1191,9 +1193,10 @@ finish_start() {
       'slave up')
         # The node started as a replica, or was demoted while fenced. Restore both min-replicas and the priority.
         mark_files_replaced
-        lift_fence "CONFIG SET replica-priority $PRIORITY"
-        log_message "in sync with the master; replica-priority set to $PRIORITY"
-        return
+        if lift_fence "CONFIG SET replica-priority $PRIORITY"; then
+          log_message "in sync with the master; replica-priority set to $PRIORITY"
+          return
+        fi
         ;;
       master)
         read_clock
@@ -1209,8 +1212,7 @@ finish_start() {
           if [ "$sentinel_hangs" = no ]; then stable_period=120; else stable_period=500; fi
           # Between hosts, a partition can also make a query fail immediately ("No route to host").
           if [ -n "${SEPARATE_HOSTS:-}" ] && [ "$reply_count" -lt "$SENTINEL_COUNT" ]; then stable_period=500; fi
-          if [ "$confirmations" -ge 3 ] && [ $((polled_at - confirmed_since)) -ge "$stable_period" ]; then
-            lift_fence
+          if [ "$confirmations" -ge 3 ] && [ $((polled_at - confirmed_since)) -ge "$stable_period" ] && lift_fence; then
             log_message "confirmed as master at config epoch $epoch; accepting writes"
             return
           fi

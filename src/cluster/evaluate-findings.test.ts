@@ -621,9 +621,7 @@ describe("cluster-wide findings", () => {
     expect(getMessageForHosts("confirmed", "m1", "m2", "m3", "m4")).toBeUndefined();
     expect(getMessageForHosts("fenced", "m1", "m2", "m3", "m1")).toBeUndefined();
     expect(getMessageForHosts("fenced", "m1", "m2", "m2", "m2")).toMatch(/are on m2/);
-    expect(getMessageForHosts("async", "m1", "m2", "m2", "m2")).toMatch(
-      /are on m2: if that host is isolated by a network partition/,
-    );
+    expect(getMessageForHosts("async", "m1", "m2", "m2", "m2")).toBeUndefined();
     expect(getMessageForHosts("async", "m1", "m1", "m2", "m2")).toBeUndefined();
   });
 

@@ -52,8 +52,8 @@ const RULES: ValidationRule[] = [
   checkFailureDomains,
   failover.checkPromotableReplicas,
   failover.checkClientLimits,
+  failover.checkDownAfterAllowsFence, // first, because its minimum is the higher one
   failover.checkMinDownAfter,
-  failover.checkDownAfterExceedsFenceDelay,
   failover.checkMinPingPeriod,
   failover.checkFailoverTimeoutLength,
   data.checkMinReplicasAttainable,

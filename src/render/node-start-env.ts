@@ -1,4 +1,5 @@
 import { START_FENCE_MIN_REPLICAS } from "../config/settings/durability.ts";
+import { getFenceTiming, MIN_FENCE_DOWN_AFTER_MS } from "../config/settings/fence-timing.ts";
 import {
   usesBridgeNetwork,
   getSentinelMajority,
@@ -72,10 +73,12 @@ export function buildContainerStartEnv(topology: Topology, node: ClusterNode): R
 }
 
 /** Returns the additional environment of a node that `assets/node-runner.sh` runs and its platform restarts. */
-export function buildNodeRunnerEnv({ failover }: Topology): Record<string, string> {
+export function buildNodeRunnerEnv({ failover, sentinel }: Topology): Record<string, string> {
   return {
     RESTART_GRACE: CONTAINER_RESTART_DELAY_SECONDS,
     FAILOVER_PROPAGATE: failover.propagate ? "on" : "off",
+    FENCE_DOWN_AFTER: String(getFenceTiming(sentinel.downAfterMs).downAfterMs),
+    FENCE_MIN_DOWN_AFTER: String(MIN_FENCE_DOWN_AFTER_MS),
   };
 }
 

@@ -457,9 +457,8 @@ describe.skipIf(HELM_SKIP_REASON !== null)("Helm chart", () => {
   });
 
   it.each([
-    { sentinel: { downAfterMilliseconds: 500 }, config: { failover: null, sentinel: { periods: null } } },
-    { sentinel: { downAfterMilliseconds: 450 }, config: { failover: { detection: "fast" } } },
-    { sentinel: { downAfterMilliseconds: 480 }, config: { sentinel: { periods: { ping: "280ms" } } } },
+    { sentinel: { downAfterMilliseconds: 1000 }, config: { failover: null, sentinel: { periods: null } } },
+    { config: { failover: { detection: "fast" } } },
     { sentinel: { resources: { requests: { cpu: 0.5, memory: "1Gi" }, limits: { memory: "1024Mi" } } } },
     { sentinel: { resources: { requests: { cpu: 2 }, limits: null } } },
     { podSecurityContext: { runAsUser: 0 }, containerSecurityContext: { runAsNonRoot: false } },
@@ -522,7 +521,10 @@ describe.skipIf(HELM_SKIP_REASON !== null)("Helm chart", () => {
     [{ config: { security: { application: { name: "operator" } } } }, /application.name/],
     [{ replica: { resources: { limits: { memory: "900m" } } } }, /limits.memory/],
     [{ sentinel: { downAfterMilliseconds: 5 } }, /sentinel.downAfterMilliseconds/],
-    [{ sentinel: { downAfterMilliseconds: 499 } }, /sentinel\.downAfterMilliseconds: below 500/],
+    [
+      { sentinel: { downAfterMilliseconds: 999 }, config: { failover: { detection: "fast" } } },
+      /sentinel.downAfterMilliseconds.*1,?000/,
+    ],
     [
       { sentinel: { resources: { requests: { cpu: 0.6, memory: "256Mi" } } } },
       /requests\.cpu: 0\.6 is above the limit of 500m[^]*Raise sentinel\.resources\.limits\.memory/,

@@ -1,6 +1,6 @@
 import { createConfigJsonSchema } from "../../src/config/config-schema.ts";
 import { HOST_ONLY_KEYS } from "../../src/config/rules/kubernetes-rules.ts";
-import { getMinDownAfterMs } from "../../src/config/settings/failover-profiles.ts";
+import { MIN_FENCE_DOWN_AFTER_MS } from "../../src/config/settings/fence-timing.ts";
 import { RESERVED_POD_LABELS } from "../../src/config/settings/kubernetes-settings.ts";
 import { readChartValues } from "./values-file.ts";
 
@@ -58,7 +58,7 @@ function listConstraints(configKeys: Record<string, JsonSchema>): [RegExp, JsonS
     [/^replica\.replicas$/, getKey("redis", "replicas")],
     [/^sentinel\.replicas$/, getKey("sentinel", "count")],
     [/^sentinel\.quorum$/, { type: ["integer", "null"], minimum: 1 }],
-    [/^sentinel\.downAfterMilliseconds$/, { type: ["integer", "null"], minimum: getMinDownAfterMs(0) }],
+    [/^sentinel\.downAfterMilliseconds$/, { type: ["integer", "null"], minimum: MIN_FENCE_DOWN_AFTER_MS }],
     [/^service\.type$/, { enum: ["ClusterIP", "NodePort", "LoadBalancer"] }],
     [/^console\.service\.port$/, { type: "integer", minimum: 1, maximum: 65_535 }],
     [/^console\.ingress\.host$/, { type: "string", pattern: "^([a-z0-9]([a-z0-9.-]*[a-z0-9])?)?$" }],

@@ -82,18 +82,6 @@ describe.runIf(CAN_INJECT_FAULTS)("host failures with the default durability", (
     expect((await expectSafeWrites(rebootAll)).lost).toEqual([]);
   });
 
-  it("fences a partitioned master before it is replaced, and reports the writes that it accepted", async () => {
-    let writes: HostWriters["writes"] = [];
-    const { lost } = await expectSafeWrites((writers) => {
-      ({ writes } = writers);
-      return partition([masterHost], untilFailover(writers));
-    });
-    const oldMaster = writes[0]!.master;
-    const replacedAt = writes.find(({ master }) => master !== oldMaster)!.at;
-    expect(writes.filter(({ master, at }) => master === oldMaster && at > replacedAt)).toEqual([]);
-    expect(lost.length).toBeGreaterThan(0);
-  });
-
   it("keeps the master and every write when only one replica's host cannot reach it", async () => {
     const { lost } = await expectSafeWrites((writers) =>
       partition([masterHost, replicaHosts[0]], () =>

@@ -5,8 +5,10 @@ import { rm } from "node:fs/promises";
 import { promisify } from "node:util";
 import { afterEach, expect, it, onTestFinished } from "vitest";
 import { pollUntil } from "../../src/base/clock.ts";
+import { FENCE_CLIENT_NAME } from "../../src/config/settings/fence-timing.ts";
 import type { NodeId } from "../../src/config/topology.ts";
 import { waitForCompleteAof } from "../../src/engine/actions/persist-before-stop.ts";
+import { buildNodeRunnerEnv } from "../../src/render/node-start-env.ts";
 import { requireRedisBinaries } from "../../src/runtimes/control-plane/processes/binaries.ts";
 import { itExtended } from "../support/extended-tests.ts";
 import type { LiveCluster } from "../support/live-cluster.ts";
@@ -29,7 +31,7 @@ useHealthySharedCluster(
 afterEach(async () => {
   for (const node of cluster.listDataNodeIds()) {
     await cluster.runtime.holds.release(node);
-    for (const marker of ["leaving", "stopped", "ready", "cut-off"])
+    for (const marker of ["leaving", "stopped", "ready"])
       await rm(`${cluster.runtime.paths.redis(node)}/${marker}`, { force: true });
   }
 });
@@ -261,15 +263,12 @@ it("keeps running when the node is stopped intentionally, and exits when the nod
   const node = cluster.listDataNodeIds().find((each) => each !== master) ?? "";
   const dir = cluster.runtime.paths.redis(node);
   await cluster.runtime.control.stop(node, "graceful", 20_000);
-  writeFileSync(`${dir}/cut-off`, ""); // left over by a server that exited while isolated
   const log = openSync(`${dir}/pod.log`, "w");
   const pod = spawn("sh", ["assets/node-runner.sh", dir, "serve"], { stdio: ["ignore", log, log] });
   const exited = once(pod, "exit");
   const isReady = () => existsSync(`${dir}/ready`);
   const waitUntilReady = () => pollUntil(async () => isReady(), { timeoutMs: 30_000, intervalMs: 100 });
   expect(await waitUntilReady()).toBe(true);
-  // that would lift the new server's fence
-  expect(readFileSync(`${dir}/pod.log`, "utf8")).not.toContain("no longer isolated");
   const { stdout } = await promisify(execFile)("sh", ["assets/node-runner.sh", dir, "stop", "TERM", "20"]);
   expect(stdout).toBe("exited\n");
   await runPodScript(node, "started"); // must pass, or Kubernetes would kill the pod
@@ -345,26 +344,36 @@ it.each(["vedette stop", "Kubernetes"])(
   },
 );
 
+/** Runs the isolation fence of a node until the test ends, and waits until it probes all Sentinels. */
+async function startGuard(node: NodeId): Promise<void> {
+  const [pid = ""] = readFileSync(cluster.runtime.paths.pid(node), "utf8").split(" ");
+  const guard = spawn("sh", ["assets/node-runner.sh", cluster.runtime.paths.redis(node), "guard", pid], {
+    env: { ...process.env, ...buildNodeRunnerEnv(cluster.ctx.topology) },
+    detached: true,
+    stdio: "ignore",
+  });
+  onTestFinished(() => void process.kill(-guard.pid!, "SIGKILL"));
+  for (const sentinel of cluster.listSentinelIds())
+    await expect
+      .poll(() => cluster.call(sentinel, "CLIENT", "LIST"), { timeout: 30_000 })
+      .toMatch(new RegExp(`name=${FENCE_CLIENT_NAME} .*cmd=sentinel`));
+}
+
 it("fences an isolated master, and lifts the fence if it is still the master afterward", async () => {
   const master = await cluster.getMaster();
-  const others = [
-    ...cluster.listDataNodeIds().filter((node) => node !== master),
-    ...cluster.listSentinelIds().slice(1),
-  ];
-  const tryWrite = async () =>
-    (await cluster.call(master, "SET", "k", "v").catch(String)) === "OK" ? "taken" : "refused";
-  await runPodScript(master, "ready");
-  expect(await tryWrite()).toBe("taken");
-  const resume = await hangNodes(...others);
-  const isRefusingWrites = async () =>
-    runPodScript(master, "ready").then(async () => (await tryWrite()) === "refused");
-  expect(await pollUntil(isRefusingWrites, { timeoutMs: 30_000, intervalMs: 200 })).toBe(true);
+  const tryWrite = () => cluster.call(master, "SET", "k", "v").catch(String);
+  const wait = { timeout: 30_000, interval: 200 };
+  await startGuard(master);
+  const resumeSentinels = await hangNodes(...cluster.listSentinelIds().slice(1));
+  const isRefused = async () => (await tryWrite()) !== "OK";
+  const timeoutMs = cluster.ctx.topology.sentinel.downAfterMs;
+  expect(await pollUntil(isRefused, { timeoutMs }), "a fence while the replicas reply").toBeNull();
+  const resumeReplicas = await hangNodes(...cluster.listDataNodeIds().filter((node) => node !== master));
+  await expect.poll(tryWrite, wait).toContain("NOREPLICAS");
   const heldAofDir = `${cluster.runtime.paths.redis(master)}/data/held/cut-off`;
-  expect(existsSync(`${heldAofDir}/appendonly.aof.manifest`)).toBe(true); // kept in case it was failed over
-  await resume();
-  const isAcceptingWrites = async () =>
-    runPodScript(master, "ready").then(async () => (await tryWrite()) === "taken");
-  expect(await pollUntil(isAcceptingWrites, { timeoutMs: 30_000, intervalMs: 200 })).toBe(true);
-  const isReleased = async () => runPodScript(master, "ready").then(() => !existsSync(heldAofDir));
-  expect(await pollUntil(isReleased, { timeoutMs: 30_000, intervalMs: 200 })).toBe(true);
+  // The files are kept in case the master was failed over.
+  await expect.poll(() => existsSync(`${heldAofDir}/appendonly.aof.manifest`), wait).toBe(true);
+  await Promise.all([resumeSentinels(), resumeReplicas()]);
+  await expect.poll(tryWrite, wait).toBe("OK");
+  await expect.poll(() => existsSync(heldAofDir), wait).toBe(false);
 });

@@ -116,7 +116,7 @@ const getRelocationHint = (node = "") =>
   advise`${vedette`restart ${node}`} (if its volume is local to the host, delete its PersistentVolumeClaim first)`;
 
 /**
- * Reports a host that runs so many data nodes that its loss or isolation would stop or lose writes.
+ * Reports a host that runs so many data nodes that its loss would stop writes.
  *
  * Kubernetes spreads pods only as far as there are hosts: with four nodes on three hosts, two
  * share a host.
@@ -129,23 +129,14 @@ function checkDataNodePlacement({
   const needed = Math.max(...nodes.map(({ minReplicas }) => minReplicas.toWrite));
   const listNodesOn = (host: string) =>
     nodes.filter(({ id }) => hostByNode?.get(id) === host).map(({ id }) => id);
-  const describeImpact = (colocatedCount: number) => {
+  const sharedHost = [...new Set(hostByNode?.values())].find((host) => {
+    const colocatedCount = listNodesOn(host).length;
     const remaining = nodes.length - colocatedCount;
-    if (colocatedCount < 2 || remaining === 0) return null;
-    if (remaining - 1 < needed)
-      return "if that host fails, too few replicas remain, and the master rejects all writes";
-    // A master that can reach most of its replicas does not consider itself isolated (`check_isolation` in
-    // assets/node-runner.sh).
-    return (colocatedCount - 1) * 2 > nodes.length - 1
-      ? "if that host is isolated by a network partition, a master on it keeps accepting writes that the failover then discards"
-      : null;
-  };
-  const sharedHost = [...new Set(hostByNode?.values())].find(
-    (host) => describeImpact(listNodesOn(host).length) !== null,
-  );
+    return colocatedCount >= 2 && remaining > 0 && remaining - 1 < needed;
+  });
   if (sharedHost === undefined) return null;
   return createFinding("NODES_COLOCATED", "info", null, {
-    message: `${formatList(listNodesOn(sharedHost))} are on ${sharedHost}: ${describeImpact(listNodesOn(sharedHost).length)}`,
+    message: `${formatList(listNodesOn(sharedHost))} are on ${sharedHost}: if that host fails, too few replicas remain, and the master rejects all writes`,
     action: advise`lower ${setting("redis.replicas")} to at most one data node per host; or, when another host is available, run ${getRelocationHint(listNodesOn(sharedHost).at(-1))}`,
   });
 }

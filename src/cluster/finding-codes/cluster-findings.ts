@@ -136,9 +136,9 @@ export const CLUSTER_FINDINGS = {
     reportedBy: "status",
     group: "cluster",
     severities: ["info"],
-    risk: "losing one host blocks writes or loses some of them",
+    risk: "losing one host blocks writes",
     meaning:
-      "On Kubernetes, one host runs so many data nodes that its failure would leave too few replicas to accept writes, or that an isolated master on it would keep accepting writes.",
+      "On Kubernetes, one host runs so many data nodes that its failure would leave too few replicas to accept writes.",
     action:
       "Lower `redis.replicas` to at most one data node per host. Alternatively, add a host and run `vedette restart NODE` for one of the nodes. If its volume is local to the host, delete its PersistentVolumeClaim first.",
   },

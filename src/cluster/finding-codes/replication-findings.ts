@@ -101,7 +101,7 @@ export const REPLICATION_FINDINGS = {
     severities: ["info"],
     risk: "acknowledged writes are lost during a network partition",
     meaning:
-      "`min-replicas-to-write` is 0, so an isolated master keeps accepting writes that a failover then discards. On Kubernetes, an isolated master stops accepting writes after a few seconds.",
+      "`min-replicas-to-write` is 0, so an isolated master keeps accepting writes that a failover then discards. On Kubernetes and Linux hosts, an isolated master stops accepting writes before it is replaced.",
     action:
       "If the data must not be lost, set `durability: fenced` or `durability: confirmed` and run `vedette up`.",
   },

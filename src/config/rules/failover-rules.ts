@@ -1,6 +1,7 @@
 import { advise, setting } from "../../base/remedy.ts";
 import { RUNTIME_TRAITS } from "../runtime-traits.ts";
 import { getMinDownAfterMs } from "../settings/failover-profiles.ts";
+import { getFenceTiming, getMinFenceDownAfterMs } from "../settings/fence-timing.ts";
 import { getSentinelMajority, type Topology } from "../topology.ts";
 import { formatDuration, parseSize } from "../../base/units.ts";
 import {
@@ -98,7 +99,9 @@ const IDLE_CLIENT_BYTES = 64 * 1024;
  * rejects any client over the limit, including a Sentinel that needs to promote the node.
  */
 export function checkClientLimits(topology: Topology, { oncePerKey }: ValidationRuleContext): void {
-  const minimum = 2 * topology.sentinel.nodes.length + topology.redis.nodes.length + VEDETTE_CONNECTIONS;
+  const { runtime, redis, sentinel } = topology;
+  const fenceProbes = RUNTIME_TRAITS[runtime].fencesIsolatedMaster ? redis.nodes.length : 0;
+  const minimum = 2 * sentinel.nodes.length + redis.nodes.length + fenceProbes + VEDETTE_CONNECTIONS;
   const limits: [name: string, tooLow: (value: string) => boolean, hint: string][] = [
     ["maxclients", (value) => Number(value) < minimum, "the Redis default is 10000"],
     [
@@ -173,17 +176,28 @@ export function checkFailoverTimeoutLength(topology: Topology, { problems }: Val
   });
 }
 
-/** How long a master takes to detect that it is partitioned, in ms (`check_isolation` in `assets/lib/isolation-fence.sh`). */
-const PARTITION_DETECTION_MS = 5_000;
-
-/** Gives advice if down-after is so short that a failover can complete before a partitioned master stops accepting writes. */
-export function checkDownAfterExceedsFenceDelay(
-  { runtime, sentinel }: Topology,
-  { problems, getSourceKey }: ValidationRuleContext,
+/**
+ * Reports an error if an isolated master could still accept writes when a replica is promoted, or if a healthy new
+ * master would fence itself.
+ */
+export function checkDownAfterAllowsFence(
+  { runtime, sentinel: { downAfterMs, periods } }: Topology,
+  { problems }: ValidationRuleContext,
 ): void {
-  if (!RUNTIME_TRAITS[runtime].fencesIsolatedMaster || sentinel.downAfterMs >= PARTITION_DETECTION_MS) return;
-  const text = `a partitioned master accepts writes for up to ${formatDuration(PARTITION_DETECTION_MS)}, and a failover can complete sooner; those writes are dropped and saved as lost writes`;
-  problems.info(getSourceKey("sentinel.downAfter"), text, {
-    hint: `use ${formatDuration(PARTITION_DETECTION_MS)} or more, so that the old master stops first`,
-  });
+  if (!RUNTIME_TRAITS[runtime].fencesIsolatedMaster) return;
+  if (problems.hasError("sentinel.downAfter", "sentinel.periods.ping")) return;
+  const minimum = getMinFenceDownAfterMs(periods.ping);
+  if (downAfterMs >= minimum) return;
+  const { latestFenceMs, earliestPromotionMs } = getFenceTiming(downAfterMs);
+  problems.error(
+    "sentinel.downAfter",
+    `must be at least ${formatDuration(minimum)} with runtime: ${runtime}`,
+    {
+      found: formatDuration(downAfterMs),
+      hint:
+        latestFenceMs > earliestPromotionMs
+          ? "with less, the Sentinels can promote a replica while an isolated master still accepts writes"
+          : advise`with less, a healthy new master can consider itself isolated and reject writes; raise it, or lower ${setting("sentinel.periods.ping")}`,
+    },
+  );
 }

@@ -122,15 +122,21 @@ describe("the rules for hosts", () => {
     );
   });
 
-  it("gives advice if a failover can complete before an isolated master fences itself", () => {
-    const listAdvice = (text: string) =>
-      parseTestTopology(text)
-        .advice.map(({ message }) => message)
-        .join();
-    expect(listAdvice(`${HOSTS}sentinel: { downAfter: 3s }`)).toContain(
-      "a partitioned master accepts writes",
-    );
-    expect(listAdvice(HOSTS)).not.toContain("partitioned");
+  it.each([
+    [
+      "downAfter: 999ms",
+      /^vedette.yaml:2:24 sentinel.downAfter: must be at least 1s .*still accepts writes/s,
+    ],
+    ["downAfter: 100ms", /must be at least 1s /],
+    ["downAfter: 2s, periods: { ping: 1s }", /must be at least 2200ms .*healthy new master/s],
+  ])("refuses a timing that the isolation fence cannot meet: %s", (settings, problem) => {
+    expect(listTopologyProblems(`${HOSTS}sentinel: { ${settings} }`)).toEqual([
+      expect.stringMatching(problem),
+    ]);
+  });
+
+  it.each(["failover: { detection: fast }", "sentinel: { downAfter: 1s }"])("accepts %s", (text) => {
+    expect(listTopologyProblems(`${HOSTS}${text}`)).toEqual([]);
   });
 
   it("gives each cluster its own backup directory", () => {

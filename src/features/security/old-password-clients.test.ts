@@ -29,6 +29,7 @@ it("lists the user's connections, except those of replicas, Sentinels and the pr
     formatClientLine({ name: "sentinel-1f2e3d4c-cmd" }),
     formatClientLine({ addr: "10.0.0.8:2", age: "900" }),
     formatClientLine({ name: "vedette-proxy" }),
+    formatClientLine({ name: "vedette-fence" }),
     "",
   ].join("\n");
   expect(parseUserConnections("a", text, "app")).toEqual([

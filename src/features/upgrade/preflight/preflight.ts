@@ -8,6 +8,7 @@ import { advise, vedette } from "../../../base/remedy.ts";
 import { queryInfo, type RedisConnection } from "../../../redis/connection.ts";
 import { getServerInfo } from "../../../redis/info.ts";
 import { getMaxMemory, getDirectiveValue, type NodeId, type RedisNode } from "../../../config/topology.ts";
+import { FENCE_CLIENT_NAME } from "../../../config/settings/fence-timing.ts";
 import { PROXY_CLIENT_NAME } from "../../../config/settings/proxy-settings.ts";
 import { readReplicationErrorBaseline } from "../../../engine/actions/replication-errors.ts";
 import { withScratchServer } from "../../backup/verification/scratch-server.ts";
@@ -137,15 +138,15 @@ async function inspectServer(redis: RedisConnection): Promise<PreflightServerPro
 }
 
 /**
- * Lists the application clients. Excludes this connection, replication links (flags S and M), Sentinels and
- * the proxy's health checks.
+ * Lists the application clients. Excludes this connection, replication links (flags S and M), Sentinels,
+ * the proxy's health checks and the probes of the isolation fence.
  */
 async function listClients(redis: RedisConnection): Promise<ConnectedClient[]> {
   const ownId = String(await redis.call("CLIENT", "ID"));
   return parseClientList(await redis.call("CLIENT", "LIST")).flatMap(
     ({ id, flags = "", name = "", addr = "", user = "default" }) => {
       const isInternal = /[SM]/.test(flags) || /^sentinel-[0-9a-f]+-(?:cmd|pubsub)$/.test(name);
-      if (id === ownId || isInternal || name === PROXY_CLIENT_NAME) return [];
+      if (id === ownId || isInternal || name === PROXY_CLIENT_NAME || name === FENCE_CLIENT_NAME) return [];
       return [{ user, host: addr.replace(/:\d+$/, ""), name }];
     },
   );
