@@ -39,6 +39,7 @@ export type OperationToCheck =
   | { operation: "reinit"; node: NodeId }
   | { operation: "testReplication" }
   | { operation: "backup" }
+  | { operation: "isolatedBackup" }
   | { operation: "flushAll" }
   | { operation: "benchmark" }
   | { operation: "stopNode"; node: NodeId }
@@ -99,6 +100,7 @@ const OPERATION_PRECONDITIONS: Record<
   ],
   // A backup uses a replica if there is one, so it is also allowed during a failover.
   backup: [checkNoOtherOperation, checkBackupSourceExists],
+  isolatedBackup: [checkNoOtherOperation],
   flushAll: [
     checkNoOtherOperation,
     checkReportedMasterUp,

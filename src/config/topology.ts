@@ -190,6 +190,11 @@ export function formatLocalHostSuffix({ localHost }: Topology): string {
   return localHost === null ? "" : ` on host ${localHost}`;
 }
 
+/** Returns `-NAME` for the name of a file that another host may create at the same time, or an empty string without `hosts`. */
+export function getLocalHostIdSuffix({ localHost }: Topology): string {
+  return localHost === null ? "" : `-${localHost}`;
+}
+
 /** Returns true if the cluster runs on plain hosts and this process does not. The cluster's paths then refer to the hosts. */
 export function isOnWorkstation({ hosts, localHost }: Topology): boolean {
   return hosts.length > 0 && localHost === null;

@@ -18,7 +18,14 @@ export function createManifestFixture(id: string, overrides: Partial<BackupManif
     memoryBytes: 1_000_000,
     databases: 16,
     epoch: 0,
-    source: { node: "redis-slave-1", host: "127.0.0.1", port: 6380, role: "replica", lagBytes: 0 },
+    source: {
+      node: "redis-slave-1",
+      host: "127.0.0.1",
+      port: 6380,
+      role: "replica",
+      lagBytes: 0,
+      isIsolated: false,
+    },
     expected: {
       keys: { db0: 1 },
       expires: { db0: 0 },

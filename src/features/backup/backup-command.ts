@@ -62,7 +62,9 @@ export async function runBackupCommand(invocation: Invocation): Promise<number> 
     ctx.report(text);
   };
   const signal = createInterruptAbortSignal(io, `backing up ${ctx.topology.name}`);
-  const request = { store, from: options.from ?? null, full: options.full === true };
+  // A scheduled backup of possibly outdated data would hide that the schedule is failing.
+  const allowsIsolatedSource = !isStartedBySupervisor();
+  const request = { store, from: options.from ?? null, full: options.full === true, allowsIsolatedSource };
   try {
     const manifest = await createBackup({ ...ctx, report }, request, signal, (progress) => {
       if (options.json !== true) progressBar.show(progress);

@@ -90,7 +90,7 @@ const MANIFEST_SCHEMA_VERSION = 2;
  */
 const manifestFieldsSchema = z.object({
   schema: z.literal(MANIFEST_SCHEMA_VERSION),
-  /** `dump-YYYYMMDD-HHMMSS`, in the local time of the host that created the backup. */
+  /** `dump-YYYYMMDD-HHMMSS`, in the local time of the host that created the backup. A suffix may follow. */
   id: z.string().regex(/^dump-[\w-]+$/),
   /**
    * The name of the data file in the same store: `ID.rdb`, plus `.gz` if compressed and `.age` if encrypted.
@@ -125,6 +125,8 @@ const manifestFieldsSchema = z.object({
     port: z.number(),
     role: z.enum(["master", "replica"]),
     lagBytes: z.number().nullable(),
+    /** See `BackupSourceNode.isIsolated`. */
+    isIsolated: z.boolean().default(false),
   }),
   expected: ExpectedContents,
   /**

@@ -4,7 +4,12 @@ import {
   createUnreachableStatus,
   buildDefaultCluster,
 } from "../../../test/support/cluster-builder.ts";
-import { getRequestedBackupSourceNode, chooseBackupSourceNode } from "./backup-source.ts";
+import type { RedisStatus, Snapshot } from "../../cluster/snapshot.ts";
+import {
+  getRequestedBackupSourceNode,
+  chooseBackupSourceNode,
+  chooseIsolatedSourceNode,
+} from "./backup-source.ts";
 
 describe("backup source selection", () => {
   it("chooses the connected replica with the least lag", () => {
@@ -68,5 +73,45 @@ describe("backup source selection", () => {
     expect(chooseBackupSourceNode(buildDefaultCluster().reportedMaster(null).down("x").snapshot)?.role).toBe(
       "replica",
     );
+  });
+});
+
+describe("the source of a backup while hosts are unreachable", () => {
+  const unreachableHosts = new Map([["a", "no reply"]]);
+  const buildSurvivors = (...replicas: Partial<RedisStatus>[]): Snapshot => {
+    const cluster = createClusterBuilder().master("redis-master", createUnreachableStatus("unreachable"));
+    for (const [index, status] of replicas.entries())
+      cluster.replica(`redis-slave-${index + 1}`, { link: "down", lagSeconds: 9, ...status });
+    return { ...cluster.sentinels(3).snapshot, master: null, unreachableHosts };
+  };
+
+  it("is the disconnected replica with the highest offset, or an unconfirmed master", () => {
+    expect(chooseIsolatedSourceNode(buildSurvivors({ offset: 5 }, { offset: 7 }), null)).toMatchObject({
+      node: "redis-slave-2",
+      isIsolated: true,
+      reason: "a replica that lost its master 9 s ago",
+    });
+    const withMaster = buildSurvivors({ offset: 5, role: "master" }, { offset: 7 });
+    expect(chooseIsolatedSourceNode(withMaster, null)?.node).toBe("redis-slave-1");
+    expect(chooseIsolatedSourceNode(withMaster, "redis-slave-2")?.node).toBe("redis-slave-2");
+  });
+
+  it("is never an empty replica that has not synced, or a node whose agent is down", () => {
+    const snapshot = buildSurvivors({ priority: 0, keys: {} }, { isProcessUnknown: true, link: "up" });
+    expect([chooseBackupSourceNode(snapshot), chooseIsolatedSourceNode(snapshot, null)]).toEqual([
+      null,
+      null,
+    ]);
+  });
+
+  it("is isolated although its link has not timed out yet", () => {
+    expect(chooseBackupSourceNode(buildSurvivors({ link: "up" }))?.isIsolated).toBe(true);
+  });
+
+  it("is not isolated while the master is confirmed, or while every host replies", () => {
+    const withMaster = { ...buildDefaultCluster().snapshot, unreachableHosts };
+    expect(chooseBackupSourceNode(withMaster)?.isIsolated).toBe(false);
+    const { unreachableHosts: _, ...allReply } = buildSurvivors({});
+    expect(chooseIsolatedSourceNode(allReply, null)).toBeNull();
   });
 });

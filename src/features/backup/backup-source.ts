@@ -7,6 +7,8 @@ export interface BackupSourceNode {
   role: "master" | "replica";
   lagBytes: number | null;
   reason: string;
+  /** True if hosts are unreachable and no master is confirmed, so that other nodes may have later writes. */
+  isIsolated: boolean;
 }
 
 /**
@@ -17,15 +19,47 @@ export interface BackupSourceNode {
  */
 export function chooseBackupSourceNode(snapshot: Snapshot): BackupSourceNode | null {
   const getLag = ({ lagBytes }: RedisStatus) => lagBytes ?? Number.MAX_SAFE_INTEGER;
-  const connected = snapshot.nodes.filter(
-    (node) => node.state === "up" && node.role === "replica" && node.link === "up",
-  );
+  const usable = listUsableNodes(snapshot);
+  const connected = usable.filter((node) => node.role === "replica" && node.link === "up");
   const [best] = connected.toSorted((a, b) => getLag(a) - getLag(b));
   if (best !== undefined)
-    return toBackupSource(best, "replica", `the replica with the least lag (${describeLag(best.lagBytes)})`);
-  const master = snapshot.nodes.find((node) => node.node === snapshot.master?.node && node.role === "master");
-  if (master?.state !== "up") return null;
-  return toBackupSource(master, "master", "the master, because no replica is connected");
+    return toBackupSource(snapshot, best, `the replica with the least lag (${describeLag(best.lagBytes)})`);
+  const master = usable.find((node) => node.node === snapshot.master?.node && node.role === "master");
+  if (master === undefined) return null;
+  return toBackupSource(snapshot, master, "the master, because no replica is connected");
+}
+
+/**
+ * Chooses the source of a backup that rescues the data of the surviving hosts: a master that the Sentinels cannot
+ * confirm, or else the disconnected replica with the highest offset. Returns null unless the cluster is in that state.
+ *
+ * @param id the node that the user has requested, if any
+ */
+export function chooseIsolatedSourceNode(snapshot: Snapshot, id: NodeId | null): BackupSourceNode | null {
+  // A replica has priority 0 until its first sync. If it is also empty, it has nothing to rescue.
+  const hasData = ({ priority, keys }: RedisStatus) => priority !== 0 || Object.keys(keys ?? {}).length > 0;
+  const [best] = listUsableNodes(snapshot)
+    .filter((node) => (id ?? node.node) === node.node && hasData(node))
+    .toSorted(
+      (a, b) =>
+        Number(b.role === "master") - Number(a.role === "master") || (b.offset ?? 0) - (a.offset ?? 0),
+    );
+  if (best === undefined || !isCutOffFromMaster(snapshot)) return null;
+  const reason =
+    best.role === "master"
+      ? "a master that no majority of the Sentinels confirms"
+      : `a replica that lost its master${(best.lagSeconds ?? -1) < 0 ? "" : ` ${best.lagSeconds} s ago`}`;
+  return toBackupSource(snapshot, best, reason);
+}
+
+/** A node's files can be read only through the agent of its host. */
+function listUsableNodes({ nodes }: Snapshot): RedisStatus[] {
+  return nodes.filter(({ state, isProcessUnknown }) => state === "up" && isProcessUnknown !== true);
+}
+
+function isCutOffFromMaster({ unreachableHosts, nodes, master }: Snapshot): boolean {
+  const isMasterUp = nodes.some(({ node, state }) => node === master?.node && state === "up");
+  return unreachableHosts !== undefined && !isMasterUp;
 }
 
 /**
@@ -36,11 +70,13 @@ export function getRequestedBackupSourceNode(snapshot: Snapshot, id: NodeId): Ba
   const node = snapshot.nodes.find((each) => each.node === id);
   if (node?.state !== "up" || node.role === null) return null;
   if (node.role === "replica" && node.link !== "up") return null;
-  return toBackupSource(node, node.role, "requested with --from");
+  return toBackupSource(snapshot, node, "requested with --from");
 }
 
-function toBackupSource(node: RedisStatus, role: "master" | "replica", reason: string): BackupSourceNode {
-  return { node: node.node, role, lagBytes: role === "master" ? 0 : node.lagBytes, reason };
+function toBackupSource(snapshot: Snapshot, node: RedisStatus, reason: string): BackupSourceNode {
+  const role = node.role ?? "replica";
+  const lagBytes = role === "master" ? 0 : node.lagBytes;
+  return { node: node.node, role, lagBytes, reason, isIsolated: isCutOffFromMaster(snapshot) };
 }
 
 function describeLag(bytes: number | null): string {

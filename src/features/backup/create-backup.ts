@@ -4,7 +4,7 @@ import { Readable } from "node:stream";
 import type { Snapshot as ClusterSnapshot } from "../../cluster/snapshot.ts";
 import { VedetteError } from "../../base/errors.ts";
 import { advise, vedette } from "../../base/remedy.ts";
-import type { NodeId, RedisNode } from "../../config/topology.ts";
+import { getLocalHostIdSuffix, type RedisNode } from "../../config/topology.ts";
 import { assertOperationAllowed, withoutOwnOperation } from "../../engine/preconditions.ts";
 import { requireNode, withTaskLock, appendHistory, type Context } from "../../engine/context.ts";
 import { observeCluster } from "../../engine/observe-cluster.ts";
@@ -21,7 +21,11 @@ import { sumKeyCounts, serializeManifest, type BackupManifest } from "./backup-m
 import { verifyNewBackup, type NewBackupVerification } from "./verification/verify-rdb.ts";
 import { assertSpaceForBackup } from "./free-space.ts";
 import { withPrivateTempDir } from "../../runtimes/shared/node-data/work-dir.ts";
-import { getRequestedBackupSourceNode, chooseBackupSourceNode } from "./backup-source.ts";
+import {
+  getRequestedBackupSourceNode,
+  chooseBackupSourceNode,
+  chooseIsolatedSourceNode,
+} from "./backup-source.ts";
 import type { BackupStore } from "./store/backup-store.ts";
 
 /**
@@ -49,8 +53,7 @@ export async function createBackup(
   const action = `backing up ${ctx.topology.name}`;
   const observed = await observeCluster(ctx);
   const snapshot = request.holdsLease === true ? withoutOwnOperation(observed) : observed;
-  assertOperationAllowed(ctx, snapshot, { operation: "backup" }, action);
-  const { node, source } = resolveSourceNode(ctx, snapshot, request.from, action);
+  const { node, source } = resolveSourceNode(ctx, snapshot, request, action);
   ctx.report(`backing up from ${source.node}: ${source.reason}`);
   return withTaskLock(ctx, "backup", async () => {
     const origin = await getClusterBackupOrigin(ctx);
@@ -59,7 +62,9 @@ export async function createBackup(
     return withPrivateTempDir(ctx.topology, "backup", async (dir) => {
       const rdb = join(dir, "dump.rdb");
       const { epoch } = snapshot;
-      const job = { ctx, action, origin, node, source, epoch, request, rdb, signal, onProgress };
+      // A backup on the other side of a partition may start in the same second.
+      const idSuffix = snapshot.unreachableHosts === undefined ? "" : getLocalHostIdSuffix(ctx.topology);
+      const job = { ctx, action, origin, idSuffix, node, source, epoch, request, rdb, signal, onProgress };
       const { manifest, settingsError } = await takeVerifiedBackup(job);
       await appendBackupHistory(ctx, manifest, request.store);
       await pinBackupsOnKeyDrop(ctx, request.store, manifest);
@@ -70,10 +75,14 @@ export async function createBackup(
   });
 }
 
-function resolveSourceNode(ctx: Context, snapshot: ClusterSnapshot, from: NodeId | null, action: string) {
-  if (from !== null) requireNode(ctx.topology, from);
-  const source =
+function resolveSourceNode(ctx: Context, snapshot: ClusterSnapshot, request: BackupRequest, action: string) {
+  const { from, allowsIsolatedSource = false } = request;
+  const usual =
     from === null ? chooseBackupSourceNode(snapshot) : getRequestedBackupSourceNode(snapshot, from);
+  const source = usual ?? (allowsIsolatedSource ? chooseIsolatedSourceNode(snapshot, from) : null);
+  const operation = allowsIsolatedSource && source?.isIsolated === true ? "isolatedBackup" : "backup";
+  assertOperationAllowed(ctx, snapshot, { operation }, action);
+  if (from !== null) requireNode(ctx.topology, from);
   const node = source === null ? null : requireNode(ctx.topology, source.node);
   if (source !== null && node?.kind === "redis") return { node, source };
   const reason =
@@ -119,7 +128,7 @@ async function storeManifest({ request, signal }: BackupJob, manifest: BackupMan
 }
 
 function buildManifest(
-  { ctx, origin, source: { node, role, lagBytes }, node: { host, port }, epoch }: BackupJob,
+  { ctx, origin, source: { node, role, lagBytes, isIsolated }, node: { host, port }, epoch }: BackupJob,
   { snapshot, stored, durationsMs }: StoredSnapshot,
   { verified }: NewBackupVerification,
   total: number,
@@ -139,7 +148,7 @@ function buildManifest(
     memoryBytes,
     databases,
     epoch,
-    source: { node, host, port, role, lagBytes },
+    source: { node, host, port, role, lagBytes, isIsolated },
     // Key names can be secrets (`session:TOKEN`), and anyone with read access to the store can read the
     // manifest.
     expected: isUnencrypted ? expected : { ...expected, samples: [] },

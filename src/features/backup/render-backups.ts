@@ -30,8 +30,14 @@ export function renderBackupResult(manifest: BackupManifest, location: string, c
     `  ${formatTotalKeys(expected.keys)}, ${formatBytes(bytes)}${uncompressedSize}, in ${prettyMs(durationsMs.total)}`,
     `  from ${source.node} (${source.role}) at offset ${expected.offset ?? "unknown"}, epoch ${epoch ?? "-"}; manifest ${id}.json`,
     `  ${formatVerification(manifest.verified, colors)}`,
+    ...(source.isIsolated ? [`  ${colors.yellow(describeIsolatedSource(manifest))}`] : []),
     "",
   ].join("\n");
+}
+
+/** Explains what a backup with `source.isIsolated` contains. */
+export function describeIsolatedSource({ id, source }: BackupManifest): string {
+  return `${id} contains only the data that ${source.node} had while hosts were unreachable and no master was confirmed; other nodes may have later writes`;
 }
 
 /** Describes a backup's verification result in one sentence. */
@@ -109,6 +115,7 @@ function formatBackupState(backup: BackupManifest, colors: Colors): string {
         : colors.red("VERIFICATION FAILED");
   const flags = [
     ...(encryption === null ? [] : ["encrypted"]),
+    ...(backup.source.isIsolated ? ["isolated source"] : []),
     ...(isPinnedByKeyDrop(backup) ? [`pinned (key count later dropped to ${keyDrop?.keys ?? 0})`] : []),
   ];
   return [status, ...flags].join(", ");
@@ -135,7 +142,7 @@ export function renderBackupManifest(
     ],
     [
       "source",
-      `${source.node} (${source.role}), Redis ${manifest.redisVersion ?? "unknown"}, epoch ${manifest.epoch ?? "-"}`,
+      `${source.node} (${source.isIsolated ? "isolated " : ""}${source.role}), Redis ${manifest.redisVersion ?? "unknown"}, epoch ${manifest.epoch ?? "-"}`,
     ],
     ["offset", `${expected.offset ?? "unknown"}, replication ID ${expected.replId ?? "unknown"}`],
     ["keys", keys.join(", ") || "none"],

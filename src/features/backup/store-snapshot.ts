@@ -24,12 +24,16 @@ export interface BackupRequest {
   full: boolean;
   /** True if the caller already holds the operation lease. */
   holdsLease?: boolean;
+  /** Allows `chooseIsolatedSourceNode` if there is no other source. */
+  allowsIsolatedSource?: boolean;
 }
 
 /** The state of a backup in progress. */
 export interface BackupJob extends BackgroundSaveRequest {
   /** The cluster's identity; null if the cluster was started by a version that did not assign one. */
   origin: BackupOrigin | null;
+  /** Appended to the ID of the backup. */
+  idSuffix: string;
   source: BackupSourceNode;
   epoch: number | null;
   request: BackupRequest;
@@ -85,7 +89,7 @@ export async function saveAndStoreSnapshot(job: BackupJob): Promise<StoredSnapsh
 
 /** Compresses, encrypts and stores the RDB stream under the first free ID for the snapshot's second. */
 async function storeRdb(
-  { ctx, origin, request, signal, onProgress }: BackupJob,
+  { ctx, origin, idSuffix, request, signal, onProgress }: BackupJob,
   time: number,
   open: () => Readable,
   isSaved: () => boolean,
@@ -93,7 +97,7 @@ async function storeRdb(
   const { backup: packing, name } = ctx.topology;
   const cluster = formatOriginName({ cluster: name, origin });
   for (let attempt = 1; ; attempt += 1) {
-    const id = formatTimestampedId("dump", time, attempt);
+    const id = formatTimestampedId("dump", time, attempt) + idSuffix;
     const file = `${id}.rdb${getEncodingSuffix(packing)}`;
     if (await isStoreNameTaken(request.store, `${id}.json`)) continue;
     const plain = new ChecksumStream((done) => {

@@ -1,4 +1,19 @@
-import { describe, expect, it } from "vitest";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { Readable } from "node:stream";
+import { describe, expect, it, onTestFinished } from "vitest";
+import { createFakeRuntime } from "../../../../test/support/fake-runtime.ts";
+import { createContext } from "../../../engine/context.ts";
+import { NO_SECRETS } from "../../../runtimes/interface/credentials.ts";
+import { DirectoryBackupStore } from "../store/directory-store.ts";
+import {
+  deleteAofChain,
+  readAofChainManifest,
+  updateAofChainManifest,
+  writeAofChainManifest,
+} from "./chain-store.ts";
+import { extendAofChain } from "./extend-chain.ts";
 import { buildDefaultCluster } from "../../../../test/support/cluster-builder.ts";
 import type { AofArchivePosition } from "../../../state/state-records.ts";
 import {
@@ -297,4 +312,48 @@ describe("archive source checks", () => {
     expect(getRecoverableUntil(allLinksDown, node)).toBe(100_000);
     expect(getRecoverableUntil(snapshot, { ...node, node: "redis-master" })).toBe(observedAt - 2_000);
   });
+});
+
+describe("archive runs on two hosts at once", () => {
+  const openStore = () => {
+    const dir = mkdtempSync(join(tmpdir(), "vedette-chains-"));
+    onTestFinished(() => rmSync(dir, { recursive: true }));
+    return new DirectoryBackupStore(dir);
+  };
+
+  /** Extends an empty chain as a run on `localHost` that finds these commands in the AOF. */
+  async function extendOn(store: DirectoryBackupStore, localHost: string, commands: number) {
+    const aof = Buffer.from("*1\r\n$4\r\nPING\r\n".repeat(commands));
+    const data = {
+      pinFile: async () => {},
+      list: async () => [],
+      read: async (_node: string, _path: string, start: number) => Readable.from([aof.subarray(start)]),
+    };
+    const topology = { ...buildDefaultCluster().topology, localHost };
+    const ctx = createContext(topology, createFakeRuntime({ data }), NO_SECRETS);
+    const job = { ctx, store, action: "archiving", signal: new AbortController().signal };
+    const status = { files: { increments: ["appendonly.aof.1.incr.aof"] } };
+    const chain = createChain({ compression: "none" });
+    return (await extendAofChain(job as never, chain, status as never, { dir: "." } as never)).chain;
+  }
+
+  it("do not replace each other's segments, which are all deleted with the chain", async () => {
+    const store = openStore();
+    const chain = await extendOn(store, "a", 1);
+    await extendOn(store, "b", 2);
+    await writeAofChainManifest(store, chain);
+    const [segment] = (await readAofChainManifest(store, chain.id))!.segments;
+    expect(await store.read(segment!.file)).toHaveLength(segment!.bytes);
+    await deleteAofChain(store, chain);
+    expect(await store.list()).toEqual([]);
+  });
+
+  it.each([{ until: 300_000 }, { segments: [createSegment()] }, { ended: "rewritten" }])(
+    "do not undo each other's progress (%#)",
+    async (progress) => {
+      const store = openStore();
+      await writeAofChainManifest(store, createChain(progress));
+      await expect(updateAofChainManifest(store, createChain())).rejects.toThrow("another run");
+    },
+  );
 });

@@ -26,7 +26,7 @@ import {
   readAofChainCatalog,
   deleteAofChain,
   readAofChainManifest,
-  writeAofChainManifest,
+  updateAofChainManifest,
 } from "./chain-store.ts";
 import {
   isNextAofBaseFile,
@@ -168,7 +168,7 @@ async function runArchivePass(
   const outcome = await continueChain(job, node, active, position);
   if ("endReason" in outcome) return closeAndRestartChain(job, active, outcome.endReason);
   const { chain: updated, aofStatus } = outcome;
-  await writeAofChainManifest(job.store, updated);
+  await updateAofChainManifest(job.store, updated);
   if (switchReason !== null) return switchNode(switchReason);
   if (isAofRewritten(active, aofStatus)) return rollOverChain(job, node, outcome);
   if (snapshot.observedAt - updated.from > MAX_AOF_CHAIN_DURATION_MS)
@@ -233,7 +233,7 @@ async function finishReplacedChains(
     if (chain === null || chain.ended !== null) continue;
     const node = topology.redis.nodes.find(({ id }) => id === chain.node);
     const close = (last: ArchiveChain) =>
-      writeAofChainManifest(job.store, { ...last, ended: replaced.reason });
+      updateAofChainManifest(job.store, { ...last, ended: replaced.reason });
     if (node === undefined || chain.until < clock.now() - topology.backup.archiveRetentionMs)
       await close(chain);
     else if (!isNodeUp(job, node.id)) waiting.push(replaced);
@@ -244,7 +244,7 @@ async function finishReplacedChains(
         else if (!outcome.isComplete || outcome.chain.until >= replaced.neededUntil)
           await close(outcome.chain);
         else {
-          await writeAofChainManifest(job.store, outcome.chain);
+          await updateAofChainManifest(job.store, outcome.chain);
           waiting.push(replaced);
         }
       } catch (error) {
@@ -295,7 +295,7 @@ async function rollOverChain(
   const reason = `${node.id} has rewritten its append-only file`;
   const next = await createAofChainFromBase(job, await readAofLocation(job.ctx, node, job.action), aofStatus);
   const until = isComplete && isNextAofBaseFile(old, aofStatus) ? Math.max(old.until, next.from) : old.until;
-  await writeAofChainManifest(job.store, { ...old, until, ended: reason });
+  await updateAofChainManifest(job.store, { ...old, until, ended: reason });
   const { data } = job.ctx.runtime;
   const linked = (await data.list(node.id, getTaskHardLinkDir("archive"))).map(({ name }) => name);
   await data.unpinFiles(
@@ -307,7 +307,7 @@ async function rollOverChain(
 }
 
 async function closeAndRestartChain(job: AofArchiveRunContext, chain: ArchiveChain, reason: string) {
-  await writeAofChainManifest(job.store, { ...chain, ended: reason });
+  await updateAofChainManifest(job.store, { ...chain, ended: reason });
   return startFreshChain(job, reason);
 }
 
@@ -337,12 +337,16 @@ function toNewChainResult(chain: ArchiveChain, reason: string, { position }: Aof
  * @param openChains the chains whose hard links are still needed
  */
 async function cleanUpArchive(
-  { ctx, store }: AofArchiveRunContext,
-  openChains: readonly { node: string }[],
+  { ctx, store, origin }: AofArchiveRunContext,
+  openChains: readonly { id: string; node: string }[],
 ): Promise<AofArchiveState["gaps"]> {
   const { topology, runtime, clock } = ctx;
   const { own } = await readAofChainCatalog(store, await loadBackupOwnerIdentity(ctx));
-  const expired = findExpiredAofChains(own, topology.backup.archiveRetentionMs, clock.now());
+  // No run closes a chain whose position record was lost, so it would never expire.
+  const isAbandoned = (chain: ArchiveChain) =>
+    chain.origin?.id === origin?.id && !openChains.some(({ id }) => id === chain.id);
+  const chains = own.map((chain) => (isAbandoned(chain) ? { ...chain, ended: "abandoned" } : chain));
+  const expired = findExpiredAofChains(chains, topology.backup.archiveRetentionMs, clock.now());
   for (const chain of expired)
     await deleteAofChain(store, chain).catch((error: unknown) =>
       ctx.report(
@@ -353,6 +357,6 @@ async function cleanUpArchive(
   for (const { id } of topology.redis.nodes)
     if (!openChains.some(({ node }) => node === id))
       await runtime.data.unpinFiles(id, "archive", null).catch(() => {});
-  const remaining = own.filter((chain) => !expired.includes(chain));
+  const remaining = chains.filter((chain) => !expired.includes(chain));
   return listArchiveGaps(remaining, clock.now());
 }

@@ -69,8 +69,7 @@ const chainFieldsSchema = z.object({
 const ArchiveChain = chainFieldsSchema
   .refine(
     ({ id, base, segments }) =>
-      isChainFile(id, "base\\.rdb", base.file) &&
-      segments.every(({ file }) => isChainFile(id, "\\d+\\.aof", file)),
+      isChainFile(id, "base\\.rdb", base.file) && segments.every(({ file }) => isSegmentFile(id, file)),
     "the manifest refers to a file that does not belong to this archive chain",
   )
   .refine(({ from, until }) => from <= until, "the manifest's end time is before its start time");
@@ -78,6 +77,11 @@ export type ArchiveChain = z.infer<typeof ArchiveChain>;
 
 /** The name, sizes and checksum of a stored file of a chain. */
 export type StoredAofChainFile = Pick<ArchiveChain["base"], "file" | "bytes" | "sha256" | "plainBytes">;
+
+/** Returns true if `file` has the name of one of the chain's segments. */
+export function isSegmentFile(id: string, file: string): boolean {
+  return isChainFile(id, "\\d+(?:-[a-z0-9-]+)?\\.aof", file);
+}
 
 function isChainFile(id: string, pattern: string, file: string): boolean {
   return (

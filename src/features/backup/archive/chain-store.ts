@@ -1,3 +1,4 @@
+import { VedetteError } from "../../../base/errors.ts";
 import type { BackupStore } from "../store/backup-store.ts";
 import { readManifests, type UnreadableManifest } from "../catalog/read-manifests.ts";
 import {
@@ -8,6 +9,7 @@ import {
 } from "../catalog/backup-ownership.ts";
 import {
   getAofChainBytes,
+  isSegmentFile,
   listAofChainFiles,
   parseArchiveChainManifest,
   type ArchiveChain,
@@ -65,12 +67,32 @@ export async function writeAofChainManifest(store: BackupStore, chain: ArchiveCh
   await store.replace(`${chain.id}.json`, `${JSON.stringify(chain)}\n`);
 }
 
+/** Replaces a chain's manifest. Throws if a run on another host has stored more of the chain, or ended it, meanwhile. */
+export async function updateAofChainManifest(store: BackupStore, chain: ArchiveChain): Promise<void> {
+  const stored = await readAofChainManifest(store, chain.id);
+  if (
+    stored !== null &&
+    (stored.ended !== null || stored.until > chain.until || stored.segments.length > chain.segments.length)
+  )
+    throw new VedetteError(
+      `extending the archive chain ${chain.id}: another run has continued it meanwhile`,
+      {
+        next: "wait for the next archive run",
+      },
+    );
+  await writeAofChainManifest(store, chain);
+}
+
 /**
  * Deletes all files of a chain. The manifest is deleted last, so that an interrupted deletion stays visible
  * and is retried.
  */
 export async function deleteAofChain(store: BackupStore, chain: ArchiveChain): Promise<void> {
-  for (const file of listAofChainFiles(chain)) await store.delete(file);
+  // An overlapping or killed run leaves segments that the manifest does not list.
+  const segments = (await store.list())
+    .map(({ name }) => name)
+    .filter((name) => isSegmentFile(chain.id, name));
+  for (const file of new Set([...segments, ...listAofChainFiles(chain)])) await store.delete(file);
 }
 
 /**

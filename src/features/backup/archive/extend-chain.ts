@@ -26,7 +26,7 @@ import {
 } from "./aof-status.ts";
 import { pollUntil } from "../../../base/clock.ts";
 import type { Snapshot } from "../../../cluster/snapshot.ts";
-import type { RedisNode } from "../../../config/topology.ts";
+import { getLocalHostIdSuffix, type RedisNode } from "../../../config/topology.ts";
 import { formatTimestampedId } from "../backup-manifest.ts";
 import { parseRdbCreationTime, isRdbCheckOk } from "../verification/verify-rdb.ts";
 import { withPrivateTempDir } from "../../../runtimes/shared/node-data/work-dir.ts";
@@ -97,7 +97,9 @@ async function appendSegment(
   const end = start + scanner.completeBytes;
   const number = String(chain.segments.length + 1).padStart(6, "0");
   const open = () => data.read(chain.node, path, start, end);
-  const { file, bytes, sha256 } = await storeChainFile(job, chain, `${chain.id}.${number}.aof`, open);
+  // During a partition, another host may extend the chain too. It must not replace a file that this manifest lists.
+  const name = `${chain.id}.${number}${getLocalHostIdSuffix(ctx.topology)}.aof`;
+  const { file, bytes, sha256 } = await storeChainFile(job, chain, name, open);
   const { firstTime, lastTime, startsWithTime } = scanner;
   const segment: ChainSegment = { file, aof, start, end, bytes, sha256, firstTime, lastTime, startsWithTime };
   return { ...chain, segments: [...chain.segments, segment] };
@@ -266,13 +268,13 @@ async function readBaseCreationTime(
 }
 
 /**
- * Returns an unused chain ID that includes a prefix of the cluster's identity. Two clusters may start a chain
- * in the same second, and each deletes files under its ID that no manifest lists.
+ * Returns an unused chain ID that includes a prefix of the cluster's identity, and the host. Two clusters or hosts may
+ * start a chain in the same second, and each deletes files under its ID that no manifest lists.
  */
-async function findFreeChainId({ store, origin }: AofArchiveRunContext, time: number): Promise<string> {
+async function findFreeChainId({ ctx, store, origin }: AofArchiveRunContext, time: number): Promise<string> {
   const originSuffix = origin === null ? "" : `-${origin.id.slice(0, 8)}`;
   for (let attempt = 1; ; attempt += 1) {
-    const id = `${formatTimestampedId("chain", time, attempt)}${originSuffix}`;
+    const id = `${formatTimestampedId("chain", time, attempt)}${originSuffix}${getLocalHostIdSuffix(ctx.topology)}`;
     if (!(await isStoreNameTaken(store, `${id}.json`))) return id;
   }
 }

@@ -6,6 +6,8 @@ import { afterEach, beforeEach, expect, it } from "vitest";
 import { createManifestFixture } from "../../../../test/support/backup-manifest.ts";
 import { buildDefaultCluster } from "../../../../test/support/cluster-builder.ts";
 
+import { createEmptyKeyCountBaseline } from "../../../cluster/key-count-drop.ts";
+import { resolveLatestBackup } from "../restore/latest-backup.ts";
 import type { KeyCountBaseline } from "../../../cluster/maintenance-status.ts";
 import { NO_SECRETS } from "../../../runtimes/interface/credentials.ts";
 import { createContext, type Context } from "../../../engine/context.ts";
@@ -122,4 +124,32 @@ it("does not pin a backup that was released before the next backup", async () =>
   expect(getBaseline()?.keys).toEqual({});
   await addBackup(2, 0);
   expect([await listPinnedIds(), await findIdBeforeDrop(), getBaseline()?.id]).toEqual([[], null, "dump-2"]);
+});
+
+it("neither trusts the key count of an isolated source nor lets it hide a later drop", async () => {
+  const source = { ...createManifestFixture("dump-0").source, isIsolated: true };
+  const listPinned = async () =>
+    (await readBackupCatalog(store, await loadBackupOwnerIdentity(ctx))).backups.flatMap(({ id, fall }) =>
+      fall === null ? [] : [id],
+    );
+  await addBackup(1, 100);
+  await addBackup(2, 20, { source });
+  expect(await listPinned()).toEqual([]);
+  await addBackup(3, 20);
+  expect(await listPinned()).toEqual(["dump-1"]);
+});
+
+it("keeps a recorded drop when another host has replaced the baseline at the same time", () => {
+  const dropped = { ...createEmptyKeyCountBaseline(1), drop: { time: 2, keys: 0 } };
+  expect(KEY_COUNT_BASELINE_RECORD.merge?.(createEmptyKeyCountBaseline(3), dropped)).toBe(dropped);
+});
+
+it("does not resolve `latest` silently to an isolated source that is behind an older backup", async () => {
+  const { source, expected } = createManifestFixture("dump-0");
+  await addBackup(1, 1, { expected: { ...expected, offset: 90 } });
+  await addBackup(2, 1, { source: { ...source, isIsolated: true }, expected: { ...expected, offset: 50 } });
+  expect(await resolveLatestBackup({ store, owner: await loadBackupOwnerIdentity(ctx) })).toMatchObject({
+    ambiguity: "dump-1 is older than dump-2, but its source had later writes",
+    candidateIds: ["dump-1", "dump-2"],
+  });
 });

@@ -27,7 +27,8 @@ export async function pinBackupsOnKeyDrop(
   store: BackupStore,
   created: BackupManifest,
 ): Promise<void> {
-  if (hasFailedVerification(created)) return;
+  // The key count of an isolated source may be outdated.
+  if (hasFailedVerification(created) || created.source.isIsolated) return;
   try {
     const owner = await loadBackupOwnerIdentity(ctx);
     const { backups } = await readBackupCatalog(store, owner);
@@ -48,8 +49,12 @@ export async function pinBackupsOnKeyDrop(
     // Also consider the last verified backup, because an unverified one may not be restorable, and the last
     // ones in this cluster's history, because the others may be forged.
     const own = earlier.filter((backup) => owner.isInHistory(getBackupOwnershipFields(backup)));
+    const ordinary = earlier.filter(({ source }) => !source.isIsolated);
     for (const before of new Set(
-      [earlier, own].flatMap((candidates) => [candidates[0], candidates.find(hasPassedVerification)]),
+      [earlier, own, ordinary].flatMap((candidates) => [
+        candidates[0],
+        candidates.find(hasPassedVerification),
+      ]),
     )) {
       if (
         before === undefined ||

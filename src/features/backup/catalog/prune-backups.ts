@@ -1,3 +1,9 @@
+import { createRefusalError } from "../../../base/errors.ts";
+import { advise, vedette } from "../../../base/remedy.ts";
+import { formatHostNames } from "../../../cluster/host-status.ts";
+import { RUNTIME_TRAITS } from "../../../config/runtime-traits.ts";
+import { getMajority } from "../../../config/topology.ts";
+import type { Context } from "../../../engine/context.ts";
 import type { Operation } from "../../../engine/operation.ts";
 import type { BackupManifest } from "../backup-manifest.ts";
 import type { BackupRepository } from "./backup-catalog.ts";
@@ -15,8 +21,9 @@ export const pruneBackupsOperation: Operation<
   { toDelete: BackupManifest[] },
   BackupDeletionResult & Pick<PruneRequest, "decisions">
 > = {
-  propose: async (_, { store, decisions }) => {
+  propose: async (ctx, { store, decisions }) => {
     const toDelete = listPrunableBackups(decisions);
+    if (toDelete.length > 0) await assertNotIsolated(ctx);
     const text = `Delete ${pluralize(toDelete.length, "backup")} from ${store.location}?`;
     return { plan: { toDelete }, question: toDelete.length === 0 ? null : { text, answer: "yes" } };
   },
@@ -31,6 +38,18 @@ export const pruneBackupsOperation: Operation<
     failed: failed.map(({ id }) => id),
   }),
 };
+
+/** Refuses on a minority of the hosts. The others may have pinned a backup that looks prunable from here. */
+async function assertNotIsolated({ topology, runtime }: Context): Promise<void> {
+  if (!RUNTIME_TRAITS[topology.runtime].hasHostAgents) return;
+  const unknown = (await runtime.nodes.inspect()).filter(({ state }) => state === "unknown");
+  const names = [...new Set(unknown.flatMap(({ hostName }) => hostName ?? []))];
+  if (topology.hosts.length - names.length >= getMajority(topology.hosts.length)) return;
+  throw createRefusalError(
+    `pruning backups: cannot reach ${formatHostNames(names)}, where a backup may have been pinned`,
+    advise`bring the hosts back, or delete single backups with ${vedette`backup delete ID`}`,
+  );
+}
 
 /** Returns the JSON output that lists each backup with the reasons to keep it. */
 export function toRetentionJson(decisions: readonly BackupKeepReasons[], applied: boolean) {

@@ -42,6 +42,14 @@ describe("retention", () => {
     });
   });
 
+  it("does not prune an ordinary backup in favor of one from an isolated source", () => {
+    const source = { ...createManifestFixture("dump-0").source, isIsolated: true };
+    const backups = [createBackupAt("2026-03-10T10:10"), createBackupAt("2026-03-10T10:50", { source })];
+    expect(getKeepReasons(backups)["2026-03-10T10:10"]).toContain(
+      "newest verified (among backups without an isolated source)",
+    );
+  });
+
   it("keeps a backup with a future timestamp without pruning others in its favor", () => {
     const withoutFuture = getKeepReasons([
       createBackupAt("2026-03-10T10:50"),

@@ -41,7 +41,7 @@ type RetentionPeriod = (typeof RETENTION_PERIODS)[number];
  *
  * Others may write to the store, and a clock may have been wrong. A backup with a future timestamp therefore
  * never displaces another, and a backup that is missing from the cluster's history never displaces one that
- * is in it.
+ * is in it. A backup from an isolated source, whose data may be old, never displaces an ordinary one.
  * @param backups the backups, in any order
  */
 export function evaluateRetention(
@@ -56,17 +56,21 @@ export function evaluateRetention(
     past.filter((backup) => isInHistory(getBackupOwnershipFields(backup))),
     keep,
   );
+  const ordinary = collectKeepReasons(
+    past.filter(({ source }) => !source.isIsolated),
+    keep,
+  );
   return newestFirst.map((backup) => {
     const kept = all.get(backup.id);
     if (kept === undefined) return { backup, keepReasons: ["timestamp in the future"] };
-    const ownReasons = own.get(backup.id) ?? [];
-    return {
-      backup,
-      keepReasons:
-        kept.length > 0
-          ? kept
-          : ownReasons.map((reason) => `${reason} (among backups in this cluster's history)`),
-    };
+    const listReasonsAmong = (reasons: Map<string, string[]>, group: string) =>
+      (reasons.get(backup.id) ?? []).map((reason) => `${reason} (among backups ${group})`);
+    const candidates = [
+      kept,
+      listReasonsAmong(own, "in this cluster's history"),
+      listReasonsAmong(ordinary, "without an isolated source"),
+    ];
+    return { backup, keepReasons: candidates.find((reasons) => reasons.length > 0) ?? [] };
   });
 }
 

@@ -9,6 +9,7 @@ import {
 import type { BackupOwnerIdentity } from "../catalog/backup-ownership.ts";
 import { hasPassedVerification, formatTotalKeys, type BackupManifest } from "../backup-manifest.ts";
 import { findBackupBeforeKeyDrop, isPinnedByKeyDrop } from "../catalog/key-drop-decision.ts";
+import { describeIsolatedSource } from "../render-backups.ts";
 
 /** The backup that `latest` resolves to in a restore. */
 interface LatestBackupResolution {
@@ -55,7 +56,11 @@ export async function resolveLatestBackup(repository: BackupRepository): Promise
   ]);
   const pinned = backups.find((each) => each.time < newest.time && isPinnedByKeyDrop(each));
   const lastKnown = findNewestInHistory(owner, newest, backups);
+  const withLaterWrites = newest.source.isIsolated
+    ? backups.find((each) => hasPassedVerification(each) && hasLaterWrites(each, newest))
+    : undefined;
   const notices = [
+    newest.source.isIsolated && describeIsolatedSource(newest),
     hidden.has(newest.id) &&
       `no verified backup is visible; using ${newest.id}, which is hidden by an S3 delete marker`,
     undecryptable &&
@@ -69,6 +74,7 @@ export async function resolveLatestBackup(repository: BackupRepository): Promise
       `${pinned.id} is also available; it was pinned because the key count dropped sharply at ${pinned.fall?.time ?? ""}`,
   ];
   const ambiguities = [
+    withLaterWrites && `${withLaterWrites.id} is older than ${newest.id}, but its source had later writes`,
     newerHidden && `${newerHidden.id} is newer than ${newest.id}, but is hidden by an S3 delete marker`,
     lastKnown &&
       `this cluster's history has no record of ${newest.id}; the newest verified backup that it records is ${lastKnown.id}`,
@@ -81,7 +87,13 @@ export async function resolveLatestBackup(repository: BackupRepository): Promise
     ambiguity: ambiguities.filter((each) => typeof each === "string").join("; "),
     candidateIds: [
       ...new Set(
-        [withMoreKeys ?? newest, lastKnown ?? newest, newest, newerHidden ?? newest].map(({ id }) => id),
+        [
+          withLaterWrites ?? withMoreKeys ?? newest,
+          withMoreKeys ?? newest,
+          lastKnown ?? newest,
+          newest,
+          newerHidden ?? newest,
+        ].map(({ id }) => id),
       ),
     ],
   };
@@ -102,6 +114,12 @@ function findNewestInHistory(
       (each) => hasPassedVerification(each) && !isFutureBackup(owner, each) && owner.isInHistory(each),
     ) ?? null
   );
+}
+
+function hasLaterWrites({ epoch, expected }: BackupManifest, other: BackupManifest): boolean {
+  return expected.replId === other.expected.replId
+    ? (expected.offset ?? 0) > (other.expected.offset ?? 0)
+    : (epoch ?? 0) > (other.epoch ?? Infinity);
 }
 
 const hasSameOriginAs = (newest: BackupManifest) => (backup: BackupManifest) =>
