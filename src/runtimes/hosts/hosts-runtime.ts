@@ -189,8 +189,10 @@ function openHostsCluster(
   excludedHosts: readonly string[],
 ): HostsCluster {
   const host = openControlHostState(topology, secrets);
-  const group = new HostGroup(topology, excludedHosts);
-  const store = new HostsClusterStore(topology, host.paths, host.clock, group);
+  const store =
+    HostsClusterStore.findLeaseHolder(topology) ??
+    new HostsClusterStore(topology, host.paths, host.clock, new HostGroup(topology, excludedHosts));
+  const { group } = store;
   return { ...host, group, store, getHost: (id) => group.get(findHostName(topology, id)) };
 }
 

@@ -61,13 +61,23 @@ export class HostsClusterStore extends FileClusterStore {
   private readonly lockEnvironment: LockEnvironment;
   private readonly fetcher: RecordFetcher;
   private lastLease: HostsLease | null = null;
+  private static lastLeaseHolder: HostsClusterStore | null = null;
+
+  /**
+   * Returns the store through which this process holds the cluster's lease, or null. An operation that opens the cluster
+   * again, as a password rotation does, must continue with that store.
+   */
+  static findLeaseHolder({ stateDir }: Topology): HostsClusterStore | null {
+    const store = HostsClusterStore.lastLeaseHolder;
+    return store?.lease != null && store.topology.stateDir === stateDir ? store : null;
+  }
 
   /** @param onLost must stop this process's work; an operation must be recoverable after an exit at any point */
   constructor(
     topology: Topology,
     paths: StatePaths,
     clock: Clock,
-    private readonly group: HostGroup,
+    readonly group: HostGroup,
     onLost: (error: VedetteError) => void = exitWithError,
   ) {
     super(topology, paths, clock);
@@ -91,6 +101,7 @@ export class HostsClusterStore extends FileClusterStore {
       const result = await HostsLease.tryAcquire(this.lockEnvironment, this.paths, { name, kind });
       if (result instanceof HostsLease) {
         this.lastLease = result;
+        HostsClusterStore.lastLeaseHolder = this;
         return kind === "repair" ? result : this.beginOperation(result);
       }
       const { holder } = result;
@@ -114,7 +125,7 @@ export class HostsClusterStore extends FileClusterStore {
     const reply = await lock.tryAcquire();
     if (!reply.isGranted) throw this.createBusyError(name, reply.holder);
     await this.fetcher.fetchNow(); // the previous holder may have run on another host
-    return { release: () => this.releaseAndNotify(lock) };
+    return { release: () => this.notifyAndRelease(lock) };
   }
 
   /** A cluster record is read without waiting for a peer, because a crash failover and a write pause read it. */
@@ -235,13 +246,14 @@ export class HostsClusterStore extends FileClusterStore {
     return {
       token: lease.token,
       whileWaiting: (work) => lease.whileWaiting(work),
-      release: () => this.releaseAndNotify(lease),
+      release: () => this.notifyAndRelease(lease),
     };
   }
 
-  private async releaseAndNotify(lock: Lock): Promise<void> {
-    await lock.release();
+  private async notifyAndRelease(lock: Lock): Promise<void> {
+    // Notify first. A reader that finds the lock free would take an outdated journal for that of an interrupted operation.
     await this.fetcher.notifyPeers();
+    await lock.release();
   }
 
   private createBusyError(name: string, holder: LockRecord | null): VedetteError {
