@@ -32,7 +32,7 @@ interface RuntimeTraits {
   hasHostAgents: boolean;
   /** Each host runs its own supervisor, console and monitoring services. Otherwise the cluster has one of each. */
   hasServicesPerHost: boolean;
-  /** The agents copy the state records, history, secrets and backups between the hosts. */
+  /** Every host has the cluster state, the history and the backups. */
   replicatesState: boolean;
   /** The workstation installs a read-only copy of `vedette.yaml` over SSH, and users fetch files the same way. */
   deploysOverSsh: boolean;
