@@ -24,8 +24,8 @@ const HISTORY_POLL_INTERVAL_MS = 250;
  * history is polled.
  */
 const REORDER_DELAY_MS = 400;
-/** The delay on plain hosts, where an agent fetches the history of the other hosts every 2 s. */
-const HOSTS_REORDER_DELAY_MS = 2_600;
+/** The delay on plain hosts, where a poll can reuse an earlier fetch, or wait 1 s for a silent host. */
+const HOSTS_REORDER_DELAY_MS = 1_600;
 
 /** The stream of all events of one cluster: the events of every Sentinel, and new history entries. */
 export class ClusterEventStream {
