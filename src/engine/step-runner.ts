@@ -98,14 +98,15 @@ async function recordInterruptedOperation(ctx: Context, last: Journal | null): P
  * Such a process cannot record its own end.
  */
 export async function findInterruptedOperation(store: ClusterStore): Promise<HistoryEvent | null> {
-  const isUnfinished = (journal: Journal | null): journal is Journal => journal?.state === "running";
-  const before = await store.read(JOURNAL_RECORD);
-  if (!isUnfinished(before)) return null;
-  // An operation that holds the lease is either this one, or records the interruption itself.
-  const holder = await store.getOperation();
-  if (holder !== null && (holder.kind !== "repair" || holder.name === before.operation)) return null;
-  const after = await store.read(JOURNAL_RECORD); // it may have finished in the meantime
-  return isUnfinished(after) && after.token === before.token ? createInterruptionEvent(after) : null;
+  // While the lease is held, the journal may be that of a running operation.
+  const readUnlessRunning = async () => {
+    const journal = (await store.getOperation()) === null ? await store.read(JOURNAL_RECORD) : null;
+    return journal?.state === "running" ? journal : null;
+  };
+  // Read twice, because an operation may start between the two reads of the first pass.
+  const first = await readUnlessRunning();
+  const second = first && (await readUnlessRunning());
+  return second !== null && second.token === first?.token ? createInterruptionEvent(second) : null;
 }
 
 function createInterruptionEvent(journal: Journal): HistoryEvent {

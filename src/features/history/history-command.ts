@@ -48,6 +48,8 @@ export async function runHistoryCommand(invocation: Invocation): Promise<number>
   }
   const range = parseHistoryRange(options, Date.now());
   const ctx = openPasswordOptionalContext(io, options);
+  // This comes first, because later reads may reuse the records that an earlier one has fetched from other hosts.
+  const interrupted = await findInterruptedOperation(ctx.runtime.store);
   await warnAboutUnreachableHosts(ctx, (line) => io.log(line));
   const status = {
     availabilityHeartbeat: await ctx.runtime.store.read(AVAILABILITY_HEARTBEAT_RECORD),
@@ -62,7 +64,6 @@ export async function runHistoryCommand(invocation: Invocation): Promise<number>
     io.log(
       `some failovers may not be listed: the logs of ${formatList(unreadable)} are in an unrecognized format`,
     );
-  const interrupted = await findInterruptedOperation(ctx.runtime.store);
   const all = interrupted === null ? events : [...events, interrupted];
   const relevant = options.json ? dropSupersededProgress(all) : filterNotableEvents(ctx.topology, all);
   const others = options.failovers ? [] : relevant.filter((event) => !isMasterChange(event));

@@ -72,7 +72,7 @@ export async function selectCommandHost(invocation: WorkstationInvocation): Prom
     renderDeployedConfig(topology, readFileSync(topology.file ?? "", "utf8"), addresses).text !== configText
   )
     io.log(
-      `warning: vedette.yaml differs from the configuration on host ${session.host.name}, which this command uses; run ${formatAdvice(vedette`up`)} to deploy it`,
+      `warning: vedette.yaml differs from the configuration on host ${session.host.name}, which this command uses; run ${formatAdvice(vedette`up --dry-run`)} to see the differences`,
     );
   return session;
 }
