@@ -134,6 +134,7 @@ const PURE_FILES = [
   /^src\/features\/diagnostics\/doctor\/(acl-excess|diagnose|diagnosis|production-checklist)\.ts$/,
   /^src\/features\/diagnostics\/doctor\/(relative-time|setting-drift)\.ts$/,
   /^src\/features\/drills\/(drill-(metrics|results|scenarios?)|failover-timings|benchmark\/benchmark-plan)\.ts$/,
+  /^src\/features\/hosts\/(deployment-revision|distribution-units)\.ts$/,
   /^src\/features\/lifecycle\/(initial-master|start-preconditions|systemd-unit|kept-files\/compare-files)\.ts$/,
   /^src\/features\/upgrade\/preflight\/preflight-(report|settings|users)\.ts$/,
 ];

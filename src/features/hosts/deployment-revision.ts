@@ -1,5 +1,5 @@
 import * as z from "zod";
-import { tryParseJson } from "../../base/file-reads.ts";
+import { tryOrNull } from "../../base/errors.ts";
 import type { InspectedHost } from "./host-facts.ts";
 
 /** The file in a host's configuration directory that records the deployed revision. Only root can read it. */
@@ -41,7 +41,7 @@ export type SettingHashes = ReadonlyMap<string, string>;
 
 /** Returns a host's revision, or null if its file is missing or damaged. */
 export function parseHostRevision({ facts }: Pick<InspectedHost, "facts">): DeploymentRevision | null {
-  return revisionSchema.safeParse(tryParseJson(facts.contents[REVISION_FILE] ?? "")).data ?? null;
+  return tryOrNull(() => revisionSchema.parse(JSON.parse(facts.contents[REVISION_FILE] ?? "")));
 }
 
 /** Returns the text of the revision file. It starts with the number, which the selection of a command's host reads. */

@@ -33,7 +33,8 @@ async function runRebootPhase({ io, options }: Invocation): Promise<number> {
   const ctx = openContext(io, options);
   const recordRemainingHosts = async () => {
     const remaining = options.rebootRemaining?.split(",").filter(Boolean);
-    if (remaining !== undefined) await recordProgress(ctx, "rolling reboot", "vedette restart", remaining);
+    const by = "vedette restart";
+    if (remaining !== undefined) await recordProgress(ctx, "rolling reboot", by, remaining);
   };
   if (options.rebootPhase === "plan") printJson(io, await prepareRollingReboot(ctx));
   else if (options.rebootPhase === "rejoin") {
