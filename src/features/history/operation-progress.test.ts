@@ -13,8 +13,7 @@ async function listRows(progress: readonly string[]): Promise<string[]> {
   for (const text of progress)
     await recordProgress(
       ctx,
-      "rolling restart",
-      "supervisor",
+      { operation: "rolling restart", by: "supervisor" },
       text.match(/\w/g) ?? [],
       text.endsWith("!") ? "SIGHUP" : undefined,
     );

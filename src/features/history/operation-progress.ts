@@ -5,7 +5,7 @@ import type { HistoryEvent } from "../../state/history-file.ts";
 // each node, which stays true if its process is killed.
 
 /** The operations that record their progress. */
-export type RollingOperation = "rolling restart" | "rolling reboot";
+type RollingOperation = "rolling restart" | "rolling reboot";
 
 /**
  * Records the nodes or hosts that a rolling operation still has to restart, or that it is done if there are none.
@@ -13,8 +13,7 @@ export type RollingOperation = "rolling restart" | "rolling reboot";
  */
 export function recordProgress(
   ctx: Context,
-  operation: RollingOperation,
-  by: string,
+  { operation, by }: { operation: RollingOperation; by: string },
   remaining: readonly string[],
   failure?: string,
 ): Promise<void> {

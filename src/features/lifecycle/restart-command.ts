@@ -33,8 +33,8 @@ async function runRebootPhase({ io, options }: Invocation): Promise<number> {
   const ctx = openContext(io, options);
   const recordRemainingHosts = async () => {
     const remaining = options.rebootRemaining?.split(",").filter(Boolean);
-    const by = "vedette restart";
-    if (remaining !== undefined) await recordProgress(ctx, "rolling reboot", by, remaining);
+    if (remaining !== undefined)
+      await recordProgress(ctx, { operation: "rolling reboot", by: "vedette restart" }, remaining);
   };
   if (options.rebootPhase === "plan") printJson(io, await prepareRollingReboot(ctx));
   else if (options.rebootPhase === "rejoin") {

@@ -47,7 +47,8 @@ export async function performRollingRestart(
 ): Promise<NodeId[]> {
   const pending = new Set(nodes);
   const restarted: NodeId[] = [];
-  const record = (failure?: string) => recordProgress(ctx, "rolling restart", by, [...pending], failure);
+  const record = (failure?: string) =>
+    recordProgress(ctx, { operation: "rolling restart", by }, [...pending], failure);
   try {
     if (pending.size > 0) await record();
     for (;;) {
