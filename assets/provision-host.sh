@@ -5,9 +5,9 @@
 # The print_* functions change nothing. They print one fact per line, as "KIND VALUE...", which host-facts.ts parses.
 # All other functions are idempotent.
 #
-# The user `vedette` can replace its directories with links at any time, and can kill or control a process that runs as
-# that user. So root reaches the cluster's directories only through `walk_path`, leaves their content to `as_vedette`, and
-# never gains a permission from the result of such a process.
+# The users `vedette` and `vedette-server` can replace their directories with links at any time, and can kill or control a
+# process that runs as that user. So root reaches the cluster's directories only through `walk_path`, leaves their content
+# to `as_owner`, and never gains a permission from the result of such a process.
 set -eu
 umask 022
 export LC_ALL=C PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
@@ -34,25 +34,29 @@ as_user() {
     setpriv --reuid "$user" --regid "$user" --clear-groups --no-new-privs "$@" 9>&-
 }
 as_vedette() { as_user vedette "$@"; }
+as_owner() { if [ "$1" = vedette ]; then shift && as_vedette "$@"; else as_user "$@"; fi; }
+is_cluster_user() { [ "$1" = vedette ] || [ "$1" = vedette-server ]; }
 as_unprivileged() { as_user 65534 "$@"; }
 get_main_pid() { systemctl show --property MainPID --value "$1"; }
 
 # walk_path PATH [create]: enters an absolute path one name at a time, as far as it can. Call it in a subshell, and then
 # act on ".", which no rename can replace. It follows a link only in a directory that only root can change. With `create`,
-# it creates the missing directories that are not below one of `vedette`. Sets these variables:
+# it creates the missing directories that are not below one of a cluster user. Sets these variables:
 #   walked        reached, missing, file, denied (as on NFS with root_squash), or link (also for a replaced directory)
 #   here          the path that was entered last; `name` is the last name that was examined
-#   is_delegated  true if `vedette` owns a directory above that name
+#   delegate      the cluster user that owns a directory above that name, `both`, or nothing
 #   link_count    the number of links that were followed
 walk_path() {
   cd /
-  rest=$1/ here='' is_delegated=false link_count=0
+  rest=$1/ here='' delegate='' link_count=0
   while [ -n "$rest" ]; do
     next=${rest%%/*} rest=${rest#*/}
     case $next in '' | .) continue ;; esac
     name=$next walked=link
     owner=$(stat -c %U .) || die "cannot read the owner of $here/"
-    [ "$owner" != vedette ] || is_delegated=true
+    if is_cluster_user "$owner"; then
+      if [ "${delegate:-$owner}" = "$owner" ]; then delegate=$owner; else delegate=both; fi
+    fi
     if [ -L "./$name" ]; then
       [ "$link_count" -lt 40 ] && [ -n "$(find . -maxdepth 0 -uid "$(id -u)" ! -perm /022)" ] || return 0
       link_count=$((link_count + 1))
@@ -60,7 +64,7 @@ walk_path() {
       case $rest in /*) cd / && here='' ;; esac
       continue
     fi
-    [ -e "./$name" ] || [ "${2:-}" != create ] || $is_delegated || mkdir "./$name"
+    [ -e "./$name" ] || [ "${2:-}" != create ] || [ -n "$delegate" ] || mkdir "./$name"
     [ -e "./$name" ] || { walked=missing && return; }
     [ -d "./$name" ] || { walked='file' && return; }
     if [ "$name" = .. ]; then next=${here%/*}; else next=$here/$name; fi
@@ -81,7 +85,7 @@ print_system() {
   # shellcheck source=/dev/null
   (. /etc/os-release && echo "os ${ID:-unknown} ${VERSION_ID:-}") || true
   echo "machine $(uname -m)"
-  getent passwd vedette | awk -F: '{ print "user-shell", $7 == "" ? "/bin/sh" : $7 }'
+  getent passwd vedette vedette-server | awk -F: '{ print "user-shell", $1, $7 == "" ? "/bin/sh" : $7 }'
   echo "ssh-connection ${SSH_CONNECTION:-}"
   [ ! -d /run/systemd/system ] || echo 'tool systemd'
   for tool in apt-get bash flock ip setpriv ss tar; do ! has_command "$tool" || echo "tool $tool"; done
@@ -110,13 +114,13 @@ print_cluster() {
     [ ! -s "/etc/vedette/$1/$file" ] || echo "content $file $(base64 -w0 "/etc/vedette/$1/$file")"
   done
   for file in "/etc/vedette/$1"/* "/etc/vedette/$1"/files/* "$unit_dir"/vedette*@"$1".service "$unit_dir/vedette@$1.target" \
-    "/usr/local/bin/vedette-$1" /etc/needrestart/conf.d/vedette.conf; do
+    "$unit_dir"/vedette*@"$1".socket "/usr/local/bin/vedette-$1" /etc/needrestart/conf.d/vedette.conf; do
     [ ! -f "$file" ] || echo "file $(sha256sum <"$file" | cut -c-64) $(stat -c '%a %U:%G' "$file") $file"
   done
   for file in /etc/vedette/*/resources; do
     [ ! -f "$file" ] || sed "s|^|resource $(basename "${file%/*}") |" "$file"
   done
-  systemctl list-units --plain --no-legend --state active "vedette*@$1.service" "vedette@$1.target" 2>/dev/null | awk '{ print "active", $1 }'
+  systemctl list-units --plain --no-legend --state active "vedette*@$1.service" "vedette*@$1.socket" "vedette@$1.target" 2>/dev/null | awk '{ print "active", $1 }'
   [ ! -L "$unit_dir/multi-user.target.wants/vedette@$1.target" ] || echo enabled
   pid=$(get_main_pid "vedette-agent@$1.service" 2>/dev/null) || pid=0
   [ "${pid:-0}" = 0 ] || tr '\0' '\n' <"/proc/$pid/environ" | sed -n 's/^VEDETTE_DEPLOYMENT=/deployment /p'
@@ -164,8 +168,8 @@ print_group() { ! getent group "$1" >/dev/null || echo "group $1"; }
 
 # print_redis [DIRECTORY]: prints the version of the Redis in DIRECTORY or on PATH, or else the one that apt offers.
 print_redis() {
-  # `upgrade --rollback` may select the copy of a replaced server in the state directory, which has no redis-cli.
-  if (walk_path "${1:-/}/redis-server" && $is_delegated); then
+  # `upgrade --rollback` may select the copy of a replaced server in the launch directory, which has no redis-cli.
+  if (walk_path "${1:-/}/redis-server" && [ "$delegate" = vedette ]); then
     as_vedette "$1/redis-server" --version 2>/dev/null | sed -n 's/.* v=\([0-9.]*\).*/redis-installed \1/p'
     return
   fi
@@ -214,10 +218,12 @@ lock_host() {
   flock --wait 600 9 || die 'another provisioning script has been running on this host for 10 minutes'
 }
 
-create_user() {
-  id vedette >/dev/null 2>&1 && return
-  useradd --system --user-group --home-dir /var/lib/vedette --no-create-home --shell /usr/sbin/nologin vedette
-  sync -f /etc
+create_users() {
+  for new_user in vedette vedette-server; do
+    ! id "$new_user" >/dev/null 2>&1 || continue
+    useradd --system --user-group --home-dir /var/lib/vedette --no-create-home --shell /usr/sbin/nologin "$new_user"
+    sync -f /etc
+  done
 }
 
 # mask_units UNIT...: stops the distribution's units, and keeps apt and the next boot from starting them.
@@ -258,24 +264,30 @@ finish_build() {
 
 require_build() { [ -x "$builds_dir/$1/node" ] || die "$builds_dir/$1 was deleted by another command in the meantime"; }
 
-# create_directory PATH: creates a directory for the user `vedette`, or gives it an empty one, such as a mount point.
+# create_directory PATH [USER [GROUP]]: creates a directory for a cluster user (default: vedette), or gives it an empty
+# one, such as a mount point. GROUP may read the directory.
 create_directory() (
+  new_owner=${2:-vedette}
   walk_path "$1" create
-  if [ "$walked" = denied ]; then
-    umask 077 && as_vedette mkdir -p "$1"
+  [ "$walked" != link ] || die_at_link "cannot create $1"
+  if [ -n "$delegate" ] && { [ "$delegate" != "$new_owner" ] || [ -n "${3:-}" ]; }; then
+    die "cannot create $1: a directory above it belongs to vedette or vedette-server, who could replace it; give that directory to root"
+  fi
+  if [ "$walked" = denied ] && [ -z "${3:-}" ]; then
+    umask 077 && as_owner "$new_owner" mkdir -p "$1"
     return
   fi
-  if [ "$walked" = missing ] && $is_delegated; then
-    (umask 077 && as_vedette mkdir -p "$1")
+  if [ "$walked" = missing ] && [ -n "$delegate" ]; then
+    (umask 077 && as_owner "$new_owner" mkdir -p "$1")
     walk_path "$1"
   fi
   [ "$walked" != link ] || die_at_link "cannot create $1"
-  [ "$walked" = reached ] || die "cannot create $1: $here/$name is not a directory"
-  if [ "$(stat -c %U .)" != vedette ]; then
-    ! $is_delegated || die "cannot give $1 to the user vedette, who could have moved it there; inspect it, and run: chown -h vedette: $1"
-    is_empty_here || die "cannot give $1 to the user vedette: it already contains files; use a new or empty directory"
-    chmod 700 .
-    chown vedette:vedette .
+  [ "$walked" = reached ] || die "cannot create $1: $here/$name is not a directory that root can enter"
+  if [ "$(stat -c %U .)" != "$new_owner" ]; then
+    [ -z "$delegate" ] || die "cannot give $1 to the user $new_owner, who could have moved it there; inspect it, and run: chown -h $new_owner: $1"
+    is_empty_here || die "cannot give $1 to the user $new_owner: it already contains files; use a new or empty directory"
+    if [ -n "${3:-}" ]; then chmod 750 .; else chmod 700 .; fi
+    chown "$new_owner:${3:-$new_owner}" .
   fi
   sync -f .
 )
@@ -338,8 +350,8 @@ remove_units() {
 is_build_used() {
   grep -qsF "$1/" "$unit_dir"/vedette*.service /usr/local/bin/vedette-* /proc/[0-9]*/cmdline && return
   # shellcheck disable=SC2016 # the inner shell expands the arguments
-  sed -n 's/^state //p' /etc/vedette/*/resources 2>/dev/null | while read -r state_dir; do
-    as_vedette timeout 5 sh -c 'cat "$1"/run/*.launch' sh "$state_dir" 2>/dev/null || true
+  sed -n -e 's|^state \(.*\)|\1/run|p' -e 's/^launch //p' /etc/vedette/*/resources 2>/dev/null | while read -r launch_dir; do
+    as_vedette timeout 5 sh -c 'cat "$1"/*.launch' sh "$launch_dir" 2>/dev/null || true
   done | grep -qF "$1/"
 }
 
@@ -357,6 +369,8 @@ prune_builds() {
 kill_cluster() {
   # A killed keepalived would leave the virtual IP on the interface.
   systemctl stop "vedette-keepalived@$1.service" 2>/dev/null || true
+  systemctl stop "vedette*@$1.socket" 2>/dev/null || true
+  rm -f "$unit_dir"/vedette*@"$1".socket
   rm -f "$unit_dir/multi-user.target.wants/vedette@$1.target" "$unit_dir"/vedette*@"$1".service "$unit_dir/vedette@$1.target"
   # Without its file, a unit has no ExecStop and is not restarted.
   systemctl daemon-reload
@@ -365,15 +379,17 @@ kill_cluster() {
   systemctl reset-failed "vedette*@$1.service" 2>/dev/null || true
 }
 
-# delete_directory PATH: deletes a directory of the user `vedette`. A mount point is only emptied.
+# delete_directory PATH: deletes a directory of a cluster user. A mount point is only emptied.
 delete_directory() (
   walk_path "$1"
   [ "$walked" != link ] || die_at_link "cannot delete $1"
-  if [ "$walked" = denied ] && as_vedette test -O "$1"; then
-    as_vedette find -H "$1" -mindepth 1 -maxdepth 1 ! -name lost+found -exec rm -rf {} +
-  fi
-  [ "$walked" = reached ] && [ "$(stat -c %U .)" = vedette ] || return 0
-  as_vedette find . -mindepth 1 -maxdepth 1 ! -name lost+found -exec rm -rf {} +
+  for owner in vedette vedette-server; do
+    if [ "$walked" = denied ] && as_owner "$owner" test -O "$1" 2>/dev/null; then
+      as_owner "$owner" find -H "$1" -mindepth 1 -maxdepth 1 ! -name lost+found -exec rm -rf {} +
+    fi
+  done
+  [ "$walked" = reached ] && owner=$(stat -c %U .) && is_cluster_user "$owner" || return 0
+  as_owner "$owner" find . -mindepth 1 -maxdepth 1 ! -name lost+found -exec rm -rf {} +
   # Keep the target of the administrator's link.
   [ "$link_count" != 0 ] || { cd -P .. && rmdir "./$name" 2>/dev/null; } || true
 )
@@ -383,13 +399,13 @@ stop_data_node() {
   ! systemctl --quiet is-active "vedette-redis@$1.service" || systemctl stop "vedette-redis@$1.service"
 }
 
-# delete_state_except_data STATE_DIR DATA_DIR: deletes a removed host's passwords, keys and roles. Keeps its data, its
+# delete_state_except_data DIR DATA_DIR [USER]: deletes a removed host's passwords, keys and roles. Keeps its data, its
 # logs, and the lost writes that only this host may have.
 delete_state_except_data() (
   walk_path "$1"
   [ "$walked" != link ] || die_at_link "cannot delete the passwords in $1"
   [ "$walked" = reached ] || [ "$walked" = denied ] || return 0
-  as_vedette find -H "$1" \( -path "$2" -o -path "$1/redis/*/data" -o -path "$1/log" -o -path "$1/lost-writes" \) -prune \
+  as_owner "${3:-vedette}" find -H "$1" \( -path "$2" -o -path "$1/redis/*/data" -o -path "$1/log" -o -path "$1/lost-writes" \) -prune \
     -o ! -type d -exec rm -f {} +
 )
 

@@ -1,9 +1,11 @@
 #!/bin/sh
 # The commands of the systemd units that run a node, the supervisor or an auxiliary service on a plain host.
 #
-#   sh systemd-unit.sh run|stop STATE_DIR ID
+#   sh systemd-unit.sh run|stop STATE_DIR ID LAUNCH_DIR
 #
-# run   ExecStart. Waits until the launch file STATE_DIR/run/ID.launch exists, and then runs the command in it. The agent
+# STATE_DIR belongs to the user that runs the unit. For the server user, it is the directory of the servers' files.
+#
+# run   ExecStart. Waits until the launch file LAUNCH_DIR/ID.launch exists, and then runs the command in it. The agent
 #       starts and stops a process by creating and deleting that file, so it needs no privileges. The file outlasts a
 #       reboot, so systemd starts the process again without Vedette.
 # stop  ExecStop. Records that the stop was deliberate. A master first moves its role to a replica.
@@ -14,22 +16,24 @@ umask 077
 
 state_dir=$2 id=$3
 files=$state_dir/run/$id
+launch_file=$4/$id.launch
 log_file=$state_dir/log/$id.log
 
 . "${0%/*}/lib/process.sh"
 
 # run_when_launched: waits for the launch file, and replaces this shell with its command. Never returns.
 run_when_launched() {
+  mkdir -p "$state_dir/run"
   rm -f "$files.launched" "$files.halted"
   wait_count=0
-  until [ -s "$files.launch" ]; do
+  until [ -s "$launch_file" ]; do
     wait_count=$((wait_count + 1))
     if [ "$wait_count" -lt 600 ]; then sleep 0.1; else sleep 1; fi
   done
   # The agent deletes the launch file and then reads this file, so at least one side detects the other.
   read_identity $$
   printf '%s %s %s\n' "$$" "$identity" "$boot_id" >"$files.launched"
-  launch=$(cat "$files.launch" 2>/dev/null) || exit 0
+  launch=$(cat "$launch_file" 2>/dev/null) || exit 0
   # Vedette reads the log file, and `tail` copies it to the journal. A slow journal therefore cannot block the server.
   mkdir -p "${log_file%/*}"
   if true >>"$log_file"; then

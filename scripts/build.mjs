@@ -21,6 +21,7 @@ const programs = {
   "kubectl-vedette": "src/bin/kubectl-vedette.ts",
   supervisor: "src/bin/supervisor.ts",
   agent: "src/bin/agent.ts",
+  "server-agent": "src/bin/server-agent.ts",
   console: "src/bin/console.ts",
   pod: "src/bin/pod.ts",
   "role-labeler": "src/bin/role-labeler.ts",

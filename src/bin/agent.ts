@@ -2,7 +2,7 @@ import { parseArgs } from "node:util";
 import { systemClock } from "../base/clock.ts";
 import { describeError, UsageError } from "../base/errors.ts";
 import { loadTopology } from "../config/load-topology.ts";
-import { getBackupDir, type Topology } from "../config/topology.ts";
+import { getBackupDir, isOnLocalHost, listAllNodes, type Topology } from "../config/topology.ts";
 import { ErrorDeduplicator } from "../engine/supervisor-task.ts";
 import { createHostBackupFiles } from "../features/backup/store/host-backup-files.ts";
 import { collectOwnSupportFiles } from "../features/diagnostics/support-bundle/collect-cluster-hosts.ts";
@@ -25,18 +25,26 @@ import { deleteOldUploads, UPLOAD_RETENTION_MS } from "../runtimes/shared/node-d
 import { ensureLogDir } from "../state/log-files.ts";
 import { getStatePaths } from "../state/state-paths.ts";
 import { createFileWriter, createProcessLogger, writeToStdout } from "../terminal/process-logger.ts";
+import { listLocalAuxServices } from "../config/aux-services.ts";
+import { runsAsServerUser } from "../config/server-user.ts";
+import { connectToServerAgent } from "../runtimes/hosts/server-agent.ts";
+import { createDirectAccess, type ServerAccess } from "../runtimes/local/server-access.ts";
 
 const LOCK_CHECK_INTERVAL_MS = 1_000;
+const LOG_ROTATION_INTERVAL_MS = 10_000;
 const CLEANUP_INTERVAL_MS = 10 * 60_000;
 
 let log = createProcessLogger("agent", null);
 
 /**
- * Runs a host's agent: `node dist/agent.js -f FILE`. systemd starts it. It acts only on request, and it may exit at
- * any time: no node depends on it.
+ * Runs a host's agent: `node dist/agent.js -f FILE --server-agent SOCKET`. systemd starts it. It acts only on request,
+ * and it may exit at any time: no node depends on it. Without the socket, the servers must run as the same user.
  */
 async function runAgent(args: string[]): Promise<void> {
-  const { values } = parseArgs({ args, options: { file: { type: "string", short: "f" } } });
+  const { values } = parseArgs({
+    args,
+    options: { file: { type: "string", short: "f" }, "server-agent": { type: "string" } },
+  });
   const { topology } = loadTopology(values.file ?? null, process.cwd());
   const paths = getStatePaths(topology);
   // `vedette logs` reads the file. Standard output goes to the journal.
@@ -69,12 +77,19 @@ async function runAgent(args: string[]): Promise<void> {
       );
   }, CLEANUP_INTERVAL_MS);
 
+  const socket = values["server-agent"];
+  const servers =
+    socket === undefined
+      ? createDirectAccess(topology, paths, paths.serverRoot)
+      : connectToServerAgent(socket);
+  void rotateServerLogs(topology, servers, errors);
+
   const backups = createHostBackupFiles(getBackupDir(topology));
   const exchange = new RecordExchange(topology, new HostGroup(topology), systemClock, (action, error) =>
     errors.reportOnce(`${action}: ${describeError(error)}`),
   );
   const service = addDiagnostics(topology, {
-    ...createAgentService(topology, locks, state, backups),
+    ...createAgentService(topology, locks, state, backups, servers),
     records: exchange.api,
   });
   const addresses = topology.hosts.find(({ name }) => name === topology.localHost)?.bind ?? [];
@@ -87,6 +102,31 @@ async function runAgent(args: string[]): Promise<void> {
     await listenOnBindEntry(server, address, topology.agentPort);
   }
   log(`listening on ${addresses.join(", ")}, port ${topology.agentPort}`);
+}
+
+/** Rotates the logs of the server user forever. The supervisor, which rotates all others, cannot reach them. */
+async function rotateServerLogs(
+  topology: Topology,
+  { logs }: ServerAccess,
+  errors: ErrorDeduplicator,
+): Promise<never> {
+  const nodes = listAllNodes(topology).filter((node) => isOnLocalHost(topology, node));
+  const services = listLocalAuxServices(topology).filter(({ id }) => runsAsServerUser(topology, id));
+  const rotate = async (id: string, isKeptOpen: boolean) => {
+    try {
+      if (await logs.rotate(id, topology.logs, isKeptOpen))
+        log(`${id}: discarded its log, because a copy would take more than half of the free disk space`, {
+          level: "warn",
+        });
+    } catch (error) {
+      errors.reportOnce(`rotating the log of ${id}: ${describeError(error)}`);
+    }
+  };
+  for (;;) {
+    await systemClock.sleep(LOG_ROTATION_INTERVAL_MS);
+    for (const { id } of nodes) await rotate(id, false);
+    for (const { id } of services) await rotate(id, true);
+  }
 }
 
 /** Adds the support bundle's files to the agent's methods, and starts reverting the faults of killed drills. */

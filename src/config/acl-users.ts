@@ -1,3 +1,5 @@
+import { RUNTIME_TRAITS } from "./runtime-traits.ts";
+
 /**
  * The ACL users that connect to nodes and Sentinels with `security.auth: acl`. The application's user name is
  * configurable.
@@ -113,8 +115,23 @@ export function getAclUserName(user: AclUser, application: ApplicationAcl): stri
   return user === "application" ? application.name : user;
 }
 
+/** The settings that the ACL rules depend on. */
+interface AclContext {
+  runtime: keyof typeof RUNTIME_TRAITS;
+  security: { application: ApplicationAcl };
+}
+
+/**
+ * Returns the user with which the scripts next to a node authenticate. The server user must not have the operator's
+ * password, and it has that of the Sentinel anyway.
+ */
+export function getScriptUser({ runtime }: Pick<AclContext, "runtime">): AclUser {
+  return RUNTIME_TRAITS[runtime].hasServerUser ? "sentinel" : "operator";
+}
+
 /** Returns a user's ACL rules on a data node, without `on` and passwords. */
-export function getDataNodeAclRules(user: AclUser, application: ApplicationAcl): string[] {
+export function getDataNodeAclRules(user: AclUser, context: AclContext): string[] {
+  const { application } = context.security;
   switch (user) {
     case "operator":
       return ["~*", "&*", "+@all"];
@@ -136,6 +153,7 @@ export function getDataNodeAclRules(user: AclUser, application: ApplicationAcl):
         "&__sentinel__:hello",
         "-@all",
         ...SENTINEL_NODE_COMMANDS.map((command) => `+${command}`),
+        ...(getScriptUser(context) === user ? SCRIPT_NODE_RULES : []),
       ];
     case "exporter":
       // CONFIG GET is excluded because it reveals `masterauth`, which allows replicating all data.
@@ -149,7 +167,7 @@ export function getDataNodeAclRules(user: AclUser, application: ApplicationAcl):
 export const SWITCH_MASTER_CHANNEL = "+switch-master";
 
 /** Returns a user's ACL rules on a Sentinel, or null if the user needs no access to Sentinels. */
-export function getSentinelAclRules(user: AclUser): string[] | null {
+export function getSentinelAclRules(user: AclUser, context: AclContext): string[] | null {
   switch (user) {
     case "operator":
       return ["~*", "&*", "+@all"];
@@ -163,6 +181,7 @@ export function getSentinelAclRules(user: AclUser): string[] | null {
         "&__sentinel__:hello",
         "-@all",
         ...SENTINEL_PEER_COMMANDS.map((command) => `+${command}`),
+        ...(getScriptUser(context) === user ? SCRIPT_SENTINEL_RULES : []),
       ];
     case "exporter":
       // The proxy's health checks also authenticate as this user.
@@ -244,6 +263,21 @@ const SENTINEL_QUERY_COMMANDS = [
   "sentinel|sentinels",
   "sentinel|ckquorum",
   "sentinel|myid",
+];
+
+/** The rules that the scripts in assets/lib need on data nodes, in addition to those of a Sentinel. */
+const SCRIPT_NODE_RULES = ["+command", "+config|set", "+config|get", "+replicaof", "+echo"];
+
+/** The rules that those scripts need on Sentinels, for safe start and for the switchover before a shutdown. */
+const SCRIPT_SENTINEL_RULES = [
+  "+command", // redis-cli sends it before it reads commands from its input
+  "+sentinel|myid",
+  "+sentinel|get-master-addr-by-name",
+  "+sentinel|master",
+  "+sentinel|failover",
+  "+client|list",
+  "+psubscribe",
+  "allchannels",
 ];
 
 /**

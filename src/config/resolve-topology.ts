@@ -59,6 +59,7 @@ import { tryOrNull } from "../base/errors.ts";
 import type { RawConfig } from "./config-schema.ts";
 import { resolveSecretPaths } from "./settings/security-settings.ts";
 import { ROOT_SECTION, RUNTIME_KINDS, type ClusterSettings } from "./settings/cluster-settings.ts";
+import { getServerDir } from "./server-user.ts";
 
 /**
  * Resolves the contents of a configuration file into a topology by applying defaults, sizes, profiles, units
@@ -361,7 +362,8 @@ class TopologyResolver {
     const common = this.#redis.dataDir;
     const reason = common === null ? "inside stateDir" : "redis.dataDir and the node name";
     this.#values.origins.set(`${key}.dataDir`, { from: "derived", reason });
-    return common === null ? path.join(this.#stateDir, "redis", id, "data") : path.join(common, id);
+    const serverDir = getServerDir({ runtime: this.#settings.runtime, stateDir: this.#stateDir });
+    return common === null ? path.join(serverDir, "redis", id, "data") : path.join(common, id);
   }
 }
 

@@ -30,6 +30,8 @@ interface RuntimeTraits {
   retriesExitedServers: boolean;
   /** Nodes are reached through the agent of their host, which may be unreachable or excluded (`--exclude-host`). */
   hasHostAgents: boolean;
+  /** The servers run as a user of their own on the host, and keep their files outside the state directory. */
+  hasServerUser: boolean;
   /** Each host runs its own supervisor, console and monitoring services. Otherwise the cluster has one of each. */
   hasServicesPerHost: boolean;
   /** Every host has the cluster state, the history and the backups. */
@@ -53,6 +55,7 @@ export const RUNTIME_TRAITS: Record<ClusterSettings["runtime"], Readonly<Runtime
     fencesIsolatedMaster: false,
     retriesExitedServers: false,
     hasHostAgents: false,
+    hasServerUser: false,
     hasServicesPerHost: false,
     replicatesState: false,
     deploysOverSsh: false,
@@ -67,6 +70,7 @@ export const RUNTIME_TRAITS: Record<ClusterSettings["runtime"], Readonly<Runtime
     fencesIsolatedMaster: false,
     retriesExitedServers: false,
     hasHostAgents: false,
+    hasServerUser: false,
     hasServicesPerHost: false,
     replicatesState: false,
     deploysOverSsh: false,
@@ -81,6 +85,7 @@ export const RUNTIME_TRAITS: Record<ClusterSettings["runtime"], Readonly<Runtime
     fencesIsolatedMaster: true,
     retriesExitedServers: true,
     hasHostAgents: false,
+    hasServerUser: false,
     hasServicesPerHost: false,
     replicatesState: false,
     deploysOverSsh: false,
@@ -95,6 +100,7 @@ export const RUNTIME_TRAITS: Record<ClusterSettings["runtime"], Readonly<Runtime
     fencesIsolatedMaster: true,
     retriesExitedServers: true,
     hasHostAgents: true,
+    hasServerUser: true,
     hasServicesPerHost: true,
     replicatesState: true,
     deploysOverSsh: true,

@@ -79,5 +79,5 @@ export async function renderMonitoringFiles(topology: Topology): Promise<Rendere
  * file.
  */
 function renderLocalProxyFiles(topology: Topology): RenderedFile[] {
-  return renderProxyFiles(topology, getLocalProxyAddressesAndPaths(topology.security.tls, ""));
+  return renderProxyFiles(topology, getLocalProxyAddressesAndPaths(topology, ""));
 }

@@ -1,6 +1,7 @@
 import { join } from "node:path";
-import type { NodeId, Topology, ClusterNode } from "../config/topology.ts";
+import type { NodeId, ClusterNode } from "../config/topology.ts";
 import type { ExclusiveTask } from "./cluster-store.ts";
+import { getLaunchDir, getServerDir, runsAsServerUser, type StateLocation } from "../config/server-user.ts";
 
 /** The absolute paths of a cluster's state files on this host. */
 export type StatePaths = ReturnType<typeof getStatePaths>;
@@ -14,20 +15,29 @@ export const LOG_OWNER_FILE = ".vedette-owner";
 export const getLogDir = (root: string): string => join(root, "log");
 
 /** Returns the paths of the files in a cluster's state directory. */
-export function getStatePaths(topology: Topology) {
+export function getStatePaths(topology: StateLocation) {
   const root = topology.stateDir;
   const run = join(root, "run");
+  const [serverRoot, launchDir] = [getServerDir(topology), getLaunchDir(topology)];
+  const getProcessRoot = (id: NodeId) => (runsAsServerUser(topology, id) ? serverRoot : root);
+  const getRunFile = (id: NodeId, extension: string) => join(getProcessRoot(id), "run", `${id}.${extension}`);
   return {
     root,
+    /** The directory of the servers' files. If it is not `root`, reach it only through `ServerAccess`. */
+    serverRoot,
+    /** The directory of the files that the servers only read. */
+    launchDir,
+    /** The directory with a process's PID file, log and working directory: `root` or `serverRoot`. */
+    processRoot: getProcessRoot,
     run,
     /** The log directory, or a symbolic link to `logs.dir`; see runtimes/control-plane/log-directory.ts. */
     logs: getLogDir(root),
     /** The empty standard input of the cluster's processes, which identifies them; see `findClusterByPid`. */
     stdin: join(run, STDIN_FILE),
     history: join(root, "history.jsonl"),
-    startScript: join(root, "bin", "node-start.sh"),
+    startScript: join(launchDir, "node-start.sh"),
     /** Server binaries that a package upgrade replaced, kept for rollback. */
-    replacedBinaries: join(root, "bin", "replaced"),
+    replacedBinaries: join(launchDir, "replaced"),
     /** The files that a workstation sends to a command on a plain host, or receives from it. */
     transfers: { files: join(root, "transfers", "files"), secrets: join(root, "transfers", "secrets") },
     positions: join(run, "positions.json"),
@@ -41,17 +51,21 @@ export function getStatePaths(topology: Topology) {
     marker: join(root, "cluster.json"),
     lockDir: (name: "operation" | "repair" | "supervisor" | "records" | "proxy" | ExclusiveTask) =>
       join(run, "locks", name),
-    pid: (node: NodeId) => join(run, `${node}.pid`),
-    wait: (node: NodeId) => join(run, `${node}.wait`),
+    pid: (node: NodeId) => getRunFile(node, "pid"),
+    wait: (node: NodeId) => getRunFile(node, "wait"),
     /** See `starting_file` in assets/lib/common.sh. */
-    starting: (node: NodeId) => join(run, `${node}.wait.starting`),
-    hold: (node: NodeId) => join(run, `${node}.hold`),
-    force: (node: NodeId) => join(run, `${node}.force`),
-    log: (node: NodeId) => join(root, "log", `${node}.log`),
-    redis: (node: NodeId) => join(root, "redis", node),
-    sentinel: (node: NodeId) => join(root, "sentinel", node),
+    starting: (node: NodeId) => getRunFile(node, "wait.starting"),
+    hold: (node: NodeId) => getRunFile(node, "hold"),
+    force: (node: NodeId) => getRunFile(node, "force"),
+    log: (node: NodeId) => join(getProcessRoot(node), "log", `${node}.log`),
+    /** The command that a systemd unit runs; assets/systemd-unit.sh describes it and the next two files. */
+    launch: (id: NodeId) => join(runsAsServerUser(topology, id) ? launchDir : run, `${id}.launch`),
+    launched: (id: NodeId) => getRunFile(id, "launched"),
+    halted: (id: NodeId) => getRunFile(id, "halted"),
+    redis: (node: NodeId) => join(serverRoot, "redis", node),
+    sentinel: (node: NodeId) => join(serverRoot, "sentinel", node),
     /** The node's own directory, for either a Redis node or a Sentinel. */
-    nodeDir: ({ kind, id }: ClusterNode) => join(root, kind, id),
-    conf: ({ kind, id }: ClusterNode) => join(root, kind, id, `${kind}.conf`),
+    nodeDir: ({ kind, id }: ClusterNode) => join(serverRoot, kind, id),
+    conf: ({ kind, id }: ClusterNode) => join(serverRoot, kind, id, `${kind}.conf`),
   };
 }

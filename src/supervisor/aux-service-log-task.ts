@@ -5,6 +5,7 @@ import type { SupervisorTask } from "../engine/supervisor-task.ts";
 import type { Reporter } from "../base/reporter.ts";
 import { rotateOpenLog } from "../state/log-files.ts";
 import type { StatePaths } from "../state/state-paths.ts";
+import { runsAsServerUser } from "../config/server-user.ts";
 
 /** Creates the task that rotates the logs of auxiliary services, which keep the file open that `spawnLogged` gave them. */
 export function createAuxServiceLogTask(
@@ -14,7 +15,9 @@ export function createAuxServiceLogTask(
   getFreeBytes?: (path: string) => Promise<number>,
 ): SupervisorTask {
   const { maxBytes, keep } = topology.logs;
-  const services = listLocalAuxServices(topology).map(({ id }) => id);
+  const services = listLocalAuxServices(topology)
+    .map(({ id }) => id)
+    .filter((id) => !runsAsServerUser(topology, id)); // the server agent rotates the others
   const name = "aux-service-logs";
   const rotate = async (node: string) => {
     if ((await rotateOpenLog(paths.log(node), maxBytes, keep, getFreeBytes)) !== "discarded") return;

@@ -97,7 +97,7 @@ describe.runIf(CAN_INJECT_FAULTS)("backups, lost writes and secrets", () => {
     const id = await createBackup(second);
     await queryMaster(cluster, "SET", "order", "later");
     await cutPowerDuring(first, ["restore", id, "--yes"], "restore", "install");
-    expect(await runScriptOnHost(first, `ls ${cluster.topology.stateDir}/run`)).not.toMatch(
+    expect(await runScriptOnHost(first, `ls ${cluster.topology.stateDir}.launch`)).not.toMatch(
       /^redis.*\.launch$/m,
     );
     await cluster.vedetteOn(second, "restore", "--resume");

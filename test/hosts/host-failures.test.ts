@@ -71,7 +71,7 @@ describe.runIf(CAN_INJECT_FAULTS)("host failures with the default durability", (
     const { lost } = await expectSafeWrites(() => controlHost("reboot", masterHost));
     expect(lost).toEqual([]);
     expect(await cluster.getMasterHost()).not.toBe(masterHost);
-    const log = `${cluster.topology.stateDir}/log/${cluster.getNode(masterHost)}.log`;
+    const log = `${cluster.topology.stateDir}.servers/log/${cluster.getNode(masterHost)}.log`;
     expect(await runScriptOnHost(masterHost, `cat ${log}`)).toContain("switchover completed");
     await cluster.collectLostWrites();
     expect(cluster.lostWrites.slice(earlierReports)).toEqual([]);

@@ -49,7 +49,7 @@ describe.runIf(CAN_INJECT_FAULTS)("the isolation fence", () => {
   it("does not fence the master while all Sentinels are stopped, with detection: fast", async () => {
     await setDetection("fast");
     const masterHost = await cluster.getMasterHost();
-    const log = `${cluster.topology.stateDir}/log/${cluster.getNode(masterHost)}.log`;
+    const log = `${cluster.topology.stateDir}.servers/log/${cluster.getNode(masterHost)}.log`;
     const countFences = () => runScriptOnHost(masterHost, `grep -c 'master is isolated' ${log} || true`);
     const signalSentinels = (signal: string) => {
       const script = `systemctl kill --signal ${signal} ${getHostUnitName(cluster.name, "sentinel")}`;

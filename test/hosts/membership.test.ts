@@ -86,7 +86,7 @@ describe.runIf(CAN_INJECT_FAULTS && SPARE_HOST !== undefined)("membership and ro
     await controlHost("start", third);
     await runScriptOnHost(
       third,
-      `timeout 60 sh -c 'until [ -s ${stateDir}/run/${cluster.getNode(third)}.wait ]; do sleep 1; done'`,
+      `timeout 60 sh -c 'until [ -s ${stateDir}.servers/run/${cluster.getNode(third)}.wait ]; do sleep 1; done'`,
     );
     await runWithoutLoss("switchover");
     await expectNoStaleEntries();
@@ -118,7 +118,7 @@ describe.runIf(CAN_INJECT_FAULTS && SPARE_HOST !== undefined)("membership and ro
       LC_ALL=C sed 's/${version.replaceAll(".", "[.]")}/${next}/g' /usr/bin/redis-server >${dir}/redis-server
       chmod 755 ${dir}/*`;
     const listServers = () =>
-      readOnEachHost(`readlink /proc/$(cut -d' ' -f1 ${stateDir}/run/redis-sentinel-*.pid)/exe`);
+      readOnEachHost(`readlink /proc/$(cut -d' ' -f1 ${stateDir}.servers/run/redis-sentinel-*.pid)/exe`);
     await runScriptOnHost(third, `rm -rf ${dir}`);
     for (const host of [first, second]) await runScriptOnHost(host, install);
     expect((await cluster.run("upgrade", "--target", dir, "--yes")).err).toContain(`(on host ${third})`);
@@ -171,7 +171,7 @@ describe.runIf(CAN_INJECT_FAULTS && SPARE_HOST !== undefined)("membership and ro
 
     await expectNoStaleEntries();
     expect(await readAgentKey(first)).not.toBe(oldKey);
-    const leftovers = await runScriptOnHost(spare, `find ${stateDir} /etc/systemd/system -type f`);
+    const leftovers = await runScriptOnHost(spare, `find ${stateDir}* /etc/systemd/system -type f`);
     expect(leftovers).toContain("/data/appendonlydir/");
     expect(leftovers).not.toMatch(/secrets\/|\.key$|(?:redis|sentinel)\.conf|vedette-.*\.service/m);
   });

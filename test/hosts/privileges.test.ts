@@ -13,6 +13,120 @@ import { HAS_HOSTS, HOST_NAMES, runOnHost, runScriptOnHost, SSH_CONFIG } from ".
 const [FIRST = ""] = HOST_NAMES;
 const POLL = { timeout: 60_000, interval: 250 };
 const STATE_DIR = "/var/lib/vedette/test";
+const AGENT_KEY = "/etc/vedette/test/agent.key";
+
+/** Runs a script as a compromised Redis could: with the user, the groups and the mounts of its unit. */
+function runInRedisUnit(script: string, host = FIRST): Promise<string> {
+  return runScriptOnHost(
+    host,
+    `pid=$(systemctl show --property MainPID --value vedette-redis@test)
+    ids() { awk -v name="$1:" '$1 == name { $1 = ""; print }' /proc/$pid/status | xargs -n 1 | sort -u | paste -sd,; }
+    nsenter --target $pid --mount --wd setpriv --reuid $(ids Uid) --regid $(ids Gid) \\
+      --groups $(ids Groups) --no-new-privs sh -c ${shellQuote(script)}`,
+  );
+}
+
+describe.runIf(HAS_HOSTS)("code in the Redis unit", () => {
+  const cluster = new HostsCluster();
+  const readAsRoot = (file: string) => runScriptOnHost(FIRST, `cat ${file}`);
+
+  beforeAll(async () => {
+    await cluster.create("monitoring: on\nproxy: on");
+    await cluster.vedette("backup");
+  });
+  afterAll(() => cluster.destroy());
+
+  it("shares its user with the Sentinel, the exporters and the proxy, but not with the control plane", async () => {
+    const getUser = (unit: string) =>
+      runScriptOnHost(FIRST, `stat -c %U /proc/$(systemctl show -P MainPID vedette-${unit}@test)`);
+    for (const unit of ["redis", "sentinel", "redis-exporter", "sentinel-exporter", "proxy"])
+      expect(await getUser(unit)).toBe("vedette-server");
+    for (const unit of ["agent", "supervisor"]) expect(await getUser(unit)).toBe("vedette");
+  });
+
+  it("finds no key or password of Vedette or the application in any file or process", async () => {
+    const readable = await runInRedisUnit(
+      `find /etc/vedette /var/lib/vedette /var/backups /run /proc/[0-9]*/environ /proc/[0-9]*/cmdline -type f -size -1000k -exec cat {} + 2>/dev/null; true`,
+    );
+    // The Sentinel's password shows that the search works.
+    expect(readable).toContain(await readAsRoot(`${STATE_DIR}/secrets/sentinel`));
+    const passwords = ["operator", "app", "backup"].map((user) => `${STATE_DIR}/secrets/${user}`);
+    for (const file of [AGENT_KEY, `${STATE_DIR}/tls/ca.key`, ...passwords])
+      expect(readable.includes(await readAsRoot(file)), file).toBe(false);
+  });
+
+  it("cannot read or write the state and the backups, or write a launch file", async () => {
+    const launchFiles = await runScriptOnHost(
+      FIRST,
+      "find /var/lib/vedette -type f -name '*.launch' | xargs",
+    );
+    expect(launchFiles).toMatch(/supervisor\.launch/);
+    const allowed = await runInRedisUnit(
+      `for path in ${STATE_DIR} /var/backups/vedette/test; do ! ls $path >/dev/null 2>&1 || echo read $path; done
+      for path in ${STATE_DIR} /var/backups/vedette/test ${launchFiles} $(dirname ${launchFiles}); do
+        [ ! -w $path ] && [ ! -O $path ] || echo write $path
+      done`,
+    );
+    expect(allowed).toBe("");
+  });
+
+  it("cannot signal the agent or the supervisor, or call the server agent", async () => {
+    const pids = await runScriptOnHost(
+      FIRST,
+      "systemctl show -P MainPID vedette-agent@test vedette-supervisor@test | xargs",
+    );
+    expect(pids).toMatch(/^[1-9]\d* [1-9]\d*$/);
+    const script = `for pid in ${pids}; do ! kill -0 $pid 2>/dev/null || echo signal $pid; done
+      [ ! -w /run/vedette-test.sock ] || echo connect`;
+    expect(await runInRedisUnit(script)).toBe("");
+  });
+
+  it("gets nothing from a link in place of its log, its configuration or its data", async () => {
+    const log = `../../log/${cluster.getNode(FIRST)}.log`;
+    const files = `${log} redis.conf data/vedette-data-id`;
+    await runInRedisUnit(
+      `chmod 777 ../.. && for file in ${files}; do mv $file $file.saved; ln -s ${AGENT_KEY} $file; done`,
+    );
+    onTestFinished(
+      async () =>
+        void (await runInRedisUnit(`chmod 700 ../..; for file in ${files}; do mv $file.saved $file; done`)),
+    );
+    const key = await readAsRoot(AGENT_KEY);
+    for (const args of [
+      ["logs", cluster.getNode(FIRST)],
+      ["up", "--yes"],
+      ["status", "--json"],
+    ]) {
+      const { out, err } = await cluster.runOn(FIRST, ...args);
+      expect(out + err).not.toContain(key);
+    }
+    expect(await runInRedisUnit("find ../.. -type f -exec cat {} +")).not.toContain(key);
+    expect(await readAsRoot(AGENT_KEY)).toBe(key);
+  });
+
+  it("cannot make the agent signal one of Vedette's processes through a PID file", async () => {
+    const getSupervisorPid = () =>
+      runScriptOnHost(FIRST, "systemctl show -P MainPID vedette-supervisor@test");
+    const pid = await getSupervisorPid();
+    const file = "../../run/redis-planted.pid";
+    await runInRedisUnit(
+      `echo ${pid} $(cut -d' ' -f22 /proc/${pid}/stat) $(cat /proc/sys/kernel/random/boot_id) >${file}`,
+    );
+    onTestFinished(async () => void (await runInRedisUnit(`rm -f ${file}`)));
+    // `up` stops a process that the topology does not list.
+    const { err } = await cluster.runOn(FIRST, "up", "--yes");
+    expect(await getSupervisorPid()).toBe(pid);
+    expect(err).toContain("the process belongs to another user");
+  });
+
+  it("cannot keep the other hosts from observing the cluster by freezing the server agent", async () => {
+    const pid = await runScriptOnHost(FIRST, "systemctl show -P MainPID vedette-server-agent@test");
+    await runInRedisUnit(`kill -STOP ${pid}`);
+    onTestFinished(async () => void (await runInRedisUnit(`kill -KILL ${pid}`)));
+    const { out } = await cluster.runOn(HOST_NAMES[1] ?? "", "status");
+    expect(out).toContain("its server agent does not reply");
+  });
+});
 
 describe.runIf(HAS_HOSTS)("an unprivileged attacker on a host", () => {
   const cluster = new HostsCluster();
@@ -39,7 +153,7 @@ describe.runIf(HAS_HOSTS)("an unprivileged attacker on a host", () => {
     );
     expect(await cluster.run("up")).toMatchObject({
       code: 1,
-      err: expect.stringContaining(`${parent}/logs has a symbolic link`),
+      err: expect.stringContaining(`${parent}/logs/vedette has a symbolic link`),
     });
     expect(await runScriptOnHost(FIRST, `stat -c '%U %a' ${target}`)).toBe("root 755");
   });

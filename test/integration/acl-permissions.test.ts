@@ -96,7 +96,7 @@ async function listAllowedUsers(
   const users = ACL_USERS.filter(
     (user) =>
       user !== "operator" &&
-      (kind === "redis" ? getDataNodeAclRules(user, application) : getSentinelAclRules(user)) !== null,
+      (kind === "redis" ? getDataNodeAclRules(user, topology) : getSentinelAclRules(user, topology)) !== null,
   );
   const commands = await listCommandArities(server);
   const usersByCommand = new Map<string, string>();

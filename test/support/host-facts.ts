@@ -32,7 +32,9 @@ const FRESH_HOST = [
   "address 10.0.0.1",
   "listener 0.0.0.0:22 ssh.service sshd",
   "redis-offered 7.0.15",
-  ...["/opt/vedette", "/var/lib/vedette/shop"].map((path) => `directory - empty 4000000 ${path}`),
+  ...["/opt/vedette", "/var/lib/vedette/shop", "/var/lib/vedette/shop.servers"].map(
+    (path) => `directory - empty 4000000 ${path}`,
+  ),
 ];
 
 /**

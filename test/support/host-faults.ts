@@ -38,7 +38,7 @@ export async function fillDisk(host: string, during: FaultDuration): Promise<voi
 
 /** Sends SIGKILL to the Redis server of a host's data node. systemd starts it again. */
 export async function killDataNode(cluster: HostsCluster, host: string): Promise<void> {
-  const pidFile = `${cluster.topology.stateDir}/run/${cluster.getNode(host)}.pid`;
+  const pidFile = `${cluster.topology.stateDir}.servers/run/${cluster.getNode(host)}.pid`;
   await runScriptOnHost(host, `read -r pid _ <${pidFile}; kill -KILL "$pid"`);
 }
 

@@ -20,6 +20,7 @@ import { removeTree } from "../../src/state/state-files.ts";
 import { runVedetteAsync, type CliResult } from "./cli.ts";
 import { reserveTestPorts } from "./live-cluster.ts";
 import { WaitTimeoutError } from "./wait-timeout.ts";
+import { listUnitScriptArgs } from "../../src/render/systemd/host-layout.ts";
 
 const RESTART_DELAY_MS = 200;
 
@@ -207,8 +208,8 @@ export class LoopbackHosts {
       [
         id,
         new SimulatedUnit(
-          ["sh", script, "run", topology.stateDir, id],
-          ["sh", script, "stop", topology.stateDir, id],
+          ["sh", script, "run", ...listUnitScriptArgs(topology, id)],
+          ["sh", script, "stop", ...listUnitScriptArgs(topology, id)],
         ),
       ] as const;
     // The data node is last, so that it stops first.

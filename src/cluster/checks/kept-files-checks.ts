@@ -8,6 +8,7 @@ import { HOST_USER } from "../../render/systemd/host-layout.ts";
 import type { SnapshotWithTopology } from "../cluster-view.ts";
 import { createFinding, type Finding } from "../finding.ts";
 import { KEPT_SET_NAMES, type KeptFiles } from "../maintenance-status.ts";
+import { SERVER_USER } from "../../config/server-user.ts";
 
 /** Reports files that a node has kept after an unclean stop, and that may have writes which the cluster lacks. */
 export function checkKeptFiles(view: SnapshotWithTopology): Finding[] {
@@ -50,7 +51,7 @@ function checkFreeSet({ id }: RedisNode, sets: readonly KeptFiles[]): Finding[] 
 
 /** Returns the commands that restore and delete kept files. */
 function buildCommands(
-  { runtime, name }: Topology,
+  { runtime, name, stateDir }: Topology,
   node: RedisNode,
   { dir, rdbFile }: KeptFiles,
 ): { restore: Advice; remove: Advice } {
@@ -60,11 +61,15 @@ function buildCommands(
   switch (runtime) {
     case "local":
       return { restore: vedette`restore ${getSource(path)}`, remove: shell`rm -r ${path}` };
-    case "hosts":
+    case "hosts": {
+      // Only the server user can read the files, and `-h` keeps its links out of the copy. The agent deletes the copy later.
+      const hostCopy = `${stateDir}/transfers/files/kept-${node.id}`;
+      const copyFiles = shell`sudo -u ${SERVER_USER} tar -chC ${path} . | sudo -u ${HOST_USER} tar -xm --one-top-level=${hostCopy}`;
       return {
-        restore: advise`${shell`sudo vedette-${name} restore ${getSource(path)}`} on host ${node.hostName ?? ""}`,
-        remove: advise`${shell`sudo -u ${HOST_USER} rm -r ${path}`} there`,
+        restore: advise`${copyFiles}, then ${shell`sudo vedette-${name} restore ${getSource(hostCopy)}`} on host ${node.hostName ?? ""}`,
+        remove: advise`${shell`sudo -u ${SERVER_USER} rm -r ${path}`} there`,
       };
+    }
     case "docker": {
       const container = getContainerName(name, node.id);
       return {

@@ -24,6 +24,7 @@ import { isAtMaxClients } from "../failure-cause.ts";
 import { findRedisNodeConfig, type SnapshotWithTopology } from "../cluster-view.ts";
 import { getHostTargetName } from "../../render/systemd/host-layout.ts";
 import type { LoggedError } from "../node-causes.ts";
+import { getServerDir, SERVER_USER } from "../../config/server-user.ts";
 
 /**
  * Returns the suggested fix for a node that exited, based on the error in its log. Returns null if the cause
@@ -169,7 +170,7 @@ function buildAofRepairCommand(topology: Topology, node: RedisNode, dataDir: str
     case "local":
       return repair;
     case "hosts":
-      return advise`on host ${node.hostName ?? ""}, as the user vedette: ${repair}`;
+      return advise`on host ${node.hostName ?? ""}, as the user ${SERVER_USER}: ${repair}`;
     case "docker":
       return shell`docker run --rm -it --volumes-from ${getContainerName(topology.name, node.id)} ${topology.images.redis} sh -c ${script}`;
     case "kubernetes":
@@ -182,7 +183,7 @@ function describeServerConfPath({ topology }: SnapshotWithTopology, id: string):
   const kind = topology.sentinel.nodes.some((node) => node.id === id) ? "sentinel" : "redis";
   return RUNTIME_TRAITS[topology.runtime].usesImages
     ? `${CONTAINER_NODE_DIR}/${kind}.conf in its container`
-    : `${topology.stateDir}/${kind}/${id}/${kind}.conf`;
+    : `${getServerDir(topology)}/${kind}/${id}/${kind}.conf`;
 }
 
 /** Formats a reason as a message suffix (`: reason`), or returns an empty string if there is none. */

@@ -106,7 +106,7 @@ describe("the rules for hosts", () => {
     ],
     [
       "the same unixsocket on all hosts",
-      `${HOSTS}redis: { config: { unixsocket: /var/lib/vedette/mymaster/s } }`,
+      `${HOSTS}redis: { config: { unixsocket: /var/lib/vedette/mymaster.servers/s } }`,
     ],
     [
       "the same dataDir on two hosts",

@@ -5,6 +5,7 @@ import { requireNode, withNodeConnection, queryNode, type Context } from "../con
 import { listTopologyAclUsers } from "../../runtimes/shared/node-config/auth-config.ts";
 import { TLS_AUTH_CLIENTS_VALUES } from "../../render/redis/conf-layout.ts";
 import type { RedisConnection } from "../../redis/connection.ts";
+import { RUNTIME_TRAITS } from "../../config/runtime-traits.ts";
 
 /**
  * Applies settings to a running Redis node with `CONFIG SET` and persists them, so that they survive its next
@@ -77,6 +78,8 @@ export function buildSetUserCommand([name = "", ...rules]: readonly string[]): [
  */
 export async function reloadNodeCertificate(ctx: Context, id: NodeId): Promise<void> {
   const { tls } = ctx.topology.security;
+  // The server user reads copies of the files.
+  if (RUNTIME_TRAITS[ctx.topology.runtime].hasServerUser) await ctx.runtime.config.updateStartCredentials(id);
   await withNodeConnection(ctx, id, async (redis) => {
     // A node started with older settings may still require client certificates, but the new certificate may
     // be valid for server use only.

@@ -21,7 +21,7 @@ import type { WorkstationInvocation } from "../../terminal/command.ts";
 interface HostCleanup {
   name: string;
   units: string[];
-  /** The state, data and log directories. */
+  /** All directories except that of the backups. */
   directories: string[];
   keptBackups: string[];
 }
@@ -112,7 +112,7 @@ function planCleanup(cluster: string, { name, facts }: ConnectedHost): HostClean
   return {
     name,
     units: listUnitNames(facts.files.map(({ path }) => path)),
-    directories: listPaths("state", "data", "logs"),
+    directories: listPaths("state", "launch", "server", "data", "logs"),
     keptBackups: listPaths("backup"),
   };
 }

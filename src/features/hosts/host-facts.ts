@@ -20,8 +20,8 @@ export interface HostFacts {
   addresses: string[];
   tools: string[];
   groups: string[];
-  /** The login shell of the user `vedette`, or null if there is no such user. */
-  userShell: string | null;
+  /** The login shells of the users `vedette` and `vedette-server`, if they exist. */
+  userShells: { user: string; shell: string }[];
   /** The needed packages that are installed. */
   packages: string[];
   /** The units that have the name of a needed package's unit, and that run or start at boot. */
@@ -122,7 +122,7 @@ export function parseHostFacts(output: string, sentAt: number, receivedAt: numbe
     addresses: listValues("address"),
     tools: listValues("tool"),
     groups: listValues("group"),
-    userShell: getValue("user-shell"),
+    userShells: list("user-shell").map(([user = "", shell = ""]) => ({ user, shell })),
     packages: listValues("package"),
     usedUnits: listValues("used-unit"),
     absentUnits: listValues("absent-unit"),

@@ -25,6 +25,7 @@ import type { Preflight } from "./preflight.ts";
 import { SshSession } from "./ssh-session.ts";
 import type { WorkstationInvocation } from "../../terminal/command.ts";
 import { parseErrorDocument } from "../../base/reported-error.ts";
+import { getLaunchDir, getServerDir, SERVER_USER } from "../../config/server-user.ts";
 
 /** What `up` does before and after it deploys a file that has fewer hosts or fewer data nodes. */
 export interface HostRemoval {
@@ -123,6 +124,8 @@ export async function uninstallRemovedHosts(
         formatCall("stop_data_node", cluster),
         formatCall("kill_cluster", cluster),
         formatCall("delete_state_except_data", stateDir, dataDir),
+        formatCall("delete_state_except_data", getServerDir(deployed), dataDir, SERVER_USER),
+        formatCall("delete_directory", getLaunchDir(deployed)),
         formatCall("delete_configuration", cluster),
         "prune_builds",
       ]);

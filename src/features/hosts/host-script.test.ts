@@ -120,6 +120,14 @@ describe.runIf(process.platform === "linux")("provision-host.sh", () => {
       expect(create(target)).toThrow("already contains files");
     });
 
+    it("creates no directory of the server user below one of vedette", () => {
+      const path = join(createLinkedTree(NOBODY).parent, "data");
+      expect(() => runScript(...AS_NOBODY, formatCall("create_directory", path, "vedette-server"))).toThrow(
+        "give that directory to root",
+      );
+      expect(existsSync(path)).toBe(false);
+    });
+
     it.each([
       ["new/data", 0],
       ["link/data", 0],

@@ -8,6 +8,7 @@ import {
   renderHostFiles,
   type Deployment,
 } from "./plan-deployment.ts";
+import { listHostDirectories } from "../../render/systemd/host-layout.ts";
 
 const deployment = createTestDeployment("security: { passwordFile: secret }");
 
@@ -17,7 +18,9 @@ function createProvisionedFacts(applied: Deployment) {
   return createHostFacts(
     ...files.map(({ path, content, mode, owner }) => `file ${hashText(content)} ${mode} ${owner} ${path}`),
     ...listUnitNames(files.map(({ path }) => path)).map((unit) => `active ${unit}`),
-    ...["/var/lib/vedette/shop", "/var/backups/vedette/shop"].map((dir) => `directory vedette used 1 ${dir}`),
+    ...listHostDirectories(applied.topology, "a").map(
+      ({ owner, path }) => `directory ${owner} used 1 ${path}`,
+    ),
     "package redis-server",
     "package prometheus-redis-exporter",
     "build v1",

@@ -11,6 +11,7 @@ import {
   listHostPackages,
   listHostPorts,
   UNIT_DIR,
+  type HostDirectory,
   type HostPackage,
 } from "../../render/systemd/host-layout.ts";
 import {
@@ -42,7 +43,7 @@ export interface HostPlan {
   packages: HostPackage[];
   /** The distribution's units to stop and mask. */
   maskedUnits: string[];
-  directories: string[];
+  directories: HostDirectory[];
   writtenFiles: HostFile[];
   deletedFiles: string[];
   /** The services and the target, if they are not active. */
@@ -139,9 +140,9 @@ export function planHostDeployment(
         ...listCompetingUnits(topology, hostName).filter((unit) => facts.absentUnits.includes(unit)),
       ]),
     ],
-    directories: listHostDirectories(topology, hostName)
-      .map(({ path }) => path)
-      .filter((path) => facts.directories.find((each) => each.path === path)?.owner !== HOST_USER),
+    directories: listHostDirectories(topology, hostName).filter(
+      ({ path, owner }) => facts.directories.find((each) => each.path === path)?.owner !== owner,
+    ),
     writtenFiles: files.filter((file) => !isCurrent(file)),
     deletedFiles: obsolete.filter(isManaged),
     startedUnits: listUnitNames(files.map(({ path }) => path)).filter(
@@ -175,7 +176,10 @@ export function describeHostPlan(plan: HostPlan): string[] {
       plan.packages.map(({ name }) => name),
     ),
     ...describe("install Vedette", plan.needsBuild ? [plan.build] : []),
-    ...describe("create", plan.directories),
+    ...describe(
+      "create",
+      plan.directories.map(({ path }) => path),
+    ),
     ...describe(
       "write",
       plan.writtenFiles.map(({ path }) => path),

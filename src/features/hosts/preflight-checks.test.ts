@@ -38,7 +38,7 @@ function check(
 describe("checkHost", () => {
   it.each([
     ["a new host", []],
-    ["the system user of another cluster", ["user-shell /usr/sbin/nologin"]],
+    ["the system user of another cluster", ["user-shell vedette /usr/sbin/nologin"]],
     ["the cluster's own listeners", ["listener 10.0.0.1:6379 vedette-redis@shop.service redis-server"]],
     [
       "an unused Redis of the distribution",
@@ -64,7 +64,7 @@ describe("checkHost", () => {
       ["os ubuntu 22.04", "redis-offered 6.0.16"],
       "ubuntu 22.04 offers Redis 6.0.16, but 7.0 or later is required",
     ],
-    [["user-shell /bin/bash"], "the existing user `vedette` can log in"],
+    [["user-shell vedette /bin/bash"], "the existing user `vedette` can log in"],
     [["used-unit redis-server.service"], "installing the package redis-server would stop and mask it"],
     [["redis-installed 6.2.1"], "debian 12 has Redis 6.2.1"],
     [["listener *:26379 - java"], "port 26379, which redis-sentinel-a needs, is in use by java"],
@@ -146,14 +146,20 @@ describe("checkHost", () => {
   it.each([
     ["redis: { dataDir: /opt/vedette/data }", "/opt/vedette/data/redis-a overlaps /opt/vedette"],
     ["stateDir: /etc/vedette", "/etc/vedette/shop overlaps /etc/vedette"],
-    ["logs: { dir: /usr/local }", "/usr/local overlaps /usr/local/bin"],
+    ["redis: { nodes: { redis-a: { dataDir: /usr/local } } }", "/usr/local overlaps /usr/local/bin"],
+    [
+      "redis: { dataDir: /var/lib/vedette/shop/data }",
+      "is inside /var/lib/vedette/shop, which belongs to the user vedette",
+    ],
     ["stateDir: /data\nbackup: { dir: /data }", "state directory /data/shop would contain the backups"],
     [
       "redis: { nodes: { redis-a: { dataDir: /data } } }\nbackup: { dir: /data/backups }",
       "data directory /data would contain the backups",
     ],
   ])("rejects the directories in %j", (yaml, expected) => {
-    expect(check(createHostFacts(), { target: parse(yaml) })).toEqual([expect.stringContaining(expected)]);
+    expect(check(createHostFacts(), { target: parse(yaml) })).toContainEqual(
+      expect.stringContaining(expected),
+    );
   });
 
   it("rejects a new data directory for an existing node", () => {

@@ -12,7 +12,6 @@ import { getBackupDir, getMajority, listAllNodes, type Topology } from "../../co
 import {
   BUILDS_DIR,
   getHostConfigPath,
-  HOST_USER,
   listHostDirectories,
   listHostPackages,
   listHostPorts,
@@ -107,11 +106,12 @@ function* checkSystem(topology: Topology, { name, facts }: InspectedHost): Gener
       `${system} is not supported: apt offers no Redis`,
       `${supported}, or install Redis and set \`binaries\``,
     ];
-  if (facts.userShell !== null && !/\/(?:nologin|false)$/.test(facts.userShell))
-    yield [
-      `the existing user \`vedette\` can log in (${facts.userShell}), and would own the cluster's data and passwords`,
-      "rename that account, or disable its login: usermod --shell /usr/sbin/nologin vedette",
-    ];
+  for (const { user, shell: loginShell } of facts.userShells)
+    if (!/\/(?:nologin|false)$/.test(loginShell))
+      yield [
+        `the existing user \`${user}\` can log in (${loginShell}), and would own the cluster's data and passwords`,
+        `rename that account, or disable its login: usermod --shell /usr/sbin/nologin ${user}`,
+      ];
   const { group } = topology.logs;
   if (group !== null && !facts.groups.includes(String(group)))
     yield [`logs.group ${group} does not exist`, "create the group with `groupadd`"];
@@ -180,10 +180,12 @@ function isClusterUnit(cluster: string, unit: string | null): boolean {
 
 function* checkDirectories(topology: Topology, { name, facts, deployed }: InspectedHost): Generator<Finding> {
   const others = facts.resources.filter(({ cluster, kind }) => cluster !== topology.name && kind !== "port");
-  for (const { kind, path } of listHostDirectories(topology, name)) {
+  const directories = listHostDirectories(topology, name);
+  for (const { kind, path, owner } of directories) {
     const found = facts.directories.find((each) => each.path === path);
     const isOverlapping = (other: string) => isWithin(path, other) || isWithin(other, path);
     const claim = others.find(({ value }) => isOverlapping(value));
+    const parent = directories.find((each) => each.owner !== owner && isWithin(path, each.path));
     const rootDir = ROOT_DIRS.find(isOverlapping);
     if (PRIVATE_DIRS.some((dir) => isWithin(path, dir)))
       yield [
@@ -200,6 +202,11 @@ function* checkDirectories(topology: Topology, { name, facts, deployed }: Inspec
         `the ${kind} directory ${path} would contain the backups, which would be deleted with the cluster`,
         advise`set ${setting("backup.dir")} to another directory`,
       ];
+    else if (parent !== undefined)
+      yield [
+        `the ${kind} directory ${path} of the user ${owner} is inside ${parent.path}, which belongs to the user ${parent.owner}`,
+        "use a dedicated directory, for example in /var/lib or /srv",
+      ];
     else if (claim !== undefined)
       yield [
         `the ${kind} directory ${path} overlaps ${claim.value} of cluster ${claim.cluster}`,
@@ -210,12 +217,13 @@ function* checkDirectories(topology: Topology, { name, facts, deployed }: Inspec
         `the path of the ${kind} directory ${path} has a symbolic link that a user other than root could have created`,
         `inspect it with \`namei -l ${path}\`, and replace the link with a directory or a bind mount`,
       ];
-    else if (found?.isEmpty === false && found.owner !== HOST_USER)
+    else if (found?.isEmpty === false && found.owner !== owner)
       yield [
         `the ${kind} directory ${path} already contains files, and belongs to ${found.owner}`,
         "use a new or empty directory; Vedette does not touch existing data",
       ];
-    else if (deployed === null && (kind === "state" || kind === "data")) yield* checkFreeSpace(facts, path);
+    else if (deployed === null && ["state", "server", "data"].includes(kind))
+      yield* checkFreeSpace(facts, path);
   }
   if (facts.builds.length === 0) yield* checkFreeSpace(facts, BUILDS_DIR);
   for (const [key, before, after] of deployed === null ? [] : listDataLocations(deployed, topology, name))

@@ -12,12 +12,14 @@ import type { PlannedHost, Preflight } from "./preflight.ts";
 import { installBuild } from "./vedette-build.ts";
 import { listClusterMembers } from "./plan-membership.ts";
 import { parseErrorDocument } from "../../base/reported-error.ts";
+import { SERVER_USER } from "../../config/server-user.ts";
 
 type Report = (line: string) => void;
 
 /** Describes the changes that `installSoftware` makes in addition to the plan on a host without the cluster. */
 export const FIRST_DEPLOYMENT_CHANGES = [
   "create the user vedette, if it does not exist",
+  "create the user vedette-server, if it does not exist",
   "set vm.overcommit_memory to 1, if it is 0",
 ];
 
@@ -26,7 +28,7 @@ export async function installSoftware({ hosts, localPackage }: Preflight, report
   await runOnAllHosts(hosts, async ({ name, session, plan, build, deployed }) => {
     const packages = plan.packages.map((each) => each.name);
     const lines = [
-      ...(deployed === null ? ["create_user", "allow_overcommit"] : []),
+      ...(deployed === null ? ["create_users", "allow_overcommit"] : []),
       ...(plan.maskedUnits.length > 0 ? [formatCall("mask_units", ...plan.maskedUnits)] : []),
       ...(packages.length > 0 ? [formatCall("install_packages", ...packages)] : []),
     ];
@@ -102,7 +104,9 @@ function listDeployCalls({ name, agentPort, proxy }: Topology, plan: HostPlan): 
   const changedUnits = listUnitNames(plan.writtenFiles.map(({ path }) => path));
   return [
     formatCall("require_build", plan.build),
-    ...plan.directories.map((path) => formatCall("create_directory", path)),
+    ...plan.directories.map(({ kind, path, owner }) =>
+      formatCall("create_directory", path, owner, ...(kind === "launch" ? [SERVER_USER] : [])),
+    ),
     ...plan.writtenFiles.map(formatFileWrite),
     formatCall("rm", "-f", ...plan.deletedFiles),
     formatCall("start_units", name, ...plan.startedUnits),
@@ -110,7 +114,9 @@ function listDeployCalls({ name, agentPort, proxy }: Topology, plan: HostPlan): 
     // Unlike a restart, a reload leaves the virtual IP where it is.
     ...(isKeepalivedRunning ? [formatCall("systemctl reload", keepalivedUnit)] : []),
     // Restart the agent last: its deployment ID tells the next run that everything before has been done.
-    ...(plan.needsAgentRestart ? [formatCall("systemctl", "restart", agentUnit)] : []),
+    ...(plan.needsAgentRestart
+      ? [formatCall("systemctl", "restart", getHostUnitName(name, "server-agent"), agentUnit)]
+      : []),
     formatCall("await_agent", agentUnit, agentPort),
   ];
 }

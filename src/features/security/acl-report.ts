@@ -69,8 +69,8 @@ export async function buildAclUserReports(ctx: Context): Promise<AclUserReport[]
   return ACL_USERS.map((user) => ({
     user,
     name: getAclUserName(user, security.application),
-    rules: getDataNodeAclRules(user, security.application),
-    sentinelRules: getSentinelAclRules(user),
+    rules: getDataNodeAclRules(user, ctx.topology),
+    sentinelRules: getSentinelAclRules(user, ctx.topology),
     permissions: permissionsByUser?.get(user) ?? null,
   }));
 }

@@ -2,12 +2,7 @@ import { describeError } from "../../base/errors.ts";
 import { parseDirectiveName, type ConfChange } from "../../render/redis/conf-merge.ts";
 import { formatPasswordHashRule, renderAuthLines } from "../../runtimes/shared/node-config/auth-config.ts";
 import type { ClusterNode, NodeId, Topology } from "../../config/topology.ts";
-import {
-  getDataNodeAclRules,
-  getSentinelAclRules,
-  getAclUserName,
-  type AclUser,
-} from "../../config/acl-users.ts";
+import { getSentinelAclRules, getAclUserName, type AclUser } from "../../config/acl-users.ts";
 import { persistNodeConfig } from "../../engine/actions/node-settings.ts";
 import { requireNode, withNodeConnection, type Context } from "../../engine/context.ts";
 import type { RedisConnection } from "../../redis/connection.ts";
@@ -63,11 +58,8 @@ export function resolveAclUserName({ security }: Topology, user: AclUser): strin
   return security.auth === "acl" ? getAclUserName(user, security.application) : "default";
 }
 
-function isUserDefinedOnNode({ security }: Topology, { kind }: ClusterNode, user: AclUser): boolean {
-  if (security.auth !== "acl") return true;
-  return (
-    (kind === "redis" ? getDataNodeAclRules(user, security.application) : getSentinelAclRules(user)) !== null
-  );
+function isUserDefinedOnNode(topology: Topology, { kind }: ClusterNode, user: AclUser): boolean {
+  return topology.security.auth !== "acl" || kind === "redis" || getSentinelAclRules(user, topology) !== null;
 }
 
 /**

@@ -15,7 +15,10 @@ function renderForFirstHost(...args: Parameters<typeof load>): string | null {
 }
 
 function listWriteBinds(proxy: string): string[] {
-  const [config] = renderProxyFiles(load(proxy), getLocalProxyAddressesAndPaths(null, "/proxy"));
+  const [config] = renderProxyFiles(load(proxy), {
+    ...getLocalProxyAddressesAndPaths(load(proxy), "/proxy"),
+    tls: null,
+  });
   return config!.content.match(/bind \S+:6400.*/g) ?? [];
 }
 

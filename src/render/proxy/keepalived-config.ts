@@ -4,6 +4,7 @@ import type { ClusterHost } from "../../config/settings/host-settings.ts";
 import type { Topology } from "../../config/topology.ts";
 import { PROXY_READY_PATH } from "./haproxy-config.ts";
 import { getAdmissionSocketPath } from "./proxy-files.ts";
+import { SERVER_USER } from "../../config/server-user.ts";
 
 /** The name of the file next to a host's `vedette.yaml`. Root reads it, so only root may write it. */
 export const KEEPALIVED_CONFIG_FILE = "keepalived.conf";
@@ -26,10 +27,10 @@ export function renderKeepalivedConfig(topology: Topology, host: ClusterHost): s
   const virtualIp = topology.proxy?.virtualIp ?? null;
   if (virtualIp === null) return null;
   const peers = topology.hosts.filter(({ name }) => name !== host.name).map(requireVrrpAddress);
-  // The checks run as the user vedette, who owns the socket.
+  // The checks run as the server user, who owns the socket.
   const renderCheck = (name: string, curlOptions: string, fall: number) => `vrrp_script ${name} {
   script "/usr/bin/curl -q ${curlOptions} --max-time 1 --output /dev/null --unix-socket '${getAdmissionSocketPath(topology)}' http://proxy${PROXY_READY_PATH}"
-  user vedette
+  user ${SERVER_USER}
   interval 1
   timeout 2
   fall ${fall}
@@ -39,7 +40,7 @@ export function renderKeepalivedConfig(topology: Topology, host: ClusterHost): s
   return `# Generated from vedette.yaml. Edit that file instead of this one.
 global_defs {
   enable_script_security
-  script_user vedette
+  script_user ${SERVER_USER}
   vrrp_version 3
   # Correct the neighbors' ARP caches after a partition in which two hosts had the address.
   vrrp_higher_prio_send_advert true

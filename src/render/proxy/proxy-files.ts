@@ -4,7 +4,7 @@ import type { UserPasswords } from "../../config/acl-users.ts";
 import type { RenderedFile } from "../monitoring/monitoring-files.ts";
 import { renderHaproxyConfig, type ProxyAddressesAndPaths } from "./haproxy-config.ts";
 import { HAPROXY_AUTH_ENV, renderHaproxyServerStates } from "./haproxy-checks.ts";
-import { getTlsFiles, type TlsSettings } from "../../config/settings/security-settings.ts";
+import { getServerDir, getServerTlsFiles } from "../../config/server-user.ts";
 import { PROXY_ID } from "../../config/settings/proxy-settings.ts";
 
 export const PROXY_CONFIG_FILE = "haproxy.cfg";
@@ -21,8 +21,8 @@ export const PROXY_PEM_FILE = "tls.pem";
 const ADMISSION_SOCKET_FILE = "admission.sock";
 
 /** Returns the absolute path of the socket of a local proxy's `admission` frontend. */
-export function getAdmissionSocketPath({ stateDir }: Topology): string {
-  return join(stateDir, "proxy", ADMISSION_SOCKET_FILE);
+export function getAdmissionSocketPath(topology: Topology): string {
+  return join(getServerDir(topology), "proxy", ADMISSION_SOCKET_FILE);
 }
 
 /**
@@ -42,10 +42,14 @@ export function renderProxyFiles(topology: Topology, layout: ProxyAddressesAndPa
 }
 
 /** Returns the proxy's paths for the local runtime, where it runs in `dir` and keeps its files there. */
-export function getLocalProxyAddressesAndPaths(tls: TlsSettings | null, dir: string): ProxyAddressesAndPaths {
+export function getLocalProxyAddressesAndPaths(topology: Topology, dir: string): ProxyAddressesAndPaths {
+  const { tls } = topology.security;
   return {
     bind: null,
-    tls: tls === null ? null : { ca: getTlsFiles(tls, PROXY_ID).ca, cert: join(dir, PROXY_PEM_FILE) },
+    tls:
+      tls === null
+        ? null
+        : { ca: getServerTlsFiles(topology, tls, PROXY_ID).ca, cert: join(dir, PROXY_PEM_FILE) },
     admissionSocket: ADMISSION_SOCKET_FILE, // Relative, because an absolute path may exceed the socket path limit.
     stateFile: join(dir, PROXY_STATE_FILE),
   };

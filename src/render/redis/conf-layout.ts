@@ -3,7 +3,8 @@ import type { ClusterNode, Topology } from "../../config/topology.ts";
 import { formatConfLine } from "./conf-syntax.ts";
 import type { ConfLine } from "../../config/conf-parser.ts";
 import { CONTAINER_TLS_FILES } from "../../config/container-view.ts";
-import { getTlsFiles, type TlsFiles } from "../../config/settings/security-settings.ts";
+import { type TlsFiles } from "../../config/settings/security-settings.ts";
+import { getServerTlsFiles } from "../../config/server-user.ts";
 
 /**
  * The layout that redis.conf and sentinel.conf share (a header, then titled sections with commented
@@ -119,7 +120,7 @@ function listPortLines(topology: Topology, node: ClusterNode, options: ConfRende
   const { ca, cert, key } =
     options.paths === "container"
       ? CONTAINER_TLS_FILES
-      : formatTlsPaths(topology, getTlsFiles(tls, node.id), options);
+      : formatTlsPaths(topology, getServerTlsFiles(topology, tls, node.id), options);
   return [
     createConfLine("port", "0"),
     createConfLine("tls-port", String(node.port)),

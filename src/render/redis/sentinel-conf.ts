@@ -11,6 +11,7 @@ import {
   TLS_DIRECTIVE_NAMES,
   type ConfRenderOptions,
 } from "./conf-layout.ts";
+import { getServerDir } from "../../config/server-user.ts";
 
 /**
  * Renders the sentinel.conf for a Sentinel's first start. The Sentinel then stores its state in its working
@@ -63,7 +64,7 @@ function formatWorkingDir(topology: Topology, node: SentinelNode, options: ConfR
 
 /** Returns a Sentinel's working directory in the state directory. */
 export function getSentinelDir(topology: Topology, node: SentinelNode): string {
-  return path.join(topology.stateDir, "sentinel", node.id);
+  return path.join(getServerDir(topology), "sentinel", node.id);
 }
 
 /**

@@ -5,10 +5,17 @@ import { isWithin } from "../../config/rules/data-rules.ts";
 import { CONSOLE_ID } from "../../config/settings/console-settings.ts";
 import { HOSTS_CONFIG_DIR } from "../../config/settings/host-settings.ts";
 import { getBackupDir, listAllNodes, type Topology } from "../../config/topology.ts";
+import {
+  getLaunchDir,
+  getLogSettingsOf,
+  getServerDir,
+  runsAsServerUser,
+  SERVER_USER,
+} from "../../config/server-user.ts";
 
 // The paths, ports and packages that a cluster uses on one plain host. assets/provision-host.sh uses the same paths.
 
-/** The user and group that run all processes and commands. */
+/** The user and group that run the agent, the supervisor and all commands. See also `SERVER_USER`. */
 export const HOST_USER = "vedette";
 export const BUILDS_DIR = "/opt/vedette";
 export const UNIT_DIR = "/etc/systemd/system";
@@ -29,6 +36,17 @@ export function getLauncherPath(cluster: string): string {
 /** Returns the name of the target that groups a cluster's units. */
 export function getHostTargetName(cluster: string): string {
   return `vedette@${cluster}.target`;
+}
+
+/** Returns the path of the socket through which the agent reaches the server agent. Only root can replace it. */
+export function getServerAgentSocket(cluster: string): string {
+  return `/run/vedette-${cluster}.sock`;
+}
+
+/** Returns the arguments of assets/systemd-unit.sh for a process, after the action. */
+export function listUnitScriptArgs(topology: Topology, id: string): string[] {
+  const root = runsAsServerUser(topology, id) ? getServerDir(topology) : topology.stateDir;
+  return [root, id, runsAsServerUser(topology, id) ? getLaunchDir(topology) : posix.join(root, "run")];
 }
 
 /** A package of the distribution. */
@@ -107,20 +125,30 @@ export function listHostPorts(topology: Topology, hostName: string): HostPort[] 
   ];
 }
 
-/** A directory that belongs to the user `vedette`, and to which the units may write. */
+/** A directory of a cluster. Only its owner's units may write to it. */
 export interface HostDirectory {
-  kind: "state" | "data" | "backup" | "logs";
+  kind: "state" | "launch" | "server" | "data" | "backup" | "logs";
   path: string;
+  owner: typeof HOST_USER | typeof SERVER_USER;
 }
 
-/** Returns the directories that a cluster uses on a host, without those inside the state directory. */
+/** Returns the directories that a cluster uses on a host, without a data directory inside the servers' directory. */
 export function listHostDirectories(topology: Topology, hostName: string): HostDirectory[] {
-  const { stateDir, redis, logs } = topology;
-  const dataDirs = redis.nodes.filter((node) => node.hostName === hostName).map(({ dataDir }) => dataDir);
-  const others: HostDirectory[] = [
-    ...dataDirs.map((path) => ({ kind: "data" as const, path })),
-    { kind: "backup", path: getBackupDir(topology) },
-    ...(logs.dir === null ? [] : [{ kind: "logs" as const, path: logs.dir }]),
+  const serverDir = getServerDir(topology);
+  const dataDirs = topology.redis.nodes
+    .filter((node) => node.hostName === hostName && !isWithin(node.dataDir, serverDir))
+    .map(({ dataDir }) => dataDir);
+  const listLogDir = (name: "vedette" | "servers", owner: HostDirectory["owner"]): HostDirectory[] => {
+    const { dir } = getLogSettingsOf(topology, name);
+    return dir === null ? [] : [{ kind: "logs", path: dir, owner }];
+  };
+  return [
+    { kind: "state", path: topology.stateDir, owner: HOST_USER },
+    { kind: "launch", path: getLaunchDir(topology), owner: HOST_USER },
+    { kind: "server", path: serverDir, owner: SERVER_USER },
+    ...dataDirs.map((path): HostDirectory => ({ kind: "data", path, owner: SERVER_USER })),
+    { kind: "backup", path: getBackupDir(topology), owner: HOST_USER },
+    ...listLogDir("vedette", HOST_USER),
+    ...listLogDir("servers", SERVER_USER),
   ];
-  return [{ kind: "state", path: stateDir }, ...others.filter(({ path }) => !isWithin(path, stateDir))];
 }

@@ -19,6 +19,7 @@ const getSetting = (unit: string | undefined, key: string) =>
 it("runs no data node on a witness", () => {
   expect(Object.keys(render("w"))).toEqual([
     "agent",
+    "server-agent",
     "supervisor",
     "sentinel-exporter",
     "sentinel",
@@ -34,10 +35,11 @@ it("stops the data node before all other units of the cluster and before the net
 
 it("restarts every service forever, unprivileged, and never because another service restarts", () => {
   const { vedette: _target, ...services } = render("a");
-  expect(Object.keys(services)).toHaveLength(6);
+  expect(Object.keys(services)).toHaveLength(7);
   for (const unit of Object.values(services)) {
-    for (const line of ["Restart=always", "StartLimitIntervalSec=0", "User=vedette", "ProtectSystem=strict"])
+    for (const line of ["Restart=always", "StartLimitIntervalSec=0", "ProtectSystem=strict"])
       expect(unit.split("\n")).toContain(line);
+    expect(getSetting(unit, "User")).toMatch(/^vedette(?:-server)?$/);
     expect(unit).not.toMatch(/^(?:Requires|BindsTo|PartOf)=.*\.service/m);
   }
 });
@@ -47,12 +49,35 @@ it("lets the children of the supervisor outlive it, but not those of a node", ()
   expect([getSetting(supervisor, "KillMode"), getSetting(redis, "KillMode")]).toEqual(["process", "mixed"]);
 });
 
-it("makes only the cluster's directories writable, and does not require the backup directory", () => {
-  const { redis } = render("a", 'redis: { dataDir: "/mnt/100% ssd" }\nlogs: { dir: /var/log/shop }');
-  expect(getSetting(redis, "ReadWritePaths")).toBe(
-    '"/var/lib/vedette/shop" "/mnt/100%% ssd/redis-a" "-/var/backups/vedette/shop" "/var/log/shop"',
+it("runs only the nodes, the exporters, the proxy and the server agent as the server user", () => {
+  const units = Object.entries(
+    render(
+      "a",
+      "proxy: on\nconsole: on\nmonitoring: { prometheus: on, alertmanager: { webhook: http://pager.example } }",
+    ),
   );
-  expect(getSetting(redis, "RequiresMountsFor")).not.toContain("backups");
+  const listUnits = (user: string) =>
+    units.flatMap(([name, unit]) => (getSetting(unit, "User") === user ? name : [])).toSorted();
+  expect(listUnits("vedette-server")).toEqual([
+    "proxy",
+    "redis",
+    "redis-exporter",
+    "sentinel",
+    "sentinel-exporter",
+    "server-agent",
+  ]);
+  expect(listUnits("vedette")).toEqual(["agent", "alertmanager", "console", "prometheus", "supervisor"]);
+});
+
+it("makes only the user's own directories writable, and does not require the backup directory", () => {
+  const { redis, agent } = render("a", 'redis: { dataDir: "/mnt/100% ssd" }\nlogs: { dir: /var/log/shop }');
+  const serverDirs = '"/var/lib/vedette/shop.servers" "/mnt/100%% ssd/redis-a" "/var/log/shop/servers"';
+  expect(getSetting(redis, "ReadWritePaths")).toBe(serverDirs);
+  expect(getSetting(agent, "InaccessiblePaths")).toBe(serverDirs);
+  expect(getSetting(agent, "ReadWritePaths")).toBe(
+    '"/var/lib/vedette/shop" "/var/lib/vedette/shop.launch" "-/var/backups/vedette/shop" "/var/log/shop/vedette"',
+  );
+  expect(getSetting(agent, "RequiresMountsFor")).not.toContain("backups");
 });
 
 it("allows more open files than maxclients", () => {

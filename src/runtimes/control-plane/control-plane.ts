@@ -71,6 +71,7 @@ import {
   readRestartState,
   SUPERVISOR_OWN_PROBLEMS_KEY,
 } from "./supervisor/supervisor-records.ts";
+import { getLogSettingsOf, runsAsServerUser } from "../../config/server-user.ts";
 
 // The parts of a runtime that work on the host where commands run, regardless of where the nodes run.
 
@@ -134,7 +135,7 @@ export function createStateDirectoryBinding(
 
   return {
     describeAddressDrift,
-    assertLogDirUsable: () => assertLogDirUsable(topology.logs, paths),
+    assertLogDirUsable: () => assertLogDirUsable(getLogSettingsOf(topology, "vedette"), paths),
 
     wasStarted(): boolean {
       return readStateDirMarker(paths) !== null;
@@ -152,7 +153,7 @@ export function createStateDirectoryBinding(
         await updateAddresses?.(readRecordedNodeAddresses(paths));
       }
       writeStateDirMarker(topology, paths);
-      applyLogDirSettings(topology.logs, paths);
+      applyLogDirSettings(getLogSettingsOf(topology, "vedette"), paths);
     },
 
     async getOrigin(): Promise<OwnBackupOrigin | null> {
@@ -177,6 +178,9 @@ export function createEffectiveConfigReader(
   host: ControlHostState,
   nodes: NodeObserver,
   data: Pick<NodeDataFileManager, "readConfig">,
+  processes = {
+    isAppendingToAof: async (pid: number, name: string) => isAppendingToAof(findServerPid(pid) ?? pid, name),
+  },
 ): EffectiveConfigReader {
   const { topology, paths } = host;
   return {
@@ -195,9 +199,7 @@ export function createEffectiveConfigReader(
       const { aofName, hasSavePoints } = parsePersistenceMode(
         (await data.readConfig(requireRedisNode(topology, id))) ?? "",
       );
-      return aofName === null
-        ? hasSavePoints
-        : pid !== null && isAppendingToAof(findServerPid(pid) ?? pid, aofName);
+      return aofName === null ? hasSavePoints : pid !== null && processes.isAppendingToAof(pid, aofName);
     },
 
     async startsFromAof(id: NodeId): Promise<boolean> {
@@ -339,7 +341,9 @@ function resolveTlsFiles(
  */
 function listKnownPasswords(topology: Topology, paths: StatePaths): string[] {
   const operatorFile = getManagedPasswordFile(topology, "operator");
-  const nodeSecretFiles = topology.redis.nodes.map(({ id }) => join(paths.redis(id), "secret"));
+  const nodeSecretFiles = topology.redis.nodes
+    .filter(({ id }) => !runsAsServerUser(topology, id))
+    .map(({ id }) => join(paths.redis(id), "secret"));
   const files = [
     operatorFile,
     `${operatorFile}.previous`,

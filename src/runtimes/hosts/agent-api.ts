@@ -13,21 +13,13 @@ import type {
   RestartHolds,
 } from "../interface/node-host.ts";
 import type { RedisBinaryProvider, SupervisorControl } from "../runtime.ts";
-import type { NodeId } from "../../config/topology.ts";
+import type { ServerAccess } from "../local/server-access.ts";
 import type { AgentLocks } from "./agent-locks.ts";
 import type { NodeProcess } from "../../cluster/snapshot.ts";
 import type { ClusterStateSummary } from "./cluster-state.ts";
 import type { ClusterStateFile } from "./cluster-state-file.ts";
 import type { RecordExchangeApi } from "./records/record-exchange.ts";
 import type { HostBackupFiles } from "../interface/backup-hosts.ts";
-
-/** A log file on a host. `identity` stays the same when the file is rotated. */
-export interface RemoteLogFile {
-  path: string;
-  identity: string;
-  bytes: number;
-  modifiedAtMs: number;
-}
 
 /**
  * The methods that a host's agent offers to the commands and supervisors on all hosts. They act on that host only.
@@ -54,19 +46,10 @@ export interface AgentApi {
     getVersion(binaries: string | null): Promise<string>;
   };
   stateDirectory: { bind(): Promise<void> };
-  logs: {
-    /** Returns the log files of a process, oldest first. */
-    list(id: NodeId): Promise<RemoteLogFile[]>;
-    /** Streams one of those files from byte `start`. */
-    read(id: NodeId, identity: string, start: number): Promise<Readable>;
-  };
+  logs: Pick<ServerAccess["logs"], "list" | "read">;
   host: Omit<HostInspector, "collectSupportFiles">;
   support: Pick<HostInspector, "collectSupportFiles">;
-  uploads: {
-    /** Stores a stream in a temporary file, and returns the file's path on the host. */
-    create(content: Readable): Promise<string>;
-    deleteAll(): Promise<void>;
-  };
+  uploads: ServerAccess["uploads"];
   backups: HostBackupFiles;
   blobs: {
     exists(name: string): Promise<boolean>;

@@ -7,6 +7,7 @@ import { getStatePaths } from "../../state/state-paths.ts";
 import { AgentLocks } from "./agent-locks.ts";
 import { createAgentService } from "./agent-service.ts";
 import { ClusterStateFile } from "./cluster-state-file.ts";
+import { createDirectAccess } from "../local/server-access.ts";
 
 it("serves no other file as a blob, and installs only uploaded files", async () => {
   const dir = mkdtempSync(join(tmpdir(), "vedette-agent-"));
@@ -14,7 +15,13 @@ it("serves no other file as a blob, and installs only uploaded files", async () 
   const { topology } = parseTestTopology(`hosts: [a, b, c]\nstateDir: ${dir}`);
   const locks = new AgentLocks(getStatePaths(topology));
   const state = new ClusterStateFile(getStatePaths(topology));
-  const { blobs, data } = createAgentService({ ...topology, localHost: "a" }, locks, state, {} as never);
+  const { blobs, data } = createAgentService(
+    { ...topology, localHost: "a" },
+    locks,
+    state,
+    {} as never,
+    createDirectAccess(topology, getStatePaths(topology)),
+  );
   expect(await blobs.exists("lost-writes/1.aof")).toBe(false);
   await expect(blobs.delete("redis/redis-a/data/dump.rdb")).rejects.toThrow("invalid name");
   await expect(data.install("redis-a", [{ path: "x", content: { from: "/etc/passwd" } }])).rejects.toThrow(

@@ -1,102 +1,93 @@
-import { randomUUID } from "node:crypto";
-import { createReadStream, createWriteStream, existsSync, statSync } from "node:fs";
+import { existsSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { Readable } from "node:stream";
-import { pipeline } from "node:stream/promises";
 import { VedetteError } from "../../base/errors.ts";
 import type { NodeProcess } from "../../cluster/snapshot.ts";
 import { findNode, isOnLocalHost, listAllNodes, type NodeId, type Topology } from "../../config/topology.ts";
-import { listLogFiles } from "../../state/log-files.ts";
+import { getLogSettingsOf, runsAsServerUser } from "../../config/server-user.ts";
 import { LOST_WRITES_FOLDER } from "../../state/lost-writes-store.ts";
-import { createPrivateDir, removeTree } from "../../state/state-files.ts";
 import { getStatePaths, type StatePaths } from "../../state/state-paths.ts";
 import type { Secrets } from "../interface/credentials.ts";
 import { getSupervisorEnv } from "../control-plane/processes/child-environment.ts";
 import { getTrustedServerUids, readSecrets } from "../control-plane/secrets/cluster-secrets.ts";
-import { requireNode } from "../control-plane/control-plane.ts";
 import {
   buildSupervisorArgs,
   startSupervisorProcess,
 } from "../control-plane/supervisor/supervisor-process.ts";
 import { createLocalRuntime } from "../local/local-runtime.ts";
-import { findLiveProcess } from "../local/pid-files.ts";
+import { createDirectAccess, getUploadDir, type ServerAccess } from "../local/server-access.ts";
 import { readLocalDataSetIds } from "../local/local-records.ts";
 import type { RestartHolds } from "../interface/node-host.ts";
 import type { Runtime } from "../runtime.ts";
-import type { AgentApi, RemoteLogFile } from "./agent-api.ts";
+import type { AgentApi } from "./agent-api.ts";
 import { createUnsafeNameError } from "./agent-arguments.ts";
 import type { AgentLocks } from "./agent-locks.ts";
 import { probeAuxService, withVirtualIp } from "./hosts-aux-services.ts";
 import { createHostFactsReader } from "./host-facts.ts";
 import type { ClusterStateFile } from "./cluster-state-file.ts";
 import { UnitLauncher } from "./unit-launcher.ts";
-import { writeStartFiles } from "../local/start-files.ts";
+import { copyServerTlsFiles, writeStartFiles } from "../local/start-files.ts";
 import { affectsDataLoading } from "../shared/node-data/orphaned-data.ts";
 import { readServerVersion } from "../local/local-binaries.ts";
 import { createSingleAofPinner } from "./hosts-data.ts";
+import { limitObservation } from "./server-agent.ts";
 
 const SUPERVISOR_ID = "supervisor";
 
-/** Creates the methods of this host's agent. Most belong to the local runtime, with systemd running the processes. */
+/**
+ * Creates the methods of this host's agent. Most belong to the local runtime, with systemd running the processes.
+ * @param servers the only way to the files and processes of the server user
+ */
 export function createAgentService(
   topology: Topology,
   locks: AgentLocks,
   state: ClusterStateFile,
   backups: AgentApi["backups"],
+  servers: ServerAccess,
 ): Omit<AgentApi, "support" | "records"> {
   const paths = getStatePaths(topology);
-  const launcher = new UnitLauncher(topology, paths);
+  const own = createDirectAccess(topology, paths);
+  const getAccess = (id: NodeId) => (runsAsServerUser(topology, id) ? servers : own);
+  const launcher = new UnitLauncher(topology, paths, getAccess);
   const secrets = createCurrentSecrets(topology);
-  const local = createLocalRuntime(topology, secrets, undefined, launcher);
+  const local = createLocalRuntime(topology, secrets, undefined, { launcher, servers, getAccess });
   const { auxServices, conflicts, processMonitor, store } = local;
   if (conflicts === null || processMonitor === null)
     throw new Error("the local runtime lacks a required part");
-  const isOwnNode = ({ node }: { node: NodeId }) => isOnLocalHost(topology, requireNode(topology, node));
-  // The supervisor must not restart a process that an administrator has stopped through systemd.
-  const withUnitState = <T extends NodeProcess>(process: T): T => ({
+  const withHostName = <T extends NodeProcess>(process: T): T => ({
     ...process,
     hostName: topology.localHost,
-    ...(launcher.isUnitStopped(process.node) && {
-      isUnitStopped: true,
-      shouldRun: false,
-      reason: process.pid === null ? "its systemd unit was stopped" : process.reason,
-    }),
   });
-  const uploadDir = join(paths.root, "uploads");
+  const inspectNodes = limitObservation(() => local.nodes.inspect());
+  const inspectAuxServices = limitObservation(async () => auxServices?.inspect() ?? []);
   const getBlob = (name: string) => {
     if (dirname(name) !== LOST_WRITES_FOLDER) throw createUnsafeNameError("accessing lost writes", name);
     return store.getBlob(name);
   };
-  const inspect = async () => (await local.nodes.inspect()).filter(isOwnNode).map(withUnitState);
+  const inspect = async () => (await inspectNodes()).map(withHostName);
   return {
     nodes: {
       inspect,
       inspectWithState: async () => ({ processes: await inspect(), summary: await state.getSummary() }),
     },
     control: local.control,
-    holds: createHostRestartHolds(topology, paths, local.holds),
+    holds: createHostRestartHolds(topology, paths, local.holds, servers),
     processMonitor,
     conflicts,
     nodeRecords: {
-      read: async () => {
-        const { redis, sentinels, positions } = await local.nodeRecords.read();
-        return { redis: redis.filter(isOwnNode), sentinels: sentinels.filter(isOwnNode), positions };
-      },
-      readDataIds: async () =>
-        Object.fromEntries(
-          Object.entries(readLocalDataSetIds(topology)).filter(([node]) => isOwnNode({ node })),
-        ),
+      read: () => local.nodeRecords.read(),
+      readDataIds: () => readLocalDataSetIds(topology, servers),
     },
     config: {
       ...local.config,
       markApplied: async (id, changes) => {
         await local.config.markApplied(id, changes);
-        await updateStartFiles(topology, secrets, local);
+        await updateStartFiles(topology, secrets, local, servers);
       },
     },
     effectiveConfig: local.effectiveConfig,
     data: {
-      ...pickMethods(local.data, [
+      ...pickMethods(servers.data, [
         "getDiskUsage",
         "listFileSizes",
         "setAside",
@@ -112,18 +103,16 @@ export function createAgentService(
       ]),
       install: async (id, files) => {
         for (const { content } of files)
-          if (!("text" in content) && dirname(content.from) !== uploadDir)
+          if (!("text" in content) && dirname(content.from) !== getUploadDir(paths))
             throw createUnsafeNameError(`installing data on ${id}`, content.from);
-        await local.data.install(id, files);
+        await servers.data.install(id, files);
       },
-      pinAofFiles: createSingleAofPinner(local.data),
+      pinAofFiles: createSingleAofPinner(servers.data),
     },
     auxServices: {
       inspect: async () =>
-        ((await auxServices?.inspect()) ?? []).map((service) =>
-          withVirtualIp(topology, withUnitState(service)),
-        ),
-      isReady: async (id) => probeAuxService(topology, id),
+        (await inspectAuxServices()).map((service) => withVirtualIp(topology, withHostName(service))),
+      isReady: async (id) => probeAuxService(topology, id, getAccess(id)),
       getPendingChanges: async () => auxServices?.getPendingChanges() ?? [],
       prepare: async () => auxServices?.prepare(),
       start: async (id) => requireAuxServices(local).start(id),
@@ -137,12 +126,17 @@ export function createAgentService(
     stateDirectory: {
       bind: async () => {
         await local.stateDirectory.bind();
-        await updateStartFiles(topology, secrets, local);
+        await servers.logs.applySettings(getLogSettingsOf(topology, "servers"));
+        copyServerTlsFiles(topology);
+        await updateStartFiles(topology, secrets, local, servers);
       },
     },
-    logs: createLogAccess(paths),
-    host: createHostFactsReader(topology),
-    uploads: createUploadArea(uploadDir),
+    logs: {
+      list: (id) => getAccess(id).logs.list(id),
+      read: (id, identity, start) => getAccess(id).logs.read(id, identity, start),
+    },
+    host: createHostFactsReader(topology, servers),
+    uploads: servers.uploads,
     backups,
     blobs: {
       exists: async (name) => getBlob(name).exists(),
@@ -178,17 +172,23 @@ async function updateStartFiles(
   topology: Topology,
   secrets: Secrets,
   { config, store }: Runtime,
+  servers: ServerAccess,
 ): Promise<void> {
   const paths = getStatePaths(topology);
   for (const node of listAllNodes(topology).filter((each) => isOnLocalHost(topology, each))) {
-    if (!existsSync(join(paths.nodeDir(node), "start.env"))) continue;
+    if (!(await servers.files.exists(join(paths.nodeDir(node), "start.env")))) continue;
     // Safe start must look for the data where the node's current configuration loads it from.
     if (affectsDataLoading(await config.getPendingChanges(node.id))) continue;
-    await writeStartFiles({ topology, paths, secrets, store }, node);
+    await writeStartFiles({ topology, paths, secrets, store, servers }, node);
   }
 }
 
-function createHostRestartHolds(topology: Topology, paths: StatePaths, holds: RestartHolds): RestartHolds {
+function createHostRestartHolds(
+  topology: Topology,
+  paths: StatePaths,
+  holds: RestartHolds,
+  { files, processes }: ServerAccess,
+): RestartHolds {
   return {
     ...holds,
 
@@ -196,8 +196,8 @@ function createHostRestartHolds(topology: Topology, paths: StatePaths, holds: Re
     async set(id, untilMs, reason) {
       await holds.set(id, untilMs, reason);
       const node = findNode(topology, id);
-      const isLeaving = node !== null && existsSync(join(paths.nodeDir(node), "leaving"));
-      if (!isLeaving || findLiveProcess(id, paths) === null) return;
+      const isLeaving = node !== null && (await files.exists(join(paths.nodeDir(node), "leaving")));
+      if (!isLeaving || (await processes.inspect(id)).pid === null) return;
       await holds.release(id);
       throw new VedetteError(
         `setting a restart hold on ${id}: its unit is stopping and has already started its own switchover`,
@@ -222,7 +222,7 @@ function createUnitSupervisorControl(
 
     getStatus: async () => ({
       ...(await supervisor.getStatus()),
-      isUnitStopped: launcher.isUnitStopped(SUPERVISOR_ID),
+      isUnitStopped: existsSync(getStatePaths(topology).halted(SUPERVISOR_ID)),
     }),
 
     start: async () => {
@@ -239,36 +239,6 @@ function createUnitSupervisorControl(
       await launcher.deleteLaunchFile(SUPERVISOR_ID);
       await supervisor.kill();
     },
-  };
-}
-
-function createLogAccess(paths: StatePaths): AgentApi["logs"] {
-  const list = async (id: NodeId): Promise<RemoteLogFile[]> =>
-    listLogFiles(paths.log(id)).flatMap((path) => {
-      const stats = statSync(path, { throwIfNoEntry: false });
-      if (stats === undefined) return [];
-      // The file system reuses the inode of a deleted file.
-      const identity = `${stats.ino}-${Math.round(stats.birthtimeMs)}`;
-      return { path, identity, bytes: stats.size, modifiedAtMs: stats.mtimeMs };
-    });
-  return {
-    list,
-    read: async (id, identity, start) => {
-      const file = (await list(id)).find((each) => each.identity === identity);
-      return file === undefined ? Readable.from([]) : createReadStream(file.path, { start });
-    },
-  };
-}
-
-function createUploadArea(dir: string): AgentApi["uploads"] {
-  return {
-    create: async (content) => {
-      createPrivateDir(dir);
-      const file = join(dir, randomUUID());
-      await pipeline(content, createWriteStream(file, { mode: 0o600 }));
-      return file;
-    },
-    deleteAll: () => removeTree(dir),
   };
 }
 

@@ -2,36 +2,35 @@ import { execFile } from "node:child_process";
 import { createHash } from "node:crypto";
 import { existsSync } from "node:fs";
 import { freemem } from "node:os";
-import { readDiskSpace } from "../../base/disk-space.ts";
 import { readOpenFileLimit } from "../../base/file-limit.ts";
 import { tryReadText } from "../../base/file-reads.ts";
 import { computeFreeMemory } from "../../base/free-memory.ts";
 import { VERSION } from "../../base/version.ts";
 import { isOnLocalHost, type Topology } from "../../config/topology.ts";
-import { getStatePaths } from "../../state/state-paths.ts";
+import { getServerDir } from "../../config/server-user.ts";
 import { collectHostDiagnostics } from "../shared/os/kernel-settings.ts";
 import { resolvePackageFile } from "../control-plane/package-files.ts";
-import { findLiveProcess } from "../local/pid-files.ts";
+import type { ServerAccess } from "../local/server-access.ts";
 import type { AgentApi } from "./agent-api.ts";
 import { getHostTargetName } from "../../render/systemd/host-layout.ts";
 
 const SYSTEMCTL_TIMEOUT_MS = 5_000;
 
 /** Creates the agent's methods that describe this host. */
-export function createHostFactsReader(topology: Topology): AgentApi["host"] {
+export function createHostFactsReader(topology: Topology, servers: ServerAccess): AgentApi["host"] {
   // Hash the files now: the agent keeps running with this content even if they are replaced.
   const build = `${VERSION} (${hashFile(resolvePackageFile("dist/agent.js"))})`; // contains the hash of the bundle
   const configHash = hashFile(topology.file ?? "");
   const node = topology.redis.nodes.find((each) => isOnLocalHost(topology, each));
   return {
     async getFacts() {
-      const server = node === undefined ? null : findLiveProcess(node.id, getStatePaths(topology));
+      const pid = node === undefined ? null : (await servers.processes.inspect(node.id)).pid;
       return {
         ...collectHostDiagnostics("/"),
         build,
         configHash,
-        fileLimit: server && (await readOpenFileLimit(server.pid, "/")),
-        disk: await readDiskSpace(node?.dataDir ?? topology.stateDir),
+        fileLimit: pid === null ? null : await readOpenFileLimit(pid, "/"),
+        disk: await servers.files.getDiskSpace(node?.dataDir ?? getServerDir(topology)),
         bootState: await readUnitFileState(getHostTargetName(topology.name)),
         time: Date.now(),
       };

@@ -1,4 +1,3 @@
-import { get } from "node:http";
 import type { AuxServiceStatus } from "../../cluster/snapshot.ts";
 import {
   getAuxServiceUrl,
@@ -14,8 +13,7 @@ import { getAdmissionSocketPath } from "../../render/proxy/proxy-files.ts";
 import type { AuxServiceHost } from "../interface/aux-service-host.ts";
 import { listHostAddresses } from "../shared/os/host-addresses.ts";
 import { listHostValues, type HostGroup } from "./host-group.ts";
-
-const PROBE_TIMEOUT_MS = 2_000;
+import type { ServerAccess } from "../local/server-access.ts";
 
 /** Creates the control of all hosts' auxiliary services. It sends each call to the agent of the service's host. */
 export function createHostsAuxServices(topology: Topology, group: HostGroup): AuxServiceHost {
@@ -66,17 +64,17 @@ export function withVirtualIp({ proxy }: Topology, service: AuxServiceStatus): A
 }
 
 /** Returns whether one of this host's services is ready. A proxy is ready while it routes to a master. */
-export function probeAuxService(topology: Topology, id: NodeId): Promise<boolean> {
+export async function probeAuxService(
+  topology: Topology,
+  id: NodeId,
+  { processes }: ServerAccess,
+): Promise<boolean> {
   const { kind, port } = requireAuxService(topology, id);
   const target =
     kind === "proxy"
       ? { socketPath: getAdmissionSocketPath(topology), path: PROXY_READY_PATH }
       : { host: MONITORING_HOST, port, path: READY_PATHS[kind] };
-  return new Promise((resolve) => {
-    get({ ...target, agent: false, signal: AbortSignal.timeout(PROBE_TIMEOUT_MS) }, (response) => {
-      const { statusCode } = response.resume();
-      // Alertmanager requires its password on every path, and is ready as soon as it listens.
-      resolve(statusCode === 200 || (kind === "alertmanager" && statusCode === 401));
-    }).on("error", () => resolve(false));
-  });
+  const statusCode = await processes.probeHttp(target);
+  // Alertmanager requires its password on every path, and is ready as soon as it listens.
+  return statusCode === 200 || (kind === "alertmanager" && statusCode === 401);
 }

@@ -6,15 +6,8 @@ import type { BackupHost } from "../interface/backup-hosts.ts";
 import { getTaskHardLinkDir, type FileToInstall, type NodeDataFileManager } from "../interface/node-data.ts";
 import type { HostAgent } from "./host-group.ts";
 
-/**
- * Creates the access to the nodes' data files through the agents of their hosts.
- * @param local accesses the files of this host directly, which avoids copying them
- */
-export function createHostsDataFileManager(
-  getHost: (id: NodeId) => HostAgent,
-  localHost: HostAgent,
-  local: Pick<NodeDataFileManager, "fetch" | "install">,
-): NodeDataFileManager {
+/** Creates the access to the nodes' data files through the agents of their hosts, including this one. */
+export function createHostsDataFileManager(getHost: (id: NodeId) => HostAgent): NodeDataFileManager {
   const getData = (id: NodeId) => getHost(id).api.data;
   return {
     async getDiskUsage(id) {
@@ -38,7 +31,6 @@ export function createHostsDataFileManager(
     readConfig: async (node) => getData(node.id).readConfig(node),
 
     async fetch(id, name, to) {
-      if (getHost(id) === localHost) return local.fetch(id, name, to);
       await pipeline(
         await getData(id).read(id, name, 0),
         createWriteStream(to, { flags: "wx", mode: 0o600 }),
@@ -46,7 +38,6 @@ export function createHostsDataFileManager(
     },
 
     async install(id, files) {
-      if (getHost(id) === localHost) return local.install(id, files);
       const { uploads, data } = getHost(id).api;
       try {
         const uploaded: FileToInstall[] = [];

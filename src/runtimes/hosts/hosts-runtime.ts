@@ -19,7 +19,7 @@ import {
 } from "../control-plane/control-plane.ts";
 import { readStateRecord } from "../control-plane/file-store.ts";
 import { collectLocalBinaryInfo, createLocalBinaryProvider } from "../local/local-binaries.ts";
-import { LocalNodeDataFileManager } from "../local/local-data.ts";
+import { runsAsServerUser } from "../../config/server-user.ts";
 import { listLogSources } from "../shared/logs/log-sources.ts";
 import type { NodeControl, NodeObserver, NodeRecordReader } from "../interface/node-host.ts";
 import { createEmptyRedisOnDiskState, createEmptySentinelOnDiskState } from "../interface/node-records.ts";
@@ -67,11 +67,7 @@ export function createHostsRuntime(
   const cluster = openHostsCluster(topology, secrets, excludedHosts);
   const { paths, store, group, getHost } = cluster;
   const nodes = createNodeObserver(cluster);
-  const data = createHostsDataFileManager(
-    getHost,
-    group.local,
-    new LocalNodeDataFileManager(topology, paths),
-  );
+  const data = createHostsDataFileManager(getHost);
   const passwords = createPasswordRotator(cluster);
   const certificates = createCertificateManager(cluster);
   const mirrors = new RemoteLogMirrors();
@@ -120,7 +116,8 @@ export function createHostsRuntime(
           logSources.find((each) => each.id === id) ?? {};
         const host = group.members.find(({ name }) => name === hostName);
         if (host === undefined) return [];
-        if (host === group.local) return listLogFiles(paths.log(fileName));
+        if (host === group.local && !runsAsServerUser(topology, fileName))
+          return listLogFiles(paths.log(fileName));
         return tailBytes === undefined
           ? mirrors.listFiles(host, fileName)
           : [await mirrors.fetchTail(host, fileName, tailBytes)];

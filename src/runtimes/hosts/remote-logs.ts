@@ -3,7 +3,7 @@ import { buffer } from "node:stream/consumers";
 import { pipeline } from "node:stream/promises";
 import type { NodeId } from "../../config/topology.ts";
 import { MirrorDirectory } from "../shared/logs/log-mirrors.ts";
-import type { RemoteLogFile } from "./agent-api.ts";
+import type { LogFile } from "../local/server-access.ts";
 import type { HostAgent } from "./host-group.ts";
 
 /** Mirrors the log files of other hosts to temporary files for log readers. They are deleted when this process exits. */
@@ -45,7 +45,7 @@ export class RemoteLogMirrors {
     return Promise.all(files.map((file) => this.updateMirror(host, id, file)));
   }
 
-  private async updateMirror(host: HostAgent, id: NodeId, { identity, bytes, modifiedAtMs }: RemoteLogFile) {
+  private async updateMirror(host: HostAgent, id: NodeId, { identity, bytes, modifiedAtMs }: LogFile) {
     const mirror = this.dir.getPath(`${host.name}.${id}.${identity}.log`);
     const mirroredBytes = statSync(mirror, { throwIfNoEntry: false })?.size ?? -1;
     if (mirroredBytes === bytes) return mirror;

@@ -4,11 +4,12 @@ import { pollUntil } from "../../base/clock.ts";
 import { syncToDisk } from "../../base/disk-sync.ts";
 import { shellQuote } from "../../base/shell-quote.ts";
 import { findNode, type NodeId, type Topology } from "../../config/topology.ts";
-import { isProcessAlive } from "../../state/process-identity.ts";
+import { runsAsServerUser } from "../../config/server-user.ts";
 import { replaceFileIfChanged } from "../../state/state-files.ts";
 import type { StatePaths } from "../../state/state-paths.ts";
 import { readStandaloneScript } from "../control-plane/package-files.ts";
-import { findLiveProcess, readPidFile } from "../local/pid-files.ts";
+import type { GetAccess } from "../local/server-access.ts";
+import { installLaunchFile } from "../local/start-files.ts";
 import type { ProcessLauncher, StartScriptSpec } from "../local/process-launcher.ts";
 
 /** How long a unit may take to start its process, in ms. An idle unit looks for its launch file every second. */
@@ -22,6 +23,7 @@ export class UnitLauncher implements ProcessLauncher {
   constructor(
     private readonly topology: Topology,
     private readonly paths: StatePaths,
+    private readonly getAccess: GetAccess,
   ) {}
 
   async launch({ id, script, dir, env = {} }: StartScriptSpec): Promise<number | null> {
@@ -32,7 +34,7 @@ export class UnitLauncher implements ProcessLauncher {
       dir,
       env,
     );
-    const getPid = async () => findLiveProcess(id, this.paths)?.pid ?? null;
+    const getPid = async () => (await this.getAccess(id).processes.inspect(id)).pid;
     return pollUntil(getPid, { timeoutMs: LAUNCH_TIMEOUT_MS, intervalMs: 10 });
   }
 
@@ -42,40 +44,33 @@ export class UnitLauncher implements ProcessLauncher {
       ...Object.entries(env).map(([name, value]) => `export ${name}=${shellQuote(value)}`),
       `cd ${shellQuote(dir)} && exec ${command.map(shellQuote).join(" ")}`,
     ];
-    replaceFileIfChanged(this.getFile(id, "launch"), `${lines.join("\n")}\n`);
+    const [file, content] = [this.paths.launch(id), `${lines.join("\n")}\n`];
+    if (runsAsServerUser(this.topology, id)) installLaunchFile(this.topology, file, content);
+    else replaceFileIfChanged(file, content);
   }
 
   async cancelRestarts(id: NodeId): Promise<void> {
     if (!(await this.deleteLaunchFile(id))) return;
     // The unit may have read the file already. Wait until its process appears, so that the caller can stop it.
-    const isSettled = async () => {
-      const launched = readPidFile(this.getFile(id, "launched"));
-      return launched === null || !isProcessAlive(launched) || findLiveProcess(id, this.paths) !== null;
-    };
+    const { processes } = this.getAccess(id);
+    const isSettled = async () =>
+      !(await processes.isRecordedAlive(this.paths.launched(id))) ||
+      (await processes.inspect(id)).pid !== null;
     await pollUntil(isSettled, { timeoutMs: LAUNCH_TIMEOUT_MS, intervalMs: 10 });
   }
 
   /** Deletes a launch file durably. Returns false if there was none. */
   async deleteLaunchFile(id: string): Promise<boolean> {
-    if (!existsSync(this.getFile(id, "launch"))) return false;
-    rmSync(this.getFile(id, "launch"), { force: true });
-    await syncToDisk(this.paths.run);
+    if (!existsSync(this.paths.launch(id))) return false;
+    rmSync(this.paths.launch(id), { force: true });
+    await syncToDisk(dirname(this.paths.launch(id)));
     return true;
-  }
-
-  /** Returns true if systemd has stopped the unit on request, as in `systemctl stop` or a shutdown. */
-  isUnitStopped(id: string): boolean {
-    return existsSync(this.getFile(id, "halted"));
   }
 
   /** Copies the script next to the start script, which it runs, so that an upgrade of Vedette cannot remove it. */
   private installNodeRunner(): string {
-    const file = join(dirname(this.paths.startScript), "node-runner.sh");
-    replaceFileIfChanged(file, readStandaloneScript("node-runner.sh"));
+    const file = join(this.paths.launchDir, "node-runner.sh");
+    installLaunchFile(this.topology, file, readStandaloneScript("node-runner.sh"));
     return file;
-  }
-
-  private getFile(id: string, kind: "launch" | "launched" | "halted"): string {
-    return join(this.paths.run, `${id}.${kind}`);
   }
 }

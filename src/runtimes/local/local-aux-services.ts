@@ -1,4 +1,3 @@
-import { existsSync, renameSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { VedetteError } from "../../base/errors.ts";
 import { advise, vedette } from "../../base/remedy.ts";
@@ -34,7 +33,7 @@ import {
   renderProxyAuth,
 } from "../../render/proxy/proxy-files.ts";
 import { acquireLock } from "../../state/file-locks.ts";
-import { createPrivateDir, readText, replaceFileIfChanged } from "../../state/state-files.ts";
+import { readText } from "../../state/state-files.ts";
 import type { StatePaths } from "../../state/state-paths.ts";
 import type { PendingAuxServiceChange, AuxServiceHost } from "../interface/aux-service-host.ts";
 import type { Secrets } from "../interface/credentials.ts";
@@ -63,8 +62,10 @@ import {
   readDesiredState,
 } from "../control-plane/supervisor/supervisor-records.ts";
 import { findAuxServiceBinary, type FoundAuxServiceBinary } from "./aux-service-binaries.ts";
-import { releasePidFile, findLiveProcess, getLocalProcessStatus, signalProcess } from "./pid-files.ts";
-import { formatLogTail, type ProcessLauncher } from "./process-launcher.ts";
+import { releasePidFile, toProcessStatus } from "./pid-files.ts";
+import type { ProcessLauncher } from "./process-launcher.ts";
+import type { GetAccess } from "./server-access.ts";
+import { copyServerTlsFiles, getServerClientTlsFiles } from "./start-files.ts";
 
 /**
  * Creates the host that runs a cluster's auxiliary services as local processes.
@@ -75,10 +76,11 @@ export function createLocalAuxServices(
   paths: StatePaths,
   secrets: Secrets,
   launcher: ProcessLauncher,
+  getAccess: GetAccess,
 ): AuxServiceHost | null {
   return listLocalAuxServices(topology).length === 0
     ? null
-    : new LocalAuxServices(topology, paths, secrets, launcher);
+    : new LocalAuxServices(topology, paths, secrets, launcher, getAccess);
 }
 
 /** How long to wait for the proxy's start lock, in ms. Must exceed the timeout of `spawnStartScript`. */
@@ -92,25 +94,32 @@ class LocalAuxServices implements AuxServiceHost {
     private readonly paths: StatePaths,
     private readonly secrets: Secrets,
     private readonly launcher: ProcessLauncher,
+    private readonly getAccess: GetAccess,
   ) {
     this.ports = new AuxServicePortChecker(topology, paths.root);
   }
 
   async inspect(): Promise<AuxServiceStatus[]> {
     const [desired, restartState] = [readDesiredState(this.paths), readRestartState(this.paths)];
-    const statuses = listLocalAuxServices(this.topology).map((auxService) => {
-      const process = getLocalProcessStatus(auxService, this.paths, desired, restartState);
+    const statuses = listLocalAuxServices(this.topology).map(async (auxService) => {
+      const { id } = auxService;
+      const process = toProcessStatus(
+        id,
+        await this.getAccess(id).processes.inspect(id),
+        desired,
+        restartState,
+      );
       const binary = process.pid === null ? this.findServiceBinary(auxService) : null;
       const missing = binary !== null && "missing" in binary ? binary.missing : null;
       return { auxService, process, missing };
     });
-    return getAuxServiceStatuses(this.topology, this.paths, this.ports, statuses);
+    return getAuxServiceStatuses(this.topology, this.paths, this.ports, await Promise.all(statuses));
   }
 
   async getPendingChanges(): Promise<PendingAuxServiceChange[]> {
-    const running = listLocalAuxServices(this.topology).filter(
-      ({ id }) => findLiveProcess(id, this.paths) !== null,
-    );
+    const services = listLocalAuxServices(this.topology);
+    const pids = await Promise.all(services.map(({ id }) => this.findPid(id)));
+    const running = services.filter((_, index) => pids[index] !== null);
     const changes = running.map(async (each) =>
       getPendingAuxServiceChange(this.paths, each.id, await this.computeFingerprint(each)),
     );
@@ -126,11 +135,13 @@ class LocalAuxServices implements AuxServiceHost {
   }
 
   async prepare(): Promise<void> {
+    copyServerTlsFiles(this.topology);
     for (const auxService of listLocalAuxServices(this.topology)) {
       if ("missing" in this.findServiceBinary(auxService)) continue;
-      createPrivateDir(this.getServiceDir(auxService));
+      const [{ files }, dir] = [this.getAccess(auxService.id), this.getServiceDir(auxService)];
+      await files.createDir(dir);
       for (const { path, content } of await this.renderFiles(auxService))
-        replaceFileIfChanged(join(this.getServiceDir(auxService), path), content);
+        if ((await files.read(join(dir, path))) !== content) await files.replace(join(dir, path), content);
     }
     if (this.topology.console !== null) getConsolePassword(this.paths.root);
     const grafana = this.topology.monitoring?.grafana ?? null;
@@ -153,8 +164,8 @@ class LocalAuxServices implements AuxServiceHost {
 
   private async startUnlessRunning(id: NodeId): Promise<{ pid: number; alreadyRunning: boolean }> {
     const auxService = requireAuxService(this.topology, id);
-    const running = findLiveProcess(id, this.paths);
-    if (running !== null) return { pid: running.pid, alreadyRunning: true };
+    const runningPid = await this.findPid(id);
+    if (runningPid !== null) return { pid: runningPid, alreadyRunning: true };
     const binary = this.findServiceBinary(auxService);
     if ("missing" in binary)
       throw new VedetteError(`starting ${id}: ${binary.missing}`, {
@@ -173,17 +184,18 @@ class LocalAuxServices implements AuxServiceHost {
       env: this.buildEnv(auxService),
     });
     if (pid !== null) return { pid, alreadyRunning: false };
-    throw new VedetteError(`starting ${id}: the process exited immediately${formatLogTail(id, this.paths)}`, {
+    const logTail = await this.getAccess(id).logs.formatTail(id);
+    throw new VedetteError(`starting ${id}: the process exited immediately${logTail}`, {
       next: advise`run ${vedette`logs ${id}`} to see its log`,
     });
   }
 
   async reload(id: NodeId): Promise<void> {
     const auxService = requireAuxService(this.topology, id);
-    const running = findLiveProcess(id, this.paths);
-    if (running === null) return;
+    const pid = await this.findPid(id);
+    if (pid === null) return;
     saveAuxServiceFingerprint(this.paths, id, await this.computeFingerprint(auxService));
-    signalProcess(running.pid, "SIGHUP");
+    await this.getAccess(id).processes.signal(pid, "SIGHUP");
   }
 
   getRenewalAction(): PendingAuxServiceChange["action"] {
@@ -191,20 +203,25 @@ class LocalAuxServices implements AuxServiceHost {
   }
 
   async drainProxy(): Promise<void> {
-    const running = findLiveProcess(PROXY_ID, this.paths);
-    if (running === null) return;
-    signalProcess(running.pid, "SIGUSR1");
+    const pid = await this.findPid(PROXY_ID);
+    if (pid === null) return;
+    await this.getAccess(PROXY_ID).processes.signal(pid, "SIGUSR1");
     releasePidFile(PROXY_ID, this.paths);
   }
 
   async setAside(id: NodeId, part: string): Promise<string | null> {
     const dir = this.getServiceDir(requireAuxService(this.topology, id));
     const from = join(dir, "data", part);
-    if (findLiveProcess(id, this.paths) !== null || !existsSync(from)) return null;
+    const { files } = this.getAccess(id);
+    if ((await this.findPid(id)) !== null || !(await files.exists(from))) return null;
     const to = join(dir, "aside", `${Date.now()}-${part}`);
-    createPrivateDir(dirname(to));
-    renameSync(from, to);
+    await files.createDir(dirname(to));
+    await files.rename(from, to);
     return to;
+  }
+
+  private async findPid(id: NodeId): Promise<number | null> {
+    return (await this.getAccess(id).processes.inspect(id)).pid;
   }
 
   /** Finds a service's binary. The lookup is not cached, because the binary may be installed later. */
@@ -250,7 +267,7 @@ class LocalAuxServices implements AuxServiceHost {
       dataDir: join(dir, "data"),
       docsDir: getPackageDocsDir(),
       webConfigFile: join(dir, WEB_CONFIG_FILE),
-      tls: secrets.tls?.files ?? null,
+      tls: secrets.tls && getServerClientTlsFiles(topology),
     });
   }
 
@@ -281,8 +298,8 @@ class LocalAuxServices implements AuxServiceHost {
     return renderLocalMonitoringFiles(topology, this.paths.root, auxService.kind);
   }
 
-  private getServiceDir({ kind }: AuxService): string {
-    return join(this.paths.root, kind);
+  private getServiceDir({ id, kind }: AuxService): string {
+    return join(this.paths.processRoot(id), kind);
   }
 }
 
@@ -300,7 +317,7 @@ function renderLocalProxyFiles(topology: Topology, { passwords }: Secrets, dir: 
   const effectiveTopology = withProxyTopologyOverrides(topology);
   const { tls } = topology.security;
   return [
-    ...renderProxyFiles(effectiveTopology, getLocalProxyAddressesAndPaths(tls, dir)),
+    ...renderProxyFiles(effectiveTopology, getLocalProxyAddressesAndPaths(topology, dir)),
     ...(passwords === null ? [] : [{ path: PROXY_AUTH_FILE, content: renderProxyAuth(topology, passwords) }]),
     ...renderProxyPem(tls),
   ];

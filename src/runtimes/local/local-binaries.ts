@@ -2,6 +2,7 @@ import { execFile } from "node:child_process";
 import { createHash } from "node:crypto";
 import { once } from "node:events";
 import {
+  chmodSync,
   existsSync,
   readFileSync,
   readlinkSync,
@@ -79,27 +80,43 @@ export function buildLocalBinaryInvocation(
   };
 }
 
-/**
- * Returns the directory of the server binary that a process runs, or null if `/proc` does not show it. If a
- * package upgrade has replaced the binary, saves the running process's copy to the state directory and
- * returns that location.
- */
-export function preserveRunningBinary(pid: number, { replacedBinaries }: StatePaths): string | null {
+/** The directory of a process's binary, or the hash of the binary if a package upgrade has replaced it. */
+export type RunningBinary = { dir: string } | { deletedHash: string };
+
+/** Identifies the binary that a process runs. Returns null if `/proc` does not show it. */
+export function identifyRunningBinary(pid: number): RunningBinary | null {
   const exe = `/proc/${pid}/exe`;
   if (!existsSync(exe)) return null;
   const path = readlinkSync(exe);
-  if (!path.endsWith(" (deleted)")) return dirname(path);
-  const binary = readFileSync(exe);
-  const dir = join(replacedBinaries, createHash("sha256").update(binary).digest("hex").slice(0, 12));
+  return path.endsWith(" (deleted)")
+    ? { deletedHash: hashBinary(readFileSync(exe)) }
+    : { dir: dirname(path) };
+}
+
+/** Returns the directory of the saved copy of a server binary, or null if there is none. */
+export function findSavedBinary(hash: string, { replacedBinaries }: StatePaths): string | null {
+  return existsSync(join(replacedBinaries, hash, "redis-server")) ? join(replacedBinaries, hash) : null;
+}
+
+/** Saves a copy of a server binary, to which a rollback can return after a package upgrade has replaced it. */
+export function saveServerBinary(file: string, paths: StatePaths): void {
+  const binary = readFileSync(file);
+  const hash = hashBinary(binary);
+  if (findSavedBinary(hash, paths) !== null) return;
+  const dir = join(paths.replacedBinaries, hash);
   const server = join(dir, "redis-server");
-  if (existsSync(server)) return dir;
   rmSync(dir, { recursive: true, force: true }); // remove a partial copy from an interrupted call
   createPrivateDir(dir);
   // These are the same binary, which chooses its mode from the name that it is invoked with.
   for (const name of ["redis-check-rdb", "redis-check-aof"]) symlinkSync("redis-server", join(dir, name));
-  writeFileSync(`${server}.new`, binary, { mode: 0o700 });
+  writeFileSync(`${server}.new`, binary, { flush: true });
+  // The server user may have to run it. The parent directory keeps all others out.
+  for (const path of [paths.replacedBinaries, dir, `${server}.new`]) chmodSync(path, 0o755);
   renameSync(`${server}.new`, server);
-  return dir;
+}
+
+function hashBinary(binary: Buffer): string {
+  return createHash("sha256").update(binary).digest("hex").slice(0, 12);
 }
 
 /** Returns the local binaries that a cluster uses, with their versions. Never throws. */

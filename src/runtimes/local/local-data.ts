@@ -34,10 +34,16 @@ import { findLiveProcess } from "./pid-files.ts";
 /** A server does not rewrite its AOF this many times in quick succession. */
 const MAX_PIN_ATTEMPTS = 5;
 
+/** The data directory of each node. A topology has this shape. */
+export interface DataLayout {
+  redis: { nodes: readonly NodeDataDir[] };
+}
+type NodeDataDir = Pick<RedisNode, "id" | "dataDir">;
+
 /** Access to node data in local directories. */
 export class LocalNodeDataFileManager implements NodeDataFileManager {
   constructor(
-    private readonly topology: Topology,
+    private readonly layout: DataLayout,
     private readonly paths: StatePaths,
   ) {}
 
@@ -206,14 +212,14 @@ export class LocalNodeDataFileManager implements NodeDataFileManager {
     await syncDataTree(node.dataDir);
   }
 
-  private requireStoppedNode(id: NodeId, action: string): RedisNode {
+  private requireStoppedNode(id: NodeId, action: string): NodeDataDir {
     const node = this.requireRedisNode(id);
     if (findLiveProcess(id, this.paths) === null) return node;
     throw new VedetteError(`${action} ${id}: the node must be stopped first`);
   }
 
-  private requireRedisNode(id: NodeId): RedisNode {
-    const node = this.topology.redis.nodes.find((each) => each.id === id);
+  private requireRedisNode(id: NodeId): NodeDataDir {
+    const node = this.layout.redis.nodes.find((each) => each.id === id);
     if (node === undefined) throw new VedetteError(`accessing the data of ${id}: ${id} is not a Redis node`);
     return node;
   }

@@ -6,7 +6,9 @@ import { createClusterBuilder } from "../../../test/support/cluster-builder.ts";
 import type { Topology } from "../../config/topology.ts";
 import { getStatePaths, type StatePaths } from "../../state/state-paths.ts";
 import { computeReachedEpoch } from "../interface/node-records.ts";
-import { readLocalClusterOnDiskState, aofContainsCommand } from "./local-records.ts";
+import { readLocalClusterOnDiskState } from "./local-records.ts";
+import { aofContainsCommand } from "./data-file-probes.ts";
+import { createDirectAccess } from "./server-access.ts";
 
 let topology: Topology;
 let paths: StatePaths;
@@ -29,12 +31,14 @@ function writeConf(text: string): void {
   write(join(paths.redis("redis-master"), "redis.conf"), text);
 }
 
-const readRedisRecord = () => readLocalClusterOnDiskState(topology, paths, []).redis[0];
-const readSentinelRecord = () => readLocalClusterOnDiskState(topology, paths, []).sentinels[0];
+const readRecords = () =>
+  readLocalClusterOnDiskState(topology, paths, createDirectAccess(topology, paths), []);
+const readRedisRecord = async () => (await readRecords()).redis[0];
+const readSentinelRecord = async () => (await readRecords()).sentinels[0];
 
 describe("Redis node record", () => {
-  it("is empty before the node is first prepared", () => {
-    expect(readRedisRecord()).toEqual({
+  it("is empty before the node is first prepared", async () => {
+    expect(await readRedisRecord()).toEqual({
       node: "redis-master",
       hasConfig: false,
       replicaOf: null,
@@ -51,12 +55,12 @@ describe("Redis node record", () => {
     ["replicaof 127.0.0.1 6380\n", { host: "127.0.0.1", port: 6380 }],
     ['replicaof "::1" 6380\nslaveof db-2.example 7\n', { host: "db-2.example", port: 7 }],
     ["# replicaof 127.0.0.1 6380\n", null],
-  ])("parses the master from configuration %j", (text, replicaOf) => {
+  ])("parses the master from configuration %j", async (text, replicaOf) => {
     writeConf(text);
-    expect(readRedisRecord()).toMatchObject({ hasConfig: true, replicaOf });
+    expect(await readRedisRecord()).toMatchObject({ hasConfig: true, replicaOf });
   });
 
-  it("detects the data format from the first bytes", () => {
+  it("detects the data format from the first bytes", async () => {
     const data = join(topology.stateDir, "data");
     writeConf(`dir "${data}"\nappendonly yes\n`);
     write(
@@ -64,58 +68,58 @@ describe("Redis node record", () => {
       "file appendonly.aof.2.base.rdb seq 2 type b\n",
     );
     write(join(data, "appendonlydir/appendonly.aof.2.base.rdb"), "REDIS0012");
-    expect(readRedisRecord()?.format).toMatchObject({ rdbHeader: "REDIS0012", isMultiPartAof: true });
+    expect((await readRedisRecord())?.format).toMatchObject({ rdbHeader: "REDIS0012", isMultiPartAof: true });
   });
 
-  it("reports data if the AOF directory is not empty, and ignores an RDB file next to it", () => {
+  it("reports data if the AOF directory is not empty, and ignores an RDB file next to it", async () => {
     write(join(topology.stateDir, "data", "dump.rdb"), "REDIS");
-    expect(readRedisRecord()?.hasData).toBe(false);
+    expect((await readRedisRecord())?.hasData).toBe(false);
     write(join(topology.stateDir, "data", "appendonlydir", "appendonly.aof.manifest"), "x");
-    expect(readRedisRecord()?.hasData).toBe(true);
+    expect((await readRedisRecord())?.hasData).toBe(true);
   });
 
-  it("reports data in a pre-7 AOF and in a custom AOF directory", () => {
+  it("reports data in a pre-7 AOF and in a custom AOF directory", async () => {
     write(join(topology.stateDir, "data", "appendonly.aof"), "");
-    expect(readRedisRecord()?.hasData).toBe(false);
+    expect((await readRedisRecord())?.hasData).toBe(false);
     write(join(topology.stateDir, "data", "appendonly.aof"), "x");
-    expect(readRedisRecord()?.hasData).toBe(true);
+    expect((await readRedisRecord())?.hasData).toBe(true);
     useCluster(
       createClusterBuilder()
         .master("redis-master", {}, { directives: { appenddirname: ["my aof"] } })
         .sentinels(1),
     );
-    expect(readRedisRecord()?.hasData).toBe(false);
+    expect((await readRedisRecord())?.hasData).toBe(false);
     write(join(topology.stateDir, "data", "my aof", "x"), "");
-    expect(readRedisRecord()?.hasData).toBe(true);
+    expect((await readRedisRecord())?.hasData).toBe(true);
   });
 
-  it("reports data in the configured RDB file when AOF is off", () => {
+  it("reports data in the configured RDB file when AOF is off", async () => {
     const directives = { dbfilename: ["my.rdb"] };
     useCluster(
       createClusterBuilder().master("redis-master", {}, { appendOnly: false, directives }).sentinels(1),
     );
     write(join(topology.stateDir, "data", "dump.rdb"), "REDIS");
-    expect(readRedisRecord()?.hasData).toBe(false);
+    expect((await readRedisRecord())?.hasData).toBe(false);
     write(join(topology.stateDir, "data", "my.rdb"), "REDIS");
-    expect(readRedisRecord()?.hasData).toBe(true);
+    expect((await readRedisRecord())?.hasData).toBe(true);
   });
 
-  it("includes the data set ID", () => {
+  it("includes the data set ID", async () => {
     write(join(topology.stateDir, "data", "vedette-data-id"), "a-b-c\n");
-    expect(readRedisRecord()?.dataId).toBe("a-b-c");
+    expect((await readRedisRecord())?.dataId).toBe("a-b-c");
   });
 
-  it("does not read empty files as a master at epoch 0 with a data set ID", () => {
+  it("does not read empty files as a master at epoch 0 with a data set ID", async () => {
     writeConf("");
     write(join(paths.redis("redis-master"), "started"), "");
     write(join(topology.stateDir, "data", "vedette-data-id"), "");
-    expect(readRedisRecord()).toMatchObject({ hasConfig: false, epoch: null, dataId: null });
+    expect(await readRedisRecord()).toMatchObject({ hasConfig: false, epoch: null, dataId: null });
   });
 
-  it("reports the epoch from the start record", () => {
+  it("reports the epoch from the start record", async () => {
     writeConf("replicaof 127.0.0.1 6380\n");
     write(join(paths.redis("redis-master"), "started"), "4 replica 127.0.0.1 6380\n");
-    expect(readRedisRecord()?.epoch).toBe(4);
+    expect((await readRedisRecord())?.epoch).toBe(4);
   });
 });
 
@@ -143,8 +147,8 @@ describe("reached epoch", () => {
 describe("Sentinel record", () => {
   const getConfPath = () => join(paths.sentinel("redis-sentinel-1"), "sentinel.conf");
 
-  it("is empty before the Sentinel is first prepared", () => {
-    expect(readSentinelRecord()).toEqual({
+  it("is empty before the Sentinel is first prepared", async () => {
+    expect(await readSentinelRecord()).toEqual({
       node: "redis-sentinel-1",
       hasConfig: false,
       master: null,
@@ -152,23 +156,23 @@ describe("Sentinel record", () => {
     });
   });
 
-  it("parses the master and epoch from the rewritten configuration", () => {
+  it("parses the master and epoch from the rewritten configuration", async () => {
     write(
       getConfPath(),
       "port 1\nsentinel monitor mymaster 127.0.0.1 6381 2\nsentinel config-epoch mymaster 12\n",
     );
-    expect(readSentinelRecord()).toMatchObject({
+    expect(await readSentinelRecord()).toMatchObject({
       hasConfig: true,
       master: { host: "127.0.0.1", port: 6381 },
       epoch: 12,
     });
     write(getConfPath(), 'sentinel monitor "mymaster" "::1" 6381 2\n');
-    expect(readSentinelRecord()).toMatchObject({ master: { host: "::1", port: 6381 }, epoch: 0 });
+    expect(await readSentinelRecord()).toMatchObject({ master: { host: "::1", port: 6381 }, epoch: 0 });
   });
 
-  it("ignores the master of another cluster", () => {
+  it("ignores the master of another cluster", async () => {
     write(getConfPath(), "sentinel monitor other 127.0.0.1 6381 2\n");
-    expect(readSentinelRecord()).toMatchObject({ hasConfig: true, master: null });
+    expect(await readSentinelRecord()).toMatchObject({ hasConfig: true, master: null });
   });
 });
 
@@ -178,9 +182,9 @@ describe("recorded positions", () => {
     ['{"at":1,"epoch":2', null],
     ['{"epoch":"2","master":null,"nodes":{}}', null],
     ["[]", null],
-  ])("parses %j, or returns null if it is invalid", (text, positions) => {
+  ])("parses %j, or returns null if it is invalid", async (text, positions) => {
     write(paths.positions, text);
-    expect(readLocalClusterOnDiskState(topology, paths, []).positions).toEqual(positions);
+    expect((await readRecords()).positions).toEqual(positions);
   });
 });
 

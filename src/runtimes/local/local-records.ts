@@ -1,72 +1,107 @@
-import { readdirSync, statSync, existsSync, readSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { getErrorCode } from "../../base/errors.ts";
-import type { NodeId, RedisNode, SentinelNode, Topology, ClusterNode } from "../../config/topology.ts";
-import { FILE_HEAD_BYTES } from "../shared/node-data/data-format.ts";
+import {
+  isOnLocalHost,
+  type NodeId,
+  type RedisNode,
+  type SentinelNode,
+  type Topology,
+  type ClusterNode,
+} from "../../config/topology.ts";
 import {
   buildRedisOnDiskState,
   parseSentinelOnDiskState,
   type ClusterOnDiskState,
 } from "../interface/node-records.ts";
 import type { NodeAddress } from "../shared/node-config/address-rewrite.ts";
-import { readText } from "../../state/state-files.ts";
 import type { StatePaths } from "../../state/state-paths.ts";
 import { readRecordedPositions } from "../control-plane/supervisor/supervisor-records.ts";
-import { getPreviousStateDir, readStateDirMarker, resolveRealPath } from "../../state/state-marker.ts";
-import { withOpenFile, readBytesAt } from "../../base/file-reads.ts";
+import { getPreviousStateDir, readStateDirMarker } from "../../state/state-marker.ts";
+import type { ServerAccess } from "./server-access.ts";
 import { LocalWorkingConfig } from "./local-working-copy.ts";
 import { NO_SECRETS } from "../interface/credentials.ts";
 import type { DataFileProbes } from "../shared/node-data/orphaned-data.ts";
 
-const LOCAL_FILE_PROBES: DataFileProbes = {
-  getSize: getPathSize,
-  resolvePath: resolveRealPath,
-  readHead: readFileHead,
-  containsCommand: aofContainsCommand,
-};
-
 /** Reads the roles and epochs that the local data nodes and Sentinels have recorded on disk. */
-export function readLocalClusterOnDiskState(
+export async function readLocalClusterOnDiskState(
   topology: Topology,
   paths: StatePaths,
+  servers: ServerAccess,
   lastAddresses: readonly NodeAddress[],
-): ClusterOnDiskState {
+): Promise<ClusterOnDiskState> {
   // No secrets are needed, because passwords do not affect roles or data.
   const getWorkingCopy = (node: ClusterNode) =>
-    new LocalWorkingConfig({ topology, paths, secrets: NO_SECRETS }, node);
+    new LocalWorkingConfig({ topology, paths, servers, secrets: NO_SECRETS }, node);
   const relocate = (conf: string | null) =>
     conf === null ? null : relocateDirDirective(conf, topology, paths);
-  const readRedis = (node: RedisNode) => {
+  const readRedis = async (node: RedisNode) => {
     const copy = getWorkingCopy(node);
-    const { conf, startRecord } = copy.getReaddressedState(lastAddresses);
-    return buildRedisOnDiskState(node, {
+    const { conf, startRecord } = await copy.getReaddressedState(lastAddresses);
+    const files = {
       conf: relocate(conf),
-      nextConf: relocate(copy.renderNextConf()),
+      nextConf: relocate(await copy.renderNextConf()),
       startRecord,
-      dataId: readDataId(node),
-      ...LOCAL_FILE_PROBES,
-    });
+      dataId: await readDataId(node, servers),
+    };
+    return withFileProbes(servers, (probes) => buildRedisOnDiskState(node, { ...files, ...probes }));
   };
-  const readSentinel = (node: SentinelNode) =>
-    parseSentinelOnDiskState(
-      node.id,
-      topology.name,
-      getWorkingCopy(node).getReaddressedState(lastAddresses).conf,
-    );
+  const readSentinel = async (node: SentinelNode) => {
+    const { conf } = await getWorkingCopy(node).getReaddressedState(lastAddresses);
+    return parseSentinelOnDiskState(node.id, topology.name, conf);
+  };
+  const isLocal = (node: ClusterNode) => isOnLocalHost(topology, node);
   return {
-    redis: topology.redis.nodes.map(readRedis),
-    sentinels: topology.sentinel.nodes.map(readSentinel),
+    redis: await Promise.all(topology.redis.nodes.filter(isLocal).map(readRedis)),
+    sentinels: await Promise.all(topology.sentinel.nodes.filter(isLocal).map(readSentinel)),
     positions: readRecordedPositions(paths),
   };
 }
 
 /** Returns the ID of the data set that each local Redis node holds. */
-export function readLocalDataSetIds(topology: Topology): Record<NodeId, string | null> {
-  return Object.fromEntries(topology.redis.nodes.map((node) => [node.id, readDataId(node)?.trim() || null]));
+export async function readLocalDataSetIds(
+  topology: Topology,
+  servers: ServerAccess,
+): Promise<Record<NodeId, string | null>> {
+  const nodes = topology.redis.nodes.filter((node) => isOnLocalHost(topology, node));
+  const ids = await Promise.all(nodes.map((node) => readDataId(node, servers)));
+  return Object.fromEntries(nodes.map(({ id }, index) => [id, ids[index]?.trim() || null]));
 }
 
-function readDataId({ dataDir }: RedisNode): string | null {
-  return readText(join(dataDir, "vedette-data-id"));
+function readDataId({ dataDir }: RedisNode, { files }: ServerAccess): Promise<string | null> {
+  return files.read(join(dataDir, "vedette-data-id"));
+}
+
+/**
+ * Evaluates a pure function that probes files synchronously. Which probe it needs next depends on the previous
+ * result, so it is evaluated again until no result is missing.
+ */
+async function withFileProbes<T>(
+  { files }: ServerAccess,
+  evaluate: (probes: DataFileProbes) => T,
+): Promise<T> {
+  let missing: (() => Promise<unknown>) | undefined;
+  const memoize = <Args extends string[], Result>(
+    probe: (...args: Args) => Promise<Result>,
+    standIn: Result,
+  ) => {
+    const results = new Map<string, Result>();
+    return (...args: Args): Result => {
+      const key = args.join("\0");
+      if (!results.has(key)) missing ??= async () => results.set(key, await probe(...args));
+      return results.get(key) ?? standIn;
+    };
+  };
+  const probes: DataFileProbes = {
+    getSize: memoize((path: string) => files.getSize(path), 0),
+    resolvePath: memoize((path: string) => files.resolvePath(path), ""),
+    readHead: memoize((path: string) => files.readHead(path), ""),
+    containsCommand: memoize((dir: string, command: string) => files.containsCommand(dir, command), false),
+  };
+  for (;;) {
+    const result = evaluate(probes);
+    if (missing === undefined) return result;
+    await missing();
+    missing = undefined;
+  }
 }
 
 /**
@@ -85,48 +120,4 @@ function relocateDirDirective(conf: string, { baseDir }: Topology, paths: StateP
     const [from, to] = moves.find(([old]) => dir.startsWith(`${old}/`)) ?? [];
     return from === undefined ? line : `dir "${to}${dir.slice(from.length)}"`;
   });
-}
-
-function getPathSize(path: string): number {
-  try {
-    const stat = statSync(path, { throwIfNoEntry: false });
-    return stat?.isDirectory() ? readdirSync(path).length : (stat?.size ?? 0);
-  } catch (error) {
-    if (getErrorCode(error) === "ENOTDIR") return 0; // a parent in the path is a file
-    throw error;
-  }
-}
-
-function readFileHead(path: string): string {
-  try {
-    return withOpenFile(path, (fd) => readBytesAt(fd, 0, FILE_HEAD_BYTES)).toString("latin1");
-  } catch (error) {
-    if (["ENOENT", "ENOTDIR"].includes(getErrorCode(error) ?? "")) return "";
-    throw error;
-  }
-}
-
-const CHUNK_BYTES = 4 * 1024 * 1024;
-
-/**
- * Returns true if an AOF in the directory contains the command. A server that does not know the command
- * cannot load that AOF.
- */
-export function aofContainsCommand(dir: string, command: string): boolean {
-  if (!existsSync(dir)) return false;
-  const files = readdirSync(dir).filter((name) => name.endsWith(".aof"));
-  const needle = `\r\n${command.toLowerCase()}\r\n`;
-  return files.some((name) => withOpenFile(join(dir, name), (fd) => fileContains(fd, needle)));
-}
-
-function fileContains(fd: number, needle: string): boolean {
-  const chunk = Buffer.alloc(CHUNK_BYTES);
-  let overlap = "";
-  for (;;) {
-    const bytes = readSync(fd, chunk);
-    if (bytes === 0) return false;
-    const text = overlap + chunk.toString("latin1", 0, bytes).toLowerCase();
-    if (text.includes(needle)) return true;
-    overlap = text.slice(-needle.length); // a match may span two chunks
-  }
 }

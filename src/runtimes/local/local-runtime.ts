@@ -1,13 +1,12 @@
-import { existsSync, rmSync } from "node:fs";
 import { pollUntil, type Clock } from "../../base/clock.ts";
 import type { NodeProcess, OperationKind, Progress } from "../../cluster/snapshot.ts";
-import { tryOrNull, VedetteError } from "../../base/errors.ts";
+import { VedetteError } from "../../base/errors.ts";
 import { advise, vedette } from "../../base/remedy.ts";
 import type { ConfChange } from "../../render/redis/conf-merge.ts";
-import { listAllNodes, findNode, type NodeId, type Topology } from "../../config/topology.ts";
+import { listAllNodes, findNode, isOnLocalHost, type NodeId, type Topology } from "../../config/topology.ts";
 import { hasNodeOrAuxService } from "../../config/aux-services.ts";
 import type { Secrets } from "../interface/credentials.ts";
-import { readLoadOrSaveProgress, readProcessUsage } from "../shared/os/process-progress.ts";
+import { readProcessUsage } from "../shared/os/process-progress.ts";
 import type { Lease, LeaseWaitOptions } from "../../state/cluster-store.ts";
 import {
   type NodeResourceConflictFinder,
@@ -41,7 +40,7 @@ import {
   type NodeAddressUpdater,
   type ControlHostState,
 } from "../control-plane/control-plane.ts";
-import { readText, removeTree, replaceFile } from "../../state/state-files.ts";
+import { removeTree } from "../../state/state-files.ts";
 import { listLogFiles } from "../../state/log-files.ts";
 import {
   findPortOwner,
@@ -61,26 +60,22 @@ import {
   LocalNodeDataFileManager,
 } from "./local-data.ts";
 import { createLocalAuxServices } from "./local-aux-services.ts";
-import {
-  findLiveProcess,
-  readPidFile,
-  listNodesWithPidFile,
-  getLocalProcessStatus,
-  createSigtermRepeater,
-  FAULT_SIGNALS,
-  signalProcess,
-} from "./pid-files.ts";
+import { readPidFile, toProcessStatus, createSigtermRepeater, FAULT_SIGNALS } from "./pid-files.ts";
 import { readLocalDataSetIds, readLocalClusterOnDiskState } from "./local-records.ts";
 import { findOomKill } from "./kernel-log.ts";
-import { writeStartFiles, writeStartScriptPassword } from "./start-files.ts";
+import { writeStartFiles, writeStartCredentials } from "./start-files.ts";
 import {
-  preserveRunningBinary,
+  findSavedBinary,
+  saveServerBinary,
   createLocalBinaryProvider,
   collectLocalBinaryInfo,
 } from "./local-binaries.ts";
 import { LocalWorkingConfig } from "./local-working-copy.ts";
 import { deleteLogs, listLogDirResources } from "../control-plane/log-directory.ts";
-import { formatLogTail, spawnStartScript, type ProcessLauncher } from "./process-launcher.ts";
+import { spawnStartScript, type ProcessLauncher } from "./process-launcher.ts";
+import { createDirectAccess, type GetAccess, type ServerAccess } from "./server-access.ts";
+import { RUNTIME_TRAITS } from "../../config/runtime-traits.ts";
+import { runsAsServerUser } from "../../config/server-user.ts";
 
 /**
  * The bootstrap period, in ms: how long `up`'s observation that the cluster has no data stays valid. It only
@@ -88,20 +83,34 @@ import { formatLogTail, spawnStartScript, type ProcessLauncher } from "./process
  */
 const BOOTSTRAP_PERIOD_MS = 30_000;
 
+/** The state of a host, and the access to its servers and its other processes. */
+interface LocalHost extends ControlHostState {
+  servers: ServerAccess;
+  getAccess: GetAccess;
+}
+
+/** Replaces this process as the one that starts the servers and acts on their files. */
+interface ServiceManager {
+  launcher: ProcessLauncher;
+  servers: ServerAccess;
+  getAccess: GetAccess;
+}
+
 /**
  * Creates a runtime that runs nodes as local processes, which outlive the process that started them.
- * @param serviceManager starts the processes instead of this process
  */
 export function createLocalRuntime(
   topology: Topology,
   secrets: Secrets,
   clock?: Clock,
-  serviceManager?: ProcessLauncher,
+  serviceManager?: ServiceManager,
 ): SupervisableRuntime {
-  const host = openControlHostState(topology, secrets, clock);
-  const { paths } = host;
+  const state = openControlHostState(topology, secrets, clock);
+  const { paths } = state;
+  const servers = serviceManager?.servers ?? createDirectAccess(topology, paths);
+  const host: LocalHost = { ...state, servers, getAccess: serviceManager?.getAccess ?? (() => servers) };
   const exitReasons = new Map<NodeId, string>();
-  const launcher: ProcessLauncher = serviceManager ?? {
+  const launcher: ProcessLauncher = serviceManager?.launcher ?? {
     launch: (spec) => spawnStartScript(spec, paths, (reason) => void exitReasons.set(spec.id, reason)),
     cancelRestarts: async () => {},
   };
@@ -109,7 +118,7 @@ export function createLocalRuntime(
   const processMonitor = createProcessMonitor(host, exitReasons);
   const data = new LocalNodeDataFileManager(topology, paths);
   const config = createNodeConfigManager(host);
-  const effectiveConfig = createEffectiveConfigReader(host, nodes, data);
+  const effectiveConfig = createEffectiveConfigReader(host, nodes, servers.data, servers.processes);
   return {
     isLocal: true,
     autoRestarts: false,
@@ -120,12 +129,13 @@ export function createLocalRuntime(
     nodes,
     processMonitor,
     conflicts: createConflictFinder(host),
-    auxServices: createLocalAuxServices(topology, paths, secrets, launcher),
+    auxServices: createLocalAuxServices(topology, paths, secrets, launcher, host.getAccess),
     control: createNodeControl(host, { config, effectiveConfig, processMonitor, launcher }),
     holds: createRestartHolds(host),
     nodeRecords: {
-      read: async () => readLocalClusterOnDiskState(topology, paths, readRecordedNodeAddresses(paths)),
-      readDataIds: async () => readLocalDataSetIds(topology),
+      read: async () =>
+        readLocalClusterOnDiskState(topology, paths, servers, readRecordedNodeAddresses(paths)),
+      readDataIds: async () => readLocalDataSetIds(topology, servers),
     },
     data,
     logs: { listFiles: async (id) => listLogFiles(paths.log(id)) },
@@ -133,10 +143,7 @@ export function createLocalRuntime(
     effectiveConfig,
     passwords: createPasswordRotator(host),
     certificates: createCertificateManager(host),
-    binaries: createLocalBinaryProvider(host, async (id) => {
-      const process = findLiveProcess(id, paths);
-      return process === null ? null : preserveRunningBinary(process.pid, paths);
-    }),
+    binaries: createLocalBinaryProvider(host, (id) => preserveRunningBinary(host, id)),
     backupHosts: null,
     resources: {
       list: async () => [
@@ -151,7 +158,21 @@ export function createLocalRuntime(
   };
 }
 
-function createLocalStateDirectory(host: ControlHostState, nodes: NodeObserver): StateDirectoryBinding {
+async function findPid({ getAccess }: LocalHost, id: NodeId): Promise<number | null> {
+  return (await getAccess(id).processes.inspect(id)).pid;
+}
+
+/** Returns the directory of the binary that a node runs, or of its copy if a package upgrade has replaced it. */
+async function preserveRunningBinary(host: LocalHost, id: NodeId): Promise<string | null> {
+  const pid = await findPid(host, id);
+  const binary = pid === null ? null : await host.servers.processes.identifyBinary(pid);
+  if (binary === null || "dir" in binary) return binary?.dir ?? null;
+  // With a server user, `writeStartFiles` has saved the copy.
+  if (!runsAsServerUser(host.topology, id)) saveServerBinary(`/proc/${pid}/exe`, host.paths);
+  return findSavedBinary(binary.deletedHash, host.paths);
+}
+
+function createLocalStateDirectory(host: LocalHost, nodes: NodeObserver): StateDirectoryBinding {
   const { paths } = host;
   const stateDirectory = createStateDirectoryBinding(host, nodes, createAddressUpdater(host));
   return {
@@ -173,39 +194,41 @@ function createLocalStateDirectory(host: ControlHostState, nodes: NodeObserver):
   };
 }
 
-function createAddressUpdater(host: ControlHostState): NodeAddressUpdater {
-  const { topology, paths } = host;
+function createAddressUpdater(host: LocalHost): NodeAddressUpdater {
   return async (lastAddresses) => {
-    const stopped = listAllNodes(topology).filter(({ id }) => findLiveProcess(id, paths) === null);
-    for (const { id } of stopped) getWorkingCopy(host, id).readdress(lastAddresses);
+    for (const { id } of listAllNodes(host.topology))
+      if ((await findPid(host, id)) === null) await getWorkingCopy(host, id).readdress(lastAddresses);
   };
 }
 
-function createNodeObserver({ topology, paths }: ControlHostState): NodeObserver {
+function createNodeObserver({ topology, paths, servers }: LocalHost): NodeObserver {
   return {
     async inspect(): Promise<NodeProcess[]> {
       const desired = readDesiredState(paths);
       const restartState = readRestartState(paths);
-      return listAllNodes(topology).map((node) => getLocalProcessStatus(node, paths, desired, restartState));
+      const nodes = listAllNodes(topology).filter((node) => isOnLocalHost(topology, node));
+      return Promise.all(
+        nodes.map(async ({ id }) =>
+          toProcessStatus(id, await servers.processes.inspect(id), desired, restartState),
+        ),
+      );
     },
 
     watch: null,
   };
 }
 
-function createProcessMonitor(
-  { paths }: ControlHostState,
-  exitReasons: ReadonlyMap<NodeId, string>,
-): NodeProcessMonitor {
+function createProcessMonitor(host: LocalHost, exitReasons: ReadonlyMap<NodeId, string>): NodeProcessMonitor {
+  const { paths, getAccess } = host;
   return {
     async getProgress(id: NodeId): Promise<Progress | null> {
-      const process = findLiveProcess(id, paths);
-      return process === null ? null : readLoadOrSaveProgress(process.pid);
+      const pid = await findPid(host, id);
+      return pid === null ? null : getAccess(id).processes.getProgress(pid);
     },
 
     async getUsage(id: NodeId): Promise<ProcessUsage | null> {
-      const process = findLiveProcess(id, paths);
-      return process === null ? null : readProcessUsage(process.pid);
+      const pid = await findPid(host, id);
+      return pid === null ? null : readProcessUsage(pid);
     },
 
     /**
@@ -220,11 +243,17 @@ function createProcessMonitor(
   };
 }
 
+/** Returns false on plain hosts, where root records which cluster owns a directory. */
+function marksDataDirs({ runtime }: Topology): boolean {
+  return !RUNTIME_TRAITS[runtime].hasServerUser;
+}
+
 function createConflictFinder({ topology, paths }: ControlHostState): NodeResourceConflictFinder {
   return {
     async findStartBlockers(ids: readonly NodeId[]): Promise<string[]> {
       const ports = await findPortConflicts(ids.map((id) => requireNode(topology, id)));
-      return [...findDataDirConflicts(topology, paths), ...ports.map(describePortConflict)];
+      const dataDirs = marksDataDirs(topology) ? findDataDirConflicts(topology, paths) : [];
+      return [...dataDirs, ...ports.map(describePortConflict)];
     },
 
     async findPortOwner(id: NodeId) {
@@ -233,45 +262,46 @@ function createConflictFinder({ topology, paths }: ControlHostState): NodeResour
   };
 }
 
-function createNodeConfigManager(host: ControlHostState): NodeConfigManager {
+function createNodeConfigManager(host: LocalHost): NodeConfigManager {
   const { topology, paths, store, clock } = host;
+  const { files } = host.servers;
   return {
     async getPendingChanges(id: NodeId): Promise<ConfChange[]> {
       return getWorkingCopy(host, id).listPendingChanges();
     },
 
     async updateStartCredentials(id: NodeId): Promise<void> {
-      writeStartScriptPassword(host, requireNode(topology, id));
+      await writeStartCredentials(host, requireNode(topology, id));
     },
 
     async markApplied(id: NodeId, changes?: readonly ConfChange[]): Promise<void> {
-      getWorkingCopy(host, id).markApplied(changes);
+      await getWorkingCopy(host, id).markApplied(changes);
     },
 
     async resetRole(id: NodeId, initialMaster: InitialMaster | null): Promise<void> {
       const node = requireNode(topology, id);
       if (initialMaster !== null) {
-        if (findLiveProcess(id, paths) !== null)
+        if ((await findPid(host, id)) !== null)
           throw new VedetteError(`setting the initial master of ${id}: the node is still running`);
-        getWorkingCopy(host, id).createDirs();
-        getWorkingCopy(host, id).setInitialMaster(initialMaster);
+        await getWorkingCopy(host, id).createDirs();
+        await getWorkingCopy(host, id).setInitialMaster(initialMaster);
         // The data was replaced on purpose, so safe start must not compare it with the previous files.
-        rmSync(`${paths.nodeDir(node)}/last-seen`, { force: true });
+        await files.remove(`${paths.nodeDir(node)}/last-seen`);
       }
       for (const recordFile of ["started", "sentinels"])
-        rmSync(`${paths.nodeDir(node)}/${recordFile}`, { force: true });
+        await files.remove(`${paths.nodeDir(node)}/${recordFile}`);
     },
 
     async prepare(id: NodeId, initialMaster: InitialMaster | null): Promise<void> {
       const [node, copy] = [requireNode(topology, id), getWorkingCopy(host, id)];
-      copy.createDirs();
-      if (node.kind === "redis") markDataDirOwnerCluster(node, paths);
-      copy.createOrUpdate(initialMaster);
-      copy.applyOverrides(await readTemporaryConfigOverrides(store, clock.now()));
+      await copy.createDirs();
+      if (node.kind === "redis" && marksDataDirs(topology)) markDataDirOwnerCluster(node, paths);
+      await copy.createOrUpdate(initialMaster);
+      await copy.applyOverrides(await readTemporaryConfigOverrides(store, clock.now()));
       await writeStartFiles(host, node);
       if (initialMaster?.bootstrap !== true) return;
       const untilSeconds = Math.ceil((clock.now() + BOOTSTRAP_PERIOD_MS) / 1000);
-      replaceFile(`${paths.nodeDir(node)}/bootstrap`, `${untilSeconds}\n`);
+      await files.replace(`${paths.nodeDir(node)}/bootstrap`, `${untilSeconds}\n`);
     },
   };
 }
@@ -284,21 +314,23 @@ interface NodeControlDependencies {
 }
 
 function createNodeControl(
-  { topology, paths, clock }: ControlHostState,
+  host: LocalHost,
   { config, effectiveConfig, processMonitor, launcher }: NodeControlDependencies,
 ): NodeControl {
+  const { topology, paths, clock, servers, getAccess } = host;
+  const { files } = servers;
   return {
     async start(id: NodeId, options: { force?: boolean } = {}): Promise<StartResult> {
       const node = requireNode(topology, id);
-      const running = findLiveProcess(id, paths);
+      const running = await servers.processes.inspect(id);
       // The force file must apply to this start only. If it were left behind, the next start would also become
       // master.
-      const isStarting = running === null || existsSync(paths.wait(id));
-      if (options.force && isStarting) replaceFile(paths.force(id), "");
-      else rmSync(paths.force(id), { force: true });
-      if (running !== null) return { pid: running.pid, alreadyRunning: true };
+      const isStarting = running.pid === null || running.waitText !== null;
+      if (options.force && isStarting) await files.replace(paths.force(id), "");
+      else await files.remove(paths.force(id));
+      if (running.pid !== null) return { pid: running.pid, alreadyRunning: true };
       if (!needsCheckBeforeApply(await config.getPendingChanges(id))) await config.prepare(id, null);
-      rmSync(paths.wait(id), { force: true });
+      await files.remove(paths.wait(id));
       clearRestartState(id, paths);
       const dir = paths.nodeDir(node);
       const pid = await launcher.launch({ id, script: [paths.startScript, dir], dir });
@@ -306,9 +338,14 @@ function createNodeControl(
     },
 
     async listOrphanedNodes(): Promise<NodeId[]> {
-      return listNodesWithPidFile(paths).filter(
-        (id) => !hasNodeOrAuxService(topology, id) && findLiveProcess(id, paths) !== null,
-      );
+      const orphans: NodeId[] = [];
+      for (const access of new Set([servers, getAccess("supervisor")]))
+        for (const id of await access.processes.list()) {
+          // A server must not pass off one of Vedette's own processes as an orphan.
+          const isCandidate = getAccess(id) === access && !hasNodeOrAuxService(topology, id);
+          if (isCandidate && (await findPid(host, id)) !== null) orphans.push(id);
+        }
+      return orphans;
     },
 
     async stop(id: NodeId, mode: StopMode, timeoutMs: number): Promise<StopResult> {
@@ -316,78 +353,76 @@ function createNodeControl(
       const startedAt = clock.monotonic();
       const getElapsedMs = () => Math.round(clock.monotonic() - startedAt);
       await launcher.cancelRestarts(id);
-      const target = findLiveProcess(id, paths);
-      if (target === null) return { node: id, outcome: "already-stopped", durationMs: 0 };
-      const wasServing = !existsSync(paths.wait(id));
+      const { processes, logs } = getAccess(id);
+      const { pid, waitText } = await processes.inspect(id);
+      if (pid === null) return { node: id, outcome: "already-stopped", durationMs: 0 };
+      const wasServing = waitText === null;
       const progress = async () => (await processMonitor.getProgress(id))?.done;
-      // Another SIGTERM would repeat a failed save, which blocks the clients.
-      const resendSigterm = mode === "graceful" ? createSigtermRepeater(target.pid, clock) : () => {};
+      const resendSigterm = createSigtermRepeater(() => processes.signal(pid, "SIGTERM"), clock);
       const hasExited = async () => {
-        if (findLiveProcess(id, paths) !== null) {
-          resendSigterm();
+        if ((await findPid(host, id)) !== null) {
+          // With `saving`, another SIGTERM would repeat a failed save, which blocks the clients.
+          if (mode === "graceful") await resendSigterm();
           return false;
         }
         // The start script's helpers share the server's process group, and would take seconds to notice the exit.
-        tryOrNull(() => process.kill(-target.pid, "SIGKILL"));
+        await processes.killGroup(pid);
         return true;
       };
       const waitForExit = () => pollUntil(hasExited, { timeoutMs, intervalMs: 20, progress });
       if (mode !== "kill") {
         // A stopped (SIGSTOP) process handles SIGTERM only after it is resumed.
-        signalProcess(target.pid, "SIGTERM");
-        signalProcess(target.pid, "SIGCONT");
+        await processes.signal(pid, "SIGTERM");
+        await processes.signal(pid, "SIGCONT");
         if (await waitForExit()) {
           // A node that was only waiting to start has saved nothing, so the record of its previous shutdown
           // still applies.
           if (node?.kind === "redis" && wasServing) {
-            replaceFile(`${paths.nodeDir(node)}/clean-stop`, "");
-            if (mode === "saving") replaceFile(`${paths.nodeDir(node)}/clean-stop.saved`, "");
+            await files.replace(`${paths.nodeDir(node)}/clean-stop`, "");
+            if (mode === "saving") await files.replace(`${paths.nodeDir(node)}/clean-stop.saved`, "");
           }
           return { node: id, outcome: "graceful", durationMs: getElapsedMs() };
         }
         if (node?.kind === "redis" && !(await effectiveConfig.startsFromAof(id)))
-          throw createUnsavedDataError(id, timeoutMs, formatLogTail(id, paths));
+          throw createUnsavedDataError(id, timeoutMs, await logs.formatTail(id));
       }
-      signalProcess(target.pid, "SIGKILL");
+      await processes.signal(pid, "SIGKILL");
       if (await waitForExit()) return { node: id, outcome: "killed", durationMs: getElapsedMs() };
-      throw new VedetteError(
-        `stopping ${id}: pid ${target.pid} is still running ${timeoutMs} ms after SIGKILL`,
-        {
-          next: "check `dmesg`: a process that cannot be killed is usually blocked on a disk or a network file system",
-        },
-      );
+      throw new VedetteError(`stopping ${id}: pid ${pid} is still running ${timeoutMs} ms after SIGKILL`, {
+        next: "check `dmesg`: a process that cannot be killed is usually blocked on a disk or a network file system",
+      });
     },
 
     async injectFault(id: NodeId, fault: ProcessFault): Promise<void> {
-      const target = findLiveProcess(requireNode(topology, id).id, paths);
+      const pid = await findPid(host, requireNode(topology, id).id);
       if (fault === "disconnect" || fault === "reconnect")
         throw new VedetteError(
           `disconnecting ${id} from the network: not supported by the local runtime, where all nodes share the host's network`,
         );
-      if (target === null)
+      if (pid === null)
         throw new VedetteError(`sending ${FAULT_SIGNALS[fault]} to ${id}: the node is not running`);
       if (fault === "kill" || fault === "stop") await launcher.cancelRestarts(id);
-      signalProcess(target.pid, FAULT_SIGNALS[fault]);
+      await servers.processes.signal(pid, FAULT_SIGNALS[fault]);
     },
   };
 }
 
-function createRestartHolds({ paths, clock }: ControlHostState): RestartHolds {
+function createRestartHolds({ paths, clock, servers: { files } }: LocalHost): RestartHolds {
   return {
     async set(id: NodeId, untilMs: number, reason: string): Promise<void> {
-      replaceFile(paths.hold(id), formatRestartHold(untilMs, reason));
+      await files.replace(paths.hold(id), formatRestartHold(untilMs, reason));
     },
 
     async isHeld(id: NodeId): Promise<boolean> {
-      return isRestartHoldActive(readText(paths.hold(id)), clock.now());
+      return isRestartHoldActive(await files.read(paths.hold(id)), clock.now());
     },
 
     async release(id: NodeId): Promise<void> {
-      rmSync(paths.hold(id), { force: true });
+      await files.remove(paths.hold(id));
     },
   };
 }
 
-function getWorkingCopy(host: ControlHostState, id: NodeId): LocalWorkingConfig {
+function getWorkingCopy(host: LocalHost, id: NodeId): LocalWorkingConfig {
   return new LocalWorkingConfig(host, requireNode(host.topology, id));
 }

@@ -10,6 +10,7 @@ import { parseRedisConf } from "../../config/conf-parser.ts";
 import type { ClusterNode, Topology } from "../../config/topology.ts";
 import { getStatePaths, type StatePaths } from "../../state/state-paths.ts";
 import { LocalWorkingConfig } from "./local-working-copy.ts";
+import { createDirectAccess } from "./server-access.ts";
 
 let topology: Topology;
 let paths: StatePaths;
@@ -23,19 +24,19 @@ beforeEach(() => {
 const INITIAL_MASTER = { master: { host: "127.0.0.1", port: 6381 }, epoch: 0 };
 
 const createCopy = (node: ClusterNode, secrets: AcceptedPasswords = NO_SECRETS) =>
-  new LocalWorkingConfig({ topology, paths, secrets }, node);
+  new LocalWorkingConfig({ topology, paths, secrets, servers: createDirectAccess(topology, paths) }, node);
 
-function prepareCopy(
+async function prepareCopy(
   node: ClusterNode,
   initialMaster: typeof INITIAL_MASTER | null = INITIAL_MASTER,
   password: string | null = null,
-): void {
+): Promise<void> {
   const copy = createCopy(
     node,
     password === null ? NO_SECRETS : { passwords: createUniformPasswords(password), alternatePasswords: {} },
   );
-  copy.createDirs();
-  copy.createOrUpdate(initialMaster);
+  await copy.createDirs();
+  await copy.createOrUpdate(initialMaster);
 }
 
 /** Returns the unquoted arguments of every line with the directive `name`. */
@@ -53,15 +54,15 @@ function rewriteConf(node: ClusterNode, change: (text: string) => string): void 
 const getRedis = (index: number) => topology.redis.nodes[index]!;
 
 describe("a new working copy", () => {
-  it("replicates from the given initial master instead of the first configured node", () => {
-    for (const node of topology.redis.nodes) prepareCopy(node);
+  it("replicates from the given initial master instead of the first configured node", async () => {
+    for (const node of topology.redis.nodes) await prepareCopy(node);
     const masters = topology.redis.nodes.map((node) => readValues(node, "replicaof"));
     expect(masters).toEqual([["127.0.0.1 6381"], ["127.0.0.1 6381"], [], ["127.0.0.1 6381"]]);
   });
 
-  it("makes a Sentinel monitor the initial master, starting at the highest recorded epoch", () => {
+  it("makes a Sentinel monitor the initial master, starting at the highest recorded epoch", async () => {
     const [sentinel] = topology.sentinel.nodes;
-    prepareCopy(sentinel, { ...INITIAL_MASTER, epoch: 7 });
+    await prepareCopy(sentinel, { ...INITIAL_MASTER, epoch: 7 });
     const lines = readValues(sentinel, "sentinel");
     expect(lines.filter((line) => /monitor|epoch/.test(line))).toEqual([
       "monitor mymaster 127.0.0.1 6381 2",
@@ -74,30 +75,30 @@ describe("a new working copy", () => {
     );
   });
 
-  it("quotes paths correctly and is accessible only to its owner", () => {
-    prepareCopy(getRedis(0));
+  it("quotes paths correctly and is accessible only to its owner", async () => {
+    await prepareCopy(getRedis(0));
     expect(readValues(getRedis(0), "dir")).toEqual([getRedis(0).dataDir]);
     expect(readValues(getRedis(0), "logfile")).toEqual([paths.log("redis-master")]);
     expect(statSync(paths.conf(getRedis(0))).mode & 0o777).toBe(0o600);
   });
 
-  it("sets the password for incoming and outgoing connections", () => {
+  it("sets the password for incoming and outgoing connections", async () => {
     const password = `it's "a" secret`;
-    prepareCopy(getRedis(0), INITIAL_MASTER, password);
+    await prepareCopy(getRedis(0), INITIAL_MASTER, password);
     expect([...readValues(getRedis(0), "requirepass"), ...readValues(getRedis(0), "masterauth")]).toEqual([
       password,
       password,
     ]);
     const [sentinel] = topology.sentinel.nodes;
-    prepareCopy(sentinel, INITIAL_MASTER, password);
+    await prepareCopy(sentinel, INITIAL_MASTER, password);
     expect(readValues(sentinel, "requirepass")).toEqual([password]);
     expect(readValues(sentinel, "sentinel")).toEqual(
       expect.arrayContaining([`sentinel-pass ${password}`, `auth-pass mymaster ${password}`]),
     );
   });
 
-  it("is not created if the initial master is unknown", () => {
-    expect(() => prepareCopy(getRedis(0), null)).toThrow(VedetteError);
+  it("is not created if the initial master is unknown", async () => {
+    await expect(prepareCopy(getRedis(0), null)).rejects.toThrow(VedetteError);
     expect(existsSync(paths.conf(getRedis(0)))).toBe(false);
   });
 });
@@ -109,71 +110,71 @@ describe("a working copy that Redis has rewritten", () => {
     }
   };
 
-  it("keeps the lines that Redis wrote and applies the configuration changes", () => {
+  it("keeps the lines that Redis wrote and applies the configuration changes", async () => {
     setMaxMemory("1gb");
-    prepareCopy(getRedis(0));
+    await prepareCopy(getRedis(0));
     rewriteConf(
       getRedis(0),
       (text) => `${text.replace(/^replicaof .*/m, "replicaof 127.0.0.1 6382")}\n# Generated\nhz 50\n`,
     );
     setMaxMemory("2gb");
-    expect(createCopy(getRedis(0)).listPendingChanges()).toMatchObject([
+    expect(await createCopy(getRedis(0)).listPendingChanges()).toMatchObject([
       { name: "maxmemory", to: ["maxmemory 2gb"] },
     ]);
-    prepareCopy(getRedis(0), null);
+    await prepareCopy(getRedis(0), null);
     expect(readValues(getRedis(0), "maxmemory")).toEqual(["2gb"]);
     expect(readValues(getRedis(0), "replicaof")).toEqual(["127.0.0.1 6382"]);
     expect(readValues(getRedis(0), "hz")).toEqual(["50"]);
-    expect(createCopy(getRedis(0)).listPendingChanges()).toEqual([]);
+    expect(await createCopy(getRedis(0)).listPendingChanges()).toEqual([]);
   });
 
-  it("stays unchanged if the configuration is unchanged, even with a different initial master", () => {
-    prepareCopy(getRedis(0));
+  it("stays unchanged if the configuration is unchanged, even with a different initial master", async () => {
+    await prepareCopy(getRedis(0));
     const rewritten = "port 6379\ndir /data\n";
     rewriteConf(getRedis(0), () => rewritten);
-    prepareCopy(getRedis(0), { ...INITIAL_MASTER, epoch: 9 });
+    await prepareCopy(getRedis(0), { ...INITIAL_MASTER, epoch: 9 });
     expect(readFileSync(paths.conf(getRedis(0)), "utf8")).toBe(rewritten);
   });
 
-  it("has no pending changes once they are marked as applied", () => {
+  it("has no pending changes once they are marked as applied", async () => {
     setMaxMemory("1gb");
-    prepareCopy(getRedis(0));
+    await prepareCopy(getRedis(0));
     setMaxMemory("2gb");
-    createCopy(getRedis(0)).markApplied();
-    expect(createCopy(getRedis(0)).listPendingChanges()).toEqual([]);
+    await createCopy(getRedis(0)).markApplied();
+    expect(await createCopy(getRedis(0)).listPendingChanges()).toEqual([]);
   });
 
-  it("restores the configured authentication and save settings after changes at runtime", () => {
+  it("restores the configured authentication and save settings after changes at runtime", async () => {
     const saves = { name: "save", args: ["3600", "1"], origin: { from: "default" } } as const;
     for (const node of topology.redis.nodes) node.directives = [{ ...saves, args: [...saves.args] }];
-    prepareCopy(getRedis(0), INITIAL_MASTER, "secret");
+    await prepareCopy(getRedis(0), INITIAL_MASTER, "secret");
     const original = readFileSync(paths.conf(getRedis(0)), "utf8");
     rewriteConf(getRedis(0), (text) =>
       text.replace(/^masterauth .*/m, "masterauth another").replace(/^save .*/m, 'save ""'),
     );
-    prepareCopy(getRedis(0), null, "secret");
+    await prepareCopy(getRedis(0), null, "secret");
     expect([readValues(getRedis(0), "masterauth"), readValues(getRedis(0), "save")]).toEqual([
       ["secret"],
       ["3600 1"],
     ]);
-    prepareCopy(getRedis(0), null, "secret");
+    await prepareCopy(getRedis(0), null, "secret");
     expect(readFileSync(paths.conf(getRedis(0)), "utf8").length).toBeLessThanOrEqual(original.length);
     const [sentinel] = topology.sentinel.nodes;
-    prepareCopy(sentinel, INITIAL_MASTER, "secret");
+    await prepareCopy(sentinel, INITIAL_MASTER, "secret");
     rewriteConf(sentinel, (text) => text.replace(/^sentinel auth-pass .*\n/m, ""));
-    prepareCopy(sentinel, null, "secret");
+    await prepareCopy(sentinel, null, "secret");
     expect(readValues(sentinel, "sentinel")).toContain("auth-pass mymaster secret");
   });
 
-  it("restores the managed ACL users and leaves other users unchanged", () => {
+  it("restores the managed ACL users and leaves other users unchanged", async () => {
     topology = { ...topology, security: { ...topology.security, auth: "acl" } };
-    prepareCopy(getRedis(0), INITIAL_MASTER, "secret");
+    await prepareCopy(getRedis(0), INITIAL_MASTER, "secret");
     rewriteConf(
       getRedis(0),
       (text) =>
         `${text.replace(/^user replication .*/m, "user replication off")}\nuser mine on nopass ~* +@read\n`,
     );
-    prepareCopy(getRedis(0), null, "secret");
+    await prepareCopy(getRedis(0), null, "secret");
     const users = readValues(getRedis(0), "user");
     expect(users.filter((user) => /^(?:replication|mine|default) /.test(user))).toEqual([
       "mine on nopass ~* +@read",
@@ -182,13 +183,13 @@ describe("a working copy that Redis has rewritten", () => {
     ]);
   });
 
-  it("drops the old password that CONFIG REWRITE saved in the default user's line", () => {
-    prepareCopy(getRedis(0), INITIAL_MASTER, "old");
+  it("drops the old password that CONFIG REWRITE saved in the default user's line", async () => {
+    await prepareCopy(getRedis(0), INITIAL_MASTER, "old");
     rewriteConf(
       getRedis(0),
       (text) => `${text}user default on #0123 ~* &* +@all\nuser app on #4567 ~* +@read\n`,
     );
-    prepareCopy(getRedis(0), null, "new");
+    await prepareCopy(getRedis(0), null, "new");
     expect(readValues(getRedis(0), "requirepass")).toEqual(["new"]);
     expect(readValues(getRedis(0), "user")).toEqual(["app on #4567 ~* +@read"]);
   });

@@ -1,4 +1,4 @@
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import type { AcceptedPasswords } from "../interface/credentials.ts";
 import { applyConfChanges, type ConfChange } from "../../render/redis/conf-merge.ts";
 import { renderRedisConf } from "../../render/redis/redis-conf.ts";
@@ -10,7 +10,6 @@ import {
   type NodeAddress,
 } from "../shared/node-config/address-rewrite.ts";
 import type { InitialMaster } from "../interface/node-host.ts";
-import { createPrivateDir, readNonEmptyText, readText, replaceFile } from "../../state/state-files.ts";
 import type { StatePaths } from "../../state/state-paths.ts";
 import {
   applyTemporaryConfigOverrides,
@@ -25,13 +24,14 @@ import {
   buildWorkingConfigTemplate,
   type WorkingConfig,
 } from "../shared/node-config/working-config.ts";
-import { ensureLogDir } from "../../state/log-files.ts";
+import type { ServerAccess } from "./server-access.ts";
 
 /** The topology, paths and passwords needed to manage a local node's configuration file. */
 export interface WorkingConfigContext {
   topology: Topology;
   paths: StatePaths;
   secrets: AcceptedPasswords;
+  servers: ServerAccess;
 }
 
 /**
@@ -40,6 +40,7 @@ export interface WorkingConfigContext {
  */
 export class LocalWorkingConfig {
   private readonly topology: Topology;
+  private readonly disk: ServerAccess["files"];
   private readonly files: Record<"live" | "installed" | "started", string>;
 
   constructor(
@@ -49,6 +50,7 @@ export class LocalWorkingConfig {
     const { topology, paths } = context;
     const livePath = paths.conf(node);
     this.topology = topology;
+    this.disk = context.servers.files;
     this.files = {
       live: livePath,
       installed: `${livePath}.rendered`,
@@ -56,76 +58,76 @@ export class LocalWorkingConfig {
     };
   }
 
-  createDirs(): void {
+  async createDirs(): Promise<void> {
     const { paths } = this.context;
-    createPrivateDir(paths.nodeDir(this.node));
-    if (this.node.kind === "redis") createPrivateDir(this.node.dataDir);
-    ensureLogDir(paths.logs);
-    createPrivateDir(paths.run);
+    await this.disk.createDir(paths.nodeDir(this.node));
+    if (this.node.kind === "redis") await this.disk.createDir(this.node.dataDir);
+    await this.context.servers.logs.ensureDir();
+    await this.disk.createDir(dirname(paths.pid(this.node.id)));
   }
 
   /**
    * Returns the configuration changes since the working copy was last updated; empty if there is no working
    * copy.
    */
-  listPendingChanges(): ConfChange[] {
-    return listPendingConfChanges(this.read(), this.renderTemplate());
+  async listPendingChanges(): Promise<ConfChange[]> {
+    return listPendingConfChanges(await this.read(), this.renderTemplate());
   }
 
   /**
    * Returns the configuration that the node would start with after `up`, or null if there is no working copy.
    */
-  renderNextConf(): string | null {
-    return previewNextConfig(this.read(), this.renderTemplate());
+  async renderNextConf(): Promise<string | null> {
+    return previewNextConfig(await this.read(), this.renderTemplate());
   }
 
   /**
    * Creates the working copy, or merges configuration changes into the existing one. Preserves what Redis
    * wrote to it.
    */
-  createOrUpdate(initialMaster: InitialMaster | null): void {
-    const [copy, next] = [this.read(), this.renderTemplate()];
+  async createOrUpdate(initialMaster: InitialMaster | null): Promise<void> {
+    const [copy, next] = [await this.read(), this.renderTemplate()];
     const live = buildUpdatedWorkingConfig(this.topology, this.node, copy, next, initialMaster);
-    if (live !== copy.live) replaceFile(this.files.live, live);
-    replaceFile(this.files.installed, next);
+    if (live !== copy.live) await this.disk.replace(this.files.live, live);
+    await this.disk.replace(this.files.installed, next);
   }
 
   /** Applies the temporary overrides to the working copy of a node that is about to start. */
-  applyOverrides(overrides: TemporaryConfigOverrides): void {
-    const conf = readNonEmptyText(this.files.live);
+  async applyOverrides(overrides: TemporaryConfigOverrides): Promise<void> {
+    const conf = await this.readNonEmptyText(this.files.live);
     if (conf === null) return;
     const next = applyTemporaryConfigOverrides(this.topology, this.node, conf, overrides);
-    if (next !== conf) replaceFile(this.files.live, next);
+    if (next !== conf) await this.disk.replace(this.files.live, next);
   }
 
   /** Resets the role and epochs that a stopped node has saved. */
-  setInitialMaster(initialMaster: InitialMaster): void {
+  async setInitialMaster(initialMaster: InitialMaster): Promise<void> {
     const next = this.renderTemplate();
-    replaceFile(
+    await this.disk.replace(
       this.files.live,
-      buildConfigWithRoleReset(this.topology, this.node, this.read(), next, initialMaster),
+      buildConfigWithRoleReset(this.topology, this.node, await this.read(), next, initialMaster),
     );
-    replaceFile(this.files.installed, next);
+    await this.disk.replace(this.files.installed, next);
   }
 
   /** Returns the node's saved state, updated with the current addresses of the other nodes. */
-  getReaddressedState(addresses: readonly NodeAddress[]): NodeConfAndStartRecord {
-    return rewriteNodeAddresses(this.topology, this.readSavedState(), addresses);
+  async getReaddressedState(addresses: readonly NodeAddress[]): Promise<NodeConfAndStartRecord> {
+    return rewriteNodeAddresses(this.topology, await this.readSavedState(), addresses);
   }
 
   /** Writes the current addresses of the other nodes to a stopped node's saved state. */
-  readdress(addresses: readonly NodeAddress[]): void {
-    const { conf, startRecord } = this.getReaddressedState(addresses);
-    if (startRecord !== null) replaceFile(this.files.started, startRecord);
-    if (conf !== null) replaceFile(this.files.live, conf);
+  async readdress(addresses: readonly NodeAddress[]): Promise<void> {
+    const { conf, startRecord } = await this.getReaddressedState(addresses);
+    if (startRecord !== null) await this.disk.replace(this.files.started, startRecord);
+    if (conf !== null) await this.disk.replace(this.files.live, conf);
   }
 
   /** Records that the running node has applied `changes` (default: all pending changes). */
-  markApplied(changes?: readonly ConfChange[]): void {
-    const { appliedTemplate } = this.read();
-    if (changes === undefined) replaceFile(this.files.installed, this.renderTemplate());
+  async markApplied(changes?: readonly ConfChange[]): Promise<void> {
+    const { appliedTemplate } = await this.read();
+    if (changes === undefined) await this.disk.replace(this.files.installed, this.renderTemplate());
     else if (appliedTemplate !== null)
-      replaceFile(this.files.installed, applyConfChanges(appliedTemplate, changes));
+      await this.disk.replace(this.files.installed, applyConfChanges(appliedTemplate, changes));
   }
 
   /** Renders the node's configuration, including the host-specific log path and the passwords. */
@@ -139,14 +141,22 @@ export class LocalWorkingConfig {
     return buildWorkingConfigTemplate(topology, node, rendered, localLines, context.secrets);
   }
 
-  private read(): WorkingConfig {
+  private async read(): Promise<WorkingConfig> {
     return {
-      live: readNonEmptyText(this.files.live),
-      appliedTemplate: readNonEmptyText(this.files.installed),
+      live: await this.readNonEmptyText(this.files.live),
+      appliedTemplate: await this.readNonEmptyText(this.files.installed),
     };
   }
 
-  private readSavedState(): NodeConfAndStartRecord {
-    return { conf: readNonEmptyText(this.files.live), startRecord: readText(this.files.started) };
+  private async readSavedState(): Promise<NodeConfAndStartRecord> {
+    return {
+      conf: await this.readNonEmptyText(this.files.live),
+      startRecord: await this.disk.read(this.files.started),
+    };
+  }
+
+  /** Treats an empty file, which a power cut can leave, as missing. */
+  private async readNonEmptyText(path: string): Promise<string | null> {
+    return (await this.disk.read(path)) || null;
   }
 }

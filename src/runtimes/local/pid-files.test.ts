@@ -11,7 +11,7 @@ import {
   readRestartState,
   readDesiredState,
 } from "../control-plane/supervisor/supervisor-records.ts";
-import { findLiveProcess, listNodesWithPidFile, getLocalProcessStatus } from "./pid-files.ts";
+import { findLiveProcess, listNodesWithPidFile, readProcessFacts, toProcessStatus } from "./pid-files.ts";
 
 const { topology } = buildDefaultCluster();
 const [node] = topology.redis.nodes;
@@ -62,10 +62,11 @@ describe("PID file", () => {
 });
 
 describe("local process status", () => {
-  const getStatus = () => getLocalProcessStatus(node, paths, { [node.id]: true }, readRestartState(paths));
+  const getStatus = () =>
+    toProcessStatus(node.id, readProcessFacts(node.id, paths), { [node.id]: true }, readRestartState(paths));
 
   it("reports stopped before the first start", () => {
-    expect(getLocalProcessStatus(node, paths, {}, {})).toEqual({
+    expect(toProcessStatus(node.id, readProcessFacts(node.id, paths), {}, {})).toEqual({
       node: node.id,
       state: "stopped",
       pid: null,

@@ -66,33 +66,57 @@ export function readPidFile(file: string): ProcessIdentity | null {
 }
 
 /** Returns the nodes that have a PID file, including those that are no longer in the topology. */
-export function listNodesWithPidFile(paths: StatePaths): NodeId[] {
+export function listNodesWithPidFile(paths: Pick<StatePaths, "run">): NodeId[] {
   if (!existsSync(paths.run)) return [];
   return readdirSync(paths.run).flatMap((name) =>
     name.endsWith(".pid") ? [name.slice(0, -".pid".length)] : [],
   );
 }
 
-/** Derives the status of a node's local process from its files, without querying Redis. */
-export function getLocalProcessStatus(
-  node: { id: NodeId },
-  paths: StatePaths,
+/** What the files of a process show about it. */
+export interface ProcessFacts {
+  /** Null unless the process is alive. */
+  pid: number | null;
+  startedAt: number | null;
+  /** The content of the wait file of a live process. */
+  waitText: string | null;
+  hasFailedToStart: boolean;
+  /** True if systemd has stopped the process's unit on request, as in `systemctl stop` or a shutdown. */
+  isUnitStopped: boolean;
+}
+
+/** Reads the files of a local process, without querying it. */
+export function readProcessFacts(id: NodeId, paths: StatePaths): ProcessFacts {
+  const pid = findLiveProcess(id, paths)?.pid ?? null;
+  return {
+    pid,
+    startedAt: pid === null ? null : getModifiedTime(paths.pid(id)),
+    waitText: pid === null ? null : readText(paths.wait(id)),
+    hasFailedToStart: pid === null && existsSync(paths.starting(id)),
+    isUnitStopped: existsSync(paths.halted(id)),
+  };
+}
+
+/** Derives the status of a local process from its files and the supervisor's records. */
+export function toProcessStatus(
+  id: NodeId,
+  { pid, startedAt, waitText, hasFailedToStart, isUnitStopped }: ProcessFacts,
   desired: Record<NodeId, boolean>,
   restartState: RestartState,
 ): NodeProcess {
-  const process = findLiveProcess(node.id, paths);
-  const waitReason = process === null ? null : readText(paths.wait(node.id));
-  const nodeRestartState = restartState[node.id];
   return {
-    node: node.id,
-    state: process === null ? "stopped" : waitReason === null ? "running" : "waiting",
-    pid: process?.pid ?? null,
-    startedAt: process === null ? null : getModifiedTime(paths.pid(node.id)),
-    ...(waitReason === null ? { reason: nodeRestartState?.reason ?? null } : parseWaitFile(waitReason)),
-    shouldRun: desired[node.id] === true,
-    ...getCrashLoopStatus(nodeRestartState, process?.pid ?? null),
-    ...(process === null && existsSync(paths.starting(node.id)) && { hasFailedToStart: true }),
-    serverPid: process?.pid ?? null, // the start script execs the server, so they share the PID
+    node: id,
+    state: pid === null ? "stopped" : waitText === null ? "running" : "waiting",
+    pid,
+    startedAt,
+    ...(waitText === null ? { reason: restartState[id]?.reason ?? null } : parseWaitFile(waitText)),
+    shouldRun: desired[id] === true,
+    ...getCrashLoopStatus(restartState[id], pid),
+    ...(hasFailedToStart && { hasFailedToStart }),
+    serverPid: pid, // the start script execs the server, so they share the PID
+    // The supervisor must not restart a process that an administrator has stopped through systemd.
+    ...(isUnitStopped && { isUnitStopped, shouldRun: false }),
+    ...(isUnitStopped && pid === null && { reason: "its systemd unit was stopped" }),
   };
 }
 
@@ -114,12 +138,12 @@ const SIGTERM_REPEAT_INTERVAL_MS = 1_000;
  * A replica that is writing its first AOF, for example after a full resync, refuses to shut down and discards
  * the request (`prepareForShutdown`).
  */
-export function createSigtermRepeater(pid: number, clock: Clock): () => void {
+export function createSigtermRepeater(sendSigterm: () => Promise<void>, clock: Clock): () => Promise<void> {
   let lastSentAt = clock.monotonic();
-  return () => {
+  return async () => {
     if (clock.monotonic() - lastSentAt < SIGTERM_REPEAT_INTERVAL_MS) return;
     lastSentAt = clock.monotonic();
-    signalProcess(pid, "SIGTERM");
+    await sendSigterm();
   };
 }
 

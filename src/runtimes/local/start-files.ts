@@ -1,6 +1,7 @@
-import { rmSync } from "node:fs";
-import type { TlsFiles } from "../../config/settings/security-settings.ts";
-import type { ClusterNode, Topology } from "../../config/topology.ts";
+import { getScriptUser } from "../../config/acl-users.ts";
+import { getServerTlsFiles } from "../../config/server-user.ts";
+import { getTlsFiles, type TlsFiles } from "../../config/settings/security-settings.ts";
+import { isOnLocalHost, listAllNodes, type ClusterNode, type Topology } from "../../config/topology.ts";
 import { RUNTIME_TRAITS } from "../../config/runtime-traits.ts";
 import {
   buildNodeRunnerEnv,
@@ -9,7 +10,7 @@ import {
   renderShellVariables,
 } from "../../render/node-start-env.ts";
 import type { ClusterStore } from "../../state/cluster-store.ts";
-import { replaceFile, replaceFileIfChanged } from "../../state/state-files.ts";
+import { readText, replaceFile, replaceWorldReadableFile } from "../../state/state-files.ts";
 import type { StatePaths } from "../../state/state-paths.ts";
 import { EXTERNAL_MASTER_RECORD } from "../../state/state-records.ts";
 import type { Secrets } from "../interface/credentials.ts";
@@ -20,6 +21,7 @@ import {
 } from "../control-plane/processes/binaries.ts";
 import { readStandaloneScript } from "../control-plane/package-files.ts";
 import type { WorkingConfigContext } from "./local-working-copy.ts";
+import { saveServerBinary } from "./local-binaries.ts";
 
 /** The cluster's settings, secrets and store, from which the start files are written. */
 interface StartSetup extends WorkingConfigContext {
@@ -32,22 +34,56 @@ interface StartSetup extends WorkingConfigContext {
  * the password, and the start script.
  */
 export async function writeStartFiles(setup: StartSetup, node: ClusterNode): Promise<void> {
-  const { topology, paths, secrets, store } = setup;
-  const { tls } = secrets;
+  const { topology, paths, secrets, store, servers } = setup;
+  const tls = secrets.tls && getServerClientTlsFiles(topology);
   const dir = paths.nodeDir(node);
   const externalMaster = await store.read(EXTERNAL_MASTER_RECORD);
   const binaries = requireRedisBinaries(getEnvWithBinariesPath(topology));
-  const env = renderStartEnv(topology, node, paths, binaries, tls?.files ?? null, externalMaster);
-  replaceFile(`${dir}/start.env`, env);
-  writeStartScriptPassword(setup, node);
-  installStartScript(paths);
+  const env = renderStartEnv(topology, node, paths, binaries, tls, externalMaster);
+  await servers.files.replace(`${dir}/start.env`, env);
+  await writeStartCredentials(setup, node);
+  // A copy keeps a waiting script readable if the package is upgraded.
+  installLaunchFile(topology, paths.startScript, readStandaloneScript("node-start.sh"));
+  // A rollback runs the copy as Vedette's user, so it must not come from a process of the server user.
+  if (RUNTIME_TRAITS[topology.runtime].hasServerUser) saveServerBinary(binaries.server, paths);
 }
 
-/** Writes the password with which a node's start script queries the cluster. */
-export function writeStartScriptPassword({ paths, secrets }: StartSetup, node: ClusterNode): void {
+/** Writes the password with which a node's start script queries the cluster, and the servers' copies of the TLS files. */
+export async function writeStartCredentials(
+  { topology, paths, secrets, servers }: StartSetup,
+  node: ClusterNode,
+): Promise<void> {
   const file = `${paths.nodeDir(node)}/secret`;
-  if (secrets.passwords === null) rmSync(file, { force: true });
-  else replaceFile(file, secrets.passwords.operator);
+  if (secrets.passwords === null) await servers.files.remove(file);
+  else await servers.files.replace(file, secrets.passwords[getScriptUser(topology)]);
+  copyServerTlsFiles(topology);
+}
+
+/** Returns the TLS files with which the scripts and exporters connect, or null without TLS. */
+export function getServerClientTlsFiles(topology: Topology): TlsFiles | null {
+  const { tls } = topology.security;
+  return tls && getServerTlsFiles(topology, tls, "client");
+}
+
+/** Gives the server user, if there is one, the CA certificate and the key pairs of this host's nodes and clients. */
+export function copyServerTlsFiles(topology: Topology): void {
+  const { tls } = topology.security;
+  if (tls === null || !RUNTIME_TRAITS[topology.runtime].hasServerUser) return;
+  const nodes = listAllNodes(topology).filter((node) => isOnLocalHost(topology, node));
+  for (const identity of ["client", ...nodes.map(({ id }) => id)]) {
+    const [originals, copies] = [getTlsFiles(tls, identity), getServerTlsFiles(topology, tls, identity)];
+    for (const part of ["ca", "key", "cert"] as const) {
+      const content = readText(originals[part]);
+      if (content !== null) installLaunchFile(topology, copies[part], content);
+    }
+  }
+}
+
+/** Writes a file to the launch directory unless it is current. The directory's mode decides who can read it. */
+export function installLaunchFile({ runtime }: Topology, path: string, content: string): void {
+  if (readText(path) === content) return;
+  if (RUNTIME_TRAITS[runtime].hasServerUser) replaceWorldReadableFile(path, content);
+  else replaceFile(path, content);
 }
 
 /**
@@ -83,12 +119,4 @@ export function renderStartEnv(
     ...(tls !== null && buildTlsEnv(tls)),
     ...externalMasterVars,
   });
-}
-
-/**
- * Copies the start script to the state directory, so that a waiting script stays readable if the package is
- * upgraded.
- */
-function installStartScript(paths: StatePaths): void {
-  replaceFileIfChanged(paths.startScript, readStandaloneScript("node-start.sh"));
 }

@@ -31,6 +31,7 @@ import {
   type ScratchServerOptions,
   IncompatibleSettingsError,
 } from "./scratch-server.ts";
+import { RUNTIME_TRAITS } from "../../../config/runtime-traits.ts";
 
 /** The tolerance for comparing expiry times, in ms. Servers before Redis 7 report only the remaining TTL. */
 const TTL_TOLERANCE_MS = 1_000;
@@ -271,7 +272,9 @@ async function loadOrCheckRdb(
 
 /** Returns the settings with which the source node would load its data at its next start. */
 async function readSourceLoadSettings({ ctx, node }: BackupJob): Promise<ConfLine[]> {
-  const configText = await ctx.runtime.data.readConfig(node);
+  // A compromised server could name a module of its own, which the temporary server would run as Vedette's user.
+  const isTrusted = !RUNTIME_TRAITS[ctx.topology.runtime].hasServerUser;
+  const configText = isTrusted ? await ctx.runtime.data.readConfig(node) : null;
   return selectDataLoadingSettings(configText === null ? node.directives : parseRedisConf(configText));
 }
 

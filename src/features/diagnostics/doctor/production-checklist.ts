@@ -26,6 +26,7 @@ import { formatList } from "../../../cluster/cluster-view.ts";
 import { formatTimeAgo, formatCoarseDuration, isRecent } from "./relative-time.ts";
 import { diagnoseServerVersions } from "./doctor-version-checks.ts";
 import { listCriticalFailureDomains } from "../../../config/rules/zone-rules.ts";
+import { getServerDir } from "../../../config/server-user.ts";
 
 /** When a failover and a restore were last tested successfully (wall clock ms), or null if never. */
 export interface LastSuccessfulDrillTimes {
@@ -317,7 +318,7 @@ function checkResourceLimits({ topology, diagnostics }: ChecklistInputs): Checkl
 }
 
 function checkLogCollection({ topology }: ChecklistInputs): ChecklistResult {
-  const logFiles = `the files in ${topology.logs.dir ?? `${topology.stateDir}/log`}`;
+  const logFiles = `the files in ${topology.logs.dir ?? `${getServerDir(topology)}/log`}`;
   const locations: Record<RuntimeKind, string> = {
     local: logFiles,
     docker: "the containers' logs",

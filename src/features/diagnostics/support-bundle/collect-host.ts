@@ -4,7 +4,7 @@ import { readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import type { NodeProcess, Snapshot } from "../../../cluster/snapshot.ts";
 import { describeError } from "../../../base/errors.ts";
-import { isOnLocalHost, type Topology } from "../../../config/topology.ts";
+import type { Topology } from "../../../config/topology.ts";
 import type { Context } from "../../../engine/context.ts";
 import {
   createJsonBundleFile,
@@ -14,6 +14,7 @@ import {
   type SupportBundleFile,
 } from "./bundle-file.ts";
 import { tryReadText } from "../../../base/file-reads.ts";
+import { runsAsServerUser } from "../../../config/server-user.ts";
 
 /**
  * Linux kernel settings and statistics that affect Redis. On other systems, the files are absent and their
@@ -104,7 +105,7 @@ async function collectDiskUsage(topology: Topology): Promise<Record<string, unkn
     ["stateDir", stateDir],
     ["backup.dir", backup.dir],
     ...redis.nodes
-      .filter((node) => isOnLocalHost(topology, node))
+      .filter(({ id }) => !runsAsServerUser(topology, id)) // facts.json has that disk
       .map(({ id, dataDir }): [string, string] => [id, dataDir]),
   ];
   return Object.fromEntries(

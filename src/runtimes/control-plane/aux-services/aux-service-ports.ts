@@ -12,6 +12,8 @@ import {
 } from "../processes/port-probes.ts";
 import { resolveRealPath } from "../../../state/state-marker.ts";
 import type { Address } from "../../../cluster/snapshot.ts";
+import { findServerUserId } from "../processes/server-uid.ts";
+import { listPortListeners } from "../../../redis/socket-owner.ts";
 
 /** How long results are cached, in ms. Finding the owner of a port scans every process on the host. */
 const CACHE_TTL_MS = 10_000;
@@ -60,6 +62,10 @@ export class AuxServicePortChecker {
   private async describeConflict(address: Address): Promise<string | null> {
     if (!(await isLocalAddress(address.host))) return `${address.host} is not an address of this host`;
     if (!(await isAcceptingConnections(address))) return null;
+    // Vedette cannot inspect the server user's processes. `up` has checked that no other cluster claims the port.
+    const serverUid = findServerUserId(this.topology);
+    if (serverUid !== null && listPortListeners(address.port).some(({ uid }) => uid === serverUid))
+      return null;
     const holder = await resolvePortHolder(address);
     if (holder === null) return null;
     if (holder.cluster === null) return `port ${address.port} is already in use by ${holder.process}`;

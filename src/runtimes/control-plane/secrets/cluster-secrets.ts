@@ -24,6 +24,7 @@ import { getStatePaths } from "../../../state/state-paths.ts";
 import { getManagedPasswordFile, readRotationPasswords } from "./password-rotation-files.ts";
 import { CONTAINER_SERVER_USER } from "../../../render/compose/compose-node-service.ts";
 import { ensureCertificates } from "./certificate-files.ts";
+import { findServerUserId } from "../processes/server-uid.ts";
 
 /** Reads the cluster's existing passwords and TLS files without generating missing ones. */
 export function readSecrets(topology: Topology): Secrets {
@@ -216,8 +217,8 @@ function mapUsersToPasswords(getPassword: (user: AclUser) => string): UserPasswo
 }
 
 /**
- * Returns the UIDs that may own a node's process: root, the current user, and the owner of the state
- * directory (root may run commands for that user).
+ * Returns the UIDs that may own a node's process: root, the current user, the server user, and the owner of
+ * the state directory (root may run commands for that user).
  *
  * On the host network, containers listen as the user inside the container, so that UID is included too.
  */
@@ -227,7 +228,15 @@ export function getTrustedServerUids(topology: Topology): number[] {
     topology.runtime === "docker" && !usesBridgeNetwork(topology)
       ? [parseInt(CONTAINER_SERVER_USER, 10)]
       : [];
-  return [...new Set([0, process.getuid?.() ?? 0, stateOwner ?? 0, ...containerUids])];
+  return [
+    ...new Set([
+      0,
+      process.getuid?.() ?? 0,
+      stateOwner ?? 0,
+      findServerUserId(topology) ?? 0,
+      ...containerUids,
+    ]),
+  ];
 }
 
 /**

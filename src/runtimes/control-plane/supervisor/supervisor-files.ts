@@ -13,6 +13,7 @@ import {
   type MetricsListenError,
 } from "./supervisor-records.ts";
 import type { SupervisableRuntime } from "../../runtime.ts";
+import { runsAsServerUser } from "../../../config/server-user.ts";
 
 /**
  * Returns the supervisor's accessors for the files that later commands and supervisors read. State is written
@@ -58,6 +59,7 @@ export function createSupervisorFileAccessors(
       if (holdsLock()) ensureLogDir(paths.logs);
       const { maxBytes, keep } = topology.logs;
       for (const name of [...listAllNodes(topology).map(({ id }) => id), "supervisor", "agent"]) {
+        if (runsAsServerUser(topology, name)) continue; // the server agent rotates its log
         const log = paths.log(name);
         // Also share an existing log, because its writer recreates it if a user deletes it.
         if (rotateLog(log, maxBytes, keep) || existsSync(log)) shareLogFile(log);

@@ -82,7 +82,8 @@ function renderUserLines(
 ): ConfLine[] {
   const { application } = topology.security;
   const lines = ACL_USERS.flatMap((user): ConfLine[] => {
-    const rules = kind === "redis" ? getDataNodeAclRules(user, application) : getSentinelAclRules(user);
+    const rules =
+      kind === "redis" ? getDataNodeAclRules(user, topology) : getSentinelAclRules(user, topology);
     if (rules === null) return [];
     const valid = [passwords[user], alternatePasswords[user]].filter((each) => each !== undefined);
     return [

@@ -1,0 +1,48 @@
+import { basename, join } from "node:path";
+import { RUNTIME_TRAITS } from "./runtime-traits.ts";
+import type { ClusterSettings } from "./settings/cluster-settings.ts";
+import type { LogSettings } from "./settings/log-settings.ts";
+import { getTlsFiles, type TlsFiles, type TlsSettings } from "./settings/security-settings.ts";
+
+// Which processes and directories belong to the server user. See docs/decisions/server-user.md.
+
+/** The user and group that run the data node, the Sentinel, the exporters and the proxy on a plain host. */
+export const SERVER_USER = "vedette-server";
+
+/** The settings that determine a cluster's directories. */
+export type StateLocation = Pick<ClusterSettings, "runtime"> & { stateDir: string };
+
+/** Matches the IDs of the processes that run as the server user. The others hold secrets that Redis must not get. */
+const SERVER_PROCESS_ID = /^redis-(?!(?:console|prometheus|alertmanager|grafana)(?:-|$))/;
+
+/** Returns true if a process runs as the server user. `id` may have been removed from the topology. */
+export function runsAsServerUser({ runtime }: Pick<StateLocation, "runtime">, id: string): boolean {
+  return RUNTIME_TRAITS[runtime].hasServerUser && SERVER_PROCESS_ID.test(id);
+}
+
+/** Returns the directory in which the servers keep their files. Without a server user, it is the state directory. */
+export function getServerDir({ runtime, stateDir }: StateLocation): string {
+  return RUNTIME_TRAITS[runtime].hasServerUser ? `${stateDir}.servers` : stateDir;
+}
+
+/** Returns the directory with the files that Vedette writes and the servers only read, such as their start scripts. */
+export function getLaunchDir({ runtime, stateDir }: StateLocation): string {
+  return RUNTIME_TRAITS[runtime].hasServerUser ? `${stateDir}.launch` : join(stateDir, "bin");
+}
+
+/** Returns the TLS files of an identity as a server reads them. The server user gets copies in the launch directory. */
+export function getServerTlsFiles(location: StateLocation, tls: TlsSettings, identity: string): TlsFiles {
+  const files = getTlsFiles(tls, identity);
+  if (!RUNTIME_TRAITS[location.runtime].hasServerUser) return files;
+  const getCopy = (file: string) => join(getLaunchDir(location), basename(file));
+  return { ca: getCopy(files.ca), cert: getCopy(files.cert), key: getCopy(files.key) };
+}
+
+/** Returns the log settings of Vedette's processes or of the servers. Each user gets a subdirectory of `logs.dir`. */
+export function getLogSettingsOf(
+  { runtime, logs }: Pick<ClusterSettings, "runtime"> & { logs: LogSettings },
+  owner: "vedette" | "servers",
+): LogSettings {
+  const isSplit = RUNTIME_TRAITS[runtime].hasServerUser;
+  return isSplit && logs.dir !== null ? { ...logs, dir: join(logs.dir, owner) } : logs;
+}

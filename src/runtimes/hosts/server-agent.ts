@@ -1,0 +1,240 @@
+import { Agent, createServer, request, type IncomingMessage, type Server } from "node:http";
+import { Readable } from "node:stream";
+import { json } from "node:stream/consumers";
+import { pipeline } from "node:stream/promises";
+import * as z from "zod";
+import { describeError, getErrorCode, toSingleLine, VedetteError } from "../../base/errors.ts";
+import { tryParseJson } from "../../base/file-reads.ts";
+import { isPlainFileName, isPlainRelativePath } from "../../base/paths.ts";
+import { advise, shell } from "../../base/remedy.ts";
+import type { ServerAccess } from "../local/server-access.ts";
+
+// The calls from a host's agent to its server agent: `POST /PART/METHOD` over a Unix socket, with the arguments as
+// JSON or with one stream. A compromised server controls the server agent, so every reply is untrusted input.
+
+type ReplySchemas = {
+  [Part in keyof ServerAccess]: {
+    [Name in keyof ServerAccess[Part]]: ServerAccess[Part][Name] extends (
+      ...args: never[]
+    ) => Promise<infer Result>
+      ? z.ZodType<Result>
+      : never;
+  };
+};
+
+const NOTHING = z.void();
+const TEXT = z.string();
+const FLAG = z.boolean();
+const NUMBER = z.number();
+const STREAM = z.instanceof(Readable);
+
+/** The methods of the server agent, each with the only replies that the agent accepts. */
+const REPLIES: ReplySchemas = {
+  files: {
+    read: TEXT.nullable(),
+    exists: FLAG,
+    replace: NOTHING,
+    remove: NOTHING,
+    rename: NOTHING,
+    createDir: NOTHING,
+    getDiskSpace: z.object({ freeBytes: NUMBER, totalBytes: NUMBER }).nullable(),
+    getSize: NUMBER,
+    resolvePath: TEXT,
+    readHead: TEXT,
+    containsCommand: FLAG,
+  },
+  processes: {
+    inspect: z.object({
+      pid: z.int().min(2).nullable(),
+      startedAt: NUMBER.nullable(),
+      waitText: TEXT.nullable(),
+      hasFailedToStart: FLAG,
+      isUnitStopped: FLAG,
+    }),
+    list: z.array(TEXT).transform((ids) => ids.filter((id) => /^[a-z\d-]+$/.test(id))),
+    isRecordedAlive: FLAG,
+    signal: NOTHING,
+    killGroup: NOTHING,
+    getProgress: z
+      .object({
+        work: z.enum(["load", "save"]),
+        done: NUMBER,
+        total: NUMBER.nullable(),
+        unit: z.literal("bytes"),
+      })
+      .nullable(),
+    isAppendingToAof: FLAG,
+    identifyBinary: z
+      .union([z.object({ dir: TEXT }), z.object({ deletedHash: TEXT.regex(/^[\da-f]+$/) })])
+      .nullable(),
+    probeHttp: NUMBER.nullable(),
+  },
+  logs: {
+    ensureDir: NOTHING,
+    applySettings: NOTHING,
+    list: z.array(
+      z.object({ path: TEXT, identity: TEXT.regex(/^\d+-\d+$/), bytes: NUMBER, modifiedAtMs: NUMBER }),
+    ),
+    read: STREAM,
+    formatTail: TEXT,
+    rotate: FLAG,
+  },
+  data: {
+    getDiskUsage: z.object({ disk: TEXT, freeBytes: NUMBER, bytes: NUMBER, asideLocations: z.array(TEXT) }),
+    listFileSizes: z.record(TEXT.refine(isPlainRelativePath), NUMBER),
+    setAside: TEXT,
+    linkAside: TEXT.nullable(),
+    restoreAside: NOTHING,
+    deleteAside: NOTHING,
+    deleteCurrent: NOTHING,
+    list: z
+      .array(z.object({ name: TEXT, bytes: NUMBER, modifiedAtMs: NUMBER }))
+      .transform((files) => files.filter(({ name }) => isPlainFileName(name))),
+    read: STREAM,
+    pinFile: NOTHING,
+    pinAofFiles: NOTHING,
+    unpinFiles: NOTHING,
+    readConfig: TEXT.nullable(),
+    install: NOTHING,
+  },
+  uploads: { create: TEXT, deleteAll: NOTHING },
+};
+
+const ERROR_REPLY = z.object({ message: TEXT, next: TEXT.nullable(), systemCode: TEXT.nullable() });
+
+/** Matches the calls whose duration depends on the amount of data. */
+const UNLIMITED_CALL = /^\/(?:data\/(?!list$|readConfig$)|uploads\/|logs\/(?:rotate|applySettings)$)/;
+/** How long every other call may take, in ms. */
+const CALL_TIMEOUT_MS = 10_000;
+const OBSERVE_TIMEOUT_MS = 1_000;
+const MAX_REPLY_BYTES = 4 * 1024 * 1024;
+const STREAM_TYPE = "application/octet-stream";
+
+type Method = (...args: unknown[]) => Promise<unknown>;
+
+/** Creates the server of the server agent. It has no authentication: the permissions of its socket protect it. */
+export function createServerAgentServer(access: ServerAccess): Server {
+  const invoke = async (call: IncomingMessage) => {
+    const [, part = "", name = ""] = (call.url ?? "").split("/");
+    const args = call.headers["content-type"] === STREAM_TYPE ? [call] : ((await json(call)) as unknown[]);
+    const methods = access[part as keyof ServerAccess] as unknown as Record<string, Method>;
+    return methods[name]?.(...args);
+  };
+  const server = createServer({ requestTimeout: 0 }, (call, response) => {
+    const sendResult = async (result: unknown) =>
+      result instanceof Readable
+        ? pipeline(result, response.setHeader("content-type", STREAM_TYPE))
+        : void response.end(JSON.stringify({ result }));
+    const sendError = (error: unknown) => {
+      const next = error instanceof VedetteError ? error.next : null;
+      const reply = { message: describeError(error), next, systemCode: getErrorCode(error) };
+      response.end(JSON.stringify({ error: reply }));
+    };
+    invoke(call)
+      .then(sendResult, sendError)
+      .catch(() => response.destroy());
+  });
+  server.keepAliveTimeout = 0; // a call could be sent on a connection that is just closing
+  return server;
+}
+
+/** Returns the access through the server agent that listens on a Unix socket. */
+export function connectToServerAgent(socketPath: string): ServerAccess {
+  const pool = new Agent({ keepAlive: true, maxFreeSockets: 8 });
+  const createMethod =
+    (path: string, schema: z.ZodType): Method =>
+    async (...args) => {
+      const reply = await sendCall(pool, socketPath, path, args).catch((cause: unknown) => {
+        throw createServerAgentError(`no reply from the server agent (${describeError(cause)})`);
+      });
+      return parseReply(path, schema, reply);
+    };
+  const parts = Object.entries(REPLIES).map(([part, schemas]) => {
+    const methods = Object.entries<z.ZodType>(schemas).map(([name, schema]) => [
+      name,
+      createMethod(`/${part}/${name}`, schema),
+    ]);
+    return [part, Object.fromEntries(methods)];
+  });
+  return Object.fromEntries(parts) as ServerAccess;
+}
+
+/**
+ * Returns a function that fails if `observe` takes more than a second, and then fails at once until that call has
+ * ended. The agent keeps its callers waiting while it works, so a hung server agent would delay every supervisor.
+ */
+export function limitObservation<T>(observe: () => Promise<T>): () => Promise<T> {
+  let overdueCount = 0;
+  const createError = () => createServerAgentError("its server agent does not reply");
+  return async () => {
+    if (overdueCount > 0) throw createError();
+    const observation = observe();
+    const ended = observation.then(
+      () => true,
+      () => true,
+    );
+    let timer: NodeJS.Timeout | undefined;
+    // Node.js runs timers before I/O callbacks. If this process has stalled, the reply may already be waiting.
+    const timeout = new Promise(
+      (resolve) => (timer = setTimeout(() => setImmediate(resolve, false), OBSERVE_TIMEOUT_MS)),
+    );
+    const hasEnded = await Promise.race([ended, timeout]);
+    clearTimeout(timer);
+    if (hasEnded === true) return observation;
+    overdueCount++;
+    void ended.then(() => overdueCount--);
+    throw createError();
+  };
+}
+
+function createServerAgentError(message: string): VedetteError {
+  return new VedetteError(message, {
+    next: advise`check ${shell`systemctl status 'vedette-server-agent@*'`} on that host`,
+  });
+}
+
+function parseReply(path: string, schema: z.ZodType, reply: unknown): unknown {
+  const envelope = z
+    .object({ result: z.unknown().optional(), error: ERROR_REPLY.optional() })
+    .safeParse(reply).data;
+  if (envelope?.error !== undefined) {
+    const { message, next, systemCode } = envelope.error;
+    throw Object.assign(new VedetteError(toSingleLine(message), { next }), { systemCode });
+  }
+  const result = schema.safeParse(envelope?.result);
+  if (envelope !== undefined && result.success) return result.data;
+  if (envelope?.result instanceof Readable) envelope.result.destroy();
+  throw createServerAgentError(`the server agent sent an invalid reply to ${path}`);
+}
+
+async function sendCall(pool: Agent, socketPath: string, path: string, args: unknown[]): Promise<unknown> {
+  const upload = args[0] instanceof Readable ? args[0] : null;
+  const headers = upload === null ? {} : { "content-type": STREAM_TYPE };
+  const call = request({ agent: pool, socketPath, path, headers, method: "POST" });
+  const abort = () => call.destroy(new Error(`timeout after ${CALL_TIMEOUT_MS / 1000} s`));
+  const timer = UNLIMITED_CALL.test(path) ? undefined : setTimeout(abort, CALL_TIMEOUT_MS);
+  try {
+    const response = await new Promise<IncomingMessage>((resolve, reject) => {
+      call.once("response", resolve).on("error", reject);
+      // JSON would turn an omitted last argument into null.
+      const given = args.slice(0, args.findLastIndex((arg) => arg !== undefined) + 1);
+      if (upload === null) call.end(JSON.stringify(given));
+      else pipeline(upload, call).catch(reject);
+    });
+    const isStream = response.headers["content-type"] === STREAM_TYPE;
+    return isStream ? { result: response } : await readBoundedJson(response);
+  } finally {
+    clearTimeout(timer);
+  }
+}
+
+async function readBoundedJson(response: AsyncIterable<Buffer>): Promise<unknown> {
+  const chunks: Buffer[] = [];
+  let bytes = 0;
+  for await (const chunk of response) {
+    bytes += chunk.length;
+    if (bytes > MAX_REPLY_BYTES) throw new Error(`the reply exceeds ${MAX_REPLY_BYTES} bytes`);
+    chunks.push(chunk);
+  }
+  return tryParseJson(Buffer.concat(chunks).toString());
+}
