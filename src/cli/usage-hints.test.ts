@@ -47,6 +47,7 @@ describe.each(Object.entries(USAGE_HINTS))("the hint for %s", (key, remedy) => {
 });
 
 it.each([
+  ["failover", "if the master is down, the Sentinels replace it, and `vedette status`"],
   ["switchover redis-2", "vedette switchover --to NODE"],
   ["-f shop.yaml --yes switchover --candidate=redis-2", "vedette switchover --to NODE"],
   ["backup restore latest", "vedette restore latest"],

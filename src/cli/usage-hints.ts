@@ -48,7 +48,7 @@ export const USAGE_HINTS: Readonly<Record<string, Remedy>> = {
   "config set": EDIT_CONFIG,
 
   // patronictl
-  failover: advise`${SWITCH_OVER}; to test a crash, run ${vedette`test-failover`}`,
+  failover: advise`if the master is down, the Sentinels replace it, and ${vedette`status`} shows what prevents that; if it is up, move its role with ${vedette`switchover --to NODE`}; to test a crash, run ${vedette`test-failover`}`,
   list: advise`run ${vedette`status`}`,
   topology: advise`run ${vedette`status`}`,
   "switchover --candidate": SWITCH_OVER,
