@@ -188,7 +188,10 @@ describe("master findings", () => {
   });
 
   it("reports an error when the current master is fenced", () => {
-    expect(requireFinding(withMaster({ fenced: true }), "MASTER_FENCED").severity).toBe("error");
+    expect(requireFinding(withMaster({ fenced: true }), "MASTER_FENCED")).toMatchObject({
+      severity: "error",
+      message: "redis-master is fenced and does not accept writes until the Sentinels confirm it as master",
+    });
   });
 
   it("reports a master that the Sentinels do not recognize", () => {

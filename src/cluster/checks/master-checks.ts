@@ -320,7 +320,7 @@ function checkFencedMasters({ snapshot, master }: SnapshotWithTopology): Finding
     .filter((node) => node.fenced)
     .map((node) =>
       createFinding("MASTER_FENCED", node.node === master?.node ? "error" : "warning", node.node, {
-        message: `${node.node} started as master and does not accept writes until the Sentinels have confirmed it twice`,
+        message: `${node.node} is fenced and does not accept writes until the Sentinels confirm it as master`,
         action: advise`${vedette`status --watch`}; if this persists, run ${vedette`logs ${node.node}`}`,
       }),
     );

@@ -71,7 +71,7 @@ export const REPLICATION_FINDINGS = {
     severities: ["error", "warning"],
     risk: RISK_WRITES_REFUSED,
     meaning:
-      "A node has started as master and rejects writes until the Sentinels confirm its role, which normally takes a second. The finding is a warning if the Sentinels do not report this node as master.",
+      "A master rejects writes until the Sentinels confirm its role. It has just started, is isolated from the other nodes, or waits for a late promotion in a switchover. After a start, this normally takes a second. The finding is a warning if the Sentinels do not report this node as master.",
     action: "Wait. If the finding persists, run `vedette logs NODE` to see the Sentinels' replies.",
   },
   MASTER_PRIORITY_ZERO: {
