@@ -1,8 +1,9 @@
 import { existsSync } from "node:fs";
-import { mkdir, mkdtemp, readdir, rm, stat } from "node:fs/promises";
+import { lstat, mkdir, mkdtemp, readdir, rm, stat } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Topology } from "../../../config/topology.ts";
+import { getProcessIdentity } from "../../../state/process-identity.ts";
 
 /**
  * Runs `work` with a private temporary directory for unencrypted data. The directory is next to the nodes'
@@ -27,17 +28,31 @@ export async function withPrivateTempDir<T>(
 
 /**
  * Like `withPrivateTempDir`, for a dry run, which holds no lock and must not create the state directory. Prefers
- * that directory if it exists, because the system's temporary directory may be too small for a dump.
+ * that directory if it exists, because the system's temporary directory may be too small for a dump. Leftovers
+ * of killed dry runs are deleted first.
  */
 export async function withUnlockedTempDir<T>(
   { stateDir }: Topology,
   work: (dir: string) => Promise<T>,
 ): Promise<T> {
-  const dir = await mkdtemp(join(existsSync(stateDir) ? stateDir : tmpdir(), "vedette-dry-run-"));
+  const root = existsSync(stateDir) ? stateDir : tmpdir();
+  await deleteAbandonedDryRuns(root);
+  const dir = await mkdtemp(join(root, `vedette-dry-run-${process.pid}-`));
   try {
     return await work(dir);
   } finally {
     await rm(dir, { recursive: true, force: true });
+  }
+}
+
+/** Deletes this user's dry-run directories in `root` whose process has exited. */
+async function deleteAbandonedDryRuns(root: string): Promise<void> {
+  for (const name of await readdir(root).catch(() => [])) {
+    const pid = /^vedette-dry-run-(\d+)-/.exec(name)?.[1];
+    if (pid === undefined || getProcessIdentity(Number(pid)) !== null) continue;
+    const stats = await lstat(join(root, name)).catch(() => null);
+    if (stats !== null && stats.uid === process.geteuid?.())
+      await rm(join(root, name), { recursive: true, force: true });
   }
 }
 
