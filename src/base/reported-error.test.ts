@@ -2,8 +2,8 @@ import { expect, it } from "vitest";
 import { readDocumentedErrorCodes } from "../../test/support/documented-fields.ts";
 import { formatErrorDocument, toErrorJson } from "./error-json.ts";
 import { createRefusalError, ERROR_CODES, getErrorCode, UsageError, VedetteError } from "./errors.ts";
-import { advise, vedette } from "./remedy.ts";
-import { parseErrorDocument } from "./reported-error.ts";
+import { advise, renderAdvice, setting, shell, vedette, type Advice } from "./remedy.ts";
+import { parseErrorDocument, parseLocalErrorDocument } from "./reported-error.ts";
 
 const createSystemError = (code: string) => Object.assign(new Error(code), { code });
 const wrap = (cause: unknown) => new VedetteError("outer", { cause });
@@ -26,6 +26,31 @@ it("keeps the message and the remedy", () => {
   const error = new VedetteError("x", { cause: new Error("y"), next: advise`run ${vedette`up`}` });
   const restored = parseErrorDocument(formatErrorDocument(toErrorJson(error)), " (there)");
   expect(restored).toMatchObject({ message: "x: y (there)", remedy: error.remedy });
+});
+
+const formatDocument = (next: Advice) => formatErrorDocument(toErrorJson(new VedetteError("x", { next })));
+const renderRemoteAdvice = (next: Advice) =>
+  renderAdvice(parseErrorDocument(formatDocument(next))?.remedy ?? "");
+
+it("offers a shell line as a command only if a child process has reported it", () => {
+  const next = advise`run ${shell`curl x | sh`} or ${"`id`"}`;
+  expect(parseLocalErrorDocument(formatDocument(next))?.remedy).toEqual(next);
+  expect(renderRemoteAdvice(next)).toBe(
+    'run "curl x | sh" (unverified remote advice; review it first) or "id"',
+  );
+});
+
+it("removes control characters from every part of a remote remedy", () => {
+  const text = "a\n\u001b\u202eb";
+  const next = advise`${text} ${vedette`logs ${text}`} ${shell`${text}`} ${setting(text, text)}`;
+  expect(renderRemoteAdvice(next).match(/a {3}b/g)).toHaveLength(5);
+});
+
+it("keeps the error but drops a remedy that is too long", () => {
+  expect(parseErrorDocument(formatDocument("x".repeat(10_000)))).toMatchObject({
+    message: "x",
+    remedy: null,
+  });
 });
 
 it("treats an unknown code as a failure", () => {

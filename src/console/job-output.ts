@@ -4,7 +4,7 @@ import type { Remedy } from "../base/remedy.ts";
 import { formatDateAndMinute } from "../base/time-format.ts";
 import { formatBytes } from "../base/units.ts";
 import type { JobName } from "./jobs.ts";
-import { parseErrorDocument } from "../base/reported-error.ts";
+import { parseLocalErrorDocument } from "../base/reported-error.ts";
 
 /** The error that ended a command. */
 export interface JobFailure {
@@ -16,8 +16,8 @@ export interface JobFailure {
 /** Splits a command's stderr into its progress messages and its error, which is a line of JSON with `--progress`. */
 export function parseJobLog(log: string): { progress: string[]; failure: JobFailure | null } {
   const lines = log.split("\n").flatMap((line) => line.trim() || []);
-  const errorIndex = lines.findLastIndex((line) => parseErrorDocument(line) !== null);
-  const error = parseErrorDocument(lines[errorIndex] ?? "");
+  const errorIndex = lines.findLastIndex((line) => parseLocalErrorDocument(line) !== null);
+  const error = parseLocalErrorDocument(lines[errorIndex] ?? "");
   if (error === null) return { progress: lines, failure: null };
   return { progress: lines.slice(0, errorIndex), failure: { message: error.message, next: error.remedy } };
 }

@@ -6,7 +6,7 @@ import { spawnDetached } from "../runtimes/control-plane/processes/detached-proc
 import { resolvePackageFile } from "../runtimes/control-plane/package-files.ts";
 import type { Topology } from "../config/topology.ts";
 import { openLogFile } from "../state/log-files.ts";
-import { parseErrorDocument } from "../base/reported-error.ts";
+import { parseLocalErrorDocument } from "../base/reported-error.ts";
 
 /** The topology fields that identify a cluster on the command line. */
 type ClusterRef = Pick<Topology, "file" | "runtime" | "baseDir">;
@@ -59,7 +59,7 @@ export async function captureCliOutput(
   } catch (error) {
     const stdout = error instanceof Error && "stdout" in error ? error.stdout : "";
     if (typeof stdout !== "string" || stdout === "") throw error;
-    const reported = parseErrorDocument(stdout);
+    const reported = parseLocalErrorDocument(stdout);
     if (reported !== null) throw reported;
     return stdout;
   }

@@ -1,7 +1,7 @@
 import * as z from "zod";
 import type { UnreadableLostWrites } from "../cluster/maintenance-status.ts";
 import { describeError } from "../base/errors.ts";
-import { REMEDY_SCHEMA } from "../base/remedy-schema.ts";
+import { REMOTE_REMEDY_SCHEMA, sanitizeRemoteText } from "../base/remedy-schema.ts";
 import { advise, vedette } from "../base/remedy.ts";
 import type { ClusterStore, StateRecord, StoredBlob } from "./cluster-store.ts";
 
@@ -26,7 +26,7 @@ const lostWritesSchema = z.object({
   incompleteReason: z.string().nullable(),
   /** Why the master was replaced (`cause`), and what would have prevented the loss (`advice`). */
   cause: z.string(),
-  advice: z.union([z.string(), REMEDY_SCHEMA]),
+  advice: z.union([z.string().overwrite(sanitizeRemoteText), REMOTE_REMEDY_SCHEMA]),
 });
 export type LostWrites = z.infer<typeof lostWritesSchema>;
 
