@@ -1037,7 +1037,7 @@ describe("evidence that the AOF is current", () => {
       "temp-appendonly.aof.incr",
     ]);
     expect(readFileSync(getDataPath("held/unclean-stop/1/description"), "utf8")).toMatch(
-      /^outdated yes 0 - - 4 appendonly.aof.1.incr.aof\ndata$/,
+      /^outdated yes 0 - yes - - 4 appendonly.aof.1.incr.aof\ndata$/,
     );
   });
 
@@ -1058,23 +1058,82 @@ describe("evidence that the AOF is current", () => {
     expect(readdirSync(getKeptPath("2"))).toContain("description");
   });
 
-  it("does not reuse the name of a start that it could not describe", async () => {
-    mkdirSync(getDataPath("held/unclean-stop"), { recursive: true });
-    writeFileSync(getDataPath("held/unclean-stop/served.1.at"), "");
-    expect(await startNode(NODE)).toBe(FENCED_MASTER_ARGS);
-    const names = readdirSync(getDataPath("held/unclean-stop")).filter((name) => name.startsWith("served"));
-    expect(names).toEqual(["served.1.at", "served.2", "served.2.at"]);
-  });
+  describe("before a full resync", () => {
+    const [OWN_ID, OTHER_ID] = ["a".repeat(40), "b".repeat(40)];
+    const getKeptPath = (name: string) => getDataPath(`held/unclean-stop/${name}`);
+    const writeKeptFile = (name: string, text: string) => {
+      mkdirSync(resolve(getKeptPath(name), ".."), { recursive: true });
+      writeFileSync(getKeptPath(name), text);
+    };
+    const setMasterId = (id: string) => setInfoReply("redis-slave-1", ["role:master", `master_replid:${id}`]);
+    beforeEach(() => {
+      setSentinelViews(...Array.from({ length: 3 }, () => ({ ...OTHER, epoch: 1 })));
+      writeKeptFile("history", `9 start\n9 replica ${OWN_ID}\n`);
+    });
 
-  it("never replaces kept files with those of a later unclean stop", async () => {
-    for (const set of ["1", "2"]) {
-      mkdirSync(getDataPath(`held/unclean-stop/${set}`), { recursive: true });
-      writeFileSync(getDataPath(`held/unclean-stop/${set}/description`), "earlier");
-    }
-    expect(await startNode(NODE)).toBe(FENCED_MASTER_ARGS);
-    expect(
-      readdirSync(getDataPath("held/unclean-stop"), { recursive: true, encoding: "utf8" }).sort(),
-    ).toEqual(["1", "1/description", "2", "2/description", "served.1", "served.1.at"]);
+    it.each([
+      ["keeps a third set if the master has another history", OTHER_ID, true],
+      ["keeps no third set if its master is still running", OWN_ID, false],
+    ])("%s, and never replaces a set", async (_, masterId, isKept) => {
+      setMasterId(masterId);
+      const earlierFiles = ["1/description", "2/dump.rdb"];
+      for (const name of earlierFiles) writeKeptFile(name, "earlier");
+      expect(await startNode(NODE)).toBe(REPLICA_ARGS);
+      for (const name of earlierFiles) expect(readFileSync(getKeptPath(name), "utf8")).toBe("earlier");
+      expect(existsSync(getKeptPath("3/appendonly.aof.1.incr.aof"))).toBe(isKept);
+    });
+
+    it.each([
+      ["keeps no second set of the same files", 1000, false],
+      ["keeps a second set if it has appended to the same files", 1001, true],
+    ])("%s", async (_, writtenAt, isKept) => {
+      const incr = "appendonly.aof.1.incr.aof";
+      writeKeptFile("1/description", "earlier");
+      linkSync(getDataPath(`appendonlydir/${incr}`), getKeptPath(`1/${incr}`));
+      utimesSync(getKeptPath("1/description"), 1000, 1000);
+      utimesSync(getKeptPath(`1/${incr}`), writtenAt, writtenAt);
+      expect(await startNode(NODE)).toBe(REPLICA_ARGS);
+      expect(readFileSync(getKeptPath("1/description"), "utf8")).toBe("earlier");
+      expect(existsSync(getKeptPath("2"))).toBe(isKept);
+    });
+
+    it.each([
+      ["waits", "the master has another history", OTHER_ID, "waits: it did not shut down cleanly, and cannot keep"],
+      ["starts", "its master is still running", OWN_ID, REPLICA_ARGS],
+    ])("%s if it cannot keep its files, and %s", async (_, __, masterId, expected) => {
+      setMasterId(masterId);
+      writeStub("ln", '#!/bin/sh\ncase $* in */held/*) exit 1 ;; esac\nexec /bin/ln "$@"\n');
+      expect(await startNode(NODE)).toContain(expected);
+    });
+
+    it("does not reuse the number of a deleted set", async () => {
+      writeKeptFile("set.9", "");
+      expect(await startNode(NODE)).toBe(REPLICA_ARGS);
+      expect(readdirSync(getKeptPath("")).filter((name) => /^(set\.)?\d+$/.test(name))).toEqual(["10", "set.10"]);
+    });
+
+    it("keeps an RDB file that is its only data, although it does not load it", async () => {
+      rmSync(getDataPath("appendonlydir"), { recursive: true });
+      writeFileSync(getDataPath("dump.rdb"), "data");
+      expect(await startNode(NODE)).toBe(REPLICA_ARGS);
+      expect(readdirSync(getKeptPath("1"))).toEqual(["description", "dump.rdb"]);
+    });
+
+    it("records its last history with the set, and then its start and each new history", async () => {
+      const info = ["aof_enabled:1", "role:master", `master_replid:${OTHER_ID}`, "master_replid2:0", "second_repl_offset:-1"];
+      writeFileSync(join(stubDataDir, `${MASTER_PORT}.watched`), `${info.join("\r\n")}\r\n`);
+      expect(await startNode(NODE)).toBe(REPLICA_ARGS);
+      expect(readFileSync(getKeptPath("1/description"), "utf8")).toContain(` ${OWN_ID} `);
+      await expect
+        .poll(() => readFileSync(getKeptPath("history"), "utf8"), { timeout: 20_000 })
+        .toBe(`9 start\n9 replica ${OWN_ID}\n1 start\n1 master ${OTHER_ID} 0 -1 0\n`);
+    });
+
+    it("erases its history if it cannot record a start", async () => {
+      mkdirSync(getKeptPath("start.1.at"));
+      expect(await startNode(NODE)).toBe(REPLICA_ARGS);
+      expect(readFileSync(getKeptPath("history"), "utf8")).toBe("");
+    });
   });
 
   it.each([

@@ -136,6 +136,7 @@ const PURE_FILES = [
   /^src\/features\/drills\/(drill-(metrics|results|scenarios?)|failover-timings|benchmark\/benchmark-plan)\.ts$/,
   /^src\/features\/hosts\/(deployment-revision|distribution-units)\.ts$/,
   /^src\/features\/lifecycle\/(initial-master|start-preconditions|systemd-unit|kept-files\/compare-files)\.ts$/,
+  /^src\/features\/lifecycle\/kept-files\/history-origins\.ts$/,
   /^src\/features\/upgrade\/preflight\/preflight-(report|settings|users)\.ts$/,
 ];
 

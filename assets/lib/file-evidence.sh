@@ -221,9 +221,7 @@ watch_files() {
     case $info in *"${nl}loading:0"* | BUSY*) remove_files "$starting_file" ;; esac # a forced start has no finish_start
     case $info in *aof_enabled:*) is_server_alive || return ;; *) info='' && continue ;; esac
     observe_files
-    case $info in
-      *role:master*) mark_files_served ;;
-      *master_link_status:up*) [ "$observed_state" != current ] || interval=3 ;;
-    esac
+    record_history
+    case $info in *master_link_status:up*) [ "$observed_state" != current ] || interval=3 ;; esac
   done
 }

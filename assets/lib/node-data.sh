@@ -2,7 +2,7 @@
 #
 # Reads: node_dir, clean_stop_file, CONF, FORCE_FILE, DATA_DIR, APPEND_ONLY, AOF_DIR, AOF_FILE, RDB_FILE, MAJORITY,
 #        SEPARATE_HOSTS, IN_POD, boot_id, and the results of poll_sentinels
-# Sets:  ignored_rdb_reason
+# Sets:  ignored_rdb_reason, is_aof_preserved
 
 # read_configured_master: prints the "HOST PORT" of the last `replicaof` line in CONF. The output is empty if the node
 # is configured as a master.
@@ -132,6 +132,7 @@ preserve_aof() {
   elif loads_aof && is_aof_configured && has_current_files; then # a current RDB file says nothing about the AOF
     process_end=exited
   fi
-  { link_aof_files "$DATA_DIR/held/lost-writes" "$epoch." && true >"$DATA_DIR/held/lost-writes/$epoch.$process_end"; } ||
+  { link_aof_files "$DATA_DIR/held/lost-writes" "$epoch." && true >"$DATA_DIR/held/lost-writes/$epoch.$process_end"; } &&
+    is_aof_preserved=yes ||
     log_message "cannot preserve the AOF files: any writes that were not replicated to $reported_master are lost"
 }

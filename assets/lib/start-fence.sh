@@ -48,12 +48,12 @@ finish_start() {
   sleep 0.1 # give the server time to start
   while is_server_alive; do
     read_own_state
+    record_history # before the node can accept writes or be promoted
     # Enable the AOF before the node becomes eligible for promotion, or at once if it has been promoted without a sync.
     case $state in 'slave up' | master) enable_aof ;; esac
     case $state in
       'slave up')
         # The node started as a replica, or was demoted while fenced. Restore both min-replicas and the priority.
-        mark_files_replaced
         if lift_fence "CONFIG SET replica-priority $PRIORITY"; then
           log_message "in sync with the master; replica-priority set to $PRIORITY"
           return

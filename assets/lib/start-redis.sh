@@ -3,7 +3,7 @@
 # Reads: node_dir, secret_file, clean_stop_file, saved_stop_file, NODE, ADDRESS, REDIS_NODES, SENTINEL_COUNT, MAJORITY,
 #        REDIS_SERVER, CONF, WAIT_FILE, FORCE_FILE, PRIORITY, FENCE, MIN_REPLICAS, MIN_REPLICAS_MAX_LAG, RESTART_GRACE,
 #        EXTERNAL_MASTER, TRUST_CONFIGURED_MASTER, IN_POD, EPHEMERAL_STORAGE, hold_reason, ignored_rdb_reason, loss_reason,
-#        QUORUM, APPEND_ONLY, aof_options, and the results of poll_sentinels and file-evidence.sh
+#        QUORUM, APPEND_ONLY, aof_options, kept_dir, and the results of poll_sentinels and file-evidence.sh
 # Sets:  server_pid and server_identity, for finish_start
 
 # State of wait_with_reason.
@@ -211,9 +211,9 @@ exec_redis() {
   role=$1 master_address=$2 start_epoch=$3
   shift 3
   { choose_data_file "$role" && record_start "$role" "$master_address" "$start_epoch"; } || { wait_after_record_failure; return; }
-  evidence=outdated
-  if has_current_files; then evidence=current; fi
-  protect_files "$role" "$evidence"
+  # A master continues with its files, and needs the set only if it is demoted before the Sentinels confirm it.
+  [ "$role" = replica ] || keep_files || log_message "cannot keep its files in $kept_dir"
+  record_loaded_files
   assign_data_id
   reset_evidence "$role"
   remove_files "$WAIT_FILE" "$FORCE_FILE" "$saved_stop_file" "$clean_stop_file" "$node_dir/bootstrap"
@@ -228,6 +228,18 @@ exec_redis() {
   )
   # shellcheck disable=SC2086 # an option with a value
   exec "$REDIS_SERVER" "$CONF" "$@" $aof_options
+}
+
+# start_as_replica "HOST PORT" MESSAGE: protects the node's files from the full resync, logs MESSAGE, and starts the node as a
+# replica of that address. Returns only if the node must wait.
+start_as_replica() {
+  preserve_aof
+  if ! prepare_for_resync "$1"; then
+    wait_with_reason "it did not shut down cleanly, and cannot keep its files in $kept_dir through a full resync; free up disk space or make that directory writable, or run vedette reinit $NODE to discard the files"
+    return
+  fi
+  log_event starting "$2"
+  exec_redis replica "$1" "$epoch" --replica-priority 0 --min-replicas-to-write "$MIN_REPLICAS" --min-replicas-max-lag "$MIN_REPLICAS_MAX_LAG"
 }
 
 # start_redis: polls the Sentinels until the node can start safely, and then starts it as a replica or as a fenced
@@ -271,9 +283,7 @@ start_redis() {
     elif ! is_trusted_master "$reported_master"; then
       wait_with_reason "the Sentinels report $reported_master as master, but that address is not a node of this cluster; replicating from it would disclose the password"
     elif [ "$reported_master" != "$ADDRESS" ]; then
-      log_event starting "starts as a replica of $reported_master (config epoch $epoch); not eligible for promotion until it is in sync"
-      preserve_aof
-      exec_redis replica "$reported_master" "$epoch" --replica-priority 0 --min-replicas-to-write "$MIN_REPLICAS" --min-replicas-max-lag "$MIN_REPLICAS_MAX_LAG"
+      start_as_replica "$reported_master" "starts as a replica of $reported_master (config epoch $epoch); not eligible for promotion until it is in sync"
     elif [ "$failover_pending" = yes ]; then
       wait_with_reason 'a failover is in progress, and the Sentinels have not reported the new master yet'
     elif can_start_as_master && [ -n "$restart_grace" ]; then
@@ -288,10 +298,7 @@ start_redis() {
     elif [ "$failover_finishing" = yes ] && find_peer_with_data; then
       # The Sentinel that leads the failover accepts no new failover request until this node is up. Starting as a
       # replica is safe: the Sentinels see that the node is not a master, and promote one that has the data.
-      log_event starting "$reason; starting as a replica of $data_peer_address so that the Sentinels can fail over"
-      preserve_aof
-      # shellcheck disable=SC2086 # three options with a value each
-      exec_redis replica "$data_peer_address" "$epoch" --replica-priority 0 --min-replicas-to-write "$MIN_REPLICAS" --min-replicas-max-lag "$MIN_REPLICAS_MAX_LAG"
+      start_as_replica "$data_peer_address" "$reason; starting as a replica of $data_peer_address so that the Sentinels can fail over"
     else
       wait_with_reason "$reason" "$reason_token"
     fi

@@ -171,9 +171,6 @@ export interface ExternalMasterStatus {
   sentinels?: { host: string; port: number }[];
 }
 
-/** The sets of files that a node can keep; see `keep_files` in assets/lib/kept-files.sh. */
-export const KEPT_SET_NAMES = ["1", "2"];
-
 /** Files that a node has kept after an unclean stop, and that may have writes which a later master lacked. */
 export interface KeptFiles {
   node: NodeId;
@@ -183,9 +180,9 @@ export interface KeptFiles {
   rdbFile: string | null;
   /** When the node last wrote to them (Unix ms). */
   lastWriteAt: number;
-  /** Whether they have such writes. `pending` means that the comparison waits for a node that is down. */
-  verdict: "newer" | "unknown" | "pending";
-  /** The node whose start as master led to the verdict. Null while it is pending. */
+  /** Whether they have such writes. */
+  verdict: "newer" | "unknown";
+  /** The node that became master with older data. Null unless the verdict is `newer`. */
   master: NodeId | null;
   /** True while an uncommitted restore has moved them aside. A rollback brings them back. */
   isSetAside: boolean;

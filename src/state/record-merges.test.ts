@@ -33,7 +33,7 @@ it("keeps the verdict that files are newer when another host has recorded them a
     dir: "held/unclean-stop/1",
     rdbFile: null,
     lastWriteAt: 1,
-    verdict: "pending",
+    verdict: "unknown",
     master: null,
     isSetAside: false,
   };

@@ -304,10 +304,10 @@ export const KEPT_FILES_RECORD: StateRecord<KeptFiles[]> = {
   schema: z.array(
     z.object({
       node: z.string(),
-      dir: z.string().regex(/^held\/unclean-stop\/\d$/),
+      dir: z.string().regex(/^held\/unclean-stop\/\d+$/),
       rdbFile: z.string().nullable(),
       lastWriteAt: z.number(),
-      verdict: z.enum(["newer", "unknown", "pending"]),
+      verdict: z.enum(["newer", "unknown"]),
       master: z.string().nullable(),
       isSetAside: z.boolean(),
     }),
@@ -317,7 +317,7 @@ export const KEPT_FILES_RECORD: StateRecord<KeptFiles[]> = {
 
 /** Keeps every set of files, with the verdict that protects it best. The evidence for a verdict can be lost later. */
 function mergeKeptFiles(preferred: KeptFiles[], other: KeptFiles[]): KeptFiles[] {
-  const getRank = ({ verdict }: KeptFiles) => ["pending", "unknown", "newer"].indexOf(verdict);
+  const getRank = ({ verdict }: KeptFiles) => ["unknown", "newer"].indexOf(verdict);
   const ranked = [...other, ...preferred].toSorted((a, b) => getRank(a) - getRank(b));
   return [...new Map(ranked.map((set) => [`${set.node} ${set.dir} ${set.lastWriteAt}`, set])).values()];
 }

@@ -192,15 +192,7 @@ for (const server of SERVERS)
       "reports and restores the replicas' files if a master with older data has erased them",
       async () => {
         const cluster = await startCluster();
-        await stopNode(cluster.ctx, OTHER_REPLICA, false);
-        await writeKeys(cluster, "last", 100, 1);
-        await crashHost(cluster);
-        // The master's files and its evidence go back together, as with a snapshot of the whole disk.
-        const file = join(getDataDir(cluster, MASTER), "appendonlydir", findIncrFile(cluster, MASTER));
-        const [aof, writtenAt] = [readFileSync(file, "latin1"), statSync(file).mtimeMs / 1000 - 1];
-        writeFileSync(file, aof.slice(0, aof.lastIndexOf("*", aof.indexOf("last:1\r"))), "latin1");
-        utimesSync(file, writtenAt, writtenAt);
-        rmSync(join(cluster.runtime.paths.redis(MASTER), "last-seen"), { force: true });
+        await crashWithOlderMaster(cluster);
         await cluster.up({ supervisor: true });
         await expectKeysEverywhere(cluster, 100);
         const finding = await waitForFinding(cluster, ({ code }) => code === "NEWER_DATA_KEPT");
@@ -217,7 +209,82 @@ for (const server of SERVERS)
         await cluster.waitFor("the finding has ended", ({ keptFiles }) => keptFiles === null);
       },
     );
+
+    for (const [persistence, yaml] of [
+      ["an AOF", ""],
+      ["only RDB files", RDB_ONLY_YAML],
+    ]) {
+      itExtended(`keeps newer files if the older master's disk is replaced, with ${persistence}`, async () => {
+        const cluster = await startCluster(yaml);
+        await crashWithOlderMaster(cluster);
+        await runOrFail(cluster, "up", "--force-master", MASTER, "--no-supervisor", "--yes");
+        await expectKeysEverywhere(cluster, 100);
+        await runOrFail(cluster, "switchover", "--to", OTHER_REPLICA, "--yes");
+        await stopNode(cluster.ctx, MASTER, false);
+        rmSync(getDataDir(cluster, MASTER), { recursive: true });
+        await cluster.up({ supervisor: true });
+        await expectUnverifiedSet(cluster);
+      });
+
+      itExtended(`deletes the kept files after single crashes, with ${persistence}`, async () => {
+        const cluster = await startCluster(yaml);
+        for (const id of cluster.listDataNodeIds()) await cluster.call(id, "SAVE");
+        for (const id of [REPLICA, MASTER]) {
+          // The supervisor is not running, so it later has to follow the replica's files through the failover.
+          await waitForObservation(cluster, OTHER_REPLICA);
+          await cluster.kill(id);
+          if (id === MASTER) await cluster.waitFor("a failover", ({ master }) => master?.node !== MASTER);
+          await startNode(cluster.ctx, id, false);
+          await expectKeysEverywhere(cluster, 100);
+        }
+        expect(listKeptSets(cluster)).toHaveLength(2);
+        await cluster.up({ supervisor: true });
+        await cluster.waitFor("no files are kept", () => listKeptSets(cluster).length === 0);
+      });
+    }
+
+    itExtended("keeps newer files if only a later start of the older master is on record", async () => {
+      const cluster = await startCluster();
+      await crashWithOlderMaster(cluster);
+      await cluster.up();
+      await expectKeysEverywhere(cluster, 100);
+      await cluster.call(MASTER, "BGREWRITEAOF");
+      // The master's next files must be clearly later than the kept ones.
+      for (const _ of [1, 2]) await waitForObservation(cluster, MASTER);
+      await writeKeys(cluster, "latest", 10);
+      await runOrFail(cluster, "down", "--yes");
+      rmSync(join(getDataDir(cluster, MASTER), "held"), { recursive: true });
+      await cluster.up({ supervisor: true });
+      await expectUnverifiedSet(cluster);
+    });
   });
+
+/** Crashes the host, and leaves the master with 100 keys on disk, and REPLICA with 200. */
+async function crashWithOlderMaster(cluster: LiveCluster): Promise<void> {
+  await cluster.call(MASTER, "SAVE");
+  await stopNode(cluster.ctx, OTHER_REPLICA, false);
+  await writeKeys(cluster, "last", 100, 1);
+  await cluster.call(REPLICA, "SAVE");
+  await crashHost(cluster);
+  if (!existsSync(join(getDataDir(cluster, MASTER), "appendonlydir"))) return;
+  // The master's files and its evidence go back together, as with a snapshot of the whole disk.
+  const file = join(getDataDir(cluster, MASTER), "appendonlydir", findIncrFile(cluster, MASTER));
+  const [aof, writtenAt] = [readFileSync(file, "latin1"), statSync(file).mtimeMs / 1000 - 1];
+  writeFileSync(file, aof.slice(0, aof.lastIndexOf("*", aof.indexOf("last:1\r"))), "latin1");
+  utimesSync(file, writtenAt, writtenAt);
+  rmSync(join(cluster.runtime.paths.redis(MASTER), "last-seen"), { force: true });
+}
+
+/** Waits for the supervisor's decision about the files of REPLICA, and expects that it keeps and reports them. */
+async function expectUnverifiedSet(cluster: LiveCluster): Promise<void> {
+  const dir = join(getDataDir(cluster, REPLICA), "held/unclean-stop/1");
+  const isReported = ({ code, node }: Finding) => code === "KEPT_FILES_UNVERIFIED" && node === REPLICA;
+  await cluster.waitFor(
+    "the files are reported or deleted",
+    (each) => !existsSync(dir) || evaluateFindings(cluster.topology, each).some(isReported),
+  );
+  expect(listKeptSets(cluster)).toContain(dir);
+}
 
 /** Writes `count` keys, and waits until the replicas have them. */
 async function writeKeys(cluster: LiveCluster, prefix: string, count: number, replicas = 2): Promise<void> {

@@ -6,5 +6,6 @@ export function writeKeptSet(dataDir: string, name: "1" | "2"): string {
   const dir = join(dataDir, "held/unclean-stop", name);
   mkdirSync(dir, { recursive: true });
   writeFileSync(join(dir, "description"), "damaged");
+  writeFileSync(join(dir, `../set.${name}`), "");
   return dir;
 }

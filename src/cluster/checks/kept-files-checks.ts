@@ -7,46 +7,36 @@ import type { RedisNode, Topology } from "../../config/topology.ts";
 import { HOST_USER } from "../../render/systemd/host-layout.ts";
 import type { SnapshotWithTopology } from "../cluster-view.ts";
 import { createFinding, type Finding } from "../finding.ts";
-import { KEPT_SET_NAMES, type KeptFiles } from "../maintenance-status.ts";
 import { SERVER_USER } from "../../config/server-user.ts";
+import type { KeptFiles } from "../maintenance-status.ts";
 
 /** Reports files that a node has kept after an unclean stop, and that may have writes which the cluster lacks. */
 export function checkKeptFiles(view: SnapshotWithTopology): Finding[] {
   return view.topology.redis.nodes.flatMap((node) => {
     const sets = (view.snapshot.keptFiles ?? []).filter((kept) => kept.node === node.id && !kept.isSetAside);
-    return [...sets.flatMap((kept) => checkVerdict(view.topology, node, kept)), ...checkFreeSet(node, sets)];
+    return sets.map((kept) => createKeptFilesFinding(view, node, kept));
   });
 }
 
-function checkVerdict(topology: Topology, node: RedisNode, kept: KeptFiles): Finding[] {
-  if (kept.verdict === "pending") return [];
+function createKeptFilesFinding(
+  { topology, snapshot }: SnapshotWithTopology,
+  node: RedisNode,
+  kept: KeptFiles,
+): Finding {
   const { restore, remove } = buildCommands(topology, node, kept);
   const files = `${node.id} has kept its files, last written ${formatUtcTime(kept.lastWriteAt)}`;
   const action = advise`to replace the current data with those files, run ${restore}; to discard them, run ${remove}`;
-  return [
-    kept.verdict === "newer"
-      ? createFinding("NEWER_DATA_KEPT", "error", node.id, {
-          message: `${kept.master} became master with older data than ${node.id} had on disk; ${files}`,
-          action,
-        })
-      : createFinding("KEPT_FILES_UNVERIFIED", "info", node.id, {
-          message: `${kept.master} became master after an unclean stop, and may lack the last writes that ${node.id} had on disk; ${files}`,
-          action,
-        }),
-  ];
-}
-
-/** The finding is informational, because ordinary power cuts can fill both sets. */
-function checkFreeSet({ id }: RedisNode, sets: readonly KeptFiles[]): Finding[] {
-  if (sets.length < KEPT_SET_NAMES.length) return [];
-  return [
-    createFinding("KEPT_FILES_FULL", "info", id, {
-      message: `${id} has kept the files of ${sets.length} unclean stops, and cannot keep those of another one`,
-      action: sets.some(({ verdict }) => verdict === "pending")
-        ? advise`run ${START_PROCESSES}; the supervisor compares the files only while all data nodes are up`
-        : `restore or discard one set, as the other findings for ${id} describe`,
-    }),
-  ];
+  if (kept.verdict === "newer")
+    return createFinding("NEWER_DATA_KEPT", "error", node.id, {
+      message: `${kept.master} became master with older data than ${node.id} had on disk; ${files}`,
+      action,
+    });
+  return createFinding("KEPT_FILES_UNVERIFIED", "info", node.id, {
+    message: `the master may lack the last writes that ${node.id} had on disk after an unclean stop; ${files}`,
+    action: snapshot.nodes.some(({ state }) => state === "down")
+      ? advise`first run ${START_PROCESSES}, because a node that is down may have the evidence; ${action}`
+      : action,
+  });
 }
 
 /** Returns the commands that restore and delete kept files. */

@@ -83,17 +83,6 @@ export const RESOURCE_FINDINGS = {
     action:
       "Restore the kept files or delete them; the finding prints both commands. A restore replaces all writes that the cluster has accepted since.",
   },
-  KEPT_FILES_FULL: {
-    rank: 413,
-    reportedBy: "status",
-    group: "persistence",
-    severities: ["info"],
-    risk: "after another unclean stop, a master with older data would erase the node's newer writes",
-    meaning:
-      "A node has kept the files of two unclean stops, which is the limit. After another unclean stop, it would resynchronize without keeping its files.",
-    action:
-      "Restore or delete one set, with the commands that `NEWER_DATA_KEPT` or `KEPT_FILES_UNVERIFIED` prints. If a data node is down, start it, so that the supervisor can compare the files.",
-  },
   KEPT_FILES_UNVERIFIED: {
     rank: 416,
     reportedBy: "status",
@@ -101,9 +90,9 @@ export const RESOURCE_FINDINGS = {
     severities: ["info"],
     risk: "acknowledged writes may be missing, and the kept files use disk space",
     meaning:
-      "A node has kept its files after an unclean stop, and the supervisor cannot prove that the master has all their writes. This is common after a power cut of all nodes during writes, which can lose the last seconds.",
+      "A node has kept its files after an unclean stop, and the supervisor cannot prove that the master has all their writes. This is common after a power cut of all nodes during writes, which can lose the last seconds. It also happens if a node that has been master since then is down, was removed or has lost its disk.",
     action:
-      "Delete the files if you accept that loss. Otherwise load a copy into a separate `redis-server`, and compare it with the master. The finding prints the commands that restore and delete them.",
+      "Start any data node that is down. If the finding stays, delete the files if you accept that loss. Otherwise load a copy into a separate `redis-server`, and compare it with the master. The finding prints the commands that restore and delete them.",
   },
   AOF_OFF: {
     rank: 420,

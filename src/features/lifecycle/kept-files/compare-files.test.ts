@@ -20,6 +20,8 @@ const describeFiles = (fields: Partial<ServedFiles>): ServedFiles => ({
   isCurrent: true,
   isAfterPowerCut: false,
   activeAt: CRASHED_AT + 30_000,
+  historyId: null,
+  isPreserved: false,
   rdbFile: null,
   position: null,
   incr: { name: "appendonly.aof.1.incr.aof", bytes: 1 },
@@ -29,20 +31,22 @@ const describeFiles = (fields: Partial<ServedFiles>): ServedFiles => ({
 
 describe("parseFilesDescription", () => {
   it("parses the header and keeps the binary tail", () => {
-    const content = Buffer.from("outdated yes 9 - - 12 my log.aof\n\xff\n", "latin1");
+    const content = Buffer.from("outdated yes 9 a1 yes - - 2 my log.aof\n\xff\n", "latin1");
     expect(parseFilesDescription(content, 5)).toEqual({
       lastWriteAt: 5,
       isCurrent: false,
       isAfterPowerCut: true,
       activeAt: 9000,
+      historyId: "a1",
+      isPreserved: true,
       rdbFile: null,
       position: null,
-      incr: { name: "my log.aof", bytes: 12 },
+      incr: { name: "my log.aof", bytes: 2 },
       tail: Buffer.from([0xff, 0x0a]),
     });
   });
 
-  it.each(["", "\0\0\0", "current no 0 - - 12 ../secret\n"])("rejects %j", (text) => {
+  it.each(["", "\0\0\0", "current no 0 - no - - 1 ../secret\nA", "current no 0 - no - - 1 a.aof\n"])("rejects %j", (text) => {
     expect(parseFilesDescription(Buffer.from(text), 5)).toBeNull();
   });
 });
@@ -106,19 +110,12 @@ describe("compareKeptFiles", () => {
     expect(compare(aof, leadMs, master)).toBe(expected);
   });
 
-  it.each([
-    [CRASHED_AT + 61_000, "not-newer"],
-    [CRASHED_AT, "unknown"],
-    [null, "unknown"],
-  ])(
-    "trusts a write after the master's start only if the node was in sync since (%s)",
-    (activeAt, expected) => {
-      expect(compare("XYZ", 60_001, {}, { activeAt })).toBe(expected);
-    },
-  );
+  it("cannot compare files that were written after the master's start", () => {
+    expect(compare("XYZ", 60_001, {}, { activeAt: CRASHED_AT + 61_000 })).toBe("unknown");
+  });
 
   it.each([
-    [false, "not-newer"],
+    [false, "contained"],
     [true, "unknown"],
   ])("recognizes the master's own files unless they have a temporary AOF (%s)", (hasTempAof, expected) => {
     expect(compare("AB", 0, { isCurrent: false }, { node: "master", hasTempAof })).toBe(expected);
@@ -126,7 +123,7 @@ describe("compareKeptFiles", () => {
   });
 
   it.each([
-    [50, "not-newer"],
+    [50, "contained"],
     [51, "newer"],
   ])("compares RDB files of one history by offset (%i)", (offset, expected) => {
     const master = { isCurrent: false, position: { replId: "a", offset: 50 } };

@@ -11,6 +11,10 @@ export interface FilesDescription {
   isAfterPowerCut: boolean;
   /** When the node was last observed as a master or as a replica in sync (Unix ms), or null if that is unknown. */
   activeAt: number | null;
+  /** The last replication ID that the node had as a master or as a replica in sync, or null if that is unknown. */
+  historyId: string | null;
+  /** True if the node was master, and has handed the same AOF to `vedette lost-writes`. */
+  isPreserved: boolean;
   /** The name of the RDB file, or null if the node loads its AOF. */
   rdbFile: string | null;
   /** The position in the RDB file. Null for an AOF, or for an RDB file without a position. */
@@ -35,7 +39,11 @@ const OBSERVATION_TOLERANCE_MS = { crash: OBSERVATION_INTERVAL_MS + 1_000, power
 /** How many bytes at the end of one AOF are searched for in another. */
 const PROBE_BYTES = 64;
 
-const HEADER_PATTERN = /^(current|outdated) (yes|no) (\d+) (\w+|-) (\d+|-) (\d+|-) ([^/\n]+)\n/;
+/** The most that a description holds of the end of an AOF. */
+export const TAIL_BYTES = 65_536;
+
+const HEADER_PATTERN =
+  /^(current|outdated) (yes|no) (\d+) (\w+|-) (yes|no) (\w+|-) (\d+|-) (\d+|-) ([^/\n]+)\n/;
 
 /**
  * Parses a description. Returns null if it is damaged.
@@ -44,16 +52,20 @@ const HEADER_PATTERN = /^(current|outdated) (yes|no) (\d+) (\w+|-) (\d+|-) (\d+|
 export function parseFilesDescription(content: Buffer, lastWriteAt: number): FilesDescription | null {
   const match = HEADER_PATTERN.exec(content.toString("utf8"));
   if (match === null) return null;
-  const [header, evidence, rebooted, activeAt, replId = "-", offset, bytes, name = "-"] = match;
+  const [header, evidence, rebooted, activeAt, historyId = "-", preserved, replId = "-", offset, bytes, name = "-"] = match;
+  const tail = content.subarray(Buffer.byteLength(header));
+  if (tail.length !== (bytes === "-" ? 0 : Math.min(Number(bytes), TAIL_BYTES))) return null;
   return {
     lastWriteAt,
     isCurrent: evidence === "current",
     isAfterPowerCut: rebooted === "yes",
     activeAt: activeAt === "0" ? null : Number(activeAt) * 1000,
+    historyId: historyId === "-" ? null : historyId,
+    isPreserved: preserved === "yes",
     rdbFile: bytes === "-" && name !== "-" ? name : null,
     position: replId === "-" || offset === "-" ? null : { replId, offset: Number(offset) },
     incr: bytes === "-" ? null : { name, bytes: Number(bytes) },
-    tail: content.subarray(Buffer.byteLength(header)),
+    tail,
   };
 }
 
@@ -66,24 +78,26 @@ export interface KeptSet extends FilesDescription {
   hasTempAof: boolean;
 }
 
-/** Whether kept files have writes that a master lacked. Only `not-newer` allows their deletion. */
-export type Comparison = "newer" | "not-newer" | "unknown";
+/**
+ * Whether kept files have writes that a master lacked at its start.
+ *
+ * - `contained`: the master's files have all their writes.
+ * - `not-newer`: the master's files have them if they descend from the same replication history.
+ */
+export type Comparison = "contained" | "not-newer" | "newer" | "unknown";
 
 /**
- * Compares kept files with the files from which a master started. Only such a start can take the cluster back in time: a
- * replica that is promoted from memory continues the same history.
+ * Compares kept files with the files from which a master started.
  *
  * Two RDB files of one history are compared by offset. Other files are compared by their last commands, because all nodes
- * append the same commands to their AOF, and by their times. Both `newer` and `not-newer` need evidence.
+ * append the same commands to their AOF, and by their times. Every result but `unknown` needs evidence.
  */
 export function compareKeptFiles(kept: KeptSet, master: ServedFiles): Comparison {
-  const isOwnStart = kept.node === master.node;
-  if (kept.lastWriteAt >= master.startedAt)
-    // A node can also save or rewrite its previous data before it has synced with that master.
-    return isOwnStart || (kept.activeAt ?? 0) >= master.startedAt ? "not-newer" : "unknown";
-  if (isOwnStart && kept.lastWriteAt === master.lastWriteAt && !kept.hasTempAof) return "not-newer"; // the same files
+  if (kept.node === master.node && kept.lastWriteAt === master.lastWriteAt && !kept.hasTempAof)
+    return "contained"; // the same files
   if (kept.position !== null && kept.position.replId === master.position?.replId)
-    return kept.position.offset > master.position.offset ? "newer" : "not-newer";
+    return kept.position.offset > master.position.offset ? "newer" : "contained";
+  if (kept.lastWriteAt >= master.startedAt) return "unknown";
   if (hasEvidenceOfNewerData(kept, master)) return "newer";
   return hasEvidenceOfNoNewerData(kept, master) ? "not-newer" : "unknown";
 }

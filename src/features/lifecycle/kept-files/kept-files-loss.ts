@@ -1,4 +1,3 @@
-import { KEPT_SET_NAMES } from "../../../cluster/maintenance-status.ts";
 import type { NodeId } from "../../../config/topology.ts";
 import { getTaskHardLinkDir, type NodeDataFileManager } from "../../../runtimes/interface/node-data.ts";
 
@@ -12,11 +11,11 @@ export async function listKeptFilesLosses(
   node: NodeId,
   stamps: readonly (number | null)[],
 ): Promise<string[]> {
-  const setDirs = KEPT_SET_NAMES.map((name) => `${getTaskHardLinkDir("unclean-stop")}/${name}`);
+  const setDirPattern = new RegExp(`^${getTaskHardLinkDir("unclean-stop")}/\\d+(?=/)`);
   const found: string[] = [];
   for (const stamp of stamps) {
     const files = await data.listFileSizes(node, stamp);
-    const dirs = setDirs.filter((dir) => `${dir}/description` in files);
+    const dirs = [...new Set(Object.keys(files).flatMap((path) => setDirPattern.exec(path) ?? []))].toSorted();
     found.push(...dirs.map((dir) => (stamp === null ? dir : `aside-${stamp}/${dir}`)));
   }
   if (found.length === 0) return [];

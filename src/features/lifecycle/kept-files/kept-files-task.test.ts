@@ -1,141 +1,197 @@
-import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, utimesSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, mkdtempSync, rmSync, utimesSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
-import { expect, it, onTestFinished } from "vitest";
+import { describe, expect, it, onTestFinished } from "vitest";
 import { buildDefaultCluster } from "../../../../test/support/cluster-builder.ts";
 import { createMemoryStore } from "../../../../test/support/memory-store.ts";
 import { evaluateFindings } from "../../../cluster/evaluate-findings.ts";
-import type { Snapshot } from "../../../cluster/snapshot.ts";
 import { LocalNodeDataFileManager } from "../../../runtimes/local/local-data.ts";
 import { getStatePaths } from "../../../state/state-paths.ts";
 import { KEPT_FILES_RECORD } from "../../../state/state-records.ts";
+import { listKeptFilesLosses } from "./kept-files-loss.ts";
 import { KeptFilesMonitor } from "./kept-files-task.ts";
 
-const REPLICA = "redis-slave-1";
+const [MASTER, REPLICA, OTHER] = ["redis-master", "redis-slave-1", "redis-slave-2"];
+const [DELETED, UNKNOWN] = [{ isKept: false }, { isKept: true, verdicts: ["unknown null"] }];
 
-/** Creates data directories in which the replica has kept an AOF that it last wrote at Unix time 100. */
+const describeAof = (writes: string, { activeAt = 0, preserved = "no" } = {}) =>
+  `current no ${activeAt} old ${preserved} - - ${writes.length} a.aof\n${writes}`;
+const [SAME_DATA, OLDER_DATA] = [describeAof("ABC"), describeAof("AB")];
+/** The history of a node that was in the history `old`, and then started the history `now` from its files. */
+const RESTARTED = "1 replica old\n2 start\n2 master now 0 -1 0\n";
+
+/**
+ * Creates data directories in which the replica has kept an AOF of the history `old`, last written at Unix time 100. The
+ * master is in the history `now`.
+ */
 function setUpCluster() {
   const { topology, snapshot } = buildDefaultCluster();
   const root = mkdtempSync(join(tmpdir(), "vedette-kept-"));
   onTestFinished(() => rmSync(root, { recursive: true }));
   for (const node of topology.redis.nodes) node.dataDir = join(root, node.id);
+  const getPath = (node: string, name: string) => join(root, node, "held/unclean-stop", name);
   const write = (node: string, name: string, content: string, modifiedAt = 100): void => {
-    const path = join(root, node, "held/unclean-stop", name);
+    const path = getPath(node, name);
     mkdirSync(dirname(path), { recursive: true });
     writeFileSync(path, content);
     utimesSync(path, modifiedAt, modifiedAt);
-    if (/^(?:served\.\d|loaded)$/.test(name)) write(node, `${name}.at`, "", modifiedAt + 100);
+    if (/^start\.\d$/.test(name)) write(node, `${name}.at`, "", modifiedAt + 100);
   };
+  const remove = (node: string, name: string) => rmSync(getPath(node, name), { recursive: true });
+  write(REPLICA, "set.1", "");
   write(REPLICA, "1/a.manifest", "");
   write(REPLICA, "1/a.aof", "ABC");
-  write(REPLICA, "1/description", "current no 0 - - 3 a.aof\nC");
+  write(REPLICA, "1/description", SAME_DATA);
   const store = createMemoryStore();
   const data = new LocalNodeDataFileManager(topology, getStatePaths(topology));
-  const check = async (fields: Partial<Snapshot> = {}) => {
-    const keptFiles = await store.read(KEPT_FILES_RECORD);
-    await new KeptFilesMonitor({ store, data }).run({ ...snapshot, keptFiles, ...fields });
-    const isKept = existsSync(join(root, REPLICA, "held/unclean-stop/1"));
+  const observe = async ({ masterId = "now", down = "" }) => ({
+    ...snapshot,
+    keptFiles: await store.read(KEPT_FILES_RECORD),
+    nodes: snapshot.nodes.map((each) => ({
+      ...each,
+      replId: masterId,
+      ...(each.node === down && { state: "down" as const }),
+    })),
+  });
+  /** Runs a new supervisor's task at each of the times (ms). */
+  const check = async ({ times = [0, 10_000], ...cluster }: { times?: number[] } & Parameters<typeof observe>[0] = {}) => {
+    const monitor = new KeptFilesMonitor({ store, data });
+    for (const observedAt of times) await monitor.run({ ...(await observe(cluster)), observedAt });
     const record = await store.read(KEPT_FILES_RECORD);
-    return { isKept, verdicts: record?.map(({ verdict, master }) => `${verdict} ${master}`) };
+    const verdicts = record?.map(({ verdict, master }) => `${verdict} ${master}`);
+    return { isKept: existsSync(getPath(REPLICA, "1")), verdicts };
   };
-  const listFindings = async () =>
-    evaluateFindings(topology, { ...snapshot, keptFiles: await store.read(KEPT_FILES_RECORD) })
-      .filter(({ code }) => code.includes("KEPT"))
-      .map(({ severity, code, node }) => `${severity} ${code} ${node}`);
-  const keepSecondSet = () => write(REPLICA, "2/description", "current no 0 - - - dump.rdb\n");
-  const nodesWithOneDown = snapshot.nodes.map((each) =>
-    each.node === "redis-slave-2" ? { ...each, state: "down" as const } : each,
-  );
-  return { root, store, nodesWithOneDown, write, keepSecondSet, check, listFindings };
+  const listFindings = async (down = "") =>
+    evaluateFindings(topology, await observe({ down })).filter(({ code }) => code.includes("KEPT"));
+  return { store, data, write, remove, check, listFindings };
 }
 
-const [SAME_DATA, OLDER_DATA] = ["current no 0 - - 3 a.aof\nC", "current no 0 - - 2 a.aof\nB"];
+function setUpRestartedMaster(files = SAME_DATA, writtenAt = 100) {
+  const cluster = setUpCluster();
+  cluster.write(MASTER, "history", RESTARTED);
+  cluster.write(MASTER, "start.2", files, writtenAt);
+  return cluster;
+}
 
-it("deletes kept files if the master started with the same data", async () => {
-  const { root, write, check } = setUpCluster();
-  write("redis-master", "served.1", SAME_DATA);
-  expect(await check()).toEqual({ isKept: false });
-  expect(readdirSync(join(root, "redis-master/held/unclean-stop"))).toEqual([]);
+it("deletes kept files if their master is still running, although another node is down", async () => {
+  expect(await setUpCluster().check({ masterId: "old", down: OTHER })).toEqual(DELETED);
 });
 
-it.each([
-  ["redis-master", "served.1"],
-  ["redis-master", "loaded"],
-  ["redis-slave-2", "served.1"],
-])("reports kept files if %s was master with older data (%s)", async (node, name) => {
-  const { write, check } = setUpCluster();
-  write(node, name, OLDER_DATA, 99);
-  expect(await check()).toEqual({ isKept: true, verdicts: [`newer ${node}`] });
-});
-
-it("keeps reporting the files after the master has restarted with later writes", async () => {
-  const { write, check } = setUpCluster();
-  write("redis-master", "served.1", OLDER_DATA, 99);
-  await check();
-  write("redis-master", "served.1", "current no 0 - - 3 a.aof\nX", 300);
-  expect(await check()).toEqual({ isKept: true, verdicts: ["newer redis-master"] });
-});
-
-it("reports kept files although the master has restarted before the first check", async () => {
-  const { write, check } = setUpCluster();
-  write("redis-master", "served.1", OLDER_DATA, 99);
-  write("redis-master", "served.2", "current no 0 - - 3 a.aof\nX", 300);
-  expect(await check()).toEqual({ isKept: true, verdicts: ["newer redis-master"] });
-});
-
-it("keeps reporting the files after their record was lost", async () => {
-  const { store, write, check } = setUpCluster();
-  write("redis-master", "served.1", OLDER_DATA, 99);
-  await check();
-  await store.write(KEPT_FILES_RECORD, null);
-  expect(await check()).toEqual({ isKept: true, verdicts: ["newer redis-master"] });
-});
-
-it("deletes and reports nothing until all nodes are up", async () => {
-  const { nodesWithOneDown, check, listFindings } = setUpCluster();
-  expect(await check({ nodes: nodesWithOneDown })).toEqual({ isKept: true, verdicts: ["pending null"] });
-  expect(await listFindings()).toEqual([]);
+it("keeps and reports files without any evidence, once the nodes have had time to record it", async () => {
+  const { check, remove, listFindings } = setUpCluster();
+  expect(await check({ times: [0, 9_000] })).toEqual({ isKept: true });
+  expect(await check()).toEqual(UNKNOWN);
+  expect(await listFindings()).toMatchObject([
+    { severity: "info", code: "KEPT_FILES_UNVERIFIED", node: REPLICA, action: expect.stringContaining("rm -r") },
+  ]);
+  remove(REPLICA, "1");
   expect(await check()).toEqual({ isKept: false });
 });
 
-it.each([
-  ["the AOFs share no write", "redis-master", "served.1", "current no 0 - - 3 a.aof\nX"],
-  ["the master's description is damaged", "redis-master", "served.1", ""],
-  ["the master could not describe a start", "redis-master", "served.2.at", ""],
-  ["their own description is damaged", REPLICA, "1/description", ""],
-  ["they have a temporary AOF", REPLICA, "1/temp-a.incr", "D"],
-])("keeps the files, with an informational finding, if %s", async (_, node, name, content) => {
-  const { write, check, listFindings } = setUpCluster();
-  write("redis-master", "served.1", SAME_DATA);
-  write(node, name, content);
-  for (const _ of [1, 2]) expect(await check()).toEqual({ isKept: true, verdicts: ["unknown redis-master"] });
-  expect(await listFindings()).toEqual([`info KEPT_FILES_UNVERIFIED ${REPLICA}`]);
+it("names a set that has lost its description before it is deleted with the node's data", async () => {
+  const { data, write } = setUpCluster();
+  write(REPLICA, "12/dump.rdb", "data");
+  expect(String(await listKeptFilesLosses(data, REPLICA, [null]))).toContain(
+    "(held/unclean-stop/1 and held/unclean-stop/12 in",
+  );
 });
 
-it.each([
-  ["keeps", "an earlier start", 150, { isKept: true, verdicts: ["unknown redis-master"] }],
-  ["deletes", "the start whose description is being renamed", 200, { isKept: false }],
-])("%s the files if a start time without a description belongs to %s", async (_, __, time, result) => {
-  const { write, check } = setUpCluster();
-  write("redis-master", "loaded", SAME_DATA);
-  write("redis-master", "served.1.at", "", time);
-  expect(await check()).toEqual(result);
+describe("after a start from files", () => {
+  it("deletes kept files if the master started with the same data", async () => {
+    expect(await setUpRestartedMaster().check()).toEqual(DELETED);
+  });
+
+  it("follows the data through a new backlog and a promotion, once the node with the evidence is up", async () => {
+    const { write, check, listFindings } = setUpCluster();
+    write(OTHER, "history", "1 replica old\n2 start\n2 master a 0 -1 0\n2 master b 0 -1 0\n");
+    write(OTHER, "start.2", SAME_DATA);
+    write(MASTER, "history", "1 replica b\n1 master now b 9 300\n");
+    expect(await check({ down: OTHER })).toEqual(UNKNOWN);
+    expect((await listFindings(OTHER))[0]?.action).toMatch(/^first run vedette up/);
+    expect(await check()).toEqual(DELETED);
+  });
+
+  it("reports older data, and keeps reporting it after the master's disk is replaced", async () => {
+    const { remove, check } = setUpRestartedMaster(OLDER_DATA, 99);
+    const newer = { isKept: true, verdicts: [`newer ${MASTER}`] };
+    expect(await check()).toEqual(newer);
+    remove(MASTER, "");
+    expect(await check()).toEqual(newer);
+  });
+
+  it("keeps the files if the master's disk and the record are both lost", async () => {
+    const { store, remove, check } = setUpRestartedMaster(OLDER_DATA, 99);
+    await check();
+    remove(MASTER, "");
+    await store.write(KEPT_FILES_RECORD, null);
+    expect(await check()).toEqual(UNKNOWN);
+  });
+
+  const LATER_DATA = describeAof("ABX", { activeAt: 300 });
+  it.each([
+    ["is on record", "2 start\n2 master a 0 -1 0\n", { isKept: true, verdicts: [`newer ${MASTER}`] }],
+    ["was not observed", "2 start\n", UNKNOWN],
+    ["has a damaged line", "2 start\n2 mas\0\n", UNKNOWN],
+    ["was made by another node", "1 replica a\n", UNKNOWN],
+  ])("keeps the files after a later start if a start with older data %s", async (_, lines, expected) => {
+    const { write, check } = setUpRestartedMaster(OLDER_DATA, 99);
+    write(MASTER, "history", `1 replica old\n${lines}3 start\n3 master now 0 -1 0\n`);
+    write(MASTER, "start.3", LATER_DATA, 300);
+    expect(await check()).toEqual(expected);
+  });
+
+  it("deletes the files if that later start is the only one since", async () => {
+    expect(await setUpRestartedMaster(LATER_DATA, 300).check()).toEqual(DELETED);
+  });
+
+  it.each([
+    [MASTER, "history"],
+    [MASTER, "start.2"],
+    [MASTER, "start.2.at"],
+    [REPLICA, "1/description"],
+    [REPLICA, "1/a.aof"],
+  ])("keeps the files if %s has lost %s", async (node, name) => {
+    const { remove, check } = setUpRestartedMaster();
+    remove(node, name);
+    expect(await check()).toEqual(UNKNOWN);
+  });
+
+  it.each([
+    ["the AOFs share no write", MASTER, "start.2", describeAof("XYZ")],
+    ["the master's description is empty", MASTER, "start.2", ""],
+    ["the master's description is cut off", MASTER, "start.2", "current no 300 old no - - 3 a.aof\n"],
+    ["the master's description is that of a later start", MASTER, "history", `${RESTARTED}2 start\n`],
+    ["a line of the previous process hides the start", MASTER, "history", "2 start\n1 master old 0 -1 0\n2 master now 0 -1 0\n"],
+    ["the history has lost the start", MASTER, "history", "2 master now old 9 300\n"],
+    ["the history has a cycle", MASTER, "history", "1 master now 0 -1 0\n1 master a 0 -1 0\n1 master now 0 -1 0\n"],
+    ["their own description is empty", REPLICA, "1/description", ""],
+    ["their AOF is empty", REPLICA, "1/a.aof", ""],
+    ["they have a temporary AOF", REPLICA, "1/temp-a.incr", "D"],
+  ])("keeps the files if %s", async (_, node, name, content) => {
+    const { write, check } = setUpRestartedMaster();
+    write(node, name, content);
+    expect(await check()).toEqual(UNKNOWN);
+  });
 });
 
-it("reports that a node has both sets, until one is deleted", async () => {
-  const { root, write, keepSecondSet, check, listFindings } = setUpCluster();
-  keepSecondSet();
-  write("redis-master", "served.1", "");
-  await check();
-  expect(await listFindings()).toContain(`info KEPT_FILES_FULL ${REPLICA}`);
-  rmSync(join(root, REPLICA, "held/unclean-stop/2"), { recursive: true });
-  await check();
-  expect(await listFindings()).toEqual([`info KEPT_FILES_UNVERIFIED ${REPLICA}`]);
-});
+describe("after a promotion", () => {
+  const describeRdb = (offset: number) => `outdated no 0 old no old ${offset} - dump.rdb\n`;
+  it.each([
+    ["an AOF that ends well before the promoted replica last received data", SAME_DATA, 103, DELETED],
+    ["an AOF that may end later", SAME_DATA, 102, UNKNOWN],
+    ["the AOF of a master that lost-writes has too", describeAof("ABC", { preserved: "yes" }), 0, DELETED],
+    ["an RDB file that the promoted replica had reached", describeRdb(50), 0, DELETED],
+    ["an RDB file with a higher offset", describeRdb(51), 300, UNKNOWN],
+  ])("decides about %s", async (_, description, receivedAt, expected) => {
+    const { write, check } = setUpCluster();
+    write(REPLICA, "1/description", description);
+    write(MASTER, "history", `1 start\n1 replica old\n1 master now old 51 ${receivedAt}\n`);
+    expect(await check()).toEqual(expected);
+  });
 
-it("reports that both sets wait for a node that is down", async () => {
-  const { nodesWithOneDown, keepSecondSet, check, listFindings } = setUpCluster();
-  keepSecondSet();
-  await check({ nodes: nodesWithOneDown });
-  expect(await listFindings()).toEqual([`info KEPT_FILES_FULL ${REPLICA}`]);
+  it("compares the files of a replica that was promoted before it had synced", async () => {
+    const { write, check } = setUpRestartedMaster(OLDER_DATA, 99);
+    write(MASTER, "history", "1 replica old\n2 start\n2 master now old 51 300\n");
+    expect(await check()).toEqual({ isKept: true, verdicts: [`newer ${MASTER}`] });
+  });
 });
