@@ -129,6 +129,24 @@ itExtended("deletes kept files in a commit only after a confirmation that names 
 });
 
 describe("rollback with missing or outdated copies", () => {
+  itExtended("deletes kept files only after a confirmation that names them", async () => {
+    const { cluster, run, getDataDir, listAsideDirs } = await createCluster();
+    const [incompleteSet, intactSet] = [FIRST, SECOND].map((node) => writeKeptSet(getDataDir(node), "1"));
+    await run("restore", "latest", "--yes");
+    rmSync(join(listAsideDirs(FIRST)[0] ?? "", "appendonlydir"), { recursive: true });
+    writeKeptSet(getDataDir(MASTER), "2");
+    const output = await run("restore", "--rollback", "--dry-run");
+    expect(output).toMatch(/redis-slave-1 kept after an unclean stop \(aside-\d+\/held\/unclean-stop\/1 in/);
+    expect(output).toContain(`${MASTER} kept after an unclean stop (held/unclean-stop/2 in`);
+    expect(output).not.toContain(`${SECOND} kept`);
+    const { plan } = await rollBackRestoreOperation.propose(cluster.ctx, { node: null }, false);
+    await expect(
+      rollBackRestoreOperation.run(cluster.ctx, { node: null }, { ...plan, losses: [] }, neverAborted),
+    ).rejects.toThrow("not in the confirmed plan");
+    await run("restore", "--rollback", "--yes");
+    expect([incompleteSet, intactSet].map((dir = "") => existsSync(dir))).toEqual([false, true]);
+  });
+
   itExtended(
     "does not keep the restored data of a previous master that was wiped and has resynced",
     async () => {

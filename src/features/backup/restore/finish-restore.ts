@@ -21,7 +21,7 @@ import {
   planStopNodes,
 } from "./plan-restore.ts";
 import { findMissingDataReason, hasDataFiles, listSurvivingFiles } from "./previous-data.ts";
-import { chooseRollbackSource, type RollbackSource } from "./rollback-source.ts";
+import { chooseRollbackSource, listIntactNodes, type RollbackSource } from "./rollback-source.ts";
 import { runSteps } from "../../../engine/step-runner.ts";
 import type { Step } from "../../../engine/steps.ts";
 import {
@@ -95,8 +95,11 @@ async function assertCommitAllowed(ctx: Context, record: RestoreRecord, force: b
   );
 }
 
-/** `rollbackSource` is null if the previous data is already in place, so that the cluster only has to start. */
-export type RollbackPlan = RestoreRecord & { rollbackSource: RollbackSource | null };
+/**
+ * `rollbackSource` is null if the previous data is already in place, so that the cluster only has to start. `losses` names
+ * the kept files that the rollback deletes.
+ */
+export type RollbackPlan = RestoreRecord & { rollbackSource: RollbackSource | null; losses: string[] };
 
 /**
  * Rolls back a restore to the old data. Writes made since the restore are lost. `node` selects the copy to
@@ -107,9 +110,13 @@ export const rollBackRestoreOperation: Operation<{ node: NodeId | null }, Rollba
     const record = await requirePendingRestore(ctx);
     const rollbackSource = await findRollbackSource(ctx, record, node);
     const text = `Roll back ${ctx.topology.name} to the data that it had before the restore of ${record.source}? All writes since the restore will be lost.`;
-    return { plan: { ...record, rollbackSource }, question: { text, answer: "yes" } };
+    const losses = await listRollbackLosses(ctx, record, rollbackSource);
+    return {
+      plan: { ...record, rollbackSource, losses },
+      question: createImpactConfirmationPrompt(losses, text) ?? { text, answer: "yes" },
+    };
   },
-  run: async (ctx, { node }, { rollbackSource: confirmed, ...record }) => {
+  run: async (ctx, { node }, { rollbackSource: confirmed, losses, ...record }) => {
     await withRestoreLease(ctx, record, describeRollback(record), async (lease) => {
       const source = await findRollbackSource(ctx, record, node);
       if (source?.node !== confirmed?.node)
@@ -117,11 +124,34 @@ export const rollBackRestoreOperation: Operation<{ node: NodeId | null }, Rollba
           `${describeRollback(record)}: the nodes' files have changed since the confirmation`,
           "run the command again",
         );
+      assertImpactsConfirmed("the rollback", await listRollbackLosses(ctx, record, source), losses);
       await rollBackRestore(ctx, lease, record, source);
     });
     return { source: record.source, state: "rolled-back" };
   },
 };
+
+/**
+ * Names the kept files among the data that a rollback replaces, and among the set-aside data that it does not copy back
+ * because it is incomplete.
+ */
+async function listRollbackLosses(
+  ctx: Context,
+  record: RestoreRecord,
+  source: RollbackSource | null,
+): Promise<string[]> {
+  const { previousData, phase, stamp } = record;
+  if (previousData === null) return [];
+  const intactNodes = source?.intactNodes ?? listIntactNodes(previousData, await listSurvivingFiles(ctx, record));
+  const losses = ctx.topology.redis.nodes.map(({ id }) => {
+    const isIntact = intactNodes.includes(id);
+    // In the `aside` phase, the files in place are part of the previous data.
+    const losesCurrentData = source !== null && !(isIntact && phase === "aside");
+    const stamps = [...(losesCurrentData ? [null] : []), ...(isIntact ? [] : [stamp])];
+    return listKeptFilesLosses(ctx.runtime.data, id, stamps);
+  });
+  return (await Promise.all(losses)).flat();
+}
 
 function describeRollback({ source }: RestoreRecord): string {
   return `restore --rollback of ${source}`;

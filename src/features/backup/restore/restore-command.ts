@@ -330,12 +330,13 @@ function renderRestorePlan(
   return lines.join("\n") + (withSteps ? renderPlanSteps(`restore ${sourceName}`, steps, colors) : "");
 }
 
-/** Renders which copy a rollback loads. Returns an empty string if the previous data is already in place. */
-function renderRollbackPlan({ rollbackSource: source }: RollbackPlan, colors: Colors): string {
-  if (source === null) return "";
+/** Renders which copy a rollback loads, unless the previous data is already in place, and the kept files that it deletes. */
+function renderRollbackPlan({ rollbackSource: source, losses }: RollbackPlan, colors: Colors): string {
+  const lossLines = losses.map((loss) => colors.yellow(loss));
+  if (source === null) return lossLines.join("\n");
   const text = `${source.node} loads its copy of the previous data and becomes master; the other nodes resync from it.`;
   const warning = `${source.node} was not observed in sync with a master before the restore, so its copy may lack recent writes.`;
-  return source.isCurrent ? text : `${text}\n${colors.yellow(warning)}`;
+  return [text, ...(source.isCurrent ? [] : [colors.yellow(warning)]), ...lossLines].join("\n");
 }
 
 function describeVerification(ignoredProblems: RestoreSource["ignoredProblems"], colors: Colors): string {

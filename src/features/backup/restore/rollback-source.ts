@@ -34,7 +34,7 @@ export function chooseRollbackSource(
   const { currentNodes, files } = record.previousData;
   const nodes = Object.keys(found);
   const findDefect = (id: NodeId) => findCopyDefect(files[id] ?? {}, found[id] ?? {});
-  const intactNodes = nodes.filter((id) => findDefect(id) === null);
+  const intactNodes = listIntactNodes(record.previousData, found);
   const trusted = currentNodes.length > 0 ? currentNodes : [record.previousMaster];
   const node = (requested === null ? trusted : [requested]).find(
     (id) => id !== null && intactNodes.includes(id),
@@ -60,6 +60,11 @@ export function chooseRollbackSource(
     evidence,
     next: advise`run ${joinAdvice(commands, " or ")} to load that node's copy`,
   };
+}
+
+/** Lists the nodes that had data before the restore, and whose `found` files still include all of it. */
+export function listIntactNodes({ files }: PreviousData, found: Record<NodeId, FileSizes>): NodeId[] {
+  return Object.keys(found).filter((id) => findCopyDefect(files[id] ?? {}, found[id] ?? {}) === null);
 }
 
 function findCopyDefect(recorded: FileSizes, found: FileSizes): string | null {
