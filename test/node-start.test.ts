@@ -1098,7 +1098,12 @@ describe("evidence that the AOF is current", () => {
     });
 
     it.each([
-      ["waits", "the master has another history", OTHER_ID, "waits: it did not shut down cleanly, and cannot keep"],
+      [
+        "waits",
+        "the master has another history",
+        OTHER_ID,
+        "waits: it did not shut down cleanly, and cannot keep",
+      ],
       ["starts", "its master is still running", OWN_ID, REPLICA_ARGS],
     ])("%s if it cannot keep its files, and %s", async (_, __, masterId, expected) => {
       setMasterId(masterId);
@@ -1109,7 +1114,10 @@ describe("evidence that the AOF is current", () => {
     it("does not reuse the number of a deleted set", async () => {
       writeKeptFile("set.9", "");
       expect(await startNode(NODE)).toBe(REPLICA_ARGS);
-      expect(readdirSync(getKeptPath("")).filter((name) => /^(set\.)?\d+$/.test(name))).toEqual(["10", "set.10"]);
+      expect(readdirSync(getKeptPath("")).filter((name) => /^(set\.)?\d+$/.test(name))).toEqual([
+        "10",
+        "set.10",
+      ]);
     });
 
     it("keeps an RDB file that is its only data, although it does not load it", async () => {
@@ -1120,7 +1128,13 @@ describe("evidence that the AOF is current", () => {
     });
 
     it("records its last history with the set, and then its start and each new history", async () => {
-      const info = ["aof_enabled:1", "role:master", `master_replid:${OTHER_ID}`, "master_replid2:0", "second_repl_offset:-1"];
+      const info = [
+        "aof_enabled:1",
+        "role:master",
+        `master_replid:${OTHER_ID}`,
+        "master_replid2:0",
+        "second_repl_offset:-1",
+      ];
       writeFileSync(join(stubDataDir, `${MASTER_PORT}.watched`), `${info.join("\r\n")}\r\n`);
       expect(await startNode(NODE)).toBe(REPLICA_ARGS);
       expect(readFileSync(getKeptPath("1/description"), "utf8")).toContain(` ${OWN_ID} `);

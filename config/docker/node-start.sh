@@ -514,7 +514,7 @@ is_confirmed_master() {
 #
 # Reads: node_dir, clean_stop_file, CONF, FORCE_FILE, DATA_DIR, APPEND_ONLY, AOF_DIR, AOF_FILE, RDB_FILE, MAJORITY,
 #        SEPARATE_HOSTS, IN_POD, boot_id, and the results of poll_sentinels
-# Sets:  ignored_rdb_reason
+# Sets:  ignored_rdb_reason, is_aof_preserved
 
 # read_configured_master: prints the "HOST PORT" of the last `replicaof` line in CONF. The output is empty if the node
 # is configured as a master.
@@ -644,7 +644,8 @@ preserve_aof() {
   elif loads_aof && is_aof_configured && has_current_files; then # a current RDB file says nothing about the AOF
     process_end=exited
   fi
-  { link_aof_files "$DATA_DIR/held/lost-writes" "$epoch." && true >"$DATA_DIR/held/lost-writes/$epoch.$process_end"; } ||
+  { link_aof_files "$DATA_DIR/held/lost-writes" "$epoch." && true >"$DATA_DIR/held/lost-writes/$epoch.$process_end"; } &&
+    is_aof_preserved=yes ||
     log_message "cannot preserve the AOF files: any writes that were not replicated to $reported_master are lost"
 }
 
@@ -872,25 +873,28 @@ watch_files() {
     case $info in *"${nl}loading:0"* | BUSY*) remove_files "$starting_file" ;; esac # a forced start has no finish_start
     case $info in *aof_enabled:*) is_server_alive || return ;; *) info='' && continue ;; esac
     observe_files
-    case $info in
-      *role:master*) mark_files_served ;;
-      *master_link_status:up*) [ "$observed_state" != current ] || interval=3 ;;
-    esac
+    record_history
+    case $info in *master_link_status:up*) [ "$observed_state" != current ] || interval=3 ;; esac
   done
 }
 
 # --- assets/lib/kept-files.sh ---
 # Protects a node's files after an unclean stop: removes null bytes from the end of the AOF, and keeps the files through
-# the next full resync. The supervisor deletes them once it has seen that the master's data is not older
-# (src/features/lifecycle/kept-files/).
+# the next full resync. Also records where the node's data came from. The supervisor deletes kept files only if these
+# records lead from the current master back to them (src/features/lifecycle/kept-files/), so a lost record deletes nothing.
 #
-# Reads: clean_stop_file, boot_id, DATA_DIR, APPEND_ONLY, AOF_DIR, AOF_FILE, RDB_FILE, and the results of file-evidence.sh
-# Sets:  nothing that other files read
+# Reads: clean_stop_file, boot_id, is_aof_preserved, DATA_DIR, APPEND_ONLY, AOF_DIR, AOF_FILE, RDB_FILE, and the results of
+#        file-evidence.sh
+# Sets:  kept_dir
 
-# Contains the sets of kept files, 1 and 2, and descriptions of the files that the node has started from: `loaded` until it
-# has synced or become master, and `served.N` if it has been master with that data. The modification time of `NAME.at` is
-# the time of that start, at the same resolution as the times that it is compared with.
+# Contains:
+#   N/          a set of kept files, with their `description`
+#   set.N       announces that set to the supervisor, which can list only files. It outlasts the set, to reserve the number.
+#   start.N     the description of the files that the node loaded at one of its last nine starts
+#   start.N.at  has the time of that start as its modification time, at the resolution of the times that it is compared with
+#   history     one line for each start, and for each replication ID that the node has had since; see record_history
 kept_dir=${DATA_DIR:-}/held/unclean-stop
+history_file=$kept_dir/history
 
 # measure_without_null_tail FILE: prints the size that FILE has without its trailing null bytes.
 measure_without_null_tail() {
@@ -924,12 +928,57 @@ remove_null_tail() {
   log_message "removed null bytes from the end of ${aof_incr##*/}; the original file is $DATA_DIR/held/null-tail.aof"
 }
 
-# describe_files FILE EVIDENCE [LATER_FILE]: writes the description of the node's files that the supervisor compares. The
-# first line is "EVIDENCE REBOOTED ACTIVE_AT REPLICATION_ID OFFSET INCR_BYTES NAME", with "-" for a value that does not apply.
-# NAME is the last incremental file, or the RDB file. The last 64 KiB of the AOF follow. The modification time is that of
-# the node's last write to the files that it loads, or to LATER_FILE if that has content.
-describe_files() {
-  rdb_repl_id=- rdb_offset=- newest_file=$DATA_DIR/$RDB_FILE last_incr='' incr_bytes=- rebooted=no
+# read_history: sets `start_number` to the number of the node's last start (0 without one), and `history_id` to the last
+# replication ID that it had as a master or as a replica in sync ("-" without one).
+read_history() {
+  start_number=0 history_id=-
+  [ -r "$history_file" ] || return 0
+  while read -r line_number _ line_id _; do
+    case $line_number in [1-9]) start_number=$line_number ;; esac
+    [ "${#line_id}" -ne 40 ] || history_id=$line_id
+  done <"$history_file"
+}
+
+# erase_history: empties the history after a failed write, because a gap could hide a start from older files. This also
+# works on a full disk.
+erase_history() { true 2>/dev/null >"$history_file"; }
+
+# record_history: appends the replication ID in `info`, the server's reply to INFO, to the history if it has changed:
+#   START_NUMBER replica ID
+#   START_NUMBER master ID PREVIOUS_ID FIRST_OFFSET RECEIVED_AT
+# PREVIOUS_ID and FIRST_OFFSET are master_replid2 and second_repl_offset. RECEIVED_AT (Unix seconds) is the last time at which
+# the server is known to have received data from a master, or 0.
+record_history() {
+  case $info in
+    *"${nl}loading:1"* | *master_sync_in_progress:1*) return 0 ;;
+    *role:master*) history_role=master ;;
+    *master_link_status:up*) history_role=replica ;;
+    *) return 0 ;;
+  esac
+  history_id='' previous_id='' first_offset='' info_time='' silent_seconds=''
+  for field in $info; do
+    field=${field%?} # the carriage return
+    case $field in
+      master_replid:*) history_id=${field#*:} ;;
+      master_replid2:*) previous_id=${field#*:} ;;
+      second_repl_offset:*) first_offset=${field#*:} ;;
+      server_time_usec:*) field=${field#*:} && info_time=${field%??????} ;;
+      master_last_io_seconds_ago:*) silent_seconds=${field#*:} ;;
+    esac
+  done
+  if is_number "$info_time" && is_number "$silent_seconds"; then received_at=$((info_time - silent_seconds)); fi
+  history_line="$start_number $history_role $history_id"
+  [ -n "$history_id" ] && [ "$history_line" != "${last_history_line:-}" ] || return 0
+  last_history_line=$history_line
+  [ "$history_role" = replica ] || history_line="$history_line $previous_id $first_offset ${received_at:-0}"
+  printf '%s\n' "$history_line" 2>/dev/null >>"$history_file" || { last_history_line='' && erase_history; return; }
+  ({ sync "$history_file" 2>/dev/null || erase_history; } &) # a busy disk must not delay the end of the fence
+}
+
+# find_newest_files [LATER_FILE]: sets `newest_file` to the last file that the node wrote among those that it loads, or to
+# LATER_FILE if that has content. Sets `last_incr` to the last incremental AOF file with content, or to an empty string.
+find_newest_files() {
+  newest_file=$DATA_DIR/$RDB_FILE last_incr=''
   if loads_aof; then
     newest_file=''
     # shellcheck disable=SC3013 # dash and BusyBox support -nt
@@ -938,88 +987,108 @@ describe_files() {
       if [ -z "$newest_file" ] || ! [ "$newest_file" -nt "$file" ]; then newest_file=$file; fi
       case $file in *.incr.aof) if [ -z "$last_incr" ] || ! [ "$last_incr" -nt "$file" ]; then last_incr=$file; fi ;; esac
     done
-    [ -z "$last_incr" ] || incr_bytes=$(($(wc -c <"$last_incr")))
-    described_name=${last_incr##*/}
-  else
-    read_rdb_position
-    described_name=$RDB_FILE
   fi
-  [ ! -s "${3:-}" ] || newest_file=$3 rdb_repl_id=- rdb_offset=-
+  [ ! -s "${1:-}" ] || newest_file=$1
+}
+
+# describe_files FILE: writes the description of the node's files that the supervisor compares. The first line is
+# "EVIDENCE REBOOTED ACTIVE_AT HISTORY_ID PRESERVED RDB_REPLICATION_ID RDB_OFFSET INCR_BYTES NAME", with "-" for a value that does
+# not apply. NAME is the last incremental file, or the RDB file. The last 64 KiB of the AOF follow. The modification time is
+# that of `newest_file`. Call read_history and find_newest_files first.
+describe_files() {
+  evidence=outdated
+  if has_current_files; then evidence=current; fi
+  rdb_repl_id=- rdb_offset=- incr_bytes=- rebooted=no preserved=no described_name=$RDB_FILE
+  if loads_aof; then described_name=${last_incr##*/} preserved=${is_aof_preserved:-no}; fi
+  [ -z "$last_incr" ] || incr_bytes=$(($(wc -c <"$last_incr")))
+  [ "$newest_file" != "$DATA_DIR/$RDB_FILE" ] || read_rdb_position
   read_last_seen
   if [ ! -e "$clean_stop_file" ] && [ -e "$last_seen_file" ]; then
     read -r last_boot_id _ <"$last_seen_file" # a power cut may have left the file empty
     [ "$last_boot_id" = "$boot_id" ] || rebooted=yes
   fi
   {
-    printf '%s\n' "$2 $rebooted $seen_active_at $rdb_repl_id $rdb_offset $incr_bytes ${described_name:--}"
-    [ -z "$last_incr" ] || tail -c 65536 "$last_incr"
-  } >"$1.tmp.$$" || return 1
-  if [ -s "$newest_file" ]; then touch -r "$newest_file" "$1.tmp.$$"; else touch -t 197001020000 "$1.tmp.$$"; fi &&
-    mv -f "$1.tmp.$$" "$1"
+    printf '%s\n' "$evidence $rebooted $seen_active_at $history_id $preserved $rdb_repl_id $rdb_offset $incr_bytes ${described_name:--}" &&
+      { [ -z "$last_incr" ] || tail -c 65536 "$last_incr"; }
+  } >"$1.tmp.$$" &&
+    if [ -s "$newest_file" ]; then touch -r "$newest_file" "$1.tmp.$$"; else touch -t 197001020000 "$1.tmp.$$"; fi &&
+    mv -f "$1.tmp.$$" "$1" || { rm -f "$1.tmp.$$"; return 1; }
 }
 
-# has_keys_on_disk: succeeds unless the files that describe_files has just described are known to contain no key.
+# record_loaded_files: adds this start to the history, and describes the files that the server is about to load. A failure
+# does not prevent the start; the other nodes then keep their files. Sets `start_number` for record_history.
+record_loaded_files() {
+  read_history
+  find_newest_files
+  start_number=$((start_number % 9 + 1))
+  start_description=$kept_dir/start.$start_number
+  { [ -d "$kept_dir" ] || mkdir -p "$kept_dir"; } && remove_files "$start_description" && [ ! -e "$start_description" ] &&
+    { tail -n 200 "$history_file" 2>/dev/null; echo "$start_number start"; } | replace_file "$history_file" &&
+    echo >"$start_description.at" && describe_files "$start_description" && return
+  remove_files "$history_file.tmp.$$"
+  erase_history
+  log_message "cannot record this start in $kept_dir: is the disk full, or is the directory not writable?"
+}
+
+# has_keys_on_disk: succeeds unless the node's files are known to contain no key. Call find_newest_files first.
 has_keys_on_disk() {
   if [ -n "$last_incr" ] || [ -s "$temp_aof_file" ]; then return 0; fi
   [ -s "$newest_file" ] && read_rdb_position "$newest_file" && [ "$rdb_content" != empty ]
 }
 
-# keep_files EVIDENCE: hard-links the node's files into a free set. The description is written last, and marks the set as
-# complete. Two sets bound the disk space; a third unclean stop never replaces files that may be the last copy. The
-# supervisor reports KEPT_FILES_FULL while both sets exist.
-keep_files() {
-  if loads_aof; then main_file=$DATA_DIR/$AOF_DIR/$AOF_FILE.manifest; else main_file=$DATA_DIR/$RDB_FILE; fi
-  free_set=''
-  for kept_set in "$kept_dir/2" "$kept_dir/1"; do
-    # shellcheck disable=SC3013 # dash and BusyBox support -ef
-    if [ ! -e "$kept_set/description" ]; then
-      free_set=$kept_set
-    elif [ "$main_file" -ef "$kept_set/${main_file##*/}" ] && [ ! -s "$kept_set/${temp_aof_file##*/}" ]; then
-      free_set=$kept_set # an earlier start has linked these same files, and no other
-      break
-    fi
+# is_already_kept: succeeds if a set has the node's files, and the node has not written to them since. Call
+# find_newest_files first.
+is_already_kept() {
+  for kept_set in "$kept_dir"/[1-9]*; do
+    # shellcheck disable=SC3013 # dash and BusyBox support -ef and -nt
+    if [ "$newest_file" -ef "$kept_set/${newest_file##*/}" ] && ! [ "$newest_file" -nt "$kept_set/description" ]; then return 0; fi
   done
-  [ -n "$free_set" ] && rm -rf "$free_set" && mkdir "$free_set" || return 1
-  { [ "$APPEND_ONLY" != yes ] || link_aof_files "$free_set" ''; } && { loads_aof || ln "$main_file" "$free_set/"; } &&
-    describe_files "$free_set/description" "$1" "$temp_aof_file" && sync "$free_set/description" "$free_set" "$kept_dir"
+  return 1
 }
 
-# choose_served_file: sets `served_file` to a free name for the description of a master's files. The supervisor deletes these
-# files once it has compared them. Without a supervisor, the ninth is replaced, because the oldest matter most.
-# A `served.N.at` without its description is the only trace of a start on a full disk, so that name is not free.
-choose_served_file() {
-  for served_number in 1 2 3 4 5 6 7 8 9; do
-    served_file=$kept_dir/served.$served_number
-    [ -e "$served_file" ] || [ -e "$served_file.at" ] || break
+# choose_set_number: sets `set_number` to a number that no set has had, so that a delayed deletion cannot remove a later set.
+choose_set_number() {
+  set_number=1
+  for marker in "$kept_dir"/set.[1-9]* "$kept_dir"/[1-9]*; do
+    marker=${marker##*[/.]}
+    if is_number "$marker" && [ "$marker" -ge "$set_number" ]; then set_number=$((marker + 1)); fi
   done
 }
 
-# protect_files ROLE EVIDENCE: describes the files that the server is about to load, and keeps them after an unclean stop.
-# EVIDENCE is "current" or "outdated". A failure is logged and does not prevent the start, because this is only the
-# second line of defense.
-protect_files() {
-  if [ "$1" = replica ]; then
-    description=$kept_dir/loaded
-    has_data || { remove_files "$description"; return; }
-  else
-    remove_files "$kept_dir/loaded"
-    choose_served_file
-    description=$served_file
-  fi
-  { [ -d "$kept_dir" ] || mkdir -p "$kept_dir"; } && echo >"$description.at" && describe_files "$description" "$2" &&
-    { [ -e "$clean_stop_file" ] || [ -e "$installed_file" ] || ! has_keys_on_disk || keep_files "$2"; } ||
-    log_message "cannot keep its files through the next full resync: $kept_dir is not writable, or already has two sets"
+# keep_files: after an unclean stop, hard-links the node's files into a new set. An existing set is never changed, because it
+# may be the last copy of some writes. Fails if the set cannot be written. Runs in a subshell.
+keep_files() (
+  [ ! -e "$clean_stop_file" ] && [ ! -e "$installed_file" ] || exit 0
+  # A full resync also replaces an RDB file that the server does not load.
+  # shellcheck disable=SC2030,SC2034 # for loads_aof, in this subshell only
+  if has_only_ignored_rdb; then prefers_rdb=yes; fi
+  read_history
+  find_newest_files "$temp_aof_file"
+  has_keys_on_disk && ! is_already_kept || exit 0
+  choose_set_number
+  new_set=$kept_dir/incomplete
+  rm -rf "$new_set" && mkdir -p "$new_set" &&
+    { [ "$APPEND_ONLY" != yes ] || link_aof_files "$new_set" ''; } && { loads_aof || ln "$DATA_DIR/$RDB_FILE" "$new_set/"; } &&
+    describe_files "$new_set/description" && true >"$kept_dir/set.$set_number" && sync "$new_set/description" "$new_set" &&
+    mv "$new_set" "$kept_dir/$set_number" && sync "$kept_dir" || { rm -rf "$new_set"; exit 1; }
+  for marker in "$kept_dir"/set.*; do [ -e "$kept_dir/${marker##*.}" ] || rm -f "$marker"; done
+)
+
+# has_same_history "HOST PORT": succeeds if that server is the master that this node last replicated from, and has kept
+# running since. It then has every write in this node's files.
+has_same_history() {
+  read_history
+  # shellcheck disable=SC2086 # a host and a port
+  case $(query_server $1 INFO </dev/null) in *role:master*"master_replid:$history_id"*) ;; *) return 1 ;; esac
 }
 
-# mark_files_served: records that the node was promoted before it had synced, so that its files define the data.
-mark_files_served() {
-  [ -e "$kept_dir/loaded" ] || return 0
-  choose_served_file
-  touch -r "$kept_dir/loaded.at" "$served_file.at" && mv -f "$kept_dir/loaded" "$served_file"
+# prepare_for_resync "HOST PORT": succeeds if a full resync from that master cannot destroy the last copy of a write after an
+# unclean stop. From the third set on, it asks the master first, so that a crash loop without a supervisor does not fill the disk.
+prepare_for_resync() {
+  set -- "$1" "$kept_dir"/[1-9]*
+  if [ $# -gt 2 ] && has_same_history "$1"; then return 0; fi
+  keep_files || has_same_history "$1"
 }
-
-# mark_files_replaced: records that the node has synced, so that its data no longer comes from the files that it loaded.
-mark_files_replaced() { remove_files "$kept_dir/loaded"; }
 
 # --- assets/lib/rdb-start.sh ---
 # Starts a replica from the RDB file that it saved at shutdown, so that it needs only a partial resync. Redis reads the
@@ -1187,12 +1256,12 @@ finish_start() {
   sleep 0.1 # give the server time to start
   while is_server_alive; do
     read_own_state
+    record_history # before the node can accept writes or be promoted
     # Enable the AOF before the node becomes eligible for promotion, or at once if it has been promoted without a sync.
     case $state in 'slave up' | master) enable_aof ;; esac
     case $state in
       'slave up')
         # The node started as a replica, or was demoted while fenced. Restore both min-replicas and the priority.
-        mark_files_replaced
         if lift_fence "CONFIG SET replica-priority $PRIORITY"; then
           log_message "in sync with the master; replica-priority set to $PRIORITY"
           return
@@ -1238,7 +1307,7 @@ finish_start() {
 # Reads: node_dir, secret_file, clean_stop_file, saved_stop_file, NODE, ADDRESS, REDIS_NODES, SENTINEL_COUNT, MAJORITY,
 #        REDIS_SERVER, CONF, WAIT_FILE, FORCE_FILE, PRIORITY, FENCE, MIN_REPLICAS, MIN_REPLICAS_MAX_LAG, RESTART_GRACE,
 #        EXTERNAL_MASTER, TRUST_CONFIGURED_MASTER, IN_POD, EPHEMERAL_STORAGE, hold_reason, ignored_rdb_reason, loss_reason,
-#        QUORUM, APPEND_ONLY, aof_options, and the results of poll_sentinels and file-evidence.sh
+#        QUORUM, APPEND_ONLY, aof_options, kept_dir, and the results of poll_sentinels and file-evidence.sh
 # Sets:  server_pid and server_identity, for finish_start
 
 # State of wait_with_reason.
@@ -1446,9 +1515,9 @@ exec_redis() {
   role=$1 master_address=$2 start_epoch=$3
   shift 3
   { choose_data_file "$role" && record_start "$role" "$master_address" "$start_epoch"; } || { wait_after_record_failure; return; }
-  evidence=outdated
-  if has_current_files; then evidence=current; fi
-  protect_files "$role" "$evidence"
+  # A master continues with its files, and needs the set only if it is demoted before the Sentinels confirm it.
+  [ "$role" = replica ] || keep_files || log_message "cannot keep its files in $kept_dir"
+  record_loaded_files
   assign_data_id
   reset_evidence "$role"
   remove_files "$WAIT_FILE" "$FORCE_FILE" "$saved_stop_file" "$clean_stop_file" "$node_dir/bootstrap"
@@ -1463,6 +1532,18 @@ exec_redis() {
   )
   # shellcheck disable=SC2086 # an option with a value
   exec "$REDIS_SERVER" "$CONF" "$@" $aof_options
+}
+
+# start_as_replica "HOST PORT" MESSAGE: protects the node's files from the full resync, logs MESSAGE, and starts the node as a
+# replica of that address. Returns only if the node must wait.
+start_as_replica() {
+  preserve_aof
+  if ! prepare_for_resync "$1"; then
+    wait_with_reason "it did not shut down cleanly, and cannot keep its files in $kept_dir through a full resync; free up disk space or make that directory writable, or run vedette reinit $NODE to discard the files"
+    return
+  fi
+  log_event starting "$2"
+  exec_redis replica "$1" "$epoch" --replica-priority 0 --min-replicas-to-write "$MIN_REPLICAS" --min-replicas-max-lag "$MIN_REPLICAS_MAX_LAG"
 }
 
 # start_redis: polls the Sentinels until the node can start safely, and then starts it as a replica or as a fenced
@@ -1506,9 +1587,7 @@ start_redis() {
     elif ! is_trusted_master "$reported_master"; then
       wait_with_reason "the Sentinels report $reported_master as master, but that address is not a node of this cluster; replicating from it would disclose the password"
     elif [ "$reported_master" != "$ADDRESS" ]; then
-      log_event starting "starts as a replica of $reported_master (config epoch $epoch); not eligible for promotion until it is in sync"
-      preserve_aof
-      exec_redis replica "$reported_master" "$epoch" --replica-priority 0 --min-replicas-to-write "$MIN_REPLICAS" --min-replicas-max-lag "$MIN_REPLICAS_MAX_LAG"
+      start_as_replica "$reported_master" "starts as a replica of $reported_master (config epoch $epoch); not eligible for promotion until it is in sync"
     elif [ "$failover_pending" = yes ]; then
       wait_with_reason 'a failover is in progress, and the Sentinels have not reported the new master yet'
     elif can_start_as_master && [ -n "$restart_grace" ]; then
@@ -1523,10 +1602,7 @@ start_redis() {
     elif [ "$failover_finishing" = yes ] && find_peer_with_data; then
       # The Sentinel that leads the failover accepts no new failover request until this node is up. Starting as a
       # replica is safe: the Sentinels see that the node is not a master, and promote one that has the data.
-      log_event starting "$reason; starting as a replica of $data_peer_address so that the Sentinels can fail over"
-      preserve_aof
-      # shellcheck disable=SC2086 # three options with a value each
-      exec_redis replica "$data_peer_address" "$epoch" --replica-priority 0 --min-replicas-to-write "$MIN_REPLICAS" --min-replicas-max-lag "$MIN_REPLICAS_MAX_LAG"
+      start_as_replica "$data_peer_address" "$reason; starting as a replica of $data_peer_address so that the Sentinels can fail over"
     else
       wait_with_reason "$reason" "$reason_token"
     fi

@@ -27,8 +27,8 @@ it("keeps every incident of two failover logs, but only one for the same files",
   expect(mergeFailoverLogs([first], [again, other])).toEqual([first, other]);
 });
 
-it("keeps the verdict that files are newer when another host has recorded them as pending", () => {
-  const pending: KeptFiles = {
+it("keeps the verdict that files are newer when another host has recorded them as unknown", () => {
+  const unknown: KeptFiles = {
     node: "a",
     dir: "held/unclean-stop/1",
     rdbFile: null,
@@ -38,8 +38,8 @@ it("keeps the verdict that files are newer when another host has recorded them a
     isSetAside: false,
   };
   const [newer, other]: [KeptFiles, KeptFiles] = [
-    { ...pending, verdict: "newer" },
-    { ...pending, node: "b" },
+    { ...unknown, verdict: "newer" },
+    { ...unknown, node: "b" },
   ];
-  expect(KEPT_FILES_RECORD.merge?.([pending, other], [newer])).toEqual([newer, other]);
+  expect(KEPT_FILES_RECORD.merge?.([unknown, other], [newer])).toEqual([newer, other]);
 });

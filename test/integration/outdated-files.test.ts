@@ -214,17 +214,20 @@ for (const server of SERVERS)
       ["an AOF", ""],
       ["only RDB files", RDB_ONLY_YAML],
     ]) {
-      itExtended(`keeps newer files if the older master's disk is replaced, with ${persistence}`, async () => {
-        const cluster = await startCluster(yaml);
-        await crashWithOlderMaster(cluster);
-        await runOrFail(cluster, "up", "--force-master", MASTER, "--no-supervisor", "--yes");
-        await expectKeysEverywhere(cluster, 100);
-        await runOrFail(cluster, "switchover", "--to", OTHER_REPLICA, "--yes");
-        await stopNode(cluster.ctx, MASTER, false);
-        rmSync(getDataDir(cluster, MASTER), { recursive: true });
-        await cluster.up({ supervisor: true });
-        await expectUnverifiedSet(cluster);
-      });
+      itExtended(
+        `keeps newer files if the older master's disk is replaced, with ${persistence}`,
+        async () => {
+          const cluster = await startCluster(yaml);
+          await crashWithOlderMaster(cluster);
+          await runOrFail(cluster, "up", "--force-master", MASTER, "--no-supervisor", "--yes");
+          await expectKeysEverywhere(cluster, 100);
+          await runOrFail(cluster, "switchover", "--to", OTHER_REPLICA, "--yes");
+          await stopNode(cluster.ctx, MASTER, false);
+          rmSync(getDataDir(cluster, MASTER), { recursive: true });
+          await cluster.up({ supervisor: true });
+          await expectUnverifiedSet(cluster);
+        },
+      );
 
       itExtended(`deletes the kept files after single crashes, with ${persistence}`, async () => {
         const cluster = await startCluster(yaml);

@@ -142,7 +142,8 @@ async function listRollbackLosses(
 ): Promise<string[]> {
   const { previousData, phase, stamp } = record;
   if (previousData === null) return [];
-  const intactNodes = source?.intactNodes ?? listIntactNodes(previousData, await listSurvivingFiles(ctx, record));
+  const intactNodes =
+    source?.intactNodes ?? listIntactNodes(previousData, await listSurvivingFiles(ctx, record));
   const losses = ctx.topology.redis.nodes.map(({ id }) => {
     const isIntact = intactNodes.includes(id);
     // In the `aside` phase, the files in place are part of the previous data.

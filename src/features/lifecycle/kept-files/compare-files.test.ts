@@ -46,9 +46,12 @@ describe("parseFilesDescription", () => {
     });
   });
 
-  it.each(["", "\0\0\0", "current no 0 - no - - 1 ../secret\nA", "current no 0 - no - - 1 a.aof\n"])("rejects %j", (text) => {
-    expect(parseFilesDescription(Buffer.from(text), 5)).toBeNull();
-  });
+  it.each(["", "\0\0\0", "current no 0 - no - - 1 ../secret\nA", "current no 0 - no - - 1 a.aof\n"])(
+    "rejects %j",
+    (text) => {
+      expect(parseFilesDescription(Buffer.from(text), 5)).toBeNull();
+    },
+  );
 });
 
 describe("compareKeptFiles", () => {

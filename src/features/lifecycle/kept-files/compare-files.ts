@@ -52,7 +52,18 @@ const HEADER_PATTERN =
 export function parseFilesDescription(content: Buffer, lastWriteAt: number): FilesDescription | null {
   const match = HEADER_PATTERN.exec(content.toString("utf8"));
   if (match === null) return null;
-  const [header, evidence, rebooted, activeAt, historyId = "-", preserved, replId = "-", offset, bytes, name = "-"] = match;
+  const [
+    header,
+    evidence,
+    rebooted,
+    activeAt,
+    historyId = "-",
+    preserved,
+    replId = "-",
+    offset,
+    bytes,
+    name = "-",
+  ] = match;
   const tail = content.subarray(Buffer.byteLength(header));
   if (tail.length !== (bytes === "-" ? 0 : Math.min(Number(bytes), TAIL_BYTES))) return null;
   return {

@@ -15,7 +15,9 @@ export async function listKeptFilesLosses(
   const found: string[] = [];
   for (const stamp of stamps) {
     const files = await data.listFileSizes(node, stamp);
-    const dirs = [...new Set(Object.keys(files).flatMap((path) => setDirPattern.exec(path) ?? []))].toSorted();
+    const dirs = [
+      ...new Set(Object.keys(files).flatMap((path) => setDirPattern.exec(path) ?? [])),
+    ].toSorted();
     found.push(...dirs.map((dir) => (stamp === null ? dir : `aside-${stamp}/${dir}`)));
   }
   if (found.length === 0) return [];

@@ -54,7 +54,10 @@ function setUpCluster() {
     })),
   });
   /** Runs a new supervisor's task at each of the times (ms). */
-  const check = async ({ times = [0, 10_000], ...cluster }: { times?: number[] } & Parameters<typeof observe>[0] = {}) => {
+  const check = async ({
+    times = [0, 10_000],
+    ...cluster
+  }: { times?: number[] } & Parameters<typeof observe>[0] = {}) => {
     const monitor = new KeptFilesMonitor({ store, data });
     for (const observedAt of times) await monitor.run({ ...(await observe(cluster)), observedAt });
     const record = await store.read(KEPT_FILES_RECORD);
@@ -82,7 +85,12 @@ it("keeps and reports files without any evidence, once the nodes have had time t
   expect(await check({ times: [0, 9_000] })).toEqual({ isKept: true });
   expect(await check()).toEqual(UNKNOWN);
   expect(await listFindings()).toMatchObject([
-    { severity: "info", code: "KEPT_FILES_UNVERIFIED", node: REPLICA, action: expect.stringContaining("rm -r") },
+    {
+      severity: "info",
+      code: "KEPT_FILES_UNVERIFIED",
+      node: REPLICA,
+      action: expect.stringContaining("rm -r"),
+    },
   ]);
   remove(REPLICA, "1");
   expect(await check()).toEqual({ isKept: false });
@@ -161,9 +169,19 @@ describe("after a start from files", () => {
     ["the master's description is empty", MASTER, "start.2", ""],
     ["the master's description is cut off", MASTER, "start.2", "current no 300 old no - - 3 a.aof\n"],
     ["the master's description is that of a later start", MASTER, "history", `${RESTARTED}2 start\n`],
-    ["a line of the previous process hides the start", MASTER, "history", "2 start\n1 master old 0 -1 0\n2 master now 0 -1 0\n"],
+    [
+      "a line of the previous process hides the start",
+      MASTER,
+      "history",
+      "2 start\n1 master old 0 -1 0\n2 master now 0 -1 0\n",
+    ],
     ["the history has lost the start", MASTER, "history", "2 master now old 9 300\n"],
-    ["the history has a cycle", MASTER, "history", "1 master now 0 -1 0\n1 master a 0 -1 0\n1 master now 0 -1 0\n"],
+    [
+      "the history has a cycle",
+      MASTER,
+      "history",
+      "1 master now 0 -1 0\n1 master a 0 -1 0\n1 master now 0 -1 0\n",
+    ],
     ["their own description is empty", REPLICA, "1/description", ""],
     ["their AOF is empty", REPLICA, "1/a.aof", ""],
     ["they have a temporary AOF", REPLICA, "1/temp-a.incr", "D"],
