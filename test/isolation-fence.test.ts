@@ -32,6 +32,7 @@ interface Scenario {
 
 const STUBS = `
   ensure_probe() { :; }
+  read_clock_ms() { :; }
   log_to_server() { :; }
   preserve_isolated_aof() { echo "$now_ms preserve"; }
   start_confirmation() { confirmation=running; echo "$now_ms ask"; }
@@ -42,7 +43,7 @@ const STUBS = `
     esac
   }
   exec 5>&1
-  previous=0 mute='' own_role='' owns_fence='' isolated_since='' fence_not_before=0 confirmation='' confirm_not_before=0`;
+  previous=0 mute='' own_role='' owns_fence='' isolated_since='' fence_not_before=0 confirmation='' lift_not_before=0`;
 
 /** Returns the fence's actions, each with its time after the fault (ms). */
 function simulate(scenario: Scenario): { at: number; action: string }[] {
@@ -185,6 +186,14 @@ describe("the decision to fence", () => {
   it("repeats the command at the next probe if the server does not confirm it", () => {
     const attempts = simulate({ ...ALONE, setup: "mute=yes" }).filter(({ action }) => action === "fence");
     expect(attempts.slice(0, 2).map(({ at }) => at)).toEqual([800, 900]);
+  });
+});
+
+describe("a slow fence command", () => {
+  it("is not repeated for the replies that arrived while it ran", () => {
+    const setup = "read_clock_ms() { now_ms=$((now_ms + 2000)); }";
+    const attempts = simulate({ ...ALONE, setup }).filter(({ action }) => action === "fence");
+    expect(attempts.slice(0, 2).map(({ at }) => at)).toEqual([800, 3800]);
   });
 });
 

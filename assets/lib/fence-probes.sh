@@ -129,6 +129,7 @@ record_reply() {
   case ${1:-}:$key in
     master:self | slave:self) role=$1 && eval "heard_$key=$now_ms" ;;
     slave:n*) eval "heard_$key=$now_ms" ;;
+    master:n*) eval "started_$key=$now_ms" ;; # not a replica, but the connection works
     name:s*) record_sentinel_reply "$key" "$@" ;;
   esac
 }

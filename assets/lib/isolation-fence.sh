@@ -43,13 +43,15 @@ guard_master() {
 read_probes() {
   exec 3>/proc/self/fd/0
   trap 'stop_probes self $sentinel_keys $peer_keys' EXIT
-  own_role='' owns_fence='' isolated_since='' fence_not_before=0 confirmation='' confirm_not_before=0
+  own_role='' owns_fence='' isolated_since='' fence_not_before=0 confirmation='' lift_not_before=0
   while read -r line && kill -0 "$1" 2>/dev/null; do
-    read_clock
-    now_ms=$((now * 10))
+    read_clock_ms
     handle_probe_line "$line"
   done
 }
+
+# read_clock_ms: sets `now_ms` to the uptime.
+read_clock_ms() { read_clock && now_ms=$((now * 10)); }
 
 # handle_probe_line LINE: acts on a probe's reply, on the result of start_confirmation, or on the line `second`.
 handle_probe_line() {
@@ -66,7 +68,7 @@ handle_probe_line() {
       ;;
     confirmed | unconfirmed)
       if [ "$1 $confirmation $owns_fence" = 'confirmed running yes' ] && ! is_isolated; then end_isolation; fi
-      confirmation='' confirm_not_before=$((now_ms + 1000))
+      confirmation='' lift_not_before=$((now_ms + 1000))
       ;;
     *)
       record_reply "$1"
@@ -81,14 +83,14 @@ handle_probe_line() {
 check_isolation() {
   if [ "$own_role" != master ]; then
     isolated_since=''
-    [ -z "$owns_fence" ] || end_isolation
+    [ -z "$owns_fence" ] || [ "$now_ms" -lt "$lift_not_before" ] || end_isolation
   elif is_isolated; then
     isolated_since=${isolated_since:-$now_ms} confirmation=${confirmation:+void}
     # The replies arrive once per interval, with jitter.
     [ $((now_ms - isolated_since)) -lt $((probe_interval * 3 / 2)) ] || [ "$now_ms" -lt "$fence_not_before" ] || set_fence
   else
     isolated_since=''
-    [ -z "$owns_fence" ] || [ -n "$confirmation" ] || [ "$now_ms" -lt "$confirm_not_before" ] || start_confirmation
+    [ -z "$owns_fence" ] || [ -n "$confirmation" ] || [ "$now_ms" -lt "$lift_not_before" ] || start_confirmation
   fi
 }
 
@@ -98,9 +100,11 @@ check_isolation() {
 # lifting it.
 set_fence() {
   reply=$(send_to_self 'CONFIG GET min-replicas-to-write' "CONFIG SET min-replicas-to-write $FENCE" 'CONFIG SET min-replicas-max-lag 10')
+  # Count from the end of the command. If it is slow, each line that has queued up would otherwise repeat it.
+  read_clock_ms
   case $reply in
     *"${nl}OK${nl}OK") fence_not_before=$((now_ms + 1000)) outcome='rejecting writes because this master is isolated' ;;
-    *) outcome='this master is isolated, but has not confirmed that it rejects writes; retrying' ;;
+    *) fence_not_before=$((now_ms + probe_interval)) outcome='this master is isolated, but has not confirmed that it rejects writes; retrying' ;;
   esac
   case $owns_fence$reply in yes* | "min-replicas-to-write$nl$FENCE$nl"*) return 0 ;; esac
   owns_fence=yes
@@ -142,7 +146,7 @@ publish_preserved_aof() {
 
 # end_isolation: lifts the fence. After a failure, `owns_fence` stays set, so that check_isolation tries again.
 end_isolation() {
-  lift_fence || return 0
+  lift_fence || { read_clock_ms && lift_not_before=$((now_ms + 1000)); return 0; }
   owns_fence='' fence_not_before=0
   log_to_server 'no longer isolated; restored the min-replicas settings'
 }
