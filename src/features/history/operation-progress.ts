@@ -42,5 +42,5 @@ export function dropSupersededProgress(events: readonly HistoryEvent[]): History
   return events
     .toReversed()
     .filter((event) => !isSuperseded(event))
-    .reverse();
+    .toReversed();
 }
