@@ -1,5 +1,5 @@
 import { setTimeout as delay } from "node:timers/promises";
-import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
 import { getHostUnitName } from "../../src/config/settings/host-settings.ts";
 import { partition } from "../support/host-faults.ts";
 import { measureWritesOnHosts, type HostWrite } from "../support/host-writers.ts";
@@ -56,9 +56,9 @@ describe.runIf(CAN_INJECT_FAULTS)("the isolation fence", () => {
       return Promise.all(cluster.hosts.map((host) => runScriptOnHost(host, script)));
     };
     const earlierFences = await countFences();
+    onTestFinished(async () => void (await signalSentinels("CONT")));
     await signalSentinels("STOP");
     await delay(4 * cluster.topology.sentinel.downAfterMs);
-    const fences = await countFences().finally(() => signalSentinels("CONT"));
-    expect(fences).toBe(earlierFences);
+    expect(await countFences()).toBe(earlierFences);
   });
 });
