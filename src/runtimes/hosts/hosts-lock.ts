@@ -80,7 +80,7 @@ export class HostsLock {
       if ("value" in result) return result.value;
       throw new HostLockError(result);
     }
-    // On slow hosts, the first locks may have expired by now.
+    // On slow hosts, the first locks may already have expired.
     if ([...sentAt.values()].some((at) => clock.monotonic() - at >= VALIDITY_MS - HEARTBEAT_INTERVAL_MS)) {
       await this.release();
       return { isGranted: false, holder: null };
