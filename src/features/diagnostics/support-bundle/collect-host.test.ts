@@ -25,12 +25,16 @@ it("includes the contents of state records and only the names of other files", (
   writeTestFile("redis/redis-master/secret", "hunter2");
   writeTestFile("redis/redis-master/data/dump.rdb", "hunter2");
   writeTestFile("exporter/passwords.json", '{"a":"hunter2"}');
+  writeTestFile("records/run+archive.json", "{}");
+  writeTestFile("records/lost-writes+1.keys.json", "hunter2");
+  writeTestFile("peers/b/records/lost-writes+1.keys.json", "hunter2");
   writeTestFile("history.jsonl", "{}\n");
   chmodSync(join(dir, "cluster.json"), 0o644);
   const { files, missing } = collectStateFiles(dir);
   expect(files.map(({ name }) => name)).toEqual([
     "state/files.txt",
     "state/cluster.json",
+    "state/records/run+archive.json",
     "state/run/desired-state.json",
     "state/run/redis-slave-1.wait",
   ]);
