@@ -63,7 +63,9 @@ it("puts every host's files into the support bundle, and no secret of any host",
       expect([...files.keys()]).toContain(`hosts/${name}/${file}`);
   expect(files.get("logs/supervisor-c.log")).toContain("leaked ");
   expect(files.get("hosts/c/state/files.txt")).toContain("cluster-state/state.json");
-  expect([...files.keys()].filter((name) => /(?:cluster-state|peers)\/|\.launch$|\.key$/.test(name))).toEqual([]);
+  expect([...files.keys()].filter((name) => /(?:cluster-state|peers)\/|\.launch$|\.key$/.test(name))).toEqual(
+    [],
+  );
   for (const secret of secrets)
     expect([...files].filter(([, text]) => text.includes(secret)).map(([name]) => name)).toEqual([]);
 });

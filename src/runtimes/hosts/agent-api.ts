@@ -18,7 +18,7 @@ import type { AgentLocks } from "./agent-locks.ts";
 import type { NodeProcess } from "../../cluster/snapshot.ts";
 import type { ClusterStateSummary } from "./cluster-state.ts";
 import type { ClusterStateFile } from "./cluster-state-file.ts";
-import type { RecordExchangeApi } from "./records/record-exchange.ts";
+import type { RecordExchangeApi } from "./records/exchange-api.ts";
 import type { HostBackupFiles } from "../interface/backup-hosts.ts";
 
 /**

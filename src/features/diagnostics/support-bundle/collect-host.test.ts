@@ -45,7 +45,7 @@ it("includes the contents of state records and only the names of other files", (
   const listing = String(files[0]?.content).trimEnd().split("\n");
   expect(listing.find((line) => line.endsWith("  cluster.json"))).toMatch(/^0644 \d+:\d+ +2 \d{4}-/);
   expect(listing.some((line) => line.endsWith("  redis/redis-master/data/dump.rdb"))).toBe(true);
-  expect(listing).toHaveLength(19);
+  expect(listing).toHaveLength(26);
 });
 
 it("includes the Docker runtime's state records, but not the secrets that its containers mount", () => {

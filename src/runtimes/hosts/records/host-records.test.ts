@@ -31,7 +31,11 @@ const updateOn = <T>(hosts: InMemoryHosts, name: string, record: StateRecord<T>,
 
 async function writeWithLease(store: ClusterStore, kind: OperationKind, value: string | null) {
   const lease = await store.acquireLease("test", kind);
-  await store.write(PAUSE, value).finally(() => lease.release());
+  try {
+    await store.write(PAUSE, value);
+  } finally {
+    await lease.release();
+  }
 }
 
 describe("host records", () => {
@@ -133,7 +137,7 @@ describe("host records", () => {
   it("leave no file once every host has seen their deletion", async () => {
     const hosts = new InMemoryHosts();
     const listFiles = () =>
-      [..."abc"].flatMap((name) =>
+      ["a", "b", "c"].flatMap((name) =>
         readdirSync(hosts.getPaths(name).root, { recursive: true, encoding: "utf8" }).filter((path) =>
           path.includes("lost-writes+"),
         ),

@@ -95,7 +95,7 @@ export function writeAmendment(topology: Topology, name: string, content: string
   );
 }
 
-/** Returns the amended content of each cluster record that has an amendment in force, by its path in the state directory. */
+/** Returns the amended content of each cluster record that has an effective amendment, by its path in the state directory. */
 export function listAmendedFiles(topology: Topology): Record<string, string | null> {
   const entries = listHostRecords(topology, AMENDMENTS_FOLDER).flatMap((name) => {
     if (!clusterFilePathSchema.safeParse(`${name}.json`).success) return [];

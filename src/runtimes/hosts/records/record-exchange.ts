@@ -1,7 +1,6 @@
 import { createHash } from "node:crypto";
 import { rmSync, statSync } from "node:fs";
 import { join } from "node:path";
-import * as z from "zod";
 import type { Clock } from "../../../base/clock.ts";
 import { tryParseJson, tryReadDir } from "../../../base/file-reads.ts";
 import type { Topology } from "../../../config/topology.ts";
@@ -11,9 +10,15 @@ import { HostUnreachableError } from "../agent-transport.ts";
 import type { HostAgent, HostGroup } from "../host-group.ts";
 import { canPruneCopy, recordCopySchema, shouldInheritCopy, type RecordCopy } from "./copy-decision.ts";
 import {
+  changesSchema,
+  knownFilesSchema,
+  MAX_RECORD_BYTES,
+  type Changes,
+  type KnownFiles,
+  type RecordExchangeApi,
+} from "./exchange-api.ts";
+import {
   HISTORY_FILES,
-  historyCursorSchema,
-  historyPageSchema,
   inheritHistory,
   readHistoryCursor,
   readHistoryPage,
@@ -34,11 +39,8 @@ import {
 
 const [, INHERITED_HISTORY] = HISTORY_FILES;
 
-/** A larger record stays on its host. Only the key digests of lost writes come close. */
-const MAX_RECORD_BYTES = 16 * 1024 * 1024;
 /** The most that is kept of one peer's records. */
 const MAX_PEER_BYTES = 256 * 1024 * 1024;
-const MAX_RECORD_FILES = 10_000;
 /** A reply takes no further record once it has this size. */
 const REPLY_BYTES = 1024 * 1024;
 /** The most calls in one fetch. More than one is needed only to catch up, and the next fetch continues. */
@@ -46,35 +48,6 @@ const MAX_CALLS = 64;
 /** A larger file is not read to detect a change. */
 const MAX_HASHED_BYTES = 64 * 1024;
 const PRUNE_INTERVAL_MS = 60_000;
-
-const fileNameSchema = z.string().refine((file) => parseRecordFileName(file) !== null);
-/** For each file in `records/`, a text that changes with its content. */
-const stampsSchema = z
-  .record(fileNameSchema, z.string().max(64))
-  .refine((stamps) => Object.keys(stamps).length <= MAX_RECORD_FILES);
-
-/** What the caller already has of a host's files. */
-const knownFilesSchema = z.object({
-  stamps: stampsSchema,
-  cursors: z.record(z.enum(HISTORY_FILES), historyCursorSchema.nullable()),
-});
-type KnownFiles = z.infer<typeof knownFilesSchema>;
-
-const changesSchema = z.object({
-  stamps: stampsSchema,
-  /** The content of changed files. If it lacks one, the caller asks again. */
-  contents: z.record(fileNameSchema, z.string().max(MAX_RECORD_BYTES)),
-  pages: z.record(z.enum(HISTORY_FILES), historyPageSchema),
-});
-type Changes = z.infer<typeof changesSchema>;
-
-/** The methods of `RecordExchange` that other processes call. */
-export interface RecordExchangeApi {
-  /** Returns the changes of this host's own records and histories. It never includes the copy of a peer's. */
-  getChanges(known: KnownFiles): Promise<Changes>;
-  /** Updates this host's copy of these peers' records and histories. Skips a peer that fails. */
-  fetchChanges(hostNames: readonly string[]): Promise<void>;
-}
 
 /** What the agent remembers about a peer. */
 interface PeerState {

@@ -15,7 +15,7 @@ export class RecordFetcher {
     private readonly clock: Clock,
   ) {}
 
-  /** Fetches every write that a reachable peer has finished by now. */
+  /** Fetches every write that a reachable peer has already finished. */
   fetchNow(): Promise<void> {
     const { group, clock } = this;
     const hostNames = group.peers.map(({ name }) => name);
