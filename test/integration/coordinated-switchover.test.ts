@@ -167,8 +167,10 @@ describe.skipIf(VALKEY_9.isSkipped)("coordinated switchover on Valkey 9", () => 
     await startClusterUnderLoad();
     const { store, control } = cluster.runtime;
     let hasHung = false;
+    let writesSinceRequest = 0;
     // Freeze the candidate just before the request, after all checks have found it healthy.
     const write: typeof store.write = async (record, value, options) => {
+      if (hasHung && record.name === SWITCHOVER_RECORD.name) writesSinceRequest += 1;
       await store.write(record, value, options);
       if (hasHung || (await readRecord())?.isCoordinated !== true) return;
       hasHung = true;
@@ -181,6 +183,7 @@ describe.skipIf(VALKEY_9.isSkipped)("coordinated switchover on Valkey 9", () => 
     const wasUnpaused = async () =>
       (await queryText("redis-master", "INFO", "commandstats")).includes("cmdstat_client|unpause");
     expect(await pollUntil(wasUnpaused, { timeoutMs: 30_000 })).toBe(true);
+    expect(writesSinceRequest).toBe(0);
     // The leader still waits for the promotion, so Vedette ended the pause.
     expect(await queryText(LEADER, "SENTINEL", "MASTER", cluster.topology.name)).toContain(
       "coordinated_failover",
