@@ -81,6 +81,16 @@ describe.runIf(HAS_HOSTS)("code in the Redis unit", () => {
     expect(await runInRedisUnit(script)).toBe("");
   });
 
+  it("cannot make the verification of a backup load a module", async () => {
+    const runOnAllHosts = (script: string) =>
+      Promise.all(HOST_NAMES.map((host) => runInRedisUnit(script, host)));
+    await runOnAllHosts('echo "loadmodule $PWD/planted.so" >>redis.conf');
+    onTestFinished(async () => void (await runOnAllHosts("sed -i /planted.so/d redis.conf")));
+    const { out, err } = await cluster.run("backup");
+    expect(out + err).not.toContain("planted.so");
+    expect(out + err).toContain("verified: loaded");
+  });
+
   it("gets nothing from a link in place of its log, its configuration or its data", async () => {
     const log = `../../log/${cluster.getNode(FIRST)}.log`;
     const files = `${log} redis.conf data/vedette-data-id`;
