@@ -1,5 +1,3 @@
-import { RUNTIME_TRAITS } from "./runtime-traits.ts";
-
 /**
  * The ACL users that connect to nodes and Sentinels with `security.auth: acl`. The application's user name is
  * configurable.
@@ -116,22 +114,15 @@ export function getAclUserName(user: AclUser, application: ApplicationAcl): stri
 }
 
 /** The settings that the ACL rules depend on. */
-interface AclContext {
-  runtime: keyof typeof RUNTIME_TRAITS;
-  security: { application: ApplicationAcl };
-}
-
-/**
- * Returns the user with which the scripts next to a node authenticate. The server user must not have the operator's
- * password, and it has that of the Sentinel anyway.
- */
-export function getScriptUser({ runtime }: Pick<AclContext, "runtime">): AclUser {
-  return RUNTIME_TRAITS[runtime].hasServerUser ? "sentinel" : "operator";
+export interface AclContext {
+  application: ApplicationAcl;
+  /** The user with which the scripts next to a node authenticate. */
+  scriptUser: AclUser;
 }
 
 /** Returns a user's ACL rules on a data node, without `on` and passwords. */
 export function getDataNodeAclRules(user: AclUser, context: AclContext): string[] {
-  const { application } = context.security;
+  const { application } = context;
   switch (user) {
     case "operator":
       return ["~*", "&*", "+@all"];
@@ -153,7 +144,7 @@ export function getDataNodeAclRules(user: AclUser, context: AclContext): string[
         "&__sentinel__:hello",
         "-@all",
         ...SENTINEL_NODE_COMMANDS.map((command) => `+${command}`),
-        ...(getScriptUser(context) === user ? SCRIPT_NODE_RULES : []),
+        ...(context.scriptUser === user ? SCRIPT_NODE_RULES : []),
       ];
     case "exporter":
       // CONFIG GET is excluded because it reveals `masterauth`, which allows replicating all data.
@@ -181,7 +172,7 @@ export function getSentinelAclRules(user: AclUser, context: AclContext): string[
         "&__sentinel__:hello",
         "-@all",
         ...SENTINEL_PEER_COMMANDS.map((command) => `+${command}`),
-        ...(getScriptUser(context) === user ? SCRIPT_SENTINEL_RULES : []),
+        ...(context.scriptUser === user ? SCRIPT_SENTINEL_RULES : []),
       ];
     case "exporter":
       // The proxy's health checks also authenticate as this user.

@@ -1,8 +1,14 @@
 import { basename, join } from "node:path";
+import type { AclContext } from "./acl-users.ts";
 import { RUNTIME_TRAITS } from "./runtime-traits.ts";
 import type { ClusterSettings } from "./settings/cluster-settings.ts";
 import type { LogSettings } from "./settings/log-settings.ts";
-import { getTlsFiles, type TlsFiles, type TlsSettings } from "./settings/security-settings.ts";
+import {
+  getTlsFiles,
+  type SecuritySettings,
+  type TlsFiles,
+  type TlsSettings,
+} from "./settings/security-settings.ts";
 
 // Which processes and directories belong to the server user. See docs/decisions/server-user.md.
 
@@ -45,4 +51,18 @@ export function getLogSettingsOf(
 ): LogSettings {
   const isSplit = RUNTIME_TRAITS[runtime].hasServerUser;
   return isSplit && logs.dir !== null ? { ...logs, dir: join(logs.dir, owner) } : logs;
+}
+
+/**
+ * Returns the settings that a cluster's ACL rules depend on. The server user must not have the operator's password,
+ * so its scripts use that of the Sentinel, which it has anyway.
+ */
+export function getAclContext({
+  runtime,
+  security,
+}: Pick<ClusterSettings, "runtime"> & { security: SecuritySettings }): AclContext {
+  return {
+    application: security.application,
+    scriptUser: RUNTIME_TRAITS[runtime].hasServerUser ? "sentinel" : "operator",
+  };
 }

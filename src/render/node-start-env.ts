@@ -12,7 +12,7 @@ import type { TlsFiles } from "../config/settings/security-settings.ts";
 import { shellQuote } from "../base/shell-quote.ts";
 import { CONTAINER_NODE_DIR } from "../config/container-view.ts";
 import type { ServerEngine } from "../config/settings/docker-settings.ts";
-import { getScriptUser } from "../config/acl-users.ts";
+import { getAclContext } from "../config/server-user.ts";
 
 /** The paths of the files and binaries that a node's start script uses. */
 interface NodeStartPaths {
@@ -136,7 +136,7 @@ function buildSafeStartEnv(
     AOF_FILE: getDirectiveValue(node, "appendfilename") ?? "appendonly.aof",
     RDB_FILE: getDirectiveValue(node, "dbfilename") ?? "dump.rdb",
     REDIS_CLI: paths.cli,
-    ...(topology.security.auth === "acl" && { CLI_USER: getScriptUser(topology) }),
+    ...(topology.security.auth === "acl" && { CLI_USER: getAclContext(topology).scriptUser }),
     WAIT_FILE: paths.wait,
     HOLD_FILE: paths.hold,
     FORCE_FILE: paths.force,

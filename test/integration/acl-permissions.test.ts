@@ -17,6 +17,7 @@ import {
 } from "../../src/config/acl-users.ts";
 import { EXPECTED_PERMISSIONS, type CommandPermissions } from "../support/command-permissions.ts";
 import { createUniformPasswords } from "../support/security-fixtures.ts";
+import { getAclContext } from "../../src/config/server-user.ts";
 
 /**
  * Checks every command of a real server for every ACL user, and compares the result with the reviewed
@@ -96,7 +97,9 @@ async function listAllowedUsers(
   const users = ACL_USERS.filter(
     (user) =>
       user !== "operator" &&
-      (kind === "redis" ? getDataNodeAclRules(user, topology) : getSentinelAclRules(user, topology)) !== null,
+      (kind === "redis"
+        ? getDataNodeAclRules(user, getAclContext(topology))
+        : getSentinelAclRules(user, getAclContext(topology))) !== null,
   );
   const commands = await listCommandArities(server);
   const usersByCommand = new Map<string, string>();

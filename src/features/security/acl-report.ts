@@ -10,6 +10,7 @@ import {
 } from "../../config/acl-users.ts";
 import { requireNode, withNodeConnection, type Context } from "../../engine/context.ts";
 import { observeCluster } from "../../engine/observe-cluster.ts";
+import { getAclContext } from "../../config/server-user.ts";
 
 /** Whether a node allows a user to run a command, according to `ACL DRYRUN`, which does not execute it. */
 export interface CommandPermission {
@@ -69,8 +70,8 @@ export async function buildAclUserReports(ctx: Context): Promise<AclUserReport[]
   return ACL_USERS.map((user) => ({
     user,
     name: getAclUserName(user, security.application),
-    rules: getDataNodeAclRules(user, ctx.topology),
-    sentinelRules: getSentinelAclRules(user, ctx.topology),
+    rules: getDataNodeAclRules(user, getAclContext(ctx.topology)),
+    sentinelRules: getSentinelAclRules(user, getAclContext(ctx.topology)),
     permissions: permissionsByUser?.get(user) ?? null,
   }));
 }

@@ -7,6 +7,7 @@ import { persistNodeConfig } from "../../engine/actions/node-settings.ts";
 import { requireNode, withNodeConnection, type Context } from "../../engine/context.ts";
 import type { RedisConnection } from "../../redis/connection.ts";
 import { RedisError } from "../../redis/redis-error.ts";
+import { getAclContext } from "../../config/server-user.ts";
 
 /**
  * Adds each user's alternate password on a node, so that it accepts both. The alternate is the new password
@@ -59,7 +60,11 @@ export function resolveAclUserName({ security }: Topology, user: AclUser): strin
 }
 
 function isUserDefinedOnNode(topology: Topology, { kind }: ClusterNode, user: AclUser): boolean {
-  return topology.security.auth !== "acl" || kind === "redis" || getSentinelAclRules(user, topology) !== null;
+  return (
+    topology.security.auth !== "acl" ||
+    kind === "redis" ||
+    getSentinelAclRules(user, getAclContext(topology)) !== null
+  );
 }
 
 /**

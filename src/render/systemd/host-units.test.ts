@@ -51,10 +51,7 @@ it("lets the children of the supervisor outlive it, but not those of a node", ()
 
 it("runs only the nodes, the exporters, the proxy and the server agent as the server user", () => {
   const units = Object.entries(
-    render(
-      "a",
-      "proxy: on\nconsole: on\nmonitoring: { prometheus: on, alertmanager: { webhook: http://pager.example } }",
-    ),
+    render("a", "proxy: on\nmonitoring: { prometheus: on, alertmanager: { webhook: http://pager.example } }"),
   );
   const listUnits = (user: string) =>
     units.flatMap(([name, unit]) => (getSetting(unit, "User") === user ? name : [])).toSorted();
@@ -66,7 +63,7 @@ it("runs only the nodes, the exporters, the proxy and the server agent as the se
     "sentinel-exporter",
     "server-agent",
   ]);
-  expect(listUnits("vedette")).toEqual(["agent", "alertmanager", "console", "prometheus", "supervisor"]);
+  expect(listUnits("vedette")).toEqual(["agent", "alertmanager", "prometheus", "supervisor"]);
 });
 
 it("makes only the user's own directories writable, and does not require the backup directory", () => {

@@ -1,5 +1,4 @@
-import { getScriptUser } from "../../config/acl-users.ts";
-import { getServerTlsFiles } from "../../config/server-user.ts";
+import { getAclContext, getServerTlsFiles } from "../../config/server-user.ts";
 import { getTlsFiles, type TlsFiles } from "../../config/settings/security-settings.ts";
 import { isOnLocalHost, listAllNodes, type ClusterNode, type Topology } from "../../config/topology.ts";
 import { RUNTIME_TRAITS } from "../../config/runtime-traits.ts";
@@ -55,7 +54,7 @@ export async function writeStartCredentials(
 ): Promise<void> {
   const file = `${paths.nodeDir(node)}/secret`;
   if (secrets.passwords === null) await servers.files.remove(file);
-  else await servers.files.replace(file, secrets.passwords[getScriptUser(topology)]);
+  else await servers.files.replace(file, secrets.passwords[getAclContext(topology).scriptUser]);
   copyServerTlsFiles(topology);
 }
 

@@ -9,6 +9,7 @@ import {
   getAclUserName,
   type UserPasswords,
 } from "../../../config/acl-users.ts";
+import { getAclContext } from "../../../config/server-user.ts";
 
 /**
  * Renders the directives that define a node's users and the credentials that it uses with other nodes.
@@ -83,7 +84,9 @@ function renderUserLines(
   const { application } = topology.security;
   const lines = ACL_USERS.flatMap((user): ConfLine[] => {
     const rules =
-      kind === "redis" ? getDataNodeAclRules(user, topology) : getSentinelAclRules(user, topology);
+      kind === "redis"
+        ? getDataNodeAclRules(user, getAclContext(topology))
+        : getSentinelAclRules(user, getAclContext(topology));
     if (rules === null) return [];
     const valid = [passwords[user], alternatePasswords[user]].filter((each) => each !== undefined);
     return [
