@@ -8,11 +8,12 @@ import { formatAdvice } from "../../base/program-name.ts";
 import { advise, vedette } from "../../base/remedy.ts";
 import { formatDuration } from "../../base/units.ts";
 import { inspectAuxServices, type AuxServiceHost } from "../../runtimes/interface/aux-service-host.ts";
+import { RUNTIME_TRAITS } from "../../config/runtime-traits.ts";
 import type { NodeId } from "../../config/topology.ts";
 import { listProxyServices, READY_PATHS } from "../../config/aux-services.ts";
 import { isProxyServiceId, PROXY_ID } from "../../config/settings/proxy-settings.ts";
 import { NODE_STOP_TIMEOUT_MS } from "../common-steps.ts";
-import { appendHistory, type Context } from "../context.ts";
+import { appendHistory, withLease, type Context } from "../context.ts";
 import { isProxyRoutingToMaster } from "../proxy-probe.ts";
 import { findCorruptAuxServiceFiles } from "../log-reasons.ts";
 
@@ -94,7 +95,7 @@ async function isProxyRunning({ runtime }: Context): Promise<boolean> {
 
 /**
  * Applies the temporary overrides that were recorded since the running proxy read its configuration; see
- * `runtimes/control-plane/aux-services/proxy-overrides.ts`.
+ * `runtimes/control-plane/aux-services/proxy-overrides.ts`. Call it without holding the lease.
  */
 export async function applyProxyOverrides(ctx: Context): Promise<void> {
   const { auxServices } = ctx.runtime;
@@ -103,13 +104,20 @@ export async function applyProxyOverrides(ctx: Context): Promise<void> {
     ({ id, blockedReason }) => isProxyServiceId(id) && blockedReason === undefined,
   );
   if (outdated.length === 0) return;
+  const update = () => updateProxies(ctx, outdated);
+  // An agent controls its host's proxy only for the holder of the lease.
+  const { hasHostAgents } = RUNTIME_TRAITS[ctx.topology.runtime];
+  await (hasHostAgents ? withLease(ctx, "the update of the proxies", "change", update) : update());
+}
+
+async function updateProxies(ctx: Context, outdated: readonly { id: NodeId }[]): Promise<void> {
   await prepareAuxServices(ctx); // first, because the supervisor may start the next proxy process
   // Several proxies restart in turn, while the others serve the clients. A single one must be drained.
   if (listProxyServices(ctx.topology).length > 1) {
     for (const { id } of outdated) await restartHostProxy(ctx, id);
     return;
   }
-  await auxServices.drainProxy();
+  await ctx.runtime.auxServices?.drainProxy();
   await ((await isProxyRunning(ctx)) ? reloadAuxService(ctx, PROXY_ID) : startAuxService(ctx, PROXY_ID));
   await awaitAuxServices(ctx, PROXY_READY_TIMEOUT_MS);
 }
