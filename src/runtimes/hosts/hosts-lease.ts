@@ -26,7 +26,7 @@ const RETRY_INTERVAL_MS = 100;
 
 /**
  * The lease on plain hosts. An operation locks every host that is not excluded, and only it writes the cluster state.
- * A repair locks only its own host. See docs/decisions/plain-hosts.md.
+ * A repair locks only its own host. See docs/decisions/lock-every-host.md.
  */
 export class HostsLease implements Lease {
   /** The last state that was sent. Null for a repair. */
