@@ -1,7 +1,9 @@
 import { NO_SECRETS } from "../../../runtimes/interface/credentials.ts";
 import { expect, it } from "vitest";
 import { parseTopology } from "../../../config/load-topology.ts";
-import { findFailingSettings, type ConfigTestRunner } from "./config-dry-run.ts";
+import { ACL_USERS, type UserPasswords } from "../../../config/acl-users.ts";
+import { formatPasswordHashRule } from "../../../runtimes/shared/node-config/auth-config.ts";
+import { findFailingSettings, runConfigDryRun, type ConfigTestRunner } from "./config-dry-run.ts";
 import type { ConfigFailure } from "./config-test-failures.ts";
 import { listTestSettings, listConfigTests } from "./config-test.ts";
 
@@ -61,4 +63,29 @@ it("ignores a failure that cannot be reproduced", async () => {
   expect(await findBlamedKeys(THREE_SETTINGS, () => (times++ === 0 ? ["transient failure"] : []))).toEqual(
     [],
   );
+});
+
+it("gives the test servers none of the cluster's ACL passwords", async () => {
+  const { topology } = parseTopology("security: { auth: acl }", "/srv/vedette.yaml", "vedette.yaml");
+  const passwords = Object.fromEntries(ACL_USERS.map((user) => [user, "known-now"])) as UserPasswords;
+  const secrets = { passwords, alternatePasswords: { operator: "known-before" }, tls: null };
+  let content = "";
+  await runConfigDryRun(
+    { topology, secrets },
+    {
+      view: topology,
+      serverBuildId: "",
+      readCache: () => null,
+      writeCache: () => {},
+      run: async (files) => {
+        content += [...files.values()].join("\n");
+        return "";
+      },
+    },
+  );
+  expect(content).toContain("user operator on");
+  for (const password of ["known-now", "known-before"]) {
+    expect(content).not.toContain(password);
+    expect(content).not.toContain(formatPasswordHashRule(password));
+  }
 });

@@ -88,17 +88,18 @@ const cachedFailuresSchema = z.array(
 );
 
 /**
- * Adds placeholder passwords if none exist yet. They are generated at the first start, but the config dry run
- * must test the ACL users before that.
+ * Returns the passwords of the test servers. These run as Vedette's user and open a loopback port, so they must not
+ * accept the passwords that a compromised node knows. Only an existing shared password is kept, because an `aclfile`
+ * must match it.
  */
 function withPlaceholderPasswords(
   secrets: AcceptedPasswords,
   { security }: Topology,
   password: string,
 ): AcceptedPasswords {
-  if (security.auth === "off" || secrets.passwords !== null) return secrets;
+  if (security.auth === "off" || (security.auth === "password" && secrets.passwords !== null)) return secrets;
   const passwords = Object.fromEntries(ACL_USERS.map((user) => [user, password])) as UserPasswords;
-  return { ...secrets, passwords };
+  return { passwords, alternatePasswords: {} };
 }
 
 /**
