@@ -41,6 +41,19 @@ describe("a server agent", () => {
     await expect(data.read("redis-a", "missing", 0)).rejects.toMatchObject({ systemCode: "ENOENT" });
   });
 
+  it("may take minutes to search a large AOF", async () => {
+    const server = createServer();
+    const { files } = await connectTo(server);
+    vi.useFakeTimers({ toFake: ["setTimeout"] });
+    onTestFinished(() => void vi.useRealTimers());
+    server.on("request", (_, response) => {
+      vi.advanceTimersByTime(120_000);
+      response.end(JSON.stringify({ result: true }));
+    });
+    expect(await files.containsCommand("/data", "flushall")).toBe(true);
+    await expect(files.exists("/data")).rejects.toThrow("timeout");
+  });
+
   it("lists only the PID files that have the name of a process", async () => {
     const { paths, processes } = await startServerAgent();
     mkdirSync(join(paths.serverRoot, "run"), { recursive: true });

@@ -103,7 +103,8 @@ const REPLIES: ReplySchemas = {
 const ERROR_REPLY = z.object({ message: TEXT, next: TEXT.nullable(), systemCode: TEXT.nullable() });
 
 /** Matches the calls whose duration depends on the amount of data. */
-const UNLIMITED_CALL = /^\/(?:data\/(?!list$|readConfig$)|uploads\/|logs\/(?:rotate|applySettings)$)/;
+const UNLIMITED_CALL =
+  /^\/(?:data\/(?!list$|readConfig$)|uploads\/|files\/containsCommand$|logs\/(?:rotate|applySettings)$)/;
 /** How long every other call may take, in ms. */
 const CALL_TIMEOUT_MS = 10_000;
 const OBSERVE_TIMEOUT_MS = 1_000;
