@@ -288,7 +288,7 @@ function linkRecursively(from: string, to: string): void {
  * The file in a data directory that identifies the owning cluster. Two configuration files may specify the
  * same directory.
  */
-const OWNER_FILE = "vedette-owner";
+export const OWNER_FILE = "vedette-owner";
 
 const ownerSchema = z.object({ id: z.string(), root: z.string() });
 

@@ -74,6 +74,7 @@ import { LocalWorkingConfig } from "./local-working-copy.ts";
 import { deleteLogs, listLogDirResources } from "../control-plane/log-directory.ts";
 import { spawnStartScript, type ProcessLauncher } from "./process-launcher.ts";
 import { createDirectAccess, type GetAccess, type ServerAccess } from "./server-access.ts";
+import { findServerDataDirConflicts, markServerDataDir } from "./server-data-owner.ts";
 import { RUNTIME_TRAITS } from "../../config/runtime-traits.ts";
 import { runsAsServerUser } from "../../config/server-user.ts";
 
@@ -243,16 +244,13 @@ function createProcessMonitor(host: LocalHost, exitReasons: ReadonlyMap<NodeId, 
   };
 }
 
-/** Returns false on plain hosts, where root records which cluster owns a directory. */
-function marksDataDirs({ runtime }: Topology): boolean {
-  return !RUNTIME_TRAITS[runtime].hasServerUser;
-}
-
-function createConflictFinder({ topology, paths }: ControlHostState): NodeResourceConflictFinder {
+function createConflictFinder({ topology, paths, servers }: LocalHost): NodeResourceConflictFinder {
   return {
     async findStartBlockers(ids: readonly NodeId[]): Promise<string[]> {
       const ports = await findPortConflicts(ids.map((id) => requireNode(topology, id)));
-      const dataDirs = marksDataDirs(topology) ? findDataDirConflicts(topology, paths) : [];
+      const dataDirs = RUNTIME_TRAITS[topology.runtime].hasServerUser
+        ? await findServerDataDirConflicts(topology, paths, servers)
+        : findDataDirConflicts(topology, paths);
       return [...dataDirs, ...ports.map(describePortConflict)];
     },
 
@@ -295,7 +293,10 @@ function createNodeConfigManager(host: LocalHost): NodeConfigManager {
     async prepare(id: NodeId, initialMaster: InitialMaster | null): Promise<void> {
       const [node, copy] = [requireNode(topology, id), getWorkingCopy(host, id)];
       await copy.createDirs();
-      if (node.kind === "redis" && marksDataDirs(topology)) markDataDirOwnerCluster(node, paths);
+      if (node.kind === "redis") {
+        if (runsAsServerUser(topology, id)) await markServerDataDir(node, paths, host.servers);
+        else markDataDirOwnerCluster(node, paths);
+      }
       await copy.createOrUpdate(initialMaster);
       await copy.applyOverrides(await readTemporaryConfigOverrides(store, clock.now()));
       await writeStartFiles(host, node);
