@@ -172,6 +172,15 @@ describe("the decision to fence", () => {
     expect(simulate(scenario)).toEqual([]);
   });
 
+  it("does not fence a master that the Sentinels reach between two slow commands", () => {
+    // The server blocks twice for 700 ms, and answers only one probe in between.
+    const setup = `
+      reply() { for each in s2 s4 s6; do handle_probe_line "name m ip \${ADDRESS% *} port \${ADDRESS#* } last-ping-sent $1 down-after-milliseconds 1000 $each"; done; }
+      now_ms=1000; handle_probe_line second
+      for now_ms in 2000 2700; do reply 600; handle_probe_line 'master 0 self'; reply 0; done`;
+    expect(simulate({ sentinels: [ok, ok, ok], replicas: [ok, ok], setup })).toEqual([]);
+  });
+
   it("ignores a reply that is not a number, and runs nothing from it", () => {
     const reply = (value: string, key: string) =>
       `name m ip h port 1 down-after-milliseconds ${value} ${key}`;

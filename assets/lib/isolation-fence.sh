@@ -72,7 +72,12 @@ handle_probe_line() {
       ;;
     *)
       record_reply "$1"
-      [ -z "$role" ] || { own_role=$role && check_isolation; }
+      if [ -n "$role" ]; then
+        own_role=$role
+        check_isolation
+      elif [ -n "$isolated_since" ] && ! is_isolated; then
+        isolated_since='' # two stalls in a row are not one isolation
+      fi
       ;;
   esac
 }
