@@ -1165,6 +1165,32 @@ describe("evidence that the AOF is current", () => {
     expect(readState()).toBe(`${state} 2\n`);
   });
 
+  it.each([
+    { isForced: false, removedBytes: 10, rewrites: 1 },
+    { isForced: true, removedBytes: 10, rewrites: 1 },
+    { isForced: false, removedBytes: 0, rewrites: 0 },
+  ])(
+    "rewrites its AOF only if the server has truncated it: %j",
+    async ({ isForced, removedBytes, rewrites }) => {
+      const fileBytes = readdirSync(getDataPath("appendonlydir"))
+        .filter((name) => !name.endsWith(".manifest"))
+        .reduce((sum, name) => sum + statSync(getDataPath(`appendonlydir/${name}`)).size, 0);
+      const size = `aof_current_size:${fileBytes + removedBytes}`;
+      const info = ["server_time_usec:7000000", "loading:0", "aof_enabled:1", size, "role:master", ""];
+      for (const reply of ["info", "watched"])
+        writeFileSync(join(stubDataDir, `${MASTER_PORT}.${reply}`), info.join("\r\n"));
+      writeFileSync(join(stubDataDir, "asked"), "");
+      if (isForced) writeFileSync(paths.force(NODE), "");
+      await startNode(NODE);
+      const readAsked = () => readFileSync(join(stubDataDir, "asked"), "utf8");
+      const readLastSeen = () => readFileSync(join(paths.redis(NODE), "last-seen"), "utf8");
+      await expect.poll(readLastSeen, { timeout: 20_000 }).toContain(" 7 ");
+      if (!isForced) await expect.poll(readAsked, { timeout: 20_000 }).toContain("min-replicas-to-write");
+      const [whileFenced = ""] = readAsked().split("min-replicas-to-write");
+      expect(whileFenced.match(/BGREWRITEAOF/g) ?? []).toHaveLength(rewrites);
+    },
+  );
+
   it("waits instead of starting with null bytes in its AOF if the repaired copy is incomplete", async () => {
     const file = getDataPath("appendonlydir/appendonly.aof.1.incr.aof");
     writeFileSync(file, "data\0\0");

@@ -60,6 +60,7 @@ finish_start() {
         fi
         ;;
       master)
+        rewrite_truncated_aof
         read_clock
         polled_at=$now
         poll_sentinels

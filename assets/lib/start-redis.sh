@@ -223,7 +223,7 @@ exec_redis() {
   server_pid=$$ server_identity=$identity
   # Fork twice. The server would never reap a direct child, which would remain a zombie.
   (
-    watch_files &
+    watch_files "$role" &
     { [ "$role" = forced ] || finish_start; finish_rdb_start; } &
   )
   # shellcheck disable=SC2086 # an option with a value

@@ -760,16 +760,20 @@ is_aof_complete() {
   fi
 }
 
+# measure_aof: sets `aof_bytes` to the total size of the AOF's base and incremental files.
+measure_aof() {
+  # shellcheck disable=SC2012 # stat differs between platforms, and BusyBox's wc reads the whole file
+  aof_bytes=$(LS_BLOCK_SIZE=1 ls -lnL "$DATA_DIR/$AOF_DIR/$AOF_FILE".*.base.* "$DATA_DIR/$AOF_DIR/$AOF_FILE".*.incr.aof 2>/dev/null |
+    awk '{ bytes += $5 } END { printf "%.0f", bytes }')
+}
+
 # has_aof_shrunk: succeeds if the AOF is older or shorter than at the last observation. A power cut may remove its last
 # bytes, which lost_unsynced_writes covers. Call read_manifest first.
 has_aof_shrunk() {
   read_last_seen && [ "$aof_base" -le "$seen_base" ] || return 1
   [ "$aof_base" -eq "$seen_base" ] || return 0
   [ "$seen_boot_id" = "$boot_id" ] || [ -e "$clean_stop_file" ] || return 1
-  aof_bytes=0
-  for file in "$DATA_DIR/$AOF_DIR/$AOF_FILE".*.base.* "$DATA_DIR/$AOF_DIR/$AOF_FILE".*.incr.aof; do
-    [ ! -f "$file" ] || aof_bytes=$((aof_bytes + $(wc -c <"$file")))
-  done
+  measure_aof
   [ "$aof_bytes" -lt "$seen_bytes" ]
 }
 
@@ -840,6 +844,20 @@ parse_info() {
   done
 }
 
+# rewrite_truncated_aof: starts an AOF rewrite if the server has removed an incomplete last command while it loaded the AOF.
+# If that command was part of a transaction, its MULTI stays in the file, and the next load discards all later writes as an
+# unfinished transaction (loadSingleAppendOnlyFile in the Redis source). `aof_current_size` still includes the removed bytes,
+# which reveals the truncation, and would mislead has_aof_shrunk. Only the first call acts. Make it before the server accepts
+# writes, because those that follow `info`, its reply to INFO, can hide the difference.
+rewrite_truncated_aof() {
+  [ -z "${is_aof_measured:-}" ] || return 0
+  is_aof_measured=yes
+  parse_info
+  measure_aof
+  [ "$aof_bytes" -lt "$aof_size" ] || return 0
+  log_message "its AOF ended with an incomplete command; requested a rewrite: $(query_self BGREWRITEAOF </dev/null)"
+}
+
 # observe_files: updates both records from `info`, the server's reply to INFO. An ordinary rewrite leaves the AOF
 # complete, so it changes no evidence. Neither does a broken link, so that a promoted replica keeps its evidence.
 observe_files() {
@@ -861,8 +879,8 @@ observe_files() {
   record_observation "$observed_bytes"
 }
 
-# watch_files: runs observe_files until the server exits: every 3 s on a replica in sync, and otherwise every second. A
-# server that does not reply keeps its evidence. Runs in the background.
+# watch_files ROLE: runs observe_files until the server exits: every 3 s on a replica in sync, and otherwise every second. A
+# server that does not reply keeps its evidence. ROLE is that of exec_redis. Runs in the background.
 watch_files() {
   trap '' HUP
   info='' interval=1
@@ -872,6 +890,7 @@ watch_files() {
     info=$(query_self INFO server persistence replication </dev/null) interval=1
     case $info in *"${nl}loading:0"* | BUSY*) remove_files "$starting_file" ;; esac # a forced start has no finish_start
     case $info in *aof_enabled:*) is_server_alive || return ;; *) info='' && continue ;; esac
+    case $1$info in forced*"${nl}loading:0"*) rewrite_truncated_aof ;; esac
     observe_files
     record_history
     case $info in *master_link_status:up*) [ "$observed_state" != current ] || interval=3 ;; esac
@@ -1268,6 +1287,7 @@ finish_start() {
         fi
         ;;
       master)
+        rewrite_truncated_aof
         read_clock
         polled_at=$now
         poll_sentinels
@@ -1527,7 +1547,7 @@ exec_redis() {
   server_pid=$$ server_identity=$identity
   # Fork twice. The server would never reap a direct child, which would remain a zombie.
   (
-    watch_files &
+    watch_files "$role" &
     { [ "$role" = forced ] || finish_start; finish_rdb_start; } &
   )
   # shellcheck disable=SC2086 # an option with a value

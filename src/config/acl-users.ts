@@ -257,7 +257,7 @@ const SENTINEL_QUERY_COMMANDS = [
 ];
 
 /** The rules that the scripts in assets/lib need on data nodes, in addition to those of a Sentinel. */
-const SCRIPT_NODE_RULES = ["+command", "+config|set", "+config|get", "+replicaof", "+echo"];
+const SCRIPT_NODE_RULES = ["+command", "+config|set", "+config|get", "+replicaof", "+echo", "+bgrewriteaof"];
 
 /** The rules that those scripts need on Sentinels, for safe start and for the switchover before a shutdown. */
 const SCRIPT_SENTINEL_RULES = [
