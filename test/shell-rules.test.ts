@@ -188,7 +188,7 @@ describe("preserving the old master's AOF", () => {
   const implementations: Record<string, () => unknown> = {
     "the start script": () =>
       runShell("has_current_files() { true; }; epoch=7; preserve_aof", {
-        CONF: writeTestFile("redis.conf", ""),
+        CONF: writeTestFile("redis.conf", "appendonly yes\n"),
       }),
     "the local runtime": () => {
       const local = structuredClone(topology);
