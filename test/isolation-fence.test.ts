@@ -177,7 +177,7 @@ describe("the decision to fence", () => {
     const setup = `
       reply() { for each in s2 s4 s6; do handle_probe_line "name m ip \${ADDRESS% *} port \${ADDRESS#* } last-ping-sent $1 down-after-milliseconds 1000 $each"; done; }
       now_ms=1000; handle_probe_line second
-      for now_ms in 2000 2700; do reply 600; handle_probe_line 'master 0 self'; reply 0; done`;
+      for time in 2000 2700; do now_ms=$time; reply 600; handle_probe_line 'master 0 self'; reply 0; done`;
     expect(simulate({ sentinels: [ok, ok, ok], replicas: [ok, ok], setup })).toEqual([]);
   });
 

@@ -1485,7 +1485,7 @@ describe("state files after a power failure", () => {
   it("keeps its configuration and waits if a full disk truncates the copy", async () => {
     // The file size limit is in blocks of 512 or 1,024 bytes: the small records fit, and the configuration does not.
     writeStub("sh", '#!/bin/sh\ntrap "" XFSZ\nulimit -f 2\nexec /bin/sh "$@"\n');
-    const fullConfig = `${"# padding\n".repeat(500)}requirepass secret\n`;
+    const fullConfig = `${"# padding\n".repeat(500)}appendonly yes\nrequirepass secret\n`;
     writeNodeFile("redis-master", "redis.conf", fullConfig);
     setSentinelViews(SELF, SELF, SELF);
     expect(await startNode("redis-master")).toMatch(/^waits: cannot write the start records/);

@@ -57,15 +57,11 @@ it("reports all inapplicable and unsupported settings together", () => {
   );
 });
 
-it("warns if a failover can complete before a partitioned master stops accepting writes", () => {
-  const listAdvice = (text: string) =>
-    parseTopology(`${KUBERNETES}${text}\n`, "/srv/vedette.yaml", "vedette.yaml").advice.map(
-      ({ message }) => message,
-    );
-  expect(listAdvice("failover: { detection: fast }").join()).toMatch(
-    /partitioned master accepts writes for up to 5s/,
-  );
-  expect(listAdvice("").join()).not.toMatch(/partitioned/);
+it("accepts fast detection, but no down-after that the isolation fence cannot meet", () => {
+  const parse = (text: string) =>
+    parseTopology(`${KUBERNETES}${text}\n`, "/srv/vedette.yaml", "vedette.yaml");
+  expect(() => parse("failover: { detection: fast }")).not.toThrow();
+  expect(() => parse("sentinel: { downAfter: 999ms }")).toThrow(/must be at least 1s/);
 });
 
 it("accepts custom labels and chart values, but rejects reserved labels and values that other keys determine", () => {
