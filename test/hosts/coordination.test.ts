@@ -54,7 +54,7 @@ describe.runIf(CAN_INJECT_FAULTS)("coordination between hosts", () => {
     );
     const { code, err } = await cluster.runOn(a, "stop", cluster.getNode(a), "--yes");
     expect(code).toBe(1);
-    expect(err).toMatch(new RegExp(`host ${b} is unreachable: the agent at \\S+ belongs to host "${a}"`));
+    expect(err).toMatch(new RegExp(`host ${b} is unreachable \\(the agent at \\S+ belongs to host "${a}"`));
     expect((await cluster.runOn(b, "health")).code).toBe(0);
   });
 
@@ -78,7 +78,7 @@ describe.runIf(CAN_INJECT_FAULTS)("coordination between hosts", () => {
   it("stops an operation that loses a host, and updates that host with the next one", async () => {
     const masterHost = await cluster.getMasterHost();
     const [lost = "", other = ""] = HOST_NAMES.filter((host) => host !== masterHost);
-    await cluster.vedetteOn(masterHost, "pause", "--yes");
+    await cluster.vedetteOn(masterHost, "pause", "--for", "30m", "--yes");
     const output = await holdLease(masterHost);
     await partition([lost], async () => {
       await waitFor(

@@ -35,7 +35,7 @@ describe.runIf(CAN_INJECT_FAULTS)("the runbook for two of three hosts that are l
     const [backup = [], up = [], ...others] = readRunbookCommands(survivor);
     expect([backup, others]).toEqual([["backup"], []]);
     await cluster.vedette(...backup);
-    await Promise.all(lost.map((host) => controlHost("wipe", host)));
+    for (const host of lost) await controlHost("wipe", host);
     await cluster.vedette(...up, "--yes");
 
     await cluster.waitUntilHealthy();

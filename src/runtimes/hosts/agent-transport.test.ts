@@ -144,7 +144,7 @@ describe("calls to an agent", () => {
         .createProxy(10_000)
         .locks.acquire({} as never),
     ).rejects.toMatchObject({
-      message: `host a is unreachable: the agent at 127.0.0.1:${port} belongs to host "b"`,
+      message: `host a is unreachable: the agent at 127.0.0.1:${port} belongs to host "b", so the address or its route is wrong`,
       next: expect.stringContaining("correct the address of a"),
     });
     expect(calls).toBe(0);

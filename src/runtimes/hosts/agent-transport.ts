@@ -240,7 +240,7 @@ export class AgentConnection {
     if (reply.otherHost !== undefined)
       throw new HostUnreachableError(
         hostName,
-        `the agent at ${formatHostPort({ host, port })} belongs to host ${JSON.stringify(reply.otherHost)}`,
+        `the agent at ${formatHostPort({ host, port })} belongs to host ${JSON.stringify(reply.otherHost)}, so the address or its route is wrong`,
         advise`correct the address of ${hostName} in ${CONFIG_FILE} or its route, then run ${vedette`up`} from a workstation`,
       );
     if (reply.error === undefined) return reply.result;
