@@ -26,7 +26,7 @@ const SAMPLE_COUNT = 100;
 
 export interface RdbSnapshotMetadata {
   expected: ExpectedContents;
-  /** The time of the snapshot on the source's clock (Unix time in ms). */
+  /** The time of the snapshot (Unix time in ms). It decides about retention, so it is never the source's time. */
   time: number;
   version: string | null;
   memoryBytes: number;
@@ -133,7 +133,7 @@ async function chooseSamples(ctx: Context, redis: RedisConnection): Promise<Map<
  * running.
  */
 async function tryStartSave(
-  { action, signal }: BackgroundSaveRequest,
+  { ctx, action, signal }: BackgroundSaveRequest,
   redis: RedisConnection,
   sampled: Map<number, string[]>,
 ): Promise<Omit<RdbSnapshotMetadata, "file" | "databases"> | null> {
@@ -163,9 +163,9 @@ async function tryStartSave(
     if (/in progress|child process is active|another/i.test(started.message)) return null;
     throw new VedetteError(`${action}: sending BGSAVE`, { cause: started });
   }
-  const now = parseTimeReply(time);
+  const sourceTime = parseTimeReply(time);
   const samples = queries.flatMap(({ sample }, i): SampledKey[] => {
-    const found = sample === null ? null : parseKeySample(sample.db, sample.key, replies[i], now);
+    const found = sample === null ? null : parseKeySample(sample.db, sample.key, replies[i], sourceTime);
     return found === null ? [] : [found];
   });
   const info = parseInfo(String(text));
@@ -176,7 +176,7 @@ async function tryStartSave(
       replId: getReplicationInfo(info).replId,
       samples,
     },
-    time: now,
+    time: ctx.clock.now(),
     version: getServerInfo(info).version,
     memoryBytes: getMemoryInfo(info).usedBytes ?? 0,
   };
