@@ -194,3 +194,6 @@ export function parseAofManifest(text: string): AofFiles | null {
   }
   return files;
 }
+
+/** The most that is read of a node's AOF manifest, in bytes. A real one has a short line for each file. */
+export const MAX_AOF_MANIFEST_BYTES = 1024 * 1024;

@@ -1,7 +1,7 @@
 import { buffer } from "node:stream/consumers";
 import type { NodeId } from "../../config/topology.ts";
 import type { Context } from "../../engine/context.ts";
-import { parseAofManifest } from "../../redis/aof-format.ts";
+import { MAX_AOF_MANIFEST_BYTES, parseAofManifest } from "../../redis/aof-format.ts";
 import { getTaskHardLinkDir, type DataFile } from "../../runtimes/interface/node-data.ts";
 import type { AofLayout } from "./locate-divergence.ts";
 
@@ -61,14 +61,15 @@ export function releasePreservedSet(
   );
 }
 
-/** Opens a file of a set at byte `start`. */
+/** Opens a file of a set at byte `start`, and reads it up to `end`. */
 export function readPreservedFile(
   { runtime }: Context,
   { node, prefix }: PreservedSet,
   name: string,
   start = 0,
+  end?: number,
 ) {
-  return runtime.data.read(node, `${PRESERVED_DIR}/${prefix}${name}`, start);
+  return runtime.data.read(node, `${PRESERVED_DIR}/${prefix}${name}`, start, end);
 }
 
 /**
@@ -78,7 +79,8 @@ export function readPreservedFile(
 export async function readAofLayout(ctx: Context, set: PreservedSet): Promise<AofLayout | null> {
   const manifest = set.files.find(({ name }) => name.endsWith(".manifest"));
   if (manifest === undefined || set.files.some(({ name }) => name.startsWith("temp-"))) return null;
-  const listed = parseAofManifest(String(await buffer(await readPreservedFile(ctx, set, manifest.name))));
+  const text = await buffer(await readPreservedFile(ctx, set, manifest.name, 0, MAX_AOF_MANIFEST_BYTES));
+  const listed = parseAofManifest(String(text));
   const base = set.files.find(({ name }) => name === listed?.base);
   const increments = (listed?.increments ?? [])
     .flatMap((name) => set.files.filter((file) => file.name === name))

@@ -70,7 +70,7 @@ export function createHostsRuntime(
   const data = createHostsDataFileManager(getHost);
   const passwords = createPasswordRotator(cluster);
   const certificates = createCertificateManager(cluster);
-  const mirrors = new RemoteLogMirrors();
+  const mirrors = new RemoteLogMirrors(topology.logs);
   const logSources = listLogSources(topology);
   const publishAfter = (change: Promise<void>) => change.then(() => store.publishSecrets());
   return {

@@ -82,6 +82,15 @@ describe("a compromised server agent", () => {
     await expect(files.read("/file")).rejects.toThrow("the reply exceeds");
   });
 
+  it("cannot send more of a file than was requested", async () => {
+    const { data } = await connectTo(
+      createServer((_, response) =>
+        response.setHeader("content-type", "application/octet-stream").end("0123456789"),
+      ),
+    );
+    expect(await text(await data.read("redis-a", "dump.rdb", 2, 5))).toBe("012");
+  });
+
   it("delays only one observation by hanging", async () => {
     vi.useFakeTimers();
     onTestFinished(() => void vi.useRealTimers());

@@ -7,6 +7,7 @@ import { describeError, getErrorCode, toSingleLine, VedetteError } from "../../b
 import { tryParseJson } from "../../base/file-reads.ts";
 import { isPlainFileName, isPlainRelativePath } from "../../base/paths.ts";
 import { advise, shell } from "../../base/remedy.ts";
+import { truncateStream } from "../../base/truncate-stream.ts";
 import type { ServerAccess } from "../local/server-access.ts";
 
 // The calls from a host's agent to its server agent: `POST /PART/METHOD` over a Unix socket, with the arguments as
@@ -73,7 +74,12 @@ const REPLIES: ReplySchemas = {
     ensureDir: NOTHING,
     applySettings: NOTHING,
     list: z.array(
-      z.object({ path: TEXT, identity: TEXT.regex(/^\d+-\d+$/), bytes: NUMBER, modifiedAtMs: NUMBER }),
+      z.object({
+        path: TEXT,
+        identity: TEXT.regex(/^\d+-\d+$/),
+        bytes: z.int().min(0),
+        modifiedAtMs: NUMBER,
+      }),
     ),
     read: STREAM,
     formatTail: TEXT,
@@ -157,7 +163,12 @@ export function connectToServerAgent(socketPath: string): ServerAccess {
     ]);
     return [part, Object.fromEntries(methods)];
   });
-  return Object.fromEntries(parts) as ServerAccess;
+  const access = Object.fromEntries(parts) as ServerAccess;
+  const read: ServerAccess["data"]["read"] = async (id, path, start, end) => {
+    const content = await access.data.read(id, path, start, end);
+    return end === undefined ? content : truncateStream(content, end - start);
+  };
+  return { ...access, data: { ...access.data, read } };
 }
 
 /**

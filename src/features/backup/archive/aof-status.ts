@@ -4,7 +4,7 @@ import { advise, APPLY_CONFIG } from "../../../base/remedy.ts";
 import type { RedisStatus, Snapshot } from "../../../cluster/snapshot.ts";
 import type { RedisNode } from "../../../config/topology.ts";
 import { SLOW_QUERY_TIMEOUT_MS, withNodeConnection, type Context } from "../../../engine/context.ts";
-import { parseAofManifest, type AofFiles } from "../../../redis/aof-format.ts";
+import { MAX_AOF_MANIFEST_BYTES, parseAofManifest, type AofFiles } from "../../../redis/aof-format.ts";
 import { queryInfo, type RedisConnection } from "../../../redis/connection.ts";
 import {
   getPersistenceInfo,
@@ -64,7 +64,9 @@ export async function readAofStatus(
 ): Promise<AofStatus | null> {
   const listed = await ctx.runtime.data.list(node.id, dir);
   if (!listed.some(({ name }) => name === manifest)) return null;
-  const text = await buffer(await ctx.runtime.data.read(node.id, `${dir}/${manifest}`, 0));
+  const text = await buffer(
+    await ctx.runtime.data.read(node.id, `${dir}/${manifest}`, 0, MAX_AOF_MANIFEST_BYTES),
+  );
   const files = parseAofManifest(text.toString("utf8"));
   const base = listed.find(({ name }) => name === files?.base);
   if (files === null || base === undefined) return null;
