@@ -1,4 +1,5 @@
 import { advise, shell, START_PROCESSES, vedette, type Advice } from "../../base/remedy.ts";
+import { shellQuoteIfNeeded } from "../../base/shell-quote.ts";
 import { formatUtcTime } from "../../base/units.ts";
 import { CONTAINER_DATA_DIR } from "../../config/container-view.ts";
 import { getContainerName } from "../../config/settings/docker-settings.ts";
@@ -52,9 +53,12 @@ function buildCommands(
     case "local":
       return { restore: vedette`restore ${getSource(path)}`, remove: shell`rm -r ${path}` };
     case "hosts": {
-      // Only the server user can read the files, and `-h` keeps its links out of the copy. The agent deletes the copy later.
+      // Only the server user can read the files, so it controls the archive. With `--to-command`, tar creates no link
+      // and follows no path from it. The agent deletes the copy later.
       const hostCopy = `${stateDir}/transfers/files/kept-${node.id}`;
-      const copyFiles = shell`sudo -u ${SERVER_USER} tar -chC ${path} . | sudo -u ${HOST_USER} tar -xm --one-top-level=${hostCopy}`;
+      const quotedCopy = shellQuoteIfNeeded(hostCopy);
+      const writeFile = `mkdir -p ${quotedCopy} && cat >${quotedCopy}/"\${TAR_FILENAME##*/}"`;
+      const copyFiles = shell`sudo -u ${SERVER_USER} tar -chC ${path} . | sudo -u ${HOST_USER} tar -x --to-command=${writeFile}`;
       return {
         restore: advise`${copyFiles}, then ${shell`sudo vedette-${name} restore ${getSource(hostCopy)}`} on host ${node.hostName ?? ""}`,
         remove: advise`${shell`sudo -u ${SERVER_USER} rm -r ${path}`} there`,
