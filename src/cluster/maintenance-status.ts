@@ -89,6 +89,8 @@ export interface LostWritesStatus {
   /** `node` is the old master, which had the only copy of the writes; `to` is the new master. */
   node: NodeId;
   to: NodeId;
+  /** When the writes were saved (wall clock ms). `lostWrites.keep` counts from then. */
+  at: number;
   commands: number;
   /** Why more writes may be lost than `commands`, or null if the count is exact. */
   incompleteReason: string | null;
@@ -108,6 +110,9 @@ export interface UnknownLossStatus {
   from: NodeId | null;
   to: NodeId | null;
   reason: string;
+  /** The sets of preserved files. They are deleted `lostWrites.keep` after `updatedAt` (wall clock ms). */
+  files: readonly unknown[];
+  updatedAt: number;
 }
 
 /** The most recent time that the supervisor detected one kind of overload. */

@@ -1,7 +1,7 @@
 import prettyBytes from "pretty-bytes";
 import { advise, vedette } from "../../base/remedy.ts";
 import { createFinding, type Finding } from "../finding.ts";
-import { pluralize } from "../../base/units.ts";
+import { formatUtcTime, pluralize } from "../../base/units.ts";
 import type { LostWritesStatus, UnknownLossStatus, UnreadableLostWrites } from "../maintenance-status.ts";
 import type { SnapshotWithTopology } from "../cluster-view.ts";
 
@@ -34,27 +34,37 @@ export function describeFailover({
  * writes silently, although it had acknowledged them to clients.
  */
 export function checkLostWrites({
+  topology,
   snapshot: { lostWrites = [], unreadableLostWrites = [], unknownLosses = [] },
 }: SnapshotWithTopology): Finding[] {
+  const { keepMs } = topology.lostWrites;
   return [
-    ...lostWrites.map(createLostWritesFinding),
+    ...lostWrites.map((lost) => createLostWritesFinding(lost, keepMs)),
     ...unreadableLostWrites.map(createUnreadableLostWritesFinding),
-    ...unknownLosses.slice(-1).map((last) => createUnknownLossFinding(last, unknownLosses.length - 1)),
+    ...unknownLosses.slice(-1).map((last) => createUnknownLossFinding(last, unknownLosses, keepMs)),
   ];
 }
 
-function createLostWritesFinding(lost: LostWritesStatus): Finding {
+function createLostWritesFinding(lost: LostWritesStatus, keepMs: number): Finding {
   return createFinding("WRITES_DROPPED", "warning", lost.node, {
-    message: `${describeLostWrites(lost)} (saved for replay): ${lost.cause}`,
+    message: `${describeLostWrites(lost)} (saved for replay until ${formatUtcTime(lost.at + keepMs)}): ${lost.cause}`,
     action: advise`run ${vedette`lost-writes ${lost.id}`} to show the writes, and add --apply to replay them or --delete to delete them; ${lost.advice}`,
   });
 }
 
-function createUnknownLossFinding(last: UnknownLossStatus, earlierCount: number): Finding {
+function createUnknownLossFinding(
+  last: UnknownLossStatus,
+  all: readonly UnknownLossStatus[],
+  keepMs: number,
+): Finding {
+  const earlierCount = all.length - 1;
+  const times = all.filter(({ files }) => files.length > 0).map(({ updatedAt }) => updatedAt + keepMs);
+  const deletion =
+    times.length === 0 ? "" : `; preserved files will be deleted from ${formatUtcTime(Math.min(...times))}`;
   const earlier =
     earlierCount === 0 ? "" : `; the same is unknown for ${pluralize(earlierCount, "earlier failover")}`;
   return createFinding("LOST_WRITES_UNKNOWN", "info", null, {
-    message: `it is unknown whether ${describeFailover(last)} lost writes: ${last.reason}${earlier}`,
+    message: `it is unknown whether ${describeFailover(last)} lost writes: ${last.reason}${earlier}${deletion}`,
     action: advise`run ${vedette`lost-writes`} to list the entries and the commands that close them`,
   });
 }

@@ -121,7 +121,7 @@ export const REPLICATION_FINDINGS = {
     severities: ["warning"],
     risk: "writes that were acknowledged to clients are missing from the data",
     meaning:
-      "A failover lost writes that the old master had acknowledged but not replicated. Vedette has saved them. The finding stays until you replay or delete them.",
+      "A failover lost writes that the old master had acknowledged but not replicated. Vedette has saved them. The finding stays until you replay or delete them, or until Vedette deletes them after `lostWrites.keep`.",
     action:
       "Run `vedette lost-writes` to show the writes. Add `--apply` to replay those whose keys have not changed since, or `--delete` to discard them.",
   },
@@ -132,7 +132,7 @@ export const REPLICATION_FINDINGS = {
     severities: ["info"],
     risk: "acknowledged writes may be missing, and any preserved files use disk space",
     meaning:
-      "Vedette could prove neither that a failover lost writes nor that it lost none, for example because no supervisor observed it. Any files of the old master are preserved until you close the entry.",
+      "Vedette could prove neither that a failover lost writes nor that it lost none, for example because no supervisor observed it. Any files of the old master are preserved until you close the entry, but no longer than `lostWrites.keep`.",
     action:
       "Run `vedette lost-writes` to list the entries. Add an entry's ID and `--delete` to close it. If it has preserved files, `--export FILE` exports their writes first.",
   },

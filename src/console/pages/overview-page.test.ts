@@ -158,7 +158,15 @@ it("counts lost-write records that cannot be read and shows the command to inspe
 it("shows an unknown answer neither as a loss nor as none", async () => {
   const { snapshot } = buildDefaultCluster();
   const unknownLosses = [
-    { id: "20260101-000000-epoch-1", epoch: 1, from: "a", to: "b", reason: "unobserved" },
+    {
+      id: "20260101-000000-epoch-1",
+      epoch: 1,
+      from: "a",
+      to: "b",
+      reason: "unobserved",
+      files: [],
+      updatedAt: 0,
+    },
   ];
   const text = await renderOverview(buildDefaultCluster(), { snapshot: { ...snapshot, unknownLosses } });
   expect(text).toMatch(/class="tile">\s*<b[^>]*>unknown<\/b>\s*<[^>]*>writes lost in a failover/);
