@@ -1,14 +1,16 @@
-import { rmSync } from "node:fs";
+import { renameSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
 import * as z from "zod";
 import { syncToDisk } from "../../base/disk-sync.ts";
 import { VedetteError } from "../../base/errors.ts";
-import { readJson, replaceFileIfChanged, replaceJson } from "../../state/state-files.ts";
+import { tryReadDir } from "../../base/file-reads.ts";
+import { createPrivateDir, readJson, replaceFileIfChanged, replaceJson } from "../../state/state-files.ts";
 import type { StatePaths } from "../../state/state-paths.ts";
 import {
   clusterFilePathSchema,
   clusterStateSchema,
   compareRevisions,
+  SECRET_DIRS,
   type ClusterState,
   type ClusterStateSummary,
 } from "./cluster-state.ts";
@@ -48,6 +50,7 @@ export class ClusterStateFile {
     const previous = this.load();
     if (previous !== null && compareRevisions(state.revision, previous.state.revision) < 0)
       throw new VedetteError("saving the cluster state: this host has a newer revision");
+    if (previous === null) this.setAsideUnlistedSecrets(state);
     const earlier = new Set([...(previous?.deleted ?? []), ...Object.keys(previous?.state.files ?? {})]);
     const deleted = [...earlier].filter((path) => !Object.hasOwn(state.files, path));
     replaceJson(this.paths.clusterState, { state, deleted });
@@ -64,7 +67,26 @@ export class ClusterStateFile {
     for (const path of deleted) rmSync(join(this.paths.root, path), { force: true });
   }
 
+  /**
+   * Without its earlier state, this host cannot tell which secrets were deleted since, and would publish them again.
+   * A state without secrets is new, and this host's files may then be the only copy.
+   */
+  private setAsideUnlistedSecrets({ files, revision }: ClusterState): void {
+    if (!Object.keys(files).some((path) => SECRET_DIRS.includes(dirname(path)))) return;
+    const { root, clusterState } = this.paths;
+    for (const path of listSecretFiles(root).filter((each) => !Object.hasOwn(files, each))) {
+      const target = join(dirname(clusterState), `unlisted-${revision.token}`, path);
+      createPrivateDir(dirname(target));
+      renameSync(join(root, path), target);
+    }
+  }
+
   private load(): z.infer<typeof savedStateSchema> | null {
     return savedStateSchema.safeParse(readJson(this.paths.clusterState)).data ?? null;
   }
+}
+
+/** Lists the passwords and certificates in a state directory, by their paths in it. */
+export function listSecretFiles(root: string): string[] {
+  return SECRET_DIRS.flatMap((dir) => tryReadDir(join(root, dir)).map((name) => `${dir}/${name}`));
 }

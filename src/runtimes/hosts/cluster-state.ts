@@ -36,3 +36,6 @@ export interface HostStateSummary {
 export function compareRevisions(a: Revision, b: Revision): number {
   return a.token - b.token || a.write - b.write;
 }
+
+/** The directories in the state directory whose files all hosts need. */
+export const SECRET_DIRS = ["secrets", "tls"];

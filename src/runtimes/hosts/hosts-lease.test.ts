@@ -1,6 +1,7 @@
 import { renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, it, onTestFinished, vi } from "vitest";
+import * as z from "zod";
 import { InMemoryHosts } from "../../../test/support/in-memory-hosts.ts";
 import type { OperationKind } from "../../cluster/snapshot.ts";
 import { readText, replaceFile } from "../../state/state-files.ts";
@@ -24,7 +25,7 @@ async function acquire(
 ) {
   const group = hosts.openGroup(name, excluded);
   const environment = { group, clock: hosts.clock, onLost: () => {} };
-  const lease = await HostsLease.tryAcquire(environment, hosts.getPaths(name), { name: "up", kind });
+  const lease = await HostsLease.tryAcquire(environment, { name: "up", kind });
   if (!(lease instanceof HostsLease)) throw new Error(`${lease.holder?.name} holds the lease`);
   onTestFinished(() => lease.release());
   return { lease, group };
@@ -155,7 +156,7 @@ describe("cluster state", () => {
     renameSync(others.getPaths("c").clusterState, hosts.getPaths("c").clusterState);
     await expect(runOperation(hosts, "a")).rejects.toMatchObject({
       message: expect.stringContaining("the cluster state on host c belongs to another cluster"),
-      next: expect.stringContaining("sudo rm -r"),
+      next: expect.stringContaining("reinstall"),
     });
     expect(readEverywhere(hosts)).toEqual(["own", "own", "own"]);
   });
@@ -210,10 +211,38 @@ describe("secrets in the cluster state", () => {
     expect(readEverywhere(hosts, "secrets/app.previous")).toEqual(["first", "first", "first"]);
   });
 
+  it("sets aside the other secrets of a host without state, instead of publishing them", async () => {
+    const hosts = await createHostsWithSecret();
+    writeFileSync(hosts.getPaths("b").clusterState, "damaged");
+    writeFileSync(getFile(hosts, "b", "secrets/app.previous"), "revoked");
+    await publishSecrets(hosts, "b", () => {});
+    expect(readEverywhere(hosts, "secrets/app.previous")).toEqual([null, null, null]);
+    expect(readText(getFile(hosts, "b", "cluster-state/unlisted-2/secrets/app.previous"))).toBe("revoked");
+  });
+
+  it("keeps the secrets if no host has state", async () => {
+    const hosts = await createHostsWithSecret();
+    for (const name of NAMES) writeFileSync(hosts.getPaths(name).clusterState, "damaged");
+    await publishSecrets(hosts, "b", () => {});
+    expect(readEverywhere(hosts, "secrets/app")).toEqual(["first", "first", "first"]);
+  });
+
   it("restores a damaged secret before an operation, instead of spreading the damage", async () => {
     const hosts = await createHostsWithSecret();
     writeFileSync(getFile(hosts, "b", "secrets/app"), "");
     await publishSecrets(hosts, "b", () => {});
     expect(readEverywhere(hosts, "secrets/app")).toEqual(["first", "first", "first"]);
   });
+});
+
+it("deletes a cluster record that this host has outside the cluster state", async () => {
+  const hosts = new InMemoryHosts();
+  const record = { name: "restore", scope: "cluster", schema: z.string() } as const;
+  replaceFile(getFile(hosts, "a", FILE), '"stray"');
+  const store = hosts.openStore("a");
+  const lease = await store.acquireLease("restore", "change");
+  onTestFinished(() => lease.release());
+  expect(await store.read(record)).toBe("stray");
+  await store.write(record, null);
+  expect(await store.read(record)).toBeNull();
 });

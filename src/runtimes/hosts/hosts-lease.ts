@@ -1,13 +1,11 @@
 import { randomUUID } from "node:crypto";
-import { dirname } from "node:path";
 import { pollUntil } from "../../base/clock.ts";
 import { createRefusalError, VedetteError } from "../../base/errors.ts";
-import { advise, shell, vedette } from "../../base/remedy.ts";
+import { advise, vedette } from "../../base/remedy.ts";
 import { formatHostNames } from "../../cluster/host-status.ts";
 import type { OperationKind } from "../../cluster/snapshot.ts";
 import type { Lease } from "../../state/cluster-store.ts";
 import type { LockRecord } from "../../state/file-locks.ts";
-import type { StatePaths } from "../../state/state-paths.ts";
 import { REPAIR_WAIT_TIMEOUT_MS } from "../control-plane/file-store.ts";
 import { HostUnreachableError } from "./agent-transport.ts";
 import { decideStateSource, type StateSourceDecision } from "./cluster-state-decision.ts";
@@ -50,7 +48,6 @@ export class HostsLease implements Lease {
    */
   static async tryAcquire(
     environment: LockEnvironment,
-    paths: StatePaths,
     { name, kind }: { name: string; kind: OperationKind },
   ): Promise<HostsLease | { holder: LockRecord | null }> {
     const { group } = environment;
@@ -67,7 +64,7 @@ export class HostsLease implements Lease {
     const lease = new HostsLease(environment, lock, name, kind, token);
     group.leaseId = lock.id;
     try {
-      if (kind !== "repair") await lease.copyNewestState(paths);
+      if (kind !== "repair") await lease.copyNewestState();
       return lease;
     } catch (error) {
       await lease.release();
@@ -131,7 +128,7 @@ export class HostsLease implements Lease {
   }
 
   /** Writes before the operation acts, so that no later operation can go back to a state that this one did not see. */
-  private async copyNewestState(paths: StatePaths): Promise<void> {
+  private async copyNewestState(): Promise<void> {
     const { group } = this.environment;
     const summaries = await group.callAll((api) => api.state.getSummary());
     const locked = group.members.map(({ name }, index) => ({
@@ -139,7 +136,7 @@ export class HostsLease implements Lease {
       summary: summaries[index] ?? null,
     }));
     const decision = decideStateSource(locked, group.members.length + group.excluded.length);
-    if (decision.do === "refuse") throw createStateError(group, paths, this.name, decision);
+    if (decision.do === "refuse") throw createStateError(group, this.name, decision);
     const newest =
       decision.do === "create"
         ? { id: randomUUID(), excluded: [], files: {} }
@@ -210,7 +207,6 @@ function createUnavailableError(
 
 function createStateError(
   { excluded, majority }: HostGroup,
-  paths: StatePaths,
   operation: string,
   { cause, hostNames }: StateSourceDecision & { do: "refuse" },
 ): VedetteError {
@@ -218,7 +214,7 @@ function createStateError(
   if (cause === "foreign-state")
     return createRefusalError(
       `starting ${operation}: the cluster state on ${hosts} belongs to another cluster than that on other hosts`,
-      advise`check the entries in \`hosts\`; to discard a host's passwords and records, run ${shell`sudo rm -r ${dirname(paths.clusterState)}`} on it, then run ${vedette`up`}`,
+      advise`check the entries in \`hosts\`; to use such a host for this cluster, copy the data and backups that you need from it, reinstall it, and run ${vedette`up`} from a workstation`,
     );
   return createRefusalError(
     `starting ${operation}: there is no cluster state on ${hosts}, so fewer than ${majority} hosts with state remain, and the newest may be only on ${formatHostNames(excluded)}`,

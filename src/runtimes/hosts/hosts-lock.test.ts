@@ -78,7 +78,6 @@ describe("lease on several hosts", () => {
     await acquire(hosts.openStore("c"), "restart of c", "repair");
     const operation = HostsLease.tryAcquire(
       { group: hosts.openGroup("a"), clock: hosts.clock, onLost: () => {} },
-      hosts.getPaths("a"),
       { name: "up", kind: "change" },
     );
     expect(await operation).toMatchObject({ holder: { name: "restart of b" } });
@@ -91,7 +90,6 @@ describe("lease on several hosts", () => {
     await acquire(hosts.openStore("a", ["b"]), "restart");
     const operation = HostsLease.tryAcquire(
       { group: hosts.openGroup("b", ["a"]), clock: hosts.clock, onLost: () => {} },
-      hosts.getPaths("b"),
       { name: "up", kind: "change" },
     );
     expect(await operation).toMatchObject({ holder: { name: "restart", remoteHolder: { hostName: "a" } } });
@@ -147,7 +145,7 @@ describe("lease on several hosts", () => {
     const group = hosts.openGroup("a");
     const { locks } = hosts.getAgent("a");
     const environment = { group, clock: hosts.clock, onLost: () => {} };
-    await HostsLease.tryAcquire(environment, hosts.getPaths("a"), { name: "restart", kind: "repair" });
+    await HostsLease.tryAcquire(environment, { name: "restart", kind: "repair" });
     const call = { method: "control.stop", leaseId: group.leaseId };
     await locks.runWithLease(call, "lease", async () => {
       hosts.advance(LOCK_TTL_MS);

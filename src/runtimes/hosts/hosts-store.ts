@@ -1,8 +1,7 @@
-import { writeSync } from "node:fs";
+import { rmSync, writeSync } from "node:fs";
 import { dirname, join } from "node:path";
 import type { Clock } from "../../base/clock.ts";
 import { tryOrNull, VedetteError } from "../../base/errors.ts";
-import { tryReadDir } from "../../base/file-reads.ts";
 import { advise, CONFIG_FILE, vedette } from "../../base/remedy.ts";
 import type { OperationKind } from "../../cluster/snapshot.ts";
 import type { Topology } from "../../config/topology.ts";
@@ -29,6 +28,8 @@ import {
   WAIT_NOTICE_DELAY_MS,
 } from "../control-plane/file-store.ts";
 import { LOCK_TTL_MS } from "./agent-locks.ts";
+import { listSecretFiles } from "./cluster-state-file.ts";
+import { SECRET_DIRS } from "./cluster-state.ts";
 import type { HostAgent, HostGroup } from "./host-group.ts";
 import { HostsLease } from "./hosts-lease.ts";
 import { HostsLock, type LockEnvironment } from "./hosts-lock.ts";
@@ -43,9 +44,6 @@ import {
 } from "./records/host-records.ts";
 import { followMergedHistory, readMergedHistory } from "./records/merged-history.ts";
 import { RecordFetcher } from "./records/record-fetcher.ts";
-
-/** The directories in the state directory whose files all hosts need. */
-const SECRET_DIRS = ["secrets", "tls"];
 
 const LOCK_RETRY_INTERVAL_MS = 100;
 
@@ -98,7 +96,7 @@ export class HostsClusterStore extends FileClusterStore {
     const { clock } = this;
     const startedAt = clock.monotonic();
     for (let isReported = false; ;) {
-      const result = await HostsLease.tryAcquire(this.lockEnvironment, this.paths, { name, kind });
+      const result = await HostsLease.tryAcquire(this.lockEnvironment, { name, kind });
       if (result instanceof HostsLease) {
         this.lastLease = result;
         HostsClusterStore.lastLeaseHolder = this;
@@ -146,6 +144,8 @@ export class HostsClusterStore extends FileClusterStore {
     const content = formatRecord(value);
     if (lease.kind === "repair") return writeAmendment(topology, name, content);
     await lease.writeFiles({ [`${name}.json`]: content && avoidAmendments(topology, name, content) });
+    // An agent that has lost its earlier state does not know that the file belonged to it.
+    if (content === null) rmSync(getRecordFile(this.paths.root, name), { force: true });
   }
 
   override async update<T>(record: StateRecord<T>, change: (before: T | null) => T | null): Promise<void> {
@@ -164,9 +164,7 @@ export class HostsClusterStore extends FileClusterStore {
   async publishSecrets(): Promise<void> {
     const { lease, paths } = this;
     if (lease === null) throw new Error("the secrets were changed without the lease");
-    const onDisk = SECRET_DIRS.flatMap((dir) =>
-      tryReadDir(join(paths.root, dir)).map((name) => `${dir}/${name}`),
-    );
+    const onDisk = listSecretFiles(paths.root);
     const names = [...onDisk, ...lease.paths.filter((path) => SECRET_DIRS.includes(dirname(path)))];
     await lease.writeFiles(Object.fromEntries(names.map((name) => [name, readText(join(paths.root, name))])));
   }

@@ -144,7 +144,7 @@ class Schedule {
     for (let attempt = 0; attempt < 6; attempt += 1) {
       const { acknowledged, lastToken } = this;
       const request = { name, kind: isRepair ? "repair" : "change" } as const;
-      const lease = await HostsLease.tryAcquire({ group, clock, onLost }, process.host.paths, request);
+      const lease = await HostsLease.tryAcquire({ group, clock, onLost }, request);
       if (!(lease instanceof HostsLease)) {
         await clock.sleep(this.random() * 3_000);
         continue;
