@@ -1,4 +1,4 @@
-import { renameSync, rmSync } from "node:fs";
+import { renameSync, rmSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
 import * as z from "zod";
 import { syncToDisk } from "../../base/disk-sync.ts";
@@ -86,7 +86,11 @@ export class ClusterStateFile {
   }
 }
 
-/** Lists the passwords and certificates in a state directory, by their paths in it. */
+/** Lists the passwords and certificates in a state directory, by their paths in it. Omits other entries, such as `app~`. */
 export function listSecretFiles(root: string): string[] {
-  return SECRET_DIRS.flatMap((dir) => tryReadDir(join(root, dir)).map((name) => `${dir}/${name}`));
+  return SECRET_DIRS.flatMap((dir) => tryReadDir(join(root, dir)).map((name) => `${dir}/${name}`)).filter(
+    (path) =>
+      clusterFilePathSchema.safeParse(path).success &&
+      statSync(join(root, path), { throwIfNoEntry: false })?.isFile() === true,
+  );
 }

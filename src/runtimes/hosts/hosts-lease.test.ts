@@ -227,6 +227,14 @@ describe("secrets in the cluster state", () => {
     expect(readEverywhere(hosts, "secrets/app")).toEqual(["first", "first", "first"]);
   });
 
+  it("ignores an editor's backup file and a subdirectory", async () => {
+    const hosts = await createHostsWithSecret();
+    await publishSecrets(hosts, "b", () => {
+      for (const path of ["secrets/app~", "secrets/old/app"]) replaceFile(getFile(hosts, "b", path), "old");
+    });
+    expect(readEverywhere(hosts, "secrets/app~")).toEqual([null, "old", null]);
+  });
+
   it("restores a damaged secret before an operation, instead of spreading the damage", async () => {
     const hosts = await createHostsWithSecret();
     writeFileSync(getFile(hosts, "b", "secrets/app"), "");
