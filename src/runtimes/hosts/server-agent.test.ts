@@ -41,6 +41,12 @@ describe("a server agent", () => {
     await expect(data.read("redis-a", "missing", 0)).rejects.toMatchObject({ systemCode: "ENOENT" });
   });
 
+  it("reports an unusable logs.dir as a usage error", async () => {
+    const { logs, paths } = await startServerAgent();
+    const settings = { dir: join(paths.serverRoot, "logs"), group: null, maxBytes: 1024, keep: 1 };
+    await expect(logs.applySettings(settings as never)).rejects.toMatchObject({ code: "USAGE", exitCode: 2 });
+  });
+
   it("may take minutes to search a large AOF", async () => {
     const server = createServer();
     const { files } = await connectTo(server);

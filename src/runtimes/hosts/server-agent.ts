@@ -3,7 +3,15 @@ import { Readable } from "node:stream";
 import { json } from "node:stream/consumers";
 import { pipeline } from "node:stream/promises";
 import * as z from "zod";
-import { describeError, getErrorCode, toSingleLine, VedetteError } from "../../base/errors.ts";
+import {
+  classifyError,
+  describeError,
+  ERROR_CODES,
+  getErrorCode,
+  toSingleLine,
+  UsageError,
+  VedetteError,
+} from "../../base/errors.ts";
 import { tryParseJson } from "../../base/file-reads.ts";
 import { isPlainFileName, isPlainRelativePath } from "../../base/paths.ts";
 import { advise, shell } from "../../base/remedy.ts";
@@ -106,7 +114,12 @@ const REPLIES: ReplySchemas = {
   uploads: { create: TEXT, deleteAll: NOTHING },
 };
 
-const ERROR_REPLY = z.object({ message: TEXT, next: TEXT.nullable(), systemCode: TEXT.nullable() });
+const ERROR_REPLY = z.object({
+  code: z.enum(ERROR_CODES),
+  message: TEXT,
+  next: TEXT.nullable(),
+  systemCode: TEXT.nullable(),
+});
 
 /** Matches the calls whose duration depends on the amount of data. */
 const UNLIMITED_CALL =
@@ -134,7 +147,12 @@ export function createServerAgentServer(access: ServerAccess): Server {
         : void response.end(JSON.stringify({ result }));
     const sendError = (error: unknown) => {
       const next = error instanceof VedetteError ? error.next : null;
-      const reply = { message: describeError(error), next, systemCode: getErrorCode(error) };
+      const reply = {
+        code: classifyError(error),
+        message: describeError(error),
+        next,
+        systemCode: getErrorCode(error),
+      };
       response.end(JSON.stringify({ error: reply }));
     };
     invoke(call)
@@ -210,8 +228,12 @@ function parseReply(path: string, schema: z.ZodType, reply: unknown): unknown {
     .object({ result: z.unknown().optional(), error: ERROR_REPLY.optional() })
     .safeParse(reply).data;
   if (envelope?.error !== undefined) {
-    const { message, next, systemCode } = envelope.error;
-    throw Object.assign(new VedetteError(toSingleLine(message), { next }), { systemCode });
+    const { code, message, next, systemCode } = envelope.error;
+    const error =
+      code === "USAGE" || code === "INVALID_CONFIG"
+        ? new UsageError(toSingleLine(message), { code, next })
+        : new VedetteError(toSingleLine(message), { code, next });
+    throw Object.assign(error, { systemCode });
   }
   const result = schema.safeParse(envelope?.result);
   if (envelope !== undefined && result.success) return result.data;
