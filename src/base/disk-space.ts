@@ -1,5 +1,8 @@
 import { statfs } from "node:fs/promises";
 
+/** Disk space that backups leave free for other writers, in bytes. */
+export const RESERVED_DISK_BYTES = 16 * 1024 * 1024;
+
 /** Returns the free and the total bytes of a directory's file system, or null if the directory is not on this host. */
 export async function readDiskSpace(dir: string): Promise<{ freeBytes: number; totalBytes: number } | null> {
   const stats = await statfs(dir).catch(() => null);

@@ -1,4 +1,6 @@
+import { join } from "node:path";
 import { createServerAgentServer } from "../runtimes/hosts/server-agent.ts";
+import { createWorkspaceService } from "../runtimes/hosts/workspace-service.ts";
 import { createDirectAccess } from "../runtimes/local/server-access.ts";
 import { getStatePaths } from "../state/state-paths.ts";
 
@@ -12,4 +14,5 @@ const [stateDir = "", id, dataDir] = process.argv.slice(2);
 const nodes = id === undefined || dataDir === undefined ? [] : [{ id, dataDir }];
 const paths = getStatePaths({ runtime: "hosts", stateDir });
 const access = createDirectAccess({ redis: { nodes } }, paths, paths.serverRoot);
-createServerAgentServer(access).listen({ fd: SOCKET_FD });
+const workspaces = createWorkspaceService(join(paths.serverRoot, "workspaces"));
+createServerAgentServer({ ...access, workspaces }).listen({ fd: SOCKET_FD });

@@ -1,6 +1,7 @@
 import { spawn } from "node:child_process";
 import { basename } from "node:path";
 import { VedetteError } from "../base/errors.ts";
+import type { ProgramResult } from "../runtimes/interface/workspace.ts";
 import type { BinaryInvocation } from "../runtimes/runtime.ts";
 
 /** How long a process has to exit after SIGTERM before it is killed. */
@@ -12,9 +13,12 @@ const KILL_GRACE_PERIOD_MS = 2_000;
  */
 const MAX_OUTPUT_CHARS = 32 * 1024 * 1024;
 
+/** A binary has run, and has failed or was killed. */
+export class BinaryFailedError extends VedetteError {}
+
 export interface RunBinaryOptions {
   /** Terminates the process when aborted. */
-  signal?: AbortSignal;
+  signal?: AbortSignal | undefined;
 }
 
 /**
@@ -49,15 +53,12 @@ export async function runBinary(
   };
   signal?.addEventListener("abort", terminate, { once: true });
   try {
-    const failure = await new Promise<string | null>((resolve, reject) => {
+    const exit = await new Promise<Pick<ProgramResult, "code" | "exitSignal">>((resolve, reject) => {
       child.once("error", reject);
-      child.once("close", (code, exitSignal) =>
-        resolve(exitSignal === null ? (code === 0 ? null : `exit code ${code}`) : `killed by ${exitSignal}`),
-      );
+      child.once("close", (code, exitSignal) => resolve({ code, exitSignal }));
     });
     signal?.throwIfAborted();
-    if (failure === null) return output.stdout;
-    throw new VedetteError(`${activity}: ${basename(path)}: ${failure}${formatLastLines(output)}`);
+    return requireSuccessfulExit(activity, path, { ...exit, ...output });
   } catch (error) {
     if (error instanceof VedetteError) throw error;
     throw new VedetteError(`${activity}: running ${basename(path)}`, { cause: error });
@@ -65,6 +66,17 @@ export async function runBinary(
     clearTimeout(killTimer);
     signal?.removeEventListener("abort", terminate);
   }
+}
+
+/**
+ * Returns the stdout of the binary at `path`.
+ * @throws {BinaryFailedError} with its last output lines if it has failed
+ */
+export function requireSuccessfulExit(activity: string, path: string, result: ProgramResult): string {
+  const { code, exitSignal, stdout } = result;
+  if (code === 0) return stdout;
+  const failure = exitSignal === null ? `exit code ${code}` : `killed by ${exitSignal}`;
+  throw new BinaryFailedError(`${activity}: ${basename(path)}: ${failure}${formatLastLines(result)}`);
 }
 
 function formatLastLines({ stdout, stderr }: { stdout: string; stderr: string }): string {

@@ -20,6 +20,7 @@ import type {
 import type { StatePaths } from "../state/state-paths.ts";
 import type { OwnBackupOrigin } from "../state/backup-origin.ts";
 import type { ConfigValidationSandbox } from "./interface/validation-sandbox.ts";
+import type { WorkspaceOpener } from "./interface/workspace.ts";
 import type { CertificateInfo } from "../certificates/pem.ts";
 import type { BackupHost } from "./interface/backup-hosts.ts";
 
@@ -224,6 +225,8 @@ export interface RedisBinaryProvider {
    * is missing.
    */
   resolve(name: RedisBinaryName, options?: BinaryRunOptions): Promise<BinaryInvocation>;
+  /** Present if the servers have their own user. Every binary that loads data must then run in a workspace. */
+  openWorkspace?: WorkspaceOpener | undefined;
   /**
    * Returns the sandbox in which configurations are validated before nodes receive them. Throws with
    * installation instructions if no server is available.

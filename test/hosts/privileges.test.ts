@@ -91,6 +91,62 @@ describe.runIf(HAS_HOSTS)("code in the Redis unit", () => {
     expect(out + err).toContain("verified: loaded");
   });
 
+  it("gets only its own user from the programs that load its data or test a configuration", async () => {
+    const [bin, log] = ["/usr/local/bin", `${STATE_DIR}.servers/programs.log`];
+    const names = ["redis-server", "redis-check-rdb"];
+    // These scripts precede the programs on PATH. They refuse to do any work if they can read the agent key.
+    const wrapper = `#!/bin/sh
+      if [ "$1" != --version ]; then
+        [ ! -r ${AGENT_KEY} ] || exit 99
+        echo "$(id -un) \${0##*/} \${1##*/}" >>${log}
+      fi
+      exec /usr/bin/\${0##*/} "$@"`;
+    const forEachName = (script: string) =>
+      runScriptOnHost(
+        FIRST,
+        `for file in ${names.map((name) => `${bin}/${name}`).join(" ")}; do ${script}; done`,
+      );
+    onTestFinished(async () => void (await forEachName("rm -f $file")));
+    await forEachName(`printf '%s\\n' ${shellQuote(wrapper)} >$file; chmod 755 $file`);
+    const { out, err } = await cluster.runOn(FIRST, "backup");
+    expect(out + err).toContain("verified: loaded");
+    expect(await cluster.vedetteOn(FIRST, "restore", "latest", "--inspect", "--", "PING")).toContain("PONG");
+    await cluster.vedetteOn(FIRST, "validate");
+    expect((await runScriptOnHost(FIRST, `sort -u ${log}`)).split("\n")).toEqual(
+      expect.arrayContaining([
+        "vedette-server redis-check-rdb dump.rdb",
+        "vedette-server redis-server conf",
+        "vedette-server redis-server scratch.conf",
+      ]),
+    );
+  });
+
+  it("cannot keep a temporary server or its files after the command is killed", async () => {
+    const listLeftovers = () =>
+      runScriptOnHost(
+        FIRST,
+        `pgrep -f '^[^ ]*redis-server unixsocket:scratch' || true; ls ${STATE_DIR}.servers/workspaces`,
+      );
+    const command = cluster.runOn(
+      FIRST,
+      "restore",
+      "latest",
+      "--inspect",
+      "--",
+      "-r",
+      "600",
+      "-i",
+      "1",
+      "PING",
+    );
+    const findClient = "pgrep -u vedette -f 'redis-cli -s .*scratch[.]sock'";
+    await expect.poll(() => runScriptOnHost(FIRST, findClient), POLL).toMatch(/^\d+$/);
+    expect(await listLeftovers()).toMatch(/^\d+\n[\da-f-]{36}$/);
+    await runScriptOnHost(FIRST, `kill -KILL $(ps -o ppid= -p $(${findClient}))`);
+    await expect.poll(listLeftovers, POLL).toBe("");
+    await command;
+  });
+
   it("gets nothing from a link in place of its log, its configuration or its data", async () => {
     const log = `../../log/${cluster.getNode(FIRST)}.log`;
     const files = `${log} redis.conf data/vedette-data-id`;

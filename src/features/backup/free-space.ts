@@ -1,11 +1,12 @@
 import { statfs } from "node:fs/promises";
 import prettyBytes from "pretty-bytes";
+import { RESERVED_DISK_BYTES } from "../../base/disk-space.ts";
 import { VedetteError } from "../../base/errors.ts";
 import { advise, vedette } from "../../base/remedy.ts";
 import { getMemoryInfo } from "../../redis/info.ts";
 import type { RedisNode } from "../../config/topology.ts";
 import { withNodeConnection, type Context } from "../../engine/context.ts";
-import { RESERVED_DISK_BYTES, type BackupStore } from "./store/backup-store.ts";
+import type { BackupStore } from "./store/backup-store.ts";
 import { queryInfo } from "../../redis/connection.ts";
 
 /**

@@ -5,6 +5,7 @@ import { advise, vedette } from "../../base/remedy.ts";
 import { runConfigDryRun } from "./dry-run/config-dry-run.ts";
 import { createDockerValidationSandbox } from "../../runtimes/docker/container-binaries.ts";
 import { DockerEngine, resolveDockerSocket } from "../../runtimes/docker/docker-engine.ts";
+import { findWorkspaceOpener } from "../../runtimes/hosts/server-workspace.ts";
 import { createLocalValidationSandbox } from "../../runtimes/local/local-binaries.ts";
 import type { Secrets } from "../../runtimes/interface/credentials.ts";
 import type { ConfigValidationSandbox } from "../../runtimes/interface/validation-sandbox.ts";
@@ -142,8 +143,14 @@ async function openValidationSandbox(topology: Topology): Promise<ConfigValidati
   switch (topology.runtime) {
     case "docker":
       return createDockerValidationSandbox(new DockerEngine(resolveDockerSocket(process.env)), topology);
+    case "hosts": {
+      const binaries = requireRedisBinaries(getEnvWithBinariesPath(topology));
+      const openWorkspace = findWorkspaceOpener(topology);
+      // If the server agent is down, skip the test: a deployment validates first, and only then starts the units.
+      await (await openWorkspace?.({ holdsData: false }))?.close();
+      return createLocalValidationSandbox(topology, binaries, openWorkspace);
+    }
     case "local":
-    case "hosts":
     case "kubernetes":
       return createLocalValidationSandbox(topology, requireRedisBinaries(getEnvWithBinariesPath(topology)));
   }

@@ -12,7 +12,7 @@ import {
   assertDataWillBeLoaded,
   type LoadableDataFormats,
 } from "./start-preconditions.ts";
-import { runBinary } from "../../engine/run-binary.ts";
+import { runRdbCheck } from "../../engine/run-rdb-check.ts";
 import { detectInstalledServerBuild } from "../../engine/installed-server.ts";
 import type { NodeProcess } from "../../cluster/snapshot.ts";
 
@@ -93,11 +93,7 @@ async function canReadRdbFormat(ctx: Context, dir: string, format: string): Prom
   const file = join(dir, `${format}.rdb`);
   await writeFile(file, Buffer.concat([Buffer.from(format), Buffer.from([0xff]), Buffer.alloc(8)]));
   try {
-    const output = await runBinary(
-      `reading ${format}`,
-      await ctx.runtime.binaries.resolve("redis-check-rdb", { dir }),
-      [file],
-    );
+    const output = await runRdbCheck(ctx, `reading ${format}`, file);
     // valkey-check-rdb exits with 0 for a Redis format that the server only loads with this setting.
     return hasRelaxedRdbCheck(ctx) || !output.includes("rdb-version-check relaxed");
   } catch (error) {

@@ -36,6 +36,7 @@ import { createHostsAuxServices } from "./hosts-aux-services.ts";
 import { createHostsDataFileManager, listBackupHosts } from "./hosts-data.ts";
 import { HostsClusterStore } from "./hosts-store.ts";
 import { RemoteLogMirrors } from "./remote-logs.ts";
+import { findWorkspaceOpener } from "./server-workspace.ts";
 import { getHostNodeId } from "../../config/settings/host-settings.ts";
 
 /** The cluster's identity. Each host has a state marker with an ID of its own, so backups use this one. */
@@ -142,7 +143,11 @@ export function createHostsRuntime(
     },
     certificates: { ...certificates, renew: () => publishAfter(certificates.renew()) },
     binaries: {
-      ...createLocalBinaryProvider(cluster, async (id) => getHost(id).api.binaries.getSource(id)),
+      ...createLocalBinaryProvider(
+        cluster,
+        async (id) => getHost(id).api.binaries.getSource(id),
+        findWorkspaceOpener(topology),
+      ),
       async getVersionsByHost() {
         const versions = await group.callAll((api) => api.binaries.getVersion(topology.binaries));
         return new Map(group.members.map(({ name }, index) => [name, versions[index] ?? ""]));

@@ -9,6 +9,7 @@ import { describe, expect, it, onTestFinished, vi } from "vitest";
 import { getStatePaths } from "../../state/state-paths.ts";
 import { createDirectAccess } from "../local/server-access.ts";
 import { connectToServerAgent, createServerAgentServer, limitObservation } from "./server-agent.ts";
+import { createWorkspaceService } from "./workspace-service.ts";
 
 function createTempDir(): string {
   const dir = mkdtempSync(join(tmpdir(), "vedette-server-agent-"));
@@ -28,7 +29,10 @@ describe("a server agent", () => {
     const paths = getStatePaths({ runtime: "hosts", stateDir: join(createTempDir(), "shop") });
     const dataDir = join(paths.redis("redis-a"), "data");
     const layout = { redis: { nodes: [{ id: "redis-a", dataDir }] } };
-    const server = createServerAgentServer(createDirectAccess(layout, paths, paths.serverRoot));
+    const server = createServerAgentServer({
+      ...createDirectAccess(layout, paths, paths.serverRoot),
+      workspaces: createWorkspaceService(join(paths.serverRoot, "workspaces")),
+    });
     return { paths, ...(await connectTo(server)) };
   }
 

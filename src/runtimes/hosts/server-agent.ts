@@ -1,4 +1,11 @@
-import { Agent, createServer, request, type IncomingMessage, type Server } from "node:http";
+import {
+  Agent,
+  createServer,
+  request,
+  type IncomingMessage,
+  type RequestOptions,
+  type Server,
+} from "node:http";
 import { Readable } from "node:stream";
 import { json } from "node:stream/consumers";
 import { pipeline } from "node:stream/promises";
@@ -17,13 +24,18 @@ import { isPlainFileName, isPlainRelativePath } from "../../base/paths.ts";
 import { advise, shell } from "../../base/remedy.ts";
 import { truncateStream } from "../../base/truncate-stream.ts";
 import type { ServerAccess } from "../local/server-access.ts";
+import { MAX_OUTPUT_CHARS, type WorkspaceService } from "./workspace-service.ts";
 
 // The calls from a host's agent to its server agent: `POST /PART/METHOD` over a Unix socket, with the arguments as
-// JSON or with one stream. A compromised server controls the server agent, so every reply is untrusted input.
+// JSON. If the first one is a stream, the others are in a header.
+// A compromised server controls the server agent, so every reply is untrusted input.
+
+/** The methods of the server agent. */
+export type ServerAgentApi = ServerAccess & { workspaces: WorkspaceService };
 
 type ReplySchemas = {
-  [Part in keyof ServerAccess]: {
-    [Name in keyof ServerAccess[Part]]: ServerAccess[Part][Name] extends (
+  [Part in keyof ServerAgentApi]: {
+    [Name in keyof ServerAgentApi[Part]]: ServerAgentApi[Part][Name] extends (
       ...args: never[]
     ) => Promise<infer Result>
       ? z.ZodType<Result>
@@ -112,6 +124,19 @@ const REPLIES: ReplySchemas = {
     install: NOTHING,
   },
   uploads: { create: TEXT, deleteAll: NOTHING },
+  workspaces: {
+    open: STREAM,
+    write: NOTHING,
+    read: STREAM,
+    run: z.object({
+      code: z.int().nullable(),
+      exitSignal: TEXT.regex(/^SIG\w+$/).nullable(),
+      stdout: TEXT,
+      stderr: TEXT,
+    }),
+    connect: STREAM,
+    close: NOTHING,
+  },
 };
 
 const ERROR_REPLY = z.object({
@@ -123,21 +148,27 @@ const ERROR_REPLY = z.object({
 
 /** Matches the calls whose duration depends on the amount of data. */
 const UNLIMITED_CALL =
-  /^\/(?:data\/(?!list$|readConfig$)|uploads\/|files\/containsCommand$|logs\/(?:rotate|applySettings)$)/;
+  /^\/(?:data\/(?!list$|readConfig$)|uploads\/|workspaces\/(?:write|run|connect)$|files\/containsCommand$|logs\/(?:rotate|applySettings)$)/;
 /** How long every other call may take, in ms. */
 const CALL_TIMEOUT_MS = 10_000;
 const OBSERVE_TIMEOUT_MS = 1_000;
 const MAX_REPLY_BYTES = 4 * 1024 * 1024;
+/** The limit for the two output streams of a program. JSON needs up to six bytes for a character. */
+const MAX_RUN_REPLY_BYTES = 2 * 6 * MAX_OUTPUT_CHARS + 1024;
+const ARGS_HEADER = "x-arguments";
 const STREAM_TYPE = "application/octet-stream";
 
 type Method = (...args: unknown[]) => Promise<unknown>;
 
 /** Creates the server of the server agent. It has no authentication: the permissions of its socket protect it. */
-export function createServerAgentServer(access: ServerAccess): Server {
+export function createServerAgentServer(access: ServerAgentApi): Server {
   const invoke = async (call: IncomingMessage) => {
     const [, part = "", name = ""] = (call.url ?? "").split("/");
-    const args = call.headers["content-type"] === STREAM_TYPE ? [call] : ((await json(call)) as unknown[]);
-    const methods = access[part as keyof ServerAccess] as unknown as Record<string, Method>;
+    const args =
+      call.headers["content-type"] === STREAM_TYPE
+        ? [call, ...(JSON.parse(decodeURIComponent(String(call.headers[ARGS_HEADER]))) as unknown[])]
+        : ((await json(call)) as unknown[]);
+    const methods = access[part as keyof ServerAgentApi] as unknown as Record<string, Method>;
     return methods[name]?.(...args);
   };
   const server = createServer({ requestTimeout: 0 }, (call, response) => {
@@ -163,15 +194,21 @@ export function createServerAgentServer(access: ServerAccess): Server {
   return server;
 }
 
-/** Returns the access through the server agent that listens on a Unix socket. */
-export function connectToServerAgent(socketPath: string): ServerAccess {
+/**
+ * Returns the access through the server agent that listens on a Unix socket.
+ * @param signal closes all connections when aborted
+ */
+export function connectToServerAgent(socketPath: string, signal?: AbortSignal): ServerAgentApi {
   const pool = new Agent({ keepAlive: true, maxFreeSockets: 8 });
+  signal?.addEventListener("abort", () => pool.destroy());
   const createMethod =
     (path: string, schema: z.ZodType): Method =>
     async (...args) => {
-      const reply = await sendCall(pool, socketPath, path, args).catch((cause: unknown) => {
-        throw createServerAgentError(`no reply from the server agent (${describeError(cause)})`);
-      });
+      const reply = await sendCall({ agent: pool, socketPath, signal }, path, args).catch(
+        (cause: unknown) => {
+          throw createServerAgentError(`no reply from the server agent (${describeError(cause)})`);
+        },
+      );
       return parseReply(path, schema, reply);
     };
   const parts = Object.entries(REPLIES).map(([part, schemas]) => {
@@ -181,7 +218,7 @@ export function connectToServerAgent(socketPath: string): ServerAccess {
     ]);
     return [part, Object.fromEntries(methods)];
   });
-  const access = Object.fromEntries(parts) as ServerAccess;
+  const access = Object.fromEntries(parts) as ServerAgentApi;
   const read: ServerAccess["data"]["read"] = async (id, path, start, end) => {
     const content = await access.data.read(id, path, start, end);
     return end === undefined ? content : truncateStream(content, end - start);
@@ -241,10 +278,13 @@ function parseReply(path: string, schema: z.ZodType, reply: unknown): unknown {
   throw createServerAgentError(`the server agent sent an invalid reply to ${path}`);
 }
 
-async function sendCall(pool: Agent, socketPath: string, path: string, args: unknown[]): Promise<unknown> {
+async function sendCall(target: RequestOptions, path: string, args: unknown[]): Promise<unknown> {
   const upload = args[0] instanceof Readable ? args[0] : null;
-  const headers = upload === null ? {} : { "content-type": STREAM_TYPE };
-  const call = request({ agent: pool, socketPath, path, headers, method: "POST" });
+  const headers =
+    upload === null
+      ? {}
+      : { "content-type": STREAM_TYPE, [ARGS_HEADER]: encodeURIComponent(JSON.stringify(args.slice(1))) };
+  const call = request({ ...target, path, headers, method: "POST" });
   const abort = () => call.destroy(new Error(`timeout after ${CALL_TIMEOUT_MS / 1000} s`));
   const timer = UNLIMITED_CALL.test(path) ? undefined : setTimeout(abort, CALL_TIMEOUT_MS);
   try {
@@ -256,18 +296,19 @@ async function sendCall(pool: Agent, socketPath: string, path: string, args: unk
       else pipeline(upload, call).catch(reject);
     });
     const isStream = response.headers["content-type"] === STREAM_TYPE;
-    return isStream ? { result: response } : await readBoundedJson(response);
+    const maxBytes = path === "/workspaces/run" ? MAX_RUN_REPLY_BYTES : MAX_REPLY_BYTES;
+    return isStream ? { result: response } : await readBoundedJson(response, maxBytes);
   } finally {
     clearTimeout(timer);
   }
 }
 
-async function readBoundedJson(response: AsyncIterable<Buffer>): Promise<unknown> {
+async function readBoundedJson(response: AsyncIterable<Buffer>, maxBytes: number): Promise<unknown> {
   const chunks: Buffer[] = [];
   let bytes = 0;
   for await (const chunk of response) {
     bytes += chunk.length;
-    if (bytes > MAX_REPLY_BYTES) throw new Error(`the reply exceeds ${MAX_REPLY_BYTES} bytes`);
+    if (bytes > maxBytes) throw new Error(`the reply exceeds ${maxBytes} bytes`);
     chunks.push(chunk);
   }
   return tryParseJson(Buffer.concat(chunks).toString());

@@ -16,7 +16,7 @@ import {
   statSync,
 } from "node:fs";
 import { tmpdir } from "node:os";
-import { dirname, join } from "node:path";
+import { basename, dirname, join } from "node:path";
 import { text } from "node:stream/consumers";
 import { tryOrNull, UsageError, VedetteError } from "../../base/errors.ts";
 import { listContainerAuxServices } from "../../config/aux-services.ts";
@@ -48,6 +48,7 @@ import {
   type ConfigValidationSandbox,
   type SandboxFiles,
 } from "../interface/validation-sandbox.ts";
+import type { WorkspaceOpener } from "../interface/workspace.ts";
 import { findAuxServiceBinary, AUX_SERVICE_BINARIES } from "./aux-service-binaries.ts";
 
 /** The timeout for a version query, in ms, so that a hung binary cannot block the result. */
@@ -174,19 +175,26 @@ function readVersionLine(path: string, versionFlag: string): Promise<string | nu
 export function createLocalBinaryProvider(
   { topology, secrets }: ControlHostState,
   getSource: RedisBinaryProvider["getSource"],
+  openWorkspace?: WorkspaceOpener,
 ): RedisBinaryProvider {
   return {
+    openWorkspace,
     resolve: async (name, options = {}) => buildLocalBinaryInvocation(topology, secrets, name, options),
     getValidationSandbox: async () =>
-      createLocalValidationSandbox(topology, requireRedisBinaries(getEnvWithBinariesPath(topology))),
+      createLocalValidationSandbox(
+        topology,
+        requireRedisBinaries(getEnvWithBinariesPath(topology)),
+        openWorkspace,
+      ),
     getSource,
   };
 }
 
-/** Returns a validation sandbox that runs the local binaries in a temporary directory. */
+/** Returns a validation sandbox that runs the local binaries in a temporary directory, or else in a workspace. */
 export function createLocalValidationSandbox(
   topology: Topology,
   { server, cli }: RedisBinaries,
+  openWorkspace?: WorkspaceOpener,
 ): ConfigValidationSandbox {
   const file = realpathSync(server);
   const { size, mtimeMs } = statSync(file);
@@ -200,8 +208,10 @@ export function createLocalValidationSandbox(
       );
       try {
         writeSandboxFiles(dir, files);
-        const args = [resolvePackageFile("assets/config-test.sh"), server, cli, dir];
-        return await runDetachedScript(args);
+        const args = [resolvePackageFile("assets/config-test.sh"), server, cli];
+        return await (openWorkspace === undefined
+          ? runDetachedScript([...args, dir])
+          : runScriptInWorkspace(openWorkspace, args, dir));
       } catch (cause) {
         throw new VedetteError(`testing the configuration in ${dir}`, { cause });
       } finally {
@@ -221,7 +231,34 @@ async function runDetachedScript(args: readonly string[]): Promise<string> {
   if (stdout === null || stderr === null) throw new Error("the child process has no stdout or stderr pipe");
   const [output, errorOutput, [code]] = await Promise.all([text(stdout), text(stderr), once(child, "close")]);
   if (code === 0) return output;
-  throw new VedetteError(`assets/config-test.sh exited with code ${String(code)}: ${errorOutput.trim()}`);
+  throw createScriptError(code, errorOutput);
+}
+
+/** Runs a shell script on a copy of `dir`, whose absolute path becomes its last argument, and returns its output. */
+async function runScriptInWorkspace(
+  openWorkspace: WorkspaceOpener,
+  args: readonly string[],
+  dir: string,
+): Promise<string> {
+  const workspace = await openWorkspace({ holdsData: false });
+  try {
+    await workspace.upload(dirname(dir), basename(dir));
+    const { code, stdout, stderr } = await workspace.run([
+      "/bin/sh",
+      "-c",
+      'exec sh "$@" "$PWD/$0" </dev/null',
+      basename(dir),
+      ...args,
+    ]);
+    if (code === 0) return stdout;
+    throw createScriptError(code, stderr);
+  } finally {
+    await workspace.close();
+  }
+}
+
+function createScriptError(code: unknown, errorOutput: string): VedetteError {
+  return new VedetteError(`assets/config-test.sh exited with code ${String(code)}: ${errorOutput.trim()}`);
 }
 
 function writeSandboxFiles(dir: string, files: SandboxFiles): void {

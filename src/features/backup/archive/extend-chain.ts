@@ -1,4 +1,4 @@
-import { join, dirname } from "node:path";
+import { join } from "node:path";
 import { createReadStream } from "node:fs";
 import type { Readable } from "node:stream";
 import { getTaskHardLinkDir } from "../../../runtimes/interface/node-data.ts";
@@ -30,7 +30,7 @@ import { getLocalHostIdSuffix, type RedisNode } from "../../../config/topology.t
 import { formatTimestampedId } from "../backup-manifest.ts";
 import { parseRdbCreationTime, isRdbCheckOk } from "../verification/verify-rdb.ts";
 import { withPrivateTempDir } from "../../../runtimes/shared/node-data/work-dir.ts";
-import { runBinary } from "../../../engine/run-binary.ts";
+import { runRdbCheck } from "../../../engine/run-rdb-check.ts";
 import { ChecksumStream, pipeWithCleanup } from "../encoding/checksum-stream.ts";
 import { encodeBackupStream, getEncodingSuffix } from "../encoding/backup-encoding.ts";
 
@@ -261,8 +261,7 @@ async function readBaseCreationTime(
   { ctx, action, signal }: AofArchiveRunContext,
   rdb: string,
 ): Promise<number | null> {
-  const binary = await ctx.runtime.binaries.resolve("redis-check-rdb", { dir: dirname(rdb) });
-  const output = await runBinary(`${action}: checking the AOF base file`, binary, [rdb], { signal });
+  const output = await runRdbCheck(ctx, `${action}: checking the AOF base file`, rdb, signal);
   if (isRdbCheckOk(output)) return parseRdbCreationTime(output);
   throw new VedetteError(`${action}: redis-check-rdb did not report the AOF base file as valid`);
 }

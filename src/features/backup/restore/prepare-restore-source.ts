@@ -5,7 +5,7 @@ import { pipeline } from "node:stream/promises";
 import { VedetteError, describeError } from "../../../base/errors.ts";
 import { advise, joinAdvice, setting, vedette } from "../../../base/remedy.ts";
 import { detectInstalledServerBuild } from "../../../engine/installed-server.ts";
-import { runBinary } from "../../../engine/run-binary.ts";
+import { runRdbCheck } from "../../../engine/run-rdb-check.ts";
 import { queryInfo } from "../../../redis/connection.ts";
 import { getMemoryInfo } from "../../../redis/info.ts";
 import { encodeRespCommand } from "../../../redis/replication-stream.ts";
@@ -262,9 +262,8 @@ async function checkRdbIntegrity(
   { ctx, action, signal }: RestoreSourceRequest,
   rdb: string,
 ): Promise<number> {
-  const binary = await ctx.runtime.binaries.resolve("redis-check-rdb", { dir: dirname(rdb) });
   const step = `${action}: checking the RDB file`;
-  const output = await runBinary(step, binary, [rdb], { signal });
+  const output = await runRdbCheck(ctx, step, rdb, signal);
   const [expiredCount, endOffset] = [parseExpiredKeyCount(output), parseRdbEndOffset(output)];
   if (expiredCount === null || endOffset === null)
     throw new VedetteError(
@@ -314,7 +313,7 @@ async function persistExpiredKeys(
   await appendFile(join(dir, file), Buffer.concat(commands.map(encodeRespCommand)));
   // `checkRdbIntegrity` has checked that no other commands follow the RDB data.
   const appendOnly = { dir: null, file, commands: ["EVAL", "SAVE"] };
-  const scratchOptions = { rdb, databases: size.databases, appendOnly, action: step, signal };
+  const scratchOptions = { rdb, databases: size.databases, appendOnly, savesRdb: true, action: step, signal };
   return withScratchServer(ctx, scratchOptions, async (redis) => {
     await redis.callWithTimeout(SCRATCH_SAVE_TIMEOUT_MS, "SAVE");
     const counts = parseKeyCounts(await queryInfo(redis, "keyspace"));
@@ -427,6 +426,7 @@ async function convertAofToRdb(
     action: `${action}: reading ${path}`,
     signal,
     appendOnly: { dir: name, file: manifest.replace(/\.manifest$/, ""), commands: LOADER_COMMANDS },
+    savesRdb: true,
     settings: [
       ...selectSharedDataLoadingSettings(nodes),
       ...selectAofCommandRenames(nodes[0].directives, LOADER_COMMANDS),

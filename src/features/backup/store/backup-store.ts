@@ -9,9 +9,6 @@ import { isStoreUnreachableError } from "./s3/s3-errors.ts";
  */
 export const MAX_MANIFEST_BYTES = 8 * 1024 * 1024;
 
-/** Disk space that backups leave free for other writers, in bytes. */
-export const RESERVED_DISK_BYTES = 16 * 1024 * 1024;
-
 /** Returns true if a name exists in the store, even if the entry is invalid, such as a planted symlink. */
 export async function isStoreNameTaken(store: BackupStore, name: string): Promise<boolean> {
   try {

@@ -1,15 +1,15 @@
 import { PassThrough, type Readable } from "node:stream";
 import prettyBytes from "pretty-bytes";
+import { RESERVED_DISK_BYTES } from "../../../base/disk-space.ts";
 import { describeError, VedetteError } from "../../../base/errors.ts";
 import { advise, vedette } from "../../../base/remedy.ts";
 import { tryParseJson } from "../../../base/file-reads.ts";
 import type { BackupFileCopy, BackupHost } from "../../../runtimes/interface/backup-hosts.ts";
-import {
-  RESERVED_DISK_BYTES,
-  type BackupFileDeleteOutcome,
-  type BackupStore,
-  type BackupStoreFile,
-  type BackupStoreWriteOptions,
+import type {
+  BackupFileDeleteOutcome,
+  BackupStore,
+  BackupStoreFile,
+  BackupStoreWriteOptions,
 } from "./backup-store.ts";
 
 type HostCopy = BackupFileCopy & { host: BackupHost };

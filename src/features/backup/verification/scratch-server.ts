@@ -1,6 +1,4 @@
-import { spawn, type ChildProcess } from "node:child_process";
 import { randomUUID } from "node:crypto";
-import { once } from "node:events";
 import { mkdtemp, rm, symlink, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { basename, dirname, join } from "node:path";
@@ -19,12 +17,18 @@ import { connect, type RedisConnection } from "../../../redis/connection.ts";
 import { formatConfLine } from "../../../render/redis/conf-syntax.ts";
 import { findExitError } from "../../../runtimes/shared/logs/log-errors.ts";
 import { parseLogLine } from "../../../runtimes/shared/logs/log-lines.ts";
+import type { Workspace } from "../../../runtimes/interface/workspace.ts";
 import type { BinaryInvocation } from "../../../runtimes/runtime.ts";
 import { selectSharedDataLoadingSettings } from "../restore/load-settings.ts";
 import { RUNTIME_TRAITS } from "../../../config/runtime-traits.ts";
+import {
+  spawnScratchProcess,
+  startScratchProcessIn,
+  type ScratchExit,
+  type ScratchProcess,
+} from "./scratch-process.ts";
 
 const CONNECT_TIMEOUT_MS = 5_000;
-const STOP_TIMEOUT_MS = 5_000;
 const QUOTED_LOG_LINES = 6;
 
 /** The scratch server has read the data and rejected it. */
@@ -65,13 +69,15 @@ export interface ScratchServerOptions {
     /** The commands that the caller needs. The server disables all others that do more than read or write data. */
     commands: readonly string[];
   };
+  /** True if the caller runs `SAVE`, and then needs the result at `rdb`. */
+  savesRdb?: boolean;
   action: string;
   signal: AbortSignal;
 }
 
 /**
  * Loads data into a private, temporary server, runs `work` against it, and then stops it. The server listens
- * only on a Unix socket in a private directory.
+ * only on a Unix socket in a private directory. If the servers have their own user, it runs as that user.
  *
  * It starts as a replica of an unreachable master, because a master drops expired keys while loading and the
  * key counts could then not be compared.
@@ -83,8 +89,10 @@ export async function withScratchServer<T>(
   /** `socket` is the path at which the runtime's binaries reach the server. */
   work: (redis: RedisConnection, socket: string) => Promise<T>,
 ): Promise<T> {
-  const dir = dirname(options.rdb);
-  const binary = await ctx.runtime.binaries.resolve("redis-server", { dir, expendable: true });
+  const { rdb, appendOnly, signal } = options;
+  const { binaries } = ctx.runtime;
+  const dir = dirname(rdb);
+  const binary = await binaries.resolve("redis-server", { dir, expendable: true });
   const { nodes } = ctx.topology.redis;
   const settings = await restrictForAof(
     ctx,
@@ -92,23 +100,33 @@ export async function withScratchServer<T>(
     withModulePaths(options.settings ?? selectSharedDataLoadingSettings(nodes), binary),
   );
   const conf = join(dir, "scratch.conf");
+  const serverDir = binaries.openWorkspace === undefined ? dir : ".";
   // Use a configuration file, because a command line is world-readable and module arguments may be secret.
-  await writeFile(conf, renderScratchConfig({ ...options, settings }, dir), { mode: 0o600 });
+  await writeFile(conf, renderScratchConfig({ ...options, settings }, serverDir), { mode: 0o600 });
   // Socket paths are limited to about 100 characters, so reach the directory through a short symlink.
   const shortDir = await mkdtemp(join(tmpdir(), "vedette-"));
   await symlink(dir, join(shortDir, "d"));
-  const server = spawn(binary.path, [...binary.args, conf], { stdio: "pipe" });
-  const getOutput = captureOutput(server);
+  const socket = join(shortDir, "d", SOCKET);
+  let workspace: Workspace | undefined;
+  let server: ScratchProcess | undefined;
   try {
-    const redis = await waitUntilLoaded(server, join(shortDir, "d", SOCKET), options, getOutput);
+    workspace = await binaries.openWorkspace?.({ holdsData: true, signal });
+    const data = appendOnly?.dir ?? appendOnly?.file ?? basename(rdb);
+    server =
+      workspace === undefined
+        ? spawnScratchProcess(binary, conf)
+        : await startScratchProcessIn(workspace, binary, { conf, data, socket });
+    const redis = await waitUntilLoaded(server, socket, options);
     try {
       const { usesImages } = RUNTIME_TRAITS[ctx.topology.runtime];
-      return await work(redis, join(usesImages ? dir : join(shortDir, "d"), SOCKET));
+      const result = await work(redis, usesImages ? join(dir, SOCKET) : socket);
+      if (options.savesRdb === true) await workspace?.download(dir, basename(rdb));
+      return result;
     } finally {
       redis.close();
     }
   } finally {
-    await stopServer(server);
+    await (server?.stop() ?? workspace?.close());
     await rm(shortDir, { recursive: true, force: true });
     for (const path of [conf, join(dir, SOCKET)]) await rm(path, { force: true });
   }
@@ -181,12 +199,7 @@ function renderScratchConfig(
 /** Creates the error that explains why a scratch server exited before it had loaded its data. */
 export function createScratchExitError(
   action: string,
-  {
-    code,
-    exitSignal,
-    output,
-    cause,
-  }: { code: number | null; exitSignal: string | null; output: string; cause?: unknown },
+  { code, exitSignal, output, cause }: ScratchExit,
 ): VedetteError {
   // `docker run` exits with 137 after SIGKILL.
   if (exitSignal === "SIGKILL" || code === 137)
@@ -244,30 +257,14 @@ function formatLastErrors(output: string): string {
     .join("");
 }
 
-function captureOutput(server: ChildProcess): () => string {
-  let text = "";
-  for (const stream of [server.stdout, server.stderr])
-    stream?.setEncoding("utf8").on("data", (chunk: string) => (text = (text + chunk).slice(-8_000)));
-  return () => text;
-}
-
 async function waitUntilLoaded(
-  server: ChildProcess,
+  server: ScratchProcess,
   path: string,
   { action, signal }: ScratchServerOptions,
-  getOutput: () => string,
 ): Promise<RedisConnection> {
-  let failure: unknown = null;
-  server.once("error", (error) => (failure = error));
-  const hasExited = () => failure !== null || server.exitCode !== null || server.signalCode !== null;
   return pollIndefinitely({ intervalMs: 50, signal }, async () => {
-    if (hasExited())
-      throw createScratchExitError(action, {
-        code: server.exitCode,
-        exitSignal: server.signalCode,
-        output: getOutput(),
-        cause: failure ?? undefined,
-      });
+    const exit = server.getExit();
+    if (exit !== null) throw createScratchExitError(action, exit);
     const redis = await connect({ host: "127.0.0.1", port: 0, path, timeoutMs: CONNECT_TIMEOUT_MS }).catch(
       () => null,
     );
@@ -277,15 +274,6 @@ async function waitUntilLoaded(
     redis.close();
     return null;
   });
-}
-
-async function stopServer(server: ChildProcess): Promise<void> {
-  if (server.pid === undefined || server.exitCode !== null || server.signalCode !== null) return;
-  const exited = once(server, "exit");
-  server.kill("SIGTERM");
-  const killTimer = setTimeout(() => server.kill("SIGKILL"), STOP_TIMEOUT_MS);
-  await exited;
-  clearTimeout(killTimer);
 }
 
 /**

@@ -1,13 +1,13 @@
 import { createHash } from "node:crypto";
 import { createReadStream } from "node:fs";
-import { dirname } from "node:path";
 import prettyBytes from "pretty-bytes";
 import { describeError, VedetteError } from "../../../base/errors.ts";
 import { describeFreeMemory } from "../../../base/free-memory.ts";
 import { parseRedisConf, type ConfLine } from "../../../config/conf-parser.ts";
 import type { Context } from "../../../engine/context.ts";
 import { readFreeMemory } from "../../../engine/memory-headroom.ts";
-import { runBinary } from "../../../engine/run-binary.ts";
+import { BinaryFailedError } from "../../../engine/run-binary.ts";
+import { runRdbCheck } from "../../../engine/run-rdb-check.ts";
 import { queryInfo, type RedisConnection } from "../../../redis/connection.ts";
 import { getMemoryInfo } from "../../../redis/info.ts";
 import {
@@ -272,7 +272,7 @@ async function loadOrCheckRdb(
 
 /** Returns the settings with which the source node would load its data at its next start. */
 async function readSourceLoadSettings({ ctx, node }: BackupJob): Promise<ConfLine[]> {
-  // A compromised server could name a module of its own, which the temporary server would run as Vedette's user.
+  // A compromised server could name a module of its own, which the temporary server would then run on this host.
   const isTrusted = !RUNTIME_TRAITS[ctx.topology.runtime].hasServerUser;
   const configText = isTrusted ? await ctx.runtime.data.readConfig(node) : null;
   return selectDataLoadingSettings(configText === null ? node.directives : parseRedisConf(configText));
@@ -282,7 +282,7 @@ async function readSourceLoadSettings({ ctx, node }: BackupJob): Promise<ConfLin
  * Checks an RDB file with `redis-check-rdb`. This needs no memory but is weaker than loading the file, so a
  * backup that passes remains unverified.
  *
- * A backup with errors is kept and marked as failed. If the binary is unavailable, the backup is kept
+ * A backup with errors is kept and marked as failed. If the binary cannot be run, the backup is kept
  * unchecked.
  */
 async function checkRdb(
@@ -290,20 +290,17 @@ async function checkRdb(
 ): Promise<{ verified: BackupVerification | null; offset: number | null }> {
   const { ctx, action, rdb, signal } = job;
   const startedAt = ctx.clock.monotonic();
-  const binary = await ctx.runtime.binaries
-    .resolve("redis-check-rdb", { dir: dirname(rdb) })
-    .catch((error: unknown) => {
-      ctx.report(`could not check the backup with redis-check-rdb either: ${describeError(error)}`);
-      return null;
-    });
-  if (binary === null) return { verified: null, offset: null };
   let problem: string;
   try {
-    const output = await runBinary(`${action}: checking the RDB`, binary, [rdb], { signal });
+    const output = await runRdbCheck(ctx, `${action}: checking the RDB`, rdb, signal);
     if (isRdbCheckOk(output)) return { verified: null, offset: parseRdbReplicationOffset(output) };
     problem = "redis-check-rdb did not report the RDB file as valid";
   } catch (error) {
     signal.throwIfAborted();
+    if (!(error instanceof BinaryFailedError)) {
+      ctx.report(`could not check the backup with redis-check-rdb either: ${describeError(error)}`);
+      return { verified: null, offset: null };
+    }
     problem = describeError(error);
   }
   return { verified: createFailedVerification(ctx.clock, startedAt, problem), offset: null };

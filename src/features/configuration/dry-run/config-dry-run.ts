@@ -88,8 +88,8 @@ const cachedFailuresSchema = z.array(
 );
 
 /**
- * Returns the passwords of the test servers. These run as Vedette's user and open a loopback port, so they must not
- * accept the passwords that a compromised node knows. Only an existing shared password is kept, because an `aclfile`
+ * Returns the passwords of the test servers. These open a loopback port, and a compromised node can read their
+ * files, so they must not have the cluster's passwords. Only an existing shared password is kept, because an `aclfile`
  * must match it.
  */
 function withPlaceholderPasswords(
