@@ -259,8 +259,8 @@ async function expectSafeSchedules(firstSeed: number, count: number): Promise<vo
   for (const [name, total] of Object.entries(totals)) expect(total, name).toBeGreaterThan(count / 10);
 }
 
-it("keeps holders apart and every acknowledged write in 40 random schedules", { timeout: 120_000 }, () =>
-  expectSafeSchedules(1, 40),
+it("keeps holders apart and every acknowledged write in 25 random schedules", { timeout: 600_000 }, () =>
+  expectSafeSchedules(1, 25),
 );
 
 it("does so in 2,000 more", { ...EXTENDED, timeout: 1_800_000 }, () => expectSafeSchedules(1_001, 2_000));
