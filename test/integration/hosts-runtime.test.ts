@@ -116,7 +116,7 @@ itExtended("keeps a stopped node stopped across a reboot of its host", async () 
 itExtended("rolls back an interrupted switchover while the host that ran it is lost", async () => {
   const ctx = hosts.openContext("a");
   const { store } = ctx.runtime;
-  await hosts.kill("c");
+  const lease = await store.acquireLease("switchover", "move-master");
   await queryNode(ctx, "redis-b", "CONFIG", "SET", "replica-priority", "1");
   await store.write(SWITCHOVER_RECORD, {
     from: "redis-a",
@@ -129,6 +129,8 @@ itExtended("rolls back an interrupted switchover while the host that ran it is l
     changed: [{ node: "redis-b", name: "replica-priority", previous: "100", temporary: ["1"] }],
     moved: null,
   });
+  await hosts.kill("c");
+  await lease.release();
   const isUndone = async () => (await store.read(SWITCHOVER_RECORD))?.state === "undone";
   expect(await pollUntil(isUndone, { timeoutMs: 60_000, intervalMs: 500 })).toBe(true);
   expect(await queryNode(ctx, "redis-b", "CONFIG", "GET", "replica-priority")).toEqual([
