@@ -6,6 +6,7 @@ import { pollUntil } from "../../src/base/clock.ts";
 import { listAllNodes } from "../../src/config/topology.ts";
 import { queryNode } from "../../src/engine/context.ts";
 import { observeCluster } from "../../src/engine/observe-cluster.ts";
+import { getStatePaths } from "../../src/state/state-paths.ts";
 import { LoopbackHosts } from "../support/loopback-hosts.ts";
 import { WaitTimeoutError } from "../support/wait-timeout.ts";
 
@@ -56,7 +57,8 @@ it("follows added, removed, wiped and readdressed hosts without restarting the m
   await runOk(hosts, "d", "up");
   await expectMembership(hosts, 3);
   expect(readStateFile(hosts, "d", "secrets/operator")).toBe(password);
-  expect(readStateFile(hosts, "a", "redis/redis-a/start.env")).toMatch(/^MAJORITY='?3[^]*^MIN_REPLICAS='?2/m);
+  const nodeDir = getStatePaths(hosts.getTopology("a")).redis("redis-a");
+  expect(readFileSync(join(nodeDir, "start.env"), "utf8")).toMatch(/^MAJORITY='?3[^]*^MIN_REPLICAS='?2/m);
 
   await hosts.setHosts([A, B, C]);
   await runOk(hosts, "b", "up");
