@@ -153,7 +153,11 @@ itExtended("fails over after a crash while the calls to another host's agent nev
   const stuckAgent = createAgentServer({
     hostName: "b",
     getKey: createAgentKeyReader(topology),
-    run: ({ method }) => new Promise(() => (isMainLoopWaiting ||= method.startsWith("nodes."))),
+    run: ({ method }) => {
+      // An earlier call that hangs would keep the supervisor from making this one.
+      isMainLoopWaiting ||= method.startsWith("nodes.");
+      return isMainLoopWaiting ? new Promise(() => {}) : Promise.reject(new Error("not ready"));
+    },
   });
   onTestFinished(() => stuckAgent.close().closeAllConnections());
   await listenOnBindEntry(stuckAgent, requireNode(topology, "redis-b").host, topology.agentPort);
