@@ -124,5 +124,5 @@ it("runs or refuses each operation while a host is unreachable", async () => {
   await runOk(hosts, "a", "down", "--exclude-host", "c");
   for (const name of ["a", "b"]) await hosts.wipe(name);
   for (const name of ["a", "b"]) await hosts.boot(name);
-  await expectRefusal("up --exclude-host c", "the only copy of the data and passwords may be on c");
+  await expectRefusal("up --exclude-host c", "the newest may be only on host c; nothing was changed");
 }, 300_000);
