@@ -23,7 +23,7 @@ it.runIf(process.platform === "linux")("copies only regular files from a host's 
   writeFileSync(join(planted, "dump.rdb"), "data");
   symlinkSync(stateDir, join(planted, "link"));
   const { topology, snapshot } = buildDefaultCluster();
-  const node = topology.redis.nodes[0]!.id;
+  const node = topology.redis.nodes[0].id;
   const keptFiles = [{ node, dir: "held/unclean-stop/1", rdbFile: null, lastWriteAt: 0, verdict: "newer" }];
   const [finding] = checkKeptFiles(
     createSnapshotWithTopology({ ...topology, runtime: "hosts", stateDir }, {

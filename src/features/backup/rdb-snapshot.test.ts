@@ -19,7 +19,7 @@ it("dates a snapshot by Vedette's clock, so that its source cannot backdate it",
   const { snapshot, finished } = await startBackgroundSave({
     ctx: { ...ctx, clock: { ...ctx.clock, now: () => now } },
     action: "backing up",
-    node: { ...topology.redis.nodes[0]!, ...source.address, connectAddress: source.address },
+    node: { ...topology.redis.nodes[0], ...source.address, connectAddress: source.address },
     signal: new AbortController().signal,
     onProgress: () => {},
   });
