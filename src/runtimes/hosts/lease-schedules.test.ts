@@ -85,7 +85,8 @@ class Schedule {
     const durationMs = this.random() * this.pick([500, 20_000]);
     const pickProcess = () =>
       this.holders.findLast(({ process }) => process.isAlive)?.process ?? host.agent?.process;
-    const pause = (process?: SimulatedProcess) => process && (process.pausedUntil = network.now + durationMs);
+    const pause = (process?: SimulatedProcess) =>
+      process && (process.pausedUntil = Math.max(process.pausedUntil, network.now + durationMs));
     const cut = (links: string[]) => {
       for (const link of links) network.cutLinks.add(link);
       network.schedule(durationMs, null, () => links.forEach((link) => network.cutLinks.delete(link)));
