@@ -8,7 +8,13 @@ import { afterEach, beforeEach, expect, it, onTestFinished } from "vitest";
 import { FakeRedis } from "../../test/support/fake-redis.ts";
 import { issueCertificate, createCertificateAuthority } from "../certificates/certificate-authority.ts";
 import { connect } from "./connection.ts";
-import { readSocketTable, findServerUid, findUidInSocketTables, type TcpEndpoint } from "./socket-owner.ts";
+import {
+  locatePeer,
+  readSocketTable,
+  findServerUid,
+  findUidInSocketTables,
+  type TcpEndpoint,
+} from "./socket-owner.ts";
 import { readReplicationBacklog } from "./replication-stream.ts";
 
 const uid = process.getuid?.() ?? 0;
@@ -193,4 +199,16 @@ it("does not stop reading the socket table in the middle of a row", () => {
       .toString()
       .at(-1),
   ).toBe("\n");
+});
+
+it.each([
+  ["another host", "10.0.0.1", "10.0.0.2", ["10.0.0.1"], "remote"],
+  ["another host, from a dual-stack socket", "::ffff:10.0.0.1", "::ffff:10.0.0.2", ["10.0.0.1"], "remote"],
+  ["a loopback address", "127.0.0.1", "127.0.0.2", ["127.0.0.1"], "local"],
+  ["the source address", "10.0.0.1", "10.0.0.1", [], "local"],
+  ["a secondary address", "10.0.0.1", "10.0.0.2", ["10.0.0.1", "10.0.0.2"], "local"],
+  ["an address behind an unlisted interface", "10.0.0.1", "10.0.0.2", ["127.0.0.1"], "unknown"],
+  ["an IPv6 address, which may have a local route", "fd00::1", "fd00::2", ["fd00::1"], "unknown"],
+])("locates a peer at %s", (_, source, peer, ownAddresses, expected) => {
+  expect(locatePeer(source, peer, ownAddresses)).toBe(expected);
 });

@@ -1,6 +1,6 @@
 import { closeSync, openSync, readSync } from "node:fs";
 import { once } from "node:events";
-import { connect, Socket } from "node:net";
+import { connect, isIPv4, Socket } from "node:net";
 import { endianness, networkInterfaces } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
 import { tryOrNull } from "../base/errors.ts";
@@ -58,11 +58,14 @@ async function requireLocalPeerUid(
   const { localAddress, localPort, remoteAddress, remotePort } = socket;
   if (process.platform !== "linux" || !localAddress || !localPort || !remoteAddress || !remotePort)
     return null;
+  const place = locatePeer(localAddress, remoteAddress, listOwnAddresses());
+  // A remote peer has no row, so the search would read both tables to their end while a failover waits.
+  if (place === "remote") return null;
   const client = { address: localAddress, port: localPort };
   const server = { address: remoteAddress, port: remotePort };
-  const isLocal = () => remoteAddress === localAddress || isLocalAddress(remoteAddress);
+  const isLocal = place === "local";
   const uid = await findPeerUid(client, server, isLocal);
-  if (uid !== null || !socket.writable || !isLocal()) return uid;
+  if (uid !== null || !socket.writable || !isLocal) return uid;
   // A table that changes during a read can omit rows, and a server that has just exited has none.
   await sleep(LOOKUP_RETRY_MS);
   const secondUid = await findPeerUid(client, server, isLocal);
@@ -71,13 +74,29 @@ async function requireLocalPeerUid(
   throw new RedisError("other", `authenticating to ${host}:${port}`, reason);
 }
 
-function isLocalAddress(text: string): boolean {
-  const address = normalizeIpAddress(text);
-  if (address.startsWith("127.") || address === "::1") return true;
-  // A sandbox may forbid the listing. The caller also compares the socket's own address, which covers the usual case.
+/**
+ * Tells from its addresses whether a connection ends on this host.
+ *
+ * To reach an IPv4 address of this host, Linux uses that address as the source, or the primary address of its interface
+ * (`ip_route_output_key_hash_rcu`). IPv6 has no such rule for the addresses of a `local` route.
+ *
+ * @param ownAddresses the normalized addresses of this host's interfaces; may omit whole interfaces
+ */
+export function locatePeer(
+  localAddress: string,
+  remoteAddress: string,
+  ownAddresses: readonly string[],
+): "local" | "remote" | "unknown" {
+  const [source, peer] = [normalizeIpAddress(localAddress), normalizeIpAddress(remoteAddress)];
+  if (peer.startsWith("127.") || ["::1", source, ...ownAddresses].includes(peer)) return "local";
+  return isIPv4(peer) && ownAddresses.includes(source) ? "remote" : "unknown";
+}
+
+/** Node.js omits the interfaces without a carrier, and a sandbox may forbid the listing. */
+function listOwnAddresses(): string[] {
   return Object.values(tryOrNull(networkInterfaces) ?? {})
     .flatMap((addresses) => addresses ?? [])
-    .some((each) => normalizeIpAddress(each.address) === address);
+    .map(({ address }) => normalizeIpAddress(address));
 }
 
 /** The initial buffer size for reading a socket table. Enough for several hundred connections. */
@@ -94,7 +113,7 @@ const NEWLINE = 0x0a;
 async function findPeerUid(
   client: TcpEndpoint,
   server: TcpEndpoint,
-  isLocal: () => boolean,
+  isLocal: boolean,
 ): Promise<number | null> {
   const hasPeerRow: StopCondition = (table, page) =>
     page.includes(`:${formatHexPort(client.port)} `) && findUidInSocketTables(table, client, server) !== null;
@@ -103,7 +122,7 @@ async function findPeerUid(
   if (v4Uid !== null) return v4Uid;
   const tables = Buffer.concat([v4, await readIpv6Table(hasPeerRow)]);
   const uid = findUidInSocketTables(tables, client, server);
-  if (uid !== null || !isLocal()) return uid;
+  if (uid !== null || !isLocal) return uid;
   // The server's end of a local connection has no row while the listener defers it (TCP_DEFER_ACCEPT with SYN
   // cookies), or if the kernel redirects it. Docker redirects a published port, and also listens on it as root.
   return findListenerUid(tables, server, [server.address.includes(":") ? "::" : "0.0.0.0"]);
