@@ -186,10 +186,14 @@ export class Supervisor {
   }
 
   /**
-   * Starts the next pass early because a pooled connection closed, and checks the master's process if it was the
-   * master's connection. This is only a hint; the process status decides whether a node exited.
+   * Starts the next pass early because a pooled connection to a local node closed, and checks the master's process if
+   * it was the master's connection. This is only a hint; the process status decides whether a node exited.
    */
   onConnectionClosed(host: string, port: number): void {
+    const { topology } = this.ctx;
+    const node = findNodeByAddress(topology, host, port);
+    // That host's supervisor reacts. A pass here would query its agent while its failover waits for the same agent.
+    if (node !== null && !isOnLocalHost(topology, node)) return;
     if (this.masterWatcher.isWatching(host, port))
       void this.checkMasterExit(() => this.masterWatcher.waitForMasterExit());
     this.passSleep.wake();

@@ -44,6 +44,8 @@ const PROCESS_EXIT_TIMEOUT_MS = 250;
  * complete.
  */
 const RESTART_HOLD_MS = 30_000;
+/** A restart hold that is younger than this (ms) is not set again before the failover request, because clients are waiting. */
+const FRESH_HOLD_MS = 1_000;
 /**
  * How long to wait for a Sentinel to become free, in ms. After a promotion, it reconfigures the replicas
  * within a few ticks.
@@ -66,6 +68,8 @@ export class MasterProcessExitWatcher {
   isRequestingFailover = false;
   private knownMaster: KnownMaster | null = null;
   private handledPid: number | null = null;
+  /** When the restart hold for the exit that is being handled was set (monotonic ms). */
+  private heldAt = -Infinity;
   private readonly ctx: ObservingContext;
 
   constructor(ctx: ObservingContext) {
@@ -141,6 +145,7 @@ export class MasterProcessExitWatcher {
     // Without a restart hold, the old master could return as master during the failover.
     if (process === null || knownMaster === null || holds === null) return null;
     this.handledPid = knownMaster.pid;
+    this.heldAt = -Infinity;
     const { runtime, topology, clock } = this.ctx;
     const readOperation = async () => getActiveOperation(await runtime.store.getOperation());
     let operation = await readOperation();
@@ -266,7 +271,10 @@ export class MasterProcessExitWatcher {
 
   private async holdRestart(holds: RestartHolds, node: NodeId): Promise<void> {
     const { clock } = this.ctx;
+    const startedAt = clock.monotonic();
+    if (startedAt - this.heldAt < FRESH_HOLD_MS) return;
     await holds.set(node, clock.now() + RESTART_HOLD_MS, "a Sentinel failover was requested for this master");
+    this.heldAt = startedAt;
   }
 
   /**
