@@ -9,7 +9,7 @@
 import { existsSync, readFileSync } from "node:fs";
 import { connect as connectPlain } from "node:net";
 import { setTimeout as delay } from "node:timers/promises";
-import { connect } from "node:tls";
+import { connect, createSecureContext } from "node:tls";
 
 const [cluster, key, replicas, ...sentinels] = process.argv.slice(1);
 const {
@@ -24,6 +24,8 @@ const TIMEOUT_MS = 500;
 const addressBySocket = new Map();
 /** The new master from the last `+switch-master` event. Cleared on the next connection attempt. */
 let announced = null;
+/** The TLS context for each CA. Creating one for every attempt would take CPU time from the failover under test. */
+const contextByCa = new Map();
 
 /** Opens a connection. Its `call` sends one command at a time and returns the first `lines` lines of the reply. */
 async function open(address) {
@@ -32,10 +34,11 @@ async function open(address) {
   const [password, ca] = [PASSWORD_FILE, CA_FILE].map((file) =>
     existsSync(file) ? readFileSync(file, "utf8").trim() : null,
   );
+  if (ca !== null && !contextByCa.has(ca)) contextByCa.set(ca, createSecureContext({ ca }));
   const socket = (ca === null ? connectPlain : connect)({
     host: address.slice(0, at),
     port: Number(address.slice(at + 1)),
-    ca,
+    secureContext: contextByCa.get(ca),
     checkServerIdentity: () => undefined, // the test may know a host by a name that the certificate does not list
   });
   socket.on("error", () => {});
