@@ -55,6 +55,7 @@ export function startInMemoryAgent(
     },
     state: {
       getSummary: () => state.getSummary(),
+      isDamaged: () => state.isDamaged(),
       read: () => state.read(),
       write: (next) => state.write(next),
     },

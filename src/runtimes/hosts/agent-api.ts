@@ -58,5 +58,5 @@ export interface AgentApi {
   };
   records: RecordExchangeApi;
   locks: Pick<AgentLocks, "getLastToken" | "acquire" | "renew" | "release">;
-  state: Pick<ClusterStateFile, "getSummary" | "read" | "write">;
+  state: Pick<ClusterStateFile, "getSummary" | "isDamaged" | "read" | "write">;
 }

@@ -95,7 +95,7 @@ const REQUIRED_LOCKS: {
   },
   stateDirectory: "operation",
   uploads: "operation",
-  state: { getSummary: "none", read: "none", write: "operation" },
+  state: { getSummary: "none", isDamaged: "none", read: "none", write: "operation" },
 };
 
 /**

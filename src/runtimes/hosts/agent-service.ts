@@ -144,7 +144,7 @@ export function createAgentService(
       delete: async (name) => getBlob(name).delete(),
     },
     locks: pickMethods(locks, ["getLastToken", "acquire", "renew", "release"]),
-    state: pickMethods(state, ["getSummary", "read", "write"]),
+    state: pickMethods(state, ["getSummary", "isDamaged", "read", "write"]),
   };
 }
 

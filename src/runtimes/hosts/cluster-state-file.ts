@@ -1,4 +1,4 @@
-import { renameSync, rmSync, statSync } from "node:fs";
+import { existsSync, renameSync, rmSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
 import * as z from "zod";
 import { syncToDisk } from "../../base/disk-sync.ts";
@@ -34,6 +34,11 @@ export class ClusterStateFile {
   /** Returns null if the state is missing or damaged. */
   async read(): Promise<ClusterState | null> {
     return this.load()?.state ?? null;
+  }
+
+  /** Returns true if the file exists, but does not contain a state. */
+  async isDamaged(): Promise<boolean> {
+    return existsSync(this.paths.clusterState) && this.load() === null;
   }
 
   async getSummary(): Promise<ClusterStateSummary | null> {

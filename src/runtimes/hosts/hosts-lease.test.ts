@@ -1,4 +1,4 @@
-import { renameSync, writeFileSync } from "node:fs";
+import { renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, it, onTestFinished, vi } from "vitest";
 import * as z from "zod";
@@ -220,9 +220,13 @@ describe("secrets in the cluster state", () => {
     expect(readText(getFile(hosts, "b", "cluster-state/unlisted-2/secrets/app.previous"))).toBe("revoked");
   });
 
-  it("keeps the secrets if no host has state", async () => {
+  it("refuses to replace a state that is damaged on every host, and keeps the secrets once it is deleted", async () => {
     const hosts = await createHostsWithSecret();
-    for (const name of NAMES) writeFileSync(hosts.getPaths(name).clusterState, "damaged");
+    const files = NAMES.map((name) => hosts.getPaths(name).clusterState);
+    for (const file of files) writeFileSync(file, "damaged");
+    await expect(publishSecrets(hosts, "b", () => {})).rejects.toThrow("no host has an intact copy");
+    expect(files.map(readText)).toEqual(["damaged", "damaged", "damaged"]);
+    for (const file of files) rmSync(file);
     await publishSecrets(hosts, "b", () => {});
     expect(readEverywhere(hosts, "secrets/app")).toEqual(["first", "first", "first"]);
   });

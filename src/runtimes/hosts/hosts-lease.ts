@@ -137,6 +137,7 @@ export class HostsLease implements Lease {
     }));
     const decision = decideStateSource(locked, group.members.length + group.excluded.length);
     if (decision.do === "refuse") throw createStateError(group, this.name, decision);
+    if (decision.do === "create") await assertNoDamagedState(group, this.name);
     const newest =
       decision.do === "create"
         ? { id: randomUUID(), excluded: [], files: {} }
@@ -189,6 +190,17 @@ async function readLastToken(group: HostGroup, operation: string): Promise<numbe
   const tokens = listHostValues(results);
   if (tokens.length < results.length) throw createUnavailableError(group, operation, results);
   return Math.max(...tokens);
+}
+
+/** An empty state would hide an unfinished restore or rotation, and a wiped host would publish new passwords. */
+async function assertNoDamagedState(group: HostGroup, operation: string): Promise<void> {
+  const areDamaged = await group.callAll((api) => api.state.isDamaged());
+  const hostNames = group.members.filter((_, index) => areDamaged[index]).map(({ name }) => name);
+  if (hostNames.length === 0) return;
+  throw createRefusalError(
+    `starting ${operation}: the cluster state on ${formatHostNames(hostNames)} is damaged, and no host has an intact copy`,
+    advise`delete cluster-state/state.json from the state directory there; then run ${vedette`up`} on such a host, which gives its passwords and certificates to the others`,
+  );
 }
 
 function createUnavailableError(
