@@ -887,6 +887,18 @@ describe("a node without an append-only file", () => {
     expect(await startNode("redis-master")).toMatch(/^waits: its RDB file may be older than its last writes/);
   });
 
+  it.each([
+    ["waits if it was killed during the save at its shutdown", 1001, "waits: its RDB file may be older"],
+    ["ignores the temporary file of an earlier save", 999, FENCED_MASTER_ARGS],
+  ])("%s", async (_, writtenAt, expected) => {
+    stopCleanly();
+    const { dataDir } = getNode("redis-master");
+    writeFileSync(join(dataDir, "temp-7.rdb"), "");
+    utimesSync(join(dataDir, "temp-7.rdb"), writtenAt, writtenAt);
+    utimesSync(join(dataDir, "dump.rdb"), 1000, 1000);
+    expect(await startNode("redis-master")).toContain(expected);
+  });
+
   describe.each(["outdated", "current"])(
     "because it has disabled an AOF that was last seen as %s",
     (state) => {

@@ -777,6 +777,16 @@ has_aof_shrunk() {
   [ "$aof_bytes" -lt "$seen_bytes" ]
 }
 
+# has_unfinished_save: succeeds if a save began after the RDB file was written, and has left its temporary file (rdbSave in the
+# Redis source).
+has_unfinished_save() {
+  for temp_rdb in "$DATA_DIR"/temp-*.rdb; do
+    # shellcheck disable=SC3013 # dash and BusyBox support -nt
+    if [ -e "$temp_rdb" ] && ! [ "$DATA_DIR/$RDB_FILE" -nt "$temp_rdb" ]; then return 0; fi
+  done
+  return 1
+}
+
 # has_current_files: succeeds if there is evidence that the node's files lack at most the writes that Redis had not yet
 # written or synced (see may_lack_last_writes). Otherwise sets `loss_reason`. A node with `appendonly no` in CONF
 # loads its RDB file, whatever the state of its AOF.
@@ -793,7 +803,8 @@ has_current_files() {
     [ -e "$clean_stop_file" ] || return 1
     loss_reason='its RDB file may be older than its last writes'
     [ -e "$saved_stop_file" ] || return 1
-    # The server may have been killed during that save.
+    # The server may have been killed before or during that save.
+    ! has_unfinished_save || return 1
     read_rdb_position
     read_last_seen && is_number "$rdb_time" && [ "$rdb_time" -ge "$seen_serving_at" ]
   fi
