@@ -2,7 +2,12 @@ import { getActiveOperation } from "../cluster/cluster-view.ts";
 import { listConvergenceIssues } from "../cluster/convergence.ts";
 import type { NodeProcess, Snapshot } from "../cluster/snapshot.ts";
 import { describeError } from "../base/errors.ts";
-import { canControlNodes, requireNode, type ObservingContext } from "../engine/context.ts";
+import {
+  canControlNodes,
+  requireNode,
+  withNodeConnection,
+  type ObservingContext,
+} from "../engine/context.ts";
 import { observeCluster } from "../engine/observe-cluster.ts";
 import { DEFAULT_FAILOVER_CAUSE } from "../features/history/failover-reasons.ts";
 import type { HistoryEvent } from "../state/history-file.ts";
@@ -396,6 +401,9 @@ export class Supervisor {
   }
 
   private async applyRepair(repair: SafeStartConfigRevert): Promise<void> {
+    // An error reply must not keep the fence. It usually means that a rewrite is already running.
+    if (repair.rewritesAof === true)
+      await withNodeConnection(this.ctx, repair.node, (redis) => redis.callPipelined([["BGREWRITEAOF"]]));
     await setNodeConfig(this.ctx, repair.node, repair.settings);
     this.ctx.report(`${repair.node}: set ${repair.settings.join(" ")}: ${repair.reason}`, {
       node: repair.node,
