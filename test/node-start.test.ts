@@ -1203,6 +1203,29 @@ describe("evidence that the AOF is current", () => {
     },
   );
 
+  it("rewrites the truncated AOF of a forced master although its clients keep writing", async () => {
+    // The server has removed 10 bytes, and appends 100 after each reply to INFO.
+    writeStub(
+      "redis-cli",
+      REDIS_CLI_STUB.replace(
+        "  'INFO server '*)",
+        () => `  'INFO server '*)
+    cd "$FAKE/../data/${NODE}/appendonlydir"
+    size=$(($(cat ./*.base.* ./*.incr.aof | wc -c) + 10))
+    printf '%s\\r\\n' role:master loading:0 aof_enabled:1 "aof_current_size:$size"
+    printf '%100s' '' >>appendonly.aof.1.incr.aof
+    ;;
+  unused)`,
+      ),
+    );
+    writeFileSync(join(stubDataDir, "asked"), "");
+    writeFileSync(paths.force(NODE), "");
+    await startNode(NODE);
+    await expect
+      .poll(() => readFileSync(join(stubDataDir, "asked"), "utf8"), { timeout: 20_000 })
+      .toContain("BGREWRITEAOF");
+  });
+
   it("waits instead of starting with null bytes in its AOF if the repaired copy is incomplete", async () => {
     const file = getDataPath("appendonlydir/appendonly.aof.1.incr.aof");
     writeFileSync(file, "data\0\0");

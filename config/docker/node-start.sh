@@ -858,15 +858,17 @@ parse_info() {
 # rewrite_truncated_aof: starts an AOF rewrite if the server has removed an incomplete last command while it loaded the AOF.
 # If that command was part of a transaction, its MULTI stays in the file, and the next load discards all later writes as an
 # unfinished transaction (loadSingleAppendOnlyFile in the Redis source). `aof_current_size` still includes the removed bytes,
-# which reveals the truncation, and would mislead has_aof_shrunk. Only the first call acts. Make it before the server accepts
-# writes, because those that follow `info`, its reply to INFO, can hide the difference.
+# which reveals the truncation, and would mislead has_aof_shrunk. Call it once the server has loaded its data.
+# Calls after the first comparison do nothing.
 rewrite_truncated_aof() {
   [ -z "${is_aof_measured:-}" ] || return 0
-  is_aof_measured=yes
-  parse_info
+  # Measure the files first. A write in between then causes a needless rewrite, instead of hiding the difference.
   measure_aof
-  [ "$aof_bytes" -lt "$aof_size" ] || return 0
-  log_message "its AOF ended with an incomplete command; requested a rewrite: $(query_self BGREWRITEAOF </dev/null)"
+  size_info=$(query_self INFO server persistence </dev/null)
+  case $size_info in *aof_enabled:*) is_aof_measured=yes ;; *) return 0 ;; esac
+  reported_bytes=$(printf '%s\n' "$size_info" | sed -n 's/^aof_current_size:\([0-9]*\).*/\1/p')
+  [ "$aof_bytes" -lt "${reported_bytes:-0}" ] || return 0
+  log_message "its AOF may have ended with an incomplete command; requested a rewrite: $(query_self BGREWRITEAOF </dev/null)"
 }
 
 # observe_files: updates both records from `info`, the server's reply to INFO. An ordinary rewrite leaves the AOF
