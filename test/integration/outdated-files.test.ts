@@ -229,21 +229,30 @@ for (const server of SERVERS)
         },
       );
 
-      itExtended(`deletes the kept files after single crashes, with ${persistence}`, async () => {
-        const cluster = await startCluster(yaml);
-        for (const id of cluster.listDataNodeIds()) await cluster.call(id, "SAVE");
-        for (const id of [REPLICA, MASTER]) {
-          // The supervisor is not running, so it later has to follow the replica's files through the failover.
-          await waitForObservation(cluster, OTHER_REPLICA);
-          await cluster.kill(id);
-          if (id === MASTER) await cluster.waitFor("a failover", ({ master }) => master?.node !== MASTER);
-          await startNode(cluster.ctx, id, false);
-          await expectKeysEverywhere(cluster, 100);
-        }
-        expect(listKeptSets(cluster)).toHaveLength(2);
-        await cluster.up({ supervisor: true });
-        await cluster.waitFor("no files are kept", () => listKeptSets(cluster).length === 0);
-      });
+      itExtended(
+        `deletes the kept files that it can compare after single crashes, with ${persistence}`,
+        async () => {
+          const cluster = await startCluster(yaml);
+          for (const id of cluster.listDataNodeIds()) await cluster.call(id, "SAVE");
+          for (const id of [REPLICA, MASTER]) {
+            // The supervisor is not running, so it later has to follow the replica's files through the failover.
+            await waitForObservation(cluster, OTHER_REPLICA);
+            await cluster.kill(id);
+            if (id === MASTER) await cluster.waitFor("a failover", ({ master }) => master?.node !== MASTER);
+            await startNode(cluster.ctx, id, false);
+            await expectKeysEverywhere(cluster, 100);
+          }
+          expect(listKeptSets(cluster)).toHaveLength(2);
+          await cluster.up({ supervisor: true });
+          // An AOF has no offset to compare with that of the promoted replica.
+          const hasAof = yaml !== RDB_ONLY_YAML;
+          if (hasAof) await expectUnverifiedSet(cluster);
+          await cluster.waitFor(
+            "the other files are deleted",
+            () => listKeptSets(cluster).length === Number(hasAof),
+          );
+        },
+      );
     }
 
     itExtended("keeps newer files if only a later start of the older master is on record", async () => {

@@ -62,5 +62,7 @@ function compareWithPromotion(kept: KeptSet, promotion: PromotionOrigin): Compar
     return kept.position.offset < promotion.firstOffset ? "contained" : "unknown";
   // `vedette lost-writes` has its own links to a replaced master's AOF, and looks there for the unreplicated writes.
   if (kept.isPreserved) return "not-newer";
+  // A replica that receives data can still lag by any amount, so times say nothing about the history that it was following.
+  if (kept.historyId === promotion.previousId) return "unknown";
   return kept.lastWriteAt <= promotion.receivedAt - LAST_WRITE_TOLERANCE_MS ? "not-newer" : "unknown";
 }

@@ -195,8 +195,12 @@ describe("after a start from files", () => {
 describe("after a promotion", () => {
   const describeRdb = (offset: number) => `outdated no 0 old no old ${offset} - dump.rdb\n`;
   it.each([
-    ["an AOF that ends well before the promoted replica last received data", SAME_DATA, 103, DELETED],
-    ["an AOF that may end later", SAME_DATA, 102, UNKNOWN],
+    [
+      "an AOF that the promoted replica may not have reached, however late it received data",
+      SAME_DATA,
+      300,
+      UNKNOWN,
+    ],
     ["the AOF of a master that lost-writes has too", describeAof("ABC", { preserved: "yes" }), 0, DELETED],
     ["an RDB file that the promoted replica had reached", describeRdb(50), 0, DELETED],
     ["an RDB file with a higher offset", describeRdb(51), 300, UNKNOWN],
@@ -204,6 +208,17 @@ describe("after a promotion", () => {
     const { write, check } = setUpCluster();
     write(REPLICA, "1/description", description);
     write(MASTER, "history", `1 start\n1 replica old\n1 master now old 51 ${receivedAt}\n`);
+    expect(await check()).toEqual(expected);
+  });
+
+  it.each([
+    ["well before the promoted replica last received data", 103, DELETED],
+    ["later", 102, UNKNOWN],
+  ])("decides about an AOF of an earlier history that ends %s", async (_, receivedAt, expected) => {
+    const { write, check } = setUpCluster();
+    write(OTHER, "history", "1 replica old\n2 start\n2 master a 0 -1 0\n");
+    write(OTHER, "start.2", SAME_DATA);
+    write(MASTER, "history", `1 replica a\n1 master now a 51 ${receivedAt}\n`);
     expect(await check()).toEqual(expected);
   });
 
