@@ -363,7 +363,8 @@ export function checkNoJsonBuilderInCli(source: ParsedSource): string[] {
   return violations;
 }
 
-const writingModules = /^(node:fs(\/promises)?|write-file-atomic|.*\/state\/state-files\.ts)$/;
+const writingModules =
+  /^(node:fs(\/promises)?|write-file-atomic|.*\/base\/atomic-write\.ts|.*\/state\/state-files\.ts)$/;
 const readingNames = /^(read\w*|stat\w*|existsSync|createReadStream)$/;
 
 /**

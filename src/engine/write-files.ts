@@ -11,7 +11,7 @@ import {
   writeFileSync,
 } from "node:fs";
 import { dirname, join } from "node:path";
-import writeFileAtomic from "write-file-atomic";
+import { writeFileAtomically } from "../base/atomic-write.ts";
 import { getErrorCode, VedetteError } from "../base/errors.ts";
 import { withOpenFile } from "../base/file-reads.ts";
 import type { RenderedFile } from "../render/monitoring/monitoring-files.ts";
@@ -62,7 +62,7 @@ export function writePublicFileAtomic(file: string, content: string): void {
   try {
     mkdirSync(dirname(file), { recursive: true });
     if (process.geteuid?.() === 0) replaceDirectoryEntry(file, content);
-    else writeFileAtomic.sync(file, content, { mode: PUBLIC_FILE_MODE });
+    else writeFileAtomically(file, content, { mode: PUBLIC_FILE_MODE });
   } catch (cause) {
     throw new VedetteError(`writing ${file}`, { cause });
   }

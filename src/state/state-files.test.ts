@@ -1,9 +1,9 @@
-import { spawn } from "node:child_process";
+import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { beforeEach, describe, expect, it } from "vitest";
+import { beforeEach, describe, expect, it, onTestFinished } from "vitest";
 import { pollUntil } from "../base/clock.ts";
 import { VedetteError } from "../base/errors.ts";
 import {
@@ -76,6 +76,19 @@ describe("state files", () => {
     const file = join(parentDir, "desired-state.json");
     expect(() => replaceFile(file, "x")).toThrow(VedetteError);
     expect(() => replaceFile(file, "x")).toThrow(parentDir);
+  });
+
+  it.runIf(process.platform === "linux")("keeps a file if only a part of the new content fits", () => {
+    const file = join(dir, "state.json");
+    replaceFile(file, "old");
+    // Like a nearly full disk, this limit causes a short write, and an error only in the next one.
+    const limitFileSize = (bytes: string) =>
+      void execFileSync("prlimit", [`--pid=${process.pid}`, `--fsize=${bytes}:`]);
+    onTestFinished(() => limitFileSize("unlimited"));
+    limitFileSize("1000000");
+    expect(() => replaceFile(file, "x".repeat(1_000_001))).toThrow("EFBIG");
+    expect(readText(file)).toBe("old");
+    expect(readdirSync(dir)).toEqual(["state.json"]);
   });
 
   it("rethrows unknown errors unchanged", () => {

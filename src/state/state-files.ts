@@ -1,7 +1,7 @@
 import { existsSync, linkSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { dirname } from "node:path";
-import writeFileAtomic from "write-file-atomic";
+import { writeFileAtomically } from "../base/atomic-write.ts";
 import { getErrorCode, VedetteError } from "../base/errors.ts";
 import { advise, CONFIG_FILE, setting, type Advice } from "../base/remedy.ts";
 import { tryParseJson } from "../base/file-reads.ts";
@@ -57,7 +57,7 @@ export async function removeTree(path: string): Promise<void> {
 export function replaceFile(path: string, content: string, fsync = true): void {
   createPrivateDir(dirname(path));
   withFileErrorAdvice(`writing ${path}`, () =>
-    writeFileAtomic.sync(path, content, { mode: PRIVATE_FILE_MODE, fsync }),
+    writeFileAtomically(path, content, { mode: PRIVATE_FILE_MODE, fsync }),
   );
 }
 
@@ -75,7 +75,7 @@ export function replaceFileIfChanged(path: string, content: string): void {
 export function replaceJsonWithoutFsync(path: string, value: unknown): void {
   const options = { mode: PRIVATE_FILE_MODE, fsync: false };
   withFileErrorAdvice(`writing ${path}`, () =>
-    writeFileAtomic.sync(path, `${JSON.stringify(value)}\n`, options),
+    writeFileAtomically(path, `${JSON.stringify(value)}\n`, options),
   );
 }
 
@@ -137,6 +137,6 @@ export function createFileExclusively(path: string, content: string): boolean {
 export function replaceWorldReadableFile(path: string, content: string): void {
   createPrivateDir(dirname(path));
   withFileErrorAdvice(`writing ${path}`, () =>
-    writeFileAtomic.sync(path, content, { mode: SHARED_FILE_MODE }),
+    writeFileAtomically(path, content, { mode: SHARED_FILE_MODE }),
   );
 }

@@ -1,5 +1,5 @@
 import { join } from "node:path";
-import writeFileAtomic from "write-file-atomic";
+import { writeFileAtomically } from "../../base/atomic-write.ts";
 import { VedetteError } from "../../base/errors.ts";
 import { withConfigKey } from "../../config/edit-config.ts";
 import { formatDisplayPath, parseTopology } from "../../config/load-topology.ts";
@@ -36,7 +36,7 @@ export function prepareServerVersionChange(topology: Topology, value: string | n
   const text = withConfigKey(readTextIfExists(file) ?? "", key, value);
   const write = () => {
     try {
-      writeFileAtomic.sync(file, text); // preserves the file's mode and owner
+      writeFileAtomically(file, text); // preserves the file's mode and owner
     } catch (cause) {
       throw new VedetteError(`writing ${file}`, { cause });
     }
