@@ -38,8 +38,8 @@ interface HeldLock {
   record: LockRecord;
   /** Monotonic ms. */
   renewedAt: number;
-  /** The number of unfinished calls that need this lock. */
-  callCount: number;
+  /** The unfinished calls that need this lock. */
+  calls: Set<{ abort: () => void }>;
   /** True once it was released or has expired. It stays on disk until its calls have finished. */
   isEnded: boolean;
 }
@@ -113,12 +113,14 @@ export class AgentLocks {
    *
    * @param leaseId the ID that the caller has sent
    * @param needs `operation` refuses the lease of a repair
+   * @param abort called, possibly repeatedly, if the lease ends before the call does
    * @throws {VedetteError} without running the call, if the caller does not hold the lease
    */
   async runWithLease<T>(
     { method, leaseId }: { method: string; leaseId: string | null },
     needs: "lease" | "operation",
     call: () => T | Promise<T>,
+    abort = () => {},
   ): Promise<T> {
     this.releaseExpired();
     const lock = leaseId === null ? null : this.findActive(leaseId);
@@ -127,11 +129,12 @@ export class AgentLocks {
       throw new VedetteError(`refusing ${method}: the caller does not hold the cluster's lock`, {
         next: advise`run ${vedette`status`}, then run the command again`,
       });
-    lock.callCount += 1;
+    const running = { abort };
+    lock.calls.add(running);
     try {
       return await call();
     } finally {
-      lock.callCount -= 1;
+      lock.calls.delete(running);
       this.releaseExpired();
     }
   }
@@ -140,7 +143,9 @@ export class AgentLocks {
   releaseExpired(): void {
     for (const [id, lock] of this.held) {
       lock.isEnded ||= this.clock.monotonic() - lock.renewedAt >= LOCK_TTL_MS;
-      if (!lock.isEnded || lock.callCount > 0) continue;
+      if (!lock.isEnded) continue;
+      for (const { abort } of lock.calls) abort();
+      if (lock.calls.size > 0) continue;
       this.held.delete(id);
       releaseLock(lock.dir, lock.record);
     }
@@ -161,7 +166,7 @@ export class AgentLocks {
         dir,
         record,
         renewedAt: this.clock.monotonic(),
-        callCount: 0,
+        calls: new Set(),
         isEnded: false,
       });
     }

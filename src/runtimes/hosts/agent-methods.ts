@@ -1,3 +1,4 @@
+import { Readable } from "node:stream";
 import { VedetteError } from "../../base/errors.ts";
 import { advise, vedette } from "../../base/remedy.ts";
 import type { AgentApi } from "./agent-api.ts";
@@ -122,7 +123,9 @@ export async function runAgentCall(
   assertSafeArguments(`${part}.${name}`, call.args);
   const run = () =>
     (method as (...values: unknown[]) => unknown)(...call.args, ...(stream === undefined ? [] : [stream]));
-  return needs === "none" ? run() : locks.runWithLease(call, needs, run);
+  // If the caller's host fails during an upload, TCP takes about 15 minutes to notice, and the call would keep the lock.
+  const abortUpload = () => void (stream instanceof Readable && stream.destroy());
+  return needs === "none" ? run() : locks.runWithLease(call, needs, run, abortUpload);
 }
 
 function getOwnProperty(object: unknown, name: string): unknown {

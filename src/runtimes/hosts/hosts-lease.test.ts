@@ -1,11 +1,14 @@
 import { renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { PassThrough } from "node:stream";
+import { text } from "node:stream/consumers";
 import { describe, expect, it, onTestFinished, vi } from "vitest";
 import * as z from "zod";
 import { InMemoryHosts } from "../../../test/support/in-memory-hosts.ts";
 import type { OperationKind } from "../../cluster/snapshot.ts";
 import { readText, replaceFile } from "../../state/state-files.ts";
 import { LOCK_TTL_MS } from "./agent-locks.ts";
+import { runAgentCall } from "./agent-methods.ts";
 import { HostUnreachableError } from "./agent-transport.ts";
 import { listOutdatedHosts } from "./cluster-state-decision.ts";
 import { HostsLease } from "./hosts-lease.ts";
@@ -257,4 +260,20 @@ it("deletes a cluster record that this host has outside the cluster state", asyn
   expect(await store.read(record)).toBe("stray");
   await store.write(record, null);
   expect(await store.read(record)).toBeNull();
+});
+
+it("aborts the upload of a holder that has lost power, so that its lock expires", async () => {
+  const hosts = new InMemoryHosts();
+  const { group } = await acquire(hosts, "a");
+  const { locks } = hosts.getAgent("b");
+  const call = { method: "uploads.create", args: [], leaseId: group.leaseId };
+  const stream = new PassThrough();
+  const upload = runAgentCall({ uploads: { create: text } }, locks, call, stream);
+  locks.releaseExpired();
+  expect(stream.destroyed).toBe(false);
+  hosts.advance(LOCK_TTL_MS);
+  locks.releaseExpired();
+  expect(stream.destroyed).toBe(true);
+  await expect(upload).rejects.toThrow();
+  await runOperation(hosts, "c", ["a"]);
 });
