@@ -161,7 +161,7 @@ export class InMemoryHosts {
     return new HostsClusterStore(this.getTopology(name), this.getPaths(name), this.clock, group, onLockLost);
   }
 
-  private getTopology(name: string): Topology {
+  getTopology(name: string): Topology {
     return { ...this.topology, localHost: name, stateDir: join(this.dir, name) };
   }
 

@@ -260,8 +260,8 @@ function createHostsStateDirectory(cluster: HostsCluster, nodes: NodeObserver): 
 
     async bind(): Promise<void> {
       await group.callAll((api) => api.stateDirectory.bind());
-      if ((await store.read(CLUSTER_ID_RECORD)) === null)
-        await store.write(CLUSTER_ID_RECORD, { id: randomUUID() });
+      // Write an existing ID too. A cluster state that replaces a damaged one lacks it, and so would a rebuilt host.
+      await store.write(CLUSTER_ID_RECORD, (await store.read(CLUSTER_ID_RECORD)) ?? { id: randomUUID() });
     },
 
     async getOrigin() {
