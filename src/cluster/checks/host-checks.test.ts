@@ -64,7 +64,7 @@ describe("findings about hosts", () => {
         code: "AGENT_DOWN",
         severity: "warning",
         action: expect.stringContaining(
-          "on host b, run sudo systemctl restart vedette-agent@mymaster.service",
+          "on host b, run sudo systemctl restart vedette-agent@mymaster.service vedette-server-agent@mymaster.service",
         ),
       },
     ]);

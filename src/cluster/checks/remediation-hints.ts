@@ -198,7 +198,7 @@ export function getUnreachableHostHint(
 ): Advice {
   switch (condition) {
     case "agent-down":
-      return advise`on host ${name}, run ${shell`sudo systemctl restart ${getHostUnitName(topology.name, "agent")}`}; if that does not help, check that port ${topology.agentPort} is open between the hosts`;
+      return advise`on host ${name}, run ${shell`sudo systemctl restart ${getHostUnitName(topology.name, "agent")} ${getHostUnitName(topology.name, "server-agent")}`}; if that does not help, check that port ${topology.agentPort} is open between the hosts`;
     case "refusing":
       return advise`on host ${name}, run ${shell`sudo systemctl start ${getHostTargetName(topology.name)}`}; if it is active, check the host's firewall`;
     case "silent":

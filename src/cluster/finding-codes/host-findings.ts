@@ -32,7 +32,7 @@ export const HOST_FINDINGS = {
     meaning:
       "A host's agent does not reply, but its data node or Sentinel does. Clients are not affected, and the Sentinels can still fail over. Vedette cannot control that host's processes or read its logs.",
     action:
-      "Run `sudo systemctl restart vedette-agent@NAME.service` on the host. If the agent is running, check that the firewall allows `agentPort` between the hosts.",
+      "Run `sudo systemctl restart vedette-agent@NAME.service vedette-server-agent@NAME.service` on the host. If the agent is running, check that the firewall allows `agentPort` between the hosts.",
   },
   HOST_OUTDATED: {
     rank: 625,
