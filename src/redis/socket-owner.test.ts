@@ -202,11 +202,17 @@ it("does not stop reading the socket table in the middle of a row", () => {
 });
 
 it.each([
-  ["another host", "10.0.0.1", "10.0.0.2", ["10.0.0.1"], "remote"],
-  ["another host, from a dual-stack socket", "::ffff:10.0.0.1", "::ffff:10.0.0.2", ["10.0.0.1"], "remote"],
-  ["a loopback address", "127.0.0.1", "127.0.0.2", ["127.0.0.1"], "local"],
-  ["the source address", "10.0.0.1", "10.0.0.1", [], "local"],
-  ["a secondary address", "10.0.0.1", "10.0.0.2", ["10.0.0.1", "10.0.0.2"], "local"],
+  ["another host", "10.0.0.1", "10.0.0.2", ["10.0.0.1"], "other-host"],
+  [
+    "another host, from a dual-stack socket",
+    "::ffff:10.0.0.1",
+    "::ffff:10.0.0.2",
+    ["10.0.0.1"],
+    "other-host",
+  ],
+  ["a loopback address", "127.0.0.1", "127.0.0.2", ["127.0.0.1"], "this-host"],
+  ["the source address", "10.0.0.1", "10.0.0.1", [], "this-host"],
+  ["a secondary address", "10.0.0.1", "10.0.0.2", ["10.0.0.1", "10.0.0.2"], "this-host"],
   ["an address behind an unlisted interface", "10.0.0.1", "10.0.0.2", ["127.0.0.1"], "unknown"],
   ["an IPv6 address, which may have a local route", "fd00::1", "fd00::2", ["fd00::1"], "unknown"],
 ])("locates a peer at %s", (_, source, peer, ownAddresses, expected) => {

@@ -60,10 +60,10 @@ async function requireLocalPeerUid(
     return null;
   const place = locatePeer(localAddress, remoteAddress, listOwnAddresses());
   // A remote peer has no row, so the search would read both tables to their end while a failover waits.
-  if (place === "remote") return null;
+  if (place === "other-host") return null;
   const client = { address: localAddress, port: localPort };
   const server = { address: remoteAddress, port: remotePort };
-  const isLocal = place === "local";
+  const isLocal = place === "this-host";
   const uid = await findPeerUid(client, server, isLocal);
   if (uid !== null || !socket.writable || !isLocal) return uid;
   // A table that changes during a read can omit rows, and a server that has just exited has none.
@@ -86,10 +86,10 @@ export function locatePeer(
   localAddress: string,
   remoteAddress: string,
   ownAddresses: readonly string[],
-): "local" | "remote" | "unknown" {
+): "this-host" | "other-host" | "unknown" {
   const [source, peer] = [normalizeIpAddress(localAddress), normalizeIpAddress(remoteAddress)];
-  if (peer.startsWith("127.") || ["::1", source, ...ownAddresses].includes(peer)) return "local";
-  return isIPv4(peer) && ownAddresses.includes(source) ? "remote" : "unknown";
+  if (peer.startsWith("127.") || ["::1", source, ...ownAddresses].includes(peer)) return "this-host";
+  return isIPv4(peer) && ownAddresses.includes(source) ? "other-host" : "unknown";
 }
 
 /** Node.js omits the interfaces without a carrier, and a sandbox may forbid the listing. */
