@@ -255,7 +255,7 @@ describe.runIf(HAS_HOSTS)("an unprivileged attacker on a host", () => {
   ])("does not cost the operator prompts, colors, Ctrl-C or exit codes through %s", async (_, open) => {
     const prompt = open('switchover; echo "code=$?"');
     await prompt.typeAfter("Yes", "n");
-    expect(await prompt.readAll()).toMatch(/\[1mswitchover of test.*nothing was changed.*code=1/s);
+    expect(await prompt.readAll()).toMatch(/\[1mplan for switchover of test.*nothing was changed.*code=1/s);
     const follow = open('history --follow; echo "code=$?"');
     await follow.typeAfter("press Ctrl-C", "\x03");
     expect(await follow.readAll()).toContain("code=0");
