@@ -180,7 +180,9 @@ async function cutPowerWithMasterLast(work: () => Promise<void>): Promise<void> 
 async function cutPowerAndDamageAof(hosts: readonly string[], script: string): Promise<void> {
   for (const host of hosts) {
     const { dataDir } = cluster.topology.redis.nodes.find(({ hostName }) => hostName === host)!;
-    const damage = `aof=$(ls -t ${dataDir}/appendonlydir/*.incr.aof | head -n 1); ${script}; rm ${DAMAGE_SCRIPT}`;
+    // A power cut leaves the file's time unchanged. `status` compares it with that of the other nodes' files.
+    const damage = `aof=$(ls -t ${dataDir}/appendonlydir/*.incr.aof | head -n 1); time=$(stat -c %y "$aof")
+      ${script}; touch -d "$time" "$aof"; rm ${DAMAGE_SCRIPT}`;
     const unit = [
       `[Unit]\nConditionPathExists=${DAMAGE_SCRIPT}\nBefore=${getHostUnitName(cluster.name, "redis")}`,
       `[Service]\nType=oneshot\nExecStart=/bin/sh ${DAMAGE_SCRIPT}\n[Install]\nWantedBy=multi-user.target`,
