@@ -12,14 +12,16 @@ const LOCK_WAIT_S = HEARTBEAT_TIMEOUT_S + 15;
 const WAIT_NOTICE_DELAY_MS = 3_000;
 
 const LOCK_SCRIPT = `umask 077; exec 9>"$1"
-flock --wait ${LOCK_WAIT_S} 9 || { echo 'another up, restart, upgrade or clean is in progress; wait for it to finish' >&2; exit 1; }
-echo locked; while read -r -t ${HEARTBEAT_TIMEOUT_S} _; do :; done`;
+flock --wait ${LOCK_WAIT_S} --conflict-exit-code 75 9
+case $? in 0) echo locked ;; 75) echo busy ;; *) exit 1 ;; esac
+while read -r -t ${HEARTBEAT_TIMEOUT_S} _; do :; done`;
 
 /**
  * Runs `work` while no other workstation can provision the cluster. Locks the hosts in the order of their names, so
  * that one of two contenders gets all locks.
  *
  * @param work receives a function that throws if a lock was lost; call it before each change
+ * @throws {VedetteError} with the code `LEASE_HELD` if another workstation keeps a lock
  */
 export async function withProvisioningLock<T>(
   cluster: string,
@@ -44,7 +46,14 @@ export async function withProvisioningLock<T>(
         () => report(`waiting for the lock on host ${session.host.name}`),
         WAIT_NOTICE_DELAY_MS,
       );
-      await lock.waitForLine("locked").finally(() => clearTimeout(notice));
+      if ((await lock.waitForLine("locked", "busy").finally(() => clearTimeout(notice))) === "busy")
+        throw new VedetteError(
+          `locking cluster ${cluster} on host ${session.host.name}: another up, restart, upgrade or clean is in progress`,
+          {
+            code: "LEASE_HELD",
+            next: "wait for it to finish, or ask its operator to answer its prompt; then run the command again",
+          },
+        );
     }
     return await work(assertLocked);
   } finally {
