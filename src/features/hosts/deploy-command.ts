@@ -315,7 +315,9 @@ async function showPlan(
     ...hosts.map(({ name, changes }) =>
       [`host ${name}`, ...(changes.length === 0 ? ["no changes"] : changes)].join("\n  "),
     ),
-    "All checks passed. The steps for the nodes are planned after these changes.",
+    undone === null
+      ? "All checks passed. The steps for the nodes are planned after these changes."
+      : "Undoing the earlier changes needs a confirmation or --overwrite-revision; --yes is not enough.",
   ].join("\n");
   const plan = { hosts, ...comparison, restartOnlyChanges, removalSteps, costs, output };
   if (options.json === true) printJson(io, { schema: 1, cluster: topology.name, ...plan });
