@@ -255,6 +255,10 @@ describe.runIf(CAN_INJECT_FAULTS)("host failures with durability: confirmed", ()
       await cluster.vedette("up", "--force-master", node, "--exclude-host", masterHost, "--yes");
       await writers.waitForWrites();
     });
+    const isOutdated = async () =>
+      (await cluster.runOn(replicaHosts[0], "health")).out.includes("HOST_OUTDATED");
+    await waitFor("the excluded host to return", isOutdated, { timeoutMs: 120_000, intervalMs: 1_000 });
+    await cluster.vedette("up", "--yes");
     await cluster.waitUntilHealthy();
     expect(await cluster.getMasterHost()).toBe(replicaHosts[0]);
   });
