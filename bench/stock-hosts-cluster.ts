@@ -63,7 +63,9 @@ export class StockHostsCluster {
     );
     const masterIndex = infos.findIndex((info) => info.match(/state=online/g)?.length === 2);
     const isDiscovered = infos.every((info) => /status=ok,.*slaves=2,sentinels=3/.test(info));
-    return isDiscovered ? (HOST_NAMES[masterIndex] ?? null) : null;
+    // After a partition, the old master still lists its replicas as online until the Sentinels demote it.
+    const hasOneMaster = infos.filter((info) => info.includes("role:master")).length === 1;
+    return isDiscovered && hasOneMaster ? (HOST_NAMES[masterIndex] ?? null) : null;
   }
 
   /** Runs `redis-cli` against the data node of a host, and returns its output. */
