@@ -97,7 +97,7 @@ release: | ready-build ## Development: Build the release artifacts into release/
 
 vitest = node_modules/.bin/vitest run
 
-.PHONY: build lint test test-unit test-integration test-kubernetes test-hosts attack soak bench
+.PHONY: build lint test test-unit test-integration test-kubernetes test-hosts test-faults attack soak bench
 build: | ready-build ## Development: Build dist/ with type declarations, even if it is up to date
 	@node scripts/build.mjs --force --types
 lint: | ready-lint ## Development: Check types, lint rules, formatting, dead code and shell scripts
@@ -118,6 +118,9 @@ test-kubernetes: | ready-build ## Development: Run the Kubernetes tests in a ded
 	@$(vitest) --project kubernetes $(ARGS)
 test-hosts: | ready-build ## Development: Run the tests on the Linux hosts in TEST_HOSTS (see CONTRIBUTING.md)
 	@$(vitest) --project hosts $(ARGS)
+test-faults: ## Development: Run the fault harness for hours (ARGS=crash-points for one mode; see CONTRIBUTING.md)
+	@TEST_ALL=$(if $(FAULTS_SERVER),1) scripts/bootstrap.sh test
+	@$(vitest) --project faults $(ARGS)
 attack: | ready-test ## Development: Run the pre-release attack tests in every security mode (for another Redis version: PATH=/opt/redis-8/bin:$PATH make attack)
 	@TEST_ALL=1 $(vitest) --project attack $(ARGS)
 soak: | ready-test ## Development: Run ten minutes of random faults and the attack tests (see CONTRIBUTING.md for the other modes)

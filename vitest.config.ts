@@ -64,7 +64,12 @@ const ATTACK_TESTS = [
   "test/docker/secured.test.ts",
 ];
 
-const UNIT_TESTS = ["src/**/*.test.ts", "test/*.test.ts", "test/{chart,docs}/*.test.ts"];
+const UNIT_TESTS = [
+  "src/**/*.test.ts",
+  "test/*.test.ts",
+  "test/{chart,docs}/*.test.ts",
+  "test/faults/*/*.test.ts",
+];
 const INTEGRATION_TESTS = "test/integration/**/*.test.ts";
 const DOCKER_TESTS = "test/docker/**/*.test.ts";
 
@@ -132,6 +137,18 @@ export default defineConfig({
           include: ATTACK_TESTS,
           maxWorkers: 1,
           sequence: { groupOrder: 2 },
+        },
+      },
+      {
+        // Run by `make test-faults`. Each file is one mode of the fault harness.
+        test: {
+          name: "faults",
+          include: ["test/faults/*.test.ts"],
+          fileParallelism: false,
+          execArgv,
+          testTimeout: 0,
+          hookTimeout: 600_000,
+          sequence: { groupOrder: 6 },
         },
       },
       {

@@ -1,0 +1,110 @@
+import { isDeepStrictEqual } from "node:util";
+import type { Redis } from "ioredis";
+import { queryMaster, withServer, type ClusterUnderTest, type Server } from "./cluster-under-test.ts";
+import { DATA_SET_KEY } from "./recording-clients.ts";
+
+/** The settings of all servers, by `SERVER NAME`. */
+export type Settings = Map<string, string>;
+
+export interface NodeData {
+  dataSet: string | null;
+  /** The value of each recorded write. */
+  values: Map<string, number>;
+  /** The number of all keys. */
+  keyCount: number;
+}
+
+/** The settings that a failover or a password rotation changes permanently. */
+const VARIABLE_SETTING = /^(replicaof|slaveof|requirepass|(master|primary)auth)$/;
+const SENTINEL_SETTINGS = ["down-after-milliseconds", "failover-timeout", "parallel-syncs", "quorum"];
+
+/** Returns a field of a server's `INFO`, or null if the server does not answer or lacks the field. */
+export async function queryInfoField(
+  cluster: ClusterUnderTest,
+  server: Server,
+  field: string,
+): Promise<string | null> {
+  return getField(await queryInfo(cluster, server), field);
+}
+
+function queryInfo(cluster: ClusterUnderTest, server: Server): Promise<string> {
+  return withServer(cluster, server, (redis) => redis.info()).catch(() => "");
+}
+
+function getField(info: string, field: string): string | null {
+  return new RegExp(`^${field}:(.*)$`, "m").exec(info)?.[1] ?? null;
+}
+
+/** Lists the deviations from one master that every Sentinel reports, and from which every other node replicates. */
+export async function listRoleProblems(cluster: ClusterUnderTest): Promise<string[]> {
+  const reported = await Promise.all(cluster.sentinels.map((sentinel) => queryMaster(cluster, sentinel)));
+  const [master] = reported;
+  if (!master || reported.some((each) => each?.id !== master.id))
+    return [`the Sentinels report ${reported.map((each) => each?.id ?? "nothing").join(", ")}`];
+  const masterInfo = await queryInfo(cluster, master);
+  if (getField(masterInfo, "role") !== "master") return [`${master.id} is not a running master`];
+  const problems = cluster.dataNodes
+    .filter(({ id }) => id !== master.id)
+    .map(async (node) => {
+      const info = await queryInfo(cluster, node);
+      if (getField(info, "role") === "master") return [`${node.id} is a second master`];
+      const isLinked =
+        getField(info, "master_link_status") === "up" &&
+        getField(info, "master_replid") === getField(masterInfo, "master_replid");
+      return isLinked ? [] : [`${node.id} does not replicate from ${master.id}`];
+    });
+  return (await Promise.all(problems)).flat();
+}
+
+/** Reads the settings of every node and Sentinel. Throws if one does not answer. */
+export async function readSettings(cluster: ClusterUnderTest): Promise<Settings> {
+  const read = async (server: Server, query: (redis: Redis) => Promise<[string, string][]>) =>
+    (await withServer(cluster, server, query)).map(
+      ([name, value]) => [`${server.id} ${name}`, value] as const,
+    );
+  const queryNode = async (redis: Redis) =>
+    toPairs(await redis.call("CONFIG", "GET", "*")).filter(([name]) => !VARIABLE_SETTING.test(name));
+  const querySentinel = async (redis: Redis) => [
+    ...toPairs(await redis.call("SENTINEL", "MASTER", cluster.name)).filter(([name]) =>
+      SENTINEL_SETTINGS.includes(name),
+    ),
+    ...toPairs(await redis.call("SENTINEL", "DEBUG")),
+  ];
+  const entries = await Promise.all([
+    ...cluster.dataNodes.map((node) => read(node, queryNode)),
+    ...cluster.sentinels.map((sentinel) => read(sentinel, querySentinel)),
+  ]);
+  return new Map(entries.flat());
+}
+
+function toPairs(reply: unknown): [string, string][] {
+  const words = (reply as unknown[]).map(String);
+  return words.flatMap((word, index) => (index % 2 === 0 ? [[word, words[index + 1]!]] : []));
+}
+
+/** Lists the settings that differ from `baseline`. Throws if a server does not answer. */
+export async function listChangedSettings(cluster: ClusterUnderTest, baseline: Settings): Promise<string[]> {
+  return [...(await readSettings(cluster))]
+    .filter(([name, value]) => baseline.has(name) && baseline.get(name) !== value)
+    .map(([name, value]) => `${name} is "${value}" instead of "${baseline.get(name)}"`);
+}
+
+/** Reads the recorded writes that a node holds. Throws if it does not answer. */
+export function readData(cluster: ClusterUnderTest, node: Server): Promise<NodeData> {
+  return withServer(cluster, node, async (redis) => {
+    const keys = await redis.keys("write:*");
+    const values = keys.length === 0 ? [] : await redis.mget(keys);
+    return {
+      dataSet: await redis.get(DATA_SET_KEY),
+      values: new Map(keys.map((key, index) => [key, Number(values[index])])),
+      keyCount: await redis.dbsize(),
+    };
+  });
+}
+
+/** Describes the nodes' data if it differs. The clients must have stopped. */
+export async function listDataDifferences(cluster: ClusterUnderTest): Promise<string[]> {
+  const all = await Promise.all(cluster.dataNodes.map((node) => readData(cluster, node)));
+  if (all.every((data) => isDeepStrictEqual(data, all[0]))) return [];
+  return [`the nodes hold different data, with ${all.map(({ keyCount }) => keyCount).join(", ")} keys`];
+}

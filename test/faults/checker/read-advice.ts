@@ -1,0 +1,44 @@
+import { parse } from "shell-quote";
+
+/** A command from printed advice. */
+export interface AdvisedCommand {
+  line: string;
+  /** The arguments of a Vedette command, or null for another program. */
+  args: string[] | null;
+  /** The host on which the advice says to run it. */
+  host: string | null;
+}
+
+/** Commands to run in order. */
+export interface AdvisedProcedure {
+  commands: AdvisedCommand[];
+  /** True if the advice says to wait or to try something else first. */
+  isFallback: boolean;
+}
+
+const READING_COMMAND = /^(status|sentinel-status|health|logs|history|validate|backup list|doctor$)/;
+
+/**
+ * Reads advice as an operator would, and returns the procedures in it that change something. Commands are in backticks.
+ * "Then" continues a procedure, "or" starts an equal one, and any other text starts a fallback.
+ */
+export function listProcedures(advice: string): AdvisedProcedure[] {
+  const procedures: AdvisedProcedure[] = [];
+  for (const [, prose = "", line = ""] of advice.matchAll(/([^`]*)`([^`]+)`/g)) {
+    const [program = "", ...args] = parse(line).filter((word) => typeof word === "string");
+    const host = /on host ([\w.-]+)/.exec(prose)?.[1] ?? null;
+    const command = { line, args: /(^|\/)vedette$/.test(program) ? args : null, host };
+    const last = procedures.at(-1);
+    if (last !== undefined && /\bthen\b/.test(prose)) last.commands.push(command);
+    else {
+      const isFallback = last !== undefined && (last.isFallback || !/\bor (run )?$/.test(prose));
+      procedures.push({ commands: [command], isFallback });
+    }
+  }
+  return procedures
+    .map(({ commands, isFallback }) => ({
+      commands: commands.filter(({ args }) => !READING_COMMAND.test(args?.join(" ") ?? "")),
+      isFallback,
+    }))
+    .filter(({ commands }) => commands.length > 0);
+}

@@ -1,0 +1,159 @@
+import { createHash } from "node:crypto";
+import {
+  appendFileSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
+import { tmpdir } from "node:os";
+import { join, resolve } from "node:path";
+import { REDIS_8, VALKEY_9, type CurrentServer } from "../support/current-servers.ts";
+import type { Violation } from "./checker/write-rules.ts";
+
+// Runs the trials of either mode, and records their results. CONTRIBUTING.md documents the variables.
+
+export interface TrialContext {
+  /** Adds a line to the trial's timeline. */
+  log: (line: string) => void;
+  /** The directory for the cluster's logs. It is deleted unless the trial fails. */
+  artifactDir: string;
+}
+
+export interface Trial {
+  /** Names everything that a replay needs, including the server and the seed. */
+  id: string;
+  /** Returns the violated rules, or "not reached" if no rule is violated and the fault was never injected. */
+  run(context: TrialContext): Promise<Violation[] | "not reached">;
+}
+
+export interface TrialResult {
+  id: string;
+  outcome: "passed" | "failed" | "not reached";
+  violations: Violation[];
+  seconds: number;
+  /** The directory with the timeline and the logs of a failed trial. */
+  artifactDir?: string;
+}
+
+export interface RunOptions {
+  /** A trial that has passed according to this directory does not run again. */
+  resultsDir: string;
+  /** Selects trials by ID. */
+  only: RegExp;
+  /** Runs part `index` of `count`, counted from 1. */
+  shard: { index: number; count: number };
+  /** No trial starts after this time, or after this number of failures. */
+  minutes: number;
+  maxFailures: number;
+  seed: number;
+  /** Null selects the server on `PATH`. */
+  server: CurrentServer | null;
+  /** The number of trials that run at once. */
+  concurrency: number;
+}
+
+const SERVERS: Record<string, CurrentServer> = { "redis-8": REDIS_8, "valkey-9": VALKEY_9 };
+
+/** Reads the `FAULTS_*` variables. Throws if one is invalid. */
+export function readRunOptions(env = process.env): RunOptions {
+  const readNumber = (name: string, fallback: number) => {
+    const value = Number(env[name] || fallback);
+    if (!(value > 0)) throw new Error(`${name} must be a positive number, not "${env[name]}"`);
+    return value;
+  };
+  const [index = 0, count = 0] = (env["FAULTS_SHARD"] || "1/1").split("/").map(Number);
+  if (!(index >= 1 && index <= count)) throw new Error("FAULTS_SHARD must have the form 2/5");
+  const server = env["FAULTS_SERVER"] ? SERVERS[env["FAULTS_SERVER"]] : null;
+  if (server === undefined) throw new Error(`FAULTS_SERVER must be ${Object.keys(SERVERS).join(" or ")}`);
+  return {
+    only: new RegExp(env["FAULTS_ONLY"] ?? ""),
+    shard: { index, count },
+    minutes: readNumber("FAULTS_MINUTES", Infinity),
+    maxFailures: readNumber("FAULTS_MAX_FAILURES", Infinity),
+    seed: readNumber("FAULTS_SEED", 1),
+    server,
+    concurrency: readNumber("FAULTS_JOBS", 3),
+    resultsDir: resolve(env["FAULTS_RESULTS"] || mkdtempSync(join(tmpdir(), "vedette-faults-"))),
+  };
+}
+
+/** Returns a 32-bit hash that is the same on every machine. */
+export function hashText(text: string): number {
+  return createHash("sha256").update(text).digest().readUInt32BE();
+}
+
+/** Prints at once. Vitest would group `console.log` calls under a header each. */
+export function printLine(line: string): void {
+  process.stdout.write(`${line}\n`);
+}
+
+/**
+ * Runs the selected trials that have not passed yet, prints their progress, and returns the failed ones.
+ * @throws if the options select no trial
+ */
+export async function runTrials(trials: readonly Trial[], options: RunOptions): Promise<TrialResult[]> {
+  const { resultsDir, only, shard } = options;
+  const file = join(resultsDir, "results.jsonl");
+  mkdirSync(resultsDir, { recursive: true });
+  const selected = trials.filter(({ id }) => only.test(id) && hashText(id) % shard.count === shard.index - 1);
+  if (selected.length === 0) throw new Error("FAULTS_ONLY and FAULTS_SHARD select no trial");
+  const earlier = readOutcomes(file);
+  const pending = selected.filter(({ id }) => earlier.get(id) !== "passed");
+  const total = pending.length;
+  printLine(
+    `${total} trials to run, ${selected.length - total} passed earlier; to resume, set FAULTS_RESULTS=${resultsDir}`,
+  );
+
+  const results: TrialResult[] = [];
+  const list = (outcome: TrialResult["outcome"]) => results.filter((each) => each.outcome === outcome);
+  const deadline = Date.now() + options.minutes * 60_000;
+  const work = async () => {
+    while (pending.length > 0 && Date.now() < deadline && list("failed").length < options.maxFailures) {
+      const result = await runTrial(pending.shift()!, resultsDir);
+      results.push(result);
+      appendFileSync(file, `${JSON.stringify(result)}\n`);
+      printLine(`[${results.length}/${total}] ${formatResult(result)}`);
+    }
+  };
+  await Promise.all(Array.from({ length: options.concurrency }, work));
+  printLine(
+    `${list("passed").length} passed, ${list("failed").length} failed, ${list("not reached").length} not reached, ${pending.length} not run`,
+  );
+  return list("failed");
+}
+
+/** Runs one trial. If it fails, its timeline and logs stay in a new directory in `resultsDir`. */
+export async function runTrial(trial: Trial, resultsDir: string): Promise<TrialResult> {
+  const { id } = trial;
+  const artifactDir = mkdtempSync(join(resultsDir, "trial-"));
+  const timeline = join(artifactDir, "timeline.txt");
+  writeFileSync(timeline, `${id}\n`);
+  const log = (line: string) => appendFileSync(timeline, `${new Date().toISOString()} ${line}\n`);
+  const startedAt = Date.now();
+  const answer = await trial
+    .run({ log, artifactDir })
+    .catch((error: Error): Violation[] => [{ rule: "harness", detail: error.stack ?? String(error) }]);
+  const seconds = Math.round((Date.now() - startedAt) / 1000);
+  if (answer === "not reached" || answer.length === 0) {
+    rmSync(artifactDir, { recursive: true, force: true });
+    return { id, outcome: answer === "not reached" ? answer : "passed", violations: [], seconds };
+  }
+  for (const { rule, detail } of answer) log(`VIOLATION ${rule}: ${detail}`);
+  return { id, outcome: "failed", violations: answer, seconds, artifactDir };
+}
+
+function readOutcomes(file: string): Map<string, TrialResult["outcome"]> {
+  const lines = existsSync(file) ? readFileSync(file, "utf8").split("\n").slice(0, -1) : [];
+  return new Map(
+    lines.map((line) => JSON.parse(line) as TrialResult).map(({ id, outcome }) => [id, outcome]),
+  );
+}
+
+function formatResult({ id, outcome, violations, seconds, artifactDir }: TrialResult): string {
+  const details = violations.map(({ rule, detail }) => `\n    ${rule}: ${detail}`).join("");
+  const location = artifactDir === undefined ? "" : `\n    timeline and logs: ${artifactDir}`;
+  return `${outcome} in ${seconds} s: ${id}${details}${location}`;
+}
