@@ -1,0 +1,50 @@
+import { expect, it } from "vitest";
+import { checkWrites, type Write, type WriteEvidence } from "./write-rules.ts";
+
+const KEY = "write:0;";
+const CRASH = { exposures: [{ from: 0, to: 10, keepsConfirmed: true }], reportedCount: 1 };
+const ON_DISK = { keysOnDiskBefore: new Set([KEY]) };
+const RESTORED = { dataSet: "restored", ...ON_DISK };
+const applied = (count: number) => ({ values: new Map([[KEY, count]]) });
+
+it.each<[string, Partial<Write>, Partial<WriteEvidence>, string[]]>([
+  ["a write that is present", {}, applied(1), []],
+  ["a loss without a fault", {}, {}, ["lost-write", "unreported-loss"]],
+  ["a reported loss during a fault", {}, CRASH, []],
+  ["an unreported loss during a fault", {}, { ...CRASH, reportedCount: 0 }, ["unreported-loss"]],
+  ["a reported loss after the fault", { sentAt: 11, endedAt: 12 }, CRASH, ["lost-write"]],
+  ["the reported loss of a confirmed write", { outcome: "confirmed" }, CRASH, ["lost-write"]],
+  ["a missing write without a reply", { outcome: "unknown" }, {}, []],
+  ["a write that was applied twice", {}, applied(2), ["unexpected-write"]],
+  ["a rejected write that was applied", { outcome: "rejected" }, applied(1), ["unexpected-write"]],
+  ["a reported loss whose file is gone", {}, { ...CRASH, ...ON_DISK }, ["destroyed-copy"]],
+  ["a reported loss whose file is kept", {}, { ...CRASH, ...ON_DISK, keysOnDiskAfter: new Set([KEY]) }, []],
+  ["previous data that is gone before a commit", { dataSet: "previous" }, RESTORED, ["destroyed-copy"]],
+  [
+    "previous data that is gone after a commit",
+    { dataSet: "previous" },
+    { ...RESTORED, discardedDataSets: new Set(["previous"]) },
+    [],
+  ],
+  [
+    "previous data among the restored data",
+    { dataSet: "previous" },
+    { ...RESTORED, ...applied(1) },
+    ["unexpected-write"],
+  ],
+])("judges %s", (_, write, evidence, rules) => {
+  const violations = checkWrites({
+    writes: [
+      { key: KEY, outcome: "acknowledged", server: "a", sentAt: 5, endedAt: 6, dataSet: null, ...write },
+    ],
+    exposures: [],
+    dataSet: null,
+    values: new Map(),
+    keysOnDiskBefore: new Set(),
+    keysOnDiskAfter: new Set(),
+    discardedDataSets: new Set(),
+    reportedCount: 0,
+    ...evidence,
+  });
+  expect(violations.map(({ rule }) => rule)).toEqual(rules);
+});

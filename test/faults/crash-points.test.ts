@@ -1,0 +1,73 @@
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, it } from "vitest";
+import { createCrashTrial, FAULT_NAMES } from "./crash-points/crash-trial.ts";
+import type { Scenario } from "./crash-points/scenario.ts";
+import { SCENARIOS } from "./crash-points/scenarios.ts";
+import {
+  hashText,
+  printLine,
+  readRunOptions,
+  runTrial,
+  runTrials,
+  type RunOptions,
+  type Trial,
+} from "./trial-results.ts";
+
+/** Returns the scenarios that `FAULTS_OPERATIONS` names, or all of them. */
+function selectScenarios(): readonly Scenario[] {
+  const names = process.env["FAULTS_OPERATIONS"]?.match(/[^\s,]+/g) ?? SCENARIOS.map(({ name }) => name);
+  return names.map((name) => {
+    const scenario = SCENARIOS.find((each) => each.name === name);
+    if (scenario !== undefined) return scenario;
+    throw new Error(
+      `FAULTS_OPERATIONS: "${name}" is not one of ${SCENARIOS.map((each) => each.name).join(", ")}`,
+    );
+  });
+}
+
+/** Lists the crash points of an undisturbed run. A resumed run uses the saved list. */
+async function listCrashPoints(
+  scenario: Scenario,
+  { resultsDir, server, seed }: RunOptions,
+): Promise<string[]> {
+  const dir = join(resultsDir, "points", server?.name ?? "default");
+  const file = join(dir, `${scenario.name}.txt`);
+  if (existsSync(file)) return readFileSync(file, "utf8").trimEnd().split("\n");
+  mkdirSync(dir, { recursive: true });
+  const points: string[] = [];
+  const onPoint = (name: string) => void points.push(name);
+  const result = await runTrial(
+    createCrashTrial({ scenario, crash: null, server, seed, onPoint }),
+    resultsDir,
+  );
+  expect.soft(result.violations, `${result.id}; see ${result.artifactDir}`).toEqual([]);
+  if (result.outcome !== "passed") return [];
+  expect(points, scenario.name).not.toEqual([]);
+  writeFileSync(file, `${points.join("\n")}\n`);
+  return points;
+}
+
+it("keeps the data and recovers after each fault at each crash point", async () => {
+  const scenarios = selectScenarios();
+  const options = readRunOptions();
+  const { server, seed } = options;
+  const queues: Trial[][] = [];
+  for (const scenario of scenarios) {
+    const points = await listCrashPoints(scenario, options);
+    printLine(`${scenario.name}: ${points.length} crash points`);
+    const trials = points.flatMap((point) =>
+      FAULT_NAMES.map((fault) => createCrashTrial({ scenario, crash: { fault, point }, server, seed })),
+    );
+    queues.push(
+      trials.filter(({ id }) => options.only.test(id)).toSorted((a, b) => hashText(a.id) - hashText(b.id)),
+    );
+  }
+  // The operations take turns, so that a run that is cut short has sampled all of them.
+  const interleaved = queues.flatMap((queue) => [...queue.entries()]).toSorted(([a], [b]) => a - b);
+  const failures = await runTrials(
+    interleaved.map(([, trial]) => trial),
+    options,
+  );
+  expect(failures.map(({ id }) => id)).toEqual([]);
+});

@@ -1,0 +1,104 @@
+import { existsSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { gunzipSync } from "node:zlib";
+import { findMaster } from "../checker/cluster-under-test.ts";
+import { readData } from "../checker/inspect-servers.ts";
+import { DATA_SET_KEY } from "../checker/recording-clients.ts";
+import {
+  fillCluster,
+  hasFinding,
+  INITIAL_KEYS,
+  runCommand,
+  startLoad,
+  type Scenario,
+  type Stage,
+} from "./scenario.ts";
+
+/** Creates a scenario in which the backup has the data set `restored`, and the cluster has the data set `previous`. */
+function createRestoreScenario(name: string, argument: string): Scenario {
+  return {
+    name,
+    async prepare(stage) {
+      const { cluster, checker } = stage;
+      await fillCluster(stage);
+      await cluster.live.writeReplicated(DATA_SET_KEY, "restored");
+      await runCommand(stage, "backup");
+      await cluster.live.writeReplicated(DATA_SET_KEY, "previous");
+      await checker.clients.fill(cluster.dataNodes[0]!, 20);
+      checker.clients.start();
+      if (argument !== "latest") await runCommand(stage, "restore", "latest");
+      return {
+        args: ["restore", argument],
+        async complete() {
+          // The operator who asked for a commit or a rollback repeats it.
+          if (argument !== "latest" && (await hasFinding(stage, "RESTORE_NOT_COMMITTED")))
+            await checker.operator.run(["restore", argument]);
+          for (const { args } of checker.operator.commands) {
+            if (args.includes("--commit")) checker.discardedDataSets.add("previous");
+            if (args.includes("--rollback")) checker.discardedDataSets.add("restored");
+          }
+        },
+        listFalseClaims: () => listFalseRestoreClaims(stage),
+      };
+    },
+  };
+}
+
+async function listFalseRestoreClaims({ cluster, checker }: Stage): Promise<string[]> {
+  const { dataSet } = await readData(cluster, (await findMaster(cluster))!);
+  const restores = checker.operator.commands.filter(
+    ({ args }) => args[0] === "restore" && args[1] !== "--commit",
+  );
+  const { args, code } = restores.at(-1)!;
+  const expected = args.includes("--rollback") ? "previous" : "restored";
+  if (dataSet === null) return ["the cluster has neither the previous nor the restored data"];
+  return code === 0 && dataSet !== expected
+    ? [`${args.join(" ")} succeeded, but the cluster has the ${dataSet} data`]
+    : [];
+}
+
+/** Checks that at least `minCount` backups are listed as verified, and that each of them has the initial keys. */
+async function listFalseBackupClaims(stage: Stage, minCount: number): Promise<string[]> {
+  const { backups } = JSON.parse(await runCommand(stage, "backup", "list", "--json")) as {
+    backups: { id: string; target: string; verified: boolean }[];
+  };
+  const files = backups
+    .filter(({ verified }) => verified)
+    .map(({ id, target }) => join(target, `${id}.rdb.gz`));
+  const isComplete = (file: string) => {
+    const rdb = existsSync(file) ? gunzipSync(readFileSync(file)) : Buffer.alloc(0);
+    return stage.checker.clients.writes.slice(0, INITIAL_KEYS).every(({ key }) => rdb.includes(key));
+  };
+  return [
+    ...(files.length < minCount ? [`${files.length} backups are verified instead of ${minCount}`] : []),
+    ...files
+      .filter((file) => !isComplete(file))
+      .map((file) => `${file} is listed as verified, but lacks keys`),
+  ];
+}
+
+export const BACKUP_SCENARIOS: Scenario[] = [
+  createRestoreScenario("restore", "latest"),
+  createRestoreScenario("restore-commit", "--commit"),
+  createRestoreScenario("restore-rollback", "--rollback"),
+  {
+    name: "backup",
+    async prepare(stage) {
+      await startLoad(stage);
+      return {
+        args: ["backup"],
+        complete: async () => void (await runCommand(stage, "backup")),
+        listFalseClaims: ({ code }) => listFalseBackupClaims(stage, code === 0 ? 2 : 1),
+      };
+    },
+  },
+  {
+    name: "prune",
+    getYaml: async () => "backup: { keep: { hourly: 1, daily: 0, weekly: 0, monthly: 0 } }\n",
+    async prepare(stage) {
+      await startLoad(stage);
+      for (let count = 0; count < 3; count++) await runCommand(stage, "backup");
+      return { args: ["backup", "prune", "--apply"], listFalseClaims: () => listFalseBackupClaims(stage, 1) };
+    },
+  },
+];

@@ -1,0 +1,136 @@
+import type { ChildProcess } from "node:child_process";
+import { setTimeout as delay } from "node:timers/promises";
+import type { CurrentServer } from "../../support/current-servers.ts";
+import { LiveCluster } from "../../support/live-cluster.ts";
+import { createSeededRandom } from "../../support/seeded-random.ts";
+import { Checker } from "../checker/checker.ts";
+import type { Violation } from "../checker/write-rules.ts";
+import { hashText, type Trial, type TrialContext } from "../trial-results.ts";
+import { LocalCluster } from "./local-cluster.ts";
+import { REPLICA, type Scenario, type Stage } from "./scenario.ts";
+
+/** Saves are slow, so that faults land inside syncs and rewrites. Operations shorten an `info` period above 500 ms. */
+const CLUSTER_YAML = `redis: { port: BASE, replicas: 2, config: { rdb-key-save-delay: 1000 } }
+sentinel: { port: SENTINELS, downAfter: 5s, failoverTimeout: 5s, periods: { info: 1s, publish: 1s, tilt: 5s } }
+`;
+
+/** The age of the writes that a crashed master may not have written to its AOF or sent to a replica. */
+const UNSAFE_WRITE_AGE_MS = 2_000;
+
+/** The servers keep running while the command is blocked, so a delayed fault lands inside the work that it has requested. */
+const MAX_FAULT_DELAY_MS = 300;
+
+interface FaultContext extends Stage {
+  command: ChildProcess;
+  random: () => number;
+  log: (line: string) => void;
+}
+
+const FAULTS = {
+  async "kill-command"({ cluster, command, random, log }: FaultContext) {
+    if (random() < 0.5) {
+      log("killing the supervisor too");
+      await cluster.killSupervisor();
+    }
+    command.kill("SIGKILL");
+  },
+
+  async "crash-host"({ cluster, checker, command, random, log }: FaultContext) {
+    const [from, openFiles] = [Date.now() - UNSAFE_WRITE_AGE_MS, cluster.listOpenAofFiles()];
+    command.kill("SIGKILL");
+    await cluster.crashHost();
+    checker.allowLoss({ from, to: Date.now(), keepsConfirmed: false });
+    if (random() < 0.5) return;
+    log("appending null bytes to the open AOF files");
+    cluster.padAofFiles(openFiles);
+  },
+
+  // These name the roles at the start of the trial.
+  "lose-master-disk": (context: FaultContext) => loseDisk(context, "redis-master"),
+  "lose-replica-disk": (context: FaultContext) => loseDisk(context, REPLICA),
+};
+
+/** The command continues after this fault. */
+async function loseDisk({ cluster, checker }: FaultContext, node: string): Promise<void> {
+  const from = Date.now() - UNSAFE_WRITE_AGE_MS;
+  await cluster.loseDisk(node);
+  checker.allowLoss({ from, to: Date.now(), keepsConfirmed: true });
+}
+
+export type FaultName = keyof typeof FAULTS;
+export const FAULT_NAMES = Object.keys(FAULTS) as FaultName[];
+
+export interface CrashTrialSettings {
+  scenario: Scenario;
+  /** Null runs the operation undisturbed. */
+  crash: { fault: FaultName; point: string } | null;
+  server: CurrentServer | null;
+  seed: number;
+  /** Receives each crash point that the command passes. */
+  onPoint?: (name: string) => void;
+}
+
+/** Creates a trial that runs one operation on a new cluster. Its ID determines all of its random choices. */
+export function createCrashTrial(settings: CrashTrialSettings): Trial {
+  const { scenario, crash, server, seed } = settings;
+  const event = crash === null ? "no fault" : `${crash.fault} after ${crash.point}`;
+  const id = `${scenario.name}: ${event} [${server?.name ?? "default server"}, seed ${seed}]`;
+  return {
+    id,
+    async run({ log, artifactDir }) {
+      const yaml = CLUSTER_YAML + (server?.yaml ?? "") + ((await scenario.getYaml?.()) ?? "");
+      const cluster = new LocalCluster(await LiveCluster.create(yaml));
+      const cleanups = [() => cluster.destroy(artifactDir)];
+      try {
+        await cluster.live.up({ supervisor: true });
+        const random = createSeededRandom(hashText(id));
+        const checker = await Checker.create(cluster, log, random);
+        cleanups.push(() => checker.clients.stop());
+        const stage: Stage = { cluster, checker, onCleanup: (cleanUp) => void cleanups.push(cleanUp) };
+        return await runOperation(stage, settings, log, random);
+      } finally {
+        await Promise.all(cleanups.map((cleanUp) => cleanUp()));
+      }
+    },
+  };
+}
+
+async function runOperation(
+  stage: Stage,
+  { scenario, crash, onPoint }: CrashTrialSettings,
+  log: TrialContext["log"],
+  random: () => number,
+): ReturnType<Trial["run"]> {
+  const { cluster, checker } = stage;
+  const operation = await scenario.prepare(stage);
+  await checker.clients.waitForWrite();
+  let isReached = crash === null;
+  let wasKilled = false;
+  const handlePoint = async (name: string, command: ChildProcess) => {
+    log(`  ${name}`);
+    onPoint?.(name);
+    if (name !== crash?.point) return;
+    isReached = true;
+    await delay(random() * MAX_FAULT_DELAY_MS);
+    log(`FAULT ${crash.fault}`);
+    await FAULTS[crash.fault]({ ...stage, command, random, log });
+    wasKilled = command.killed;
+    await checker.recordDisks();
+  };
+  await checker.recordDisks();
+  const result = await checker.operator.run(operation.args, (args) =>
+    cluster.runWithHook(args, crash?.point ?? null, handlePoint),
+  );
+  if (result.code !== 0 && (crash === null || !isReached))
+    return [{ rule: "harness", detail: `the command failed without a fault: ${result.err}` }];
+  if (result.code === null && !wasKilled)
+    return [{ rule: "recovery", detail: `the command did not end: ${result.err}` }];
+
+  const recovery = await checker.operator.recover();
+  if (recovery.length > 0) return recovery;
+  await operation.complete?.();
+  const violations = await checker.check();
+  const claims = (await operation.listFalseClaims?.(result)) ?? [];
+  violations.push(...claims.map((detail): Violation => ({ rule: "false-success", detail })));
+  return violations.length === 0 && !isReached ? "not reached" : violations;
+}
