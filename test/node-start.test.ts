@@ -1096,6 +1096,15 @@ describe("evidence that the AOF is current", () => {
     });
 
     it.each([
+      ["returns to its master, which was never replaced", OWN_ID, REPLICA_ARGS],
+      ["waits if the reported master has another history", OTHER_ID, "already seen epoch 2"],
+    ])("after a promotion that the Sentinels have not recorded, %s", async (_, masterId, expected) => {
+      writeNodeFile(NODE, "started", "1 replica 127.0.0.1 6380\n");
+      setMasterId(masterId);
+      expect(await startNode(NODE)).toContain(expected);
+    });
+
+    it.each([
       ["keeps no second set of the same files", 1000, false],
       ["keeps a second set if it has appended to the same files", 1001, true],
     ])("%s", async (_, writtenAt, isKept) => {

@@ -1456,6 +1456,10 @@ is_master_removed() {
   is_trusted_master "$reported_master" && [ -z "$(query_server $reported_master PING </dev/null)" ]
 }
 
+# is_master_unchanged: succeeds if the reported master has kept that role since this node last replicated from it. Another role
+# in CONF then stems from a failover that Sentinel aborted, because this node died as it was promoted.
+is_master_unchanged() { is_trusted_master "$reported_master" && has_same_history "$reported_master"; }
+
 # is_last_resort_master: succeeds if all Sentinels at the highest epoch report this node as master, and no other Redis
 # node replies. The node may then start without a majority: Sentinels exchange their configuration through the Redis
 # nodes, so they cannot converge until one is up.
@@ -1613,7 +1617,7 @@ start_redis() {
       wait_with_reason "the Sentinels do not agree on the master yet (config epoch $epoch: $votes of $SENTINEL_COUNT report $reported_master)"
     elif [ -z "$min_epoch" ] && [ "$reported_master" != "$(read_configured_master)" ]; then
       wait_with_reason "its start record $node_dir/started is empty or corrupt, so it cannot check whether the Sentinels have lost their state; if $reported_master has the newest data, delete that file or run vedette up --force-master with that node"
-    elif [ -n "$min_epoch" ] && [ "$epoch" -lt "$min_epoch" ] && [ "$reported_master" != "$(read_configured_master)" ]; then
+    elif [ -n "$min_epoch" ] && [ "$epoch" -lt "$min_epoch" ] && [ "$reported_master" != "$(read_configured_master)" ] && ! is_master_unchanged; then
       wait_with_reason "the Sentinels are at config epoch $epoch, but this node has already seen epoch $min_epoch; the Sentinels have lost their state, and their view is older than this node's data"
     elif is_master_removed; then
       wait_with_reason "the master $reported_master is not running and is no longer a node of this cluster, and this node may lack its last writes; restore the previous number of replicas" waiting:master-removed
