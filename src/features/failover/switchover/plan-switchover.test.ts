@@ -1,4 +1,5 @@
 import { describe, expect, it } from "vitest";
+import type { RedisStatus } from "../../../cluster/snapshot.ts";
 import { createClusterBuilder, buildDefaultCluster } from "../../../../test/support/cluster-builder.ts";
 import { findStalePriorityReason, planSwitchover, computeSwitchoverPriorities } from "./plan-switchover.ts";
 
@@ -56,7 +57,7 @@ describe("replica priorities for a switchover", () => {
     ]);
   });
 
-  const checkPolledPriorities = (first: number, second: number) => {
+  const checkPolledPriorities = (first: number, second: number, secondState: RedisStatus["state"] = "up") => {
     const fixture = createClusterBuilder()
       .master("redis-master")
       .replica("redis-slave-1")
@@ -71,7 +72,10 @@ describe("replica priorities for a switchover", () => {
     });
     const replicas = [createEntry("redis-slave-1", first), createEntry("redis-slave-2", second)];
     const { topology, snapshot } = fixture.sentinels(3, { replicas });
-    return findStalePriorityReason(topology, snapshot, "redis-slave-1");
+    const nodes = snapshot.nodes.map((each) =>
+      each.node === "redis-slave-2" ? { ...each, state: secondState } : each,
+    );
+    return findStalePriorityReason(topology, { ...snapshot, nodes }, "redis-slave-1");
   };
 
   it.each([
@@ -79,6 +83,14 @@ describe("replica priorities for a switchover", () => {
     [1, 1, /could still select/],
   ])("is not ready while the Sentinels see the priorities %i and %i", (first, second, reason) => {
     expect(checkPolledPriorities(first, second)).toMatch(reason);
+  });
+
+  it.each([
+    ["waiting", true],
+    ["down", true],
+    ["unreachable", false],
+  ] as const)("with a former candidate that is %s, is ready: %s", (state, isReady) => {
+    expect(checkPolledPriorities(1, 1, state) === null).toBe(isReady);
   });
 
   it("is ready once the Sentinels have polled the new priority", () => {

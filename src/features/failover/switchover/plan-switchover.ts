@@ -1,5 +1,5 @@
 import { selectSwitchoverTarget } from "../../../cluster/failover-candidates.ts";
-import type { Snapshot } from "../../../cluster/snapshot.ts";
+import type { Address, Snapshot } from "../../../cluster/snapshot.ts";
 import { getReportedMasterIdOrAddress, createSnapshotWithTopology } from "../../../cluster/cluster-view.ts";
 import { findNodeByAddress, type NodeId, type Topology } from "../../../config/topology.ts";
 import type { Step } from "../../../engine/steps.ts";
@@ -85,12 +85,19 @@ export function computeSwitchoverPriorities(
  * null if all Sentinels would select it.
  */
 export function findStalePriorityReason(topology: Topology, snapshot: Snapshot, to: NodeId): string | null {
-  const isTarget = ({ host, port }: { host: string; port: number }) =>
-    findNodeByAddress(topology, host, port)?.id === to;
+  const getNodeId = ({ host, port }: Address) => findNodeByAddress(topology, host, port)?.id;
+  const isTarget = (entry: Address) => getNodeId(entry) === to;
+  // A Sentinel remembers the last priority of a stopped node, but that node restarts with priority 0.
+  const isStopped = (entry: Address) =>
+    snapshot.nodes.some(
+      ({ node, state }) => node === getNodeId(entry) && (state === "down" || state === "waiting"),
+    );
   for (const sentinel of snapshot.sentinels.filter((each) => each.up)) {
     const target = sentinel.replicas.find(isTarget);
     if (target?.priority !== 1) return `${sentinel.node} has not seen the new replica-priority of ${to} yet`;
-    const competitor = sentinel.replicas.find((each) => !isTarget(each) && each.priority === 1);
+    const competitor = sentinel.replicas.find(
+      (each) => !isTarget(each) && !isStopped(each) && each.priority === 1,
+    );
     if (competitor)
       return `${sentinel.node} could still select ${competitor.host}:${competitor.port}, which has the same replica-priority`;
   }
