@@ -81,6 +81,8 @@ export interface UncommittedRestoreStatus {
   isComplete: boolean;
   /** True once a rollback has started, after which the restore cannot be resumed. */
   isRollingBack?: boolean;
+  /** True once a commit or a rollback has started to delete the set-aside data, which rules out a rollback. */
+  isDeleting?: boolean;
 }
 
 /** Writes that were lost in a failover and have been neither replayed nor discarded. */
@@ -124,11 +126,13 @@ export interface OverloadEvent {
   at: number;
 }
 
-/** A password rotation in progress, during which both the old and the new passwords are valid. */
+/** A password rotation in progress. */
 export interface PasswordRotationStatus {
   users: string[];
   /** When Vedette switched to the new passwords (wall clock ms), or null if it has not switched yet. */
   since: number | null;
+  /** True once every server accepts and uses the new passwords. */
+  isApplied: boolean;
 }
 
 /** How the Kubernetes password Secret differs from the passwords that the nodes accept. */

@@ -265,7 +265,12 @@ async function readRestoreStatus({ runtime }: ObservingContext): Promise<Uncommi
     const record = await runtime.store.read(RESTORE_RECORD);
     if (record === null) return null;
     const isRollingBack = record.phase === "rollback" || record.phase === "rollback-start";
-    return { source: record.source, isComplete: isRestoreComplete(record), isRollingBack };
+    return {
+      source: record.source,
+      isComplete: isRestoreComplete(record),
+      isRollingBack,
+      isDeleting: record.phase === "cleanup",
+    };
   } catch (error) {
     return { source: `an unknown source (${describeError(error)})`, isComplete: false };
   }
@@ -277,8 +282,9 @@ async function readRestoreStatus({ runtime }: ObservingContext): Promise<Uncommi
  */
 async function readRotationStatus({ runtime }: ObservingContext): Promise<PasswordRotationStatus | null> {
   try {
-    return await runtime.store.read(PASSWORD_ROTATION_RECORD);
+    const record = await runtime.store.read(PASSWORD_ROTATION_RECORD);
+    return record && { ...record, isApplied: record.phase === "retire" };
   } catch {
-    return { users: [], since: null };
+    return { users: [], since: null, isApplied: false };
   }
 }

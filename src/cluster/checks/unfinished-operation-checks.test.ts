@@ -28,6 +28,15 @@ it("does not advise resuming a restore whose rollback has started", () => {
   expect(finding?.action).toBe("run vedette restore --rollback to finish the rollback");
 });
 
+it("does not advise a rollback once the set-aside data is being deleted", () => {
+  const { topology, snapshot } = buildDefaultCluster();
+  const restore = { source: "dump-1", isComplete: true, isDeleting: true };
+  const [finding] = evaluateFindings(topology, { ...snapshot, restore });
+  expect(finding?.action).toBe(
+    "run vedette restore --commit to delete the rest; the cluster keeps its current data",
+  );
+});
+
 it("reports an interrupted restore as the only finding", () => {
   const { topology, snapshot } = buildDefaultCluster();
   const nodes = snapshot.nodes.map((node) => ({ ...node, state: "down" as const, pid: null }));
@@ -53,7 +62,7 @@ const listRotationFindings = (overrides: Partial<Snapshot>) =>
   );
 
 it("reports an unfinished password rotation only while no rotation is running", () => {
-  const rotation = { users: ["application"], since: Date.UTC(2026, 0, 31) };
+  const rotation = { users: ["application"], since: Date.UTC(2026, 0, 31), isApplied: true };
   expect(listRotationFindings({})).toEqual([]);
   expect(listRotationFindings({ rotation })).toMatchObject([
     {
@@ -63,9 +72,9 @@ it("reports an unfinished password rotation only while no rotation is running", 
       action: "update your clients to the new password, then run vedette rotate --commit",
     },
   ]);
-  expect(listRotationFindings({ rotation: { users: ["backup"], since: null } })).toMatchObject([
-    { action: "vedette rotate --commit" },
-  ]);
+  expect(
+    listRotationFindings({ rotation: { users: ["backup"], since: null, isApplied: true } }),
+  ).toMatchObject([{ action: "vedette rotate --commit" }]);
   const operation = {
     name: "rotate password",
     kind: "rotate" as const,
@@ -75,4 +84,10 @@ it("reports an unfinished password rotation only while no rotation is running", 
     isWaiting: false,
   };
   expect(listRotationFindings({ rotation, operation })).toEqual([]);
+});
+
+it("does not send clients to a new password that an interrupted rotation has not applied", () => {
+  expect(
+    listRotationFindings({ rotation: { users: ["application"], since: null, isApplied: false } }),
+  ).toMatchObject([{ severity: "warning", action: "run vedette rotate --commit to resume it" }]);
 });

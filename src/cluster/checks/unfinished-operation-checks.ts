@@ -12,11 +12,13 @@ export function checkUnfinishedRestore({
   snapshot: { restore, operation },
 }: SnapshotWithTopology): Finding | null {
   if (!restore) return null;
-  const { source, isComplete, isRollingBack } = restore;
+  const { source, isComplete, isRollingBack, isDeleting } = restore;
   if (isComplete)
     return createFinding("RESTORE_NOT_COMMITTED", "info", null, {
       message: `the data from before the restore of ${source} is still kept on disk`,
-      action: advise`run ${vedette`restore --commit`} to delete the old data, or ${vedette`restore --rollback`} to return to it`,
+      action: isDeleting
+        ? advise`run ${vedette`restore --commit`} to delete the rest; the cluster keeps its current data`
+        : advise`run ${vedette`restore --commit`} to delete the old data, or ${vedette`restore --rollback`} to return to it`,
     });
   const isRunning = operation?.kind === "restore";
   return createFinding("RESTORE_UNFINISHED", "error", null, {
@@ -37,10 +39,16 @@ export function checkUnfinishedPasswordRotation({
   snapshot: { rotation, operation },
 }: SnapshotWithTopology): Finding | null {
   if (!rotation || operation?.kind === "rotate") return null;
+  const users = formatList(rotation.users) || "some users";
+  if (!rotation.isApplied)
+    return createFinding("ROTATION_UNFINISHED", "warning", null, {
+      message: `the password rotation of ${users} was interrupted, so the new passwords may not work yet`,
+      action: advise`run ${vedette`rotate --commit`} to resume it`,
+    });
   const since =
     rotation.since === null ? "" : ` (rotation started at ${new Date(rotation.since).toISOString()})`;
   return createFinding("ROTATION_UNFINISHED", "info", null, {
-    message: `the old and new passwords of ${formatList(rotation.users) || "some users"} are both valid${since}`,
+    message: `the old and new passwords of ${users} are both valid${since}`,
     action: rotation.users.includes("application")
       ? advise`update your clients to the new password, then run ${vedette`rotate --commit`}`
       : vedette`rotate --commit`,

@@ -94,10 +94,12 @@ export const SECURITY_FINDINGS = {
     rank: 810,
     reportedBy: "status",
     group: "cluster",
-    severities: ["info"],
+    severities: ["warning", "info"],
     risk: "anyone who knows the old password can still authenticate",
-    meaning: "A password rotation is in progress, so both the old and the new passwords are valid.",
-    action: "Update your clients to the new password, then run `vedette rotate --commit`.",
+    meaning:
+      "A password rotation is in progress, so the old passwords are still valid. It is a warning if the rotation was interrupted before every server used the new passwords.",
+    action:
+      "Resume an interrupted rotation with `vedette rotate --commit`. Once the new password is valid, update your clients, and run that command to revoke the old one.",
   },
   PASSWORD_SECRET_CHANGED: {
     rank: 820,

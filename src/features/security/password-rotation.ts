@@ -256,7 +256,7 @@ async function continueRotation(
     const record = await activateNewPasswords(initialRecord, options.reloadContext, lease).catch(
       (cause: unknown) => {
         throw new VedetteError(
-          `${action}: the rotation was interrupted, and both the old and the new passwords are valid`,
+          `${action}: the rotation was interrupted, and the old passwords are still valid`,
           {
             cause,
             next: advise`wait until ${vedette`status`} shows all nodes up, then run ${vedette`rotate --commit`} to resume`,

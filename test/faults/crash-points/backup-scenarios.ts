@@ -1,18 +1,12 @@
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { gunzipSync } from "node:zlib";
+import { renderAdvice } from "../../../src/base/remedy.ts";
 import { findMaster } from "../checker/cluster-under-test.ts";
 import { readData } from "../checker/inspect-servers.ts";
+import { listProcedures } from "../checker/read-advice.ts";
 import { DATA_SET_KEY } from "../checker/recording-clients.ts";
-import {
-  fillCluster,
-  hasFinding,
-  INITIAL_KEYS,
-  runCommand,
-  startLoad,
-  type Scenario,
-  type Stage,
-} from "./scenario.ts";
+import { fillCluster, INITIAL_KEYS, runCommand, startLoad, type Scenario, type Stage } from "./scenario.ts";
 
 /** Creates a scenario in which the backup has the data set `restored`, and the cluster has the data set `previous`. */
 function createRestoreScenario(name: string, argument: string): Scenario {
@@ -30,9 +24,7 @@ function createRestoreScenario(name: string, argument: string): Scenario {
       return {
         args: ["restore", argument],
         async complete() {
-          // The operator who asked for a commit or a rollback repeats it.
-          if (argument !== "latest" && (await hasFinding(stage, "RESTORE_NOT_COMMITTED")))
-            await checker.operator.run(["restore", argument]);
+          if (argument !== "latest") await finishRestore(stage, argument);
           for (const { args } of checker.operator.commands) {
             if (args.includes("--commit")) checker.discardedDataSets.add("previous");
             if (args.includes("--rollback")) checker.discardedDataSets.add("restored");
@@ -42,6 +34,16 @@ function createRestoreScenario(name: string, argument: string): Scenario {
       };
     },
   };
+}
+
+/** Repeats an interrupted commit or rollback if `status` still offers it, and otherwise runs what `status` offers. */
+async function finishRestore(stage: Stage, flag: string): Promise<void> {
+  const finding = (await stage.checker.operator.readFindings()).find(
+    ({ code }) => code === "RESTORE_NOT_COMMITTED",
+  );
+  if (finding === undefined) return;
+  const offered = listProcedures(renderAdvice(finding.remedy)).map(({ commands }) => commands[0]!.args!);
+  await runCommand(stage, ...(offered.find((args) => args.includes(flag)) ?? offered[0]!));
 }
 
 async function listFalseRestoreClaims({ cluster, checker }: Stage): Promise<string[]> {
