@@ -124,6 +124,16 @@ describe.each(SERVERS)("stored commands on $name", (server) => {
     expect(await call("GET", "k")).toBeNull();
   });
 
+  test("lost-writes --apply writes nothing if the server denies WATCH", async () => {
+    await plantLostWrites(toAof("SET k lost"), ["0:k"]);
+    const user = String(await call("ACL", "WHOAMI"));
+    await call("ACL", "SETUSER", user, "-watch");
+    const { code, err } = await run("lost-writes", "--apply", "--yes");
+    await call("ACL", "SETUSER", user, "+watch");
+    expect(await call("GET", "k")).toBeNull();
+    expect([code, err]).toEqual([1, expect.stringContaining("WATCH")]);
+  });
+
   test("lost-writes --apply stops writing to a key that has become too large to compare between two batches", async () => {
     const fillers = Array.from({ length: 4_999 }, () => "INCR counter");
     const aof = toAof(`SET large ${"x".repeat(100_000)}`, ...fillers, "SET large lost");

@@ -284,7 +284,14 @@ class GuardedReplayWriter {
       ["SELECT", db],
       ["WATCH", key],
     ]);
-    await redis.callPipelined(watchCommands, REPLAY_TIMEOUT_MS);
+    const watchReplies = await redis.callPipelined(watchCommands, REPLAY_TIMEOUT_MS);
+    // Without WATCH, the transaction could overwrite a client's write. `fetchKeyStates` handles a failed SELECT.
+    const watchError = watchReplies.find((reply, i) => watchCommands[i]?.[0] === "WATCH" && reply !== "OK");
+    if (watchError !== undefined)
+      throw new VedetteError(`${REPLAY_ACTION}: sending WATCH`, {
+        cause: watchError,
+        next: advise`allow WATCH on the master, then run ${vedette`lost-writes --apply`} again`,
+      });
     const currentStates = await fetchKeyStates(redis, keys);
     for (const key of keys)
       if (!isKeyUnchanged(this.states.get(key), currentStates.get(key))) this.changed.add(key);
