@@ -24,6 +24,7 @@ import { canSentinelsReplaceMaster } from "../src/cluster/failover-readiness.ts"
 import type { Snapshot } from "../src/cluster/snapshot.ts";
 import type { RedisNode, Topology } from "../src/config/topology.ts";
 import { buildDefaultCluster } from "./support/cluster-builder.ts";
+import { EXTENDED } from "./support/extended-tests.ts";
 import { parseWaitFile } from "../src/runtimes/shared/logs/script-events.ts";
 import { findExitError } from "../src/runtimes/shared/logs/log-errors.ts";
 import { parseLogLine } from "../src/runtimes/shared/logs/log-lines.ts";
@@ -68,7 +69,11 @@ case $* in
       esac
     done
     ;;
-  'INFO server '*) cat "$FAKE/$port.watched" ;;
+  'INFO server '*) [ $# -gt 3 ] || echo aof_enabled:1; cat "$FAKE/$port.watched" ;;
+  BGREWRITEAOF)
+    echo "$host $port $*" >>"$FAKE/asked"
+    cat "$FAKE/rewrite-reply" || echo aof_rewrites:1 >>"$FAKE/$port.watched"
+    ;;
   INFO) echo "$port" >>"$FAKE/looked"; meet peers; cat "$FAKE/$port.info" ;;
   'CONFIG '*) echo "$host $port $*" >>"$FAKE/asked"; [ -e "$FAKE/refuse-config" ] || echo OK ;;
   *) echo "$host $port $*" >>"$FAKE/asked" ;;
@@ -1209,6 +1214,21 @@ describe("evidence that the AOF is current", () => {
       if (!isForced) await expect.poll(readAsked, { timeout: 20_000 }).toContain("min-replicas-to-write");
       const [whileFenced = ""] = readAsked().split("min-replicas-to-write");
       expect(whileFenced.match(/BGREWRITEAOF/g) ?? []).toHaveLength(rewrites);
+    },
+  );
+
+  it.each(["ERR unknown command", "Background append only file rewriting scheduled"])(
+    "records the truncated AOF of a forced master as outdated, and retries, while BGREWRITEAOF replies %s",
+    EXTENDED,
+    async (reply) => {
+      const info = ["loading:0", "aof_enabled:1", "aof_current_size:9999", "role:master", ""];
+      writeFileSync(join(stubDataDir, `${MASTER_PORT}.watched`), info.join("\r\n"));
+      writeFileSync(join(stubDataDir, "rewrite-reply"), reply);
+      writeFileSync(paths.force(NODE), "");
+      await startNode(NODE);
+      await expect.poll(readState, { timeout: 10_000 }).toBe("outdated 2\n");
+      rmSync(join(stubDataDir, "rewrite-reply"));
+      await expect.poll(readState, { timeout: 10_000 }).toBe("current 2\n");
     },
   );
 

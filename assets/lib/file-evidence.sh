@@ -203,23 +203,37 @@ parse_info() {
   done
 }
 
-# rewrite_truncated_aof: starts an AOF rewrite if the server has removed an incomplete last command while it loaded the AOF.
-# If that command was part of a transaction, its MULTI stays in the file, and the next load discards all later writes as an
-# unfinished transaction (loadSingleAppendOnlyFile in the Redis source). `aof_current_size` still includes the removed bytes,
-# which reveals the truncation, and would mislead has_aof_shrunk. Call it once the server has loaded its data.
-# Calls after the first comparison do nothing.
-rewrite_truncated_aof() {
-  [ -z "${is_aof_measured:-}" ] || return 0
+# is_appending_to_truncated_aof: succeeds if the server may be appending to a file from which it removed an incomplete last
+# command while loading, or if it does not reply. If that command was part of a transaction, its MULTI stays in the file, and the
+# next load discards all later writes as an unfinished transaction (loadSingleAppendOnlyFile in the Redis source).
+# `aof_current_size` still includes the removed bytes, which reveals the truncation. `aof_rewrites` increases once a rewrite has
+# opened a new file (rewriteAppendOnlyFileBackground), so later writes are safe even if that rewrite never completes.
+# Sets `size_info` to the server's reply to INFO.
+is_appending_to_truncated_aof() {
   # Measure the files first. A write in between then causes a needless rewrite, instead of hiding the difference.
   measure_aof
   size_info=$(query_self INFO server persistence </dev/null)
-  case $size_info in *aof_enabled:*) is_aof_measured=yes ;; *) return 0 ;; esac
+  case $size_info in *aof_rewrites:[1-9]*) return 1 ;; *aof_enabled:*) ;; *) return 0 ;; esac
   reported_bytes=$(printf '%s\n' "$size_info" | sed -n 's/^aof_current_size:\([0-9]*\).*/\1/p')
-  [ "$aof_bytes" -lt "${reported_bytes:-0}" ] || return 0
-  log_message "its AOF may have ended with an incomplete command; requested a rewrite: $(query_self BGREWRITEAOF </dev/null)"
+  [ "$aof_bytes" -lt "${reported_bytes:-0}" ]
 }
 
-# observe_files: updates both records from `info`, the server's reply to INFO. An ordinary rewrite leaves the AOF
+# rewrite_truncated_aof: requests an AOF rewrite if the server is appending to a truncated file. Fails until new writes are
+# safe, and does nothing afterward. Call it once the server has loaded its data.
+rewrite_truncated_aof() {
+  [ -z "${is_aof_safe:-}" ] || return 0
+  if is_appending_to_truncated_aof; then
+    case $size_info in *aof_enabled:*) ;; *) return 1 ;; esac
+    rewrite_reply=$(query_self BGREWRITEAOF </dev/null)
+    [ "$rewrite_reply" = "${last_rewrite_reply-none}" ] ||
+      log_message "its AOF may have ended with an incomplete command, and needs a rewrite; BGREWRITEAOF: ${rewrite_reply:-no reply}"
+    last_rewrite_reply=$rewrite_reply
+    ! is_appending_to_truncated_aof || return 1
+  fi
+  is_aof_safe=yes
+}
+
+# observe_files ROLE: updates both records from `info`, the server's reply to INFO. An ordinary rewrite leaves the AOF
 # complete, so it changes no evidence. Neither does a broken link, so that a promoted replica keeps its evidence.
 observe_files() {
   read_manifest
@@ -230,6 +244,11 @@ observe_files() {
     *aof_rewrite_in_progress:1*) [ ! -e "$temp_aof_file" ] || observed_state=outdated ;;
     *"${nl}loading:1"*) ;;
     *role:master* | *master_link_status:up*) observed_state=current observed_bytes=$aof_size ;;
+  esac
+  # A forced master and a promoted replica have no fence that keeps writes out of a truncated AOF.
+  case $1:$observed_state:$info in
+    master:*) ;;
+    "$1":current:*role:master*) rewrite_truncated_aof || [ -z "${last_rewrite_reply+set}" ] || observed_state=outdated ;;
   esac
   if [ -n "$observed_state" ]; then
     record_aof_state "$observed_state" "$aof_base"
@@ -251,8 +270,7 @@ watch_files() {
     info=$(query_self INFO server persistence replication </dev/null) interval=1
     case $info in *"${nl}loading:0"* | BUSY*) remove_files "$starting_file" ;; esac # a forced start has no finish_start
     case $info in *aof_enabled:*) is_server_alive || return ;; *) info='' && continue ;; esac
-    case $1$info in forced*"${nl}loading:0"*) rewrite_truncated_aof ;; esac
-    observe_files
+    observe_files "$1"
     record_history
     case $info in *master_link_status:up*) [ "$observed_state" != current ] || interval=3 ;; esac
   done

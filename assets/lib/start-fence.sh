@@ -60,7 +60,7 @@ finish_start() {
         fi
         ;;
       master)
-        rewrite_truncated_aof
+        if rewrite_truncated_aof; then can_persist=yes; else can_persist=no; fi
         read_clock
         polled_at=$now
         poll_sentinels
@@ -74,7 +74,8 @@ finish_start() {
           if [ "$sentinel_hangs" = no ]; then stable_period=120; else stable_period=500; fi
           # Between hosts, a partition can also make a query fail immediately ("No route to host").
           if [ -n "${SEPARATE_HOSTS:-}" ] && [ "$reply_count" -lt "$SENTINEL_COUNT" ]; then stable_period=500; fi
-          if [ "$confirmations" -ge 3 ] && [ $((polled_at - confirmed_since)) -ge "$stable_period" ] && lift_fence; then
+          if [ "$confirmations" -ge 3 ] && [ $((polled_at - confirmed_since)) -ge "$stable_period" ] &&
+            [ "$can_persist" = yes ] && lift_fence; then
             log_message "confirmed as master at config epoch $epoch; accepting writes"
             return
           fi

@@ -224,6 +224,8 @@ export interface RedisStatus extends ServerStatus {
   keys: Record<string, number> | null;
   /** When the files that the node loads were last written (wall clock ms). Read only if `needsDataChoice` is true. */
   lastWriteAt?: number;
+  /** True if the node stays fenced until an AOF rewrite starts. Read only for a master whose fence has outlasted a normal start. */
+  hasTruncatedAof?: boolean;
   /** Null unless the node is loading, syncing or saving. */
   progress: Progress | null;
   persistence: {

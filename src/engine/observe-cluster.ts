@@ -44,10 +44,14 @@ import {
   type ObservingContext,
 } from "./context.ts";
 import { readLastWriteTime } from "./last-write-time.ts";
+import { isAppendingToTruncatedAof } from "./truncated-aof.ts";
 import { addNodeLogErrorsToSnapshot } from "./log-reasons.ts";
 import { inspectAuxServices } from "../runtimes/interface/aux-service-host.ts";
 import { inspectLocalNodes } from "../runtimes/interface/node-host.ts";
 import { RUNTIME_TRAITS } from "../config/runtime-traits.ts";
+
+/** How long safe start normally fences a master (s). */
+const NORMAL_FENCE_SECONDS = 3;
 
 /**
  * Observes the entire cluster once and returns a snapshot. Nodes that are down do not cause an error. For a
@@ -56,7 +60,7 @@ import { RUNTIME_TRAITS } from "../config/runtime-traits.ts";
  */
 export async function observeCluster(ctx: ObservingContext, pool = ctx.pool): Promise<Snapshot> {
   const snapshot = await addLastWriteTimes(ctx, await observeWithoutLogs(ctx, pool));
-  return addNodeLogErrorsToSnapshot(ctx.runtime, snapshot);
+  return addNodeLogErrorsToSnapshot(ctx.runtime, await addAofTruncation(ctx, snapshot));
 }
 
 /** Observes the cluster like `observeCluster`, but without reading the nodes' logs, which may be remote and slow. */
@@ -174,6 +178,17 @@ async function addLastWriteTimes(
     return lastWriteAt === null ? status : { ...status, lastWriteAt };
   };
   return { ...snapshot, nodes: await Promise.all(snapshot.nodes.map(addLastWriteTime)) };
+}
+
+/** Adds `hasTruncatedAof` to the master if it stays fenced. */
+async function addAofTruncation(ctx: ObservingContext, snapshot: Snapshot): Promise<Snapshot> {
+  const master = snapshot.nodes.find(({ node }) => node === snapshot.master?.node);
+  if (master?.fenced !== true || master.state !== "up" || master.isProcessUnknown === true) return snapshot;
+  if ((master.uptimeSeconds ?? 0) <= NORMAL_FENCE_SECONDS) return snapshot;
+  // After an error, the finding still reports the fence.
+  if (!(await isAppendingToTruncatedAof(ctx, master.node).catch(() => false))) return snapshot;
+  const nodes = snapshot.nodes.map((each) => (each === master ? { ...each, hasTruncatedAof: true } : each));
+  return { ...snapshot, nodes };
 }
 
 async function addForeignPortOwners(ctx: ObservingContext, snapshot: Snapshot): Promise<Snapshot> {

@@ -199,6 +199,8 @@ export function getPersistenceInfo(info: ParsedInfo) {
     aofRewriteInProgress: field.flag("aof_rewrite_in_progress"),
     /** True if an AOF rewrite will start when the current background save finishes. */
     aofRewriteScheduled: field.flag("aof_rewrite_scheduled"),
+    /** The number of rewrites that have opened a new incremental file since the start, whether or not they completed. */
+    aofRewrites: field.count("aof_rewrites"),
     lastAofWriteOk: field.oneOf("aof_last_write_status", "ok", "err"),
     lastAofRewriteOk: field.oneOf("aof_last_bgrewrite_status", "ok", "err"),
     /** The size of the AOF files plus the unwritten AOF buffer, in bytes. */

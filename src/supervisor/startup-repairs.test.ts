@@ -24,17 +24,6 @@ describe("a leftover fence", () => {
     ]);
   });
 
-  it.each([true, false])("is lifted after an AOF rewrite has started, with aofEnabled: %s", (aofEnabled) => {
-    const { topology, snapshot } = fenced().sentinels(3);
-    const nodes = snapshot.nodes.map((each) => ({
-      ...each,
-      persistence: each.persistence && { ...each.persistence, aofEnabled },
-    }));
-    expect(findSafeStartConfigReverts(topology, { ...snapshot, nodes })).toMatchObject([
-      { rewritesAof: aofEnabled },
-    ]);
-  });
-
   it.each<[string, ReturnType<typeof createClusterBuilder>]>([
     [
       "while a Sentinel is failing over",

@@ -14,11 +14,8 @@ export interface SafeStartConfigRevert {
   node: NodeId;
   /** Alternating names and values for CONFIG SET. */
   settings: string[];
-  /**
-   * True if an AOF rewrite must start first. The helper may have died before `rewrite_truncated_aof` in
-   * assets/lib/file-evidence.sh, and the supervisor cannot tell whether the server has truncated its AOF.
-   */
-  rewritesAof?: boolean;
+  /** True if the repair lets a master append writes to its AOF, which must first be checked for a truncation. */
+  needsAofCheck?: boolean;
   reason: string;
   /** How long every observation must call for this repair before it is applied (ms). */
   delayMs: number;
@@ -121,7 +118,7 @@ function planFenceRepair(
     {
       node: node.id,
       settings: getMinReplicasSettings(node),
-      rewritesAof: status.persistence?.aofEnabled === true,
+      needsAofCheck: status.persistence?.aofEnabled === true,
       reason: "the Sentinels have confirmed it as master",
       delayMs: allReachable ? FENCE_DELAY_MS.allReachable : FENCE_DELAY_MS.someUnreachable,
       generation: `${status.runId} ${snapshot.epoch}`,

@@ -2,12 +2,7 @@ import { getActiveOperation } from "../cluster/cluster-view.ts";
 import { listConvergenceIssues } from "../cluster/convergence.ts";
 import type { NodeProcess, Snapshot } from "../cluster/snapshot.ts";
 import { describeError } from "../base/errors.ts";
-import {
-  canControlNodes,
-  requireNode,
-  withNodeConnection,
-  type ObservingContext,
-} from "../engine/context.ts";
+import { canControlNodes, requireNode, type ObservingContext } from "../engine/context.ts";
 import { observeCluster } from "../engine/observe-cluster.ts";
 import { DEFAULT_FAILOVER_CAUSE } from "../features/history/failover-reasons.ts";
 import type { HistoryEvent } from "../state/history-file.ts";
@@ -24,6 +19,7 @@ import {
   updateReplicationPositions,
   haveReplicationPositionsChanged,
 } from "../features/failover/freshest-replica-decision.ts";
+import { rewriteTruncatedAof } from "../engine/truncated-aof.ts";
 import { WakeableSleep } from "../engine/wakeable-sleep.ts";
 import { SupervisorTaskRunner, type SupervisorTaskMetrics } from "./task-runner.ts";
 import { HistoryLogger } from "./history-logger.ts";
@@ -197,7 +193,8 @@ export class Supervisor {
   onConnectionClosed(host: string, port: number): void {
     const { topology } = this.ctx;
     const node = findNodeByAddress(topology, host, port);
-    // That host's supervisor reacts. A pass here would query its agent while its failover waits for the same agent.
+    // The supervisor on the node's own host handles its exit. An early pass here would query that host's agent, and so
+    // delay the failover, which needs the same agent.
     if (node !== null && !isOnLocalHost(topology, node)) return;
     if (this.masterWatcher.isWatching(host, port))
       void this.checkMasterExit(() => this.masterWatcher.waitForMasterExit());
@@ -401,9 +398,7 @@ export class Supervisor {
   }
 
   private async applyRepair(repair: SafeStartConfigRevert): Promise<void> {
-    // An error reply must not keep the fence. It usually means that a rewrite is already running.
-    if (repair.rewritesAof === true)
-      await withNodeConnection(this.ctx, repair.node, (redis) => redis.callPipelined([["BGREWRITEAOF"]]));
+    if (repair.needsAofCheck === true && !(await rewriteTruncatedAof(this.ctx, repair.node))) return;
     await setNodeConfig(this.ctx, repair.node, repair.settings);
     this.ctx.report(`${repair.node}: set ${repair.settings.join(" ")}: ${repair.reason}`, {
       node: repair.node,

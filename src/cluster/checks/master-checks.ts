@@ -319,11 +319,25 @@ function checkFencedMasters({ snapshot, master }: SnapshotWithTopology): Finding
   return snapshot.nodes
     .filter((node) => node.fenced)
     .map((node) =>
-      createFinding("MASTER_FENCED", node.node === master?.node ? "error" : "warning", node.node, {
-        message: `${node.node} is fenced and does not accept writes until the Sentinels confirm it as master`,
-        action: advise`${vedette`status --watch`}; if this persists, run ${vedette`logs ${node.node}`}`,
-      }),
+      createFinding(
+        "MASTER_FENCED",
+        node.node === master?.node ? "error" : "warning",
+        node.node,
+        describeFence(node),
+      ),
     );
+}
+
+function describeFence({ node, hasTruncatedAof }: RedisStatus): { message: string; action: Advice } {
+  if (hasTruncatedAof === true)
+    return {
+      message: `${node} is fenced and does not accept writes until an AOF rewrite starts: its AOF ended with an incomplete command, so its next start could discard new writes`,
+      action: advise`run ${vedette`logs ${node}`} to see why BGREWRITEAOF fails, and fix the cause, such as a full disk; if that command is disabled, run ${vedette`connect ${node} -- CONFIG SET appendonly no`}, then ${vedette`connect ${node} -- CONFIG SET appendonly yes`}`,
+    };
+  return {
+    message: `${node} is fenced and does not accept writes until the Sentinels confirm it as master`,
+    action: advise`${vedette`status --watch`}; if this persists, run ${vedette`logs ${node}`}`,
+  };
 }
 
 /**

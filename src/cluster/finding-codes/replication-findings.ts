@@ -71,8 +71,9 @@ export const REPLICATION_FINDINGS = {
     severities: ["error", "warning"],
     risk: RISK_WRITES_REFUSED,
     meaning:
-      "A master rejects writes until the Sentinels confirm its role. It has just started, is isolated from the other nodes, or waits for a late promotion in a switchover. After a start, this normally takes a second. The finding is a warning if the Sentinels do not report this node as master.",
-    action: "Wait. If the finding persists, run `vedette logs NODE` to see the Sentinels' replies.",
+      "A master rejects writes until the Sentinels confirm its role. It has just started, is isolated from the other nodes, or waits for a late promotion in a switchover. After a start, this normally takes a second. A master whose AOF ended with an incomplete command also stays fenced until an AOF rewrite starts. The finding is a warning if the Sentinels do not report this node as master.",
+    action:
+      "Wait. If the finding persists, run `vedette logs NODE` to see the Sentinels' replies, or why the rewrite fails.",
   },
   MASTER_PRIORITY_ZERO: {
     rank: 1030,

@@ -1,0 +1,48 @@
+import { describeError } from "../base/errors.ts";
+import { getDirectiveValue, type NodeId } from "../config/topology.ts";
+import { queryInfo } from "../redis/connection.ts";
+import { getPersistenceInfo } from "../redis/info.ts";
+import { withNodeConnection, type ObservingContext } from "./context.ts";
+
+/**
+ * Returns true if a running node may be appending to a file that it truncated while loading, so that its next start could
+ * discard the new writes. `is_appending_to_truncated_aof` in assets/lib/file-evidence.sh has the same rule, and explains it.
+ *
+ * @throws if the node or its files cannot be read
+ */
+export async function isAppendingToTruncatedAof(ctx: ObservingContext, id: NodeId): Promise<boolean> {
+  const node = ctx.topology.redis.nodes.find((each) => each.id === id);
+  const { data } = ctx.runtime;
+  if (node === undefined || data === null) return false; // safe start has not fenced such a server
+  const files = await data.list(id, getDirectiveValue(node, "appenddirname") ?? "appendonlydir");
+  const fileBytes = files
+    .filter(({ name }) => /\.(?:base\.\w+|incr\.aof)$/.test(name))
+    .reduce((sum, { bytes }) => sum + bytes, 0);
+  const info = getPersistenceInfo(
+    await withNodeConnection(ctx, id, (redis) => queryInfo(redis, "persistence")),
+  );
+  return info.aofRewrites === 0 && fileBytes < (info.aofBytes ?? 0);
+}
+
+/**
+ * Requests an AOF rewrite if a fenced master is appending to a truncated file, or if its files cannot be read. Returns true
+ * once new writes are safe. Reports an error instead of throwing it.
+ */
+export async function rewriteTruncatedAof(ctx: ObservingContext, id: NodeId): Promise<boolean> {
+  if (!(await isAppendingToTruncatedAof(ctx, id).catch(() => true))) return true;
+  try {
+    return await withNodeConnection(ctx, id, async (redis) => {
+      // The reply does not decide: a rewrite may only be scheduled, or may fail after it has opened a new file.
+      const [reply] = await redis.callPipelined([["BGREWRITEAOF"]]);
+      if ((getPersistenceInfo(await queryInfo(redis, "persistence")).aofRewrites ?? 0) > 0) return true;
+      if (reply instanceof Error) throw reply;
+      return false;
+    });
+  } catch (error) {
+    ctx.report(`${id} stays fenced until an AOF rewrite starts: ${describeError(error)}`, {
+      level: "warn",
+      node: id,
+    });
+    return false;
+  }
+}
