@@ -1054,7 +1054,7 @@ describe("evidence that the AOF is current", () => {
       "temp-appendonly.aof.incr",
     ]);
     expect(readFileSync(getDataPath("held/unclean-stop/1/description"), "utf8")).toMatch(
-      /^outdated yes 0 - yes - - 4 appendonly.aof.1.incr.aof\ndata$/,
+      /^outdated power-cut 0 - yes - - 4 appendonly.aof.1.incr.aof\ndata$/,
     );
   });
 
@@ -1128,13 +1128,26 @@ describe("evidence that the AOF is current", () => {
         "waits",
         "the master has another history",
         OTHER_ID,
-        "waits: it did not shut down cleanly, and cannot keep",
+        "waits: it may have writes that the master lacks, and cannot keep",
       ],
       ["starts", "its master is still running", OWN_ID, REPLICA_ARGS],
     ])("%s if it cannot keep its files, and %s", async (_, __, masterId, expected) => {
       setMasterId(masterId);
       writeStub("ln", '#!/bin/sh\ncase $* in */held/*) exit 1 ;; esac\nexec /bin/ln "$@"\n');
       expect(await startNode(NODE)).toContain(expected);
+    });
+
+    it.each([
+      ["keeps its files", "is down", "", true],
+      ["keeps its files", "has restarted", `master_replid:${OTHER_ID}`, true],
+      ["keeps no files", "is still running", `master_replid:${OWN_ID}`, false],
+      ["keeps no files", "was replaced by a replica", `master_replid2:${OWN_ID}`, false],
+    ])("%s after a clean stop as a replica if its master %s", async (_, __, field, isKept) => {
+      writeRedisConf(NODE, OTHER.masterPort);
+      writeNodeFile(NODE, "clean-stop", "");
+      if (field !== "") setInfoReply("redis-slave-1", ["role:master", field]);
+      expect(await startNode(NODE)).toBe(REPLICA_ARGS);
+      expect(existsSync(getKeptPath("1"))).toBe(isKept);
     });
 
     it("does not reuse the number of a deleted set", async () => {

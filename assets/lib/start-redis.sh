@@ -216,7 +216,7 @@ exec_redis() {
   shift 3
   { choose_data_file "$role" && record_start "$role" "$master_address" "$start_epoch"; } || { wait_after_record_failure; return; }
   # A master continues with its files, and needs the set only if it is demoted before the Sentinels confirm it.
-  [ "$role" = replica ] || keep_files || log_message "cannot keep its files in $kept_dir"
+  [ "$role" = replica ] || [ -e "$clean_stop_file" ] || keep_files || log_message "cannot keep its files in $kept_dir"
   record_loaded_files
   assign_data_id
   reset_evidence "$role"
@@ -239,7 +239,7 @@ exec_redis() {
 start_as_replica() {
   preserve_aof
   if ! prepare_for_resync "$1"; then
-    wait_with_reason "it did not shut down cleanly, and cannot keep its files in $kept_dir through a full resync; free up disk space or make that directory writable, or run vedette reinit $NODE to discard the files"
+    wait_with_reason "it may have writes that the master lacks, and cannot keep its files in $kept_dir through a full resync; free up disk space or make that directory writable, or run vedette reinit $NODE to discard the files"
     return
   fi
   log_event starting "$2"
@@ -258,6 +258,7 @@ start_redis() {
     wait_with_reason "its AOF ends with null bytes, and a repaired copy cannot be written to $DATA_DIR/$AOF_DIR: is the disk full?"
   done
   prefer_newer_rdb
+  read_last_stop
   while :; do
     recover_from_rdb_start || { wait_after_record_failure; continue; }
     if [ -e "$FORCE_FILE" ] && has_only_ignored_rdb; then

@@ -929,13 +929,13 @@ watch_files() {
 }
 
 # --- assets/lib/kept-files.sh ---
-# Protects a node's files after an unclean stop: removes null bytes from the end of the AOF, and keeps the files through
+# Protects files that may have the last copy of a write: removes null bytes from the end of the AOF, and keeps the files through
 # the next full resync. Also records where the node's data came from. The supervisor deletes kept files only if these
 # records lead from the current master back to them (src/features/lifecycle/kept-files/), so a lost record deletes nothing.
 #
 # Reads: clean_stop_file, boot_id, is_aof_preserved, DATA_DIR, APPEND_ONLY, AOF_DIR, AOF_FILE, RDB_FILE, and the results of
 #        file-evidence.sh
-# Sets:  kept_dir
+# Sets:  kept_dir, last_stop
 
 # Contains:
 #   N/          a set of kept files, with their `description`
@@ -1041,24 +1041,32 @@ find_newest_files() {
   [ ! -s "${1:-}" ] || newest_file=$1
 }
 
+# read_last_stop: sets `last_stop` to how the node's last run ended: "crash", "power-cut", "clean-master" or "clean-replica".
+# Call it before record_start changes the role in CONF.
+read_last_stop() {
+  last_stop=crash
+  if [ -e "$clean_stop_file" ]; then
+    if [ -z "$(read_configured_master)" ]; then last_stop=clean-master; else last_stop=clean-replica; fi
+  elif [ -e "$last_seen_file" ]; then
+    read -r last_boot_id _ <"$last_seen_file" # a power cut may have left the file empty
+    [ "$last_boot_id" = "$boot_id" ] || last_stop=power-cut
+  fi
+}
+
 # describe_files FILE: writes the description of the node's files that the supervisor compares. The first line is
-# "EVIDENCE REBOOTED ACTIVE_AT HISTORY_ID PRESERVED RDB_REPLICATION_ID RDB_OFFSET INCR_BYTES NAME", with "-" for a value that does
+# "EVIDENCE LAST_STOP ACTIVE_AT HISTORY_ID PRESERVED RDB_REPLICATION_ID RDB_OFFSET INCR_BYTES NAME", with "-" for a value that does
 # not apply. NAME is the last incremental file, or the RDB file. The last 64 KiB of the AOF follow. The modification time is
 # that of `newest_file`. Call read_history and find_newest_files first.
 describe_files() {
   evidence=outdated
   if has_current_files; then evidence=current; fi
-  rdb_repl_id=- rdb_offset=- incr_bytes=- rebooted=no preserved=no described_name=$RDB_FILE
+  rdb_repl_id=- rdb_offset=- incr_bytes=- preserved=no described_name=$RDB_FILE
   if loads_aof; then described_name=${last_incr##*/} preserved=${is_aof_preserved:-no}; fi
   [ -z "$last_incr" ] || incr_bytes=$(($(wc -c <"$last_incr")))
   [ "$newest_file" != "$DATA_DIR/$RDB_FILE" ] || read_rdb_position
   read_last_seen
-  if [ ! -e "$clean_stop_file" ] && [ -e "$last_seen_file" ]; then
-    read -r last_boot_id _ <"$last_seen_file" # a power cut may have left the file empty
-    [ "$last_boot_id" = "$boot_id" ] || rebooted=yes
-  fi
   {
-    printf '%s\n' "$evidence $rebooted $seen_active_at $history_id $preserved $rdb_repl_id $rdb_offset $incr_bytes ${described_name:--}" &&
+    printf '%s\n' "$evidence $last_stop $seen_active_at $history_id $preserved $rdb_repl_id $rdb_offset $incr_bytes ${described_name:--}" &&
       { [ -z "$last_incr" ] || tail -c 65536 "$last_incr"; }
   } >"$1.tmp.$$" &&
     if [ -s "$newest_file" ]; then touch -r "$newest_file" "$1.tmp.$$"; else touch -t 197001020000 "$1.tmp.$$"; fi &&
@@ -1105,10 +1113,10 @@ choose_set_number() {
   done
 }
 
-# keep_files: after an unclean stop, hard-links the node's files into a new set. An existing set is never changed, because it
+# keep_files: hard-links the node's files into a new set. An existing set is never changed, because it
 # may be the last copy of some writes. Fails if the set cannot be written. Runs in a subshell.
 keep_files() (
-  [ ! -e "$clean_stop_file" ] && [ ! -e "$installed_file" ] || exit 0
+  [ ! -e "$installed_file" ] || exit 0
   # A full resync also replaces an RDB file that the server does not load.
   # shellcheck disable=SC2030,SC2034 # for loads_aof, in this subshell only
   if has_only_ignored_rdb; then prefers_rdb=yes; fi
@@ -1125,16 +1133,26 @@ keep_files() (
 )
 
 # has_same_history "HOST PORT": succeeds if that server is the master that this node last replicated from, and has kept
-# running since. It then has every write in this node's files.
+# running since. It then has every write in this node's files. Sets `master_info` to its reply to INFO.
 has_same_history() {
   read_history
   # shellcheck disable=SC2086 # a host and a port
-  case $(query_server $1 INFO </dev/null) in *role:master*"master_replid:$history_id"*) ;; *) return 1 ;; esac
+  master_info=$(query_server $1 INFO </dev/null)
+  case $master_info in *role:master*"master_replid:$history_id"*) ;; *) return 1 ;; esac
 }
 
-# prepare_for_resync "HOST PORT": succeeds if a full resync from that master cannot destroy the last copy of a write after an
-# unclean stop. From the third set on, it asks the master first, so that a crash loop without a supervisor does not fill the disk.
+# prepare_for_resync "HOST PORT": succeeds if a full resync from that master cannot destroy the last copy of a write.
+# From the third set on, it asks the master first, so that a crash loop without a supervisor does not fill the disk.
 prepare_for_resync() {
+  case $last_stop in
+    clean-master) return 0 ;; # preserve_aof covers its unreplicated writes
+    clean-replica)
+      # Its master may have crashed before writing everything to disk. That does not matter if a running master has continued
+      # the same history, as in a rolling restart.
+      if has_same_history "$1"; then return 0; fi
+      case $master_info in *role:master*"master_replid2:$history_id"*) return 0 ;; esac
+      ;;
+  esac
   set -- "$1" "$kept_dir"/[1-9]*
   if [ $# -gt 2 ] && has_same_history "$1"; then return 0; fi
   keep_files || has_same_history "$1"
@@ -1572,7 +1590,7 @@ exec_redis() {
   shift 3
   { choose_data_file "$role" && record_start "$role" "$master_address" "$start_epoch"; } || { wait_after_record_failure; return; }
   # A master continues with its files, and needs the set only if it is demoted before the Sentinels confirm it.
-  [ "$role" = replica ] || keep_files || log_message "cannot keep its files in $kept_dir"
+  [ "$role" = replica ] || [ -e "$clean_stop_file" ] || keep_files || log_message "cannot keep its files in $kept_dir"
   record_loaded_files
   assign_data_id
   reset_evidence "$role"
@@ -1595,7 +1613,7 @@ exec_redis() {
 start_as_replica() {
   preserve_aof
   if ! prepare_for_resync "$1"; then
-    wait_with_reason "it did not shut down cleanly, and cannot keep its files in $kept_dir through a full resync; free up disk space or make that directory writable, or run vedette reinit $NODE to discard the files"
+    wait_with_reason "it may have writes that the master lacks, and cannot keep its files in $kept_dir through a full resync; free up disk space or make that directory writable, or run vedette reinit $NODE to discard the files"
     return
   fi
   log_event starting "$2"
@@ -1614,6 +1632,7 @@ start_redis() {
     wait_with_reason "its AOF ends with null bytes, and a repaired copy cannot be written to $DATA_DIR/$AOF_DIR: is the disk full?"
   done
   prefer_newer_rdb
+  read_last_stop
   while :; do
     recover_from_rdb_start || { wait_after_record_failure; continue; }
     if [ -e "$FORCE_FILE" ] && has_only_ignored_rdb; then

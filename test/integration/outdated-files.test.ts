@@ -210,10 +210,42 @@ for (const server of SERVERS)
       },
     );
 
+    itExtended(
+      "reports and restores the files of replicas that stopped cleanly after the master had crashed",
+      async () => {
+        const cluster = await startCluster();
+        await writeKeys(cluster, "last", 100);
+        for (const id of [...cluster.listSentinelIds(), MASTER]) await cluster.kill(id);
+        await runOrFail(cluster, "down", "--yes");
+        removeLastWrites(cluster);
+        await cluster.up({ supervisor: true });
+        await expectKeysEverywhere(cluster, 100);
+        const { action } = await waitForFinding(cluster, ({ code }) => code === "NEWER_DATA_KEPT");
+        await runOrFail(cluster, "restore", /vedette restore (\S+);/.exec(action)![1]!, "--yes");
+        await expectKeysEverywhere(cluster, 200);
+      },
+    );
+
     for (const [persistence, yaml] of [
       ["an AOF", ""],
       ["only RDB files", RDB_ONLY_YAML],
     ]) {
+      itExtended(`leaves no kept files after ordinary restarts, with ${persistence}`, async () => {
+        const cluster = await startCluster(yaml, true);
+        for (const args of [["--all-at-once"], [], ["--all-at-once"]]) {
+          // The AOFs of a counter cannot be compared by their last commands.
+          await cluster.call(
+            await cluster.getMaster(),
+            "EVAL",
+            "for i = 1, 9 do redis.call('INCR', 'n') end",
+            "0",
+          );
+          await runOrFail(cluster, "restart", ...args, "--yes");
+        }
+        await cluster.waitFor("no files are kept", () => listKeptSets(cluster).length === 0);
+        expect((await cluster.observe()).keptFiles).toBeNull();
+      });
+
       itExtended(
         `keeps newer files if the older master's disk is replaced, with ${persistence}`,
         async () => {
@@ -278,7 +310,11 @@ async function crashWithOlderMaster(cluster: LiveCluster): Promise<void> {
   await writeKeys(cluster, "last", 100, 1);
   await cluster.call(REPLICA, "SAVE");
   await crashHost(cluster);
-  if (!existsSync(join(getDataDir(cluster, MASTER), "appendonlydir"))) return;
+  if (existsSync(join(getDataDir(cluster, MASTER), "appendonlydir"))) removeLastWrites(cluster);
+}
+
+/** Removes the keys `last:*` from the AOF of the stopped master. */
+function removeLastWrites(cluster: LiveCluster): void {
   // The master's files and its evidence go back together, as with a snapshot of the whole disk.
   const file = join(getDataDir(cluster, MASTER), "appendonlydir", findIncrFile(cluster, MASTER));
   const [aof, writtenAt] = [readFileSync(file, "latin1"), statSync(file).mtimeMs / 1000 - 1];
@@ -380,7 +416,7 @@ async function runOrFail(cluster: LiveCluster, ...args: string[]): Promise<void>
 function listKeptSets(cluster: LiveCluster): string[] {
   return cluster
     .listDataNodeIds()
-    .flatMap((id) => ["1", "2"].map((set) => join(getDataDir(cluster, id), "held/unclean-stop", set)))
+    .flatMap((id) => ["1", "2", "3"].map((set) => join(getDataDir(cluster, id), "held/unclean-stop", set)))
     .filter((dir) => existsSync(dir));
 }
 

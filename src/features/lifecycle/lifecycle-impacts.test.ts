@@ -60,18 +60,6 @@ describe("restart", () => {
       null,
     );
 
-  it.each([
-    ["has crashed", true],
-    ["was stopped on request", false],
-  ])("of all nodes risks data only after a crash, if the master %s", (_, shouldRun) => {
-    const cluster = createClusterBuilder()
-      .down("redis-master", { shouldRun })
-      .replica("redis-slave-1")
-      .sentinels(3);
-    const { impacts } = restart(cluster, ["redis-master", "redis-slave-1"], { strategy: "all-at-once" });
-    expect(impacts.some(({ text }) => text.includes("only on the replicas"))).toBe(shouldRun);
-  });
-
   it("has the same impacts when write load changes the order of the replicas", () => {
     const [first, second] = [100, 300].map((offset) =>
       restart(

@@ -64,8 +64,6 @@ export function previewRestart(
     impacts.push(createDestructiveImpact("writes", outage));
     if (slowStart !== null) impacts.push(createDestructiveImpact("writes", slowStart));
     if (master !== null) impacts.push(...listDataLossImpacts(topology, snapshot, master));
-    const risk = asMaster === true ? null : describeCrashedMasterRisk(snapshot);
-    if (risk !== null) impacts.push(createDestructiveImpact("data", risk));
     return { steps: [`stop ${order.join(", ")}`, `start ${order.join(", ")}`], impacts };
   }
   const steps: string[] = [];
@@ -85,17 +83,6 @@ export function previewRestart(
     );
   }
   return { steps, impacts: [...new Map(impacts.map((impact) => [impact.text, impact])).values()] };
-}
-
-/**
- * Describes what a restart of all nodes can lose while the master is down after a crash, or returns null. Only a replica
- * that keeps running can be promoted, and one that stops cleanly keeps no files through its next full resync.
- */
-export function describeCrashedMasterRisk({ nodes }: Snapshot): string | null {
-  const hasCrashedNode = nodes.some(({ state, shouldRun }) => state === "down" && shouldRun);
-  const hasReplica = nodes.some(({ state, role }) => state === "up" && role === "replica");
-  if (!hasCrashedNode || !hasReplica || nodes.some(({ role }) => role === "master")) return null;
-  return "no master is running, and its last writes are lost if they are only on the replicas; to keep them, let the Sentinels promote a replica first";
 }
 
 function describeMasterRestart(topology: Topology, snapshot: Snapshot): string {

@@ -20,7 +20,7 @@ import { observeCluster } from "../../engine/observe-cluster.ts";
 import { bringClusterDown } from "./down.ts";
 import { assertNoEviction } from "./eviction-check.ts";
 import { getLongDataLoadWarning } from "./restart-warnings.ts";
-import { describeCrashedMasterRisk, previewRestart } from "./lifecycle-impacts.ts";
+import { previewRestart } from "./lifecycle-impacts.ts";
 import { assertNodeCanRestart, restartNode } from "./node-operations.ts";
 import { switchOverBeforeRestart, performRollingRestart } from "./rolling-restart.ts";
 import { planRollingRestart, type RestartPlan } from "./plan-restart.ts";
@@ -104,11 +104,9 @@ async function proposeClusterRestart(ctx: Context, request: RestartRequest): Pro
       );
     const slowStartWarning =
       master?.node == null ? null : await getLongDataLoadWarning(ctx, running, master.node);
-    const costs = [
-      "clients cannot read or write for several seconds",
-      slowStartWarning,
-      describeCrashedMasterRisk(running),
-    ].filter((cost) => cost !== null);
+    const costs = ["clients cannot read or write for several seconds", slowStartWarning].filter(
+      (cost) => cost !== null,
+    );
     const question = createImpactConfirmationPrompt(costs, `Restart all nodes of ${topology.name} at once?`);
     return { plan: { strategy: "all-at-once", ...planDefaults, costs }, question };
   }

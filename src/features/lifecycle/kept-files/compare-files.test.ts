@@ -19,6 +19,7 @@ const describeFiles = (fields: Partial<ServedFiles>): ServedFiles => ({
   lastWriteAt: CRASHED_AT,
   isCurrent: true,
   isAfterPowerCut: false,
+  cleanStopRole: null,
   activeAt: CRASHED_AT + 30_000,
   historyId: null,
   isPreserved: false,
@@ -31,11 +32,12 @@ const describeFiles = (fields: Partial<ServedFiles>): ServedFiles => ({
 
 describe("parseFilesDescription", () => {
   it("parses the header and keeps the binary tail", () => {
-    const content = Buffer.from("outdated yes 9 a1 yes - - 2 my log.aof\n\xff\n", "latin1");
+    const content = Buffer.from("outdated power-cut 9 a1 yes - - 2 my log.aof\n\xff\n", "latin1");
     expect(parseFilesDescription(content, 5)).toEqual({
       lastWriteAt: 5,
       isCurrent: false,
       isAfterPowerCut: true,
+      cleanStopRole: null,
       activeAt: 9000,
       historyId: "a1",
       isPreserved: true,
@@ -46,7 +48,7 @@ describe("parseFilesDescription", () => {
     });
   });
 
-  it.each(["", "\0\0\0", "current no 0 - no - - 1 ../secret\nA", "current no 0 - no - - 1 a.aof\n"])(
+  it.each(["", "\0\0\0", "current crash 0 - no - - 1 ../secret\nA", "current crash 0 - no - - 1 a.aof\n"])(
     "rejects %j",
     (text) => {
       expect(parseFilesDescription(Buffer.from(text), 5)).toBeNull();

@@ -9,6 +9,8 @@ export interface FilesDescription {
   isCurrent: boolean;
   /** True if the host had booted without a clean stop of the node. */
   isAfterPowerCut: boolean;
+  /** The role in which the node had stopped cleanly, or null after an unclean stop. */
+  cleanStopRole: "master" | "replica" | null;
   /** When the node was last observed as a master or as a replica in sync (Unix ms), or null if that is unknown. */
   activeAt: number | null;
   /** The last replication ID that the node had as a master or as a replica in sync, or null if that is unknown. */
@@ -43,7 +45,7 @@ const PROBE_BYTES = 64;
 export const TAIL_BYTES = 65_536;
 
 const HEADER_PATTERN =
-  /^(current|outdated) (yes|no) (\d+) (\w+|-) (yes|no) (\w+|-) (\d+|-) (\d+|-) ([^/\n]+)\n/;
+  /^(current|outdated) (crash|power-cut|clean-master|clean-replica) (\d+) (\w+|-) (yes|no) (\w+|-) (\d+|-) (\d+|-) ([^/\n]+)\n/;
 
 /**
  * Parses a description. Returns null if it is damaged.
@@ -55,7 +57,7 @@ export function parseFilesDescription(content: Buffer, lastWriteAt: number): Fil
   const [
     header,
     evidence,
-    rebooted,
+    lastStop,
     activeAt,
     historyId = "-",
     preserved,
@@ -69,7 +71,8 @@ export function parseFilesDescription(content: Buffer, lastWriteAt: number): Fil
   return {
     lastWriteAt,
     isCurrent: evidence === "current",
-    isAfterPowerCut: rebooted === "yes",
+    isAfterPowerCut: lastStop === "power-cut",
+    cleanStopRole: lastStop === "clean-master" ? "master" : lastStop === "clean-replica" ? "replica" : null,
     activeAt: activeAt === "0" ? null : Number(activeAt) * 1000,
     historyId: historyId === "-" ? null : historyId,
     isPreserved: preserved === "yes",

@@ -1,6 +1,6 @@
 import { LAST_WRITE_TOLERANCE_MS } from "../../../cluster/data-choice.ts";
 import type { KeptFiles } from "../../../cluster/maintenance-status.ts";
-import { compareKeptFiles, type Comparison, type KeptSet } from "./compare-files.ts";
+import { compareKeptFiles, type Comparison, type KeptSet, type ServedFiles } from "./compare-files.ts";
 import type { HistoryOrigin, PromotionOrigin } from "./history-origins.ts";
 
 /** Why a set of kept files must stay, or `delete`. */
@@ -22,7 +22,7 @@ export function decideAboutKeptSet(
   if (kept === null) return { verdict: "unknown", master: null };
   if (isContainedInHistory(kept, masterId, origins)) return "delete";
   for (const origin of origins.values())
-    if (origin.kind === "files" && origin.files !== null && compareKeptFiles(kept, origin.files) === "newer")
+    if (origin.kind === "files" && origin.files !== null && compareWithStart(kept, origin.files) === "newer")
       return { verdict: "newer", master: origin.files.node };
   return { verdict: "unknown", master: null };
 }
@@ -38,6 +38,7 @@ function isContainedInHistory(
     if (id === kept.historyId) return true;
     const origin = origins.get(id);
     if (origin === undefined) return false;
+    if (isUnrecordedContinuation(kept, origin, origins)) return true;
     const comparison = compareWithOrigin(kept, origin);
     if (comparison !== "not-newer") return comparison === "contained";
     id = origin.previousId;
@@ -48,7 +49,7 @@ function isContainedInHistory(
 function compareWithOrigin(kept: KeptSet, origin: HistoryOrigin): Comparison {
   switch (origin.kind) {
     case "files":
-      return origin.files === null ? "unknown" : compareKeptFiles(kept, origin.files);
+      return origin.files === null ? "unknown" : compareWithStart(kept, origin.files);
     case "promotion":
       return compareWithPromotion(kept, origin);
     case "rename":
@@ -56,7 +57,31 @@ function compareWithOrigin(kept: KeptSet, origin: HistoryOrigin): Comparison {
   }
 }
 
+/**
+ * Returns true if a cleanly stopped replica was still writing after this start of a master, in a history that no node has
+ * recorded. That happens if the cluster stops within seconds after the master has changed its replication ID.
+ */
+function isUnrecordedContinuation(
+  kept: KeptSet,
+  origin: HistoryOrigin,
+  origins: ReadonlyMap<string, HistoryOrigin>,
+): boolean {
+  if (kept.cleanStopRole !== "replica" || origin.kind !== "files" || origin.files === null) return false;
+  const isRecorded =
+    kept.historyId !== null && (origins.has(kept.historyId) || kept.historyId === origin.previousId);
+  return !isRecorded && kept.lastWriteAt >= origin.files.startedAt;
+}
+
+function compareWithStart(kept: KeptSet, master: ServedFiles): Comparison {
+  // A master that stops cleanly persists everything that it has sent to its replicas.
+  if (kept.cleanStopRole === "replica" && master.cleanStopRole === "master" && master.isCurrent)
+    return "not-newer";
+  return compareKeptFiles(kept, master);
+}
+
 function compareWithPromotion(kept: KeptSet, promotion: PromotionOrigin): Comparison {
+  // Like a running replica, it follows a failover. Otherwise every switchover during its maintenance would leave a finding.
+  if (kept.cleanStopRole === "replica") return "not-newer";
   // A master's offset also grows without writes, so a higher one does not prove a loss.
   if (kept.position?.replId === promotion.previousId)
     return kept.position.offset < promotion.firstOffset ? "contained" : "unknown";

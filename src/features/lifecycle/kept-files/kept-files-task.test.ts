@@ -15,7 +15,7 @@ const [MASTER, REPLICA, OTHER] = ["redis-master", "redis-slave-1", "redis-slave-
 const [DELETED, UNKNOWN] = [{ isKept: false }, { isKept: true, verdicts: ["unknown null"] }];
 
 const describeAof = (writes: string, { activeAt = 0, preserved = "no" } = {}) =>
-  `current no ${activeAt} old ${preserved} - - ${writes.length} a.aof\n${writes}`;
+  `current crash ${activeAt} old ${preserved} - - ${writes.length} a.aof\n${writes}`;
 const [SAME_DATA, OLDER_DATA] = [describeAof("ABC"), describeAof("AB")];
 /** The history of a node that was in the history `old`, and then started the history `now` from its files. */
 const RESTARTED = "1 replica old\n2 start\n2 master now 0 -1 0\n";
@@ -167,7 +167,7 @@ describe("after a start from files", () => {
   it.each([
     ["the AOFs share no write", MASTER, "start.2", describeAof("XYZ")],
     ["the master's description is empty", MASTER, "start.2", ""],
-    ["the master's description is cut off", MASTER, "start.2", "current no 300 old no - - 3 a.aof\n"],
+    ["the master's description is cut off", MASTER, "start.2", "current crash 300 old no - - 3 a.aof\n"],
     ["the master's description is that of a later start", MASTER, "history", `${RESTARTED}2 start\n`],
     [
       "a line of the previous process hides the start",
@@ -193,7 +193,7 @@ describe("after a start from files", () => {
 });
 
 describe("after a promotion", () => {
-  const describeRdb = (offset: number) => `outdated no 0 old no old ${offset} - dump.rdb\n`;
+  const describeRdb = (offset: number) => `outdated crash 0 old no old ${offset} - dump.rdb\n`;
   it.each([
     [
       "an AOF that the promoted replica may not have reached, however late it received data",
@@ -226,5 +226,53 @@ describe("after a promotion", () => {
     const { write, check } = setUpRestartedMaster(OLDER_DATA, 99);
     write(MASTER, "history", "1 replica old\n2 start\n2 master now old 51 300\n");
     expect(await check()).toEqual({ isKept: true, verdicts: [`newer ${MASTER}`] });
+  });
+});
+
+describe("after a clean stop of the replica", () => {
+  const NEWER = { isKept: true, verdicts: [`newer ${MASTER}`] };
+  function setUpStoppedReplica(masterState: string) {
+    const cluster = setUpRestartedMaster(OLDER_DATA.replace("current crash", masterState), 99);
+    cluster.write(REPLICA, "1/description", SAME_DATA.replace("crash", "clean-replica"));
+    return cluster;
+  }
+
+  it.each([
+    ["current clean-master", DELETED],
+    ["outdated clean-master", NEWER],
+    ["current clean-replica", NEWER],
+    ["current crash", NEWER],
+  ])(
+    "compares the files unless the master stopped cleanly with current files: %s",
+    async (state, expected) => {
+      expect(await setUpStoppedReplica(state).check()).toEqual(expected);
+    },
+  );
+
+  it("keeps the files if the master crashed before its last clean restart", async () => {
+    const { write, check } = setUpStoppedReplica("current crash");
+    write(MASTER, "history", `${RESTARTED}3 start\n3 master later 0 -1 0\n`);
+    write(MASTER, "start.3", SAME_DATA.replace("crash", "clean-master"), 300);
+    expect(await check({ masterId: "later" })).toEqual(NEWER);
+  });
+
+  it.each([
+    ["current clean-master", DELETED],
+    ["current crash", NEWER],
+  ])(
+    "decides although the master stopped before it had recorded its last ID: %s",
+    async (state, expected) => {
+      const { write, check } = setUpStoppedReplica(state);
+      write(MASTER, "history", "1 start\n1 master first 0 -1 0\n2 start\n2 master now 0 -1 0\n");
+      write(MASTER, "start.1", OLDER_DATA, 1);
+      write(MASTER, "start.1.at", "", 98);
+      expect(await check()).toEqual(expected);
+    },
+  );
+
+  it("deletes the files if only promotions have followed", async () => {
+    const { write, check } = setUpStoppedReplica("current crash");
+    write(MASTER, "history", "1 replica old\n1 master now old 51 0\n");
+    expect(await check()).toEqual(DELETED);
   });
 });
