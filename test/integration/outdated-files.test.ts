@@ -226,6 +226,17 @@ for (const server of SERVERS)
       },
     );
 
+    itExtended("leaves no kept files after a restore and its rollback", async () => {
+      const cluster = await startCluster("", true);
+      await runOrFail(cluster, "switchover", "--to", REPLICA, "--yes");
+      await runOrFail(cluster, "backup");
+      await cluster.call(REPLICA, "EVAL", "for i = 1, 9 do redis.call('INCR', 'n') end", "0");
+      for (const source of ["latest", "--rollback"]) {
+        await runOrFail(cluster, "restore", source, "--yes");
+        await cluster.waitFor("no files are kept", () => listKeptSets(cluster).length === 0);
+      }
+    });
+
     for (const [persistence, yaml] of [
       ["an AOF", ""],
       ["only RDB files", RDB_ONLY_YAML],
