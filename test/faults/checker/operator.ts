@@ -23,6 +23,9 @@ export interface CommandRecord extends CliResult {
 /** These findings report a loss. They stay after the recovery, and their remedies would delete the evidence. */
 const LOSS_REPORTS = ["WRITES_DROPPED", "NEWER_DATA_KEPT"];
 
+/** Sentinel resolves these findings after about 10 s, and would disconnect a remedy that a person could not have typed yet. */
+const SELF_RESOLVING = ["TWO_MASTERS", "STALE_MASTER"];
+
 /** How long a finding must persist before the operator runs its remedy, and before the operator runs a fallback. */
 const PATIENCE_MS = { remedy: 2_000, fallback: 40_000 };
 /** How long the operator waits for the cluster after the last command. */
@@ -96,9 +99,12 @@ export class Operator {
       if (open.length === 0) return null;
       const now = Date.now();
       firstSeen = new Map(open.map(({ advice }) => [advice, firstSeen.get(advice) ?? now]));
-      for (const [advice, since] of firstSeen) {
+      for (const { code, advice } of open) {
+        const since = firstSeen.get(advice)!;
         const isDue = ({ isFallback }: AdvisedProcedure) =>
-          isFallback ? now - since >= PATIENCE_MS.fallback : isDown || now - since >= PATIENCE_MS.remedy;
+          isFallback || SELF_RESOLVING.includes(code)
+            ? now - since >= PATIENCE_MS.fallback
+            : isDown || now - since >= PATIENCE_MS.remedy;
         const procedure = this.choose(listProcedures(advice).filter(isDue));
         if (procedure !== null) return procedure;
       }
