@@ -25,6 +25,8 @@ function createRestoreScenario(name: string, argument: string): Scenario {
         args: ["restore", argument],
         async complete() {
           if (argument !== "latest") await finishRestore(stage, argument);
+          // A restore also promises that it can be rolled back.
+          else if (stage.random() < 0.5) await finishRestore(stage, "--rollback");
           for (const { args } of checker.operator.commands) {
             if (args.includes("--commit")) checker.discardedDataSets.add("previous");
             if (args.includes("--rollback")) checker.discardedDataSets.add("restored");
@@ -36,7 +38,7 @@ function createRestoreScenario(name: string, argument: string): Scenario {
   };
 }
 
-/** Repeats an interrupted commit or rollback if `status` still offers it, and otherwise runs what `status` offers. */
+/** Commits or rolls back a pending restore if `status` still offers it, and otherwise runs what `status` offers. */
 async function finishRestore(stage: Stage, flag: string): Promise<void> {
   const finding = (await stage.checker.operator.readFindings()).find(
     ({ code }) => code === "RESTORE_NOT_COMMITTED",

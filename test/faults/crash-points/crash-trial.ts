@@ -22,7 +22,6 @@ const MAX_FAULT_DELAY_MS = 300;
 
 interface FaultContext extends Stage {
   command: ChildProcess;
-  random: () => number;
   log: (line: string) => void;
 }
 
@@ -86,8 +85,13 @@ export function createCrashTrial(settings: CrashTrialSettings): Trial {
         const random = createSeededRandom(hashText(id));
         const checker = await Checker.create(cluster, log, random);
         cleanups.push(() => checker.clients.stop());
-        const stage: Stage = { cluster, checker, onCleanup: (cleanUp) => void cleanups.push(cleanUp) };
-        return await runOperation(stage, settings, log, random);
+        const stage: Stage = {
+          cluster,
+          checker,
+          random,
+          onCleanup: (cleanUp) => void cleanups.push(cleanUp),
+        };
+        return await runOperation(stage, settings, log);
       } finally {
         await Promise.all(cleanups.map((cleanUp) => cleanUp()));
       }
@@ -99,9 +103,8 @@ async function runOperation(
   stage: Stage,
   { scenario, crash, onPoint }: CrashTrialSettings,
   log: TrialContext["log"],
-  random: () => number,
 ): ReturnType<Trial["run"]> {
-  const { cluster, checker } = stage;
+  const { cluster, checker, random } = stage;
   const operation = await scenario.prepare(stage);
   await checker.clients.waitForWrite();
   let isReached = crash === null;
@@ -113,7 +116,7 @@ async function runOperation(
     isReached = true;
     await delay(random() * MAX_FAULT_DELAY_MS);
     log(`FAULT ${crash.fault}`);
-    await FAULTS[crash.fault]({ ...stage, command, random, log });
+    await FAULTS[crash.fault]({ ...stage, command, log });
     wasKilled = command.killed;
     await checker.recordDisks();
   };
@@ -128,7 +131,11 @@ async function runOperation(
 
   const recovery = await checker.operator.recover();
   if (recovery.length > 0) return recovery;
-  await operation.complete?.();
+  try {
+    await operation.complete?.();
+  } catch (error) {
+    return [{ rule: "recovery", detail: String(error) }];
+  }
   const violations = await checker.check();
   const claims = (await operation.listFalseClaims?.(result)) ?? [];
   violations.push(...claims.map((detail): Violation => ({ rule: "false-success", detail })));

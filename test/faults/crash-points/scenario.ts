@@ -11,6 +11,7 @@ export const REPLICA = "redis-slave-1";
 export interface Stage {
   cluster: LocalCluster;
   checker: Checker;
+  random: () => number;
   /** Registers work to do at the end of the trial. */
   onCleanup: (cleanUp: () => Promise<void>) => void;
 }
