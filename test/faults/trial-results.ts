@@ -45,9 +45,9 @@ export interface RunOptions {
   only: RegExp;
   /** Runs part `index` of `count`, counted from 1. */
   shard: { index: number; count: number };
-  /** No trial starts after this time, or after this number of failures. */
+  /** No trial starts after this time, or once a trial has broken one of these rules. */
   minutes: number;
-  maxFailures: number;
+  stopAtRules: string[];
   seed: number;
   /** Null selects the server on `PATH`. */
   server: CurrentServer | null;
@@ -55,6 +55,7 @@ export interface RunOptions {
   concurrency: number;
 }
 
+const RESULTS_FILE = "results.jsonl";
 const SERVERS: Record<string, CurrentServer> = { "redis-8": REDIS_8, "valkey-9": VALKEY_9 };
 
 /** Reads the `FAULTS_*` variables. Throws if one is invalid. */
@@ -72,7 +73,7 @@ export function readRunOptions(env = process.env): RunOptions {
     only: new RegExp(env["FAULTS_ONLY"] ?? ""),
     shard: { index, count },
     minutes: readNumber("FAULTS_MINUTES", Infinity),
-    maxFailures: readNumber("FAULTS_MAX_FAILURES", Infinity),
+    stopAtRules: env["FAULTS_STOP_AT"]?.split(",") ?? [],
     seed: readNumber("FAULTS_SEED", 1),
     server,
     concurrency: readNumber("FAULTS_JOBS", 3),
@@ -96,11 +97,11 @@ export function printLine(line: string): void {
  */
 export async function runTrials(trials: readonly Trial[], options: RunOptions): Promise<TrialResult[]> {
   const { resultsDir, only, shard } = options;
-  const file = join(resultsDir, "results.jsonl");
+  const file = join(resultsDir, RESULTS_FILE);
   mkdirSync(resultsDir, { recursive: true });
   const selected = trials.filter(({ id }) => only.test(id) && hashText(id) % shard.count === shard.index - 1);
   if (selected.length === 0) throw new Error("FAULTS_ONLY and FAULTS_SHARD select no trial");
-  const earlier = readOutcomes(file);
+  const earlier = new Map(readResults(resultsDir).map(({ id, outcome }) => [id, outcome]));
   const pending = selected.filter(({ id }) => earlier.get(id) !== "passed");
   const total = pending.length;
   printLine(
@@ -110,8 +111,10 @@ export async function runTrials(trials: readonly Trial[], options: RunOptions): 
   const results: TrialResult[] = [];
   const list = (outcome: TrialResult["outcome"]) => results.filter((each) => each.outcome === outcome);
   const deadline = Date.now() + options.minutes * 60_000;
+  const isReasonToStop = ({ violations }: TrialResult) =>
+    violations.some(({ rule }) => options.stopAtRules.includes(rule));
   const work = async () => {
-    while (pending.length > 0 && Date.now() < deadline && list("failed").length < options.maxFailures) {
+    while (pending.length > 0 && Date.now() < deadline && !results.some(isReasonToStop)) {
       const result = await runTrial(pending.shift()!, resultsDir);
       results.push(result);
       appendFileSync(file, `${JSON.stringify(result)}\n`);
@@ -145,11 +148,11 @@ export async function runTrial(trial: Trial, resultsDir: string): Promise<TrialR
   return { id, outcome: "failed", violations: answer, seconds, artifactDir };
 }
 
-function readOutcomes(file: string): Map<string, TrialResult["outcome"]> {
+/** Returns the results of all runs that have used a directory, oldest first. */
+export function readResults(resultsDir: string): TrialResult[] {
+  const file = join(resultsDir, RESULTS_FILE);
   const lines = existsSync(file) ? readFileSync(file, "utf8").split("\n").slice(0, -1) : [];
-  return new Map(
-    lines.map((line) => JSON.parse(line) as TrialResult).map(({ id, outcome }) => [id, outcome]),
-  );
+  return lines.map((line) => JSON.parse(line) as TrialResult);
 }
 
 function formatResult({ id, outcome, violations, seconds, artifactDir }: TrialResult): string {
