@@ -43,7 +43,7 @@ export class RecordingClients {
   }
 
   /** Sends `count` writes to a server at once, and waits for the replicas unless `replicas` is 0. */
-  async fill(server: Server, count: number, replicas = this.cluster.confirmingReplicas): Promise<void> {
+  async writeBatch(server: Server, count: number, replicas = this.cluster.confirmingReplicas): Promise<void> {
     const redis = await this.connect(server);
     try {
       await Promise.all(Array.from({ length: count }, () => this.write(redis, server, false)));

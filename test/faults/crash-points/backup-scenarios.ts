@@ -18,7 +18,7 @@ function createRestoreScenario(name: string, argument: string): Scenario {
       await cluster.live.writeReplicated(DATA_SET_KEY, "restored");
       await runCommand(stage, "backup");
       await cluster.live.writeReplicated(DATA_SET_KEY, "previous");
-      await checker.clients.fill(cluster.dataNodes[0]!, 20);
+      await checker.clients.writeBatch(cluster.dataNodes[0]!, 20);
       checker.clients.start();
       if (argument !== "latest") await runCommand(stage, "restore", "latest");
       return {

@@ -12,8 +12,17 @@ const counts = new Map<string, number>();
 
 /** The functions that change files, and the position of the changed path among their arguments. */
 const FILE_FUNCTIONS = {
-  ...{ appendFile: 0, writeFile: 0, truncate: 0, rm: 0, rmdir: 0, unlink: 0 },
-  ...{ rename: 1, link: 1, symlink: 1, copyFile: 1, cp: 1 },
+  appendFile: 0,
+  writeFile: 0,
+  truncate: 0,
+  rm: 0,
+  rmdir: 0,
+  unlink: 0,
+  rename: 1,
+  link: 1,
+  symlink: 1,
+  copyFile: 1,
+  cp: 1,
 };
 
 function reportEffect(effect: string | null): void {

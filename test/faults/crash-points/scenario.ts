@@ -43,7 +43,7 @@ export async function runCommand({ checker }: Stage, ...args: string[]): Promise
 
 /** Writes the initial keys to the first master. */
 export function fillCluster({ cluster, checker }: Stage): Promise<void> {
-  return checker.clients.fill(cluster.dataNodes[0]!, INITIAL_KEYS);
+  return checker.clients.writeBatch(cluster.dataNodes[0]!, INITIAL_KEYS);
 }
 
 /** Writes the initial keys, and starts the clients. */
