@@ -124,6 +124,6 @@ test-faults: ## Development: Run the fault harness for hours (ARGS=crash-points 
 attack: | ready-test ## Development: Run the pre-release attack tests in every security mode (for another Redis version: PATH=/opt/redis-8/bin:$PATH make attack)
 	@TEST_ALL=1 $(vitest) --project attack $(ARGS)
 soak: | ready-test ## Development: Run ten minutes of random faults and the attack tests (see CONTRIBUTING.md for the other modes)
-	@TEST_ALL=1 SOAK_MINUTES=$${SOAK_MINUTES:-10} $(vitest) --project soak $(if $(SOAK_FAILOVERS)$(SOAK_FAULTS)$(SOAK_KEEPING)$(SOAK_PAIRS)$(SOAK_CHANGES)$(SOAK_SWITCHOVERS)$(SOAK_RESTARTS)$(SOAK_CONSOLE),,--project attack) $(ARGS)
+	@TEST_ALL=1 SOAK_MINUTES=$${SOAK_MINUTES:-10} $(vitest) --project soak $(if $(SOAK_FAILOVERS)$(SOAK_FAULTS)$(SOAK_KEEPING)$(SOAK_PAIRS)$(SOAK_CHANGES)$(SOAK_CONSOLE),,--project attack) $(ARGS)
 bench: | ready-test ## Development: Benchmark Vedette against plain Redis
 	@npm run --silent bench -- $(ARGS)

@@ -10,6 +10,7 @@ export const TEST_START_ORDER = [
   "test/docker/compose.test.ts",
   "test/integration/drill.test.ts",
   "test/integration/lifecycle.test.ts",
+  "test/integration/crash-sample.test.ts",
   "test/docker/runtime.test.ts",
   "test/integration/lost-writes.test.ts",
   "test/integration/adopt.test.ts",

@@ -1,10 +1,9 @@
 import { existsSync, readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, describe, expect, it } from "vitest";
-import { pollUntil } from "../../src/base/clock.ts";
 import type { Diagnosis } from "../../src/features/diagnostics/doctor/diagnosis.ts";
 import { reinitReplica, reinitOperation } from "../../src/features/lifecycle/reinit.ts";
-import { runVedetteSync, runVedetteInProcess, spawnVedette } from "../support/cli.ts";
+import { runVedetteSync, runVedetteInProcess } from "../support/cli.ts";
 import { LiveCluster, ONE_SENTINEL_YAML } from "../support/live-cluster.ts";
 import { writeKeptSet } from "../support/kept-sets.ts";
 import { overrideRuntimePart } from "../support/fake-runtime.ts";
@@ -23,8 +22,8 @@ async function getDataId() {
 /**
  * Starts a cluster in which one replica has a key that the master lacks. Only a full resync removes that key.
  */
-async function startDivergedCluster(supervisor = false) {
-  cluster = await LiveCluster.createAndStart(ONE_SENTINEL_YAML, { supervisor: supervisor });
+async function startDivergedCluster() {
+  cluster = await LiveCluster.createAndStart(ONE_SENTINEL_YAML);
   await cluster.writeReplicated("a", "1");
   await cluster.writeReplicated("b", "2");
   await cluster.call(NODE, "CONFIG", "SET", "replica-read-only", "no");
@@ -144,14 +143,5 @@ describe("reinit", () => {
     expect((await runVedetteInProcess(cluster.dir, "doctor")).out).not.toContain("NODE_FILES_DELETED");
     expect((await runVedetteInProcess(cluster.dir, "restart", "--all-at-once", "--yes")).code).toBe(0);
     expect(await cluster.call(await cluster.getMaster(), "GET", "a")).toBe("1");
-  });
-
-  it("leaves a node that the supervisor restarts if the command is killed halfway", async () => {
-    await startDivergedCluster(true);
-    const cli = spawnVedette(cluster.dir, "reinit", NODE, "--yes");
-    await pollUntil(async () => listSetAsideDirs().length > 0, { timeoutMs: 30_000, intervalMs: 1 });
-    cli.kill("SIGKILL");
-    await cluster.waitForConvergence();
-    expect(await cluster.call(NODE, "DBSIZE")).toBe(2);
   });
 });

@@ -486,21 +486,9 @@ describe("interrupted restore", () => {
     await exited;
   }
 
-  async function expectResumeAfterKill(phase: RestoreRecord["phase"]): Promise<void> {
-    await killRestoreInPhase(phase);
-    expect((await run("status")).out).toContain("RESTORE_UNFINISHED");
+  itExtended("refuses `up`, and rolls back although the first rollback is killed too", async () => {
+    await killRestoreInPhase("install");
     expect(await run("up")).toMatchObject({ code: 1, err: expect.stringContaining("was interrupted") });
-    await runSuccessfully("restore", "--resume", "--yes");
-    expect(await readClusterKeys()).toEqual(backupKeys);
-    await runSuccessfully("restore", "--commit", "--yes");
-  }
-
-  /**
-   * Kills a restore in the given phase, kills the first rollback too, and asserts that a second rollback
-   * succeeds.
-   */
-  async function expectRollbackAfterKill(phase: RestoreRecord["phase"]): Promise<void> {
-    await killRestoreInPhase(phase);
     const rollback = spawnVedette(cluster.dir, "restore", "--rollback", "--yes");
     const isOperationRunning = async () => (await cluster.runtime.store.getOperation()) !== null;
     expect(await pollUntil(isOperationRunning, { timeoutMs: 30_000, intervalMs: 2 })).toBe(true);
@@ -510,16 +498,5 @@ describe("interrupted restore", () => {
     await runSuccessfully("restore", "--rollback", "--yes");
     expect(await readClusterKeys()).toEqual(keysAfterBackup);
     expect(await listSetAsideData()).toEqual([]);
-  }
-
-  it("rolls back after being killed while moving the old data aside", () => expectRollbackAfterKill("aside"));
-  it("resumes after being killed while installing the new data", () => expectResumeAfterKill("install"));
-  it("rolls back after being killed while starting the cluster", () => expectRollbackAfterKill("start"));
-  itExtended("resumes after being killed while moving the old data aside", () =>
-    expectResumeAfterKill("aside"),
-  );
-  itExtended("rolls back after being killed while installing the new data", () =>
-    expectRollbackAfterKill("install"),
-  );
-  itExtended("resumes after being killed while starting the cluster", () => expectResumeAfterKill("start"));
+  });
 });

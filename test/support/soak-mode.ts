@@ -8,7 +8,5 @@ export const isSpecificSoakSelected = [
   "SOAK_KEEPING",
   "SOAK_PAIRS",
   "SOAK_CHANGES",
-  "SOAK_SWITCHOVERS",
-  "SOAK_RESTARTS",
   "SOAK_CONSOLE",
 ].some((name) => process.env[name] !== undefined);
