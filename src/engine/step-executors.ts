@@ -24,7 +24,12 @@ import {
   endExpiredFailoverPause,
   getPostPauseFailoverTimeoutMs,
 } from "./actions/pause-timing.ts";
-import { killBlockingScript, persistBeforeStop, willSaveOnSigterm } from "./actions/persist-before-stop.ts";
+import {
+  killBlockingScript,
+  persistBeforeStop,
+  restoreSavePoints,
+  willSaveOnSigterm,
+} from "./actions/persist-before-stop.ts";
 import { reconfigureNodes } from "./actions/reconfigure.ts";
 import { shortenInfoPeriod, applyTimingToAllSentinels } from "./actions/sentinel-periods.ts";
 import { withProgressReports } from "./actions/wait-reporter.ts";
@@ -97,6 +102,7 @@ export const coreStepExecutors: StepExecutors<CoreStepKind> = {
     else if (result.outcome === "killed") ctx.report(`${step.node} killed (${result.durationMs} ms)`);
   },
   "persist-data": async (ctx, step) => persistBeforeStop(ctx, step.node),
+  "restore-save-points": async (ctx, step) => restoreSavePoints(ctx, step.node),
   reconfigure: async (ctx, step) => reconfigureNodes(ctx, step.nodes),
   "set-config": async (ctx, step) => setNodeConfig(ctx, step.node, step.settings),
   "set-sentinel": async (ctx, step) => setSentinelOption(ctx, step.node, step.option, step.value),

@@ -38,6 +38,7 @@ export type Step =
   | { do: "await-started"; node: NodeId }
   | { do: "stop"; node: NodeId; mode: StopMode; timeoutMs: number }
   | { do: "persist-data"; node: NodeId }
+  | { do: "restore-save-points"; node: NodeId }
   | { do: "reconfigure"; nodes: NodeId[] }
   | { do: "set-config"; node: NodeId; settings: [name: string, value: string][] }
   | { do: "set-sentinel"; node: NodeId; option: string; value: string }
@@ -141,6 +142,8 @@ export function describeStep(step: Step): string {
       return step.mode === "kill" ? `kill ${step.node}` : `stop ${step.node}`;
     case "persist-data":
       return `persist all data of ${step.node} to disk`;
+    case "restore-save-points":
+      return `restore the save points of ${step.node}, if an interrupted shutdown has removed them`;
     case "reconfigure":
       return `apply the changed configuration to ${step.nodes.join(", ")} without a restart`;
     case "set-config":

@@ -1,5 +1,5 @@
 import { pollUntil } from "../../base/clock.ts";
-import { VedetteError } from "../../base/errors.ts";
+import { describeError, VedetteError } from "../../base/errors.ts";
 import { advise, vedette } from "../../base/remedy.ts";
 import { queryInfo, type RedisConnection } from "../../redis/connection.ts";
 import {
@@ -10,7 +10,7 @@ import {
   type PersistenceInfo,
 } from "../../redis/info.ts";
 import { findNode, type NodeId } from "../../config/topology.ts";
-import { loadContextForRunningNodes, withNodeConnection, type Context } from "../context.ts";
+import { loadContextForRunningNodes, requireNode, withNodeConnection, type Context } from "../context.ts";
 import { withProgressReports } from "./wait-reporter.ts";
 import { RedisError } from "../../redis/redis-error.ts";
 
@@ -58,6 +58,23 @@ async function prepareAofForShutdown(
   // if it is refused, the shutdown is merely slower.
   if (isAofComplete(await queryPersistenceInfo(redis)) && !(await shouldSaveForPartialResync(ctx, redis, id)))
     await redis.callPipelined([["CONFIG", "SET", "save", ""]]);
+}
+
+/**
+ * Gives a node without save points the configured ones, which undoes `persistBeforeStop` if the stop never followed.
+ * Only reports a failure, because the node's AOF has all its data.
+ */
+export async function restoreSavePoints(ctx: Context, id: NodeId): Promise<void> {
+  const { directives } = requireNode(ctx.topology, id);
+  const configured = directives.flatMap(({ name, args }) => (name === "save" ? args : [])).join(" ");
+  try {
+    await withNodeConnection(ctx, id, async (redis) => {
+      const reply = await redis.call("CONFIG", "GET", "save");
+      if (Array.isArray(reply) && reply[1] === "") await redis.call("CONFIG", "SET", "save", configured);
+    });
+  } catch (error) {
+    ctx.report(`could not restore the save points of ${id}: ${describeError(error)}`, { level: "warn" });
+  }
 }
 
 /**

@@ -68,6 +68,19 @@ function summarizeStep(step: Step): string {
 
 const { topology } = buildDefaultCluster();
 
+it.each([
+  [
+    "restores the save points of a node that has outlived all Sentinels",
+    [],
+    ["restore-save-points redis-slave-1"],
+  ],
+  ["leaves the save points alone while a Sentinel is running", ["redis-sentinel-3"], []],
+])("%s", (_, sentinels, expected) => {
+  const processes = ["redis-slave-1", ...sentinels].map((id) => createProcess(id, "running"));
+  const steps = plan(topology, { processes, records: createRecords(topology, true) });
+  expect(steps.filter((step) => step.do === "restore-save-points").map(summarizeStep)).toEqual(expected);
+});
+
 describe("first start", () => {
   it("prepares all configurations, then starts the Sentinels, the master and the replicas", () => {
     const steps = plan(topology);

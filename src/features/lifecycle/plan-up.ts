@@ -73,8 +73,12 @@ export function planUp(topology: Topology, inputs: UpPlanInputs): Step[] {
   // to fail over to it. Sentinel thus remains in control of the decision and the epoch.
   const nodeToPromote =
     inputs.force !== null && !isForcedMasterUncontested(topology, inputs) ? inputs.force : null;
+  // A shutdown stops the Sentinels first, so these nodes may have been prepared for a stop that never followed.
+  const survivors =
+    sentinels.length === sentinelIds.length ? topology.redis.nodes.filter(({ id }) => serving.has(id)) : [];
   return [
     { do: "bind-state-dir" },
+    ...survivors.map(({ id }): Step => ({ do: "restore-save-points", node: id })),
     ...planPreserveOtherNodesData(inputs),
     ...[...sentinels, ...redis].map((node): Step => ({ do: "prepare", node: node.id, initialMaster })),
     ...findNodesToReset(inputs).map((node): Step => ({ do: "reset-role", node })),
