@@ -1214,6 +1214,7 @@ describe("evidence that the AOF is current", () => {
       const fileBytes = readdirSync(getDataPath("appendonlydir"))
         .filter((name) => !name.endsWith(".manifest"))
         .reduce((sum, name) => sum + statSync(getDataPath(`appendonlydir/${name}`)).size, 0);
+      writeFileSync(getDataPath("appendonlydir/appendonly.aof.3.base.rdb"), "not listed in the manifest");
       const size = `aof_current_size:${fileBytes + removedBytes}`;
       const info = ["server_time_usec:7000000", "loading:0", "aof_enabled:1", size, "role:master", ""];
       for (const reply of ["info", "watched"])
@@ -1224,6 +1225,7 @@ describe("evidence that the AOF is current", () => {
       const readAsked = () => readFileSync(join(stubDataDir, "asked"), "utf8");
       const readLastSeen = () => readFileSync(join(paths.redis(NODE), "last-seen"), "utf8");
       await expect.poll(readLastSeen, { timeout: 20_000 }).toContain(" 7 ");
+      expect(readLastSeen()).toContain(` ${fileBytes} 7 `);
       if (!isForced) await expect.poll(readAsked, { timeout: 20_000 }).toContain("min-replicas-to-write");
       const [whileFenced = ""] = readAsked().split("min-replicas-to-write");
       expect(whileFenced.match(/BGREWRITEAOF/g) ?? []).toHaveLength(rewrites);

@@ -282,7 +282,7 @@ start_redis() {
     elif [ -z "$min_epoch" ] && [ "$reported_master" != "$(read_configured_master)" ]; then
       wait_with_reason "its start record $node_dir/started is empty or corrupt, so it cannot check whether the Sentinels have lost their state; if $reported_master has the newest data, delete that file or run vedette up --force-master with that node"
     elif [ -n "$min_epoch" ] && [ "$epoch" -lt "$min_epoch" ] && [ "$reported_master" != "$(read_configured_master)" ] && ! is_master_unchanged; then
-      wait_with_reason "the Sentinels are at config epoch $epoch, but this node has already seen epoch $min_epoch; the Sentinels have lost their state, and their view is older than this node's data"
+      wait_with_reason "the Sentinels are at config epoch $epoch, but this node has already seen epoch $min_epoch; the Sentinels have lost their state or aborted a failover, and their view may be older than this node's data"
     elif is_master_removed; then
       wait_with_reason "the master $reported_master is not running and is no longer a node of this cluster, and this node may lack its last writes; restore the previous number of replicas" waiting:master-removed
     elif ! is_trusted_master "$reported_master"; then

@@ -760,11 +760,21 @@ is_aof_complete() {
   fi
 }
 
-# measure_aof: sets `aof_bytes` to the total size of the AOF's base and incremental files.
+# measure_aof: sets `aof_bytes` to the total size of the AOF files that Redis loads. A crash during a rewrite can leave others.
 measure_aof() {
+  aof_bytes=0
+  set --
+  [ -r "$DATA_DIR/$AOF_DIR/$AOF_FILE.manifest" ] || return 0
+  while read -r manifest_line; do
+    sequence=${manifest_line##* seq }
+    case $manifest_line in
+      *' type b'*) set -- "$@" "$DATA_DIR/$AOF_DIR/$AOF_FILE.${sequence%% *}".base.* ;;
+      *' type i'*) set -- "$@" "$DATA_DIR/$AOF_DIR/$AOF_FILE.${sequence%% *}.incr.aof" ;;
+    esac
+  done <"$DATA_DIR/$AOF_DIR/$AOF_FILE.manifest"
+  [ $# -gt 0 ] || return 0
   # shellcheck disable=SC2012 # stat differs between platforms, and BusyBox's wc reads the whole file
-  aof_bytes=$(LS_BLOCK_SIZE=1 ls -lnL "$DATA_DIR/$AOF_DIR/$AOF_FILE".*.base.* "$DATA_DIR/$AOF_DIR/$AOF_FILE".*.incr.aof 2>/dev/null |
-    awk '{ bytes += $5 } END { printf "%.0f", bytes }')
+  aof_bytes=$(LS_BLOCK_SIZE=1 ls -lnL "$@" 2>/dev/null | awk '{ bytes += $5 } END { printf "%.0f", bytes }')
 }
 
 # has_aof_shrunk: succeeds if the AOF is older or shorter than at the last observation. A power cut may remove its last
@@ -885,6 +895,16 @@ rewrite_truncated_aof() {
   is_aof_safe=yes
 }
 
+# correct_aof_size: subtracts from `aof_size` the bytes that the server removed while loading. It counts them until a rewrite
+# completes, so has_aof_shrunk would distrust intact files. Only the first call measures the files.
+correct_aof_size() {
+  if [ -z "${measured_base:-}" ]; then
+    measure_aof
+    measured_base=$aof_base removed_bytes=$((aof_size > aof_bytes ? aof_size - aof_bytes : 0))
+  fi
+  [ "$aof_base" -ne "$measured_base" ] || aof_size=$((aof_size > removed_bytes ? aof_size - removed_bytes : 0))
+}
+
 # observe_files ROLE: updates both records from `info`, the server's reply to INFO. An ordinary rewrite leaves the AOF
 # complete, so it changes no evidence. Neither does a broken link, so that a promoted replica keeps its evidence.
 observe_files() {
@@ -895,7 +915,7 @@ observe_files() {
     *aof_enabled:0* | *aof_rewrite_scheduled:1* | *aof_last_write_status:err* | *master_sync_in_progress:1*) observed_state=outdated ;;
     *aof_rewrite_in_progress:1*) [ ! -e "$temp_aof_file" ] || observed_state=outdated ;;
     *"${nl}loading:1"*) ;;
-    *role:master* | *master_link_status:up*) observed_state=current observed_bytes=$aof_size ;;
+    *role:master* | *master_link_status:up*) observed_state=current && correct_aof_size && observed_bytes=$aof_size ;;
   esac
   # A forced master and a promoted replica have no fence that keeps writes out of a truncated AOF.
   case $1:$observed_state:$info in
@@ -1656,7 +1676,7 @@ start_redis() {
     elif [ -z "$min_epoch" ] && [ "$reported_master" != "$(read_configured_master)" ]; then
       wait_with_reason "its start record $node_dir/started is empty or corrupt, so it cannot check whether the Sentinels have lost their state; if $reported_master has the newest data, delete that file or run vedette up --force-master with that node"
     elif [ -n "$min_epoch" ] && [ "$epoch" -lt "$min_epoch" ] && [ "$reported_master" != "$(read_configured_master)" ] && ! is_master_unchanged; then
-      wait_with_reason "the Sentinels are at config epoch $epoch, but this node has already seen epoch $min_epoch; the Sentinels have lost their state, and their view is older than this node's data"
+      wait_with_reason "the Sentinels are at config epoch $epoch, but this node has already seen epoch $min_epoch; the Sentinels have lost their state or aborted a failover, and their view may be older than this node's data"
     elif is_master_removed; then
       wait_with_reason "the master $reported_master is not running and is no longer a node of this cluster, and this node may lack its last writes; restore the previous number of replicas" waiting:master-removed
     elif ! is_trusted_master "$reported_master"; then

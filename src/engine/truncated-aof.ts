@@ -1,5 +1,7 @@
+import { text } from "node:stream/consumers";
 import { describeError } from "../base/errors.ts";
 import { getDirectiveValue, type NodeId } from "../config/topology.ts";
+import { MAX_AOF_MANIFEST_BYTES, parseAofManifest } from "../redis/aof-format.ts";
 import { queryInfo } from "../redis/connection.ts";
 import { getPersistenceInfo } from "../redis/info.ts";
 import { withNodeConnection, type ObservingContext } from "./context.ts";
@@ -14,9 +16,11 @@ export async function isAppendingToTruncatedAof(ctx: ObservingContext, id: NodeI
   const node = ctx.topology.redis.nodes.find((each) => each.id === id);
   const { data } = ctx.runtime;
   if (node === undefined || data === null) return false; // safe start has not fenced such a server
-  const files = await data.list(id, getDirectiveValue(node, "appenddirname") ?? "appendonlydir");
-  const fileBytes = files
-    .filter(({ name }) => /\.(?:base\.\w+|incr\.aof)$/.test(name))
+  const dir = getDirectiveValue(node, "appenddirname") ?? "appendonlydir";
+  const manifest = `${dir}/${getDirectiveValue(node, "appendfilename") ?? "appendonly.aof"}.manifest`;
+  const loaded = parseAofManifest(await text(await data.read(id, manifest, 0, MAX_AOF_MANIFEST_BYTES)));
+  const fileBytes = (await data.list(id, dir))
+    .filter(({ name }) => name === loaded?.base || loaded?.increments.includes(name) === true)
     .reduce((sum, { bytes }) => sum + bytes, 0);
   const info = getPersistenceInfo(
     await withNodeConnection(ctx, id, (redis) => queryInfo(redis, "persistence")),

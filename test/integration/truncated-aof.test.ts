@@ -1,6 +1,6 @@
 /** @module-tag extended */
 import { execFileSync, spawnSync } from "node:child_process";
-import { appendFileSync, mkdirSync, rmdirSync } from "node:fs";
+import { appendFileSync, copyFileSync, mkdirSync, rmdirSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { pollUntil } from "../../src/base/clock.ts";
@@ -39,6 +39,8 @@ for (const server of SERVERS)
         const cluster = await restartWithTruncatedAof((aofDir) => {
           nextIncr = join(aofDir, "appendonly.aof.2.incr.aof");
           mkdirSync(nextIncr);
+          // A crash at the end of a rewrite leaves a base file that the manifest does not list.
+          copyFileSync(join(aofDir, "appendonly.aof.1.base.rdb"), join(aofDir, "appendonly.aof.2.base.rdb"));
         });
         await expectLastingFence(cluster);
         await cluster.call(MASTER, "CONFIG", "SET", "rdb-key-save-delay", "100000000");
