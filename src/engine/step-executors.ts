@@ -156,7 +156,7 @@ export const coreStepExecutors: StepExecutors<CoreStepKind> = {
     for (const node of step.nodes) await setNodeAclUsers(ctx, node);
     ctx.report(`applied the ACL users from vedette.yaml to ${step.nodes.join(", ")}`);
   },
-  await: async (ctx, step) => waitForCondition(ctx, step.condition, step.stallTimeoutMs),
+  await: async (ctx, step) => waitForCondition(ctx, step.condition, step.stallTimeoutMs, step.except),
   delete: async (ctx, step) => {
     const { resources } = ctx.runtime;
     if (resources === null) throw new Error(`deleting ${step.resource.name}: this runtime owns no resources`);

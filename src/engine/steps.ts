@@ -87,7 +87,8 @@ export type Step =
    */
   | { do: "move-master"; from: NodeId; to: NodeId; pauseMs: number }
   | { do: "restore-settings" }
-  | { do: "await"; condition: AwaitCondition; stallTimeoutMs: number }
+  /** The condition does not apply to the nodes in `except`. */
+  | { do: "await"; condition: AwaitCondition; stallTimeoutMs: number; except?: NodeId[] }
   | { do: "delete"; resource: OwnedResource }
   | { do: "flush"; node: NodeId; databases: string[] };
 

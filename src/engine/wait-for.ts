@@ -28,9 +28,11 @@ export async function waitForCondition(
   ctx: Context,
   condition: AwaitCondition,
   stallTimeoutMs: number,
+  except: readonly NodeId[] = [],
 ): Promise<void> {
   const startedAt = ctx.clock.monotonic();
-  const findIssues = (current: Snapshot) => listUnmetConditions(ctx, condition, current);
+  const findIssues = (current: Snapshot) =>
+    listUnmetConditions(ctx, condition, current).filter((issue) => !isIssueAbout(issue, except));
   const { snapshot, missing } = await awaitCluster(ctx, {
     missing: (current) => findIssues(current).map(({ message }) => message),
     stallTimeoutMs,

@@ -398,6 +398,13 @@ describe("failed switchover", () => {
   });
 });
 
+itExtended("succeeds while another replica is down", async () => {
+  await startTestCluster();
+  await cluster.kill("redis-slave-2");
+  const { code, err } = await runVedetteInProcess(cluster.dir, "switchover", "--yes");
+  expect(code, err).toBe(0);
+});
+
 describe("switchover killed with SIGKILL", () => {
   const readRecord = () => cluster.runtime.store.read(SWITCHOVER_RECORD);
 

@@ -1,6 +1,10 @@
 import { selectSwitchoverTarget } from "../../../cluster/failover-candidates.ts";
 import type { Address, Snapshot } from "../../../cluster/snapshot.ts";
-import { getReportedMasterIdOrAddress, createSnapshotWithTopology } from "../../../cluster/cluster-view.ts";
+import {
+  getReportedMasterIdOrAddress,
+  createSnapshotWithTopology,
+  listUnavailableNodes,
+} from "../../../cluster/cluster-view.ts";
 import { findNodeByAddress, type NodeId, type Topology } from "../../../config/topology.ts";
 import type { Step } from "../../../engine/steps.ts";
 import { SETTLE_TIMEOUT_MS } from "../../../engine/common-steps.ts";
@@ -38,6 +42,8 @@ export function planSwitchover(
   if (from === null || to === null) return null;
   const pauseMs = getWritePauseMs(topology);
   const nodes = topology.redis.nodes.map((node) => node.id);
+  // The switchover starts no server, so it must not wait for one that is already unavailable.
+  const except = listUnavailableNodes(snapshot);
   return {
     from,
     to,
@@ -49,7 +55,12 @@ export function planSwitchover(
       { do: "move-master", from, to, pauseMs },
       { do: "restore-settings" },
       { do: "shorten-info-period" },
-      { do: "await", condition: "settled", stallTimeoutMs: SETTLE_TIMEOUT_MS },
+      {
+        do: "await",
+        condition: "settled",
+        stallTimeoutMs: SETTLE_TIMEOUT_MS,
+        ...(except.length > 0 && { except }),
+      },
       { do: "set-periods" },
     ],
   };
