@@ -96,6 +96,7 @@ release: | ready-build ## Development: Build the release artifacts into release/
 	@scripts/release.sh $(ARGS)
 
 vitest = node_modules/.bin/vitest run
+with_hosts = $(if $(TEST_HOSTS),,scripts/test-hosts.sh run)
 
 .PHONY: build lint test test-unit test-integration test-kubernetes test-hosts test-faults attack soak bench
 build: | ready-build ## Development: Build dist/ with type declarations, even if it is up to date
@@ -116,8 +117,8 @@ test-integration: | ready-test ## Development: Run the integration tests against
 test-kubernetes: | ready-build ## Development: Run the Kubernetes tests in a dedicated namespace of the current kubectl context
 	@[ -n "$$TEST_KUBERNETES_IMAGE" ] || { echo 'TEST_KUBERNETES_IMAGE is not set. Run `docker build -t IMAGE .` and `docker push IMAGE`, then `make test-kubernetes TEST_KUBERNETES_IMAGE=IMAGE`.' >&2; exit 2; }
 	@$(vitest) --project kubernetes $(ARGS)
-test-hosts: | ready-build ## Development: Run the tests on the Linux hosts in TEST_HOSTS (see CONTRIBUTING.md)
-	@$(vitest) --project hosts $(ARGS)
+test-hosts: | ready-build ## Development: Run the tests on disposable Linux hosts, which needs root, or on those in TEST_HOSTS
+	@$(with_hosts) $(vitest) --project hosts $(ARGS)
 test-faults: ## Development: Run the fault harness for hours (ARGS=crash-points for one mode; see CONTRIBUTING.md)
 	@TEST_ALL=$(if $(FAULTS_SERVER),1) scripts/bootstrap.sh test
 	@$(vitest) --project faults $(ARGS)
