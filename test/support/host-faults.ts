@@ -1,12 +1,17 @@
 import type { HostsCluster } from "./hosts-cluster.ts";
 import { controlHost, runScriptOnHost } from "./test-hosts.ts";
 
-// Host faults for the failure tests, the random faults and the benchmark. Each function also ends its fault.
+// Host faults for the failure tests, the overlapping faults and the benchmark. Each function also ends its fault.
 
 /** Decides how long a fault lasts. */
 export type FaultDuration = () => Promise<unknown>;
 
 const FILLER_FILE = "/var/lib/vedette-test-filler";
+/** Fills the file system of a host's `/var/lib`, including the blocks that are reserved for root. */
+export const FILL_DISK_SCRIPT = `fallocate -l "$(df --output=avail -B1 /var/lib | tail -n 1)" ${FILLER_FILE} || true
+  cat /dev/zero >>${FILLER_FILE} || true`;
+/** Undoes `FILL_DISK_SCRIPT`. The sync keeps a power cut from restoring the file. */
+export const FREE_DISK_SCRIPT = `rm -f ${FILLER_FILE} && sync /var/lib`;
 
 /** Cuts the power of the hosts at the same time, and starts them in the given order. */
 export async function cutPower(hosts: readonly string[], during?: FaultDuration): Promise<void> {
@@ -22,17 +27,13 @@ export async function partition(hosts: readonly string[], during: FaultDuration)
   await controlHost("heal", ...hosts);
 }
 
-/** Fills the file system of a host's `/var/lib`, including the blocks that are reserved for root. */
+/** Keeps a host's disk full for a while. */
 export async function fillDisk(host: string, during: FaultDuration): Promise<void> {
-  await runScriptOnHost(
-    host,
-    `fallocate -l "$(df --output=avail -B1 /var/lib | tail -n 1)" ${FILLER_FILE} || true
-     cat /dev/zero >>${FILLER_FILE} || true`,
-  );
+  await runScriptOnHost(host, FILL_DISK_SCRIPT);
   try {
     await during();
   } finally {
-    await runScriptOnHost(host, `rm ${FILLER_FILE}`);
+    await runScriptOnHost(host, FREE_DISK_SCRIPT);
   }
 }
 

@@ -8,22 +8,32 @@ import type { CliResult } from "./cli.ts";
 // Access to the Linux hosts of `make test-hosts`. CONTRIBUTING.md documents the variables.
 
 const { TEST_HOSTS = "", TEST_HOSTS_SSH_CONFIG = "", TEST_HOSTS_MACHINE = "" } = process.env;
-const names = TEST_HOSTS.split(/[\s,]+/).filter(Boolean);
+/** All hosts. The overlapping faults use five. */
+export const ALL_HOSTS: readonly string[] = TEST_HOSTS.split(/[\s,]+/).filter(Boolean);
 const busyHosts = new Set<string>();
 
 /** The absolute path of the SSH configuration that defines the hosts. */
 export const SSH_CONFIG = resolve(TEST_HOSTS_SSH_CONFIG);
 /** The three hosts of a test cluster. */
-export const HOST_NAMES: readonly string[] = names.slice(0, 3);
+export const HOST_NAMES: readonly string[] = ALL_HOSTS.slice(0, 3);
 /** A fourth host, for tests that add or replace one. */
-export const SPARE_HOST = names[3];
+export const SPARE_HOST = ALL_HOSTS[3];
 /** True if the environment names enough hosts. Use it with `describe.runIf`. */
 export const HAS_HOSTS = TEST_HOSTS_SSH_CONFIG !== "" && HOST_NAMES.length === 3;
 /** True if the environment also has a command that causes host faults. */
 export const CAN_INJECT_FAULTS = HAS_HOSTS && TEST_HOSTS_MACHINE !== "";
 
 /** `stop` cuts the power, and `wipe` replaces the host with a newly installed one. */
-export type HostAction = "stop" | "start" | "reboot" | "cut" | "heal" | "wipe";
+export type HostAction =
+  | "stop"
+  | "start"
+  | "reboot"
+  | "cut"
+  | "heal"
+  | "wipe"
+  | "freeze"
+  | "thaw"
+  | `${"limit" | "unlimit"}-${"cpu" | "disk"}`;
 
 /**
  * Runs the command in `TEST_HOSTS_MACHINE`. `start`, `reboot` and `wipe` return when the host accepts SSH.

@@ -1,0 +1,181 @@
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { mkdirSync, rmSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { stringify } from "yaml";
+import type { CliResult } from "../../support/cli.ts";
+import type { CurrentServer } from "../../support/current-servers.ts";
+import { FREE_DISK_SCRIPT } from "../../support/host-faults.ts";
+import { HostsCluster } from "../../support/hosts-cluster.ts";
+import {
+  ALL_HOSTS,
+  controlHost,
+  restoreHosts,
+  runOnHost,
+  runScriptOnHost,
+  spawnOnHost,
+} from "../../support/test-hosts.ts";
+import type { ClusterUnderTest, Credentials, Server } from "../checker/cluster-under-test.ts";
+import { WRITE_KEY_PATTERN } from "../checker/recording-clients.ts";
+import { countDataNodes, type ClusterVariant } from "./schedule.ts";
+
+const NAME = "test";
+const STATE_DIR = `/var/lib/vedette/${NAME}`;
+/** The directory with the servers' files on each host. */
+export const SERVER_DIR = `${STATE_DIR}.servers`;
+/** The size of the replication backlog. A replica that misses more needs a full resync. */
+export const BACKLOG_BYTES = 256 * 1024;
+const SERVER_INSTALL_DIR = "/opt/test-server";
+
+const PERSISTENCE_SETTINGS = {
+  "aof-everysec": { appendfsync: "everysec" },
+  "aof-always": { appendfsync: "always" },
+  rdb: { appendonly: "no" },
+};
+
+/** A cluster on the test hosts, with TLS and authentication. This process is its workstation and runs its clients. */
+export class HostsUnderTest implements ClusterUnderTest {
+  readonly name = NAME;
+  /** The hosts, in the order of `dataNodes` and `sentinels`. */
+  readonly hosts: readonly string[];
+  readonly confirmingReplicas: number;
+  dataNodes: Server[] = [];
+  sentinels: Server[] = [];
+  private readonly workstation = new HostsCluster(NAME);
+  private credentials = { application: {}, operator: {} };
+
+  /** @param server null selects the distribution's Redis */
+  constructor(
+    readonly variant: ClusterVariant,
+    private readonly server: CurrentServer | null,
+  ) {
+    this.hosts = ALL_HOSTS.slice(0, variant.hostCount);
+    this.confirmingReplicas = Math.floor(countDataNodes(variant) / 2);
+  }
+
+  /** Removes what an aborted trial has left, and runs `vedette up`. */
+  async create(): Promise<void> {
+    await resetHosts();
+    await Promise.all(this.hosts.map((host) => this.installServer(host)));
+    this.workstation.configure(this.renderConfig());
+    await this.workstation.vedette("up", "--yes");
+    type Entry = { node: string; host: string; port: number };
+    const status = JSON.parse((await this.run(["status", "--json"])).out) as Record<
+      "nodes" | "sentinels",
+      Entry[]
+    >;
+    const listServers = (entries: Entry[]) =>
+      entries.map(({ node, host, port }) => ({ id: node, host, port }));
+    this.dataNodes = listServers(status.nodes);
+    this.sentinels = listServers(status.sentinels);
+    const read = (path: string) => runScriptOnHost(this.hosts[0]!, `cat ${STATE_DIR}/${path}`);
+    const tls = { ca: await read("tls/ca.crt") };
+    this.credentials = {
+      application: { username: "app", password: await read("secrets/app"), tls },
+      operator: { username: "operator", password: await read("secrets/operator"), tls },
+    };
+  }
+
+  /** Deletes the cluster. If that fails, the next trial wipes the hosts. */
+  async destroy(): Promise<void> {
+    await this.run(["clean", "--yes"]);
+    rmSync(this.workstation.dir, { recursive: true, force: true });
+  }
+
+  /** Copies the selected server and its libraries to a host. `vedette up` installs the distribution's Redis itself. */
+  async installServer(host: string): Promise<void> {
+    if (this.server === null) return;
+    const pack = spawn("sh", ["-c", "tar -c bin lib/*.so*"], { cwd: dirname(this.server.binDir) });
+    const dir = SERVER_INSTALL_DIR;
+    const unpack = spawnOnHost(host, [
+      "sh",
+      "-ec",
+      `rm -rf ${dir}; mkdir ${dir}; tar -xoC ${dir}; chmod -R go-w ${dir}; sync -f ${dir}`,
+    ]);
+    pack.stdout.pipe(unpack.stdin);
+    await once(unpack, "exit");
+    if (unpack.exitCode !== 0) throw new Error(`copying ${this.server.binDir} to ${host} failed`);
+  }
+
+  /** Returns the data node of a host that is not the witness. */
+  getDataNode(host: string): Server {
+    return this.dataNodes[this.hosts.indexOf(host)]!;
+  }
+
+  getCredentials(user: "application" | "operator"): Credentials {
+    return this.credentials[user];
+  }
+
+  run(args: readonly string[]): Promise<CliResult> {
+    return this.workstation.run(...args);
+  }
+
+  async runShell(line: string, host: string | null): Promise<CliResult> {
+    if (host === null) return { code: 1, out: "", err: "the advice names no host" };
+    return runOnHost(host, "sh", "-c", line);
+  }
+
+  listKeysOnDisk(): Promise<string[]> {
+    return this.collectLines(
+      `find ${SERVER_DIR}/redis ${STATE_DIR}/lost-writes -type f \\( -name '*.rdb' -o -name '*.aof*' -o -path '*/lost-writes/*' \\) \\
+        ! -name 'temp-*.rdb' ! -name 'temp-rewriteaof-*' -exec grep -aohE '${WRITE_KEY_PATTERN}' {} + | sort -u`,
+    );
+  }
+
+  listLeftovers(): Promise<string[]> {
+    return this.collectLines(
+      `{ ls ${STATE_DIR}/run/pause.json ${SERVER_DIR}/run/*.force ${SERVER_DIR}/run/*.wait
+         ls ${STATE_DIR}/run/locks/operation/*.json | tail -n 1 | xargs -r grep -l '"released": *false'
+         for file in ${SERVER_DIR}/run/*.hold; do
+           if read -r expiry _ <"$file" && [ "$expiry" -gt "$(date +%s)" ]; then echo "$file"; fi
+         done
+       } | sed "s/$/ remains on $(hostname)/"`,
+    );
+  }
+
+  /** Copies each host's journal, logs, state and data to `dir/HOST/`. */
+  async saveFiles(dir: string): Promise<void> {
+    const script = `journalctl --output short-iso-precise >/run/journal.log
+      tar -c --exclude secrets --exclude tls -C /run journal.log -C ${dirname(STATE_DIR)} ${NAME} ${NAME}.servers`;
+    for (const host of this.hosts) {
+      mkdirSync(join(dir, host));
+      const unpack = spawn("tar", ["-xoC", join(dir, host)], { stdio: ["pipe", "ignore", "ignore"] });
+      // tar may exit before it has read the archive's padding.
+      spawnOnHost(host, ["sh", "-c", script]).stdout.pipe(unpack.stdin.on("error", () => {}));
+      await once(unpack, "exit");
+    }
+  }
+
+  /** Runs a script on all hosts, and returns the lines that it prints. */
+  async collectLines(script: string): Promise<string[]> {
+    const outputs = await Promise.all(this.hosts.map((host) => runScriptOnHost(host, `set +e; ${script}`)));
+    return outputs.flatMap((output) => output.split("\n")).filter(Boolean);
+  }
+
+  private renderConfig(): string {
+    const { durability, persistence } = this.variant;
+    return stringify({
+      hosts: this.hosts.map((ssh, index) => ({ ssh, witness: index >= countDataNodes(this.variant) })),
+      durability,
+      ...(this.server !== null && { binaries: `${SERVER_INSTALL_DIR}/bin` }),
+      redis: {
+        config: {
+          ...PERSISTENCE_SETTINGS[persistence],
+          "repl-backlog-size": BACKLOG_BYTES,
+          // Microseconds per key. A sync or a rewrite then takes seconds, without the CPU time of a large data set.
+          "rdb-key-save-delay": 250,
+        },
+      },
+    });
+  }
+}
+
+async function resetHosts(): Promise<void> {
+  for (const action of ["thaw", "unlimit-cpu", "unlimit-disk"] as const)
+    await Promise.all(ALL_HOSTS.map((host) => controlHost(action, host)));
+  await restoreHosts(ALL_HOSTS);
+  for (const host of ALL_HOSTS) {
+    const script = `${FREE_DISK_SCRIPT}; rm -rf /var/backups/vedette/${NAME}; [ ! -e /etc/vedette/${NAME} ]`;
+    if ((await runOnHost(host, "sh", "-c", script)).code !== 0) await controlHost("wipe", host);
+  }
+}

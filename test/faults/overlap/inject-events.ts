@@ -1,0 +1,146 @@
+import { setTimeout as delay } from "node:timers/promises";
+import { FILL_DISK_SCRIPT, FREE_DISK_SCRIPT } from "../../support/host-faults.ts";
+import { controlHost, runOnHost, runScriptOnHost, type HostAction } from "../../support/test-hosts.ts";
+import { findMaster, withServer } from "../checker/cluster-under-test.ts";
+import type { Operator } from "../checker/operator.ts";
+import { BACKLOG_BYTES, SERVER_DIR, type HostsUnderTest } from "./hosts-under-test.ts";
+import type { EventKind, ScheduledEvent } from "./schedule.ts";
+
+/** An event that has run, with its actual start time (Unix ms). */
+export interface InjectedEvent extends ScheduledEvent {
+  startedAt: number;
+}
+
+/** Runs the events of one round. Each event also ends its fault, but repairs nothing. */
+export class EventInjector {
+  private readonly hostQueues = new Map<string, Promise<unknown>>();
+
+  /** @param hosts the hosts in the order to which `ScheduledEvent.target` refers */
+  constructor(
+    private readonly cluster: HostsUnderTest,
+    private readonly hosts: readonly string[],
+    private readonly operator: Operator,
+    private readonly log: (line: string) => void,
+  ) {}
+
+  /** Starts each event at its time, and returns when all have ended. Throws if a host cannot be controlled. */
+  async run(events: readonly ScheduledEvent[]): Promise<InjectedEvent[]> {
+    const runs = events.map(async (event) => {
+      await delay(event.startMs);
+      const [host, peer, startedAt] = [this.hosts[event.target]!, this.hosts[event.peer]!, Date.now()];
+      this.log(`event ${event.kind} starts (${host})`);
+      await this.listActions(host, peer, () => delay(event.durationMs))[event.kind]();
+      this.log(`event ${event.kind} ends (${host})`);
+      return { ...event, startedAt };
+    });
+    await Promise.allSettled(runs);
+    return Promise.all(runs);
+  }
+
+  private listActions(
+    host: string,
+    peer: string,
+    wait: () => Promise<void>,
+  ): Record<EventKind, () => Promise<unknown>> {
+    const { cluster, hosts, operator } = this;
+    const toggle = async (start: HostAction, end: HostAction, ...targets: string[]) => {
+      await this.control(start, ...targets);
+      await wait();
+      await this.control(end, ...targets);
+    };
+    const cutPower = (name: string) => this.enqueue(name, () => toggle("stop", "start", name));
+    const reboot = (name: string) => this.enqueue(name, () => this.control("reboot", name));
+    const minority = hosts.length === 5 ? [host, peer] : [host];
+    const majority = hosts.filter((name) => !minority.includes(name));
+    const node = `redis-${host}`;
+    const controlPlane = ["supervisor", "agent", "server-agent"].map(
+      (unit) => `vedette-${unit}@${cluster.name}`,
+    );
+    return {
+      "crash-redis": () => this.tryScript(host, formatKill("KILL", node)),
+      "crash-sentinel": () => this.tryScript(host, formatKill("KILL", `redis-sentinel-${host}`)),
+      "crash-control-plane": () =>
+        this.tryScript(host, `systemctl kill --signal KILL ${controlPlane.join(" ")}`),
+      "freeze-redis": () => this.freezeRedis(host, wait),
+      "freeze-host": () => this.enqueue(host, () => toggle("freeze", "thaw", host)),
+      "power-cut": () => cutPower(host),
+      "power-cut-all": () => Promise.all(hosts.map(cutPower)),
+      reboot: () => reboot(host),
+      "reboot-all": () => Promise.all(hosts.map(reboot)),
+      "wipe-data": () =>
+        this.tryScript(
+          host,
+          `${formatKill("STOP", node)}; rm -rf ${SERVER_DIR}/redis/${node}/data/*; ${formatKill("KILL", node)}`,
+        ),
+      "wipe-host": () =>
+        this.enqueue(host, () => this.control("wipe", host).then(() => cluster.installServer(host))),
+      "full-disk": async () => {
+        await this.tryScript(host, FILL_DISK_SCRIPT);
+        await wait();
+        await this.enqueue(host, () => runScriptOnHost(host, FREE_DISK_SCRIPT));
+      },
+      "slow-disk": () => toggle("limit-disk", "unlimit-disk", host),
+      "starve-cpu": () => toggle("limit-cpu", "unlimit-cpu", host),
+      "partition-host": () => toggle("cut", "heal", host),
+      "partition-link": () => toggle("cut", "heal", host, peer),
+      // The clients still reach both sides, so one of them keeps writing to an isolated master.
+      "partition-minority": () =>
+        Promise.all(
+          minority.flatMap((inside) => majority.map((outside) => toggle("cut", "heal", inside, outside))),
+        ),
+      "full-resync": () =>
+        this.freezeRedis(host, () =>
+          this.overflowBacklog(host).catch((error: unknown) =>
+            this.log(`no effect on ${host}: ${String(error)}`),
+          ),
+        ),
+      switchover: () => operator.run(["switchover"]),
+      restart: () => operator.run(["restart"]),
+      reinit: () => operator.run(["reinit", node]),
+      backup: () => operator.run(["backup"]),
+    };
+  }
+
+  private async control(action: HostAction, ...hosts: string[]): Promise<void> {
+    await controlHost(action, ...hosts);
+    this.log(`done: ${action} ${hosts.join(" ")}`);
+  }
+
+  /** Serializes the actions that need a running host, such as a reboot during a power cut. */
+  private enqueue(host: string, action: () => Promise<unknown>): Promise<unknown> {
+    const result = (this.hostQueues.get(host) ?? Promise.resolve()).then(action);
+    this.hostQueues.set(host, result);
+    return result;
+  }
+
+  /** Runs a script that fails if another event has already stopped its host or process. */
+  private async tryScript(host: string, script: string): Promise<void> {
+    const { code, err } = await runOnHost(host, "sh", "-c", script);
+    if (code !== 0) this.log(`no effect on ${host}: ${err.trim()}`);
+  }
+
+  private async freezeRedis(host: string, during: () => Promise<void>): Promise<void> {
+    await this.tryScript(host, formatKill("STOP", `redis-${host}`));
+    await during();
+    await this.tryScript(host, formatKill("CONT", `redis-${host}`));
+  }
+
+  /** Disconnects a frozen replica from the master, and writes more than the backlog holds. */
+  private async overflowBacklog(host: string): Promise<void> {
+    const master = await findMaster(this.cluster);
+    if (master === null) throw new Error("no Sentinel reports a master");
+    await withServer(this.cluster, master, async (redis) => {
+      const replicas = String(await redis.call("CLIENT", "LIST", "TYPE", "replica"));
+      const id = new RegExp(`^id=(\\d+) addr=${this.cluster.getDataNode(host).host}:`, "m").exec(
+        replicas,
+      )?.[1];
+      if (id !== undefined) await redis.call("CLIENT", "KILL", "ID", id);
+      for (let count = 0; count < 16; count++) await redis.set("padding", "x".repeat(BACKLOG_BYTES / 8));
+    });
+  }
+}
+
+/** Returns a script that signals a server. After a reboot, the PID file may name another process. */
+function formatKill(signal: string, id: string): string {
+  return `read -r pid _ <${SERVER_DIR}/run/${id}.pid && grep -q -e -server "/proc/$pid/comm" && kill -${signal} "$pid"`;
+}
