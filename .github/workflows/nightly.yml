@@ -32,3 +32,41 @@ jobs:
       command: |
         micromamba create -y -q -p /opt/redis --override-channels -c conda-forge redis-server
         PATH=/opt/redis/bin:$PATH make attack
+
+  hosts:
+    uses: ./.github/workflows/run.yml
+    with:
+      starts-hosts: true
+      command: make test-hosts
+
+  # Each run uses new seeds. The empty server is Debian's Redis.
+  overlapping-faults:
+    strategy:
+      fail-fast: false
+      matrix:
+        server: ["", valkey-9]
+    uses: ./.github/workflows/run.yml
+    with:
+      starts-hosts: true
+      results: overlapping-faults-${{ matrix.server || 'redis' }}
+      command: >-
+        make test-faults ARGS=overlapping FAULTS_SERVER=${{ matrix.server }} FAULTS_SEED=${{ github.run_number }}000
+        FAULTS_MINUTES=120 FAULTS_RESULTS=/tmp/results
+
+  # The runner's image includes Docker, kind and kubectl.
+  kubernetes:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 180
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
+      - uses: actions/setup-node@v6
+        with:
+          node-version: "24"
+      - uses: mamba-org/setup-micromamba@v3
+        with:
+          init-shell: none
+      - run: micromamba create -y -q -p "$RUNNER_TEMP/helm" --override-channels -c conda-forge kubernetes-helm=4.2
+      - run: make ready
+      - run: PATH="$RUNNER_TEMP/helm/bin:$PATH" scripts/test-kubernetes.sh run
