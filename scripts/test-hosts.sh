@@ -293,6 +293,8 @@ run_boot_loop() {
   for controller in cpu blkio; do
     if is_v1_controller $controller; then join_cgroup "/sys/fs/cgroup/$controller/$group-$host"; fi
   done
+  # By default, a whole host would get the CPU share of one other process.
+  if is_v1_controller cpu; then echo 3072 >"/sys/fs/cgroup/cpu/$group-$host/cpu.shares"; fi
   while ((status == 129)); do
     wait_for_detach "$host"
     read -r uptime _ </proc/uptime

@@ -20,7 +20,8 @@ import { WRITE_KEY_PATTERN } from "../checker/recording-clients.ts";
 import { countDataNodes, type ClusterVariant } from "./schedule.ts";
 
 const NAME = "test";
-const STATE_DIR = `/var/lib/vedette/${NAME}`;
+/** The state directory on each host. */
+export const STATE_DIR = `/var/lib/vedette/${NAME}`;
 /** The directory with the servers' files on each host. */
 export const SERVER_DIR = `${STATE_DIR}.servers`;
 /** The size of the replication backlog. A replica that misses more needs a full resync. */

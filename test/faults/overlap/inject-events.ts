@@ -3,8 +3,8 @@ import { FILL_DISK_SCRIPT, FREE_DISK_SCRIPT } from "../../support/host-faults.ts
 import { controlHost, runOnHost, runScriptOnHost, type HostAction } from "../../support/test-hosts.ts";
 import { findMaster, withServer } from "../checker/cluster-under-test.ts";
 import type { Operator } from "../checker/operator.ts";
-import { BACKLOG_BYTES, SERVER_DIR, type HostsUnderTest } from "./hosts-under-test.ts";
-import type { EventKind, ScheduledEvent } from "./schedule.ts";
+import { BACKLOG_BYTES, SERVER_DIR, STATE_DIR, type HostsUnderTest } from "./hosts-under-test.ts";
+import { OPERATION_KINDS, type EventKind, type ScheduledEvent } from "./schedule.ts";
 
 /** An event that has run, with its actual start time (Unix ms). */
 export interface InjectedEvent extends ScheduledEvent {
@@ -25,16 +25,31 @@ export class EventInjector {
 
   /** Starts each event at its time, and returns when all have ended. Throws if a host cannot be controlled. */
   async run(events: readonly ScheduledEvent[]): Promise<InjectedEvent[]> {
-    const runs = events.map(async (event) => {
-      await delay(event.startMs);
-      const [host, peer, startedAt] = [this.hosts[event.target]!, this.hosts[event.peer]!, Date.now()];
-      this.log(`event ${event.kind} starts (${host})`);
-      await this.listActions(host, peer, () => delay(event.durationMs))[event.kind]();
-      this.log(`event ${event.kind} ends (${host})`);
-      return { ...event, startedAt };
-    });
+    const runs: Promise<InjectedEvent>[] = [];
+    for (const [index, event] of events.entries()) {
+      await delay(event.startMs - (events[index - 1]?.startMs ?? 0));
+      const run = this.inject(event);
+      runs.push(run);
+      const ended = Promise.allSettled([run]);
+      // A command takes seconds to connect, and would refuse to start if the next fault came first.
+      if (OPERATION_KINDS.includes(event.kind)) await Promise.race([ended, this.waitForNewLock()]);
+    }
     await Promise.allSettled(runs);
     return Promise.all(runs);
+  }
+
+  private async inject(event: ScheduledEvent): Promise<InjectedEvent> {
+    const [host, peer, startedAt] = [this.hosts[event.target]!, this.hosts[event.peer]!, Date.now()];
+    this.log(`event ${event.kind} starts (${host})`);
+    await this.listActions(host, peer, () => delay(event.durationMs))[event.kind]();
+    this.log(`event ${event.kind} ends (${host})`);
+    return { ...event, startedAt };
+  }
+
+  private async waitForNewLock(): Promise<void> {
+    const list = `cd ${STATE_DIR}/run/locks && echo operation/*.json backup/*.json`;
+    const script = `locks=$(${list}); while [ "$(${list})" = "$locks" ]; do sleep 0.2; done`;
+    await runOnHost(this.cluster.hosts[0]!, "timeout", "15", "sh", "-c", script);
   }
 
   private listActions(

@@ -32,6 +32,9 @@ export type EventKind = keyof typeof EVENT_WEIGHTS;
 /** Every kind of event. */
 export const EVENT_KINDS = Object.keys(EVENT_WEIGHTS) as EventKind[];
 
+/** The events that are Vedette commands. */
+export const OPERATION_KINDS: EventKind[] = ["switchover", "restart", "reinit", "backup"];
+
 /** One event of a round. */
 export interface ScheduledEvent {
   kind: EventKind;
@@ -39,7 +42,7 @@ export interface ScheduledEvent {
   target: number;
   /** Another such index, for the partitions that involve two hosts. */
   peer: number;
-  /** The time since the start of the round. */
+  /** The time since the start of the round, without the time that an operation takes to get its lock. */
   startMs: number;
   /** How long the fault lasts. Crashes, reboots, resyncs and operations ignore it. */
   durationMs: number;
@@ -65,7 +68,7 @@ const DURATION_RANGE_MS = [2_000, 15_000] as const;
 /** A round has at most one event of each group: one copy of the data must survive, and operations take a lease. */
 const EXCLUSIVE_GROUPS: EventKind[][] = [
   ["wipe-data", "wipe-host"],
-  ["switchover", "restart", "reinit", "backup"],
+  OPERATION_KINDS,
   ["partition-link", "partition-minority"],
   ["power-cut-all", "reboot-all"],
 ];
