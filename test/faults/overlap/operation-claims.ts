@@ -36,7 +36,7 @@ export async function checkOperationClaims(
     if (command === "restart" || command === "reinit")
       return cluster.dataNodes.every(({ id }) => id !== (node ?? id) || hasRestarted(id));
     if (command !== "backup") return true;
-    return (await operator.run(["backup", "verify", /\d{8}-\d{6}/.exec(out)?.[0] ?? "latest"])).code === 0;
+    return (await operator.run(["backup", "verify", /dump-[\w-]+/.exec(out)?.[0] ?? "latest"])).code === 0;
   };
   const violations: Violation[] = [];
   for (const { args, out } of operator.commands.filter(({ code }) => code === 0))
