@@ -131,6 +131,7 @@ export class Operator {
       this.runCounts.set(command.line, (this.runCounts.get(command.line) ?? 0) + 1);
       const { code, err } = await this.runAdvised(command);
       if (code === 0) continue;
+      if (command.onFailure) return this.follow({ commands: [command.onFailure], isFallback: true });
       const error = err.slice(Math.max(0, err.lastIndexOf("vedette: "))).trim();
       const next = listProcedures(error.split("\n").at(-1)!).find(
         (each) => each.commands[0]!.line !== command.line,

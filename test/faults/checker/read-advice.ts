@@ -7,6 +7,8 @@ export interface AdvisedCommand {
   args: string[] | null;
   /** The host on which the advice says to run it. */
   host: string | null;
+  /** The command that the advice names after "if that fails". */
+  onFailure?: AdvisedCommand;
 }
 
 /** Commands to run in order. */
@@ -29,7 +31,8 @@ export function listProcedures(advice: string): AdvisedProcedure[] {
     const host = /on host ([\w.-]+)/.exec(prose)?.[1] ?? null;
     const command = { line, args: /(^|\/)vedette$/.test(program) ? args : null, host };
     const last = procedures.at(-1);
-    if (last !== undefined && /\bthen\b/.test(prose)) last.commands.push(command);
+    if (last !== undefined && /\bif that fails\b/.test(prose)) last.commands.at(-1)!.onFailure = command;
+    else if (last !== undefined && /\bthen\b/.test(prose)) last.commands.push(command);
     else {
       const isFallback = last !== undefined && (last.isFallback || !/\bor (run )?$/.test(prose));
       procedures.push({ commands: [command], isFallback });
