@@ -78,11 +78,17 @@ describe("findings about hosts", () => {
     ]);
   });
 
-  it("does not advise a Vedette command when hosts that refuse connections cost the quorum", () => {
+  it("advises systemctl start first when hosts that refuse connections cost the quorum", () => {
     const problems = listProblems({ b: "refusing", c: "refusing" });
     expect(problems.map(({ code }) => code)).toEqual(["HOST_UNREACHABLE", "HOST_UNREACHABLE", "NO_QUORUM"]);
     for (const { action } of problems)
       expect(action).toMatch(/^on host ., run sudo systemctl start vedette@/);
+  });
+
+  it("names the command that provisions a reinstalled host, which refuses connections and has no units", () => {
+    expect(listProblems({ b: "refusing" })[0]?.action).toContain(
+      "reinstalled, run vedette up from a workstation",
+    );
   });
 
   it("answers unknown, and reports only the isolation, when a majority of the hosts is silent", () => {
