@@ -16,7 +16,7 @@ import { checkWrites, type Exposure, type Violation, type WriteEvidence } from "
 const SETTLE_OPTIONS = { timeoutMs: 45_000, intervalMs: 500, maxIntervalMs: 4_000 };
 
 interface LostWritesOutput {
-  failovers: { answer: string }[];
+  failovers: { answer: string; at: string }[];
   lostWrites: { id: string; commands: number; incompleteReason: string | null }[];
 }
 
@@ -33,6 +33,7 @@ export class Checker {
   /** The labels of the data sets whose deletion the operator has confirmed. */
   readonly discardedDataSets = new Set<string>();
   private readonly exposures: Exposure[] = [];
+  private readonly createdAt = Date.now();
   private keysOnDisk = new Set<string>();
 
   private constructor(
@@ -129,7 +130,7 @@ export class Checker {
     if (this.hasForcedMaster()) return Infinity; // its confirmation names the loss
     const { failovers, lostWrites } = await this.readLostWrites();
     const isUnknown =
-      failovers.some(({ answer }) => answer === "unknown") ||
+      failovers.some(({ answer, at }) => answer === "unknown" && Date.parse(at) >= this.createdAt) ||
       lostWrites.some(({ incompleteReason }) => incompleteReason !== null) ||
       (await this.operator.readFindings()).some(
         ({ code }) => code === "NEWER_DATA_KEPT" || code === "KEPT_FILES_UNVERIFIED",

@@ -4,6 +4,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { pollUntil } from "../../../src/base/clock.ts";
 import type { CurrentServer } from "../../support/current-servers.ts";
 import { createSeededRandom } from "../../support/seeded-random.ts";
+import { requireSuccess } from "../../support/test-hosts.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
 import { Checker } from "../checker/checker.ts";
 import { findMaster, withServer, type Server } from "../checker/cluster-under-test.ts";
@@ -11,7 +12,7 @@ import { listRoleProblems, readData } from "../checker/inspect-servers.ts";
 import { isAcknowledged, type Violation, type Write } from "../checker/write-rules.ts";
 import { printLine, type Trial, type TrialContext } from "../trial-results.ts";
 import { getAllowedLoss } from "./allowed-loss.ts";
-import { HostsUnderTest, SERVER_DIR } from "./hosts-under-test.ts";
+import { HostsUnderTest, SERVER_DIR, STATE_DIR } from "./hosts-under-test.ts";
 import { EventInjector } from "./inject-events.ts";
 import { checkOperationClaims, readOperationTraces } from "./operation-claims.ts";
 import { createSchedule, type ScheduledEvent } from "./schedule.ts";
@@ -124,7 +125,11 @@ async function persistAllNodes(cluster: HostsUnderTest): Promise<void> {
  * that it has lost as unknown.
  */
 async function closeLossReports(cluster: HostsUnderTest, writes: readonly Write[]): Promise<void> {
-  await cluster.run(["lost-writes", "--delete", "--yes"]); // fails if there is no report
+  const reports = await cluster.collectLines(
+    `find ${STATE_DIR} -type f -path '*lost-writes[+/][0-9]*'; true`,
+  );
+  if (reports.length > 0)
+    requireSuccess("deleting lost writes", await cluster.run(["lost-writes", "--delete", "--yes"]));
   await cluster.collectLines(
     `rm -rf ${SERVER_DIR}/redis/*/data/held/unclean-stop/[1-9]*; sync -f ${SERVER_DIR}`,
   );

@@ -1,11 +1,6 @@
 import { describe, expect, it } from "vitest";
 import { getAllowedLoss } from "./allowed-loss.ts";
-import {
-  createSchedule,
-  EVENT_KINDS,
-  type ClusterVariant,
-  type EventKind,
-} from "./schedule.ts";
+import { createSchedule, EVENT_KINDS, type ClusterVariant, type EventKind } from "./schedule.ts";
 
 describe("schedules of overlapping faults", () => {
   const schedules = Array.from({ length: 36 }, (_, index) => createSchedule(index + 1));
