@@ -92,6 +92,8 @@ export class EventInjector {
       "full-disk": async () => {
         await this.tryScript(host, FILL_DISK_SCRIPT);
         await wait();
+        // A reboot waits until Redis can save, so the first attempt must not wait for that reboot.
+        await this.tryScript(host, FREE_DISK_SCRIPT);
         await this.enqueue(host, () => runScriptOnHost(host, FREE_DISK_SCRIPT));
       },
       "slow-disk": () => toggle("limit-disk", "unlimit-disk", host),
