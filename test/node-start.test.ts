@@ -876,6 +876,13 @@ describe("a node without an append-only file", () => {
     if (isSaved) writeNodeFile("redis-master", "clean-stop.saved", "");
   }
 
+  it("keeps its RDB file if it was replaced after a clean stop", async () => {
+    stopCleanly();
+    setSentinelViews(...Array.from({ length: 3 }, () => ({ ...OTHER, epoch: 1 })));
+    expect(await startNode("redis-master")).toBe(REPLICA_ARGS);
+    expect(existsSync(join(getNode("redis-master").dataDir, "held/unclean-stop/1/dump.rdb"))).toBe(true);
+  });
+
   it("restarts as master after a stop that saved its data, and removes the markers", async () => {
     stopCleanly();
     expect(await startNode("redis-master")).toBe(FENCED_MASTER_ARGS);
@@ -1148,6 +1155,12 @@ describe("evidence that the AOF is current", () => {
       if (field !== "") setInfoReply("redis-slave-1", ["role:master", field]);
       expect(await startNode(NODE)).toBe(REPLICA_ARGS);
       expect(existsSync(getKeptPath("1"))).toBe(isKept);
+    });
+
+    it("waits if it was replaced after a clean stop, and cannot preserve its AOF", async () => {
+      writeNodeFile(NODE, "clean-stop", "");
+      writeStub("ln", '#!/bin/sh\ncase $* in */held/*) exit 1 ;; esac\nexec /bin/ln "$@"\n');
+      expect(await startNode(NODE)).toContain("waits: it may have writes that the master lacks");
     });
 
     it("does not reuse the number of a deleted set", async () => {

@@ -214,7 +214,10 @@ has_same_history() {
 # From the third set on, it asks the master first, so that a crash loop without a supervisor does not fill the disk.
 prepare_for_resync() {
   case $last_stop in
-    clean-master) return 0 ;; # preserve_aof covers its unreplicated writes
+    clean-master)
+      # It may have been isolated when it stopped. Only a preserved AOF already has its unreplicated writes.
+      if loads_aof && [ "${is_aof_preserved:-}" = yes ]; then return 0; fi
+      ;;
     clean-replica)
       # Its master may have crashed before writing everything to disk. That does not matter if a running master has continued
       # the same history, as in a rolling restart.
