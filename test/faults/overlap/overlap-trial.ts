@@ -46,10 +46,12 @@ export function createOverlapTrial(seed: number, server: CurrentServer | null): 
         const checker = await Checker.create(cluster, log, random);
         for (const write of writes) checker.clients.writes.push(write);
         writes = checker.clients.writes;
-        const violations = await runRound(cluster, checker, events, log).finally(() =>
-          checker.clients.stop(),
-        );
-        if (violations.length > 0) return violations;
+        try {
+          const violations = await runRound(cluster, checker, events, log);
+          if (violations.length > 0) return violations;
+        } finally {
+          await checker.clients.stop();
+        }
       }
       return [];
     } finally {
