@@ -63,7 +63,7 @@ it("keeps the data and recovers after each fault at each crash point", async () 
       trials.filter(({ id }) => options.only.test(id)).toSorted((a, b) => hashText(a.id) - hashText(b.id)),
     );
   }
-  // The operations take turns, so that a run that is cut short has sampled all of them.
+  // The operations take turns, so that an interrupted run has sampled all of them.
   const interleaved = queues.flatMap((queue) => [...queue.entries()]).toSorted(([a], [b]) => a - b);
   const failures = await runTrials(
     interleaved.map(([, trial]) => trial),

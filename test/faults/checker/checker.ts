@@ -21,7 +21,7 @@ interface LostWritesOutput {
 }
 
 /**
- * Judges one trial; docs/concepts/fault-testing.md lists the rules. A trial has these phases:
+ * Checks one trial; docs/concepts/fault-testing.md lists the rules. A trial has these phases:
  *
  * 1. `Checker.create`, on a healthy cluster without recorded writes or loss reports, and `clients.start`.
  * 2. The faults. Each calls `allowLoss` if the durability page allows one, and then `recordDisks`.

@@ -27,7 +27,7 @@ const LOSS_REPORTS = ["WRITES_DROPPED", "NEWER_DATA_KEPT"];
 const SELF_RESOLVING = ["TWO_MASTERS", "STALE_MASTER"];
 
 /** How long a finding must persist before the operator runs its remedy, and before the operator runs a fallback. */
-const PATIENCE_MS = { remedy: 2_000, fallback: 40_000 };
+const ADVICE_DELAY_MS = { remedy: 2_000, fallback: 40_000 };
 /** How long the operator waits for the cluster after the last command. */
 const RECOVERY_TIMEOUT_MS = 120_000;
 /** Advice that is still printed after this many runs leads in a circle. */
@@ -103,14 +103,14 @@ export class Operator {
         const since = firstSeen.get(advice)!;
         const isDue = ({ isFallback }: AdvisedProcedure) =>
           isFallback || SELF_RESOLVING.includes(code)
-            ? now - since >= PATIENCE_MS.fallback
-            : isDown || now - since >= PATIENCE_MS.remedy;
+            ? now - since >= ADVICE_DELAY_MS.fallback
+            : isDown || now - since >= ADVICE_DELAY_MS.remedy;
         const procedure = this.choose(listProcedures(advice).filter(isDue));
         if (procedure !== null) return procedure;
       }
       if (now - startedAt > RECOVERY_TIMEOUT_MS)
         throw new RecoveryError(`the cluster does not recover, and no advice remains to try:${summary}`);
-      await delay(Math.max(PATIENCE_MS.remedy, (now - startedAt) / 4));
+      await delay(Math.max(ADVICE_DELAY_MS.remedy, (now - startedAt) / 4));
     }
   }
 

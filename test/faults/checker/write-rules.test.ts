@@ -32,7 +32,7 @@ it.each<[string, Partial<Write>, Partial<WriteEvidence>, string[]]>([
     { ...RESTORED, ...applied(1) },
     ["unexpected-write"],
   ],
-])("judges %s", (_, write, evidence, rules) => {
+])("checks %s", (_, write, evidence, rules) => {
   const violations = checkWrites({
     writes: [
       { key: KEY, outcome: "acknowledged", server: "a", sentAt: 5, endedAt: 6, dataSet: null, ...write },
