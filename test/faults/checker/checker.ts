@@ -16,7 +16,7 @@ import { checkWrites, type Exposure, type Violation, type WriteEvidence } from "
 const SETTLE_OPTIONS = { timeoutMs: 45_000, intervalMs: 500, maxIntervalMs: 4_000 };
 
 interface LostWritesOutput {
-  failovers: { answer: string; at: string }[];
+  failovers: { answer: string; at: string; reason: string }[];
   lostWrites: { id: string; commands: number; incompleteReason: string | null }[];
 }
 
@@ -129,8 +129,12 @@ export class Checker {
   private async countReportedLosses(): Promise<number> {
     if (this.hasForcedMaster()) return Infinity; // its confirmation names the loss
     const { failovers, lostWrites } = await this.readLostWrites();
+    // An unchecked failover is "unknown" too, but its final answer could be a false "none".
+    const answered = failovers.filter(
+      ({ at, reason }) => Date.parse(at) >= this.createdAt && !reason.includes("not been checked"),
+    );
     const isUnknown =
-      failovers.some(({ answer, at }) => answer === "unknown" && Date.parse(at) >= this.createdAt) ||
+      answered.some(({ answer }) => answer === "unknown") ||
       lostWrites.some(({ incompleteReason }) => incompleteReason !== null) ||
       (await this.operator.readFindings()).some(
         ({ code }) => code === "NEWER_DATA_KEPT" || code === "KEPT_FILES_UNVERIFIED",
