@@ -39,6 +39,26 @@ jobs:
       starts-hosts: true
       command: make test-hosts
 
+  # Each run uses a new seed, which selects another sample of the trials.
+  crash-points:
+    strategy:
+      fail-fast: false
+      matrix:
+        shard: [1, 2, 3, 4]
+        server: ["", valkey-9]
+    uses: ./.github/workflows/run.yml
+    with:
+      results: crash-points-${{ matrix.server || 'redis' }}-${{ matrix.shard }}
+      command: >-
+        make test-faults ARGS=crash-points FAULTS_SERVER=${{ matrix.server }} FAULTS_SEED=${{ github.run_number }}
+        FAULTS_OPERATIONS=${{ matrix.server && 'switchover,restore,restore-commit,restore-rollback' || '' }}
+        FAULTS_SHARD=${{ matrix.shard }}/4 FAULTS_MINUTES=120 FAULTS_RESULTS=/tmp/results
+
+  seeded-defects:
+    uses: ./.github/workflows/run.yml
+    with:
+      command: make test-faults ARGS=seeded-defects
+
   # Each run uses new seeds. The empty server is Debian's Redis.
   overlapping-faults:
     strategy:
