@@ -15,13 +15,14 @@ import {
 } from "./trial-results.ts";
 
 /** Returns the scenarios that `FAULTS_OPERATIONS` names, or all of them. */
-function selectScenarios(): readonly Scenario[] {
-  const names = process.env["FAULTS_OPERATIONS"]?.match(/[^\s,]+/g) ?? SCENARIOS.map(({ name }) => name);
+function selectScenarios({ server }: RunOptions): readonly Scenario[] {
+  const available = SCENARIOS.filter(({ needsInstalledServer }) => server === null || !needsInstalledServer);
+  const names = process.env["FAULTS_OPERATIONS"]?.match(/[^\s,]+/g) ?? available.map(({ name }) => name);
   return names.map((name) => {
-    const scenario = SCENARIOS.find((each) => each.name === name);
+    const scenario = available.find((each) => each.name === name);
     if (scenario !== undefined) return scenario;
     throw new Error(
-      `FAULTS_OPERATIONS: "${name}" is not one of ${SCENARIOS.map((each) => each.name).join(", ")}`,
+      `FAULTS_OPERATIONS: "${name}" is not one of ${available.map((each) => each.name).join(", ")}`,
     );
   });
 }
@@ -49,8 +50,8 @@ async function listCrashPoints(
 }
 
 it("keeps the data and recovers after each fault at each crash point", async () => {
-  const scenarios = selectScenarios();
   const options = readRunOptions();
+  const scenarios = selectScenarios(options);
   const { server, seed } = options;
   const queues: Trial[][] = [];
   for (const scenario of scenarios) {

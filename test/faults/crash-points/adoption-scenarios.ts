@@ -8,6 +8,7 @@ type Phase = "start" | "switchover" | "rollback" | "commit";
 function createAdoptionScenario(phase: Phase): Scenario {
   return {
     name: `adopt-${phase}`,
+    needsInstalledServer: true,
     async prepare(stage) {
       const { cluster, checker } = stage;
       // The old server runs on another host, so it survives a crash of the cluster's host.

@@ -28,6 +28,8 @@ export interface PreparedOperation {
 /** An operation under test. A scenario names no step and no fault: the harness finds the former and injects the latter. */
 export interface Scenario {
   name: string;
+  /** True if it uses the Redis on `PATH` next to the cluster, which must then run the same server. */
+  needsInstalledServer?: boolean;
   /** Returns additional keys of `vedette.yaml`. */
   getYaml?: () => Promise<string>;
   /** Brings a new, empty cluster into the state before the operation, and starts the clients. */

@@ -36,6 +36,7 @@ const SWITCHOVER = createScenario("switchover", ["switchover", "--to", REPLICA],
 
 const UPGRADE: Scenario = {
   name: "upgrade",
+  needsInstalledServer: true,
   prepare(stage) {
     const dir = join(stage.cluster.dir, "next-version");
     installFakeNextVersion(dir);
