@@ -61,7 +61,7 @@ it("keeps the data and recovers after each fault at each crash point", async () 
       FAULT_NAMES.map((fault) => createCrashTrial({ scenario, crash: { fault, point }, server, seed })),
     );
     queues.push(
-      trials.filter(({ id }) => options.only.test(id)).toSorted((a, b) => hashText(a.id) - hashText(b.id)),
+      trials.filter(({ id }) => options.isSelected(id)).toSorted((a, b) => hashText(a.id) - hashText(b.id)),
     );
   }
   // The operations take turns, so that an interrupted run has sampled all of them.

@@ -41,8 +41,8 @@ export interface TrialResult {
 export interface RunOptions {
   /** A trial that has passed according to this directory does not run again. */
   resultsDir: string;
-  /** Selects trials by ID. */
-  only: RegExp;
+  /** Returns true if `FAULTS_ONLY` is this ID, or matches it as a regular expression. */
+  isSelected: (id: string) => boolean;
   /** Runs part `index` of `count`, counted from 1. */
   shard: { index: number; count: number };
   /** No trial starts after this time, or once a trial has broken one of these rules. */
@@ -69,8 +69,9 @@ export function readRunOptions(env = process.env): RunOptions {
   if (!(index >= 1 && index <= count)) throw new Error("FAULTS_SHARD must have the form 2/5");
   const server = env["FAULTS_SERVER"] ? SERVERS[env["FAULTS_SERVER"]] : null;
   if (server === undefined) throw new Error(`FAULTS_SERVER must be ${Object.keys(SERVERS).join(" or ")}`);
+  const pattern = new RegExp(env["FAULTS_ONLY"] ?? "");
   return {
-    only: new RegExp(env["FAULTS_ONLY"] ?? ""),
+    isSelected: (id) => id === env["FAULTS_ONLY"] || pattern.test(id),
     shard: { index, count },
     minutes: readNumber("FAULTS_MINUTES", Infinity),
     stopAtRules: env["FAULTS_STOP_AT"]?.split(",") ?? [],
@@ -96,16 +97,19 @@ export function printLine(line: string): void {
  * @throws if the options select no trial
  */
 export async function runTrials(trials: readonly Trial[], options: RunOptions): Promise<TrialResult[]> {
-  const { resultsDir, only, shard } = options;
+  const { resultsDir, isSelected, shard } = options;
   const file = join(resultsDir, RESULTS_FILE);
   mkdirSync(resultsDir, { recursive: true });
-  const selected = trials.filter(({ id }) => only.test(id) && hashText(id) % shard.count === shard.index - 1);
-  if (selected.length === 0) throw new Error("FAULTS_ONLY and FAULTS_SHARD select no trial");
+  const selected = trials.filter(
+    ({ id }) => isSelected(id) && hashText(id) % shard.count === shard.index - 1,
+  );
+  if (selected.length === 0)
+    throw new Error("no trial is selected: check FAULTS_ONLY, FAULTS_SEED, FAULTS_SERVER and FAULTS_SHARD");
   const earlier = new Map(readResults(resultsDir).map(({ id, outcome }) => [id, outcome]));
   const pending = selected.filter(({ id }) => earlier.get(id) !== "passed");
   const total = pending.length;
   printLine(
-    `${total} trials to run, ${selected.length - total} passed earlier; to resume, set FAULTS_RESULTS=${resultsDir}`,
+    `${total} trials to run, ${selected.length - total} passed earlier; to resume, repeat the command with FAULTS_RESULTS=${resultsDir}`,
   );
 
   const results: TrialResult[] = [];
