@@ -35,7 +35,7 @@ function getField(info: string, field: string): string | null {
   return new RegExp(`^${field}:(.*)$`, "m").exec(info)?.[1] ?? null;
 }
 
-/** Lists the deviations from one master that every Sentinel reports, and from which every other node replicates. */
+/** Checks that all Sentinels report the same master, and that every other node replicates from it. Returns the problems. */
 export async function listRoleProblems(cluster: ClusterUnderTest): Promise<string[]> {
   const reported = await Promise.all(cluster.sentinels.map((sentinel) => queryMaster(cluster, sentinel)));
   const [master] = reported;

@@ -2,7 +2,7 @@
 
 /** What the harness passes to effect-hook.ts. */
 export interface HookSettings {
-  /** The cluster's directory. Changes outside it are not effects. */
+  /** The cluster's directory. A file change outside it is not a crash point. */
   dir: string;
   serverByPort: Record<number, string>;
   /** The crash point at which the command blocks, or null. */
