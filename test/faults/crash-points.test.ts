@@ -53,22 +53,19 @@ it("keeps the data and recovers after each fault at each crash point", async () 
   const options = readRunOptions();
   const scenarios = selectScenarios(options);
   const { server, seed } = options;
-  const queues: Trial[][] = [];
+  // Each pass gives every point one fault, so a run that ends after the first pass has covered all points.
+  const passes = FAULT_NAMES.map((): Trial[] => []);
   for (const scenario of scenarios) {
     const points = await listCrashPoints(scenario, options);
     printLine(`${scenario.name}: ${points.length} crash points`);
-    const trials = points.flatMap((point) =>
-      FAULT_NAMES.map((fault) => createCrashTrial({ scenario, crash: { fault, point }, server, seed })),
-    );
-    queues.push(
-      trials.filter(({ id }) => options.isSelected(id)).toSorted((a, b) => hashText(a.id) - hashText(b.id)),
-    );
+    for (const [position, point] of points.entries())
+      for (const [pass, trials] of passes.entries()) {
+        const fault = FAULT_NAMES[(position + pass + seed) % FAULT_NAMES.length]!;
+        trials.push(createCrashTrial({ scenario, crash: { fault, point }, server, seed }));
+      }
   }
-  // The operations take turns, so that an interrupted run has sampled all of them.
-  const interleaved = queues.flatMap((queue) => [...queue.entries()]).toSorted(([a], [b]) => a - b);
-  const failures = await runTrials(
-    interleaved.map(([, trial]) => trial),
-    options,
-  );
+  // The hash mixes the operations.
+  const ordered = passes.flatMap((trials) => trials.toSorted((a, b) => hashText(a.id) - hashText(b.id)));
+  const failures = await runTrials(ordered, options);
   expect(failures.map(({ id }) => id)).toEqual([]);
 });
