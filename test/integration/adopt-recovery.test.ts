@@ -249,6 +249,7 @@ it("keeps the master's writes if the write pause ends during a rollback", async 
   await expect(
     withLease(ctx, "adopt", "change", (lease) => rollBackAdoption(ctx, lease, NO_CREDENTIALS)),
   ).rejects.toThrow("may have ended");
+  await expect(old.call("SET", "direct", "write")).rejects.toThrow("READONLY");
   await cluster.call("redis-slave-1", "CLIENT", "UNPAUSE");
   await cluster.call("redis-slave-1", "SET", "after", "pause");
   await succeed("up");

@@ -3,7 +3,7 @@ import { describeError, VedetteError, createRefusalError } from "../../base/erro
 import { formatAdvice } from "../../base/program-name.ts";
 import { advise, shell, vedette } from "../../base/remedy.ts";
 import type { Address, Snapshot } from "../../cluster/snapshot.ts";
-import type { NodeId } from "../../config/topology.ts";
+import type { ClusterNode, NodeId } from "../../config/topology.ts";
 import { rewriteConfigFile } from "../../engine/actions/config-rewrite.ts";
 import { parseReplicationErrorCounters } from "../../engine/actions/replication-errors.ts";
 import { requireNode, withNodeConnection, queryNode, type Context } from "../../engine/context.ts";
@@ -112,25 +112,7 @@ export async function rollBackAdoption(
   const login = await resolveLogin(ctx, providedLogin);
   if (!detaches) {
     await ctx.runtime.store.write(EXTERNAL_MASTER_RECORD, { ...externalMaster, isRollingBack: false });
-    const steps = await getRepointMasterSteps(ctx, snapshot, externalMaster);
-    const demoteBy = ctx.clock.monotonic() + WRITE_PAUSE_MS - DEMOTION_MARGIN_MS;
-    const problems = await promoteOldServer(ctx, snapshot, externalMaster);
-    await runSteps(ctx, "adopt --rollback", lease, steps, {
-      executors: promotionExecutors,
-      beforeStep: (step) => {
-        if (
-          step.do === "set-replicaof" &&
-          step.node === snapshot.master?.node &&
-          ctx.clock.monotonic() > demoteBy
-        )
-          throw new VedetteError(
-            `rolling back to ${formatHostPort(externalMaster)}: the write pause on ${step.node} may have ended, so it stays the master and keeps its newer writes`,
-            {
-              next: advise`run ${vedette`up`}, and retry when the old server replicates from the master again`,
-            },
-          );
-      },
-    });
+    const problems = await moveMasterToOldServer(ctx, lease, snapshot, externalMaster);
     // Wait for the Sentinels first: one that still reports a cluster node as master would attach the replicas
     // to it again.
     problems.push(
@@ -296,32 +278,59 @@ function selectMasterAfterDetach({ topology }: Context, { master, nodes }: Snaps
  * pause ends when the nodes become its replicas.
  * @returns a message if its configuration file could not be rewritten
  */
-async function promoteOldServer(
+async function moveMasterToOldServer(
   ctx: Context,
-  { master }: Snapshot,
+  lease: Lease,
+  snapshot: Snapshot,
   externalMaster: ExternalMaster,
 ): Promise<string[]> {
-  const node = requireNode(ctx.topology, master?.node ?? "");
+  const master = requireNode(ctx.topology, snapshot.master?.node ?? "");
+  const steps = await getRepointMasterSteps(ctx, snapshot, externalMaster);
+  const firstToStart = steps.find((step) => step.do === "start")?.node;
+  const demoteBy = ctx.clock.monotonic() + WRITE_PAUSE_MS - DEMOTION_MARGIN_MS;
+  const problems: string[] = [];
   const redis = await connectWithClusterCredentials(ctx, externalMaster);
   try {
-    const [paused, info] = await withNodeConnection(ctx, node, (connection) =>
-      connection.callPipelined([["CLIENT", "PAUSE", WRITE_PAUSE_MS, "WRITE"], ["INFO"]]),
-    );
-    if (paused !== "OK") throw paused;
-    try {
-      await assertSameData(ctx, redis, externalMaster, node, parseInfo(String(info)));
-    } catch (error) {
-      await queryNode(ctx, node, "CLIENT", "UNPAUSE");
-      throw error;
-    }
-    await redis.call("REPLICAOF", "NO", "ONE");
-    // The Sentinels have written `replicaof` into its file. With that line a restart would discard all later writes.
-    return await rewriteConfigFile(redis).then(
-      () => [],
-      (error: unknown) => [describeUnsavedConfig(externalMaster, error)],
-    );
+    await pauseUntilSameData(ctx, redis, externalMaster, master);
+    await runSteps(ctx, "adopt --rollback", lease, steps, {
+      executors: promotionExecutors,
+      beforeStep: async (step) => {
+        if (step.do === "set-replicaof" && step.node === master.id && ctx.clock.monotonic() > demoteBy)
+          throw new VedetteError(
+            `rolling back to ${formatHostPort(externalMaster)}: the write pause on ${master.id} may have ended, so it stays the master and keeps its newer writes`,
+            { next: advise`run ${vedette`up`}, and retry` },
+          );
+        if (step.do !== "start" || step.node !== firstToStart) return;
+        // Promote last. Until their files name the old server, restarted Sentinels would demote it and discard its writes.
+        await redis.call("REPLICAOF", "NO", "ONE");
+        // The Sentinels have written `replicaof` into its file. With that line a restart would discard all later writes.
+        await rewriteConfigFile(redis).catch((error: unknown) =>
+          problems.push(describeUnsavedConfig(externalMaster, error)),
+        );
+      },
+    });
+    return problems;
   } finally {
     redis.close();
+  }
+}
+
+/** Pauses writes on the master `node`. Resumes them and throws unless the old server reaches the same data. */
+async function pauseUntilSameData(
+  ctx: Context,
+  redis: RedisConnection,
+  externalMaster: ExternalMaster,
+  node: ClusterNode,
+): Promise<void> {
+  const [paused, info] = await withNodeConnection(ctx, node, (connection) =>
+    connection.callPipelined([["CLIENT", "PAUSE", WRITE_PAUSE_MS, "WRITE"], ["INFO"]]),
+  );
+  if (paused !== "OK") throw paused;
+  try {
+    await assertSameData(ctx, redis, externalMaster, node, parseInfo(String(info)));
+  } catch (error) {
+    await queryNode(ctx, node, "CLIENT", "UNPAUSE");
+    throw error;
   }
 }
 

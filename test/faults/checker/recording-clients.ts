@@ -29,7 +29,7 @@ export class RecordingClients {
    * Starts two clients. One asks the Sentinels again after any error, and sends `WAIT`. The other returns to its server
    * until that answers `READONLY`, so it finds every moment at which a replaced master accepts writes.
    *
-   * @param server starts only the second client, on this server
+   * @param server starts a single client instead, which never leaves this server
    */
   start(server: Server | null = null): void {
     this.isStopping = false;
@@ -64,14 +64,14 @@ export class RecordingClients {
     return openConnection(server, this.cluster.getCredentials("application"));
   }
 
-  private async runClient(isSticky: boolean, firstServer: Server | null): Promise<void> {
-    let server = firstServer;
+  private async runClient(isSticky: boolean, fixedServer: Server | null): Promise<void> {
+    let server = fixedServer;
     while (!this.isStopping) {
       try {
         server ??= await findMaster(this.cluster);
         if (server !== null) await this.writeUntilStopped(server, !isSticky);
       } catch (error) {
-        if (!isSticky || String(error).includes("READONLY")) server = null;
+        if (!isSticky || String(error).includes("READONLY")) server = fixedServer;
       }
       if (!this.isStopping) await delay(RECONNECT_INTERVAL_MS);
     }

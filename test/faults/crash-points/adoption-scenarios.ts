@@ -35,6 +35,7 @@ function createAdoptionScenario(phase: Phase): Scenario {
       };
       if (phase !== "start") await adopt();
       if (phase === "rollback" || phase === "commit") await switchOver();
+      if (phase === "rollback") checker.clients.start(server); // a forgotten client is a common reason to roll back
       if (phase === "commit") await old.killServer();
       const commands = {
         start: ["adopt", old.name],
