@@ -79,6 +79,10 @@ has_files() {
   return 1
 }
 
+# sync_held_dir DIR: makes the links in a directory below `held/` survive a power cut, even if the directory is new. Errors are
+# ignored, because some file systems cannot sync a directory.
+sync_held_dir() { sync "$1" "${1%/*}" "$DATA_DIR/held" "$DATA_DIR" 2>/dev/null || true; }
+
 # link_aof_files DIR PREFIX: hard-links the node's AOF files into DIR, with PREFIX before each name, so that they survive
 # a full resync. Fails if any file cannot be linked. The manifest sorts after the files that it lists, so it is linked
 # last, which tells readers that the set is complete.
@@ -88,6 +92,7 @@ link_aof_files() {
     # The supervisor may create the same link concurrently, so a separate rm and ln could fail.
     [ ! -f "$file" ] || { (umask 077 && mkdir -p "$1") && ln -f "$file" "$1/$2${file##*/}"; } || link_status=1
   done
+  sync_held_dir "$1"
   return "$link_status"
 }
 

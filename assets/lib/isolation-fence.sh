@@ -146,6 +146,7 @@ publish_preserved_aof() {
   for file in "$preserved_dir"/*; do
     [ ! -f "$file" ] || { rm -f "$lost_writes_dir/$epoch.${file##*/}" && mv "$file" "$lost_writes_dir/$epoch.${file##*/}"; } || return 0
   done
+  sync_held_dir "$lost_writes_dir"
   rm -rf "$preserved_dir"
 }
 

@@ -177,12 +177,14 @@ export class LocalNodeDataFileManager implements NodeDataFileManager {
       const manifest = (await listNames()).find(isManifest);
       const before = manifest === undefined ? null : await readTextOrNull(join(dataDir, from, manifest));
       for (const name of await listNames()) if (!isManifest(name)) await linkFile(name);
-      if (manifest === undefined) return;
+      if (manifest === undefined) break;
       // Link the manifest last, because readers take it as a sign that the other files are complete.
       await linkFile(manifest);
       // If the manifest changed meanwhile, it lists files that were not linked, so try again.
-      if (before !== null && (await readTextOrNull(join(dir, prefix + manifest))) === before) return;
+      if (before !== null && (await readTextOrNull(join(dir, prefix + manifest))) === before) break;
     }
+    // After a resync, these links are the only copy.
+    for (const each of [dir, dirname(dir), dataDir]) await syncToDisk(each);
   }
 
   async unpinFiles(id: NodeId, task: HardLinkOwnerTask, names: readonly string[] | null): Promise<void> {

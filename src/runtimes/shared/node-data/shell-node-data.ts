@@ -250,5 +250,6 @@ for try in 1 2 3 4 5; do
   was=$(cat "$1"/*.manifest 2>/dev/null)
   for f in "$1"/*; do case $f in *.manifest) ;; *) second "$f" "$2" "$3" || exit 1 ;; esac; done
   for f in "$1"/*.manifest; do [ ! -e "$f" ] || second "$f" "$2" "$3" || exit 1; done
-  [ "$was" != "$(cat "$2/$3"*.manifest 2>/dev/null)" ] || exit 0
-done`;
+  [ "$was" != "$(cat "$2/$3"*.manifest 2>/dev/null)" ] || break
+done
+sync "$2" "$2/.." "$2/../.." 2>/dev/null || true`;
