@@ -1148,13 +1148,40 @@ describe("evidence that the AOF is current", () => {
       ["keeps its files", "is down", "", true],
       ["keeps its files", "has restarted", `master_replid:${OTHER_ID}`, true],
       ["keeps no files", "is still running", `master_replid:${OWN_ID}`, false],
-      ["keeps no files", "was replaced by a replica", `master_replid2:${OWN_ID}`, false],
+      ["keeps its files", "was replaced, and it has no RDB file", `master_replid2:${OWN_ID}`, true],
     ])("%s after a clean stop as a replica if its master %s", async (_, __, field, isKept) => {
       writeRedisConf(NODE, OTHER.masterPort);
       writeNodeFile(NODE, "clean-stop", "");
       if (field !== "") setInfoReply("redis-slave-1", ["role:master", field]);
       expect(await startNode(NODE)).toBe(REPLICA_ARGS);
       expect(existsSync(getKeptPath("1"))).toBe(isKept);
+    });
+
+    it.each([
+      ["keeps no files", 501, false],
+      ["keeps its RDB file", 500, true],
+    ])("%s if it stopped at offset 500, and a new master began at %i", async (_, firstOffset, isKept) => {
+      writeRedisConf(NODE, OTHER.masterPort);
+      writeNodeFile(NODE, "clean-stop", "");
+      writeFileSync(getDataPath("appendonlydir/appendonly.aof.2.base.rdb"), "REDIS0010");
+      const rdb = `REDIS0010\xfa\x07repl-id(${OWN_ID}\xfa\x0brepl-offset\x03500\xfe`;
+      writeFileSync(getDataPath("dump.rdb"), rdb, "latin1");
+      setInfoReply("redis-slave-1", [
+        "role:master",
+        `master_replid2:${OWN_ID}`,
+        `second_repl_offset:${firstOffset}`,
+      ]);
+      expect(await startNode(NODE)).toContain(REPLICA_ARGS);
+      expect(existsSync(getKeptPath("1"))).toBe(isKept);
+      if (isKept)
+        expect(readFileSync(getKeptPath("1/description"), "utf8")).toContain(`${OWN_ID} 500 - dump.rdb`);
+    });
+
+    it("counts a file outside the manifest as kept, but not as loaded", async () => {
+      writeFileSync(getDataPath("appendonlydir/appendonly.aof.2.incr.aof"), "orphaned");
+      expect(await startNode(NODE)).toBe(REPLICA_ARGS);
+      expect(readFileSync(getKeptPath("1/description"), "utf8")).toContain("aof.2.incr.aof");
+      expect(readFileSync(getKeptPath("start.1"), "utf8")).toContain("aof.1.incr.aof");
     });
 
     it("waits if it was replaced after a clean stop, and cannot preserve its AOF", async () => {
@@ -1473,6 +1500,11 @@ describe("a restart from the RDB file", () => {
     });
 
     it("loads the RDB file again, because it is newer than the outdated AOF", async () => {
+      expect(await startNode(NODE)).toBe(RDB_ARGS);
+    });
+
+    it("loads the RDB file although a newer base file exists outside the manifest", async () => {
+      writeDataFile("appendonlydir/appendonly.aof.3.base.rdb", "REDIS0010", 4000);
       expect(await startNode(NODE)).toBe(RDB_ARGS);
     });
 

@@ -43,19 +43,27 @@ will_save_on_sigterm() {
 }
 
 # read_manifest: sets `aof_base` to the sequence number of the AOF's base file, which every completed rewrite increases
-# (0 without one), and `aof_incr` to the path of the incremental file that Redis appends to (empty without one).
+# (0 without one), and `aof_incr` to the path of the incremental file that Redis appends to (empty without one). Sets
+# `aof_parts` to the files that Redis loads, such as "2.base 3.incr".
 read_manifest() {
-  aof_base=0 aof_incr=''
+  aof_base=0 aof_incr='' aof_parts=''
   [ -r "$DATA_DIR/$AOF_DIR/$AOF_FILE.manifest" ] || return 0
   while read -r manifest_line; do
     sequence=${manifest_line##* seq }
     sequence=${sequence%% *}
     is_number "$sequence" || continue
     case $manifest_line in
-      *' type b'*) aof_base=$sequence ;;
-      *' type i'*) aof_incr=$DATA_DIR/$AOF_DIR/$AOF_FILE.$sequence.incr.aof ;;
+      *' type b'*) aof_base=$sequence aof_parts="$aof_parts $sequence.base" ;;
+      *' type i'*) aof_incr=$DATA_DIR/$AOF_DIR/$AOF_FILE.$sequence.incr.aof aof_parts="$aof_parts $sequence.incr" ;;
     esac
   done <"$DATA_DIR/$AOF_DIR/$AOF_FILE.manifest"
+}
+
+# is_orphaned_aof FILE: succeeds if the manifest lists other files but not this one, which Redis therefore does not load. A crash
+# during a rewrite can leave such a file. Call read_manifest first.
+is_orphaned_aof() {
+  for aof_part in $aof_parts; do case $1 in *."$aof_part".???) return 1 ;; esac; done
+  [ -n "$aof_parts" ]
 }
 
 # read_rdb_position [FILE]: sets `rdb_time` (Unix seconds), `rdb_repl_id` and `rdb_offset` from the auxiliary fields at the
@@ -108,18 +116,11 @@ is_aof_complete() {
   fi
 }
 
-# measure_aof: sets `aof_bytes` to the total size of the AOF files that Redis loads. A crash during a rewrite can leave others.
+# measure_aof: sets `aof_bytes` to the total size of the AOF files that Redis loads. Call read_manifest first.
 measure_aof() {
   aof_bytes=0
   set --
-  [ -r "$DATA_DIR/$AOF_DIR/$AOF_FILE.manifest" ] || return 0
-  while read -r manifest_line; do
-    sequence=${manifest_line##* seq }
-    case $manifest_line in
-      *' type b'*) set -- "$@" "$DATA_DIR/$AOF_DIR/$AOF_FILE.${sequence%% *}".base.* ;;
-      *' type i'*) set -- "$@" "$DATA_DIR/$AOF_DIR/$AOF_FILE.${sequence%% *}.incr.aof" ;;
-    esac
-  done <"$DATA_DIR/$AOF_DIR/$AOF_FILE.manifest"
+  for aof_part in $aof_parts; do set -- "$@" "$DATA_DIR/$AOF_DIR/$AOF_FILE.$aof_part".???; done
   [ $# -gt 0 ] || return 0
   # shellcheck disable=SC2012 # stat differs between platforms, and BusyBox's wc reads the whole file
   aof_bytes=$(LS_BLOCK_SIZE=1 ls -lnL "$@" 2>/dev/null | awk '{ bytes += $5 } END { printf "%.0f", bytes }')
@@ -221,6 +222,7 @@ parse_info() {
 # Sets `size_info` to the server's reply to INFO.
 is_appending_to_truncated_aof() {
   # Measure the files first. A write in between then causes a needless rewrite, instead of hiding the difference.
+  read_manifest
   measure_aof
   size_info=$(query_self INFO server persistence </dev/null)
   case $size_info in *aof_rewrites:[1-9]*) return 1 ;; *aof_enabled:*) ;; *) return 0 ;; esac

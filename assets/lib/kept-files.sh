@@ -94,20 +94,21 @@ record_history() {
   ({ sync "$history_file" 2>/dev/null || erase_history; } &) # a busy disk must not delay the end of the fence
 }
 
-# find_newest_files [LATER_FILE]: sets `newest_file` to the last file that the node wrote among those that it loads, or to
-# LATER_FILE if that has content. Sets `last_incr` to the last incremental AOF file with content, or to an empty string.
+# find_newest_files loaded|all: sets `newest_file` to the last file that the node wrote among those that it loads. `all` includes
+# the AOF files of an unfinished rewrite. Sets `last_incr` to the last incremental AOF file with content, or to an empty string.
 find_newest_files() {
   newest_file=$DATA_DIR/$RDB_FILE last_incr=''
   if loads_aof; then
     newest_file=''
+    read_manifest
     # shellcheck disable=SC3013 # dash and BusyBox support -nt
     for file in "$DATA_DIR/$AOF_DIR/$AOF_FILE".*.base.* "$DATA_DIR/$AOF_DIR/$AOF_FILE".*.incr.aof; do
-      [ -s "$file" ] || continue
+      [ -s "$file" ] && { [ "$1" = all ] || ! is_orphaned_aof "$file"; } || continue
       if [ -z "$newest_file" ] || ! [ "$newest_file" -nt "$file" ]; then newest_file=$file; fi
       case $file in *.incr.aof) if [ -z "$last_incr" ] || ! [ "$last_incr" -nt "$file" ]; then last_incr=$file; fi ;; esac
     done
   fi
-  [ ! -s "${1:-}" ] || newest_file=$1
+  if [ "$1" = all ] && [ -s "$temp_aof_file" ]; then newest_file=$temp_aof_file; fi
 }
 
 # read_last_stop: sets `last_stop` to how the node's last run ended: "crash", "power-cut", "clean-master" or "clean-replica".
@@ -146,7 +147,7 @@ describe_files() {
 # does not prevent the start; the other nodes then keep their files. Sets `start_number` for record_history.
 record_loaded_files() {
   read_history
-  find_newest_files
+  find_newest_files loaded
   start_number=$((start_number % 9 + 1))
   start_description=$kept_dir/start.$start_number
   { [ -d "$kept_dir" ] || mkdir -p "$kept_dir"; } && remove_files "$start_description" && [ ! -e "$start_description" ] &&
@@ -182,15 +183,15 @@ choose_set_number() {
   done
 }
 
-# keep_files: hard-links the node's files into a new set. An existing set is never changed, because it
-# may be the last copy of some writes. Fails if the set cannot be written. Runs in a subshell.
+# keep_files [rdb]: hard-links the node's files into a new set. An existing set is never changed, because it may be the last copy
+# of some writes. `rdb` includes and describes the RDB file even if the node has an AOF. Fails if the set cannot be written. Runs in a subshell.
 keep_files() (
   [ ! -e "$installed_file" ] || exit 0
   # A full resync also replaces an RDB file that the server does not load.
   # shellcheck disable=SC2030,SC2034 # for loads_aof, in this subshell only
-  if has_only_ignored_rdb; then prefers_rdb=yes; fi
+  if [ "${1:-}" = rdb ] || has_only_ignored_rdb; then prefers_rdb=yes; fi
   read_history
-  find_newest_files "$temp_aof_file"
+  find_newest_files all
   has_keys_on_disk && ! is_already_kept || exit 0
   choose_set_number
   new_set=$kept_dir/incomplete
@@ -210,6 +211,22 @@ has_same_history() {
   case $master_info in *role:master*"master_replid:$history_id"*) ;; *) return 1 ;; esac
 }
 
+# compare_rdb_with_master: prints "contained" if the master in `master_info` has all writes of the RDB file, "ahead" if it has continued
+# the file's history from an earlier offset, and otherwise nothing. Redis allows a partial resync by the same rule
+# (masterTryPartialResynchronization).
+compare_rdb_with_master() {
+  read_rdb_position
+  first_offset=${master_info##*second_repl_offset:}
+  first_offset=${first_offset%%[!0-9]*}
+  case $master_info in
+    *role:master*"master_replid:$rdb_repl_id"*) echo contained ;;
+    *role:master*"master_replid2:$rdb_repl_id"*)
+      is_number "$rdb_offset" && is_number "$first_offset" || return 0
+      if [ "$rdb_offset" -lt "$first_offset" ]; then echo contained; else echo ahead; fi
+      ;;
+  esac
+}
+
 # prepare_for_resync "HOST PORT": succeeds if a full resync from that master cannot destroy the last copy of a write.
 # From the third set on, it asks the master first, so that a crash loop without a supervisor does not fill the disk.
 prepare_for_resync() {
@@ -219,10 +236,12 @@ prepare_for_resync() {
       if loads_aof && [ "${is_aof_preserved:-}" = yes ]; then return 0; fi
       ;;
     clean-replica)
-      # Its master may have crashed before writing everything to disk. That does not matter if a running master has continued
-      # the same history, as in a rolling restart.
+      # Its master may have crashed before writing everything to disk, or a replica with fewer writes may have replaced it.
       if has_same_history "$1"; then return 0; fi
-      case $master_info in *role:master*"master_replid2:$history_id"*) return 0 ;; esac
+      case $(compare_rdb_with_master) in
+        contained) if has_current_rdb; then return 0; fi ;;
+        ahead) keep_files rdb; return ;;
+      esac
       ;;
   esac
   set -- "$1" "$kept_dir"/[1-9]*

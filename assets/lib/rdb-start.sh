@@ -53,7 +53,7 @@ prefer_newer_rdb() {
   if [ -e "$rdb_start_file" ] && [ -e "$starting_file" ] && [ -n "$(read_configured_master)" ] && has_data; then return 0; fi
   for file in "$DATA_DIR/$AOF_DIR/$AOF_FILE".*.base.* "$DATA_DIR/$AOF_DIR/$AOF_FILE".*.incr.aof; do
     # shellcheck disable=SC3013 # dash and BusyBox support -nt
-    if [ -s "$file" ] && [ "$file" -nt "$DATA_DIR/$RDB_FILE" ]; then return 0; fi
+    if [ -s "$file" ] && [ "$file" -nt "$DATA_DIR/$RDB_FILE" ] && ! is_orphaned_aof "$file"; then return 0; fi
   done
   prefers_rdb=yes
 }

@@ -25,7 +25,7 @@ export async function isAppendingToTruncatedAof(ctx: ObservingContext, id: NodeI
   const info = getPersistenceInfo(
     await withNodeConnection(ctx, id, (redis) => queryInfo(redis, "persistence")),
   );
-  return info.aofRewrites === 0 && fileBytes < (info.aofBytes ?? 0);
+  return (info.aofRewrites ?? 0) === 0 && fileBytes < (info.aofBytes ?? 0);
 }
 
 /**

@@ -238,6 +238,16 @@ describe("after a clean stop of the replica", () => {
   }
 
   it.each([
+    [50, DELETED],
+    [51, UNKNOWN],
+  ])("decides about its RDB file at offset %i after a promotion at offset 51", async (offset, expected) => {
+    const { write, check } = setUpCluster();
+    write(REPLICA, "1/description", `current clean-replica 0 old no old ${offset} - dump.rdb\n`);
+    write(MASTER, "history", "1 replica old\n1 master now old 51 300\n");
+    expect(await check()).toEqual(expected);
+  });
+
+  it.each([
     ["current clean-master", DELETED],
     ["outdated clean-master", NEWER],
     ["current clean-replica", NEWER],
