@@ -1,7 +1,8 @@
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, it } from "vitest";
-import { createCrashTrial, FAULT_NAMES } from "./crash-points/crash-trial.ts";
+import { createCrashTrial } from "./crash-points/crash-trial.ts";
+import { listFaults } from "./crash-points/inject-faults.ts";
 import type { Scenario } from "./crash-points/scenario.ts";
 import { SCENARIOS } from "./crash-points/scenarios.ts";
 import {
@@ -54,15 +55,13 @@ it("keeps the data and recovers after each fault at each crash point", async () 
   const scenarios = selectScenarios(options);
   const { server, seed } = options;
   // Each pass gives every point one fault, so a run that ends after the first pass has covered all points.
-  const passes = FAULT_NAMES.map((): Trial[] => []);
+  const passes: Trial[][] = [];
   for (const scenario of scenarios) {
     const points = await listCrashPoints(scenario, options);
     printLine(`${scenario.name}: ${points.length} crash points`);
     for (const [position, point] of points.entries())
-      for (const [pass, trials] of passes.entries()) {
-        const fault = FAULT_NAMES[(position + pass + seed) % FAULT_NAMES.length]!;
-        trials.push(createCrashTrial({ scenario, crash: { fault, point }, server, seed }));
-      }
+      for (const [pass, fault] of listFaults(scenario, position + seed).entries())
+        (passes[pass] ??= []).push(createCrashTrial({ scenario, crash: { fault, point }, server, seed }));
   }
   // The hash mixes the operations.
   const ordered = passes.flatMap((trials) => trials.toSorted((a, b) => hashText(a.id) - hashText(b.id)));

@@ -1,6 +1,7 @@
 import { tmpdir } from "node:os";
 import { expect, it } from "vitest";
-import { createCrashTrial, type FaultName } from "../faults/crash-points/crash-trial.ts";
+import { createCrashTrial } from "../faults/crash-points/crash-trial.ts";
+import type { FaultName } from "../faults/crash-points/inject-faults.ts";
 import { SCENARIOS } from "../faults/crash-points/scenarios.ts";
 import { runTrial } from "../faults/trial-results.ts";
 

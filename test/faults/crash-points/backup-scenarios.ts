@@ -2,7 +2,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { gunzipSync } from "node:zlib";
 import { renderAdvice } from "../../../src/base/remedy.ts";
-import { findMaster } from "../checker/cluster-under-test.ts";
+import { findMaster, withServer } from "../checker/cluster-under-test.ts";
 import { readData } from "../checker/inspect-servers.ts";
 import { listProcedures } from "../checker/read-advice.ts";
 import { DATA_SET_KEY } from "../checker/recording-clients.ts";
@@ -15,9 +15,9 @@ function createRestoreScenario(name: string, argument: string): Scenario {
     async prepare(stage) {
       const { cluster, checker } = stage;
       await fillCluster(stage);
-      await cluster.live.writeReplicated(DATA_SET_KEY, "restored");
+      await labelDataSet(stage, "restored");
       await runCommand(stage, "backup");
-      await cluster.live.writeReplicated(DATA_SET_KEY, "previous");
+      await labelDataSet(stage, "previous");
       await checker.clients.writeBatch(cluster.dataNodes[0]!, 20);
       checker.clients.start();
       if (argument !== "latest") await runCommand(stage, "restore", "latest");
@@ -106,3 +106,11 @@ export const BACKUP_SCENARIOS: Scenario[] = [
     },
   },
 ];
+
+/** Sets the label of the data set on all nodes. */
+async function labelDataSet({ cluster }: Stage, label: string): Promise<void> {
+  await withServer(cluster, cluster.dataNodes[0]!, async (redis) => {
+    await redis.set(DATA_SET_KEY, label);
+    await redis.wait(cluster.confirmingReplicas, 0);
+  });
+}

@@ -1,69 +1,29 @@
 import type { ChildProcess } from "node:child_process";
 import { setTimeout as delay } from "node:timers/promises";
 import type { CurrentServer } from "../../support/current-servers.ts";
-import { LiveCluster } from "../../support/live-cluster.ts";
 import { createSeededRandom } from "../../support/seeded-random.ts";
 import { Checker } from "../checker/checker.ts";
 import type { Violation } from "../checker/write-rules.ts";
 import { hashText, type Trial, type TrialContext } from "../trial-results.ts";
+import { FAULTS, resyncReplicas, type FaultName } from "./inject-faults.ts";
 import { LocalCluster } from "./local-cluster.ts";
-import { REPLICA, type Scenario, type Stage } from "./scenario.ts";
+import { LoopbackCluster } from "./loopback-cluster.ts";
+import type { Scenario, Stage } from "./scenario.ts";
 
 /** Saves are slow, so that faults land inside syncs and rewrites. Operations shorten an `info` period above 500 ms. */
-const CLUSTER_YAML = `redis: { port: BASE, replicas: 2, config: { rdb-key-save-delay: 1000 } }
-sentinel: { port: SENTINELS, downAfter: 5s, failoverTimeout: 5s, periods: { info: 1s, publish: 1s, tilt: 5s } }
+const CLUSTER_YAML = `redis: { config: { rdb-key-save-delay: 1000 } }
+sentinel: { downAfter: 5s, failoverTimeout: 5s, periods: { info: 1s, publish: 1s, tilt: 5s } }
 `;
-
-/** The age of the writes that a crashed master may not have written to its AOF or sent to a replica. */
-const UNSAFE_WRITE_AGE_MS = 2_000;
 
 /** The servers keep running while the command is blocked, so a delayed fault lands inside the work that it has requested. */
 const MAX_FAULT_DELAY_MS = 300;
-
-interface FaultContext extends Stage {
-  command: ChildProcess;
-  log: (line: string) => void;
-}
-
-const FAULTS = {
-  async "kill-command"({ cluster, command, random, log }: FaultContext) {
-    if (random() < 0.5) {
-      log("killing the supervisor too");
-      await cluster.killSupervisor();
-    }
-    command.kill("SIGKILL");
-  },
-
-  async "crash-host"({ cluster, checker, command, random, log }: FaultContext) {
-    const [from, openFiles] = [Date.now() - UNSAFE_WRITE_AGE_MS, cluster.listOpenAofFiles()];
-    command.kill("SIGKILL");
-    await cluster.crashHost();
-    checker.allowLoss({ from, to: Date.now(), keepsConfirmed: false });
-    if (random() < 0.5) return;
-    log("appending null bytes to the open AOF files");
-    cluster.padAofFiles(openFiles);
-  },
-
-  // These name the roles at the start of the trial.
-  "lose-master-disk": (context: FaultContext) => loseDisk(context, "redis-master"),
-  "lose-replica-disk": (context: FaultContext) => loseDisk(context, REPLICA),
-};
-
-/** The command continues after this fault. */
-async function loseDisk({ cluster, checker }: FaultContext, node: string): Promise<void> {
-  const from = Date.now() - UNSAFE_WRITE_AGE_MS;
-  await cluster.loseDisk(node);
-  checker.allowLoss({ from, to: Date.now(), keepsConfirmed: true });
-}
-
-export type FaultName = keyof typeof FAULTS;
-export const FAULT_NAMES = Object.keys(FAULTS) as FaultName[];
 
 export interface CrashTrialSettings {
   scenario: Scenario;
   /** Null runs the operation undisturbed. */
   crash: { fault: FaultName; point: string } | null;
   server: CurrentServer | null;
+  /** A multiple of 3 starts the operation just after a full resync. */
   seed: number;
   /** Receives each crash point that the command passes. */
   onPoint?: (name: string) => void;
@@ -78,10 +38,10 @@ export function createCrashTrial(settings: CrashTrialSettings): Trial {
     id,
     async run({ log, artifactDir }) {
       const yaml = CLUSTER_YAML + (server?.yaml ?? "") + ((await scenario.getYaml?.()) ?? "");
-      const cluster = new LocalCluster(await LiveCluster.create(yaml));
+      const cluster = await (scenario.isOnHosts ? LoopbackCluster : LocalCluster).create(yaml);
       const cleanups = [() => cluster.destroy(artifactDir)];
       try {
-        await cluster.live.up({ supervisor: true });
+        await cluster.start();
         const random = createSeededRandom(hashText(id));
         const checker = await Checker.create(cluster, log, random);
         cleanups.push(() => checker.clients.stop());
@@ -101,12 +61,13 @@ export function createCrashTrial(settings: CrashTrialSettings): Trial {
 
 async function runOperation(
   stage: Stage,
-  { scenario, crash, onPoint }: CrashTrialSettings,
+  { scenario, crash, seed, onPoint }: CrashTrialSettings,
   log: TrialContext["log"],
 ): ReturnType<Trial["run"]> {
   const { cluster, checker, random } = stage;
   const operation = await scenario.prepare(stage);
   await checker.clients.waitForWrite();
+  if (seed % 3 === 0) await resyncReplicas(stage);
   let isReached = crash === null;
   let wasKilled = false;
   const handlePoint = async (name: string, command: ChildProcess) => {

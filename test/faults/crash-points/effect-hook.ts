@@ -1,13 +1,20 @@
 // Loaded into a Vedette command with `node --require`, so that Vedette itself contains no crash point. It reports each
 // effect of the command on descriptor 3. After the selected effect, it blocks the process until the harness answers.
 import childProcess from "node:child_process";
+import { subscribe } from "node:diagnostics_channel";
 import fs from "node:fs";
+import type { ClientRequest } from "node:http";
 import { Socket } from "node:net";
 import { relative, resolve } from "node:path";
-import { describeFileEffect, describeRedisEffect, type HookSettings } from "./effect-names.ts";
+import {
+  describeAgentEffect,
+  describeFileEffect,
+  describeRedisEffect,
+  type HookSettings,
+} from "./effect-names.ts";
 
 const CHANNEL_FD = 3;
-const { dir, serverByPort, point } = JSON.parse(process.env["EFFECT_HOOK"]!) as HookSettings;
+const { dir, serverByAddress, point } = JSON.parse(process.env["EFFECT_HOOK"]!) as HookSettings;
 const counts = new Map<string, number>();
 
 /** The functions that change files, and the position of the changed path among their arguments. */
@@ -76,7 +83,7 @@ for (const [method, pathIndex] of Object.entries(FILE_FUNCTIONS)) {
   const describe = (args: unknown[]) => {
     const path = args[pathIndex];
     if (typeof path !== "string" || (method === "rm" && !fs.existsSync(path))) return null;
-    if (method === "rename" && path.endsWith("/plans/last.json")) return describeStep(String(args[0]));
+    if (method === "rename" && /\/plans[/+]last\.json$/.test(path)) return describeStep(String(args[0]));
     if (method === "rename" && hasSameContent(String(args[0]), path)) return null;
     return describeFileEffect(method, relative(dir, resolve(path)), process.pid);
   };
@@ -85,7 +92,8 @@ for (const [method, pathIndex] of Object.entries(FILE_FUNCTIONS)) {
 }
 
 observeCalls(Socket.prototype, "write", ([data], socket) => {
-  const server = serverByPort[(socket as Socket).remotePort ?? 0];
+  const { remoteAddress, remotePort } = socket as Socket;
+  const server = serverByAddress[`${remoteAddress}:${remotePort}`];
   return server === undefined ? null : describeRedisEffect(String(data), server);
 });
 observeCalls(process, "kill", ([, signal = "SIGTERM"]) =>
@@ -94,5 +102,9 @@ observeCalls(process, "kill", ([, signal = "SIGTERM"]) =>
 observeCalls(childProcess, "spawn", ([, , options]) =>
   (options as childProcess.SpawnOptions | undefined)?.detached ? "start a process" : null,
 );
+subscribe("http.client.response.finish", (message) => {
+  const { path, host } = (message as { request: ClientRequest }).request;
+  reportEffect(describeAgentEffect(path, host));
+});
 
 reportEffect("launch");

@@ -4,7 +4,7 @@
 export interface HookSettings {
   /** The cluster's directory. A file change outside it is not a crash point. */
   dir: string;
-  serverByPort: Record<number, string>;
+  serverByAddress: Record<string, string>;
   /** The crash point at which the command blocks, or null. */
   point: string | null;
 }
@@ -37,6 +37,14 @@ export function describeRedisEffect(resp: string, server: string): string | null
     : `${[...new Set(names)].join(", ")} on ${server}`;
 }
 
+/** As with Redis commands, a method that is not listed counts as changing. A lock expires by itself. */
+const READING_AGENT_CALL = /^\/(locks|records)\/|\/(get|list|read|is|has|find|inspect|measure)([A-Z]\w*)?$/;
+
+/** Names a call that an agent has completed, or returns null if it changes nothing. `path` is `/PART/METHOD`. */
+export function describeAgentEffect(path: string, address: string): string | null {
+  return READING_AGENT_CALL.test(path) ? null : `call ${path.slice(1)} on ${address}`;
+}
+
 /**
  * Names a change of a file, or returns null for a temporary file, a log or a lock, which ends with its process.
  * @param path relative to the cluster's directory
@@ -44,6 +52,6 @@ export function describeRedisEffect(resp: string, server: string): string | null
 export function describeFileEffect(method: string, path: string, pid: number): string | null {
   const isTemporary = /\.\d{4,}$|\/\.tmp-|\/work(\/|$)/.test(path) || path.includes(`.${pid}.`);
   if (isTemporary || /^\.\.\/|\/run\/locks\/|\.log$/.test(path)) return null;
-  const name = path.replace(/^\.vedette\/[^/]+\//, "").replaceAll(/[\da-f]{8,}(-\d+)*|\d{4,}/g, "N");
+  const name = path.replace(/^(\.vedette|state)\/[^/]+\//, "").replaceAll(/[\da-f]{8,}(-\d+)*|\d{4,}/g, "N");
   return `${method} ${name}`;
 }

@@ -1,6 +1,6 @@
 import type { Checker } from "../checker/checker.ts";
 import type { CommandRecord } from "../checker/operator.ts";
-import type { LocalCluster } from "./local-cluster.ts";
+import type { ProcessCluster } from "./process-cluster.ts";
 
 /** The number of keys before the clients start. With the slow saves of the trials, a save of them takes half a second. */
 export const INITIAL_KEYS = 500;
@@ -9,7 +9,7 @@ export const INITIAL_KEYS = 500;
 export const REPLICA = "redis-slave-1";
 
 export interface Stage {
-  cluster: LocalCluster;
+  cluster: ProcessCluster;
   checker: Checker;
   random: () => number;
   /** Registers work to do at the end of the trial. */
@@ -30,6 +30,8 @@ export interface Scenario {
   name: string;
   /** True if it uses the Redis on `PATH` next to the cluster, which must then run the same server. */
   needsInstalledServer?: boolean;
+  /** True for the hosts runtime instead of the local one. */
+  isOnHosts?: boolean;
   /** Returns additional keys of `vedette.yaml`. */
   getYaml?: () => Promise<string>;
   /** Brings a new, empty cluster into the state before the operation, and starts the clients. */

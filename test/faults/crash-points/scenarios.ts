@@ -5,6 +5,7 @@ import { openConnection, type Credentials, type Server } from "../checker/cluste
 import { queryInfoField } from "../checker/inspect-servers.ts";
 import { ADOPTION_SCENARIOS } from "./adoption-scenarios.ts";
 import { BACKUP_SCENARIOS } from "./backup-scenarios.ts";
+import type { LoopbackCluster } from "./loopback-cluster.ts";
 import { hasFinding, REPLICA, runCommand, startLoad, type Scenario, type Stage } from "./scenario.ts";
 
 const listServers = ({ cluster }: Stage) => [...cluster.dataNodes, ...cluster.sentinels];
@@ -83,6 +84,28 @@ function createRotationScenario(name: string, args: string[]): Scenario {
   };
 }
 
+const REPLACE_HOST: Scenario = {
+  name: "replace-host",
+  isOnHosts: true,
+  async prepare(stage) {
+    const cluster = stage.cluster as LoopbackCluster;
+    await startLoad(stage);
+    await cluster.replaceLastHost();
+    return {
+      args: ["up"],
+      // A Sentinel that still counts the old host needs more votes for a failover.
+      async listFalseClaims() {
+        const lines = await Promise.all(
+          cluster.sentinels.map((each) => queryInfoField(cluster, each, "master0")),
+        );
+        return lines
+          .filter((line) => !line?.includes("sentinels=3"))
+          .map((line) => `a Sentinel reports ${line}`);
+      },
+    };
+  },
+};
+
 export const SCENARIOS: readonly Scenario[] = [
   SWITCHOVER,
   {
@@ -99,4 +122,6 @@ export const SCENARIOS: readonly Scenario[] = [
   createRotationScenario("rotate-commit", ["rotate", "--commit", "--force"]),
   ...BACKUP_SCENARIOS,
   ...ADOPTION_SCENARIOS,
+  REPLACE_HOST,
+  { ...BACKUP_SCENARIOS.find(({ name }) => name === "restore")!, name: "restore-hosts", isOnHosts: true },
 ];
