@@ -62,7 +62,6 @@ export const TEST_START_ORDER = [
   "test/integration/stale-master-demotion.test.ts",
   "test/integration/double-failures.test.ts",
   "test/integration/endless-scripts.test.ts",
-  "test/integration/soak.test.ts",
   "test/integration/node-host.test.ts",
   "test/integration/alert-rules.test.ts",
   "test/integration/sentinel-connector-tls.test.ts",

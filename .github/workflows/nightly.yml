@@ -57,6 +57,7 @@ jobs:
   seeded-defects:
     uses: ./.github/workflows/run.yml
     with:
+      starts-hosts: true
       command: make test-faults ARGS=seeded-defects
 
   # Each run uses new seeds. The empty server is Debian's Redis.

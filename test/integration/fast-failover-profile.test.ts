@@ -94,7 +94,6 @@ describe("the fast failover profile", () => {
   });
 });
 
-// `make soak SOAK_FAILOVERS=50` repeats this test 50 times.
 it(
   "fails over exactly once for each kill, hang and hang-then-kill",
   { ...EXTENDED, timeout: 300_000 },

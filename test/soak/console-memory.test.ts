@@ -6,8 +6,7 @@ import { openBrowser } from "../support/browser.ts";
 import { reserveTestPorts, LiveCluster } from "../support/live-cluster.ts";
 import { inspectAuxServices } from "../../src/runtimes/interface/aux-service-host.ts";
 
-const minutes = Number(process.env["SOAK_CONSOLE"] ?? 0);
-
+const TEST_MINUTES = 10;
 const MINUTE_MS = 60_000;
 /** Maximum resident set size of the console process, including shared memory, in bytes. */
 const MAX_CONSOLE_RSS_BYTES = 80_000_000;
@@ -19,9 +18,8 @@ const MAX_HEAP_GROWTH_FACTOR = 1.5;
  */
 const CONSECUTIVE_SAMPLES = 3;
 
-// Run with `make soak SOAK_CONSOLE=60`, which replaces the default random-fault soak test.
-it.runIf(minutes > 0)(
-  `does not leak memory with a page open for ${minutes} minutes and one failover per minute`,
+it(
+  `does not leak memory with a page open for ${TEST_MINUTES} minutes and one failover per minute`,
   { timeout: 0 },
   async () => {
     const port = await reserveTestPorts(1);
@@ -56,7 +54,7 @@ it.runIf(minutes > 0)(
         return isLarger || rssBytes > MAX_CONSOLE_RSS_BYTES ? { taken: rssBytes, sizes } : null;
       };
       const grown = await pollUntil(detectMemoryGrowth, {
-        timeoutMs: minutes * MINUTE_MS,
+        timeoutMs: TEST_MINUTES * MINUTE_MS,
         intervalMs: MINUTE_MS,
       });
       expect(grown).toBeNull();

@@ -1,8 +1,5 @@
 import { describe } from "vitest";
 import { DOCKER_SCENARIO_IDS, defineDockerDrillTests } from "../support/docker-drills.ts";
-import { isSpecificSoakSelected } from "../support/soak-mode.ts";
 
 // `make test` runs only the scenarios whose faults are injected differently in containers.
-describe.skipIf(isSpecificSoakSelected)("all drill scenarios in containers", () =>
-  defineDockerDrillTests(DOCKER_SCENARIO_IDS),
-);
+describe("all drill scenarios in containers", () => defineDockerDrillTests(DOCKER_SCENARIO_IDS));

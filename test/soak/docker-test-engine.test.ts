@@ -9,12 +9,11 @@ import { importRedisImage } from "../support/docker-image.ts";
 import { listEnginePids } from "../support/docker-orphans.ts";
 import { allocateTestSubnet, dockerSkipReason } from "../support/docker-setup.ts";
 import { reserveTestPorts } from "../support/live-cluster.ts";
-import { isSpecificSoakSelected } from "../support/soak-mode.ts";
 import { ENGINE_IMAGES } from "../../src/config/settings/default-images.ts";
 
 const IMAGE = ENGINE_IMAGES.redis;
 
-describe.skipIf(isSpecificSoakSelected || dockerSkipReason !== null)(
+describe.skipIf(dockerSkipReason !== null)(
   `Docker engine for tests (${dockerSkipReason ?? "Docker"})`,
   () => {
     let engines: DockerEngine[];

@@ -3,11 +3,10 @@ import { DRILL_SCENARIOS } from "../../src/features/drills/drill-scenarios.ts";
 import { interruptDrillAtFault, expectDrillCleanedUp } from "../support/drill-helpers.ts";
 import { LiveCluster, SHORT_DOWN_AFTER_YAML, THREE_REPLICAS_YAML } from "../support/live-cluster.ts";
 import { restartMasterDuringFailover } from "../support/restart-during-failover.ts";
-import { isSpecificSoakSelected } from "../support/soak-mode.ts";
 
 // Long versions of live tests that `make test` runs for only a few rounds.
 
-it.skipIf(isSpecificSoakSelected)(
+it(
   "loses no confirmed write when the old master returns during a failover, 20 times",
   { timeout: 0 },
   async () => {
@@ -20,25 +19,21 @@ it.skipIf(isSpecificSoakSelected)(
   },
 );
 
-it.skipIf(isSpecificSoakSelected)(
-  "reverts the faults of every drill when it is interrupted",
-  { timeout: 0 },
-  async () => {
-    const cluster = await LiveCluster.createAndStart(THREE_REPLICAS_YAML + SHORT_DOWN_AFTER_YAML, {
-      supervisor: true,
-    });
-    const unmetNeeds = ["small-disk", "network", "disposable"];
-    try {
-      for (const { id } of DRILL_SCENARIOS.filter(
-        ({ requirements }) => !requirements.some((need) => unmetNeeds.includes(need)),
-      )) {
-        await cluster.waitForConvergence();
-        await cluster.writeReplicated("user:1", "kept");
-        await interruptDrillAtFault(cluster, id);
-        await expectDrillCleanedUp(cluster);
-      }
-    } finally {
-      await cluster.destroy();
+it("reverts the faults of every drill when it is interrupted", { timeout: 0 }, async () => {
+  const cluster = await LiveCluster.createAndStart(THREE_REPLICAS_YAML + SHORT_DOWN_AFTER_YAML, {
+    supervisor: true,
+  });
+  const unmetNeeds = ["small-disk", "network", "disposable"];
+  try {
+    for (const { id } of DRILL_SCENARIOS.filter(
+      ({ requirements }) => !requirements.some((need) => unmetNeeds.includes(need)),
+    )) {
+      await cluster.waitForConvergence();
+      await cluster.writeReplicated("user:1", "kept");
+      await interruptDrillAtFault(cluster, id);
+      await expectDrillCleanedUp(cluster);
     }
-  },
-);
+  } finally {
+    await cluster.destroy();
+  }
+});

@@ -2,7 +2,6 @@ import { expect, it } from "vitest";
 import { bringClusterDown } from "../../src/features/lifecycle/down.ts";
 import { reinitReplica } from "../../src/features/lifecycle/reinit.ts";
 import { LiveCluster } from "../support/live-cluster.ts";
-import { isSpecificSoakSelected } from "../support/soak-mode.ts";
 import { NODE_STOP_TIMEOUT_MS, SETTLE_TIMEOUT_MS } from "../../src/engine/common-steps.ts";
 
 /** Delay for loading or saving one key, in µs. */
@@ -13,7 +12,7 @@ const KEY_DELAY_US = 2_000;
  */
 const KEY_COUNT = Math.ceil((Math.max(SETTLE_TIMEOUT_MS, NODE_STOP_TIMEOUT_MS) * 1.2 * 1000) / KEY_DELAY_US);
 
-it.skipIf(isSpecificSoakSelected)(
+it(
   "completes saves, loads and full resyncs that take longer than every timeout",
   { timeout: 0 },
   async () => {

@@ -1,8 +1,7 @@
 import { expect, it, onTestFinished } from "vitest";
 import { LOW_MAXCLIENTS_YAML, LiveCluster, THREE_REPLICAS_YAML } from "../support/live-cluster.ts";
 import { WriteProber } from "../support/write-prober.ts";
-import { isSpecificSoakSelected } from "../support/soak-mode.ts";
-import { createFullSentinelsFault } from "../support/soak-external-faults.ts";
+import { killMasterWithFullSentinels } from "../support/full-sentinels.ts";
 import { TrackingWriter } from "../support/tracking-writer.ts";
 
 /**
@@ -12,38 +11,35 @@ import { TrackingWriter } from "../support/tracking-writer.ts";
 const MAX_FAILOVERS = 25;
 const UNREACHABLE_SENTINEL = "redis-sentinel-3";
 
-it.skipIf(isSpecificSoakSelected)(
-  "ends with one master and all confirmed writes when two Sentinels lead the same failover",
-  async () => {
-    const yaml = `${THREE_REPLICAS_YAML}${LOW_MAXCLIENTS_YAML}supervisor: { restarts: 50, window: 60s }\n`;
-    const cluster = await LiveCluster.createAndStart(yaml, { supervisor: true });
-    const writer = new TrackingWriter(cluster).start();
-    onTestFinished(async () => {
-      await writer.stop();
-      await cluster.destroy();
-    });
+it("ends with one master and all confirmed writes when two Sentinels lead the same failover", async () => {
+  const yaml = `${THREE_REPLICAS_YAML}${LOW_MAXCLIENTS_YAML}supervisor: { restarts: 50, window: 60s }\n`;
+  const cluster = await LiveCluster.createAndStart(yaml, { supervisor: true });
+  const writer = new TrackingWriter(cluster).start();
+  onTestFinished(async () => {
+    await writer.stop();
+    await cluster.destroy();
+  });
 
-    let promotedCount = 0;
-    for (let failovers = 0; promotedCount < 2 && failovers < MAX_FAILOVERS; failovers++) {
-      await writer.waitForWrite();
-      const master = await cluster.getMaster();
-      // Restart this Sentinel so that it reaches `maxclients` before the other Sentinels reconnect to it. They
-      // then cannot request its vote.
-      await cluster.runtime.control.injectFault(UNREACHABLE_SENTINEL, "kill");
-      await cluster.waitFor("the Sentinel has exited", ({ sentinels }) => sentinels.some(({ up }) => !up));
-      await cluster.waitFor("the Sentinel has restarted", ({ sentinels }) => sentinels.every(({ up }) => up));
-      const prober = new WriteProber(cluster).start(
-        cluster.listDataNodeIds().filter((node) => node !== master),
-      );
-      onTestFinished(() => prober.stop());
-      await createFullSentinelsFault(cluster, master, () => 0.8).inject();
-      await cluster.waitForNewMaster(master);
-      await cluster.waitForConvergence();
-      await prober.stop();
-      promotedCount = new Set(prober.accepted.map(({ node }) => node)).size;
-      expect(await writer.findLostWrites()).toEqual([]);
-    }
-    expect(promotedCount).toBe(2);
-    expect(writer.confirmed.length).toBeGreaterThan(0);
-  },
-);
+  let promotedCount = 0;
+  for (let failovers = 0; promotedCount < 2 && failovers < MAX_FAILOVERS; failovers++) {
+    await writer.waitForWrite();
+    const master = await cluster.getMaster();
+    // Restart this Sentinel so that it reaches `maxclients` before the other Sentinels reconnect to it. They
+    // then cannot request its vote.
+    await cluster.runtime.control.injectFault(UNREACHABLE_SENTINEL, "kill");
+    await cluster.waitFor("the Sentinel has exited", ({ sentinels }) => sentinels.some(({ up }) => !up));
+    await cluster.waitFor("the Sentinel has restarted", ({ sentinels }) => sentinels.every(({ up }) => up));
+    const prober = new WriteProber(cluster).start(
+      cluster.listDataNodeIds().filter((node) => node !== master),
+    );
+    onTestFinished(() => prober.stop());
+    await killMasterWithFullSentinels(cluster, master, 8_000);
+    await cluster.waitForNewMaster(master);
+    await cluster.waitForConvergence();
+    await prober.stop();
+    promotedCount = new Set(prober.accepted.map(({ node }) => node)).size;
+    expect(await writer.findLostWrites()).toEqual([]);
+  }
+  expect(promotedCount).toBe(2);
+  expect(writer.confirmed.length).toBeGreaterThan(0);
+});

@@ -38,12 +38,11 @@ const MAX_SECOND_CRASH_DELAY_MS = 1_500;
 export async function runDoubleCrashSoak(options: {
   seed: number;
   rounds: number;
-  yaml: string;
   log: (line: string) => void;
 }): Promise<DoubleCrashResult[]> {
   const random = createSeededRandom(options.seed);
   const cluster = await LiveCluster.create(
-    `${THREE_REPLICAS_YAML}sentinel: { port: SENTINELS, periods: { tilt: 3s } }\nsupervisor: { restarts: 1000, window: 60s }\n${options.yaml}`,
+    `${THREE_REPLICAS_YAML}sentinel: { port: SENTINELS, periods: { tilt: 3s } }\nsupervisor: { restarts: 1000, window: 60s }\n`,
   );
   const results: DoubleCrashResult[] = [];
   try {
@@ -62,7 +61,7 @@ export async function runDoubleCrashSoak(options: {
     await writer.stop();
     return results;
   } catch (error) {
-    throw new Error(`replay with SOAK_SEED=${options.seed}\n${cluster.collectLogs()}`, { cause: error });
+    throw new Error(cluster.collectLogs(), { cause: error });
   } finally {
     await cluster.destroy();
   }

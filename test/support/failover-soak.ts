@@ -77,12 +77,9 @@ export async function runFailoverSoak(options: {
       order,
     );
   } catch (error) {
-    throw new Error(
-      `replay with SOAK_SEED=${options.seed}\n${readSupervisorLog(cluster)}\n${cluster.collectLogs()}`,
-      {
-        cause: error,
-      },
-    );
+    throw new Error(`${readSupervisorLog(cluster)}\n${cluster.collectLogs()}`, {
+      cause: error,
+    });
   } finally {
     await cluster.destroy();
   }

@@ -21,10 +21,7 @@ import type { SupervisableRuntime } from "../../src/runtimes/runtime.ts";
 import { inspectAuxServices } from "../../src/runtimes/interface/aux-service-host.ts";
 import { formatLogTail } from "../../src/runtimes/local/process-launcher.ts";
 
-/**
- * The security settings for live tests, from `TEST_SECURITY`. For example, `make soak` sets it to
- * `{ auth: acl, tls: on }`.
- */
+/** The security settings for live tests, from `TEST_SECURITY`, such as `{ auth: acl, tls: on }`. */
 const SECURITY_YAML = process.env["TEST_SECURITY"] ? `security: ${process.env["TEST_SECURITY"]}\n` : "";
 
 /**
