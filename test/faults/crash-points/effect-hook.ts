@@ -66,10 +66,9 @@ function observeCalls(
 
 /** Returns the step that a new version of the journal marks as done. */
 function describeStep(journalFile: string): string | null {
-  const { state, steps } = JSON.parse(fs.readFileSync(journalFile, "utf8")) as {
-    state: string;
-    steps: { do: string; node?: string; done: boolean }[];
-  };
+  type Journal = { state: string; steps: { do: string; node?: string; done: boolean }[] };
+  const record = JSON.parse(fs.readFileSync(journalFile, "utf8")) as Journal | { value: Journal };
+  const { state, steps } = "value" in record ? record.value : record; // a host wraps its records
   const step = steps.findLast(({ done }) => done);
   return state === "running" && step !== undefined ? `step ${step.do} ${step.node ?? ""}`.trim() : null;
 }
