@@ -3,7 +3,7 @@ import { describe, expect, it } from "vitest";
 
 /** Runs shell code that stubs the queries of the shutdown hook, and returns its output. */
 function runHookCode(code: string, env: Record<string, string>): string {
-  const script = `. assets/lib/shutdown-switchover.sh\n${code}`;
+  const script = `. assets/lib/shutdown-switchover.sh\nread_clock() { now=0; }\n${code}`;
   const options = { encoding: "utf8", env: { PATH: process.env["PATH"], nl: "\n", ...env } } as const;
   return execFileSync("sh", ["-uc", script], options).trim();
 }
@@ -14,7 +14,7 @@ describe("await_replicas_in_sync", () => {
     query_self() { printf '%s\n' "$INFO"; }
     sleep() { :; }
     role_queries='' replica_count=1
-    await_replicas_in_sync
+    await_replicas_in_sync || lagging_count=demoted
     echo "$lagging_count"`;
   const formatInfo = (replicaOffset: number) =>
     `role:master\r\nslave0:ip=10.0.0.2,port=6379,state=online,offset=${replicaOffset},lag=0\r\nmaster_repl_offset:7\r`;
@@ -25,9 +25,31 @@ describe("await_replicas_in_sync", () => {
     ["the replica stays behind", "1", "OK", formatInfo(6)],
     ["the master refuses the pause", "1", "NOPERM this user has no permissions", formatInfo(7)],
     ["the master refuses all commands", "1", MAX_CLIENTS, MAX_CLIENTS],
+    ["a failover has demoted the node", "demoted", "OK", "role:slave\r\nmaster_repl_offset:7\r"],
     ["the master does not reply", "1", "", ""],
   ])("if %s, sets lagging_count to %s", (_, expected, PAUSE_REPLY, INFO) => {
     expect(runHookCode(SCRIPT, { REDIS_NODES: "redis-1 10.0.0.2 6379", PAUSE_REPLY, INFO })).toBe(expected);
+  });
+});
+
+describe("await_successor", () => {
+  /** Each attempt takes 3 s. */
+  const SCRIPT = `
+    send_to_self() { printf '%s\n' OK "$ROLE"; }
+    read_clock() { now=$((seconds * 100)); }
+    sleep() { seconds=$((seconds + 3)); }
+    role_queries='' seconds=0
+    await_successor || successor=none
+    echo "$successor after $seconds s"`;
+
+  it("gives up by time if the attempts are slow", () => {
+    expect(runHookCode(SCRIPT, { ROLE: "master\n7" })).toBe("none after 21 s");
+  });
+
+  it("ends once the node is a replica, although no other node replies", () => {
+    expect(runHookCode(SCRIPT, { ROLE: "slave\n10.0.0.2\n6379\nconnect\n-1" })).toBe(
+      "10.0.0.2 6379 after 0 s",
+    );
   });
 });
 

@@ -95,10 +95,8 @@ finish_leading_failover() {
   # the hook returns, for 30 s or until the server exits.
   (query_timeout=30 && query_self -r 30 -i 1 CLIENT SETNAME "$TERMINATING_CLIENT_NAME") </dev/null >/dev/null 2>&1 &
   sleep 3
-  tries=0
-  while [ "$tries" -lt 25 ]; do
-    case $(query_self SENTINEL MASTER "$MASTER_NAME") in *failover_in_progress*) ;; *) break ;; esac
-    tries=$((tries + 1))
-    sleep 0.2
+  limit_retries 25 15
+  while :; do
+    case $(query_self SENTINEL MASTER "$MASTER_NAME") in *failover_in_progress*) await_retry 0.2 || break ;; *) break ;; esac
   done
 }

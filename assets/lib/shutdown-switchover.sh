@@ -12,6 +12,21 @@ PAUSE_MS=15000
 # A Sentinel has a client with this name while its pod is terminating; see finish_leading_failover.
 TERMINATING_CLIENT_NAME=vedette-terminating
 
+# limit_retries COUNT SECONDS: starts a loop that uses await_retry. The count ends it on an idle host, and the time on an overloaded
+# one, where each attempt can take seconds.
+limit_retries() {
+  read_clock
+  retries_left=$1 retry_deadline=$((now + $2 * 100))
+}
+
+# await_retry SECONDS: sleeps, or fails if the loop has reached one of its limits.
+await_retry() {
+  read_clock
+  [ "$retries_left" -gt 0 ] && [ "$now" -lt "$retry_deadline" ] || return 1
+  retries_left=$((retries_left - 1))
+  sleep "$1"
+}
+
 # parse_replicas INFO: reads the replicas from the reply to INFO replication.
 # Sets `replica_count` (online replicas) and `role_queries`, a redis-cli script that prints the address and ROLE of
 # each. The script omits replicas with a lag above 2 s, which could use up the timeout, and unmanaged replicas, which
@@ -24,12 +39,13 @@ parse_replicas() {
 }
 
 # pause_writes TIMEOUT: starts or renews the write pause, and sets `lagging_count` to the number of replicas that are not
-# known to have reached the master's offset, or to 1 if the pause or the offset is not confirmed. TIMEOUT limits the
+# known to have reached the master's offset, or to 1 if the role, the pause or the offset is not confirmed. TIMEOUT limits the
 # queries (s). Queries the replicas directly, because they report their offset only once per second, and a paused master
 # does not request it (beforeSleep in the Redis source).
 pause_writes() {
   lagging_count=$(query_timeout=$1 && send_to_self "CLIENT PAUSE $PAUSE_MS WRITE" 'INFO replication' "$role_queries" | awk -F '[,=]' '
     NR == 1 { is_paused = ($0 == "OK") }
+    /^role:slave/ { is_paused = 0 }
     sub(/^master_repl_offset:/, "") { offset = $0 }
     /^slave[0-9]+:.*state=online/ { offsets[$2 " " $4] = $8 }
     $1 == "node" { address = $2 " " $3 }
@@ -38,17 +54,15 @@ pause_writes() {
 }
 
 # await_replicas_in_sync: pauses writes, and retries up to 40 times, 50 ms apart, until `lagging_count` is 0. Stops early
-# if this node no longer replies, and then leaves `lagging_count` above 0.
+# if this node no longer replies, and then leaves `lagging_count` above 0. Fails if this node has become a replica.
 await_replicas_in_sync() {
   # The first timeout is short, because the list may include a pod that has just exited, and a connection to it hangs.
   # Two timeouts together must be shorter than that of connect_to_leader.
   pause_writes 1
-  tries=0
-  while [ "$lagging_count" -gt 0 ] && [ "$tries" -lt 40 ]; do
-    tries=$((tries + 1))
-    sleep 0.05
+  limit_retries 40 15
+  while [ "$lagging_count" -gt 0 ] && await_retry 0.05; do
     current_info=$(query_self INFO replication) # a replica may have become unreachable
-    case $current_info in *role:*) parse_replicas "$current_info" ;; *) return 0 ;; esac
+    case $current_info in *role:slave*) return 1 ;; *role:*) parse_replicas "$current_info" ;; *) return 0 ;; esac
     pause_writes 2
   done
 }
@@ -176,10 +190,12 @@ propagate_decision() {
   while read -r _ <&5; do :; done
 }
 
-# find_successor: renews the write pause, and succeeds if one of the replicas has become master. Sets `successor` to its
-# "HOST PORT".
+# find_successor: renews the write pause, and succeeds if this node has been demoted or one of the replicas has become master.
+# Sets `successor` to the new master's "HOST PORT".
 find_successor() {
-  successor=$(send_to_self "CLIENT PAUSE $PAUSE_MS WRITE" "$role_queries" | awk -F, '$1 == "node" { address = $2 " " $3; getline; if ($1 == "master") { print address; exit } }')
+  successor=$(send_to_self "CLIENT PAUSE $PAUSE_MS WRITE" ROLE "$role_queries" | awk -F, '
+    NR == 2 && $1 == "slave" { getline host; getline; print host, $1; exit }
+    $1 == "node" { address = $2 " " $3; getline; if ($1 == "master") { print address; exit } }')
   [ -n "$successor" ]
 }
 
@@ -189,13 +205,11 @@ find_successor() {
 # a hold, and set_restart_hold does the reverse, so at least one of them detects the other.
 should_switch_over() {
   true >"$leaving_file"
-  tries=0
+  limit_retries 50 20
   while info=$(query_self INFO replication); do
     case $info in *role:master*) ;; *) break ;; esac
     # Limit the wait, because a switchover that was killed leaves its hold behind.
-    is_hold_active && [ "$tries" -lt 50 ] || return 0
-    tries=$((tries + 1))
-    sleep 0.2
+    is_hold_active && await_retry 0.2 || return 0
   done
   return 1
 }
@@ -204,21 +218,14 @@ should_switch_over() {
 # down together, that may be this node. If it stopped before any Sentinel had recorded its promotion, it would refuse to
 # start again, because its role would be newer than the Sentinels' view.
 await_pending_failover() {
-  tries=0
-  while poll_sentinels_within 1 && [ "$failover_pending" = yes ] && [ "$tries" -lt 15 ]; do
-    tries=$((tries + 1))
-    sleep 0.2
-  done
+  limit_retries 15 15
+  while poll_sentinels_within 1 && [ "$failover_pending" = yes ] && await_retry 0.2; do :; done
 }
 
 # await_successor: calls find_successor until it succeeds, which sets `successor`. Fails after 100 retries, 50 ms apart.
 await_successor() {
-  tries=0
-  until find_successor; do
-    tries=$((tries + 1))
-    [ "$tries" -le 100 ] || return 1
-    sleep 0.05
-  done
+  limit_retries 100 20
+  until find_successor; do await_retry 0.05 || return 1; done
 }
 
 # demote_self "HOST PORT": makes this node a replica of that address and disconnects the paused clients. Their pending
@@ -269,7 +276,11 @@ switch_over() {
   fi
   propagate='' reply=''
   if [ "${FAILOVER_PROPAGATE:-on}" = on ] && list_replica_addresses "$info" && connect_to_leader; then propagate=yes; fi
-  await_replicas_in_sync
+  if ! await_replicas_in_sync; then
+    send_to_self 'CLIENT UNPAUSE' >/dev/null # if this fails, the pause ends by itself
+    log_to_server 'shutting down without a switchover: a failover has already replaced this master'
+    return
+  fi
   if [ -n "$propagate" ]; then echo "SENTINEL FAILOVER $MASTER_NAME" >&4 && read -r reply <&5; fi
   case $reply in
     OK | *INPROG*) ;;
