@@ -124,6 +124,10 @@ has_files() {
   return 1
 }
 
+# sync_held_dir DIR: makes the links in a directory below `held/` survive a power cut, even if the directory is new. Errors are
+# ignored, because some file systems cannot sync a directory.
+sync_held_dir() { sync "$1" "${1%/*}" "$DATA_DIR/held" "$DATA_DIR" 2>/dev/null || true; }
+
 # link_aof_files DIR PREFIX: hard-links the node's AOF files into DIR, with PREFIX before each name, so that they survive
 # a full resync. Fails if any file cannot be linked. The manifest sorts after the files that it lists, so it is linked
 # last, which tells readers that the set is complete.
@@ -133,6 +137,7 @@ link_aof_files() {
     # The supervisor may create the same link concurrently, so a separate rm and ln could fail.
     [ ! -f "$file" ] || { (umask 077 && mkdir -p "$1") && ln -f "$file" "$1/$2${file##*/}"; } || link_status=1
   done
+  sync_held_dir "$1"
   return "$link_status"
 }
 
@@ -695,19 +700,27 @@ will_save_on_sigterm() {
 }
 
 # read_manifest: sets `aof_base` to the sequence number of the AOF's base file, which every completed rewrite increases
-# (0 without one), and `aof_incr` to the path of the incremental file that Redis appends to (empty without one).
+# (0 without one), and `aof_incr` to the path of the incremental file that Redis appends to (empty without one). Sets
+# `aof_parts` to the files that Redis loads, such as "2.base 3.incr".
 read_manifest() {
-  aof_base=0 aof_incr=''
+  aof_base=0 aof_incr='' aof_parts=''
   [ -r "$DATA_DIR/$AOF_DIR/$AOF_FILE.manifest" ] || return 0
   while read -r manifest_line; do
     sequence=${manifest_line##* seq }
     sequence=${sequence%% *}
     is_number "$sequence" || continue
     case $manifest_line in
-      *' type b'*) aof_base=$sequence ;;
-      *' type i'*) aof_incr=$DATA_DIR/$AOF_DIR/$AOF_FILE.$sequence.incr.aof ;;
+      *' type b'*) aof_base=$sequence aof_parts="$aof_parts $sequence.base" ;;
+      *' type i'*) aof_incr=$DATA_DIR/$AOF_DIR/$AOF_FILE.$sequence.incr.aof aof_parts="$aof_parts $sequence.incr" ;;
     esac
   done <"$DATA_DIR/$AOF_DIR/$AOF_FILE.manifest"
+}
+
+# is_orphaned_aof FILE: succeeds if the manifest lists other files but not this one, which Redis therefore does not load. A crash
+# during a rewrite can leave such a file. Call read_manifest first.
+is_orphaned_aof() {
+  for aof_part in $aof_parts; do case $1 in *."$aof_part".???) return 1 ;; esac; done
+  [ -n "$aof_parts" ]
 }
 
 # read_rdb_position [FILE]: sets `rdb_time` (Unix seconds), `rdb_repl_id` and `rdb_offset` from the auxiliary fields at the
@@ -760,18 +773,11 @@ is_aof_complete() {
   fi
 }
 
-# measure_aof: sets `aof_bytes` to the total size of the AOF files that Redis loads. A crash during a rewrite can leave others.
+# measure_aof: sets `aof_bytes` to the total size of the AOF files that Redis loads. Call read_manifest first.
 measure_aof() {
   aof_bytes=0
   set --
-  [ -r "$DATA_DIR/$AOF_DIR/$AOF_FILE.manifest" ] || return 0
-  while read -r manifest_line; do
-    sequence=${manifest_line##* seq }
-    case $manifest_line in
-      *' type b'*) set -- "$@" "$DATA_DIR/$AOF_DIR/$AOF_FILE.${sequence%% *}".base.* ;;
-      *' type i'*) set -- "$@" "$DATA_DIR/$AOF_DIR/$AOF_FILE.${sequence%% *}.incr.aof" ;;
-    esac
-  done <"$DATA_DIR/$AOF_DIR/$AOF_FILE.manifest"
+  for aof_part in $aof_parts; do set -- "$@" "$DATA_DIR/$AOF_DIR/$AOF_FILE.$aof_part".???; done
   [ $# -gt 0 ] || return 0
   # shellcheck disable=SC2012 # stat differs between platforms, and BusyBox's wc reads the whole file
   aof_bytes=$(LS_BLOCK_SIZE=1 ls -lnL "$@" 2>/dev/null | awk '{ bytes += $5 } END { printf "%.0f", bytes }')
@@ -873,6 +879,7 @@ parse_info() {
 # Sets `size_info` to the server's reply to INFO.
 is_appending_to_truncated_aof() {
   # Measure the files first. A write in between then causes a needless rewrite, instead of hiding the difference.
+  read_manifest
   measure_aof
   size_info=$(query_self INFO server persistence </dev/null)
   case $size_info in *aof_rewrites:[1-9]*) return 1 ;; *aof_enabled:*) ;; *) return 0 ;; esac
@@ -1045,20 +1052,21 @@ record_history() {
   ({ sync "$history_file" 2>/dev/null || erase_history; } &) # a busy disk must not delay the end of the fence
 }
 
-# find_newest_files [LATER_FILE]: sets `newest_file` to the last file that the node wrote among those that it loads, or to
-# LATER_FILE if that has content. Sets `last_incr` to the last incremental AOF file with content, or to an empty string.
+# find_newest_files loaded|all: sets `newest_file` to the last file that the node wrote among those that it loads. `all` includes
+# the AOF files of an unfinished rewrite. Sets `last_incr` to the last incremental AOF file with content, or to an empty string.
 find_newest_files() {
   newest_file=$DATA_DIR/$RDB_FILE last_incr=''
   if loads_aof; then
     newest_file=''
+    read_manifest
     # shellcheck disable=SC3013 # dash and BusyBox support -nt
     for file in "$DATA_DIR/$AOF_DIR/$AOF_FILE".*.base.* "$DATA_DIR/$AOF_DIR/$AOF_FILE".*.incr.aof; do
-      [ -s "$file" ] || continue
+      [ -s "$file" ] && { [ "$1" = all ] || ! is_orphaned_aof "$file"; } || continue
       if [ -z "$newest_file" ] || ! [ "$newest_file" -nt "$file" ]; then newest_file=$file; fi
       case $file in *.incr.aof) if [ -z "$last_incr" ] || ! [ "$last_incr" -nt "$file" ]; then last_incr=$file; fi ;; esac
     done
   fi
-  [ ! -s "${1:-}" ] || newest_file=$1
+  if [ "$1" = all ] && [ -s "$temp_aof_file" ]; then newest_file=$temp_aof_file; fi
 }
 
 # read_last_stop: sets `last_stop` to how the node's last run ended: "crash", "power-cut", "clean-master" or "clean-replica".
@@ -1097,7 +1105,7 @@ describe_files() {
 # does not prevent the start; the other nodes then keep their files. Sets `start_number` for record_history.
 record_loaded_files() {
   read_history
-  find_newest_files
+  find_newest_files loaded
   start_number=$((start_number % 9 + 1))
   start_description=$kept_dir/start.$start_number
   { [ -d "$kept_dir" ] || mkdir -p "$kept_dir"; } && remove_files "$start_description" && [ ! -e "$start_description" ] &&
@@ -1133,15 +1141,15 @@ choose_set_number() {
   done
 }
 
-# keep_files: hard-links the node's files into a new set. An existing set is never changed, because it
-# may be the last copy of some writes. Fails if the set cannot be written. Runs in a subshell.
+# keep_files [rdb]: hard-links the node's files into a new set. An existing set is never changed, because it may be the last copy
+# of some writes. `rdb` includes and describes the RDB file even if the node has an AOF. Fails if the set cannot be written. Runs in a subshell.
 keep_files() (
   [ ! -e "$installed_file" ] || exit 0
   # A full resync also replaces an RDB file that the server does not load.
   # shellcheck disable=SC2030,SC2034 # for loads_aof, in this subshell only
-  if has_only_ignored_rdb; then prefers_rdb=yes; fi
+  if [ "${1:-}" = rdb ] || has_only_ignored_rdb; then prefers_rdb=yes; fi
   read_history
-  find_newest_files "$temp_aof_file"
+  find_newest_files all
   has_keys_on_disk && ! is_already_kept || exit 0
   choose_set_number
   new_set=$kept_dir/incomplete
@@ -1161,6 +1169,22 @@ has_same_history() {
   case $master_info in *role:master*"master_replid:$history_id"*) ;; *) return 1 ;; esac
 }
 
+# compare_rdb_with_master: prints "contained" if the master in `master_info` has all writes of the RDB file, "ahead" if it has continued
+# the file's history from an earlier offset, and otherwise nothing. Redis allows a partial resync by the same rule
+# (masterTryPartialResynchronization).
+compare_rdb_with_master() {
+  read_rdb_position
+  first_offset=${master_info##*second_repl_offset:}
+  first_offset=${first_offset%%[!0-9]*}
+  case $master_info in
+    *role:master*"master_replid:$rdb_repl_id"*) echo contained ;;
+    *role:master*"master_replid2:$rdb_repl_id"*)
+      is_number "$rdb_offset" && is_number "$first_offset" || return 0
+      if [ "$rdb_offset" -lt "$first_offset" ]; then echo contained; else echo ahead; fi
+      ;;
+  esac
+}
+
 # prepare_for_resync "HOST PORT": succeeds if a full resync from that master cannot destroy the last copy of a write.
 # From the third set on, it asks the master first, so that a crash loop without a supervisor does not fill the disk.
 prepare_for_resync() {
@@ -1170,10 +1194,12 @@ prepare_for_resync() {
       if loads_aof && [ "${is_aof_preserved:-}" = yes ]; then return 0; fi
       ;;
     clean-replica)
-      # Its master may have crashed before writing everything to disk. That does not matter if a running master has continued
-      # the same history, as in a rolling restart.
+      # Its master may have crashed before writing everything to disk, or a replica with fewer writes may have replaced it.
       if has_same_history "$1"; then return 0; fi
-      case $master_info in *role:master*"master_replid2:$history_id"*) return 0 ;; esac
+      case $(compare_rdb_with_master) in
+        contained) if has_current_rdb; then return 0; fi ;;
+        ahead) keep_files rdb; return ;;
+      esac
       ;;
   esac
   set -- "$1" "$kept_dir"/[1-9]*
@@ -1237,7 +1263,7 @@ prefer_newer_rdb() {
   if [ -e "$rdb_start_file" ] && [ -e "$starting_file" ] && [ -n "$(read_configured_master)" ] && has_data; then return 0; fi
   for file in "$DATA_DIR/$AOF_DIR/$AOF_FILE".*.base.* "$DATA_DIR/$AOF_DIR/$AOF_FILE".*.incr.aof; do
     # shellcheck disable=SC3013 # dash and BusyBox support -nt
-    if [ -s "$file" ] && [ "$file" -nt "$DATA_DIR/$RDB_FILE" ]; then return 0; fi
+    if [ -s "$file" ] && [ "$file" -nt "$DATA_DIR/$RDB_FILE" ] && ! is_orphaned_aof "$file"; then return 0; fi
   done
   prefers_rdb=yes
 }

@@ -1,4 +1,5 @@
 import { parseArgs } from "node:util";
+import { watchCpuStarvation } from "../base/cpu-starvation.ts";
 import { systemClock } from "../base/clock.ts";
 import { describeError, UsageError } from "../base/errors.ts";
 import { loadTopology } from "../config/load-topology.ts";
@@ -41,6 +42,7 @@ let log = createProcessLogger("agent", null);
  * and it may exit at any time: no node depends on it. Without the socket, the servers must run as the same user.
  */
 async function runAgent(args: string[]): Promise<void> {
+  watchCpuStarvation({ stretchesTimeouts: true });
   const { values } = parseArgs({
     args,
     options: { file: { type: "string", short: "f" }, "server-agent": { type: "string" } },

@@ -1,4 +1,5 @@
 import { parseArgs } from "node:util";
+import { watchCpuStarvation } from "../base/cpu-starvation.ts";
 import { describeError } from "../base/errors.ts";
 import { serveConsole } from "../console/console-server.ts";
 import { createContext } from "../engine/context.ts";
@@ -16,6 +17,7 @@ let log = createProcessLogger("console", null);
  * nodes, and the supervisor restarts it if it exits.
  */
 async function main(args: string[]): Promise<void> {
+  watchCpuStarvation({ stretchesTimeouts: false });
   const { values } = parseArgs({
     args,
     options: { dir: { type: "string" }, file: { type: "string", short: "f" } },

@@ -1,4 +1,5 @@
 import { parseArgs } from "node:util";
+import { watchCpuStarvation } from "../base/cpu-starvation.ts";
 import { systemClock } from "../base/clock.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
 import { describeError, UsageError } from "../base/errors.ts";
@@ -68,6 +69,7 @@ let logToStdout = createProcessLogger("supervisor", null);
  * it. Docker Compose starts it in its own container with `--watch-only`.
  */
 async function runSupervisor(args: string[], signal: AbortSignal): Promise<number> {
+  watchCpuStarvation({ stretchesTimeouts: false });
   const { values } = parseArgs({
     args,
     options: {

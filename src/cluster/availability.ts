@@ -65,6 +65,10 @@ export interface Availability {
 
 type ObservedServers = Pick<Snapshot, "master" | "nodes" | "sentinels">;
 
+/** Why a starved process cannot answer. */
+export const OVERLOADED_REASON =
+  "this host is overloaded, so Vedette cannot tell a slow server from a failed one";
+
 const YES: AvailabilityAnswer = { ok: true, reason: null };
 const answerNo = (reason: string): AvailabilityAnswer => ({ ok: false, reason });
 const answerUnknown = (reason: string): AvailabilityAnswer => ({ ok: null, reason });
@@ -184,6 +188,8 @@ export function describeIsolation(snapshot: Snapshot): string | null {
 function describeUnusableSnapshot(snapshot: Snapshot): string | null {
   const { addressMismatch, nodes, sentinels } = snapshot;
   if (addressMismatch) return addressMismatch;
+  const hasTimeout = [...nodes, ...sentinels].some(({ queryFailure }) => queryFailure === "timeout");
+  if (hasTimeout && snapshot.isObserverStarved) return OVERLOADED_REASON;
   const isolation = describeIsolation(snapshot);
   if (isolation !== null) return isolation;
   const hasReply =
@@ -292,6 +298,7 @@ export function explainWriteError(snapshot: Snapshot, node: string, error: Redis
   if (failure === "inconclusive" || error.detail === "max-clients")
     return createUnknownWrites(node, `the write probe could not run on ${node} (${error.message})`);
   if (failure === "rejected") return createFailedWrites(node, "down");
+  if (snapshot.isObserverStarved) return createUnknownWrites(node, OVERLOADED_REASON);
   // If no server replies, this process may be the one that has lost its network.
   const unusable = describeUnusableSnapshot(snapshot);
   if (unusable !== null) return createUnknownWrites(node, unusable);

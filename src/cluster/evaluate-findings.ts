@@ -34,6 +34,7 @@ import {
   checkUnfinishedRestore,
   checkUnfinishedPasswordRotation,
 } from "./checks/unfinished-operation-checks.ts";
+import { replaceStarvedFindings } from "./checks/starvation-checks.ts";
 import { canBeRunning } from "./host-status.ts";
 import { adaptActions } from "./adapt-remedy.ts";
 import type { Snapshot } from "./snapshot.ts";
@@ -50,7 +51,7 @@ import type { Severity } from "./finding-codes/finding-definition.ts";
  * gets no finding about its replication link.
  */
 export function evaluateFindings(topology: Topology, snapshot: Snapshot): Finding[] {
-  const findings = runChecks(topology, snapshot);
+  const findings = replaceStarvedFindings(snapshot, runChecks(topology, snapshot));
   return adaptActions(
     topology,
     snapshot.unappliedChanges == null ? findings : findings.map(adviseAroundEdit),

@@ -381,6 +381,8 @@ export interface Snapshot extends Omit<ProcessAndStoredState, "processes"> {
   quorum: { ok: boolean; needed: number; reachable: number };
   nodes: RedisStatus[];
   sentinels: SentinelStatus[];
+  /** Set if the observing process was waiting for a CPU most of the time, so that its timeouts prove nothing. */
+  isObserverStarved?: true;
   /** The host of each node. Present only if the cluster spans several hosts and they are known. */
   hostByNode?: ReadonlyMap<NodeId, string>;
   /** The hosts whose agent does not respond, each with the reason. Absent if there are none. */

@@ -1,3 +1,4 @@
+import { stretchTimeout } from "../base/cpu-starvation.ts";
 import { systemClock, type Clock } from "../base/clock.ts";
 import { IdleTimeout } from "../base/idle-timeout.ts";
 import type { ObserveOptions } from "../cluster/batch-query.ts";
@@ -99,9 +100,8 @@ export function createContext<R extends ObservingRuntime>(
  * slow itself and would consider all nodes unreachable.
  */
 export function getQueryTimeoutMs({ access, pool, isLowPriority = false }: ObservingContext): number {
-  return isLowPriority || (access.tls !== null && pool === undefined)
-    ? SLOW_QUERY_TIMEOUT_MS
-    : QUERY_TIMEOUT_MS;
+  const isSlow = isLowPriority || (access.tls !== null && pool === undefined);
+  return stretchTimeout(isSlow ? SLOW_QUERY_TIMEOUT_MS : QUERY_TIMEOUT_MS);
 }
 
 /** How long `withIdleTimeout` waits, in ms. With the process start, a command then takes under 2 s. */
@@ -123,7 +123,12 @@ export function createObserveOptions(
 ): ObserveOptions {
   const { access, clock, pool, idleTimeoutMs } = ctx;
   if (idleTimeoutMs === undefined) return { access, clock, timeoutMs, ...(pool && { pool }) };
-  return { access, clock, timeoutMs: SLOW_QUERY_TIMEOUT_MS, idleTimeout: new IdleTimeout(idleTimeoutMs) };
+  return {
+    access,
+    clock,
+    timeoutMs: stretchTimeout(SLOW_QUERY_TIMEOUT_MS),
+    idleTimeout: new IdleTimeout(stretchTimeout(idleTimeoutMs)),
+  };
 }
 
 /** Opens a connection to a node. The caller must close it. */

@@ -1,3 +1,4 @@
+import { isStarved, stretchTimeout } from "../base/cpu-starvation.ts";
 import { listNodesWithAddressTaken } from "../cluster/foreign-listeners.ts";
 import { collectSnapshot } from "../cluster/collect-snapshot.ts";
 import { needsDataChoice } from "../cluster/data-choice.ts";
@@ -99,9 +100,12 @@ async function observeAndConfirm(
   const first = await observe();
   const observed =
     ctx.idleTimeoutMs === undefined && shouldRetryObservation(first, pool)
-      ? await observe(SLOW_QUERY_TIMEOUT_MS)
+      ? await observe(stretchTimeout(SLOW_QUERY_TIMEOUT_MS))
       : first;
-  const snapshot = await addLoadProgress(ctx, observed);
+  const snapshot = await addLoadProgress(
+    ctx,
+    isStarved() ? { ...observed, isObserverStarved: true } : observed,
+  );
   // A node that started between the process inspection and its reply appears to be a foreign process, so
   // observe again to confirm.
   return listNodesWithAddressTaken(snapshot).length === 0

@@ -1,3 +1,4 @@
+import { stretchTimeout } from "../base/cpu-starvation.ts";
 import { pollLastValue, pollUntil } from "../base/clock.ts";
 import { checkPreconditions, type OperationToCheck } from "../cluster/check-preconditions.ts";
 import { checkClusterIsManaged } from "../cluster/preconditions.ts";
@@ -67,7 +68,7 @@ export async function assertHostsAvailable(
   const processes = await pollLastValue(
     () => runtime.nodes.inspect(),
     (last) => last.every(({ state, isExcluded }) => state !== "unknown" || isExcluded),
-    { timeoutMs: AGENT_REPLY_TIMEOUT_MS, intervalMs: 200, clock },
+    { timeoutMs: stretchTimeout(AGENT_REPLY_TIMEOUT_MS), intervalMs: 200, clock },
   );
   throwIfRefused(checkHostsAvailable(topology, processes, required), activity);
 }
@@ -116,7 +117,11 @@ export async function observeBeforeStop(ctx: Context): Promise<Snapshot> {
     snapshot = await observeCluster(running);
     return false;
   };
-  await pollUntil(areAllListening, { timeoutMs: LISTEN_TIMEOUT_MS, intervalMs: 50, clock: ctx.clock });
+  await pollUntil(areAllListening, {
+    timeoutMs: stretchTimeout(LISTEN_TIMEOUT_MS),
+    intervalMs: 50,
+    clock: ctx.clock,
+  });
   return snapshot;
 }
 

@@ -1,3 +1,4 @@
+import { stretchTimeout } from "../base/cpu-starvation.ts";
 import { VedetteError } from "../base/errors.ts";
 import { checkPreconditions } from "../cluster/check-preconditions.ts";
 import { findNodeByAddress, type NodeId } from "../config/topology.ts";
@@ -96,7 +97,7 @@ export const coreStepExecutors: StepExecutors<CoreStepKind> = {
       );
     let mode = isResponsive ? step.mode : "kill";
     if (mode === "graceful" && (await willSaveOnSigterm(ctx, node))) mode = "saving";
-    const stopping = ctx.runtime.control.stop(node, mode, timeoutMs);
+    const stopping = ctx.runtime.control.stop(node, mode, stretchTimeout(timeoutMs));
     const result = await withProgressReports(ctx, node, `${node} has not exited yet`, stopping);
     if (result.outcome === "graceful") ctx.report(`${step.node} stopped (${result.durationMs} ms)`);
     else if (result.outcome === "killed") ctx.report(`${step.node} killed (${result.durationMs} ms)`);
@@ -113,13 +114,13 @@ export const coreStepExecutors: StepExecutors<CoreStepKind> = {
     const { pid, alreadyRunning } = await ctx.runtime.supervisor.start();
     if (!alreadyRunning && !running) ctx.report(`supervisor started (pid ${pid})`);
   },
-  "stop-supervisor": async (ctx, step) => ctx.runtime.supervisor.stop(step.timeoutMs),
+  "stop-supervisor": async (ctx, step) => ctx.runtime.supervisor.stop(stretchTimeout(step.timeoutMs)),
   "prepare-aux-services": prepareAuxServices,
   "start-aux-service": async (ctx, step) => startAuxService(ctx, step.node),
   "reload-aux-service": async (ctx, step) => reloadAuxService(ctx, step.node),
   "await-proxy": async (ctx, step) => awaitProxy(ctx, step.node),
   "drain-proxy": async (ctx) => ctx.runtime.auxServices?.drainProxy(),
-  "await-aux-services": async (ctx, step) => awaitAuxServices(ctx, step.timeoutMs),
+  "await-aux-services": async (ctx, step) => awaitAuxServices(ctx, stretchTimeout(step.timeoutMs)),
   "shorten-info-period": shortenInfoPeriod,
   "set-periods": applyTimingToAllSentinels,
   "set-down-after": async (ctx) => reconcileSentinelTiming(ctx, "vedette up"),

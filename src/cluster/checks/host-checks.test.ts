@@ -11,6 +11,25 @@ function listProblems(...faults: Parameters<typeof buildHostsSnapshot>) {
   return evaluateFindings(topology, snapshot).filter(({ severity }) => severity !== "info");
 }
 
+describe("a starved observer", () => {
+  const observe = (...faults: Parameters<typeof buildHostsSnapshot>) => {
+    const { topology, snapshot } = buildHostsSnapshot(...faults);
+    return { topology, snapshot: { ...snapshot, isObserverStarved: true as const } };
+  };
+
+  it("reports nothing while every server replies", () => {
+    const { topology, snapshot } = observe();
+    expect(evaluateFindings(topology, snapshot)).toEqual([]);
+  });
+
+  it.each([{ a: "lost" }, { b: "lost", c: "lost" }] as const)("reports %o as one overload", (faults) => {
+    const { topology, snapshot } = observe(faults);
+    expect(evaluateFindings(topology, snapshot).map(({ code }) => code)).toEqual(["HOST_OVERLOADED"]);
+    expect(planWriteProbe(snapshot)).toMatchObject({ answer: { ok: null } });
+    expect(evaluateFailover(topology, snapshot).ok).toBeNull();
+  });
+});
+
 describe("findings about hosts", () => {
   it("reports nothing about placement when three hosts are healthy", () => {
     const { topology, snapshot } = buildHostsSnapshot();

@@ -1,6 +1,17 @@
 import { RISK_REDUCED_REDUNDANCY, type FindingTopic } from "./finding-definition.ts";
 
 export const HOST_FINDINGS = {
+  HOST_OVERLOADED: {
+    rank: 65,
+    reportedBy: "status",
+    group: "cluster",
+    severities: ["error"],
+    risk: "clients and failovers may be slow, and Vedette cannot tell",
+    meaning:
+      "Some servers did not reply in time, while Vedette's own work took at least 20 times as long as on a free CPU. The servers may be healthy, so this finding replaces those that a timeout can cause.",
+    action:
+      "Stop other work on the host, or raise its CPU limit. Do not restart the nodes, because loading and resyncing need more CPU time.",
+  },
   HOST_ISOLATED: {
     rank: 70,
     reportedBy: "status",

@@ -1,5 +1,6 @@
 import { get } from "node:https";
 import type { ConnectionOptions } from "node:tls";
+import { stretchTimeout } from "../../base/cpu-starvation.ts";
 import { pollUntil } from "../../base/clock.ts";
 import { isVirtualIpUnassigned } from "../../cluster/checks/aux-service-checks.ts";
 import type { AuxServiceStatus } from "../../cluster/snapshot.ts";
@@ -119,7 +120,7 @@ async function updateProxies(ctx: Context, outdated: readonly { id: NodeId }[]):
   }
   await ctx.runtime.auxServices?.drainProxy();
   await ((await isProxyRunning(ctx)) ? reloadAuxService(ctx, PROXY_ID) : startAuxService(ctx, PROXY_ID));
-  await awaitAuxServices(ctx, PROXY_READY_TIMEOUT_MS);
+  await awaitAuxServices(ctx, stretchTimeout(PROXY_READY_TIMEOUT_MS));
 }
 
 async function restartHostProxy(ctx: Context, id: NodeId): Promise<void> {
@@ -136,7 +137,10 @@ const PROXY_READY_TIMEOUT_MS = 10_000;
  */
 export async function awaitProxy({ runtime, clock }: Context, id: NodeId): Promise<void> {
   const isRouting = async () => runtime.auxServices?.isReady?.(id) ?? true;
-  if (await pollUntil(isRouting, { timeoutMs: PROXY_READY_TIMEOUT_MS, intervalMs: 50, clock })) return;
+  if (
+    await pollUntil(isRouting, { timeoutMs: stretchTimeout(PROXY_READY_TIMEOUT_MS), intervalMs: 50, clock })
+  )
+    return;
   throw new VedetteError(
     `restarting ${id}: it does not route to the master after ${formatDuration(PROXY_READY_TIMEOUT_MS)}, so no further proxy was restarted`,
     {
@@ -192,7 +196,9 @@ async function isReady(ctx: Context, { node, kind, url }: AuxServiceStatus): Pro
   const probeUrl = `${url}${READY_PATHS[kind]}`;
   if (probeUrl.startsWith("https")) return isReadyOverTls(probeUrl, ctx.access.tls ?? {});
   try {
-    const { ok, status } = await fetch(probeUrl, { signal: AbortSignal.timeout(PROBE_TIMEOUT_MS) });
+    const { ok, status } = await fetch(probeUrl, {
+      signal: AbortSignal.timeout(stretchTimeout(PROBE_TIMEOUT_MS)),
+    });
     // Alertmanager requires its password on every path, and is ready as soon as it listens.
     return ok || (kind === "alertmanager" && status === 401);
   } catch {
@@ -203,7 +209,7 @@ async function isReady(ctx: Context, { node, kind, url }: AuxServiceStatus): Pro
 /** Sends a readiness request with `https.get`, because `fetch` cannot be given the cluster's own CA. */
 function isReadyOverTls(probeUrl: string, tls: ConnectionOptions): Promise<boolean> {
   return new Promise((resolve) => {
-    get(probeUrl, { ...tls, signal: AbortSignal.timeout(PROBE_TIMEOUT_MS) }, (response) =>
+    get(probeUrl, { ...tls, signal: AbortSignal.timeout(stretchTimeout(PROBE_TIMEOUT_MS)) }, (response) =>
       resolve(response.resume().statusCode === 200),
     ).on("error", () => resolve(false));
   });

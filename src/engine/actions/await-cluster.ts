@@ -1,3 +1,4 @@
+import { stretchTimeout } from "../../base/cpu-starvation.ts";
 import { NodeProgressStallTracker, listLoadSyncSaveProgress } from "../../cluster/node-progress.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import { ConnectionPool } from "../../redis/connection-pool.ts";
@@ -55,7 +56,7 @@ export async function awaitCluster(
     return { snapshot, missing };
   };
   const pollOptions = {
-    timeoutMs: stallTimeoutMs,
+    timeoutMs: stretchTimeout(stallTimeoutMs),
     intervalMs: 100,
     maxIntervalMs: 300,
     clock,

@@ -1,3 +1,4 @@
+import { stretchTimeout } from "../../base/cpu-starvation.ts";
 import { VedetteError } from "../../base/errors.ts";
 import { advise, vedette } from "../../base/remedy.ts";
 import { connect, queryInfo, type RedisConnection } from "../../redis/connection.ts";
@@ -71,7 +72,7 @@ export async function startBackgroundSave(job: BackgroundSaveRequest): Promise<B
   const redis = await connect({
     ...getConnectTarget(node),
     ...ctx.getAccess("backup"),
-    timeoutMs: REPLY_TIMEOUT_MS,
+    timeoutMs: stretchTimeout(REPLY_TIMEOUT_MS),
   });
   try {
     const sampled = await chooseSamples(ctx, redis);
@@ -99,12 +100,12 @@ async function readSaveSettings(
       ["CONFIG", "GET", "dbfilename"],
       ["CONFIG", "GET", "databases"],
     ]);
-  const [file, databases] = (await withNodeConnection(ctx, node, querySettings, REPLY_TIMEOUT_MS)).map(
-    (reply) => {
-      if (reply instanceof Error) throw reply;
-      return (reply as string[])[1] ?? "";
-    },
-  );
+  const [file, databases] = (
+    await withNodeConnection(ctx, node, querySettings, stretchTimeout(REPLY_TIMEOUT_MS))
+  ).map((reply) => {
+    if (reply instanceof Error) throw reply;
+    return (reply as string[])[1] ?? "";
+  });
   return { file: file ?? "", databases: Number(databases) };
 }
 

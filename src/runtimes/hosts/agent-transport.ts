@@ -6,6 +6,7 @@ import { Readable, type Duplex } from "node:stream";
 import { json } from "node:stream/consumers";
 import { pipeline } from "node:stream/promises";
 import type { ConnectionOptions, TLSSocket } from "node:tls";
+import { stretchTimeout } from "../../base/cpu-starvation.ts";
 import { describeError, getErrorCode, tryOrNull, UsageError, VedetteError } from "../../base/errors.ts";
 import { advise, CONFIG_FILE, shell, vedette } from "../../base/remedy.ts";
 import { formatHostPort, parseBindEntry } from "../../config/names-and-addresses.ts";
@@ -215,7 +216,7 @@ export class AgentConnection {
    */
   createProxy(silenceTimeoutMs: number): AgentApi {
     return createAgentProxy((method, args) =>
-      this.call(`/${method.replace(".", "/")}`, args, silenceTimeoutMs),
+      this.call(`/${method.replace(".", "/")}`, args, stretchTimeout(silenceTimeoutMs)),
     );
   }
 

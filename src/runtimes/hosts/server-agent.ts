@@ -10,6 +10,7 @@ import { Readable } from "node:stream";
 import { json } from "node:stream/consumers";
 import { pipeline } from "node:stream/promises";
 import * as z from "zod";
+import { stretchTimeout } from "../../base/cpu-starvation.ts";
 import {
   classifyError,
   describeError,
@@ -243,7 +244,8 @@ export function limitObservation<T>(observe: () => Promise<T>): () => Promise<T>
     let timer: NodeJS.Timeout | undefined;
     // Node.js runs timers before I/O callbacks. If this process has stalled, the reply may already be waiting.
     const timeout = new Promise(
-      (resolve) => (timer = setTimeout(() => setImmediate(resolve, false), OBSERVE_TIMEOUT_MS)),
+      (resolve) =>
+        (timer = setTimeout(() => setImmediate(resolve, false), stretchTimeout(OBSERVE_TIMEOUT_MS))),
     );
     const hasEnded = await Promise.race([ended, timeout]);
     clearTimeout(timer);
@@ -286,7 +288,7 @@ async function sendCall(target: RequestOptions, path: string, args: unknown[]): 
       : { "content-type": STREAM_TYPE, [ARGS_HEADER]: encodeURIComponent(JSON.stringify(args.slice(1))) };
   const call = request({ ...target, path, headers, method: "POST" });
   const abort = () => call.destroy(new Error(`timeout after ${CALL_TIMEOUT_MS / 1000} s`));
-  const timer = UNLIMITED_CALL.test(path) ? undefined : setTimeout(abort, CALL_TIMEOUT_MS);
+  const timer = UNLIMITED_CALL.test(path) ? undefined : setTimeout(abort, stretchTimeout(CALL_TIMEOUT_MS));
   try {
     const response = await new Promise<IncomingMessage>((resolve, reject) => {
       call.once("response", resolve).on("error", reject);

@@ -18,6 +18,7 @@ import {
 import { tmpdir } from "node:os";
 import { basename, dirname, join } from "node:path";
 import { text } from "node:stream/consumers";
+import { stretchTimeout } from "../../base/cpu-starvation.ts";
 import { tryOrNull, UsageError, VedetteError } from "../../base/errors.ts";
 import { listContainerAuxServices } from "../../config/aux-services.ts";
 import type { Topology } from "../../config/topology.ts";
@@ -163,7 +164,7 @@ export async function readServerVersion(binaries: string | null): Promise<string
 
 function readVersionLine(path: string, versionFlag: string): Promise<string | null> {
   return new Promise((resolve) => {
-    execFile(path, [versionFlag], { timeout: VERSION_TIMEOUT_MS }, (_, stdout, stderr) => {
+    execFile(path, [versionFlag], { timeout: stretchTimeout(VERSION_TIMEOUT_MS) }, (_, stdout, stderr) => {
       // The exporter prints its version among its log lines.
       const lines = `${stdout}\n${stderr}`.split("\n").filter((line) => /\d+\.\d+/.test(line));
       resolve(lines[0]?.trim().slice(0, 200) ?? null);

@@ -10,10 +10,14 @@ const GRACE_PERIOD_MS = 10_000;
  */
 const MIN_MEMORY_DROP_BYTES = 16 * 1024 * 1024;
 
+/** A healthy node replies in time with this share of a core. With less, it may only be waiting for a CPU. */
+const MIN_CPU_SHARE = 0.1;
+
 export interface UnresponsiveState {
   pid: number;
   /** Since when the node has been unresponsive and busy (monotonic ms). */
   since: number;
+  cpuMs: number;
   memoryBytes: number;
 }
 
@@ -25,7 +29,7 @@ export function isUnresponsive({ state, progress }: RedisStatus): boolean {
 /** One look at a node's process. `usage` is null if the node is responsive, or its process cannot be inspected. */
 interface ProcessObservation {
   pid: number | null;
-  usage: { isRunnable: boolean; memoryBytes: number } | null;
+  usage: { isRunnable: boolean; cpuMs: number; memoryBytes: number } | null;
   /** Monotonic ms. */
   now: number;
 }
@@ -41,13 +45,18 @@ export function decideStuckNode(
   { pid, usage, now }: ProcessObservation,
 ): { state: UnresponsiveState | null; isStuck: boolean } {
   if (pid === null || !usage?.isRunnable) return { state: null, isStuck: false };
+  const restarted = {
+    state: { pid, since: now, cpuMs: usage.cpuMs, memoryBytes: usage.memoryBytes },
+    isStuck: false,
+  };
   // A node that releases memory is flushing its data, which will finish. Small keys free no page until the
   // end (5 GB: none in 34 s), but a replica that flushes for a full resync has the RDB file open and
   // reports `progress`.
-  if (known?.pid !== pid || known.memoryBytes - usage.memoryBytes > MIN_MEMORY_DROP_BYTES)
-    return { state: { pid, since: now, memoryBytes: usage.memoryBytes }, isStuck: false };
+  if (known?.pid !== pid || known.memoryBytes - usage.memoryBytes > MIN_MEMORY_DROP_BYTES) return restarted;
   const limitMs = GRACE_PERIOD_MS + sentinel.downAfterMs + 2 * sentinel.failoverTimeoutMs;
-  return { state: known, isStuck: now - known.since > limitMs };
+  const elapsedMs = now - known.since;
+  if (elapsedMs <= limitMs) return { state: known, isStuck: false };
+  return usage.cpuMs - known.cpuMs >= elapsedMs * MIN_CPU_SHARE ? { state: known, isStuck: true } : restarted;
 }
 
 /** Returns true if another node is a responsive master, so that this node's memory is not the only copy of the data. */

@@ -9,7 +9,7 @@ import { runTasks } from "../../../test/support/supervisor-tasks.ts";
 /** Observes a node once per second for a minute and returns the nodes that were killed. */
 async function observeForOneMinute(
   status: Partial<RedisStatus>,
-  usage: (second: number) => ProcessUsage | null,
+  usage: (second: number) => Partial<ProcessUsage> | null,
   {
     appendOnly = true,
     snapshot = {},
@@ -26,8 +26,9 @@ async function observeForOneMinute(
 ): Promise<string[]> {
   let second = 0;
   const killedNodes: string[] = [];
+  const events: object[] = [];
   const ctx = {
-    clock: { monotonic: () => second * 1000 },
+    clock: { monotonic: () => second * 1000, now: () => 0 },
     topology: {
       localHost,
       redis: { nodes: [{ id: "redis-master", hostName: "a" }] },
@@ -38,8 +39,9 @@ async function observeForOneMinute(
         acquireLease: async () => (isLeaseFree ? createFakeLease() : Promise.reject(new Error("held"))),
       },
       nodes: { inspect: async () => [{ node: "redis-master", pid: currentPid }] },
+      store: { appendEvent: async (event: object) => void events.push(event) },
       effectiveConfig: { startsFromAof: async () => appendOnly },
-      processMonitor: { getUsage: async () => usage(second) },
+      processMonitor: { getUsage: async () => usage(second) && { cpuMs: second * 900, ...usage(second) } },
       control: { injectFault: async (node: string) => void killedNodes.push(node) },
     },
     report: () => {},
@@ -54,6 +56,7 @@ async function observeForOneMinute(
     ...snapshot,
   } as unknown as Snapshot;
   for (; second < 60; second += 1) await runTasks([killer], fullSnapshot);
+  expect(events).toMatchObject(killedNodes.map((id) => ({ node: id, by: "supervisor" })));
   return killedNodes;
 }
 const busy = () => ({ isRunnable: true, memoryBytes: 100 });
@@ -79,6 +82,11 @@ it("spares a node that responds, loads or saves data, is frozen, waits for the d
     await observeForOneMinute({}, (second) => ({ isRunnable: true, memoryBytes: 1e9 - second * 1e6 })),
   ).toEqual([]);
   expect(await observeForOneMinute({}, () => null)).toEqual([]);
+});
+
+it("spares a node that only waits for a CPU, and every node while the supervisor does", async () => {
+  expect(await observeForOneMinute({}, (second) => ({ ...busy(), cpuMs: second * 20 }))).toEqual([]);
+  expect(await observeForOneMinute({}, busy, { snapshot: { isObserverStarved: true } })).toEqual([]);
 });
 
 it("spares a node that has the only copy of the data, and all nodes during an operation", async () => {

@@ -29,9 +29,10 @@ export class StuckNodeKiller implements SupervisorTask {
     private readonly onStuck: (nodes: readonly NodeId[], snapshot: Snapshot) => Promise<void>,
   ) {}
 
-  /** Restarts the wait for a node that responds or makes progress, even if that observation starts no run. */
-  observe({ nodes }: Snapshot): void {
-    for (const status of nodes) if (!isUnresponsive(status)) this.unresponsive.delete(status.node);
+  /** Restarts the wait for a node that responds or makes progress, or if the supervisor is late itself. */
+  observe({ nodes, isObserverStarved }: Snapshot): void {
+    for (const status of nodes)
+      if (isObserverStarved || !isUnresponsive(status)) this.unresponsive.delete(status.node);
   }
 
   async run(snapshot: Snapshot, signal: AbortSignal): Promise<void> {
@@ -67,12 +68,17 @@ export class StuckNodeKiller implements SupervisorTask {
 
   /** Kills a node, unless its memory may hold the only copy of the data. */
   private async kill(node: NodeId, snapshot: Snapshot): Promise<void> {
-    const { runtime, report } = this.ctx;
+    const { runtime, clock } = this.ctx;
     if (!hasOtherMaster(snapshot, node) && !(await runtime.effectiveConfig.startsFromAof(node))) return;
-    report(
-      `${node}: killing the process so that it restarts, because it has been busy on the CPU and unresponsive for too long`,
-      { level: "warn", task: this.name, node },
-    );
+    const cause =
+      "the supervisor killed the process, because it was busy on the CPU and unresponsive for too long";
     await runtime.control.injectFault(node, "kill");
+    await runtime.store.appendEvent({
+      time: clock.now(),
+      kind: "node-unresponsive",
+      node,
+      cause,
+      by: "supervisor",
+    });
   }
 }

@@ -2,6 +2,7 @@ import { randomUUID } from "node:crypto";
 import { mkdtemp, rm, symlink, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { basename, dirname, join } from "node:path";
+import { stretchTimeout } from "../../../base/cpu-starvation.ts";
 import { pollIndefinitely } from "../../../base/clock.ts";
 import { describeError, VedetteError } from "../../../base/errors.ts";
 import { advise, CONFIG_FILE, setting, vedette } from "../../../base/remedy.ts";
@@ -265,9 +266,12 @@ async function waitUntilLoaded(
   return pollIndefinitely({ intervalMs: 50, signal }, async () => {
     const exit = server.getExit();
     if (exit !== null) throw createScratchExitError(action, exit);
-    const redis = await connect({ host: "127.0.0.1", port: 0, path, timeoutMs: CONNECT_TIMEOUT_MS }).catch(
-      () => null,
-    );
+    const redis = await connect({
+      host: "127.0.0.1",
+      port: 0,
+      path,
+      timeoutMs: stretchTimeout(CONNECT_TIMEOUT_MS),
+    }).catch(() => null);
     if (redis === null) return null;
     const info = await redis.call("INFO", "persistence").catch((error: unknown) => describeError(error));
     if (/^loading:0/m.test(String(info))) return redis;

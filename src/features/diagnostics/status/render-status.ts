@@ -327,6 +327,7 @@ function renderReplicaTable(topology: Topology, { replicas }: SentinelStatus, co
 const SENTINEL_RELATED_CODES: readonly FindingCode[] = [
   "NOT_STARTED",
   "ALL_DOWN",
+  "HOST_OVERLOADED",
   "HOST_ISOLATED",
   "HOST_UNREACHABLE",
   "NO_QUORUM",

@@ -1,4 +1,6 @@
 import { createHash } from "node:crypto";
+import { advise, vedette } from "../../../base/remedy.ts";
+import { stretchTimeout } from "../../../base/cpu-starvation.ts";
 import { pollUntil, systemClock, type Clock } from "../../../base/clock.ts";
 import { VedetteError, getErrorCode, tryOrNull } from "../../../base/errors.ts";
 import type { Topology } from "../../../config/topology.ts";
@@ -23,7 +25,9 @@ import type { StatePaths } from "../../../state/state-paths.ts";
 import { spawnLogged, describeProcessExit } from "../processes/detached-process.ts";
 import { decodeJsonLogLine } from "../../shared/logs/log-lines.ts";
 
-const START_TIMEOUT_MS = 10_000;
+/** An exit ends the wait at once, so this limit applies only to a process that is slow or hung. */
+const START_TIMEOUT_MS = 30_000;
+const STOP_TIMEOUT_MS = 10_000;
 
 const HEARTBEAT_INTERVAL_MS = 1_000;
 /** The heartbeat age at which a supervisor counts as hung, in ms. A busy host stalls it for a few seconds at most. */
@@ -107,7 +111,8 @@ export async function killHungSupervisorProcess(
   const isNoLongerHung = async () =>
     getSupervisorLock(paths)?.token !== lock.token ||
     getSupervisorHangTime(paths, lock, clock.now()) === null;
-  if (await pollUntil(isNoLongerHung, { timeoutMs: HANG_CONFIRMATION_MS, clock })) return null;
+  if (await pollUntil(isNoLongerHung, { timeoutMs: stretchTimeout(HANG_CONFIRMATION_MS), clock }))
+    return null;
   await killSupervisorProcess(paths);
   return lock.pid;
 }
@@ -127,14 +132,14 @@ export async function startSupervisorProcess(
   const lock = getSupervisorLock(paths);
   if (lock !== null && lock.name === getSupervisorLockName(topology, secrets))
     return { pid: lock.pid, alreadyRunning: true };
-  if (lock !== null) await stopSupervisorProcess(paths, START_TIMEOUT_MS);
+  if (lock !== null) await stopSupervisorProcess(paths, stretchTimeout(STOP_TIMEOUT_MS));
   // In a copied state directory, the lock of the original's supervisor would block the new one.
   const copied = getLockHolder(paths.lockDir("supervisor"));
   if (copied !== null && isProcessOfOriginalCluster(copied.pid, paths.root))
     releaseLock(paths.lockDir("supervisor"), copied);
   const exit = spawn();
   const pid = await pollUntil(async () => getSupervisorLock(paths)?.pid ?? (exit.text === null ? null : -1), {
-    timeoutMs: START_TIMEOUT_MS,
+    timeoutMs: stretchTimeout(START_TIMEOUT_MS),
     intervalMs: 20,
   });
   if (pid !== null && pid > 0) return { pid, alreadyRunning: false };
@@ -147,7 +152,7 @@ export async function startSupervisorProcess(
   throw new VedetteError(
     `starting the supervisor: ${exit.text ?? "the process did not acquire its lock in time"}\n  ${log}`,
     {
-      next: `check ${paths.logs}/supervisor.log; the cluster keeps running without the supervisor`,
+      next: advise`check ${paths.logs}/supervisor.log; the nodes do not depend on the supervisor, and ${vedette`status`} shows which of them are running`,
     },
   );
 }
@@ -175,9 +180,9 @@ export async function killSupervisorProcess(paths: StatePaths): Promise<void> {
   if (lock === null) return;
   sendSignal(lock.pid, "SIGKILL");
   const hasExited = async () => getSupervisorLock(paths) === null;
-  if (await pollUntil(hasExited, { timeoutMs: START_TIMEOUT_MS, intervalMs: 5 })) return;
+  if (await pollUntil(hasExited, { timeoutMs: STOP_TIMEOUT_MS, intervalMs: 5 })) return;
   throw new VedetteError(
-    `killing the supervisor: pid ${lock.pid} is still running ${START_TIMEOUT_MS} ms after SIGKILL`,
+    `killing the supervisor: pid ${lock.pid} is still running ${STOP_TIMEOUT_MS} ms after SIGKILL`,
   );
 }
 

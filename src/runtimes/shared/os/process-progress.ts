@@ -1,5 +1,6 @@
 import { readdirSync, readFileSync, readlinkSync, statSync } from "node:fs";
 import { basename, dirname } from "node:path";
+import { readSchedulerTimes } from "../../../base/cpu-starvation.ts";
 import type { Progress } from "../../../cluster/snapshot.ts";
 import type { ProcessUsage } from "../../interface/node-host.ts";
 import { tryReadText, tryReadLink, tryReadDir } from "../../../base/file-reads.ts";
@@ -46,7 +47,8 @@ export function readProcessUsage(pid: number): ProcessUsage | null {
   const status = tryReadText(`/proc/${pid}/status`);
   if (status === null) return null;
   const kilobytes = Number(/^VmRSS:\s+(\d+) kB$/m.exec(status)?.[1] ?? 0);
-  return { isRunnable: /^State:\s*R/m.test(status), memoryBytes: kilobytes * 1024 };
+  const cpuMs = readSchedulerTimes(pid)?.runningMs ?? 0;
+  return { isRunnable: /^State:\s*R/m.test(status), cpuMs, memoryBytes: kilobytes * 1024 };
 }
 
 /**
