@@ -54,6 +54,14 @@ jobs:
         FAULTS_OPERATIONS=${{ matrix.server && 'switchover,restore,restore-commit,restore-rollback' || '' }}
         FAULTS_SHARD=${{ matrix.shard }}/4 FAULTS_MINUTES=120 FAULTS_RESULTS=/tmp/results
 
+  # The CPU quota needs the same privileges as the hosts.
+  overload:
+    uses: ./.github/workflows/run.yml
+    with:
+      starts-hosts: true
+      results: overload
+      command: make test-faults ARGS=overload FAULTS_RESULTS=/tmp/results
+
   seeded-defects:
     uses: ./.github/workflows/run.yml
     with:

@@ -29,7 +29,7 @@ import type { HookSettings } from "./effect-names.ts";
 
 const CLI_PATH = resolve("dist/vedette.js");
 /** A command that runs for longer is killed, and fails its trial. */
-const COMMAND_TIMEOUT_MS = 300_000;
+const COMMAND_TIMEOUT_MS = 600_000;
 const DATA_FILE = /\.(rdb|aof|incr)$/;
 
 let hookCode: string | undefined;
@@ -39,6 +39,8 @@ export abstract class ProcessCluster implements ClusterUnderTest {
   readonly confirmingReplicas = 2;
   /** Servers outside the cluster that a command may change, such as an adopted one. */
   readonly otherServers: Server[] = [];
+  /** The words before each command, which can limit its resources and those of the processes that it starts. */
+  commandPrefix: string[] = [];
 
   /**
    * @param dir the directory in which commands run
@@ -197,7 +199,8 @@ export abstract class ProcessCluster implements ClusterUnderTest {
   private spawn(program: string, args: readonly string[], hook?: HookSettings): ChildProcess {
     // Each of thousands of processes would parse the extra certificates.
     const { VITEST: _, NODE_EXTRA_CA_CERTS: __, ...env } = process.env;
-    return spawn(program, args, {
+    const [file, ...words] = [...this.commandPrefix, program, ...args];
+    return spawn(file!, words, {
       cwd: this.dir,
       env: { ...env, ...(hook && { EFFECT_HOOK: JSON.stringify(hook) }) },
       stdio: ["ignore", "pipe", "pipe", hook ? "pipe" : "ignore"],
