@@ -38,7 +38,8 @@ export function describeRedisEffect(resp: string, server: string): string | null
 }
 
 /** As with Redis commands, a method that is not listed counts as changing. A lock expires by itself. */
-const READING_AGENT_CALL = /^\/(locks|records)\/|\/(get|list|read|is|has|find|inspect|measure)([A-Z]\w*)?$/;
+const READING_AGENT_CALL =
+  /^\/(locks|records|effectiveConfig)\/|\/(get|list|read|is|has|find|inspect|open)([A-Z]\w*)?$/;
 
 /** Names a call that an agent has completed, or returns null if it changes nothing. `path` is `/PART/METHOD`. */
 export function describeAgentEffect(path: string, address: string): string | null {

@@ -103,12 +103,12 @@ async function runStarved(stage: Stage, scenario: Scenario, quota: CpuQuota): Pr
 /** Runs `status` while all servers are running, and lists the failures that it reports anyway. */
 async function listFalseStatusClaims({ checker: { clients, operator } }: Stage): Promise<string[]> {
   const first = clients.writes.length;
-  const { findings, availability } = JSON.parse((await operator.run(["status", "--json"])).out) as {
+  const { findings, writes } = JSON.parse((await operator.run(["status", "--json"])).out) as {
     findings: PrintedFinding[];
-    availability: { writes: { ok: boolean | null } };
+    writes: { ok: boolean | null };
   };
   const finished = clients.writes.slice(first).filter(({ sentAt, endedAt }) => endedAt > sentAt);
-  const isContradicted = availability.writes.ok === false && finished.every(isAcknowledged);
+  const isContradicted = writes.ok === false && finished.every(isAcknowledged);
   return [
     ...findings.filter(({ code }) => FAILURE_CODE.test(code)).map(({ message }) => `status says: ${message}`),
     ...(isContradicted ? ["status reports a write outage, but every write succeeded"] : []),
