@@ -83,7 +83,9 @@ export async function runPausedFailover(
       pausedMs: demotion.pausedMs,
       offset: pause.position.offset,
       demotionOffset: demotion.position.offset,
-      lost: hasNoWritesBetween(pause.position, demotion.position) ? 0 : null,
+      // Only the candidate is known to have caught up. If it fails, Sentinel promotes another replica.
+      lost:
+        result.promoted === state.to.id && hasNoWritesBetween(pause.position, demotion.position) ? 0 : null,
       durationsMs: { caughtUp: caughtUpMs, ...durationsMs },
     };
   } finally {

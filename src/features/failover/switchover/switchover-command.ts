@@ -144,12 +144,14 @@ export function renderSwitchoverResult(result: SwitchoverResult, colors: Colors)
         [`${from} was demoted; writes resumed`, formatMs(pausedMs)],
         ["the other Sentinels and replicas were notified", sincePause(durationsMs.propagated)],
       ];
+  const doubt =
+    promoted === to
+      ? `the old master's offset went from ${offset} to ${demotionOffset ?? "unknown"} during the switchover`
+      : `Sentinel promoted ${promoted} instead of ${to}, and it may not have caught up`;
   const lossSummary =
     lost === 0
       ? colors.green("0 acknowledged writes lost: the new master has all of the old master's writes")
-      : colors.yellow(
-          `could not verify that no writes were lost: the old master's offset went from ${offset} to ${demotionOffset ?? "unknown"} during the switchover`,
-        );
+      : colors.yellow(`could not verify that no writes were lost: ${doubt}`);
   return [
     "",
     ...renderTable(["EVENT", alignRight("SINCE WRITE PAUSE")], rows),

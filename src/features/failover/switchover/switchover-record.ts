@@ -57,7 +57,7 @@ export interface MasterMoveMeasurements extends RequestedFailoverResult {
    */
   offset: number;
   demotionOffset: number | null;
-  /** 0 if no write happened between the pause and the demotion; null if that could not be verified. */
+  /** 0 if the new master had caught up, and no write happened between the pause and the demotion; null if that could not be verified. */
   lost: 0 | null;
   /**
    * The phases in ms: until the candidate caught up, a Sentinel accepted the request, the candidate was
