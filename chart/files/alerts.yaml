@@ -58,7 +58,10 @@ recordingRules:
 alerts:
   - rule:
       alert: RedisWritesFailing
-      expr: group by (cluster, namespace) (cluster:redis_write_failure:info)
+      expr: |-
+        group by (cluster, namespace) (cluster:redis_write_failure:info)
+        or on (cluster) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisWritesFailing", alertstate="firing"})
+          and on (cluster) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster) (vedette_available{job="vedette", check="writes"} or redis:is_master == 1))
       for: 10s
       labels:
         severity: critical
@@ -82,7 +85,10 @@ alerts:
         runbook_url: "{{ $externalURL }}/alerts?search=RedisNoMaster"
   - rule:
       alert: RedisMultipleMasters
-      expr: count by (cluster, namespace) (redis_instance_info{job="redis", role="master"}) > 1
+      expr: |-
+        count by (cluster, namespace) (redis_instance_info{job="redis", role="master"}) > 1
+        or on (cluster) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisMultipleMasters", alertstate="firing"})
+          and on (cluster) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster) (redis:is_master))
       for: 30s
       labels:
         severity: critical
@@ -96,6 +102,8 @@ alerts:
         max by (cluster, namespace) (redis_sentinel_master_ckquorum_status{job="redis-sentinel"}) == 0
         or (sum by (cluster, namespace) (redis:node_up{job="redis-sentinel"}) < ${majority}
           unless on (cluster) redis_sentinel_master_ckquorum_status{job="redis-sentinel"} == 1)
+        or on (cluster) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisSentinelQuorumLost", alertstate="firing"})
+          and on (cluster) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster) (redis:node_up{job="redis-sentinel"}))
       for: 30s
       labels:
         severity: critical
@@ -105,7 +113,10 @@ alerts:
         runbook_url: "{{ $externalURL }}/alerts?search=RedisSentinelQuorumLost"
   - rule:
       alert: RedisSentinelsDisagree
-      expr: count by (cluster) (count by (cluster, master_address) (redis_sentinel_master_status{job="redis-sentinel"})) > 1
+      expr: |-
+        count by (cluster) (count by (cluster, master_address) (redis_sentinel_master_status{job="redis-sentinel"})) > 1
+        or on (cluster) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisSentinelsDisagree", alertstate="firing"})
+          and on (cluster) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster) (redis_sentinel_master_status{job="redis-sentinel"}))
       for: 30s
       labels:
         severity: critical
@@ -119,6 +130,8 @@ alerts:
         redis_rdb_last_bgsave_status{job="redis"} == 0
         or redis_aof_last_write_status{job="redis"} == 0
         or redis_aof_last_bgrewrite_status{job="redis"} == 0
+        or on (cluster, instance) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisPersistenceFailing", alertstate="firing"})
+          and on (cluster, instance) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster, instance) (redis_up == 1))
       for: 30s
       labels:
         severity: critical
@@ -132,6 +145,8 @@ alerts:
       expr: |-
         group by (cluster, namespace, host) (up{job="vedette", host!=""} == 0
         and on (cluster, host) redis:node_up{job="redis-sentinel"} == 0)
+        or on (cluster, host) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisHostDown", alertstate="firing"})
+          and on (cluster, host) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster, host) (redis:node_up{job="redis-sentinel"}))
       for: 45s
       labels:
         severity: warning
@@ -144,6 +159,8 @@ alerts:
       expr: |-
         redis:node_up{job="redis"} == 0
         unless on (cluster, instance) label_replace(vedette_node_desired_up{job="vedette"} == 0, "instance", "$1", "node", "(.+)")
+        or on (cluster, instance) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisNodeDown", alertstate="firing"})
+          and on (cluster, instance) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster, instance) (redis:node_up))
       for: 1m
       labels:
         severity: warning
@@ -157,6 +174,8 @@ alerts:
       expr: |-
         redis:node_up{job="redis-sentinel"} == 0
         unless on (cluster, instance) label_replace(vedette_node_desired_up{job="vedette"} == 0, "instance", "$1", "node", "(.+)")
+        or on (cluster, instance) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisSentinelDown", alertstate="firing"})
+          and on (cluster, instance) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster, instance) (redis:node_up))
       for: 1m
       labels:
         severity: warning
@@ -179,7 +198,10 @@ alerts:
         runbook_url: "{{ $externalURL }}/alerts?search=RedisExporterDown"
   - rule:
       alert: RedisReplicaLinkDown
-      expr: redis_master_link_up{job="redis"} == 0
+      expr: |-
+        redis_master_link_up{job="redis"} == 0
+        or on (cluster, instance) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisReplicaLinkDown", alertstate="firing"})
+          and on (cluster, instance) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster, instance) (redis_up == 1))
       for: 1m
       labels:
         severity: warning
@@ -194,6 +216,8 @@ alerts:
       expr: |-
         (redis_connected_slaves{job="redis"} < on (cluster) group_left () cluster:redis_replicas:desired)
         and on (cluster, instance) redis:is_master == 1
+        or on (cluster, instance) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisReplicasMissing", alertstate="firing"})
+          and on (cluster, instance) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster, instance) (redis_up == 1))
       for: 2m
       labels:
         severity: warning
@@ -204,7 +228,10 @@ alerts:
     requiresReplicas: true
   - rule:
       alert: RedisReplicationLag
-      expr: redis:replication_lag_bytes > ${threshold}
+      expr: |-
+        redis:replication_lag_bytes > ${threshold}
+        or on (cluster, instance) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisReplicationLag", alertstate="firing"})
+          and on (cluster, instance) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster, instance) (redis_up == 1))
       for: 2m
       labels:
         severity: warning
@@ -217,7 +244,10 @@ alerts:
     requiresReplicas: true
   - rule:
       alert: RedisReplicaUnresponsive
-      expr: redis:replication_lag_seconds > ${threshold}
+      expr: |-
+        redis:replication_lag_seconds > ${threshold}
+        or on (cluster, instance) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisReplicaUnresponsive", alertstate="firing"})
+          and on (cluster, instance) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster, instance) (redis_up == 1))
       for: 1m
       labels:
         severity: warning
@@ -230,7 +260,10 @@ alerts:
     requiresReplicas: true
   - rule:
       alert: RedisFullResyncs
-      expr: increase(redis_replica_resyncs_full{job="redis"}[15m]) > ${threshold} * ${replicas}
+      expr: |-
+        increase(redis_replica_resyncs_full{job="redis"}[15m]) > ${threshold} * ${replicas}
+        or on (cluster, instance) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisFullResyncs", alertstate="firing"})
+          and on (cluster, instance) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster, instance) (redis_up == 1))
       for: 0ms
       labels:
         severity: warning
@@ -242,7 +275,10 @@ alerts:
     requiresReplicas: true
   - rule:
       alert: RedisReplicaLinkFlapping
-      expr: increase(redis_replica_partial_resync_accepted{job="redis"}[15m]) > ${threshold} * ${replicas}
+      expr: |-
+        increase(redis_replica_partial_resync_accepted{job="redis"}[15m]) > ${threshold} * ${replicas}
+        or on (cluster, instance) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisReplicaLinkFlapping", alertstate="firing"})
+          and on (cluster, instance) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster, instance) (redis_up == 1))
       for: 0ms
       labels:
         severity: warning
@@ -257,6 +293,8 @@ alerts:
       expr: |-
         redis_sentinel_master_ok_sentinels{job="redis-sentinel"}
         < on (cluster) group_left () cluster:redis_sentinels:desired
+        or on (cluster, instance) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisSentinelPeersLost", alertstate="firing"})
+          and on (cluster, instance) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster, instance) (redis_up == 1))
       for: 2m
       labels:
         severity: warning
@@ -266,7 +304,10 @@ alerts:
         runbook_url: "{{ $externalURL }}/alerts?search=RedisSentinelPeersLost"
   - rule:
       alert: RedisMemoryHigh
-      expr: redis:memory_used:ratio > ${threshold}
+      expr: |-
+        redis:memory_used:ratio > ${threshold}
+        or on (cluster, instance) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisMemoryHigh", alertstate="firing"})
+          and on (cluster, instance) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster, instance) (redis_up == 1))
       for: 5m
       labels:
         severity: warning
@@ -277,7 +318,10 @@ alerts:
     threshold: 0.9
   - rule:
       alert: RedisEvicting
-      expr: rate(redis_evicted_keys_total{job="redis"}[5m]) > 0
+      expr: |-
+        rate(redis_evicted_keys_total{job="redis"}[5m]) > 0
+        or on (cluster, instance) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisEvicting", alertstate="firing"})
+          and on (cluster, instance) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster, instance) (redis_up == 1))
       for: 5m
       labels:
         severity: warning
@@ -287,7 +331,10 @@ alerts:
         runbook_url: "{{ $externalURL }}/alerts?search=RedisEvicting"
   - rule:
       alert: RedisLowHitRate
-      expr: redis:keyspace_hits:ratio_rate5m < ${threshold} and redis:keyspace_lookups:rate5m > 10
+      expr: |-
+        redis:keyspace_hits:ratio_rate5m < ${threshold} and redis:keyspace_lookups:rate5m > 10
+        or on (cluster, instance) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisLowHitRate", alertstate="firing"})
+          and on (cluster, instance) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster, instance) (redis_up == 1))
       for: 15m
       labels:
         severity: warning
@@ -301,6 +348,8 @@ alerts:
       expr: |-
         max by (cluster, instance) (redis_connected_clients{job="redis"})
         / max by (cluster, instance) (redis_config_maxclients{job="redis"} or label_replace(vedette_max_clients{job="vedette"}, "instance", "$1", "node", "(.+)")) > ${threshold}
+        or on (cluster, instance) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisClientsHigh", alertstate="firing"})
+          and on (cluster, instance) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster, instance) (redis_up == 1))
       for: 5m
       labels:
         severity: warning
@@ -311,7 +360,10 @@ alerts:
     threshold: 0.8
   - rule:
       alert: RedisClientsRejected
-      expr: increase(redis_rejected_connections_total{job="redis"}[5m]) > 0
+      expr: |-
+        increase(redis_rejected_connections_total{job="redis"}[5m]) > 0
+        or on (cluster, instance) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisClientsRejected", alertstate="firing"})
+          and on (cluster, instance) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster, instance) (redis_up == 1))
       for: 0ms
       labels:
         severity: warning
@@ -336,7 +388,10 @@ alerts:
         runbook_url: "{{ $externalURL }}/alerts?search=RedisFailoverHappened"
   - rule:
       alert: RedisFailoverStorm
-      expr: round(max by (cluster) (sum by (cluster, host) (increase(vedette_failovers_total{job="vedette"}[1h])))) >= ${threshold}
+      expr: |-
+        round(max by (cluster) (sum by (cluster, host) (increase(vedette_failovers_total{job="vedette"}[1h])))) >= ${threshold}
+        or on (cluster) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisFailoverStorm", alertstate="firing"})
+          and on (cluster) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster) (vedette_node_desired_up{job="vedette"}))
       for: 0ms
       labels:
         severity: critical
@@ -359,7 +414,10 @@ alerts:
         runbook_url: "{{ $externalURL }}/alerts?search=RedisNodeRestarted"
   - rule:
       alert: VedetteWritesDropped
-      expr: max by (cluster, node) (vedette_findings{job="vedette", code="WRITES_DROPPED"}) > 0
+      expr: |-
+        max by (cluster, node) (vedette_findings{job="vedette", code="WRITES_DROPPED"}) > 0
+        or on (cluster) (NaN * group without (alertname, alertstate) (ALERTS{alertname="VedetteWritesDropped", alertstate="firing"})
+          and on (cluster) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster) (vedette_node_desired_up{job="vedette"}))
       for: 0ms
       labels:
         severity: warning
@@ -369,7 +427,10 @@ alerts:
         runbook_url: "{{ $externalURL }}/alerts?search=VedetteWritesDropped"
   - rule:
       alert: VedetteKeyCountDrop
-      expr: max by (cluster) (vedette_findings{job="vedette", severity="warning", code="KEY_COUNT_DROP"}) > 0
+      expr: |-
+        max by (cluster) (vedette_findings{job="vedette", severity="warning", code="KEY_COUNT_DROP"}) > 0
+        or on (cluster) (NaN * group without (alertname, alertstate) (ALERTS{alertname="VedetteKeyCountDrop", alertstate="firing"})
+          and on (cluster) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster) (vedette_node_desired_up{job="vedette"}))
       for: 0ms
       labels:
         severity: warning
@@ -379,7 +440,10 @@ alerts:
         runbook_url: "{{ $externalURL }}/alerts?search=VedetteKeyCountDrop"
   - rule:
       alert: VedetteBackupFailed
-      expr: max by (cluster) (vedette_findings{job="vedette", code=~"BACKUP_FAILED|PRUNE_FAILED|ARCHIVE_BEHIND|DRILL_FAILED"}) > 0
+      expr: |-
+        max by (cluster) (vedette_findings{job="vedette", code=~"BACKUP_FAILED|PRUNE_FAILED|ARCHIVE_BEHIND|DRILL_FAILED"}) > 0
+        or on (cluster) (NaN * group without (alertname, alertstate) (ALERTS{alertname="VedetteBackupFailed", alertstate="firing"})
+          and on (cluster) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster) (vedette_node_desired_up{job="vedette"}))
       for: 1m
       labels:
         severity: warning
@@ -393,6 +457,8 @@ alerts:
         time() - max by (cluster) (vedette_backup_last_success_timestamp_seconds{job="vedette"}) > 2 * max by (cluster) (vedette_backup_period_seconds{job="vedette"})
         or time() - max by (cluster) (vedette_backup_last_success_timestamp_seconds{job="vedette"}) > ${threshold} unless on (cluster) max by (cluster) (vedette_backup_period_seconds{job="vedette"})
         or max by (cluster) (max_over_time(up{job="vedette"}[1h] offset ${threshold}s)) unless on (cluster) max by (cluster) (vedette_backup_last_success_timestamp_seconds{job="vedette"})
+        or on (cluster) (NaN * group without (alertname, alertstate) (ALERTS{alertname="VedetteBackupOld", alertstate="firing"})
+          and on (cluster) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster) (vedette_node_desired_up{job="vedette"}))
       for: 5m
       labels:
         severity: warning
@@ -401,12 +467,17 @@ alerts:
         description: The last backup is older than two schedule periods, or there is no schedule and no recent manual backup. Data that is deleted by mistake cannot be recovered from replicas, because they delete it too. Run `vedette backup` to create a backup now, and set `backup.schedule` in `vedette.yaml` for regular backups.
         runbook_url: "{{ $externalURL }}/alerts?search=VedetteBackupOld"
     threshold: 604800
-    cacheExpr: time() - max by (cluster) (vedette_backup_last_success_timestamp_seconds{job="vedette"}) > 2 * max by (cluster) (vedette_backup_period_seconds{job="vedette"})
+    cacheExpr: |-
+      time() - max by (cluster) (vedette_backup_last_success_timestamp_seconds{job="vedette"}) > 2 * max by (cluster) (vedette_backup_period_seconds{job="vedette"})
+      or on (cluster) (NaN * group without (alertname, alertstate) (ALERTS{alertname="VedetteBackupOld", alertstate="firing"})
+        and on (cluster) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster) (vedette_node_desired_up{job="vedette"}))
   - rule:
       alert: VedetteMemoryLow
       expr: |-
         min by (cluster, host) (vedette_host_memory_available_bytes{job="vedette"}
           / vedette_host_memory_total_bytes{job="vedette"}) < ${threshold}
+        or on (cluster, host) (NaN * group without (alertname, alertstate) (ALERTS{alertname="VedetteMemoryLow", alertstate="firing"})
+          and on (cluster, host) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster, host) (up{job="vedette"} == 1))
       for: 5m
       labels:
         severity: warning
@@ -417,7 +488,10 @@ alerts:
     threshold: 0.1
   - rule:
       alert: VedetteCertificateExpires
-      expr: max by (cluster, node) (vedette_findings{job="vedette", code="CERTIFICATE_EXPIRES"}) > 0
+      expr: |-
+        max by (cluster, node) (vedette_findings{job="vedette", code="CERTIFICATE_EXPIRES"}) > 0
+        or on (cluster) (NaN * group without (alertname, alertstate) (ALERTS{alertname="VedetteCertificateExpires", alertstate="firing"})
+          and on (cluster) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster) (vedette_node_desired_up{job="vedette"}))
       for: 1m
       labels:
         severity: warning
@@ -427,7 +501,10 @@ alerts:
         runbook_url: "{{ $externalURL }}/alerts?search=VedetteCertificateExpires"
   - rule:
       alert: VedetteAlertsUndelivered
-      expr: max by (cluster) (vedette_findings{job="vedette", code="ALERTS_UNDELIVERED"}) > 0
+      expr: |-
+        max by (cluster) (vedette_findings{job="vedette", code="ALERTS_UNDELIVERED"}) > 0
+        or on (cluster) (NaN * group without (alertname, alertstate) (ALERTS{alertname="VedetteAlertsUndelivered", alertstate="firing"})
+          and on (cluster) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster) (vedette_node_desired_up{job="vedette"}))
       for: 0ms
       labels:
         severity: warning
@@ -447,7 +524,10 @@ alerts:
         runbook_url: "{{ $externalURL }}/alerts?search=VedetteSupervisorDown"
   - rule:
       alert: VedetteFindingError
-      expr: max by (cluster, namespace, code, node) (vedette_findings{job="vedette", severity="error"}) > 0
+      expr: |-
+        max by (cluster, namespace, code, node) (vedette_findings{job="vedette", severity="error"}) > 0
+        or on (cluster) (NaN * group without (alertname, alertstate) (ALERTS{alertname="VedetteFindingError", alertstate="firing"})
+          and on (cluster) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster) (vedette_node_desired_up{job="vedette"}))
       for: 2m
       labels:
         severity: critical

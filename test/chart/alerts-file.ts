@@ -1,4 +1,5 @@
 import { stringify } from "yaml";
+import { keepFiringWithoutData } from "../../src/render/monitoring/missing-data.ts";
 import { ALERT_DEFAULTS, ALERT_NAMES } from "../../src/config/settings/alert-defaults.ts";
 import type { MonitoringSettings } from "../../src/config/settings/monitoring-settings.ts";
 import { ALERT_TEMPLATES, REPLICATION_ALERTS } from "../../src/render/monitoring/alert-rules.ts";
@@ -19,7 +20,7 @@ export function renderAlertsFile(monitoring: MonitoringSettings): string {
   const alerts = ALERT_NAMES.map((alert) => {
     const { expr: buildExpr, ...template } = ALERT_TEMPLATES[alert];
     const { severity, forMs, threshold } = ALERT_DEFAULTS[alert];
-    const [expr = "", cacheExpr] = [true, false].map((retainsKeys) =>
+    const [expr = "", cacheExpr = ""] = [true, false].map((retainsKeys) =>
       buildExpr({
         ...createPromqlRangeWindows(monitoring),
         threshold: placeholder("threshold"),
@@ -33,7 +34,7 @@ export function renderAlertsFile(monitoring: MonitoringSettings): string {
     return {
       rule: toPrometheusAlertRule(rule, getRunbookUrl(monitoring, alert)),
       ...(threshold != null && { threshold }),
-      ...(cacheExpr !== expr && { cacheExpr }),
+      ...(cacheExpr !== expr && { cacheExpr: keepFiringWithoutData(alert, cacheExpr) }),
       ...(REPLICATION_ALERTS.has(alert) && { requiresReplicas: true }),
     };
   });

@@ -443,6 +443,27 @@ describe.skipIf(shouldSkip)("default alert rules (promtool)", () => {
     ]);
   });
 
+  it("keeps an alert firing while the supervisor is down, and resolves it on new data", () => {
+    const series = {
+      'up{job="vedette"}': "1x7 0x39 1x10",
+      'vedette_node_desired_up{job="vedette", node="a"}': "1x7 stale _x39 1x10",
+      'vedette_findings{job="vedette", code="WRITES_DROPPED", node="a"}': "1x7 stale",
+    };
+    expectFiring(series, "11m", "VedetteWritesDropped", [{ node: "a" }]);
+    expectFiring(series, "13m", "VedetteWritesDropped", []);
+  });
+
+  it("keeps a node's alert firing while its exporter is down, but not after the node was removed", () => {
+    const series = {
+      'up{job="redis", instance="a"}': "1x7 0x39 stale",
+      'redis_up{job="redis", instance="a"}': "1x7 stale",
+      'redis_aof_last_write_status{job="redis", instance="a"}': "0x7 stale",
+    };
+    for (const time of ["2m", "11m"])
+      expectFiring(series, time, "RedisPersistenceFailing", [{ instance: "a", node: "a" }]);
+    expectFiring(series, "13m", "RedisPersistenceFailing", []);
+  });
+
   it("reports an expiring certificate until it is renewed", () => {
     const finding = (code: string) =>
       `vedette_findings{job="vedette", instance="supervisor", severity="warning", code="${code}", node="a"}`;

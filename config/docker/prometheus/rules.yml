@@ -60,7 +60,10 @@ groups:
       - record: cluster:redis_client_commands:rate1m
         expr: sum by (cluster) (redis:client_commands:rate1m)
       - alert: RedisWritesFailing
-        expr: group by (cluster, namespace) (cluster:redis_write_failure:info)
+        expr: |-
+          group by (cluster, namespace) (cluster:redis_write_failure:info)
+          or on (cluster) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisWritesFailing", alertstate="firing"})
+            and on (cluster) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster) (vedette_available{job="vedette", check="writes"} or redis:is_master == 1))
         for: 10s
         labels:
           severity: critical
@@ -82,7 +85,10 @@ groups:
           description: No reachable node reports the master role, and the Sentinels have not promoted a replica. Run `vedette status` to see what prevents the failover.
           runbook_url: http://127.0.0.1:9092/user/runbooks/RedisNoMaster.md
       - alert: RedisMultipleMasters
-        expr: count by (cluster, namespace) (redis_instance_info{job="redis", role="master"}) > 1
+        expr: |-
+          count by (cluster, namespace) (redis_instance_info{job="redis", role="master"}) > 1
+          or on (cluster) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisMultipleMasters", alertstate="firing"})
+            and on (cluster) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster) (redis:is_master))
         for: 30s
         labels:
           severity: critical
@@ -95,6 +101,8 @@ groups:
           max by (cluster, namespace) (redis_sentinel_master_ckquorum_status{job="redis-sentinel"}) == 0
           or (sum by (cluster, namespace) (redis:node_up{job="redis-sentinel"}) < 2
             unless on (cluster) redis_sentinel_master_ckquorum_status{job="redis-sentinel"} == 1)
+          or on (cluster) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisSentinelQuorumLost", alertstate="firing"})
+            and on (cluster) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster) (redis:node_up{job="redis-sentinel"}))
         for: 30s
         labels:
           severity: critical
@@ -103,7 +111,10 @@ groups:
           description: Too few Sentinels can reach each other. The master keeps serving clients, but if it fails, the Sentinels cannot promote a replica. Run `vedette status` to see which Sentinels to start or restart.
           runbook_url: http://127.0.0.1:9092/user/runbooks/RedisSentinelQuorumLost.md
       - alert: RedisSentinelsDisagree
-        expr: count by (cluster) (count by (cluster, master_address) (redis_sentinel_master_status{job="redis-sentinel"})) > 1
+        expr: |-
+          count by (cluster) (count by (cluster, master_address) (redis_sentinel_master_status{job="redis-sentinel"})) > 1
+          or on (cluster) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisSentinelsDisagree", alertstate="firing"})
+            and on (cluster) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster) (redis_sentinel_master_status{job="redis-sentinel"}))
         for: 30s
         labels:
           severity: critical
@@ -116,6 +127,8 @@ groups:
           redis_rdb_last_bgsave_status{job="redis"} == 0
           or redis_aof_last_write_status{job="redis"} == 0
           or redis_aof_last_bgrewrite_status{job="redis"} == 0
+          or on (cluster, instance) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisPersistenceFailing", alertstate="firing"})
+            and on (cluster, instance) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster, instance) (redis_up == 1))
         for: 30s
         labels:
           severity: critical
@@ -128,6 +141,8 @@ groups:
         expr: |-
           group by (cluster, namespace, host) (up{job="vedette", host!=""} == 0
           and on (cluster, host) redis:node_up{job="redis-sentinel"} == 0)
+          or on (cluster, host) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisHostDown", alertstate="firing"})
+            and on (cluster, host) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster, host) (redis:node_up{job="redis-sentinel"}))
         for: 45s
         labels:
           severity: warning
@@ -139,6 +154,8 @@ groups:
         expr: |-
           redis:node_up{job="redis"} == 0
           unless on (cluster, instance) label_replace(vedette_node_desired_up{job="vedette"} == 0, "instance", "$1", "node", "(.+)")
+          or on (cluster, instance) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisNodeDown", alertstate="firing"})
+            and on (cluster, instance) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster, instance) (redis:node_up))
         for: 1m
         labels:
           severity: warning
@@ -151,6 +168,8 @@ groups:
         expr: |-
           redis:node_up{job="redis-sentinel"} == 0
           unless on (cluster, instance) label_replace(vedette_node_desired_up{job="vedette"} == 0, "instance", "$1", "node", "(.+)")
+          or on (cluster, instance) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisSentinelDown", alertstate="firing"})
+            and on (cluster, instance) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster, instance) (redis:node_up))
         for: 1m
         labels:
           severity: warning
@@ -171,7 +190,10 @@ groups:
           description: The node's metrics are missing until its exporter is back. Check `vedette status`, and run `vedette up` to start the missing processes.
           runbook_url: http://127.0.0.1:9092/user/runbooks/RedisExporterDown.md
       - alert: RedisReplicaLinkDown
-        expr: redis_master_link_up{job="redis"} == 0
+        expr: |-
+          redis_master_link_up{job="redis"} == 0
+          or on (cluster, instance) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisReplicaLinkDown", alertstate="firing"})
+            and on (cluster, instance) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster, instance) (redis_up == 1))
         for: 1m
         labels:
           severity: warning
@@ -184,6 +206,8 @@ groups:
         expr: |-
           (redis_connected_slaves{job="redis"} < on (cluster) group_left () cluster:redis_replicas:desired)
           and on (cluster, instance) redis:is_master == 1
+          or on (cluster, instance) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisReplicasMissing", alertstate="firing"})
+            and on (cluster, instance) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster, instance) (redis_up == 1))
         for: 2m
         labels:
           severity: warning
@@ -192,7 +216,10 @@ groups:
           description: Fewer replicas are connected to the master than should be running. A disconnected replica has no measurable lag, so this alert fires instead of the replication lag alert.
           runbook_url: http://127.0.0.1:9092/user/runbooks/RedisReplicasMissing.md
       - alert: RedisReplicationLag
-        expr: redis:replication_lag_bytes > 10000000
+        expr: |-
+          redis:replication_lag_bytes > 10000000
+          or on (cluster, instance) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisReplicationLag", alertstate="firing"})
+            and on (cluster, instance) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster, instance) (redis_up == 1))
         for: 2m
         labels:
           severity: warning
@@ -202,7 +229,10 @@ groups:
           description: If the master fails now, this much data could be lost. Writes arrive faster than the network or the replica's disk can handle them.
           runbook_url: http://127.0.0.1:9092/user/runbooks/RedisReplicationLag.md
       - alert: RedisReplicaUnresponsive
-        expr: redis:replication_lag_seconds > 10
+        expr: |-
+          redis:replication_lag_seconds > 10
+          or on (cluster, instance) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisReplicaUnresponsive", alertstate="firing"})
+            and on (cluster, instance) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster, instance) (redis_up == 1))
         for: 1m
         labels:
           severity: warning
@@ -212,7 +242,10 @@ groups:
           description: The replica is connected but sends no acknowledgments. Either it is blocked (swapping, a slow disk, a long-running script) or the network is dropping packets.
           runbook_url: http://127.0.0.1:9092/user/runbooks/RedisReplicaUnresponsive.md
       - alert: RedisFullResyncs
-        expr: increase(redis_replica_resyncs_full{job="redis"}[15m]) > 2 * 3
+        expr: |-
+          increase(redis_replica_resyncs_full{job="redis"}[15m]) > 2 * 3
+          or on (cluster, instance) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisFullResyncs", alertstate="firing"})
+            and on (cluster, instance) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster, instance) (redis_up == 1))
         labels:
           severity: warning
         annotations:
@@ -220,7 +253,10 @@ groups:
           description: Replicas lose their connection to the master, and the writes they missed are no longer in the replication backlog. Increase `repl-backlog-size`. If the log mentions the output buffer limit, also increase `client-output-buffer-limit replica`.
           runbook_url: http://127.0.0.1:9092/user/runbooks/RedisFullResyncs.md
       - alert: RedisReplicaLinkFlapping
-        expr: increase(redis_replica_partial_resync_accepted{job="redis"}[15m]) > 2 * 3
+        expr: |-
+          increase(redis_replica_partial_resync_accepted{job="redis"}[15m]) > 2 * 3
+          or on (cluster, instance) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisReplicaLinkFlapping", alertstate="firing"})
+            and on (cluster, instance) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster, instance) (redis_up == 1))
         labels:
           severity: warning
         annotations:
@@ -231,6 +267,8 @@ groups:
         expr: |-
           redis_sentinel_master_ok_sentinels{job="redis-sentinel"}
           < on (cluster) group_left () cluster:redis_sentinels:desired
+          or on (cluster, instance) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisSentinelPeersLost", alertstate="firing"})
+            and on (cluster, instance) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster, instance) (redis_up == 1))
         for: 2m
         labels:
           severity: warning
@@ -239,7 +277,10 @@ groups:
           description: The count includes this Sentinel. The other Sentinels are down, or this one cannot reach them. Run `vedette sentinel-status`.
           runbook_url: http://127.0.0.1:9092/user/runbooks/RedisSentinelPeersLost.md
       - alert: RedisMemoryHigh
-        expr: redis:memory_used:ratio > 0.9
+        expr: |-
+          redis:memory_used:ratio > 0.9
+          or on (cluster, instance) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisMemoryHigh", alertstate="firing"})
+            and on (cluster, instance) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster, instance) (redis_up == 1))
         for: 5m
         labels:
           severity: warning
@@ -248,7 +289,10 @@ groups:
           description: At maxmemory, the node evicts keys or rejects writes, depending on `maxmemory-policy`. Increase `maxmemory`, shorten TTLs, or run `vedette info NODE` to find out what is growing.
           runbook_url: http://127.0.0.1:9092/user/runbooks/RedisMemoryHigh.md
       - alert: RedisEvicting
-        expr: rate(redis_evicted_keys_total{job="redis"}[5m]) > 0
+        expr: |-
+          rate(redis_evicted_keys_total{job="redis"}[5m]) > 0
+          or on (cluster, instance) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisEvicting", alertstate="firing"})
+            and on (cluster, instance) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster, instance) (redis_up == 1))
         for: 5m
         labels:
           severity: warning
@@ -257,7 +301,10 @@ groups:
           description: "The node has reached maxmemory and is evicting keys. For a data store, this is data loss. For a cache, it is expected: disable this alert with `monitoring.alerts.RedisEvicting: off`."
           runbook_url: http://127.0.0.1:9092/user/runbooks/RedisEvicting.md
       - alert: RedisLowHitRate
-        expr: redis:keyspace_hits:ratio_rate5m < 0.8 and redis:keyspace_lookups:rate5m > 10
+        expr: |-
+          redis:keyspace_hits:ratio_rate5m < 0.8 and redis:keyspace_lookups:rate5m > 10
+          or on (cluster, instance) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisLowHitRate", alertstate="firing"})
+            and on (cluster, instance) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster, instance) (redis_up == 1))
         for: 15m
         labels:
           severity: warning
@@ -269,6 +316,8 @@ groups:
         expr: |-
           max by (cluster, instance) (redis_connected_clients{job="redis"})
           / max by (cluster, instance) (redis_config_maxclients{job="redis"} or label_replace(vedette_max_clients{job="vedette"}, "instance", "$1", "node", "(.+)")) > 0.8
+          or on (cluster, instance) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisClientsHigh", alertstate="firing"})
+            and on (cluster, instance) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster, instance) (redis_up == 1))
         for: 5m
         labels:
           severity: warning
@@ -277,7 +326,10 @@ groups:
           description: At maxclients, the node rejects new connections, including those from Sentinels. A client may be leaking connections, or connection pools may be too large.
           runbook_url: http://127.0.0.1:9092/user/runbooks/RedisClientsHigh.md
       - alert: RedisClientsRejected
-        expr: increase(redis_rejected_connections_total{job="redis"}[5m]) > 0
+        expr: |-
+          increase(redis_rejected_connections_total{job="redis"}[5m]) > 0
+          or on (cluster, instance) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisClientsRejected", alertstate="firing"})
+            and on (cluster, instance) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster, instance) (redis_up == 1))
         labels:
           severity: warning
         annotations:
@@ -299,7 +351,10 @@ groups:
           description: The previous master failed and the Sentinels promoted a replica. No action is needed to restore service. Run `vedette history` to find the cause.
           runbook_url: http://127.0.0.1:9092/user/runbooks/RedisFailoverHappened.md
       - alert: RedisFailoverStorm
-        expr: round(max by (cluster) (sum by (cluster, host) (increase(vedette_failovers_total{job="vedette"}[1h])))) >= 3
+        expr: |-
+          round(max by (cluster) (sum by (cluster, host) (increase(vedette_failovers_total{job="vedette"}[1h])))) >= 3
+          or on (cluster) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisFailoverStorm", alertstate="firing"})
+            and on (cluster) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster) (vedette_node_desired_up{job="vedette"}))
         labels:
           severity: critical
         annotations:
@@ -317,7 +372,10 @@ groups:
           description: The node's process exited and was started again. Run `vedette history` to see why it exited and what started it.
           runbook_url: http://127.0.0.1:9092/user/runbooks/RedisNodeRestarted.md
       - alert: VedetteWritesDropped
-        expr: max by (cluster, node) (vedette_findings{job="vedette", code="WRITES_DROPPED"}) > 0
+        expr: |-
+          max by (cluster, node) (vedette_findings{job="vedette", code="WRITES_DROPPED"}) > 0
+          or on (cluster) (NaN * group without (alertname, alertstate) (ALERTS{alertname="VedetteWritesDropped", alertstate="firing"})
+            and on (cluster) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster) (vedette_node_desired_up{job="vedette"}))
         labels:
           severity: warning
         annotations:
@@ -325,7 +383,10 @@ groups:
           description: The old master accepted writes that never reached the new master. Run `vedette lost-writes` to list and replay them.
           runbook_url: http://127.0.0.1:9092/user/runbooks/VedetteWritesDropped.md
       - alert: VedetteKeyCountDrop
-        expr: max by (cluster) (vedette_findings{job="vedette", severity="warning", code="KEY_COUNT_DROP"}) > 0
+        expr: |-
+          max by (cluster) (vedette_findings{job="vedette", severity="warning", code="KEY_COUNT_DROP"}) > 0
+          or on (cluster) (NaN * group without (alertname, alertstate) (ALERTS{alertname="VedetteKeyCountDrop", alertstate="firing"})
+            and on (cluster) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster) (vedette_node_desired_up{job="vedette"}))
         labels:
           severity: warning
         annotations:
@@ -333,7 +394,10 @@ groups:
           description: Most keys were deleted before they expired. Likely causes are a `FLUSHALL`, a script, or an application that connected to the wrong server. The backup that contains the keys is pinned until an operator releases it. Run `vedette status` to see its name.
           runbook_url: http://127.0.0.1:9092/user/runbooks/VedetteKeyCountDrop.md
       - alert: VedetteBackupFailed
-        expr: max by (cluster) (vedette_findings{job="vedette", code=~"BACKUP_FAILED|PRUNE_FAILED|ARCHIVE_BEHIND|DRILL_FAILED"}) > 0
+        expr: |-
+          max by (cluster) (vedette_findings{job="vedette", code=~"BACKUP_FAILED|PRUNE_FAILED|ARCHIVE_BEHIND|DRILL_FAILED"}) > 0
+          or on (cluster) (NaN * group without (alertname, alertstate) (ALERTS{alertname="VedetteBackupFailed", alertstate="firing"})
+            and on (cluster) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster) (vedette_node_desired_up{job="vedette"}))
         for: 1m
         labels:
           severity: warning
@@ -342,7 +406,10 @@ groups:
           description: A restore now could lose more data than planned. Run `vedette status` to see the cause. Run `vedette backup` to create a backup now, or `vedette backup archive` to update the archive.
           runbook_url: http://127.0.0.1:9092/user/runbooks/VedetteBackupFailed.md
       - alert: VedetteBackupOld
-        expr: time() - max by (cluster) (vedette_backup_last_success_timestamp_seconds{job="vedette"}) > 2 * max by (cluster) (vedette_backup_period_seconds{job="vedette"})
+        expr: |-
+          time() - max by (cluster) (vedette_backup_last_success_timestamp_seconds{job="vedette"}) > 2 * max by (cluster) (vedette_backup_period_seconds{job="vedette"})
+          or on (cluster) (NaN * group without (alertname, alertstate) (ALERTS{alertname="VedetteBackupOld", alertstate="firing"})
+            and on (cluster) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster) (vedette_node_desired_up{job="vedette"}))
         for: 5m
         labels:
           severity: warning
@@ -354,6 +421,8 @@ groups:
         expr: |-
           min by (cluster, host) (vedette_host_memory_available_bytes{job="vedette"}
             / vedette_host_memory_total_bytes{job="vedette"}) < 0.1
+          or on (cluster, host) (NaN * group without (alertname, alertstate) (ALERTS{alertname="VedetteMemoryLow", alertstate="firing"})
+            and on (cluster, host) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster, host) (up{job="vedette"} == 1))
         for: 5m
         labels:
           severity: warning
@@ -362,7 +431,10 @@ groups:
           description: When memory runs out, saves fail and then the kernel kills the largest process, which is often the master. Run `top -o %MEM` on the host to see the memory usage of each process. The cause may be a process outside the cluster.
           runbook_url: http://127.0.0.1:9092/user/runbooks/VedetteMemoryLow.md
       - alert: VedetteCertificateExpires
-        expr: max by (cluster, node) (vedette_findings{job="vedette", code="CERTIFICATE_EXPIRES"}) > 0
+        expr: |-
+          max by (cluster, node) (vedette_findings{job="vedette", code="CERTIFICATE_EXPIRES"}) > 0
+          or on (cluster) (NaN * group without (alertname, alertstate) (ALERTS{alertname="VedetteCertificateExpires", alertstate="firing"})
+            and on (cluster) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster) (vedette_node_desired_up{job="vedette"}))
         for: 1m
         labels:
           severity: warning
@@ -371,7 +443,10 @@ groups:
           description: After it expires, clients, replicas and Sentinels can no longer connect. Run `vedette certs renew` to renew the certificates while the cluster is running.
           runbook_url: http://127.0.0.1:9092/user/runbooks/VedetteCertificateExpires.md
       - alert: VedetteAlertsUndelivered
-        expr: max by (cluster) (vedette_findings{job="vedette", code="ALERTS_UNDELIVERED"}) > 0
+        expr: |-
+          max by (cluster) (vedette_findings{job="vedette", code="ALERTS_UNDELIVERED"}) > 0
+          or on (cluster) (NaN * group without (alertname, alertstate) (ALERTS{alertname="VedetteAlertsUndelivered", alertstate="firing"})
+            and on (cluster) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster) (vedette_node_desired_up{job="vedette"}))
         labels:
           severity: warning
         annotations:
@@ -388,7 +463,10 @@ groups:
           description: The cluster keeps running and Sentinel still performs failovers with its own timing, but processes that exit are not restarted. Run `vedette up` to start the supervisor.
           runbook_url: http://127.0.0.1:9092/user/runbooks/VedetteSupervisorDown.md
       - alert: VedetteFindingError
-        expr: max by (cluster, namespace, code, node) (vedette_findings{job="vedette", severity="error"}) > 0
+        expr: |-
+          max by (cluster, namespace, code, node) (vedette_findings{job="vedette", severity="error"}) > 0
+          or on (cluster) (NaN * group without (alertname, alertstate) (ALERTS{alertname="VedetteFindingError", alertstate="firing"})
+            and on (cluster) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster) (vedette_node_desired_up{job="vedette"}))
         for: 2m
         labels:
           severity: critical

@@ -1,3 +1,4 @@
+import { HEARTBEAT_KIND, listAlertChannels } from "../settings/monitoring-settings.ts";
 import { advise, setting, vedette, type Advice } from "../../base/remedy.ts";
 import { ALERT_DEFAULTS, ALERT_NAMES, type AlertDefault } from "../settings/alert-defaults.ts";
 import { listAllNodes, type Topology, type RuntimeKind } from "../topology.ts";
@@ -102,21 +103,21 @@ export function checkPrometheusDurations(
     });
 }
 
-/** Reports an error if Alertmanager is enabled without a webhook, email or Slack receiver. */
+/** Reports an error if Alertmanager is enabled without a receiver, or has one whose deliveries cannot be counted. */
 export function checkAlertmanagerHasReceiver(
   { monitoring }: Topology,
   { problems }: ValidationRuleContext,
 ): void {
   const settings = monitoring?.alertmanager;
-  if (
-    settings == null ||
-    [settings.webhook, settings.webhookFile, settings.email, settings.slack].some(
-      (receiver) => receiver !== null,
-    )
-  )
-    return;
+  if (settings == null) return;
+  const conflicting = settings.receivers.find(({ kind }) => kind === HEARTBEAT_KIND);
+  if (conflicting !== undefined && settings.heartbeatFile !== null)
+    problems.error(conflicting.key, "cannot be combined with heartbeatFile, which uses that integration", {
+      hint: "use slack_configs with Discord's Slack-compatible URL",
+    });
+  if (listAlertChannels(settings).length > 0) return;
   problems.error("monitoring.alertmanager", "has no receiver", {
-    hint: "configure webhook, email or slack, or remove the section",
+    hint: "configure webhook, email, slack or receivers, or remove the section",
   });
 }
 

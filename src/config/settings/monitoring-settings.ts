@@ -1,4 +1,5 @@
 import * as z from "zod";
+import { listReceiverFiles, RECEIVERS_KEY } from "./alert-receivers.ts";
 import { ALERT_NAMES, ALERT_DEFAULTS, type AlertDefault, type AlertName } from "./alert-defaults.ts";
 import {
   defineNullableKey,
@@ -96,6 +97,10 @@ const ALERTMANAGER_KEYS = {
       },
       "Send alerts to Slack",
     ),
+  ),
+  receivers: RECEIVERS_KEY,
+  heartbeatFile: defineFileKey(
+    "A file with the URL of a dead man's switch, which receives a POST request every minute",
   ),
 };
 export type AlertmanagerSettings = ResolvedConfigValues<typeof ALERTMANAGER_KEYS>;
@@ -215,8 +220,21 @@ export const MONITORING_SECTION = withOnRowInConfigShow(
 
 /** Returns the absolute paths of the files that hold Alertmanager's credentials. */
 export function listAlertmanagerSecretFiles({ alertmanager }: MonitoringSettings): string[] {
-  const { webhookFile = null, email = null, slack = null } = alertmanager ?? {};
-  return [webhookFile ?? [], email?.passwordFile ?? [], slack?.urlFile ?? []].flat();
+  const {
+    webhookFile = null,
+    email = null,
+    slack = null,
+    heartbeatFile = null,
+    receivers = [],
+  } = alertmanager ?? {};
+  const files = [
+    webhookFile,
+    email?.passwordFile,
+    slack?.urlFile,
+    heartbeatFile,
+    ...listReceiverFiles(receivers),
+  ];
+  return [...new Set(files.filter((file) => file != null))];
 }
 
 /** One channel through which Alertmanager sends notifications. */
@@ -228,8 +246,14 @@ export interface AlertChannel {
   name: string;
 }
 
-/** The value of the `integration` label in Alertmanager's metrics. */
-export type AlertChannelKind = "webhook" | "email" | "slack";
+/** The value of the `integration` label in Alertmanager's metrics, such as `webhook` or `pagerduty`. */
+export type AlertChannelKind = string;
+
+/**
+ * The integration that sends the heartbeat; it posts JSON to any URL. Alertmanager counts deliveries only by integration, so
+ * the successes of a heartbeat webhook would hide the failures of the other webhooks.
+ */
+export const HEARTBEAT_KIND = "discord";
 
 /** Returns the configured notification channels. Within each kind, the order matches alertmanager.yml. */
 export function listAlertChannels({
@@ -237,16 +261,17 @@ export function listAlertChannels({
   webhookFile,
   email,
   slack,
+  receivers,
 }: AlertmanagerSettings): AlertChannel[] {
-  const webhooks = [
-    ...(webhook === null ? [] : [`the webhook at ${new URL(webhook).host}`]),
-    ...(webhookFile === null ? [] : [`the webhook in ${webhookFile}`]),
+  const channels = [
+    ...(webhook === null ? [] : [{ kind: "webhook", name: `the webhook at ${new URL(webhook).host}` }]),
+    ...(webhookFile === null ? [] : [{ kind: "webhook", name: `the webhook in ${webhookFile}` }]),
+    ...(email === null ? [] : [{ kind: "email", name: email.to }]),
+    ...(slack === null ? [] : [{ kind: "slack", name: `the Slack channel ${slack.channel}` }]),
+    ...receivers.map(({ kind, key }) => ({ kind, name: key.slice(key.lastIndexOf(".") + 1) })),
   ];
-  return [
-    ...webhooks.map((name, index): AlertChannel => ({ id: `webhook[${index}]`, kind: "webhook", name })),
-    ...(email === null ? [] : [{ id: "email[0]", kind: "email", name: email.to } as const]),
-    ...(slack === null
-      ? []
-      : [{ id: "slack[0]", kind: "slack", name: `the Slack channel ${slack.channel}` } as const]),
-  ];
+  return channels.map((channel) => {
+    const index = channels.filter(({ kind }) => kind === channel.kind).indexOf(channel);
+    return { id: `${channel.kind}[${index}]`, ...channel };
+  });
 }

@@ -2,6 +2,7 @@ import { basename } from "node:path";
 import { UsageError, VedetteError, describeError } from "../../base/errors.ts";
 import { formatAdvice } from "../../base/program-name.ts";
 import { advise, vedette } from "../../base/remedy.ts";
+import { checkReceivers } from "./dry-run/check-receivers.ts";
 import { runConfigDryRun } from "./dry-run/config-dry-run.ts";
 import { createDockerValidationSandbox } from "../../runtimes/docker/container-binaries.ts";
 import { DockerEngine, resolveDockerSocket } from "../../runtimes/docker/docker-engine.ts";
@@ -110,6 +111,8 @@ async function dryRunConfig({ topology, origins }: ResolvedTopology): Promise<Co
       ...toProblemHint(next),
     };
   });
+  for (const { key, ...problem } of await checkReceivers(topology.monitoring?.alertmanager?.receivers ?? []))
+    problems.push({ ...locateKey(key), ...problem, ...toProblemHint(null) });
   if (isOnWorkstation(topology) && topology.binaries !== null) {
     const message =
       "the configuration was not tested on a real server, because these binaries are on the hosts";

@@ -35,6 +35,15 @@ it("points the paths of local files to their copies", () => {
   });
 });
 
+it("copies the files of custom alert receivers", () => {
+  const receivers = "{ pagerduty_configs: [{ routing_key_file: key, details: { log_file: x } }] }";
+  const { text, copies } = render(
+    `${HOSTS}monitoring: { prometheus: on, alertmanager: { receivers: ${receivers} } }`,
+  );
+  expect(copies.map(({ source }) => source)).toEqual(["/srv/app/key"]);
+  expect(text).toContain(`routing_key_file: ${copies[0]?.target}\n`);
+});
+
 it("inlines nested includes, and names a file that is missing", () => {
   const files = new Map([
     ["/srv/a.conf", "hz 20\ninclude more/b.conf\ntimeout 5"],

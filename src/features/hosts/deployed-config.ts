@@ -1,5 +1,6 @@
 import path from "node:path";
 import { stringify } from "yaml";
+import { mapReceiverFiles } from "../../config/settings/alert-receivers.ts";
 import { UsageError } from "../../base/errors.ts";
 import { advise, vedette } from "../../base/remedy.ts";
 import { parseRedisConf } from "../../config/conf-parser.ts";
@@ -24,6 +25,7 @@ const FILE_KEYS = [
   "monitoring.alertmanager.webhookFile",
   "monitoring.alertmanager.email.passwordFile",
   "monitoring.alertmanager.slack.urlFile",
+  "monitoring.alertmanager.heartbeatFile",
 ];
 
 /** A file on the workstation that the configuration names, and that the hosts get a copy of. */
@@ -73,6 +75,13 @@ export function renderDeployedConfig(
     const [parent, name] = [findMapping(config, names.slice(0, -1)), names.at(-1) ?? ""];
     if (typeof parent[name] === "string") parent[name] = addCopy(key, parent[name], false);
   }
+  const alertmanager = findMapping(config, ["monitoring", "alertmanager"]);
+  if (alertmanager["receivers"] !== undefined)
+    alertmanager["receivers"] = mapReceiverFiles(
+      alertmanager["receivers"],
+      "monitoring.alertmanager.receivers",
+      (file, key) => addCopy(key.replaceAll(/\W+/g, "."), file, false),
+    );
   for (const kind of ["redis", "sentinel"] as const) {
     const nodeKeys = Object.keys(findMapping(config, [kind, "nodes"])).map((id) => [kind, "nodes", id]);
     for (const section of [[kind], ...nodeKeys]) {

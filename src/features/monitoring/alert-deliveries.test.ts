@@ -104,5 +104,8 @@ it("parses the counters of old and new Alertmanager versions, summed over all re
     'alertmanager_notifications_failed_total{integration="webhook",reason="serverError"} 2',
     'alertmanager_notifications_failed_total{integration="pagerduty",reason="other"} 4',
   ];
-  expect(parseNotificationCounters(metrics.join("\n"))).toEqual({ webhook: createCounters(7, 6, 3) });
+  expect(parseNotificationCounters(metrics.join("\n"))).toEqual({
+    webhook: createCounters(7, 6, 3),
+    pagerduty: createCounters(0, 0, 4),
+  });
 });

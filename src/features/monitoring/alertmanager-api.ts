@@ -74,11 +74,11 @@ const COUNTER_BY_METRIC: Record<string, keyof NotificationCounters> = {
 export function parseNotificationCounters(metrics: string): NotificationCountersByKind {
   const countersByKind: NotificationCountersByKind = {};
   for (const [, name = "", kind = "", value] of metrics.matchAll(
-    /^alertmanager_(\w+)\{(?:[^}]*,)?integration="(webhook|email|slack)"[^}]*\} (\S+)$/gm,
+    /^alertmanager_(\w+)\{(?:[^}]*,)?integration="(\w+)"[^}]*\} (\S+)$/gm,
   )) {
     const counter = COUNTER_BY_METRIC[name];
     if (counter === undefined) continue;
-    const counters = (countersByKind[kind as AlertChannelKind] ??= { attempted: 0, failed: 0, abandoned: 0 });
+    const counters = (countersByKind[kind] ??= { attempted: 0, failed: 0, abandoned: 0 });
     counters[counter] += Number(value);
   }
   return countersByKind;

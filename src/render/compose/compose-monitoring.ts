@@ -2,7 +2,10 @@ import { relative } from "node:path";
 import { CONTAINER_TLS_FILES } from "../../config/container-view.ts";
 import { getContainerName, getVolumeName } from "../../config/settings/docker-settings.ts";
 import { usesBridgeNetwork, type Topology } from "../../config/topology.ts";
-import type { MonitoringSettings } from "../../config/settings/monitoring-settings.ts";
+import {
+  listAlertmanagerSecretFiles,
+  type MonitoringSettings,
+} from "../../config/settings/monitoring-settings.ts";
 import {
   listAuxServices,
   getMonitoringUrl,
@@ -220,19 +223,15 @@ export function createMonitoringVolumes(topology: Topology): ComposeMapping {
   );
 }
 
-const RECEIVER_SECRET_NAMES = { webhook: "webhook_url", smtp: "smtp_password", slack: "slack_url" } as const;
+const getReceiverSecretName = (index: number) => `receiver_${index + 1}`;
 
-function listAlertingSecrets(
-  { alertmanager }: MonitoringSettings,
-  kind: MonitoringService["kind"],
-): string[] {
+function listAlertingSecrets(monitoring: MonitoringSettings, kind: MonitoringService["kind"]): string[] {
+  const { alertmanager } = monitoring;
   if (alertmanager !== null && kind === "prometheus") return [ALERTMANAGER_SECRETS.password.name];
   if (kind !== "alertmanager" || alertmanager === null) return [];
   return [
     ALERTMANAGER_SECRETS.web.name,
-    ...(alertmanager.webhookFile === null ? [] : [RECEIVER_SECRET_NAMES.webhook]),
-    ...(alertmanager.email?.passwordFile == null ? [] : [RECEIVER_SECRET_NAMES.smtp]),
-    ...(alertmanager.slack === null ? [] : [RECEIVER_SECRET_NAMES.slack]),
+    ...listAlertmanagerSecretFiles(monitoring).map((_, index) => getReceiverSecretName(index)),
   ];
 }
 
@@ -240,7 +239,7 @@ function listAlertingSecrets(
 export function createMonitoringComposeSecrets(topology: Topology, dir: string): ComposeMapping {
   const { monitoring, baseDir } = topology;
   const alertmanager = monitoring?.alertmanager ?? null;
-  const { webhookFile = null, email = null, slack = null } = alertmanager ?? {};
+  const receiverFiles = monitoring === null ? [] : listAlertmanagerSecretFiles(monitoring);
   const toComposePath = (file: string) => {
     const relativePath = relative(baseDir, file);
     return relativePath.startsWith("..") ? file : `./${relativePath}`;
@@ -255,20 +254,15 @@ export function createMonitoringComposeSecrets(topology: Topology, dir: string):
           { file: `${dir}/${sourceFile}` },
         ]),
       )),
-    ...(webhookFile !== null && { [RECEIVER_SECRET_NAMES.webhook]: { file: toComposePath(webhookFile) } }),
-    ...(email?.passwordFile != null && {
-      [RECEIVER_SECRET_NAMES.smtp]: { file: toComposePath(email.passwordFile) },
-    }),
-    ...(slack !== null && { [RECEIVER_SECRET_NAMES.slack]: { file: toComposePath(slack.urlFile) } }),
+    ...Object.fromEntries(
+      receiverFiles.map((file, index) => [getReceiverSecretName(index), { file: toComposePath(file) }]),
+    ),
   };
 }
 
 /** Maps a configured Alertmanager secret file to its mount path in the container. */
-export function getAlertSecretMountPath({ alertmanager }: MonitoringSettings, file: string): string {
-  if (file === alertmanager?.webhookFile) return `/run/secrets/${RECEIVER_SECRET_NAMES.webhook}`;
-  const name =
-    file === alertmanager?.slack?.urlFile ? RECEIVER_SECRET_NAMES.slack : RECEIVER_SECRET_NAMES.smtp;
-  return `/run/secrets/${name}`;
+export function getAlertSecretMountPath(monitoring: MonitoringSettings, file: string): string {
+  return `/run/secrets/${getReceiverSecretName(listAlertmanagerSecretFiles(monitoring).indexOf(file))}`;
 }
 
 /** Returns Grafana's address and paths in its container. */

@@ -1,8 +1,9 @@
 import { createHash } from "node:crypto";
 import { Document } from "yaml";
 import { encodeBase64, hashSync } from "bcryptjs";
+import { mapReceiverFiles, type CustomReceiver } from "../../config/settings/alert-receivers.ts";
 import { isLoopback } from "../../config/names-and-addresses.ts";
-import type { AlertmanagerSettings } from "../../config/settings/monitoring-settings.ts";
+import { HEARTBEAT_KIND, type AlertmanagerSettings } from "../../config/settings/monitoring-settings.ts";
 import { buildAlertmanagerInhibitRules } from "./inhibit-rules.ts";
 import { ALERTMANAGER_USER } from "./monitoring-args.ts";
 import { formatPromDuration } from "./rule-timing.ts";
@@ -34,6 +35,28 @@ export type HttpProxyResolver = (target: { url: string } | { file: string }) => 
 export const TEST_ALERT_NAME = "VedetteTest";
 export const TEST_ALERT_RECEIVER = "test";
 
+/** The alert that always fires, for a dead man's switch. */
+export const HEARTBEAT_ALERT_NAME = "VedetteHeartbeat";
+
+interface SecretResolvers {
+  resolveSecretPath: AlertSecretPathResolver;
+  resolveSecretUrl: AlertSecretUrlResolver;
+}
+
+/** Renders a receiver in Alertmanager's format with the paths at which Alertmanager finds its secrets. */
+export function renderCustomReceiver(
+  { key, config }: Omit<CustomReceiver, "kind">,
+  { resolveSecretPath, resolveSecretUrl }: SecretResolvers,
+): Record<string, unknown> {
+  const fields = Object.entries(config).flatMap(([name, value]): [string, unknown][] => {
+    const prefix = /^(|webhook_)url_file$/.exec(name)?.[1];
+    if (prefix === undefined || typeof value !== "string")
+      return Object.entries(mapReceiverFiles({ [name]: value }, key, resolveSecretPath));
+    return Object.entries(resolveSecretUrl(value)).map(([field, url]) => [prefix + field, url]);
+  });
+  return Object.fromEntries(fields);
+}
+
 /**
  * Renders Alertmanager's web configuration, which enables basic authentication. Without it, any local user
  * who can reach the port could silence alerts and read their destinations.
@@ -52,43 +75,39 @@ export function renderAlertmanagerWebConfig(password: string): string {
 export function renderAlertmanagerConfig(
   settings: AlertmanagerSettings,
   timeScale: number,
-  {
-    resolveSecretPath,
-    resolveSecretUrl,
-    resolveHttpProxy,
-  }: {
-    resolveSecretPath: AlertSecretPathResolver;
-    resolveSecretUrl: AlertSecretUrlResolver;
-    resolveHttpProxy: HttpProxyResolver;
-  },
+  resolvers: SecretResolvers & { resolveHttpProxy: HttpProxyResolver },
 ): string {
-  const webhooks = [
-    ...(settings.webhook === null
-      ? []
-      : [{ url: settings.webhook, ...resolveHttpProxy({ url: settings.webhook }) }]),
-    ...(settings.webhookFile === null
-      ? []
-      : [{ ...resolveSecretUrl(settings.webhookFile), ...resolveHttpProxy({ file: settings.webhookFile }) }]),
-  ];
+  const { resolveSecretPath, resolveSecretUrl, resolveHttpProxy } = resolvers;
+  const { webhook, webhookFile, email, slack, heartbeatFile } = settings;
   // Keep the integrations in the order of `listAlertChannels`.
-  const createReceiver = (name: string, notifyOptions: { send_resolved: boolean }) => ({
-    name,
-    ...(webhooks.length > 0 && {
-      webhook_configs: webhooks.map((webhook) => ({ ...webhook, ...notifyOptions })),
-    }),
-    ...(settings.email !== null && {
-      email_configs: [{ ...createEmailConfig(settings.email, resolveSecretPath), ...notifyOptions }],
-    }),
-    ...(settings.slack !== null && {
-      slack_configs: [
-        {
-          ...createSlackConfig(settings.slack, resolveSecretPath),
-          ...resolveHttpProxy({ file: settings.slack.urlFile }),
-          ...notifyOptions,
-        },
-      ],
-    }),
-  });
+  const integrations: [kind: string, config: object][] = [];
+  if (webhook !== null)
+    integrations.push(["webhook", { url: webhook, ...resolveHttpProxy({ url: webhook }) }]);
+  if (webhookFile !== null)
+    integrations.push([
+      "webhook",
+      { ...resolveSecretUrl(webhookFile), ...resolveHttpProxy({ file: webhookFile }) },
+    ]);
+  if (email !== null) integrations.push(["email", createEmailConfig(email, resolveSecretPath)]);
+  if (slack !== null)
+    integrations.push([
+      "slack",
+      { ...createSlackConfig(slack, resolveSecretPath), ...resolveHttpProxy({ file: slack.urlFile }) },
+    ]);
+  for (const each of settings.receivers)
+    integrations.push([each.kind, renderCustomReceiver(each, resolvers)]);
+  const createReceiver = (name: string, sendsResolved: boolean) => {
+    const lists: Record<string, object[]> = {};
+    for (const [kind, config] of structuredClone(integrations)) {
+      const isDeclined = "send_resolved" in config && config.send_resolved === false;
+      (lists[`${kind}_configs`] ??= []).push({ ...config, send_resolved: sendsResolved && !isDeclined });
+    }
+    return { name, ...lists };
+  };
+  const heartbeats = (heartbeatFile === null ? [] : [heartbeatFile]).map((file) => ({
+    ...renderCustomReceiver({ key: "", config: { webhook_url_file: file, send_resolved: false } }, resolvers),
+    ...resolveHttpProxy({ file }),
+  }));
   const doc = new Document({
     route: {
       receiver: "operators",
@@ -104,6 +123,14 @@ export function renderAlertmanagerConfig(
           group_wait: "0s",
           group_interval: "10s",
         },
+        ...heartbeats.map(() => ({
+          receiver: "heartbeat",
+          matchers: [`alertname="${HEARTBEAT_ALERT_NAME}"`],
+          group_wait: "0s",
+          // A repeat goes out at the first group interval after it is due.
+          group_interval: formatPromDuration(20_000 * timeScale),
+          repeat_interval: formatPromDuration(50_000 * timeScale),
+        })),
         // Informational alerts report requested actions or recoveries. They send no notification and appear
         // only in `vedette alerts`.
         { receiver: "discard", matchers: ['severity="info"'] },
@@ -112,6 +139,8 @@ export function renderAlertmanagerConfig(
           receiver: "operators",
           matchers: ['alertname="RedisWritesFailing"'],
           group_wait: "0s",
+          // The end of an outage and the start of the next one both wait for this interval.
+          group_interval: "5s",
           repeat_interval: "1h",
         },
         { receiver: "operators", matchers: ['severity="critical"'], repeat_interval: "1h" },
@@ -120,8 +149,9 @@ export function renderAlertmanagerConfig(
     inhibit_rules: buildAlertmanagerInhibitRules(),
     receivers: [
       { name: "discard" },
-      createReceiver("operators", { send_resolved: true }),
-      createReceiver(TEST_ALERT_RECEIVER, { send_resolved: false }),
+      createReceiver("operators", true),
+      createReceiver(TEST_ALERT_RECEIVER, false),
+      ...heartbeats.map((config) => ({ name: "heartbeat", [`${HEARTBEAT_KIND}_configs`]: [config] })),
     ],
   });
   doc.commentBefore = " Generated from vedette.yaml. Edit that file instead of this one.";

@@ -9,8 +9,9 @@ import {
 } from "../../config/aux-services.ts";
 import { formatHostPort } from "../../config/names-and-addresses.ts";
 import { buildAlertRules, type AlertRule } from "./alert-rules.ts";
-import { TEST_ALERT_NAME } from "./alertmanager-config.ts";
+import { HEARTBEAT_ALERT_NAME, TEST_ALERT_NAME } from "./alertmanager-config.ts";
 import { ALERTMANAGER_USER } from "./monitoring-args.ts";
+import { keepFiringWithoutData } from "./missing-data.ts";
 import { buildRecordingRules } from "./recording-rules.ts";
 import { formatPromDuration, getScrapeIntervalMs, getScrapeTimeoutMs } from "./rule-timing.ts";
 
@@ -157,12 +158,23 @@ export function renderPrometheusRules(topology: Topology, monitoring: Monitoring
           ...buildAlertRules(topology, monitoring).map((rule) =>
             toPrometheusAlertRule(rule, getRunbookUrl(monitoring, rule.alert)),
           ),
+          ...(monitoring.alertmanager?.heartbeatFile == null ? [] : [HEARTBEAT_RULE]),
         ],
       },
       { name: "vedette-test", rules: [buildTestAlertRule(monitoring)] },
     ],
   });
 }
+
+const HEARTBEAT_RULE = {
+  alert: HEARTBEAT_ALERT_NAME,
+  expr: 'group by (cluster) (up{job="redis"})',
+  labels: { severity: "info" },
+  annotations: {
+    summary: "the monitoring of {{ $labels.cluster }} works",
+    description: "This alert always fires. The dead man's switch reports when it stops arriving.",
+  },
+};
 
 /** Returns the rule that fires after `vedette alerts --test`. */
 export function buildTestAlertRule(monitoring: MonitoringSettings) {
@@ -200,7 +212,7 @@ export function getRunbookUrl(monitoring: MonitoringSettings, alert: string): st
 export function toPrometheusAlertRule(rule: AlertRule, runbookUrl: string) {
   return {
     alert: rule.alert,
-    expr: rule.expr,
+    expr: keepFiringWithoutData(rule.alert, rule.expr),
     ...(rule.for !== null && { for: rule.for }),
     labels: {
       severity: rule.severity,

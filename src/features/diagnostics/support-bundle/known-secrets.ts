@@ -2,6 +2,7 @@ import { createHash } from "node:crypto";
 import { readdirSync, readFileSync } from "node:fs";
 import { homedir } from "node:os";
 import { join } from "node:path";
+import { listReceiverFiles } from "../../../config/settings/alert-receivers.ts";
 import { getErrorCode, describeError } from "../../../base/errors.ts";
 import type { Secrets } from "../../../runtimes/interface/credentials.ts";
 import type { Topology } from "../../../config/topology.ts";
@@ -129,6 +130,10 @@ function listSecretLocations(topology: Topology, awsFile: string): SecretLocatio
     ...toLocation("Alertmanager password", getStatePath("alertmanager/password")),
     ...toLocation("Alertmanager webhook", monitoring?.alertmanager?.webhookFile),
     ...toLocation("Slack webhook", monitoring?.alertmanager?.slack?.urlFile),
+    ...toLocation("heartbeat URL", monitoring?.alertmanager?.heartbeatFile),
+    ...listReceiverFiles(monitoring?.alertmanager?.receivers ?? []).flatMap((file) =>
+      toLocation("secret of an alert receiver", file),
+    ),
     ...toLocation("backup decryption key", backup.identityFile, "pem"),
     ...(backup.s3 === null ? [] : toLocation("S3 access keys", awsFile, "aws")),
   ];
