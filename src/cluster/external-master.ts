@@ -37,6 +37,13 @@ export function checkInterruptedAdoption({
   };
 }
 
+/** Returns true if an interrupted rollback has pointed the Sentinels to the old server, and no node is master. */
+export function isPromotionPending(snapshot: Snapshot): boolean {
+  const { externalMaster, master, nodes } = snapshot;
+  if (externalMaster?.isPromoting !== true || master === null) return false;
+  return isExternalMaster(snapshot, master) && nodes.every(({ role }) => role !== "master");
+}
+
 /**
  * Returns true if, during an adoption, the master is a server of the old deployment and every Sentinel that reports it
  * considers it down.
@@ -56,6 +63,11 @@ export function isAdoptedMasterDown({ externalMaster, master, sentinels }: Snaps
 export function checkAdoptedMasterUp({ snapshot }: { snapshot: Snapshot }): OperationRefusal | null {
   const { externalMaster, master } = snapshot;
   if (externalMaster == null || master === null || !isAdoptedMasterDown(snapshot)) return null;
+  if (isPromotionPending(snapshot))
+    return {
+      reason: `the rollback to ${master.host}:${master.port} was interrupted, and the cluster has no master`,
+      next: advise`run ${vedette`adopt --rollback`} to continue the rollback`,
+    };
   return {
     reason: `the Sentinels consider the adopted master ${master.host}:${master.port} down, and no node has replaced it`,
     next: externalMaster.isSynced

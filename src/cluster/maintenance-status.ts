@@ -173,6 +173,8 @@ export interface ExternalMasterStatus {
   isSynced: boolean;
   /** True once `adopt --rollback` has started to restore the server's original state. */
   isRollingBack?: boolean | undefined;
+  /** True from the write pause of `adopt --rollback` until it has promoted the server. */
+  isPromoting?: boolean | undefined;
   /**
    * The Sentinels that monitored the server before the adoption. They are expected to be present as long as
    * the server is.

@@ -128,6 +128,8 @@ const externalMasterSchema = grantedAccessSchema.extend({
    * longer exist on it.
    */
   isRollingBack: z.boolean().optional(),
+  /** True from the write pause of `adopt --rollback` until it has promoted the server. */
+  isPromoting: z.boolean().optional(),
   /** The external master's original Sentinels, which now vote together with the managed ones. */
   sentinels: z.array(grantedAccessSchema.extend(PEER_FIELDS)).default([]),
   /** The external master's own replicas, with their original `replica-priority` (null if unknown). */

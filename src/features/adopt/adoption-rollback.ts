@@ -2,11 +2,18 @@ import { pollUntil } from "../../base/clock.ts";
 import { describeError, VedetteError, createRefusalError } from "../../base/errors.ts";
 import { formatAdvice } from "../../base/program-name.ts";
 import { advise, shell, vedette } from "../../base/remedy.ts";
+import { isPromotionPending } from "../../cluster/external-master.ts";
 import type { Address, Snapshot } from "../../cluster/snapshot.ts";
 import type { ClusterNode, NodeId } from "../../config/topology.ts";
 import { rewriteConfigFile } from "../../engine/actions/config-rewrite.ts";
 import { parseReplicationErrorCounters } from "../../engine/actions/replication-errors.ts";
-import { requireNode, withNodeConnection, queryNode, type Context } from "../../engine/context.ts";
+import {
+  requireNode,
+  withNodeConnection,
+  withPooledConnections,
+  queryNode,
+  type Context,
+} from "../../engine/context.ts";
 import { observeCluster } from "../../engine/observe-cluster.ts";
 import { createImpactConfirmationPrompt, type Proposal } from "../../engine/operation.ts";
 import {
@@ -77,11 +84,14 @@ export async function proposeAdoptionRollback(ctx: Context): Promise<Proposal<Ad
   const text = detaches
     ? `Detach ${server} and restore its original state? ${ctx.topology.name} continues independently with the data that it has replicated.`
     : `Make ${server} master again? Writes are paused for a few seconds.`;
-  const steps = await getRepointMasterSteps(
-    ctx,
-    snapshot,
-    detaches ? selectMasterAfterDetach(ctx, snapshot) : externalMaster,
-  );
+  const steps =
+    !detaches && isPromotionPending(snapshot)
+      ? []
+      : await getRepointMasterSteps(
+          ctx,
+          snapshot,
+          detaches ? selectMasterAfterDetach(ctx, snapshot) : externalMaster,
+        );
   const question = createImpactConfirmationPrompt(
     detaches ? await previewPostAdoptionAclReset(ctx) : [],
     text,
@@ -111,8 +121,14 @@ export async function rollBackAdoption(
     );
   const login = await resolveLogin(ctx, providedLogin);
   if (!detaches) {
-    await ctx.runtime.store.write(EXTERNAL_MASTER_RECORD, { ...externalMaster, isRollingBack: false });
-    const problems = await moveMasterToOldServer(ctx, lease, snapshot, externalMaster);
+    await ctx.runtime.store.write(EXTERNAL_MASTER_RECORD, {
+      ...externalMaster,
+      isRollingBack: false,
+      isPromoting: true,
+    });
+    const problems = isPromotionPending(snapshot)
+      ? await promoteOldServer(ctx, externalMaster)
+      : await moveMasterToOldServer(ctx, lease, snapshot, externalMaster);
     // Wait for the Sentinels first: one that still reports a cluster node as master would attach the replicas
     // to it again.
     problems.push(
@@ -217,7 +233,13 @@ async function determineRollbackStage(
     await assertNoPasswordRotation(ctx, activity);
   } else {
     await assertNoRejectedWrites(ctx, externalMaster);
-    assertOperationAllowed(ctx, snapshot, { operation: "switchover", to: null, lastMoveAt: null }, activity);
+    if (!isPromotionPending(snapshot))
+      assertOperationAllowed(
+        ctx,
+        snapshot,
+        { operation: "switchover", to: null, lastMoveAt: null },
+        activity,
+      );
   }
   return { externalMaster, snapshot, detaches: leaves };
 }
@@ -290,24 +312,50 @@ async function moveMasterToOldServer(
   const demoteBy = ctx.clock.monotonic() + WRITE_PAUSE_MS - DEMOTION_MARGIN_MS;
   const problems: string[] = [];
   const redis = await connectWithClusterCredentials(ctx, externalMaster);
+  await pauseUntilSameData(ctx, redis, externalMaster, master).finally(() => redis.close());
+  const setReplicaof = promotionExecutors["set-replicaof"];
+  await runSteps(ctx, "adopt --rollback", lease, steps, {
+    executors: {
+      ...promotionExecutors,
+      // Connect before the check, because that can take longer than the margin.
+      "set-replicaof": (_, step) =>
+        withPooledConnections(ctx, [], async (connected) => {
+          await queryNode(connected, step.node, "PING");
+          if (step.node === master.id && ctx.clock.monotonic() > demoteBy)
+            throw new VedetteError(
+              `rolling back to ${formatHostPort(externalMaster)}: the write pause on ${master.id} may have ended, so it stays the master and keeps its newer writes`,
+              { next: advise`run ${vedette`up`}, and retry` },
+            );
+          await setReplicaof(connected, step);
+        }),
+    },
+    // Promote last. Until their files name the old server, restarted Sentinels would demote it and discard its writes.
+    beforeStep: async (step) => {
+      if (step.do === "start" && step.node === firstToStart)
+        problems.push(...(await promoteOldServer(ctx, externalMaster)));
+    },
+  });
+  return problems;
+}
+
+/**
+ * Promotes the old server, unless it has restarted or rejected a write.
+ * @returns a message if its configuration file could not be rewritten
+ */
+async function promoteOldServer(ctx: Context, externalMaster: ExternalMaster): Promise<string[]> {
+  const redis = await connectWithClusterCredentials(ctx, externalMaster);
   try {
-    await pauseUntilSameData(ctx, redis, externalMaster, master);
-    await runSteps(ctx, "adopt --rollback", lease, steps, {
-      executors: promotionExecutors,
-      beforeStep: async (step) => {
-        if (step.do === "set-replicaof" && step.node === master.id && ctx.clock.monotonic() > demoteBy)
-          throw new VedetteError(
-            `rolling back to ${formatHostPort(externalMaster)}: the write pause on ${master.id} may have ended, so it stays the master and keeps its newer writes`,
-            { next: advise`run ${vedette`up`}, and retry` },
-          );
-        if (step.do !== "start" || step.node !== firstToStart) return;
-        // Promote last. Until their files name the old server, restarted Sentinels would demote it and discard its writes.
-        await redis.call("REPLICAOF", "NO", "ONE");
-        // The Sentinels have written `replicaof` into its file. With that line a restart would discard all later writes.
-        await rewriteConfigFile(redis).catch((error: unknown) =>
-          problems.push(describeUnsavedConfig(externalMaster, error)),
-        );
-      },
+    await assertNoRejectedWrites(ctx, externalMaster);
+    await redis.call("REPLICAOF", "NO", "ONE");
+    // The Sentinels have written `replicaof` into its file. With that line a restart would discard all later writes.
+    const problems = await rewriteConfigFile(redis).then(
+      () => [],
+      (error: unknown) => [describeUnsavedConfig(externalMaster, error)],
+    );
+    await ctx.runtime.store.write(EXTERNAL_MASTER_RECORD, {
+      ...externalMaster,
+      isRollingBack: false,
+      isPromoting: false,
     });
     return problems;
   } finally {
