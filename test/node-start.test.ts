@@ -1159,7 +1159,8 @@ describe("evidence that the AOF is current", () => {
 
     it.each([
       ["keeps no files", 501, false],
-      ["keeps its RDB file", 500, true],
+      ["keeps its files", 500, true],
+      ["keeps its files", -1, true],
     ])("%s if it stopped at offset 500, and a new master began at %i", async (_, firstOffset, isKept) => {
       writeRedisConf(NODE, OTHER.masterPort);
       writeNodeFile(NODE, "clean-stop", "");
@@ -1173,8 +1174,7 @@ describe("evidence that the AOF is current", () => {
       ]);
       expect(await startNode(NODE)).toContain(REPLICA_ARGS);
       expect(existsSync(getKeptPath("1"))).toBe(isKept);
-      if (isKept)
-        expect(readFileSync(getKeptPath("1/description"), "utf8")).toContain(`${OWN_ID} 500 - dump.rdb`);
+      if (isKept) expect(readFileSync(getKeptPath("1/description"), "utf8")).toContain(`${OWN_ID} 500 `);
     });
 
     it("counts a file outside the manifest as kept, but not as loaded", async () => {

@@ -92,7 +92,6 @@ link_aof_files() {
     # The supervisor may create the same link concurrently, so a separate rm and ln could fail.
     [ ! -f "$file" ] || { (umask 077 && mkdir -p "$1") && ln -f "$file" "$1/$2${file##*/}"; } || link_status=1
   done
-  sync_held_dir "$1"
   return "$link_status"
 }
 

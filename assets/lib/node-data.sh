@@ -133,6 +133,6 @@ preserve_aof() {
     process_end=exited
   fi
   { link_aof_files "$DATA_DIR/held/lost-writes" "$epoch." && true >"$DATA_DIR/held/lost-writes/$epoch.$process_end"; } &&
-    is_aof_preserved=yes ||
+    sync_held_dir "$DATA_DIR/held/lost-writes" && is_aof_preserved=yes ||
     log_message "cannot preserve the AOF files: any writes that were not replicated to $reported_master are lost"
 }

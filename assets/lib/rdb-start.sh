@@ -17,7 +17,7 @@ read_rdb_header() { head -c "$2" "$1" 2>/dev/null | LC_ALL=C tr -cd 'A-Za-z0-9(-
 has_current_rdb() {
   rdb_format=$(read_rdb_header "$DATA_DIR/$RDB_FILE" 9)
   # Ignore the manifest, which Redis 8 updates after it has saved the RDB file.
-  for file in "$DATA_DIR/$AOF_DIR"/*.rdb "$DATA_DIR/$AOF_DIR"/*.aof; do
+  for file in "$DATA_DIR/$AOF_DIR"/*.rdb "$DATA_DIR/$AOF_DIR"/*.aof "$temp_aof_file"; do
     # shellcheck disable=SC3013 # dash and BusyBox support -nt
     if [ "$file" -nt "$DATA_DIR/$RDB_FILE" ]; then return 1; fi
   done

@@ -137,7 +137,6 @@ link_aof_files() {
     # The supervisor may create the same link concurrently, so a separate rm and ln could fail.
     [ ! -f "$file" ] || { (umask 077 && mkdir -p "$1") && ln -f "$file" "$1/$2${file##*/}"; } || link_status=1
   done
-  sync_held_dir "$1"
   return "$link_status"
 }
 
@@ -650,7 +649,7 @@ preserve_aof() {
     process_end=exited
   fi
   { link_aof_files "$DATA_DIR/held/lost-writes" "$epoch." && true >"$DATA_DIR/held/lost-writes/$epoch.$process_end"; } &&
-    is_aof_preserved=yes ||
+    sync_held_dir "$DATA_DIR/held/lost-writes" && is_aof_preserved=yes ||
     log_message "cannot preserve the AOF files: any writes that were not replicated to $reported_master are lost"
 }
 
@@ -1081,17 +1080,18 @@ read_last_stop() {
   fi
 }
 
-# describe_files FILE: writes the description of the node's files that the supervisor compares. The first line is
+# describe_files FILE [ENDS_AT_RDB]: writes the description of the node's files that the supervisor compares. The first line is
 # "EVIDENCE LAST_STOP ACTIVE_AT HISTORY_ID PRESERVED RDB_REPLICATION_ID RDB_OFFSET INCR_BYTES NAME", with "-" for a value that does
 # not apply. NAME is the last incremental file, or the RDB file. The last 64 KiB of the AOF follow. The modification time is
-# that of `newest_file`. Call read_history and find_newest_files first.
+# that of `newest_file`. Unless ENDS_AT_RDB is empty, the position in the RDB file also describes an AOF.
+# Call read_history and find_newest_files first.
 describe_files() {
   evidence=outdated
   if has_current_files; then evidence=current; fi
   rdb_repl_id=- rdb_offset=- incr_bytes=- preserved=no described_name=$RDB_FILE
   if loads_aof; then described_name=${last_incr##*/} preserved=${is_aof_preserved:-no}; fi
   [ -z "$last_incr" ] || incr_bytes=$(($(wc -c <"$last_incr")))
-  [ "$newest_file" != "$DATA_DIR/$RDB_FILE" ] || read_rdb_position
+  if [ "$newest_file" = "$DATA_DIR/$RDB_FILE" ] || [ -n "${2:-}" ]; then read_rdb_position; fi
   read_last_seen
   {
     printf '%s\n' "$evidence $last_stop $seen_active_at $history_id $preserved $rdb_repl_id $rdb_offset $incr_bytes ${described_name:--}" &&
@@ -1141,22 +1141,24 @@ choose_set_number() {
   done
 }
 
-# keep_files [rdb]: hard-links the node's files into a new set. An existing set is never changed, because it may be the last copy
-# of some writes. `rdb` includes and describes the RDB file even if the node has an AOF. Fails if the set cannot be written. Runs in a subshell.
+# keep_files: hard-links the node's files into a new set. An existing set is never changed, because it may be the last copy
+# of some writes. Fails if the set cannot be written. Runs in a subshell.
 keep_files() (
   [ ! -e "$installed_file" ] || exit 0
   # A full resync also replaces an RDB file that the server does not load.
   # shellcheck disable=SC2030,SC2034 # for loads_aof, in this subshell only
-  if [ "${1:-}" = rdb ] || has_only_ignored_rdb; then prefers_rdb=yes; fi
+  if has_only_ignored_rdb; then prefers_rdb=yes; fi
   read_history
   find_newest_files all
   has_keys_on_disk && ! is_already_kept || exit 0
   choose_set_number
+  ends_at_rdb=''
+  if [ "$last_stop" = clean-replica ] && has_current_rdb; then ends_at_rdb=yes; fi
   new_set=$kept_dir/incomplete
   rm -rf "$new_set" && mkdir -p "$new_set" &&
     { [ "$APPEND_ONLY" != yes ] || link_aof_files "$new_set" ''; } && { loads_aof || ln "$DATA_DIR/$RDB_FILE" "$new_set/"; } &&
-    describe_files "$new_set/description" && true >"$kept_dir/set.$set_number" && sync "$new_set/description" "$new_set" &&
-    mv "$new_set" "$kept_dir/$set_number" && sync "$kept_dir" || { rm -rf "$new_set"; exit 1; }
+    describe_files "$new_set/description" "$ends_at_rdb" && true >"$kept_dir/set.$set_number" && sync "$new_set/description" "$new_set" &&
+    mv "$new_set" "$kept_dir/$set_number" && sync "$kept_dir" "$DATA_DIR/held" || { rm -rf "$new_set"; exit 1; }
   for marker in "$kept_dir"/set.*; do [ -e "$kept_dir/${marker##*.}" ] || rm -f "$marker"; done
 )
 
@@ -1169,19 +1171,15 @@ has_same_history() {
   case $master_info in *role:master*"master_replid:$history_id"*) ;; *) return 1 ;; esac
 }
 
-# compare_rdb_with_master: prints "contained" if the master in `master_info` has all writes of the RDB file, "ahead" if it has continued
-# the file's history from an earlier offset, and otherwise nothing. Redis allows a partial resync by the same rule
-# (masterTryPartialResynchronization).
-compare_rdb_with_master() {
+# has_master_passed_rdb: succeeds if the master in `master_info` has all writes of the RDB file. Redis allows a partial resync by
+# the same rule (masterTryPartialResynchronization).
+has_master_passed_rdb() {
   read_rdb_position
   first_offset=${master_info##*second_repl_offset:}
-  first_offset=${first_offset%%[!0-9]*}
   case $master_info in
-    *role:master*"master_replid:$rdb_repl_id"*) echo contained ;;
-    *role:master*"master_replid2:$rdb_repl_id"*)
-      is_number "$rdb_offset" && is_number "$first_offset" || return 0
-      if [ "$rdb_offset" -lt "$first_offset" ]; then echo contained; else echo ahead; fi
-      ;;
+    *role:master*"master_replid:$rdb_repl_id"*) ;;
+    *role:master*"master_replid2:$rdb_repl_id"*) [ "$rdb_offset" -lt "${first_offset%%[!0-9]*}" ] 2>/dev/null ;;
+    *) return 1 ;;
   esac
 }
 
@@ -1196,10 +1194,7 @@ prepare_for_resync() {
     clean-replica)
       # Its master may have crashed before writing everything to disk, or a replica with fewer writes may have replaced it.
       if has_same_history "$1"; then return 0; fi
-      case $(compare_rdb_with_master) in
-        contained) if has_current_rdb; then return 0; fi ;;
-        ahead) keep_files rdb; return ;;
-      esac
+      if has_current_rdb && has_master_passed_rdb; then return 0; fi
       ;;
   esac
   set -- "$1" "$kept_dir"/[1-9]*
@@ -1227,7 +1222,7 @@ read_rdb_header() { head -c "$2" "$1" 2>/dev/null | LC_ALL=C tr -cd 'A-Za-z0-9(-
 has_current_rdb() {
   rdb_format=$(read_rdb_header "$DATA_DIR/$RDB_FILE" 9)
   # Ignore the manifest, which Redis 8 updates after it has saved the RDB file.
-  for file in "$DATA_DIR/$AOF_DIR"/*.rdb "$DATA_DIR/$AOF_DIR"/*.aof; do
+  for file in "$DATA_DIR/$AOF_DIR"/*.rdb "$DATA_DIR/$AOF_DIR"/*.aof "$temp_aof_file"; do
     # shellcheck disable=SC3013 # dash and BusyBox support -nt
     if [ "$file" -nt "$DATA_DIR/$RDB_FILE" ]; then return 1; fi
   done

@@ -19,7 +19,7 @@ export interface FilesDescription {
   isPreserved: boolean;
   /** The name of the RDB file, or null if the node loads its AOF. */
   rdbFile: string | null;
-  /** The position in the RDB file. Null for an AOF, or for an RDB file without a position. */
+  /** The position in the RDB file. Null if it has none, and for an AOF unless it is a cleanly stopped replica's. */
   position: { replId: string; offset: number } | null;
   /** The last incremental AOF file that has writes, with its size at the start. Null if there is none. */
   incr: { name: string; bytes: number } | null;
