@@ -1,3 +1,4 @@
+import { awaitSupervisorStart, beginSupervisorStart, startSupervisor } from "./actions/start-supervisor.ts";
 import { stretchTimeout } from "../base/cpu-starvation.ts";
 import { VedetteError } from "../base/errors.ts";
 import { checkPreconditions } from "../cluster/check-preconditions.ts";
@@ -108,12 +109,9 @@ export const coreStepExecutors: StepExecutors<CoreStepKind> = {
   "set-config": async (ctx, step) => setNodeConfig(ctx, step.node, step.settings),
   "set-sentinel": async (ctx, step) => setSentinelOption(ctx, step.node, step.option, step.value),
   "restart-outdated-supervisors": async (ctx) => ctx.runtime.supervisor.restartOutdated?.(),
-  "start-supervisor": async (ctx) => {
-    // a running supervisor restarts if its configuration has changed
-    const { running } = await ctx.runtime.supervisor.getStatus();
-    const { pid, alreadyRunning } = await ctx.runtime.supervisor.start();
-    if (!alreadyRunning && !running) ctx.report(`supervisor started (pid ${pid})`);
-  },
+  "start-supervisor": async (ctx, step) =>
+    step.isOptional ? beginSupervisorStart(ctx) : startSupervisor(ctx),
+  "await-supervisor": awaitSupervisorStart,
   "stop-supervisor": async (ctx, step) => ctx.runtime.supervisor.stop(stretchTimeout(step.timeoutMs)),
   "prepare-aux-services": prepareAuxServices,
   "start-aux-service": async (ctx, step) => startAuxService(ctx, step.node),

@@ -42,7 +42,9 @@ export type Step =
   | { do: "reconfigure"; nodes: NodeId[] }
   | { do: "set-config"; node: NodeId; settings: [name: string, value: string][] }
   | { do: "set-sentinel"; node: NodeId; option: string; value: string }
-  | { do: "start-supervisor" }
+  /** An optional start waits only briefly, and leaves it to `await-supervisor` to report a failure. */
+  | { do: "start-supervisor"; isOptional?: true }
+  | { do: "await-supervisor" }
   | { do: "restart-outdated-supervisors" }
   | { do: "stop-supervisor"; timeoutMs: number }
   | { do: "prepare-aux-services" }
@@ -153,6 +155,8 @@ export function describeStep(step: Step): string {
       return `set ${step.option} ${step.value} on ${step.node}`;
     case "start-supervisor":
       return "start the supervisor";
+    case "await-supervisor":
+      return "wait until the supervisor is running";
     case "restart-outdated-supervisors":
       return "restart the supervisors that have outdated secrets";
     case "stop-supervisor":

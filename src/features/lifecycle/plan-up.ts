@@ -84,11 +84,12 @@ export function planUp(topology: Topology, inputs: UpPlanInputs): Step[] {
     ...findNodesToReset(inputs).map((node): Step => ({ do: "reset-role", node })),
     { do: "set-desired-state", nodes: [...nodeIds, ...availableServices], up: true },
     ...createStartSteps(sentinels, null),
+    // The supervisor takes over if a later step fails. The data nodes must run even if it cannot start.
+    ...(inputs.supervisor ? [{ do: "start-supervisor", isOptional: true } as const] : []),
     { do: "await", condition: "sentinels-reachable", stallTimeoutMs: 15_000 },
     { do: "shorten-info-period" },
     ...createStartSteps(redis, nodeToPromote === null ? inputs.force : null),
-    // The data nodes come first, so that they run even if the supervisor cannot start.
-    ...(inputs.supervisor ? [{ do: "start-supervisor" } as const] : []),
+    ...(inputs.supervisor ? [{ do: "await-supervisor" } as const] : []),
     ...inputs.droppedNodes.map((node) => createStopStep(node)),
     ...(changed.length > 0 ? [{ do: "reconfigure", nodes: changed } as const] : []),
     ...(nodeToPromote === null ? [] : [{ do: "force-promotion", node: nodeToPromote } as const]),
