@@ -134,6 +134,32 @@ describe("switchover", () => {
     expect(await getSwitchoverSettings()).toEqual({ ...before });
   });
 
+  itExtended(
+    "does not claim a lossless move if Sentinel promotes another replica than the candidate",
+    async () => {
+      await startTestCluster();
+      const { store } = cluster.runtime;
+      let isWithdrawn = false;
+      const runtime = overrideRuntimePart(cluster.runtime, "store", {
+        async write(record, value) {
+          await store.write(record, value);
+          if (isWithdrawn || !(await store.read(SWITCHOVER_RECORD))?.requestedSentinel) return;
+          isWithdrawn = true;
+          await cluster.call("redis-slave-1", "CONFIG", "SET", "replica-priority", "0");
+          await cluster.waitFor("the Sentinels know the priority", ({ sentinels }) =>
+            sentinels.every(({ replicas }) => replicas.some(({ priority }) => priority === 0)),
+          );
+        },
+      });
+      const result = await switchover(
+        { ...cluster.ctx, runtime },
+        { to: "redis-slave-1", reason: null },
+        neverAborted,
+      );
+      expect(result).toMatchObject({ promoted: "redis-slave-2", lost: null });
+    },
+  );
+
   it("promotes an eligible replica when no target is given, and records one event even with a supervisor running", async () => {
     await startTestCluster({ supervisor: true });
     const from = await cluster.getMaster();
