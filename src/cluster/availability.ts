@@ -155,9 +155,9 @@ function getOnly<T>(items: readonly T[]): T | undefined {
 
 /** Returns true if Vedette could not query the server for a reason that need not affect connected clients. */
 export function isInconclusive(server: RedisStatus | SentinelStatus): boolean {
-  const { queryFailure, authError, foreignListener, pid } = server;
+  const { queryFailure, authError, foreignListener, pid, mayBeSlow = false } = server;
   const isFull = pid !== null && isAtMaxClients(server);
-  return queryFailure === "inconclusive" || authError || foreignListener !== null || isFull;
+  return queryFailure === "inconclusive" || authError || foreignListener !== null || isFull || mayBeSlow;
 }
 
 /** Returns true if the node is known to have no Redis server. */
@@ -167,7 +167,8 @@ export function isStopped(node: RedisStatus): boolean {
   return (node.state === "down" || node.state === "waiting") && !isGuess && !isInconclusive(node);
 }
 
-function describeInconclusive({ node, reason }: RedisStatus | SentinelStatus): string {
+function describeInconclusive({ node, reason, mayBeSlow }: RedisStatus | SentinelStatus): string {
+  if (mayBeSlow) return OVERLOADED_REASON;
   return `Vedette cannot query ${node}${reason === null ? "" : ` (${reason})`}`;
 }
 
@@ -188,8 +189,6 @@ export function describeIsolation(snapshot: Snapshot): string | null {
 function describeUnusableSnapshot(snapshot: Snapshot): string | null {
   const { addressMismatch, nodes, sentinels } = snapshot;
   if (addressMismatch) return addressMismatch;
-  const hasTimeout = [...nodes, ...sentinels].some(({ queryFailure }) => queryFailure === "timeout");
-  if (hasTimeout && snapshot.isObserverStarved) return OVERLOADED_REASON;
   const isolation = describeIsolation(snapshot);
   if (isolation !== null) return isolation;
   const hasReply =
@@ -298,7 +297,8 @@ export function explainWriteError(snapshot: Snapshot, node: string, error: Redis
   if (failure === "inconclusive" || error.detail === "max-clients")
     return createUnknownWrites(node, `the write probe could not run on ${node} (${error.message})`);
   if (failure === "rejected") return createFailedWrites(node, "down");
-  if (snapshot.isObserverStarved) return createUnknownWrites(node, OVERLOADED_REASON);
+  if (failure === "timeout" && snapshot.isObserverStarved)
+    return createUnknownWrites(node, OVERLOADED_REASON);
   // If no server replies, this process may be the one that has lost its network.
   const unusable = describeUnusableSnapshot(snapshot);
   if (unusable !== null) return createUnknownWrites(node, unusable);

@@ -129,6 +129,8 @@ interface ServerStatus extends Address {
   cause?: UnavailableCause | undefined;
   /** Absent if the server replied. */
   queryFailure?: QueryFailure;
+  /** Set if the query timed out while the observer was starved. */
+  mayBeSlow?: true;
   logErrors: NodeLogErrors;
   /** True if the server rejected the credentials with `NOAUTH` or `WRONGPASS`. */
   authError: boolean;

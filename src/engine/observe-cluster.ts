@@ -1,3 +1,4 @@
+import { markObserverStarved } from "../cluster/checks/starvation-checks.ts";
 import { isStarved, stretchTimeout } from "../base/cpu-starvation.ts";
 import { listNodesWithAddressTaken } from "../cluster/foreign-listeners.ts";
 import { collectSnapshot } from "../cluster/collect-snapshot.ts";
@@ -102,10 +103,7 @@ async function observeAndConfirm(
     ctx.idleTimeoutMs === undefined && shouldRetryObservation(first, pool)
       ? await observe(stretchTimeout(SLOW_QUERY_TIMEOUT_MS))
       : first;
-  const snapshot = await addLoadProgress(
-    ctx,
-    isStarved() ? { ...observed, isObserverStarved: true } : observed,
-  );
+  const snapshot = await addLoadProgress(ctx, isStarved() ? markObserverStarved(observed) : observed);
   // A node that started between the process inspection and its reply appears to be a foreign process, so
   // observe again to confirm.
   return listNodesWithAddressTaken(snapshot).length === 0

@@ -5,6 +5,7 @@ import { createSnapshotWithTopology } from "../cluster-view.ts";
 import { evaluateFindings } from "../evaluate-findings.ts";
 import { checkSentinelsResponsive } from "../preconditions.ts";
 import { toHostsJson } from "../status-json.ts";
+import { markObserverStarved } from "./starvation-checks.ts";
 
 function listProblems(...faults: Parameters<typeof buildHostsSnapshot>) {
   const { topology, snapshot } = buildHostsSnapshot(...faults);
@@ -14,7 +15,7 @@ function listProblems(...faults: Parameters<typeof buildHostsSnapshot>) {
 describe("a starved observer", () => {
   const observe = (...faults: Parameters<typeof buildHostsSnapshot>) => {
     const { topology, snapshot } = buildHostsSnapshot(...faults);
-    return { topology, snapshot: { ...snapshot, isObserverStarved: true as const } };
+    return { topology, snapshot: markObserverStarved(snapshot) };
   };
 
   it("reports nothing while every server replies", () => {
@@ -26,7 +27,28 @@ describe("a starved observer", () => {
     const { topology, snapshot } = observe(faults);
     expect(evaluateFindings(topology, snapshot).map(({ code }) => code)).toEqual(["HOST_OVERLOADED"]);
     expect(planWriteProbe(snapshot)).toMatchObject({ answer: { ok: null } });
-    expect(evaluateFailover(topology, snapshot).ok).toBeNull();
+    expect(evaluateFailover(topology, snapshot).ok).not.toBe(false);
+  });
+
+  it("still probes a master that replies", () => {
+    expect(planWriteProbe(observe({ c: "lost" }).snapshot)).toHaveProperty("master");
+  });
+
+  it("still reports a lost quorum if the Sentinels refuse connections", () => {
+    const { topology, snapshot } = buildHostsSnapshot({ c: "lost" });
+    const sentinels = snapshot.sentinels.map((each) => ({
+      ...each,
+      up: false,
+      queryFailure: "rejected" as const,
+    }));
+    const quorum = { ok: false, needed: 2, reachable: 0 };
+    const findings = evaluateFindings(
+      topology,
+      markObserverStarved({ ...snapshot, sentinels, quorum, master: null }),
+    );
+    expect(findings.map(({ code }) => code)).toEqual(
+      expect.arrayContaining(["HOST_OVERLOADED", "NO_QUORUM"]),
+    );
   });
 });
 

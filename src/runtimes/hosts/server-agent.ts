@@ -244,8 +244,7 @@ export function limitObservation<T>(observe: () => Promise<T>): () => Promise<T>
     let timer: NodeJS.Timeout | undefined;
     // Node.js runs timers before I/O callbacks. If this process has stalled, the reply may already be waiting.
     const timeout = new Promise(
-      (resolve) =>
-        (timer = setTimeout(() => setImmediate(resolve, false), stretchTimeout(OBSERVE_TIMEOUT_MS))),
+      (resolve) => (timer = setTimeout(() => setImmediate(resolve, false), OBSERVE_TIMEOUT_MS)),
     );
     const hasEnded = await Promise.race([ended, timeout]);
     clearTimeout(timer);
