@@ -128,7 +128,11 @@ function checkTilt(
 function checkFalseDownFlags(view: SnapshotWithTopology, sentinel: SentinelStatus): Finding | null {
   const { snapshot, topology, isFailingOver } = view;
   if (isFailingOver) return null;
-  const upNodes = snapshot.nodes.filter((node) => node.state === "up");
+  // A node that cannot persist its data answers PING with MISCONF (processCommand), and has its own finding.
+  const upNodes = snapshot.nodes.filter(
+    ({ state, persistence }) =>
+      state === "up" && persistence?.lastSaveOk !== false && persistence?.lastAofWriteOk !== false,
+  );
   const flaggedDown = upNodes.filter((node) => {
     if (sentinel.masterNode === node.node) return sentinel.flags.includes("s_down");
     const entry = sentinel.replicas.find((replica) => isSameNode(topology, replica, node));
