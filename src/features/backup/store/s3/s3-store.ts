@@ -196,18 +196,24 @@ export class S3Store implements BackupStore {
    * than a day are aborted: another cluster may be uploading to the same folder.
    */
   private async abortStaleUploads(): Promise<void> {
-    for (const { Key, UploadId, Initiated } of await this.listUploads()) {
+    const { prefix } = this.bucket;
+    const inFolder = await this.listUploads({ Prefix: prefix, Delimiter: "/" });
+    // MinIO takes the prefix for a complete key, so only a listing of the whole bucket finds its uploads.
+    for (const { Key, UploadId, Initiated } of inFolder.length > 0 ? inFolder : await this.listUploads({})) {
       if (Key === undefined || UploadId === undefined || Initiated === undefined) continue;
+      if (!Key.startsWith(prefix) || Key.includes("/", prefix.length)) continue;
       if (this.clock.now() - Initiated.getTime() < DAY_MS) continue;
       await abortMultipartUpload(this.bucket, { Bucket: this.bucket.name, Key, UploadId }).catch(() => {});
     }
   }
 
-  private async listUploads(): Promise<NonNullable<ListMultipartUploadsCommandOutput["Uploads"]>> {
+  private async listUploads(
+    filter: object,
+  ): Promise<NonNullable<ListMultipartUploadsCommandOutput["Uploads"]>> {
     const uploads = [];
     let marker = {};
     for (let pages = 1; pages <= MAX_UPLOAD_LIST_PAGES; pages += 1) {
-      const page = await this.listUploadsPage(marker);
+      const page = await this.listUploadsPage({ ...filter, ...marker });
       uploads.push(...(page?.Uploads ?? []));
       if (page?.IsTruncated !== true) break;
       marker = { KeyMarker: page.NextKeyMarker, UploadIdMarker: page.NextUploadIdMarker };
@@ -215,8 +221,8 @@ export class S3Store implements BackupStore {
     return uploads;
   }
 
-  private listUploadsPage(marker: object): Promise<ListMultipartUploadsCommandOutput | null> {
-    const input = { Bucket: this.bucket.name, Prefix: this.bucket.prefix, Delimiter: "/", ...marker };
+  private listUploadsPage(options: object): Promise<ListMultipartUploadsCommandOutput | null> {
+    const input = { Bucket: this.bucket.name, ...options };
     return this.bucket.sendOrNull(
       "listing incomplete multipart uploads",
       isS3UnsupportedError,
