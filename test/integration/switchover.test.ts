@@ -145,9 +145,9 @@ describe("switchover", () => {
           await store.write(record, value);
           if (isWithdrawn || !(await store.read(SWITCHOVER_RECORD))?.requestedSentinel) return;
           isWithdrawn = true;
-          await cluster.call("redis-slave-1", "CONFIG", "SET", "replica-priority", "0");
+          await cluster.call("redis-slave-1", "CONFIG", "SET", "replica-priority", "200");
           await cluster.waitFor("the Sentinels know the priority", ({ sentinels }) =>
-            sentinels.every(({ replicas }) => replicas.some(({ priority }) => priority === 0)),
+            sentinels.every(({ replicas }) => replicas.some(({ priority }) => priority === 200)),
           );
         },
       });
