@@ -50,6 +50,7 @@ import {
 } from "./load-settings.ts";
 import type { FetchedRestoreData, RestoreSource, RestoreSourceRequest } from "./restore-source.ts";
 import { formatLocalHostSuffix } from "../../../config/topology.ts";
+import { SINGLE_FILE_AOF_ADVICE, throwWithFormat } from "./unsupported-formats.ts";
 
 /**
  * Fetches the data for a restore to a local RDB file and verifies that it loads. Throws, without changing the
@@ -275,7 +276,7 @@ async function checkRdbIntegrity(
     `${action}: the RDB file has ${trailingBytes} extra bytes after its data, which the nodes would execute as commands; nothing was changed`,
     {
       code: "REFUSED",
-      next: advise`find out who wrote that file, and choose another backup (${vedette`backup list`})`,
+      next: advise`if it is a single-file AOF from Redis 6, ${SINGLE_FILE_AOF_ADVICE}; otherwise find out who wrote that file, and choose another backup (${vedette`backup list`})`,
     },
   );
 }
@@ -362,7 +363,9 @@ async function convertAndMeasureDataAtPath(
     action: `${action}: loading the data into a temporary server`,
     signal,
   };
-  const info = await withScratchServer(ctx, scratchOptions, (redis) => queryInfo(redis));
+  const info = await withScratchServer(ctx, scratchOptions, (redis) => queryInfo(redis)).catch(
+    (error: unknown) => throwWithFormat(action, rdb, error),
+  );
   const counts = parseKeyCounts(info);
   const { keys } = counts;
   const memoryBytes = getMemoryInfo(info).usedBytes ?? 0;

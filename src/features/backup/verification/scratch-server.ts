@@ -197,6 +197,10 @@ function renderScratchConfig(
   return lines.map((line) => `${formatConfLine(line)}\n`).join("");
 }
 
+/** What to do with data in a format that the cluster's server does not support. */
+export const OTHER_SERVER_ADVICE =
+  "restore it into a cluster that runs the product which wrote it, in the same or a newer version";
+
 /** Creates the error that explains why a scratch server exited before it had loaded its data. */
 export function createScratchExitError(
   action: string,
@@ -236,6 +240,14 @@ export function createScratchExitError(
       `${action}: the AOF contains the command ${command.replaceAll(/\p{C}/gu, "?").toUpperCase()}, which is unknown or not allowed in a restore; it was not run`,
       {
         next: advise`check who can write to that location, then restore an earlier time or a backup (${vedette`backup list`}); if it is a module command, load the module (${setting("redis.config.loadmodule")})`,
+      },
+    );
+  const version = /Can't handle RDB format version (\d+)/.exec(output)?.[1];
+  if (version !== undefined)
+    return new DataLoadRejectedError(
+      `${action}: the data has RDB version ${version}, which this cluster's server cannot read`,
+      {
+        next: OTHER_SERVER_ADVICE,
       },
     );
   // A server that cannot load an RDB file runs `redis-check-rdb` on it and exits with that code, which is 0
