@@ -1,6 +1,8 @@
 import { Readable } from "node:stream";
 import { expect, it } from "vitest";
-import { collectDeleteMarkedS3Versions } from "./s3-store.ts";
+import { systemClock } from "../../../../base/clock.ts";
+import type { S3Bucket } from "./s3-bucket.ts";
+import { collectDeleteMarkedS3Versions, S3Store } from "./s3-store.ts";
 
 const createEntry = (name: string, VersionId: string, IsLatest = false) => ({
   Key: `redis/${name}`,
@@ -32,4 +34,29 @@ it("finds the newest version behind a current delete marker, even across pages",
   expect(await collectDeleteMarkedS3Versions(Readable.from(pages), "redis/")).toEqual(
     new Map([["removed", { versionId: "2", bytes: 7 }]]),
   );
+});
+
+it("aborts only its folder's old uploads if the service lists none for a prefix, as MinIO does", async () => {
+  const Uploads = ["redis/old", "redis/sub/old", "other/old"].map((Key) => ({
+    Key,
+    UploadId: "old",
+    Initiated: new Date(0),
+  }));
+  const aborted: unknown[] = [];
+  const client = {
+    async send({ input }: { input: Record<string, unknown> }) {
+      if (input["UploadId"] === "old") aborted.push(input["Key"]);
+      return { UploadId: "probe", Uploads: "Prefix" in input ? [] : Uploads };
+    },
+  };
+  const send = (...args: unknown[]) =>
+    (args.findLast((arg) => typeof arg === "function") as (to: object) => unknown)(client);
+  const bucket = {
+    prefix: "redis/",
+    sendWithTimeout: send,
+    sendOrNull: send,
+    getObjectParams: () => ({}),
+  } as unknown as S3Bucket;
+  await new S3Store(bucket, 1, systemClock).prepare();
+  expect(aborted).toEqual(["redis/old"]);
 });
