@@ -80,7 +80,8 @@ export class ConfigValueResolver {
   }
 
   getFileOrigin(key: string): SettingOrigin {
-    const position = this.problems.positions.keys.get(key) ?? { line: 1, column: 1 };
+    const { keys, values } = this.problems.positions;
+    const position = keys.get(key) ?? values.get(key) ?? { line: 1, column: 1 };
     return { from: "file", key, ...position };
   }
 
