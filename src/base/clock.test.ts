@@ -43,3 +43,10 @@ it.each([
   await pollUntil(slowCheck, { timeoutMs: 10_000, intervalMs: 100, maxIntervalMs: 300, clock });
   expect(checkTimes).toEqual([durationMs, durationMs + sleepMs + durationMs]);
 });
+
+it("checks again if one slow check has used up the time without progress", async () => {
+  let now = 0;
+  const clock = { now: () => now, monotonic: () => now, sleep: async (ms: number) => void (now += ms) };
+  const checkSlowly = async () => (now += 20_000) > 20_000;
+  expect(await pollUntil(checkSlowly, { timeoutMs: 10_000, clock, progress: () => null })).toBe(true);
+});

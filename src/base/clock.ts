@@ -94,9 +94,11 @@ export async function pollUntil<T>(
       progressReadAt = now;
     }
     const remainingMs = lastProgressAt + timeoutMs - now;
-    if (remainingMs <= 0 || signal?.aborted) return null;
+    // A slow check may have missed the end of the work, so only one that began after the deadline proves a stall.
+    const isConclusive = progress === undefined || startedAt >= lastProgressAt + timeoutMs;
+    if ((remainingMs <= 0 && isConclusive) || signal?.aborted) return null;
     const sleepMs = Math.max(intervalMs, Math.min(maxIntervalMs, BACKOFF_FACTOR * (now - startedAt)));
-    await clock.sleep(Math.min(sleepMs, remainingMs), signal);
+    await clock.sleep(Math.max(0, Math.min(sleepMs, remainingMs)), signal);
   }
 }
 

@@ -85,6 +85,13 @@ it("records a node that stops responding", () => {
   expect(events[1]?.periods).toMatchObject([{ node: nodes[1]?.node, fromMs: 10_000, toMs: 20_000 }]);
 });
 
+it("records no unresponsive node from the timeouts of a starved supervisor", () => {
+  const { feed, listEvents } = createRecorder();
+  feed(0, 10);
+  feed(10, 20, {}, [{ ...nodes[1]!, state: "unreachable", reason: "timed out", mayBeSlow: true }]);
+  expect(listEvents()).not.toContain("node-unresponsive 10");
+});
+
 it.each([
   ["the supervisor was suspended", 60],
   ["the clock was set back", 2],

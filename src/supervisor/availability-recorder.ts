@@ -35,7 +35,10 @@ const CHECKPOINT_INTERVAL_MS = 6 * 3_600_000;
 
 type Answer = AvailabilityAnswer & { node?: string | null; cause?: string | null };
 
-const NOT_PROBED: Answer = { ok: null, reason: "the supervisor was suspended or the clock jumped" };
+const NOT_PROBED: Answer = {
+  ok: null,
+  reason: "the supervisor was suspended or starved, or the clock jumped",
+};
 
 /** Turns a series of availability answers into history events. It performs no I/O. */
 export class AvailabilityRecorder {
@@ -92,8 +95,8 @@ export class AvailabilityRecorder {
   }
 }
 
-function toResponsiveness({ state, reason, cause, authError }: RedisStatus): Answer {
-  const isUnresponsive = state === "unreachable" && !authError && cause !== "starting";
+function toResponsiveness({ state, reason, cause, authError, mayBeSlow }: RedisStatus): Answer {
+  const isUnresponsive = state === "unreachable" && !authError && !mayBeSlow && cause !== "starting";
   return { ok: isUnresponsive ? false : state === "up" ? true : null, reason };
 }
 

@@ -1,5 +1,6 @@
 /** @module-tag extended */
 import { expect, it, onTestFinished } from "vitest";
+import { VedetteError } from "../../src/base/errors.ts";
 import { bringClusterUp } from "../../src/features/lifecycle/up.ts";
 import { overrideRuntimePart } from "../support/fake-runtime.ts";
 import { LiveCluster } from "../support/live-cluster.ts";
@@ -12,7 +13,7 @@ it("starts the data nodes while the supervisor is late, and then reports its fai
       await cluster.waitFor("the data nodes are up", ({ nodes }) =>
         nodes.every(({ state }) => state === "up"),
       );
-      throw new Error("the supervisor has exited");
+      throw new VedetteError("the supervisor has exited");
     },
   });
   await expect(

@@ -1,3 +1,5 @@
+import { join } from "node:path";
+import { tryReadDir } from "../../../src/base/file-reads.ts";
 import type { CurrentServer } from "../../support/current-servers.ts";
 import { createSeededRandom } from "../../support/seeded-random.ts";
 import { requireSuccess } from "../../support/test-hosts.ts";
@@ -14,7 +16,7 @@ import type { Trial } from "../trial-results.ts";
 import { CpuQuota } from "./cpu-quota.ts";
 
 const CLUSTER_YAML = "redis: { }\nsentinel: { }\n";
-const WAIT_OPTIONS = { timeoutMs: 600_000, intervalMs: 2_000 };
+const WAIT_OPTIONS = { timeoutMs: 1_200_000, intervalMs: 2_000 };
 /** The findings that a running server contradicts. */
 const FAILURE_CODE =
   /^(NODE_(DOWN|UNREACHABLE)|MASTER_DOWN|SENTINEL_DOWN|NO_(QUORUM|MASTER)|APPLICATION_OVERLOAD)$/;
@@ -36,7 +38,10 @@ const ARCHIVE: Scenario = {
   getYaml: async () => "backup: { pointInTime: true, archiveInterval: 1m }\n",
   async prepare(stage) {
     await startLoad(stage);
-    const args = ["restore", "--to-time", new Date(Date.now() + 120_000).toISOString(), "--dry-run"];
+    const hasChain = async () =>
+      tryReadDir(join(stage.cluster.dir, "backups")).some((name) => name.endsWith(".json"));
+    await waitFor("the first archive run", hasChain, WAIT_OPTIONS);
+    const args = ["restore", "--to-time", new Date(Date.now() + 5_000).toISOString(), "--dry-run"];
     const isArchived = async () => (await stage.checker.operator.run(args)).code === 0;
     await waitFor("the archive to cover that time", isArchived, { ...WAIT_OPTIONS, intervalMs: 60_000 });
     return { args };

@@ -1,4 +1,5 @@
 import { buffer } from "node:stream/consumers";
+import { stretchTimeout } from "../../../base/cpu-starvation.ts";
 import { VedetteError } from "../../../base/errors.ts";
 import { advise, APPLY_CONFIG } from "../../../base/remedy.ts";
 import type { RedisStatus, Snapshot } from "../../../cluster/snapshot.ts";
@@ -121,7 +122,7 @@ export async function isRewritePending(ctx: Context, node: RedisNode): Promise<b
     ctx,
     node,
     (redis) => queryInfo(redis, "persistence"),
-    SLOW_QUERY_TIMEOUT_MS,
+    stretchTimeout(SLOW_QUERY_TIMEOUT_MS),
   );
   const { aofRewriteInProgress, aofRewriteScheduled } = getPersistenceInfo(info);
   return aofRewriteInProgress === true || aofRewriteScheduled === true;

@@ -1,6 +1,7 @@
 import { join } from "node:path";
 import { createReadStream } from "node:fs";
 import type { Readable } from "node:stream";
+import { stretchTimeout } from "../../../base/cpu-starvation.ts";
 import { getTaskHardLinkDir } from "../../../runtimes/interface/node-data.ts";
 import type { BackupOrigin } from "../../../state/backup-origin.ts";
 import { VedetteError, getErrorCode } from "../../../base/errors.ts";
@@ -170,7 +171,7 @@ export async function rewriteAofAndWait(
     return isSameBase ? null : aofStatus;
   };
   const base = await pollUntil(findNewBase, {
-    timeoutMs: IDLE_TIMEOUT_MS,
+    timeoutMs: stretchTimeout(IDLE_TIMEOUT_MS),
     intervalMs: POLL_INTERVAL_MS,
     progress: async () => ((await isRewritePending(ctx, node)) ? ctx.clock.monotonic() : null),
     signal,

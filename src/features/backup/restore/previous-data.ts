@@ -1,3 +1,4 @@
+import { stretchTimeout } from "../../../base/cpu-starvation.ts";
 import { findReachableMaster } from "../../../cluster/cluster-view.ts";
 import { createEmptyKeyCountBaseline, detectKeyCountDrop } from "../../../cluster/key-count-drop.ts";
 import type { RedisStatus, Snapshot } from "../../../cluster/snapshot.ts";
@@ -51,7 +52,12 @@ export async function observePreviousData(
   const [master] = currentNodes;
   if (master === undefined) return { currentNodes, keys: {}, expires: {} };
   const { keys, expires } = parseKeyCounts(
-    await withNodeConnection(ctx, master, (redis) => queryInfo(redis, "keyspace"), SLOW_QUERY_TIMEOUT_MS),
+    await withNodeConnection(
+      ctx,
+      master,
+      (redis) => queryInfo(redis, "keyspace"),
+      stretchTimeout(SLOW_QUERY_TIMEOUT_MS),
+    ),
   );
   return { currentNodes, keys, expires };
 }
