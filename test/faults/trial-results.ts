@@ -13,7 +13,7 @@ import { join, resolve } from "node:path";
 import { REDIS_8, VALKEY_9, type CurrentServer } from "../support/current-servers.ts";
 import type { Violation } from "./checker/write-rules.ts";
 
-// Runs the trials of either mode, and records their results. CONTRIBUTING.md documents the variables.
+// Runs the trials of any mode, and records their results. CONTRIBUTING.md documents the variables.
 
 export interface TrialContext {
   /** Adds a line to the trial's timeline. */

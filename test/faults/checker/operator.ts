@@ -84,6 +84,7 @@ export class Operator {
   private async waitForAdvice(): Promise<AdvisedProcedure | null> {
     const startedAt = Date.now();
     let firstSeen = new Map<string, number>();
+    let lateReads = 0;
     for (;;) {
       const isDown = (await findMaster(this.cluster)) === null;
       // These queries cost far less CPU time than a run of `status`.
@@ -108,7 +109,8 @@ export class Operator {
         const procedure = this.choose(listProcedures(advice).filter(isDue));
         if (procedure !== null) return procedure;
       }
-      if (now - startedAt > RECOVERY_TIMEOUT_MS)
+      // On a slow machine, advice can first appear at the deadline.
+      if (now - startedAt > RECOVERY_TIMEOUT_MS && ++lateReads > 1)
         throw new RecoveryError(`the cluster does not recover, and no advice remains to try:${summary}`);
       await delay(Math.max(ADVICE_DELAY_MS.remedy, (now - startedAt) / 4));
     }
