@@ -11,6 +11,7 @@ import { createLocalValidationSandbox } from "../../runtimes/local/local-binarie
 import type { Secrets } from "../../runtimes/interface/credentials.ts";
 import type { ConfigValidationSandbox } from "../../runtimes/interface/validation-sandbox.ts";
 import {
+  findOnPath,
   requireRedisBinaries,
   getEnvWithBinariesPath,
   UntrustedBinariesError,
@@ -111,7 +112,9 @@ async function dryRunConfig({ topology, origins }: ResolvedTopology): Promise<Co
       ...toProblemHint(next),
     };
   });
-  for (const { key, ...problem } of await checkReceivers(topology.monitoring?.alertmanager?.receivers ?? []))
+  const receivers = topology.monitoring?.alertmanager?.receivers ?? [];
+  const amtool = receivers.length === 0 ? null : findOnPath("amtool", process.env);
+  for (const { key, ...problem } of await checkReceivers(receivers, amtool))
     problems.push({ ...locateKey(key), ...problem, ...toProblemHint(null) });
   if (isOnWorkstation(topology) && topology.binaries !== null) {
     const message =

@@ -2,7 +2,6 @@ import { execFile } from "node:child_process";
 import { stringify } from "yaml";
 import type { CustomReceiver } from "../../../config/settings/alert-receivers.ts";
 import { renderCustomReceiver } from "../../../render/monitoring/alertmanager-config.ts";
-import { findOnPath } from "../../../runtimes/control-plane/processes/binaries.ts";
 
 export interface ReceiverProblem {
   key: string;
@@ -11,8 +10,10 @@ export interface ReceiverProblem {
 }
 
 /** Checks each receiver with Alertmanager's `amtool`, which reads no secret. Without that program, reports them as unchecked. */
-export async function checkReceivers(receivers: readonly CustomReceiver[]): Promise<ReceiverProblem[]> {
-  const amtool = receivers.length === 0 ? null : findOnPath("amtool", process.env);
+export async function checkReceivers(
+  receivers: readonly CustomReceiver[],
+  amtool: string | null,
+): Promise<ReceiverProblem[]> {
   const checks = receivers.map(async (receiver): Promise<ReceiverProblem[]> => {
     const { key } = receiver;
     if (amtool === null)
