@@ -458,7 +458,7 @@ describe("restore with invalid input", () => {
     } finally {
       writeFileSync(stored, bytes);
     }
-    writeFileSync(join(cluster.dir, "garbage.rdb"), "REDIS0011garbage");
+    writeFileSync(join(cluster.dir, "garbage.rdb"), "REDIS0009garbage");
     await expectRefusal(/the server rejected the data/, "./garbage.rdb");
   });
 
@@ -471,7 +471,7 @@ describe("restore with invalid input", () => {
     const rdb = gunzipSync(readFileSync(join(cluster.topology.backup.dir, `${backupId}.rdb.gz`)));
     rdb.write("REDIS0099", 0, "latin1");
     writeFileSync(join(cluster.dir, "newer.rdb"), rdb);
-    await expectRefusal(/Can't handle RDB format version 99/, "./newer.rdb");
+    await expectRefusal(/has RDB version 99/, "./newer.rdb");
   });
 });
 
