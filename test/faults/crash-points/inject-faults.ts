@@ -46,11 +46,13 @@ export const FAULTS = {
   "kill-replica": (stage: Stage) => failNode(stage, 1, "killNode"),
 
   /** A write pause keeps a replica from applying the replication stream, but it still answers. */
-  async "delay-replica"({ cluster, log }: FaultContext) {
+  async "delay-replica"({ cluster, checker, log }: FaultContext) {
     await withServer(cluster, cluster.dataNodes[1]!, (redis) =>
       redis.call("CLIENT", "PAUSE", REPLICA_LAG_MS, "WRITE"),
     ).catch((error: unknown) => log(`no effect: ${String(error)}`));
-    await delay(100); // lets the clients write
+    await checker.clients
+      .waitForWrite(REPLICA_LAG_MS / 5)
+      .catch(() => log("no client can write at this point"));
   },
 
   /** The command's lock expires, and the operator recovers the cluster as if the command had died. */
