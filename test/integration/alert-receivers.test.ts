@@ -13,11 +13,19 @@ describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus", "alertmanag
   "custom alert receivers",
   () => {
     const dir = mkdtempSync(join(tmpdir(), "vedette-receivers-"));
+    writeFileSync(join(dir, "key"), `${SECRET}\n`, { mode: 0o600 });
     afterAll(() => rmSync(dir, { recursive: true }));
 
     it.each([
       ["an unknown field", "{ routing_key_file: key, sevrity: info }", "field sevrity not found"],
       ["no key", "{ severity: info }", "missing service or routing key"],
+      ["its key in place of a path", `{ routing_key_file: ${SECRET} }`, "cannot be read"],
+      ["an empty key file", "{ routing_key_file: /dev/null }", "empty file"],
+      [
+        "a token in its URL",
+        `{ routing_key_file: key, url: "https://example.com/?${SECRET}" }`,
+        "is a secret",
+      ],
       ["an inline secret", `{ routing_key: ${SECRET} }`, "set routing_key_file"],
     ])("refuses one with %s, and names its line", async (_, entry, reason) => {
       const lines = [
@@ -37,7 +45,6 @@ describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus", "alertmanag
     itExtended("delivers to PagerDuty's API, and sends heartbeats that hide no failing webhook", async () => {
       const [pagerDuty, heartbeat] = await Promise.all([startWebhookSink(), startWebhookSink()]);
       onTestFinished(() => [pagerDuty, heartbeat].forEach((sink) => sink.close()));
-      writeFileSync(join(dir, "key"), `${SECRET}\n`, { mode: 0o600 });
       writeFileSync(join(dir, "heartbeat"), `http://127.0.0.1:${heartbeat.port}/${SECRET}\n`, {
         mode: 0o600,
       });
@@ -61,6 +68,12 @@ describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus", "alertmanag
       const event = pagerDuty.received.find((text) => text.includes("VedetteTest"));
       expect(JSON.parse(event!)).toMatchObject({ routing_key: SECRET, event_action: "trigger" });
       expect(pagerDuty.received.join()).not.toContain("VedetteHeartbeat");
+
+      writeFileSync(join(dir, "heartbeat"), "example.com/no-scheme");
+      expect(await runVedetteInProcess(cluster.dir, "up")).toMatchObject({
+        code: 2,
+        err: expect.stringContaining("heartbeatFile: names a file that does not contain an http"),
+      });
     });
   },
 );

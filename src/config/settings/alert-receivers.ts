@@ -18,6 +18,7 @@ export interface CustomReceiver {
 /** The fields that Alertmanager treats as secrets (config/notifiers.go). `api_url` is one only for Slack. */
 const SECRET_FIELD = /(^|_)(key|token|token_id|password|secrets?|credentials|webhook_url)$/;
 const SECRET_URLS: Record<string, string> = { slack: "api_url", webhook: "url" };
+const ENDPOINT_FIELD = /^(api_|proxy_|token_)?url$/;
 /** The user chooses the names inside these fields, so they are neither secrets nor files. */
 const FREE_FORM_FIELDS = new Set(["details", "custom_fields", "fields", "attributes", "headers"]);
 
@@ -75,12 +76,15 @@ function readReceivers(
       return [];
     }
     const removeSecret = (field: string, value: unknown, key: string) => {
-      if (!SECRET_FIELD.test(field) && field !== SECRET_URLS[kind]) return value;
+      const hasFileForm = SECRET_FIELD.test(field) || field === SECRET_URLS[kind];
+      if (!hasFileForm && !(ENDPOINT_FIELD.test(field) && /[?@]/.test(String(value)))) return value;
       values.problems.error(key, "must not be in vedette.yaml, because it is a secret", {
         atKey: true,
-        hint: `put the value into a file, and set ${field}_file`,
+        hint: hasFileForm
+          ? `put the value into a file, and set ${field}_file`
+          : "remove the credentials and the query from the URL",
       });
-      return undefined;
+      return "https://example.com"; // valid in every such field, so that no second error follows
     };
     return entries.map((entry, index) => {
       const key = `${path}.${name}[${index}]`;

@@ -11,7 +11,6 @@ import { createLocalValidationSandbox } from "../../runtimes/local/local-binarie
 import type { Secrets } from "../../runtimes/interface/credentials.ts";
 import type { ConfigValidationSandbox } from "../../runtimes/interface/validation-sandbox.ts";
 import {
-  findOnPath,
   requireRedisBinaries,
   getEnvWithBinariesPath,
   UntrustedBinariesError,
@@ -112,9 +111,7 @@ async function dryRunConfig({ topology, origins }: ResolvedTopology): Promise<Co
       ...toProblemHint(next),
     };
   });
-  const receivers = topology.monitoring?.alertmanager?.receivers ?? [];
-  const amtool = receivers.length === 0 ? null : findOnPath("amtool", process.env);
-  for (const { key, ...problem } of await checkReceivers(receivers, amtool))
+  for (const { key, ...problem } of await checkReceivers(topology))
     problems.push({ ...locateKey(key), ...problem, ...toProblemHint(null) });
   if (isOnWorkstation(topology) && topology.binaries !== null) {
     const message =

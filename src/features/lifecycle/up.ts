@@ -25,6 +25,7 @@ import {
 import { listStartupImpacts } from "./lifecycle-impacts.ts";
 import { planUp } from "./plan-up.ts";
 import { assertServerCanLoadData } from "./data-compatibility.ts";
+import { assertReceiversUsable } from "../configuration/dry-run/check-receivers.ts";
 import { assertConfigDryRunPasses } from "../configuration/dry-run/config-dry-run.ts";
 import { runSteps } from "../../engine/step-runner.ts";
 import { describeVisibleSteps, type Step } from "../../engine/steps.ts";
@@ -52,6 +53,7 @@ export interface UpOptions {
 /** Returns the steps that `up` would run now. Throws without changing anything if a precondition fails. */
 export async function getUpSteps(ctx: Context, options: UpOptions): Promise<Step[]> {
   await assertNoInterruptedRestore(ctx);
+  await assertReceiversUsable(ctx);
   await assertConfigDryRunPasses(ctx);
   const cleanupSteps = planRemovedHostCleanup(await findSentinelsWithRemovedHosts(ctx));
   return [...(await getStartupSteps(ctx, options)), ...cleanupSteps];
@@ -142,6 +144,7 @@ export async function assertClusterCanRestart(ctx: Context, rebuilt: readonly No
 
 /** Starts the cluster or its missing parts, applies configuration changes, and returns the executed steps. */
 export async function bringClusterUp(ctx: Context, options: UpOptions): Promise<Step[]> {
+  await assertReceiversUsable(ctx);
   await assertConfigDryRunPasses(ctx); // before taking the lease, so that the supervisor can still run repairs
   // A hung supervisor may hold the lease, so kill it before taking the lease.
   const hungPid = options.supervisor ? await ctx.runtime.supervisor.killIfHung() : null;

@@ -171,7 +171,7 @@ const HEARTBEAT_RULE = {
   expr: 'group by (cluster) (up{job="redis"})',
   labels: { severity: "info" },
   annotations: {
-    summary: "the monitoring of {{ $labels.cluster }} works",
+    summary: "Prometheus is evaluating the rules of {{ $labels.cluster }}",
     description: "This alert always fires. The dead man's switch reports when it stops arriving.",
   },
 };

@@ -1,48 +1,119 @@
 import { execFile } from "node:child_process";
+import { readFile } from "node:fs/promises";
 import { stringify } from "yaml";
-import type { CustomReceiver } from "../../../config/settings/alert-receivers.ts";
+import { getErrorCode, UsageError } from "../../../base/errors.ts";
+import { advise, vedette } from "../../../base/remedy.ts";
+import { RUNTIME_TRAITS } from "../../../config/runtime-traits.ts";
+import { mapReceiverFiles, type CustomReceiver } from "../../../config/settings/alert-receivers.ts";
+import type { AlertmanagerSettings } from "../../../config/settings/monitoring-settings.ts";
+import type { Topology } from "../../../config/topology.ts";
+import type { Context } from "../../../engine/context.ts";
 import { renderCustomReceiver } from "../../../render/monitoring/alertmanager-config.ts";
+import { inspectAuxServices } from "../../../runtimes/interface/aux-service-host.ts";
 
+/** Its message contains neither a file's path nor its content, because a user may have mistaken one for the other. */
 export interface ReceiverProblem {
   key: string;
   level: "error" | "info";
   message: string;
 }
 
-/** Checks each receiver with Alertmanager's `amtool`, which reads no secret. Without that program, reports them as unchecked. */
-export async function checkReceivers(
-  receivers: readonly CustomReceiver[],
-  amtool: string | null,
-): Promise<ReceiverProblem[]> {
-  const checks = receivers.map(async (receiver): Promise<ReceiverProblem[]> => {
-    const { key } = receiver;
-    if (amtool === null)
-      return [{ key, level: "info", message: "was not checked, because amtool is not installed" }];
-    const reason = await findRejection(amtool, receiver);
-    return reason === null ? [] : [{ key, level: "error", message: `is rejected by ${amtool}: ${reason}` }];
-  });
-  return (await Promise.all(checks)).flat();
+const SECTION = "monitoring.alertmanager";
+const COMMAND_NOT_FOUND = 127;
+
+/** Checks the secret files of all receivers, and each custom receiver with Alertmanager's `amtool`. */
+export async function checkReceivers({ monitoring, runtime }: Topology): Promise<ReceiverProblem[]> {
+  const settings = monitoring?.alertmanager ?? null;
+  if (settings === null) return [];
+  const problems = await Promise.all([
+    ...listSecretFiles(settings).map(([key, file]) => checkSecretFile(key, file)),
+    ...settings.receivers.map((each) => checkWithAmtool(each, RUNTIME_TRAITS[runtime].usesImages)),
+  ]);
+  return problems.filter((problem) => problem !== null);
 }
 
-function findRejection(amtool: string, receiver: CustomReceiver): Promise<string | null> {
+/**
+ * Keeps `up` from replacing the configuration of a running Alertmanager with one that it cannot use. Otherwise it only
+ * reports the problems, so that a receiver never keeps a stopped cluster from starting.
+ *
+ * @throws {UsageError} before anything has changed
+ */
+export async function assertReceiversUsable({ topology, runtime, report }: Context): Promise<void> {
+  const problems = await checkReceivers(topology);
+  const lines = problems.map(({ key, message }) => `${key}: ${message}`);
+  const isRunning = async () =>
+    (await inspectAuxServices(runtime.auxServices)).some(
+      ({ kind, pid }) => kind === "alertmanager" && pid !== null,
+    );
+  if (problems.some(({ level }) => level === "error") && (await isRunning()))
+    throw new UsageError(
+      `checking the alert receivers failed; nothing was changed\n  ${lines.join("\n  ")}`,
+      {
+        code: "INVALID_CONFIG",
+        next: advise`run ${vedette`validate`} to see the lines`,
+      },
+    );
+  for (const line of lines) report(`warning: ${line}`);
+}
+
+function listSecretFiles(settings: AlertmanagerSettings): [key: string, file: string][] {
+  const files = Object.entries({
+    webhookFile: settings.webhookFile,
+    heartbeatFile: settings.heartbeatFile,
+    "slack.urlFile": settings.slack?.urlFile,
+    "email.passwordFile": settings.email?.passwordFile,
+  }).flatMap(([name, file]): [string, string][] => (file == null ? [] : [[`${SECTION}.${name}`, file]]));
+  for (const { config, key } of settings.receivers)
+    mapReceiverFiles(config, key, (file, at) => (files.push([at, file]), file));
+  return files;
+}
+
+async function checkSecretFile(key: string, file: string): Promise<ReceiverProblem | null> {
+  let content: string;
+  try {
+    content = (await readFile(file, "utf8")).trim();
+  } catch (error) {
+    const code = getErrorCode(error);
+    // A container's user may be able to read what this one cannot.
+    return {
+      key,
+      level: code === "EACCES" ? "info" : "error",
+      message: `names a file that cannot be read (${code})`,
+    };
+  }
+  if (content === "") return { key, level: "error", message: "names an empty file" };
+  const needsUrl = /(webhook|heartbeat|url)_?file$/i.test(key);
+  if (!needsUrl || (/^https?:\/\/\S+$/.test(content) && URL.canParse(content))) return null;
+  return { key, level: "error", message: "names a file that does not contain an http or https URL" };
+}
+
+/** @param mayBeNewer true if Alertmanager runs from an image, which may know more fields than the installed `amtool` */
+function checkWithAmtool(receiver: CustomReceiver, mayBeNewer: boolean): Promise<ReceiverProblem | null> {
+  const { key, kind } = receiver;
   const integration = renderCustomReceiver(receiver, {
     resolveSecretPath: (file) => file,
     resolveSecretUrl: () => ({ url: "https://example.com" }),
   });
   const config = {
     route: { receiver: "own" },
-    receivers: [{ name: "own", [`${receiver.kind}_configs`]: [integration] }],
+    receivers: [{ name: "own", [`${kind}_configs`]: [integration] }],
   };
-  // amtool opens its input by name, which fails for the socket that Node.js provides as stdin.
-  const args = ["-c", 'cat | "$0" check-config /dev/stdin', amtool];
   return new Promise((resolve) => {
-    const child = execFile("sh", args, (error, stdout, stderr) => {
+    // amtool opens its input by name, which fails for the socket that Node.js provides as stdin.
+    const child = execFile("sh", ["-c", "cat | amtool check-config /dev/stdin"], (error, stdout, stderr) => {
+      if (error === null) return resolve(null);
+      if (error.code === COMMAND_NOT_FOUND)
+        return resolve({ key, level: "info", message: "was not checked, because amtool is not installed" });
       // The line numbers are those of the generated file.
-      const reason = (stdout.split("FAILED: ")[1] ?? stderr).replaceAll(
-        /yaml: unmarshal errors:|line \d+: | in type \S+/g,
-        "",
-      );
-      resolve(error === null ? null : reason.trim().replaceAll(/\s*\n\s*/g, "; "));
+      const reason = (stdout.split("FAILED: ")[1] ?? stderr)
+        .replaceAll(/yaml: unmarshal errors:|line \d+: | in type \S+/g, "")
+        .trim()
+        .replaceAll(/\s*\n\s*/g, "; ");
+      resolve({
+        key,
+        level: mayBeNewer ? "info" : "error",
+        message: `is rejected by the installed amtool: ${reason}`,
+      });
     });
     child.stdin?.on("error", () => {}).end(stringify(config));
   });

@@ -100,7 +100,7 @@ async function renderForRuntime(topology: Topology): Promise<RenderedFile[]> {
  * Configuration keys whose values are secrets or may contain one, such as a command with a password in its
  * arguments.
  */
-const SECRET_KEYS = new Set(["passwordCommand", "webhook"]);
+const SECRET_KEYS = new Set(["passwordCommand", "webhook", "receivers"]);
 
 interface Replacement {
   from: number;
