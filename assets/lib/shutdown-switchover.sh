@@ -294,6 +294,7 @@ switch_over() {
     log_to_server 'shutting down without a switchover: the Sentinels did not promote another node in time'
     return
   fi
+  case $role_queries in *"connect $successor$nl"*) ;; *) lagging_count=1 ;; esac # its offset was not checked
   # If all replicas caught up, AOF files preserved from now on contain no lost writes. Record the files that existed
   # before, for clean_up_after_switchover.
   [ "$lagging_count" -gt 0 ] || printf '%s\n' "$prior_lost_writes" >"$node_dir/handed-over"

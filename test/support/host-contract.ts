@@ -66,6 +66,7 @@ export function defineNodeHostContract(
     expect(await host.config.getPendingChanges("redis-master")).toEqual([]);
     expect(await ctx.runtime.effectiveConfig.startsFromAof("redis-master")).toBe(true);
     expect((await host.processMonitor?.getUsage("redis-master"))?.memoryBytes).toBeGreaterThan(2 ** 20);
+    expect((await host.processMonitor?.getUsage("redis-master"))?.cpuMs).toBeGreaterThan(0);
     expect(await host.binaries.getSource("redis-master")).toEqual(expect.any(String));
     expect(await host.effectiveConfig.persistsOnShutdown("redis-master")).toBe(true);
   });
