@@ -37,11 +37,30 @@ export function checkInterruptedAdoption({
   };
 }
 
-/** Returns true if an interrupted rollback has pointed the Sentinels to the old server, and no node is master. */
+/** Returns true if an interrupted rollback has pointed the Sentinels to the old server, and no node replies as master. */
 export function isPromotionPending(snapshot: Snapshot): boolean {
   const { externalMaster, master, nodes } = snapshot;
   if (externalMaster?.isPromoting !== true || master === null) return false;
   return isExternalMaster(snapshot, master) && nodes.every(({ role }) => role !== "master");
+}
+
+/**
+ * Returns a refusal if completing a pending promotion could create a second master, or null. A node without a server
+ * process is harmless, because safe start makes it follow the Sentinels.
+ */
+export function checkNoOtherMaster({ nodes, sentinels }: Snapshot): OperationRefusal | null {
+  const silent = nodes.find(({ state }) => state === "unreachable" || state === "loading");
+  if (silent !== undefined)
+    return {
+      reason: `${silent.node} is ${silent.state}, and may be a master`,
+      next: advise`retry once ${vedette`status`} shows it as up or down`,
+    };
+  const leader = sentinels.find(({ flags }) => flags.includes("failover_in_progress"));
+  if (leader === undefined) return null;
+  return {
+    reason: `${leader.node} is running a failover`,
+    next: advise`retry once ${vedette`status`} shows that it has ended`,
+  };
 }
 
 /**

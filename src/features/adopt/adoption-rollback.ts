@@ -2,7 +2,7 @@ import { pollUntil } from "../../base/clock.ts";
 import { describeError, VedetteError, createRefusalError } from "../../base/errors.ts";
 import { formatAdvice } from "../../base/program-name.ts";
 import { advise, shell, vedette } from "../../base/remedy.ts";
-import { isPromotionPending } from "../../cluster/external-master.ts";
+import { checkNoOtherMaster, isPromotionPending } from "../../cluster/external-master.ts";
 import type { Address, Snapshot } from "../../cluster/snapshot.ts";
 import type { ClusterNode, NodeId } from "../../config/topology.ts";
 import { rewriteConfigFile } from "../../engine/actions/config-rewrite.ts";
@@ -121,11 +121,6 @@ export async function rollBackAdoption(
     );
   const login = await resolveLogin(ctx, providedLogin);
   if (!detaches) {
-    await ctx.runtime.store.write(EXTERNAL_MASTER_RECORD, {
-      ...externalMaster,
-      isRollingBack: false,
-      isPromoting: true,
-    });
     const problems = isPromotionPending(snapshot)
       ? await promoteOldServer(ctx, externalMaster)
       : await moveMasterToOldServer(ctx, lease, snapshot, externalMaster);
@@ -233,7 +228,10 @@ async function determineRollbackStage(
     await assertNoPasswordRotation(ctx, activity);
   } else {
     await assertNoRejectedWrites(ctx, externalMaster);
-    if (!isPromotionPending(snapshot))
+    if (isPromotionPending(snapshot)) {
+      const refusal = checkNoOtherMaster(snapshot);
+      if (refusal !== null) throw createRefusalError(`${activity}: ${refusal.reason}`, refusal.next);
+    } else
       assertOperationAllowed(
         ctx,
         snapshot,
@@ -308,7 +306,7 @@ async function moveMasterToOldServer(
 ): Promise<string[]> {
   const master = requireNode(ctx.topology, snapshot.master?.node ?? "");
   const steps = await getRepointMasterSteps(ctx, snapshot, externalMaster);
-  const firstToStart = steps.find((step) => step.do === "start")?.node;
+  const firstSentinel = steps.find((step) => step.do === "start")?.node;
   const demoteBy = ctx.clock.monotonic() + WRITE_PAUSE_MS - DEMOTION_MARGIN_MS;
   const problems: string[] = [];
   const redis = await connectWithClusterCredentials(ctx, externalMaster);
@@ -331,7 +329,13 @@ async function moveMasterToOldServer(
     },
     // Promote last. Until their files name the old server, restarted Sentinels would demote it and discard its writes.
     beforeStep: async (step) => {
-      if (step.do === "start" && step.node === firstToStart)
+      if (step.do === "set-initial-master" && step.node === firstSentinel)
+        await ctx.runtime.store.write(EXTERNAL_MASTER_RECORD, {
+          ...externalMaster,
+          isRollingBack: false,
+          isPromoting: true,
+        });
+      if (step.do === "start" && step.node === firstSentinel)
         problems.push(...(await promoteOldServer(ctx, externalMaster)));
     },
   });
