@@ -83,8 +83,6 @@ function compareWithPromotion(kept: KeptSet, promotion: PromotionOrigin): Compar
   // A master's offset also grows without writes, so a higher one does not prove a loss.
   if (kept.position?.replId === promotion.previousId)
     return kept.position.offset < promotion.firstOffset ? "contained" : "unknown";
-  // Like a running replica, it follows a failover. Otherwise every switchover during its maintenance would leave a finding.
-  if (kept.cleanStopRole === "replica") return "not-newer";
   // `vedette lost-writes` has its own links to a replaced master's AOF, and looks there for the unreplicated writes.
   if (kept.isPreserved) return "not-newer";
   // A replica that receives data can still lag by any amount, so times say nothing about the history that it was following.

@@ -247,6 +247,13 @@ describe("after a clean stop of the replica", () => {
     expect(await check()).toEqual(expected);
   });
 
+  it("keeps its AOF after a promotion if it saved no RDB file", async () => {
+    const { write, check } = setUpCluster();
+    write(REPLICA, "1/description", "current clean-replica 0 old no - - 4 appendonly.aof.1.incr.aof\ndata");
+    write(MASTER, "history", "1 replica old\n1 master now old 51 300\n");
+    expect(await check()).toEqual(UNKNOWN);
+  });
+
   it.each([
     ["current clean-master", DELETED],
     ["outdated clean-master", NEWER],
@@ -279,10 +286,4 @@ describe("after a clean stop of the replica", () => {
       expect(await check()).toEqual(expected);
     },
   );
-
-  it("deletes the files if only promotions have followed", async () => {
-    const { write, check } = setUpStoppedReplica("current crash");
-    write(MASTER, "history", "1 replica old\n1 master now old 51 0\n");
-    expect(await check()).toEqual(DELETED);
-  });
 });
