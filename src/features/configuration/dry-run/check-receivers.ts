@@ -1,6 +1,7 @@
 import { execFile } from "node:child_process";
-import { readFile } from "node:fs/promises";
+import { readFile, stat } from "node:fs/promises";
 import { stringify } from "yaml";
+import { stretchTimeout } from "../../../base/cpu-starvation.ts";
 import { getErrorCode, UsageError } from "../../../base/errors.ts";
 import { advise, vedette } from "../../../base/remedy.ts";
 import { RUNTIME_TRAITS } from "../../../config/runtime-traits.ts";
@@ -20,6 +21,8 @@ export interface ReceiverProblem {
 
 const SECTION = "monitoring.alertmanager";
 const COMMAND_NOT_FOUND = 127;
+const MAX_SECRET_BYTES = 1024 * 1024;
+const AMTOOL_TIMEOUT_MS = 20_000;
 
 /** Checks the secret files of all receivers, and each custom receiver with Alertmanager's `amtool`. */
 export async function checkReceivers({ monitoring, runtime }: Topology): Promise<ReceiverProblem[]> {
@@ -33,8 +36,8 @@ export async function checkReceivers({ monitoring, runtime }: Topology): Promise
 }
 
 /**
- * Keeps `up` from replacing the configuration of a running Alertmanager with one that it cannot use. Otherwise it only
- * reports the problems, so that a receiver never keeps a stopped cluster from starting.
+ * Keeps `up` from replacing the configuration of a running Alertmanager with one that it cannot use. While a server is
+ * not running, it only reports the problems, so that a receiver never blocks a recovery.
  *
  * @throws {UsageError} before anything has changed
  */
@@ -42,6 +45,7 @@ export async function assertReceiversUsable({ topology, runtime, report }: Conte
   const problems = await checkReceivers(topology);
   const lines = problems.map(({ key, message }) => `${key}: ${message}`);
   const isRunning = async () =>
+    (await runtime.nodes.inspect()).every(({ state }) => state === "running") &&
     (await inspectAuxServices(runtime.auxServices)).some(
       ({ kind, pid }) => kind === "alertmanager" && pid !== null,
     );
@@ -71,6 +75,9 @@ function listSecretFiles(settings: AlertmanagerSettings): [key: string, file: st
 async function checkSecretFile(key: string, file: string): Promise<ReceiverProblem | null> {
   let content: string;
   try {
+    const stats = await stat(file);
+    if (!stats.isFile() || stats.size > MAX_SECRET_BYTES)
+      return { key, level: "error", message: "must name a regular file of at most 1 MiB" };
     content = (await readFile(file, "utf8")).trim();
   } catch (error) {
     const code = getErrorCode(error);
@@ -98,23 +105,31 @@ function checkWithAmtool(receiver: CustomReceiver, mayBeNewer: boolean): Promise
     route: { receiver: "own" },
     receivers: [{ name: "own", [`${kind}_configs`]: [integration] }],
   };
+  const options = { timeout: stretchTimeout(AMTOOL_TIMEOUT_MS) };
   return new Promise((resolve) => {
     // amtool opens its input by name, which fails for the socket that Node.js provides as stdin.
-    const child = execFile("sh", ["-c", "cat | amtool check-config /dev/stdin"], (error, stdout, stderr) => {
-      if (error === null) return resolve(null);
-      if (error.code === COMMAND_NOT_FOUND)
-        return resolve({ key, level: "info", message: "was not checked, because amtool is not installed" });
-      // The line numbers are those of the generated file.
-      const reason = (stdout.split("FAILED: ")[1] ?? stderr)
-        .replaceAll(/yaml: unmarshal errors:|line \d+: | in type \S+/g, "")
-        .trim()
-        .replaceAll(/\s*\n\s*/g, "; ");
-      resolve({
-        key,
-        level: mayBeNewer ? "info" : "error",
-        message: `is rejected by the installed amtool: ${reason}`,
-      });
-    });
+    const child = execFile(
+      "sh",
+      ["-c", "cat | amtool check-config /dev/stdin"],
+      options,
+      (error, stdout, stderr) => {
+        if (error === null) return resolve(null);
+        if (error.killed === true)
+          return resolve({ key, level: "info", message: "was not checked, because amtool timed out" });
+        if (error.code === COMMAND_NOT_FOUND)
+          return resolve({ key, level: "info", message: "was not checked, because amtool is not installed" });
+        // The line numbers are those of the generated file.
+        const reason = (stdout.split("FAILED: ")[1] ?? stderr)
+          .replaceAll(/yaml: unmarshal errors:|line \d+: | in type \S+/g, "")
+          .trim()
+          .replaceAll(/\s*\n\s*/g, "; ");
+        resolve({
+          key,
+          level: mayBeNewer ? "info" : "error",
+          message: `is rejected by the installed amtool: ${reason}`,
+        });
+      },
+    );
     child.stdin?.on("error", () => {}).end(stringify(config));
   });
 }
