@@ -422,8 +422,7 @@ describe("role selection at startup", () => {
       await startNode("redis-master");
       const isStarting = () => existsSync(paths.starting("redis-master"));
       expect(isStarting()).toBe(true);
-      const reply = isForced ? "6379.watched" : "6379.info";
-      writeFileSync(join(stubDataDir, reply), "# Persistence\r\nloading:0\r\nrole:master\r\n");
+      writeFileSync(join(stubDataDir, "6379.info"), "# Persistence\r\nloading:0\r\nrole:master\r\n");
       await pollUntil(async () => !isStarting(), { timeoutMs: 10_000, intervalMs: 10 });
       expect(isStarting()).toBe(false);
     },
@@ -1184,11 +1183,14 @@ describe("evidence that the AOF is current", () => {
       expect(readFileSync(getKeptPath("start.1"), "utf8")).toContain("aof.1.incr.aof");
     });
 
-    it("waits if it was replaced after a clean stop, and cannot preserve its AOF", async () => {
-      writeNodeFile(NODE, "clean-stop", "");
-      writeStub("ln", '#!/bin/sh\ncase $* in */held/*) exit 1 ;; esac\nexec /bin/ln "$@"\n');
-      expect(await startNode(NODE)).toContain("waits: it may have writes that the master lacks");
-    });
+    it.each(["ln", "sync"])(
+      "waits if it was replaced after a clean stop, and %s fails for its AOF",
+      async (tool) => {
+        writeNodeFile(NODE, "clean-stop", "");
+        writeStub(tool, `#!/bin/sh\ncase $* in */held/*) exit 1 ;; esac\nexec /bin/${tool} "$@"\n`);
+        expect(await startNode(NODE)).toContain("waits: it may have writes that the master lacks");
+      },
+    );
 
     it("does not reuse the number of a deleted set", async () => {
       writeKeptFile("set.9", "");
@@ -1266,28 +1268,32 @@ describe("evidence that the AOF is current", () => {
       const readLastSeen = () => readFileSync(join(paths.redis(NODE), "last-seen"), "utf8");
       await expect.poll(readLastSeen, { timeout: 20_000 }).toContain(" 7 ");
       expect(readLastSeen()).toContain(` ${fileBytes} 7 `);
-      if (!isForced) await expect.poll(readAsked, { timeout: 20_000 }).toContain("min-replicas-to-write");
+      await expect.poll(readAsked, { timeout: 20_000 }).toContain("min-replicas-to-write");
       const [whileFenced = ""] = readAsked().split("min-replicas-to-write");
       expect(whileFenced.match(/BGREWRITEAOF/g) ?? []).toHaveLength(rewrites);
     },
   );
 
   it.each(["ERR unknown command", "Background append only file rewriting scheduled"])(
-    "records the truncated AOF of a forced master as outdated, and retries, while BGREWRITEAOF replies %s",
+    "records the truncated AOF of a promoted replica as outdated, and retries, while BGREWRITEAOF replies %s",
     EXTENDED,
     async (reply) => {
       const info = ["loading:0", "aof_enabled:1", "aof_current_size:9999", "role:master", ""];
       writeFileSync(join(stubDataDir, `${MASTER_PORT}.watched`), info.join("\r\n"));
       writeFileSync(join(stubDataDir, "rewrite-reply"), reply);
-      writeFileSync(paths.force(NODE), "");
+      writeFileSync(join(stubDataDir, "asked"), "");
+      setSentinelViews(OTHER, OTHER, OTHER);
       await startNode(NODE);
-      await expect.poll(readState, { timeout: 10_000 }).toBe("outdated 2\n");
+      await expect
+        .poll(() => readFileSync(join(stubDataDir, "asked"), "utf8"), { timeout: 20_000 })
+        .toMatch(/BGREWRITEAOF[^]*BGREWRITEAOF/);
+      expect(readState()).toBe("outdated 2\n");
       rmSync(join(stubDataDir, "rewrite-reply"));
       await expect.poll(readState, { timeout: 10_000 }).toBe("current 2\n");
     },
   );
 
-  it("rewrites the truncated AOF of a forced master although its clients keep writing", async () => {
+  it("rewrites the truncated AOF of a promoted replica although its clients keep writing", async () => {
     // The server has removed 10 bytes, and appends 100 after each reply to INFO.
     writeStub(
       "redis-cli",
@@ -1303,7 +1309,7 @@ describe("evidence that the AOF is current", () => {
       ),
     );
     writeFileSync(join(stubDataDir, "asked"), "");
-    writeFileSync(paths.force(NODE), "");
+    setSentinelViews(OTHER, OTHER, OTHER);
     await startNode(NODE);
     await expect
       .poll(() => readFileSync(join(stubDataDir, "asked"), "utf8"), { timeout: 20_000 })
@@ -1524,13 +1530,16 @@ describe("a restart from the RDB file", () => {
 });
 
 describe("--force-master", () => {
-  it("starts as an unfenced master without any Sentinel and removes the force marker", async () => {
+  it("starts as master without any Sentinel, lifts its fence and removes the force marker", async () => {
     writeFileSync(paths.force("redis-slave-1"), "");
     setSentinelViews();
     writeNodeFile("redis-slave-1", "started", "3 replica 127.0.0.1 6379\n");
-    expect(await startNode("redis-slave-1")).toBe(
-      "--replica-priority 100 --min-replicas-to-write 0 --min-replicas-max-lag 10",
-    );
+    expect(await startNode("redis-slave-1")).toBe(FENCED_MASTER_ARGS);
+    writeFileSync(join(stubDataDir, "asked"), "");
+    writeFileSync(join(stubDataDir, "6380.info"), "loading:0\r\nrole:master\r\n");
+    await expect
+      .poll(() => readFileSync(join(stubDataDir, "asked"), "utf8"), { timeout: 20_000 })
+      .toContain("min-replicas-to-write 0");
     expect(readRedisConf("redis-slave-1")).not.toContain("replicaof");
     expect(existsSync(paths.force("redis-slave-1"))).toBe(false);
   });

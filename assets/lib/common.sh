@@ -79,9 +79,9 @@ has_files() {
   return 1
 }
 
-# sync_held_dir DIR: makes the links in a directory below `held/` survive a power cut, even if the directory is new. Errors are
-# ignored, because some file systems cannot sync a directory.
-sync_held_dir() { sync "$1" "${1%/*}" "$DATA_DIR/held" "$DATA_DIR" 2>/dev/null || true; }
+# sync_held_dir DIR: makes the links in a directory below `held/` survive a power cut, even if the directory is new.
+# Fails if that is not certain.
+sync_held_dir() { sync "$1" "${1%/*}" "$DATA_DIR/held" "$DATA_DIR"; }
 
 # link_aof_files DIR PREFIX: hard-links the node's AOF files into DIR, with PREFIX before each name, so that they survive
 # a full resync. Fails if any file cannot be linked. The manifest sorts after the files that it lists, so it is linked

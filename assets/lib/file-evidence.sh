@@ -13,7 +13,7 @@
 # See docs/decisions/safe-start.md.
 #
 # Reads: node_dir, clean_stop_file, saved_stop_file, boot_id, CONF, DATA_DIR, APPEND_ONLY, AOF_DIR, AOF_FILE, RDB_FILE,
-#        starting_file, aof_options
+#        aof_options
 # Sets:  installed_file, and the results listed at each function
 # shellcheck disable=SC2034,SC2154 # node-runner.sh uses only some of the functions
 
@@ -267,10 +267,9 @@ observe_files() {
     *"${nl}loading:1"*) ;;
     *role:master* | *master_link_status:up*) observed_state=current && correct_aof_size && observed_bytes=$aof_size ;;
   esac
-  # A forced master and a promoted replica have no fence that keeps writes out of a truncated AOF.
+  # A replica that was promoted by hand before its first sync has no fence that keeps writes out of a truncated AOF.
   case $1:$observed_state:$info in
-    master:*) ;;
-    "$1":current:*role:master*) rewrite_truncated_aof || [ -z "${last_rewrite_reply+set}" ] || observed_state=outdated ;;
+    replica:current:*role:master*) rewrite_truncated_aof || [ -z "${last_rewrite_reply+set}" ] || observed_state=outdated ;;
   esac
   if [ -n "$observed_state" ]; then
     record_aof_state "$observed_state" "$aof_base"
@@ -290,7 +289,6 @@ watch_files() {
     # A scan is expensive, and a server that has replied keeps its port.
     [ -n "$info" ] || { enable_listener_check; scan_listeners; }
     info=$(query_self INFO server persistence replication </dev/null) interval=1
-    case $info in *"${nl}loading:0"* | BUSY*) remove_files "$starting_file" ;; esac # a forced start has no finish_start
     case $info in *aof_enabled:*) is_server_alive || return ;; *) info='' && continue ;; esac
     observe_files "$1"
     record_history

@@ -133,7 +133,8 @@ preserve_isolated_aof() {
   rm -rf "$preserved_dir"
   link_aof_files "$preserved_dir" '' ||
     log_to_server 'cannot preserve the AOF files: if another node is promoted, the unreplicated writes of this node will be lost'
-  (sync_held_dir "$preserved_dir" &) # a stalled disk must not stop the probes
+  # A stalled disk must not stop the probes.
+  ({ sync_held_dir "$preserved_dir" || log_to_server 'cannot sync the preserved AOF files: a power cut may remove them'; } &)
 }
 
 # publish_preserved_aof: moves the preserved AOF files to `held/lost-writes`, where `vedette lost-writes` reads them.
@@ -147,7 +148,7 @@ publish_preserved_aof() {
   for file in "$preserved_dir"/*; do
     [ ! -f "$file" ] || { rm -f "$lost_writes_dir/$epoch.${file##*/}" && mv "$file" "$lost_writes_dir/$epoch.${file##*/}"; } || return 0
   done
-  (sync_held_dir "$lost_writes_dir" &)
+  sync_held_dir "$lost_writes_dir" || return 0
   rm -rf "$preserved_dir"
 }
 

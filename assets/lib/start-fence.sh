@@ -94,3 +94,20 @@ finish_start() {
     if [ "$confirmations" -gt 0 ]; then sleep 0.6; elif [ "$poll_count" -lt 50 ]; then sleep 0.4; else sleep 1; fi
   done
 }
+
+# finish_forced_start: lifts the fence of a forced master as soon as its AOF can take writes, without asking the Sentinels.
+# Runs in a subshell.
+finish_forced_start() {
+  trap '' HUP
+  poll_count=0
+  while is_server_alive; do
+    read_own_state
+    record_history
+    case $state in
+      master) rewrite_truncated_aof && lift_fence && return ;;
+      slave*) finish_start; return ;;
+    esac
+    poll_count=$((poll_count + 1))
+    if [ "$poll_count" -lt 50 ]; then sleep 0.1; else sleep 1; fi
+  done
+}

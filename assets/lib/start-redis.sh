@@ -228,7 +228,10 @@ exec_redis() {
   # Fork twice. The server would never reap a direct child, which would remain a zombie.
   (
     watch_files "$role" &
-    { [ "$role" = forced ] || finish_start; finish_rdb_start; } &
+    {
+      if [ "$role" = forced ]; then finish_forced_start; else finish_start; fi
+      finish_rdb_start
+    } &
   )
   # shellcheck disable=SC2086 # an option with a value
   exec "$REDIS_SERVER" "$CONF" "$@" $aof_options
@@ -247,7 +250,7 @@ start_as_replica() {
 }
 
 # start_redis: polls the Sentinels until the node can start safely, and then starts it as a replica or as a fenced
-# master. If FORCE_FILE exists (--force-master), starts it as an unfenced master regardless of the Sentinels. Never
+# master. If FORCE_FILE exists (--force-master), starts it as master regardless of the Sentinels. Never
 # returns.
 start_redis() {
   remove_files "$WAIT_FILE"
@@ -268,7 +271,8 @@ start_redis() {
       poll_sentinels
       if [ "$epoch" -lt 0 ]; then epoch=$(read_min_epoch); fi
       log_event starting 'starts as master without confirmation from the Sentinels (--force-master)'
-      exec_redis forced '' "${epoch:-0}" --replica-priority "$PRIORITY" --min-replicas-to-write "$MIN_REPLICAS" --min-replicas-max-lag "$MIN_REPLICAS_MAX_LAG"
+      # shellcheck disable=SC2086 # two options with a value each
+      exec_redis forced '' "${epoch:-0}" --replica-priority "$PRIORITY" $fence_options
       continue
     fi
     poll_sentinels

@@ -124,9 +124,9 @@ has_files() {
   return 1
 }
 
-# sync_held_dir DIR: makes the links in a directory below `held/` survive a power cut, even if the directory is new. Errors are
-# ignored, because some file systems cannot sync a directory.
-sync_held_dir() { sync "$1" "${1%/*}" "$DATA_DIR/held" "$DATA_DIR" 2>/dev/null || true; }
+# sync_held_dir DIR: makes the links in a directory below `held/` survive a power cut, even if the directory is new.
+# Fails if that is not certain.
+sync_held_dir() { sync "$1" "${1%/*}" "$DATA_DIR/held" "$DATA_DIR"; }
 
 # link_aof_files DIR PREFIX: hard-links the node's AOF files into DIR, with PREFIX before each name, so that they survive
 # a full resync. Fails if any file cannot be linked. The manifest sorts after the files that it lists, so it is linked
@@ -669,7 +669,7 @@ preserve_aof() {
 # See docs/decisions/safe-start.md.
 #
 # Reads: node_dir, clean_stop_file, saved_stop_file, boot_id, CONF, DATA_DIR, APPEND_ONLY, AOF_DIR, AOF_FILE, RDB_FILE,
-#        starting_file, aof_options
+#        aof_options
 # Sets:  installed_file, and the results listed at each function
 # shellcheck disable=SC2034,SC2154 # node-runner.sh uses only some of the functions
 
@@ -923,10 +923,9 @@ observe_files() {
     *"${nl}loading:1"*) ;;
     *role:master* | *master_link_status:up*) observed_state=current && correct_aof_size && observed_bytes=$aof_size ;;
   esac
-  # A forced master and a promoted replica have no fence that keeps writes out of a truncated AOF.
+  # A replica that was promoted by hand before its first sync has no fence that keeps writes out of a truncated AOF.
   case $1:$observed_state:$info in
-    master:*) ;;
-    "$1":current:*role:master*) rewrite_truncated_aof || [ -z "${last_rewrite_reply+set}" ] || observed_state=outdated ;;
+    replica:current:*role:master*) rewrite_truncated_aof || [ -z "${last_rewrite_reply+set}" ] || observed_state=outdated ;;
   esac
   if [ -n "$observed_state" ]; then
     record_aof_state "$observed_state" "$aof_base"
@@ -946,7 +945,6 @@ watch_files() {
     # A scan is expensive, and a server that has replied keeps its port.
     [ -n "$info" ] || { enable_listener_check; scan_listeners; }
     info=$(query_self INFO server persistence replication </dev/null) interval=1
-    case $info in *"${nl}loading:0"* | BUSY*) remove_files "$starting_file" ;; esac # a forced start has no finish_start
     case $info in *aof_enabled:*) is_server_alive || return ;; *) info='' && continue ;; esac
     observe_files "$1"
     record_history
@@ -1415,6 +1413,23 @@ finish_start() {
   done
 }
 
+# finish_forced_start: lifts the fence of a forced master as soon as its AOF can take writes, without asking the Sentinels.
+# Runs in a subshell.
+finish_forced_start() {
+  trap '' HUP
+  poll_count=0
+  while is_server_alive; do
+    read_own_state
+    record_history
+    case $state in
+      master) rewrite_truncated_aof && lift_fence && return ;;
+      slave*) finish_start; return ;;
+    esac
+    poll_count=$((poll_count + 1))
+    if [ "$poll_count" -lt 50 ]; then sleep 0.1; else sleep 1; fi
+  done
+}
+
 # --- assets/lib/start-redis.sh ---
 # The start decision: starts a Redis node as a replica or as a fenced master, or waits and reports why.
 #
@@ -1646,7 +1661,10 @@ exec_redis() {
   # Fork twice. The server would never reap a direct child, which would remain a zombie.
   (
     watch_files "$role" &
-    { [ "$role" = forced ] || finish_start; finish_rdb_start; } &
+    {
+      if [ "$role" = forced ]; then finish_forced_start; else finish_start; fi
+      finish_rdb_start
+    } &
   )
   # shellcheck disable=SC2086 # an option with a value
   exec "$REDIS_SERVER" "$CONF" "$@" $aof_options
@@ -1665,7 +1683,7 @@ start_as_replica() {
 }
 
 # start_redis: polls the Sentinels until the node can start safely, and then starts it as a replica or as a fenced
-# master. If FORCE_FILE exists (--force-master), starts it as an unfenced master regardless of the Sentinels. Never
+# master. If FORCE_FILE exists (--force-master), starts it as master regardless of the Sentinels. Never
 # returns.
 start_redis() {
   remove_files "$WAIT_FILE"
@@ -1686,7 +1704,8 @@ start_redis() {
       poll_sentinels
       if [ "$epoch" -lt 0 ]; then epoch=$(read_min_epoch); fi
       log_event starting 'starts as master without confirmation from the Sentinels (--force-master)'
-      exec_redis forced '' "${epoch:-0}" --replica-priority "$PRIORITY" --min-replicas-to-write "$MIN_REPLICAS" --min-replicas-max-lag "$MIN_REPLICAS_MAX_LAG"
+      # shellcheck disable=SC2086 # two options with a value each
+      exec_redis forced '' "${epoch:-0}" --replica-priority "$PRIORITY" $fence_options
       continue
     fi
     poll_sentinels

@@ -1,5 +1,6 @@
 import { text } from "node:stream/consumers";
-import { describeError } from "../base/errors.ts";
+import { describeError, VedetteError } from "../base/errors.ts";
+import { advise, vedette } from "../base/remedy.ts";
 import { getDirectiveValue, type NodeId } from "../config/topology.ts";
 import { MAX_AOF_MANIFEST_BYTES, parseAofManifest } from "../redis/aof-format.ts";
 import { queryInfo } from "../redis/connection.ts";
@@ -29,7 +30,7 @@ export async function isAppendingToTruncatedAof(ctx: ObservingContext, id: NodeI
 }
 
 /**
- * Requests an AOF rewrite if a fenced master is appending to a truncated file, or if its files cannot be read. Returns true
+ * Requests an AOF rewrite if a node is appending to a truncated file, or if its files cannot be read. Returns true
  * once new writes are safe. Reports an error instead of throwing it.
  */
 export async function rewriteTruncatedAof(ctx: ObservingContext, id: NodeId): Promise<boolean> {
@@ -43,10 +44,24 @@ export async function rewriteTruncatedAof(ctx: ObservingContext, id: NodeId): Pr
       return false;
     });
   } catch (error) {
-    ctx.report(`${id} stays fenced until an AOF rewrite starts: ${describeError(error)}`, {
+    ctx.report(`${id} cannot accept writes until an AOF rewrite starts: ${describeError(error)}`, {
       level: "warn",
       node: id,
     });
     return false;
   }
+}
+
+/**
+ * Makes a replica's AOF safe for writes. Call it before promoting a replica that may not have synced since it started.
+ *
+ * @throws if a necessary rewrite does not start
+ */
+export async function prepareAofForPromotion(ctx: ObservingContext, id: NodeId): Promise<void> {
+  const info = await withNodeConnection(ctx, id, (redis) => queryInfo(redis, "persistence"));
+  if (getPersistenceInfo(info).aofEnabled === false || (await rewriteTruncatedAof(ctx, id))) return;
+  throw new VedetteError(
+    `promoting ${id}: its AOF may end with an incomplete command, and the rewrite that protects new writes has not started`,
+    { next: advise`retry once a running save has ended; ${vedette`logs ${id}`} shows other causes` },
+  );
 }

@@ -7,6 +7,7 @@ import { advise, vedette } from "../../../base/remedy.ts";
 import type { RedisNode, NodeId } from "../../../config/topology.ts";
 import { requireNode, queryNode, type Context } from "../../../engine/context.ts";
 import { observeCluster } from "../../../engine/observe-cluster.ts";
+import { prepareAofForPromotion } from "../../../engine/truncated-aof.ts";
 
 /**
  * The `replica-priority` that makes a node the first choice: Sentinel prefers the lowest priority above 0.
@@ -75,6 +76,7 @@ async function tryPromotion(ctx: Context, node: RedisNode): Promise<boolean> {
   const inProgress = snapshot.sentinels.some((each) => each.flags.includes("failover_in_progress"));
   const sentinel = snapshot.sentinels.find((each) => each.up);
   if (inProgress || sentinel === undefined) return false;
+  await prepareAofForPromotion(ctx, node.id);
   await queryNode(ctx, node, "CONFIG", "SET", "replica-priority", PREFERRED_PRIORITY);
   try {
     await queryNode(ctx, sentinel.node, "SENTINEL", "FAILOVER", ctx.topology.name);

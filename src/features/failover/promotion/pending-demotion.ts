@@ -1,3 +1,4 @@
+import { prepareAofForPromotion } from "../../../engine/truncated-aof.ts";
 import { MAX_TIMER_MS } from "../../../base/clock.ts";
 import type { ConnectionCredentials } from "../../../redis/access.ts";
 import type { Address } from "../../../cluster/snapshot.ts";
@@ -156,6 +157,7 @@ function buildAuthCommands({
  * Sentinels are about to make the same change.
  */
 export async function setReplicationSource(ctx: Context, id: NodeId, master: Address | null): Promise<void> {
+  if (master === null) await prepareAofForPromotion(ctx, id);
   const commands =
     master === null
       ? [["REPLICAOF", "NO", "ONE"] as const, ["CONFIG", "REWRITE"] as const]

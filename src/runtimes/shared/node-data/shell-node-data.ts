@@ -252,4 +252,4 @@ for try in 1 2 3 4 5; do
   for f in "$1"/*.manifest; do [ ! -e "$f" ] || second "$f" "$2" "$3" || exit 1; done
   [ "$was" != "$(cat "$2/$3"*.manifest 2>/dev/null)" ] || break
 done
-sync "$2" "$2/.." "$2/../.." 2>/dev/null || true`;
+sync "$2" "$2/.." "$2/../.."`;
