@@ -25,6 +25,7 @@ import {
 } from "../runtimes/kubernetes/kubernetes-runtime.ts";
 import { createWatchOnlyRuntime } from "../runtimes/watch-only/watch-only-runtime.ts";
 import { RunawayScriptGuard } from "../supervisor/guards/runaway-script-guard.ts";
+import { ResyncBackoff } from "../supervisor/guards/resync-backoff.ts";
 import { SentinelMemoryGuard } from "../supervisor/guards/sentinel-memory-guard.ts";
 import { ApplicationOverloadRecorder } from "../supervisor/guards/overload-recorder.ts";
 import { createRoleLabelTask } from "../supervisor/role-label-task.ts";
@@ -122,6 +123,7 @@ async function runSupervisor(args: string[], signal: AbortSignal): Promise<numbe
     const createLeadTasks = () => [
       ...new ConnectionSlotGuard(ctx, pool).tasks,
       new SentinelMemoryGuard(ctx, overloads),
+      new ResyncBackoff(ctx),
       ...(publisher === null ? [] : [createSlowLogMetricsTask(ctx, publisher.metrics)]),
       new WriteOutageMonitor(
         ctx,

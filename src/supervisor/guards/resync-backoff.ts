@@ -1,0 +1,74 @@
+import type { Snapshot } from "../../cluster/snapshot.ts";
+import { getDirectiveValue, type NodeId } from "../../config/topology.ts";
+import { requireNode, withNodeConnection, type ObservingContext } from "../../engine/context.ts";
+import { runTaskOnNodesConcurrently, type SupervisorTask } from "../../engine/supervisor-task.ts";
+
+const DELAY = "repl-diskless-sync-delay";
+const MAX_REPLICAS = "repl-diskless-sync-max-replicas";
+/** In seconds. It is an unusual value, so that a later supervisor recognizes it without a record. */
+const BACKOFF_DELAY = "19";
+
+/**
+ * Returns the master if it should delay full resyncs, or null. The delay applies to all replicas, so every one that
+ * waits for a sync must have failed because its own disk is full.
+ */
+export function findMasterToDelay({ master, nodes, operation }: Snapshot): NodeId | null {
+  const unsynced = nodes.filter(({ role, link }) => role === "replica" && link !== "up");
+  const areDisksFull = unsynced.every(
+    ({ logErrors: { link } }) => link?.cause === "full disk" && link.isFromMaster !== true,
+  );
+  return unsynced.length > 0 && areDisksFull && operation === null ? (master?.node ?? null) : null;
+}
+
+/**
+ * Slows down the full resyncs of a replica whose disk is full. Redis retries at once, and each attempt makes the master
+ * fork. A replica has no setting for this, so the master delays the transfer (shouldStartChildReplication).
+ */
+export class ResyncBackoff implements SupervisorTask {
+  readonly name = "resync-backoff";
+  readonly timeoutMs = 30_000;
+  /** The run IDs of the servers that are known not to have the delay. */
+  private readonly undelayed = new Map<NodeId, string | null>();
+
+  constructor(private readonly ctx: ObservingContext) {}
+
+  async run(snapshot: Snapshot): Promise<void> {
+    const delayed = findMasterToDelay(snapshot);
+    const runIds = new Map(
+      snapshot.nodes.filter(({ state }) => state === "up").map(({ node, runId }) => [node, runId]),
+    );
+    await runTaskOnNodesConcurrently([...runIds.keys()], async (id) => {
+      const runId = runIds.get(id) ?? null;
+      if (id !== delayed && this.undelayed.get(id) === runId) return;
+      this.undelayed.delete(id);
+      await this.setDelay(id, id === delayed);
+      if (id !== delayed) this.undelayed.set(id, runId);
+    });
+  }
+
+  private async setDelay(id: NodeId, isDelayed: boolean): Promise<void> {
+    const { ctx } = this;
+    const node = requireNode(ctx.topology, id);
+    const configured = getDirectiveValue(node, DELAY) ?? "5";
+    if (Number(configured) >= Number(BACKOFF_DELAY)) return;
+    await withNodeConnection(ctx, node, async (redis) => {
+      const reply = await redis.call("CONFIG", "GET", DELAY);
+      if (!Array.isArray(reply) || (reply[1] === BACKOFF_DELAY) === isDelayed) return;
+      const maxReplicas = isDelayed ? "0" : (getDirectiveValue(node, MAX_REPLICAS) ?? "0");
+      await redis.call(
+        "CONFIG",
+        "SET",
+        DELAY,
+        isDelayed ? BACKOFF_DELAY : configured,
+        MAX_REPLICAS,
+        maxReplicas,
+      );
+      ctx.report(
+        isDelayed
+          ? `${id} delays full resyncs by ${BACKOFF_DELAY} s, because a replica's disk is full`
+          : `${id} no longer delays full resyncs`,
+        { node: id },
+      );
+    });
+  }
+}
