@@ -71,6 +71,18 @@ groups:
           summary: 'Writes to {{ $labels.cluster }} are failing{{ with printf "cluster:redis_write_failure:info{cluster=%q}" $labels.cluster | query }}{{ $node := . | first | label "node" }}{{ $cause := . | first | label "cause" }}: {{ if eq $cause "no-master" }}no node is master{{ end }}{{ if eq $cause "down" }}the master {{ $node }} is down{{ end }}{{ if eq $cause "unresponsive" }}the master {{ $node }} is not responding{{ end }}{{ if eq $cause "maxmemory" }}{{ $node }} has reached maxmemory{{ range printf "redis_memory_max_bytes{cluster=%q, instance=%q} > 0" $labels.cluster $node | query }} ({{ .Value | humanize1024 }}B){{ end }}{{ end }}{{ if eq $cause "min-replicas" }}{{ $node }} has fewer replicas in sync than min-replicas-to-write requires{{ end }}{{ if eq $cause "persistence" }}{{ $node }} cannot write to disk{{ end }}{{ if eq $cause "read-only" }}{{ $node }} has become a replica{{ end }}{{ if eq $cause "loading" }}{{ $node }} is still loading its data set{{ end }}{{ if eq $cause "busy" }}{{ $node }} is busy running a script{{ end }}{{ end }}'
           description: The master rejects writes or does not respond, and no failover has restored them. Run `vedette status` to see the cause and how to fix it.
           runbook_url: http://127.0.0.1:9092/user/runbooks/RedisWritesFailing.md
+      - alert: RedisEndpointFailing
+        expr: |-
+          group by (cluster, namespace, node) (vedette_endpoint_failure{job="vedette"})
+          or on (cluster) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisEndpointFailing", alertstate="firing"})
+            and on (cluster) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster) (vedette_available{job="vedette", check="endpoints"}))
+        for: 10s
+        labels:
+          severity: critical
+        annotations:
+          summary: 'Some clients of {{ $labels.cluster }} cannot write{{ with printf "vedette_endpoint_failure{cluster=%q}" $labels.cluster | query }}: {{ . | first | label "kind" }} {{ . | first | label "address" }} {{ if eq (. | first | label "cause") "maxclients" }}has reached maxclients{{ else }}does not serve them{{ end }}{{ end }}'
+          description: The master is running, but clients cannot reach it at one of their addresses. Run `vedette status` to see which addresses fail, and why.
+          runbook_url: http://127.0.0.1:9092/user/runbooks/RedisEndpointFailing.md
       - alert: RedisNoMaster
         expr: |-
           group by (cluster, namespace) (up{job="redis"})
@@ -321,6 +333,7 @@ groups:
         for: 5m
         labels:
           severity: warning
+          node: "{{ $labels.instance }}"
         annotations:
           summary: "{{ $labels.instance }} of {{ $labels.cluster }} is using {{ $value | humanizePercentage }} of maxclients"
           description: At maxclients, the node rejects new connections, including those from Sentinels. A client may be leaking connections, or connection pools may be too large.
@@ -332,6 +345,7 @@ groups:
             and on (cluster, instance) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster, instance) (redis_up == 1))
         labels:
           severity: warning
+          node: "{{ $labels.instance }}"
         annotations:
           summary: "{{ $labels.instance }} of {{ $labels.cluster }} is rejecting connections"
           description: The node has reached maxclients. Run `CLIENT LIST` to see which clients hold the connections. While no connection slot is free, the exporter is also rejected, and RedisNodeDown fires instead.

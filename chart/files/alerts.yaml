@@ -70,6 +70,19 @@ alerts:
         description: The master rejects writes or does not respond, and no failover has restored them. Run `vedette status` to see the cause and how to fix it.
         runbook_url: "{{ $externalURL }}/alerts?search=RedisWritesFailing"
   - rule:
+      alert: RedisEndpointFailing
+      expr: |-
+        group by (cluster, namespace, node) (vedette_endpoint_failure{job="vedette"})
+        or on (cluster) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisEndpointFailing", alertstate="firing"})
+          and on (cluster) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster) (vedette_available{job="vedette", check="endpoints"}))
+      for: 10s
+      labels:
+        severity: critical
+      annotations:
+        summary: 'Some clients of {{ $labels.cluster }} cannot write{{ with printf "vedette_endpoint_failure{cluster=%q}" $labels.cluster | query }}: {{ . | first | label "kind" }} {{ . | first | label "address" }} {{ if eq (. | first | label "cause") "maxclients" }}has reached maxclients{{ else }}does not serve them{{ end }}{{ end }}'
+        description: The master is running, but clients cannot reach it at one of their addresses. Run `vedette status` to see which addresses fail, and why.
+        runbook_url: "{{ $externalURL }}/alerts?search=RedisEndpointFailing"
+  - rule:
       alert: RedisNoMaster
       expr: |-
         group by (cluster, namespace) (up{job="redis"})
@@ -353,6 +366,7 @@ alerts:
       for: 5m
       labels:
         severity: warning
+        node: "{{ $labels.instance }}"
       annotations:
         summary: "{{ $labels.instance }} of {{ $labels.cluster }} is using {{ $value | humanizePercentage }} of maxclients"
         description: At maxclients, the node rejects new connections, including those from Sentinels. A client may be leaking connections, or connection pools may be too large.
@@ -367,6 +381,7 @@ alerts:
       for: 0ms
       labels:
         severity: warning
+        node: "{{ $labels.instance }}"
       annotations:
         summary: "{{ $labels.instance }} of {{ $labels.cluster }} is rejecting connections"
         description: The node has reached maxclients. Run `CLIENT LIST` to see which clients hold the connections. While no connection slot is free, the exporter is also rejected, and RedisNodeDown fires instead.
@@ -596,6 +611,30 @@ inhibitRules:
       - name: code
         matchType: =~
         value: NODE_UNREACHABLE|NODE_CRASH_LOOP|MASTER_DOWN|NO_QUORUM|NO_MASTER|SENTINELS_UNRESPONSIVE|SAVE_FAILING|AOF_FAILING|ALL_DOWN|NOT_STARTED|MASTER_IS_REPLICA|MASTER_FENCED|TOO_FEW_REPLICAS|NODE_LOADING|MEMORY_HIGH|TRACKING_TABLE_LARGE
+    equal:
+      - cluster
+  - sourceMatch:
+      - name: alertname
+        matchType: =~
+        value: RedisEndpointFailing
+    targetMatch:
+      - name: alertname
+        matchType: =~
+        value: RedisNodeDown|RedisClientsHigh|RedisClientsRejected
+    equal:
+      - cluster
+      - node
+  - sourceMatch:
+      - name: alertname
+        matchType: =~
+        value: RedisEndpointFailing
+    targetMatch:
+      - name: alertname
+        matchType: =~
+        value: VedetteFindingError
+      - name: code
+        matchType: =~
+        value: PROXY_DOWN|VIRTUAL_IP_MISSING|CLIENT_LIMIT_REACHED
     equal:
       - cluster
   - sourceMatch:

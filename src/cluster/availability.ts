@@ -8,6 +8,7 @@ import {
   isSameNode,
   isWritableMaster,
 } from "./cluster-view.ts";
+import { formatEndpointOutage, type EndpointAvailability } from "./endpoint-availability.ts";
 import { isExternalMaster } from "./external-master.ts";
 import { describeFailoverPause } from "./failover-pause.ts";
 import { findFailoverBlocker } from "./failover-readiness.ts";
@@ -48,6 +49,8 @@ export interface WriteAvailability extends AvailabilityAnswer {
   since: number | null;
   /** Duration of the write probe, in ms, or null if it failed. */
   latencyMs: number | null;
+  /** The addresses that clients use. Empty or absent if they were not probed, as while the master fails. */
+  endpoints?: EndpointAvailability[];
 }
 
 /**
@@ -399,8 +402,15 @@ function canBeSelected(topology: Topology, { nodes, sentinels }: Snapshot, repli
   return isKnown && (linkDownMs <= 10 * topology.sentinel.downAfterMs || !nodes.some(isWritableMaster));
 }
 
+/** Returns true if the master accepts writes, and no probe of a client's address has failed or was inconclusive. */
+export function canAllClientsWrite({ ok, endpoints = [] }: WriteAvailability): boolean {
+  return ok === true && endpoints.every((endpoint) => endpoint.ok === true);
+}
+
 /** Formats write availability as a short label, such as `NO WRITES for 14s`. The label omits the reason. */
-export function formatWriteAvailability({ ok, since }: WriteAvailability, now: number): string {
+export function formatWriteAvailability({ ok, since, endpoints }: WriteAvailability, now: number): string {
+  const outage = formatEndpointOutage(endpoints);
+  if (outage !== null) return outage;
   if (ok === true) return "writes OK";
   if (ok === null) return "writes unknown";
   return since === null

@@ -26,7 +26,7 @@ export interface StatusJson {
   /** When the status was observed, as an ISO 8601 time in UTC. */
   observedAt: string;
   /** Whether the master accepts writes. `since` is an ISO 8601 time in UTC. */
-  writes: Omit<WriteAvailability, "since"> & { since: string | null };
+  writes: Required<Omit<WriteAvailability, "since">> & { since: string | null };
   /** Whether a new client can discover the master through a Sentinel. */
   discovery: AvailabilityAnswer;
   /** Whether the Sentinels would promote a replica if the master failed now. */
@@ -117,7 +117,11 @@ export function toStatusJson(
     schema: 1,
     cluster: snapshot.cluster,
     observedAt: new Date(snapshot.observedAt).toISOString(),
-    writes: { ...writes, since: writes.since === null ? null : new Date(writes.since).toISOString() },
+    writes: {
+      ...writes,
+      since: writes.since === null ? null : new Date(writes.since).toISOString(),
+      endpoints: writes.endpoints ?? [],
+    },
     discovery,
     failover,
     master: snapshot.master === null ? null : toNamedAddress(topology, snapshot.master),

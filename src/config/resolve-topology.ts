@@ -97,6 +97,7 @@ type Environment = Readonly<Record<string, string | undefined>>;
 interface RuntimeConventions {
   /** Set if the `hosts` key determines the nodes. */
   usesHostList?: true;
+  hasMasterService?: true;
   applyDefaults?: typeof applyHostsDefaults;
   resolveSecurity: typeof toPodSecuritySettings;
   listRedisIds: typeof listRedisNodeIds;
@@ -113,6 +114,7 @@ const CONVENTIONS: Record<RuntimeKind, RuntimeConventions> = {
   local: DEFAULT_CONVENTIONS,
   docker: DEFAULT_CONVENTIONS,
   kubernetes: {
+    hasMasterService: true,
     applyDefaults: applyKubernetesDefaults,
     resolveSecurity: toPodSecuritySettings,
     listRedisIds: (replicas) => listPodNodeIds("redis", replicas + 1),
@@ -202,6 +204,12 @@ class TopologyResolver {
       logs: settings.logs,
       lostWrites: settings.lostWrites,
       slo: settings.slo,
+      ...(CONVENTIONS[settings.runtime].hasMasterService && {
+        masterService: {
+          host: getKubernetesServiceHost(settings.name, "master", this.env),
+          port: this.#redis.port,
+        },
+      }),
     };
     enableAnnounceIfNeeded(topology);
     enableSentinelHostnames(topology);

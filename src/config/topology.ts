@@ -109,6 +109,8 @@ export interface Topology extends Omit<ClusterSettings, AbsorbedSettingKey> {
      */
     startDownAfterMs: number;
   };
+  /** On Kubernetes, the address of the Service that selects the master. */
+  masterService?: { host: string; port: number };
   /** The data nodes that the proxy checks during an adoption: the managed nodes and the external master. */
   proxyBackends?: Pick<Topology, "redis">;
 }

@@ -1,12 +1,14 @@
+import { isDeepStrictEqual } from "node:util";
 import { queryNodeBatch, type NodeBatchResult, type BatchCommand } from "../cluster/batch-query.ts";
 import { evaluateFindings } from "../cluster/evaluate-findings.ts";
 import type { Finding } from "../cluster/finding.ts";
 import { listConvergenceIssues } from "../cluster/convergence.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
 import { QUERY_TIMEOUT_MS, type Context } from "../engine/context.ts";
+import type { EndpointWatcher } from "../engine/endpoint-watcher.ts";
 import { observeCluster } from "../engine/observe-cluster.ts";
-import { probeAvailability, probeWriteAvailability } from "../engine/probe-availability.ts";
-import type { Availability, WriteAvailability } from "../cluster/availability.ts";
+import { probeWriteAvailability } from "../engine/probe-availability.ts";
+import { evaluateAvailability, type Availability, type WriteAvailability } from "../cluster/availability.ts";
 import { listAllNodes, type ClusterNode, type NodeId } from "../config/topology.ts";
 
 /** One observation of the cluster: its snapshot, its findings and the three availability answers. */
@@ -59,7 +61,10 @@ export class ClusterPoller {
   private writeLatenciesMs: number[] = [];
   private readonly pendingQueries = new Map<NodeId, { since: number; reply: Promise<NodeBatchResult> }>();
 
-  constructor(private readonly ctx: Context) {}
+  constructor(
+    private readonly ctx: Context,
+    private readonly endpoints: EndpointWatcher,
+  ) {}
 
   /**
    * Returns the current observation. If nothing has changed, it returns the same object as the previous call.
@@ -71,8 +76,9 @@ export class ClusterPoller {
     const at = ctx.clock.monotonic();
     const fingerprint = await this.getFingerprint();
     if (last?.fingerprint === fingerprint && at - last.at < OBSERVATION_MAX_AGE_MS) {
-      const { ok } = this.recordLatency(await probeWriteAvailability(ctx, last.observation.snapshot));
-      if (ok === true) return last.observation;
+      const { ok, endpoints } = await this.probeWrites(last.observation.snapshot);
+      if (ok === true && isDeepStrictEqual(endpoints, last.observation.writes.endpoints))
+        return last.observation;
     }
     return this.observeFully(fingerprint);
   }
@@ -89,12 +95,11 @@ export class ClusterPoller {
     const { ctx } = this;
     const at = ctx.clock.monotonic();
     const snapshot = await observeCluster(ctx);
-    const availability = await probeAvailability(ctx, snapshot);
-    const writes = this.recordLatency(availability.writes);
+    const writes = await this.probeWrites(snapshot);
     const observation = {
       snapshot,
       findings: evaluateFindings(ctx.topology, snapshot),
-      ...availability,
+      ...evaluateAvailability(ctx.topology, snapshot, writes),
       writeLatencyMs: this.getMedianLatency(writes),
     };
     const isStable =
@@ -158,10 +163,11 @@ export class ClusterPoller {
     return reply.finally(() => this.pendingQueries.delete(node.id));
   }
 
-  private recordLatency(writes: WriteAvailability): WriteAvailability {
+  private async probeWrites(snapshot: Snapshot): Promise<WriteAvailability> {
+    const writes = await probeWriteAvailability(this.ctx, snapshot);
     if (writes.latencyMs !== null)
       this.writeLatenciesMs = [...this.writeLatenciesMs.slice(1 - LATENCY_SAMPLE_COUNT), writes.latencyMs];
-    return writes;
+    return { ...writes, endpoints: this.endpoints.poll(snapshot, writes) };
   }
 
   /**

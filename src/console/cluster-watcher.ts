@@ -1,3 +1,4 @@
+import { EndpointWatcher } from "../engine/endpoint-watcher.ts";
 import { formatAdvice } from "../base/program-name.ts";
 import { vedette } from "../base/remedy.ts";
 import type { Availability } from "../cluster/availability.ts";
@@ -79,6 +80,7 @@ interface Poll {
  */
 export class ConsolePageModelProvider {
   private readonly pool = new ConnectionPool();
+  private readonly endpoints: EndpointWatcher;
   private readonly poller: ClusterPoller;
   /** A paused write blocks its connection, so the write probes do not share theirs with the observations. */
   private readonly writePool = new ConnectionPool();
@@ -102,7 +104,8 @@ export class ConsolePageModelProvider {
     runCli: CliRunner,
   ) {
     const pooled = { ...ctx, pool: this.pool };
-    this.poller = new ClusterPoller(pooled);
+    this.endpoints = new EndpointWatcher(ctx);
+    this.poller = new ClusterPoller(pooled, this.endpoints);
     this.writeWatcher = new WriteWatcher(ctx.clock, (snapshot) =>
       probeWriteAvailability({ ...ctx, pool: this.writePool }, snapshot),
     );
@@ -187,6 +190,7 @@ export class ConsolePageModelProvider {
 
   close(): void {
     this.backgroundData.close();
+    this.endpoints.close();
     this.pool.close();
     this.writePool.close();
   }

@@ -1,4 +1,5 @@
 import * as z from "zod";
+import { ENDPOINT_FAILURE_CAUSES, ENDPOINT_KINDS } from "../cluster/endpoint-availability.ts";
 import { REMEDY_SCHEMA } from "../base/remedy-schema.ts";
 import type { StatusJson } from "../cluster/status-json.ts";
 import { FINDING_CODES } from "../cluster/finding-codes/finding-table.ts";
@@ -108,6 +109,13 @@ export const statusResponseSchema = z.strictObject({
     cause: z.enum(WRITE_FAILURE_CAUSES).nullable(),
     since: timestampSchema.nullable(),
     latencyMs: nullableNumberSchema,
+    endpoints: z.array(
+      answerSchema.extend({
+        kind: z.enum(ENDPOINT_KINDS),
+        address: stringSchema,
+        cause: z.enum(ENDPOINT_FAILURE_CAUSES).nullable(),
+      }),
+    ),
   }),
   discovery: answerSchema,
   failover: answerSchema,

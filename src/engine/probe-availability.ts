@@ -1,4 +1,5 @@
 import { randomUUID } from "node:crypto";
+import { isStarved } from "../base/cpu-starvation.ts";
 import {
   createAcceptedWrites,
   createFailedWrites,
@@ -10,6 +11,13 @@ import {
   type WriteProbePlan,
 } from "../cluster/availability.ts";
 import { queryNodeBatch, type BatchCommand } from "../cluster/batch-query.ts";
+import {
+  evaluateEndpoint,
+  listClientEndpoints,
+  type ClientEndpoint,
+  type EndpointAvailability,
+} from "../cluster/endpoint-availability.ts";
+import { isAtMaxClients } from "../cluster/failure-cause.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
 import type { ServerEndpoint, Topology } from "../config/topology.ts";
 import { WRITE_OUTAGE_RECORD } from "../state/state-records.ts";
@@ -20,9 +28,60 @@ import {
   type ObservingContext,
 } from "./context.ts";
 
-/** Answers the three availability questions from a snapshot and one write probe. */
+/** Answers the three availability questions from a snapshot and the write probes. */
 export async function probeAvailability(ctx: ObservingContext, snapshot: Snapshot): Promise<Availability> {
-  return evaluateAvailability(ctx.topology, snapshot, await probeWriteAvailability(ctx, snapshot));
+  const writes = await probeWriteAvailability(ctx, snapshot);
+  const endpoints = await probeEndpoints(ctx, snapshot, writes);
+  return evaluateAvailability(ctx.topology, snapshot, { ...writes, endpoints });
+}
+
+/**
+ * Probes each address that clients use on a new connection. With `ctx.pool`, proxies and Services are also probed on an open one.
+ * Returns nothing while the master itself fails, and only the master while it rejects connections.
+ */
+export async function probeEndpoints(
+  ctx: ObservingContext,
+  snapshot: Snapshot,
+  { ok, node }: WriteAvailability,
+): Promise<EndpointAvailability[]> {
+  const isFull = snapshot.nodes.some((each) => each.node === node && isAtMaxClients(each));
+  if (node === null || !(ok ?? isFull)) return [];
+  const { pool, ...unpooled } = ctx;
+  const endpoints = listClientEndpoints(ctx.topology, snapshot, node);
+  const probeSentinels = async () => {
+    const answers: EndpointAvailability[] = [];
+    for (const sentinel of endpoints.filter(({ kind }) => kind === "sentinel")) {
+      const answer = await probeEndpoint(unpooled, sentinel);
+      if (answer.ok === true) return [answer];
+      answers.push(answer);
+    }
+    return answers.some((each) => each.ok === null) ? answers.filter((each) => each.ok === null) : answers;
+  };
+  const probeWrites = async (endpoint: ClientEndpoint) => {
+    const answer = await probeEndpoint(unpooled, endpoint);
+    const isDone = answer.ok !== true || pool === undefined || endpoint.kind === "master";
+    return isDone ? answer : probeEndpoint(ctx, endpoint);
+  };
+  const [sentinels, ...others] = await Promise.all([
+    probeSentinels(),
+    ...endpoints.filter(({ kind }) => kind !== "sentinel").map(probeWrites),
+  ]);
+  const failingMaster = others.find((each) => each.kind === "master" && each.ok === false);
+  return failingMaster === undefined ? [...others, ...sentinels] : [failingMaster];
+}
+
+async function probeEndpoint(ctx: ObservingContext, endpoint: ClientEndpoint): Promise<EndpointAvailability> {
+  if (endpoint.downReason !== undefined) return evaluateEndpoint(endpoint, null, false);
+  const command: BatchCommand =
+    endpoint.kind === "sentinel"
+      ? ["SENTINEL", "GET-MASTER-ADDR-BY-NAME", ctx.topology.name]
+      : createWriteProbeCommand();
+  const response = await queryNodeBatch(
+    { ...endpoint, id: endpoint.kind },
+    [command],
+    createObserveOptions(ctx),
+  );
+  return evaluateEndpoint(endpoint, "error" in response ? response.error : null, isStarved());
 }
 
 /** Tests whether the master accepts writes. Only the master knows every reason for rejecting one. */

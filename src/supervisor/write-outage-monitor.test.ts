@@ -30,6 +30,7 @@ async function startMonitor(getResult: (now: number) => WriteAvailability, obser
     () => true,
     (each) => published.push(each),
     probe,
+    { poll: () => [], close: () => {} },
   );
   onTestFinished(() => {
     monitor.close();

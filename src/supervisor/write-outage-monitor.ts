@@ -9,6 +9,7 @@ import {
 import { HEARTBEAT_INTERVAL_MS, MAX_PROBE_GAP_MS } from "../cluster/recorded-availability.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
 import type { ObservingContext } from "../engine/context.ts";
+import { EndpointWatcher } from "../engine/endpoint-watcher.ts";
 import { ErrorDeduplicator, type SupervisorTask } from "../engine/supervisor-task.ts";
 import { WakeableSleep } from "../engine/wakeable-sleep.ts";
 import { AVAILABILITY_HEARTBEAT_RECORD, WRITE_OUTAGE_RECORD } from "../state/state-records.ts";
@@ -59,6 +60,7 @@ export class WriteOutageMonitor implements SupervisorTask {
     private readonly probe: Pick<MasterWriteProbe, "probe" | "close"> = new MasterWriteProbe(ctx, () =>
       this.probeSleep.wake(),
     ),
+    private readonly endpoints: Pick<EndpointWatcher, "poll" | "close"> = new EndpointWatcher(ctx),
   ) {
     this.probeSleep = new WakeableSleep(ctx.clock);
     this.errors = new ErrorDeduplicator((reason) =>
@@ -85,6 +87,7 @@ export class WriteOutageMonitor implements SupervisorTask {
   close(): void {
     this.stopped.abort();
     this.probe.close();
+    this.endpoints.close();
     if (this.holdsLock()) this.saveHeartbeat().catch((error) => this.errors.reportOnce(describeError(error)));
   }
 
@@ -126,7 +129,11 @@ export class WriteOutageMonitor implements SupervisorTask {
     this.probedAt = at;
     this.failingSince = writes.ok === false ? (this.failingSince ?? at) : null;
     const availability = {
-      writes: { ...writes, since: this.getOutageStart() },
+      writes: {
+        ...writes,
+        since: this.getOutageStart(),
+        endpoints: isStale ? [] : this.endpoints.poll(snapshot, writes),
+      },
       discovery: isStale ? STALE_ANSWER : evaluateDiscovery(topology, snapshot),
       failover: isStale ? STALE_ANSWER : evaluateFailover(topology, snapshot),
     };

@@ -16,7 +16,7 @@ export function renderAuxServiceLines({ auxServices }: Snapshot, colors: Colors)
   return [
     ...proxies.map((service) =>
       isUp(service)
-        ? `proxy: ${service.url} ${describeProxy(service)}`
+        ? `proxy: ${service.url}${service.hasVirtualIp === true ? " (has the virtual IP)" : ""}`
         : formatServiceStatus(service, colors),
     ),
     ...auxServices
@@ -55,10 +55,6 @@ function formatInstances(instances: readonly AuxServiceStatus[], colors: Colors)
 function formatHosts(services: readonly AuxServiceStatus[]): string {
   const names = services.flatMap(({ hostName }) => hostName ?? []);
   return names.length === 0 ? "" : ` on ${names.join(", ")}`;
-}
-
-function describeProxy({ hasVirtualIp }: AuxServiceStatus): string {
-  return `(routes to the master${hasVirtualIp === true ? "; has the virtual IP" : ""})`;
 }
 
 /** The paths of the login password files for Grafana and Alertmanager. */

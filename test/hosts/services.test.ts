@@ -150,6 +150,20 @@ describe.runIf(CAN_INJECT_FAULTS)("auxiliary services", () => {
       });
     });
 
+    it("is probed by status, which reports an outage while no host has it", async () => {
+      const getStatus = (...args: string[]) => cluster.vedette("status", ...args).catch(String);
+      const controlKeepalived = (verb: string) =>
+        Promise.all(
+          cluster.hosts.map((host) =>
+            runScriptOnHost(host, `systemctl ${verb} vedette-keepalived@${cluster.name}`),
+          ),
+        );
+      onTestFinished(async () => void (await controlKeepalived("start")));
+      await expect.poll(() => getStatus("--json"), POLL).toMatch(/"virtual-ip",[^}]*"ok": ?true/);
+      await controlKeepalived("stop");
+      await expect.poll(getStatus, POLL).toContain("NO WRITES through the virtual IP");
+    });
+
     it("leaves a host that is cut off", async () => {
       const holder = await getHolder(false);
       await expectWritesToSurvive(holder, async () => {

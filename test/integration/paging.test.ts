@@ -4,8 +4,12 @@ import { dirname, join } from "node:path";
 import { describe, it, type TestContext } from "vitest";
 import { systemClock } from "../../src/base/clock.ts";
 import { fetchClusterAlerts, requirePrometheus } from "../../src/features/monitoring/prometheus-api.ts";
-import type { LiveCluster } from "../support/live-cluster.ts";
-import { createMonitoredCluster, shouldSkipForMissingBinary } from "../support/monitored-cluster.ts";
+import { reserveTestPorts, type LiveCluster } from "../support/live-cluster.ts";
+import {
+  createMonitoredCluster,
+  listFiringAlerts,
+  shouldSkipForMissingBinary,
+} from "../support/monitored-cluster.ts";
 import { startWebhookSink } from "../support/notification-sinks.ts";
 import { waitFor } from "../support/wait-timeout.ts";
 
@@ -18,11 +22,11 @@ interface Notification {
 }
 
 /** Starts a cluster with the default alert timing and a webhook receiver, and waits for a few scrapes. */
-async function startPagingCluster({ onTestFinished }: TestContext, security: string) {
+async function startPagingCluster({ onTestFinished }: TestContext, security: string, yaml = "") {
   const hook = await startWebhookSink();
   // The memory of a shared test host is not the cluster's fault.
   const settings = `alertmanager: { port: PORT, webhook: "http://127.0.0.1:${hook.port}/" }, alerts: { VedetteMemoryLow: off }`;
-  const cluster = await createMonitoredCluster(1, settings, `security: ${security}\n`);
+  const cluster = await createMonitoredCluster(1, settings, `security: ${security}\n${yaml}`);
   onTestFinished(async () => {
     await cluster.destroy();
     hook.close();
@@ -35,7 +39,15 @@ async function startPagingCluster({ onTestFinished }: TestContext, security: str
   const isScraped = async () => (await api.query("count(sum_over_time(up[5m]) >= 4) == 8")).length > 0;
   await waitFor("every target was scraped four times", isScraped, { timeoutMs: 90_000, intervalMs: 500 });
   const listNotifications = () => hook.received.map((text) => JSON.parse(text) as Notification);
-  return { cluster, listNotifications };
+  const waitForPage = (status: string, name: string) => {
+    const seenCount = hook.received.length;
+    const findPage = async () =>
+      listNotifications()
+        .slice(seenCount)
+        .find((each) => each.status === status && each.alerts[0]?.labels.alertname === name);
+    return waitFor(`${name} is sent as ${status}`, findPage, { timeoutMs: 120_000, intervalMs: 200 });
+  };
+  return { cluster, listNotifications, waitForPage };
 }
 
 async function freeze(cluster: LiveCluster, ...nodes: string[]): Promise<void> {
@@ -72,6 +84,12 @@ describe.skipIf(shouldSkip)(
           );
         },
         page: /^firing RedisWritesFailing: Writes to live\d+ are failing: redis-master has reached maxmemory \(2MiB\)$/,
+      },
+      {
+        fault: "a master at maxclients",
+        security: TLS,
+        inject: (cluster) => cluster.call("redis-master", "CONFIG", "SET", "maxclients", "1"),
+        page: /^firing RedisEndpointFailing: Some clients of live\d+ cannot write: master \S+ has reached maxclients$/,
       },
       {
         fault: "a frozen replica",
@@ -121,6 +139,32 @@ describe.skipIf(shouldSkip)(
         expect(await (await fetch(annotations.runbook_url)).text()).toMatch(`# ${labels.alertname}\n`);
       },
     );
+
+    it("pages if the proxy stops routing because two Sentinels are frozen", async (context) => {
+      const port = await reserveTestPorts(2);
+      const yaml = `proxy: { writePort: ${port}, readPort: ${port + 1} }\n`;
+      const { cluster, waitForPage } = await startPagingCluster(context, TLS, yaml);
+      await freeze(cluster, "redis-sentinel-1", "redis-sentinel-2");
+      const { alerts } = await waitForPage("firing", "RedisEndpointFailing");
+      context.expect(alerts[0]?.annotations.summary).toContain(`proxy 127.0.0.1:${port} does not serve`);
+    });
+
+    it("announces the end of an outage and the next one, even if that starts at once", async (context) => {
+      const { cluster, waitForPage } = await startPagingCluster(context, "off");
+      const requireReplicas = (count: string) =>
+        cluster.call("redis-master", "CONFIG", "SET", "min-replicas-to-write", count);
+      await requireReplicas("9");
+      await waitForPage("firing", "RedisWritesFailing");
+      // Alertmanager sends neither if both happen within one `group_interval`.
+      const pages = Promise.all(
+        ["resolved", "firing"].map((each) => waitForPage(each, "RedisWritesFailing")),
+      );
+      await requireReplicas("0");
+      const hasEnded = async () => !(await listFiringAlerts(cluster)).includes("RedisWritesFailing");
+      await waitFor("the alert ends", hasEnded, { timeoutMs: 60_000, intervalMs: 200 });
+      await requireReplicas("9");
+      context.expect((await pages).map(({ status }) => status)).toEqual(["resolved", "firing"]);
+    });
   },
 );
 

@@ -29,6 +29,23 @@ it("moves a client of the master Service to the new master, although it stays co
   expect(await writer.stopAndVerify()).toMatchObject({ lost: 0 });
 });
 
+it("reports a master Service that selects no pod, or a replica", async () => {
+  const selectRole = (role: string) =>
+    cluster.kubectl(
+      "patch",
+      "service/cache-master",
+      "--patch",
+      JSON.stringify({ spec: { selector: { "vedette.io/role": role } } }),
+    );
+  const poll = { timeout: 60_000, interval: 1_000 };
+  for (const role of ["none", "replica"]) {
+    await selectRole(role);
+    await expect.poll(getStatus, poll).toContain("NO WRITES through the master Service");
+    await selectRole("master");
+    await expect.poll(getStatus, poll).toContain("writes OK");
+  }
+});
+
 it("keeps working with restarted pods after the Secret has changed, and rotates to it without downtime", async () => {
   const oldPassword = atob(await cluster.getField("secret/cache-users", ".data.app"));
   const master = await cluster.getMaster();

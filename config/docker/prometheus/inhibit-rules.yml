@@ -21,6 +21,20 @@ inhibit_rules:
     equal:
       - cluster
   - source_matchers:
+      - alertname=~"RedisEndpointFailing"
+    target_matchers:
+      - alertname=~"RedisNodeDown|RedisClientsHigh|RedisClientsRejected"
+    equal:
+      - cluster
+      - node
+  - source_matchers:
+      - alertname=~"RedisEndpointFailing"
+    target_matchers:
+      - alertname=~"VedetteFindingError"
+      - code=~"PROXY_DOWN|VIRTUAL_IP_MISSING|CLIENT_LIMIT_REACHED"
+    equal:
+      - cluster
+  - source_matchers:
       - alertname=~"RedisSentinelQuorumLost"
     target_matchers:
       - alertname=~"RedisSentinelDown"

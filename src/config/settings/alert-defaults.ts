@@ -40,6 +40,7 @@ const MIN = 60 * S;
  */
 export const ALERT_DEFAULTS = {
   RedisWritesFailing: defineAlert("critical", 10 * S),
+  RedisEndpointFailing: defineAlert("critical", 10 * S),
   RedisNoMaster: defineAlert("critical", 30 * S),
   RedisMultipleMasters: defineAlert("critical", 30 * S),
   RedisSentinelQuorumLost: defineAlert("critical", 30 * S),

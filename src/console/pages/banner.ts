@@ -1,4 +1,5 @@
 import { html } from "hono/html";
+import { areEndpointsAvailable, listEndpointProblems } from "../../cluster/endpoint-availability.ts";
 import { renderInlineCode } from "../remedy-html.ts";
 import { formatTimeWithDay } from "../../base/time-format.ts";
 import { pluralize } from "../../base/units.ts";
@@ -29,6 +30,8 @@ export function renderBanner(view: ConsolePageModel, isLarge: boolean): Html {
   const reason = renderInlineCode(summary.reason ?? "");
   const answers = (["writes", "discovery", "failover"] as const).map((name) => {
     const answerState = toAnswerState(view[name]);
+    if (name === "writes" && areEndpointsAvailable(view.writes.endpoints) === false)
+      return html`<li>${ANSWER_LABELS[name]} <b class="failing">Partly failing</b></li>`;
     const text = { ok: "OK", unknown: "Unknown", failing: name === "writes" ? "Failing" : "Unavailable" }[
       answerState
     ];
@@ -62,6 +65,11 @@ export function renderBanner(view: ConsolePageModel, isLarge: boolean): Html {
 function summarizeStatus(view: ConsolePageModel): StatusSummary {
   const { snapshot, writes, findings } = view;
   const writesText = formatWriteAvailability(writes, snapshot.observedAt).replace(/^w/, "W");
+  const endpointProblems = listEndpointProblems(writes.endpoints);
+  if (endpointProblems.length > 0) {
+    const state = areEndpointsAvailable(writes.endpoints) === false ? "down" : "degraded";
+    return { state, headline: writesText, reason: endpointProblems.join("; ") };
+  }
   if (writes.ok !== true) {
     const stopped = findings.find(({ code }) => code === "NOT_STARTED" || code === "ALL_DOWN");
     const state = writes.ok === null ? "unknown" : "down";

@@ -1,4 +1,5 @@
 import { Counter, Gauge, Histogram, Registry } from "prom-client";
+import { areEndpointsAvailable } from "../../cluster/endpoint-availability.ts";
 import type { Availability } from "../../cluster/availability.ts";
 import type { Finding } from "../../cluster/finding.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
@@ -52,6 +53,11 @@ export class SupervisorMetrics {
     "write_failure",
     "1 while writes fail, labeled with the master and the cause",
     ["node", "cause"],
+  );
+  private readonly endpointFailure = this.leadGauge(
+    "endpoint_failure",
+    "1 while clients cannot use an address although the master is running; `node` is set for the master's own address",
+    ["kind", "address", "cause", "node"],
   );
   private readonly master = this.leadGauge(
     "master",
@@ -218,8 +224,14 @@ export class SupervisorMetrics {
       if (ok !== null) this.available.set({ check }, Number(ok));
     }
     this.writeFailure.reset();
-    const { node, cause } = availability.writes;
+    const { node, cause, endpoints = [] } = availability.writes;
     if (cause !== null) this.writeFailure.set({ node: node ?? "", cause }, 1);
+    const ok = areEndpointsAvailable(endpoints);
+    if (ok !== null) this.available.set({ check: "endpoints" }, Number(ok));
+    this.endpointFailure.reset();
+    for (const { kind, address, cause } of endpoints)
+      if (cause !== null)
+        this.endpointFailure.set({ kind, address, cause, node: kind === "master" ? (node ?? "") : "" }, 1);
   }
 
   /** Exports the last master change from before this supervisor started, without counting it. */

@@ -137,7 +137,7 @@ export function renderAlertmanagerConfig(
         // `group_wait` collects similar alerts and lets inhibition take effect. A write outage needs neither.
         {
           receiver: "operators",
-          matchers: ['alertname="RedisWritesFailing"'],
+          matchers: ['alertname=~"RedisWritesFailing|RedisEndpointFailing"'],
           group_wait: "0s",
           // The end of an outage and the start of the next one both wait for this interval.
           group_interval: "5s",

@@ -78,6 +78,18 @@ export const INHIBIT_RULES: readonly InhibitRule[] = [
     equal: SAME_CLUSTER,
   },
 
+  // A master at `maxclients` also rejects its exporter.
+  {
+    source: matchAlerts("RedisEndpointFailing"),
+    target: matchAlerts("RedisNodeDown", "RedisClientsHigh", "RedisClientsRejected"),
+    equal: SAME_NODE,
+  },
+  {
+    source: matchAlerts("RedisEndpointFailing"),
+    target: matchFindings("PROXY_DOWN", "VIRTUAL_IP_MISSING", "CLIENT_LIMIT_REACHED"),
+    equal: SAME_CLUSTER,
+  },
+
   {
     source: matchAlerts("RedisSentinelQuorumLost"),
     target: matchAlerts("RedisSentinelDown"),

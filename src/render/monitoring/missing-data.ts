@@ -22,6 +22,7 @@ const DATA_SOURCES: Record<AlertName, DataSource | null> = {
     series: 'vedette_available{job="vedette", check="writes"} or redis:is_master == 1',
     on: "cluster",
   },
+  RedisEndpointFailing: { series: 'vedette_available{job="vedette", check="endpoints"}', on: "cluster" },
   RedisNoMaster: null,
   RedisMultipleMasters: ANY_NODE,
   RedisSentinelQuorumLost: { series: 'redis:node_up{job="redis-sentinel"}', on: "cluster" },

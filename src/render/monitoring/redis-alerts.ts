@@ -32,6 +32,16 @@ export const REDIS_ALERTS: Record<Extract<AlertName, `Redis${string}`>, AlertTem
     description:
       "The master rejects writes or does not respond, and no failover has restored them. Run `vedette status` to see the cause and how to fix it.",
   },
+  RedisEndpointFailing: {
+    expr: () => 'group by (cluster, namespace, node) (vedette_endpoint_failure{job="vedette"})',
+    summary:
+      "Some clients of {{ $labels.cluster }} cannot write" +
+      '{{ with printf "vedette_endpoint_failure{cluster=%q}" $labels.cluster | query }}' +
+      ': {{ . | first | label "kind" }} {{ . | first | label "address" }} ' +
+      '{{ if eq (. | first | label "cause") "maxclients" }}has reached maxclients{{ else }}does not serve them{{ end }}{{ end }}',
+    description:
+      "The master is running, but clients cannot reach it at one of their addresses. Run `vedette status` to see which addresses fail, and why.",
+  },
   RedisNoMaster: {
     expr: () => NO_MASTER_EXPR,
     summary: "{{ $labels.cluster }} has no master and does not accept writes",
@@ -187,12 +197,14 @@ export const REDIS_ALERTS: Record<Extract<AlertName, `Redis${string}`>, AlertTem
       "{{ $labels.instance }} of {{ $labels.cluster }} is using {{ $value | humanizePercentage }} of maxclients",
     description:
       "At maxclients, the node rejects new connections, including those from Sentinels. A client may be leaking connections, or connection pools may be too large.",
+    nodeLabel: "instance",
   },
   RedisClientsRejected: {
     expr: ({ window }) => `increase(redis_rejected_connections_total{job="redis"}[${window(300)}]) > 0`,
     summary: "{{ $labels.instance }} of {{ $labels.cluster }} is rejecting connections",
     description:
       "The node has reached maxclients. Run `CLIENT LIST` to see which clients hold the connections. While no connection slot is free, the exporter is also rejected, and RedisNodeDown fires instead.",
+    nodeLabel: "instance",
   },
   RedisFailoverHappened: {
     // The supervisor's metrics distinguish failovers from planned switchovers, including those from before it

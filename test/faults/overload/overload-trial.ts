@@ -110,10 +110,12 @@ async function listFalseStatusClaims({ checker: { clients, operator } }: Stage):
   const first = clients.writes.length;
   const { findings, writes } = JSON.parse((await operator.run(["status", "--json"])).out) as {
     findings: PrintedFinding[];
-    writes: { ok: boolean | null };
+    writes: { ok: boolean | null; endpoints: { ok: boolean | null }[] };
   };
   const finished = clients.writes.slice(first).filter(({ sentAt, endedAt }) => endedAt > sentAt);
-  const isContradicted = writes.ok === false && finished.every(isAcknowledged);
+  const isContradicted =
+    (writes.ok === false || writes.endpoints.some(({ ok }) => ok === false)) &&
+    finished.every(isAcknowledged);
   return [
     ...findings.filter(({ code }) => FAILURE_CODE.test(code)).map(({ message }) => `status says: ${message}`),
     ...(isContradicted ? ["status reports a write outage, but every write succeeded"] : []),

@@ -1,4 +1,5 @@
 import prettyBytes from "pretty-bytes";
+import { listEndpointProblems } from "../../../cluster/endpoint-availability.ts";
 import {
   findServingMaster,
   type Availability,
@@ -32,7 +33,7 @@ export interface HealthCheck {
 /**
  * Converts the availability answers and the findings into the pass/fail checks that `vedette health` prints.
  *
- * At least one check fails if and only if there is a warning or an error, writes or discovery fail, or an
+ * At least one check fails if and only if there is a warning or an error, writes, an endpoint or discovery fail, or an
  * answer is unknown. With a warning or an error, a component that is unhealthy only as a consequence of
  * another finding fails too.
  */
@@ -51,6 +52,7 @@ export function buildHealthChecks(
   const isFailoverOff = failover.ok === false && (snapshot.pause !== null || isHealthy(findings));
   const answers = [
     buildWritesCheck(writes),
+    ...listEndpointProblems(writes.endpoints).map((detail) => ({ check: "endpoint", ok: false, detail })),
     toAnswerCheck("discovery", discovery, "clients can find the master through the Sentinels"),
     listProblems("failover").length > 0
       ? createFailedCheck("failover", listProblems("failover"))

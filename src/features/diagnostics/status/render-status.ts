@@ -1,4 +1,5 @@
 import prettyBytes from "pretty-bytes";
+import { areEndpointsAvailable, listEndpointProblems } from "../../../cluster/endpoint-availability.ts";
 import { formatBytes } from "../../../base/units.ts";
 import { formatList, formatNodeOrAddress } from "../../../cluster/cluster-view.ts";
 import { isExternalMaster } from "../../../cluster/external-master.ts";
@@ -15,6 +16,7 @@ import { canBeRunning, getNodeSupervisor } from "../../../cluster/host-status.ts
 import { toHostsJson } from "../../../cluster/status-json.ts";
 import { describeActiveSchedule } from "../../../cluster/switchover-schedule.ts";
 import {
+  canAllClientsWrite,
   describeIsolation,
   findServingMaster,
   formatWriteAvailability,
@@ -57,7 +59,9 @@ export function renderClusterStatus(
     ...renderAuxServiceLines(snapshot, colors),
     "",
     ...renderFindingLines(findings, colors),
-    ...(findings.length === 0 && availability.writes.ok === true ? [colors.green("no problems found")] : []),
+    ...(findings.length === 0 && canAllClientsWrite(availability.writes)
+      ? [colors.green("no problems found")]
+      : []),
     "",
   ].join("\n");
 }
@@ -71,8 +75,10 @@ function renderAvailability(
   availability: Availability,
   colors: Colors,
 ): string[] {
+  const { endpoints } = availability.writes;
   const formatLabel = (name: keyof Availability) => {
-    const { ok } = availability[name];
+    const isPartial = name === "writes" && areEndpointsAvailable(endpoints) === false;
+    const ok = isPartial ? false : availability[name].ok;
     const text =
       name === "writes"
         ? formatWriteAvailability(availability.writes, observedAt)
@@ -82,10 +88,13 @@ function renderAvailability(
   };
   const names = ["writes", "failover", "discovery"] as const;
   const reasons = new Set(names.flatMap((name) => availability[name].reason ?? []));
-  const reasonLines = [...reasons].flatMap((reason) => {
+  const explanations = [...reasons].map((reason) => {
     const affected = names.filter((name) => availability[name].reason === reason);
-    return wrapText(`${formatList(affected)}: ${reason}`, TERMINAL_WIDTH - 2).map((line) => `  ${line}`);
+    return `${formatList(affected)}: ${reason}`;
   });
+  const reasonLines = [...listEndpointProblems(endpoints), ...explanations]
+    .flatMap((text) => wrapText(text, TERMINAL_WIDTH - 2))
+    .map((line) => `  ${line}`);
   return [`${colors.bold(cluster)}  ${names.map(formatLabel).join(", ")}`, ...reasonLines];
 }
 

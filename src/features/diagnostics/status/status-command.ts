@@ -1,3 +1,4 @@
+import { canAllClientsWrite } from "../../../cluster/availability.ts";
 import { isHealthy } from "../../../cluster/finding.ts";
 import { evaluateFindings } from "../../../cluster/evaluate-findings.ts";
 import { toSentinelStatusJson, toStatusJson } from "../../../cluster/status-json.ts";
@@ -55,7 +56,7 @@ async function printStatusOnce(ctx: Context, io: Io, asJson: boolean, prefix: st
   const availability = await probeAvailability(ctx, snapshot);
   if (asJson) printJson(io, toStatusJson(ctx.topology, snapshot, findings, availability));
   else io.out(prefix + renderClusterStatus(ctx.topology, snapshot, findings, availability, io.colors));
-  return isHealthy(findings) && availability.writes.ok === true ? 0 : 1;
+  return isHealthy(findings) && canAllClientsWrite(availability.writes) ? 0 : 1;
 }
 
 function parseWatchInterval(watch: string | true): number {

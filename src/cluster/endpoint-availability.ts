@@ -1,0 +1,138 @@
+import { getProxyClientHost } from "../config/settings/proxy-settings.ts";
+import { findNode, isOnLocalHost, type ServerEndpoint, type Topology } from "../config/topology.ts";
+import type { RedisError } from "../redis/redis-error.ts";
+import { formatList } from "./cluster-view.ts";
+import { classifyQueryFailure, isAtMaxClients } from "./failure-cause.ts";
+import type { Address, Snapshot } from "./snapshot.ts";
+
+/** The ways in which clients reach the master. The values are a stable interface: they are labels of a metric. */
+export const ENDPOINT_KINDS = ["master", "sentinel", "proxy", "virtual-ip", "service"] as const;
+export type EndpointKind = (typeof ENDPOINT_KINDS)[number];
+
+export const ENDPOINT_FAILURE_CAUSES = ["maxclients", "unreachable"] as const;
+
+/** Completes "NO WRITES ...". */
+const ENDPOINT_PHRASES: Record<EndpointKind, string> = {
+  master: "on new connections",
+  sentinel: "for new Sentinel clients",
+  proxy: "through the proxy",
+  "virtual-ip": "through the virtual IP",
+  service: "through the master Service",
+};
+
+/** Whether clients can use one address while the master accepts writes. */
+export interface EndpointAvailability {
+  kind: EndpointKind;
+  /** `HOST:PORT` */
+  address: string;
+  /** Null if the answer is unknown. */
+  ok: boolean | null;
+  /** Null unless `ok` is false. */
+  cause: (typeof ENDPOINT_FAILURE_CAUSES)[number] | null;
+  /** Why the answer is no or unknown. */
+  reason: string | null;
+}
+
+/** An address to probe. */
+export interface ClientEndpoint extends ServerEndpoint {
+  kind: EndpointKind;
+  /** Set if none of the cluster's processes listens there. The address must then not receive a password. */
+  downReason?: string;
+}
+
+/** Lists the addresses at which clients look for the node `masterId`. A client needs only one of the Sentinels. */
+export function listClientEndpoints(
+  topology: Topology,
+  snapshot: Snapshot,
+  masterId: string,
+): ClientEndpoint[] {
+  const sentinels = snapshot.sentinels.filter((each) => each.up || isAtMaxClients(each));
+  const servers = [masterId, ...sentinels.map(({ node }) => node)].flatMap(
+    (id) => findNode(topology, id) ?? [],
+  );
+  return [
+    ...servers.map(({ kind, host, port, connectAddress }): ClientEndpoint => {
+      return { kind: kind === "redis" ? "master" : kind, host, port, connectAddress };
+    }),
+    ...listProxyEndpoints(topology, snapshot),
+    ...(topology.masterService === undefined ? [] : [createEndpoint("service", topology.masterService)]),
+  ];
+}
+
+/** Omits the proxies of hosts that do not reply. With a virtual IP, one proxy is enough. */
+function listProxyEndpoints(topology: Topology, { auxServices }: Snapshot): ClientEndpoint[] {
+  if (topology.proxy === null) return [];
+  const { virtualIp, writePort: port } = topology.proxy;
+  const proxies = auxServices.filter(({ kind }) => kind === "proxy");
+  if (virtualIp !== null) {
+    const endpoint = createEndpoint("virtual-ip", { host: virtualIp, port });
+    const mayBeServed = proxies.some(
+      ({ state, pid, hasVirtualIp }) => state === "unknown" || (pid !== null && hasVirtualIp !== false),
+    );
+    return [mayBeServed ? endpoint : { ...endpoint, downReason: "no running proxy has this address" }];
+  }
+  return proxies.flatMap((service) => {
+    const host = getProxyClientHost(topology, service.hostName);
+    const isReachable =
+      isOnLocalHost(topology, service) || topology.hosts.some(({ address }) => address === host);
+    if (!isReachable || service.state === "unknown") return [];
+    const endpoint = createEndpoint("proxy", { host, port });
+    return service.pid === null ? { ...endpoint, downReason: "the proxy is not running" } : endpoint;
+  });
+}
+
+function createEndpoint(kind: EndpointKind, address: Address): ClientEndpoint {
+  return { kind, ...address, connectAddress: address };
+}
+
+/**
+ * Converts the result of a probe to an answer. It is unknown if the error may concern only Vedette.
+ * @param error null if the probe succeeded or was not sent
+ */
+export function evaluateEndpoint(
+  { kind, host, port, downReason }: ClientEndpoint,
+  error: RedisError | null,
+  isObserverStarved: boolean,
+): EndpointAvailability {
+  const address = `${host}:${port}`;
+  const answer = (cause: EndpointAvailability["cause"], detail: string) => ({
+    kind,
+    address,
+    ok: cause === null ? null : false,
+    cause,
+    reason: `writes ${ENDPOINT_PHRASES[kind]} (${address}) ${cause === null ? "were not checked" : "fail"}: ${detail}`,
+  });
+  if (downReason !== undefined) return answer("unreachable", downReason);
+  if (error === null) return { kind, address, ok: true, cause: null, reason: null };
+  // A proxy without a master also closes a connection before the TLS handshake.
+  if (error.detail === "max-clients" && (kind === "master" || kind === "sentinel"))
+    return answer("maxclients", "the server has reached maxclients");
+  if (error.reply === "READONLY") return answer("unreachable", "the address leads to a replica");
+  switch (classifyQueryFailure(error)) {
+    case "timeout":
+      return isObserverStarved ? answer(null, "this host is overloaded") : answer("unreachable", "no reply");
+    case "rejected":
+      return answer("unreachable", "the connection was refused or closed");
+    case "network":
+      return answer("unreachable", error.message);
+    case "inconclusive":
+      return answer(null, error.message);
+  }
+}
+
+/** Returns false if an endpoint fails, null if one is unknown or none was probed, and true otherwise. */
+export function areEndpointsAvailable(endpoints: readonly EndpointAvailability[] = []): boolean | null {
+  if (endpoints.some(({ ok }) => ok === false)) return false;
+  return endpoints.length > 0 && endpoints.every(({ ok }) => ok) ? true : null;
+}
+
+/** Returns a label such as `NO WRITES through the proxy`, or null if no endpoint is known to fail. */
+export function formatEndpointOutage(endpoints: readonly EndpointAvailability[] = []): string | null {
+  const phrases = endpoints.filter(({ ok }) => ok === false).map(({ kind }) => ENDPOINT_PHRASES[kind]);
+  return phrases.length === 0 ? null : `NO WRITES ${formatList([...new Set(phrases)])}`;
+}
+
+/** Returns the reason for each endpoint that fails or is unknown. */
+export function listEndpointProblems(endpoints: readonly EndpointAvailability[] = []): string[] {
+  return endpoints.flatMap(({ reason }) => reason ?? []);
+}
