@@ -650,7 +650,7 @@ preserve_aof() {
   fi
   { link_aof_files "$DATA_DIR/held/lost-writes" "$epoch." && true >"$DATA_DIR/held/lost-writes/$epoch.$process_end"; } &&
     sync_held_dir "$DATA_DIR/held/lost-writes" && is_aof_preserved=yes ||
-    log_message "cannot preserve the AOF files: any writes that were not replicated to $reported_master are lost"
+    log_message "cannot preserve the AOF files: vedette lost-writes may not find the writes that were not replicated to $reported_master"
 }
 
 # --- assets/lib/file-evidence.sh ---

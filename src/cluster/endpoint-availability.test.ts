@@ -6,11 +6,12 @@ import { areEndpointsAvailable, evaluateEndpoint, listClientEndpoints } from "./
 import type { AuxServiceStatus } from "./snapshot.ts";
 
 const { topology, snapshot } = buildDefaultCluster();
-const RUNNING = { state: "running", pid: 1 } as const;
+const RUNNING = { state: "running", pid: 1, url: "redis://127.0.0.1:6400" } as const;
 const STOPPED = { state: "stopped", pid: null } as const;
 
 it.each<[string | null, Partial<AuxServiceStatus>[], string]>([
   [null, [RUNNING], "proxy probed"],
+  [null, [{ ...RUNNING, url: "redis://127.0.0.1:7400" }], "proxy down"],
   [null, [STOPPED], "proxy down"],
   ["10.0.0.9", [{ ...RUNNING, hasVirtualIp: true }, STOPPED], "virtual-ip probed"],
   [
@@ -21,13 +22,13 @@ it.each<[string | null, Partial<AuxServiceStatus>[], string]>([
     ],
     "virtual-ip down",
   ],
-  ["10.0.0.9", [{ state: "unknown", pid: null }], "virtual-ip probed"],
+  ["10.0.0.9", [{ state: "unknown", pid: null }], "virtual-ip unknown"],
 ])("with the virtual IP %s and the proxies %j: %s", (virtualIp, proxies, expected) => {
   const proxy = { virtualIp, writePort: 6400, bind: ["127.0.0.1"] } as unknown as ProxySettings;
   const auxServices = proxies.map((each) => ({ kind: "proxy", ...each }) as AuxServiceStatus);
   const endpoints = listClientEndpoints({ ...topology, proxy }, { ...snapshot, auxServices }, "redis-master")
     .filter(({ port }) => port === 6400)
-    .map(({ kind, downReason }) => `${kind} ${downReason === undefined ? "probed" : "down"}`);
+    .map(({ kind, skip }) => `${kind} ${skip === undefined ? "probed" : skip.isDown ? "down" : "unknown"}`);
   expect(endpoints).toEqual([expected]);
 });
 

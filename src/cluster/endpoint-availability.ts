@@ -3,7 +3,7 @@ import { findNode, isOnLocalHost, type ServerEndpoint, type Topology } from "../
 import type { RedisError } from "../redis/redis-error.ts";
 import { formatList } from "./cluster-view.ts";
 import { classifyQueryFailure, isAtMaxClients } from "./failure-cause.ts";
-import type { Address, Snapshot } from "./snapshot.ts";
+import type { Address, AuxServiceStatus, Snapshot } from "./snapshot.ts";
 
 /** The ways in which clients reach the master. The values are a stable interface: they are labels of a metric. */
 export const ENDPOINT_KINDS = ["master", "sentinel", "proxy", "virtual-ip", "service"] as const;
@@ -36,8 +36,8 @@ export interface EndpointAvailability {
 /** An address to probe. */
 export interface ClientEndpoint extends ServerEndpoint {
   kind: EndpointKind;
-  /** Set if none of the cluster's processes listens there. The address must then not receive a password. */
-  downReason?: string;
+  /** Set unless one of the cluster's processes is known to listen there. The address must then not receive a password. */
+  skip?: { isDown: boolean; reason: string };
 }
 
 /** Lists the addresses at which clients look for the node `masterId`. A client needs only one of the Sentinels. */
@@ -64,12 +64,15 @@ function listProxyEndpoints(topology: Topology, { auxServices }: Snapshot): Clie
   if (topology.proxy === null) return [];
   const { virtualIp, writePort: port } = topology.proxy;
   const proxies = auxServices.filter(({ kind }) => kind === "proxy");
+  const isListening = ({ pid, url }: AuxServiceStatus, host = "") =>
+    pid !== null && url.replaceAll(/[[\]]/g, "").endsWith(`${host}:${port}`);
   if (virtualIp !== null) {
     const endpoint = createEndpoint("virtual-ip", { host: virtualIp, port });
-    const mayBeServed = proxies.some(
-      ({ state, pid, hasVirtualIp }) => state === "unknown" || (pid !== null && hasVirtualIp !== false),
-    );
-    return [mayBeServed ? endpoint : { ...endpoint, downReason: "no running proxy has this address" }];
+    if (proxies.some((each) => isListening(each) && each.hasVirtualIp === true)) return [endpoint];
+    const skip = proxies.some(({ state }) => state === "unknown")
+      ? { isDown: false, reason: "no reachable host has this address" }
+      : { isDown: true, reason: "no running proxy has this address" };
+    return [{ ...endpoint, skip }];
   }
   return proxies.flatMap((service) => {
     const host = getProxyClientHost(topology, service.hostName);
@@ -77,7 +80,9 @@ function listProxyEndpoints(topology: Topology, { auxServices }: Snapshot): Clie
       isOnLocalHost(topology, service) || topology.hosts.some(({ address }) => address === host);
     if (!isReachable || service.state === "unknown") return [];
     const endpoint = createEndpoint("proxy", { host, port });
-    return service.pid === null ? { ...endpoint, downReason: "the proxy is not running" } : endpoint;
+    return isListening(service, host)
+      ? endpoint
+      : { ...endpoint, skip: { isDown: true, reason: "the proxy is not running there" } };
   });
 }
 
@@ -90,7 +95,7 @@ function createEndpoint(kind: EndpointKind, address: Address): ClientEndpoint {
  * @param error null if the probe succeeded or was not sent
  */
 export function evaluateEndpoint(
-  { kind, host, port, downReason }: ClientEndpoint,
+  { kind, host, port, skip }: ClientEndpoint,
   error: RedisError | null,
   isObserverStarved: boolean,
 ): EndpointAvailability {
@@ -102,12 +107,14 @@ export function evaluateEndpoint(
     cause,
     reason: `writes ${ENDPOINT_PHRASES[kind]} (${address}) ${cause === null ? "were not checked" : "fail"}: ${detail}`,
   });
-  if (downReason !== undefined) return answer("unreachable", downReason);
+  if (skip !== undefined) return answer(skip.isDown ? "unreachable" : null, skip.reason);
   if (error === null) return { kind, address, ok: true, cause: null, reason: null };
   // A proxy without a master also closes a connection before the TLS handshake.
   if (error.detail === "max-clients" && (kind === "master" || kind === "sentinel"))
     return answer("maxclients", "the server has reached maxclients");
   if (error.reply === "READONLY") return answer("unreachable", "the address leads to a replica");
+  if (error.reply === "NOREPLICAS" || error.detail === "certificate-expired")
+    return answer("unreachable", error.message);
   switch (classifyQueryFailure(error)) {
     case "timeout":
       return isObserverStarved ? answer(null, "this host is overloaded") : answer("unreachable", "no reply");

@@ -167,7 +167,7 @@ export class ClusterPoller {
     const writes = await probeWriteAvailability(this.ctx, snapshot);
     if (writes.latencyMs !== null)
       this.writeLatenciesMs = [...this.writeLatenciesMs.slice(1 - LATENCY_SAMPLE_COUNT), writes.latencyMs];
-    return { ...writes, endpoints: this.endpoints.poll(snapshot, writes) };
+    return { ...writes, endpoints: await this.endpoints.query(snapshot, writes) };
   }
 
   /**

@@ -21,7 +21,7 @@ async function setUpWatcher() {
   };
   expect(pollAt(0)).toEqual([]);
   await settle();
-  return { probe, pollAt };
+  return { watcher, probe, pollAt };
 }
 
 it("reuses a result until the next probe is due, and runs one probe at a time", async () => {
@@ -39,4 +39,10 @@ it("discards a result that is old, is about another master, or precedes an outag
   const { pollAt } = await setUpWatcher();
   pollAt(1, createFailedWrites("a", "down"));
   expect(pollAt(2)).toEqual([]);
+});
+
+it("lets a query wait for a new result after a long pause", async () => {
+  const { watcher, pollAt } = await setUpWatcher();
+  pollAt(60_000);
+  expect(await watcher.query({} as Snapshot, createAcceptedWrites("a", 1))).toEqual(RESULTS);
 });

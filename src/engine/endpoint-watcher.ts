@@ -14,7 +14,7 @@ const MAX_RESULT_AGE_MS = 10_000;
 /** Probes the clients' addresses in the background, so that a hung one never delays the answer about the master. */
 export class EndpointWatcher {
   private readonly pool = new ConnectionPool();
-  private isProbing = false;
+  private probing: Promise<unknown> | null = null;
   private last: { at: number; node: string | null; endpoints: EndpointAvailability[] } | null = null;
   /** When the master last failed a write (monotonic ms). That may be why an earlier probe failed. */
   private failedAt = -Infinity;
@@ -33,16 +33,24 @@ export class EndpointWatcher {
       return [];
     }
     const isValid = last?.node === writes.node && last.at > this.failedAt && at - last.at < MAX_RESULT_AGE_MS;
-    if (!this.isProbing && (!isValid || at - last.at >= ENDPOINT_INTERVAL_MS)) {
-      this.isProbing = true;
-      void this.probe({ ...ctx, pool }, snapshot, writes)
+    if (this.probing === null && (!isValid || at - last.at >= ENDPOINT_INTERVAL_MS)) {
+      this.probing = this.probe({ ...ctx, pool }, snapshot, writes)
         .then((endpoints) => (this.last = { at, node: writes.node, endpoints }))
         .catch((error: unknown) =>
           ctx.report(`could not probe the clients' addresses: ${describeError(error)}`),
         )
-        .finally(() => (this.isProbing = false));
+        .finally(() => (this.probing = null));
     }
     return isValid ? last.endpoints : [];
+  }
+
+  /** Like `poll`, but waits for the probe if none has run recently. Use it if calls can be far apart. */
+  async query(snapshot: Snapshot, writes: WriteAvailability): Promise<EndpointAvailability[]> {
+    const endpoints = this.poll(snapshot, writes);
+    const usedAt = Math.max(this.failedAt, this.last?.at ?? -Infinity);
+    if (this.ctx.clock.monotonic() - usedAt < MAX_RESULT_AGE_MS) return endpoints;
+    await this.probing;
+    return this.poll(snapshot, writes);
   }
 
   close(): void {

@@ -27,6 +27,7 @@ import {
   trustExternalMasterOsUser,
   type ObservingContext,
 } from "./context.ts";
+import { trustProxyUser } from "./proxy-probe.ts";
 
 /** Answers the three availability questions from a snapshot and the write probes. */
 export async function probeAvailability(ctx: ObservingContext, snapshot: Snapshot): Promise<Availability> {
@@ -71,7 +72,7 @@ export async function probeEndpoints(
 }
 
 async function probeEndpoint(ctx: ObservingContext, endpoint: ClientEndpoint): Promise<EndpointAvailability> {
-  if (endpoint.downReason !== undefined) return evaluateEndpoint(endpoint, null, false);
+  if (endpoint.skip !== undefined) return evaluateEndpoint(endpoint, null, false);
   const command: BatchCommand =
     endpoint.kind === "sentinel"
       ? ["SENTINEL", "GET-MASTER-ADDR-BY-NAME", ctx.topology.name]
@@ -79,7 +80,7 @@ async function probeEndpoint(ctx: ObservingContext, endpoint: ClientEndpoint): P
   const response = await queryNodeBatch(
     { ...endpoint, id: endpoint.kind },
     [command],
-    createObserveOptions(ctx),
+    createObserveOptions(endpoint.kind === "proxy" ? trustProxyUser(ctx) : ctx),
   );
   return evaluateEndpoint(endpoint, "error" in response ? response.error : null, isStarved());
 }

@@ -1,10 +1,11 @@
 import { queryInfo, withConnection } from "../redis/connection.ts";
 import { getReplicationInfo, getServerInfo } from "../redis/info.ts";
 import type { Address } from "../cluster/snapshot.ts";
-import { getProxyClientHost } from "../config/settings/proxy-settings.ts";
-import { isOnLocalHost } from "../config/topology.ts";
+import { RUNTIME_TRAITS } from "../config/runtime-traits.ts";
+import { getProxyClientHost, HAPROXY_USER } from "../config/settings/proxy-settings.ts";
+import { isOnLocalHost, usesBridgeNetwork } from "../config/topology.ts";
 import { inspectAuxServices } from "../runtimes/interface/aux-service-host.ts";
-import type { Context } from "./context.ts";
+import type { Context, ObservingContext } from "./context.ts";
 
 const PROXY_QUERY_TIMEOUT_MS = 1_000;
 
@@ -45,11 +46,19 @@ export async function identifyProxyBackend(
 ): Promise<{ runId: string | null; role: "master" | "replica" | null } | null> {
   try {
     const info = await withConnection(
-      { ...address, ...ctx.access, timeoutMs: PROXY_QUERY_TIMEOUT_MS },
+      { ...address, ...trustProxyUser(ctx).access, timeoutMs: PROXY_QUERY_TIMEOUT_MS },
       queryInfo,
     );
     return { runId: getServerInfo(info).runId, role: getReplicationInfo(info).role };
   } catch {
     return null;
   }
+}
+
+/** Returns a context for connections to the proxy. On Docker's host network, it listens as its container's user. */
+export function trustProxyUser(ctx: ObservingContext): ObservingContext {
+  const { topology, access } = ctx;
+  const isOnHostNetwork = RUNTIME_TRAITS[topology.runtime].usesDockerNetwork && !usesBridgeNetwork(topology);
+  if (!isOnHostNetwork || access.trustedUids === undefined) return ctx;
+  return { ...ctx, access: { ...access, trustedUids: [...access.trustedUids, parseInt(HAPROXY_USER, 10)] } };
 }

@@ -1,4 +1,5 @@
 import { text } from "node:stream/consumers";
+import { pollUntil } from "../base/clock.ts";
 import { describeError, VedetteError } from "../base/errors.ts";
 import { advise, vedette } from "../base/remedy.ts";
 import { getDirectiveValue, type NodeId } from "../config/topology.ts";
@@ -6,6 +7,9 @@ import { MAX_AOF_MANIFEST_BYTES, parseAofManifest } from "../redis/aof-format.ts
 import { queryInfo } from "../redis/connection.ts";
 import { getPersistenceInfo } from "../redis/info.ts";
 import { withNodeConnection, type ObservingContext } from "./context.ts";
+
+/** A rewrite starts only after a running save has ended. */
+const REWRITE_START_TIMEOUT_MS = 20_000;
 
 /**
  * Returns true if a running node may be appending to a file that it truncated while loading, so that its next start could
@@ -59,7 +63,9 @@ export async function rewriteTruncatedAof(ctx: ObservingContext, id: NodeId): Pr
  */
 export async function prepareAofForPromotion(ctx: ObservingContext, id: NodeId): Promise<void> {
   const info = await withNodeConnection(ctx, id, (redis) => queryInfo(redis, "persistence"));
-  if (getPersistenceInfo(info).aofEnabled === false || (await rewriteTruncatedAof(ctx, id))) return;
+  if (getPersistenceInfo(info).aofEnabled === false) return;
+  const options = { timeoutMs: REWRITE_START_TIMEOUT_MS, intervalMs: 1_000, clock: ctx.clock };
+  if (await pollUntil(() => rewriteTruncatedAof(ctx, id), options)) return;
   throw new VedetteError(
     `promoting ${id}: its AOF may end with an incomplete command, and the rewrite that protects new writes has not started`,
     { next: advise`retry once a running save has ended; ${vedette`logs ${id}`} shows other causes` },

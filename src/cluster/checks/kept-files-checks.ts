@@ -33,7 +33,7 @@ function createKeptFilesFinding(
       action,
     });
   return createFinding("KEPT_FILES_UNVERIFIED", "info", node.id, {
-    message: `the master may lack the last writes that ${node.id} had on disk after an unclean stop; ${files}`,
+    message: `the master may lack the last writes that ${node.id} had on disk when it stopped; ${files}`,
     action: snapshot.nodes.some(({ state }) => state === "down")
       ? advise`first run ${START_PROCESSES}, because a node that is down may have the evidence; ${action}`
       : action,

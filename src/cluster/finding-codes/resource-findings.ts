@@ -90,7 +90,7 @@ export const RESOURCE_FINDINGS = {
     severities: ["info"],
     risk: "acknowledged writes may be missing, and the kept files use disk space",
     meaning:
-      "A node has kept its files after an unclean stop or a restart of its master, and the supervisor cannot prove that the master has all their writes. This is common after a power cut of all nodes during writes, which can lose the last seconds. It also happens if a node that has been master since then is down, was removed or has lost its disk.",
+      "A node has kept its files after an unclean stop or a restart or change of its master, and the supervisor cannot prove that the master has all their writes. This is common after a power cut of all nodes during writes, which can lose the last seconds. It also happens if a node that has been master since then is down, was removed or has lost its disk.",
     action:
       "Start any data node that is down. If the finding stays, delete the files if you accept that loss. Otherwise load a copy into a separate `redis-server`, and compare it with the master. The finding prints the commands that restore and delete them.",
   },

@@ -133,3 +133,6 @@ export function listProxyPorts(
 export function getProxyCheckTimeoutMs({ downAfterMs }: { downAfterMs: number }): number {
   return Math.max(500, Math.round(downAfterMs / 2));
 }
+
+/** The user of the official HAProxy image. */
+export const HAPROXY_USER = "99:99";

@@ -1,7 +1,7 @@
 import type { ContainerAuxService } from "../../config/aux-services.ts";
 import { CONTAINER_TLS_FILES } from "../../config/container-view.ts";
 import { usesBridgeNetwork, type Topology } from "../../config/topology.ts";
-import { PROXY_ID, listProxyPorts } from "../../config/settings/proxy-settings.ts";
+import { HAPROXY_USER, PROXY_ID, listProxyPorts } from "../../config/settings/proxy-settings.ts";
 import { createAuxServiceComposeDefaults } from "./compose-monitoring.ts";
 import {
   COMPOSE_CONFIG_DIR,
@@ -19,8 +19,6 @@ const PROXY_AUTH_SECRET = { name: "proxy_auth", file: "/run/secrets/proxy_auth" 
 
 /** The configuration directory in the proxy's container. */
 const CONTAINER_CONFIG_DIR = "/etc/vedette";
-/** The user of the official HAProxy image. */
-const HAPROXY_USER = "99:99";
 
 /** Returns the proxy's bind addresses and paths in its container. */
 export function getContainerProxyAddressesAndPaths(topology: Topology): ProxyAddressesAndPaths {

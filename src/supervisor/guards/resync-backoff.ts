@@ -1,3 +1,4 @@
+import { getActiveOperation } from "../../cluster/cluster-view.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import { getDirectiveValue, type NodeId } from "../../config/topology.ts";
 import { requireNode, withNodeConnection, type ObservingContext } from "../../engine/context.ts";
@@ -17,7 +18,11 @@ export function findMasterToDelay({ master, nodes, operation }: Snapshot): NodeI
   const areDisksFull = unsynced.every(
     ({ logErrors: { link } }) => link?.cause === "full disk" && link.isFromMaster !== true,
   );
-  return unsynced.length > 0 && areDisksFull && operation === null ? (master?.node ?? null) : null;
+  const areWritesWaiting = nodes.some(
+    ({ minReplicas }) => minReplicas !== null && minReplicas.good < minReplicas.toWrite,
+  );
+  if (areWritesWaiting || getActiveOperation(operation) !== null) return null;
+  return unsynced.length > 0 && areDisksFull ? (master?.node ?? null) : null;
 }
 
 /**
@@ -33,6 +38,7 @@ export class ResyncBackoff implements SupervisorTask {
   constructor(private readonly ctx: ObservingContext) {}
 
   async run(snapshot: Snapshot): Promise<void> {
+    if (snapshot.pause !== null) return;
     const delayed = findMasterToDelay(snapshot);
     const runIds = new Map(
       snapshot.nodes.filter(({ state }) => state === "up").map(({ node, runId }) => [node, runId]),

@@ -8,7 +8,7 @@ import { printJson } from "../../../terminal/io.ts";
 import { createContextReloader } from "../../../terminal/open-context.ts";
 import { parseWaitOption } from "../../../terminal/options.ts";
 import { buildHealthChecks, buildWritesCheck, type HealthCheck } from "./health-checks.ts";
-import { probeAvailability } from "../../../engine/probe-availability.ts";
+import { probeAvailability, probeWriteAvailability } from "../../../engine/probe-availability.ts";
 
 const POLL_INTERVAL_MS = 500;
 
@@ -35,10 +35,14 @@ export async function runHealthCommand({ io, options }: Invocation): Promise<num
 async function checkHealth(ctx: Context, servingOnly: boolean) {
   const { topology } = ctx;
   const snapshot = await observeCluster(ctx);
-  const availability = await probeAvailability(ctx, snapshot);
   const checks = servingOnly
-    ? [buildWritesCheck(availability.writes)]
-    : buildHealthChecks(topology, snapshot, evaluateFindings(topology, snapshot), availability);
+    ? [buildWritesCheck(await probeWriteAvailability(ctx, snapshot))]
+    : buildHealthChecks(
+        topology,
+        snapshot,
+        evaluateFindings(topology, snapshot),
+        await probeAvailability(ctx, snapshot),
+      );
   return { cluster: topology.name, healthy: checks.every(({ ok }) => ok), checks };
 }
 
