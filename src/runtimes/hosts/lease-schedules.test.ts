@@ -264,4 +264,8 @@ it("keeps holders apart and every acknowledged write in 25 random schedules", { 
   expectSafeSchedules(1, 25),
 );
 
-it("does so in 2,000 more", { ...EXTENDED, timeout: 1_800_000 }, () => expectSafeSchedules(1_001, 2_000));
+it.for(Array.from({ length: 20 }, (_, batch) => 1_001 + 100 * batch))(
+  "does so in 100 more, from seed %i",
+  { ...EXTENDED, timeout: 600_000 },
+  (firstSeed) => expectSafeSchedules(firstSeed, 100),
+);
