@@ -1,10 +1,5 @@
 import { formatHostPort } from "../../../config/names-and-addresses.ts";
-import {
-  joinSnippetLines,
-  renderPrerequisiteComment,
-  toStringLiteral,
-  countRetriesForDuration,
-} from "./snippet-helpers.ts";
+import { joinSnippetLines, renderPrerequisiteComment, toStringLiteral } from "./snippet-helpers.ts";
 import type { ClientConnectionConfig } from "./client-config.ts";
 
 /** Renders Go code that connects to the cluster through Sentinel with go-redis. */
@@ -24,44 +19,63 @@ export function renderGoRedisSnippet(cluster: ClientConnectionConfig): string {
     hasNat ? renderNatMap(nat) : null,
     tls === null ? null : renderTlsConfig(tls),
     "func options() *redis.FailoverOptions {",
-    tls === null ? null : "\tencrypted := tlsConfig()",
-    hasNat ? renderDialer(cluster) : null,
+    renderDialer(cluster),
     "\treturn &redis.FailoverOptions{",
     `\t\tMasterName:    ${toStringLiteral(name)},`,
     `\t\tSentinelAddrs: []string{${sentinels.map((each) => toStringLiteral(formatHostPort(each))).join(", ")}},`,
     "",
     auth === null ? null : [...renderAuthOptions(auth), ""],
-    tls === null ? null : ["\t\tTLSConfig: encrypted,", ""],
-    hasNat ? ["\t\tDialer: dial,", ""] : null,
-    `\t\tDialTimeout:  ${formatGoDuration(timeouts.connectMs)},`,
-    `\t\tReadTimeout:  ${formatGoDuration(timeouts.replyMs)},`,
-    `\t\tWriteTimeout: ${formatGoDuration(timeouts.replyMs)},`,
+    "\t\t// DialTimeout includes the Sentinel queries. If it is too short, go-redis never leaves a frozen Sentinel.",
+    `\t\tDialTimeout: ${formatGoDuration(timeouts.failoverMs)},`,
+    `\t\tDialer:      ${hasNat ? "dial" : "dialer.DialContext"},`,
     "",
-    "\t\t// Retry for longer than a failover takes. A command may be executed twice.",
-    `\t\tMaxRetries:      ${countRetriesForDuration(timeouts.failoverMs)},`,
-    "\t\tMinRetryBackoff: 100 * time.Millisecond,",
-    "\t\tMaxRetryBackoff: time.Second,",
+    "\t\t// The reply timeout for Sentinels. WithTimeout below sets the one for Redis nodes.",
+    `\t\tReadTimeout: ${formatGoDuration(timeouts.connectMs)},`,
+    "",
+    "\t\t// The built-in retries also apply to a frozen Sentinel, so use withRetry instead.",
+    "\t\tMaxRetries:    -1,",
+    "\t\tDialerRetries: 1,",
     "\t}",
     "}",
     "",
     "func master() *redis.Client {",
-    "\treturn redis.NewFailoverClient(options())",
+    `\treturn redis.NewFailoverClient(options()).WithTimeout(${formatGoDuration(timeouts.replyMs)})`,
     "}",
     "",
     "// Read-only client. Replicas may return stale data.",
     "func replica() *redis.Client {",
     "\treading := options()",
     "\treading.ReplicaOnly = true",
-    "\treturn redis.NewFailoverClient(reading)",
+    `\treturn redis.NewFailoverClient(reading).WithTimeout(${formatGoDuration(timeouts.replyMs)})`,
     "}",
+    "",
+    renderRetryHelper(timeouts.failoverMs),
   );
 }
 
-function listImports({ tls, nat, auth }: ClientConnectionConfig): string[] {
+function renderRetryHelper(ms: number): string {
+  return `// Retries during a failover, so a command may run twice:
+// withRetry(ctx, func() error { return client.Set(ctx, "order:1", "paid", 0).Err() })
+func withRetry(ctx context.Context, command func() error) error {
+\tend := time.Now().Add(${formatGoDuration(ms)})
+\tfor {
+\t\terr := command()
+\t\tvar reply redis.Error
+\t\tanswered := err == nil || (errors.As(err, &reply) && !redis.IsReadOnlyError(err))
+\t\tif answered || ctx.Err() != nil || time.Now().After(end) {
+\t\t\treturn err
+\t\t}
+\t\ttime.Sleep(100 * time.Millisecond)
+\t}
+}`;
+}
+
+function listImports({ tls, auth }: ClientConnectionConfig): string[] {
   return [
-    ...(nat.length === 0 ? [] : ["context"]),
+    "context",
     ...(tls === null ? [] : ["crypto/tls", "crypto/x509"]),
-    ...(nat.length === 0 ? [] : ["net"]),
+    "errors",
+    "net",
     ...(tls === null && auth === null ? [] : ["os"]),
     "time",
   ];
@@ -121,19 +135,21 @@ function renderNatMap(nat: ClientConnectionConfig["nat"]): string {
 }
 
 /**
- * Renders a dialer that applies the NAT map. go-redis does not add TLS to a custom dialer, so the dialer does
- * that itself.
+ * Renders a dialer that has its own connect timeout and applies the NAT map. go-redis does not add TLS to a custom
+ * dialer, so the dialer does that itself.
  */
-function renderDialer({ tls, timeouts }: ClientConnectionConfig): string {
+function renderDialer({ tls, nat, timeouts }: ClientConnectionConfig): string {
+  const plain = `&net.Dialer{Timeout: ${formatGoDuration(timeouts.connectMs)}}`;
+  const dialer = `\tdialer := ${tls === null ? plain : `&tls.Dialer{NetDialer: ${plain}, Config: tlsConfig()}`}`;
+  if (nat.length === 0) return dialer;
   return joinSnippetLines(
-    `\tplain := &net.Dialer{Timeout: ${formatGoDuration(timeouts.connectMs)}}`,
-    tls === null ? null : "\tdialer := &tls.Dialer{NetDialer: plain, Config: encrypted}",
+    dialer,
     "\tdial := func(ctx context.Context, network, announced string) (net.Conn, error) {",
     "\t\tat, mapped := nat[announced]",
     "\t\tif !mapped {",
     "\t\t\tat = announced",
     "\t\t}",
-    `\t\treturn ${tls === null ? "plain" : "dialer"}.DialContext(ctx, network, at)`,
+    "\t\treturn dialer.DialContext(ctx, network, at)",
     "\t}",
   );
 }
