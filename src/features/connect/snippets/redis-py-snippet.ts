@@ -3,7 +3,6 @@ import {
   joinSnippetLines,
   renderPrerequisiteComment,
   toStringLiteral,
-  countRetriesForDuration,
   formatAsSeconds,
 } from "./snippet-helpers.ts";
 import type { Address, ClientConnectionConfig } from "./client-config.ts";
@@ -13,8 +12,11 @@ export function renderRedisPySnippet(cluster: ClientConnectionConfig): string {
   const { name, sentinels, timeouts, nat } = cluster;
   const hasNat = nat.length > 0;
   return joinSnippetLines(
-    cluster.auth === null ? null : ["import os", ""],
-    "from redis.backoff import ExponentialBackoff",
+    cluster.auth === null ? null : "import os",
+    "import time",
+    "",
+    "import redis",
+    "from redis.backoff import NoBackoff",
     "from redis.retry import Retry",
     "from redis.sentinel import Sentinel",
     "",
@@ -28,20 +30,25 @@ export function renderRedisPySnippet(cluster: ClientConnectionConfig): string {
     hasNat ? renderNatSubclass(nat) : null,
     `sentinel = ${hasNat ? "NatSentinel" : "Sentinel"}(`,
     `    [${sentinels.map(renderAddressTuple).join(", ")}],`,
-    "    sentinel_kwargs=connection,",
+    "    # By default, recent versions retry a frozen Sentinel many times before they query the next one.",
+    `    sentinel_kwargs={**connection, "socket_timeout": ${formatAsSeconds(timeouts.connectMs)}, "retry": Retry(NoBackoff(), 0)},`,
     "    **connection,",
     ")",
     `master = sentinel.master_for(${toStringLiteral(name)})`,
     "# Read-only client. Replicas may return stale data.",
     `replica = sentinel.slave_for(${toStringLiteral(name)})`,
     "",
-    `# Retry for about ${formatAsSeconds(timeouts.failoverMs)} s, which is longer than a failover takes.`,
-    `failover = Retry(ExponentialBackoff(cap=1, base=0.05), ${countRetriesForDuration(timeouts.failoverMs)})`,
-    "",
     "",
     "def with_retry(command):",
     '    """Retries during a failover, so a command may run twice: with_retry(lambda: master.set("order:1", "paid"))"""',
-    "    return failover.call_with_retry(command, lambda error: None)",
+    `    end = time.monotonic() + ${formatAsSeconds(timeouts.failoverMs)}`,
+    "    while True:",
+    "        try:",
+    "            return command()",
+    "        except (redis.ConnectionError, redis.TimeoutError):",
+    "            if time.monotonic() > end:",
+    "                raise",
+    "            time.sleep(0.1)",
   );
 }
 

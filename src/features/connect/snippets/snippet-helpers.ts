@@ -67,13 +67,3 @@ export function renderPrerequisiteComment(
   );
   return commentLines.length === 0 ? null : [...commentLines, ""];
 }
-
-/**
- * Returns how many retries a client needs to cover `ms`, with a backoff that starts at 0.1 s and doubles up
- * to 1 s.
- */
-export function countRetriesForDuration(ms: number): number {
-  const INITIAL_DELAYS_MS = [100, 200, 400, 800];
-  const initialTotalMs = INITIAL_DELAYS_MS.reduce((sum, delayMs) => sum + delayMs, 0);
-  return INITIAL_DELAYS_MS.length + Math.max(0, Math.ceil((ms - initialTotalMs) / 1_000));
-}
