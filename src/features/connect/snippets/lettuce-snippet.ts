@@ -5,9 +5,14 @@ import {
   toStringLiteral,
   formatNatMapKey,
 } from "./snippet-helpers.ts";
-import type { ClientConnectionConfig, ClientCredentials } from "./client-config.ts";
+import type { ClientConnectionConfig, ClientCredentials, ClientTimeouts } from "./client-config.ts";
 
-/** Renders Java code that connects to the cluster through Sentinel with Lettuce. */
+/**
+ * Renders Java code that connects to the cluster through Sentinel with Lettuce.
+ *
+ * The code avoids `MasterReplica`, whose `SentinelTopologyRefresh` delays every refresh by a fixed 5 s. A plain
+ * connection never leaves a frozen or demoted master, so the code replaces the connection itself.
+ */
 export function renderLettuceSnippet(cluster: ClientConnectionConfig): string {
   const { name, sentinels, timeouts, tls, nat } = cluster;
   const hasNat = nat.length > 0;
@@ -18,6 +23,7 @@ export function renderLettuceSnippet(cluster: ClientConnectionConfig): string {
     "public final class Redis {",
     hasNat ? renderNatMap(nat) : null,
     `  private static final RedisClient CLIENT = RedisClient.create(${hasNat ? "RESOURCES" : ""});`,
+    "  private static CompletableFuture<StatefulRedisConnection<String, String>> shared;",
     "",
     "  static {",
     "    SocketOptions socket = SocketOptions.builder()",
@@ -26,8 +32,8 @@ export function renderLettuceSnippet(cluster: ClientConnectionConfig): string {
     "        .build();",
     "    CLIENT.setOptions(ClientOptions.builder()",
     "        .socketOptions(socket)",
-    "        // Total timeout for a command, including a failover.",
-    `        .timeoutOptions(TimeoutOptions.enabled(Duration.ofMillis(${timeouts.failoverMs})))`,
+    "        // Lettuce would stay on a frozen master and resend commands, so call() reconnects instead.",
+    "        .autoReconnect(false)",
     tls === null ? null : renderSslOptions(tls),
     "        .build());",
     "  }",
@@ -40,25 +46,67 @@ export function renderLettuceSnippet(cluster: ClientConnectionConfig): string {
     "        .build();",
     "  }",
     "",
-    "  private static StatefulRedisMasterReplicaConnection<String, String> connect(ReadFrom readFrom) {",
-    "    RedisURI cluster = RedisURI.builder()",
+    "  private static RedisURI cluster() {",
+    "    return RedisURI.builder()",
+    "        // Limits each handshake and Sentinel query. The default is 60 s.",
+    `        .withTimeout(Duration.ofMillis(${timeouts.connectMs}))`,
     `        .withSentinelMasterId(${toStringLiteral(name)})`,
     sentinels.map(({ host, port }) => `        .withSentinel(sentinel(${toStringLiteral(host)}, ${port}))`),
     renderAccessCalls(cluster).map((each) => `        ${each}`),
     "        .build();",
-    "    StatefulRedisMasterReplicaConnection<String, String> connection =",
-    "        MasterReplica.connect(CLIENT, StringCodec.UTF8, cluster);",
-    "    connection.setReadFrom(readFrom);",
-    "    return connection;",
     "  }",
     "",
-    "  public static final StatefulRedisMasterReplicaConnection<String, String> REDIS =",
-    "      connect(ReadFrom.UPSTREAM);",
-    "  /** Reads from replicas, which may return stale data. */",
-    "  public static final StatefulRedisMasterReplicaConnection<String, String> REPLICA =",
-    "      connect(ReadFrom.REPLICA_PREFERRED);",
+    renderCommandHelpers(timeouts),
     "}",
   );
+}
+
+function renderCommandHelpers({ replyMs, failoverMs }: ClientTimeouts): string {
+  return `  /** Returns the connection that all threads share. If it is closed, asks the Sentinels for the master. */
+  private static synchronized CompletableFuture<StatefulRedisConnection<String, String>> connect() {
+    if (shared != null && !shared.isDone()) return shared;
+    if (shared != null && !shared.isCompletedExceptionally()) {
+      if (shared.join().isOpen()) return shared;
+      shared.join().closeAsync();
+    }
+    shared = CLIENT.connectAsync(StringCodec.UTF8, cluster()).toCompletableFuture().thenApply(connection -> {
+      connection.setTimeout(Duration.ofMillis(${replyMs}));
+      return connection;
+    });
+    return shared;
+  }
+
+  /** Sends a command at most once: call(redis -> redis.incr("orders")) */
+  public static <T> T call(Function<RedisCommands<String, String>, T> command) {
+    StatefulRedisConnection<String, String> connection;
+    try {
+      connection = connect().join();
+    } catch (CompletionException error) {
+      throw new RedisConnectionException("cannot connect to the master", error.getCause());
+    }
+    try {
+      return command.apply(connection.sync());
+    } catch (RedisCommandTimeoutException | RedisReadOnlyException error) {
+      connection.close();
+      throw error;
+    } catch (CancellationException error) {
+      throw new RedisConnectionException("the connection was closed", error);
+    }
+  }
+
+  /** Retries during a failover, so a command may run twice: withRetry(redis -> redis.set("order:1", "paid")) */
+  public static <T> T withRetry(Function<RedisCommands<String, String>, T> command) throws InterruptedException {
+    long end = System.nanoTime() + ${failoverMs} * 1_000_000L;
+    while (true) {
+      try {
+        return call(command);
+      } catch (RedisException error) {
+        boolean moved = error instanceof RedisReadOnlyException || !(error instanceof RedisCommandExecutionException);
+        if (!moved || System.nanoTime() > end) throw error;
+        Thread.sleep(100);
+      }
+    }
+  }`;
 }
 
 function listImports({ tls, nat }: ClientConnectionConfig): string[] {
@@ -68,17 +116,15 @@ function listImports({ tls, nat }: ClientConnectionConfig): string[] {
     tls === null ? null : "java.io.File",
     "java.time.Duration",
     hasNat ? "java.util.Map" : null,
-    "io.lettuce.core.ClientOptions",
-    "io.lettuce.core.ReadFrom",
-    "io.lettuce.core.RedisClient",
-    "io.lettuce.core.RedisURI",
-    "io.lettuce.core.SocketOptions",
-    tls === null ? null : "io.lettuce.core.SslOptions",
-    "io.lettuce.core.TimeoutOptions",
+    "java.util.concurrent.CancellationException",
+    "java.util.concurrent.CompletableFuture",
+    "java.util.concurrent.CompletionException",
+    "java.util.function.Function",
+    "io.lettuce.core.*",
+    "io.lettuce.core.api.StatefulRedisConnection",
+    "io.lettuce.core.api.sync.RedisCommands",
     "io.lettuce.core.codec.StringCodec",
     hasNat ? "io.lettuce.core.internal.HostAndPort" : null,
-    "io.lettuce.core.masterreplica.MasterReplica",
-    "io.lettuce.core.masterreplica.StatefulRedisMasterReplicaConnection",
     hasNat ? resources.map((each) => `io.lettuce.core.resource.${each}`) : null,
   );
 }
