@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 
 /**
- * The client guides whose examples the tests can run. `redis-py` needs Debian's python3-redis; the others run
+ * The client guides whose examples run without a download. `redis-py` needs Debian's python3-redis; the others run
  * wherever Redis does.
  */
 export const RUNNABLE_GUIDES = ["ioredis", "node-redis", "redis-py", "cli"] as const;
@@ -28,16 +28,17 @@ export function adaptExampleToCluster(code: string, name: string, sentinelPorts:
  * Returns the code that turns a guide's example into a client that writes the keys `<prefix>0`, `<prefix>1`
  * and so on.
  *
- * The client first prints `role <role>` for its replica connection, then `ok N` or `no N <reason>` for each
+ * The client first prints `role <role>` if it has a replica connection, then `ok N` or `no N <reason>` for each
  * write. It exits when its stdout is closed.
  */
 export function renderGuideDriver(guide: RunnableGuide, prefix: string, intervalMs: number): string {
   const [key, periodMs] = [JSON.stringify(prefix), intervalMs];
+  const write = `redis.set(${key} + at, String(at))`;
   switch (guide) {
     case "ioredis":
-      return `${renderRoleReport("(await replica.role())[0]")}\n${renderJavaScriptLoop(key, periodMs)}`;
+      return `console.log("role", (await replica.role())[0]);\n${renderJavaScriptLoop(write, periodMs)}`;
     case "node-redis":
-      return `${renderRoleReport('(await replica.sendCommand(true, ["ROLE"]))[0]')}\n${renderJavaScriptLoop(key, periodMs)}`;
+      return renderJavaScriptLoop(`withRetry((redis) => ${write})`, periodMs);
     case "redis-py":
       return PYTHON_DRIVER.replace("PREFIX", key).replace("EVERY", String(periodMs / 1_000));
     case "cli":
@@ -45,17 +46,15 @@ export function renderGuideDriver(guide: RunnableGuide, prefix: string, interval
   }
 }
 
-const renderRoleReport = (expression: string) => `console.log("role", ${expression});`;
-
 /**
  * Returns a JavaScript loop that writes at a fixed interval without waiting for earlier writes, like a server
  * that handles concurrent requests.
  */
-function renderJavaScriptLoop(key: string, periodMs: number): string {
+function renderJavaScriptLoop(write: string, periodMs: number): string {
   return `let next = 0;
 setInterval(() => {
   const at = next++;
-  redis.set(${key} + at, String(at)).then(
+  ${write}.then(
     () => console.log("ok", at),
     (error) => console.log("no", at, error.message),
   );
@@ -78,7 +77,6 @@ for at in itertools.count():
 `;
 
 const SHELL_DRIVER = `
-echo role none
 at=0
 while :; do
   if said=$(redis SET PREFIX$at $at 2>&1) && [ "$said" = OK ]; then echo "ok $at"; else echo "no $at $said"; fi

@@ -6,7 +6,7 @@ import {
   toStringLiteral,
   formatNatMapKey,
 } from "./snippet-helpers.ts";
-import type { Address, ClientConnectionConfig } from "./client-config.ts";
+import type { Address, ClientConnectionConfig, ClientTimeouts } from "./client-config.ts";
 
 /** Renders JavaScript code that connects to the cluster through Sentinel with ioredis. */
 export function renderIoredisSnippet(cluster: ClientConnectionConfig): string {
@@ -35,6 +35,7 @@ export function renderIoredisSnippet(cluster: ClientConnectionConfig): string {
     '  reconnectOnError: (error) => (error.message.startsWith("READONLY") ? 2 : false),',
     "};",
     "",
+    "// ioredis resends unanswered commands after it reconnects, so a command may run twice.",
     "const redis = new Redis(cluster);",
     "// Read-only client. Replicas may return stale data.",
     'const replica = new Redis({ ...cluster, role: "slave" });',
@@ -44,45 +45,85 @@ export function renderIoredisSnippet(cluster: ClientConnectionConfig): string {
   );
 }
 
-/** Renders JavaScript code that connects to the cluster through Sentinel with node-redis. */
+/**
+ * Renders JavaScript code that connects to the cluster through Sentinel with node-redis.
+ *
+ * The code avoids `createSentinel`, which blocks all commands during a lookup and starts every lookup at the first
+ * Sentinel. A short Sentinel timeout does not help: on a busy host, each timeout triggers the next lookup.
+ */
 export function renderNodeRedisSnippet(cluster: ClientConnectionConfig): string {
-  const { name, sentinels, timeouts } = cluster;
+  const { name, sentinels, timeouts, nat } = cluster;
+  const mapping = nat.length === 0 ? "" : "cluster.nat[`${host}:${port}`] ?? ";
   return joinSnippetLines(
     cluster.tls === null ? null : 'import { readFileSync } from "node:fs";',
-    'import { createSentinel } from "redis";',
+    'import { setTimeout as sleep } from "node:timers/promises";',
+    'import { createClient, ErrorReply } from "redis";',
     "",
     renderPrerequisiteComment(cluster, "//"),
     renderTlsOptions(cluster),
-    "// Connection options for both Redis nodes and Sentinels.",
-    "const connection = {",
-    renderAuthOptions(cluster),
-    "  socket: {",
-    `    connectTimeout: ${timeouts.connectMs},`,
-    "    // A frozen server keeps its sockets open, so disconnect if even pings get no reply within this time.",
-    `    socketTimeout: ${timeouts.replyMs},`,
-    "    reconnectStrategy: (retries) => Math.min(50 + retries * 50, 1000),",
-    cluster.tls === null ? null : ["    tls: true,", "    ...tls,"],
-    "  },",
-    `  pingInterval: ${timeouts.replyMs / 2},`,
-    "};",
     "const cluster = {",
     `  name: ${toStringLiteral(name)},`,
-    `  sentinelRootNodes: ${renderAddressArray(sentinels)},`,
-    renderNatProperty("nodeAddressMap", cluster),
-    "  nodeClientOptions: connection,",
-    "  sentinelClientOptions: connection,",
-    "  // In addition to subscribing to Sentinel events, poll the Sentinels at this interval.",
-    `  scanInterval: ${timeouts.failoverMs},`,
+    `  sentinels: ${renderAddressArray(sentinels)},`,
+    renderNatProperty("nat", cluster),
     "};",
     "",
-    "const redis = createSentinel(cluster);",
-    "// This client sends read-only commands to replicas, which may return stale data.",
-    "const replica = createSentinel({ ...cluster, replicaPoolSize: 1 });",
-    "for (const client of [redis, replica]) {",
-    '  client.on("error", (error) => console.error("redis:", error.message ?? error));',
-    "  await client.connect();",
+    "function create(address, reconnectStrategy) {",
+    "  return createClient({",
+    renderAuthOptions(cluster).map((line) => `  ${line}`),
+    `    socket: { ...address, connectTimeout: ${timeouts.connectMs}, socketTimeout: ${timeouts.replyMs}, reconnectStrategy${cluster.tls === null ? "" : ", tls: true, ...tls"} },`,
+    `    pingInterval: ${timeouts.replyMs / 2},`,
+    "    disableOfflineQueue: true,",
+    '  }).on("error", (error) => console.error(`redis: ${error.message}`));',
     "}",
+    "",
+    "// createSentinel blocks all commands while it waits for a frozen Sentinel, so query the Sentinels in parallel.",
+    "const sentinels = cluster.sentinels.map((address) => create(address, () => 500));",
+    "await Promise.any(sentinels.map((sentinel) => sentinel.connect()));",
+    "",
+    "async function connect() {",
+    '  const query = ["SENTINEL", "GET-MASTER-ADDR-BY-NAME", cluster.name];',
+    "  const [host, port] = await Promise.any(sentinels.map((sentinel) => sentinel.sendCommand(query)));",
+    `  return create(${mapping}{ host, port: Number(port) }, false).connect();`,
+    "}",
+    "",
+    renderNodeRedisHelpers(timeouts),
   );
+}
+
+function renderNodeRedisHelpers({ replyMs, failoverMs }: ClientTimeouts): string {
+  return `let master, connecting;
+const isReadOnly = (error) => error.message.startsWith("READONLY");
+
+// Sends a command at most once: await call((redis) => redis.incr("orders"))
+async function call(command) {
+  if (!master?.isReady) master = await (connecting ??= connect().finally(() => (connecting = null)));
+  const redis = master;
+  const disconnect = () => redis.isOpen && redis.destroy();
+  // Every write resets socketTimeout, so a busy client needs its own timer to detect a frozen master.
+  const timer = setTimeout(disconnect, ${replyMs});
+  try {
+    return await command(redis);
+  } catch (error) {
+    if (isReadOnly(error)) disconnect();
+    throw error;
+  } finally {
+    clearTimeout(timer);
+  }
+}
+
+// Retries during a failover, so a command may run twice: await withRetry((redis) => redis.set("order:1", "paid"))
+async function withRetry(command) {
+  const end = performance.now() + ${failoverMs};
+  while (true) {
+    try {
+      return await call(command);
+    } catch (error) {
+      const moved = isReadOnly(error) || !(error instanceof ErrorReply || error instanceof TypeError);
+      if (!moved || performance.now() > end) throw error;
+      await sleep(100);
+    }
+  }
+}`;
 }
 
 /** Renders addresses as a JavaScript array, indented for use as an object property. */
