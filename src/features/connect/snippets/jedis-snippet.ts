@@ -38,6 +38,7 @@ export function renderJedisSnippet(cluster: ClientConnectionConfig): string {
     "",
     renderRetryHelper(timeouts.failoverMs),
     tls === null ? null : ["", renderSslSocketFactory(tls)],
+    tls?.client == null ? null : ["", renderCertificateLoader(tls.client)],
     "}",
   );
 }
@@ -46,8 +47,18 @@ function listImports({ tls, nat }: ClientConnectionConfig): string[] {
   const files = ["java.io.InputStream", "java.nio.file.Files", "java.nio.file.Path"];
   const keys = ["java.security.KeyStore", "java.security.cert.CertificateFactory"];
   const ssl = ["SSLContext", "SSLParameters", "SSLSocketFactory", "TrustManagerFactory"];
+  const clientCertificate = [
+    "java.security.KeyFactory",
+    "java.security.PrivateKey",
+    "java.security.cert.Certificate",
+    "java.security.spec.PKCS8EncodedKeySpec",
+    "java.util.Base64",
+    "javax.net.ssl.KeyManager",
+    "javax.net.ssl.KeyManagerFactory",
+  ];
   return [
     ...(tls === null ? [] : [...files, ...keys]),
+    ...(tls?.client == null ? [] : clientCertificate),
     ...(nat.length === 0 ? [] : ["java.util.Map"]),
     "java.util.Set",
     "java.util.function.Supplier",
@@ -55,9 +66,9 @@ function listImports({ tls, nat }: ClientConnectionConfig): string[] {
     "redis.clients.jedis.DefaultJedisClientConfig",
     "redis.clients.jedis.HostAndPort",
     "redis.clients.jedis.RedisSentinelClient",
-    "redis.clients.jedis.exceptions.JedisConnectionException",
+    "redis.clients.jedis.exceptions.JedisDataException",
     "redis.clients.jedis.exceptions.JedisException",
-  ];
+  ].toSorted();
 }
 
 const TLS_PARAMETERS = [
@@ -106,7 +117,7 @@ function renderRetryHelper(ms: number): string {
         return command.get();
       } catch (JedisException error) {
         String reply = String.valueOf(error.getMessage());
-        boolean moved = error instanceof JedisConnectionException || reply.startsWith("READONLY");
+        boolean moved = reply.startsWith("READONLY") || !(error instanceof JedisDataException);
         if (!moved || System.nanoTime() > end) throw error;
         Thread.sleep(100);
       }
@@ -115,12 +126,6 @@ function renderRetryHelper(ms: number): string {
 }
 
 function renderSslSocketFactory({ ca, client }: NonNullable<ClientConnectionConfig["tls"]>): string {
-  const clientCertHint =
-    client === null
-      ? ""
-      : `
-      // The nodes require a client certificate. In tls.init, replace the first null with the KeyManagers of
-      // a PKCS#12 file, created with: openssl pkcs12 -export -in ${client.cert} -inkey ${client.key}`;
   return `  private static SSLSocketFactory createSocketFactory() {
     try (InputStream pem = Files.newInputStream(Path.of(${toStringLiteral(ca)}))) {
       KeyStore trusted = KeyStore.getInstance(KeyStore.getDefaultType());
@@ -128,11 +133,29 @@ function renderSslSocketFactory({ ca, client }: NonNullable<ClientConnectionConf
       trusted.setCertificateEntry("redis", CertificateFactory.getInstance("X.509").generateCertificate(pem));
       TrustManagerFactory trust = TrustManagerFactory.getInstance(TrustManagerFactory.getDefaultAlgorithm());
       trust.init(trusted);
-      SSLContext tls = SSLContext.getInstance("TLS");${clientCertHint}
-      tls.init(null, trust.getTrustManagers(), null);
+      SSLContext tls = SSLContext.getInstance("TLS");
+      tls.init(${client === null ? "null" : "loadClientCertificate()"}, trust.getTrustManagers(), null);
       return tls.getSocketFactory();
     } catch (Exception error) {
-      throw new IllegalStateException("cannot read the CA certificate", error);
+      throw new IllegalStateException("cannot read the TLS files", error);
+    }
+  }`;
+}
+
+function renderCertificateLoader({ cert, key }: { cert: string; key: string }): string {
+  return `  /** Loads the client certificate. Its key must be in PKCS #8 format. */
+  private static KeyManager[] loadClientCertificate() throws Exception {
+    try (InputStream pem = Files.newInputStream(Path.of(${toStringLiteral(cert)}))) {
+      Certificate[] chain = CertificateFactory.getInstance("X.509").generateCertificates(pem).toArray(new Certificate[0]);
+      String encoded = Files.readString(Path.of(${toStringLiteral(key)})).replaceAll("-----.*-----", "");
+      PrivateKey key = KeyFactory.getInstance(chain[0].getPublicKey().getAlgorithm())
+          .generatePrivate(new PKCS8EncodedKeySpec(Base64.getMimeDecoder().decode(encoded)));
+      KeyStore store = KeyStore.getInstance(KeyStore.getDefaultType());
+      store.load(null, null);
+      store.setKeyEntry("client", key, new char[0], chain);
+      KeyManagerFactory keys = KeyManagerFactory.getInstance(KeyManagerFactory.getDefaultAlgorithm());
+      keys.init(store, new char[0]);
+      return keys.getKeyManagers();
     }
   }`;
 }
