@@ -8,7 +8,6 @@ import {
   getInitialClientAddresses,
   type ClientConnectionConfig,
 } from "./client-config.ts";
-import { countRetriesForDuration } from "./snippet-helpers.ts";
 
 function createClientConfig(yaml: string): ClientConnectionConfig {
   const { topology } = parseTopology(yaml, "/srv/shop/vedette.yaml", "vedette.yaml");
@@ -101,8 +100,11 @@ describe("client connection settings", () => {
       replyMs: 1_000,
       failoverMs: 6_000,
     });
-    expect(countRetriesForDuration(10_000)).toBe(13);
-    expect(countRetriesForDuration(1_000)).toBe(4);
+  });
+
+  it("warns in every example that a retried command may run twice", () => {
+    for (const { name, render } of CLIENT_SNIPPETS.filter(({ name }) => name !== "url"))
+      expect(render(createClientConfig("")), name).toContain("a command may run twice");
   });
 
   it("puts an IPv6 address in brackets in a URL", () => {

@@ -20,7 +20,7 @@ export const CLIENT_SNIPPETS: readonly ClientSnippet[] = [
   { name: "ioredis", description: "Node.js, ioredis 5 or 6", language: "js", render: renderIoredisSnippet },
   {
     name: "node-redis",
-    description: "Node.js, redis 5 or 6",
+    description: "Node.js, redis 6",
     language: "js",
     render: renderNodeRedisSnippet,
   },
@@ -33,11 +33,16 @@ export const CLIENT_SNIPPETS: readonly ClientSnippet[] = [
   { name: "jedis", description: "Java, Jedis 7.2 or later", language: "java", render: renderJedisSnippet },
   {
     name: "lettuce",
-    description: "Java, Lettuce 6.2 or later",
+    description: "Java, Lettuce 7",
     language: "java",
     render: renderLettuceSnippet,
   },
-  { name: "go-redis", description: "Go, go-redis 9", language: "go", render: renderGoRedisSnippet },
+  {
+    name: "go-redis",
+    description: "Go, go-redis 9.18 or later",
+    language: "go",
+    render: renderGoRedisSnippet,
+  },
   { name: "cli", description: "redis-cli in a shell", language: "sh", render: renderRedisCliSnippet },
   { name: "url", description: "addresses as URLs", language: "sh", render: renderUrlSnippet },
 ];
