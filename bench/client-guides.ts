@@ -1,140 +1,126 @@
-import { systemClock } from "../src/base/clock.ts";
-import { connect } from "../src/redis/connection.ts";
-import { ExampleClient, getRedisPyVersion } from "../test/support/example-client.ts";
+import type { Topology } from "../src/config/topology.ts";
 import {
-  adaptExampleToCluster,
-  renderGuideDriver,
-  readGuideExamples as codes,
-  RUNNABLE_GUIDES,
-  type RunnableGuide,
-} from "../test/support/client-guides.ts";
-import { createMeasurement, type Measurement } from "./measurement.ts";
+  installClientLibraries,
+  WRITE_INTERVAL_MS,
+  type LibraryInstallation,
+} from "../test/support/client-examples/client-libraries.ts";
+import {
+  CLIENT_FAULTS,
+  runFailoverTrial,
+  type ClientFault,
+  type ClientOutcome,
+  type TrialCluster,
+} from "../test/support/client-examples/failover-trial.ts";
+import { ExampleClient } from "../test/support/example-client.ts";
+import { createMeasurement, median, type Measurement } from "./measurement.ts";
 import { ManagedCluster } from "./managed-cluster.ts";
 import type { BenchContext } from "./cleanup-stack.ts";
 
-const FAULTS = ["kill", "hang", "switchover"] as const;
-type Fault = (typeof FAULTS)[number];
+const BASELINE = "minimal";
 
-/**
- * The write interval of each client, in ms. redis-cli starts a process per write, so a shorter interval would
- * only measure process startup.
- */
-const WRITE_INTERVAL_MS: Record<RunnableGuide, number> = {
-  ioredis: 5,
-  "node-redis": 5,
-  "redis-py": 5,
-  cli: 100,
+/** How much longer than the minimal client's write gap an example's gap may be, in ms. */
+const ALLOWED_DELAY_MS: Record<ClientFault, number> = {
+  switchover: 1_000,
+  crash: 1_000,
+  "frozen master": 3_000,
+  "frozen master and first Sentinel": 3_000,
 };
-const RECOVERY_TIMEOUT_MS = 30_000;
-const WARM_UP_MS = 1_500;
-const AUDIT_BATCH_SIZE = 500;
 
-interface ClientOutcome {
-  gapMs: number;
-  errors: number;
-  lost: number;
-}
+type TrialOutcomes = Map<string, ClientOutcome>;
 
 /**
- * Runs the client examples from docs/guides/clients.md concurrently through the same failover, and measures write
- * gaps, errors and lost writes.
+ * Runs the examples of `connect-info` and a minimal client through the same failovers, and measures write gaps,
+ * errors and lost writes.
  */
 export async function benchClientGuides(bench: BenchContext): Promise<Measurement[]> {
-  const names = RUNNABLE_GUIDES.filter((guide) => guide !== "redis-py" || getRedisPyVersion() !== null);
+  const installation = await installClientLibraries(bench.cleanup.createTempDir());
+  for (const [name, reason] of installation.skipped) bench.log(`skipped ${name}: ${reason}`);
   const measurements: Measurement[] = [];
-  for (const fault of FAULTS) {
-    const runs: ClientOutcome[][] = [];
-    for (let run = 0; run < bench.runs; run++) {
-      const outcomes = await measureFault(bench, names, fault);
+  for (const fault of CLIENT_FAULTS) {
+    const runs: TrialOutcomes[] = [];
+    for (let run = 1; run <= bench.runs; run++) {
+      const outcomes = await measureFault(bench, installation, fault);
       runs.push(outcomes);
       bench.log(
-        `${fault} ${run + 1}: ${names.map((name, index) => formatOutcome(name, outcomes[index])).join(" | ")}`,
+        `${fault} ${run}: ${[...outcomes].map(([name, { gapMs }]) => `${name} ${Math.round(gapMs)} ms`).join(", ")}`,
       );
+      for (const [name, { hasRecovered, errors }] of outcomes) {
+        if (errors.length > 0) bench.log(`  ${name}: ${errors.length} errors, such as: ${errors[0]}`);
+        if (!hasRecovered) bench.reportFailure(`${name} did not resume writing after a ${fault}`);
+      }
     }
-    for (const [index, name] of names.entries()) {
-      const getSamples = (field: keyof ClientOutcome) =>
-        runs.map((outcomes) => outcomes[index]?.[field] ?? NaN);
-      measurements.push(
-        createMeasurement("client-guides", `${name}, ${fault}: longest write gap`, "ms", getSamples("gapMs")),
-        createMeasurement(
-          "client-guides",
-          `${name}, ${fault}: failed writes`,
-          "writes",
-          getSamples("errors"),
-        ),
-        createMeasurement(
-          "client-guides",
-          `${name}, ${fault}: acknowledged writes lost`,
-          "writes",
-          getSamples("lost"),
-        ),
-      );
-    }
+    for (const { name } of installation.libraries) measurements.push(...summarizeRuns(name, fault, runs));
   }
   return measurements;
 }
 
+function summarizeRuns(name: string, fault: ClientFault, runs: readonly TrialOutcomes[]): Measurement[] {
+  const listOutcomes = (client: string) => runs.flatMap((outcomes) => outcomes.get(client) ?? []);
+  const listGaps = (client: string) => listOutcomes(client).map(({ gapMs }) => gapMs);
+  const sumWrites = (label: string, count: (outcome: ClientOutcome) => number) =>
+    createMeasurement("client-guides", `${name}, ${fault}: ${label} in all runs`, "writes", [
+      listOutcomes(name).reduce((sum, outcome) => sum + count(outcome), 0),
+    ]);
+  return [
+    createMeasurement("client-guides", `${name}, ${fault}: longest write gap`, "ms", listGaps(name), {
+      baseline: { label: "minimal client", samples: listGaps(BASELINE) },
+      targets: [
+        { field: "value", bound: "most", value: median(listGaps(BASELINE)) + ALLOWED_DELAY_MS[fault] },
+      ],
+    }),
+    sumWrites("failed", ({ errors }) => errors.length),
+    sumWrites("lost", ({ lost }) => lost),
+  ];
+}
+
 async function measureFault(
   bench: BenchContext,
-  names: readonly RunnableGuide[],
-  fault: Fault,
-): Promise<ClientOutcome[]> {
-  const cluster = await ManagedCluster.create(bench.cleanup);
-  await cluster.timeCommand("up");
-  const { name, sentinel, redis } = cluster.topology;
-  const ports = sentinel.nodes.map(({ port }) => port);
-  const clients = names.map((guide) =>
-    ExampleClient.start(
-      guide,
-      `${adaptExampleToCluster(codes().get(guide) ?? "", name, ports)}\n${renderGuideDriver(guide, `${guide}:`, WRITE_INTERVAL_MS[guide])}`,
-    ),
-  );
-  const stopClients = bench.cleanup.defer(() =>
-    Promise.all(clients.map((client) => client.stop())).then(() => {}),
-  );
+  installation: LibraryInstallation,
+  fault: ClientFault,
+): Promise<TrialOutcomes> {
+  const cleanup = bench.cleanup.createChild();
   try {
-    await Promise.all(clients.map((client) => client.waitForWrites(5)));
-    // allow-sleep: the warm-up before the fault is a fixed period, not a condition
-    await systemClock.sleep(WARM_UP_MS);
-    const oldMasterPort = cluster.masterPort;
-    for (const client of clients) client.resetStats();
-    if (fault === "switchover") await cluster.timeCommand("switchover", "--yes");
-    else await cluster.injectFault(redis.nodes[0].id, fault);
-    await cluster.waitForNewMaster(oldMasterPort, RECOVERY_TIMEOUT_MS);
-    await Promise.all(clients.map((client) => client.waitForWrites(5, RECOVERY_TIMEOUT_MS)));
-    return await auditWrites(clients, await cluster.queryMasterPort());
+    const cluster = await ManagedCluster.create(cleanup);
+    await cluster.runCommand("up");
+    const baseline = ExampleClient.start("ioredis", renderMinimalClient(cluster.topology), {
+      name: BASELINE,
+    });
+    cleanup.defer(() => baseline.stop());
+    await baseline.waitForWrites(5);
+    const target: TrialCluster = {
+      ctx: cluster.createContext(),
+      runCommand: (...args) => cluster.runCommand(...args),
+      injectFault: (node, kind) => cluster.injectFault(node, kind),
+    };
+    return await runFailoverTrial(target, installation, fault, { baseline });
   } finally {
-    await stopClients();
-    await cluster.destroy();
+    await cleanup.dispose();
   }
 }
 
-async function auditWrites(clients: readonly ExampleClient[], port: number): Promise<ClientOutcome[]> {
-  const outcomes = clients.map((client) => ({
-    gapMs: client.getLongestGapMs(),
-    errors: client.errors.length,
-  }));
-  const keys = clients.map(({ name, acknowledged }) => acknowledged.map((index) => `${name}:${index}`));
-  const lost = await Promise.all(keys.map((clientKeys) => countMissingKeys(port, clientKeys)));
-  return outcomes.map((outcome, index) => ({ ...outcome, lost: lost[index] ?? NaN }));
-}
+/**
+ * Returns a client that polls every Sentinel, and moves as soon as one names a master that the client has not used
+ * yet. It waits for no timeout, so its write gap is the duration of the failover.
+ */
+function renderMinimalClient({ name, sentinel }: Topology): string {
+  return `import { setTimeout as sleep } from "node:timers/promises";
+import { Redis } from "ioredis";
 
-async function countMissingKeys(port: number, keys: readonly string[]): Promise<number> {
-  const redis = await connect({ host: "127.0.0.1", port, timeoutMs: 10_000 });
-  try {
-    let lost = 0;
-    for (let offset = 0; offset < keys.length; offset += AUDIT_BATCH_SIZE) {
-      const values = await redis.call("MGET", ...keys.slice(offset, offset + AUDIT_BATCH_SIZE));
-      if (!Array.isArray(values)) throw new Error(`unexpected reply to MGET: ${String(values)}`);
-      lost += values.filter((value) => value === null).length;
-    }
-    return lost;
-  } finally {
-    redis.close();
+const open = (port) =>
+  new Redis(Number(port), "127.0.0.1", { enableReadyCheck: false, retryStrategy: () => 20 }).on("error", () => {});
+const seen = new Set();
+let master, next = 0;
+${JSON.stringify(sentinel.nodes.map(({ port }) => port))}.map(open).forEach(async (sentinel) => {
+  for (;; await sleep(20)) {
+    const [, port] = await sentinel.call("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "${name}");
+    if (seen.has(port)) continue;
+    seen.add(port);
+    master?.disconnect();
+    master = open(port);
   }
-}
-
-function formatOutcome(name: RunnableGuide, outcome: ClientOutcome | undefined): string {
-  const { gapMs = NaN, errors, lost } = outcome ?? {};
-  return `${name} gap ${Math.round(gapMs)} ms, errors ${errors}, lost ${lost}`;
+});
+setInterval(() => {
+  const at = next++;
+  master?.set("${BASELINE}:" + at, at).then(() => console.log("ok", at), () => {});
+}, ${WRITE_INTERVAL_MS});`;
 }

@@ -7,6 +7,8 @@ import { pollUntil } from "../../src/base/clock.ts";
 import type { RunnableGuide } from "./client-guides.ts";
 import { WaitTimeoutError } from "./wait-timeout.ts";
 
+export type CommandLine = readonly [program: string, ...args: string[]];
+
 /** Debian's Python, which the apt packages are installed for. Another Python may come first on the PATH. */
 const PYTHON = "/usr/bin/python3";
 
@@ -64,9 +66,19 @@ export class ExampleClient {
     const dir = mkdtempSync(resolve("node_modules/.cache/client-"));
     const [interpreterPath, file] = selectInterpreter(guide);
     writeFileSync(join(dir, file), code);
-    const env = { PATH: process.env["PATH"] ?? "", ...options.env };
-    const child = spawn(interpreterPath, [join(dir, file)], { env, stdio: ["ignore", "pipe", "pipe"] });
-    return new ExampleClient(options.name ?? guide, child, dir);
+    return ExampleClient.spawn(options.name ?? guide, [interpreterPath, file], dir, options.env);
+  }
+
+  /** Starts a program in `dir`, with only PATH and `variables` in its environment. `stop` deletes `dir`. */
+  static spawn(
+    name: string,
+    [program, ...args]: CommandLine,
+    dir: string,
+    variables: Record<string, string> = {},
+  ): ExampleClient {
+    const env = { PATH: process.env["PATH"] ?? "", ...variables };
+    const child = spawn(program, args, { cwd: dir, env, stdio: ["ignore", "pipe", "pipe"] });
+    return new ExampleClient(name, child, dir);
   }
 
   /** Resets the recorded write gaps and errors. */
