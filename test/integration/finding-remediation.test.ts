@@ -196,7 +196,9 @@ describe("recommended actions of findings", () => {
     );
     openClients(20);
     const finding = await waitForFinding(cluster, "CLIENT_LIMIT_REACHED", node.id);
-    expect(finding.action).toMatch(/^close unneeded client connections, or raise redis\.config\.maxclients/);
+    expect(finding.action).toMatch(
+      /^close unneeded client connections; to allow more, raise redis\.config\.maxclients/,
+    );
     for (const client of clients) client.destroy();
     await pollUntil(
       async () => (await collectFindings(cluster)).every(({ code }) => code !== "CLIENT_LIMIT_REACHED"),

@@ -1,5 +1,6 @@
 /** @module-tag extended */
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import type { StatusJson } from "../../src/cluster/status-json.ts";
 import { identifyProxyBackend, listRunningProxyAddresses } from "../../src/engine/proxy-probe.ts";
 import { LoopbackHosts } from "../support/loopback-hosts.ts";
 
@@ -32,6 +33,15 @@ describe("the proxies of plain hosts", () => {
     const before = await getCommonBackend();
     await runOk("switchover", "--yes");
     await expect.poll(getCommonBackend, { timeout: 10_000 }).not.toBe(before);
+  });
+
+  it("are all probed by status", async () => {
+    const { writes } = JSON.parse((await hosts.run("a", "status", "--json")).out) as StatusJson;
+    expect(writes.endpoints.filter(({ kind }) => kind === "proxy").map(({ ok }) => ok)).toEqual([
+      true,
+      true,
+      true,
+    ]);
   });
 
   it("restart one at a time when the certificates are renewed", async () => {

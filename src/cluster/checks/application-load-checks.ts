@@ -123,5 +123,5 @@ function getMaxClientsHint(topology: Topology, id: NodeId): Advice {
     kind === "redis"
       ? [setting("redis.config.maxclients"), APPLY_CONFIG]
       : [setting("sentinel.config.maxclients"), vedette`restart ${id}`];
-  return advise`close unneeded client connections, or raise ${limit} in ${CONFIG_FILE} and run ${applyCommand}`;
+  return advise`close unneeded client connections; to allow more, raise ${limit} in ${CONFIG_FILE} and run ${applyCommand} while some connection slots are free`;
 }

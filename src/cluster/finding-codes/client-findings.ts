@@ -10,7 +10,7 @@ export const CLIENT_FINDINGS = {
     meaning:
       "A node or Sentinel has reached `maxclients` and rejects new connections, including those of replicas and Sentinels that reconnect.",
     action:
-      "Close unneeded connections. Alternatively, raise `redis.config.maxclients` and run `vedette up`. For a Sentinel, raise `sentinel.config.maxclients` and run `vedette restart NODE`.",
+      "Close unneeded connections, so that Vedette can connect. To allow more, then raise `redis.config.maxclients` and run `vedette up`. For a Sentinel, raise `sentinel.config.maxclients` and run `vedette restart NODE`.",
   },
   CLIENT_LIMIT_NEAR: {
     rank: 250,

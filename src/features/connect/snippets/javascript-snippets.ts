@@ -126,6 +126,11 @@ async function withRetry(command) {
       await sleep(100);
     }
   }
+}
+
+// Lets the process exit. Call it after the last command has finished.
+function close() {
+  for (const client of [master, ...sentinels]) if (client?.isOpen) client.destroy();
 }`;
 }
 

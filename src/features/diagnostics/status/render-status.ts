@@ -1,4 +1,6 @@
 import prettyBytes from "pretty-bytes";
+import { formatAdvice } from "../../../base/program-name.ts";
+import { advise, vedette } from "../../../base/remedy.ts";
 import { areEndpointsAvailable, listEndpointProblems } from "../../../cluster/endpoint-availability.ts";
 import { formatBytes } from "../../../base/units.ts";
 import { formatList, formatNodeOrAddress } from "../../../cluster/cluster-view.ts";
@@ -92,7 +94,10 @@ function renderAvailability(
     const affected = names.filter((name) => availability[name].reason === reason);
     return `${formatList(affected)}: ${reason}`;
   });
-  const reasonLines = [...listEndpointProblems(endpoints), ...explanations]
+  const endpointProblems = listEndpointProblems(endpoints);
+  if (endpointProblems.length > 0)
+    endpointProblems.push(formatAdvice(advise`if no finding below explains this, run ${vedette`doctor`}`));
+  const reasonLines = [...endpointProblems, ...explanations]
     .flatMap((text) => wrapText(text, TERMINAL_WIDTH - 2))
     .map((line) => `  ${line}`);
   return [`${colors.bold(cluster)}  ${names.map(formatLabel).join(", ")}`, ...reasonLines];
