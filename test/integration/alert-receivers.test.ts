@@ -14,13 +14,15 @@ describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus", "alertmanag
   () => {
     const dir = mkdtempSync(join(tmpdir(), "vedette-receivers-"));
     writeFileSync(join(dir, "key"), `${SECRET}\n`, { mode: 0o600 });
+    writeFileSync(join(dir, "empty"), "");
     afterAll(() => rmSync(dir, { recursive: true }));
 
     it.each([
       ["an unknown field", "{ routing_key_file: key, sevrity: info }", "field sevrity not found"],
       ["no key", "{ severity: info }", "missing service or routing key"],
       ["its key in place of a path", `{ routing_key_file: ${SECRET} }`, "cannot be read"],
-      ["an empty key file", "{ routing_key_file: /dev/null }", "empty file"],
+      ["an empty key file", "{ routing_key_file: empty }", "empty file"],
+      ["a device as its key file", "{ routing_key_file: /dev/zero }", "regular file"],
       [
         "a token in its URL",
         `{ routing_key_file: key, url: "https://example.com/?${SECRET}" }`,

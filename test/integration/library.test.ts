@@ -20,7 +20,7 @@ import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { pollUntil } from "../../src/base/clock.ts";
 import { openCluster, startCluster, UsageError, type RunningCluster } from "../../src/index.ts";
 import { readGuideExamples } from "../support/client-guides.ts";
-import { itExtended } from "../support/extended-tests.ts";
+import { EXTENDED } from "../support/extended-tests.ts";
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
 
@@ -175,28 +175,32 @@ describe("the installed package", () => {
     expect(stdout).toBe(expected);
   });
 
-  itExtended("type-checks user code against the declarations that `npm pack` generates", async () => {
-    const tsc = (...args: string[]) =>
-      promisify(execFile)(process.execPath, [join(root, "node_modules/typescript/bin/tsc"), ...args], {
-        cwd: project,
+  it(
+    "type-checks user code against the declarations that `npm pack` generates",
+    { ...EXTENDED, timeout: 900_000 },
+    async () => {
+      const tsc = (...args: string[]) =>
+        promisify(execFile)(process.execPath, [join(root, "node_modules/typescript/bin/tsc"), ...args], {
+          cwd: project,
+        });
+      const types = join(project, "node_modules/vedette/dist/types");
+      await tsc("-p", join(root, "tsconfig.types.json"), "--outDir", types);
+      const typeCheck = (code: string) => {
+        const sourceFile = join(project, "user.mts");
+        writeFileSync(
+          sourceFile,
+          `import { startCluster } from "vedette";\nconst it = await startCluster();\n${code}\n`,
+        );
+        const compilerFlags = ["--module", "nodenext", "--target", "es2023", "--strict", "--skipLibCheck"];
+        const nodeTypeFlags = ["--typeRoots", join(root, "node_modules/@types"), "--types", "node"];
+        return tsc("--noEmit", ...compilerFlags, ...nodeTypeFlags, sourceFile);
+      };
+      await typeCheck("(await it.status()).nodes.map(({ port }) => port.toFixed());");
+      await expect(typeCheck("it.nonsense();")).rejects.toMatchObject({
+        stdout: expect.stringContaining("TS2339"),
       });
-    const types = join(project, "node_modules/vedette/dist/types");
-    await tsc("-p", join(root, "tsconfig.types.json"), "--outDir", types);
-    const typeCheck = (code: string) => {
-      const sourceFile = join(project, "user.mts");
-      writeFileSync(
-        sourceFile,
-        `import { startCluster } from "vedette";\nconst it = await startCluster();\n${code}\n`,
-      );
-      const compilerFlags = ["--module", "nodenext", "--target", "es2023", "--strict", "--skipLibCheck"];
-      const nodeTypeFlags = ["--typeRoots", join(root, "node_modules/@types"), "--types", "node"];
-      return tsc("--noEmit", ...compilerFlags, ...nodeTypeFlags, sourceFile);
-    };
-    await typeCheck("(await it.status()).nodes.map(({ port }) => port.toFixed());");
-    await expect(typeCheck("it.nonsense();")).rejects.toMatchObject({
-      stdout: expect.stringContaining("TS2339"),
-    });
-  });
+    },
+  );
 
   it("cleans up all processes, including the supervisor, when the calling process is killed with SIGKILL", async () => {
     const dir = mkdtempSync(join(project, "clusters-"));

@@ -97,7 +97,7 @@ describe.runIf(CAN_BUILD)("the release artifacts", () => {
       env: { ...process.env, RELEASE_NODE: process.execPath },
     });
     release = join(checkout, "release");
-  });
+  }, 900_000); // the compiler shares the cores with the other tests
   afterAll(() => rmSync(dir, { recursive: true, force: true }));
 
   it("lists a correct checksum for every artifact", async () => {
