@@ -1,5 +1,6 @@
 import { randomUUID } from "node:crypto";
 import { setMaxListeners } from "node:events";
+import { stretchTimeout } from "../../base/cpu-starvation.ts";
 import { queryNodeBatch } from "../../cluster/batch-query.ts";
 import { formatNodeOrAddress } from "../../cluster/cluster-view.ts";
 import type { Address } from "../../cluster/snapshot.ts";
@@ -11,7 +12,7 @@ import {
   getSentinelMajority,
   type SentinelNode,
 } from "../../config/topology.ts";
-import type { Context } from "../../engine/context.ts";
+import { SLOW_QUERY_TIMEOUT_MS, type Context } from "../../engine/context.ts";
 import { getProxyWriteAddress } from "../../engine/proxy-probe.ts";
 import type { ConnectionCredentials } from "../../redis/access.ts";
 import { ConnectionPool } from "../../redis/connection-pool.ts";
@@ -249,7 +250,10 @@ export class MasterAddressPoller {
 
   private async poll(sentinel: SentinelNode): Promise<void> {
     const { access, clock, topology } = this.ctx;
-    const options = { access, clock, timeoutMs: QUERY_TIMEOUT_MS, pool: this.pool };
+    // The first queries include TLS handshakes. On a busy host, repeating those would cause the next timeout.
+    const timeoutMs =
+      this.reportedMasters.size === 0 ? stretchTimeout(SLOW_QUERY_TIMEOUT_MS) : QUERY_TIMEOUT_MS;
+    const options = { access, clock, timeoutMs, pool: this.pool };
     const result = await queryNodeBatch(
       sentinel,
       [["SENTINEL", "GET-MASTER-ADDR-BY-NAME", topology.name]],
