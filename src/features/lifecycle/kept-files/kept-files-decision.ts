@@ -87,5 +87,7 @@ function compareWithPromotion(kept: KeptSet, promotion: PromotionOrigin): Compar
   if (kept.isPreserved) return "not-newer";
   // A replica that receives data can still lag by any amount, so times say nothing about the history that it was following.
   if (kept.historyId === promotion.previousId) return "unknown";
+  // It received nothing from a later history. The step that ended its own history is compared separately.
+  if (kept.cleanStopRole === "replica" && kept.historyId !== null) return "not-newer";
   return kept.lastWriteAt <= promotion.receivedAt - LAST_WRITE_TOLERANCE_MS ? "not-newer" : "unknown";
 }

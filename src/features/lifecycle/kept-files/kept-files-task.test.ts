@@ -266,6 +266,13 @@ describe("after a clean stop of the replica", () => {
     },
   );
 
+  it("deletes the files if a promotion follows a clean restart of the cluster at once", async () => {
+    const { write, check } = setUpStoppedReplica("current clean-master");
+    write(MASTER, "history", RESTARTED.replace("now", "restarted"));
+    write(REPLICA, "history", "2 replica restarted\n2 master now restarted 51 0\n");
+    expect(await check()).toEqual(DELETED);
+  });
+
   it("keeps the files if the master crashed before its last clean restart", async () => {
     const { write, check } = setUpStoppedReplica("current crash");
     write(MASTER, "history", `${RESTARTED}3 start\n3 master later 0 -1 0\n`);
