@@ -34,7 +34,7 @@ it("reuses a result until the next probe is due, and runs one probe at a time", 
 });
 
 it("discards a result that is old, is about another master, or precedes an outage", async () => {
-  expect((await setUpWatcher()).pollAt(10_000)).toEqual([]);
+  expect((await setUpWatcher()).pollAt(15_000)).toEqual([]);
   expect((await setUpWatcher()).pollAt(1, createAcceptedWrites("b", 1))).toEqual([]);
   const { pollAt } = await setUpWatcher();
   pollAt(1, createFailedWrites("a", "down"));

@@ -7,9 +7,9 @@ import type { ObservingContext } from "./context.ts";
 import { probeEndpoints } from "./probe-availability.ts";
 
 /** New connections cost far more CPU time than a write on an open one. */
-export const ENDPOINT_INTERVAL_MS = 2_000;
+export const ENDPOINT_INTERVAL_MS = 5_000;
 /** The age (ms) at which a result no longer counts. */
-const MAX_RESULT_AGE_MS = 10_000;
+const MAX_RESULT_AGE_MS = 15_000;
 
 /** Probes the clients' addresses in the background, so that a hung one never delays the answer about the master. */
 export class EndpointWatcher {
