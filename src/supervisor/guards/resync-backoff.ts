@@ -10,19 +10,32 @@ const MAX_REPLICAS = "repl-diskless-sync-max-replicas";
 const BACKOFF_DELAY = "19";
 
 /**
+ * Lists the replicas whose sync has failed on their own full disk. One stays listed until it has synced or exited, because
+ * neither a timeout nor a later log message shows that its disk has space.
+ */
+export function listFullReplicas({ nodes }: Snapshot, previous: readonly NodeId[]): NodeId[] {
+  return nodes.flatMap(({ node, state, role, link, logErrors: { link: error } }) => {
+    const mayNeedSync = state === "unreachable" || (role === "replica" && link !== "up");
+    const isFull = previous.includes(node) || (error?.cause === "full disk" && error.isFromMaster !== true);
+    return mayNeedSync && isFull ? node : [];
+  });
+}
+
+/**
  * Returns the master if it should delay full resyncs, or null. The delay applies to all replicas, so every one that
  * waits for a sync must have failed because its own disk is full.
  */
-export function findMasterToDelay({ master, nodes, operation }: Snapshot): NodeId | null {
+export function findMasterToDelay(
+  { master, nodes, operation }: Snapshot,
+  full: readonly NodeId[],
+): NodeId | null {
   const unsynced = nodes.filter(({ role, link }) => role === "replica" && link !== "up");
-  const areDisksFull = unsynced.every(
-    ({ logErrors: { link } }) => link?.cause === "full disk" && link.isFromMaster !== true,
-  );
+  const areDisksFull = unsynced.every(({ node }) => full.includes(node));
   const areWritesWaiting = nodes.some(
     ({ minReplicas }) => minReplicas !== null && minReplicas.good < minReplicas.toWrite,
   );
   if (areWritesWaiting || getActiveOperation(operation) !== null) return null;
-  return unsynced.length > 0 && areDisksFull ? (master?.node ?? null) : null;
+  return full.length > 0 && areDisksFull ? (master?.node ?? null) : null;
 }
 
 /**
@@ -34,12 +47,14 @@ export class ResyncBackoff implements SupervisorTask {
   readonly timeoutMs = 30_000;
   /** The run IDs of the servers that are known not to have the delay. */
   private readonly undelayed = new Map<NodeId, string | null>();
+  private full: NodeId[] = [];
 
   constructor(private readonly ctx: ObservingContext) {}
 
   async run(snapshot: Snapshot): Promise<void> {
-    if (snapshot.pause !== null) return;
-    const delayed = findMasterToDelay(snapshot);
+    if (snapshot.pause !== null || snapshot.master === null) return;
+    this.full = listFullReplicas(snapshot, this.full);
+    const delayed = findMasterToDelay(snapshot, this.full);
     const runIds = new Map(
       snapshot.nodes.filter(({ state }) => state === "up").map(({ node, runId }) => [node, runId]),
     );
