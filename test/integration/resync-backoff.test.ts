@@ -1,7 +1,7 @@
 /** @module-tag extended */
-import { execFileSync, spawnSync } from "node:child_process";
+import { execFileSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
-import { rmSync } from "node:fs";
+import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { expect, it, onTestFinished } from "vitest";
@@ -29,7 +29,7 @@ it("slows down the resyncs of a replica with a full disk, names the cause, and r
   await expect.poll(() => cluster.call(replica, "EXISTS", "bulk"), { timeout: 20_000 }).toBe(1);
 
   const filler = join(dataDir, "filler");
-  spawnSync("dd", ["if=/dev/zero", `of=${filler}`, "bs=64k"]);
+  expect(() => writeFileSync(filler, Buffer.alloc(16 * 1024 * 1024))).toThrow("ENOSPC");
   await cluster.call(replica, "REPLICAOF", "NO", "ONE");
   await cluster.call(replica, "REPLICAOF", "127.0.0.1", String(cluster.topology.redis.nodes[0].port));
   await expect.poll(readSettings, { timeout: 30_000 }).not.toEqual(configured);
