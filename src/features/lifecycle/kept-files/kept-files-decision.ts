@@ -83,6 +83,8 @@ function compareWithPromotion(kept: KeptSet, promotion: PromotionOrigin): Compar
   // A master's offset also grows without writes, so a higher one does not prove a loss.
   if (kept.position?.replId === promotion.previousId)
     return kept.position.offset < promotion.firstOffset ? "contained" : "unknown";
+  // Its RDB file shows that it followed another history, even if it stopped before it had recorded that.
+  if (kept.cleanStopRole === "replica" && kept.position !== null) return "not-newer";
   // `vedette lost-writes` has its own links to a replaced master's AOF, and looks there for the unreplicated writes.
   if (kept.isPreserved) return "not-newer";
   // A replica that receives data can still lag by any amount, so times say nothing about the history that it was following.

@@ -247,6 +247,13 @@ describe("after a clean stop of the replica", () => {
     expect(await check()).toEqual(expected);
   });
 
+  it("deletes an RDB file of the new history although the node has recorded only the old one", async () => {
+    const { write, check } = setUpCluster();
+    write(REPLICA, "1/description", "current clean-replica 0 old no now 60 - dump.rdb\n");
+    write(MASTER, "history", "1 replica old\n1 master now old 51 300\n");
+    expect(await check()).toEqual(DELETED);
+  });
+
   it("keeps its AOF after a promotion if it saved no RDB file", async () => {
     const { write, check } = setUpCluster();
     write(REPLICA, "1/description", "current clean-replica 0 old no - - 4 appendonly.aof.1.incr.aof\ndata");
