@@ -413,12 +413,12 @@ describe.skipIf(shouldSkip)("default alert rules (promtool)", () => {
       'vedette_max_clients{job="vedette", instance="supervisor", node="a"}': "1000x80",
     });
     expectFiring(withSupervisorLimit(790), "8m", "RedisClientsHigh", []);
-    expectFiring(withSupervisorLimit(810), "8m", "RedisClientsHigh", [{ instance: "a" }]);
+    expectFiring(withSupervisorLimit(810), "8m", "RedisClientsHigh", [{ instance: "a", node: "a" }]);
     expectFiring(clients(790), "8m", "RedisClientsHigh", []);
-    expectFiring(clients(810), "8m", "RedisClientsHigh", [{ instance: "a" }]);
+    expectFiring(clients(810), "8m", "RedisClientsHigh", [{ instance: "a", node: "a" }]);
     const rejected = `redis_rejected_connections_total${a}`;
     expectFiring({ [rejected]: "7x80" }, "5m", "RedisClientsRejected", []);
-    expectFiring({ [rejected]: "7x16 9x80" }, "5m", "RedisClientsRejected", [{ instance: "a" }]);
+    expectFiring({ [rejected]: "7x16 9x80" }, "5m", "RedisClientsRejected", [{ instance: "a", node: "a" }]);
     expectFiring({ [rejected]: "7x16 9x80" }, "10m", "RedisClientsRejected", []);
   });
 
