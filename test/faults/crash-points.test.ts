@@ -8,6 +8,7 @@ import { SCENARIOS } from "./crash-points/scenarios.ts";
 import {
   hashText,
   printLine,
+  readPassedIds,
   readRunOptions,
   runTrial,
   runTrials,
@@ -56,12 +57,17 @@ it("keeps the data and recovers after each fault at each crash point", async () 
   const { server, seed } = options;
   // Each pass gives every point one fault, so a run that ends after the first pass has covered all points.
   const passes: Trial[][] = [];
+  const passedIds = readPassedIds(options.resultsDir);
   for (const scenario of scenarios) {
     const points = await listCrashPoints(scenario, options);
     printLine(`${scenario.name}: ${points.length} crash points`);
-    for (const [position, point] of points.entries())
-      for (const [pass, fault] of listFaults(scenario, position + seed).entries())
-        (passes[pass] ??= []).push(createCrashTrial({ scenario, crash: { fault, point }, server, seed }));
+    for (const [position, point] of points.entries()) {
+      const trials = listFaults(scenario, position + seed)
+        .map((fault) => createCrashTrial({ scenario, crash: { fault, point }, server, seed }))
+        // Earlier results fill the first passes, so a resumed run starts with the points that have none.
+        .toSorted((a, b) => Number(passedIds.has(b.id)) - Number(passedIds.has(a.id)));
+      for (const [pass, trial] of trials.entries()) (passes[pass] ??= []).push(trial);
+    }
   }
   // The hash mixes the operations.
   const ordered = passes.flatMap((trials) => trials.toSorted((a, b) => hashText(a.id) - hashText(b.id)));

@@ -105,8 +105,8 @@ export async function runTrials(trials: readonly Trial[], options: RunOptions): 
   );
   if (selected.length === 0)
     throw new Error("no trial is selected: check FAULTS_ONLY, FAULTS_SEED, FAULTS_SERVER and FAULTS_SHARD");
-  const earlier = new Map(readResults(resultsDir).map(({ id, outcome }) => [id, outcome]));
-  const pending = selected.filter(({ id }) => earlier.get(id) !== "passed");
+  const passedIds = readPassedIds(resultsDir);
+  const pending = selected.filter(({ id }) => !passedIds.has(id));
   const total = pending.length;
   printLine(
     `${total} trials to run, ${selected.length - total} passed earlier; to resume, repeat the command with FAULTS_RESULTS=${resultsDir}`,
@@ -157,6 +157,12 @@ export function readResults(resultsDir: string): TrialResult[] {
   const file = join(resultsDir, RESULTS_FILE);
   const lines = existsSync(file) ? readFileSync(file, "utf8").split("\n").slice(0, -1) : [];
   return lines.map((line) => JSON.parse(line) as TrialResult);
+}
+
+/** Returns the IDs of the trials whose latest result in a directory is a pass. */
+export function readPassedIds(resultsDir: string): Set<string> {
+  const latest = new Map(readResults(resultsDir).map(({ id, outcome }) => [id, outcome]));
+  return new Set([...latest.keys()].filter((id) => latest.get(id) === "passed"));
 }
 
 function formatResult({ id, outcome, violations, seconds, artifactDir }: TrialResult): string {
