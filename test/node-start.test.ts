@@ -1006,6 +1006,7 @@ describe("evidence that the AOF is current", () => {
     ["the record is missing", () => rmSync(getDataPath("vedette-aof-state"))],
     ["the record is damaged", () => writeState("\0\0\0\0")],
     ["the AOF was outdated", () => writeState("outdated 2\n")],
+    ["an outdated AOF was rewritten before a sync", () => writeState("outdated -\n")],
     [
       "the AOF was outdated at a clean stop",
       () => (writeState("outdated 2\n"), writeNodeFile(NODE, "clean-stop", "")),
@@ -1051,7 +1052,7 @@ describe("evidence that the AOF is current", () => {
     writeTempAof();
     setSentinelViews(...Array.from({ length: 3 }, () => ({ ...OTHER, epoch: 1 })));
     expect(await startNode(NODE)).toBe(REPLICA_ARGS);
-    expect(readState()).toBe("outdated 2\n");
+    expect(readState()).toBe("outdated -\n");
     expect(readdirSync(getDataPath("held/lost-writes"))).toContain("1.outdated");
     expect(readdirSync(getDataPath("held/unclean-stop/1"))).toEqual([
       "appendonly.aof.1.incr.aof",
@@ -1192,6 +1193,16 @@ describe("evidence that the AOF is current", () => {
       },
     );
 
+    it("leaves no record that a rewrite before its sync would turn into evidence for outdated files", async () => {
+      writeFileSync(getDataPath("vedette-aof-state"), "outdated 2\n");
+      const info = ["server_time_usec:7000000", "aof_enabled:1", "aof_rewrite_scheduled:1", "role:slave"];
+      writeFileSync(join(stubDataDir, `${MASTER_PORT}.watched`), `${info.join("\r\n")}\r\n`);
+      expect(await startNode(NODE)).toBe(REPLICA_ARGS);
+      const readLastSeen = () => readFileSync(join(paths.redis(NODE), "last-seen"), "utf8");
+      await expect.poll(readLastSeen, { timeout: 20_000 }).toContain(" 2 0 7 ");
+      expect(readState()).toBe("outdated -\n");
+    });
+
     it("does not reuse the number of a deleted set", async () => {
       writeKeptFile("set.9", "");
       expect(await startNode(NODE)).toBe(REPLICA_ARGS);
@@ -1221,7 +1232,7 @@ describe("evidence that the AOF is current", () => {
       expect(readFileSync(getKeptPath("1/description"), "utf8")).toContain(` ${OWN_ID} `);
       await expect
         .poll(() => readFileSync(getKeptPath("history"), "utf8"), { timeout: 20_000 })
-        .toBe(`9 start\n9 replica ${OWN_ID}\n1 start\n1 master ${OTHER_ID} 0 -1 0\n`);
+        .toBe(`9 start\n9 replica ${OWN_ID}\n1 start\n1 master ${OTHER_ID} 0 -1\n`);
     });
 
     it("erases its history if it cannot record a start", async () => {
@@ -1623,6 +1634,17 @@ describe("state files after a power failure", () => {
     setSentinelViews(SELF, SELF, SELF);
     expect(await startNode("redis-master")).toMatch(/^waits: cannot write the start records/);
     expect(readRedisConf("redis-master")).toBe(fullConfig);
+  });
+
+  it.each([
+    ["from the beginning", "true", true],
+    ["once the clean-stop file is deleted", '[ ! -e "$1/clean-stop" ]', false],
+  ])("does not start if a directory cannot be synced %s", async (_, condition, isMarkerKept) => {
+    writeStub("sync", `#!/bin/sh\nif [ -d "$1" ] && ${condition}; then exit 1; fi\n`);
+    writeNodeFile("redis-master", "clean-stop", "");
+    setSentinelViews(SELF, SELF, SELF);
+    expect(await startNode("redis-master")).toMatch(/^waits: cannot write the start records/);
+    expect(existsSync(join(paths.redis("redis-master"), "clean-stop"))).toBe(isMarkerKept);
   });
 
   it("waits if the records cannot be synced", async () => {

@@ -3,7 +3,7 @@
 #
 # watch_files observes the running server and keeps two records, which has_current_files evaluates at the next start:
 #   aof_state_file  "current BASE" or "outdated BASE", where BASE is the sequence number of the AOF's base file. It is
-#                   synced to disk, and moves with the data.
+#                   synced to disk, and moves with the data. A later rewrite ends "outdated BASE", but not "outdated -".
 #   last_seen_file  "BOOT_ID DATA_ID BASE AOF_BYTES SERVING_AT REPLICATION_ID ACTIVE_AT" of the last observation. The two
 #                   times (Unix seconds) say when the server last had its data loaded, and when it was last a master or a
 #                   replica in sync. The file is not synced. It stays outside the data directory, to detect files that were
@@ -184,13 +184,16 @@ record_observation() {
 
 # reset_evidence ROLE: replaces the evidence of the previous run before the server starts. A master's files define the
 # data from now on. A replica's AOF is outdated until it is rewritten after the sync; the empty base file that Redis
-# creates at its first start does not count as a rewrite. The caller must sync DATA_DIR.
+# creates at its first start does not count as a rewrite. A rewrite before the sync would not repair files that are
+# already outdated, so only an observation of the server in sync makes those current. The caller must sync DATA_DIR.
 reset_evidence() {
   read_manifest
   if [ -n "$aof_options" ]; then
     record_aof_state outdated "$aof_base"
   elif [ "$1" != replica ] && [ "$APPEND_ONLY" = yes ]; then
     record_aof_state current "$aof_base"
+  elif [ "$APPEND_ONLY" = yes ] && has_data && ! has_current_files; then
+    record_aof_state outdated -
   else
     record_aof_state outdated $((aof_base > 0 ? aof_base : 1))
   fi
@@ -271,9 +274,10 @@ observe_files() {
   case $1:$observed_state:$info in
     replica:current:*role:master*) rewrite_truncated_aof || [ -z "${last_rewrite_reply+set}" ] || observed_state=outdated ;;
   esac
-  if [ -n "$observed_state" ]; then
+  read -r recorded_line 2>/dev/null <"$aof_state_file" || recorded_line=''
+  if [ -n "$observed_state" ] && [ "$recorded_line" != "$observed_state -" ]; then
     record_aof_state "$observed_state" "$aof_base"
-    [ "$recorded_line" = "$observed_state $aof_base" ] || sync "$DATA_DIR" 2>/dev/null
+    [ "$recorded_line" = "$observed_state $aof_base" ] || sync "$DATA_DIR" 2>/dev/null || remove_files "$aof_state_file"
   fi
   case $info in *"${nl}loading:1"*) ;; *) serving_at=$server_time ;; esac
   case $info in *role:master* | *master_link_status:up*) active_at=$server_time ;; esac

@@ -64,9 +64,8 @@ erase_history() { true 2>/dev/null >"$history_file"; }
 
 # record_history: appends the replication ID in `info`, the server's reply to INFO, to the history if it has changed:
 #   START_NUMBER replica ID
-#   START_NUMBER master ID PREVIOUS_ID FIRST_OFFSET RECEIVED_AT
-# PREVIOUS_ID and FIRST_OFFSET are master_replid2 and second_repl_offset. RECEIVED_AT (Unix seconds) is the last time at which
-# the server is known to have received data from a master, or 0.
+#   START_NUMBER master ID PREVIOUS_ID FIRST_OFFSET
+# PREVIOUS_ID and FIRST_OFFSET are master_replid2 and second_repl_offset.
 record_history() {
   case $info in
     *"${nl}loading:1"* | *master_sync_in_progress:1*) return 0 ;;
@@ -74,22 +73,19 @@ record_history() {
     *master_link_status:up*) history_role=replica ;;
     *) return 0 ;;
   esac
-  history_id='' previous_id='' first_offset='' info_time='' silent_seconds=''
+  history_id='' previous_id='' first_offset=''
   for field in $info; do
     field=${field%?} # the carriage return
     case $field in
       master_replid:*) history_id=${field#*:} ;;
       master_replid2:*) previous_id=${field#*:} ;;
       second_repl_offset:*) first_offset=${field#*:} ;;
-      server_time_usec:*) field=${field#*:} && info_time=${field%??????} ;;
-      master_last_io_seconds_ago:*) silent_seconds=${field#*:} ;;
     esac
   done
-  if is_number "$info_time" && is_number "$silent_seconds"; then received_at=$((info_time - silent_seconds)); fi
   history_line="$start_number $history_role $history_id"
   [ -n "$history_id" ] && [ "$history_line" != "${last_history_line:-}" ] || return 0
   last_history_line=$history_line
-  [ "$history_role" = replica ] || history_line="$history_line $previous_id $first_offset ${received_at:-0}"
+  [ "$history_role" = replica ] || history_line="$history_line $previous_id $first_offset"
   printf '%s\n' "$history_line" 2>/dev/null >>"$history_file" || { last_history_line='' && erase_history; return; }
   ({ sync "$history_file" 2>/dev/null || erase_history; } &) # a busy disk must not delay the end of the fence
 }

@@ -32,9 +32,8 @@ record_boot() {
 }
 
 # sync_directories: makes renames and deletions durable before the server starts. A force or clean-stop file that
-# reappeared after a power failure would apply to the next start. Errors are ignored, because some file systems cannot
-# sync a directory.
-sync_directories() { sync "$node_dir" "$DATA_DIR" "${FORCE_FILE%/*}" "${clean_stop_file%/*}" 2>/dev/null; }
+# reappeared after a power failure would apply to the next start. Fails if that is not certain.
+sync_directories() { sync "$node_dir" "$DATA_DIR" "${FORCE_FILE%/*}" "${clean_stop_file%/*}"; }
 
 # has_known_sentinels: succeeds if a majority of the Sentinels have replied with an ID that this node recorded at its
 # last start. A Sentinel that has lost its state restarts with a new ID.

@@ -24,7 +24,7 @@ wait_with_reason() {
 }
 
 # wait_after_record_failure: reports that record_start failed, and sleeps before the next attempt.
-wait_after_record_failure() { wait_with_reason "cannot write the start records to $node_dir: is the disk full, or is the directory not writable?"; }
+wait_after_record_failure() { wait_with_reason "cannot write the start records to $node_dir: is the disk full or failing, or is the directory not writable?"; }
 
 # query_peer NAME HOST PORT: prints "NAME KEY_COUNT ROLE REPLICA_PRIORITY OFFSET REPLICATION_ID" for another Redis node.
 # Prints nothing if that node is unreachable or still loading.
@@ -209,19 +209,22 @@ can_start_as_master() {
 }
 
 # exec_redis ROLE "HOST PORT" EPOCH ARGS...: records the start, runs finish_start and watch_files in the background, and
-# replaces this shell with the server. ARGS are additional server options. Returns only if the start cannot be recorded.
+# replaces this shell with the server. ARGS are additional server options. Returns only if the start cannot be recorded,
+# and exits if that happens after the records of the last stop are gone.
 # Sets `server_pid` and `server_identity` for the background processes.
 exec_redis() {
   role=$1 master_address=$2 start_epoch=$3
   shift 3
-  { choose_data_file "$role" && record_start "$role" "$master_address" "$start_epoch"; } || { wait_after_record_failure; return; }
+  # The first sync finds a failing disk while the records of the last stop still exist.
+  { sync_directories && choose_data_file "$role" && record_start "$role" "$master_address" "$start_epoch"; } ||
+    { wait_after_record_failure; return; }
   # A master continues with its files, and needs the set only if it is demoted before the Sentinels confirm it.
   [ "$role" = replica ] || [ -e "$clean_stop_file" ] || keep_files || log_message "cannot keep its files in $kept_dir"
   record_loaded_files
   assign_data_id
   reset_evidence "$role"
   remove_files "$WAIT_FILE" "$FORCE_FILE" "$saved_stop_file" "$clean_stop_file" "$node_dir/bootstrap"
-  sync_directories
+  sync_directories || { wait_after_record_failure; exit 1; }
   mark_starting
   read_identity $$
   server_pid=$$ server_identity=$identity

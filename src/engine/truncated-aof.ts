@@ -1,4 +1,5 @@
 import { text } from "node:stream/consumers";
+import { stretchTimeout } from "../base/cpu-starvation.ts";
 import { pollUntil } from "../base/clock.ts";
 import { describeError, VedetteError } from "../base/errors.ts";
 import { advise, vedette } from "../base/remedy.ts";
@@ -63,8 +64,13 @@ export async function rewriteTruncatedAof(ctx: ObservingContext, id: NodeId): Pr
  */
 export async function prepareAofForPromotion(ctx: ObservingContext, id: NodeId): Promise<void> {
   const info = await withNodeConnection(ctx, id, (redis) => queryInfo(redis, "persistence"));
-  if (getPersistenceInfo(info).aofEnabled === false) return;
-  const options = { timeoutMs: REWRITE_START_TIMEOUT_MS, intervalMs: 1_000, clock: ctx.clock };
+  const { aofEnabled, aofRewrites } = getPersistenceInfo(info);
+  if (aofEnabled === false || (aofRewrites ?? 0) > 0) return;
+  const options = {
+    timeoutMs: stretchTimeout(REWRITE_START_TIMEOUT_MS),
+    intervalMs: 1_000,
+    clock: ctx.clock,
+  };
   if (await pollUntil(() => rewriteTruncatedAof(ctx, id), options)) return;
   throw new VedetteError(
     `promoting ${id}: its AOF may end with an incomplete command, and the rewrite that protects new writes has not started`,

@@ -15,8 +15,6 @@ export interface PromotionOrigin {
   previousId: string;
   /** The offset of the first byte of the previous history that the replica lacked. */
   firstOffset: number;
-  /** The last time at which it is known to have received data from its master (Unix ms), or 0. */
-  receivedAt: number;
 }
 
 /** A running master changed its ID, as it does when it creates or frees its backlog (syncCommand, replicationCron). */
@@ -28,7 +26,7 @@ interface RenameOrigin {
 /** Where the data came from with which a replication history began. */
 export type HistoryOrigin<Files = ServedFiles> = FilesOrigin<Files> | PromotionOrigin | RenameOrigin;
 
-const LINE_PATTERN = /^(\d) (?:start|replica (\w+)|master (\w+) (\w+) (-?\d+) (\d+))$/;
+const LINE_PATTERN = /^(\d) (?:start|replica (\w+)|master (\w+) (\w+) (-?\d+))$/;
 
 /**
  * Parses a node's history, as `record_history` in assets/lib/kept-files.sh writes it. Returns the origins of the histories
@@ -43,14 +41,13 @@ export function parseHistoryOrigins(text: string): Map<string, HistoryOrigin<str
   for (const [index, line] of lines.entries()) {
     const before = lines[index - 1];
     if (line?.master == null || before?.start !== line.start) continue;
-    const { id, previousId, firstOffset, receivedAt } = line.master;
+    const { id, previousId, firstOffset } = line.master;
     if (origins.has(id) || before.id === id) continue;
     if (before.id === null) {
       const isReplaced = lines.slice(index).some((later) => later?.start === line.start && later.id === null);
       const files = isReplaced ? null : `start.${line.start}`;
       origins.set(id, { kind: "files", previousId: lines[index - 2]?.id ?? null, files });
-    } else if (/[^0]/.test(previousId))
-      origins.set(id, { kind: "promotion", previousId, firstOffset, receivedAt });
+    } else if (/[^0]/.test(previousId)) origins.set(id, { kind: "promotion", previousId, firstOffset });
     else if (before.master !== null) origins.set(id, { kind: "rename", previousId: before.id });
   }
   return origins;
@@ -58,11 +55,8 @@ export function parseHistoryOrigins(text: string): Map<string, HistoryOrigin<str
 
 /** Returns null for a damaged line. `id` is null for the line of a start. */
 function parseLine(line: string) {
-  const [, start, replicaId, id, previousId = "", firstOffset, receivedAt] = LINE_PATTERN.exec(line) ?? [];
+  const [, start, replicaId, id, previousId = "", firstOffset] = LINE_PATTERN.exec(line) ?? [];
   if (start === undefined) return null;
-  const master =
-    id === undefined
-      ? null
-      : { id, previousId, firstOffset: Number(firstOffset), receivedAt: Number(receivedAt) * 1000 };
+  const master = id === undefined ? null : { id, previousId, firstOffset: Number(firstOffset) };
   return { start, id: replicaId ?? id ?? null, master };
 }

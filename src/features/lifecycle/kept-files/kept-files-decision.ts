@@ -1,7 +1,8 @@
-import { LAST_WRITE_TOLERANCE_MS } from "../../../cluster/data-choice.ts";
 import type { KeptFiles } from "../../../cluster/maintenance-status.ts";
 import { compareKeptFiles, type Comparison, type KeptSet, type ServedFiles } from "./compare-files.ts";
 import type { HistoryOrigin, PromotionOrigin } from "./history-origins.ts";
+
+type Origins = ReadonlyMap<string, HistoryOrigin>;
 
 /** Why a set of kept files must stay, or `delete`. */
 export type KeptSetDecision = Pick<KeptFiles, "verdict" | "master"> | "delete";
@@ -17,7 +18,7 @@ export type KeptSetDecision = Pick<KeptFiles, "verdict" | "master"> | "delete";
 export function decideAboutKeptSet(
   kept: KeptSet | null,
   masterId: string,
-  origins: ReadonlyMap<string, HistoryOrigin>,
+  origins: Origins,
 ): KeptSetDecision {
   if (kept === null) return { verdict: "unknown", master: null };
   if (isContainedInHistory(kept, masterId, origins)) return "delete";
@@ -27,31 +28,31 @@ export function decideAboutKeptSet(
   return { verdict: "unknown", master: null };
 }
 
-function isContainedInHistory(
-  kept: KeptSet,
-  masterId: string,
-  origins: ReadonlyMap<string, HistoryOrigin>,
-): boolean {
-  let id: string | null = masterId;
-  // The limit ends a cycle in damaged records.
-  for (let steps = 0; id !== null && steps <= origins.size; steps++) {
-    if (id === kept.historyId) return true;
+function isContainedInHistory(kept: KeptSet, masterId: string, origins: Origins): boolean {
+  for (const id of listAncestors(masterId, origins)) {
+    if (id === kept.historyId || id === kept.position?.replId) return true;
     const origin = origins.get(id);
     if (origin === undefined) return false;
     if (isUnrecordedContinuation(kept, origin, origins)) return true;
-    const comparison = compareWithOrigin(kept, origin);
+    const comparison = compareWithOrigin(kept, origin, origins);
     if (comparison !== "not-newer") return comparison === "contained";
-    id = origin.previousId;
   }
   return false;
 }
 
-function compareWithOrigin(kept: KeptSet, origin: HistoryOrigin): Comparison {
+/** Returns a replication ID, followed by those that it descends from. A cycle in damaged records ends the list. */
+function listAncestors(lastId: string, origins: Origins): Set<string> {
+  const ids = new Set([lastId]);
+  for (const id of ids) ids.add(origins.get(id)?.previousId ?? id);
+  return ids;
+}
+
+function compareWithOrigin(kept: KeptSet, origin: HistoryOrigin, origins: Origins): Comparison {
   switch (origin.kind) {
     case "files":
       return origin.files === null ? "unknown" : compareWithStart(kept, origin.files);
     case "promotion":
-      return compareWithPromotion(kept, origin);
+      return compareWithPromotion(kept, origin, origins);
     case "rename":
       return "not-newer";
   }
@@ -61,11 +62,7 @@ function compareWithOrigin(kept: KeptSet, origin: HistoryOrigin): Comparison {
  * Returns true if a cleanly stopped replica was still writing after this start of a master, in a history that no node has
  * recorded. That happens if the cluster stops within seconds after the master has changed its replication ID.
  */
-function isUnrecordedContinuation(
-  kept: KeptSet,
-  origin: HistoryOrigin,
-  origins: ReadonlyMap<string, HistoryOrigin>,
-): boolean {
+function isUnrecordedContinuation(kept: KeptSet, origin: HistoryOrigin, origins: Origins): boolean {
   if (kept.cleanStopRole !== "replica" || origin.kind !== "files" || origin.files === null) return false;
   const isRecorded =
     kept.historyId !== null && (origins.has(kept.historyId) || kept.historyId === origin.previousId);
@@ -79,17 +76,29 @@ function compareWithStart(kept: KeptSet, master: ServedFiles): Comparison {
   return compareKeptFiles(kept, master);
 }
 
-function compareWithPromotion(kept: KeptSet, promotion: PromotionOrigin): Comparison {
+/**
+ * A promoted replica has all the data with which a master last started from its files, but may lack any write since. It
+ * even takes a new master's ID before it has caught up (slaveTryPartialResynchronization in the Redis source). Files from
+ * after that start therefore need an offset, and every promotion must have reached it.
+ */
+function compareWithPromotion(kept: KeptSet, promotion: PromotionOrigin, origins: Origins): Comparison {
+  const { startedAt, idsSince } = findLastStart(promotion.previousId, origins);
   // A master's offset also grows without writes, so a higher one does not prove a loss.
-  if (kept.position?.replId === promotion.previousId)
-    return kept.position.offset < promotion.firstOffset ? "contained" : "unknown";
-  // Its RDB file shows that it followed another history, even if it stopped before it had recorded that.
-  if (kept.cleanStopRole === "replica" && kept.position !== null) return "not-newer";
+  if (kept.position !== null && idsSince.includes(kept.position.replId))
+    return kept.position.offset < promotion.firstOffset ? "not-newer" : "unknown";
   // `vedette lost-writes` has its own links to a replaced master's AOF, and looks there for the unreplicated writes.
   if (kept.isPreserved) return "not-newer";
-  // A replica that receives data can still lag by any amount, so times say nothing about the history that it was following.
-  if (kept.historyId === promotion.previousId) return "unknown";
-  // It received nothing from a later history. The step that ended its own history is compared separately.
-  if (kept.cleanStopRole === "replica" && kept.historyId !== null) return "not-newer";
-  return kept.lastWriteAt <= promotion.receivedAt - LAST_WRITE_TOLERANCE_MS ? "not-newer" : "unknown";
+  if (startedAt === null || idsSince.some((id) => id === kept.historyId)) return "unknown";
+  return kept.lastWriteAt < startedAt ? "not-newer" : "unknown";
+}
+
+/** Returns the time of the last start from files before a history (Unix ms; null if unknown), and the IDs since then. */
+function findLastStart(lastId: string, origins: Origins): { startedAt: number | null; idsSince: string[] } {
+  const idsSince: string[] = [];
+  for (const id of listAncestors(lastId, origins)) {
+    idsSince.push(id);
+    const origin = origins.get(id);
+    if (origin?.kind === "files") return { startedAt: origin.files?.startedAt ?? null, idsSince };
+  }
+  return { startedAt: null, idsSince };
 }

@@ -18,7 +18,7 @@ const describeAof = (writes: string, { activeAt = 0, preserved = "no" } = {}) =>
   `current crash ${activeAt} old ${preserved} - - ${writes.length} a.aof\n${writes}`;
 const [SAME_DATA, OLDER_DATA] = [describeAof("ABC"), describeAof("AB")];
 /** The history of a node that was in the history `old`, and then started the history `now` from its files. */
-const RESTARTED = "1 replica old\n2 start\n2 master now 0 -1 0\n";
+const RESTARTED = "1 replica old\n2 start\n2 master now 0 -1\n";
 
 /**
  * Creates data directories in which the replica has kept an AOF of the history `old`, last written at Unix time 100. The
@@ -111,9 +111,9 @@ describe("after a start from files", () => {
 
   it("follows the data through a new backlog and a promotion, once the node with the evidence is up", async () => {
     const { write, check, listFindings } = setUpCluster();
-    write(OTHER, "history", "1 replica old\n2 start\n2 master a 0 -1 0\n2 master b 0 -1 0\n");
+    write(OTHER, "history", "1 replica old\n2 start\n2 master a 0 -1\n2 master b 0 -1\n");
     write(OTHER, "start.2", SAME_DATA);
-    write(MASTER, "history", "1 replica b\n1 master now b 9 300\n");
+    write(MASTER, "history", "1 replica b\n1 master now b 9\n");
     expect(await check({ down: OTHER })).toEqual(UNKNOWN);
     expect((await listFindings(OTHER))[0]?.action).toMatch(/^first run vedette up/);
     expect(await check()).toEqual(DELETED);
@@ -137,13 +137,13 @@ describe("after a start from files", () => {
 
   const LATER_DATA = describeAof("ABX", { activeAt: 300 });
   it.each([
-    ["is on record", "2 start\n2 master a 0 -1 0\n", { isKept: true, verdicts: [`newer ${MASTER}`] }],
+    ["is on record", "2 start\n2 master a 0 -1\n", { isKept: true, verdicts: [`newer ${MASTER}`] }],
     ["was not observed", "2 start\n", UNKNOWN],
     ["has a damaged line", "2 start\n2 mas\0\n", UNKNOWN],
     ["was made by another node", "1 replica a\n", UNKNOWN],
   ])("keeps the files after a later start if a start with older data %s", async (_, lines, expected) => {
     const { write, check } = setUpRestartedMaster(OLDER_DATA, 99);
-    write(MASTER, "history", `1 replica old\n${lines}3 start\n3 master now 0 -1 0\n`);
+    write(MASTER, "history", `1 replica old\n${lines}3 start\n3 master now 0 -1\n`);
     write(MASTER, "start.3", LATER_DATA, 300);
     expect(await check()).toEqual(expected);
   });
@@ -173,15 +173,10 @@ describe("after a start from files", () => {
       "a line of the previous process hides the start",
       MASTER,
       "history",
-      "2 start\n1 master old 0 -1 0\n2 master now 0 -1 0\n",
+      "2 start\n1 master old 0 -1\n2 master now 0 -1\n",
     ],
-    ["the history has lost the start", MASTER, "history", "2 master now old 9 300\n"],
-    [
-      "the history has a cycle",
-      MASTER,
-      "history",
-      "1 master now 0 -1 0\n1 master a 0 -1 0\n1 master now 0 -1 0\n",
-    ],
+    ["the history has lost the start", MASTER, "history", "2 master now old 9\n"],
+    ["the history has a cycle", MASTER, "history", "1 master now 0 -1\n1 master a 0 -1\n1 master now 0 -1\n"],
     ["their own description is empty", REPLICA, "1/description", ""],
     ["their AOF is empty", REPLICA, "1/a.aof", ""],
     ["they have a temporary AOF", REPLICA, "1/temp-a.incr", "D"],
@@ -195,36 +190,55 @@ describe("after a start from files", () => {
 describe("after a promotion", () => {
   const describeRdb = (offset: number) => `outdated crash 0 old no old ${offset} - dump.rdb\n`;
   it.each([
-    [
-      "an AOF that the promoted replica may not have reached, however late it received data",
-      SAME_DATA,
-      300,
-      UNKNOWN,
-    ],
-    ["the AOF of a master that lost-writes has too", describeAof("ABC", { preserved: "yes" }), 0, DELETED],
-    ["an RDB file that the promoted replica had reached", describeRdb(50), 0, DELETED],
-    ["an RDB file with a higher offset", describeRdb(51), 300, UNKNOWN],
-  ])("decides about %s", async (_, description, receivedAt, expected) => {
+    ["an AOF that the promoted replica may not have reached", SAME_DATA, UNKNOWN],
+    ["the AOF of a master that lost-writes has too", describeAof("ABC", { preserved: "yes" }), DELETED],
+    ["an RDB file that the promoted replica had reached", describeRdb(50), DELETED],
+    ["an RDB file with a higher offset", describeRdb(51), UNKNOWN],
+  ])("decides about %s", async (_, description, expected) => {
     const { write, check } = setUpCluster();
     write(REPLICA, "1/description", description);
-    write(MASTER, "history", `1 start\n1 replica old\n1 master now old 51 ${receivedAt}\n`);
+    write(MASTER, "history", "1 start\n1 replica old\n1 master now old 51\n");
     expect(await check()).toEqual(expected);
   });
 
   it.each([
-    ["well before the promoted replica last received data", 103, DELETED],
-    ["later", 102, UNKNOWN],
-  ])("decides about an AOF of an earlier history that ends %s", async (_, receivedAt, expected) => {
+    ["crash", 100, DELETED],
+    ["crash", 200, UNKNOWN],
+    ["clean-replica", 100, DELETED],
+    ["clean-replica", 200, UNKNOWN],
+  ])(
+    "trusts an earlier ID only in files from before the start at time 200: %s at %i",
+    async (stop, at, expected) => {
+      const { write, check } = setUpCluster();
+      write(REPLICA, "1/description", SAME_DATA.replace("crash", stop), at);
+      write(OTHER, "history", "1 replica old\n2 start\n2 master a 0 -1\n");
+      write(OTHER, "start.2", SAME_DATA.replace("crash", "clean-master"));
+      write(MASTER, "history", "1 replica a\n1 master now a 51\n");
+      expect(await check()).toEqual(expected);
+    },
+  );
+
+  it.each([
+    [51, DELETED],
+    [50, UNKNOWN],
+  ])("compares an RDB file at offset 50 with a second promotion at offset %i", async (offset, expected) => {
     const { write, check } = setUpCluster();
-    write(OTHER, "history", "1 replica old\n2 start\n2 master a 0 -1 0\n");
-    write(OTHER, "start.2", SAME_DATA);
-    write(MASTER, "history", `1 replica a\n1 master now a 51 ${receivedAt}\n`);
+    write(REPLICA, "1/description", describeRdb(50).replace("crash", "clean-replica"));
+    write(OTHER, "history", "1 replica old\n1 master a old 90\n");
+    write(MASTER, "history", `1 replica a\n1 master now a ${offset}\n`);
     expect(await check()).toEqual(expected);
+  });
+
+  it("keeps an RDB file of a history that the master does not descend from", async () => {
+    const { write, check } = setUpCluster();
+    write(REPLICA, "1/description", "current clean-replica 0 old no abandoned 50 - dump.rdb\n");
+    write(MASTER, "history", "1 replica old\n1 master now old 51\n");
+    expect(await check()).toEqual(UNKNOWN);
   });
 
   it("compares the files of a replica that was promoted before it had synced", async () => {
     const { write, check } = setUpRestartedMaster(OLDER_DATA, 99);
-    write(MASTER, "history", "1 replica old\n2 start\n2 master now old 51 300\n");
+    write(MASTER, "history", "1 replica old\n2 start\n2 master now old 51\n");
     expect(await check()).toEqual({ isKept: true, verdicts: [`newer ${MASTER}`] });
   });
 });
@@ -243,21 +257,21 @@ describe("after a clean stop of the replica", () => {
   ])("decides about its RDB file at offset %i after a promotion at offset 51", async (offset, expected) => {
     const { write, check } = setUpCluster();
     write(REPLICA, "1/description", `current clean-replica 0 old no old ${offset} - dump.rdb\n`);
-    write(MASTER, "history", "1 replica old\n1 master now old 51 300\n");
+    write(MASTER, "history", "1 replica old\n1 master now old 51\n");
     expect(await check()).toEqual(expected);
   });
 
   it("deletes an RDB file of the new history although the node has recorded only the old one", async () => {
     const { write, check } = setUpCluster();
     write(REPLICA, "1/description", "current clean-replica 0 old no now 60 - dump.rdb\n");
-    write(MASTER, "history", "1 replica old\n1 master now old 51 300\n");
+    write(MASTER, "history", "1 replica old\n1 master now old 51\n");
     expect(await check()).toEqual(DELETED);
   });
 
   it("keeps its AOF after a promotion if it saved no RDB file", async () => {
     const { write, check } = setUpCluster();
     write(REPLICA, "1/description", "current clean-replica 0 old no - - 4 appendonly.aof.1.incr.aof\ndata");
-    write(MASTER, "history", "1 replica old\n1 master now old 51 300\n");
+    write(MASTER, "history", "1 replica old\n1 master now old 51\n");
     expect(await check()).toEqual(UNKNOWN);
   });
 
@@ -276,13 +290,13 @@ describe("after a clean stop of the replica", () => {
   it("deletes the files if a promotion follows a clean restart of the cluster at once", async () => {
     const { write, check } = setUpStoppedReplica("current clean-master");
     write(MASTER, "history", RESTARTED.replace("now", "restarted"));
-    write(REPLICA, "history", "2 replica restarted\n2 master now restarted 51 0\n");
+    write(REPLICA, "history", "2 replica restarted\n2 master now restarted 51\n");
     expect(await check()).toEqual(DELETED);
   });
 
   it("keeps the files if the master crashed before its last clean restart", async () => {
     const { write, check } = setUpStoppedReplica("current crash");
-    write(MASTER, "history", `${RESTARTED}3 start\n3 master later 0 -1 0\n`);
+    write(MASTER, "history", `${RESTARTED}3 start\n3 master later 0 -1\n`);
     write(MASTER, "start.3", SAME_DATA.replace("crash", "clean-master"), 300);
     expect(await check({ masterId: "later" })).toEqual(NEWER);
   });
@@ -294,7 +308,7 @@ describe("after a clean stop of the replica", () => {
     "decides although the master stopped before it had recorded its last ID: %s",
     async (state, expected) => {
       const { write, check } = setUpStoppedReplica(state);
-      write(MASTER, "history", "1 start\n1 master first 0 -1 0\n2 start\n2 master now 0 -1 0\n");
+      write(MASTER, "history", "1 start\n1 master first 0 -1\n2 start\n2 master now 0 -1\n");
       write(MASTER, "start.1", OLDER_DATA, 1);
       write(MASTER, "start.1.at", "", 98);
       expect(await check()).toEqual(expected);
