@@ -75,15 +75,21 @@ function listProxyEndpoints(topology: Topology, { auxServices }: Snapshot): Clie
     return [{ ...endpoint, skip }];
   }
   return proxies.flatMap((service) => {
-    const host = getProxyClientHost(topology, service.hostName);
-    const isReachable =
-      isOnLocalHost(topology, service) || topology.hosts.some(({ address }) => address === host);
-    if (!isReachable || service.state === "unknown") return [];
+    const host = findReachableProxyHost(topology, service);
+    if (host === null || service.state === "unknown") return [];
     const endpoint = createEndpoint("proxy", { host, port });
     return isListening(service, host)
       ? endpoint
       : { ...endpoint, skip: { isDown: true, reason: "the proxy is not running there" } };
   });
+}
+
+/** Returns the host at which this host reaches a proxy, or null if it listens only on another host's loopback. */
+export function findReachableProxyHost(topology: Topology, proxy: AuxServiceStatus): string | null {
+  const host = getProxyClientHost(topology, proxy.hostName);
+  return isOnLocalHost(topology, proxy) || topology.hosts.some(({ address }) => address === host)
+    ? host
+    : null;
 }
 
 function createEndpoint(kind: EndpointKind, address: Address): ClientEndpoint {

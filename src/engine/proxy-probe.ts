@@ -1,9 +1,10 @@
+import { findReachableProxyHost } from "../cluster/endpoint-availability.ts";
 import { queryInfo, withConnection } from "../redis/connection.ts";
 import { getReplicationInfo, getServerInfo } from "../redis/info.ts";
 import type { Address } from "../cluster/snapshot.ts";
 import { RUNTIME_TRAITS } from "../config/runtime-traits.ts";
 import { getProxyClientHost, HAPROXY_USER } from "../config/settings/proxy-settings.ts";
-import { isOnLocalHost, usesBridgeNetwork } from "../config/topology.ts";
+import { usesBridgeNetwork } from "../config/topology.ts";
 import { inspectAuxServices } from "../runtimes/interface/aux-service-host.ts";
 import type { Context, ObservingContext } from "./context.ts";
 
@@ -26,10 +27,8 @@ export async function listRunningProxyAddresses({ topology, runtime }: Context):
   const port = topology.proxy.writePort;
   return (await inspectAuxServices(runtime.auxServices)).flatMap((service) => {
     if (service.kind !== "proxy" || service.pid === null) return [];
-    const host = getProxyClientHost(topology, service.hostName);
-    const isReachable =
-      isOnLocalHost(topology, service) || topology.hosts.some(({ address }) => address === host);
-    return isReachable ? [{ host, port }] : [];
+    const host = findReachableProxyHost(topology, service);
+    return host === null ? [] : [{ host, port }];
   });
 }
 
