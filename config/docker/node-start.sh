@@ -548,9 +548,8 @@ record_boot() {
 }
 
 # sync_directories: makes renames and deletions durable before the server starts. A force or clean-stop file that
-# reappeared after a power failure would apply to the next start. Errors are ignored, because some file systems cannot
-# sync a directory.
-sync_directories() { sync "$node_dir" "$DATA_DIR" "${FORCE_FILE%/*}" "${clean_stop_file%/*}" 2>/dev/null; }
+# reappeared after a power failure would apply to the next start. Fails if that is not certain.
+sync_directories() { sync "$node_dir" "$DATA_DIR" "${FORCE_FILE%/*}" "${clean_stop_file%/*}"; }
 
 # has_known_sentinels: succeeds if a majority of the Sentinels have replied with an ID that this node recorded at its
 # last start. A Sentinel that has lost its state restarts with a new ID.
@@ -659,7 +658,7 @@ preserve_aof() {
 #
 # watch_files observes the running server and keeps two records, which has_current_files evaluates at the next start:
 #   aof_state_file  "current BASE" or "outdated BASE", where BASE is the sequence number of the AOF's base file. It is
-#                   synced to disk, and moves with the data.
+#                   synced to disk, and moves with the data. A later rewrite ends "outdated BASE", but not "outdated -".
 #   last_seen_file  "BOOT_ID DATA_ID BASE AOF_BYTES SERVING_AT REPLICATION_ID ACTIVE_AT" of the last observation. The two
 #                   times (Unix seconds) say when the server last had its data loaded, and when it was last a master or a
 #                   replica in sync. The file is not synced. It stays outside the data directory, to detect files that were
@@ -840,13 +839,16 @@ record_observation() {
 
 # reset_evidence ROLE: replaces the evidence of the previous run before the server starts. A master's files define the
 # data from now on. A replica's AOF is outdated until it is rewritten after the sync; the empty base file that Redis
-# creates at its first start does not count as a rewrite. The caller must sync DATA_DIR.
+# creates at its first start does not count as a rewrite. A rewrite before the sync would not repair files that are
+# already outdated, so only an observation of the server in sync makes those current. The caller must sync DATA_DIR.
 reset_evidence() {
   read_manifest
   if [ -n "$aof_options" ]; then
     record_aof_state outdated "$aof_base"
   elif [ "$1" != replica ] && [ "$APPEND_ONLY" = yes ]; then
     record_aof_state current "$aof_base"
+  elif [ "$APPEND_ONLY" = yes ] && has_data && ! has_current_files; then
+    record_aof_state outdated -
   else
     record_aof_state outdated $((aof_base > 0 ? aof_base : 1))
   fi
@@ -927,9 +929,10 @@ observe_files() {
   case $1:$observed_state:$info in
     replica:current:*role:master*) rewrite_truncated_aof || [ -z "${last_rewrite_reply+set}" ] || observed_state=outdated ;;
   esac
-  if [ -n "$observed_state" ]; then
+  read -r recorded_line 2>/dev/null <"$aof_state_file" || recorded_line=''
+  if [ -n "$observed_state" ] && [ "$recorded_line" != "$observed_state -" ]; then
     record_aof_state "$observed_state" "$aof_base"
-    [ "$recorded_line" = "$observed_state $aof_base" ] || sync "$DATA_DIR" 2>/dev/null
+    [ "$recorded_line" = "$observed_state $aof_base" ] || sync "$DATA_DIR" 2>/dev/null || remove_files "$aof_state_file"
   fi
   case $info in *"${nl}loading:1"*) ;; *) serving_at=$server_time ;; esac
   case $info in *role:master* | *master_link_status:up*) active_at=$server_time ;; esac
@@ -1019,9 +1022,8 @@ erase_history() { true 2>/dev/null >"$history_file"; }
 
 # record_history: appends the replication ID in `info`, the server's reply to INFO, to the history if it has changed:
 #   START_NUMBER replica ID
-#   START_NUMBER master ID PREVIOUS_ID FIRST_OFFSET RECEIVED_AT
-# PREVIOUS_ID and FIRST_OFFSET are master_replid2 and second_repl_offset. RECEIVED_AT (Unix seconds) is the last time at which
-# the server is known to have received data from a master, or 0.
+#   START_NUMBER master ID PREVIOUS_ID FIRST_OFFSET
+# PREVIOUS_ID and FIRST_OFFSET are master_replid2 and second_repl_offset.
 record_history() {
   case $info in
     *"${nl}loading:1"* | *master_sync_in_progress:1*) return 0 ;;
@@ -1029,22 +1031,19 @@ record_history() {
     *master_link_status:up*) history_role=replica ;;
     *) return 0 ;;
   esac
-  history_id='' previous_id='' first_offset='' info_time='' silent_seconds=''
+  history_id='' previous_id='' first_offset=''
   for field in $info; do
     field=${field%?} # the carriage return
     case $field in
       master_replid:*) history_id=${field#*:} ;;
       master_replid2:*) previous_id=${field#*:} ;;
       second_repl_offset:*) first_offset=${field#*:} ;;
-      server_time_usec:*) field=${field#*:} && info_time=${field%??????} ;;
-      master_last_io_seconds_ago:*) silent_seconds=${field#*:} ;;
     esac
   done
-  if is_number "$info_time" && is_number "$silent_seconds"; then received_at=$((info_time - silent_seconds)); fi
   history_line="$start_number $history_role $history_id"
   [ -n "$history_id" ] && [ "$history_line" != "${last_history_line:-}" ] || return 0
   last_history_line=$history_line
-  [ "$history_role" = replica ] || history_line="$history_line $previous_id $first_offset ${received_at:-0}"
+  [ "$history_role" = replica ] || history_line="$history_line $previous_id $first_offset"
   printf '%s\n' "$history_line" 2>/dev/null >>"$history_file" || { last_history_line='' && erase_history; return; }
   ({ sync "$history_file" 2>/dev/null || erase_history; } &) # a busy disk must not delay the end of the fence
 }
@@ -1457,7 +1456,7 @@ wait_with_reason() {
 }
 
 # wait_after_record_failure: reports that record_start failed, and sleeps before the next attempt.
-wait_after_record_failure() { wait_with_reason "cannot write the start records to $node_dir: is the disk full, or is the directory not writable?"; }
+wait_after_record_failure() { wait_with_reason "cannot write the start records to $node_dir: is the disk full or failing, or is the directory not writable?"; }
 
 # query_peer NAME HOST PORT: prints "NAME KEY_COUNT ROLE REPLICA_PRIORITY OFFSET REPLICATION_ID" for another Redis node.
 # Prints nothing if that node is unreachable or still loading.
@@ -1642,19 +1641,22 @@ can_start_as_master() {
 }
 
 # exec_redis ROLE "HOST PORT" EPOCH ARGS...: records the start, runs finish_start and watch_files in the background, and
-# replaces this shell with the server. ARGS are additional server options. Returns only if the start cannot be recorded.
+# replaces this shell with the server. ARGS are additional server options. Returns only if the start cannot be recorded,
+# and exits if that happens after the records of the last stop are gone.
 # Sets `server_pid` and `server_identity` for the background processes.
 exec_redis() {
   role=$1 master_address=$2 start_epoch=$3
   shift 3
-  { choose_data_file "$role" && record_start "$role" "$master_address" "$start_epoch"; } || { wait_after_record_failure; return; }
+  # The first sync finds a failing disk while the records of the last stop still exist.
+  { sync_directories && choose_data_file "$role" && record_start "$role" "$master_address" "$start_epoch"; } ||
+    { wait_after_record_failure; return; }
   # A master continues with its files, and needs the set only if it is demoted before the Sentinels confirm it.
   [ "$role" = replica ] || [ -e "$clean_stop_file" ] || keep_files || log_message "cannot keep its files in $kept_dir"
   record_loaded_files
   assign_data_id
   reset_evidence "$role"
   remove_files "$WAIT_FILE" "$FORCE_FILE" "$saved_stop_file" "$clean_stop_file" "$node_dir/bootstrap"
-  sync_directories
+  sync_directories || { wait_after_record_failure; exit 1; }
   mark_starting
   read_identity $$
   server_pid=$$ server_identity=$identity

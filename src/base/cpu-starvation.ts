@@ -53,11 +53,18 @@ export class SlowdownMeter {
 let watched: { meter: SlowdownMeter; stretchesTimeouts: boolean } | null = null;
 
 /**
- * Enables `isStarved` for this process. Only entry points call it, so the library never depends on its application's load.
+ * Enables the measurement for this process. Only entry points call it, so the library never depends on its application's load.
  * @param stretchesTimeouts also enables `stretchTimeout`. A process that acts on its observations without a lease must not.
+ * @returns a function that ends the measurement
  */
-export function watchCpuStarvation({ stretchesTimeouts }: { stretchesTimeouts: boolean }): void {
+export function watchCpuStarvation({ stretchesTimeouts }: { stretchesTimeouts: boolean }): () => void {
   watched = { meter: new SlowdownMeter(() => readSchedulerTimes("self")), stretchesTimeouts };
+  return () => void (watched = null);
+}
+
+/** Returns true if this process waits for a CPU longer than the fixed timeouts allow for, and may lengthen them. */
+export function isSlowedDown(): boolean {
+  return watched?.stretchesTimeouts === true && watched.meter.measure(performance.now()) > TOLERATED_SLOWDOWN;
 }
 
 /** Returns true if this process gets so little CPU time that its timeouts prove nothing. */

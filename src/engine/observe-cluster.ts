@@ -1,5 +1,5 @@
 import { markObserverStarved } from "../cluster/checks/starvation-checks.ts";
-import { isStarved, stretchTimeout } from "../base/cpu-starvation.ts";
+import { isSlowedDown, isStarved, stretchTimeout } from "../base/cpu-starvation.ts";
 import { listNodesWithAddressTaken } from "../cluster/foreign-listeners.ts";
 import { collectSnapshot } from "../cluster/collect-snapshot.ts";
 import { needsDataChoice } from "../cluster/data-choice.ts";
@@ -129,23 +129,21 @@ export async function requireMaster(ctx: Context, activity: string): Promise<Clu
 }
 
 /**
- * Returns true if no master is known and some running Sentinels did not reply, so the observation should be
- * repeated with a longer timeout.
+ * Returns true if the observation should be repeated with a longer timeout: a server timed out while this process was
+ * waiting for a CPU, or no master is known and some running Sentinels did not reply.
  *
  * On a busy host this resolves within a second or two and should not fail a command. Callers with a pool
  * observe repeatedly and need no retry. Nodes that run with other addresses or TLS settings may never
  * reply, so they get no retry either.
  */
 function shouldRetryObservation(
-  { master, sentinels, addressMismatch }: Snapshot,
+  { master, nodes, sentinels, addressMismatch }: Snapshot,
   pool: ConnectionPool | undefined,
 ): boolean {
-  return (
-    pool === undefined &&
-    master === null &&
-    addressMismatch === null &&
-    sentinels.some(({ pid, up }) => pid !== null && !up)
-  );
+  if (pool !== undefined || addressMismatch !== null) return false;
+  if ([...nodes, ...sentinels].some(({ queryFailure }) => queryFailure === "timeout") && isSlowedDown())
+    return true;
+  return master === null && sentinels.some(({ pid, up }) => pid !== null && !up);
 }
 
 /**

@@ -1,4 +1,5 @@
 import { lookup } from "node:dns/promises";
+import { stretchTimeout } from "../../base/cpu-starvation.ts";
 import type { Address } from "../../cluster/snapshot.ts";
 import { createRefusalError, VedetteError } from "../../base/errors.ts";
 import { advise, vedette } from "../../base/remedy.ts";
@@ -75,7 +76,14 @@ export function connectToExternalServer(
   { username, password }: ExternalMasterCredentials,
 ): Promise<RedisConnection> {
   const owners = owner === undefined ? {} : { trustedUids: owner === null ? [] : [owner] };
-  return connect({ host, port, username, password, ...owners, timeoutMs: 3 * QUERY_TIMEOUT_MS });
+  return connect({
+    host,
+    port,
+    username,
+    password,
+    ...owners,
+    timeoutMs: stretchTimeout(3 * QUERY_TIMEOUT_MS),
+  });
 }
 
 /**
@@ -91,7 +99,7 @@ export async function connectWithClusterCredentials(
     ...access,
     host: externalMaster.host,
     port: externalMaster.port,
-    timeoutMs: 3 * QUERY_TIMEOUT_MS,
+    timeoutMs: stretchTimeout(3 * QUERY_TIMEOUT_MS),
   });
 }
 

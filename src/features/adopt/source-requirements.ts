@@ -1,5 +1,6 @@
 import { once } from "node:events";
 import { connect as connectTls } from "node:tls";
+import { stretchTimeout } from "../../base/cpu-starvation.ts";
 import { describeError, getErrorCode } from "../../base/errors.ts";
 import { advise, vedette } from "../../base/remedy.ts";
 import { formatList, type OperationRefusal } from "../../cluster/cluster-view.ts";
@@ -205,7 +206,9 @@ const TLS_PROBE_TIMEOUT_MS = 3_000;
 export async function isTlsPort({ host, port }: Address): Promise<boolean> {
   const socket = connectTls({ host, port, rejectUnauthorized: false }).on("error", () => {});
   try {
-    await once(socket, "secureConnect", { signal: AbortSignal.timeout(TLS_PROBE_TIMEOUT_MS) });
+    await once(socket, "secureConnect", {
+      signal: AbortSignal.timeout(stretchTimeout(TLS_PROBE_TIMEOUT_MS)),
+    });
     return true;
   } catch (error) {
     // With TLS 1.2, a server that requires a client certificate ends the handshake with an alert.

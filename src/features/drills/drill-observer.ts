@@ -251,8 +251,9 @@ export class MasterAddressPoller {
   private async poll(sentinel: SentinelNode): Promise<void> {
     const { access, clock, topology } = this.ctx;
     // The first queries include TLS handshakes. On a busy host, repeating those would cause the next timeout.
-    const timeoutMs =
-      this.reportedMasters.size === 0 ? stretchTimeout(SLOW_QUERY_TIMEOUT_MS) : QUERY_TIMEOUT_MS;
+    const timeoutMs = stretchTimeout(
+      this.reportedMasters.size === 0 ? SLOW_QUERY_TIMEOUT_MS : QUERY_TIMEOUT_MS,
+    );
     const options = { access, clock, timeoutMs, pool: this.pool };
     const result = await queryNodeBatch(
       sentinel,

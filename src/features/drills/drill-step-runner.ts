@@ -1,3 +1,4 @@
+import { stretchTimeout } from "../../base/cpu-starvation.ts";
 import { pollLastValue, pollUntil } from "../../base/clock.ts";
 import { listConvergenceIssues, findConvergenceIssues, isIssueAbout } from "../../cluster/convergence.ts";
 import type { Address, Snapshot } from "../../cluster/snapshot.ts";
@@ -32,7 +33,7 @@ const COOL_DOWN_TIMEOUT_MS = 10_000;
  */
 export function getDrillFailoverTimeoutMs(ctx: Context): number {
   const { downAfterMs, failoverTimeoutMs } = ctx.topology.sentinel;
-  return downAfterMs + 3 * failoverTimeoutMs + 10_000;
+  return downAfterMs + 3 * failoverTimeoutMs + stretchTimeout(10_000);
 }
 
 /** The steps of a drill and the state of the cluster before them. */
@@ -245,7 +246,10 @@ export class DrillStepRunner {
     observer.recordEvent({ node: null, kind: "heal", text: "the cluster is healthy again", channel: null });
     const targetWriteCount =
       observer.workload.acknowledged + COOL_DOWN_WRITES * observer.workload.writerCount;
-    await this.wait(async () => observer.workload.acknowledged >= targetWriteCount, COOL_DOWN_TIMEOUT_MS);
+    await this.wait(
+      async () => observer.workload.acknowledged >= targetWriteCount,
+      stretchTimeout(COOL_DOWN_TIMEOUT_MS),
+    );
     return [];
   }
 

@@ -1,3 +1,4 @@
+import { stretchTimeout } from "../../base/cpu-starvation.ts";
 import { describeError, VedetteError } from "../../base/errors.ts";
 import { getMinReplicasToWrite } from "../../config/settings/durability.ts";
 import type { NodeId, Topology } from "../../config/topology.ts";
@@ -209,7 +210,11 @@ async function runScenario(
 
 async function findUnhealthyReason(ctx: Context, { id }: DrillScenario): Promise<string | null> {
   try {
-    await requireHealthyCluster(ctx, `waiting for recovery after drill ${id}`, RECOVERY_TIMEOUT_MS);
+    await requireHealthyCluster(
+      ctx,
+      `waiting for recovery after drill ${id}`,
+      stretchTimeout(RECOVERY_TIMEOUT_MS),
+    );
     return null;
   } catch (error) {
     return `not run: ${describeError(error)}`;

@@ -1,4 +1,5 @@
 import { setMaxListeners } from "node:events";
+import { stretchTimeout } from "../../base/cpu-starvation.ts";
 import { pollUntil } from "../../base/clock.ts";
 import { describeError, createRefusalError } from "../../base/errors.ts";
 import { advise, vedette } from "../../base/remedy.ts";
@@ -103,7 +104,7 @@ export class DrillWorkload {
     const { writers, ctx } = this;
     const getFewestWrites = () => Math.min(...writers.map(({ acknowledged }) => acknowledged.length));
     const pollOptions = {
-      timeoutMs: WARM_UP_STALL_TIMEOUT_MS,
+      timeoutMs: stretchTimeout(WARM_UP_STALL_TIMEOUT_MS),
       intervalMs: 10,
       clock: ctx.clock,
       progress: getFewestWrites,
@@ -181,7 +182,7 @@ export class DrillWorkload {
       return { missing: counts.flatMap(({ missing }) => missing), duplicates };
     };
     try {
-      return await withNodeConnection(this.ctx, id, count, BATCH_TIMEOUT_MS);
+      return await withNodeConnection(this.ctx, id, count, stretchTimeout(BATCH_TIMEOUT_MS));
     } catch (error) {
       this.ctx.report(`the drill's writes could not be read back from ${id}: ${describeError(error)}`);
       return null;
@@ -200,7 +201,7 @@ export class DrillWorkload {
           this.ctx,
           master,
           (redis) => redis.call("UNLINK", ...keys),
-          BATCH_TIMEOUT_MS,
+          stretchTimeout(BATCH_TIMEOUT_MS),
         );
         return true;
       } catch (error) {
@@ -208,7 +209,8 @@ export class DrillWorkload {
         return false;
       }
     };
-    if (await pollUntil(unlink, { timeoutMs: CLEANUP_TIMEOUT_MS, clock: this.ctx.clock })) return;
+    if (await pollUntil(unlink, { timeoutMs: stretchTimeout(CLEANUP_TIMEOUT_MS), clock: this.ctx.clock }))
+      return;
     this.ctx.report(`the test keys could not be deleted and will expire within 15 minutes: ${reason}`);
   }
 }
@@ -294,7 +296,7 @@ class ReadStalenessProbe {
   /** Returns whether the node has the write, or null if the read fails. */
   private async hasWrite({ key, number }: AcknowledgedWriteWithKey): Promise<boolean | null> {
     try {
-      this.redis ??= await connectNode(this.ctx, this.node, QUERY_TIMEOUT_MS);
+      this.redis ??= await connectNode(this.ctx, this.node, stretchTimeout(QUERY_TIMEOUT_MS));
       return Number(await this.redis.call("HEXISTS", key, String(number))) === 1;
     } catch {
       this.close();

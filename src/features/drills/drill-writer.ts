@@ -1,3 +1,4 @@
+import { stretchTimeout } from "../../base/cpu-starvation.ts";
 import type { Address } from "../../cluster/snapshot.ts";
 import { describeError, VedetteError } from "../../base/errors.ts";
 import { connect, type RedisConnection, type ConnectOptions } from "../../redis/connection.ts";
@@ -268,7 +269,7 @@ export class DrillWriterConnection {
   recordError(error: unknown): void {
     this.lastError = describeError(error);
     if (!this.isTimeoutFrozen && error instanceof RedisError && error.kind === "timeout")
-      this.timeoutMs = Math.min(2 * this.timeoutMs, MAX_WRITE_TIMEOUT_MS);
+      this.timeoutMs = Math.min(2 * this.timeoutMs, stretchTimeout(MAX_WRITE_TIMEOUT_MS));
   }
 
   private async findMaster(): Promise<MasterConnection | null> {

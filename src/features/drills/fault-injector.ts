@@ -1,6 +1,7 @@
 import { randomBytes } from "node:crypto";
 import { closeSync, openSync, rmSync, writeSync } from "node:fs";
 import { join } from "node:path";
+import { stretchTimeout } from "../../base/cpu-starvation.ts";
 import { pollUntil } from "../../base/clock.ts";
 import { describeError, VedetteError, getErrorCode } from "../../base/errors.ts";
 import { advise, START_PROCESSES, vedette } from "../../base/remedy.ts";
@@ -264,7 +265,11 @@ export class FaultInjector {
       );
     };
     return (
-      (await pollUntil(probeState, { timeoutMs: CRASH_EXIT_TIMEOUT_MS, intervalMs: 50, clock })) === "ended"
+      (await pollUntil(probeState, {
+        timeoutMs: stretchTimeout(CRASH_EXIT_TIMEOUT_MS),
+        intervalMs: 50,
+        clock,
+      })) === "ended"
     );
   }
 
@@ -393,7 +398,7 @@ export class PartitionFault {
     access: ConnectionCredentials,
     work: (redis: RedisConnection) => Promise<void>,
   ): Promise<void> {
-    await withNodeConnection({ ...this.ctx, access }, this.node, work, QUERY_TIMEOUT_MS);
+    await withNodeConnection({ ...this.ctx, access }, this.node, work, stretchTimeout(QUERY_TIMEOUT_MS));
   }
 }
 

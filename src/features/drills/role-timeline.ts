@@ -1,3 +1,4 @@
+import { stretchTimeout } from "../../base/cpu-starvation.ts";
 import type { RedisConnection } from "../../redis/connection.ts";
 import { RedisError } from "../../redis/redis-error.ts";
 import type { ClusterNode, NodeId } from "../../config/topology.ts";
@@ -62,7 +63,7 @@ export class NodeRoleRecorder {
   }
 
   private async open(): Promise<RedisConnection> {
-    this.redis ??= await connectNode(this.ctx, this.node, QUERY_TIMEOUT_MS);
+    this.redis ??= await connectNode(this.ctx, this.node, stretchTimeout(QUERY_TIMEOUT_MS));
     return this.redis;
   }
 

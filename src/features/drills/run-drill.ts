@@ -1,3 +1,4 @@
+import { stretchTimeout } from "../../base/cpu-starvation.ts";
 import { pollLastValue, pollUntil } from "../../base/clock.ts";
 import { describeFailoverPause } from "../../cluster/failover-pause.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
@@ -89,7 +90,7 @@ export async function runDrill(
     scenario.id === "switchover" ? "move-master" : "drill",
     async (lease) => {
       await endExpiredFailoverPause(ctx, `vedette drill ${scenario.id}`);
-      const timeoutMs = 2 * ctx.topology.sentinel.periods.info + HEALTH_TIMEOUT_MS;
+      const timeoutMs = 2 * ctx.topology.sentinel.periods.info + stretchTimeout(HEALTH_TIMEOUT_MS);
       const before = withoutOwnOperation(await requireHealthyCluster(ctx, action, timeoutMs));
       assertNotPaused(before, action);
       if (through === "proxy") await assertProxyReachesMaster(ctx, action);
@@ -117,7 +118,13 @@ function assertNotPaused({ pause, observedAt }: Snapshot, action: string): void 
 
 async function assertProxyReachesMaster(ctx: Context, action: string): Promise<void> {
   const reachesMaster = () => isProxyRoutingToMaster(ctx);
-  if (await pollUntil(reachesMaster, { timeoutMs: PROXY_TIMEOUT_MS, intervalMs: 100, clock: ctx.clock }))
+  if (
+    await pollUntil(reachesMaster, {
+      timeoutMs: stretchTimeout(PROXY_TIMEOUT_MS),
+      intervalMs: 100,
+      clock: ctx.clock,
+    })
+  )
     return;
   throw createRefusalError(
     `${action}: the proxy is not routing connections to the master`,
@@ -301,7 +308,7 @@ export async function checkDroppedClientWrites(
   const pendingReason = await pollLastValue(
     () => collect().catch(describeError),
     (last) => last === null || oldMaster === null,
-    { timeoutMs: COLLECT_TIMEOUT_MS, intervalMs: 200, clock: ctx.clock },
+    { timeoutMs: stretchTimeout(COLLECT_TIMEOUT_MS), intervalMs: 200, clock: ctx.clock },
   );
   const checks = (await readLostWrites(store))
     .filter(({ at }) => at >= since)

@@ -1,4 +1,5 @@
 import { setMaxListeners } from "node:events";
+import { stretchTimeout } from "../../base/cpu-starvation.ts";
 import type { RedisConnection } from "../../redis/connection.ts";
 import { RedisError } from "../../redis/redis-error.ts";
 import type { RedisNode } from "../../config/topology.ts";
@@ -53,7 +54,7 @@ export class FixedAddressWriters {
     while (!signal.aborted) {
       let pauseMs = WRITE_INTERVAL_MS;
       try {
-        redis ??= await connectNode(ctx, node, CONNECT_TIMEOUT_MS);
+        redis ??= await connectNode(ctx, node, stretchTimeout(CONNECT_TIMEOUT_MS));
         this.accepted.push(await writeWithServerTime(ctx.clock, redis, key, node.id, WRITE_TIMEOUT_MS));
       } catch (error) {
         pauseMs = backoffMs;

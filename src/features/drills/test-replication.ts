@@ -1,4 +1,5 @@
 import { randomUUID } from "node:crypto";
+import { stretchTimeout } from "../../base/cpu-starvation.ts";
 import { pollUntil } from "../../base/clock.ts";
 import { describeError } from "../../base/errors.ts";
 import type { RedisConnection } from "../../redis/connection.ts";
@@ -115,7 +116,11 @@ interface ReplicaReader {
 
 async function openReader(ctx: Context, node: RedisNode): Promise<ReplicaReader> {
   try {
-    return { node: node.id, redis: await connectNode(ctx, node, QUERY_TIMEOUT_MS), error: null };
+    return {
+      node: node.id,
+      redis: await connectNode(ctx, node, stretchTimeout(QUERY_TIMEOUT_MS)),
+      error: null,
+    };
   } catch (error) {
     return { node: node.id, redis: null, error: describeError(error) };
   }
@@ -127,7 +132,7 @@ async function awaitReplicas(
   getElapsedMs: () => number,
 ): Promise<ReplicationTestResult["wait"]> {
   const reply = await redis.callWithTimeout(
-    REPLICATION_TIMEOUT_MS + QUERY_TIMEOUT_MS,
+    stretchTimeout(REPLICATION_TIMEOUT_MS + QUERY_TIMEOUT_MS),
     "WAIT",
     requested,
     REPLICATION_TIMEOUT_MS,
@@ -145,7 +150,7 @@ async function readBack(
   if (redis === null) return { node, ok: false, ms: null, reason: error };
   try {
     const found = await pollUntil(async () => (await redis.call("GET", key)) === value, {
-      timeoutMs: REPLICATION_TIMEOUT_MS,
+      timeoutMs: stretchTimeout(REPLICATION_TIMEOUT_MS),
       intervalMs: 1,
       clock: ctx.clock,
     });
@@ -177,7 +182,11 @@ async function deleteEverywhere(
   const isGone = async (redis: RedisConnection) => (await redis.call("EXISTS", key)) === 0;
   const results = await Promise.allSettled(
     [master, ...replicas].map((redis) =>
-      pollUntil(() => isGone(redis), { timeoutMs: REPLICATION_TIMEOUT_MS, intervalMs: 5, clock: ctx.clock }),
+      pollUntil(() => isGone(redis), {
+        timeoutMs: stretchTimeout(REPLICATION_TIMEOUT_MS),
+        intervalMs: 5,
+        clock: ctx.clock,
+      }),
     ),
   );
   return results.every((result) => result.status === "fulfilled" && result.value === true);

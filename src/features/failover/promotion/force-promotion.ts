@@ -1,3 +1,4 @@
+import { stretchTimeout } from "../../../base/cpu-starvation.ts";
 import { pollUntil } from "../../../base/clock.ts";
 import { checkNoPromotableForeignReplica } from "../../../cluster/preconditions.ts";
 import { createSnapshotWithTopology } from "../../../cluster/cluster-view.ts";
@@ -23,11 +24,11 @@ export async function forcePromotion(ctx: Context, id: NodeId): Promise<void> {
   const node = requireNode(ctx.topology, id);
   if (node.kind !== "redis")
     throw new VedetteError(`promoting ${id}: the node is a Sentinel, not a data node`);
-  const pollOptions = { timeoutMs: PROMOTION_TIMEOUT_MS, intervalMs: 250, clock: ctx.clock };
+  const pollOptions = { timeoutMs: stretchTimeout(PROMOTION_TIMEOUT_MS), intervalMs: 250, clock: ctx.clock };
   try {
     if (!(await pollUntil(() => tryPromotion(ctx, node), pollOptions)))
       throw new VedetteError(
-        `promoting ${id}: the Sentinels did not report it as master within ${PROMOTION_TIMEOUT_MS / 1000} s`,
+        `promoting ${id}: the Sentinels did not report it as master within ${pollOptions.timeoutMs / 1000} s`,
         {
           code: "TIMEOUT",
           next: advise`run ${vedette`sentinel-status`} to see which master each Sentinel reports`,

@@ -1,3 +1,4 @@
+import { stretchTimeout } from "../../../base/cpu-starvation.ts";
 import { pollUntil } from "../../../base/clock.ts";
 import { checkPreconditions } from "../../../cluster/check-preconditions.ts";
 import { isExternalMaster } from "../../../cluster/external-master.ts";
@@ -38,7 +39,10 @@ import { renewReplicationErrorBaseline } from "../../../engine/actions/replicati
 
 type MoveMasterStep = StepOf<"move-master">;
 
-/** The timeout of one command on an idle connection. */
+/**
+ * The timeout of one command to the old master. It may outlast the write pause: the failover is requested only in time,
+ * and after that, giving up would only delay the demotion.
+ */
 const COMMAND_TIMEOUT_MS = 1_000;
 /**
  * How long the old master must not start as master. The failover may still be in progress if this process
@@ -73,7 +77,8 @@ export async function moveMaster(ctx: Context, step: MoveMasterStep): Promise<vo
   const access = isExternalMaster(snapshot, snapshot.master)
     ? ctx.access
     : getCredentialsForAddress(ctx.topology, snapshot.master, ctx.access);
-  const connectToMaster = () => connect({ ...address, ...access, timeoutMs: COMMAND_TIMEOUT_MS });
+  const connectToMaster = () =>
+    connect({ ...address, ...access, timeoutMs: stretchTimeout(COMMAND_TIMEOUT_MS) });
   const connection = await connectToMaster();
   try {
     if (isExternalMaster(snapshot, snapshot.master)) await renewReplicationErrorBaseline(ctx, connection);
@@ -163,7 +168,7 @@ function listPropagationTargets({ topology }: Context, { nodes, sentinels }: Sna
 async function waitForSentinelAgreement(ctx: Context, from: string): Promise<void> {
   const hasNewMaster = async () =>
     ![null, undefined, from].includes((await observeServers(ctx, ctx.connections)).master?.node);
-  const timeoutMs = AGREEMENT_TIMEOUT_MS;
+  const timeoutMs = stretchTimeout(AGREEMENT_TIMEOUT_MS);
   if ((await pollUntil(hasNewMaster, { timeoutMs, intervalMs: 20, clock: ctx.clock })) !== null) return;
   throw new VedetteError(
     `waiting for the Sentinels: no majority reported a master other than ${from} within ${timeoutMs / 1000} s`,

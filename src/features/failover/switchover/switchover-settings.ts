@@ -1,3 +1,4 @@
+import { stretchTimeout } from "../../../base/cpu-starvation.ts";
 import { pollLastValue, type Clock } from "../../../base/clock.ts";
 import { VedetteError } from "../../../base/errors.ts";
 import { advise, vedette } from "../../../base/remedy.ts";
@@ -29,11 +30,11 @@ export async function prioritizeReplicaForPromotion(ctx: Context, to: NodeId): P
   }
   await shortenInfoPeriod(ctx);
   const findUnmetCondition = async () => findStalePriorityReason(ctx.topology, await observeCluster(ctx), to);
-  const pollOptions = { timeoutMs: PREFERENCE_TIMEOUT_MS, intervalMs: 100, clock: ctx.clock };
+  const pollOptions = { timeoutMs: stretchTimeout(PREFERENCE_TIMEOUT_MS), intervalMs: 100, clock: ctx.clock };
   const missing = await pollLastValue(findUnmetCondition, (last) => last === null, pollOptions);
   if (missing === null) return;
   throw new VedetteError(
-    `making ${to} the preferred replica: timed out after ${PREFERENCE_TIMEOUT_MS / 1000} s: ${missing}`,
+    `making ${to} the preferred replica: timed out after ${pollOptions.timeoutMs / 1000} s: ${missing}`,
     {
       code: "TIMEOUT",
       next: advise`run ${vedette`sentinel-status`} to check the Sentinels`,

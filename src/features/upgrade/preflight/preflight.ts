@@ -1,6 +1,7 @@
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { stretchTimeout } from "../../../base/cpu-starvation.ts";
 import type { Release } from "../../../cluster/version-compatibility.ts";
 import type { Snapshot } from "../../../cluster/snapshot.ts";
 import { describeError, createRefusalError, VedetteError } from "../../../base/errors.ts";
@@ -48,7 +49,9 @@ export async function preflightAdoption(
   });
   const running = snapshot.nodes.filter(({ state }) => state === "up");
   const [first, ...others] = await Promise.all(
-    running.map(({ node }) => withNodeConnection(ctx, node, inspectServer, SLOW_QUERY_TIMEOUT_MS)),
+    running.map(({ node }) =>
+      withNodeConnection(ctx, node, inspectServer, stretchTimeout(SLOW_QUERY_TIMEOUT_MS)),
+    ),
   );
   if (first === undefined)
     throw createRefusalError(
@@ -70,7 +73,12 @@ export async function preflightUpgrade(
   to: Release,
   accepted: readonly string[],
 ): Promise<PreflightReport> {
-  const { source, clients } = await withNodeConnection(ctx, master, inspectSource, SLOW_QUERY_TIMEOUT_MS);
+  const { source, clients } = await withNodeConnection(
+    ctx,
+    master,
+    inspectSource,
+    stretchTimeout(SLOW_QUERY_TIMEOUT_MS),
+  );
   const { nodes } = ctx.topology.redis;
   // On failure, report the settings as unknown: this check must not block a rollback.
   const next = await inspectNextStart(ctx, nodes.find(({ id }) => id === master) ?? nodes[0]).catch(
@@ -95,7 +103,7 @@ async function inspectNextStart(ctx: Context, node: RedisNode): Promise<Prefligh
       ...node.directives.filter(({ name }) => PREFLIGHT_COMPARED_SETTINGS.includes(name)),
     ],
     action: "reading the settings of the new server",
-    signal: AbortSignal.timeout(TARGET_START_TIMEOUT_MS),
+    signal: AbortSignal.timeout(stretchTimeout(TARGET_START_TIMEOUT_MS)),
   };
   try {
     const facts = await withScratchServer(ctx, options, inspectServer);
