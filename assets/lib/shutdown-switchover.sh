@@ -228,6 +228,15 @@ await_successor() {
   until find_successor; do await_retry 0.05 || return 1; done
 }
 
+# await_announcement: waits up to about 5 s until a majority of the Sentinels reports `successor`, and fails otherwise. A
+# Sentinel may ignore the hook's hello message, and the leader may stop as soon as this node has.
+await_announcement() {
+  limit_retries 25 5
+  until poll_sentinels_within 1 && [ "$votes" -ge "$MAJORITY" ] && [ "$reported_master" = "$successor" ]; do
+    await_retry 0.2 || return 1
+  done
+}
+
 # demote_self "HOST PORT": makes this node a replica of that address and disconnects the paused clients. Their pending
 # writes have not run, and they reconnect to the new master immediately.
 # Ends the pause only if ROLE confirms the demotion: the supervisor or a Sentinel may kill this connection, and
@@ -301,6 +310,7 @@ switch_over() {
   [ -z "$propagate" ] || propagate_decision
   demote_self "$successor"
   record_final_offset "$info"
+  await_announcement || log_to_server "no majority of the Sentinels reports the new master yet"
   log_to_server "switchover completed; the new master is $successor"
 }
 

@@ -74,12 +74,15 @@ class StandbyPropagator {
       shouldPropagate: ({ forced, from }) =>
         !forced && this.colocatedNodes.includes(findNodeByAddress(topology, from.host, from.port)?.id ?? ""),
       onPropagating: () => {},
-      onPropagated: ({ leader, to }) =>
-        ctx.report(`propagated the failover to the other nodes: ${leader} promoted ${to} to master`, {
-          level: "warn",
-          event: "failover",
-          to,
-        }),
+      onPropagated: ({ leader, to, isAccepted }) =>
+        ctx.report(
+          `propagated the failover to the other ${isAccepted ? "nodes" : "replicas only"}: ${leader} promoted ${to} to master`,
+          {
+            level: "warn",
+            event: "failover",
+            to,
+          },
+        ),
     });
     this.subscriptions = topology.sentinel.nodes.map(
       (node) =>

@@ -447,9 +447,9 @@ export class Supervisor {
     };
   }
 
-  private recordPropagatedFailover({ leader, from, to, epoch, durationsMs }: PropagatedFailover): void {
-    const cause = `${DEFAULT_FAILOVER_CAUSE}, and the supervisor propagated the change immediately`;
-    this.recordEvent({ kind: "failover", from, to, epoch, leader, durationsMs, cause });
+  private recordPropagatedFailover({ isAccepted, ...failover }: PropagatedFailover): void {
+    const propagation = isAccepted ? ", and the supervisor propagated the change immediately" : "";
+    this.recordEvent({ kind: "failover", ...failover, cause: DEFAULT_FAILOVER_CAUSE + propagation });
     this.requestObservation();
   }
 

@@ -35,6 +35,8 @@ export interface PropagatedFailover {
   to: NodeId;
   epoch: number;
   durationsMs: { promoted: number; propagated: number };
+  /** False if the other Sentinels had to learn the new master from the leader. */
+  isAccepted: boolean;
 }
 
 export interface FailoverPropagatorEvents {
@@ -144,7 +146,7 @@ export class FailoverPropagator {
     const leader = requireNode(ctx.topology, decided.leader);
     const { id, promoted: to, others } = decision;
     this.events.onPropagating(to.id, decided.epoch);
-    await propagateFailover(ctx, {
+    const isAccepted = await propagateFailover(ctx, {
       leader,
       leaderRunId: id,
       epoch: decided.epoch,
@@ -153,7 +155,14 @@ export class FailoverPropagator {
     });
     const from = findNodeByAddress(ctx.topology, decided.from.host, decided.from.port)?.id ?? null;
     const durationsMs = { promoted: promotedMs, propagated: elapsedMs() };
-    this.events.onPropagated({ leader: leader.id, from, to: to.id, epoch: decided.epoch, durationsMs });
+    this.events.onPropagated({
+      leader: leader.id,
+      from,
+      to: to.id,
+      epoch: decided.epoch,
+      durationsMs,
+      isAccepted,
+    });
     return null;
   }
 

@@ -1,13 +1,19 @@
+import { pollUntil } from "../../../base/clock.ts";
 import { describeError } from "../../../base/errors.ts";
 import type { ClusterNode, RedisNode } from "../../../config/topology.ts";
 import { withNodeConnection, connectNode, type ObservingContext } from "../../../engine/context.ts";
 import type { RedisConnection } from "../../../redis/connection.ts";
+import { parseSentinelMaster } from "../../../redis/sentinel-replies.ts";
 
 /**
  * The timeout of one command during a failover. It is short because a node is either up or refuses the
  * connection immediately.
  */
 export const FAILOVER_COMMAND_TIMEOUT_MS = 500;
+/** How long the leader may take to announce a promotion by itself. It polls the replica once per second. */
+const ANNOUNCEMENT_TIMEOUT_MS = 3_000;
+
+type Command = readonly [string, ...string[]];
 
 /** The leader Sentinel's failover decision, and the replicas that still have to be reconfigured. */
 export interface LeaderSentinelPromotion {
@@ -23,11 +29,13 @@ export interface LeaderSentinelPromotion {
  *
  * Both are required. A leader that receives its own configuration back before it has reconfigured the
  * replicas skips that step, which would leave them without a master for `failover-timeout`.
+ *
+ * @returns true if a Sentinel accepted the new master immediately
  */
 export async function propagateFailover(
   ctx: ObservingContext,
   { leader, leaderRunId, epoch, promoted, otherReplicas }: LeaderSentinelPromotion,
-): Promise<void> {
+): Promise<boolean> {
   const { host, port } = promoted;
   const sentinelUpdates = ctx.topology.sentinel.nodes
     .filter((node) => node.id !== leader.id)
@@ -38,34 +46,58 @@ export async function propagateFailover(
       ["CONFIG", "REWRITE"],
     ]),
   );
-  await Promise.all([...sentinelUpdates, ...replicaUpdates]);
+  const [accepted] = await Promise.all([Promise.all(sentinelUpdates), ...replicaUpdates]);
+  return accepted.includes(true);
 }
 
 /**
  * Sends a Sentinel the hello message with which `sender` announces the new master. The sender must be another
  * Sentinel, because the recipient would add itself as a peer (`sentinelProcessHelloMessage`).
+ *
+ * A Sentinel may reject the message, or ignore it without an error, so only its config epoch shows the result. If that is
+ * unchanged, this waits up to 3 s for the leader's own announcement.
+ *
+ * @returns true if the message took effect
  */
-export function publishPromotion(
+export async function publishPromotion(
   ctx: ObservingContext,
   recipient: ClusterNode,
   sender: { node: ClusterNode; id: string },
   { epoch, promoted }: Pick<LeaderSentinelPromotion, "epoch" | "promoted">,
-): Promise<void> {
+): Promise<boolean> {
   const { host, port } = sender.node;
   const hello = [host, port, sender.id, epoch, ctx.topology.name, promoted.host, promoted.port, epoch];
-  return sendBestEffort(ctx, recipient, [["PUBLISH", "__sentinel__:hello", hello.join(",")]]);
+  /** Returns null if the Sentinel does not tell. */
+  const hasEpochAfter = async (...commands: Command[]) => {
+    const replies = await sendBestEffort(ctx, recipient, [
+      ...commands,
+      ["SENTINEL", "MASTER", ctx.topology.name],
+    ]);
+    const configEpoch = parseSentinelMaster(replies.at(-1))?.configEpoch ?? null;
+    return configEpoch === null ? null : configEpoch >= epoch;
+  };
+  const isAccepted = await hasEpochAfter(["PUBLISH", "__sentinel__:hello", hello.join(",")]);
+  if (isAccepted !== false) return isAccepted === true;
+  ctx.report(
+    `${recipient.id} did not accept the new master from Vedette; waiting for Sentinel's own announcement`,
+    { level: "warn", node: recipient.id },
+  );
+  const options = { timeoutMs: ANNOUNCEMENT_TIMEOUT_MS, intervalMs: 50, clock: ctx.clock };
+  await pollUntil(async () => (await hasEpochAfter()) !== false, options);
+  return false;
 }
 
 /**
  * Sends commands to a node and only reports a failure, because Sentinel will reconfigure that node anyway.
+ * Returns the replies, or none after a failure.
  */
 export async function sendBestEffort(
   ctx: ObservingContext,
   node: ClusterNode,
-  commands: (readonly [string, ...string[]])[],
-): Promise<void> {
+  commands: Command[],
+): Promise<unknown[]> {
   try {
-    await withNodeConnection(
+    return await withNodeConnection(
       ctx,
       node,
       (redis) => redis.callPipelined(commands),
@@ -77,6 +109,7 @@ export async function sendBestEffort(
       node: node.id,
       err: error,
     });
+    return [];
   }
 }
 
