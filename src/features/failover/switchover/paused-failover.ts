@@ -35,6 +35,8 @@ const PROXY_SWITCH_TIMEOUT_MS = 3_000;
  * demotes the old master, or a Sentinel does about 10 s later.
  */
 const PROXY_WRITE_PAUSE_MS = 30_000;
+/** The timeout of a command during that pause. The fence is lifted, so all of them together must end within the pause. */
+const PROXY_PAUSE_COMMAND_TIMEOUT_MS = 5_000;
 
 /** The inputs of either method of moving the master role. */
 export interface MoveMasterState extends Omit<StepOf<"move-master">, "to"> {
@@ -330,11 +332,13 @@ async function waitForProxySwitch(
   proxies: readonly Address[],
 ): Promise<void> {
   const { runId } = getServerInfo(await queryInfo(connection, "server"));
-  await connection.call("CLIENT", "PAUSE", String(PROXY_WRITE_PAUSE_MS), "WRITE");
+  const call = (...command: [string, ...string[]]) =>
+    connection.callWithTimeout(PROXY_PAUSE_COMMAND_TIMEOUT_MS, ...command);
+  await call("CLIENT", "PAUSE", String(PROXY_WRITE_PAUSE_MS), "WRITE");
   // the original value was recorded when the fence was set
-  await connection.call("CONFIG", "SET", "min-replicas-to-write", "0");
+  await call("CONFIG", "SET", "min-replicas-to-write", "0");
   const hasProxySwitched = async () => {
-    await connection.call("CLIENT", "KILL", "TYPE", "normal");
+    await call("CLIENT", "KILL", "TYPE", "normal");
     const backends = await Promise.all(proxies.map((address) => identifyProxyBackend(ctx, address)));
     return backends.every((backend) => backend !== null && backend.runId !== runId);
   };
