@@ -1006,7 +1006,7 @@ describe("evidence that the AOF is current", () => {
     ["the record is missing", () => rmSync(getDataPath("vedette-aof-state"))],
     ["the record is damaged", () => writeState("\0\0\0\0")],
     ["the AOF was outdated", () => writeState("outdated 2\n")],
-    ["an outdated AOF was rewritten before a sync", () => writeState("outdated -\n")],
+    ["an outdated AOF was rewritten before a sync", () => writeState("outdated 1 unsynced\n")],
     [
       "the AOF was outdated at a clean stop",
       () => (writeState("outdated 2\n"), writeNodeFile(NODE, "clean-stop", "")),
@@ -1052,7 +1052,7 @@ describe("evidence that the AOF is current", () => {
     writeTempAof();
     setSentinelViews(...Array.from({ length: 3 }, () => ({ ...OTHER, epoch: 1 })));
     expect(await startNode(NODE)).toBe(REPLICA_ARGS);
-    expect(readState()).toBe("outdated -\n");
+    expect(readState()).toBe("outdated 2 unsynced\n");
     expect(readdirSync(getDataPath("held/lost-writes"))).toContain("1.outdated");
     expect(readdirSync(getDataPath("held/unclean-stop/1"))).toEqual([
       "appendonly.aof.1.incr.aof",
@@ -1200,7 +1200,7 @@ describe("evidence that the AOF is current", () => {
       expect(await startNode(NODE)).toBe(REPLICA_ARGS);
       const readLastSeen = () => readFileSync(join(paths.redis(NODE), "last-seen"), "utf8");
       await expect.poll(readLastSeen, { timeout: 20_000 }).toContain(" 2 0 7 ");
-      expect(readState()).toBe("outdated -\n");
+      expect(readState()).toBe("outdated 2 unsynced\n");
     });
 
     it("does not reuse the number of a deleted set", async () => {
@@ -1520,6 +1520,11 @@ describe("a restart from the RDB file", () => {
       expect(await startNode(NODE)).toBe(RDB_ARGS);
     });
 
+    it("loads an AOF that has been rewritten since, even if no sync was observed", async () => {
+      writeDataFile("vedette-aof-state", "outdated 1 unsynced\n");
+      expect(await startNode(NODE)).toBe(REPLICA_ARGS);
+    });
+
     it("loads the RDB file although a newer base file exists outside the manifest", async () => {
       writeDataFile("appendonlydir/appendonly.aof.3.base.rdb", "REDIS0010", 4000);
       expect(await startNode(NODE)).toBe(RDB_ARGS);
@@ -1645,6 +1650,12 @@ describe("state files after a power failure", () => {
     setSentinelViews(SELF, SELF, SELF);
     expect(await startNode("redis-master")).toMatch(/^waits: cannot write the start records/);
     expect(existsSync(join(paths.redis("redis-master"), "clean-stop"))).toBe(isMarkerKept);
+  });
+
+  it("starts on a file system that does not support syncing a directory", async () => {
+    writeStub("sync", '#!/bin/sh\nif [ -d "$1" ]; then echo "sync: $1: Invalid argument" >&2; exit 1; fi\n');
+    setSentinelViews(SELF, SELF, SELF);
+    expect(await startNode("redis-master")).toBe(FENCED_MASTER_ARGS);
   });
 
   it("waits if the records cannot be synced", async () => {

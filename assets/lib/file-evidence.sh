@@ -3,7 +3,7 @@
 #
 # watch_files observes the running server and keeps two records, which has_current_files evaluates at the next start:
 #   aof_state_file  "current BASE" or "outdated BASE", where BASE is the sequence number of the AOF's base file. It is
-#                   synced to disk, and moves with the data. A later rewrite ends "outdated BASE", but not "outdated -".
+#                   synced to disk, and moves with the data. "unsynced" follows if a later rewrite is no evidence.
 #   last_seen_file  "BOOT_ID DATA_ID BASE AOF_BYTES SERVING_AT REPLICATION_ID ACTIVE_AT" of the last observation. The two
 #                   times (Unix seconds) say when the server last had its data loaded, and when it was last a master or a
 #                   replica in sync. The file is not synced. It stays outside the data directory, to detect files that were
@@ -107,7 +107,7 @@ read_last_seen() {
 # since. A rewrite with the AOF disabled leaves no incremental file. Sets the results of read_manifest.
 is_aof_complete() {
   read_manifest
-  [ ! -e "$temp_aof_file" ] && read -r recorded_state recorded_base 2>/dev/null <"$aof_state_file" &&
+  [ ! -e "$temp_aof_file" ] && read -r recorded_state recorded_base recorded_flag 2>/dev/null <"$aof_state_file" &&
     is_number "$recorded_base" || return 1
   if [ "$aof_base" -eq "$recorded_base" ]; then
     [ "$recorded_state" = current ]
@@ -154,7 +154,7 @@ has_current_files() {
   if [ "$APPEND_ONLY" = yes ] && is_aof_configured; then
     loss_reason='its AOF was being rebuilt, disabled or failing when it stopped'
     [ -e "$aof_state_file" ] || loss_reason='there is no record that its AOF was current when it stopped'
-    is_aof_complete || return 1
+    is_aof_complete && [ -z "$recorded_flag" ] || return 1
     loss_reason='its AOF is older or shorter than when it stopped'
     ! has_aof_shrunk
   else
@@ -169,7 +169,7 @@ has_current_files() {
   fi
 }
 
-# record_aof_state STATE BASE: saves the state of the AOF durably, unless it is unchanged. If that fails, as on a full
+# record_aof_state STATE "BASE [unsynced]": saves the state of the AOF durably, unless it is unchanged. If that fails, as on a full
 # disk, it deletes the record, because no evidence is safer than wrong evidence.
 record_aof_state() {
   if read -r recorded_line 2>/dev/null <"$aof_state_file" && [ "$recorded_line" = "$1 $2" ]; then return 0; fi
@@ -193,7 +193,7 @@ reset_evidence() {
   elif [ "$1" != replica ] && [ "$APPEND_ONLY" = yes ]; then
     record_aof_state current "$aof_base"
   elif [ "$APPEND_ONLY" = yes ] && has_data && ! has_current_files; then
-    record_aof_state outdated -
+    record_aof_state outdated "$aof_base unsynced"
   else
     record_aof_state outdated $((aof_base > 0 ? aof_base : 1))
   fi
@@ -274,10 +274,11 @@ observe_files() {
   case $1:$observed_state:$info in
     replica:current:*role:master*) rewrite_truncated_aof || [ -z "${last_rewrite_reply+set}" ] || observed_state=outdated ;;
   esac
-  read -r recorded_line 2>/dev/null <"$aof_state_file" || recorded_line=''
-  if [ -n "$observed_state" ] && [ "$recorded_line" != "$observed_state -" ]; then
-    record_aof_state "$observed_state" "$aof_base"
-    [ "$recorded_line" = "$observed_state $aof_base" ] || sync "$DATA_DIR" 2>/dev/null || remove_files "$aof_state_file"
+  if [ -n "$observed_state" ]; then
+    [ "$observed_state" = outdated ] && read -r _ _ recorded_flag 2>/dev/null <"$aof_state_file" || recorded_flag=''
+    observed_base=$aof_base${recorded_flag:+ $recorded_flag}
+    record_aof_state "$observed_state" "$observed_base"
+    [ "$recorded_line" = "$observed_state $observed_base" ] || sync "$DATA_DIR" 2>/dev/null || remove_files "$aof_state_file"
   fi
   case $info in *"${nl}loading:1"*) ;; *) serving_at=$server_time ;; esac
   case $info in *role:master* | *master_link_status:up*) active_at=$server_time ;; esac

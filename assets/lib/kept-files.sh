@@ -90,6 +90,12 @@ record_history() {
   ({ sync "$history_file" 2>/dev/null || erase_history; } &) # a busy disk must not delay the end of the fence
 }
 
+# record_final_history: runs record_history from a shutdown hook, because watch_files may not observe the server again.
+record_final_history() {
+  read_history
+  case $info in *"master_replid:$history_id"*) ;; *) record_history ;; esac
+}
+
 # find_newest_files loaded|all: sets `newest_file` to the last file that the node wrote among those that it loads. `all` includes
 # the AOF files of an unfinished rewrite. Sets `last_incr` to the last incremental AOF file with content, or to an empty string.
 find_newest_files() {

@@ -32,8 +32,12 @@ record_boot() {
 }
 
 # sync_directories: makes renames and deletions durable before the server starts. A force or clean-stop file that
-# reappeared after a power failure would apply to the next start. Fails if that is not certain.
-sync_directories() { sync "$node_dir" "$DATA_DIR" "${FORCE_FILE%/*}" "${clean_stop_file%/*}"; }
+# reappeared after a power failure would apply to the next start. Fails on any error except EINVAL, which means that the
+# file system cannot sync directories at all. Redis ignores that error too (fsyncFileDir).
+sync_directories() {
+  sync_errors=$(LC_ALL=C sync "$node_dir" "$DATA_DIR" "${FORCE_FILE%/*}" "${clean_stop_file%/*}" 2>&1) ||
+    ! printf '%s\n' "$sync_errors" | grep -qv 'Invalid argument$'
+}
 
 # has_known_sentinels: succeeds if a majority of the Sentinels have replied with an ID that this node recorded at its
 # last start. A Sentinel that has lost its state restarts with a new ID.

@@ -271,9 +271,11 @@ record_final_offset() {
 # online replica. If the failover fails, logs that and returns.
 switch_over() {
   if ! should_switch_over; then
-    [ -z "${SEPARATE_HOSTS:-}" ] || await_pending_failover
+    [ -z "${SEPARATE_HOSTS:-}" ] || { await_pending_failover; info=$(query_self INFO replication); }
+    record_final_history
     return 0
   fi
+  record_final_history
   parse_replicas "$info"
   [ "$replica_count" -gt 0 ] || return 0 # no replica to promote
   prior_lost_writes=$(ls "$DATA_DIR/held/lost-writes" 2>/dev/null)

@@ -24,7 +24,7 @@ wait_with_reason() {
 }
 
 # wait_after_record_failure: reports that record_start failed, and sleeps before the next attempt.
-wait_after_record_failure() { wait_with_reason "cannot write the start records to $node_dir: is the disk full or failing, or is the directory not writable?"; }
+wait_after_record_failure() { wait_with_reason "cannot write the start records to $node_dir and $DATA_DIR: is the disk full or failing, or is a directory not writable?"; }
 
 # query_peer NAME HOST PORT: prints "NAME KEY_COUNT ROLE REPLICA_PRIORITY OFFSET REPLICATION_ID" for another Redis node.
 # Prints nothing if that node is unreachable or still loading.
@@ -215,6 +215,7 @@ can_start_as_master() {
 exec_redis() {
   role=$1 master_address=$2 start_epoch=$3
   shift 3
+  [ -d "$DATA_DIR" ] || mkdir -p "$DATA_DIR"
   # The first sync finds a failing disk while the records of the last stop still exist.
   { sync_directories && choose_data_file "$role" && record_start "$role" "$master_address" "$start_epoch"; } ||
     { wait_after_record_failure; return; }

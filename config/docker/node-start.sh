@@ -548,8 +548,12 @@ record_boot() {
 }
 
 # sync_directories: makes renames and deletions durable before the server starts. A force or clean-stop file that
-# reappeared after a power failure would apply to the next start. Fails if that is not certain.
-sync_directories() { sync "$node_dir" "$DATA_DIR" "${FORCE_FILE%/*}" "${clean_stop_file%/*}"; }
+# reappeared after a power failure would apply to the next start. Fails on any error except EINVAL, which means that the
+# file system cannot sync directories at all. Redis ignores that error too (fsyncFileDir).
+sync_directories() {
+  sync_errors=$(LC_ALL=C sync "$node_dir" "$DATA_DIR" "${FORCE_FILE%/*}" "${clean_stop_file%/*}" 2>&1) ||
+    ! printf '%s\n' "$sync_errors" | grep -qv 'Invalid argument$'
+}
 
 # has_known_sentinels: succeeds if a majority of the Sentinels have replied with an ID that this node recorded at its
 # last start. A Sentinel that has lost its state restarts with a new ID.
@@ -658,7 +662,7 @@ preserve_aof() {
 #
 # watch_files observes the running server and keeps two records, which has_current_files evaluates at the next start:
 #   aof_state_file  "current BASE" or "outdated BASE", where BASE is the sequence number of the AOF's base file. It is
-#                   synced to disk, and moves with the data. A later rewrite ends "outdated BASE", but not "outdated -".
+#                   synced to disk, and moves with the data. "unsynced" follows if a later rewrite is no evidence.
 #   last_seen_file  "BOOT_ID DATA_ID BASE AOF_BYTES SERVING_AT REPLICATION_ID ACTIVE_AT" of the last observation. The two
 #                   times (Unix seconds) say when the server last had its data loaded, and when it was last a master or a
 #                   replica in sync. The file is not synced. It stays outside the data directory, to detect files that were
@@ -762,7 +766,7 @@ read_last_seen() {
 # since. A rewrite with the AOF disabled leaves no incremental file. Sets the results of read_manifest.
 is_aof_complete() {
   read_manifest
-  [ ! -e "$temp_aof_file" ] && read -r recorded_state recorded_base 2>/dev/null <"$aof_state_file" &&
+  [ ! -e "$temp_aof_file" ] && read -r recorded_state recorded_base recorded_flag 2>/dev/null <"$aof_state_file" &&
     is_number "$recorded_base" || return 1
   if [ "$aof_base" -eq "$recorded_base" ]; then
     [ "$recorded_state" = current ]
@@ -809,7 +813,7 @@ has_current_files() {
   if [ "$APPEND_ONLY" = yes ] && is_aof_configured; then
     loss_reason='its AOF was being rebuilt, disabled or failing when it stopped'
     [ -e "$aof_state_file" ] || loss_reason='there is no record that its AOF was current when it stopped'
-    is_aof_complete || return 1
+    is_aof_complete && [ -z "$recorded_flag" ] || return 1
     loss_reason='its AOF is older or shorter than when it stopped'
     ! has_aof_shrunk
   else
@@ -824,7 +828,7 @@ has_current_files() {
   fi
 }
 
-# record_aof_state STATE BASE: saves the state of the AOF durably, unless it is unchanged. If that fails, as on a full
+# record_aof_state STATE "BASE [unsynced]": saves the state of the AOF durably, unless it is unchanged. If that fails, as on a full
 # disk, it deletes the record, because no evidence is safer than wrong evidence.
 record_aof_state() {
   if read -r recorded_line 2>/dev/null <"$aof_state_file" && [ "$recorded_line" = "$1 $2" ]; then return 0; fi
@@ -848,7 +852,7 @@ reset_evidence() {
   elif [ "$1" != replica ] && [ "$APPEND_ONLY" = yes ]; then
     record_aof_state current "$aof_base"
   elif [ "$APPEND_ONLY" = yes ] && has_data && ! has_current_files; then
-    record_aof_state outdated -
+    record_aof_state outdated "$aof_base unsynced"
   else
     record_aof_state outdated $((aof_base > 0 ? aof_base : 1))
   fi
@@ -929,10 +933,11 @@ observe_files() {
   case $1:$observed_state:$info in
     replica:current:*role:master*) rewrite_truncated_aof || [ -z "${last_rewrite_reply+set}" ] || observed_state=outdated ;;
   esac
-  read -r recorded_line 2>/dev/null <"$aof_state_file" || recorded_line=''
-  if [ -n "$observed_state" ] && [ "$recorded_line" != "$observed_state -" ]; then
-    record_aof_state "$observed_state" "$aof_base"
-    [ "$recorded_line" = "$observed_state $aof_base" ] || sync "$DATA_DIR" 2>/dev/null || remove_files "$aof_state_file"
+  if [ -n "$observed_state" ]; then
+    [ "$observed_state" = outdated ] && read -r _ _ recorded_flag 2>/dev/null <"$aof_state_file" || recorded_flag=''
+    observed_base=$aof_base${recorded_flag:+ $recorded_flag}
+    record_aof_state "$observed_state" "$observed_base"
+    [ "$recorded_line" = "$observed_state $observed_base" ] || sync "$DATA_DIR" 2>/dev/null || remove_files "$aof_state_file"
   fi
   case $info in *"${nl}loading:1"*) ;; *) serving_at=$server_time ;; esac
   case $info in *role:master* | *master_link_status:up*) active_at=$server_time ;; esac
@@ -1046,6 +1051,12 @@ record_history() {
   [ "$history_role" = replica ] || history_line="$history_line $previous_id $first_offset"
   printf '%s\n' "$history_line" 2>/dev/null >>"$history_file" || { last_history_line='' && erase_history; return; }
   ({ sync "$history_file" 2>/dev/null || erase_history; } &) # a busy disk must not delay the end of the fence
+}
+
+# record_final_history: runs record_history from a shutdown hook, because watch_files may not observe the server again.
+record_final_history() {
+  read_history
+  case $info in *"master_replid:$history_id"*) ;; *) record_history ;; esac
 }
 
 # find_newest_files loaded|all: sets `newest_file` to the last file that the node wrote among those that it loads. `all` includes
@@ -1456,7 +1467,7 @@ wait_with_reason() {
 }
 
 # wait_after_record_failure: reports that record_start failed, and sleeps before the next attempt.
-wait_after_record_failure() { wait_with_reason "cannot write the start records to $node_dir: is the disk full or failing, or is the directory not writable?"; }
+wait_after_record_failure() { wait_with_reason "cannot write the start records to $node_dir and $DATA_DIR: is the disk full or failing, or is a directory not writable?"; }
 
 # query_peer NAME HOST PORT: prints "NAME KEY_COUNT ROLE REPLICA_PRIORITY OFFSET REPLICATION_ID" for another Redis node.
 # Prints nothing if that node is unreachable or still loading.
@@ -1647,6 +1658,7 @@ can_start_as_master() {
 exec_redis() {
   role=$1 master_address=$2 start_epoch=$3
   shift 3
+  [ -d "$DATA_DIR" ] || mkdir -p "$DATA_DIR"
   # The first sync finds a failing disk while the records of the last stop still exist.
   { sync_directories && choose_data_file "$role" && record_start "$role" "$master_address" "$start_epoch"; } ||
     { wait_after_record_failure; return; }

@@ -1,3 +1,4 @@
+import { waitForRecordedHistory } from "./node-history.ts";
 import { pollUntil } from "../../base/clock.ts";
 import { describeError, VedetteError } from "../../base/errors.ts";
 import { advise, vedette } from "../../base/remedy.ts";
@@ -33,6 +34,7 @@ export async function persistBeforeStop(ctx: Context, id: NodeId): Promise<void>
   await withNodeConnection(running, id, async (redis) => {
     const info = await queryPersistenceInfo(redis);
     if (info.loading === true) return; // it has not accepted any writes yet
+    await waitForRecordedHistory(running, redis, id);
     if (loadsAof) await prepareAofForShutdown(ctx, redis, id, info);
     // Redis then saves and exits in one step, and keeps running if the save fails (`finishShutdown`). If the stop
     // never follows, the setting has no effect on clients.

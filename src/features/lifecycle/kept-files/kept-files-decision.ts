@@ -29,11 +29,13 @@ export function decideAboutKeptSet(
 }
 
 function isContainedInHistory(kept: KeptSet, masterId: string, origins: Origins): boolean {
-  for (const id of listAncestors(masterId, origins)) {
-    if (id === kept.historyId || id === kept.position?.replId) return true;
+  const ancestors = listAncestors(masterId, origins);
+  // The node may have followed another master since its last record.
+  const recordedId = kept.position === null || ancestors.has(kept.position.replId) ? kept.historyId : null;
+  for (const id of ancestors) {
+    if (id === recordedId || id === kept.position?.replId) return true;
     const origin = origins.get(id);
     if (origin === undefined) return false;
-    if (isUnrecordedContinuation(kept, origin, origins)) return true;
     const comparison = compareWithOrigin(kept, origin, origins);
     if (comparison !== "not-newer") return comparison === "contained";
   }
@@ -56,17 +58,6 @@ function compareWithOrigin(kept: KeptSet, origin: HistoryOrigin, origins: Origin
     case "rename":
       return "not-newer";
   }
-}
-
-/**
- * Returns true if a cleanly stopped replica was still writing after this start of a master, in a history that no node has
- * recorded. That happens if the cluster stops within seconds after the master has changed its replication ID.
- */
-function isUnrecordedContinuation(kept: KeptSet, origin: HistoryOrigin, origins: Origins): boolean {
-  if (kept.cleanStopRole !== "replica" || origin.kind !== "files" || origin.files === null) return false;
-  const isRecorded =
-    kept.historyId !== null && (origins.has(kept.historyId) || kept.historyId === origin.previousId);
-  return !isRecorded && kept.lastWriteAt >= origin.files.startedAt;
 }
 
 function compareWithStart(kept: KeptSet, master: ServedFiles): Comparison {

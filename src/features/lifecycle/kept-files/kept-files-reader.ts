@@ -1,4 +1,5 @@
 import { buffer } from "node:stream/consumers";
+import { MAX_HISTORY_BYTES, readNodeHistory } from "../../../engine/actions/node-history.ts";
 import type { KeptFiles } from "../../../cluster/maintenance-status.ts";
 import type { NodeId } from "../../../config/topology.ts";
 import {
@@ -18,8 +19,6 @@ import { parseHistoryOrigins, type HistoryOrigin } from "./history-origins.ts";
 const KEPT_DIR = getTaskHardLinkDir("unclean-stop");
 /** The header, and the end of the AOF. */
 const MAX_DESCRIPTION_BYTES = 1024 + TAIL_BYTES;
-/** A larger history is ignored. Each start shortens it to 200 lines. */
-const MAX_HISTORY_BYTES = 1024 ** 2;
 /** How much of a kept AOF is searched for the master's last bytes. */
 const AOF_SEARCH_BYTES = 8 * 1024 ** 2;
 
@@ -79,14 +78,14 @@ export async function readHistoryOrigins(
   for (const node of nodes) {
     const listing = await data.list(node, KEPT_DIR);
     if (!listing.some(({ name, bytes }) => name === "history" && bytes < MAX_HISTORY_BYTES)) continue;
-    const history = await buffer(await data.read(node, `${KEPT_DIR}/history`, 0, MAX_HISTORY_BYTES));
+    const history = await readNodeHistory(data, node);
     const readServedFiles = async (name: string | null): Promise<ServedFiles | null> => {
       if (name === null) return null;
       const files = await readDescription(data, node, KEPT_DIR, listing, name);
       const startedAt = listing.find((each) => each.name === `${name}.at`)?.modifiedAtMs;
       return files === null || startedAt === undefined ? null : { ...files, node, startedAt };
     };
-    for (const [id, origin] of parseHistoryOrigins(history.toString()))
+    for (const [id, origin] of parseHistoryOrigins(history))
       origins.set(
         id,
         origin.kind === "files" ? { ...origin, files: await readServedFiles(origin.files) } : origin,

@@ -302,16 +302,14 @@ describe("after a clean stop of the replica", () => {
   });
 
   it.each([
-    ["current clean-master", DELETED],
-    ["current crash", NEWER],
-  ])(
-    "decides although the master stopped before it had recorded its last ID: %s",
-    async (state, expected) => {
-      const { write, check } = setUpStoppedReplica(state);
-      write(MASTER, "history", "1 start\n1 master first 0 -1\n2 start\n2 master now 0 -1\n");
-      write(MASTER, "start.1", OLDER_DATA, 1);
-      write(MASTER, "start.1.at", "", 98);
-      expect(await check()).toEqual(expected);
-    },
-  );
+    ["its record", "lost no - - 3 a.aof\nABC"],
+    ["its RDB file", "old no lost 9 3 a.aof\nABC"],
+  ])("keeps the files if %s names a history that no running node has begun", async (_, description) => {
+    const { write, check } = setUpStoppedReplica("current clean-master");
+    write(REPLICA, "1/description", `current clean-replica 0 ${description}`);
+    write(MASTER, "history", "1 start\n1 master old 0 -1\n2 start\n2 master now 0 -1\n");
+    write(MASTER, "start.1", SAME_DATA, 1);
+    write(MASTER, "start.1.at", "", 98);
+    expect(await check()).toEqual(UNKNOWN);
+  });
 });

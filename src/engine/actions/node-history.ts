@@ -1,0 +1,46 @@
+import { text } from "node:stream/consumers";
+import { pollUntil } from "../../base/clock.ts";
+import { stretchTimeout } from "../../base/cpu-starvation.ts";
+import { findNodeByAddress, type NodeId } from "../../config/topology.ts";
+import { queryInfo, type RedisConnection } from "../../redis/connection.ts";
+import { getReplicationInfo } from "../../redis/info.ts";
+import { getTaskHardLinkDir, type NodeDataFileManager } from "../../runtimes/interface/node-data.ts";
+import type { Context } from "../context.ts";
+
+/** A larger history is ignored. Each start shortens it to 200 lines. */
+export const MAX_HISTORY_BYTES = 1024 ** 2;
+/** A node records a new replication ID within 3 s. */
+const RECORD_TIMEOUT_MS = 4_000;
+
+/**
+ * Reads the replication IDs that a node has recorded (`record_history` in assets/lib/kept-files.sh).
+ * @throws if the file cannot be read
+ */
+export async function readNodeHistory(
+  data: Pick<NodeDataFileManager, "read">,
+  node: NodeId,
+): Promise<string> {
+  return text(await data.read(node, `${getTaskHardLinkDir("unclean-stop")}/history`, 0, MAX_HISTORY_BYTES));
+}
+
+/**
+ * Waits up to 4 s until a master and its replicas have recorded its replication ID. Without those records, the files that
+ * the replicas keep at their next start are never deleted. Does nothing for a replica.
+ *
+ * @throws if the node cannot be queried
+ */
+export async function waitForRecordedHistory(
+  ctx: Context,
+  redis: RedisConnection,
+  id: NodeId,
+): Promise<void> {
+  const { role, replId, replicas } = getReplicationInfo(await queryInfo(redis, "replication"));
+  if (role !== "master" || replId === null) return;
+  const replicaIds = replicas
+    .filter(({ state }) => state === "online")
+    .flatMap(({ host, port }) => findNodeByAddress(ctx.topology, host, port)?.id ?? []);
+  const options = { timeoutMs: stretchTimeout(RECORD_TIMEOUT_MS), intervalMs: 100, clock: ctx.clock };
+  const waitForNode = (node: NodeId) =>
+    pollUntil(async () => (await readNodeHistory(ctx.runtime.data, node)).includes(replId), options);
+  await Promise.allSettled([id, ...replicaIds].map(waitForNode));
+}
