@@ -4,7 +4,10 @@ export interface Release {
   version: string | null;
 }
 
-/** `RDB_VERSION` in each product's rdb.h: the last feature release that writes each version, in ascending order. */
+/**
+ * `RDB_VERSION` in each product's rdb.h: the last feature release that writes each version, in ascending order.
+ * Updated on 2027-01-01. The entries do not expire, and a later feature release is unknown.
+ */
 const RDB_VERSIONS = new Map<string | null, { through: string; rdb: number }[]>([
   [
     "Redis",
@@ -15,6 +18,7 @@ const RDB_VERSIONS = new Map<string | null, { through: string; rdb: number }[]>(
       { through: "8.4", rdb: 12 },
       { through: "8.6", rdb: 13 },
       { through: "8.8", rdb: 14 },
+      { through: "8.10", rdb: 15 },
     ],
   ],
   [
@@ -22,6 +26,7 @@ const RDB_VERSIONS = new Map<string | null, { through: string; rdb: number }[]>(
     [
       { through: "8.1", rdb: 11 },
       { through: "9.1", rdb: 80 },
+      { through: "9.2", rdb: 81 },
     ],
   ],
 ]);
