@@ -1,7 +1,10 @@
 import { parse } from "yaml";
 import packageJson from "../../package.json" with { type: "json" };
 import { AUX_SERVICE_IMAGES, ENGINE_IMAGES, NODEJS_IMAGE } from "../../src/config/settings/default-images.ts";
-import { MIN_PATCHED_SERVER_VERSIONS } from "../../src/features/diagnostics/doctor/doctor-version-checks.ts";
+import {
+  SECURITY_FIXES,
+  SECURITY_FIXES_MAX_AGE_DAYS,
+} from "../../src/features/diagnostics/doctor/doctor-version-checks.ts";
 import { MIN_DOCKER_VERSION } from "../../src/runtimes/docker/docker-engine.ts";
 import { MIN_REDIS_EXPORTER_VERSION } from "../../src/runtimes/local/aux-service-binaries.ts";
 import { readRepoFile } from "../repo-files.ts";
@@ -34,8 +37,12 @@ that the tests have run with. Other versions from the minimum upward are expecte
 For security fixes, run at least the following patch release of your release line. \`vedette doctor\` reports an older
 upstream build as [VERSION_OUTDATED](findings.md#version_outdated). Distribution packages may contain backported fixes.
 
-- Redis: ${MIN_PATCHED_SERVER_VERSIONS.redis.join(", ")}
-- Valkey: ${MIN_PATCHED_SERVER_VERSIONS.valkey.join(", ")}
+- Redis, as of ${SECURITY_FIXES.redis.date}: ${SECURITY_FIXES.redis.minimums.join(", ")}
+- Valkey, as of ${SECURITY_FIXES.valkey.date}: ${SECURITY_FIXES.valkey.minimums.join(", ")}
+
+The Redis lines before 8.6 are confirmed only up to August 2026. Each list expires ${SECURITY_FIXES_MAX_AGE_DAYS} days after its date.
+\`vedette doctor\` then cannot tell whether a server that meets the minimum has all fixes, and reports
+[VERSION_UNVERIFIED](findings.md#version_unverified). It reports the same for a release line that is newer than the list.
 
 ## Platforms
 

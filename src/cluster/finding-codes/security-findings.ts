@@ -118,7 +118,7 @@ export const SECURITY_FINDINGS = {
     severities: ["warning"],
     risk: "a client may be able to crash the server or run code on its host",
     meaning:
-      "A node or Sentinel runs a version that lacks published security fixes, or whose release line is no longer maintained. The check knows only the advisories that were published before your Vedette release.",
+      "A node or Sentinel runs a version that lacks published security fixes, or whose release line is no longer maintained. The check knows only the advisories in Vedette's table of fixes.",
     action:
       "Install the latest patch release and run `vedette upgrade`. For containers, run `vedette upgrade --target VERSION`.",
   },
@@ -128,7 +128,7 @@ export const SECURITY_FINDINGS = {
     severities: ["info"],
     risk: "the server may have known vulnerabilities",
     meaning:
-      "Vedette cannot determine whether the server has the known security fixes. Distribution packages and third-party images may contain backported fixes, or the release line is newer than any that Vedette knows.",
+      "Vedette cannot tell whether the server has all published security fixes. The server is a distribution package or a third-party image that may contain backported fixes, its release line is newer than any that Vedette knows, or Vedette's table of fixes has expired.",
     action: "Check the vendor's security advisories, and keep the package or image updated.",
   },
 } satisfies FindingTopic;

@@ -5,11 +5,13 @@ import type { ServerEngine } from "../../../config/settings/docker-settings.ts";
 import { ENGINE_IMAGES } from "../../../config/settings/default-images.ts";
 import { isHealthy } from "../../../cluster/finding.ts";
 import { diagnoseCluster } from "./diagnose.ts";
+import { SECURITY_FIXES } from "./doctor-version-checks.ts";
 import { evaluateProductionChecklist } from "./production-checklist.ts";
 
 /** Runs the doctor on a cluster whose servers come from `origin`: the path of a binary, or an image. */
-function diagnoseServers(product: ServerEngine, version: string, origin: string) {
+function diagnoseServers(product: ServerEngine, version: string, origin: string, tableAgeDays = 0) {
   const { topology, snapshot } = buildDefaultCluster();
+  snapshot.observedAt = Date.parse(SECURITY_FIXES[product].date) + tableAgeDays * 86_400_000;
   for (const node of [...snapshot.nodes, ...snapshot.sentinels])
     Object.assign(node, { product: product === "redis" ? "Redis" : "Valkey", version });
   const isLocal = origin.startsWith("/");
@@ -38,7 +40,9 @@ it.each<[ServerEngine, string, string, string]>([
   ["redis", "7.4.9", "/usr/local/bin/redis-server", "7.4.11"],
   ["redis", "7.0.15", "/opt/redis/bin/redis-server", "7.2.16"],
   ["redis", "8.0.10", "docker.io/library/redis:8", "8.2.9"],
-  ["valkey", "8.0.2", "valkey/valkey:8.0.2", "8.0.10"],
+  ["valkey", "8.0.2", "valkey/valkey:8.0.2", "8.0.14"],
+  ["valkey", "9.2.1", "valkey/valkey:9.2.1", "9.2.2"],
+  ["redis", "8.10.1", "redis:8.10.1", "8.10.2"],
 ])("warns about %s %s from %s and advises %s", (product, version, origin, minimum) => {
   expect(diagnoseServers(product, version, origin)).toMatchObject({
     diagnoses: [{ code: "VERSION_OUTDATED", severity: "warning", evidence: { minimum } }],
@@ -54,12 +58,30 @@ it.each<[ServerEngine, string, string]>([
 ])("reports %s %s from %s as unverified and keeps the cluster healthy", (product, version, origin) => {
   const { diagnoses, result } = diagnoseServers(product, version, origin);
   expect(diagnoses).toMatchObject([
-    { code: "VERSION_UNVERIFIED", message: expect.stringMatching(/^cannot determine/) },
+    { code: "VERSION_UNVERIFIED", message: expect.stringMatching(/^cannot tell/) },
   ]);
   expect([isHealthy(diagnoses), result]).toEqual([true, "unverified"]);
 });
 
-it.each(["redis", "valkey"] as const)("accepts the default %s image", (product) => {
+it.each(["redis", "valkey"] as const)("accepts the default %s image on the date of the table", (product) => {
   const image = ENGINE_IMAGES[product];
   expect(diagnoseServers(product, image.split(":")[1]!, image)).toEqual({ diagnoses: [], result: "pass" });
+});
+
+it.each(["redis", "valkey"] as const)(
+  "cannot tell for a patched %s once the table is over 90 days old",
+  (product) => {
+    const { date, minimums } = SECURITY_FIXES[product];
+    const diagnoseAfter = (days: number) =>
+      diagnoseServers(product, minimums.at(-1)!, "/opt/bin/server", days);
+    expect(diagnoseAfter(90)).toEqual({ diagnoses: [], result: "pass" });
+    expect(diagnoseAfter(91)).toMatchObject({
+      diagnoses: [{ code: "VERSION_UNVERIFIED", message: expect.stringContaining(`dated ${date}`) }],
+      result: "unverified",
+    });
+  },
+);
+
+it("still warns about an outdated server when the table is old", () => {
+  expect(diagnoseServers("valkey", "9.1.0", "valkey/valkey:9.1.0", 365).result).toBe("fail");
 });

@@ -7,13 +7,23 @@ import { createDoctorFinding, type DoctorContext, type DoctorFinding } from "./d
 import { RUNTIME_TRAITS } from "../../../config/runtime-traits.ts";
 
 /**
- * The minimum version of each maintained release line: the Redis security releases of August 2026
- * (https://github.com/redis/redis/releases) and the Valkey security releases of July 2026 (https://github.com/valkey-io/valkey/releases).
+ * The minimum version of each maintained release line, from https://github.com/redis/redis/releases and
+ * https://github.com/valkey-io/valkey/releases. Advance `date` (UTC) only after checking every line of the product.
  */
-export const MIN_PATCHED_SERVER_VERSIONS: Record<ServerEngine, readonly string[]> = {
-  redis: ["6.2.24", "7.2.16", "7.4.11", "8.2.9", "8.4.6", "8.6.6", "8.8.2", "8.10.1"],
-  valkey: ["7.2.14", "8.0.10", "8.1.9", "9.0.5", "9.1.1"],
+export const SECURITY_FIXES: Record<ServerEngine, { date: string; minimums: readonly string[] }> = {
+  redis: {
+    // The lines before 8.6 are confirmed only up to the releases of August 2026.
+    date: "2026-09-17",
+    minimums: ["6.2.24", "7.2.16", "7.4.11", "8.2.9", "8.4.6", "8.6.7", "8.8.3", "8.10.2"],
+  },
+  valkey: {
+    date: "2026-12-09",
+    minimums: ["7.2.17", "8.0.14", "8.1.13", "9.0.9", "9.1.5", "9.2.2"],
+  },
 };
+
+/** An older table probably lacks a security release, so it can only prove that a server is outdated. */
+export const SECURITY_FIXES_MAX_AGE_DAYS = 90;
 
 const PRODUCT_NAMES: Record<ServerEngine, string> = { redis: "Redis", valkey: "Valkey" };
 
@@ -56,13 +66,21 @@ export function diagnoseServerVersions(inputs: Inputs): DoctorFinding[] {
 
 function checkServer(inputs: Inputs, server: Server, nodes: string[]): DoctorFinding | null {
   const { product, version } = server;
-  const minimums = MIN_PATCHED_SERVER_VERSIONS[product].map((each): ServerBuild => ({
+  const minimums = SECURITY_FIXES[product].minimums.map((each): ServerBuild => ({
     product,
     version: each,
     build: null,
   }));
   const ownLine = minimums.find((each) => compareFeatureVersions(each, server) === 0);
-  if (ownLine !== undefined && !isOlderRelease(server, ownLine)) return null;
+  if (ownLine !== undefined && !isOlderRelease(server, ownLine)) {
+    const { date } = SECURITY_FIXES[product];
+    const ageDays = (inputs.snapshot.observedAt - Date.parse(date)) / 86_400_000;
+    if (ageDays <= SECURITY_FIXES_MAX_AGE_DAYS) return null;
+    return createUnverifiedFinding(
+      server,
+      `Vedette's table of fixes is dated ${date}, more than ${SECURITY_FIXES_MAX_AGE_DAYS} days ago`,
+    );
+  }
   // A line that is missing from the table but older than another one is no longer maintained.
   const target = ownLine ?? minimums.find((each) => isOlderRelease(server, each));
   const name = `${PRODUCT_NAMES[product]} ${version}`;
@@ -70,12 +88,7 @@ function checkServer(inputs: Inputs, server: Server, nodes: string[]): DoctorFin
     target === undefined
       ? "its release line is newer than any that Vedette knows"
       : explainUnknownOrigin(inputs, server);
-  if (unverifiable !== null)
-    return createDoctorFinding("VERSION_UNVERIFIED", "info", null, {
-      message: `cannot determine whether ${name} has the known security fixes: ${unverifiable}`,
-      action: "check the vendor's security advisories, and keep the package or image updated",
-      evidence: { product, version },
-    });
+  if (unverifiable !== null) return createUnverifiedFinding(server, unverifiable);
   const minimum = target?.version ?? "";
   const reason =
     ownLine === undefined ? "its release line is no longer maintained" : `the minimum is ${minimum}`;
@@ -85,6 +98,14 @@ function checkServer(inputs: Inputs, server: Server, nodes: string[]): DoctorFin
       ? advise`${vedette`upgrade --target ${minimum}`}, or a later patch release`
       : advise`install ${PRODUCT_NAMES[product]} ${minimum} or a later patch release, then run ${vedette`upgrade`}`,
     evidence: { product, version, minimum },
+  });
+}
+
+function createUnverifiedFinding({ product, version }: Server, reason: string): DoctorFinding {
+  return createDoctorFinding("VERSION_UNVERIFIED", "info", null, {
+    message: `cannot tell whether ${PRODUCT_NAMES[product]} ${version} has all published security fixes: ${reason}`,
+    action: "check the vendor's security advisories, and keep the package or image updated",
+    evidence: { product, version },
   });
 }
 
