@@ -7,7 +7,7 @@
 FROM node:24.22.3-bookworm-slim AS build
 WORKDIR /vedette
 COPY package.json package-lock.json ./
-RUN npm ci --include=dev --no-audit --no-fund
+RUN npm ci --include=dev --ignore-scripts --no-audit --no-fund
 COPY . .
 RUN node scripts/build.mjs --force
 

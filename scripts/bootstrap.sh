@@ -86,7 +86,7 @@ install_npm_packages() {
   log_message "Running npm ci ($reason) ..."
   # All packages are development dependencies, because they are bundled. Without --include=dev, NODE_ENV=production
   # would skip them.
-  npm ci --include=dev --no-audit --no-fund --loglevel=error >&2 ||
+  npm ci --include=dev --ignore-scripts --no-audit --no-fund --loglevel=error >&2 ||
     die 'npm ci failed (see above). Check that the package registry is reachable, then run the same command again.'
   touch "$lock"
 }

@@ -204,7 +204,7 @@ describe("npm packages and the build", () => {
     expect(code).toBe(0);
     expect(output).toContain("package-lock.json is newer");
     const installs = (await host.calls()).filter((call) => call.startsWith("npm "));
-    expect(installs).toEqual(["npm ci --include=dev --no-audit --no-fund --loglevel=error"]);
+    expect(installs).toEqual(["npm ci --include=dev --ignore-scripts --no-audit --no-fund --loglevel=error"]);
   });
 
   test("exits with a one-line explanation when npm ci fails", async () => {

@@ -1,7 +1,7 @@
 import { spawnSync } from "node:child_process";
 import { join } from "node:path";
 import { expect, it } from "vitest";
-import { repoFiles, repoRoot } from "./repo-files.ts";
+import { readRepoFile, repoFiles, repoRoot } from "./repo-files.ts";
 
 /** The actionlint binary on PATH, or else the one that `make test` installed (scripts/bootstrap.sh). */
 const ACTIONLINT = ["actionlint", join(repoRoot, "node_modules/.cache/actionlint/bin/actionlint")].find(
@@ -15,4 +15,8 @@ it.skipIf(ACTIONLINT === undefined)("finds no actionlint errors in the GitHub Ac
     encoding: "utf8",
   });
   expect({ status, output: stdout + stderr }).toEqual({ status: 0, output: "" });
+});
+
+it.each(["Dockerfile", "scripts/bootstrap.sh"])("runs no install scripts of npm packages in %s", (path) => {
+  expect(readRepoFile(path).match(/npm ci --.*/g)).toEqual([expect.stringContaining("--ignore-scripts")]);
 });
