@@ -20,3 +20,7 @@ it.skipIf(ACTIONLINT === undefined)("finds no actionlint errors in the GitHub Ac
 it.each(["Dockerfile", "scripts/bootstrap.sh"])("runs no install scripts of npm packages in %s", (path) => {
   expect(readRepoFile(path).match(/npm ci --.*/g)).toEqual([expect.stringContaining("--ignore-scripts")]);
 });
+
+it.each(["release.yml", "run.yml"])("pins every action in %s to a commit", (name) => {
+  expect(readRepoFile(`.github/workflows/${name}`)).not.toMatch(/uses: (?!\.\/|\S+@[0-9a-f]{40} # v\d)/);
+});

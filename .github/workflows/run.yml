@@ -33,12 +33,12 @@ jobs:
       # Test hosts need the cgroup controllers, which a container's own cgroup cannot delegate while it has processes.
       options: --privileged --init --volume /tmp --shm-size 6g ${{ inputs.starts-hosts && '--cgroupns host' || '' }}
     steps:
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@d23441a48e516b6c34aea4fa41551a30e30af803 # v6.1.0
         with:
           persist-credentials: false
       # The runner's user owns the workspace and its parents. As root, Vedette trusts no file below another user's directory.
       - run: chown -R root:root . && chown root:root .. ../.. && chmod go-w . .. ../..
-      - uses: mamba-org/setup-micromamba@v3
+      - uses: mamba-org/setup-micromamba@d7c9bd84e824b79d2af72a2d4196c7f4300d3476 # v3.0.0
         with:
           init-shell: none
       # A container has only the device files that existed when it started.
@@ -48,7 +48,7 @@ jobs:
         env:
           COMMAND: ${{ inputs.command }}
       - if: failure() && inputs.results != ''
-        uses: actions/upload-artifact@v7
+        uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
         with:
           name: ${{ inputs.results }}
           path: /tmp/results
