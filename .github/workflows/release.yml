@@ -1,4 +1,5 @@
-# Builds the artifacts for a version tag and attaches them to a draft release. See "Releasing" in CONTRIBUTING.md.
+# Builds the artifacts for a version tag, attests them, pushes the image and the chart, and drafts a release.
+# See "Releasing" in CONTRIBUTING.md.
 name: Release
 
 on:
@@ -17,6 +18,8 @@ jobs:
   build:
     runs-on: ubuntu-24.04
     timeout-minutes: 30
+    outputs:
+      artifact-id: ${{ steps.upload.outputs.artifact-id }}
     steps:
       - uses: actions/checkout@d23441a48e516b6c34aea4fa41551a30e30af803 # v6.1.0
         with:
@@ -33,22 +36,61 @@ jobs:
           package-manager-cache: false
       - run: make release
       - uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
+        id: upload
         with:
           name: release
           path: release/
           if-no-files-found: error
 
   # Only this job can write to the repository, and it runs no code from the repository or its dependencies.
-  draft:
+  publish:
     needs: [test, build]
     runs-on: ubuntu-24.04
     timeout-minutes: 10
     permissions:
       contents: write
+      packages: write
+      id-token: write
+      attestations: write
+    env:
+      REGISTRY: ghcr.io
     steps:
       - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
         with:
-          name: release
+          # The test job could replace an artifact under its name, but not under its ID.
+          artifact-ids: ${{ needs.build.outputs.artifact-id }}
+      - name: Attest the files
+        uses: actions/attest@1e69f48acb82d1966a394da916b4c1698aa569d6 # v4.2.2
+        with:
+          subject-path: "*"
+      - name: Push the image and the chart
+        id: push
+        shell: bash # enables pipefail
+        env:
+          GH_TOKEN: ${{ github.token }}
+        run: |
+          version=${GITHUB_REF_NAME#v}
+          image=$REGISTRY/${GITHUB_REPOSITORY,,}
+          log=$RUNNER_TEMP/push.log
+          docker login "$REGISTRY" --username "$GITHUB_ACTOR" --password-stdin <<<"$GH_TOKEN"
+          helm registry login "$REGISTRY" --username "$GITHUB_ACTOR" --password-stdin <<<"$GH_TOKEN"
+          docker load --input "vedette-image-$version.tar.gz"
+          docker tag "vedette-supervisor:$version" "$image:$version"
+          docker push "$image:$version" | tee "$log"
+          image_digest=$(grep -oP 'digest: \Ksha256:\w+' "$log")
+          helm push "vedette-chart-$version.tgz" "oci://$image/charts" 2>&1 | tee "$log"
+          chart_digest=$(grep -oP 'Digest: \Ksha256:\w+' "$log")
+          printf '%s\n' "image=$image" "image-digest=$image_digest" "chart-digest=$chart_digest" >>"$GITHUB_OUTPUT"
+      - name: Attest the image
+        uses: actions/attest@1e69f48acb82d1966a394da916b4c1698aa569d6 # v4.2.2
+        with:
+          subject-name: ${{ steps.push.outputs.image }}
+          subject-digest: ${{ steps.push.outputs.image-digest }}
+      - name: Attest the chart
+        uses: actions/attest@1e69f48acb82d1966a394da916b4c1698aa569d6 # v4.2.2
+        with:
+          subject-name: ${{ steps.push.outputs.image }}/charts/vedette
+          subject-digest: ${{ steps.push.outputs.chart-digest }}
       - run: gh release create "$GITHUB_REF_NAME" --draft --verify-tag --title "Vedette $GITHUB_REF_NAME" --notes "" ./*
         env:
           GH_REPO: ${{ github.repository }}
