@@ -53,7 +53,7 @@ jobs:
       id-token: write
       attestations: write
     env:
-      REGISTRY: ghcr.io
+      REGISTRY: ${{ vars.CONTAINER_REGISTRY }}
     steps:
       - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
         with:
@@ -70,7 +70,7 @@ jobs:
           GH_TOKEN: ${{ github.token }}
         run: |
           version=${GITHUB_REF_NAME#v}
-          image=$REGISTRY/${GITHUB_REPOSITORY,,}
+          image=${REGISTRY:?set the repository variable CONTAINER_REGISTRY}/${GITHUB_REPOSITORY,,}
           log=$RUNNER_TEMP/push.log
           docker login "$REGISTRY" --username "$GITHUB_ACTOR" --password-stdin <<<"$GH_TOKEN"
           helm registry login "$REGISTRY" --username "$GITHUB_ACTOR" --password-stdin <<<"$GH_TOKEN"
