@@ -1521,6 +1521,7 @@ describe("a restart from the RDB file", () => {
     });
 
     it("loads an AOF that has been rewritten since, even if no sync was observed", async () => {
+      writeManifest(`${BASE}file appendonly.aof.2.incr.aof seq 2 type i\n`);
       writeDataFile("vedette-aof-state", "outdated 1 unsynced\n");
       expect(await startNode(NODE)).toBe(REPLICA_ARGS);
     });
