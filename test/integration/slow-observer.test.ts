@@ -1,4 +1,5 @@
 import { expect, it, onTestFinished, vi } from "vitest";
+import { runVedetteInProcess } from "../support/cli.ts";
 import { SlowdownMeter, stretchTimeout, watchCpuStarvation } from "../../src/base/cpu-starvation.ts";
 import { evaluateFindings } from "../../src/cluster/evaluate-findings.ts";
 import { observeCluster } from "../../src/engine/observe-cluster.ts";
@@ -49,6 +50,12 @@ it("keeps a starved supervisor's timeouts, and blames the host for a missing rep
   const codes = evaluateFindings(getCluster().topology, await observeSlowReplica()).map(({ code }) => code);
   expect(codes).toContain("HOST_OVERLOADED");
   expect(codes).not.toContain("NODE_UNREACHABLE");
+});
+
+it("refuses a drill on a starved host", async () => {
+  pretendSlowdown(20, true);
+  const { code, out, err } = await runVedetteInProcess(getCluster().dir, "drill", "replica-loss", "--yes");
+  expect([code, out + err]).toEqual([1, expect.stringContaining("this host is overloaded")]);
 });
 
 it.each([

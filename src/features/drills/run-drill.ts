@@ -93,6 +93,11 @@ export async function runDrill(
       const timeoutMs = 2 * ctx.topology.sentinel.periods.info + stretchTimeout(HEALTH_TIMEOUT_MS);
       const before = withoutOwnOperation(await requireHealthyCluster(ctx, action, timeoutMs));
       assertNotPaused(before, action);
+      if (before.isObserverStarved === true)
+        throw createRefusalError(
+          `${action}: this host is overloaded, so the drill would measure its own delays`,
+          "stop other work on this host, or raise its CPU limit",
+        );
       if (through === "proxy") await assertProxyReachesMaster(ctx, action);
       if (scenario.requirements.includes("candidate"))
         assertOperationAllowed(ctx, before, { operation: "testFailover" }, action);

@@ -48,20 +48,11 @@ const ARCHIVE: Scenario = {
   },
 };
 
-const DRILL: Scenario = {
-  name: "drill",
-  async prepare(stage) {
-    await startLoad(stage);
-    return { args: ["drill", "switchover"] };
-  },
-};
-
 /** The operations that must succeed on a starved host. Each trial also covers `up`. */
 export const OVERLOAD_SCENARIOS = [
   CRASH_FAILOVER,
   ...SCENARIOS.filter(({ name }) => ["switchover", "switchover-proxy", "backup", "restore"].includes(name)),
   ARCHIVE,
-  DRILL,
 ];
 
 /** Creates a trial in which a new cluster and all commands share a quarter of a core with busy loops. */

@@ -1,3 +1,4 @@
+import { stretchTimeout } from "../../../base/cpu-starvation.ts";
 import { pollUntil } from "../../../base/clock.ts";
 import type { SentinelStatus, Snapshot } from "../../../cluster/snapshot.ts";
 import { VedetteError, findErrorInChain } from "../../../base/errors.ts";
@@ -224,7 +225,15 @@ async function sendFailoverCommand(
         next: advise`run ${vedette`status`}`,
       });
     assertInTime?.();
-    await redis.call("SENTINEL", "FAILOVER", name, ...(isCoordinated ? ["COORDINATED"] : []));
+    // The request cannot be withdrawn, so waiting longer for its reply is harmless.
+    const timeoutMs = stretchTimeout(FAILOVER_COMMAND_TIMEOUT_MS);
+    await redis.callWithTimeout(
+      timeoutMs,
+      "SENTINEL",
+      "FAILOVER",
+      name,
+      ...(isCoordinated ? ["COORDINATED"] : []),
+    );
     return String(id);
   };
   return withNodeConnection(ctx, leader, checkAndSend, FAILOVER_COMMAND_TIMEOUT_MS);
