@@ -49,15 +49,14 @@ export class NodeRoleRecorder {
     this.onChange(this.node.id, state, at);
   }
 
-  private async readState(): Promise<DrillNodeState> {
-    const wasConnected = this.redis !== null;
+  private async readState(retries = 2): Promise<DrillNodeState> {
     try {
       return await this.queryRole(await this.open());
     } catch (error) {
       this.close();
-      // A promotion closes all connections (`CLIENT KILL`), so the node is down only if reconnecting also
-      // fails.
-      if (wasConnected && error instanceof RedisError && error.kind === "closed") return this.readState();
+      // Both Sentinel and Vedette close all connections at a role change (`CLIENT KILL`), even a new one.
+      if (retries > 0 && error instanceof RedisError && error.kind === "closed")
+        return this.readState(retries - 1);
       return getStateFromError(error);
     }
   }
