@@ -2,6 +2,14 @@
 {{- $name := include "vedette.fullname" . }}
 {{- $dataPods := include "vedette.podNames" (dict "root" . "component" "redis") | fromJsonArray }}
 {{- $nodePods := include "vedette.podNames" (dict "root" . "component" "sentinel") | fromJsonArray | concat $dataPods }}
+{{- /*
+A scale-down updates the Roles while the removed pods still run. If one of them is the master, its label must be removed
+before the new master gets it. The permission therefore covers every name that the StatefulSet can use.
+*/}}
+{{- $possibleDataPods := list }}
+{{- range until 100 }}
+{{- $possibleDataPods = append $possibleDataPods (printf "%s-redis-%d" $name .) }}
+{{- end }}
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -15,6 +23,10 @@ rules:
     resources: [pods]
     resourceNames: {{ toJson $nodePods }}
     verbs: [delete, patch]
+  - apiGroups: [""]
+    resources: [pods]
+    resourceNames: {{ toJson $possibleDataPods }}
+    verbs: [patch]
   - apiGroups: [""]
     resources: [pods/log]
     resourceNames: {{ toJson $nodePods }}
@@ -49,7 +61,7 @@ rules:
     verbs: [list]
   - apiGroups: [""]
     resources: [pods]
-    resourceNames: {{ toJson $dataPods }}
+    resourceNames: {{ toJson $possibleDataPods }}
     verbs: [patch]
   - apiGroups: [""]
     resources: [pods/log]

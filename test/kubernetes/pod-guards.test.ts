@@ -93,6 +93,8 @@ describe("with persistent volumes", () => {
     await createClientPods(cluster);
     const { lost } = await measureWritesDuring(cluster, async () => {
       await applyChart(cluster, "replica.replicas=0");
+      const labeler = `--as=system:serviceaccount:${cluster.namespace}:cache-role-labeler`;
+      expect(await cluster.kubectl("auth", "can-i", "patch", "pod/cache-redis-2", labeler)).toBe("yes");
       await cluster.waitForUpdatedPods();
       await cluster.kubectl("wait", "--for=delete", "pod/cache-redis-1", "pod/cache-redis-2", "--timeout=3m");
       // A Sentinel that restarts before it learns of the switchover keeps the old master as a stale replica.
