@@ -14,6 +14,10 @@ template renders no objects. The init containers check the remaining rules of `v
 {{- $errors = append $errors (printf "fullnameOverride: the cluster name %s must start with a letter and consist of at most 41 lowercase letters, digits and dashes. Set this value, or use another release name" $name) }}
 {{- end }}
 
+{{- if and (regexMatch "^(latest(-.*)?|alpine[0-9.]*|bookworm|trixie)$" (.Values.image.tag | default "")) (not .Values.image.digest) }}
+{{- $errors = append $errors (printf "image.tag: %s names no version, so a recreated pod could run a server whose data the other nodes cannot load. Use a version tag, or pin the image with a digest" .Values.image.tag) }}
+{{- end }}
+
 {{- if gt (int .Values.sentinel.quorum) (int .Values.sentinel.replicas) }}
 {{- $errors = append $errors (printf "sentinel.quorum: %d Sentinels can never reach a quorum of %d" (int .Values.sentinel.replicas) (int .Values.sentinel.quorum)) }}
 {{- end }}

@@ -458,6 +458,7 @@ describe.skipIf(HELM_SKIP_REASON !== null)("Helm chart", () => {
 
   it.each([
     { sentinel: { downAfterMilliseconds: 1000 }, config: { failover: null, sentinel: { periods: null } } },
+    { image: { tag: "latest", digest: DIGEST } },
     { config: { failover: { detection: "fast" } } },
     { sentinel: { resources: { requests: { cpu: 0.5, memory: "1Gi" }, limits: { memory: "1024Mi" } } } },
     { sentinel: { resources: { requests: { cpu: 2 }, limits: null } } },
@@ -468,6 +469,9 @@ describe.skipIf(HELM_SKIP_REASON !== null)("Helm chart", () => {
 
   it.each([
     [{ vedette: {} }, /vedette\.image\.repository: .*docker build.*docker push/],
+    [{ image: { tag: "latest" } }, /image\.tag: latest names no version/],
+    [{ image: { tag: "alpine" } }, /image\.tag: alpine names no version/],
+    [{ enableServiceLinks: false }, /enableServiceLinks/],
     [{ replica: { count: 3 } }, /replica.*count/],
     [{ persistence: { enabled: false }, config: { profile: ["store"] } }, /persistence\.enabled: /],
     [{ persistence: { enabled: false }, config: { durability: "fenced" } }, /persistence\.enabled: /],

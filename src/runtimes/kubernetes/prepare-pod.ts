@@ -83,7 +83,7 @@ function prepareNode(topology: Topology, node: ClusterNode, peers: readonly Runn
   // Kubernetes retries a pod that fails here, and then passes it the addresses of newer Services.
   if (unresolved !== undefined)
     throw new VedetteError(
-      `preparing ${node.id}: Kubernetes has not provided the Service address of ${unresolved.id} yet`,
+      `preparing ${node.id}: Kubernetes has not provided the Service address of ${unresolved.id} yet; if this persists, check that the Service exists, and that no admission policy or patch sets enableServiceLinks to false`,
     );
   const view = toInContainerTopology(topology);
   const containerNode = findNode(view, node.id) ?? node;
