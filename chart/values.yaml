@@ -66,7 +66,7 @@ auth:
   mode: acl
   # -- An existing Secret with the passwords. Its keys are `app`, `operator`, `replication`, `sentinel`, `exporter` and
   # `backup`, or only `password` in that mode. If empty, the chart generates the passwords and keeps them. Required with
-  # Argo CD, which would replace the generated passwords on every sync.
+  # Argo CD and `helm template`, which cannot read the generated passwords.
   existingSecret: ""
 
 tls:

@@ -73,6 +73,11 @@ annotations:
 {{- end }}
 {{- end }}
 
+{{/* Not empty if Helm can query Kubernetes. A list request has a response even if the namespace does not exist yet. */}}
+{{- define "vedette.canLookUp" -}}
+{{- if lookup "apps/v1" "StatefulSet" .Release.Namespace "" }}true{{ end }}
+{{- end }}
+
 {{- define "vedette.usersSecretName" -}}
 {{- .Values.auth.existingSecret | default (printf "%s-users" (include "vedette.fullname" .)) }}
 {{- end }}

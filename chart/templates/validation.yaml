@@ -9,6 +9,13 @@ template renders no objects. The init containers check the remaining rules of `v
 {{- $errors = append $errors (printf "vedette.image.repository: no Vedette image is published yet. In a clone of Vedette, run `docker build -t REGISTRY/vedette:%[1]s .` and `docker push REGISTRY/vedette:%[1]s`, then set this value to REGISTRY/vedette" .Chart.AppVersion) }}
 {{- end }}
 
+{{- range $section := list "auth" "console" }}
+{{- $values := get $.Values $section }}
+{{- if and $values.enabled (not $values.existingSecret) (not (include "vedette.canLookUp" $)) }}
+{{- $errors = append $errors (printf "%s.existingSecret: this value is required without access to Kubernetes (`helm template`, Argo CD), because every render would generate new passwords. Set it to a Secret that you create. To preview a Helm release, pass --dry-run=server" $section) }}
+{{- end }}
+{{- end }}
+
 {{- /* A StatefulSet's name may have 52 characters, and a Service's name must start with a letter. */}}
 {{- if not (regexMatch "^[a-z]([a-z0-9-]{0,39}[a-z0-9])?$" $name) }}
 {{- $errors = append $errors (printf "fullnameOverride: the cluster name %s must start with a letter and consist of at most 41 lowercase letters, digits and dashes. Set this value, or use another release name" $name) }}

@@ -24,6 +24,12 @@ describe.skipIf(HELM_SKIP_REASON !== null)("Helm chart with an existing cluster"
     expect(Buffer.from(data?.["operator"] ?? "", "base64").toString()).toMatch(/^\w{32}$/);
   });
 
+  it("refuses to generate passwords if it cannot look up the existing ones", async () => {
+    await expect(renderTemplates({ console: { enabled: true } }, { existing: null })).rejects.toThrow(
+      /auth\.existingSecret: .*new passwords[^]*console\.existingSecret: /,
+    );
+  });
+
   it("does not recreate a password Secret that has all keys", async () => {
     const existing = [findObject(deployed, "Secret", "cache-users")];
     const secrets = (await renderTemplates({}, { existing })).filter(({ kind }) => kind === "Secret");

@@ -16,6 +16,7 @@ import {
   findObject,
   HELM_SKIP_REASON,
   IMAGE_VALUES,
+  OFFLINE_VALUES,
   renderTemplates,
   runHelm,
   type RenderedObject,
@@ -90,7 +91,7 @@ const getConfigText = (objects: RenderedObject[]) =>
 /** Renders the chart with the values that `vedette up` passes for a configuration. */
 function renderForConfig(yaml: string): Promise<RenderedObject[]> {
   const text = `name: cache\nruntime: kubernetes\n${yaml}\n`;
-  return renderTemplates(buildChartValues(parseConfig(text), text));
+  return renderTemplates(buildChartValues(parseConfig(text), text), { existing: null });
 }
 
 function createTempDir(): string {
@@ -259,7 +260,7 @@ describe.skipIf(HELM_SKIP_REASON !== null)("Helm chart", () => {
   });
 
   it("lets commonLabels replace the version label without a duplicate key", async () => {
-    const values = { ...IMAGE_VALUES, commonLabels: { "app.kubernetes.io/version": "7" } };
+    const values = { ...OFFLINE_VALUES, commonLabels: { "app.kubernetes.io/version": "7" } };
     const args = [
       "template",
       "chart",
@@ -292,7 +293,10 @@ describe.skipIf(HELM_SKIP_REASON !== null)("Helm chart", () => {
   });
 
   it("leaves the user ID to OpenShift", async () => {
-    const objects = await renderTemplates({}, { args: ["--api-versions=security.openshift.io/v1"] });
+    const objects = await renderTemplates(OFFLINE_VALUES, {
+      existing: null,
+      args: ["--api-versions=security.openshift.io/v1"],
+    });
     for (const { securityContext } of listPodSpecs(objects))
       expect(Object.keys(securityContext ?? {})).toEqual([
         "fsGroupChangePolicy",

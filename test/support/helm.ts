@@ -26,6 +26,9 @@ export const HELM_SKIP_REASON =
 /** The only value that the chart requires. */
 export const IMAGE_VALUES = { vedette: { image: { repository: "vedette" } } };
 
+/** The values that the chart requires without access to Kubernetes. */
+export const OFFLINE_VALUES = { ...IMAGE_VALUES, auth: { existingSecret: "passwords" } };
+
 /**
  * Runs Helm and returns its stdout.
  * @throws with Helm's output if it fails
@@ -38,8 +41,8 @@ interface RenderOptions {
   chart?: string;
   /** Additional arguments for `helm template`. */
   args?: string[];
-  /** The objects that the templates can look up. By default, Helm has no access to Kubernetes. */
-  existing?: readonly KubernetesObject[];
+  /** The objects that the templates can look up. With null, Helm has no access to Kubernetes. */
+  existing?: readonly KubernetesObject[] | null;
 }
 
 /**
@@ -48,7 +51,7 @@ interface RenderOptions {
  */
 export async function renderTemplates(
   values: object,
-  { chart = "chart", args = [], existing }: RenderOptions = {},
+  { chart = "chart", args = [], existing = [] }: RenderOptions = {},
 ): Promise<RenderedObject[]> {
   const apiVersions = Object.keys(PROMETHEUS_OPERATOR_RESOURCES).map((each) => `--api-versions=${each}`);
   const render = (...extraArgs: string[]) =>
@@ -65,7 +68,7 @@ export async function renderTemplates(
       ],
       JSON.stringify({ ...IMAGE_VALUES, ...values }),
     );
-  const manifest = await (existing === undefined
+  const manifest = await (existing === null
     ? render()
     : withFakeApi(existing.map(addReleaseMetadata), (file) =>
         render("--dry-run=server", "--disable-openapi-validation", `--kubeconfig=${file}`),
@@ -95,6 +98,9 @@ export function findObject(objects: readonly RenderedObject[], kind: string, nam
 const KINDS: Record<string, string[]> = {
   v1: ["ConfigMap", "PersistentVolumeClaim", "Pod", "Secret", "Service", "ServiceAccount"],
   "apps/v1": ["StatefulSet", "Deployment"],
+  "monitoring.coreos.com/v1": ["PodMonitor", "PrometheusRule"],
+  "monitoring.coreos.com/v1alpha1": ["AlertmanagerConfig"],
+  "networking.k8s.io/v1": ["Ingress", "NetworkPolicy"],
   "policy/v1": ["PodDisruptionBudget"],
   "rbac.authorization.k8s.io/v1": ["Role", "RoleBinding"],
 };
