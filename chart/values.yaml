@@ -106,6 +106,14 @@ replica:
   extraVolumes: []
   # -- Additional volume mounts of the server's container.
   extraVolumeMounts: []
+  # -- Additional environment variables of the server's container, as in a pod's `env`.
+  extraEnv: []
+  # -- Additional init containers, which run before those of the chart.
+  extraInitContainers: []
+  # -- The timing of the readiness probe.
+  readinessProbe: { periodSeconds: 5, timeoutSeconds: 5, failureThreshold: 3 }
+  # -- The timing of the liveness probe. A faster probe does not speed up a failover.
+  livenessProbe: { periodSeconds: 60, timeoutSeconds: 30, failureThreshold: 5 }
 
 sentinel:
   # -- The number of Sentinels.
@@ -138,6 +146,14 @@ sentinel:
   extraVolumes: []
   # -- Additional volume mounts of the Sentinel's container.
   extraVolumeMounts: []
+  # -- Additional environment variables of the Sentinel's container, as in a pod's `env`.
+  extraEnv: []
+  # -- Additional init containers, which run before those of the chart.
+  extraInitContainers: []
+  # -- The timing of the readiness probe.
+  readinessProbe: { periodSeconds: 5, timeoutSeconds: 1, failureThreshold: 3 }
+  # -- The timing of the liveness probe. A faster probe does not speed up a failover.
+  livenessProbe: { periodSeconds: 60, timeoutSeconds: 30, failureThreshold: 5 }
 
 # The supervisor speeds up failovers, records the history, runs backups and executes `vedette` commands.
 supervisor:
@@ -166,6 +182,12 @@ supervisor:
   extraVolumes: []
   # -- Additional volume mounts of the supervisor's container.
   extraVolumeMounts: []
+  # -- Additional environment variables of the supervisor's container, as in a pod's `env`.
+  extraEnv: []
+  # -- Additional init containers, which run before those of the chart.
+  extraInitContainers: []
+  # -- The timing of the liveness probe. The period and the threshold can only be raised.
+  livenessProbe: { periodSeconds: 20, timeoutSeconds: 10, failureThreshold: 4 }
 
 # The role labeler uses the supervisor's `podLabels`, `podAnnotations`, `nodeSelector` and `tolerations`.
 roleLabeler:
@@ -295,7 +317,7 @@ podSecurityContext:
   # Otherwise every pod start would set the group of all data files.
   fsGroupChangePolicy: OnRootMismatch
   seccompProfile: { type: RuntimeDefault }
-# -- The security context of all containers except `sidecars`.
+# -- The security context of all containers except `sidecars` and `extraInitContainers`.
 containerSecurityContext:
   allowPrivilegeEscalation: false
   capabilities: { drop: [ALL] }
@@ -314,3 +336,7 @@ tolerations: []
 topologySpreadConstraints: []
 # -- The PriorityClass of all pods.
 priorityClassName: ""
+
+# -- Additional Kubernetes objects, such as an ExternalSecret. They are not evaluated as templates. Not supported by
+# `vedette up`.
+extraObjects: []

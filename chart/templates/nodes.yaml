@@ -39,11 +39,18 @@ spec:
       terminationGracePeriodSeconds: 120
       {{- end }}
       initContainers:
+        {{- with $values.extraInitContainers }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
         {{- include "vedette.prepareContainer" $pod | nindent 8 }}
       containers:
         - name: {{ $component }}
           {{- include "vedette.containerSettings" (dict "root" $ "image" "server" "resources" $resources) | nindent 10 }}
           command: [sh, /vedette/assets/node-runner.sh, /data/vedette, serve]
+          {{- with $values.extraEnv }}
+          env:
+            {{- toYaml . | nindent 12 }}
+          {{- end }}
           ports:
             - { name: {{ $component }}, containerPort: {{ $port }}, protocol: TCP }
           # A node that waits for the Sentinels may start late, or only after an operator intervenes. Kubernetes must not
@@ -56,19 +63,16 @@ spec:
             {{- if $isRedis }}
             exec:
               command: [test, -e, /data/vedette/ready]
-            timeoutSeconds: 5
             {{- else }}
             tcpSocket: { port: {{ $port }} }
             {{- end }}
-            periodSeconds: 5
+            {{- toYaml $values.readinessProbe | nindent 12 }}
           # This probe is deliberately slow. The Sentinels replace an unresponsive master much sooner, and a restart on an
           # overloaded host would add to the load.
           livenessProbe:
             exec:
               command: [sh, /vedette/assets/node-runner.sh, /data/vedette, started]
-            periodSeconds: 60
-            timeoutSeconds: 30
-            failureThreshold: 5
+            {{- toYaml $values.livenessProbe | nindent 12 }}
           lifecycle:
             preStop:
               exec:

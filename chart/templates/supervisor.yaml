@@ -28,6 +28,9 @@ spec:
       shareProcessNamespace: true
       terminationGracePeriodSeconds: 10
       initContainers:
+        {{- with $values.extraInitContainers }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
         {{- include "vedette.prepareContainer" $pod | nindent 8 }}
         # Backups are verified with the same server version and modules that the nodes run.
         - name: copy-server
@@ -53,6 +56,9 @@ spec:
             {{- if .Values.console.enabled }}
             - { name: VEDETTE_CONSOLE_PASSWORD_FILE, value: /run/vedette-console/password }
             {{- end }}
+            {{- with $values.extraEnv }}
+            {{- toYaml . | nindent 12 }}
+            {{- end }}
           {{- with $values.environmentSecret }}
           envFrom:
             - secretRef: { name: {{ quote . }} }
@@ -71,9 +77,7 @@ spec:
           livenessProbe:
             exec:
               command: [sh, -c, '[ ! -s "$0" ] && echo probed >"$0"', /tmp/supervisor.alive]
-            periodSeconds: 20
-            timeoutSeconds: 10
-            failureThreshold: 4
+            {{- toYaml $values.livenessProbe | nindent 12 }}
           lifecycle:
             {{- include "vedette.delayedStop" . | nindent 12 }}
           volumeMounts:

@@ -102,13 +102,23 @@ template renders no objects. The init containers check the remaining rules of `v
 {{- $errors = append $errors (printf "podAnnotations: the chart sets the annotation %s itself. Remove it" $key) | uniq }}
 {{- end }}
 {{- end }}
-{{- range $key, $reserved := dict "sidecars" $containers "extraVolumes" $volumes }}
+{{- range $key, $reserved := dict "sidecars" $containers "extraInitContainers" $containers "extraVolumes" $volumes }}
 {{- range index $.Values $section $key }}
 {{- if has .name $reserved }}
 {{- $errors = append $errors (printf "%s.%s: the chart uses the name %s itself. Choose another name" $section $key .name) }}
 {{- end }}
 {{- end }}
 {{- end }}
+{{- end }}
+
+{{- range .Values.supervisor.extraEnv }}
+{{- if has .name (list "HOME" "PATH" "VEDETTE_NAMESPACE" "VEDETTE_POD" "VEDETTE_CONSOLE_PASSWORD_FILE") }}
+{{- $errors = append $errors (printf "supervisor.extraEnv: the chart sets the variable %s itself. Remove it" .name) }}
+{{- end }}
+{{- end }}
+
+{{- if and .Values.extraObjects .Values.configFile }}
+{{- $errors = append $errors "extraObjects: without a Helm release, nothing would track or delete these objects. Create them with `kubectl apply`" }}
 {{- end }}
 
 {{- with include "vedette.redisResources" . | fromYaml | dig "limits" "memory" "" }}

@@ -33,7 +33,7 @@ export function buildValuesSchema(): JsonSchema {
     const constraint = constraints.find(([pattern]) => pattern.test(path))?.[1];
     const name = keys.at(-1) ?? "";
     (parent.properties ??= {})[name] = { ...(constraint ?? { type }), description };
-    if (path === "config" || (typeof defaultValue !== "object" && defaultValue !== ""))
+    if (/^config$|Probe$/.test(path) || (typeof defaultValue !== "object" && defaultValue !== ""))
       (parent.required ??= []).push(name);
   }
   return { $schema: "http://json-schema.org/draft-07/schema#", ...root };
@@ -72,15 +72,32 @@ function listConstraints(configKeys: Record<string, JsonSchema>): [RegExp, JsonS
     [/\.repository$/, { type: "string", pattern: "^([^\\s:@]+(:\\d+/[^\\s:@]+)?)?$" }],
     [/\.persistence\.size$/, getKey("kubernetes", "storage")],
     [/\.resources$/, createObjectSchema({ requests: quantities, limits: quantities })],
+    // The probe must not fail before the supervisor's Lease has expired.
+    [/^supervisor\.livenessProbe$/, buildProbeSchema(20, 4)],
+    [/Probe$/, buildProbeSchema(1, 1)],
     [/Port$/, { type: "integer", minimum: 1024, maximum: 65_535 }],
     [/Secret$/, orEmpty(getKey("kubernetes", "usersSecret"))],
     [/Labels$/, { ...stringMap, propertyNames: { not: { pattern: RESERVED_POD_LABELS.source } } }],
     [/(?:annotations|nodeSelector)$/i, stringMap],
     [
-      /(?:tolerations|sidecars|extraVolumes|extraVolumeMounts|topologySpreadConstraints|clients)$/i,
+      /(?:tolerations|sidecars|extra\w+|topologySpreadConstraints|clients)$/i,
       { type: "array", items: { type: "object" } },
     ],
   ];
+}
+
+/** Returns the schema of a probe's timing. Its command is fixed, because rolling updates rely on it. */
+function buildProbeSchema(minPeriodSeconds: number, minFailures: number): JsonSchema {
+  const properties = {
+    initialDelaySeconds: { type: "integer", minimum: 0 },
+    periodSeconds: { type: "integer", minimum: minPeriodSeconds },
+    timeoutSeconds: { type: "integer", minimum: 1 },
+    failureThreshold: { type: "integer", minimum: minFailures },
+  };
+  return {
+    ...createObjectSchema(properties),
+    required: ["periodSeconds", "timeoutSeconds", "failureThreshold"],
+  };
 }
 
 /** The keys of `vedette.yaml` that have their own chart value, or do not apply on Kubernetes. */
