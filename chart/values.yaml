@@ -254,6 +254,9 @@ metrics:
   # -- Adds an exporter to each node's pod, and creates Grafana dashboards. If the Prometheus Operator is installed, also
   # creates a PodMonitor, alerts and inhibition rules.
   enabled: false
+  serviceMonitor:
+    # -- Creates a ServiceMonitor and the headless Service NAME-metrics instead of the PodMonitor.
+    enabled: false
   # -- The same as `monitoring.alerts` in `vedette.yaml`, such as
   # `{ RedisLowHitRate: off, RedisMemoryHigh: { threshold: 0.8, for: 10m } }`.
   alerts: {}

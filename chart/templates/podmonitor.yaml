@@ -2,15 +2,32 @@
 {{- if and .Values.metrics.enabled (.Capabilities.APIVersions.Has "monitoring.coreos.com/v1") }}
 {{- $name := include "vedette.fullname" . }}
 {{- $component := "__meta_kubernetes_pod_label_app_kubernetes_io_component" }}
+{{- $usesService := .Values.metrics.serviceMonitor.enabled }}
+{{- if $usesService }}
+apiVersion: v1
+kind: Service
+metadata:
+  {{- include "vedette.metadata" (dict "root" . "suffix" "metrics" "component" "metrics") | nindent 2 }}
+spec:
+  clusterIP: None
+  # The alerts also need the metrics of nodes that are not ready.
+  publishNotReadyAddresses: true
+  selector:
+    {{- include "vedette.selectorLabels" (dict "root" .) | nindent 4 }}
+  ports:
+    - { name: exporter, port: {{ int .Values.metrics.exporterPort }}, targetPort: exporter, protocol: TCP }
+    - { name: metrics, port: {{ int .Values.metrics.supervisorPort }}, targetPort: metrics, protocol: TCP }
+---
+{{- end }}
 apiVersion: monitoring.coreos.com/v1
-kind: PodMonitor
+kind: {{ ternary "ServiceMonitor" "PodMonitor" $usesService }}
 metadata:
   {{- include "vedette.metadata" (dict "root" . "suffix" "pods") | nindent 2 }}
 spec:
   selector:
     matchLabels:
-      {{- include "vedette.selectorLabels" (dict "root" .) | nindent 6 }}
-  podMetricsEndpoints:
+      {{- include "vedette.selectorLabels" (dict "root" . "component" (ternary "metrics" "" $usesService)) | nindent 6 }}
+  {{ ternary "endpoints" "podMetricsEndpoints" $usesService }}:
     {{- range list "exporter" "metrics" }}
     - port: {{ . }}
       # The alert rules assume this interval.

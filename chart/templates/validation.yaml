@@ -45,6 +45,10 @@ template renders no objects. The init containers check the remaining rules of `v
 {{- $errors = append $errors "networkPolicy.consoleClients: the network policy would block the console. List the namespace of the ingress controller, such as [{ namespaceSelector: { matchLabels: { kubernetes.io/metadata.name: ingress-nginx } } }]" }}
 {{- end }}
 
+{{- if and .Values.metrics.serviceMonitor.enabled (not .Values.metrics.enabled) }}
+{{- $errors = append $errors "metrics.serviceMonitor.enabled: this value requires metrics.enabled" }}
+{{- end }}
+
 {{- if and .Values.console.ingress.enabled (not .Values.console.enabled) }}
 {{- $errors = append $errors "console.ingress.enabled: this value requires console.enabled" }}
 {{- end }}

@@ -98,7 +98,7 @@ export function findObject(objects: readonly RenderedObject[], kind: string, nam
 const KINDS: Record<string, string[]> = {
   v1: ["ConfigMap", "PersistentVolumeClaim", "Pod", "Secret", "Service", "ServiceAccount"],
   "apps/v1": ["StatefulSet", "Deployment"],
-  "monitoring.coreos.com/v1": ["PodMonitor", "PrometheusRule"],
+  "monitoring.coreos.com/v1": ["PodMonitor", "ServiceMonitor", "PrometheusRule"],
   "monitoring.coreos.com/v1alpha1": ["AlertmanagerConfig"],
   "networking.k8s.io/v1": ["Ingress", "NetworkPolicy"],
   "policy/v1": ["PodDisruptionBudget"],

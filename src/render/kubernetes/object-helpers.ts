@@ -35,7 +35,7 @@ export const STATE_CONFIG_MAP_SUFFIX = "state";
 
 /** The Prometheus Operator's resources in the chart, by API version. Not every Kubernetes cluster has them. */
 export const PROMETHEUS_OPERATOR_RESOURCES: Readonly<Record<string, readonly string[]>> = {
-  "monitoring.coreos.com/v1": ["podmonitor", "prometheusrule"],
+  "monitoring.coreos.com/v1": ["podmonitor", "servicemonitor", "prometheusrule"],
   "monitoring.coreos.com/v1alpha1": ["alertmanagerconfig"],
 };
 
