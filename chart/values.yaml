@@ -8,6 +8,8 @@ global:
   imageRegistry: ""
   # -- Pull Secrets in addition to `imagePullSecrets`, as names or as `{ name: NAME }`.
   imagePullSecrets: []
+  # -- The same as `global.defaultStorageClass`, and takes precedence over it.
+  storageClass: ""
   # -- The StorageClass to use if `persistence.storageClass` is empty.
   defaultStorageClass: ""
 
@@ -85,6 +87,10 @@ replica:
   # -- The number of replicas, in addition to the master.
   replicas: 2
   persistence:
+    # -- Replaces the top-level `persistence.storageClass`.
+    storageClass: ""
+    # -- Annotations of the PersistentVolumeClaims. Kubernetes does not allow changing this value later.
+    annotations: {}
     # -- The volume size of each data node. Kubernetes does not allow changing it later.
     size: 8Gi
   # -- Requests and limits. By default, a node requests 100m CPU and `maxmemory`, and is limited to 2 CPUs and twice
@@ -124,6 +130,10 @@ sentinel:
   # isolated master needs to stop accepting writes before it is replaced.
   downAfterMilliseconds:
   persistence:
+    # -- Replaces the top-level `persistence.storageClass`.
+    storageClass: ""
+    # -- Annotations of the PersistentVolumeClaims. Kubernetes does not allow changing this value later.
+    annotations: {}
     # -- The volume size of each Sentinel, which writes only a few kilobytes.
     size: 1Gi
   # -- Requests and limits.
@@ -160,6 +170,10 @@ supervisor:
   # -- A Secret with environment variables, such as the credentials of the backup bucket.
   environmentSecret: ""
   persistence:
+    # -- Replaces the top-level `persistence.storageClass`.
+    storageClass: ""
+    # -- Annotations of the PersistentVolumeClaims. Kubernetes does not allow changing this value later.
+    annotations: {}
     # -- The size of the volume for the history and backups. A restore needs space for several copies of the data.
     size: 8Gi
   # -- Requests and limits. By default, the supervisor requests 50m CPU and 128Mi (224Mi with the console). It is

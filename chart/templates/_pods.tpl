@@ -158,6 +158,12 @@ that the pod's process starts from, and copies the shell scripts out of the Vede
 {{- end }}
 {{- end }}
 
+{{/* The StorageClass of a component's volumes. Empty for the Kubernetes default. */}}
+{{- define "vedette.storageClass" -}}
+{{- $all := .root.Values }}
+{{- coalesce .values.persistence.storageClass $all.persistence.storageClass $all.global.storageClass $all.global.defaultStorageClass | default "" }}
+{{- end }}
+
 {{/* The claim template of the volume `name`. It must not contain anything that changes with an upgrade. */}}
 {{- define "vedette.volumeClaimTemplate" -}}
 {{- /* Kubernetes adds apiVersion and kind, so GitOps tools would report drift without them. */ -}}
@@ -167,9 +173,13 @@ that the pod's process starts from, and copies the shell scripts out of the Vede
     name: {{ .name }}
     labels:
       {{- include "vedette.selectorLabels" . | nindent 6 }}
+    {{- with .values.persistence.annotations }}
+    annotations:
+      {{- toYaml . | nindent 6 }}
+    {{- end }}
   spec:
     accessModes: [ReadWriteOnce]
-    {{- with .root.Values.persistence.storageClass | default .root.Values.global.defaultStorageClass }}
+    {{- with include "vedette.storageClass" . }}
     storageClassName: {{ quote . }}
     {{- end }}
     resources:

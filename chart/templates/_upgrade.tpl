@@ -60,17 +60,20 @@ the affected pods wait or halt the rollout (src/runtimes/kubernetes/running-peer
 {{- with lookup "apps/v1" "StatefulSet" $namespace (printf "%s-%s" $name $component) }}
 {{- $claim := dig "spec" "volumeClaimTemplates" (list dict) . | first }}
 {{- $size := dig "spec" "resources" "requests" "storage" "0" $claim }}
-{{- $class := $.Values.persistence.storageClass | default $.Values.global.defaultStorageClass | default "" }}
+{{- $values := get $.Values $section }}
+{{- $class := include "vedette.storageClass" (dict "root" $ "values" $values) }}
 {{- $value := "" }}
 {{- if ne (not (empty $claim)) $.Values.persistence.enabled }}
 {{- $value = "persistence.enabled" }}
 {{- else if and $claim (ne (dig "spec" "storageClassName" "" $claim) $class) }}
-{{- $value = "persistence.storageClass" }}
+{{- $value = printf "%s.persistence.storageClass (or the top-level or global StorageClass)" $section }}
+{{- else if and $claim (ne (dig "metadata" "annotations" dict $claim | toJson) ($values.persistence.annotations | default dict | toJson)) }}
+{{- $value = printf "%s.persistence.annotations" $section }}
 {{- else if and $claim (ne (include "vedette.toBytes" $size) (include "vedette.toBytes" (get $.Values $section).persistence.size)) }}
 {{- $value = printf "%s.persistence.size" $section }}
 {{- end }}
 {{- with $value }}
-{{- $errors = append $errors (printf "%s: Kubernetes does not allow changes to the volumes of a StatefulSet. Revert this value. To expand a volume, run `kubectl edit pvc`" .) | uniq }}
+{{- $errors = append $errors (printf "%s: Kubernetes does not allow changes to the volumes of a StatefulSet. Revert this value. To expand or annotate a volume, run `kubectl edit pvc`" .) | uniq }}
 {{- end }}
 {{- end }}
 {{- end }}

@@ -16,6 +16,28 @@ describe.skipIf(HELM_SKIP_REASON !== null)("Helm chart with an existing cluster"
     deployed = await renderTemplates({});
   });
 
+  it("applies each role's StorageClass and volume annotations, and refuses to change them", async () => {
+    const annotations = { backup: "daily" };
+    const values = {
+      global: { storageClass: "shared", defaultStorageClass: "unused" },
+      replica: { persistence: { storageClass: "fast" } },
+      supervisor: { persistence: { annotations } },
+    };
+    const objects = await renderTemplates(values);
+    const existing = ["redis", "sentinel", "supervisor"].map((name) =>
+      findObject(objects, "StatefulSet", `cache-${name}`),
+    );
+    expect(existing.flatMap(({ spec }) => spec?.["volumeClaimTemplates"])).toMatchObject([
+      { spec: { storageClassName: "fast" } },
+      { spec: { storageClassName: "shared" } },
+      { metadata: { annotations } },
+    ]);
+    expect(await renderTemplates(values, { existing })).toEqual(expect.arrayContaining(existing));
+    await expect(renderTemplates({ global: values.global }, { existing })).rejects.toThrow(
+      /replica.persistence.storageClass[^]*supervisor.persistence.annotations/,
+    );
+  });
+
   it("keeps existing passwords and generates missing ones", async () => {
     const app = Buffer.from("kept").toString("base64");
     const existing = [{ ...createObject("Secret", "cache-users"), data: { app } }];

@@ -41,3 +41,10 @@ it.each([
       `the volumes of cache-redis would change from 1536Mi on the default StorageClass to ${expected}`,
   );
 });
+
+it("reports changed annotations of a volume claim template", () => {
+  const annotated = createStatefulSet("1Gi");
+  annotated.spec!.volumeClaimTemplates![0]!.metadata = { annotations: { backup: "daily" } };
+  expect(findStorageChange([createStatefulSet("1Gi")], [annotated])).toContain("annotations of cache-redis");
+  expect(findStorageChange([annotated], [structuredClone(annotated)])).toBeNull();
+});

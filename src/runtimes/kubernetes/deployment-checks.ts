@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from "node:util";
 import type { StatefulSet, StatefulSetList } from "kubernetes-types/apps/v1.d.ts";
 import { tryOrNull, createRefusalError, VedetteError } from "../../base/errors.ts";
 import { advise, setting, shell, vedette, type Advice } from "../../base/remedy.ts";
@@ -167,6 +168,10 @@ export function findStorageChange(
     const [from, to] = [describeVolumes(current.spec), describeVolumes(spec)];
     if (from.id !== to.id)
       return `the volumes of ${metadata?.name} would change from ${from.text} to ${to.text}`;
+    const [before, after] = [current.spec, spec].map(
+      (each) => each?.volumeClaimTemplates?.[0]?.metadata?.annotations ?? {},
+    );
+    if (!isDeepStrictEqual(before, after)) return `the volume annotations of ${metadata?.name} would change`;
   }
   return null;
 }
