@@ -91,8 +91,9 @@ replica:
     storageClass: ""
     # -- Annotations of the PersistentVolumeClaims. Kubernetes does not allow changing this value later.
     annotations: {}
-    # -- The volume size of each data node. Kubernetes does not allow changing it later.
-    size: 8Gi
+    # -- The volume size of each data node. Defaults to 8 times the `maxmemory` of the first installation. Kubernetes does
+    # not allow changing it later. Required with Argo CD.
+    size: ""
   # -- Requests and limits. By default, a node requests 100m CPU and `maxmemory`, and is limited to 2 CPUs and twice
   # `maxmemory` plus 128Mi. Setting this value replaces all of these defaults.
   resources: {}
@@ -174,8 +175,9 @@ supervisor:
     storageClass: ""
     # -- Annotations of the PersistentVolumeClaims. Kubernetes does not allow changing this value later.
     annotations: {}
-    # -- The size of the volume for the history and backups. A restore needs space for several copies of the data.
-    size: 8Gi
+    # -- The size of the volume for the history and backups. Defaults to 8 times the `maxmemory` of the first
+    # installation, plus 2Gi. Required with Argo CD.
+    size: ""
   # -- Requests and limits. By default, the supervisor requests 50m CPU and 128Mi (224Mi with the console). It is
   # limited to 1 CPU and to the memory limit of a data node (at least 640Mi), because it verifies a backup by loading it.
   # Setting this value replaces all of these defaults.

@@ -73,6 +73,24 @@ The `vedette.yaml` that all pods read, and the values that are derived from it.
 {{- include "vedette.toBytes" (dig "redis" "config" "maxmemory" $preset .Values.config) }}
 {{- end }}
 
+{{/*
+The volume size that `maxmemory` calls for, for the `component` redis or supervisor. A data node needs 3 times its data for
+the RDB file and an AOF that doubles between rewrites, 3 times for kept files, and twice for a restore or a rewrite. The
+supervisor also stores logs and lost writes. Unlimited memory counts as 1gb.
+*/}}
+{{- define "vedette.derivedVolumeSize" -}}
+{{- $gibibyte := 1073741824 }}
+{{- $bytes := include "vedette.maxmemory" .root | int64 | default $gibibyte | mul 8 }}
+{{- div (add $bytes $gibibyte -1) $gibibyte | add (eq .component "supervisor" | ternary 2 0) }}Gi
+{{- end }}
+
+{{/* The size in a claim template. That template is immutable, so the deployed size takes precedence over a derived one. */}}
+{{- define "vedette.volumeSize" -}}
+{{- $deployed := lookup "apps/v1" "StatefulSet" .root.Release.Namespace (printf "%s-%s" (include "vedette.fullname" .root) .component) }}
+{{- $size := dig "spec" "volumeClaimTemplates" (list dict) $deployed | first | dig "spec" "resources" "requests" "storage" "" }}
+{{- coalesce .values.persistence.size $size (include "vedette.derivedVolumeSize" .) }}
+{{- end }}
+
 {{/* The requests and limits of a data node. A fork for a save can double the memory use. */}}
 {{- define "vedette.redisResources" -}}
 {{- $mebibytes := div (include "vedette.maxmemory" . | add 1048575) 1048576 }}

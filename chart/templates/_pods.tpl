@@ -184,7 +184,7 @@ that the pod's process starts from, and copies the shell scripts out of the Vede
     {{- end }}
     resources:
       requests:
-        storage: {{ .values.persistence.size }}
+        storage: {{ include "vedette.volumeSize" . }}
 {{- end }}
 
 {{/* A drain terminates all pods of a Kubernetes node at once. A master there needs this pod for its switchover. */}}

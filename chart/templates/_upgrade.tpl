@@ -69,7 +69,7 @@ the affected pods wait or halt the rollout (src/runtimes/kubernetes/running-peer
 {{- $value = printf "%s.persistence.storageClass (or the top-level or global StorageClass)" $section }}
 {{- else if and $claim (ne (dig "metadata" "annotations" dict $claim | toJson) ($values.persistence.annotations | default dict | toJson)) }}
 {{- $value = printf "%s.persistence.annotations" $section }}
-{{- else if and $claim (ne (include "vedette.toBytes" $size) (include "vedette.toBytes" (get $.Values $section).persistence.size)) }}
+{{- else if and $claim (ne (include "vedette.toBytes" $size) (include "vedette.toBytes" ($values.persistence.size | default $size))) }}
 {{- $value = printf "%s.persistence.size" $section }}
 {{- end }}
 {{- with $value }}

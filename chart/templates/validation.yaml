@@ -144,6 +144,15 @@ template renders no objects. The init containers check the remaining rules of `v
 {{- end }}
 {{- end }}
 
+{{- /* `vedette up` keeps the deployed sizes itself. */}}
+{{- if and .Values.persistence.enabled (not .Values.configFile) (not (include "vedette.canLookUp" .)) }}
+{{- range $component, $section := dict "redis" "replica" "supervisor" "supervisor" }}
+{{- if not (get $.Values $section).persistence.size }}
+{{- $errors = append $errors (printf "%s.persistence.size: this value is required without access to Kubernetes, because the size must stay the same when maxmemory changes. Set it to the deployed size, or to %s for a new cluster" $section (include "vedette.derivedVolumeSize" (dict "root" $ "component" $component))) }}
+{{- end }}
+{{- end }}
+{{- end }}
+
 {{- $profiles := toJson .Values.config.profile }}
 {{- if and (contains `"store"` $profiles) (contains `"cache"` $profiles) }}
 {{- $errors = append $errors "config.profile: `cache` evicts keys and `store` does not. Choose one of them" }}

@@ -74,7 +74,7 @@ describe.skipIf(HELM_SKIP_REASON !== null)("Helm chart with an existing cluster"
     ["redis-1", { replica: { replicas: 0 } }, /redis-1 is the master.*switchover --to redis-0/],
     ["redis-0", { replica: { replicas: 0 } }, /^accepted$/],
     ["redis-2", { replica: { replicas: 1 } }, /^accepted$/],
-    ["redis-2", { replica: { replicas: 3, persistence: { size: "8192Mi" } } }, /^accepted$/],
+    ["redis-2", { replica: { replicas: 3, persistence: { size: "2048Mi" } } }, /^accepted$/],
     ["redis-0", { tls: { existingSecret: "custom-tls" } }, /tls.existingSecret: .*helm uninstall/],
     ["redis-0", { auth: { enabled: false } }, /auth: .*helm uninstall/],
     ["redis-0", { config: { sentinel: { port: 27_000 } } }, /config.sentinel.port: .* port 26379/],

@@ -70,6 +70,7 @@ function listConstraints(configKeys: Record<string, JsonSchema>): [RegExp, JsonS
     [/\.tag$/, { type: "string", pattern: "^[\\w.-]*$" }],
     [/\.digest$/, { type: "string", pattern: "^(sha256:[0-9a-f]{64})?$" }],
     [/\.repository$/, { type: "string", pattern: "^([^\\s:@]+(:\\d+/[^\\s:@]+)?)?$" }],
+    [/^(?:replica|supervisor)\.persistence\.size$/, orEmpty(getKey("kubernetes", "storage"))],
     [/\.persistence\.size$/, getKey("kubernetes", "storage")],
     [/\.resources$/, createObjectSchema({ requests: quantities, limits: quantities })],
     // The probe must not fail before the supervisor's Lease has expired.

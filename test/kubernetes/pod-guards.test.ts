@@ -21,7 +21,14 @@ const ALL_PODS = "--selector=app.kubernetes.io/name=vedette";
 /** Renders the chart with `--set` arguments and applies it. */
 async function applyChart(cluster: KubernetesCluster, ...settings: string[]): Promise<void> {
   const file = join(cluster.dir, "values.json");
-  writeFileSync(file, JSON.stringify({ ...getTestChartValues(), auth: { existingSecret: "cache-users" } }));
+  writeFileSync(
+    file,
+    JSON.stringify({
+      ...getTestChartValues(),
+      supervisor: { persistence: { size: "4Gi" } },
+      auth: { existingSecret: "cache-users" },
+    }),
+  );
   const args = [`--values=${file}`, "--no-hooks", ...settings.map((setting) => `--set=${setting}`)];
   await cluster.apply(await cluster.helm("template", "cache", "./chart", ...args));
 }

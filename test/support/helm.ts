@@ -27,7 +27,12 @@ export const HELM_SKIP_REASON =
 export const IMAGE_VALUES = { vedette: { image: { repository: "vedette" } } };
 
 /** The values that the chart requires without access to Kubernetes. */
-export const OFFLINE_VALUES = { ...IMAGE_VALUES, auth: { existingSecret: "passwords" } };
+export const OFFLINE_VALUES = {
+  ...IMAGE_VALUES,
+  auth: { existingSecret: "passwords" },
+  replica: { persistence: { size: "2Gi" } },
+  supervisor: { persistence: { size: "4Gi" } },
+};
 
 /**
  * Runs Helm and returns its stdout.
@@ -74,6 +79,22 @@ export async function renderTemplates(
         render("--dry-run=server", "--disable-openapi-validation", `--kubeconfig=${file}`),
       ));
   return parseAllDocuments(manifest).flatMap((each) => (each.toJS() as RenderedObject | null) ?? []);
+}
+
+/** Returns the notes that Helm prints for the release `cache`, given the existing objects. */
+export async function renderNotes(values: object, existing: readonly KubernetesObject[]): Promise<string> {
+  const args = [
+    "install",
+    "cache",
+    "chart",
+    "--values=-",
+    "--dry-run=server",
+    "--disable-openapi-validation",
+  ];
+  const output = await withFakeApi(existing.map(addReleaseMetadata), (file) =>
+    runHelm([...args, `--kubeconfig=${file}`], JSON.stringify({ ...IMAGE_VALUES, ...values })),
+  );
+  return output.slice(output.indexOf("NOTES:"));
 }
 
 /** Marks an object as part of the release, as Helm does. The alternative, `--take-ownership`, is missing in Helm 3.14. */

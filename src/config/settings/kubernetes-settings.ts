@@ -5,7 +5,6 @@ import {
   defineOptionalKey,
   definePlainValueKey,
   defineNullableKey,
-  keyWithDefault,
   type ConfigKey,
 } from "../config-keys.ts";
 import { defineSection, type ResolvedConfigValues } from "./config-sections.ts";
@@ -87,10 +86,14 @@ const KEYS = {
     "the default StorageClass",
     "The StorageClass of all volumes",
   ),
-  storage: keyWithDefault(quantitySchema, "8Gi", "The volume size of each data node"),
-  supervisorStorage: keyWithDefault(
+  storage: defineOptionalKey(
     quantitySchema,
-    "8Gi",
+    "8 times the initial maxmemory",
+    "The volume size of each data node",
+  ),
+  supervisorStorage: defineOptionalKey(
+    quantitySchema,
+    "8 times the initial maxmemory, plus 2Gi",
     "The volume size of the supervisor pod, where backups are created and stored",
   ),
   vedetteImage: defineOptionalKey(

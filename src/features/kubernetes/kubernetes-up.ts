@@ -89,7 +89,7 @@ async function startOnKubernetes(
   const pods = images?.podCount ?? 0;
   await assertRollingUpdatePossible(topology, images?.podCount ?? null);
   if (images !== null) checkImageChange(topology, images, topology.images.redis);
-  const objects = await renderDeployableObjects(topology);
+  const objects = await renderDeployableObjects(topology, report);
   onChecked?.();
   await prepareImageUpgrade({ topology, report }, images, isRollback);
   if (evictsKeys && pods > 0) await applyMemorySettings({ topology, report });

@@ -35,13 +35,13 @@ export function buildChartValues(topology: Topology, configText: string): ChartV
     persistence: { enabled: kubernetes.persistence, storageClass: kubernetes.storageClass ?? "" },
     replica: {
       replicas: redis.nodes.length - 1,
-      persistence: { size: kubernetes.storage },
+      persistence: { size: kubernetes.storage ?? "" },
       resources: getDataNodeResources(topology),
     },
     sentinel: { replicas: sentinel.nodes.length },
     supervisor: {
       environmentSecret: kubernetes.environmentSecret ?? "",
-      persistence: { size: kubernetes.supervisorStorage },
+      persistence: { size: kubernetes.supervisorStorage ?? "" },
     },
     // `helm template` cannot look up the Secret, so the chart would generate a new password every time.
     ...(consoleSecret !== null && { console: { existingSecret: consoleSecret } }),

@@ -14,7 +14,7 @@ import {
   SUPERVISOR_COMPONENT,
 } from "../../render/kubernetes/object-helpers.ts";
 import { BOOTSTRAP_DEADLINE_FILE } from "../../render/kubernetes/pod-paths.ts";
-import { assertStorageUnchanged, getNonHelmStatefulSet } from "./deployment-checks.ts";
+import { keepDeployedStorage, getNonHelmStatefulSet } from "./deployment-checks.ts";
 import { KUBECTL_APPLY_ARGS, diffKubernetesObjects, formatObjectRef, KubectlOperation } from "./kubectl.ts";
 import { ensureConsoleSecret, ensureTlsSecret, ensureUsersSecret } from "./kubernetes-secrets.ts";
 import { renderChart } from "./render-chart.ts";
@@ -37,11 +37,13 @@ import {
  *
  * @throws {VedetteError} if the chart refuses the configuration, or the volumes of a StatefulSet would change
  */
-export async function renderDeployableObjects(topology: Topology): Promise<KubernetesObject[]> {
+export async function renderDeployableObjects(
+  topology: Topology,
+  report: (line: string) => void = () => {},
+): Promise<KubernetesObject[]> {
   const operation = new KubectlOperation(topology, `deploying cluster ${topology.name}`);
   const objects = await renderChart(topology, (await operation.run(["api-versions"])).trim().split("\n"));
-  await assertStorageUnchanged(operation, objects);
-  return objects;
+  return keepDeployedStorage(operation, objects, report);
 }
 
 /** Renders the manifest of all objects without passwords or certificates, for users who apply it themselves. */

@@ -1,7 +1,8 @@
 import type { StatefulSet } from "kubernetes-types/apps/v1.d.ts";
 import { expect, it } from "vitest";
 import { parseTopology } from "../../config/load-topology.ts";
-import { findRollingUpdateBlocker, findStorageChange } from "./deployment-checks.ts";
+import type { KubernetesObject } from "../../render/kubernetes/object-helpers.ts";
+import { findRollingUpdateBlocker, findStorageChange, keepDeployedStorage } from "./deployment-checks.ts";
 
 const parseYamlTopology = (yaml: string) =>
   parseTopology(`name: cache\n${yaml}`, "/srv/vedette.yaml", "vedette.yaml", "kubernetes").topology;
@@ -47,4 +48,21 @@ it("reports changed annotations of a volume claim template", () => {
   annotated.spec!.volumeClaimTemplates![0]!.metadata = { annotations: { backup: "daily" } };
   expect(findStorageChange([createStatefulSet("1Gi")], [annotated])).toContain("annotations of cache-redis");
   expect(findStorageChange([annotated], [structuredClone(annotated)])).toBeNull();
+});
+
+it("keeps the deployed volume size unless one is configured, and warns if it is too small", async () => {
+  const createObjects = (size: string) => [
+    { ...createStatefulSet(size), kind: "StatefulSet" } as KubernetesObject,
+  ];
+  const warnings: string[] = [];
+  const run = async () => JSON.stringify({ items: createObjects("8Gi") });
+  const deploy = (size: string, yaml = "") =>
+    keepDeployedStorage(
+      { topology: parseYamlTopology(yaml), action: "deploying", run },
+      createObjects(size),
+      (line) => warnings.push(line),
+    );
+  for (const size of ["2Gi", "32Gi"]) expect(await deploy(size)).toEqual(createObjects("8Gi"));
+  expect(warnings).toEqual([expect.stringMatching(/cache-redis .*8Gi.*32Gi/)]);
+  await expect(deploy("2Gi", "kubernetes: { storage: 2Gi }")).rejects.toThrow("would change from 8Gi");
 });

@@ -1,6 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
 import type { StatefulSet, StatefulSetList } from "kubernetes-types/apps/v1.d.ts";
 import { tryOrNull, createRefusalError, VedetteError } from "../../base/errors.ts";
+import { formatAdvice } from "../../base/program-name.ts";
 import { advise, setting, shell, vedette, type Advice } from "../../base/remedy.ts";
 import { formatLabelSelector, type KubernetesObject } from "../../render/kubernetes/object-helpers.ts";
 import { POD_STATE_DIR, TOPOLOGY_FILE } from "../../render/kubernetes/pod-paths.ts";
@@ -130,15 +131,16 @@ export function findRollingUpdateBlocker(
 }
 
 /**
- * Checks that the objects keep the volume claim templates of the deployed StatefulSets, which Kubernetes does
+ * Returns the objects with the volume claim templates of the deployed StatefulSets, which Kubernetes does
  * not allow to change.
  *
- * @throws {VedetteError} if they do not
+ * @throws {VedetteError} if the configuration asks for other volumes
  */
-export async function assertStorageUnchanged(
-  operation: KubectlOperation,
-  objects: readonly KubernetesObject[],
-): Promise<void> {
+export async function keepDeployedStorage(
+  operation: Pick<KubectlOperation, "topology" | "action" | "run">,
+  rendered: readonly KubernetesObject[],
+  report: (line: string) => void,
+): Promise<KubernetesObject[]> {
   const { topology, action } = operation;
   const output = await operation.run([
     "get",
@@ -148,13 +150,34 @@ export async function assertStorageUnchanged(
     "-o",
     "json",
   ]);
+  const deployed = (JSON.parse(output) as StatefulSetList).items;
+  const objects = structuredClone([...rendered]);
   const desired = objects.filter(({ kind }) => kind === "StatefulSet") as StatefulSet[];
-  const change = findStorageChange((JSON.parse(output) as StatefulSetList).items, desired);
-  if (change === null) return;
+  const { storage, supervisorStorage } = topology.kubernetes;
+  for (const [component, configured] of Object.entries({ redis: storage, supervisor: supervisorStorage })) {
+    const name = getKubernetesObjectName(topology.name, component);
+    const [kept, requests] = [
+      getVolumeRequests(deployed, name)?.["storage"],
+      getVolumeRequests(desired, name),
+    ];
+    if (configured !== null || kept === undefined || requests?.["storage"] === undefined) continue;
+    if (parseQuantity(kept) < parseQuantity(requests["storage"]))
+      report(
+        `warning: ${name} keeps its volume size of ${kept}, but maxmemory now calls for ${requests["storage"]}; expand its volumes with ${formatAdvice(shell`kubectl edit pvc`)}`,
+      );
+    requests["storage"] = kept;
+  }
+  const change = findStorageChange(deployed, desired);
+  if (change === null) return objects;
   throw createRefusalError(
     `${action}: ${change}, and Kubernetes does not allow this in a StatefulSet`,
     advise`revert the change. To grow an existing volume, edit its PersistentVolumeClaim (${shell`kubectl edit pvc`}). To apply the setting to future volumes, run ${shell`kubectl delete statefulset --cascade=orphan -l app.kubernetes.io/instance=${topology.name}`}, which keeps all pods running, then ${vedette`up`} with no other change`,
   );
+}
+
+function getVolumeRequests(sets: readonly StatefulSet[], name: string): Record<string, string> | undefined {
+  const set = sets.find(({ metadata }) => metadata?.name === name);
+  return set?.spec?.volumeClaimTemplates?.[0]?.spec?.resources?.requests;
 }
 
 /** Describes the first difference between the volumes of the deployed and the desired StatefulSets, if any. */
@@ -176,16 +199,20 @@ export function findStorageChange(
   return null;
 }
 
+/** Converts a quantity to bytes. Kubernetes normalizes quantities, for example 1.5Gi to 1536Mi. */
+function parseQuantity(size: string): number {
+  const [, amount = "", prefix = "", binary] = /^([\d.]+)([kKMGT]?)(i)?$/.exec(size) ?? [];
+  const bytes =
+    Number(amount) * (binary ? 1024 : 1000) ** ["", "K", "M", "G", "T"].indexOf(prefix.toUpperCase());
+  return Math.round(bytes);
+}
+
 function describeVolumes(spec: StatefulSet["spec"]): { id: string; text: string } {
   const claim = spec?.volumeClaimTemplates?.[0]?.spec;
   if (claim === undefined) return { id: "", text: "ephemeral storage" };
   const size = claim.resources?.requests?.["storage"] ?? "";
   const storageClass = claim.storageClassName ?? "the default StorageClass";
-  // Kubernetes normalizes quantities, for example 1.5Gi to 1536Mi.
-  const [, amount = "", prefix = "", binary] = /^([\d.]+)([kKMGT]?)(i)?$/.exec(size) ?? [];
-  const bytes =
-    Number(amount) * (binary ? 1024 : 1000) ** ["", "K", "M", "G", "T"].indexOf(prefix.toUpperCase());
-  return { id: `${Math.round(bytes)} ${storageClass}`, text: `${size} on ${storageClass}` };
+  return { id: `${parseQuantity(size)} ${storageClass}`, text: `${size} on ${storageClass}` };
 }
 
 /**
