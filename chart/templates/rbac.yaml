@@ -36,10 +36,10 @@ rules:
     resources: [pods/exec]
     resourceNames: {{ toJson $nodePods }}
     verbs: [get, create]
-  # The supervisor compares the two password Secrets, and `vedette rotate password` updates them.
+  # The supervisor compares the password Secrets, and `vedette rotate password` updates them.
   - apiGroups: [""]
     resources: [secrets]
-    resourceNames: [{{ include "vedette.usersSecretName" . | quote }}, {{ $name }}-active-passwords]
+    resourceNames: [{{ include "vedette.usersSecretName" . | quote }}, {{ $name }}-active-passwords, {{ $name }}-app-credentials]
     verbs: [get, patch]
   # The supervisor creates the next two objects itself, because a GitOps tool must not own them.
   - apiGroups: [coordination.k8s.io]

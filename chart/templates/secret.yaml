@@ -39,3 +39,12 @@ kind: Secret
 metadata:
   {{- include "vedette.metadata" (dict "root" . "suffix" "active-passwords") | nindent 2 }}
 type: Opaque
+{{- if and .Values.auth.enabled (eq .Values.auth.mode "acl") }}
+---
+{{- /* The supervisor fills this Secret for the applications. With data here, a rollback would restore a revoked password. */}}
+apiVersion: v1
+kind: Secret
+metadata:
+  {{- include "vedette.metadata" (dict "root" . "suffix" "app-credentials") | nindent 2 }}
+type: Opaque
+{{- end }}

@@ -61,6 +61,12 @@ template renders no objects. The init containers check the remaining rules of `v
 {{- $errors = append $errors "console.existingSecret: the console needs a Secret of its own, because applications read the Secret with the Redis passwords" }}
 {{- end }}
 
+{{- range $section := list "auth" "console" }}
+{{- if eq ((get $.Values $section).existingSecret | default "") (printf "%s-app-credentials" $name) }}
+{{- $errors = append $errors (printf "%s.existingSecret: the name %s-app-credentials is reserved for the Secret that applications read. Choose another name" $section $name) }}
+{{- end }}
+{{- end }}
+
 {{- /* The pods would refuse these directives too, but only after the password is stored in a ConfigMap that Helm keeps. */}}
 {{- $config := toRawJson .Values.config }}
 {{- range regexFindAll `(?i)"(requirepass|masterauth|primaryauth|auth-pass|sentinel-pass|tls-(client-)?key-file-pass)":` $config -1 | uniq }}

@@ -55,7 +55,19 @@ describe.skipIf(HELM_SKIP_REASON !== null)("Helm chart with an existing cluster"
   it("does not recreate a password Secret that has all keys", async () => {
     const existing = [findObject(deployed, "Secret", "cache-users")];
     const secrets = (await renderTemplates({}, { existing })).filter(({ kind }) => kind === "Secret");
-    expect(secrets.map(({ metadata }) => metadata.name)).toEqual(["cache-active-passwords"]);
+    expect(secrets.map(({ metadata }) => metadata.name)).toEqual([
+      "cache-active-passwords",
+      "cache-app-credentials",
+    ]);
+  });
+
+  it("leaves the content of the applications' Secret to the supervisor", async () => {
+    const name = "cache-app-credentials";
+    expect(findObject(deployed, "Secret", name).data).toBeUndefined();
+    expect(findObject(deployed, "Role", "cache-supervisor").rules).toContainEqual(
+      expect.objectContaining({ resourceNames: expect.arrayContaining([name]), verbs: ["get", "patch"] }),
+    );
+    await expect(renderTemplates({ auth: { existingSecret: name } })).rejects.toThrow("is reserved");
   });
 
   it.each([

@@ -12,6 +12,9 @@ const cluster = useKubernetesCluster(async (each) => {
 
 const getStatus = () => cluster.vedetteInPod("status").catch(String);
 
+const getApplicationPassword = async () =>
+  atob(await cluster.getField("secret/cache-app-credentials", ".data.password"));
+
 function patchSecret(name: string, stringData: Record<string, string>): Promise<string> {
   return cluster.kubectl("patch", "secret", name, "--patch", JSON.stringify({ stringData }));
 }
@@ -63,8 +66,10 @@ it("keeps working with restarted pods after the Secret has changed, and rotates 
   expect(await cluster.getMasterEndpoint()).toBe(await cluster.getPodIp(master));
   expect(await authenticate(replica, oldPassword)).toBe("OK");
   await expect(cluster.vedetteInPod("rotate", "password", "--yes")).rejects.toThrow("--from-secret");
+  expect(await getApplicationPassword()).toBe(oldPassword);
 
   await cluster.vedetteInPod("rotate", "password", "--from-secret", "--yes");
+  expect(await getApplicationPassword()).toBe("new-app");
   await cluster.kubectl("delete", "pod", `cache-${replica}`);
   await cluster.waitUntilHealthy();
   for (const node of [master, replica])
@@ -76,10 +81,12 @@ it("keeps working with restarted pods after the Secret has changed, and rotates 
   expect(await cluster.getMaster()).toBe(master);
 });
 
-it("keeps rotated passwords in both Secrets during helm upgrade and helm rollback", async () => {
+it("keeps rotated passwords in all Secrets during helm upgrade and helm rollback", async () => {
   const readSecrets = () =>
     Promise.all(
-      ["users", "active-passwords"].map((name) => cluster.getField(`secret/cache-${name}`, ".data")),
+      ["users", "active-passwords", "app-credentials"].map((name) =>
+        cluster.getField(`secret/cache-${name}`, ".data"),
+      ),
     );
   const [original] = await readSecrets();
   await cluster.vedetteInPod("rotate", "password", "--yes");

@@ -2,10 +2,10 @@ import type { Clock } from "../../base/clock.ts";
 import type { SupervisorTask } from "../../engine/supervisor-task.ts";
 import type { PasswordSecrets } from "../../runtimes/kubernetes/password-secrets.ts";
 
-/** The interval between checks, in ms. Each check sends two requests to the Kubernetes API. */
+/** The interval between checks, in ms. Each check sends four read requests to the Kubernetes API. */
 const CHECK_INTERVAL_MS = 10_000;
 
-/** Creates the task that publishes the active passwords for new pods, and detects changes in the password Secret. */
+/** Creates the task that publishes the active passwords, and detects changes in the password Secret. */
 export function createPasswordSecretTask(secrets: PasswordSecrets, clock: Clock): SupervisorTask {
   let checkedAt = -Infinity;
   return {
@@ -16,6 +16,7 @@ export function createPasswordSecretTask(secrets: PasswordSecrets, clock: Clock)
       checkedAt = clock.monotonic();
       await secrets.publishActive();
       await secrets.recordChanges();
+      await secrets.publishApplication();
     },
   };
 }

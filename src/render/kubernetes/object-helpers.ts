@@ -98,6 +98,11 @@ export function getActivePasswordsSecretName({ name }: Topology): string {
   return getKubernetesObjectName(name, "active-passwords");
 }
 
+/** Returns the name of the Secret with only the application's `username` and `password`. It exists only with ACLs. */
+export function getApplicationSecretName({ name }: Topology): string {
+  return getKubernetesObjectName(name, "app-credentials");
+}
+
 /**
  * Returns the name of the Secret that `vedette up` generates for the console's Service, or null if `kubernetes.values`
  * does not enable the console or names its own Secret.

@@ -20,7 +20,7 @@ function createTempDir(): string {
   return dir;
 }
 
-/** Creates a new cluster's two Secrets, in which each user's password is `old-KEY`, and a fake API for them. */
+/** Creates a new cluster's Secrets, in which each user's password is `old-KEY`, and a fake API for them. */
 function setUp(auth = "acl") {
   const dir = createTempDir();
   const config = `name: cache\nruntime: kubernetes\nsecurity: { auth: ${auth} }`;
@@ -29,8 +29,10 @@ function setUp(auth = "acl") {
     listPasswordSecretKeys(topology).map((key) => [key, `old-${key}`]),
   );
   const active: Values = {};
+  const application: Values = {};
   const json = async (path: string, { body }: { body?: object }) => {
-    const values = path === "secrets/cache-users" ? users : active;
+    const values =
+      { "secrets/cache-users": users, "secrets/cache-app-credentials": application }[path] ?? active;
     for (const [key, value] of Object.entries((body as { data: object } | undefined)?.data ?? {})) {
       if (value === null) delete values[key];
       else values[key] = atob(value as string);
@@ -49,7 +51,7 @@ function setUp(auth = "acl") {
     writeFileSync(getStatePaths(topology).rotation, "{}");
   };
   const secrets = new PasswordSecrets(topology, { json }, { read: async () => null, write: async () => {} });
-  return { topology, users, active, secrets, startPod, recordRotation };
+  return { topology, users, active, application, secrets, startPod, recordRotation };
 }
 
 async function setUpRunningCluster(auth?: string) {
@@ -94,6 +96,31 @@ describe("findChanges", () => {
     const { users, secrets } = await setUpRunningCluster("password");
     users["password"] = "new";
     expect((await secrets.findChanges())?.users).toEqual(["application"]);
+  });
+});
+
+describe("the applications' Secret", () => {
+  it("has only the application's password, and only once the nodes accept it", async () => {
+    const { users, application, secrets, recordRotation } = await setUpRunningCluster();
+    users["app"] = "new";
+    await secrets.copyToNext(["application"]);
+    recordRotation();
+    await secrets.publishApplication();
+    expect(application).toEqual({ username: "app", password: "old-app" });
+    await secrets.publishNext(["application"]);
+    expect(application).toEqual({ username: "app", password: "new" });
+    // The files still have the old password at this point.
+    delete application["password"];
+    await secrets.publishApplication();
+    expect(application["password"]).toBe("new");
+  });
+
+  it("does not get a shared password, which grants full access", async () => {
+    const { topology, application, secrets } = await setUpRunningCluster("password");
+    await secrets.publishApplication();
+    createNextPasswordFiles(topology, ["application"], null);
+    await secrets.publishNext(["application"]);
+    expect(application).toEqual({});
   });
 });
 

@@ -8,6 +8,7 @@ import { ACL_USERS, type AclUser } from "../../config/acl-users.ts";
 import type { Topology } from "../../config/topology.ts";
 import {
   getActivePasswordsSecretName,
+  getApplicationSecretName,
   getUsersSecretName,
   listPasswordSecretKeys,
 } from "../../render/kubernetes/object-helpers.ts";
@@ -27,9 +28,9 @@ import { validatePassword } from "../control-plane/secrets/password-source.ts";
 import type { PasswordSecret } from "../runtime.ts";
 import { nullOnHttpStatus, type KubernetesApi } from "./kubernetes-api.ts";
 
-// A cluster has two Secrets with passwords (docs/decisions/active-passwords.md). Applications read the password
-// Secret, and other tools may change it at any time. Pods start with the supervisor's copy of the active passwords,
-// so that they can rejoin the cluster after such a change.
+// A cluster has two Secrets with all passwords (docs/decisions/active-passwords.md). Other tools may change the
+// password Secret at any time. Pods start with the supervisor's copy of the active passwords,
+// so that they can rejoin the cluster after such a change. A third Secret has only the application's active password.
 
 /** The prefix of the keys in the Secret with the active passwords. Pods mount both Secrets in one directory. */
 const ACTIVE_KEY_PREFIX = "active-";
@@ -69,7 +70,7 @@ function findKeyProblem(key: string, value: string | undefined): string | null {
   }
 }
 
-/** Compares and updates the two Secrets from the supervisor's pod, whose state directory has the active passwords. */
+/** Compares and updates the Secrets from the supervisor's pod, whose state directory has the active passwords. */
 export class PasswordSecrets implements PasswordSecret {
   private readonly name: string;
 
@@ -131,7 +132,7 @@ export class PasswordSecrets implements PasswordSecret {
   }
 
   /**
-   * Writes the next passwords of a rotation to both Secrets. Keeps a password that another tool has put into the
+   * Writes the next passwords of a rotation to all Secrets. Keeps a password that another tool has put into the
    * password Secret in the meantime, because that needs a rotation of its own.
    */
   async publishNext(users: readonly AclUser[]): Promise<void> {
@@ -149,6 +150,9 @@ export class PasswordSecrets implements PasswordSecret {
       return isReplaceable ? [[key, next] as const] : [];
     });
     if (updates.length > 0) await this.patch(this.name, Object.fromEntries(updates), resourceVersion);
+    // An unconditional write cannot conflict with the supervisor's periodic one.
+    if (users.includes("application") && this.topology.security.auth === "acl")
+      await this.patch(getApplicationSecretName(this.topology), await this.readApplicationCredentials());
   }
 
   /** Deletes the previous passwords from the active passwords, at the end of a rotation. */
@@ -166,6 +170,27 @@ export class PasswordSecrets implements PasswordSecret {
     if (this.isRotating() || isDeepStrictEqual(data, desired)) return;
     const deletions = Object.fromEntries(Object.keys(data).map((key) => [key, undefined]));
     await this.patch(name, { ...deletions, ...desired }, resourceVersion);
+  }
+
+  /** Fills or repairs the applications' Secret, also during a rotation. */
+  async publishApplication(): Promise<void> {
+    if (this.topology.security.auth !== "acl") return;
+    const name = getApplicationSecretName(this.topology);
+    // Read this Secret first, so that the write fails if a rotation updates it in between.
+    const { data, resourceVersion } = await this.read(name);
+    const desired = await this.readApplicationCredentials();
+    if (Object.entries(desired).some(([key, value]) => data[key] !== value))
+      await this.patch(name, desired, resourceVersion);
+  }
+
+  /** Prefers the Secret with the active passwords, which a rotation updates before the files. */
+  private async readApplicationCredentials(): Promise<SecretData> {
+    const { data } = await this.read(getActivePasswordsSecretName(this.topology));
+    const file = requirePasswordFile(this.topology, "application");
+    return {
+      username: this.topology.security.application.name,
+      password: data[ACTIVE_KEY_PREFIX + basename(file)] ?? readPassword(file),
+    };
   }
 
   private listUsers(): readonly AclUser[] {

@@ -7,7 +7,7 @@ import {
   type SecretSource,
 } from "../../../config/settings/security-settings.ts";
 import { formatHostFileCommand } from "../../../config/settings/host-settings.ts";
-import { getUsersSecretName } from "../../../render/kubernetes/object-helpers.ts";
+import { getApplicationSecretName, getUsersSecretName } from "../../../render/kubernetes/object-helpers.ts";
 import { shellQuoteIfNeeded } from "../../../base/shell-quote.ts";
 import { RUNTIME_TRAITS } from "../../../config/runtime-traits.ts";
 
@@ -122,10 +122,10 @@ function getClientCredentials(topology: Topology): ClientCredentials | null {
   const username = auth === "acl" ? application.name : null;
   switch (runtime) {
     case "kubernetes": {
-      const secret = getUsersSecretName(topology);
+      const secret = auth === "acl" ? getApplicationSecretName(topology) : getUsersSecretName(topology);
       const command = addKubernetesScope(
         topology,
-        `kubectl get secret ${secret} -o jsonpath='{.data.${username ?? "password"}}' | base64 -d`,
+        `kubectl get secret ${secret} -o jsonpath='{.data.password}' | base64 -d`,
       );
       return { username, variable: PASSWORD_VARIABLE, source: `the Secret ${secret}`, command };
     }
