@@ -70,6 +70,8 @@ auth:
   # `backup`, or only `password` in that mode. If empty, the chart generates the passwords and keeps them. Required with
   # Argo CD and `helm template`, which cannot read the generated passwords.
   existingSecret: ""
+  # -- Other names for the keys of `existingSecret`, by their default name, such as `{ app: redis-password }`.
+  existingSecretKeys: {}
 
 tls:
   # -- A Secret with `ca.crt`, `tls.crt` and `tls.key`, which enables TLS for all connections. Enabling or disabling TLS

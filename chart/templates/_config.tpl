@@ -21,6 +21,7 @@ The `vedette.yaml` that all pods read, and the values that are derived from it.
   "security.auth" (ternary .auth.mode "off" .auth.enabled)
   "security.tls" (and .tls.existingSecret "on")
   "kubernetes.usersSecret" .auth.existingSecret
+  "kubernetes.usersSecretKeys" .auth.existingSecretKeys
   "kubernetes.tlsSecret" .tls.existingSecret
   "kubernetes.helmRelease" $.Release.Name
   "kubernetes.labels" .commonLabels

@@ -74,7 +74,7 @@ read only its own password and the CA certificate.
           name: {{ include "vedette.usersSecretName" . | quote }}
           optional: true
           items:
-            - { key: {{ $key }}, path: password }
+            - { key: {{ include "vedette.usersSecretKey" (dict "root" . "user" "exporter") | quote }}, path: password }
       - secret:
           name: {{ include "vedette.fullname" . }}-active-passwords
           optional: true

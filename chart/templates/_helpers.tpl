@@ -97,6 +97,12 @@ password
 {{- end }}
 {{- end }}
 
+{{/* The same key after `auth.existingSecretKeys` has renamed it. The active passwords keep the default names. */}}
+{{- define "vedette.usersSecretKey" -}}
+{{- $key := include "vedette.passwordKey" . }}
+{{- get (.root.Values.auth.existingSecretKeys | default dict) $key | default $key }}
+{{- end }}
+
 {{/* The number of pods of the `component` redis or sentinel. */}}
 {{- define "vedette.nodeCount" -}}
 {{- eq .component "redis" | ternary (add1 .root.Values.replica.replicas) (int .root.Values.sentinel.replicas) }}

@@ -100,6 +100,27 @@ template renders no objects. The init containers check the remaining rules of `v
 {{- end }}
 {{- end }}
 
+{{- with .Values.auth.existingSecretKeys }}
+{{- $keys := dict }}
+{{- range list "app" "operator" "replication" "sentinel" "exporter" "backup" }}
+{{- $user := dict "root" $ "user" . }}
+{{- $_ := set $keys (include "vedette.passwordKey" $user) (include "vedette.usersSecretKey" $user) }}
+{{- end }}
+{{- if not $.Values.auth.existingSecret }}
+{{- $errors = append $errors "auth.existingSecretKeys: this value requires auth.existingSecret" }}
+{{- end }}
+{{- if lt (values $keys | uniq | len) (len $keys) }}
+{{- $errors = append $errors "auth.existingSecretKeys: two users would share a password. Give each user its own key" }}
+{{- end }}
+{{- range $default, $key := . }}
+{{- if not (hasKey $keys $default) }}
+{{- $errors = append $errors (printf "auth.existingSecretKeys.%s: the keys that can be renamed are %s" $default (keys $keys | sortAlpha | join ", ")) }}
+{{- else if hasPrefix "active-" $key }}
+{{- $errors = append $errors (printf "auth.existingSecretKeys.%s: the prefix active- is reserved. Choose another name" $default) }}
+{{- end }}
+{{- end }}
+{{- end }}
+
 {{- if not (or .Values.serviceAccount.create .Values.serviceAccount.name) }}
 {{- $errors = append $errors "serviceAccount.name: this value is required if serviceAccount.create is false" }}
 {{- end }}

@@ -55,6 +55,7 @@ function listConstraints(configKeys: Record<string, JsonSchema>): [RegExp, JsonS
     [/^size$/, configKeys["size"] ?? {}],
     [/^config$/, buildConfigSchema(configKeys)],
     [/^auth\.mode$/, { enum: ["acl", "password"] }],
+    [/^auth\.existingSecretKeys$/, getKey("kubernetes", "usersSecretKeys")],
     [/^replica\.replicas$/, getKey("redis", "replicas")],
     [/^sentinel\.replicas$/, getKey("sentinel", "count")],
     [/^sentinel\.quorum$/, { type: ["integer", "null"], minimum: 1 }],

@@ -55,13 +55,13 @@ const cluster = useKubernetesCluster(async () => {
   const s3 = `{ url: "s3:/${BUCKET?.pathname}/${cluster.namespace}", endpoint: "${BUCKET?.origin}" }`;
   cluster.configure(
     `docker: { engine: valkey }\nsecurity: on\n${BUCKET === null ? "" : `backup: { s3: ${s3} }\n`}`,
-    ", usersSecret: my-users, tlsSecret: my-tls, environmentSecret: bucket",
+    ", usersSecret: my-users, usersSecretKeys: { app: shop }, tlsSecret: my-tls, environmentSecret: bucket",
   );
   const passwords = listPasswordSecretKeys(cluster.topology).map((key) => [
     key,
     randomBytes(16).toString("hex"),
   ]);
-  await applySecret("my-users", { ...Object.fromEntries(passwords), app: APP_PASSWORD });
+  await applySecret("my-users", { ...Object.fromEntries(passwords), shop: APP_PASSWORD });
   const { AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY } = BUCKET === null ? {} : process.env;
   await applySecret("bucket", { AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY });
   ca = await createCertificateAuthority({ name: "an issuer", ...getValidityPeriod(365) });

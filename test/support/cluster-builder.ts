@@ -204,6 +204,7 @@ class ClusterBuilder {
         persistence: true,
         vedetteImage: null,
         usersSecret: null,
+        usersSecretKeys: {},
         tlsSecret: null,
         environmentSecret: null,
         resources: null,

@@ -18,7 +18,7 @@ spec:
           valueFrom:
             secretKeyRef:
               name: {{ include "vedette.usersSecretName" . | quote }}
-              key: {{ include "vedette.passwordKey" (dict "root" . "user" "operator") }}
+              key: {{ include "vedette.usersSecretKey" (dict "root" . "user" "operator") | quote }}
       {{- end }}
       command:
         - sh

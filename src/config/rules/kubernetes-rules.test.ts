@@ -10,3 +10,9 @@ it.each([
     expect.stringContaining(`${key}: does not apply on Kubernetes`),
   ]);
 });
+
+it("rejects other key names for a generated Secret", () => {
+  expect(listTopologyProblems("runtime: kubernetes\nkubernetes: { usersSecretKeys: { app: shop } }")).toEqual(
+    [expect.stringContaining("applies only to an existing Secret")],
+  );
+});

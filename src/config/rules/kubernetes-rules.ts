@@ -116,6 +116,10 @@ export function checkKubernetesFeatureSupport(
     problems.error("kubernetes.tlsSecret", "requires TLS, which is disabled", {
       hint: advise`set ${setting("security", "on")}`,
     });
+  if (kubernetes.usersSecret === null && Object.keys(kubernetes.usersSecretKeys).length > 0)
+    problems.error("kubernetes.usersSecretKeys", "applies only to an existing Secret", {
+      hint: advise`set ${setting("kubernetes.usersSecret")}`,
+    });
   if (security.tls?.clients === "required")
     reportUnsupported(
       "security.clientCertificates",

@@ -102,6 +102,17 @@ const KEYS = {
     "The Vedette image, built from its Dockerfile",
   ),
   usersSecret: defineOptionalKey(secretNameSchema, "generated", "An existing Secret with the passwords"),
+  usersSecretKeys: definePlainValueKey<Record<string, string>>(
+    () =>
+      z.record(
+        z.string(),
+        stringSchema("a key of letters, digits, dashes and underscores", /^[\w-]{1,253}$/),
+        YAML_MAPPING_REQUIRED_ERROR,
+      ),
+    {},
+    "Other names for the keys of usersSecret, by their default name, such as { app: redis-password }",
+    formatJson,
+  ),
   tlsSecret: defineOptionalKey(
     secretNameSchema,
     "generated",

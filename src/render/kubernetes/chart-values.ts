@@ -30,6 +30,7 @@ export function buildChartValues(topology: Topology, configText: string): ChartV
       enabled: security.auth !== "off",
       mode: security.auth === "password" ? "password" : "acl",
       existingSecret: getUsersSecretName(topology),
+      existingSecretKeys: kubernetes.usersSecretKeys,
     },
     tls: { existingSecret: security.tls?.secret?.name ?? "" },
     persistence: { enabled: kubernetes.persistence, storageClass: kubernetes.storageClass ?? "" },

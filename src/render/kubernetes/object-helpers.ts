@@ -119,7 +119,7 @@ export function getGeneratedConsoleSecretName({ name, kubernetes }: Topology): s
 export const ROLE_LABEL = "vedette.io/role";
 
 /**
- * Returns the keys of the password Secret. They match the names of the password files in a state directory.
+ * Returns the default keys of the password Secret. They match the names of the password files in a state directory.
  */
 export function listPasswordSecretKeys({ security }: Pick<Topology, "security">): string[] {
   const { auth, password } = security;
@@ -128,6 +128,11 @@ export function listPasswordSecretKeys({ security }: Pick<Topology, "security">)
   return auth === "password"
     ? [applicationKey]
     : [applicationKey, ...ACL_USERS.filter((user) => user !== "application")];
+}
+
+/** Returns the name that one of the default keys has in the password Secret. */
+export function getUsersSecretKey({ kubernetes }: Topology, defaultKey: string): string {
+  return kubernetes.usersSecretKeys[defaultKey] ?? defaultKey;
 }
 
 /** Formats objects as multi-document YAML for `kubectl apply`. */

@@ -11,6 +11,7 @@ import {
   listPasswordSecretKeys,
   buildObjectMetadata,
   getGeneratedConsoleSecretName,
+  getUsersSecretKey,
   getUsersSecretName,
   type KubernetesObject,
 } from "../../render/kubernetes/object-helpers.ts";
@@ -115,7 +116,7 @@ export async function ensureUsersSecret(operation: KubectlOperation): Promise<vo
   const secret = getUsersSecretName(topology);
   const outputFormat = `go-template=there {{range $key, $value := .data}}{{$key}} {{end}}`;
   const found = await operation.run(["get", "secret", secret, "--ignore-not-found", "-o", outputFormat]);
-  const keys = listPasswordSecretKeys(topology);
+  const keys = listPasswordSecretKeys(topology).map((key) => getUsersSecretKey(topology, key));
   // Pods mount the Secret even without authentication, so it may exist with no keys.
   if (["", "there"].includes(found.trim()) && topology.kubernetes.usersSecret === null) {
     const stringData = Object.fromEntries(keys.map((name) => [name, generatePassword()]));

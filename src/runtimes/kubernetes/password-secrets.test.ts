@@ -21,9 +21,9 @@ function createTempDir(): string {
 }
 
 /** Creates a new cluster's Secrets, in which each user's password is `old-KEY`, and a fake API for them. */
-function setUp(auth = "acl") {
+function setUp(auth = "acl", kubernetes = "{}") {
   const dir = createTempDir();
-  const config = `name: cache\nruntime: kubernetes\nsecurity: { auth: ${auth} }`;
+  const config = `name: cache\nruntime: kubernetes\nsecurity: { auth: ${auth} }\nkubernetes: ${kubernetes}`;
   const { topology } = parseTopology(config, join(dir, "vedette.yaml"), "vedette.yaml");
   const users: Values = Object.fromEntries(
     listPasswordSecretKeys(topology).map((key) => [key, `old-${key}`]),
@@ -168,4 +168,19 @@ it("repairs the active passwords if another tool has changed them", async () => 
   Object.assign(active, { "active-app": "wrong", "active-other": "unknown" });
   await secrets.publishActive();
   expect(active).toEqual(before);
+});
+
+it("reads and rotates a password under a renamed key", async () => {
+  const { topology, users, active, secrets, startPod, recordRotation } = setUp(
+    "acl",
+    "{ usersSecret: cache-users, usersSecretKeys: { app: shop } }",
+  );
+  users["shop"] = "renamed";
+  expect(startPod()?.application).toBe("renamed");
+  expect(await secrets.findChanges()).toBeNull();
+  createNextPasswordFiles(topology, ["application"], null);
+  recordRotation();
+  const next = readSecrets(topology).alternatePasswords.application;
+  await secrets.publishNext(["application"]);
+  expect([users["shop"], active["active-app"], users["app"]]).toEqual([next, next, "old-app"]);
 });

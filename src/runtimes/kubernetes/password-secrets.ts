@@ -9,6 +9,7 @@ import type { Topology } from "../../config/topology.ts";
 import {
   getActivePasswordsSecretName,
   getApplicationSecretName,
+  getUsersSecretKey,
   getUsersSecretName,
   listPasswordSecretKeys,
 } from "../../render/kubernetes/object-helpers.ts";
@@ -50,9 +51,10 @@ export function copyMountedPasswordsToStateDir(topology: Topology, mountDir = PO
   const dir = dirname(getManagedPasswordFile(topology, "operator"));
   createPrivateDir(dir);
   for (const name of new Set([...listPasswordSecretKeys(topology), ...activeNames])) {
+    const key = getUsersSecretKey(topology, name);
     const text =
-      readText(join(mountDir, ACTIVE_KEY_PREFIX + name)) ?? readText(join(mountDir, name)) ?? undefined;
-    const problem = findKeyProblem(name, text && stripNewline(text));
+      readText(join(mountDir, ACTIVE_KEY_PREFIX + name)) ?? readText(join(mountDir, key)) ?? undefined;
+    const problem = findKeyProblem(key, text && stripNewline(text));
     if (problem !== null)
       throw new VedetteError(`reading the Secret ${getUsersSecretName(topology)}: ${problem}`);
     replaceFileIfChanged(join(dir, name), text ?? "");
@@ -141,9 +143,10 @@ export class PasswordSecrets implements PasswordSecret {
     const { data, resourceVersion } = await this.read(this.name);
     const updates = users.flatMap((user) => {
       const key = this.getKey(user);
+      const file = requirePasswordFile(this.topology, user);
       // If the files are missing from the preview, this pod restarted after the first update.
       const [next, old] = [
-        files[key] ?? readPassword(requirePasswordFile(this.topology, user)),
+        files[basename(file)] ?? readPassword(file),
         files[basename(this.getPreviousFile(user))] ?? readPassword(this.getPreviousFile(user)),
       ];
       const isReplaceable = data[key] === old || findKeyProblem(key, data[key]) !== null;
@@ -198,7 +201,7 @@ export class PasswordSecrets implements PasswordSecret {
   }
 
   private getKey(user: AclUser): string {
-    return basename(requirePasswordFile(this.topology, user));
+    return getUsersSecretKey(this.topology, basename(requirePasswordFile(this.topology, user)));
   }
 
   private getNextFile(user: AclUser): string {

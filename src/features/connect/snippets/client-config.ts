@@ -7,7 +7,11 @@ import {
   type SecretSource,
 } from "../../../config/settings/security-settings.ts";
 import { formatHostFileCommand } from "../../../config/settings/host-settings.ts";
-import { getApplicationSecretName, getUsersSecretName } from "../../../render/kubernetes/object-helpers.ts";
+import {
+  getApplicationSecretName,
+  getUsersSecretKey,
+  getUsersSecretName,
+} from "../../../render/kubernetes/object-helpers.ts";
 import { shellQuoteIfNeeded } from "../../../base/shell-quote.ts";
 import { RUNTIME_TRAITS } from "../../../config/runtime-traits.ts";
 
@@ -123,9 +127,10 @@ function getClientCredentials(topology: Topology): ClientCredentials | null {
   switch (runtime) {
     case "kubernetes": {
       const secret = auth === "acl" ? getApplicationSecretName(topology) : getUsersSecretName(topology);
+      const key = auth === "acl" ? "password" : getUsersSecretKey(topology, "password");
       const command = addKubernetesScope(
         topology,
-        `kubectl get secret ${secret} -o jsonpath='{.data.password}' | base64 -d`,
+        `kubectl get secret ${secret} -o jsonpath='{.data.${key}}' | base64 -d`,
       );
       return { username, variable: PASSWORD_VARIABLE, source: `the Secret ${secret}`, command };
     }
