@@ -32,6 +32,12 @@ it("moves a client of the master Service to the new master, although it stays co
   expect(await writer.stopAndVerify()).toMatchObject({ lost: 0 });
 });
 
+it("warns that a backup is only on the supervisor's volume, and names the chart value", async () => {
+  expect(
+    await cluster.kubectl("exec", "cache-supervisor-0", "--", "sh", "-c", "vedette backup 2>&1"),
+  ).toMatch(/only on the supervisor's volume.*config\.backup\.s3/);
+});
+
 it("reports a master Service that selects no pod, or a replica", async () => {
   const selectRole = (role: string) =>
     cluster.kubectl(

@@ -1,6 +1,7 @@
 import { UsageError } from "../../base/errors.ts";
 import { formatAdvice } from "../../base/program-name.ts";
 import { advise, vedette } from "../../base/remedy.ts";
+import { findBackupLocationRisk } from "../../cluster/backup-location.ts";
 import { isStartedBySupervisor } from "../../engine/cli-subprocess.ts";
 import type { Invocation } from "../../terminal/command.ts";
 import { createInterruptAbortSignal, printJson } from "../../terminal/io.ts";
@@ -73,6 +74,9 @@ export async function runBackupCommand(invocation: Invocation): Promise<number> 
     if (isStartedBySupervisor() && hasPassedVerification(manifest)) await recordScheduledBackupSuccess(ctx);
     if (options.json) printJson(io, manifest);
     else io.out(renderBackupResult(manifest, toDisplayPath(store.location, process.cwd()), io.colors));
+    const risk = findBackupLocationRisk(ctx.topology);
+    if (risk !== null && options.store === undefined && !isStartedBySupervisor())
+      io.log(`warning: ${risk.message}; ${formatAdvice(risk.remedy)}`);
     return hasFailedVerification(manifest) ? 1 : 0;
   } finally {
     progressBar.clear();

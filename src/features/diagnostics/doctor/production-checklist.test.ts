@@ -39,6 +39,16 @@ it("passes host redundancy only if a data node and a Sentinel majority survive a
   });
 });
 
+it.each([
+  ["backup: { schedule: '0 2 * * *' }", "unverified", true],
+  ["backup: { schedule: '0 2 * * *' }\nkubernetes: { persistence: off }", "fail", true],
+  ["", "fail", true],
+  ["backup: { schedule: '0 2 * * *', s3: { url: 's3://backups/redis' } }", "pass", false],
+])("rates the backups on Kubernetes with %j as %s", (yaml, result, warns) => {
+  const item = evaluateItem("backups", `runtime: kubernetes\n${yaml}`, () => ({}));
+  expect([item?.result, item?.observed.includes("supervisor's volume")]).toEqual([result, warns]);
+});
+
 it("accepts a webhook URL in a file as an alert receiver", () => {
   const auxServices = ["prometheus", "alertmanager"].map((kind) => ({ kind, state: "running" }));
   const yaml = "monitoring: { alertmanager: { webhookFile: hook } }";

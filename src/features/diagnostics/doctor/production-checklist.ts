@@ -21,6 +21,7 @@ import { RUNTIME_TRAITS } from "../../../config/runtime-traits.ts";
 import { listAlertChannels } from "../../../config/settings/monitoring-settings.ts";
 import type { ClusterDiagnostics, NodeAuthExposure } from "../../../cluster/diagnostic-data.ts";
 import { adaptActions } from "../../../cluster/adapt-remedy.ts";
+import { findBackupLocationRisk } from "../../../cluster/backup-location.ts";
 import type { Snapshot } from "../../../cluster/snapshot.ts";
 import { formatList } from "../../../cluster/cluster-view.ts";
 import { formatTimeAgo, formatCoarseDuration, isRecent } from "./relative-time.ts";
@@ -102,7 +103,7 @@ const CHECKLIST: readonly (readonly [
   ["encryption", "TLS encryption", checkEncryption],
   ["versions", "Security fixes", checkSecurityFixes],
   ["alerts", "Alert delivery", checkAlerting],
-  ["backups", "Backup schedule", checkBackupSchedule],
+  ["backups", "Backup schedule", checkBackups],
   ["failover-tested", "Failover test", checkFailoverTested],
   ["runbooks", "Incident runbooks", checkRunbooks],
   ["limits", "Resource limits", checkResourceLimits],
@@ -228,6 +229,20 @@ function checkAlerting({ topology, snapshot }: ChecklistInputs): ChecklistResult
   return isRunning("alertmanager")
     ? pass("Alertmanager is running and has a receiver")
     : fail("Alertmanager is not running", START_PROCESSES);
+}
+
+function checkBackups(inputs: ChecklistInputs): ChecklistResult {
+  const schedule = checkBackupSchedule(inputs);
+  const risk = findBackupLocationRisk(inputs.topology);
+  if (risk === null) return schedule;
+  const observed = `${schedule.observed}; ${risk.message}`;
+  if (schedule.result === "fail") return fail(observed, advise`${schedule.action}; ${risk.remedy}`);
+  // Vedette cannot tell whether a persistent volume outlives its Kubernetes node.
+  return {
+    result: inputs.topology.kubernetes.persistence ? "unverified" : "fail",
+    observed,
+    action: risk.remedy,
+  };
 }
 
 function checkBackupSchedule({

@@ -1,0 +1,23 @@
+import { advise, setting, type Advice } from "../base/remedy.ts";
+import type { RuntimeKind, Topology } from "../config/topology.ts";
+
+const STORES_BACKUPS_IN_POD: Record<RuntimeKind, boolean> = {
+  local: false,
+  docker: false,
+  hosts: false,
+  kubernetes: true,
+};
+
+/** Returns a warning if the configured backup store is the volume of the supervisor's pod, or else null. */
+export function findBackupLocationRisk({
+  runtime,
+  backup,
+  kubernetes,
+}: Topology): { message: string; remedy: Advice } | null {
+  if (!STORES_BACKUPS_IN_POD[runtime] || backup.s3 !== null) return null;
+  const loss = kubernetes.persistence ? "can be lost with its Kubernetes node" : "is deleted with its pod";
+  return {
+    message: `backups are stored only on the supervisor's volume, which ${loss}`,
+    remedy: advise`set ${setting("backup.s3")} to store backups elsewhere`,
+  };
+}
