@@ -36,6 +36,20 @@ the affected pods wait or halt the rollout (src/runtimes/kubernetes/running-peer
 {{- end }}
 {{- end }}
 
+{{- /* Kubernetes replaces the first pod last, so reverting an incomplete upgrade is not refused. */}}
+{{- $image := include "vedette.serverImage" . }}
+{{- $readable := include "vedette.rdbVersion" (dict "root" . "image" $image) | int }}
+{{- $isFirstPodReady := false }}
+{{- range dig "status" "conditions" list $firstPod }}
+{{- $isFirstPodReady = or $isFirstPodReady (and (eq .type "Ready") (eq .status "True")) }}
+{{- end }}
+{{- range dig "spec" "containers" list $firstPod }}
+{{- $written := include "vedette.rdbVersion" (dict "root" $ "image" (.image | default "")) | int }}
+{{- if and $isFirstPodReady (eq .name "redis") $readable (gt $written $readable) }}
+{{- $errors = append $errors (printf "image.tag: %s cannot load the data of %s, which the cluster runs (RDB version %d). Keep that version, or restore an earlier backup into a new release" $image .image $written) }}
+{{- end }}
+{{- end }}
+
 {{- if $deployed }}
 {{- range $component, $default := dict "redis" 6379 "sentinel" 26379 }}
 {{- $port := dig $component "port" $default $deployed | int }}
@@ -99,4 +113,17 @@ the affected pods wait or halt the rollout (src/runtimes/kubernetes/running-peer
 {{- end }}
 {{- end }}
 {{- int $userId }}
+{{- end }}
+
+{{/* The RDB version that an `image` named redis or valkey writes. Empty if its tag names no known release. */}}
+{{- define "vedette.rdbVersion" -}}
+{{- with regexFind `^(redis|valkey):\d+\.\d+` (base .image) }}
+{{- $parts := splitList ":" . }}
+{{- range get ($.root.Files.Get "files/rdb-versions.json" | fromJson) (first $parts | title) }}
+{{- if semverCompare (printf "<=%s" .through) (last $parts) }}
+{{- .rdb }}
+{{- break }}
+{{- end }}
+{{- end }}
+{{- end }}
 {{- end }}

@@ -8,7 +8,7 @@ export interface Release {
  * `RDB_VERSION` in each product's rdb.h: the last feature release that writes each version, in ascending order.
  * Updated on 2027-01-01. The entries do not expire, and a later feature release is unknown.
  */
-const RDB_VERSIONS = new Map<string | null, { through: string; rdb: number }[]>([
+export const RDB_VERSIONS = new Map<string | null, { through: string; rdb: number }[]>([
   [
     "Redis",
     [

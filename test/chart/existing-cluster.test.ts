@@ -141,6 +141,26 @@ describe.skipIf(HELM_SKIP_REASON !== null)("Helm chart with an existing cluster"
   });
 
   it.each([
+    ["mirror.example:5000/redis:8.8.2-alpine", "7.4.12", "True", /image.tag: redis:7.4.12 cannot load/],
+    ["redis:8.10.2", "8.8", "True", /RDB version 15/],
+    ["redis:8.8.2", "7.4.12", "False", /^accepted$/],
+    ["redis:8.2.1", "7.4.12", "True", /^accepted$/],
+    ["redis:7.4.12", "8.8.2", "True", /^accepted$/],
+    ["redis:8.8.2", "99.0.0", "True", /^accepted$/],
+  ])(
+    "refuses only an image that cannot load the data: %s to %s, Ready=%s",
+    async (image, tag, status, expected) => {
+      const pod = {
+        ...createObject("Pod", "cache-redis-0"),
+        spec: { containers: [{ name: "redis", image }] },
+        status: { conditions: [{ type: "Ready", status }] },
+      };
+      const rendering = renderTemplates({ image: { tag } }, { existing: [pod] });
+      expect(await rendering.then(() => "accepted", String)).toMatch(expected);
+    },
+  );
+
+  it.each([
     ["the deployed user ID", 999, /^accepted$/],
     ["the container's user ID", 1001, /^accepted$/],
     ["another user ID", 1002, /user 1002 .* to 1001/],

@@ -1,5 +1,6 @@
 import { expect, it } from "vitest";
 import { parse } from "yaml";
+import { RDB_VERSIONS } from "../../src/cluster/version-compatibility.ts";
 import { RESERVED_CHART_VALUES } from "../../src/config/rules/kubernetes-rules.ts";
 import { buildChartValues } from "../../src/render/kubernetes/chart-values.ts";
 import { renderDashboards } from "../../src/render/monitoring/dashboards/dashboard-json.ts";
@@ -42,6 +43,12 @@ it("has the same alerts and dashboards as the other runtimes", async () => {
     await expect(`${JSON.stringify(JSON.parse(json))}\n`).toMatchFileSnapshot(
       `../../chart/files/dashboards/${file}`,
     );
+});
+
+it("has the same RDB versions as the upgrade checks", async () => {
+  await expect(`${JSON.stringify(Object.fromEntries(RDB_VERSIONS))}\n`).toMatchFileSnapshot(
+    "../../chart/files/rdb-versions.json",
+  );
 });
 
 it("refuses every value in kubernetes.values that `vedette up` would override", () => {
