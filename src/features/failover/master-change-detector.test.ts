@@ -55,6 +55,13 @@ describe("detecting master changes", () => {
     expect(await detector.detect(A, createSnapshot(B))).toEqual(CHANGE);
   });
 
+  it("skips two recorded changes although the first is observed only after the second", async () => {
+    detector.markRecorded(B, 1);
+    detector.markRecorded("redis-slave-2", 2);
+    expect(await detector.detect(A, { ...createSnapshot(B), epoch: 1 })).toBeNull();
+    expect(await detector.detect(B, { ...createSnapshot("redis-slave-2"), epoch: 2 })).toBeNull();
+  });
+
   it("skips a change that a switchover has recorded", async () => {
     storeSwitchover({ moved });
     expect(await detector.detect(A, { ...createSnapshot(B, "switchover"), epoch: moved.epoch })).toBeNull();

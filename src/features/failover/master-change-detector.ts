@@ -27,8 +27,8 @@ interface RecordedChange {
  * Detects master changes that no other component records, so that each appears in the history exactly once.
  */
 export class MasterChangeDetector {
-  /** A failover that the supervisor has already recorded. */
-  private recorded: RecordedChange | null = null;
+  /** Recorded failovers that no snapshot has shown yet, oldest first. A snapshot can arrive after the next one. */
+  private readonly recorded: RecordedChange[] = [];
   /** The previous master, kept while a running switchover may be responsible for the change. */
   private pendingFrom: NodeId | null = null;
 
@@ -36,7 +36,7 @@ export class MasterChangeDetector {
 
   /** Marks a promotion as recorded by another part of the supervisor. */
   markRecorded(promoted: NodeId, epoch: number): void {
-    this.recorded = { promoted, epoch };
+    this.recorded.push({ promoted, epoch });
   }
 
   /**
@@ -58,8 +58,9 @@ export class MasterChangeDetector {
     const owner = await this.getChangeOwner(from, isSameChange, operation !== null);
     if (owner === "open") this.pendingFrom = from;
     if (owner !== "unrelated") return null;
-    if (this.recorded === null || !isSameChange(this.recorded)) return { from, to };
-    this.recorded = null;
+    const index = this.recorded.findIndex(isSameChange);
+    if (index === -1) return { from, to };
+    this.recorded.splice(0, index + 1);
     return null;
   }
 
