@@ -708,6 +708,14 @@ describe("waiting at startup", () => {
     expect(readWaitReason("redis-master")).toBeNull();
   });
 
+  it("ends a restart hold once a majority reports another master", async () => {
+    const view = { ...OTHER, epoch: 1 };
+    setSentinelViews(view, view, SELF);
+    writeRestartHold(60);
+    expect(await startNode("redis-master")).toBe(REPLICA_ARGS);
+    expect(existsSync(paths.hold("redis-master"))).toBe(false);
+  });
+
   it("ignores an expired restart hold", async () => {
     setSentinelViews(SELF, SELF, SELF);
     writeRestartHold(-1);
