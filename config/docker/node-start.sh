@@ -1739,6 +1739,8 @@ start_redis() {
     elif ! is_trusted_master "$reported_master"; then
       wait_with_reason "the Sentinels report $reported_master as master, but that address is not a node of this cluster; replicating from it would disclose the password"
     elif [ "$reported_master" != "$ADDRESS" ]; then
+      # The failover has replaced this node. The owner of a hold cannot release it while this host is down.
+      [ "$votes" -lt "$MAJORITY" ] || remove_files "$HOLD_FILE"
       start_as_replica "$reported_master" "starts as a replica of $reported_master (config epoch $epoch); not eligible for promotion until it is in sync"
     elif [ "$failover_pending" = yes ]; then
       wait_with_reason 'a failover is in progress, and the Sentinels have not reported the new master yet'
