@@ -937,7 +937,7 @@ observe_files() {
     [ "$observed_state" = outdated ] && read -r _ _ recorded_flag 2>/dev/null <"$aof_state_file" || recorded_flag=''
     observed_base=$aof_base${recorded_flag:+ $recorded_flag}
     record_aof_state "$observed_state" "$observed_base"
-    [ "$recorded_line" = "$observed_state $observed_base" ] || sync "$DATA_DIR" 2>/dev/null || remove_files "$aof_state_file"
+    [ "$recorded_line" = "$observed_state $observed_base" ] || sync_directories || remove_files "$aof_state_file"
   fi
   case $info in *"${nl}loading:1"*) ;; *) serving_at=$server_time ;; esac
   case $info in *role:master* | *master_link_status:up*) active_at=$server_time ;; esac

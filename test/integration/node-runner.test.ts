@@ -71,6 +71,15 @@ it("switches over before the master shuts down, without losing acknowledged writ
   expect(await writer.findLostWrites(true)).toEqual([]);
 });
 
+it("records a replication ID at shutdown that the node has not recorded yet", async () => {
+  const { node, replId } = (await cluster.observe()).nodes.find(({ role }) => role === "replica")!;
+  const file = `${cluster.topology.redis.nodes.find(({ id }) => id === node)!.dataDir}/held/unclean-stop/history`;
+  await expect.poll(() => readFileSync(file, "utf8"), { timeout: 20_000 }).toContain(replId);
+  writeFileSync(file, "1 start\n");
+  await runPodScript(node, "switchover");
+  expect(readFileSync(file, "utf8")).toContain(`1 replica ${replId}\n`);
+});
+
 const getRole = (node: NodeId) =>
   cluster.call(node, "ROLE").then(
     (reply) => String(reply).split(",")[0],
