@@ -74,10 +74,12 @@ it("switches over before the master shuts down, without losing acknowledged writ
 it("records a replication ID at shutdown that the node has not recorded yet", async () => {
   const { node, replId } = (await cluster.observe()).nodes.find(({ role }) => role === "replica")!;
   const file = `${cluster.topology.redis.nodes.find(({ id }) => id === node)!.dataDir}/held/unclean-stop/history`;
-  await expect.poll(() => readFileSync(file, "utf8"), { timeout: 20_000 }).toContain(replId);
+  // Only the last line counts, because a restarted node records the same ID again.
+  const readLastLine = () => readFileSync(file, "utf8").split("\n").at(-2);
+  await expect.poll(readLastLine, { timeout: 20_000 }).toContain(replId);
   writeFileSync(file, "1 start\n");
   await runPodScript(node, "switchover");
-  expect(readFileSync(file, "utf8")).toContain(`1 replica ${replId}\n`);
+  expect(readLastLine()).toContain(`replica ${replId}`);
 });
 
 const getRole = (node: NodeId) =>
