@@ -3,7 +3,7 @@ import { pollUntil } from "../../base/clock.ts";
 import { stretchTimeout } from "../../base/cpu-starvation.ts";
 import { findNodeByAddress, type NodeId } from "../../config/topology.ts";
 import { queryInfo, type RedisConnection } from "../../redis/connection.ts";
-import { getReplicationInfo } from "../../redis/info.ts";
+import { getPersistenceInfo, getReplicationInfo } from "../../redis/info.ts";
 import { getTaskHardLinkDir, type NodeDataFileManager } from "../../runtimes/interface/node-data.ts";
 import type { Context } from "../context.ts";
 
@@ -25,7 +25,8 @@ export async function readNodeHistory(
 
 /**
  * Waits up to 4 s until a master and its replicas have recorded its replication ID. Without those records, the files that
- * the replicas keep at their next start are never deleted. Does nothing for a replica.
+ * the replicas keep at their next start are never deleted. Warns about a missing record. Does nothing for a replica, or
+ * while the node loads its data.
  *
  * @throws if the node cannot be queried
  */
@@ -34,13 +35,20 @@ export async function waitForRecordedHistory(
   redis: RedisConnection,
   id: NodeId,
 ): Promise<void> {
-  const { role, replId, replicas } = getReplicationInfo(await queryInfo(redis, "replication"));
-  if (role !== "master" || replId === null) return;
+  const info = await queryInfo(redis);
+  const { role, replId, replicas } = getReplicationInfo(info);
+  if (role !== "master" || replId === null || getPersistenceInfo(info).loading === true) return;
   const replicaIds = replicas
     .filter(({ state }) => state === "online")
     .flatMap(({ host, port }) => findNodeByAddress(ctx.topology, host, port)?.id ?? []);
   const options = { timeoutMs: stretchTimeout(RECORD_TIMEOUT_MS), intervalMs: 100, clock: ctx.clock };
-  const waitForNode = (node: NodeId) =>
-    pollUntil(async () => (await readNodeHistory(ctx.runtime.data, node)).includes(replId), options);
-  await Promise.allSettled([id, ...replicaIds].map(waitForNode));
+  const waitForNode = async (node: NodeId) => {
+    const isRecorded = async () => (await readNodeHistory(ctx.runtime.data, node)).includes(replId);
+    if (await pollUntil(isRecorded, options).catch(() => null)) return;
+    ctx.report(
+      `could not confirm that ${node} has recorded its replication ID; a copy of its files may remain after the next start`,
+      { level: "warn", node },
+    );
+  };
+  await Promise.all([id, ...replicaIds].map(waitForNode));
 }

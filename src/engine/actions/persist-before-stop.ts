@@ -32,9 +32,10 @@ export async function persistBeforeStop(ctx: Context, id: NodeId): Promise<void>
   const loadsAof = await ctx.runtime.effectiveConfig.startsFromAof(id);
   const running = await loadContextForRunningNodes(ctx);
   await withNodeConnection(running, id, async (redis) => {
+    // Wait first, because the AOF may be disabled meanwhile.
+    await waitForRecordedHistory(running, redis, id);
     const info = await queryPersistenceInfo(redis);
     if (info.loading === true) return; // it has not accepted any writes yet
-    await waitForRecordedHistory(running, redis, id);
     if (loadsAof) await prepareAofForShutdown(ctx, redis, id, info);
     // Redis then saves and exits in one step, and keeps running if the save fails (`finishShutdown`). If the stop
     // never follows, the setting has no effect on clients.
