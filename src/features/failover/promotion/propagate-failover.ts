@@ -40,12 +40,14 @@ export async function propagateFailover(
   const sentinelUpdates = ctx.topology.sentinel.nodes
     .filter((node) => node.id !== leader.id)
     .map((node) => publishPromotion(ctx, node, { node: leader, id: leaderRunId }, { epoch, promoted }));
-  const replicaUpdates = otherReplicas.map((node) =>
-    sendBestEffort(ctx, node, [
+  const replicaUpdates = otherReplicas.map(async (node) => {
+    const replies = await sendBestEffort(ctx, node, [
       ["REPLICAOF", host, String(port)],
       ["CONFIG", "REWRITE"],
-    ]),
-  );
+    ]);
+    const error = replies.find((reply) => reply instanceof Error);
+    if (error !== undefined) reportFailedUpdate(ctx, node, error);
+  });
   const [accepted] = await Promise.all([Promise.all(sentinelUpdates), ...replicaUpdates]);
   return accepted.includes(true);
 }
@@ -67,7 +69,7 @@ export async function publishPromotion(
 ): Promise<boolean> {
   const { host, port } = sender.node;
   const hello = [host, port, sender.id, epoch, ctx.topology.name, promoted.host, promoted.port, epoch];
-  /** Returns null if the Sentinel does not tell. */
+  /** Sends the commands, and returns whether the Sentinel has reached the epoch, or null without a valid reply. */
   const hasEpochAfter = async (...commands: Command[]) => {
     const replies = await sendBestEffort(ctx, recipient, [
       ...commands,
@@ -104,13 +106,17 @@ export async function sendBestEffort(
       FAILOVER_COMMAND_TIMEOUT_MS,
     );
   } catch (error) {
-    ctx.report(`could not notify ${node.id} of the failover: ${describeError(error)}`, {
-      level: "warn",
-      node: node.id,
-      err: error,
-    });
+    reportFailedUpdate(ctx, node, error);
     return [];
   }
+}
+
+function reportFailedUpdate(ctx: ObservingContext, node: ClusterNode, error: unknown): void {
+  ctx.report(`could not notify ${node.id} of the failover: ${describeError(error)}`, {
+    level: "warn",
+    node: node.id,
+    err: error,
+  });
 }
 
 /**
