@@ -1100,8 +1100,27 @@ describe("evidence that the AOF is current", () => {
     const setMasterId = (id: string) => setInfoReply("redis-slave-1", ["role:master", `master_replid:${id}`]);
     beforeEach(() => {
       setSentinelViews(...Array.from({ length: 3 }, () => ({ ...OTHER, epoch: 1 })));
-      writeKeptFile("history", `9 start\n9 replica ${OWN_ID}\n`);
+      writeKeptFile("history", `9 start\n9 master ${OWN_ID} 0 -1\n`);
     });
+
+    it.each([
+      ["a promotion", `replica ${OWN_ID} 127.0.0.1 ${OTHER.masterPort}`, false],
+      ["another master", `replica ${OWN_ID} 127.0.0.1 1`, true],
+      ["a demotion", `master ${OWN_ID} 0 -1`, true],
+    ])(
+      "does not trust its last replication ID after %s that it has not recorded",
+      async (_, line, isReplica) => {
+        writeKeptFile("history", `9 start\n9 ${line}\n`);
+        if (isReplica) {
+          writeRedisConf(NODE, OTHER.masterPort);
+          writeNodeFile(NODE, "clean-stop", "");
+        }
+        setMasterId(OWN_ID);
+        expect(await startNode(NODE)).toBe(REPLICA_ARGS);
+        expect(readFileSync(getKeptPath("1/description"), "utf8")).not.toContain(OWN_ID);
+        expect(readFileSync(getKeptPath("history"), "utf8")).toContain("0 gap\n1 start\n");
+      },
+    );
 
     it.each([
       ["keeps a third set if the master has another history", OTHER_ID, true],
@@ -1120,6 +1139,7 @@ describe("evidence that the AOF is current", () => {
       ["waits if the reported master has another history", OTHER_ID, "already seen epoch 2"],
     ])("after a promotion that the Sentinels have not recorded, %s", async (_, masterId, expected) => {
       writeNodeFile(NODE, "started", "1 replica 127.0.0.1 6380\n");
+      writeKeptFile("history", `9 start\n9 replica ${OWN_ID} 127.0.0.1 6380\n`);
       setMasterId(masterId);
       expect(await startNode(NODE)).toContain(expected);
     });
@@ -1158,6 +1178,7 @@ describe("evidence that the AOF is current", () => {
       ["keeps no files", "is still running", `master_replid:${OWN_ID}`, false],
       ["keeps its files", "was replaced, and it has no RDB file", `master_replid2:${OWN_ID}`, true],
     ])("%s after a clean stop as a replica if its master %s", async (_, __, field, isKept) => {
+      writeKeptFile("history", `9 start\n9 replica ${OWN_ID} 127.0.0.1 ${OTHER.masterPort}\n`);
       writeRedisConf(NODE, OTHER.masterPort);
       writeNodeFile(NODE, "clean-stop", "");
       if (field !== "") setInfoReply("redis-slave-1", ["role:master", field]);
@@ -1240,7 +1261,7 @@ describe("evidence that the AOF is current", () => {
       expect(readFileSync(getKeptPath("1/description"), "utf8")).toContain(` ${OWN_ID} `);
       await expect
         .poll(() => readFileSync(getKeptPath("history"), "utf8"), { timeout: 20_000 })
-        .toBe(`9 start\n9 replica ${OWN_ID}\n1 start\n1 master ${OTHER_ID} 0 -1\n`);
+        .toBe(`9 start\n9 master ${OWN_ID} 0 -1\n1 start\n1 master ${OTHER_ID} 0 -1\n`);
     });
 
     it("erases its history if it cannot record a start", async () => {

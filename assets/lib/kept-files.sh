@@ -4,14 +4,15 @@
 #
 # Reads: clean_stop_file, boot_id, is_aof_preserved, DATA_DIR, APPEND_ONLY, AOF_DIR, AOF_FILE, RDB_FILE, and the results of
 #        file-evidence.sh
-# Sets:  kept_dir, last_stop
+# Sets:  kept_dir, last_stop, has_history_gap
 
 # Contains:
 #   N/          a set of kept files, with their `description`
 #   set.N       announces that set to the supervisor, which can list only files. It outlasts the set, to reserve the number.
 #   start.N     the description of the files that the node loaded at one of its last nine starts
 #   start.N.at  has the time of that start as its modification time, at the resolution of the times that it is compared with
-#   history     one line for each start, and for each replication ID that the node has had since; see record_history
+#   history     one line for each start, and for each replication ID that the node has had since; see record_history.
+#               The line "0 gap" stands for IDs that the node may not have recorded.
 kept_dir=${DATA_DIR:-}/held/unclean-stop
 history_file=$kept_dir/history
 
@@ -48,13 +49,20 @@ remove_null_tail() {
 }
 
 # read_history: sets `start_number` to the number of the node's last start (0 without one), and `history_id` to the last
-# replication ID that it had as a master or as a replica in sync ("-" without one).
+# replication ID that it had as a master or as a replica in sync ("-" if that is unknown). Sets `recorded_role` to "master"
+# or "replica HOST PORT", or to an empty string if the node has recorded no ID since its last start.
 read_history() {
-  start_number=0 history_id=-
+  start_number=0 history_id=- recorded_role=''
   [ -r "$history_file" ] || return 0
-  while read -r line_number _ line_id _; do
+  while read -r line_number line_kind line_id line_rest; do
     case $line_number in [1-9]) start_number=$line_number ;; esac
     [ "${#line_id}" -ne 40 ] || history_id=$line_id
+    case $line_kind in
+      master) recorded_role=master ;;
+      replica) recorded_role="replica $line_rest" ;;
+      gap) recorded_role='' history_id=- ;;
+      *) recorded_role='' ;;
+    esac
   done <"$history_file"
 }
 
@@ -63,7 +71,7 @@ read_history() {
 erase_history() { true 2>/dev/null >"$history_file"; }
 
 # record_history: appends the replication ID in `info`, the server's reply to INFO, to the history if it has changed:
-#   START_NUMBER replica ID
+#   START_NUMBER replica ID MASTER_HOST MASTER_PORT
 #   START_NUMBER master ID PREVIOUS_ID FIRST_OFFSET
 # PREVIOUS_ID and FIRST_OFFSET are master_replid2 and second_repl_offset.
 record_history() {
@@ -73,16 +81,17 @@ record_history() {
     *master_link_status:up*) history_role=replica ;;
     *) return 0 ;;
   esac
-  history_id='' previous_id='' first_offset=''
+  history_id='' previous_id='' first_offset='' followed_master=''
   for field in $info; do
     field=${field%?} # the carriage return
     case $field in
+      master_host:* | master_port:*) followed_master="$followed_master ${field#*:}" ;;
       master_replid:*) history_id=${field#*:} ;;
       master_replid2:*) previous_id=${field#*:} ;;
       second_repl_offset:*) first_offset=${field#*:} ;;
     esac
   done
-  history_line="$start_number $history_role $history_id"
+  history_line="$start_number $history_role $history_id$followed_master"
   [ -n "$history_id" ] && [ "$history_line" != "${last_history_line:-}" ] || return 0
   last_history_line=$history_line
   [ "$history_role" = replica ] || history_line="$history_line $previous_id $first_offset"
@@ -114,11 +123,19 @@ find_newest_files() {
 }
 
 # read_last_stop: sets `last_stop` to how the node's last run ended: "crash", "power-cut", "clean-master" or "clean-replica".
+# Sets `has_history_gap` if the node was promoted or given another master after its last record, so that its files may belong
+# to an unrecorded history. Sentinel rewrites CONF in the same transaction (sentinelSendSlaveOf in the Redis source).
 # Call it before record_start changes the role in CONF.
 read_last_stop() {
+  last_master=$(read_configured_master)
+  read_history
+  case $recorded_role:$last_master in
+    :* | master: | "replica $last_master:"?*) has_history_gap='' ;;
+    *) has_history_gap=yes ;;
+  esac
   last_stop=crash
   if [ -e "$clean_stop_file" ]; then
-    if [ -z "$(read_configured_master)" ]; then last_stop=clean-master; else last_stop=clean-replica; fi
+    if [ -z "$last_master" ]; then last_stop=clean-master; else last_stop=clean-replica; fi
   elif [ -e "$last_seen_file" ]; then
     read -r last_boot_id _ <"$last_seen_file" # a power cut may have left the file empty
     [ "$last_boot_id" = "$boot_id" ] || last_stop=power-cut
@@ -137,6 +154,7 @@ describe_files() {
   if loads_aof; then described_name=${last_incr##*/} preserved=${is_aof_preserved:-no}; fi
   [ -z "$last_incr" ] || incr_bytes=$(($(wc -c <"$last_incr")))
   if [ "$newest_file" = "$DATA_DIR/$RDB_FILE" ] || [ -n "${2:-}" ]; then read_rdb_position; fi
+  [ -z "$has_history_gap" ] || history_id=-
   read_last_seen
   {
     printf '%s\n' "$evidence $last_stop $seen_active_at $history_id $preserved $rdb_repl_id $rdb_offset $incr_bytes ${described_name:--}" &&
@@ -154,7 +172,8 @@ record_loaded_files() {
   start_number=$((start_number % 9 + 1))
   start_description=$kept_dir/start.$start_number
   { [ -d "$kept_dir" ] || mkdir -p "$kept_dir"; } && remove_files "$start_description" && [ ! -e "$start_description" ] &&
-    { tail -n 200 "$history_file" 2>/dev/null; echo "$start_number start"; } | replace_file "$history_file" &&
+    { tail -n 200 "$history_file" 2>/dev/null; [ -z "$has_history_gap" ] || echo "0 gap"; echo "$start_number start"; } |
+    replace_file "$history_file" &&
     echo >"$start_description.at" && describe_files "$start_description" && return
   remove_files "$history_file.tmp.$$"
   erase_history
@@ -216,6 +235,9 @@ has_same_history() {
   case $master_info in *role:master*"master_replid:$history_id"*) ;; *) return 1 ;; esac
 }
 
+# has_only_writes_of "HOST PORT": succeeds if all writes in the node's files are known to come from that running master.
+has_only_writes_of() { has_same_history "$1" && [ -z "$has_history_gap" ]; }
+
 # has_master_passed_rdb: succeeds if the master in `master_info` has all writes of the RDB file. Redis allows a partial resync by
 # the same rule (masterTryPartialResynchronization).
 has_master_passed_rdb() {
@@ -238,11 +260,11 @@ prepare_for_resync() {
       ;;
     clean-replica)
       # Its master may have crashed before writing everything to disk, or a replica with fewer writes may have replaced it.
-      if has_same_history "$1"; then return 0; fi
+      if has_only_writes_of "$1"; then return 0; fi
       if has_current_rdb && has_master_passed_rdb; then return 0; fi
       ;;
   esac
   set -- "$1" "$kept_dir"/[1-9]*
-  if [ $# -gt 2 ] && has_same_history "$1"; then return 0; fi
-  keep_files || has_same_history "$1"
+  if [ $# -gt 2 ] && has_only_writes_of "$1"; then return 0; fi
+  keep_files || has_only_writes_of "$1"
 }

@@ -26,7 +26,7 @@ interface RenameOrigin {
 /** Where the data came from with which a replication history began. */
 export type HistoryOrigin<Files = ServedFiles> = FilesOrigin<Files> | PromotionOrigin | RenameOrigin;
 
-const LINE_PATTERN = /^(\d) (?:start|replica (\w+)|master (\w+) (\w+) (-?\d+))$/;
+const LINE_PATTERN = /^(\d) (?:start|replica (\w+)(?: \S+ \d+)?|master (\w+) (\w+) (-?\d+))$/;
 
 /**
  * Parses a node's history, as `record_history` in assets/lib/kept-files.sh writes it. Returns the origins of the histories
@@ -53,7 +53,7 @@ export function parseHistoryOrigins(text: string): Map<string, HistoryOrigin<str
   return origins;
 }
 
-/** Returns null for a damaged line. `id` is null for the line of a start. */
+/** Returns null for a gap or a damaged line. `id` is null for the line of a start. */
 function parseLine(line: string) {
   const [, start, replicaId, id, previousId = "", firstOffset] = LINE_PATTERN.exec(line) ?? [];
   if (start === undefined) return null;

@@ -83,7 +83,10 @@ function compareWithPromotion(kept: KeptSet, promotion: PromotionOrigin, origins
   return kept.lastWriteAt < startedAt ? "not-newer" : "unknown";
 }
 
-/** Returns the time of the last start from files before a history (Unix ms; null if unknown), and the IDs since then. */
+/**
+ * Follows a replication ID back to the last time that a master started from its files. Returns that time (Unix ms; null if
+ * unknown) and the IDs on the way.
+ */
 function findLastStart(lastId: string, origins: Origins): { startedAt: number | null; idsSince: string[] } {
   const idsSince: string[] = [];
   for (const id of listAncestors(lastId, origins)) {

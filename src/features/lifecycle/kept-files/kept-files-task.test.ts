@@ -18,7 +18,7 @@ const describeAof = (writes: string, { activeAt = 0, preserved = "no" } = {}) =>
   `current crash ${activeAt} old ${preserved} - - ${writes.length} a.aof\n${writes}`;
 const [SAME_DATA, OLDER_DATA] = [describeAof("ABC"), describeAof("AB")];
 /** The history of a node that was in the history `old`, and then started the history `now` from its files. */
-const RESTARTED = "1 replica old\n2 start\n2 master now 0 -1\n";
+const RESTARTED = "1 replica old 10.0.0.1 6379\n2 start\n2 master now 0 -1\n";
 
 /**
  * Creates data directories in which the replica has kept an AOF of the history `old`, last written at Unix time 100. The
@@ -292,6 +292,15 @@ describe("after a clean stop of the replica", () => {
     write(MASTER, "history", RESTARTED.replace("now", "restarted"));
     write(REPLICA, "history", "2 replica restarted\n2 master now restarted 51\n");
     expect(await check()).toEqual(DELETED);
+  });
+
+  it.each([
+    [MASTER, "history", RESTARTED.replace("2 start", "0 gap\n2 start")],
+    [REPLICA, "1/description", SAME_DATA.replace("crash 0 old", "clean-replica 0 -")],
+  ])("keeps the files if %s may not have recorded its last history", async (node, name, content) => {
+    const { write, check } = setUpStoppedReplica("current clean-master");
+    write(node, name, content);
+    expect(await check()).toEqual(UNKNOWN);
   });
 
   it("keeps the files if the master crashed before its last clean restart", async () => {
