@@ -36,6 +36,7 @@ jobs:
       - uses: actions/checkout@d23441a48e516b6c34aea4fa41551a30e30af803 # v6.1.0
         with:
           persist-credentials: false
+          fetch-depth: 0 # the upgrade tests build an earlier revision
       # The runner's user owns the workspace and its parents. As root, Vedette trusts no file below another user's directory.
       - run: chown -R root:root . && chown root:root .. ../.. && chmod go-w . .. ../..
       - uses: mamba-org/setup-micromamba@d7c9bd84e824b79d2af72a2d4196c7f4300d3476 # v3.0.0
