@@ -119,10 +119,9 @@ test-kubernetes: | ready-build ## Development: Run the Kubernetes tests in a ded
 	@$(vitest) --project kubernetes $(ARGS)
 test-hosts: | ready-build ## Development: Run the tests on disposable Linux hosts, which needs root, or on those in TEST_HOSTS
 	@$(with_hosts) $(vitest) --project hosts $(ARGS)
-test-faults: ## Development: Run the fault harness for hours (ARGS=crash-points for one mode; see CONTRIBUTING.md)
-	@TEST_ALL=$(if $(FAULTS_SERVER),1) scripts/bootstrap.sh test
+test-faults: | ready-test ## Development: Run the fault harness for hours (ARGS=crash-points for one mode; see CONTRIBUTING.md)
 	@$(if $(filter crash-points overload,$(ARGS)),,$(with_hosts)) $(vitest) --project faults $(ARGS)
-attack: | ready-test ## Development: Run the pre-release attack tests in every security mode (for another Redis version: PATH=/opt/redis-8/bin:$PATH make attack)
+attack: | ready-test ## Development: Run the pre-release attack tests in every security mode
 	@TEST_ALL=1 $(vitest) --project attack $(ARGS)
 soak: | ready-test ## Development: Run the long versions of the integration tests, and the attack tests
 	@TEST_ALL=1 $(vitest) --project soak --project attack $(ARGS)

@@ -2,6 +2,7 @@ import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { availableParallelism, totalmem } from "node:os";
 import { join, relative } from "node:path";
 import { parseArgs } from "node:util";
+import { putSelectedServerOnPath } from "../test/support/current-servers.ts";
 import { benchSupervisorRestart } from "./supervisor-restart.ts";
 import { benchBackup } from "./backup.ts";
 import { benchClients } from "./clients.ts";
@@ -92,6 +93,7 @@ export async function runBenchmarks(args: string[], root: string): Promise<numbe
     log(`bench: ${options.chart} has no results of the scale benchmark`);
     return 2;
   }
+  putSelectedServerOnPath();
   const scratch = new CleanupStack();
   for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) {
     process.on(signal, () => void scratch.dispose().then(() => process.exit(1)));

@@ -371,7 +371,7 @@ prepare_checkout_for_tests() {
   install_npm_packages
   has_command helm || install_from_conda_forge kubernetes-helm=4.2 helm 'The Helm chart tests'
   has_command actionlint || install_from_conda_forge actionlint=1.7 actionlint 'The workflow tests'
-  if [ "${TEST_ALL:-}" = 1 ]; then
+  if [ "${TEST_ALL:-}" = 1 ] || [ -n "${TEST_SERVER:-}" ]; then
     install_from_conda_forge redis-server=8.8 redis-server 'The Redis 8 upgrade tests'
     install_from_conda_forge valkey-server=9.1 valkey-server 'The Valkey upgrade tests'
   fi

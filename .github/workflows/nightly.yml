@@ -20,6 +20,18 @@ jobs:
       node: ${{ matrix.node }}
       command: make test ALL=1
 
+  current-servers:
+    strategy:
+      fail-fast: false
+      matrix:
+        server: [redis-8, valkey-9]
+    uses: ./.github/workflows/run.yml
+    with:
+      node: "24"
+      command: |
+        micromamba create -y -q -p /opt/compose --override-channels -c conda-forge docker-compose
+        PATH=/opt/compose/bin:$PATH make test TEST_SERVER=${{ matrix.server }}
+
   # `make soak` includes the attack tests, on Debian's Redis.
   soak:
     uses: ./.github/workflows/run.yml
@@ -50,7 +62,7 @@ jobs:
     with:
       results: crash-points-${{ matrix.server || 'redis' }}-${{ matrix.shard }}
       command: >-
-        make test-faults ARGS=crash-points FAULTS_SERVER=${{ matrix.server }} FAULTS_SEED=${{ github.run_number }}
+        make test-faults ARGS=crash-points TEST_SERVER=${{ matrix.server }} FAULTS_SEED=${{ github.run_number }}
         FAULTS_OPERATIONS=${{ matrix.server && 'switchover,restore,restore-commit,restore-rollback' || '' }}
         FAULTS_SHARD=${{ matrix.shard }}/4 FAULTS_MINUTES=120 FAULTS_RESULTS=/tmp/results
 
@@ -79,7 +91,7 @@ jobs:
       starts-hosts: true
       results: overlapping-faults-${{ matrix.server || 'redis' }}
       command: >-
-        make test-faults ARGS=overlapping FAULTS_SERVER=${{ matrix.server }} FAULTS_SEED=${{ github.run_number }}000
+        make test-faults ARGS=overlapping TEST_SERVER=${{ matrix.server }} FAULTS_SEED=${{ github.run_number }}000
         FAULTS_MINUTES=120 FAULTS_RESULTS=/tmp/results
 
   # The runner's image includes Docker, kind and kubectl.

@@ -10,7 +10,7 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
-import { REDIS_8, VALKEY_9, type CurrentServer } from "../support/current-servers.ts";
+import { getSelectedServer, type CurrentServer } from "../support/current-servers.ts";
 import type { Violation } from "./checker/write-rules.ts";
 
 // Runs the trials of any mode, and records their results. CONTRIBUTING.md documents the variables.
@@ -56,9 +56,8 @@ export interface RunOptions {
 }
 
 const RESULTS_FILE = "results.jsonl";
-const SERVERS: Record<string, CurrentServer> = { "redis-8": REDIS_8, "valkey-9": VALKEY_9 };
 
-/** Reads the `FAULTS_*` variables. Throws if one is invalid. */
+/** Reads `TEST_SERVER` and the `FAULTS_*` variables. Throws if one is invalid. */
 export function readRunOptions(env = process.env): RunOptions {
   const readNumber = (name: string, fallback: number) => {
     const value = Number(env[name] || fallback);
@@ -67,8 +66,7 @@ export function readRunOptions(env = process.env): RunOptions {
   };
   const [index = 0, count = 0] = (env["FAULTS_SHARD"] || "1/1").split("/").map(Number);
   if (!(index >= 1 && index <= count)) throw new Error("FAULTS_SHARD must have the form 2/5");
-  const server = env["FAULTS_SERVER"] ? SERVERS[env["FAULTS_SERVER"]] : null;
-  if (server === undefined) throw new Error(`FAULTS_SERVER must be ${Object.keys(SERVERS).join(" or ")}`);
+  const server = getSelectedServer(env);
   const pattern = new RegExp(env["FAULTS_ONLY"] ?? "");
   return {
     isSelected: (id) => id === env["FAULTS_ONLY"] || pattern.test(id),
@@ -104,7 +102,7 @@ export async function runTrials(trials: readonly Trial[], options: RunOptions): 
     ({ id }) => isSelected(id) && hashText(id) % shard.count === shard.index - 1,
   );
   if (selected.length === 0)
-    throw new Error("no trial is selected: check FAULTS_ONLY, FAULTS_SEED, FAULTS_SERVER and FAULTS_SHARD");
+    throw new Error("no trial is selected: check FAULTS_ONLY, FAULTS_SEED, TEST_SERVER and FAULTS_SHARD");
   const passedIds = readPassedIds(resultsDir);
   const pending = selected.filter(({ id }) => !passedIds.has(id));
   const total = pending.length;

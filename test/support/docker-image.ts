@@ -146,7 +146,11 @@ function addBinary(root: string, binary: string, path: string): void {
   const found = execFileSync("which", [binary], { encoding: "utf8" }).trim();
   const source = realpathSync(found);
   copyIntoRoot(root, source, path);
-  for (const library of listSharedLibraries(source)) copyIntoRoot(root, realpathSync(library), library);
+  for (const library of listSharedLibraries(source)) {
+    // The binaries from conda-forge find their libraries relative to their own directory.
+    const target = library.replace(`${dirname(source)}/../`, `${dirname(path)}/../`);
+    copyIntoRoot(root, realpathSync(library), target);
+  }
 }
 
 function listSharedLibraries(binary: string): string[] {

@@ -2,6 +2,7 @@ import { mkdtempSync, readFileSync, rmSync, statfsSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { TestProject, Vitest } from "vitest/node";
+import { putSelectedServerOnPath } from "./current-servers.ts";
 
 /**
  * Test clusters use this tmpfs, because on a disk fsync takes a fifth of a cluster's start time and no test
@@ -12,6 +13,7 @@ const MIN_FREE_BYTES = 4 * 1024 ** 3;
 
 /** Prepares the environment that the test workers inherit, and returns Vitest's teardown function. */
 export function setup({ vitest }: TestProject): () => void {
+  putSelectedServerOnPath();
   // Tests share the cache of config dry runs, and leave nothing in the home directory.
   const cacheDir = mkdtempSync(join(tmpdir(), "vedette-test-cache-"));
   process.env["XDG_CACHE_HOME"] = cacheDir;

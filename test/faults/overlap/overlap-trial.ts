@@ -29,9 +29,7 @@ export function createOverlapTrial(seed: number, server: CurrentServer | null): 
   const { variant, rounds } = createSchedule(seed);
   const { hostCount, durability, persistence } = variant;
   const run = async ({ log, artifactDir }: TrialContext) => {
-    log(
-      `to replay this trial, set FAULTS_SEED=${seed} FAULTS_ONLY='seed ${seed},' and the same FAULTS_SERVER`,
-    );
+    log(`to replay this trial, set FAULTS_SEED=${seed} FAULTS_ONLY='seed ${seed},' and the same TEST_SERVER`);
     const cluster = new HostsUnderTest(variant, server);
     const random = createSeededRandom(seed);
     let writes: Write[] = [];
