@@ -1,6 +1,6 @@
 import path from "node:path";
 import { SENTINEL_DEFAULTS } from "./settings/tuning-profiles.ts";
-import { withDefaultRedisImage } from "./settings/container-settings.ts";
+import { IMAGE_FROM_ENGINE, withDefaultRedisImage } from "./settings/container-settings.ts";
 import { getNodeSubnetAddress } from "./docker-subnet.ts";
 import { getFastFailoverTiming, getSentinelConfDownAfterMs } from "./settings/failover-profiles.ts";
 import { readDirectiveLayer, type DirectiveLayerReadContext } from "./config-file-layer.ts";
@@ -180,6 +180,7 @@ class TopologyResolver {
       runtime: settings.runtime,
       hosts: this.#hosts,
       localHost: this.#readLocalHostName(),
+      usesDefaultImage: settings.images.redis === IMAGE_FROM_ENGINE,
       sshConfig: settings.sshConfig,
       agentPort: settings.agentPort ?? this.#redis.port + AGENT_PORT_OFFSET,
       binaries: settings.binaries,

@@ -86,6 +86,8 @@ type AbsorbedSettingKey = "naming" | "profile" | "size" | "bind" | "announce" | 
  * disabled section is null.
  */
 export interface Topology extends Omit<ClusterSettings, AbsorbedSettingKey> {
+  /** True if the file does not set `images.redis`, so that a new version of Vedette can change it. */
+  usesDefaultImage?: boolean;
   /** Absolute path of vedette.yaml, or null for the built-in defaults. */
   file: string | null;
   /** The absolute directory against which relative paths in the configuration file are resolved. */

@@ -132,6 +132,26 @@ describe.skipIf(dockerSkipReason !== null)(`with a Docker engine (${dockerSkipRe
     await expectNoContainers();
   });
 
+  it("refuses to upgrade existing containers because the default image has changed", async () => {
+    await docker("tag", ENGINE_IMAGES.redis, "redis:7.0.0");
+    writeConfig("images: { redis: 'redis:7.0.0' }\n");
+    expect(runVedetteSync(dir, "up", "--no-supervisor").err).toContain("creating containers");
+    writeConfig("");
+    const refusal = { code: 1, err: expect.stringContaining("its nodes use redis:7.0.0") };
+    const running = await docker("ps", "-q");
+    for (const args of [
+      ["restart", "--all-at-once"],
+      ["restart", "redis-slave-1"],
+      ["reinit", "redis-slave-1"],
+    ])
+      expect(runVedetteSync(dir, ...args, "--yes")).toMatchObject(refusal);
+    expect(await docker("ps", "-q")).toBe(running);
+    expect(runVedetteSync(dir, "down", "--yes")).toMatchObject({ code: 0 });
+    expect(runVedetteSync(dir, "up")).toMatchObject(refusal);
+    runVedetteSync(dir, "clean", "--yes");
+    await expectNoContainers();
+  });
+
   it("reports an image that cannot be pulled and how to load it offline", async () => {
     writeConfig("images: { redis: 'redis:0.0.1' }\n");
     const { code, err } = runVedetteSync(dir, "up");

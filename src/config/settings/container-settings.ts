@@ -8,7 +8,7 @@ import { zodRequirementError, sizeSchema, stringSchema } from "../value-schemas.
 import { formatSize } from "../../base/units.ts";
 
 /** Placeholder for the Redis image when its default is derived from `docker.engine`. */
-const IMAGE_FROM_ENGINE = "";
+export const IMAGE_FROM_ENGINE = "";
 
 function imageKey(fallback: string, service: string, defaultText = fallback): ConfigKey<string> {
   const pattern = /^[a-z0-9][a-z0-9._/:-]*:[A-Za-z0-9_][\w.-]{0,127}(?:@sha256:[0-9a-f]{64})?$/;

@@ -22,6 +22,7 @@ import type { Topology } from "../../config/topology.ts";
 import type { Context } from "../../engine/context.ts";
 import { resolveUpgradeImage, prepareServerVersionChange } from "../lifecycle/server-version.ts";
 import { buildPreflightReport, type PreflightReport } from "../upgrade/preflight/preflight-report.ts";
+import { assertDefaultImageKeepsRelease } from "../../cluster/default-image-policy.ts";
 import { assertPreflightPassed } from "../upgrade/preflight/preflight-refusal.ts";
 import { createImpactConfirmationPrompt, type Operation } from "../../engine/operation.ts";
 import { getMemorySettings, sortConfigSetsToAvoidEviction } from "../../cluster/eviction.ts";
@@ -88,7 +89,10 @@ async function startOnKubernetes(
   const images = await getDeployedImages(topology);
   const pods = images?.podCount ?? 0;
   await assertRollingUpdatePossible(topology, images?.podCount ?? null);
-  if (images !== null) checkImageChange(topology, images, topology.images.redis);
+  if (images !== null) {
+    assertDefaultImageKeepsRelease(topology, [images.current]);
+    checkImageChange(topology, images, topology.images.redis);
+  }
   const objects = await renderDeployableObjects(topology, report);
   onChecked?.();
   await prepareImageUpgrade({ topology, report }, images, isRollback);

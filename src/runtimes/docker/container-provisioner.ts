@@ -2,8 +2,15 @@ import { existsSync } from "node:fs";
 import { describeError, VedetteError } from "../../base/errors.ts";
 import { formatAdvice } from "../../base/program-name.ts";
 import { advise, setting, shell, vedette } from "../../base/remedy.ts";
+import { assertDefaultImageKeepsRelease } from "../../cluster/default-image-policy.ts";
 import { getContainerName } from "../../config/settings/docker-settings.ts";
-import { listAllNodes, type ClusterNode, type NodeId, type Topology } from "../../config/topology.ts";
+import {
+  findNode,
+  listAllNodes,
+  type ClusterNode,
+  type NodeId,
+  type Topology,
+} from "../../config/topology.ts";
 import type { ContainerAuxService } from "../../config/aux-services.ts";
 import {
   findClusterByPath,
@@ -33,7 +40,17 @@ export class ContainerProvisioner {
     private readonly report: (line: string) => void,
   ) {}
 
+  /** Throws if new containers would run another feature release only because the default image has changed. */
+  async assertNoImplicitUpgrade(): Promise<void> {
+    const nodes = (await this.table.getAll()).filter(({ node }) => findNode(this.topology, node) !== null);
+    assertDefaultImageKeepsRelease(
+      this.topology,
+      nodes.map(({ image }) => image),
+    );
+  }
+
   async provisionNodes(ids: readonly NodeId[]): Promise<void> {
+    await this.assertNoImplicitUpgrade();
     const outdated = [
       ...new Set([...(await this.findOutdated(ids)), ...(await this.findWithOutdatedImage(ids))]),
     ];

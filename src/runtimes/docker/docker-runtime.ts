@@ -1,5 +1,6 @@
 import { existsSync, rmSync } from "node:fs";
 import type { NodeProcess, Progress } from "../../cluster/snapshot.ts";
+import { RESUME_LEASE_NAME } from "../../cluster/failover-pause.ts";
 import { VedetteError } from "../../base/errors.ts";
 import type { ConfChange } from "../../render/redis/conf-merge.ts";
 import { getContainerName } from "../../config/settings/docker-settings.ts";
@@ -177,6 +178,13 @@ function createDockerStateDirectory(docker: DockerCluster, nodes: NodeObserver):
   );
   return {
     ...stateDirectory,
+
+    async acquireLease(name, kind, wait) {
+      // Refuse before the operation stops a node that it could not start again.
+      if (!["stop", "move-master", "repair"].includes(kind) && name !== RESUME_LEASE_NAME)
+        await provisioner.assertNoImplicitUpgrade();
+      return stateDirectory.acquireLease(name, kind, wait);
+    },
 
     async bind(): Promise<void> {
       await stateDirectory.bind();
@@ -382,6 +390,7 @@ function createBinaryProvider({
   engine,
   project,
   cache,
+  provisioner,
   report,
 }: DockerCluster): RedisBinaryProvider {
   return {
@@ -393,6 +402,7 @@ function createBinaryProvider({
     },
 
     async getValidationSandbox() {
+      await provisioner.assertNoImplicitUpgrade(); // `restart --all-at-once` validates before it stops the nodes
       await ensureImage(engine, topology.images.redis, report);
       return createDockerValidationSandbox(engine, topology);
     },
