@@ -39,14 +39,24 @@ the affected pods wait or halt the rollout (src/runtimes/kubernetes/running-peer
 {{- /* Kubernetes replaces the first pod last, so reverting an incomplete upgrade is not refused. */}}
 {{- $image := include "vedette.serverImage" . }}
 {{- $readable := include "vedette.rdbVersion" (dict "root" . "image" $image) | int }}
+{{- $target := include "vedette.featureRelease" $image | split ":" }}
 {{- $isFirstPodReady := false }}
 {{- range dig "status" "conditions" list $firstPod }}
 {{- $isFirstPodReady = or $isFirstPodReady (and (eq .type "Ready") (eq .status "True")) }}
 {{- end }}
 {{- range dig "spec" "containers" list $firstPod }}
 {{- $written := include "vedette.rdbVersion" (dict "root" $ "image" (.image | default "")) | int }}
-{{- if and $isFirstPodReady (eq .name "redis") $readable (gt $written $readable) }}
-{{- $errors = append $errors (printf "image.tag: %s cannot load the data of %s, which the cluster runs (RDB version %d). Keep that version, or restore an earlier backup into a new release" $image .image $written) }}
+{{- $running := include "vedette.featureRelease" (.image | default "") | split ":" }}
+{{- if and $isFirstPodReady (eq .name "redis") $running._1 $target._1 }}
+{{- /* These rules follow canLoadRdb in src/cluster/version-compatibility.ts. Redis and Valkey share RDB versions up to 11. */}}
+{{- $isSameProduct := eq $running._0 $target._0 }}
+{{- $isUpgrade := and $isSameProduct (semverCompare (printf ">=%s" $running._1) $target._1) }}
+{{- $limit := ternary $readable (min 11 ($readable | default 11)) $isSameProduct | int }}
+{{- if not (or $isUpgrade (and $written (le $written $limit))) }}
+{{- $errors = append $errors (printf "image.tag: %s %s load the data of %s, which the cluster runs (RDB version %v). Keep that version, or restore an earlier backup into a new release" $image (empty $written | ternary "may be unable to" "cannot") .image ($written | default "unknown")) }}
+{{- else if and (not $.Values.image.tag) (ne $running._1 $target._1) }}
+{{- $errors = append $errors (printf "image.tag: the cluster runs %s, but this chart's default is %s, and an upgrade may be irreversible. Set this value to the running version. To upgrade, run `kubectl vedette -n %s --cluster %s switchover --to redis-0`, then set it to the new version" .image $image $namespace $name) }}
+{{- end }}
 {{- end }}
 {{- end }}
 
@@ -115,9 +125,14 @@ the affected pods wait or halt the rollout (src/runtimes/kubernetes/running-peer
 {{- int $userId }}
 {{- end }}
 
+{{/* The product and feature version of an image, such as `redis:8.8`. Empty if its name and tag do not show them. */}}
+{{- define "vedette.featureRelease" -}}
+{{- regexFind `^(redis|valkey):\d+\.\d+` (base .) }}
+{{- end }}
+
 {{/* The RDB version that an `image` named redis or valkey writes. Empty if its tag names no known release. */}}
 {{- define "vedette.rdbVersion" -}}
-{{- with regexFind `^(redis|valkey):\d+\.\d+` (base .image) }}
+{{- with include "vedette.featureRelease" .image }}
 {{- $parts := splitList ":" . }}
 {{- range get ($.root.Files.Get "files/rdb-versions.json" | fromJson) (first $parts | title) }}
 {{- if semverCompare (printf "<=%s" .through) (last $parts) }}

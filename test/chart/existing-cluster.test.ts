@@ -147,8 +147,16 @@ describe.skipIf(HELM_SKIP_REASON !== null)("Helm chart with an existing cluster"
     ["redis:8.2.1", "7.4.12", "True", /^accepted$/],
     ["redis:7.4.12", "8.8.2", "True", /^accepted$/],
     ["redis:8.8.2", "99.0.0", "True", /^accepted$/],
+    ["redis:99.2.0", "8.8.2", "True", /may be unable to load .*RDB version unknown/],
+    ["redis:99.2.0", "99.0.0", "True", /may be unable to load/],
+    ["redis:99.2.1", "99.2.0", "True", /^accepted$/],
+    ["valkey/valkey:9.1.5", "99.0.0", "True", /cannot load/],
+    ["valkey/valkey:8.0.14", "8.8.2", "True", /^accepted$/],
+    ["example/server:1", "8.8.2", "True", /^accepted$/],
+    ["redis:7.4.12", "", "True", /runs redis:7.4.12, but this chart's default is/],
+    ["redis:8.8.0", "", "True", /^accepted$/],
   ])(
-    "refuses only an image that cannot load the data: %s to %s, Ready=%s",
+    "refuses an image that may not load the data, and an upgrade by a new default: %s to %s, Ready=%s",
     async (image, tag, status, expected) => {
       const pod = {
         ...createObject("Pod", "cache-redis-0"),
