@@ -198,7 +198,11 @@ describe("access checks", () => {
       summarizeDiagnoses({ master: { aclDenials: [{ ...denial, time: FIXTURE_NOW - 4_000_000 }] } }),
     ).toEqual([]);
     const expectedDenial = { ...denial, reason: "command", object: "slowlog|get", user: "exporter" };
-    expect(summarizeDiagnoses({ master: { aclDenials: [expectedDenial] } })).toEqual([]);
+    expect(
+      summarizeDiagnoses({
+        master: { aclDenials: [expectedDenial, { ...expectedDenial, object: "command|info" }] },
+      }),
+    ).toEqual([]);
   });
 
   it("suggests one setting that allows all channels denied to the application", () => {

@@ -83,11 +83,11 @@ function checkApplicationPassword({ topology, nodes, snapshot }: DoctorContext):
 }
 
 /**
- * Returns true for the exporter's denied `SLOWLOG GET`. The exporter sends it on every scrape and has no
- * option to disable it.
+ * Returns true for the exporter's denied `SLOWLOG GET` and `COMMAND INFO`. The exporter sends them on every scrape
+ * and has no option to disable them.
  */
 function isExpectedDenial({ user, object }: AclDenial): boolean {
-  return user === "exporter" && object === "slowlog|get";
+  return user === "exporter" && (object === "slowlog|get" || object === "command|info");
 }
 
 /**

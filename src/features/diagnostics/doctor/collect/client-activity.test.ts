@@ -44,8 +44,9 @@ it("does not count the exporter's denied SLOWLOG GET as a rejection", () => {
       [
         "# Commandstats",
         `cmdstat_slowlog|get:calls=9,usec=9,usec_per_call=1.00,rejected_calls=${slowlogDenied},failed_calls=0`,
+        `cmdstat_command|info:calls=0,usec=0,usec_per_call=0.00,rejected_calls=${slowlogDenied},failed_calls=0`,
         "# Errorstats",
-        `errorstat_NOPERM:count=${denied}`,
+        `errorstat_NOPERM:count=${denied + slowlogDenied}`,
       ].join("\r\n"),
     );
   expect(diffRejectionCounters(parseCounters(4, 4), parseCounters(9, 9))).toEqual([]);

@@ -56,14 +56,16 @@ const REJECTION_STAT_PATTERN =
 const COUNTER_QUERIES: BatchCommand[] = [["INFO", "all"]];
 
 /**
- * Parses a node's `INFO` counters, and excludes denied `SLOWLOG GET` commands from `errorstat_NOPERM`.
+ * Parses a node's `INFO` counters, and excludes denied `SLOWLOG GET` and `COMMAND INFO` commands from `errorstat_NOPERM`.
  *
- * redis_exporter sends that command at every scrape and has no option to disable it. Its ACL user must not
- * run it, because the reply contains keys and values.
+ * redis_exporter sends both at every scrape and has no option to disable them. The first reveals keys and values.
+ * If the second succeeded, the exporter would send `COMMANDLOG`, which an ACL rule cannot name on Redis.
  */
 export function parseRejectionCounters(info: string): Record<string, number> {
   const counters = parseInfoMetrics(info);
-  const denied = Number(/^cmdstat_slowlog\|get:.*\brejected_calls=(\d+)/m.exec(info)?.[1] ?? 0);
+  const denied = [
+    ...info.matchAll(/^cmdstat_(?:slowlog\|get|command\|info):.*\brejected_calls=(\d+)/gm),
+  ].reduce((sum, [, count]) => sum + Number(count), 0);
   return { ...counters, errorstat_NOPERM: Math.max(0, (counters["errorstat_NOPERM"] ?? 0) - denied) };
 }
 
