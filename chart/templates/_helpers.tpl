@@ -57,8 +57,8 @@ annotations:
 
 {{- define "vedette.serverImage" -}}
 {{- $defaults := dict
-  "redis" (dict "repository" "redis" "tag" "7.4.12")
-  "valkey" (dict "repository" "valkey/valkey" "tag" "8.0.14")
+  "redis" (dict "repository" "redis" "tag" "8.8.3")
+  "valkey" (dict "repository" "valkey/valkey" "tag" "9.1.5")
 }}
 {{- include "vedette.imageReference" (merge (dict "root" . "image" .Values.image) (get $defaults .Values.engine)) }}
 {{- end }}

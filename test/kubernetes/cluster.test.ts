@@ -14,10 +14,11 @@ import { useKubernetesCluster } from "../support/shared-kubernetes-cluster.ts";
  * the test namespace.
  */
 
-const NEXT_IMAGE = "redis:8.8.0";
+const FIRST_IMAGE = process.env["TEST_KUBERNETES_SERVER_IMAGE"] ?? "redis:7.4.12";
+const NEXT_IMAGE = "redis:8.8.3";
 
 const cluster = useKubernetesCluster(async () => {
-  cluster.configure("security: on\nmonitoring: on\n");
+  cluster.configure(`security: on\nmonitoring: on\nimages: { redis: "${FIRST_IMAGE}" }\n`);
   await cluster.vedette("up");
   await createClientPods(cluster);
 });
@@ -232,11 +233,11 @@ describe("cluster on Kubernetes", () => {
       /(?<=(?:switchover|failover) +)redis-\d → redis-\d/g,
     );
     expect(moves?.slice(-2)).toEqual([`${first} → redis-0`, `redis-0 → ${await cluster.getMaster()}`]);
-    expect(await cluster.vedette("connect-master", "--", "INFO", "server")).toContain("redis_version:8.8.0");
+    expect(await cluster.vedette("connect-master", "--", "INFO", "server")).toContain("redis_version:8.8.");
     const rollback = runVedetteSync(cluster.dir, "upgrade", "--rollback", "--dry-run", "--json");
     expect(rollback.code).toBe(1);
     expect(JSON.parse(rollback.out).preflight).toMatchObject({
-      source: { version: "8.8.0" },
+      source: { version: "8.8.3" },
       rdbCompatible: false,
     });
   });

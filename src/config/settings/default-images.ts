@@ -7,8 +7,8 @@
  */
 
 export const ENGINE_IMAGES = {
-  redis: "redis:7.4.12",
-  valkey: "valkey/valkey:8.0.14",
+  redis: "redis:8.8.3",
+  valkey: "valkey/valkey:9.1.5",
 } as const;
 
 /**
@@ -16,11 +16,11 @@ export const ENGINE_IMAGES = {
  * lines.
  */
 export const AUX_SERVICE_IMAGES = {
-  proxy: "haproxy:2.8.31",
-  exporter: "oliver006/redis_exporter:v1.67.0-alpine",
-  prometheus: "prom/prometheus:v3.1.0",
-  alertmanager: "prom/alertmanager:v0.28.1",
-  grafana: "grafana/grafana:11.4.8",
+  proxy: "haproxy:3.2.23",
+  exporter: "oliver006/redis_exporter:v1.89.0-alpine",
+  prometheus: "prom/prometheus:v3.14.0",
+  alertmanager: "prom/alertmanager:v0.34.0",
+  grafana: "grafana/grafana:13.2.1",
 } as const;
 
 /**

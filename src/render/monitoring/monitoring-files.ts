@@ -124,6 +124,9 @@ allow_sign_up = false
 reporting_enabled = false
 check_for_updates = false
 check_for_plugin_updates = false
+[plugins]
+; On a read-only file system, a failed update unloads the Prometheus data source (Grafana 13.2).
+preinstall_auto_update = false
 [dashboards]
 default_home_dashboard_path = ${layout.dashboards}/redis-cluster.json
 [log]

@@ -36,7 +36,7 @@ function diagnoseServers(product: ServerEngine, version: string, origin: string,
 
 it.each<[ServerEngine, string, string, string]>([
   ["redis", "7.4.2", "redis:7.4.2", "7.4.11"],
-  ["redis", "7.4.2", ENGINE_IMAGES.redis, "7.4.11"],
+  ["redis", "8.8.0", ENGINE_IMAGES.redis, "8.8.3"],
   ["redis", "7.4.9", "/usr/local/bin/redis-server", "7.4.11"],
   ["redis", "7.0.15", "/opt/redis/bin/redis-server", "7.2.16"],
   ["redis", "8.0.10", "docker.io/library/redis:8", "8.2.9"],
