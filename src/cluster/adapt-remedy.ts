@@ -106,7 +106,7 @@ function chartValue(key: string, value?: string): Remedy {
 /** The settings that have their own chart value, by key. */
 const CHART_VALUES: Readonly<Record<string, (value?: string) => Remedy>> = {
   size: (value) => chartValue("size", value),
-  "images.redis": () => chartValue("image"),
+  "images.redis": () => chartValue("image.tag"),
   "redis.replicas": (value) => chartValue("replica.replicas", value),
   resources: () => chartValue("replica.resources"),
   "sentinel.count": (value) => chartValue("sentinel.replicas", value),

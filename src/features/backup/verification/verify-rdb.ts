@@ -3,8 +3,10 @@ import { createReadStream } from "node:fs";
 import prettyBytes from "pretty-bytes";
 import { describeError, VedetteError } from "../../../base/errors.ts";
 import { describeFreeMemory } from "../../../base/free-memory.ts";
+import { canLoadRdb, formatRelease } from "../../../cluster/version-compatibility.ts";
 import { parseRedisConf, type ConfLine } from "../../../config/conf-parser.ts";
 import type { Context } from "../../../engine/context.ts";
+import { detectInstalledServerBuild } from "../../../engine/installed-server.ts";
 import { readFreeMemory } from "../../../engine/memory-headroom.ts";
 import { BinaryFailedError } from "../../../engine/run-binary.ts";
 import { runRdbCheck } from "../../../engine/run-rdb-check.ts";
@@ -237,7 +239,16 @@ export async function verifyNewBackup(
     );
   const { offset, ...result } = await loadOrCheckRdb(job, snapshot);
   const expectedOffset = snapshot.expected.offset;
-  return offset !== null && expectedOffset !== null && offset !== expectedOffset ? null : result;
+  if (offset !== null) return expectedOffset !== null && offset !== expectedOffset ? null : result;
+  if (result.verified?.ok !== false) return result;
+  // After a rollback, the source can be newer than the installed server, which then rejects a valid file.
+  const installed = await detectInstalledServerBuild(job.ctx, action).catch(() => null);
+  if (installed === null || canLoadRdb(installed, { ...installed, version: snapshot.version }) !== false)
+    return result;
+  job.ctx.report(
+    `not verified: ${formatRelease(installed)} cannot load the data of ${job.node.id}, which runs ${snapshot.version}`,
+  );
+  return { ...result, verified: null };
 }
 
 /**
