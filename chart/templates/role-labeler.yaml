@@ -11,6 +11,9 @@ metadata:
   {{- include "vedette.metadata" (merge (dict "suffix" "role-labeler") $pod) | nindent 2 }}
 spec:
   replicas: 1
+  # Keeps the previous pod during an update, which also replaces the supervisor and may move the master. The new pod takes
+  # time to connect to the Sentinels, and does not know a master that a scale-down removes.
+  minReadySeconds: 20
   selector:
     matchLabels:
       {{- include "vedette.selectorLabels" $pod | nindent 6 }}
