@@ -28,7 +28,7 @@ rules:
     resourceNames: {{ toJson $possibleDataPods }}
     verbs: [patch]
   - apiGroups: [""]
-    resources: [pods/log]
+    resources: [pods/log, services]
     resourceNames: {{ toJson $nodePods }}
     verbs: [get]
   # The required verb depends on the Kubernetes version.

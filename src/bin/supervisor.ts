@@ -46,6 +46,7 @@ import { AlertDeliveryFailureMonitor } from "../features/monitoring/alert-delive
 import { KeptFilesMonitor } from "../features/lifecycle/kept-files/kept-files-task.ts";
 import { KeyCountDropMonitor } from "../features/backup/key-count-task.ts";
 import { createPasswordSecretTask } from "../features/kubernetes/password-secret-task.ts";
+import { createServiceAddressTask } from "../features/kubernetes/service-address-task.ts";
 import { RoleLabelUpdater } from "../features/kubernetes/role-label-updater.ts";
 import { LostWritesExtractionTask } from "../features/lost-writes/lost-writes-task.ts";
 import { listScheduledJobs, ScheduledJobLauncher } from "../features/backup/schedule-task.ts";
@@ -175,6 +176,7 @@ function createKubernetesTasks(ctx: ObservingContext, runtime: KubernetesRuntime
   return [
     createRoleLabelTask(new RoleLabelUpdater(ctx, runtime.pods)),
     createPasswordSecretTask(runtime.passwordSecrets, ctx.clock),
+    createServiceAddressTask(ctx, runtime.pods),
   ];
 }
 

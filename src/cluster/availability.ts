@@ -192,6 +192,8 @@ export function describeIsolation(snapshot: Snapshot): string | null {
 function describeUnusableSnapshot(snapshot: Snapshot): string | null {
   const { addressMismatch, nodes, sentinels } = snapshot;
   if (addressMismatch) return addressMismatch;
+  const [changed] = snapshot.changedServices ?? [];
+  if (changed !== undefined) return `the Service of ${changed.node} was deleted or recreated`;
   const isolation = describeIsolation(snapshot);
   if (isolation !== null) return isolation;
   const hasReply =
@@ -336,6 +338,11 @@ export function createUnknownWrites(node: string | null, reason: string): WriteA
  * Sentinel is enough, and one that reports another node is enough to misdirect clients.
  */
 export function evaluateDiscovery(topology: Topology, snapshot: Snapshot): AvailabilityAnswer {
+  const lost = snapshot.changedServices?.find(({ usedAddress }) =>
+    snapshot.sentinels.some(({ master }) => master?.host === usedAddress),
+  );
+  if (lost !== undefined)
+    return answerNo(`the Sentinels report ${lost.usedAddress} as master, a former address of ${lost.node}`);
   const unusable = describeUnusableSnapshot(snapshot);
   if (unusable !== null) return answerUnknown(unusable);
   const reporting = snapshot.sentinels.filter(({ up, master }) => up && master !== null);

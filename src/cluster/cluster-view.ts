@@ -59,7 +59,13 @@ export function describeMissingMaster(snapshot: Snapshot): string {
   const displaced = listNodesWithAddressTaken(snapshot);
   if (displaced.length > 0) return describeForeignListeners(displaced);
   if (master === null) return "no master is reported by a majority of the Sentinels";
-  return `the Sentinels report ${master.host}:${master.port} as master, which is not a node of this cluster`;
+  return `the Sentinels report ${master.host}:${master.port} as master, which is ${describeUnknownAddress(snapshot, master.host)}`;
+}
+
+/** Describes an address that no node has, as it completes the clause "which is ...". */
+export function describeUnknownAddress({ changedServices }: Snapshot, host: string): string {
+  const changed = changedServices?.find(({ usedAddress }) => usedAddress === host);
+  return changed === undefined ? "not a node of this cluster" : `a former address of ${changed.node}`;
 }
 
 /**

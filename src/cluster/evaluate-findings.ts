@@ -34,6 +34,7 @@ import {
   checkUnfinishedRestore,
   checkUnfinishedPasswordRotation,
 } from "./checks/unfinished-operation-checks.ts";
+import { checkServiceAddresses } from "./checks/service-address-checks.ts";
 import { replaceStarvedFindings } from "./checks/starvation-checks.ts";
 import { canBeRunning } from "./host-status.ts";
 import { adaptActions } from "./adapt-remedy.ts";
@@ -70,6 +71,9 @@ function adviseAroundEdit(finding: Finding): Finding {
 
 function runChecks(topology: Topology, snapshot: Snapshot): Finding[] {
   const view = createSnapshotWithTopology(topology, snapshot);
+  // The other checks would mistake the cluster's own nodes for failed or foreign ones.
+  const changedServices = checkServiceAddresses(view);
+  if (changedServices.length > 0) return changedServices;
   const addressMismatch = checkAddressMismatch(view);
   if (addressMismatch !== null) return [addressMismatch];
   const restore = checkUnfinishedRestore(view);

@@ -218,6 +218,8 @@ export interface RecordedOperationsAndIncidents {
   rotation?: PasswordRotationStatus | null;
   /** Null or absent unless the Kubernetes password Secret differs from the active passwords. */
   passwordSecret?: PasswordSecretChanges | null;
+  /** Null or absent unless the Kubernetes Service of a node was deleted or recreated. */
+  changedServices?: ChangedService[] | null;
   /** The last overload of each kind, however old. Null or absent if none was ever recorded. */
   overloads?: OverloadEvent[] | null;
   /** Null or absent if no adoption is in progress. */
@@ -250,4 +252,12 @@ export interface RecordedOperationsAndIncidents {
   dismissed?: Record<string, FindingDismissal> | null;
   /** Null or absent if no supervisor has probed writes yet. */
   availabilityHeartbeat?: AvailabilityHeartbeat | null;
+}
+
+/** A node's Kubernetes Service that no longer has the address which a running pod uses for that node. */
+export interface ChangedService {
+  node: string;
+  usedAddress: string;
+  /** Null if the Service does not exist. */
+  address: string | null;
 }

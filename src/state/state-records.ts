@@ -6,6 +6,7 @@ import type {
   KeptFiles,
   OverloadEvent,
   ScheduledTaskStatus,
+  ChangedService,
   PasswordSecretChanges,
   AlertDeliveryFailures,
   SwitchoverSchedule,
@@ -62,6 +63,13 @@ export const PASSWORD_SECRET_CHANGES_RECORD: StateRecord<PasswordSecretChanges> 
   name: "run/password-secret",
   scope: "host",
   schema: z.object({ secret: z.string(), users: z.array(z.enum(ACL_USERS)), problems: z.array(z.string()) }),
+};
+
+/** The supervisor's latest comparison of the nodes' Kubernetes Services. Absent if it found no changes. */
+export const CHANGED_SERVICES_RECORD: StateRecord<ChangedService[]> = {
+  name: "run/changed-services",
+  scope: "host",
+  schema: z.array(z.object({ node: z.string(), usedAddress: z.string(), address: z.string().nullable() })),
 };
 
 /** The latest overload of each cause and node that the supervisor has detected. */

@@ -41,6 +41,17 @@ export const CLUSTER_FINDINGS = {
       "The running nodes do not match the configured addresses, authentication or TLS settings, usually because `vedette.yaml` was edited. All other checks are skipped, because a query could reach the wrong node.",
     action: "Run `vedette restart --all-at-once`, or undo the edit.",
   },
+  SERVICE_ADDRESS_CHANGED: {
+    rank: 25,
+    reportedBy: "status",
+    group: "cluster",
+    severities: ["error"],
+    risk: "new connections to the node fail, and the Sentinels may not notice it",
+    meaning:
+      "On Kubernetes, a node's own Service was deleted or recreated, and running pods still use its former address. All other checks are skipped, because they identify nodes by their addresses.",
+    action:
+      "Recreate a missing Service, then delete all of the cluster's pods at once. With ephemeral storage, that erases the data.",
+  },
   CONFIG_NOT_APPLIED: {
     rank: 30,
     reportedBy: "status",

@@ -1,4 +1,5 @@
-import type { Pod, ContainerState } from "kubernetes-types/core/v1.d.ts";
+import { text as readStreamText } from "node:stream/consumers";
+import type { Pod, ContainerState, Service } from "kubernetes-types/core/v1.d.ts";
 import { getErrorCode } from "../../base/errors.ts";
 import type { RoleLabels } from "../../cluster/role-labels.ts";
 import type { NodeProcess } from "../../cluster/snapshot.ts";
@@ -9,6 +10,8 @@ import {
   formatLabelSelector,
   SUPERVISOR_COMPONENT,
 } from "../../render/kubernetes/object-helpers.ts";
+import { POD_NODE } from "../../render/kubernetes/pod-paths.ts";
+import { parseAddressComments, type NodeAddress } from "../shared/node-config/address-rewrite.ts";
 import { probeConnect } from "../control-plane/processes/port-probes.ts";
 import { CONTAINER_LOG_LIMITS } from "../shared/logs/log-mirrors.ts";
 import { MAX_LINE_LENGTH, parseLogLine, type LogLine } from "../shared/logs/log-lines.ts";
@@ -130,6 +133,21 @@ export class ClusterPods {
   /** Returns the IP address of the supervisor's pod, or null if it has none. */
   async getSupervisorAddress(): Promise<string | null> {
     return (await this.listPods()).get(this.getPodName(`${SUPERVISOR_COMPONENT}-0`))?.status?.podIP ?? null;
+  }
+
+  /** Returns the IP address of a node's own Service, or null if it does not exist. */
+  async getServiceAddress(id: NodeId): Promise<string | null> {
+    const service = (await this.api
+      .json(`services/${this.getPodName(id)}`, { action: `reading the Service of ${id}` })
+      .catch(nullOnHttpStatus(404))) as Service | null;
+    return service?.spec?.clusterIP ?? null;
+  }
+
+  /** Returns the addresses of all nodes with which a node's pod has started. */
+  async readUsedAddresses(id: NodeId): Promise<NodeAddress[]> {
+    const script = `sed -n '/^# /p' ${POD_NODE}/${this.getContainerName(id)}.conf`;
+    const output = await this.createShell(id)("reading the node addresses", script, []);
+    return parseAddressComments(await readStreamText(output));
   }
 
   private async listPods(): Promise<Map<string | undefined, Pod>> {

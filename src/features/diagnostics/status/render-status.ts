@@ -3,7 +3,7 @@ import { formatAdvice } from "../../../base/program-name.ts";
 import { advise, vedette } from "../../../base/remedy.ts";
 import { areEndpointsAvailable, listEndpointProblems } from "../../../cluster/endpoint-availability.ts";
 import { formatBytes } from "../../../base/units.ts";
-import { formatList, formatNodeOrAddress } from "../../../cluster/cluster-view.ts";
+import { formatList, formatNodeOrAddress, describeUnknownAddress } from "../../../cluster/cluster-view.ts";
 import { isExternalMaster } from "../../../cluster/external-master.ts";
 import type { Finding } from "../../../cluster/finding.ts";
 import { formatProgressPercent } from "../../../cluster/node-progress.ts";
@@ -115,7 +115,7 @@ function formatMasterLine(snapshot: Snapshot, colors: Colors): string {
   if (isExternalMaster(snapshot, master))
     return `external master ${colors.bold(address)}, to be replaced by ${cluster}`;
   return master.node === null
-    ? colors.red(`master ${address}, which is not a node of this cluster`)
+    ? colors.red(`master ${address}, which is ${describeUnknownAddress(snapshot, master.host)}`)
     : `master ${colors.bold(master.node)} at ${address}`;
 }
 

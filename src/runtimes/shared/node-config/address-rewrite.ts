@@ -118,7 +118,8 @@ export function toEpochOnlyStartRecord(conf: string, startRecord: string): strin
   return epoch === null ? startRecord : formatEpochOnlyStartRecord(epoch);
 }
 
-function parseAddressComments(conf: string): NodeAddress[] {
+/** Returns the node addresses that `withAddressComments` has recorded in a configuration. */
+export function parseAddressComments(conf: string): NodeAddress[] {
   return conf.split("\n").flatMap((line) => {
     const [, id, host, port] = ADDRESS_COMMENT_PATTERN.exec(line) ?? [];
     return id === undefined || host === undefined ? [] : [{ id, host, port: Number(port) }];
