@@ -146,13 +146,13 @@ describe("haproxy.cfg", () => {
         if (topology.proxy !== null)
           writeFileSync(states, renderHaproxyServerStates(topology, topology.proxy));
         const args = ["-c", "-f", "auth.cfg", "-f", "haproxy.cfg"];
-        expect(
+        expect(() =>
           execFileSync(HAPROXY ?? "", args, {
             cwd: dir,
             encoding: "utf8",
             stdio: ["ignore", "pipe", "ignore"],
           }),
-        ).toContain("valid");
+        ).not.toThrow();
       }
     } finally {
       rmSync(dir, { recursive: true, force: true });
