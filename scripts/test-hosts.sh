@@ -1,5 +1,5 @@
 #!/bin/bash
-# Runs disposable Debian hosts with systemd and sshd on one Debian 12 machine. Requires root.
+# Runs disposable hosts with systemd and sshd on one Debian or Ubuntu machine. Requires root.
 #
 # Usage: scripts/test-hosts.sh COMMAND
 #
@@ -16,13 +16,15 @@
 #   limit-cpu|unlimit-cpu HOST
 #   limit-disk|unlimit-disk HOST
 #
-# The hosts share this machine's kernel and clock, and are not a security boundary.
+# The hosts run this machine's release, or the one whose code name is in TEST_HOSTS_RELEASE (trixie is Debian 13).
+# They share this machine's kernel and clock, and are not a security boundary.
 set -euo pipefail
 shopt -s nullglob
 
 self=$(readlink -f "$0")
 group=vedette-test-hosts # names the network namespace and the cgroups
-cache=/var/cache/$group
+release=${TEST_HOSTS_RELEASE:-}
+cache=/var/cache/$group${release:+/$release}
 state=/var/lib/$group
 
 hosts=(host-{1..5})
@@ -67,11 +69,15 @@ install_packages() {
     "${missing[@]}" >/dev/null
 }
 
-# Prints this machine's Debian sources as a sources.list. The relay supports one mirror over HTTP, so this omits
+# Prints the sources of this machine's distribution as a sources.list. The relay supports one mirror over HTTP, so this omits
 # all mirrors but the first.
 list_apt_sources() {
+  local id codename
+  # shellcheck source=/dev/null
+  read -r id codename < <(. /etc/os-release && echo "$ID $VERSION_CODENAME")
   # shellcheck disable=SC2016 # apt-get expands the format
-  apt-get indextargets --format 'deb $(REPO_URI) $(RELEASE) $(COMPONENT)' 'Created-By: Packages' 'Origin: Debian' |
+  apt-get indextargets --format 'deb $(REPO_URI) $(RELEASE) $(COMPONENT)' 'Created-By: Packages' "Origin: ${id^}" |
+    sed "s/ $codename/ ${release:-$codename}/" |
     awk -F/ '$1 == "deb http:" && $3 !~ /[:@]/ { if (!mirror) mirror = $3; if ($3 == mirror && !seen[$0]++) print }'
 }
 
@@ -95,7 +101,7 @@ ensure_image() {
   rm -rf --one-file-system "$root" "$cache/disk.new"
   mkdir -p "$cache"
   list_apt_sources >"$cache/sources.list"
-  [[ -s $cache/sources.list ]] || fail "apt has no Debian mirror with an http:// URL on port 80. Add one to /etc/apt/sources.list."
+  [[ -s $cache/sources.list ]] || fail "apt has no mirror with an http:// URL on port 80. Add one to /etc/apt/sources.list."
   log "building the disk image, which takes 1 to 3 minutes (log: $build_log)"
   unshare --mount mmdebstrap --mode=root --variant=minbase --include="${host_packages[*]}" \
     --skip=cleanup/apt/lists "" "$root" "$cache/sources.list" >"$build_log" 2>&1 || fail "the build failed; see $build_log"
@@ -188,7 +194,7 @@ table bridge cuts {
   chain between { type filter hook forward priority 0; iifname . oifname @pairs drop; }
 }
 END
-  # The hosts resolve the Debian mirror to the workstation, which relays port 80 through a Unix socket.
+  # The hosts resolve the mirror to the workstation, which relays port 80 through a Unix socket.
   spawn_in_cgroup relay socat "UNIX-LISTEN:$state/mirror,fork" "TCP:$(get_mirror):80"
   spawn_in_cgroup relay nsenter --net="/run/netns/$group" \
     socat "TCP-LISTEN:80,bind=$subnet.254,fork" "UNIX-CONNECT:$state/mirror"
@@ -218,7 +224,7 @@ create_disk() {
   local host=$1
   mkdir -p "$state/$host"
   rm -f "$state/$host"/{disk,host_key,host_key.pub}
-  cp --sparse=always "$cache/disk" "$state/$host/disk"
+  cp --sparse=always "$state/image" "$state/$host/disk"
   ssh-keygen -q -t ed25519 -N '' -C '' -f "$state/$host/host_key"
   sed -i "/^$host,/d" "$state/known_hosts"
   echo "$host,$(get_address "$host") $(<"$state/$host/host_key.pub")" >>"$state/known_hosts"
@@ -341,7 +347,7 @@ get_boot_id() { exec_on_host "$1" cat /proc/sys/kernel/random/boot_id 2>/dev/nul
 has_booted() {
   local id
   id=$(get_boot_id "$1") && [[ $id != "${2:-}" ]] &&
-    exec_on_host "$1" sh -c 'systemctl is-active ssh && ip -4 address show eth0 | grep inet' &>/dev/null
+    exec_on_host "$1" sh -c 'systemctl is-active ssh.service ssh.socket && ip -4 address show eth0 | grep inet' &>/dev/null
 }
 
 wait_for_boot() {
@@ -372,6 +378,7 @@ create_hosts() {
   remove_hosts # the disks remain after a reboot of this machine
   ensure_image
   install -d --mode=700 "$state"
+  ln -s "$cache/disk" "$state/image" # a later `wipe` must install the same release
   : >"$state/known_hosts"
   ssh-keygen -q -t ed25519 -N '' -C '' -f "$state/key"
   print_ssh_config >"$state/ssh_config"
@@ -404,6 +411,7 @@ run_with_hosts() {
     trap remove_hosts EXIT
     create_hosts
   fi
+  [[ -z $release || $state/image -ef $cache/disk ]] || fail "the hosts that are up do not run $release. To remove them, run: $0 down"
   TEST_HOSTS="${hosts[*]}" TEST_HOSTS_SSH_CONFIG=$state/ssh_config TEST_HOSTS_MACHINE=${self@Q} \
     TEST_HOSTS_VIRTUAL_IP=$subnet.100 in_network "$@"
 }
