@@ -39,6 +39,7 @@ for program in server cli benchmark check-rdb check-aof; do
   copy_libraries "$binary"
   printf '#!/bin/sh\nexec %s "$@"\n' "${loader:+$loader --library-path $dir/lib }$copy" >"$dir/bin/redis-$program"
   chmod 755 "$dir/bin/redis-$program"
+  ln -s "redis-$program" "$dir/bin/valkey-$program" # the name that `engine: valkey` requires
 done
 
 while IFS= read -r module; do

@@ -166,37 +166,38 @@ print_boot_port() {
 
 print_group() { ! getent group "$1" >/dev/null || echo "group $1"; }
 
-# print_redis [DIRECTORY]: prints the version of the Redis in DIRECTORY or on PATH, or else the one that apt offers.
+# print_redis DIRECTORY ENGINE: prints the version of the server in DIRECTORY or on PATH, or else the one that apt
+# offers. DIRECTORY may be empty. The engine `redis` also accepts an installed Valkey.
 print_redis() {
   # `upgrade --rollback` may select the copy of a replaced server in the launch directory, which has no redis-cli.
-  if (walk_path "${1:-/}/redis-server" && [ "$delegate" = vedette ]); then
-    as_vedette "$1/redis-server" --version 2>/dev/null | sed -n 's/.* v=\([0-9.]*\).*/redis-installed \1/p'
+  if (walk_path "${1:-/}/$2-server" && [ "$delegate" = vedette ]); then
+    as_vedette "$1/$2-server" --version 2>/dev/null | sed -n 's/.* v=\([0-9.]*\).*/redis-installed \1/p'
     return
   fi
-  for name in redis valkey; do
+  for name in "$2" valkey; do
     if has_command "${1:+$1/}$name-cli" && server=$(command -v "${1:+$1/}$name-server"); then
       as_unprivileged "$server" --version 2>/dev/null | sed -n 's/.* v=\([0-9.]*\).*/redis-installed \1/p'
       return
     fi
   done
-  [ -n "${1:-}" ] || apt-cache policy redis-server 2>/dev/null | sed -n 's/^ *Candidate: \([0-9]*:\)\{0,1\}\([0-9][0-9.]*\).*/redis-offered \2/p'
+  [ -n "${1:-}" ] || apt-cache policy "$2-server" 2>/dev/null | sed -n 's/^ *Candidate: \([0-9]*:\)\{0,1\}\([0-9][0-9.]*\).*/redis-offered \2/p'
 }
 
-# print_distribution_redis: prints the port of the distribution's redis-server.service if it runs or starts at boot, and
-# whether it is unused. A server that requires a password counts as used.
-print_distribution_redis() {
-  port=$(awk '$1 == "port" { port = $2 } END { print port }' /etc/redis/redis.conf 2>/dev/null) || return 0
+# print_distribution_server ENGINE: prints the port of the distribution's ENGINE-server.service if it runs or starts at
+# boot, and whether it is unused. A server that requires a password counts as used.
+print_distribution_server() {
+  port=$(awk '$1 == "port" { port = $2 } END { print port }' "/etc/$1/$1.conf" 2>/dev/null) || return 0
   usage=unused
-  if systemctl --quiet is-active redis-server.service; then
-    info=$(as_unprivileged timeout 3 redis-cli -p "${port:-6379}" INFO 2>/dev/null | tr -d '\r')
+  if systemctl --quiet is-active "$1-server.service"; then
+    info=$(as_unprivileged timeout 3 "$1-cli" -p "${port:-6379}" INFO 2>/dev/null | tr -d '\r')
     [ "$(echo "$info" | grep -cxE 'role:master|connected_slaves:0|connected_clients:1|loading:0')" = 4 ] || usage=used
     ! echo "$info" | grep -q '^db[0-9]*:keys=' || usage=used
-  elif ! systemctl --quiet is-enabled redis-server.service 2>/dev/null; then
+  elif ! systemctl --quiet is-enabled "$1-server.service" 2>/dev/null; then
     return 0
   fi
   # An RDB file without keys has about 90 bytes.
-  [ -z "$(find /var/lib/redis -type f -size +100c -print -quit 2>/dev/null)" ] || usage=used
-  print_line "distribution-redis ${port:-6379} $usage"
+  [ -z "$(find "/var/lib/$1" -type f -size +100c -print -quit 2>/dev/null)" ] || usage=used
+  print_line "distribution-server $1-server.service ${port:-6379} $usage"
 }
 
 print_resolved() { echo "resolved $1 $(getent ahosts "$1" | awk '!seen[$1]++ { printf "%s ", $1 }')"; }

@@ -12,7 +12,7 @@ The `vedette.yaml` that all pods read, and the values that are derived from it.
   "name" (include "vedette.fullname" $)
   "runtime" "kubernetes"
   "size" .size
-  "docker.engine" .engine
+  "engine" .engine
   "images.redis" (include "vedette.serverImage" $ | splitList "@" | first)
   "redis.replicas" .replica.replicas
   "sentinel.count" .sentinel.replicas

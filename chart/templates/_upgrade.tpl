@@ -61,6 +61,12 @@ the affected pods wait or halt the rollout (src/runtimes/kubernetes/running-peer
 {{- end }}
 
 {{- if $deployed }}
+{{- /* Earlier versions of the chart wrote `docker.engine`. */}}
+{{- $engine := $deployed.engine | default (dig "docker" "engine" "redis" $deployed) }}
+{{- if ne $engine ($desired.engine | default "redis") }}
+{{- $errors = append $errors (printf "engine: another server may be unable to load the existing data. Set this value to %s, or install a new release and migrate to it with `vedette adopt`" $engine) }}
+{{- end }}
+
 {{- range $component, $default := dict "redis" 6379 "sentinel" 26379 }}
 {{- $port := dig $component "port" $default $deployed | int }}
 {{- if ne $port (dig $component "port" $default $desired | int) }}

@@ -7,6 +7,7 @@ import { VedetteError } from "../base/errors.ts";
 import { MustRunAsClusterOwnerError } from "../config/file-ownership.ts";
 import { RUNTIME_TRAITS } from "../config/runtime-traits.ts";
 import { isOnWorkstation } from "../config/topology.ts";
+import type { ServerEngine } from "../config/settings/server-engine.ts";
 import { findOnPath, getEnvWithBinariesPath } from "../runtimes/control-plane/processes/binaries.ts";
 import { loadTopologyWithRuntime } from "../terminal/open-runtime.ts";
 
@@ -24,10 +25,13 @@ interface BinaryVersion {
  */
 export async function runVersionCommand(invocation: Invocation): Promise<number> {
   const { io, options } = invocation;
-  const { image, env } = findRedisSource(invocation);
+  const { image, env, engine = "redis" } = findRedisSource(invocation);
   const [redisServer, redisCli] =
     env !== null
-      ? await Promise.all([detectBinaryVersion("redis-server", env), detectBinaryVersion("redis-cli", env)])
+      ? await Promise.all([
+          detectBinaryVersion(`${engine}-server`, env),
+          detectBinaryVersion(`${engine}-cli`, env),
+        ])
       : [null, null];
   if (options.json) {
     printJson(io, { schema: 1, vedette: VERSION, node: process.versions.node, image, redisServer, redisCli });
@@ -37,11 +41,11 @@ export async function runVersionCommand(invocation: Invocation): Promise<number>
     vedette: VERSION,
     node: process.versions.node,
     "redis image": image,
-    "redis-server": redisServer && formatBinaryVersion(redisServer),
-    "redis-cli": redisCli && formatBinaryVersion(redisCli),
+    [`${engine}-server`]: redisServer && formatBinaryVersion(redisServer),
+    [`${engine}-cli`]: redisCli && formatBinaryVersion(redisCli),
   };
   for (const [name, value] of Object.entries(lines))
-    if (value !== null) io.out(`${name.padEnd(12)}  ${value}`);
+    if (value !== null) io.out(`${name.padEnd(`${engine}-server`.length)}  ${value}`);
   return 0;
 }
 
@@ -52,6 +56,7 @@ export async function runVersionCommand(invocation: Invocation): Promise<number>
 function findRedisSource({ io, options }: Invocation): {
   image: string | null;
   env: NodeJS.ProcessEnv | null;
+  engine?: ServerEngine;
 } {
   try {
     const { topology } = loadTopologyWithRuntime(options.file ?? null, options.runtime, (line) =>
@@ -63,7 +68,7 @@ function findRedisSource({ io, options }: Invocation): {
     }
     return RUNTIME_TRAITS[topology.runtime].usesImages
       ? { image: topology.images.redis, env: null }
-      : { image: null, env: getEnvWithBinariesPath(topology) };
+      : { image: null, env: getEnvWithBinariesPath(topology), engine: topology.engine };
   } catch (error) {
     if (!(error instanceof VedetteError) || error instanceof MustRunAsClusterOwnerError) throw error;
     io.log(`showing the Redis binaries on PATH, because the configuration is unusable: ${error.message}`);

@@ -7,6 +7,7 @@ const PASSWORD_HINT = advise`set ${setting("security.auth")}, and for your own p
 /** What to use instead of removed keys and of usual mistakes, by dotted key. */
 export const KEY_HINTS: Readonly<Record<string, Remedy>> = {
   // Removed
+  "docker.engine": advise`set ${setting("engine")} at the top level, where it applies to every runtime`,
   "supervisor.restrictApplication": advise`delete it; Vedette only reports an application that overloads the cluster. To limit its commands, set ${setting("security.application.commands")}`,
   "proxy.statsPort": advise`delete it; ${vedette`doctor`} checks that the proxy routes to the master`,
   "logs.level": advise`delete it, and filter by level in your log shipper; see ${setting("logs.format")}`,

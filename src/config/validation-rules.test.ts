@@ -53,10 +53,10 @@ const INVALID_CONFIGS: [what: string, text: string, problems: string[]][] = [
   ],
   [
     "invalid Docker settings",
-    "runtime: docker\ndocker:\n  subnet: 172.28.0.0/25\n  engine: keydb\nimages: { redis: redis }\nresources: { cpus: 0 }\n",
+    "runtime: docker\ndocker:\n  subnet: 172.28.0.0/25\nengine: keydb\nimages: { redis: redis }\nresources: { cpus: 0 }\n",
     [
       'vedette.yaml:3:11 docker.subnet: must be a private IPv4 subnet from /16 to /24, such as 172.28.0.0/24 (found "172.28.0.0/25")',
-      'vedette.yaml:4:11 docker.engine: must be one of redis, valkey (found "keydb")',
+      'vedette.yaml:4:9 engine: must be one of redis, valkey (found "keydb")',
       `vedette.yaml:5:18 images.redis: must be an image name with a tag, such as ${ENGINE_IMAGES.redis} (found "redis")`,
       "vedette.yaml:6:20 resources.cpus: must be a number of CPU cores, such as 0.5 or 2 (found 0)",
     ],

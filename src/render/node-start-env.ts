@@ -11,7 +11,7 @@ import {
 import type { TlsFiles } from "../config/settings/security-settings.ts";
 import { shellQuote } from "../base/shell-quote.ts";
 import { CONTAINER_NODE_DIR } from "../config/container-view.ts";
-import type { ServerEngine } from "../config/settings/docker-settings.ts";
+import { getEngineBinaryName } from "../config/settings/server-engine.ts";
 import { getAclContext } from "../config/server-user.ts";
 
 /** The paths of the files and binaries that a node's start script uses. */
@@ -61,7 +61,7 @@ export const CONTAINER_RESTART_DELAY_SECONDS = "1";
  * the addresses and paths that apply inside it.
  */
 export function buildContainerStartEnv(topology: Topology, node: ClusterNode): Record<string, string> {
-  const { engine } = topology.docker;
+  const { engine } = topology;
   return buildNodeStartEnv(topology, node, {
     conf: `${CONTAINER_NODE_DIR}/${node.kind}.conf`,
     pid: CONTAINER_PID_FILE,
@@ -81,11 +81,6 @@ export function buildNodeRunnerEnv({ failover, sentinel }: Topology): Record<str
     FENCE_DOWN_AFTER: String(getFenceTiming(sentinel.downAfterMs).downAfterMs),
     FENCE_MIN_DOWN_AFTER: String(MIN_FENCE_DOWN_AFTER_MS),
   };
-}
-
-/** Returns the name of a binary in the engine's image, such as `valkey-cli` for `redis-cli`. */
-export function getEngineBinaryName(engine: ServerEngine, binary: string): string {
-  return binary.replace(/^redis-/, `${engine}-`);
 }
 
 /**

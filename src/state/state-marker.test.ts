@@ -209,3 +209,22 @@ describe("the schema of a state directory", () => {
     expect(openWithMarker(earlierMarker, join(base, "data")).next).toContain("vedette clean");
   });
 });
+
+it.each(["local", "docker"] as const)("refuses another engine for an existing %s cluster", (runtime) => {
+  const topology: Topology = { ...createTopology(), runtime, engine: "valkey" };
+  const paths = getStatePaths(topology);
+  writeStateDirMarker(topology, paths);
+  expect(() => assertStateDirUsable(topology, paths)).not.toThrow();
+  expect(() => assertStateDirUsable({ ...topology, engine: "redis" }, paths)).toThrow("from valkey to redis");
+});
+
+it("assumes the default engine for a local cluster whose marker records none", () => {
+  const topology = createTopology();
+  const paths = getStatePaths(topology);
+  writeStateDirMarker(topology, paths);
+  writeFileSync(paths.marker, readFileSync(paths.marker, "utf8").replace('"engine"', '"other"'));
+  expect(() => assertStateDirUsable(topology, paths)).not.toThrow();
+  expect(() => assertStateDirUsable({ ...topology, engine: "valkey" }, paths)).toThrow(
+    "from redis to valkey",
+  );
+});

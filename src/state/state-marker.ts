@@ -10,6 +10,8 @@ import type { OwnBackupOrigin } from "./backup-origin.ts";
 import { createPrivateDir, readJson, replaceJson } from "./state-files.ts";
 import { getTlsFiles, type TlsFiles } from "../config/settings/security-settings.ts";
 import { RUNTIME_KINDS } from "../config/settings/cluster-settings.ts";
+import { checkEngineUnchanged, type ServerEngine } from "../config/settings/server-engine.ts";
+import { RUNTIME_TRAITS } from "../config/runtime-traits.ts";
 import type { StatePaths } from "./state-paths.ts";
 
 /** The version of the state directory's format. Increase it whenever a state file is renamed or changes incompatibly. */
@@ -36,6 +38,8 @@ export interface StateDirMarker {
   /** The path of the state directory at the last `up`. */
   root?: string;
   runtime: string;
+  /** Absent in older markers. */
+  engine?: ServerEngine;
   /**
    * The node addresses that the Sentinels have learned. Editing the configuration is not enough to change
    * them.
@@ -84,6 +88,7 @@ export function writeStateDirMarker(topology: Topology, paths: StatePaths, mayBe
     topology: getRelativeConfigFile(topology, paths),
     root: resolveRealPath(paths.root),
     runtime: topology.runtime,
+    engine: topology.engine,
     nodes,
     ...(usesBridgeNetwork(topology) && { subnet: topology.docker.subnet }),
     security: formatAccessSettings(topology),
@@ -120,14 +125,16 @@ function isCopy(marker: StateDirMarker | null, paths: StatePaths): boolean {
 
 /**
  * Throws if the state directory has an unsupported format, belongs to another configuration file, records
- * different node names, or is writable by other users.
+ * different node names or another engine, or is writable by other users.
  */
 export function assertStateDirUsable(topology: Topology, paths: StatePaths): void {
   assertStateFormatSupported(topology, paths);
   assertNotWritableByOthers(paths.root);
   const marker = readStateDirMarker(paths);
-  if (marker !== null) assertSameNodeNames(topology, marker);
-  if (marker === null || marker.topology === getRelativeConfigFile(topology, paths)) return;
+  if (marker === null) return;
+  assertSameNodeNames(topology, marker);
+  assertSameEngine(topology, marker);
+  if (marker.topology === getRelativeConfigFile(topology, paths)) return;
   const owner = join(resolveRealPath(paths.root), marker.topology);
   // If the project directory is gone, assume that it was moved and left its external state directory in
   // place.
@@ -197,6 +204,16 @@ function describeDataMigration({ isInStateDir }: DataLocation): Advice {
     ? advise`run ${vedette`backup`} and ${vedette`down`}, then move the directory away`
     : advise`run ${vedette`backup`}, make sure that you have the backup outside the cluster, then run ${vedette`clean`}`;
   return advise`with the version that created the directory, ${removal}; with this version, run ${vedette`up`} and ${vedette`restore ID`}, where ID is the backup's file name without extensions, such as dump-20260101-120000`;
+}
+
+function assertSameEngine({ name, runtime, engine }: Topology, marker: StateDirMarker): void {
+  const { spansHosts, usesImages } = RUNTIME_TRAITS[runtime];
+  // These runtimes refuse the change before they deploy it. Afterward, a refusal would only stop the supervisor.
+  if (spansHosts) return;
+  // When markers had no engine, only an image could have another one than the default.
+  const refusal = checkEngineUnchanged(marker.engine ?? (usesImages ? engine : "redis"), engine);
+  if (refusal !== null)
+    throw new UsageError(`opening cluster ${name}: ${refusal.reason}`, { next: refusal.next });
 }
 
 /** Throws if all Redis nodes were renamed, because neither their processes nor their data would be found. */

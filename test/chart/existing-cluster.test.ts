@@ -88,6 +88,8 @@ describe.skipIf(HELM_SKIP_REASON !== null)("Helm chart with an existing cluster"
     ["redis-2", { replica: { replicas: 1 } }, /^accepted$/],
     ["redis-2", { replica: { replicas: 3, persistence: { size: "2048Mi" } } }, /^accepted$/],
     ["redis-0", { tls: { existingSecret: "custom-tls" } }, /tls.existingSecret: .*helm uninstall/],
+    ["redis-0", { engine: "valkey" }, /engine: .*Set this value to redis/],
+    [null, { engine: "valkey" }, /engine: .*Set this value to redis/],
     ["redis-0", { auth: { enabled: false } }, /auth: .*helm uninstall/],
     ["redis-0", { config: { sentinel: { port: 27_000 } } }, /config.sentinel.port: .* port 26379/],
     ["redis-0", { replica: { persistence: { size: "20Gi" } } }, /replica.persistence.size: .*edit pvc/],

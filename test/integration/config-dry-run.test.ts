@@ -33,7 +33,7 @@ async function findProblems(
 ): Promise<string[]> {
   const { topology } = parseTopology(yaml.replaceAll("DIR", dir), join(dir, "vedette.yaml"), "vedette.yaml");
   const sandbox = {
-    ...createLocalValidationSandbox(topology, requireRedisBinaries(process.env)),
+    ...createLocalValidationSandbox(topology, requireRedisBinaries(topology)),
     ...overrides,
   };
   const problems = await runConfigDryRun({ topology, secrets: readSecrets(topology) }, sandbox);
@@ -74,7 +74,7 @@ describe("valid configuration", () => {
   it("is tested without binding the cluster's ports, running user scripts or leaving files behind", async () => {
     let files: readonly string[] = [];
     const { topology } = parseTopology("", join(dir, "vedette.yaml"), "vedette.yaml");
-    const sandbox = createLocalValidationSandbox(topology, requireRedisBinaries(process.env));
+    const sandbox = createLocalValidationSandbox(topology, requireRedisBinaries(topology));
     const play: ConfigValidationSandbox["run"] = async (sandboxFiles) => {
       files = [...sandboxFiles].filter(([name]) => name.endsWith("/conf")).map(([, text]) => text);
       return sandbox.run(sandboxFiles);
@@ -188,7 +188,7 @@ it("caches a passed dry run until the configuration or a file that it refers to 
   const cache = new Map<string, string>();
   let runCount = 0;
   const { topology } = parseTopology("", join(dir, "vedette.yaml"), "vedette.yaml");
-  const localSandbox = createLocalValidationSandbox(topology, requireRedisBinaries(process.env));
+  const localSandbox = createLocalValidationSandbox(topology, requireRedisBinaries(topology));
   const sandbox: Partial<ConfigValidationSandbox> = {
     readCache: (key) => cache.get(key) ?? null,
     writeCache: (key, value) => cache.set(key, value),

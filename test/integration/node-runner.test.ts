@@ -9,7 +9,7 @@ import { FENCE_CLIENT_NAME } from "../../src/config/settings/fence-timing.ts";
 import type { NodeId } from "../../src/config/topology.ts";
 import { waitForCompleteAof } from "../../src/engine/actions/persist-before-stop.ts";
 import { buildNodeRunnerEnv } from "../../src/render/node-start-env.ts";
-import { requireRedisBinaries } from "../../src/runtimes/control-plane/processes/binaries.ts";
+import { requireBinary } from "../../src/runtimes/control-plane/processes/binaries.ts";
 import { itExtended } from "../support/extended-tests.ts";
 import type { LiveCluster } from "../support/live-cluster.ts";
 import { useHealthySharedCluster } from "../support/shared-cluster.ts";
@@ -173,7 +173,7 @@ itExtended("does not select a terminating Sentinel to lead the failover", async 
   // A Sentinel's start.env has these settings only in a pod.
   const podEnv = {
     PORT: String(cluster.topology.sentinel.nodes.at(-1)?.port),
-    REDIS_CLI: requireRedisBinaries(process.env).cli,
+    REDIS_CLI: requireBinary("redis-cli", process.env),
     CLI_USER: "operator",
   };
   const hook = ["assets/node-runner.sh", cluster.runtime.paths.sentinel(terminating), "pre-stop"];

@@ -5,10 +5,7 @@ import { withNodeConnection } from "../../src/engine/context.ts";
 import { runConfigDryRun } from "../../src/features/configuration/dry-run/config-dry-run.ts";
 import { createLocalValidationSandbox } from "../../src/runtimes/local/local-binaries.ts";
 import type { ConfigValidationSandbox } from "../../src/runtimes/interface/validation-sandbox.ts";
-import {
-  requireRedisBinaries,
-  getEnvWithBinariesPath,
-} from "../../src/runtimes/control-plane/processes/binaries.ts";
+import { requireRedisBinaries } from "../../src/runtimes/control-plane/processes/binaries.ts";
 import { NO_SECRETS } from "../../src/runtimes/interface/credentials.ts";
 import { parseTopology } from "../../src/config/load-topology.ts";
 import { readAllTypes, writeAllTypes, type CommandClient } from "../support/all-types.ts";
@@ -128,7 +125,7 @@ it.skipIf(VALKEY_9.isSkipped)("the config dry run fails when a replica cannot sy
   const yaml = `${VALKEY_9.yaml}security: { auth: acl }\nredis: { config: { ${DUAL_CHANNEL} } }`;
   const { topology } = parseTopology(yaml, join(process.cwd(), "vedette.yaml"), "vedette.yaml");
   const sandbox = {
-    ...createLocalValidationSandbox(topology, requireRedisBinaries(getEnvWithBinariesPath(topology))),
+    ...createLocalValidationSandbox(topology, requireRedisBinaries(topology)),
     readCache: () => null,
     writeCache: () => {},
   };

@@ -54,7 +54,7 @@ async function listServedExpiries(): Promise<number[]> {
 const cluster = useKubernetesCluster(async () => {
   const s3 = `{ url: "s3:/${BUCKET?.pathname}/${cluster.namespace}", endpoint: "${BUCKET?.origin}" }`;
   cluster.configure(
-    `docker: { engine: valkey }\nsecurity: on\n${BUCKET === null ? "" : `backup: { s3: ${s3} }\n`}`,
+    `engine: valkey\nsecurity: on\n${BUCKET === null ? "" : `backup: { s3: ${s3} }\n`}`,
     ", usersSecret: my-users, usersSecretKeys: { app: shop }, tlsSecret: my-tls, environmentSecret: bucket",
   );
   const passwords = listPasswordSecretKeys(cluster.topology).map((key) => [

@@ -194,7 +194,8 @@ class ClusterBuilder {
       failover: { detection: "standard", onCrash: true, propagate: true },
       images: { redis: ENGINE_IMAGES.redis, ...AUX_SERVICE_IMAGES },
       resources: { memoryBytes: null, cpus: null },
-      docker: { network: "bridge", subnet: "172.28.0.0/24", engine: "redis" },
+      docker: { network: "bridge", subnet: "172.28.0.0/24" },
+      engine: "redis",
       kubernetes: {
         context: null,
         namespace: null,

@@ -84,8 +84,8 @@ function listRoutedOctets(): Set<number> {
  * @param yaml additional top-level keys of `vedette.yaml`
  * @param dockerYaml additional keys under `docker`, with a leading comma
  */
-export function startDockerCluster(yaml = "", dockerYaml = ""): Promise<LiveCluster> {
-  const runtimeYaml = `runtime: docker\ndocker: { subnet: ${allocateTestSubnet()}${dockerYaml} }\n`;
+export function startDockerCluster(yaml = ""): Promise<LiveCluster> {
+  const runtimeYaml = `runtime: docker\ndocker: { subnet: ${allocateTestSubnet()} }\n`;
   const redis = yaml.includes("redis:") ? "" : "redis: { port: BASE, replicas: 2 }\n";
   return LiveCluster.createAndStart(`${runtimeYaml}${redis}${yaml}`, { supervisor: true }, "docker");
 }

@@ -9,7 +9,7 @@ import {
   vedette,
   type Advice,
 } from "../../base/remedy.ts";
-import { getEngineBinaryName } from "../../render/node-start-env.ts";
+import { getEngineBinaryName } from "../../config/settings/server-engine.ts";
 import { shellQuoteIfNeeded } from "../../base/shell-quote.ts";
 import { CONTAINER_DATA_DIR, CONTAINER_NODE_DIR } from "../../config/container-view.ts";
 import { getContainerName } from "../../config/settings/docker-settings.ts";
@@ -163,8 +163,8 @@ function getFileRepairHint(
 function buildAofRepairCommand(topology: Topology, node: RedisNode, dataDir: string): Advice {
   const dir = `${dataDir}/${getDirectiveValue(node, "appenddirname") ?? "appendonlydir"}`;
   const manifest = `${dir}/${getDirectiveValue(node, "appendfilename") ?? "appendonly.aof"}.manifest`;
-  const repair = shell`cp -a ${dir} ${`${dir}.damaged`} && redis-check-aof --fix ${manifest}`;
-  const checker = getEngineBinaryName(topology.docker.engine, "redis-check-aof");
+  const checker = getEngineBinaryName(topology.engine, "redis-check-aof");
+  const repair = shell`cp -a ${dir} ${`${dir}.damaged`} && ${checker} --fix ${manifest}`;
   const script = `cp -a ${shellQuoteIfNeeded(dir)} ${shellQuoteIfNeeded(`${dir}.damaged`)} && ${checker} --fix ${shellQuoteIfNeeded(manifest)}`;
   switch (topology.runtime) {
     case "local":

@@ -64,7 +64,7 @@ export const RESERVED_CHART_VALUES: Readonly<Record<string, Advice>> = {
   config: "the top-level keys",
   configFile: "the top-level keys",
   size: "size",
-  engine: "docker.engine",
+  engine: "engine",
   ...reserveImageValues("image", "images.redis"),
   ...reserveImageValues("vedette.image", "kubernetes.vedetteImage"),
   ...reserveImageValues("metrics.image", "images.exporter"),

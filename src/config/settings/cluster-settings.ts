@@ -29,6 +29,7 @@ import { defineSection, type ResolvedConfigValues } from "./config-sections.ts";
 import { SECURITY_SECTION } from "./security-keys.ts";
 import { AGENT_PORT_OFFSET, HOSTS_KEY } from "./host-settings.ts";
 import { hostSchema, portSchema, zodRequirementError, enumSchema, stringSchema } from "../value-schemas.ts";
+import { ENGINES } from "./server-engine.ts";
 
 export const RUNTIME_KINDS = ["local", "docker", "kubernetes", "hosts"] as const;
 
@@ -65,6 +66,11 @@ const KEYS = {
     "local",
     "Where the nodes run: as processes on this host (local), in containers on this host (docker), as pods (kubernetes), or on Linux hosts with systemd (hosts)",
   ),
+  engine: defineEnumKey(
+    ENGINES,
+    "redis",
+    "The server to run, which selects the binaries, the packages and the default image; it cannot change in an existing cluster",
+  ),
   hosts: HOSTS_KEY,
   sshConfig: defineFileKey(
     "The SSH configuration file for reaching the hosts; default: that of the user",
@@ -76,7 +82,7 @@ const KEYS = {
     "The port on which each host's agent accepts requests from the other hosts",
   ),
   binaries: defineFileKey(
-    "The directory that contains redis-server and redis-cli; default: found on PATH",
+    "The directory that contains redis-server and redis-cli, or valkey-server and valkey-cli; default: found on PATH",
     "on PATH",
   ),
   /** These four sections have no effect with runtimes that do not use them. */

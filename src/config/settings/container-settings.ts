@@ -2,12 +2,12 @@ import * as z from "zod";
 import { AUX_SERVICE_IMAGES, ENGINE_IMAGES } from "./default-images.ts";
 import { defineConfigKey, defineOptionalKey, definePlainValueKey, type ConfigKey } from "../config-keys.ts";
 import { defineSection, type ResolvedConfigValues } from "./config-sections.ts";
-import type { ServerEngine } from "./docker-settings.ts";
+import type { ServerEngine } from "./server-engine.ts";
 import type { ConfigValueResolver } from "../value-resolver.ts";
 import { zodRequirementError, sizeSchema, stringSchema } from "../value-schemas.ts";
 import { formatSize } from "../../base/units.ts";
 
-/** Placeholder for the Redis image when its default is derived from `docker.engine`. */
+/** Placeholder for the Redis image when its default is derived from `engine`. */
 export const IMAGE_FROM_ENGINE = "";
 
 function imageKey(fallback: string, service: string, defaultText = fallback): ConfigKey<string> {
@@ -47,7 +47,7 @@ export function withDefaultRedisImage(
   values: ConfigValueResolver,
 ): ImageSettings {
   if (images.redis !== IMAGE_FROM_ENGINE) return images;
-  values.origins.set("images.redis", { from: "derived", reason: `docker.engine ${engine}` });
+  values.origins.set("images.redis", { from: "derived", reason: `engine ${engine}` });
   return { ...images, redis: ENGINE_IMAGES[engine] };
 }
 

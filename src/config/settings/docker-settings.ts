@@ -3,10 +3,6 @@ import { defineEnumKey, definePlainValueKey } from "../config-keys.ts";
 import { defineSection } from "./config-sections.ts";
 import { isValidClusterSubnet, normalizeSubnet } from "../docker-subnet.ts";
 
-/** The server implementations that an image can contain. The engine determines the names of the binaries. */
-const ENGINES = ["redis", "valkey"] as const;
-export type ServerEngine = (typeof ENGINES)[number];
-
 function subnetSchema() {
   const message = {
     error: ({ input }: { input?: unknown }) => {
@@ -30,7 +26,6 @@ const KEYS = {
     "172.28.0.0/24",
     "The subnet of the bridge network (a larger one, such as /20, allows more containers); default: 172.28.0.0/24",
   ),
-  engine: defineEnumKey(ENGINES, "redis", "The server that the image contains"),
 };
 
 export const DOCKER_SECTION = defineSection(KEYS, "Settings for runtime: docker");

@@ -12,7 +12,6 @@ import type { Secrets } from "../../runtimes/interface/credentials.ts";
 import type { ConfigValidationSandbox } from "../../runtimes/interface/validation-sandbox.ts";
 import {
   requireRedisBinaries,
-  getEnvWithBinariesPath,
   UntrustedBinariesError,
 } from "../../runtimes/control-plane/processes/binaries.ts";
 import { checkUserCertificates } from "../../runtimes/control-plane/secrets/certificate-files.ts";
@@ -147,7 +146,7 @@ async function openValidationSandbox(topology: Topology): Promise<ConfigValidati
     case "docker":
       return createDockerValidationSandbox(new DockerEngine(resolveDockerSocket(process.env)), topology);
     case "hosts": {
-      const binaries = requireRedisBinaries(getEnvWithBinariesPath(topology));
+      const binaries = requireRedisBinaries(topology);
       const openWorkspace = findWorkspaceOpener(topology);
       // If the server agent is down, skip the test: a deployment validates first, and only then starts the units.
       await (await openWorkspace?.({ holdsData: false }))?.close();
@@ -155,6 +154,6 @@ async function openValidationSandbox(topology: Topology): Promise<ConfigValidati
     }
     case "local":
     case "kubernetes":
-      return createLocalValidationSandbox(topology, requireRedisBinaries(getEnvWithBinariesPath(topology)));
+      return createLocalValidationSandbox(topology, requireRedisBinaries(topology));
   }
 }

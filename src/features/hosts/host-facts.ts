@@ -1,5 +1,6 @@
 import { parseBindEntry, isIpAddress, isWildcardAddress } from "../../config/names-and-addresses.ts";
 import type { Topology } from "../../config/topology.ts";
+import { ENGINES } from "../../config/settings/server-engine.ts";
 import { BUILDS_DIR, listHostDirectories, listHostPackages } from "../../render/systemd/host-layout.ts";
 import type { ClusterStateSummary } from "../../runtimes/hosts/cluster-state.ts";
 import { DISTRIBUTION_UNITS, listCompetingUnits } from "./distribution-units.ts";
@@ -34,10 +35,10 @@ export interface HostFacts {
   builds: string[];
   /** The Vedette that was installed from the .deb or the archive, with the path of its Node.js. */
   release: { version: string; node: string } | null;
-  /** The version of the installed Redis, or else of the one that apt offers. */
+  /** The version of the engine's installed server, or else of the one that apt offers. */
   redis: { installed: string | null; offered: string | null };
-  /** The distribution's redis-server.service, if it runs or starts at boot. */
-  distributionRedis: { port: number; isUsed: boolean } | null;
+  /** The distribution's redis-server.service and valkey-server.service, if they run or start at boot. */
+  distributionServers: { unit: string; port: number; isUsed: boolean }[];
   listeners: { port: number; unit: string | null; program: string }[];
   /** `owner` is null if the directory does not exist, or if its path has a link that root does not follow. */
   directories: {
@@ -86,10 +87,10 @@ export async function readHostFacts(session: SshSession, topology: Topology): Pr
     "set +e", // report a missing tool as a fact
     "print_system",
     "print_listeners",
-    "print_distribution_redis",
+    ...ENGINES.map((engine) => formatCall("print_distribution_server", engine)),
     formatCall("print_cluster", topology.name),
     formatStateSummaryProbe(topology),
-    formatCall("print_redis", topology.binaries ?? ""),
+    formatCall("print_redis", topology.binaries ?? "", topology.engine),
     ...(topology.logs.group === null ? [] : [formatCall("print_group", topology.logs.group)]),
     ...directories.map((path) => formatCall("print_directory", path)),
     ...listHostPackages(topology, name).flatMap((each) => [
@@ -113,7 +114,6 @@ export function parseHostFacts(output: string, sentAt: number, receivedAt: numbe
   const time = Number(getValue("time"));
   const [id = "unknown", version = ""] = list("os")[0] ?? [];
   const [release] = list("release");
-  const [distributionRedis] = list("distribution-redis");
   return {
     clockOffset: { min: time - receivedAt, max: time - sentAt },
     os: { id, version },
@@ -130,10 +130,11 @@ export function parseHostFacts(output: string, sentAt: number, receivedAt: numbe
     builds: listValues("build"),
     release: release === undefined ? null : { version: release[0] ?? "", node: release.slice(1).join(" ") },
     redis: { installed: getValue("redis-installed"), offered: getValue("redis-offered") },
-    distributionRedis:
-      distributionRedis === undefined
-        ? null
-        : { port: Number(distributionRedis[0]), isUsed: distributionRedis[1] !== "unused" },
+    distributionServers: list("distribution-server").map(([unit = "", port, usage]) => ({
+      unit,
+      port: Number(port),
+      isUsed: usage !== "unused",
+    })),
     listeners: list("listener").map(([address = "", unit = "-", ...program]) => ({
       port: Number(address.split(":").at(-1)),
       unit: unit === "-" ? null : unit,

@@ -46,10 +46,18 @@ it.each([
   [{ port: 6379, isUsed: false }, ["redis-server.service"]],
   [{ port: 6379, isUsed: true }, []],
   [{ port: 6390, isUsed: false }, []],
-])("masks an installed Redis only if it is unused and in the way: %j", (distributionRedis, expected) => {
-  expect(planHostDeployment(deployment, "a", "v1", { ...facts, distributionRedis }).maskedUnits).toEqual(
+])("masks an installed Redis only if it is unused and in the way: %j", (server, expected) => {
+  const distributionServers = [{ ...server, unit: "redis-server.service" }];
+  expect(planHostDeployment(deployment, "a", "v1", { ...facts, distributionServers }).maskedUnits).toEqual(
     expected,
   );
+});
+
+it("installs Valkey and masks its unit for engine: valkey, even if the host has Redis", () => {
+  expect(planHostDeployment(createTestDeployment("engine: valkey"), "a", "v1", facts)).toMatchObject({
+    packages: [{ name: "valkey-server" }],
+    maskedUnits: ["valkey-server.service"],
+  });
 });
 
 it("masks the units whose packages would take one of its ports, unless they are installed", () => {

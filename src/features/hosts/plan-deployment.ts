@@ -120,9 +120,7 @@ export function planHostDeployment(
     .map(({ path }) => path)
     .filter((path) => !files.some((file) => file.path === path));
   const packages = listHostPackages(topology, hostName).filter(({ name }) => !facts.packages.includes(name));
-  const blocksPort = listHostPorts(topology, hostName).some(
-    ({ port }) => port === facts.distributionRedis?.port,
-  );
+  const ports = listHostPorts(topology, hostName).map(({ port }) => port);
   const isManaged = (path: string) =>
     [ENVIRONMENT_FILE, KEEPALIVED_CONFIG_FILE].some(
       (file) => path === getHostConfigPath(topology.name, file),
@@ -135,7 +133,9 @@ export function planHostDeployment(
     maskedUnits: [
       ...new Set([
         ...packages.flatMap(({ units }) => units),
-        ...(blocksPort && facts.distributionRedis?.isUsed === false ? ["redis-server.service"] : []),
+        ...facts.distributionServers
+          .filter(({ port, isUsed }) => !isUsed && ports.includes(port))
+          .map(({ unit }) => unit),
         // An installed unit is left to the host's owner, who may use it on another port.
         ...listCompetingUnits(topology, hostName).filter((unit) => facts.absentUnits.includes(unit)),
       ]),

@@ -42,11 +42,17 @@ describe("checkHost", () => {
     ["the cluster's own listeners", ["listener 10.0.0.1:6379 vedette-redis@shop.service redis-server"]],
     [
       "an unused Redis of the distribution",
-      ["distribution-redis 6379 unused", "listener [::1]:6379 redis-server.service redis-server"],
+      [
+        "distribution-server redis-server.service 6379 unused",
+        "listener [::1]:6379 redis-server.service redis-server",
+      ],
     ],
     [
       "a used Redis on another port",
-      ["distribution-redis 6390 used", "listener 127.0.0.1:6390 redis-server.service redis-server"],
+      [
+        "distribution-server redis-server.service 6390 used",
+        "listener 127.0.0.1:6390 redis-server.service redis-server",
+      ],
     ],
     [
       "another cluster with its own resources",
@@ -54,6 +60,14 @@ describe("checkHost", () => {
     ],
     ["a running unit of an installed package", ["package redis-server", "used-unit redis-server.service"]],
     ["a Sentinel of the distribution on another port", ["boot-port redis-sentinel.service 26390"]],
+    [
+      "an unused Valkey of the distribution",
+      [
+        "distribution-server valkey-server.service 6379 unused",
+        "boot-port valkey-server.service 6379",
+        "listener [::1]:6379 valkey-server.service valkey-server",
+      ],
+    ],
     ["an empty mount point", ["directory root empty 4000000 /var/lib/vedette/shop"]],
   ])("accepts %s", (_, lines) => {
     expect(check(createHostFacts(...lines))).toEqual([]);
@@ -69,8 +83,18 @@ describe("checkHost", () => {
     [["redis-installed 6.2.1"], "debian 12 has Redis 6.2.1"],
     [["listener *:26379 - java"], "port 26379, which redis-sentinel-a needs, is in use by java"],
     [["listener *:6379 vedette-redis@myshop.service redis-server"], "is in use by another Redis"],
-    [["distribution-redis 6379 used"], "belongs to another Redis (redis-server.service)"],
+    [
+      ["distribution-server redis-server.service 6379 used"],
+      "belongs to another Redis (redis-server.service)",
+    ],
     [["boot-port redis-sentinel.service 26379"], "belongs to redis-sentinel.service, which starts at boot"],
+    [
+      [
+        "distribution-server redis-server.service 6379 unused",
+        "distribution-server valkey-server.service 6379 used",
+      ],
+      "(valkey-server.service), which has data",
+    ],
     [["resource cart port 9121"], "(monitoring.exporters.port) needs, belongs to cluster cart"],
     [["resource cart backup /var/backups/vedette"], "overlaps /var/backups/vedette of cluster cart"],
     [["directory redis used 4000000 /var/lib/vedette/shop"], "already contains files, and belongs to redis"],
@@ -89,7 +113,23 @@ describe("checkHost", () => {
     });
     expect(check(withoutLists("os ubuntu 24.04"))).toEqual([]);
     expect(check(withoutLists("os debian 11"))).toEqual([
-      expect.stringContaining("debian 11 is not supported"),
+      expect.stringContaining("apt offers no Redis on debian 11"),
+    ]);
+  });
+
+  it.each([
+    ["debian 13", null, []],
+    ["ubuntu 24.04", "7.2.5", []],
+    ["ubuntu 24.04", null, ["host a: apt offers no Valkey on ubuntu 24.04"]],
+    ["debian 12", null, ["host a: apt offers no Valkey on debian 12"]],
+  ])("accepts Valkey only if the distribution offers it: %s, candidate %s", (os, offered, expected) => {
+    const facts = { ...createHostFacts(`os ${os}`), redis: { installed: null, offered } };
+    expect(check(facts, { target: parse("engine: valkey") })).toEqual(expected);
+  });
+
+  it("refuses another engine than the deployed one", () => {
+    expect(check(createHostFacts(), { target: parse("engine: valkey"), deployed: topology })).toEqual([
+      expect.stringContaining("engine cannot change from redis to valkey"),
     ]);
   });
 

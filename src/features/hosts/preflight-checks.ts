@@ -10,6 +10,11 @@ import { isWithin } from "../../config/rules/data-rules.ts";
 import { getHostUnitName, HOSTS_CONFIG_DIR, LOCAL_HOST_FILE } from "../../config/settings/host-settings.ts";
 import { getBackupDir, getMajority, listAllNodes, type Topology } from "../../config/topology.ts";
 import {
+  checkEngineUnchanged,
+  PRODUCT_NAMES,
+  type ServerEngine,
+} from "../../config/settings/server-engine.ts";
+import {
   BUILDS_DIR,
   getHostConfigPath,
   listHostDirectories,
@@ -35,8 +40,19 @@ const PRIVATE_DIRS = ["/tmp", "/var/tmp", "/dev"];
 /** Root runs the files in these directories, and provisioning deletes files in them. */
 const ROOT_DIRS = [BUILDS_DIR, HOSTS_CONFIG_DIR, UNIT_DIR, "/usr/local/bin", "/usr/local/sbin"];
 const MIN_REDIS_MAJOR = 7;
-/** The first releases that offer Redis 7.0. apt cannot tell while its package lists are empty. */
-const MIN_OS_VERSIONS: Record<string, number> = { debian: 12, ubuntu: 24.04 };
+/**
+ * The first releases that offer each server, because apt cannot tell while its package lists are empty. Ubuntu 24.04 has
+ * Valkey only among its updates, so apt must confirm it.
+ */
+const MIN_OS_VERSIONS: Record<ServerEngine, Record<string, number>> = {
+  redis: { debian: 12, ubuntu: 24.04 },
+  valkey: { debian: 13 },
+};
+const USE_SUPPORTED_SYSTEM = "use Debian 12 or later, or Ubuntu 24.04 or later";
+const SERVER_ALTERNATIVES: Record<ServerEngine, Advice> = {
+  redis: advise`${USE_SUPPORTED_SYSTEM}, or install Redis 7.0 or later and set ${setting("binaries")}`,
+  valkey: advise`use Debian 13 or later, install Valkey and set ${setting("binaries")}, or create the cluster with ${setting("engine", "redis")}; if the host's package lists are outdated, run ${shell`sudo apt-get update`} there`,
+};
 /** The space for a build and the packages, and for a new cluster's state. */
 const MIN_FREE_BYTES = 500 * 1024 * 1024;
 /** The hosts merge their histories by time, and check each other's new certificates. */
@@ -48,6 +64,9 @@ const MAX_CLOCK_SKEW_MS = 2_000;
  */
 export function checkHost(topology: Topology, host: InspectedHost, network: NetworkFacts): HostProblem[] {
   if (hasUnreadableConfig(host)) return [createUnreadableConfigProblem(topology, host)];
+  const refusal = host.deployed && checkEngineUnchanged(host.deployed.engine, topology.engine);
+  // The other problems would explain how to install the other server.
+  if (refusal !== null) return [{ message: `host ${host.name}: ${refusal.reason}`, next: refusal.next }];
   return [
     ...checkSystem(topology, host),
     ...checkIdentity(topology, host),
@@ -69,16 +88,15 @@ function createUnreadableConfigProblem(topology: Topology, { name }: InspectedHo
 }
 
 function* checkSystem(topology: Topology, { name, facts }: InspectedHost): Generator<Finding> {
-  const { os, tools, redis } = facts;
+  const { os, tools } = facts;
   const system = `${os.id} ${os.version}`.trim();
-  const supported = "use Debian 12 or later, or Ubuntu 24.04 or later";
   const missingTools = REQUIRED_TOOLS.filter((tool) => !tools.includes(tool));
-  if (missingTools.length > 0) yield [`${system} lacks ${missingTools.join(", ")}`, supported];
+  if (missingTools.length > 0) yield [`${system} lacks ${missingTools.join(", ")}`, USE_SUPPORTED_SYSTEM];
   const packages = listHostPackages(topology, name).filter((each) => !facts.packages.includes(each.name));
   if (packages.length > 0 && !tools.includes("apt-get"))
     yield [
       `${system} is not supported: it has no apt to install ${packages.map((each) => each.name).join(", ")}`,
-      `${supported}, or install these programs yourself`,
+      `${USE_SUPPORTED_SYSTEM}, or install these programs yourself`,
     ];
   for (const { name: packageName, units } of packages)
     for (const unit of units.filter((each) => facts.usedUnits.includes(each)))
@@ -86,26 +104,7 @@ function* checkSystem(topology: Topology, { name, facts }: InspectedHost): Gener
         `${unit} runs or starts at boot, and installing the package ${packageName} would stop and mask it`,
         "rename that unit, or link its programs into /usr/local/bin, so that the package is not needed",
       ];
-  const version = redis.installed ?? redis.offered;
-  if (topology.binaries !== null && redis.installed === null)
-    yield [
-      `${topology.binaries} does not contain a redis-server and a redis-cli that every user can run`,
-      advise`install them there, or remove ${setting("binaries")} to use the distribution's Redis`,
-    ];
-  else if (version !== null && parseInt(version, 10) < MIN_REDIS_MAJOR)
-    yield [
-      `${system} ${redis.installed === null ? "offers" : "has"} Redis ${version}, but ${MIN_REDIS_MAJOR}.0 or later is required`,
-      `${supported}, or install a newer Redis and set \`binaries\``,
-    ];
-  else if (
-    version === null &&
-    tools.includes("apt-get") &&
-    !(Number(os.version) >= (MIN_OS_VERSIONS[os.id] ?? Infinity))
-  )
-    yield [
-      `${system} is not supported: apt offers no Redis`,
-      `${supported}, or install Redis and set \`binaries\``,
-    ];
+  yield* checkServer(topology, facts, system);
   for (const { user, shell: loginShell } of facts.userShells)
     if (!/\/(?:nologin|false)$/.test(loginShell))
       yield [
@@ -115,6 +114,29 @@ function* checkSystem(topology: Topology, { name, facts }: InspectedHost): Gener
   const { group } = topology.logs;
   if (group !== null && !facts.groups.includes(String(group)))
     yield [`logs.group ${group} does not exist`, "create the group with `groupadd`"];
+}
+
+/** Checks that the host has the engine's server, or that its distribution offers it. */
+function* checkServer(
+  { engine, binaries }: Topology,
+  { os, tools, redis }: HostFacts,
+  system: string,
+): Generator<Finding> {
+  const product = PRODUCT_NAMES[engine];
+  const version = redis.installed ?? redis.offered;
+  const isKnownToOffer = Number(os.version) >= (MIN_OS_VERSIONS[engine][os.id] ?? Infinity);
+  if (binaries !== null && redis.installed === null)
+    yield [
+      `${binaries} does not contain a ${engine}-server and a ${engine}-cli that every user can run`,
+      advise`install them there, or remove ${setting("binaries")} to use the distribution's ${product}`,
+    ];
+  else if (version !== null && parseInt(version, 10) < MIN_REDIS_MAJOR)
+    yield [
+      `${system} ${redis.installed === null ? "offers" : "has"} ${product} ${version}, but ${MIN_REDIS_MAJOR}.0 or later is required`,
+      SERVER_ALTERNATIVES[engine],
+    ];
+  else if (version === null && tools.includes("apt-get") && !isKnownToOffer)
+    yield [`apt offers no ${product} on ${system}`, SERVER_ALTERNATIVES[engine]];
 }
 
 /** Checks that a cluster of the same name on the host is this cluster, and that the host keeps its name and data. */
@@ -144,29 +166,27 @@ function* checkPorts(topology: Topology, { name, facts }: InspectedHost): Genera
     const listener = facts.listeners.find(
       (each) => each.port === port && !isClusterUnit(topology.name, each.unit),
     );
-    const distributionRedis = facts.distributionRedis?.port === port ? facts.distributionRedis : null;
-    const bootUnit = facts.bootPorts.find(
-      (each) => each.port === port && each.unit !== "redis-server.service",
-    );
+    const servers = facts.distributionServers.filter((each) => each.port === port);
+    const usedServer = servers.find(({ isUsed }) => isUsed);
+    // Provisioning masks these units if they are unused.
+    const isServerUnit = (unit: string | null) => servers.some((each) => each.unit === unit);
+    const bootUnit = facts.bootPorts.find((each) => each.port === port && !isServerUnit(each.unit));
     if (claim !== undefined)
       yield [
         `${subject} belongs to cluster ${claim.cluster}`,
         advise`give each cluster its own ports in ${CONFIG_FILE}`,
       ];
-    else if (distributionRedis?.isUsed === true)
+    else if (usedServer !== undefined)
       yield [
-        `${subject} belongs to another Redis (redis-server.service), which has data, clients or a password`,
-        advise`set another ${setting("redis.port")}, and move the data with ${vedette`adopt`}; or run ${shell`systemctl disable --now redis-server`} on the host`,
+        `${subject} belongs to another Redis (${usedServer.unit}), which has data, clients or a password`,
+        advise`set another ${setting("redis.port")}, and move the data with ${vedette`adopt`}; or run ${shell`systemctl disable --now ${usedServer.unit}`} on the host`,
       ];
     else if (bootUnit !== undefined)
       yield [
         `${subject} belongs to ${bootUnit.unit}, which starts at boot`,
         advise`run ${shell`systemctl disable --now ${bootUnit.unit}`} on the host, or set another port in ${CONFIG_FILE}`,
       ];
-    else if (
-      listener !== undefined &&
-      !(distributionRedis !== null && listener.unit === "redis-server.service")
-    )
+    else if (listener !== undefined && !isServerUnit(listener.unit))
       yield [
         `${subject} is in use by ${/^(?:redis|valkey)-/.test(listener.program) ? "another Redis: " : ""}${listener.program || "another process"}${listener.unit === null ? "" : ` (${listener.unit})`}`,
         advise`stop that process, or set another port in ${CONFIG_FILE}`,

@@ -103,6 +103,7 @@ function listRequiredBinaries(topology: Topology, clusterOwner: number | undefin
       // The owner's binaries are not trusted for root, which only needs their paths. The unit checks them
       // when it runs as the owner.
       const { server, cli } = requireRedisBinaries(
+        topology,
         clusterOwner !== undefined && topology.binaries !== null
           ? { PATH: [topology.binaries, process.env["PATH"]].join(delimiter) }
           : getEnvWithBinariesPath(topology),

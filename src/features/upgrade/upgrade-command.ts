@@ -94,6 +94,7 @@ export function assertSingleUpgradeTarget({ target, rollback }: CliOptions): voi
  */
 async function resolveUpgradeTarget(ctx: Context, { target: to }: CliOptions): Promise<string | null> {
   const { topology, runtime } = ctx;
+  const server = `${topology.engine}-server`;
   if (to !== undefined) {
     switch (topology.runtime) {
       case "docker":
@@ -101,7 +102,7 @@ async function resolveUpgradeTarget(ctx: Context, { target: to }: CliOptions): P
       case "local":
       case "hosts":
       case "kubernetes":
-        return nullIfOnPath(resolveBinaryDirectory(to));
+        return nullIfOnPath(server, resolveBinaryDirectory(server, to));
     }
   }
   const previous = await runtime.store.read(PREVIOUS_BINARY_RECORD);
@@ -109,25 +110,25 @@ async function resolveUpgradeTarget(ctx: Context, { target: to }: CliOptions): P
     throw new VedetteError(`rolling back ${topology.name}: no previous upgrade is recorded`, {
       next: advise`install the previous package or configure the previous image, then run ${vedette`upgrade`}`,
     });
-  return nullIfOnPath(previous.by);
+  return nullIfOnPath(server, previous.by);
 }
 
-function nullIfOnPath(directory: string): string | null {
-  const installed = findOnPath("redis-server", process.env);
+function nullIfOnPath(server: string, directory: string): string | null {
+  const installed = findOnPath(server, process.env);
   return installed !== null && dirname(installed) === directory ? null : directory;
 }
 
-function resolveBinaryDirectory(to: string): string {
+function resolveBinaryDirectory(server: string, to: string): string {
   const path = resolve(to);
   const stat = statSync(path, { throwIfNoEntry: false });
   const directory = stat?.isDirectory() === false ? dirname(path) : path;
-  if (findOnPath("redis-server", { PATH: directory }) !== null) {
+  if (findOnPath(server, { PATH: directory }) !== null) {
     // A directory that is also on PATH is not written to `binaries`, so that key's check would miss it.
     assertTrustedBinaries(directory);
     return directory;
   }
-  throw new UsageError(`upgrading to ${to}: redis-server was not found at this path`, {
-    next: advise`${VERSION_TAG_PATTERN.test(to) ? advise`install that version, then run ${vedette`upgrade`}; or ` : ""}pass the directory that contains redis-server, such as /opt/redis-8/bin; omit --target to use the installed version`,
+  throw new UsageError(`upgrading to ${to}: ${server} was not found at this path`, {
+    next: advise`${VERSION_TAG_PATTERN.test(to) ? advise`install that version, then run ${vedette`upgrade`}; or ` : ""}pass the directory that contains ${server}, such as /opt/redis-8/bin; omit --target to use the installed version`,
   });
 }
 

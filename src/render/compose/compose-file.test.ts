@@ -107,11 +107,7 @@ const CONFIG_VARIANTS: [what: string, text: string, secret: string | null][] = [
   ["the defaults", "", null],
   ["a password", "security: { passwordFile: ./secret }", "./secret"],
   ["host networking", "docker: { network: host }", null],
-  [
-    "Valkey with limits",
-    "docker: { engine: valkey }\nresources: { memory: 2gb, cpus: 1.5 }\nsize: dev",
-    null,
-  ],
+  ["Valkey with limits", "engine: valkey\nresources: { memory: 2gb, cpus: 1.5 }\nsize: dev", null],
   [
     "a custom name, five replicas and a wildcard bind",
     "name: Shop_2\nredis: { replicas: 5 }\nbind: ['*']\nannounce: 10.0.0.5\nsecurity: { passwordFile: s }",
@@ -207,7 +203,7 @@ describe("node services", () => {
   });
 
   it("uses the Valkey binary names for the Valkey engine", () => {
-    const master = getService(renderAndParse("docker: { engine: valkey }"), "redis-master");
+    const master = getService(renderAndParse("engine: valkey"), "redis-master");
     expect(master.image).toBe(ENGINE_IMAGES.valkey);
     expect(master.environment).toMatchObject({ REDIS_SERVER: "valkey-server", REDIS_CLI: "valkey-cli" });
   });

@@ -15,13 +15,13 @@ import {
 } from "../../config/topology.ts";
 import { formatHostPort, parseBindEntry, isWildcardAddress } from "../../config/names-and-addresses.ts";
 import { getNodeSubnetAddress } from "../../config/docker-subnet.ts";
+import { getEngineBinaryName } from "../../config/settings/server-engine.ts";
 import { formatSize } from "../../base/units.ts";
 import {
   getLocalConnectHost,
   buildRedisCliTlsArgs,
   buildTlsEnv,
   buildContainerStartEnv,
-  getEngineBinaryName,
   CONTAINER_PID_FILE,
   CONTAINER_RESTART_DELAY_SECONDS,
 } from "../node-start-env.ts";
@@ -248,7 +248,7 @@ function createHealthcheck(topology: Topology, node: ClusterNode): ComposeMappin
   ];
   const auth = isAuthEnabled(topology) ? `REDISCLI_AUTH=$$(cat ${REDIS_PASSWORD_SECRET.file}) ` : "";
   const guard = isAuthEnabled(topology) ? buildServerStartedGuard(topology) : "";
-  const cli = [getEngineBinaryName(topology.docker.engine, "redis-cli"), ...options].join(" ");
+  const cli = [getEngineBinaryName(topology.engine, "redis-cli"), ...options].join(" ");
   return {
     // The exit code of `redis-cli` does not distinguish `PONG` from errors such as `NOAUTH` or `LOADING`.
     test: [

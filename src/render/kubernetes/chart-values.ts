@@ -15,13 +15,13 @@ type ChartValues = Record<string, unknown>;
  * @param configText the contents of the configuration file, which the pods read
  */
 export function buildChartValues(topology: Topology, configText: string): ChartValues {
-  const { name, docker, images, kubernetes, monitoring, redis, security, sentinel } = topology;
+  const { name, engine, images, kubernetes, monitoring, redis, security, sentinel } = topology;
   const consoleSecret = getGeneratedConsoleSecretName(topology);
   return {
     fullnameOverride: name,
     configFile: configText,
     config: selectTemplateSettings(topology),
-    engine: docker.engine,
+    engine,
     image: parseImageReference(images.redis),
     ...(kubernetes.vedetteImage !== null && {
       vedette: { image: parseImageReference(kubernetes.vedetteImage) },

@@ -12,6 +12,7 @@ import {
   runsAsServerUser,
   SERVER_USER,
 } from "../../config/server-user.ts";
+import type { ServerEngine } from "../../config/settings/server-engine.ts";
 
 // The paths, ports and packages that a cluster uses on one plain host. assets/provision-host.sh uses the same paths.
 
@@ -58,10 +59,10 @@ export interface HostPackage {
   units: readonly string[];
 }
 
-const REDIS_PACKAGE: HostPackage = {
-  name: "redis-server",
-  commands: ["redis-server", "valkey-server"],
-  units: ["redis-server.service"],
+/** Each package depends on the one with its CLI, such as valkey-tools. */
+const SERVER_PACKAGES: Record<ServerEngine, HostPackage> = {
+  redis: definePackage("redis-server", "valkey-server"),
+  valkey: definePackage("valkey-server"),
 };
 
 function definePackage(name: string, ...otherCommands: string[]): HostPackage {
@@ -94,7 +95,9 @@ export function listHostPackages(topology: Topology, hostName: string): HostPack
   const services = listHostAuxServices(topology, hostName);
   const packages = services.flatMap(({ kind }) => AUX_SERVICE_PACKAGES[kind] ?? []);
   if (topology.proxy?.virtualIp != null) packages.push(...VIRTUAL_IP_PACKAGES);
-  return [...new Set([...(topology.binaries === null ? [REDIS_PACKAGE] : []), ...packages])];
+  return [
+    ...new Set([...(topology.binaries === null ? [SERVER_PACKAGES[topology.engine]] : []), ...packages]),
+  ];
 }
 
 /** A TCP port on which a process of the cluster listens. */

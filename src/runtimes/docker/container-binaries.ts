@@ -8,7 +8,8 @@ import {
 } from "../../config/container-view.ts";
 import { getDockerNetworkName } from "../../config/settings/docker-settings.ts";
 import { usesBridgeNetwork, type Topology } from "../../config/topology.ts";
-import { buildRedisCliTlsArgs, getEngineBinaryName } from "../../render/node-start-env.ts";
+import { getEngineBinaryName } from "../../config/settings/server-engine.ts";
+import { buildRedisCliTlsArgs } from "../../render/node-start-env.ts";
 import { requireBinary } from "../control-plane/processes/binaries.ts";
 import { resolvePackageFile } from "../control-plane/package-files.ts";
 import type { BinaryInvocation, BinaryRunOptions, RedisBinaryName } from "../runtime.ts";
@@ -45,7 +46,7 @@ export async function buildContainerBinaryInvocation(
   args.push("--network", network, "--env", "REDISCLI_AUTH", ...mountArgs);
   if (expendable) args.push("--oom-score-adj", "1000");
   if (needsNetwork && tls !== null) args.push("--volume", `${tls}:${CONTAINER_TLS_DIR}:ro,z`);
-  args.push("--entrypoint", getEngineBinaryName(topology.docker.engine, name), topology.images.redis);
+  args.push("--entrypoint", getEngineBinaryName(topology.engine, name), topology.images.redis);
   return {
     path: docker,
     args,
@@ -78,7 +79,7 @@ export async function createDockerValidationSandbox(
   topology: Topology,
 ): Promise<ConfigValidationSandbox> {
   const { images } = topology;
-  const { engine: kind } = topology.docker;
+  const { engine: kind } = topology;
   const serverBuildId = await getImageId(engine, images.redis);
   if (serverBuildId === null) {
     throw new VedetteError(`inspecting image ${images.redis}: the image is not available locally`, {

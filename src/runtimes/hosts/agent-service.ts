@@ -122,7 +122,10 @@ export function createAgentService(
       setAside: async (id, part) => requireAuxServices(local).setAside(id, part),
     },
     supervisor: createUnitSupervisorControl(topology, secrets, local, launcher),
-    binaries: { getSource: (id) => local.binaries.getSource(id), getVersion: readServerVersion },
+    binaries: {
+      getSource: (id) => local.binaries.getSource(id),
+      getVersion: (binaries) => readServerVersion(topology.engine, binaries),
+    },
     stateDirectory: {
       bind: async () => {
         await local.stateDirectory.bind();

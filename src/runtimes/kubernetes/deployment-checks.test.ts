@@ -10,6 +10,7 @@ const parseYamlTopology = (yaml: string) =>
 it.each([
   ["redis: { replicas: 4, config: { maxmemory: 1gb } }", undefined, undefined],
   ["redis: { replicas: 1 }", undefined, "cannot remove nodes while the cluster is down"],
+  ["engine: valkey", "engine cannot change", "engine cannot change"],
   ["security: on", "TLS cannot be enabled", undefined],
   ["security: { auth: off }", "security.auth (currently acl)", undefined],
   ["redis: { port: 7000 }", "6379 and 26379", "6379 and 26379"],

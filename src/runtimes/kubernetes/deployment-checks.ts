@@ -8,6 +8,7 @@ import { POD_STATE_DIR, TOPOLOGY_FILE } from "../../render/kubernetes/pod-paths.
 import { getKubernetesObjectName } from "../../config/settings/kubernetes-settings.ts";
 import { parseTopology } from "../../config/load-topology.ts";
 import type { Topology } from "../../config/topology.ts";
+import { checkEngineUnchanged } from "../../config/settings/server-engine.ts";
 import { Kubectl, KubectlOperation } from "./kubectl.ts";
 import { computeRolloutStatus } from "./rollout.ts";
 import { listMemoryChanges, type MemoryChange } from "../../cluster/memory-change.ts";
@@ -111,6 +112,8 @@ export function findRollingUpdateBlocker(
   desired: Topology,
   isRunning: boolean,
 ): [string, Advice] | null {
+  const refusal = checkEngineUnchanged(deployed.engine, desired.engine);
+  if (refusal !== null) return [refusal.reason, refusal.next];
   const formatPorts = ({ redis, sentinel }: Topology) =>
     `${redis.nodes[0].port} and ${sentinel.nodes[0].port}`;
   if (formatPorts(deployed) !== formatPorts(desired))

@@ -35,6 +35,7 @@ describe.runIf(process.platform === "linux")("copy-server.sh", () => {
     const run = (binary: string) => execFileSync(binary, ["--version"], { encoding: "utf8" });
     for (const name of ["redis-server", "redis-cli"])
       expect(run(join(dir, "bin", name))).toBe(run(requireBinary(name, process.env)));
+    expect(run(join(dir, "bin/valkey-server"))).toBe(run(join(dir, "bin/redis-server")));
     // With LD_DEBUG, the dynamic loader of glibc prints each library that it initializes.
     const env = { LD_DEBUG: "files" };
     const trace = spawnSync(join(dir, "bin/redis-server"), ["--version"], { encoding: "utf8", env }).stderr;

@@ -15,7 +15,6 @@ import {
   buildContainerStartEnv,
   renderShellVariables,
   buildNodeRunnerEnv,
-  getEngineBinaryName,
 } from "../../render/node-start-env.ts";
 import { VedetteError } from "../../base/errors.ts";
 import { toInContainerTopology, CONTAINER_TLS_FILES } from "../../config/container-view.ts";
@@ -42,6 +41,7 @@ import {
   buildWorkingConfigTemplate,
   listPendingConfChanges,
 } from "../shared/node-config/working-config.ts";
+import { getEngineBinaryName } from "../../config/settings/server-engine.ts";
 import { copyMountedPasswordsToStateDir } from "./password-secrets.ts";
 import {
   assertPeersCompatible,
@@ -149,7 +149,7 @@ function renderPodStartEnv(topology: Topology, node: ClusterNode): string {
   return renderShellVariables({
     ...buildContainerStartEnv(topology, node),
     PORT: String(node.port),
-    REDIS_CLI: getEngineBinaryName(topology.docker.engine, "redis-cli"),
+    REDIS_CLI: getEngineBinaryName(topology.engine, "redis-cli"),
     ...(topology.security.auth === "acl" && { CLI_USER: "operator" }),
     ...(topology.security.tls !== null && buildTlsEnv(CONTAINER_TLS_FILES)),
     ...buildNodeRunnerEnv(topology),

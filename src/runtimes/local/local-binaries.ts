@@ -22,6 +22,7 @@ import { stretchTimeout } from "../../base/cpu-starvation.ts";
 import { tryOrNull, UsageError, VedetteError } from "../../base/errors.ts";
 import { listContainerAuxServices } from "../../config/aux-services.ts";
 import type { Topology } from "../../config/topology.ts";
+import { getEngineBinaryName, type ServerEngine } from "../../config/settings/server-engine.ts";
 import { buildRedisCliTlsArgs } from "../../render/node-start-env.ts";
 import { createPrivateDir, withFileErrorAdvice, removeTree } from "../../state/state-files.ts";
 import type { StatePaths } from "../../state/state-paths.ts";
@@ -72,7 +73,7 @@ export function buildLocalBinaryInvocation(
   name: RedisBinaryName,
   { expendable = false }: BinaryRunOptions,
 ): BinaryInvocation {
-  const path = requireBinary(name, getEnvWithBinariesPath(topology));
+  const path = requireBinary(getEngineBinaryName(topology.engine, name), getEnvWithBinariesPath(topology));
   return {
     // Set the OOM score before the exec: loading allocates memory immediately, and Redis sets its own score
     // only afterwards.
@@ -110,7 +111,14 @@ export function saveServerBinary(file: string, paths: StatePaths): void {
   rmSync(dir, { recursive: true, force: true }); // remove a partial copy from an interrupted call
   createPrivateDir(dir);
   // These are the same binary, which chooses its mode from the name that it is invoked with.
-  for (const name of ["redis-check-rdb", "redis-check-aof"]) symlinkSync("redis-server", join(dir, name));
+  for (const name of [
+    "redis-check-rdb",
+    "redis-check-aof",
+    "valkey-server",
+    "valkey-check-rdb",
+    "valkey-check-aof",
+  ])
+    symlinkSync("redis-server", join(dir, name));
   writeFileSync(`${server}.new`, binary, { flush: true });
   // The server user may have to run it. The parent directory keeps all others out.
   for (const path of [paths.replacedBinaries, dir, `${server}.new`]) chmodSync(path, 0o755);
@@ -123,7 +131,7 @@ function hashBinary(binary: Buffer): string {
 
 /** Returns the local binaries that a cluster uses, with their versions. Never throws. */
 export async function collectLocalBinaryInfo(topology: Topology): Promise<BinaryInfo[]> {
-  const redis = ["redis-server", "redis-cli"].map((name) => ({
+  const redis = [`${topology.engine}-server`, `${topology.engine}-cli`].map((name) => ({
     name,
     path: tryOrNull(() => findOnPath(name, getEnvWithBinariesPath(topology))),
     versionFlag: "--version",
@@ -151,12 +159,13 @@ export async function collectLocalBinaryInfo(topology: Topology): Promise<Binary
  * @param binaries the directory that must contain the server, or null to search PATH
  * @throws {VedetteError} if the server is missing, untrusted or does not run
  */
-export async function readServerVersion(binaries: string | null): Promise<string> {
-  if (binaries !== null && findOnPath("redis-server", { PATH: binaries }) === null)
-    throw new UsageError(`looking for redis-server: the binary was not found in ${binaries}`, {
+export async function readServerVersion(engine: ServerEngine, binaries: string | null): Promise<string> {
+  const name = `${engine}-server`;
+  if (binaries !== null && findOnPath(name, { PATH: binaries }) === null)
+    throw new UsageError(`looking for ${name}: the binary was not found in ${binaries}`, {
       next: "install the same server in that directory on every host",
     });
-  const server = requireBinary("redis-server", getEnvWithBinariesPath({ binaries }));
+  const server = requireBinary(name, getEnvWithBinariesPath({ binaries }));
   const line = await readVersionLine(server, "--version");
   if (line?.includes(" v=") === true) return line;
   throw new VedetteError(`running ${server} --version: ${line ?? "it printed no version"}`);
@@ -182,11 +191,7 @@ export function createLocalBinaryProvider(
     openWorkspace,
     resolve: async (name, options = {}) => buildLocalBinaryInvocation(topology, secrets, name, options),
     getValidationSandbox: async () =>
-      createLocalValidationSandbox(
-        topology,
-        requireRedisBinaries(getEnvWithBinariesPath(topology)),
-        openWorkspace,
-      ),
+      createLocalValidationSandbox(topology, requireRedisBinaries(topology), openWorkspace),
     getSource,
   };
 }

@@ -13,11 +13,7 @@ import { readText, replaceFile, replaceWorldReadableFile } from "../../state/sta
 import type { StatePaths } from "../../state/state-paths.ts";
 import { EXTERNAL_MASTER_RECORD } from "../../state/state-records.ts";
 import type { Secrets } from "../interface/credentials.ts";
-import {
-  requireRedisBinaries,
-  getEnvWithBinariesPath,
-  type RedisBinaries,
-} from "../control-plane/processes/binaries.ts";
+import { requireRedisBinaries, type RedisBinaries } from "../control-plane/processes/binaries.ts";
 import { readStandaloneScript } from "../control-plane/package-files.ts";
 import type { WorkingConfigContext } from "./local-working-copy.ts";
 import { saveServerBinary } from "./local-binaries.ts";
@@ -37,7 +33,7 @@ export async function writeStartFiles(setup: StartSetup, node: ClusterNode): Pro
   const tls = secrets.tls && getServerClientTlsFiles(topology);
   const dir = paths.nodeDir(node);
   const externalMaster = await store.read(EXTERNAL_MASTER_RECORD);
-  const binaries = requireRedisBinaries(getEnvWithBinariesPath(topology));
+  const binaries = requireRedisBinaries(topology);
   const env = renderStartEnv(topology, node, paths, binaries, tls, externalMaster);
   await servers.files.replace(`${dir}/start.env`, env);
   await writeStartCredentials(setup, node);

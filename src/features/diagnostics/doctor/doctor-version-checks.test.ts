@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
 import { buildDefaultCluster } from "../../../../test/support/cluster-builder.ts";
 import { createClusterDiagnostics } from "../../../../test/support/diagnostics-fixtures.ts";
-import type { ServerEngine } from "../../../config/settings/docker-settings.ts";
+import type { ServerEngine } from "../../../config/settings/server-engine.ts";
 import { ENGINE_IMAGES } from "../../../config/settings/default-images.ts";
 import { isHealthy } from "../../../cluster/finding.ts";
 import { diagnoseCluster } from "./diagnose.ts";

@@ -1,5 +1,5 @@
 import { advise, vedette } from "../../../base/remedy.ts";
-import type { ServerEngine } from "../../../config/settings/docker-settings.ts";
+import { PRODUCT_NAMES, type ServerEngine } from "../../../config/settings/server-engine.ts";
 import type { ServerBuild } from "../../../cluster/server-build.ts";
 import { compareFeatureVersions, isOlderRelease } from "../../../cluster/version-compatibility.ts";
 import { formatList } from "../../../cluster/cluster-view.ts";
@@ -24,8 +24,6 @@ export const SECURITY_FIXES: Record<ServerEngine, { date: string; minimums: read
 
 /** An older table probably lacks a security release, so it can only prove that a server is outdated. */
 export const SECURITY_FIXES_MAX_AGE_DAYS = 90;
-
-const PRODUCT_NAMES: Record<ServerEngine, string> = { redis: "Redis", valkey: "Valkey" };
 
 /** Matches the paths that package managers install to. Builds from source go to /usr/local or /opt. */
 const SYSTEM_BINARY = /^(?:\/usr)?\/(?:s?bin|lib(?:64|exec)?)\//;

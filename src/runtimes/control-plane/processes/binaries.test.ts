@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync, chmodSync, lchownSync, mkdirSync, s
 import { tmpdir } from "node:os";
 import { delimiter, join } from "node:path";
 import { describe, expect, onTestFinished, afterEach, beforeEach, it } from "vitest";
-import { findOnPath, getEnvWithBinariesPath } from "./binaries.ts";
+import { findOnPath, getEnvWithBinariesPath, requireRedisBinaries } from "./binaries.ts";
 
 it("finds Valkey binaries after Redis binaries in the same directory, but before those in later directories", () => {
   const [first, second] = ["a", "b"].map((name) => mkdtempSync(join(tmpdir(), `vedette-${name}-`)));
@@ -18,6 +18,16 @@ it("finds Valkey binaries after Redis binaries in the same directory, but before
   expect(findOnPath("redis-server", env)).toBe(valkey);
   const redis = createBinary(first, "redis-server");
   expect(findOnPath("redis-server", env)).toBe(redis);
+});
+
+it("accepts only Valkey's binaries for engine: valkey", () => {
+  const PATH = mkdtempSync(join(tmpdir(), "vedette-engine-"));
+  onTestFinished(() => rmSync(PATH, { recursive: true }));
+  const find = () => requireRedisBinaries({ engine: "valkey", binaries: null }, { PATH });
+  for (const name of ["redis-server", "redis-cli"]) writeFileSync(join(PATH, name), "", { mode: 0o755 });
+  expect(find).toThrow("looking for valkey-server");
+  for (const name of ["valkey-server", "valkey-cli"]) writeFileSync(join(PATH, name), "", { mode: 0o755 });
+  expect(find()).toEqual({ server: join(PATH, "valkey-server"), cli: join(PATH, "valkey-cli") });
 });
 
 describe("trusted binaries", () => {

@@ -1,7 +1,7 @@
 import { accessSync, constants, existsSync, lstatSync, readlinkSync, type Stats } from "node:fs";
 import { delimiter, join, resolve, dirname, isAbsolute } from "node:path";
 import { VedetteError, tryOrNull, UsageError } from "../../../base/errors.ts";
-import { advise, shell } from "../../../base/remedy.ts";
+import { advise, setting, shell } from "../../../base/remedy.ts";
 import type { Topology } from "../../../config/topology.ts";
 
 /**
@@ -25,20 +25,28 @@ export function getEnvWithBinariesPath({ binaries }: Pick<Topology, "binaries">)
   return binaries === null ? process.env : { ...process.env, PATH: `${binaries}${delimiter}${PATH}` };
 }
 
-/** Finds `redis-server` and `redis-cli` on PATH. Throws with installation instructions if one is missing. */
-export function requireRedisBinaries(env: NodeJS.ProcessEnv): RedisBinaries {
-  return { server: requireBinary("redis-server", env), cli: requireBinary("redis-cli", env) };
+/** Finds the engine's server and CLI. Throws with installation instructions if one is missing. */
+export function requireRedisBinaries(
+  topology: Pick<Topology, "engine" | "binaries">,
+  env = getEnvWithBinariesPath(topology),
+): RedisBinaries {
+  return {
+    server: requireBinary(`${topology.engine}-server`, env),
+    cli: requireBinary(`${topology.engine}-cli`, env),
+  };
 }
 
 /**
- * Returns the absolute path of a binary on PATH. Throws with instructions for installing Redis if it is
+ * Returns the absolute path of a binary on PATH. Throws with instructions for installing the server if it is
  * missing.
  */
 export function requireBinary(name: string, env: NodeJS.ProcessEnv): string {
   const found = findOnPath(name, env);
   if (found !== null) return found;
   throw new VedetteError(`looking for ${name}: the binary was not found on PATH`, {
-    next: advise`install Redis, for example with ${shell`sudo apt-get install redis-server redis-tools`}`,
+    next: name.startsWith("valkey-")
+      ? advise`${setting("engine", "valkey")} requires Valkey: install it, for example with ${shell`sudo apt-get install valkey-server valkey-tools`} on Debian 13, or set ${setting("binaries")} to its directory`
+      : advise`install Redis, for example with ${shell`sudo apt-get install redis-server redis-tools`}`,
   });
 }
 

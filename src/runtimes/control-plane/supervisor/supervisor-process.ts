@@ -57,7 +57,7 @@ export function getSupervisorLockName(topology: Topology, secrets: Secrets): str
   const entryPoint = readText(resolvePackageFile(SUPERVISOR_BUNDLE)); // contains the hash of the bundle
   const binaries = [
     process.execPath,
-    tryOrNull(() => findOnPath("redis-server", getEnvWithBinariesPath(topology))),
+    tryOrNull(() => findOnPath(`${topology.engine}-server`, getEnvWithBinariesPath(topology))),
     findOnPath("docker", process.env),
   ];
   const env = {
