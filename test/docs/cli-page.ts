@@ -42,6 +42,7 @@ const ENVIRONMENT_VARIABLES = `## Environment variables
 | \`AWS_ACCESS_KEY_ID\`, \`AWS_SECRET_ACCESS_KEY\`, \`AWS_SESSION_TOKEN\`, \`AWS_PROFILE\` | The credentials for backups in S3. |
 | \`AWS_REGION\`, \`AWS_DEFAULT_REGION\` | The bucket's region, unless \`backup.s3.region\` is set. |
 | \`HTTPS_PROXY\`, \`NO_PROXY\` | The proxy for HTTPS requests to S3 and to alert receivers. |
+| \`VEDETTE_RELEASE_DIR\` | The release archives for [hosts of another architecture](../guides/hosts.md#requirements). |
 | \`DOCKER_HOST\`, \`DOCKER_CONTEXT\`, \`DOCKER_CONFIG\` | The Docker engine to use, as for the Docker CLI. |
 | \`KUBECONFIG\` | The configuration of kubectl, which Vedette runs to reach Kubernetes. |
 | \`PATH\` | Where Vedette finds redis-server, redis-cli and other programs. The \`binaries\` key overrides it for Redis. |

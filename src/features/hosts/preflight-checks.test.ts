@@ -78,6 +78,7 @@ describe("checkHost", () => {
       ["os ubuntu 22.04", "redis-offered 6.0.16"],
       "ubuntu 22.04 offers Redis 6.0.16, but 7.0 or later is required",
     ],
+    [["machine riscv64"], "its CPU architecture riscv64 is not supported"],
     [["user-shell vedette /bin/bash"], "the existing user `vedette` can log in"],
     [["used-unit redis-server.service"], "installing the package redis-server would stop and mask it"],
     [["redis-installed 6.2.1"], "debian 12 has Redis 6.2.1"],

@@ -15,6 +15,7 @@ import {
   type ServerEngine,
 } from "../../config/settings/server-engine.ts";
 import {
+  ARCHITECTURES,
   BUILDS_DIR,
   getHostConfigPath,
   listHostDirectories,
@@ -90,6 +91,11 @@ function createUnreadableConfigProblem(topology: Topology, { name }: InspectedHo
 function* checkSystem(topology: Topology, { name, facts }: InspectedHost): Generator<Finding> {
   const { os, tools } = facts;
   const system = `${os.id} ${os.version}`.trim();
+  if (!ARCHITECTURES.has(facts.machine))
+    yield [
+      `its CPU architecture ${facts.machine} is not supported`,
+      "use an x86_64 (amd64) or aarch64 (arm64) host",
+    ];
   const missingTools = REQUIRED_TOOLS.filter((tool) => !tools.includes(tool));
   if (missingTools.length > 0) yield [`${system} lacks ${missingTools.join(", ")}`, USE_SUPPORTED_SYSTEM];
   const packages = listHostPackages(topology, name).filter((each) => !facts.packages.includes(each.name));

@@ -4,7 +4,7 @@ import { advise, shell } from "../../base/remedy.ts";
 import { VERSION } from "../../base/version.ts";
 import { getSecretFilePath } from "../../config/settings/security-settings.ts";
 import type { Topology } from "../../config/topology.ts";
-import { ENVIRONMENT_FILE } from "../../render/systemd/host-layout.ts";
+import { ARCHITECTURES, ENVIRONMENT_FILE } from "../../render/systemd/host-layout.ts";
 import { parseDeployedConfig, readCopiedFile, renderDeployedConfig } from "./deployed-config.ts";
 import { findDeployedRevision } from "./deployment-revision.ts";
 import { readNetworkFacts, type InspectedHost } from "./host-facts.ts";
@@ -19,6 +19,7 @@ import {
   listRestartOnlyChanges,
   type HostProblem,
 } from "./preflight-checks.ts";
+import { getArchiveName, readReleaseArchive } from "./release-archive.ts";
 import type { SshSession } from "./ssh-session.ts";
 import { readLocalPackage, selectHostBuild, type HostBuild, type LocalPackage } from "./vedette-build.ts";
 import { selectAgentKey } from "./agent-key.ts";
@@ -63,13 +64,18 @@ export async function runPreflight(
     return checkHost(target, host, await readNetworkFacts(host.session, bind, targets));
   });
   const problems = [...hostProblems.flat(), ...checkHostGroup(target, inspected)];
+  const releaseDir = process.env["VEDETTE_RELEASE_DIR"];
   const hosts = inspected.flatMap((host) => {
-    const build = selectHostBuild(localPackage, host.facts);
+    const { machine } = host.facts;
+    if (!ARCHITECTURES.has(machine)) return []; // `checkHost` has reported it
+    let build = selectHostBuild(localPackage, host.facts);
+    if (releaseDir)
+      build ??= selectHostBuild(localPackage, host.facts, readReleaseArchive(releaseDir, machine));
     if (build !== null)
       return { ...host, build, plan: planHostDeployment(deployment, host.name, build.name, host.facts) };
     problems.push({
-      message: `host ${host.name}: the Node.js of this workstation (${process.platform} ${process.arch}) cannot run on it (${host.facts.machine}), or needs shared libraries`,
-      next: `install the .deb or the archive of Vedette ${VERSION} on the host; see docs/getting-started/installation.md`,
+      message: `host ${host.name}: the Node.js of this workstation (${process.platform} ${process.arch}) cannot run on it (${machine}), or needs shared libraries`,
+      next: `set VEDETTE_RELEASE_DIR to a directory with ${getArchiveName(machine)} and SHA256SUMS, or install the .deb of Vedette ${VERSION} on the host; see docs/getting-started/installation.md`,
     });
     return [];
   });

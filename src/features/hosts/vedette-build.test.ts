@@ -22,3 +22,11 @@ it("needs a release of the same version on a host with another architecture", ()
   expect(select(VERSION)).toEqual({ name: "new-release", hostNode: "/usr/lib/vedette/node" });
   expect(select("0.0.1")).toBeNull();
 });
+
+it("needs the archive of another architecture only until the host has the build", () => {
+  const host = { ...HOST, machine: "aarch64" };
+  const archive = { content: Buffer.alloc(0), nodePath: "node" };
+  expect(selectHostBuild(LOCAL, host, archive)).toEqual({ name: "new-release", hostNode: null, archive });
+  expect(selectHostBuild(LOCAL, { ...host, builds: ["new-release"] })?.name).toBe("new-release");
+  expect(selectHostBuild(LOCAL, { ...host, builds: ["old-release"] })).toBeNull();
+});

@@ -2,12 +2,14 @@ import { spawn } from "node:child_process";
 import { createHash, randomUUID } from "node:crypto";
 import { createReadStream, existsSync, readdirSync, readFileSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
+import { Readable } from "node:stream";
 import { VERSION } from "../../base/version.ts";
-import { BUILDS_DIR } from "../../render/systemd/host-layout.ts";
+import { ARCHITECTURES, BUILDS_DIR } from "../../render/systemd/host-layout.ts";
 import { resolvePackageFile } from "../../runtimes/control-plane/package-files.ts";
 import type { HostFacts } from "./host-facts.ts";
 import { changeHost, formatCall } from "./host-script.ts";
 import type { SshSession } from "./ssh-session.ts";
+import type { ReleaseArchive } from "./release-archive.ts";
 
 /** The installation of Vedette on the workstation, from which the hosts get theirs. */
 export interface LocalPackage {
@@ -24,11 +26,11 @@ export interface LocalPackage {
 export interface HostBuild {
   /** The name of its directory in /opt/vedette, which ends with the ID of its Node.js. */
   name: string;
-  /** A Node.js binary on the host that the build can use. Null if the workstation's must be uploaded. */
+  /** A Node.js binary on the host that the build can use. Null if one must be uploaded. */
   hostNode: string | null;
+  /** The archive whose Node.js is uploaded instead of the workstation's. */
+  archive?: ReleaseArchive;
 }
-
-const MACHINES: Record<string, string> = { x64: "x86_64", arm64: "aarch64" };
 
 /** Matches the files of the library and of the build process, which the hosts do not need. */
 const UNUSED_FILE = /^dist\/(?:\.|index\.|library-|types\/)/;
@@ -52,21 +54,26 @@ export function readLocalPackage(): LocalPackage {
     !existsSync("/etc/alpine-release");
   const node = {
     id: `node${process.versions.node}`,
-    machine: isPortable ? (MACHINES[process.arch] ?? null) : null,
+    machine: isPortable ? ([...ARCHITECTURES].find(([, arch]) => arch === process.arch)?.[0] ?? null) : null,
   };
   return { root, files, id: `${VERSION}-${hash.digest("hex").slice(0, 12)}`, node };
 }
 
 /**
- * Selects the build for a host. If the workstation's Node.js cannot run there, the build uses the Node.js of the
- * release that is installed on the host. Returns null if that is missing or has another version.
+ * Selects the build for a host. If the workstation's Node.js cannot run there, the build uses the Node.js of this
+ * version's release: from the host if it has one, or else from `archive`. Returns null if there is neither.
  */
 export function selectHostBuild(
   { id, node }: Pick<LocalPackage, "id" | "node">,
   { machine, builds, release }: Pick<HostFacts, "machine" | "builds" | "release">,
+  archive?: ReleaseArchive,
 ): HostBuild | null {
-  if (node.machine !== machine)
-    return release?.version === VERSION ? { name: `${id}-release`, hostNode: release.node } : null;
+  if (node.machine !== machine) {
+    const name = `${id}-release`;
+    if (release?.version === VERSION) return { name, hostNode: release.node };
+    if (builds.includes(name)) return { name, hostNode: `${BUILDS_DIR}/${name}/node` };
+    return archive === undefined ? null : { name, hostNode: null, archive };
+  }
   const sibling = builds.find((name) => name.endsWith(`-${node.id}`));
   return {
     name: `${id}-${node.id}`,
@@ -92,7 +99,13 @@ export async function installBuild(
   await session
     .run(action, ["sh", "-c", unpack, "sh", staging], { input: tar.stdout })
     .finally(() => tar.kill());
-  if (build.hostNode === null)
+  if (build.archive !== undefined)
+    await session.run(
+      action,
+      ["sh", "-c", 'umask 022 && tar -xzOf - "$2" >"$1/node"', "sh", staging, build.archive.nodePath],
+      { input: Readable.from(build.archive.content) },
+    );
+  else if (build.hostNode === null)
     await session.run(action, ["sh", "-c", 'umask 022 && cat >"$1/node"', "sh", staging], {
       input: createReadStream(process.execPath, { highWaterMark: 1 << 20 }),
     });

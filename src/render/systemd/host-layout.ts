@@ -50,6 +50,12 @@ export function listUnitScriptArgs(topology: Topology, id: string): string[] {
   return [root, id, runsAsServerUser(topology, id) ? getLaunchDir(topology) : posix.join(root, "run")];
 }
 
+/** The supported values of `uname -m`, each with its name in Node.js and in the release archives. */
+export const ARCHITECTURES = new Map([
+  ["x86_64", "x64"],
+  ["aarch64", "arm64"],
+]);
+
 /** A package of the distribution. */
 export interface HostPackage {
   name: string;
