@@ -7,7 +7,7 @@
 #   chart  the Helm chart
 #
 # Without arguments, builds everything. The Linux artifacts include the Node.js binary at RELEASE_NODE, by default the
-# one on PATH, and get its architecture.
+# one on PATH, and get its architecture. The image gets that of the Docker engine.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 umask 022
@@ -123,8 +123,10 @@ CONTROL
 }
 
 build_image() {
+  local arch
   docker build --tag "vedette-supervisor:$version" . >&2
-  docker save "vedette-supervisor:$version" | gzip -n >"$out/vedette-image-$version.tar.gz"
+  arch=$(docker image inspect --format '{{.Architecture}}' "vedette-supervisor:$version")
+  docker save "vedette-supervisor:$version" | gzip -n >"$out/vedette-image-$version-$arch.tar.gz"
 }
 
 build_chart() {

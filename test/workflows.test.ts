@@ -36,7 +36,7 @@ function runPushStep(helmOutput: string): string | null {
   const { run } = jobs.publish.steps.find(({ id }) => id === "push")!;
   const dir = mkdtempSync(join(tmpdir(), "vedette-push-"));
   onTestFinished(() => rmSync(dir, { recursive: true }));
-  const stubs = `docker() { echo "1.2.3: digest: sha256:aa size: 1"; }; helm() { echo "${helmOutput}" >&2; }`;
+  const stubs = `docker() { if [ "$1" = buildx ]; then echo "Digest:    sha256:aa"; else echo "1.2.3: digest: sha256:cc size: 1"; fi; }; helm() { echo "${helmOutput}" >&2; }`;
   const env = {
     PATH: process.env["PATH"],
     REGISTRY: "example.com",

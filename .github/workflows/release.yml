@@ -16,10 +16,17 @@ jobs:
       command: make test ALL=1
 
   build:
-    runs-on: ubuntu-24.04
+    strategy:
+      matrix:
+        include:
+          - { arch: amd64, runner: ubuntu-24.04, artifacts: npm linux image chart, files: "vedette*" }
+          - { arch: arm64, runner: ubuntu-24.04-arm, artifacts: linux image, files: "*arm64*" }
+    runs-on: ${{ matrix.runner }}
     timeout-minutes: 30
     outputs:
-      artifact-id: ${{ steps.upload.outputs.artifact-id }}
+      # An empty output does not replace that of the other architecture's job.
+      amd64: ${{ matrix.arch == 'amd64' && steps.upload.outputs.artifact-id || '' }}
+      arm64: ${{ matrix.arch == 'arm64' && steps.upload.outputs.artifact-id || '' }}
     steps:
       - uses: actions/checkout@d23441a48e516b6c34aea4fa41551a30e30af803 # v6.1.0
         with:
@@ -34,12 +41,12 @@ jobs:
         with:
           node-version: ${{ steps.node.outputs.version }}
           package-manager-cache: false
-      - run: make release
+      - run: make release ARGS="${{ matrix.artifacts }}"
       - uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
         id: upload
         with:
-          name: release
-          path: release/
+          name: release-${{ matrix.arch }}
+          path: release/${{ matrix.files }}
           if-no-files-found: error
 
   # Only this job can write to the repository, and it runs no code from the repository or its dependencies.
@@ -58,7 +65,9 @@ jobs:
       - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
         with:
           # The test job could replace an artifact under its name, but not under its ID.
-          artifact-ids: ${{ needs.build.outputs.artifact-id }}
+          artifact-ids: ${{ needs.build.outputs.amd64 }},${{ needs.build.outputs.arm64 }}
+          merge-multiple: true
+      - run: sha256sum vedette* >SHA256SUMS
       - name: Attest the files
         uses: actions/attest@1e69f48acb82d1966a394da916b4c1698aa569d6 # v4.2.2
         with:
@@ -74,10 +83,17 @@ jobs:
           log=$RUNNER_TEMP/push.log
           docker login "$REGISTRY" --username "$GITHUB_ACTOR" --password-stdin <<<"$GH_TOKEN"
           helm registry login "$REGISTRY" --username "$GITHUB_ACTOR" --password-stdin <<<"$GH_TOKEN"
-          docker load --input "vedette-image-$version.tar.gz"
-          docker tag "vedette-supervisor:$version" "$image:$version"
-          docker push "$image:$version" | tee "$log"
-          image_digest=$(grep -oP 'digest: \Ksha256:\w+' "$log")
+          images=()
+          for arch in amd64 arm64; do
+            docker load --input "vedette-image-$version-$arch.tar.gz"
+            docker tag "vedette-supervisor:$version" "$image:$version-$arch"
+            docker push "$image:$version-$arch" | tee "$log"
+            digest=$(grep -oP 'digest: \Ksha256:\w+' "$log")
+            images+=("$image@$digest")
+          done
+          docker buildx imagetools create --tag "$image:$version" "${images[@]}"
+          docker buildx imagetools inspect "$image:$version" | tee "$log"
+          image_digest=$(grep -oP '^Digest: +\Ksha256:\w+' "$log")
           helm push "vedette-chart-$version.tgz" "oci://$image/charts" 2>&1 | tee "$log"
           chart_digest=$(grep -oP 'Digest: \Ksha256:\w+' "$log")
           printf '%s\n' "image=$image" "image-digest=$image_digest" "chart-digest=$chart_digest" >>"$GITHUB_OUTPUT"
