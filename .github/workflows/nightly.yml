@@ -45,11 +45,44 @@ jobs:
         micromamba create -y -q -p /opt/redis --override-channels -c conda-forge redis-server
         PATH=/opt/redis/bin:$PATH make attack
 
+  # Debian 12 and Debian 13.
   hosts:
+    strategy:
+      fail-fast: false
+      matrix:
+        release: [bookworm, trixie]
     uses: ./.github/workflows/run.yml
     with:
       starts-hosts: true
-      command: make test-hosts
+      command: TEST_HOSTS_RELEASE=${{ matrix.release }} make test-hosts
+
+  # The workstation and the hosts run Ubuntu. run.yml explains the options and the preparation.
+  ubuntu:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 180
+    container:
+      image: ubuntu:24.04
+      options: --privileged --init --volume /tmp --cgroupns host
+    steps:
+      - run: apt-get update && apt-get install --yes --no-install-recommends ca-certificates git make procps
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
+      - uses: actions/setup-node@v6
+        with:
+          node-version: "24"
+      - run: chown -R root:root . && chown root:root .. ../.. && chmod go-w . .. ../..
+      - run: for n in $(seq 0 31); do [ -e "/dev/loop$n" ] || mknod "/dev/loop$n" b 7 "$n"; done
+      - run: make test-hosts
+
+  grafana:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 15
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
+      - run: scripts/test-grafana.sh
 
   # Each run uses a new seed, which selects another sample of the trials.
   crash-points:

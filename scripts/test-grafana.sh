@@ -1,0 +1,24 @@
+#!/usr/bin/env bash
+# Starts the Grafana of the checkout's Compose file, and checks that it loads every dashboard with all of its panels.
+# Requires Docker Compose, curl and jq. Use a disposable machine: the container, network and volume are those of the
+# default cluster, so the script does not delete them.
+set -euo pipefail
+cd "$(dirname "${BASH_SOURCE[0]}")/.."
+
+# request PATH: retries while Grafana starts and provisions the dashboards.
+request() {
+  curl --fail --silent --show-error --retry 60 --retry-delay 2 --retry-all-errors \
+    ${password:+--user "admin:$password"} "http://127.0.0.1:3001/api/$1"
+}
+
+list_panels() { jq '[.. | .panels? // empty | .[].title]'; }
+
+trap 'docker compose logs redis-grafana; docker compose stop redis-grafana' EXIT
+docker compose up --detach --no-deps redis-grafana
+request health
+password=$(docker compose exec -T redis-grafana cat /var/lib/grafana/admin-password)
+request datasources/uid/vedette-prometheus >/dev/null
+for file in config/grafana/dashboards/*.json; do
+  request "dashboards/uid/$(jq -r .uid "$file")" | list_panels | diff <(list_panels <"$file") -
+  echo "Grafana loaded $file"
+done
