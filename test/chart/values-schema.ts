@@ -104,7 +104,7 @@ function buildProbeSchema(minPeriodSeconds: number, minFailures: number): JsonSc
 
 /** The keys of `vedette.yaml` that have their own chart value, or do not apply on Kubernetes. */
 const EXCLUDED_CONFIG_KEYS = `name naming runtime binaries images resources docker size stateDir bind announce
-  proxy console kubernetes monitoring hosts sshConfig agentPort`.split(/\s+/);
+  engine proxy console kubernetes monitoring hosts sshConfig agentPort`.split(/\s+/);
 
 function buildConfigSchema(configKeys: Record<string, JsonSchema>): JsonSchema {
   const omit = (properties: Record<string, JsonSchema>, names: string[]) =>

@@ -71,6 +71,8 @@ The Docker tests build their images from the installed programs, so they do not 
 | System | Status |
 | --- | --- |
 | Debian 12 on x86-64 | Tested. |
+| Debian 13 on x86-64 | One test follows the [hosts guide](../guides/hosts.md) with the distribution's Valkey 8.1. The other tests have not run. |
+| Linux on ARM64 | Not tested on real hardware. Under qemu-user, the archive starts the nodes, but cannot identify its supervisor, because the emulator reports a wrong process start time. The \`.deb\` and the image are not tested. |
 | Ubuntu, Fedora and macOS | Not tested. \`make up\` can install Redis with apt, dnf or Homebrew. Starting at boot requires systemd. |
 | Windows | Not supported. Vedette needs a POSIX shell and POSIX signals. |`;
 }
