@@ -1104,8 +1104,9 @@ describe("evidence that the AOF is current", () => {
     });
 
     it.each([
-      ["a promotion", `replica ${OWN_ID} 127.0.0.1 ${OTHER.masterPort}`, false],
-      ["another master", `replica ${OWN_ID} 127.0.0.1 1`, true],
+      ["a promotion", `replica ${OWN_ID} redis-slave-1`, false],
+      ["another master", `replica ${OWN_ID} redis-slave-2`, true],
+      ["a restart with another master", `replica ${OWN_ID} redis-slave-2\n9 start`, true],
       ["a demotion", `master ${OWN_ID} 0 -1`, true],
     ])(
       "does not trust its last replication ID after %s that it has not recorded",
@@ -1139,7 +1140,7 @@ describe("evidence that the AOF is current", () => {
       ["waits if the reported master has another history", OTHER_ID, "already seen epoch 2"],
     ])("after a promotion that the Sentinels have not recorded, %s", async (_, masterId, expected) => {
       writeNodeFile(NODE, "started", "1 replica 127.0.0.1 6380\n");
-      writeKeptFile("history", `9 start\n9 replica ${OWN_ID} 127.0.0.1 6380\n`);
+      writeKeptFile("history", `9 start\n9 replica ${OWN_ID} redis-slave-1\n`);
       setMasterId(masterId);
       expect(await startNode(NODE)).toContain(expected);
     });
@@ -1178,7 +1179,7 @@ describe("evidence that the AOF is current", () => {
       ["keeps no files", "is still running", `master_replid:${OWN_ID}`, false],
       ["keeps its files", "was replaced, and it has no RDB file", `master_replid2:${OWN_ID}`, true],
     ])("%s after a clean stop as a replica if its master %s", async (_, __, field, isKept) => {
-      writeKeptFile("history", `9 start\n9 replica ${OWN_ID} 127.0.0.1 ${OTHER.masterPort}\n`);
+      writeKeptFile("history", `9 start\n9 replica ${OWN_ID} redis-slave-1\n`);
       writeRedisConf(NODE, OTHER.masterPort);
       writeNodeFile(NODE, "clean-stop", "");
       if (field !== "") setInfoReply("redis-slave-1", ["role:master", field]);

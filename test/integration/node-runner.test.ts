@@ -79,7 +79,7 @@ it("records a replication ID at shutdown that the node has not recorded yet", as
   await expect.poll(readLastLine, { timeout: 20_000 }).toContain(replId);
   writeFileSync(file, "1 start\n");
   await runPodScript(node, "switchover");
-  expect(readLastLine()).toContain(`replica ${replId}`);
+  expect(readLastLine()).toContain(`replica ${replId} ${await cluster.getMaster()}`);
 });
 
 const getRole = (node: NodeId) =>

@@ -26,7 +26,7 @@ interface RenameOrigin {
 /** Where the data came from with which a replication history began. */
 export type HistoryOrigin<Files = ServedFiles> = FilesOrigin<Files> | PromotionOrigin | RenameOrigin;
 
-const LINE_PATTERN = /^(\d) (?:start|replica (\w+)(?: \S+ \d+)?|master (\w+) (\w+) (-?\d+))$/;
+const LINE_PATTERN = /^(\d) (?:start|replica (\w+)(?: [\w.:-]+){0,2}|master (\w+) (\w+) (-?\d+))$/;
 
 /**
  * Parses a node's history, as `record_history` in assets/lib/kept-files.sh writes it. Returns the origins of the histories

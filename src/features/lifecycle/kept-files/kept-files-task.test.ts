@@ -18,7 +18,7 @@ const describeAof = (writes: string, { activeAt = 0, preserved = "no" } = {}) =>
   `current crash ${activeAt} old ${preserved} - - ${writes.length} a.aof\n${writes}`;
 const [SAME_DATA, OLDER_DATA] = [describeAof("ABC"), describeAof("AB")];
 /** The history of a node that was in the history `old`, and then started the history `now` from its files. */
-const RESTARTED = "1 replica old 10.0.0.1 6379\n2 start\n2 master now 0 -1\n";
+const RESTARTED = "1 replica old redis-slave-2\n2 start\n2 master now 0 -1\n";
 
 /**
  * Creates data directories in which the replica has kept an AOF of the history `old`, last written at Unix time 100. The
