@@ -24,7 +24,8 @@ export function getBootId(): string {
  * reap it.
  */
 export function getProcessIdentity(pid: number): ProcessIdentity | null {
-  const stat = tryReadText(`/proc/${pid}/stat`);
+  // qemu-user replaces a process's own /proc/PID/stat with wrong values, but not that of its main thread.
+  const stat = tryReadText(pid === process.pid ? `/proc/${pid}/task/${pid}/stat` : `/proc/${pid}/stat`);
   if (stat === null) return process.platform === "linux" ? null : identifyByPs(pid);
   // The command name is in parentheses and may contain spaces and parentheses, so the fields start after the
   // last ")".
