@@ -40,7 +40,12 @@ import { canBeRunning } from "./host-status.ts";
 import { adaptActions } from "./adapt-remedy.ts";
 import type { Snapshot } from "./snapshot.ts";
 import { checkSwitchoverSchedule } from "./switchover-schedule.ts";
-import { formatList, createSnapshotWithTopology, type SnapshotWithTopology } from "./cluster-view.ts";
+import {
+  formatList,
+  createSnapshotWithTopology,
+  type SnapshotWithTopology,
+  type SnapshotWithTopology,
+} from "./cluster-view.ts";
 import type { FindingCode } from "./finding-codes/finding-table.ts";
 import type { Severity } from "./finding-codes/finding-definition.ts";
 
@@ -73,7 +78,11 @@ function runChecks(topology: Topology, snapshot: Snapshot): Finding[] {
   const view = createSnapshotWithTopology(topology, snapshot);
   // The other checks would mistake the cluster's own nodes for failed or foreign ones.
   const changedServices = checkServiceAddresses(view);
-  if (changedServices.length > 0) return changedServices;
+  if (changedServices.length > 0)
+    return [...changedServices, checkUnfinishedRestore(view), ...checkRecordedState(view)]
+      .filter((finding) => finding !== null)
+      .filter((finding) => shouldReportFinding(snapshot, finding))
+      .sort(compareBySeriousness);
   const addressMismatch = checkAddressMismatch(view);
   if (addressMismatch !== null) return [addressMismatch];
   const restore = checkUnfinishedRestore(view);
@@ -116,6 +125,13 @@ function runChecks(topology: Topology, snapshot: Snapshot): Finding[] {
     .filter((finding) => shouldReportFinding(snapshot, finding) && !isCausedByUnreachableHost(view, finding))
     .filter((finding) => !isCausedByAdoptedMaster(view, finding))
     .sort(compareBySeriousness);
+}
+
+/** Runs the checks that protect data and do not depend on the nodes' addresses. */
+function checkRecordedState(view: SnapshotWithTopology): Finding[] {
+  return [checkCertificateExpiry, checkKeptFiles, checkBackups, checkLostWrites].flatMap((check) =>
+    check(view),
+  );
 }
 
 /**

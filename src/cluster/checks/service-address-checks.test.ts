@@ -23,3 +23,16 @@ it("reports failed discovery when the Sentinels announce the address of a delete
     { code: "SERVICE_ADDRESS_CHANGED", action: expect.stringMatching(/^recreate the missing Services/) },
   ]);
 });
+
+it("still reports newer data while a Service has changed", () => {
+  const { topology, snapshot } = buildDefaultCluster();
+  const [{ id: node, host }] = topology.redis.nodes;
+  const findings = evaluateFindings(topology, {
+    ...snapshot,
+    changedServices: [{ node, usedAddress: host, address: null }],
+    keptFiles: [
+      { node, dir: "held", rdbFile: null, lastWriteAt: 1, verdict: "newer", master: node, isSetAside: false },
+    ],
+  });
+  expect(findings.map(({ code }) => code)).toContain("NEWER_DATA_KEPT");
+});

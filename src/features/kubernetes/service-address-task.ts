@@ -38,11 +38,10 @@ export function createServiceAddressTask(
       checkedAt = clock.monotonic();
       const nodes = listAllNodes(topology);
       const reads = await Promise.allSettled((await runtime.nodes.inspect()).map(readUsedAddresses));
+      // An unreadable pod counts once it has been read. Until then, an outdated record would hide that pod's own findings.
       const used = reads.flatMap((read) => (read.status === "fulfilled" ? read.value : []));
       const services = nodes.map(async ({ id }) => [id, await pods.getServiceAddress(id)] as const);
       const changed = findChangedServices(new Map(await Promise.all(services)), [...nodes, ...used]);
-      // A pod that could not be read may still use a former address.
-      if (changed.length === 0 && reads.some(({ status }) => status === "rejected")) return;
       if (!isDeepStrictEqual(changed, (await runtime.store.read(CHANGED_SERVICES_RECORD)) ?? []))
         await runtime.store.write(CHANGED_SERVICES_RECORD, changed.length === 0 ? null : changed);
     },

@@ -41,7 +41,11 @@ export function diagnoseCluster(
 ): Diagnosis[] {
   const ctx = createDoctorContext(topology, snapshot, diagnostics);
   const baseFindings = evaluateFindings(topology, snapshot);
-  if (baseFindings.some(({ code, node }) => node === null && BLOCKING_CODES.has(code)))
+  if (
+    baseFindings.some(
+      ({ code, node }) => code === "SERVICE_ADDRESS_CHANGED" || (node === null && BLOCKING_CODES.has(code)),
+    )
+  )
     return baseFindings.map((finding) => withCause(ctx, finding));
   const doctorFindings = adaptActions(topology, runDoctorChecks(ctx));
   const withCauses = baseFindings
