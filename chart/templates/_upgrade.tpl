@@ -44,15 +44,15 @@ the affected pods wait or halt the rollout (src/runtimes/kubernetes/running-peer
 {{- range dig "status" "conditions" list $firstPod }}
 {{- $isFirstPodReady = or $isFirstPodReady (and (eq .type "Ready") (eq .status "True")) }}
 {{- end }}
-{{- range dig "spec" "containers" list $firstPod }}
+{{- range dig "spec" "containers" (dig "spec" "template" "spec" "containers" list $dataNodes) $firstPod }}
 {{- $written := include "vedette.rdbVersion" (dict "root" $ "image" (.image | default "")) | int }}
 {{- $running := include "vedette.featureRelease" (.image | default "") | split ":" }}
-{{- if and $isFirstPodReady (eq .name "redis") $running._1 $target._1 }}
+{{- if and (eq .name "redis") $running._1 $target._1 }}
 {{- /* These rules follow canLoadRdb in src/cluster/version-compatibility.ts. Redis and Valkey share RDB versions up to 11. */}}
 {{- $isSameProduct := eq $running._0 $target._0 }}
 {{- $isUpgrade := and $isSameProduct (semverCompare (printf ">=%s" $running._1) $target._1) }}
 {{- $limit := ternary $readable (min 11 ($readable | default 11)) $isSameProduct | int }}
-{{- if not (or $isUpgrade (and $written (le $written $limit))) }}
+{{- if and $isFirstPodReady (not (or $isUpgrade (and $written (le $written $limit)))) }}
 {{- $errors = append $errors (printf "image.tag: %s %s load the data of %s, which the cluster runs (RDB version %v). Keep that version, or restore an earlier backup into a new release" $image (empty $written | ternary "may be unable to" "cannot") .image ($written | default "unknown")) }}
 {{- else if and (not $.Values.image.tag) (ne $running._1 $target._1) }}
 {{- $errors = append $errors (printf "image.tag: the cluster runs %s, but this chart's default is %s, and an upgrade may be irreversible. Set this value to the running version. To upgrade, run `kubectl vedette -n %s --cluster %s switchover --to redis-0`, then set it to the new version" .image $image $namespace $name) }}

@@ -156,6 +156,7 @@ describe.skipIf(HELM_SKIP_REASON !== null)("Helm chart with an existing cluster"
     ["valkey/valkey:8.0.14", "8.8.2", "True", /^accepted$/],
     ["example/server:1", "8.8.2", "True", /^accepted$/],
     ["redis:7.4.12", "", "True", /runs redis:7.4.12, but this chart's default is/],
+    ["redis:7.4.12", "", "False", /runs redis:7.4.12, but this chart's default is/],
     ["redis:8.8.0", "", "True", /^accepted$/],
   ])(
     "refuses an image that may not load the data, and an upgrade by a new default: %s to %s, Ready=%s",
