@@ -4,6 +4,17 @@ import type { Topology } from "../config/topology.ts";
 import { compareFeatureVersions, parseImageRelease } from "./version-compatibility.ts";
 
 /**
+ * Keeps the default image with which a cluster was started, unless the current default is a patch release of it. The cluster
+ * then still starts after an upgrade of Vedette, also unattended at boot.
+ */
+export function withRecordedDefaultImage(topology: Topology, recorded: string | undefined): Topology {
+  const { images, usesDefaultImage } = topology;
+  if (usesDefaultImage !== true || recorded === undefined) return topology;
+  const isPatch = compareFeatureVersions(parseImageRelease(recorded), parseImageRelease(images.redis)) === 0;
+  return isPatch ? topology : { ...topology, images: { ...images, redis: recorded } };
+}
+
+/**
  * Refuses a default image that is not a patch release of the nodes' images. Otherwise, a new version of Vedette
  * would upgrade the servers without a request, and the previous server may be unable to load their data afterward.
  *

@@ -40,6 +40,8 @@ export interface StateDirMarker {
   runtime: string;
   /** Absent in older markers. */
   engine?: ServerEngine;
+  /** The server image of a Docker cluster whose configuration names none. */
+  defaultImage?: string;
   /**
    * The node addresses that the Sentinels have learned. Editing the configuration is not enough to change
    * them.
@@ -89,6 +91,8 @@ export function writeStateDirMarker(topology: Topology, paths: StatePaths, mayBe
     root: resolveRealPath(paths.root),
     runtime: topology.runtime,
     engine: topology.engine,
+    ...(topology.runtime === "docker" &&
+      topology.usesDefaultImage === true && { defaultImage: topology.images.redis }),
     nodes,
     ...(usesBridgeNetwork(topology) && { subnet: topology.docker.subnet }),
     security: formatAccessSettings(topology),

@@ -1,3 +1,4 @@
+import { withRecordedDefaultImage } from "../cluster/default-image-policy.ts";
 import type { SupervisableRuntime } from "../runtimes/runtime.ts";
 import { createDockerRuntime } from "../runtimes/docker/docker-runtime.ts";
 import { createKubernetesRuntime } from "../runtimes/kubernetes/kubernetes-runtime.ts";
@@ -61,17 +62,21 @@ export function loadTopologyWithRuntime(
   if (isOnWorkstation(topology)) return resolved;
   const paths = getStatePaths(topology);
   assertStateFormatSupported(topology, paths);
-  const startedWith = readStateDirMarker(paths)?.runtime;
+  const { runtime: startedWith, defaultImage } = readStateDirMarker(paths) ?? {};
+  const keepImage = (loaded: ResolvedTopology) => ({
+    ...loaded,
+    topology: withRecordedDefaultImage(loaded.topology, defaultImage),
+  });
   // If commands run in the cluster, the state directory is there and not on this host.
   if (!RUNTIME_TRAITS[topology.runtime].runsCommandsInCluster || startedWith !== undefined)
     assertStateDirNotHijackable(topology);
-  if (startedWith === undefined || startedWith === topology.runtime) return resolved;
+  if (startedWith === undefined || startedWith === topology.runtime) return keepImage(resolved);
   if (requested !== undefined) throw createRuntimeMismatchError(topology, startedWith);
   if (resolved.origins.get("runtime")?.from === "file")
     warn(
       `vedette.yaml specifies runtime ${topology.runtime}, but the cluster was started with ${startedWith}; using ${startedWith} until you run ${formatAdvice(vedette`clean`)}`,
     );
-  return loadTopology(file, process.cwd(), parseRuntimeKind(startedWith));
+  return keepImage(loadTopology(file, process.cwd(), parseRuntimeKind(startedWith)));
 }
 
 /**

@@ -7,6 +7,9 @@ import { once } from "node:events";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
+import { getStatePaths } from "../../src/state/state-paths.ts";
+import { writeStateDirMarker } from "../../src/state/state-marker.ts";
+import { loadTopology } from "../../src/config/load-topology.ts";
 import { pollUntil } from "../../src/base/clock.ts";
 import { copyPackageTo, runVedetteSync, spawnVedette, type CliResult } from "../support/cli.ts";
 import { setUpDockerEngine, allocateTestSubnet, dockerSkipReason } from "../support/docker-setup.ts";
@@ -132,7 +135,7 @@ describe.skipIf(dockerSkipReason !== null)(`with a Docker engine (${dockerSkipRe
     await expectNoContainers();
   });
 
-  it("refuses to upgrade existing containers because the default image has changed", async () => {
+  it("never upgrades existing containers to the default image", async () => {
     await docker("tag", ENGINE_IMAGES.redis, "redis:7.0.0");
     writeConfig("images: { redis: 'redis:7.0.0' }\n");
     expect(runVedetteSync(dir, "up", "--no-supervisor").err).toContain("creating containers");
@@ -148,6 +151,18 @@ describe.skipIf(dockerSkipReason !== null)(`with a Docker engine (${dockerSkipRe
     expect(await docker("ps", "-q")).toBe(running);
     expect(runVedetteSync(dir, "down", "--yes")).toMatchObject({ code: 0 });
     expect(runVedetteSync(dir, "up")).toMatchObject(refusal);
+
+    // The same cluster starts if its image was the default of an earlier version of Vedette.
+    const { topology } = loadTopology(join(dir, "vedette.yaml"), dir);
+    writeStateDirMarker(
+      { ...topology, images: { ...topology.images, redis: "redis:7.0.0" } },
+      getStatePaths(topology),
+    );
+    await docker("container", "prune", "--force");
+    expect(runVedetteSync(dir, "up", "--no-supervisor").err).toContain("creating containers");
+    expect(new Set((await docker("ps", "--format", "{{.Image}}")).split("\n"))).toEqual(
+      new Set(["redis:7.0.0"]),
+    );
     runVedetteSync(dir, "clean", "--yes");
     await expectNoContainers();
   });
