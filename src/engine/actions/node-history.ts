@@ -2,10 +2,10 @@ import { text } from "node:stream/consumers";
 import { pollUntil } from "../../base/clock.ts";
 import { stretchTimeout } from "../../base/cpu-starvation.ts";
 import { findNodeByAddress, type NodeId } from "../../config/topology.ts";
-import { queryInfo, type RedisConnection } from "../../redis/connection.ts";
+import { queryInfo } from "../../redis/connection.ts";
 import { getPersistenceInfo, getReplicationInfo } from "../../redis/info.ts";
 import { getTaskHardLinkDir, type NodeDataFileManager } from "../../runtimes/interface/node-data.ts";
-import type { Context } from "../context.ts";
+import { withNodeConnection, type Context } from "../context.ts";
 
 /** A larger history is ignored. Each start shortens it to 200 lines. */
 export const MAX_HISTORY_BYTES = 1024 ** 2;
@@ -30,12 +30,8 @@ export async function readNodeHistory(
  *
  * @throws if the node cannot be queried
  */
-export async function waitForRecordedHistory(
-  ctx: Context,
-  redis: RedisConnection,
-  id: NodeId,
-): Promise<void> {
-  const info = await queryInfo(redis);
+export async function waitForRecordedHistory(ctx: Context, id: NodeId): Promise<void> {
+  const info = await withNodeConnection(ctx, id, (redis) => queryInfo(redis));
   const { role, replId, replicas } = getReplicationInfo(info);
   if (role !== "master" || replId === null || getPersistenceInfo(info).loading === true) return;
   const replicaIds = replicas

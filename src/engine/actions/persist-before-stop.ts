@@ -31,9 +31,9 @@ export async function persistBeforeStop(ctx: Context, id: NodeId): Promise<void>
   if (process?.state !== "running" && process?.state !== "unknown") return; // stopped or waiting to start, so it has no data in memory
   const loadsAof = await ctx.runtime.effectiveConfig.startsFromAof(id);
   const running = await loadContextForRunningNodes(ctx);
+  // Wait first. Meanwhile, the AOF may be disabled, and a demotion closes all connections.
+  await waitForRecordedHistory(running, id);
   await withNodeConnection(running, id, async (redis) => {
-    // Wait first, because the AOF may be disabled meanwhile.
-    await waitForRecordedHistory(running, redis, id);
     const info = await queryPersistenceInfo(redis);
     if (info.loading === true) return; // it has not accepted any writes yet
     if (loadsAof) await prepareAofForShutdown(ctx, redis, id, info);
