@@ -2,7 +2,7 @@
  * The commands that a master propagates to its replicas, as the exporter labels them. A replica counts them
  * like client commands, so a plain sum over the cluster would count every write once per node.
  *
- * The list has every command that Redis 7.0 flags as `write`; a live test compares it with a real server.
+ * The list has every command that Redis 8.8 or Valkey 9.1 flags as `write`; a live test compares it with a real server.
  * `REPLICATION_LINK_COMMANDS` has the other commands on the replication link.
  */
 export const WRITE_COMMANDS: readonly string[] = [
@@ -15,6 +15,10 @@ export const WRITE_COMMANDS: readonly string[] = [
   "sunionstore swapdb unlink xack xadd xautoclaim xclaim xdel xgroup|create xgroup|createconsumer",
   "xgroup|delconsumer xgroup|destroy xgroup|setid xreadgroup xsetid xtrim zadd zdiffstore zincrby zinterstore",
   "zmpop zpopmax zpopmin zrangestore zrem zremrangebylex zremrangebyrank zremrangebyscore zunionstore",
+  // Added after Redis 7.0.
+  "ardel ardelrange arinsert armset arring arseek arset cluster|flushslot delex delifeq hexpire hexpireat",
+  "hgetdel hgetex hpersist hpexpire hpexpireat hsetex increx msetex trimslots vadd vrem vsetattr xackdel",
+  "xcfgset xdelex xidmprecord xnack",
 ].flatMap((line) => line.split(" "));
 
 const REPLICATION_LINK_COMMANDS = [
