@@ -201,6 +201,6 @@ function shortenMessage(message: string): string {
   const [first = ""] = message
     .replace(/^Warning: /, "")
     .trim()
-    .split(/[.:] (?:You can:|make a backup|Commands that may modify)/);
+    .split(/[.:] +(?:You can:|make a backup|Commands that may modify)/);
   return first.length <= MAX_MESSAGE_LENGTH ? first : `${first.slice(0, MAX_MESSAGE_LENGTH)} …`;
 }
