@@ -2,6 +2,7 @@ import { chmodSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync }
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, describe, expect, it, onTestFinished, vi } from "vitest";
+import { getSelectedServer, REDIS_8 } from "../support/current-servers.ts";
 import { runConfigDryRun } from "../../src/features/configuration/dry-run/config-dry-run.ts";
 import { createLocalValidationSandbox } from "../../src/runtimes/local/local-binaries.ts";
 import type { ConfigValidationSandbox } from "../../src/runtimes/interface/validation-sandbox.ts";
@@ -108,7 +109,12 @@ describe("configuration that would fail at runtime", () => {
     ],
     [
       "sentinel: { config: { notification-script: DIR/on call/page.sh } }",
-      "sentinel.config.notification-script: the server cannot restart after it rewrites its configuration file*without spaces",
+      // Redis 8.8 quotes the path when it rewrites the file.
+      ...(getSelectedServer() === REDIS_8
+        ? []
+        : [
+            "sentinel.config.notification-script: the server cannot restart after it rewrites its configuration file*without spaces",
+          ]),
     ],
     [
       "security: { passwordFile: password }\nredis: { config: { aclfile: DIR/app.acl } }",
@@ -165,9 +171,9 @@ describe("configuration that would fail at runtime", () => {
       'redis:\n  config:\n    appendfsync: "no  # max"\n    maxmemory: 1.5gb\n    appndonly: true\n    save: hourly\n  nodes:\n    redis-slave-1: { config: { io-threads: 0 } }',
       "redis.config.appendfsync: the server fails to start: *must be one of*",
       "redis.config.maxmemory: the server fails to start: argument must be a memory value",
-      'redis.config.appndonly: the server fails to start: Bad directive*did you mean "appendonly"?',
+      'redis.config.appndonly: the server fails to start: *directive*did you mean "appendonly"?',
       "redis.config.save: the server fails to start: Invalid save parameters",
-      "redis.nodes.redis-slave-1.config.io-threads: the server fails to start: argument must be between 1 and 128",
+      "redis.nodes.redis-slave-1.config.io-threads: the server fails to start: argument must be between 1 and ",
     ],
   ])("%s", async (yaml, ...expected) => {
     const found = await findProblems(yaml);

@@ -1,6 +1,7 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { VERSION_FINDING_CODES } from "../support/doctor-harness.ts";
 import { pollUntil } from "../../src/base/clock.ts";
 import { runVedetteInProcess } from "../support/cli.ts";
 import { withFirewallRule, firewallSkipReason } from "../support/firewall.ts";
@@ -46,7 +47,9 @@ async function expectResolved(): Promise<void> {
       const { out } = await runVedetteInProcess(cluster.dir, "doctor", "--json");
       const { findings } = JSON.parse(out) as { findings: { code: string; severity: string }[] };
       problemCodes = findings.filter(({ severity }) => severity !== "info").map(({ code }) => code);
-      return problemCodes.every((code) => code === "SUPERVISOR_DOWN") ? true : null;
+      return problemCodes.every((code) => code === "SUPERVISOR_DOWN" || VERSION_FINDING_CODES.has(code))
+        ? true
+        : null;
     },
     { timeoutMs: 60_000, intervalMs: 500 },
   );

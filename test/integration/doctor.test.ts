@@ -50,9 +50,12 @@ describe("vedette doctor on a healthy cluster", () => {
     expect(unconfirmed.code, "the fix was not confirmed").toBe(2);
     expect((await cluster.runtime.supervisor.getStatus()).running).toBe(false);
     const fixed = runVedetteSync(cluster.dir, "doctor", "--fix", "--yes", "--json");
-    expect(fixed.code).toBe(0);
+    const { findings } = JSON.parse(fixed.out) as { findings: { code: string; severity: string }[] };
+    const problems = findings.filter(({ severity }) => severity !== "info");
+    expect(problems.filter(({ code }) => code !== "VERSION_OUTDATED")).toEqual([]);
+    expect(fixed.code).toBe(problems.length === 0 ? 0 : 1);
     expect(JSON.parse(fixed.out)).toMatchObject({
-      healthy: true,
+      healthy: problems.length === 0,
       fixed: ["start the supervisor"],
     });
     expect((await cluster.runtime.supervisor.getStatus()).running).toBe(true);
@@ -144,9 +147,11 @@ it.skipIf(firewallSkipReason !== null)(
         expect(finding.action).toContain("firewall");
       },
     );
-    // Protected mode treats only 127.0.0.1 as local.
-    const denied = await harness.waitForFinding("REPLICA_LINK_DOWN redis-slave-2", /protected mode/);
-    expect(denied.action).toContain("security");
+    // Later servers treat every loopback address as local.
+    if ((await cluster.observe()).nodes[0]?.version?.startsWith("7.0.")) {
+      const denied = await harness.waitForFinding("REPLICA_LINK_DOWN redis-slave-2", /protected mode/);
+      expect(denied.action).toContain("security");
+    }
     await cluster.call("redis-slave-2", "CONFIG", "SET", "bind-source-addr", "");
     await harness.waitForBaseline();
   },

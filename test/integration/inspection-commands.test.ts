@@ -169,7 +169,7 @@ describe("logs", () => {
     // after the node's earlier lines.
     for (const [i, time] of times.entries()) expect(time - (times[i + 1] ?? Infinity)).toBeLessThan(1000);
     expect(new Set(all.map(({ node }) => node)).size).toBe(8);
-    expect(all.find(({ message }) => message === "Ready to accept connections")).toMatchObject({
+    expect(all.find(({ message }) => message.startsWith("Ready to accept connections"))).toMatchObject({
       level: "notice",
       pid: expect.any(Number),
     });

@@ -20,7 +20,7 @@ function runWithFakeKubectl(script: string, ...args: string[]) {
   const dir = mkdtempSync(join(tmpdir(), "vedette-kubectl-"));
   writeFileSync(
     join(dir, "vedette.yaml"),
-    "name: cache\nruntime: kubernetes\nkubernetes: { namespace: data }\n",
+    "name: cache\nruntime: kubernetes\nkubernetes: { namespace: data }\nimages: { redis: 'redis:7.4.12' }\n",
   );
   writeFileSync(join(dir, "kubectl"), `#!/bin/sh\necho "$*" >>"${dir}/calls"\n${script}\n`);
   chmodSync(join(dir, "kubectl"), 0o755);

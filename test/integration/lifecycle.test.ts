@@ -245,6 +245,8 @@ it("retries the shutdown of a replica that is writing its AOF after a full resyn
   await cluster.waitForConvergence();
   const [master = "", replica = ""] = cluster.listDataNodeIds();
   await cluster.call(master, "EVAL", "for i=1,3000 do redis.call('SET',i,i) end", "0");
+  // Valkey 9 would use a received file as the base of its AOF, without a rewrite.
+  await cluster.call(replica, "CONFIG", "SET", "repl-diskless-load", "swapdb");
   await cluster.call(replica, "CONFIG", "SET", "rdb-key-save-delay", "1000"); // the AOF rewrite takes 3 s
   await cluster.call(replica, "REPLICAOF", "NO", "ONE");
   await cluster.call(replica, "SET", "own", "history"); // forces a full resync

@@ -123,7 +123,7 @@ describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus"))("a monitor
       ] &
         unknown[];
       const children = subcommands as unknown[][];
-      if (flags.includes("write") && children.length === 0) writes.push(name);
+      if (flags.includes("write") && children.length === 0) writes.push(name.toLowerCase());
       children.forEach(walk);
     };
     (reply as unknown[][]).forEach(walk);

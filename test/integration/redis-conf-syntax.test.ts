@@ -100,7 +100,7 @@ describe("generated configuration in redis-server", () => {
         { name: "syslog-ident", args: [value] },
       ];
       const server = startServer(lines.map(formatConfLine).join("\n"), `s${index}`);
-      await waitForLog(server, "now ready to accept connections");
+      await waitForLog(server, "eady to accept connections");
       const expected = Buffer.from(
         `*2\r\n$12\r\nsyslog-ident\r\n$${Buffer.byteLength(value)}\r\n${value}\r\n`,
       );
@@ -161,7 +161,7 @@ sentinel:
     },
   );
 
-  it("redacts no setting in the slow log that Vedette would display, except masteruser", async () => {
+  it("redacts no setting in the slow log that Vedette would display, except masteruser and its alias", async () => {
     const port = await reserveTestPorts(1);
     await waitForLog(
       startServer(`port ${port}\nslowlog-log-slower-than 0\nslowlog-max-len 2000\n`, "secrets"),
@@ -178,7 +178,9 @@ sentinel:
     redis.close();
     const secret = commands.flatMap(([, , name = "", value]) => (value === "(redacted)" ? name : []));
     expect(secret).toContain("requirepass");
-    expect(secret.filter((name) => !isPasswordSetting(name))).toEqual(["masteruser"]);
+    expect(secret.filter((name) => !isPasswordSetting(name) && name !== "primaryuser")).toEqual([
+      "masteruser",
+    ]);
   });
 
   it("rejects a comment after a value, which is why the loader rejects it too", async () => {

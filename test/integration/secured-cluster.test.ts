@@ -174,7 +174,9 @@ describe("cluster with ACL users and TLS", () => {
         expect(
           await tryNodeCommand(node, getAppAccess(), command),
           `${node.id} ${command.join(" ")}`,
-        ).toMatch(/refused: .*(NOPERM|not allowed|can't run|unknown command|unknown subcommand)/i);
+        ).toMatch(
+          /refused: .*(NOPERM|no permissions|not allowed|can't run|unknown command|unknown subcommand)/i,
+        );
       const after = await cluster.observe();
       expect([after.master, after.epoch]).toEqual([before.master, before.epoch]);
     });

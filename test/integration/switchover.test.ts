@@ -255,6 +255,8 @@ describe("switchover", () => {
 describe("failed switchover", () => {
   it("rolls back all changes if the candidate does not catch up", async () => {
     await startTestCluster();
+    // Selects the standard method on Valkey 9 too. coordinated-switchover.test.ts covers the other one.
+    await cluster.call("redis-master", "ACL", "SETUSER", "default", "-failover");
     const before = await getSwitchoverSettings();
     const [writer] = await startWriters(1);
     // Freeze the candidate at the last moment, after all earlier observations have found it healthy.

@@ -65,7 +65,7 @@ it("restarts only the outdated nodes on the installed version while clients writ
 
   const nextVersion = installNextVersion();
   expect(await runDoctor()).toMatch(
-    new RegExp(`UPGRADE_DUE +Redis ${nextVersion} is installed, but redis-master and 5 more`),
+    new RegExp(`UPGRADE_DUE +(Redis|Valkey) ${nextVersion} is installed, but redis-master and 5 more`),
   );
   const planned = JSON.parse((await runVedetteInProcess(cluster.dir, "upgrade", "--dry-run", "--json")).out);
   expect(planned).toMatchObject({ to: { version: nextVersion }, switchoverFrom: "redis-master" });

@@ -12,7 +12,7 @@ export interface CommandPermissions {
 }
 
 /**
- * The expected ACL permissions for every command of Redis 7.0 to 7.4, reviewed individually.
+ * The expected ACL permissions for every command of Redis 7.0 to 8.8 and Valkey 9.1, reviewed individually.
  * `test/integration/acl-permissions.test.ts` tries every command that the server supports, and fails on one that is not
  * listed here.
  */
@@ -36,7 +36,9 @@ export const EXPECTED_PERMISSIONS: readonly CommandPermissions[] = [
       unsubscribe unwatch wait waitaof watch xack xadd xautoclaim xclaim xdel xgroup|create
       xgroup|createconsumer xgroup|delconsumer xgroup|destroy xgroup|help xgroup|setid xinfo|help
       xreadgroup xsetid xtrim zadd zdiffstore zincrby zinterstore zmpop zpopmax zpopmin zrangestore zrem
-      zremrangebylex zremrangebyrank zremrangebyscore zunionstore`,
+      zremrangebylex zremrangebyrank zremrangebyscore zunionstore
+      client|capa client|import-source delex delifeq hgetdel hgetex hsetex increx msetex xackdel xcfgset
+      xdelex xidmprecord xnack`,
   },
   /** Read-only commands. The backup user needs them to compare values. */
   {
@@ -50,7 +52,7 @@ export const EXPECTED_PERMISSIONS: readonly CommandPermissions[] = [
       sscan strlen substr sunion time touch ttl type xinfo|consumers xinfo|groups xinfo|stream xlen
       xpending xrange xread xrevrange zcard zcount zdiff zinter zintercard zlexcount zmscore zrandmember
       zrange zrangebylex zrangebyscore zrank zrevrange zrevrangebylex zrevrangebyscore zrevrank zscan
-      zscore zunion`,
+      zscore zunion clusterscan digest`,
   },
   /** Connection commands that clients send before or during authentication. */
   {
@@ -84,7 +86,7 @@ export const EXPECTED_PERMISSIONS: readonly CommandPermissions[] = [
   {
     serverKind: "redis",
     users: ["backup"],
-    commands: `bgsave lolwut`,
+    commands: `bgsave lolwut arcount arget argetrange argrep arinfo arlastitems arlen armget arnext arop arscan`,
   },
   /** Latency statistics and the slow log's length, but not the slow log's entries. */
   {
@@ -128,7 +130,23 @@ export const EXPECTED_PERMISSIONS: readonly CommandPermissions[] = [
       latency|reset memory|doctor memory|help memory|malloc-stats memory|purge memory|stats migrate
       module|help module|list module|load module|loadex module|unload monitor pfdebug pfselftest
       pubsub|help replicaof restore restore-asking save script|debug script|flush script|help sflush
-      keys lastsave shutdown slowlog|get slowlog|help slowlog|reset sort sort_ro swapdb`,
+      keys lastsave shutdown slowlog|get slowlog|help slowlog|reset sort sort_ro swapdb
+      cluster|cancelslotmigrations cluster|flushslot cluster|getslotmigrations cluster|migrateslots
+      cluster|migration cluster|slot-stats cluster|syncslots commandlog|get commandlog|help commandlog|len
+      commandlog|reset hotkeys|get hotkeys|help hotkeys|reset hotkeys|start hotkeys|stop script|show trimslots`,
+  },
+  /** Arrays and vector sets. The default rules cannot name them, because other servers would refuse to start. */
+  {
+    serverKind: "redis",
+    users: [],
+    commands: `ardel ardelrange arinsert armset arring arseek arset VADD VCARD VDIM VEMB VGETATTR VINFO VISMEMBER
+      VLINKS VRANDMEMBER VRANGE VREM VSETATTR VSIM`,
+  },
+  /** Valkey's aliases, which the rules cannot name for the same reason. */
+  {
+    serverKind: "sentinel",
+    users: [],
+    commands: `sentinel|get-primary-addr-by-name sentinel|is-primary-down-by-addr sentinel|primaries sentinel|primary`,
   },
   /** The application uses these commands to discover the master and subscribe to Sentinel events. */
   {

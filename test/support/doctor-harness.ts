@@ -7,13 +7,9 @@ import type { LiveCluster } from "./live-cluster.ts";
 import { WaitTimeoutError } from "./wait-timeout.ts";
 
 /** Codes of findings that depend on the test host rather than on the cluster. */
-const HOST_FINDING_CODES: ReadonlySet<string> = new Set([
-  "OVERCOMMIT_OFF",
-  "HUGE_PAGES",
-  "OUTSIDE_SERVICE",
-  "VERSION_OUTDATED",
-  "VERSION_UNVERIFIED",
-]);
+const HOST_FINDING_CODES: ReadonlySet<string> = new Set(["OVERCOMMIT_OFF", "HUGE_PAGES", "OUTSIDE_SERVICE"]);
+/** Codes of findings that depend on the installed server's patch release. */
+export const VERSION_FINDING_CODES: ReadonlySet<string> = new Set(["VERSION_OUTDATED", "VERSION_UNVERIFIED"]);
 
 /** How long to wait for a finding to appear or clear. */
 const FINDING_TIMEOUT_MS = 30_000;
@@ -51,7 +47,9 @@ export class DoctorHarness {
   /** Returns the current findings. Findings about the host are omitted unless the `root` option is set. */
   async listFindings(ctx: Context = this.cluster.ctx): Promise<Diagnosis[]> {
     return (await collectDiagnoses(ctx, this.options)).filter(
-      ({ code }) => this.options.root !== undefined || !HOST_FINDING_CODES.has(code),
+      ({ code }) =>
+        !VERSION_FINDING_CODES.has(code) &&
+        (this.options.root !== undefined || !HOST_FINDING_CODES.has(code)),
     );
   }
 

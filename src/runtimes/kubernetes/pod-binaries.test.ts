@@ -1,7 +1,7 @@
 import { execFileSync, spawnSync } from "node:child_process";
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { join, normalize } from "node:path";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { parseTestTopology } from "../../../test/support/topology-text.ts";
 import { requireBinary } from "../control-plane/processes/binaries.ts";
@@ -41,7 +41,7 @@ describe.runIf(process.platform === "linux")("copy-server.sh", () => {
     const trace = spawnSync(join(dir, "bin/redis-server"), ["--version"], { encoding: "utf8", env }).stderr;
     const afterWrapper = trace.slice(trace.indexOf("transferring control"));
     const libraries = afterWrapper.match(/(?<=calling init: )\S+/g) ?? [];
-    expect(libraries).toContain(join(dir, "lib/libc.so.6"));
+    expect(libraries.map((path) => normalize(path))).toContain(join(dir, "lib/libc.so.6"));
     expect(libraries.filter((path) => !path.startsWith(dir))).toEqual([]);
   });
 
