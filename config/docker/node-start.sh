@@ -965,8 +965,8 @@ watch_files() {
 # the next full resync. Also records where the node's data came from. The supervisor deletes kept files only if these
 # records lead from the current master back to them (src/features/lifecycle/kept-files/), so a lost record deletes nothing.
 #
-# Reads: clean_stop_file, boot_id, is_aof_preserved, DATA_DIR, APPEND_ONLY, AOF_DIR, AOF_FILE, RDB_FILE, and the results of
-#        file-evidence.sh
+# Reads: clean_stop_file, boot_id, is_aof_preserved, DATA_DIR, APPEND_ONLY, AOF_DIR, AOF_FILE, RDB_FILE, REDIS_NODES, and the
+#        results of file-evidence.sh
 # Sets:  kept_dir, last_stop, has_history_gap
 
 # Contains:
@@ -1013,7 +1013,7 @@ remove_null_tail() {
 
 # read_history: sets `start_number` to the number of the node's last start (0 without one), and `history_id` to the last
 # replication ID that it had as a master or as a replica in sync ("-" if that is unknown). Sets `recorded_role` to "master"
-# or "replica HOST PORT", or to an empty string if the node has recorded no ID since its last start.
+# or "replica MASTER", the role in which it had that ID, or to an empty string.
 read_history() {
   start_number=0 history_id=- recorded_role=''
   [ -r "$history_file" ] || return 0
@@ -1024,7 +1024,6 @@ read_history() {
       master) recorded_role=master ;;
       replica) recorded_role="replica $line_rest" ;;
       gap) recorded_role='' history_id=- ;;
-      *) recorded_role='' ;;
     esac
   done <"$history_file"
 }
@@ -1033,8 +1032,18 @@ read_history() {
 # works on a full disk.
 erase_history() { true 2>/dev/null >"$history_file"; }
 
+# find_node_name "HOST PORT": sets `node_name` to the node at that address, or to the address if it has none. Unlike the
+# address, the name outlasts a change of ports.
+find_node_name() {
+  node_name=$REDIS_NODES$nl
+  case $node_name in
+    *" $1$nl"*) node_name=${node_name%%" $1$nl"*} && node_name=${node_name##*"$nl"} ;;
+    *) node_name=$1 ;;
+  esac
+}
+
 # record_history: appends the replication ID in `info`, the server's reply to INFO, to the history if it has changed:
-#   START_NUMBER replica ID MASTER_HOST MASTER_PORT
+#   START_NUMBER replica ID MASTER
 #   START_NUMBER master ID PREVIOUS_ID FIRST_OFFSET
 # PREVIOUS_ID and FIRST_OFFSET are master_replid2 and second_repl_offset.
 record_history() {
@@ -1054,7 +1063,8 @@ record_history() {
       second_repl_offset:*) first_offset=${field#*:} ;;
     esac
   done
-  history_line="$start_number $history_role $history_id$followed_master"
+  find_node_name "${followed_master# }"
+  history_line="$start_number $history_role $history_id${node_name:+ $node_name}"
   [ -n "$history_id" ] && [ "$history_line" != "${last_history_line:-}" ] || return 0
   last_history_line=$history_line
   [ "$history_role" = replica ] || history_line="$history_line $previous_id $first_offset"
@@ -1091,9 +1101,10 @@ find_newest_files() {
 # Call it before record_start changes the role in CONF.
 read_last_stop() {
   last_master=$(read_configured_master)
+  find_node_name "$last_master"
   read_history
   case $recorded_role:$last_master in
-    :* | master: | "replica $last_master:"?*) has_history_gap='' ;;
+    :* | master: | "replica $node_name:"?*) has_history_gap='' ;;
     *) has_history_gap=yes ;;
   esac
   last_stop=crash

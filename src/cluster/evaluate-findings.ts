@@ -40,12 +40,7 @@ import { canBeRunning } from "./host-status.ts";
 import { adaptActions } from "./adapt-remedy.ts";
 import type { Snapshot } from "./snapshot.ts";
 import { checkSwitchoverSchedule } from "./switchover-schedule.ts";
-import {
-  formatList,
-  createSnapshotWithTopology,
-  type SnapshotWithTopology,
-  type SnapshotWithTopology,
-} from "./cluster-view.ts";
+import { formatList, createSnapshotWithTopology, type SnapshotWithTopology } from "./cluster-view.ts";
 import type { FindingCode } from "./finding-codes/finding-table.ts";
 import type { Severity } from "./finding-codes/finding-definition.ts";
 

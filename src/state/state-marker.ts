@@ -91,7 +91,8 @@ export function writeStateDirMarker(topology: Topology, paths: StatePaths, mayBe
     root: resolveRealPath(paths.root),
     runtime: topology.runtime,
     engine: topology.engine,
-    ...(topology.runtime === "docker" &&
+    ...(RUNTIME_TRAITS[topology.runtime].usesImages &&
+      !RUNTIME_TRAITS[topology.runtime].spansHosts &&
       topology.usesDefaultImage === true && { defaultImage: topology.images.redis }),
     nodes,
     ...(usesBridgeNetwork(topology) && { subnet: topology.docker.subnet }),
