@@ -29,10 +29,18 @@ that the tests have run with. Other versions from the minimum upward are expecte
 
 ## Servers
 
-| Server | Minimum | Tested | Default image |
+| Server | Minimum | Tested | Default image (untested) |
 | --- | --- | --- | --- |
-| Redis | ${readBootstrapVersion("redis_minimum")} | 7.0 (all tests), ${readBootstrapVersion("redis-server")} (upgrade and compatibility tests) | \`${ENGINE_IMAGES.redis}\` |
-| Valkey | - | ${readBootstrapVersion("valkey-server")} (upgrade and compatibility tests) | \`${ENGINE_IMAGES.valkey}\` |
+| Redis | ${readBootstrapVersion("redis_minimum")} | 7.0 (all tests), ${readBootstrapVersion("redis-server")} (default suite, upgrade and compatibility tests) | \`${ENGINE_IMAGES.redis}\` |
+| Valkey | - | ${readBootstrapVersion("valkey-server")} (default suite, upgrade and compatibility tests) | \`${ENGINE_IMAGES.valkey}\` |
+
+The default suite is \`make test\`. It has run on Debian 12 in these combinations:
+
+| Server | Node.js | Docker Compose |
+| --- | --- | --- |
+| Redis 7.0.15 | 20 | 1.29 |
+| Redis 8.8.0 | 24 | 5.5 |
+| Valkey 9.1.0 | 24 | 5.5 |
 
 For security fixes, run at least the following patch release of your release line. \`vedette doctor\` reports an older
 upstream build as [VERSION_OUTDATED](findings.md#version_outdated). Distribution packages may contain backported fixes.
@@ -48,17 +56,17 @@ The Redis lines before 8.6 are confirmed only up to August 2026. Each list expir
 
 | Component | Minimum | Tested | Needed for |
 | --- | --- | --- | --- |
-| Node.js | ${packageJson.engines.node.replace(">=", "")} | 20 (all tests), 22 (unit tests and a smoke test) | Vedette itself. Containers use \`${NODEJS_IMAGE}\`. |
+| Node.js | ${packageJson.engines.node.replace(">=", "")} | 20 (all tests), 22 (unit tests and a smoke test), 24 (default suite) | Vedette itself. Containers use \`${NODEJS_IMAGE}\`. |
 | Docker Engine | ${MIN_DOCKER_VERSION} | 20.10 | The [Docker runtime](../guides/docker.md). |
-| Docker Compose | - | 1.29 | The Docker runtime. Vedette finds \`docker compose\` or \`docker-compose\`. |
+| Docker Compose | - | 1.29, 5.5 (default suite) | The Docker runtime. Vedette finds \`docker compose\` or \`docker-compose\`. |
 | Kubernetes | ${/\d+\.\d+/.exec(kubeVersion)?.[0]} | 1.34 | The [Kubernetes runtime](../guides/kubernetes.md), with kubectl. |
 | Helm | 3.14 | ${readBootstrapVersion("kubernetes-helm")} | The Kubernetes runtime. |
 
 ## Proxy and monitoring
 
-| Component | Minimum | Tested | Default image |
+| Component | Minimum | Tested | Default image (untested) |
 | --- | --- | --- | --- |
-| HAProxy | - | 2.6 | \`${AUX_SERVICE_IMAGES.proxy}\` |
+| HAProxy | - | 2.6, 3.2 (four proxy tests) | \`${AUX_SERVICE_IMAGES.proxy}\` |
 | redis_exporter | ${MIN_REDIS_EXPORTER_VERSION.join(".")} | 1.45 | \`${AUX_SERVICE_IMAGES.exporter}\` |
 | Prometheus | - | 2.42 | \`${AUX_SERVICE_IMAGES.prometheus}\` |
 | Alertmanager | - | 0.25 | \`${AUX_SERVICE_IMAGES.alertmanager}\` |
@@ -72,7 +80,7 @@ The Docker tests build their images from the installed programs, so they do not 
 | --- | --- |
 | Debian 12 on x86-64 | Tested. |
 | Debian 13 on x86-64 | One test follows the [hosts guide](../guides/hosts.md) with the distribution's Valkey 8.1. The other tests have not run. |
-| Linux on ARM64 | Not tested on real hardware. Under qemu-user, the archive starts the nodes, but cannot identify its supervisor, because the emulator reports a wrong process start time. The \`.deb\` and the image are not tested. |
+| Linux on ARM64 | Not tested on real hardware. Under qemu-user, Vedette starts a cluster of x86-64 servers with an ARM64 Node.js. The \`.deb\` and the image are not tested. |
 | Ubuntu, Fedora and macOS | Not tested. \`make up\` can install Redis with apt, dnf or Homebrew. Starting at boot requires systemd. |
 | Windows | Not supported. Vedette needs a POSIX shell and POSIX signals. |`;
 }
