@@ -8,7 +8,7 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 # request PATH: retries while Grafana starts and provisions the dashboards.
 request() {
   curl --fail --silent --show-error --retry 60 --retry-delay 2 --retry-all-errors \
-    ${password:+--user "admin:$password"} "http://127.0.0.1:3001/api/$1"
+    --config <(echo "${password:+user = admin:$password}") "http://127.0.0.1:3001/api/$1"
 }
 
 list_panels() { jq '[.. | .panels? // empty | .[].title]'; }
