@@ -238,7 +238,7 @@ describe("lost writes with the AOF enabled", () => {
     const node = requireNode(getCluster().topology, oldMaster);
     // Sentinel kills a script once the server answers BUSY.
     await getCluster().call(oldMaster, "CONFIG", "SET", "busy-reply-threshold", "60000");
-    // On later servers, TIME stands still during a script. They offer its CPU time instead.
+    // On Redis 8 and Valkey 9, TIME does not advance during a script, so the loop uses os.clock there.
     const slowScript = `
     local function now() local t = redis.call('TIME'); return t[1] + t[2] / 1e6 end
     if rawget(_G, 'os') then now = os.clock end

@@ -53,7 +53,7 @@ export function parseHistoryOrigins(text: string): Map<string, HistoryOrigin<str
   return origins;
 }
 
-/** Returns null for a gap or a damaged line. `id` is null for the line of a start. */
+/** Parses one line of the history file. Returns null for "0 gap" or a damaged line. A "start" line has no `id`. */
 function parseLine(line: string) {
   const [, start, replicaId, id, previousId = "", firstOffset] = LINE_PATTERN.exec(line) ?? [];
   if (start === undefined) return null;

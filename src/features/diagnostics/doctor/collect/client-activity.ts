@@ -58,8 +58,8 @@ const COUNTER_QUERIES: BatchCommand[] = [["INFO", "all"]];
 /**
  * Parses a node's `INFO` counters, and excludes denied `SLOWLOG GET` and `COMMAND INFO` commands from `errorstat_NOPERM`.
  *
- * redis_exporter sends both at every scrape and has no option to disable them. The first reveals keys and values.
- * If the second succeeded, the exporter would send `COMMANDLOG`, which an ACL rule cannot name on Redis.
+ * redis_exporter sends both at every scrape and has no option to disable them. `SLOWLOG GET` reveals keys and values.
+ * Allowing `COMMAND INFO` would make the exporter send Valkey's `COMMANDLOG`, and Redis rejects an ACL rule with that name.
  */
 export function parseRejectionCounters(info: string): Record<string, number> {
   const counters = parseInfoMetrics(info);
