@@ -3,7 +3,7 @@ import { afterEach, describe, expect, it } from "vitest";
 import { pollUntil } from "../../src/base/clock.ts";
 import type { ReconstructedFailover } from "../../src/features/history/failover-history.ts";
 import { runVedetteSync, spawnVedette } from "../support/cli.ts";
-import { LiveCluster, SHORT_DOWN_AFTER_YAML } from "../support/live-cluster.ts";
+import { LiveCluster } from "../support/live-cluster.ts";
 
 let cluster: LiveCluster;
 const running: ChildProcess[] = [];
@@ -44,7 +44,7 @@ async function killMaster(shouldRestart: boolean): Promise<{ from: string; to: s
 
 describe("vedette history", () => {
   it("lists each failover once, regardless of its initiator and of how many sources recorded it", async () => {
-    cluster = await LiveCluster.createAndStart(SHORT_DOWN_AFTER_YAML);
+    cluster = await LiveCluster.createAndStart();
 
     const unsupervised = await killMaster(true);
     const [first, ...none] = readFailovers();

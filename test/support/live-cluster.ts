@@ -47,7 +47,8 @@ const FAST_PERIODS_YAML = "periods: { info: 500ms, publish: 500ms, tilt: 5s }";
 
 /**
  * A short down-after, for tests in which Sentinel alone must detect a hung or dead master. Avoid it
- * elsewhere: on a busy host, Sentinel would mark healthy nodes as down.
+ * elsewhere: on a busy host, Sentinel would mark healthy nodes as down. With this setting, either Sentinel or
+ * the supervisor may start the failover after a crash (`MIN_TIME_TO_SDOWN_MS`).
  */
 export const SHORT_DOWN_AFTER_YAML = `sentinel: { port: SENTINELS, downAfter: 1500ms, failoverTimeout: 5s, ${FAST_PERIODS_YAML} }\n`;
 
