@@ -21,12 +21,13 @@ const CLIENTS = [
 
 /** Starts an updater for pods on which redis-0 has the master label, although the Sentinels report redis-1. */
 async function setUp(formerMasterRole = "slave") {
-  const { host, port } = cluster.getAddress("redis-1");
+  const sentinels = { master: "redis-1" };
   const commands: string[] = [];
   const server = await FakeRedis.start((command, args) => {
     commands.push([command, ...args].join(" "));
     if (command === "ROLE") return [formerMasterRole];
     if (command === "CLIENT") return args[0] === "LIST" ? CLIENTS : 1;
+    const { host, port } = cluster.getAddress(sentinels.master);
     if (args[0] === "GET-MASTER-ADDR-BY-NAME") return [host, String(port)];
     return ["name", "cache", "ip", host, "port", String(port), "flags", "master", "config-epoch", "1"];
   });
@@ -52,7 +53,7 @@ async function setUp(formerMasterRole = "slave") {
     return server.stop();
   });
   const listCommands = (prefix: string) => commands.filter((command) => command.startsWith(prefix));
-  return { updater, labels, setRoleLabel, listCommands };
+  return { updater, sentinels, labels, setRoleLabel, listCommands };
 }
 
 it("removes the old master's label before it labels the announced master", async () => {
@@ -69,6 +70,24 @@ it("does not label the new master while another pod has the label", async () => 
   setRoleLabel.mockResolvedValue(); // as if another updater had restored the label
   await updater.onSentinelEvent(SWITCH_MASTER);
   expect(setRoleLabel.mock.calls).toEqual([["redis-0", null]]);
+});
+
+it("does not label a master that was replaced during a slow request to the Kubernetes API", async () => {
+  const { updater, sentinels, labels, setRoleLabel } = await setUp();
+  const updateLabels = vi.spyOn(updater as unknown as { updateLabels(): Promise<void> }, "updateLabels");
+  let secondEvent = Promise.resolve();
+  setRoleLabel.mockImplementationOnce(async (node, role) => {
+    sentinels.master = "redis-0";
+    secondEvent = updater.onSentinelEvent(SWITCH_MASTER);
+    await vi.waitUntil(() => updateLabels.mock.calls.length === 2, 10_000);
+    labels.set(node, role);
+  });
+  await updater.onSentinelEvent(SWITCH_MASTER);
+  await secondEvent;
+  expect(setRoleLabel.mock.calls).toEqual([
+    ["redis-0", null],
+    ["redis-0", "master"],
+  ]);
 });
 
 it("ignores a snapshot from before the announcement, and applies a later one", async () => {

@@ -44,6 +44,8 @@ export class RoleLabelUpdater {
   private updateQueue: Promise<unknown> = Promise.resolve();
   /** When the Sentinels last announced a new master (monotonic ms). */
   private announcedAt = -Infinity;
+  /** The result of the most recent query that found a majority, and when that query began (monotonic ms). */
+  private latestDecision: { master: NodeId; queriedAt: number } | null = null;
 
   constructor(
     private readonly ctx: ObservingContext,
@@ -74,10 +76,16 @@ export class RoleLabelUpdater {
     if (channel !== "+switch-master" && channel !== "+promoted-slave") return;
     const { ctx } = this;
     try {
+      const queriedAt = ctx.clock.monotonic();
       const decision = await queryMajorityDecision(ctx.topology, createObserveOptions(ctx));
-      if (decision === null) return;
+      if (decision === null || queriedAt < (this.latestDecision?.queriedAt ?? -Infinity)) return;
+      this.latestDecision = { master: decision.master, queriedAt };
       this.announcedAt = ctx.clock.monotonic();
-      await this.updateLabels((current) => moveMasterLabel(decision.master, current), { fresh: true });
+      // The master can change again while this update waits for the Kubernetes API.
+      await this.updateLabels(
+        (current) => moveMasterLabel((this.latestDecision ?? decision).master, current),
+        { fresh: true },
+      );
     } catch (error) {
       ctx.report(`could not move the master label: ${describeError(error)}`, { level: "warn", err: error });
     }
