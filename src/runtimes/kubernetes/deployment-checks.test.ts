@@ -2,10 +2,23 @@ import type { StatefulSet } from "kubernetes-types/apps/v1.d.ts";
 import { expect, it } from "vitest";
 import { parseTopology } from "../../config/load-topology.ts";
 import type { KubernetesObject } from "../../render/kubernetes/object-helpers.ts";
-import { findRollingUpdateBlocker, findStorageChange, keepDeployedStorage } from "./deployment-checks.ts";
+import {
+  findRollingUpdateBlocker,
+  findStorageChange,
+  keepDeployedStorage,
+  parseDeployedConfig,
+} from "./deployment-checks.ts";
 
 const parseYamlTopology = (yaml: string) =>
   parseTopology(`name: cache\n${yaml}`, "/srv/vedette.yaml", "vedette.yaml", "kubernetes").topology;
+
+it("refuses a deployed configuration that it cannot parse, instead of skipping the comparison", () => {
+  const topology = parseYamlTopology("");
+  expect(parseDeployedConfig(topology, "engine: valkey").engine).toBe("valkey");
+  expect(() => parseDeployedConfig(topology, "docker: { engine: valkey }")).toThrow(
+    "this version of Vedette rejects",
+  );
+});
 
 it.each([
   ["redis: { replicas: 4, config: { maxmemory: 1gb } }", undefined, undefined],

@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
 import type { StatefulSet, StatefulSetList } from "kubernetes-types/apps/v1.d.ts";
-import { tryOrNull, createRefusalError, VedetteError } from "../../base/errors.ts";
+import { createRefusalError, VedetteError } from "../../base/errors.ts";
 import { formatAdvice } from "../../base/program-name.ts";
 import { advise, setting, shell, vedette, type Advice } from "../../base/remedy.ts";
 import { formatLabelSelector, type KubernetesObject } from "../../render/kubernetes/object-helpers.ts";
@@ -61,7 +61,7 @@ export function readDeployedConfig(kubectl: Kubectl, name: string): Promise<stri
 /** Lists the memory settings that differ from the deployed configuration. Empty if none is deployed. */
 export async function listUndeployedMemoryChanges(topology: Topology): Promise<MemoryChange[]> {
   const text = await readDeployedConfig(new Kubectl(topology.kubernetes), topology.name);
-  return text === "" ? [] : listMemoryChanges(tryParseDeployedConfig(text), topology);
+  return text === "" ? [] : listMemoryChanges(parseDeployedConfig(topology, text), topology);
 }
 
 /**
@@ -76,8 +76,8 @@ export async function assertRollingUpdatePossible(
 ): Promise<void> {
   const [kubectl, action] = [new Kubectl(topology.kubernetes), `deploying cluster ${topology.name}`];
   const text = await readDeployedConfig(kubectl, topology.name);
-  const deployed = text === "" ? null : tryParseDeployedConfig(text);
-  if (deployed === null) return;
+  if (text === "") return;
+  const deployed = parseDeployedConfig(topology, text);
   // Pods outlive a StatefulSet that was deleted to change its storage settings.
   const getFirstPodArgs = [
     "get",
@@ -95,12 +95,24 @@ export async function assertRollingUpdatePossible(
 }
 
 /**
- * Parses the deployed configuration, or returns null if it is invalid. A file from another Vedette version
- * that this one rejects must not block a valid one.
+ * Parses the deployed configuration.
+ * @throws {VedetteError} if it is invalid for this version of Vedette, because a change could then not be checked
  */
-function tryParseDeployedConfig(text: string): Topology | null {
-  const file = `${POD_STATE_DIR}/${TOPOLOGY_FILE}`;
-  return tryOrNull(() => parseTopology(text, file, TOPOLOGY_FILE, "kubernetes").topology);
+export function parseDeployedConfig({ name }: Topology, text: string): Topology {
+  try {
+    // The cluster must not choose which files of this workstation are read.
+    return parseTopology(text, `${POD_STATE_DIR}/${TOPOLOGY_FILE}`, TOPOLOGY_FILE, "kubernetes", () => "")
+      .topology;
+  } catch (cause) {
+    throw new VedetteError(
+      `comparing cluster ${name} with its deployed configuration, which this version of Vedette rejects`,
+      {
+        cause,
+        code: "REFUSED",
+        next: advise`correct only those keys with ${shell`kubectl edit configmap ${getKubernetesObjectName(name, "topology")}`} in the cluster's namespace, then repeat the command`,
+      },
+    );
+  }
 }
 
 /**
