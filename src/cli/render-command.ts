@@ -1,4 +1,5 @@
 import { basename, join, relative, resolve } from "node:path";
+import { keepRecordedImage } from "../terminal/open-runtime.ts";
 import { compareRenderedFilesToDisk, writeChangedRenderedFiles } from "../engine/write-files.ts";
 import { renderLocalRuntimeConfigFiles } from "../render/local-config-files.ts";
 import type { RenderedFile } from "../render/monitoring/monitoring-files.ts";
@@ -25,7 +26,7 @@ import { loadTopologyFromOptions } from "../terminal/select-topology.ts";
  * manifests.
  */
 export async function runRenderCommand(invocation: Invocation): Promise<number> {
-  const { topology } = loadTopologyFromOptions(invocation.options);
+  const { topology } = keepRecordedImage(loadTopologyFromOptions(invocation.options));
   await RENDERERS[topology.runtime](topology, invocation);
   return 0;
 }

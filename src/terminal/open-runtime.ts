@@ -62,21 +62,30 @@ export function loadTopologyWithRuntime(
   if (isOnWorkstation(topology)) return resolved;
   const paths = getStatePaths(topology);
   assertStateFormatSupported(topology, paths);
-  const { runtime: startedWith, defaultImage } = readStateDirMarker(paths) ?? {};
-  const keepImage = (loaded: ResolvedTopology) => ({
-    ...loaded,
-    topology: withRecordedDefaultImage(loaded.topology, defaultImage),
-  });
+  const startedWith = readStateDirMarker(paths)?.runtime;
   // If commands run in the cluster, the state directory is there and not on this host.
   if (!RUNTIME_TRAITS[topology.runtime].runsCommandsInCluster || startedWith !== undefined)
     assertStateDirNotHijackable(topology);
-  if (startedWith === undefined || startedWith === topology.runtime) return keepImage(resolved);
+  if (startedWith === undefined || startedWith === topology.runtime) return keepRecordedImage(resolved);
   if (requested !== undefined) throw createRuntimeMismatchError(topology, startedWith);
   if (resolved.origins.get("runtime")?.from === "file")
     warn(
       `vedette.yaml specifies runtime ${topology.runtime}, but the cluster was started with ${startedWith}; using ${startedWith} until you run ${formatAdvice(vedette`clean`)}`,
     );
-  return keepImage(loadTopology(file, process.cwd(), parseRuntimeKind(startedWith)));
+  return keepRecordedImage(loadTopology(file, process.cwd(), parseRuntimeKind(startedWith)));
+}
+
+/**
+ * Applies the default image that the state directory records; see `withRecordedDefaultImage`.
+ * @throws if it records one, and another user could have written it
+ */
+export function keepRecordedImage(resolved: ResolvedTopology): ResolvedTopology {
+  const { topology } = resolved;
+  if (isOnWorkstation(topology)) return resolved;
+  const marker = readStateDirMarker(getStatePaths(topology));
+  if (marker?.defaultImage === undefined || marker.runtime !== topology.runtime) return resolved;
+  assertStateDirNotHijackable(topology);
+  return { ...resolved, topology: withRecordedDefaultImage(topology, marker.defaultImage) };
 }
 
 /**

@@ -158,6 +158,9 @@ describe.skipIf(dockerSkipReason !== null)(`with a Docker engine (${dockerSkipRe
       { ...topology, images: { ...topology.images, redis: "redis:7.0.0" } },
       getStatePaths(topology),
     );
+    expect(runVedetteSync(dir, "config", "show").out).toContain("redis:7.0.0");
+    expect(runVedetteSync(dir, "render", "--out", "rendered")).toMatchObject({ code: 0 });
+    expect(readFileSync(join(dir, "rendered/docker-compose.yml"), "utf8")).toContain("redis:7.0.0");
     await docker("container", "prune", "--force");
     expect(runVedetteSync(dir, "up", "--no-supervisor").err).toContain("creating containers");
     expect(new Set((await docker("ps", "--format", "{{.Image}}")).split("\n"))).toEqual(

@@ -1,3 +1,4 @@
+import { keepRecordedImage } from "../../terminal/open-runtime.ts";
 import { listEffectiveSettings } from "../../config/effective-config.ts";
 import type { Invocation } from "../../terminal/command.ts";
 import { printJson } from "../../terminal/io.ts";
@@ -6,7 +7,7 @@ import { loadTopologyFromOptions } from "../../terminal/select-topology.ts";
 
 /** Implements `vedette config show`: prints the value and origin of every configuration key. */
 export async function runConfigShowCommand({ io, options }: Invocation): Promise<number> {
-  const resolved = loadTopologyFromOptions(options);
+  const resolved = keepRecordedImage(loadTopologyFromOptions(options));
   const { topology } = resolved;
   const rows = listEffectiveSettings(resolved);
   const cells = rows.map(({ key, value, origin }) => [key, value, origin]);
