@@ -36,5 +36,6 @@ it("takes over running hosts from the previous build without restarting a server
 
   // The new start script must accept the records that the old one has left.
   const restart = await measureWritesOnHosts(cluster, () => cluster.vedette("restart", "--yes"));
+  await annotate(`longest write gap of a restart, which includes a switchover: ${restart.longestGapMs} ms`);
   expect(restart.lost).toEqual([]);
 });
