@@ -58,11 +58,11 @@ export async function triggerScheduledBackup(
     throw new VedetteError(`${action}: the supervisor has not loaded the schedule yet`, {
       next: advise`run ${START_PROCESSES}`,
     });
-  const requestedAt = before.running ? before.at : clock.now();
   if (!before.running) await runtime.store.write(record, { ...before, lastDueAt: 0, attempts: 0 });
   const readStartedRun = async () => {
     const current = await runtime.store.read(record);
-    return current !== null && current.at >= requestedAt ? current : null;
+    // A run has the time of the supervisor's last observation, which can precede this request.
+    return current !== null && (before.running || current.at !== before.at) ? current : null;
   };
   const options = { intervalMs: POLL_INTERVAL_MS, clock, signal };
   if ((await pollUntil(readStartedRun, { ...options, timeoutMs: START_TIMEOUT_MS + jitterMs })) === null) {
