@@ -35,6 +35,9 @@ const tags = [
   { name: "extended", description: "Slow; runs only with ALL=1.", skip: process.env["TEST_ALL"] !== "1" },
 ];
 
+/** A stall on a busy host can exceed the default `expect.poll` timeout of 1 s. */
+const expect = { poll: { timeout: 10_000 } };
+
 /**
  * Options for tests that run real processes on a busy host. A test is retried once after a wait timeout.
  * Four workers keep two cores busy; more only delay the servers until commands time out. Every wait is on a
@@ -42,6 +45,7 @@ const tags = [
  */
 const processTestOptions = {
   tags,
+  expect,
   isolate: false,
   execArgv,
   maxWorkers: 4,
@@ -93,6 +97,7 @@ export default defineConfig({
         test: {
           name: "unit",
           tags,
+          expect,
           include: UNIT_TESTS,
           isolate: false,
           maxWorkers: 2,

@@ -18,6 +18,7 @@ import { join, resolve } from "node:path";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { systemClock, pollUntil } from "../src/base/clock.ts";
 import { getBootId, getProcessIdentity } from "../src/state/process-identity.ts";
+import { removeTree } from "../src/state/state-files.ts";
 import { getStatePaths, type StatePaths } from "../src/state/state-paths.ts";
 import { renderStartEnv } from "../src/runtimes/local/start-files.ts";
 import { canSentinelsReplaceMaster } from "../src/cluster/failover-readiness.ts";
@@ -127,7 +128,8 @@ afterEach(async () => {
       // The process has already exited.
     }
   }
-  rmSync(resolve(dir, ".."), { recursive: true, force: true });
+  // `timeout` runs a stub in its own process group, so that stub may still create files.
+  await removeTree(resolve(dir, ".."));
 });
 
 /** Returns the environment for a socket table in which this user owns the ports of all Sentinels. */
@@ -1719,13 +1721,14 @@ describe("in a container", () => {
 
   it("stays fenced during a restart hold that was placed after the start", async () => {
     setSentinelViews(SELF, SELF, SELF);
-    setInfoReply("redis-master", ["loading:0", "role:master"]);
     writeFileSync(paths.hold("redis-master"), "0 none\n");
     await startNode("redis-master");
     writeFileSync(
       paths.hold("redis-master"),
       `${Math.floor(Date.now() / 1000) + 60} a failover was requested\n`,
     );
+    // The confirmation period begins only once the server replies.
+    setInfoReply("redis-master", ["loading:0", "role:master"]);
     await systemClock.sleep(2_000); // allow-sleep: verifies that no command is sent in this window
     expect(readSentCommands()).toBe("");
     rmSync(paths.hold("redis-master"));
@@ -1806,11 +1809,12 @@ describe("after the server has started", () => {
 
   it("stays fenced longer while a Sentinel is unreachable, because it may be running a failover", async () => {
     setSentinelViews(SELF, SELF, SELF);
-    setInfoReply("redis-master", ["loading:0", "role:master"]);
     await startNode("redis-master");
     const [, , last] = topology.sentinel.nodes;
     writeFileSync(join(stubDataDir, `silent-${last?.port}`), "");
     const startedAt = performance.now();
+    // The confirmation period begins only once the server replies.
+    setInfoReply("redis-master", ["loading:0", "role:master"]);
     await pollUntil(async () => readSentCommands().includes("min-replicas-to-write"), { timeoutMs: 20_000 });
     expect(performance.now() - startedAt).toBeGreaterThan(4_500);
   });

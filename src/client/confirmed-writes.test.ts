@@ -134,8 +134,9 @@ describe("confirmedWrites", () => {
     const write = confirmedWrites(new FakeClient(new Error("Connection is closed.")), { replicas: 3 });
     let timerTicks = 0;
     const timer = setInterval(() => timerTicks++, 0);
-    const end = performance.now() + 50;
-    while (performance.now() < end) await write((commands) => commands.call("SET", "k", 1));
+    const end = performance.now() + 5_000;
+    const isWaiting = () => timerTicks === 0 && performance.now() < end;
+    while (isWaiting()) await write((commands) => commands.call("SET", "k", 1));
     clearInterval(timer);
     expect(timerTicks).toBeGreaterThan(0);
   });

@@ -88,7 +88,7 @@ async function loadBackupKeyspace(file: string): Promise<Record<string, unknown>
   );
   const exited = new Promise((resolve) => server.once("exit", resolve));
   try {
-    const tryConnect = () => connect({ host: "127.0.0.1", port, timeoutMs: 500 }).catch(() => null);
+    const tryConnect = () => connect({ host: "127.0.0.1", port, timeoutMs: 5_000 }).catch(() => null);
     const redis = await pollUntil(tryConnect, { timeoutMs: 10_000 });
     if (redis === null) throw new Error("the scratch server did not start");
     return await readKeyspace(redis).finally(() => redis.close());
@@ -100,10 +100,10 @@ async function loadBackupKeyspace(file: string): Promise<Record<string, unknown>
 }
 
 async function withMaster<T>(use: (redis: RedisConnection) => Promise<T>): Promise<T> {
-  const { master } = await cluster.observe();
+  const { master } = await cluster.waitFor("a master is reported", (now) => now.master !== null);
   if (master === null) throw new Error("no master");
   const { host, port } = master;
-  const redis = await connect({ host, port, ...cluster.ctx.access, timeoutMs: 2_000 });
+  const redis = await connect({ host, port, ...cluster.ctx.access, timeoutMs: 15_000 });
   return use(redis).finally(() => redis.close());
 }
 
@@ -140,7 +140,7 @@ describe("creating a backup", () => {
       await redis.call("XADD", "stream", "*", "k", "v");
       await redis.call("SELECT", 3);
       await redis.call("SET", "elsewhere", "value");
-      await redis.call("WAIT", 2, 2_000);
+      await redis.call("WAIT", 2, 10_000);
     });
     const snapshot = await cluster.observe();
     const manifest = await takeBackup(cluster.ctx, neverAborted);
@@ -494,7 +494,7 @@ describe("verifying a backup against its source", () => {
       await redis.call("SET", "going", "soon", "PXAT", Date.now() + 3_600_000);
       await redis.call("SADD", "set", ...Array.from({ length: 300 }, (_, i) => `member ${i}`));
       await redis.call("HSET", "hash", "field", "value");
-      await redis.call("WAIT", 2, 2_000);
+      await redis.call("WAIT", 2, 10_000);
     });
   });
 

@@ -29,6 +29,13 @@ describe("when another directory's cluster runs at the same addresses", () => {
   });
   afterAll(() => rmSync(otherDir, { recursive: true, force: true }));
 
+  /** A server that replies late has no run ID or settings in the snapshot. */
+  const observeAllServers = () =>
+    cluster.waitFor(
+      "every server replies",
+      ({ nodes, sentinels }) => nodes.every(({ state }) => state === "up") && sentinels.every(({ up }) => up),
+    );
+
   it.each(
     [
       ["up"],
@@ -54,11 +61,11 @@ describe("when another directory's cluster runs at the same addresses", () => {
       ["connect-master"],
     ].map((args) => ({ args, line: args.join(" ") })),
   )("refuses $line and names the directory that owns the cluster", async ({ args }) => {
-    const before = await cluster.observe();
+    const before = await observeAllServers();
     const refused = await runVedetteInProcess(otherDir, ...args);
     expect(refused.err + refused.out).toContain(`of cluster ${cluster.topology.name} in ${cluster.dir}`);
     expect(refused.code).toBe(1);
-    const after = await cluster.observe();
+    const after = await observeAllServers();
     expect(after.master).toEqual(before.master);
     expect([...after.nodes, ...after.sentinels].map(({ runId, pid }) => [runId, pid])).toEqual(
       [...before.nodes, ...before.sentinels].map(({ runId, pid }) => [runId, pid]),

@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { systemClock, pollUntil } from "../../src/base/clock.ts";
+import { systemClock, pollLastValue, pollUntil } from "../../src/base/clock.ts";
 import { evaluateFindings } from "../../src/cluster/evaluate-findings.ts";
 import { collectSnapshot } from "../../src/cluster/collect-snapshot.ts";
 import type { ProcessAndStoredState, Snapshot } from "../../src/cluster/snapshot.ts";
@@ -164,11 +164,16 @@ describe("snapshot of a master, a replica and three Sentinels", () => {
   });
 
   it("reports the state of a healthy cluster without warnings", async () => {
-    const connection = await connect({ host: HOST, port: PORTS["redis-master"], timeoutMs: 1000 });
+    const connection = await connect({ host: HOST, port: PORTS["redis-master"], timeoutMs: 5000 });
     await connection.call("SET", "a", "1");
     await connection.call("WAIT", 1, 1000);
     connection.close();
-    const snapshot = await takeSnapshot(topology);
+    // The Sentinels' hello messages are replicated too, so a single snapshot can show lag.
+    const snapshot = await pollLastValue(
+      () => takeSnapshot(topology),
+      (each) => getNodeStatus(each, "redis-slave-1").lagBytes === 0,
+      { timeoutMs: 20_000, intervalMs: 100 },
+    );
     expect(listProblems(topology, snapshot)).toEqual([]);
     expect(snapshot.master).toEqual({ host: HOST, port: PORTS["redis-master"], node: "redis-master" });
     expect(snapshot).toMatchObject({ epoch: 0, quorum: { ok: true, needed: 2, reachable: 3 } });
@@ -202,8 +207,8 @@ describe("snapshot of a master, a replica and three Sentinels", () => {
   });
 
   it("reports a fenced master and a replica with priority 0", async () => {
-    const master = await connect({ host: HOST, port: PORTS["redis-master"], timeoutMs: 1000 });
-    const replica = await connect({ host: HOST, port: PORTS["redis-slave-1"], timeoutMs: 1000 });
+    const master = await connect({ host: HOST, port: PORTS["redis-master"], timeoutMs: 5000 });
+    const replica = await connect({ host: HOST, port: PORTS["redis-slave-1"], timeoutMs: 5000 });
     await master.call("CONFIG", "SET", "min-replicas-to-write", 1000);
     await replica.call("CONFIG", "SET", "replica-priority", 0);
     const snapshot = await takeSnapshot(topology);

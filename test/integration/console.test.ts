@@ -36,7 +36,9 @@ function subscribe(...paths: string[]) {
 it("runs with the cluster, streams a failover, and serves health checks as HTTP status codes", async () => {
   await getCluster().waitForConvergence();
   const oldMaster = await getCluster().getMaster();
-  expect(await (await fetch(getConsoleUrl())).text()).toMatch(/data-writes="ok".*class="reason">master /s);
+  await expect
+    .poll(async () => (await fetch(getConsoleUrl())).text(), { timeout: 20_000 })
+    .toMatch(/data-writes="ok".*class="reason">master /s);
   expect((await runVedetteInProcess(getCluster().dir, "status")).out).toContain(`console ${getConsoleUrl()}`);
   expect(await fetchStatusCode(`/primary/${oldMaster}`)).toBe(200);
   expect(await fetchStatusCode(`/replica/${oldMaster}`)).toBe(503);
@@ -103,16 +105,8 @@ it("shows the history, client errors, backup status and node metrics", async () 
   expect(await waitForPage("/events", /rejoined as a replica/)).toBe(true);
   expect(await waitForPage("/metrics", /Command latency<\/figcaption>\s*<metric-chart/)).toBe(true);
   expect(await waitForPage("/nodes/redis-sentinel-1", /\+switch-master/)).toBe(true);
-  await getCluster().call(
-    await getCluster().getMaster(),
-    "MSET",
-    "cart:1",
-    "a",
-    "cart:2",
-    "b",
-    "cart:3",
-    "c",
-  );
+  // The page samples a replica and caches the result for a minute.
+  for (const key of ["cart:1", "cart:2", "cart:3"]) await getCluster().writeReplicated(key, "a");
   expect(await waitForPage("/memory", /cart:\*/)).toBe(true);
   expect(await waitForPage("/report", /\d % available/, /class="masthead"/)).toBe(true);
   expect(await fetchStatusCode("/report?month=2026-13")).toBe(400);

@@ -17,6 +17,10 @@ const getCluster = useSharedCluster(() =>
 
 it("reports repeated endless scripts as an overload, and leaves the application's permissions unchanged", async () => {
   const cluster = getCluster();
+  // The supervisor counts only the scripts that are killed after its first observation.
+  await cluster.waitFor("the supervisor has observed the cluster", ({ availabilityHeartbeat }) =>
+    Boolean(availabilityHeartbeat),
+  );
   await cluster.waitForConvergence();
   const { nodes } = cluster.topology.redis;
   const evalAsApplication = async (node: RedisNode, script: string) => {

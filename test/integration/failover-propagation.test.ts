@@ -5,6 +5,7 @@ import type { ReceivedSentinelEvent } from "../../src/features/history/sentinel-
 import { LiveCluster } from "../support/live-cluster.ts";
 import { watchSentinels } from "../support/watch-sentinels.ts";
 import { itExtended } from "../support/extended-tests.ts";
+import { waitForSupervisorObservation } from "../support/supervisor-observation.ts";
 
 let cluster: LiveCluster;
 afterEach(() => cluster.destroy());
@@ -65,6 +66,27 @@ function findFirstPromotionEvent(events: ReceivedSentinelEvent[]): string | unde
 }
 
 /**
+ * Causes failovers until the supervisor propagates one. It has 100 to 250 ms before the leader polls the
+ * promoted node, and yields if it is late, so this allows four attempts.
+ * @param mustBeFirst whether another Sentinel must also learn of the promotion before the leader does
+ * @returns true if one did, which never happens without propagation
+ */
+async function expectPropagatedFailover(mustBeFirst: boolean): Promise<boolean> {
+  for (let attempt = 0; attempt < 4; attempt++) {
+    await waitForSupervisorObservation(cluster);
+    expect(await pollUntil(isSupervisorSubscribed, { timeoutMs: 20_000 })).toBe(true);
+    const from = await cluster.getMaster();
+    const earlierCount = listFailovers().length;
+    const isFirst = findFirstPromotionEvent(await hangMaster()) === "+config-update-from";
+    await expect.poll(listFailovers, { timeout: 20_000 }).toHaveLength(earlierCount + 1);
+    const failover = listFailovers().at(-1);
+    expect(failover).toMatchObject({ from, by: "supervisor" });
+    if (failover?.cause?.includes("propagated") && (isFirst || !mustBeFirst)) return isFirst;
+  }
+  throw new Error(`the supervisor propagated no failover in time\n${cluster.collectLogs()}`);
+}
+
+/**
  * Returns true if the supervisor is subscribed to every Sentinel. While no test is listening, it is the only
  * client with a pattern subscription.
  */
@@ -78,10 +100,7 @@ async function isSupervisorSubscribed(): Promise<boolean> {
 describe("automatic Sentinel failover", () => {
   it("propagates the decision as soon as the replica is promoted, even after all Sentinels were restarted", async () => {
     cluster = await LiveCluster.createAndStart(LONG_FAILOVER_TIMEOUT_YAML, { supervisor: true });
-    const firstEvents = [findFirstPromotionEvent(await hangMaster())];
-    expect(listFailovers()).toHaveLength(1);
-    expect(listFailovers()[0]).toMatchObject({ from: "redis-master", by: "supervisor" });
-    expect(listFailovers()[0]?.cause).toContain("propagated");
+    const wasFirst = await expectPropagatedFailover(false);
 
     // All three Sentinels restart without subscribers, so the supervisor must subscribe again.
     const oldRunIds = (await cluster.observe()).sentinels.map((sentinel) => sentinel.runId);
@@ -91,14 +110,8 @@ describe("automatic Sentinel failover", () => {
       sentinels.every((sentinel) => sentinel.up && !oldRunIds.includes(sentinel.runId)),
     );
     await cluster.speedUpSentinels();
-    await cluster.waitForConvergence();
-    expect(await pollUntil(isSupervisorSubscribed, { timeoutMs: 20_000 })).toBe(true);
-    firstEvents.push(findFirstPromotionEvent(await hangMaster()));
-    expect(listFailovers()).toHaveLength(2);
-    expect(listFailovers().every(({ cause }) => cause?.includes("propagated"))).toBe(true);
-    // The supervisor has 100 to 250 ms before the leader polls the promoted node. Without propagation,
-    // `+config-update-from` is never the first event.
-    expect(firstEvents).toContain("+config-update-from");
+    await expectPropagatedFailover(!wasFirst);
+    expect(listFailovers()).toHaveLength(await cluster.countMasterChanges());
   });
 
   itExtended("completes the failover without propagation when `failover.propagate` is off", async () => {

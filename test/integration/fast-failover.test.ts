@@ -15,6 +15,7 @@ import { WriteProber } from "../support/write-prober.ts";
 import { useSharedCluster } from "../support/shared-cluster.ts";
 import { TrackingWriter } from "../support/tracking-writer.ts";
 import { itExtended } from "../support/extended-tests.ts";
+import { waitForSupervisorObservation } from "../support/supervisor-observation.ts";
 
 let cluster: LiveCluster;
 
@@ -42,6 +43,7 @@ describe("fast failover when the master exits", () => {
   });
 
   it("fails over through Sentinel long before down-after, without a second master or lost writes", async () => {
+    await waitForSupervisorObservation(cluster);
     const master = await cluster.getMaster();
     const [moves, earlierFailoverCount] = [await cluster.countMasterChanges(), readFailovers().length];
     const before = await cluster.waitForConvergence();
@@ -125,7 +127,7 @@ describe("fast failover on a dedicated cluster", () => {
     cluster = await LiveCluster.createAndStart(`${THREE_REPLICAS_YAML}${LONG_DOWN_AFTER_YAML}`, {
       supervisor: true,
     });
-    await cluster.waitForConvergence();
+    await waitForSupervisorObservation(cluster);
     const writer = new TrackingWriter(cluster).start();
     await writer.waitForWrite();
     const prober = new WriteProber(cluster).start();
@@ -153,6 +155,7 @@ describe("fast failover on a dedicated cluster", () => {
       "redis: { port: BASE }\nsentinel: { port: SENTINELS, downAfter: 10s, failoverTimeout: 10s }",
     );
     await cluster.up({ supervisor: true });
+    await waitForSupervisorObservation(cluster);
     const { nodes } = await cluster.waitForConvergence();
     const replicas = nodes
       .filter((node) => node.role === "replica")

@@ -54,7 +54,9 @@ async function occupyPort(port: number): Promise<Server> {
 const runUp = () => runCommand("up", "--no-supervisor");
 
 it("reports only informational findings for a healthy cluster", async () => {
-  const advice = (await harness.listFindings()).filter(({ code }) => code !== "SUPERVISOR_DOWN");
+  // On a busy host, any command can be slow.
+  const ignoredCodes = ["SUPERVISOR_DOWN", "SLOW_COMMANDS"];
+  const advice = (await harness.listFindings()).filter(({ code }) => !ignoredCodes.includes(code));
   expect(advice.map(({ code, severity }) => `${severity} ${code}`)).toEqual(
     ["ONE_HOST", "EVICTION_ENABLED", "NO_BACKUP", "NO_WRITE_FENCE"].map((code) => `info ${code}`),
   );
@@ -205,6 +207,11 @@ describe("master findings", () => {
   it("reports STALE_MASTER when the roles are swapped manually", async () => {
     const [{ port }, other] = cluster.topology.redis.nodes;
     expect(await cluster.getMaster()).toBe("redis-master");
+    const setPublishPeriod = async (ms: number) => {
+      for (const id of cluster.listSentinelIds())
+        await cluster.call(id, "SENTINEL", "DEBUG", "publish-period", String(ms));
+    };
+    await setPublishPeriod(60_000); // the Sentinels correct a node's role after four publish periods
     await cluster.call(other?.id ?? "", "REPLICAOF", "NO", "ONE");
     await cluster.call("redis-master", "REPLICAOF", "127.0.0.1", String(other?.port));
     const finding = await harness.waitForFinding(`STALE_MASTER ${other?.id}`);
@@ -215,6 +222,7 @@ describe("master findings", () => {
       err: expect.stringContaining("has the master role, although no majority"),
     });
     await runCommand("restart", other?.id ?? "");
+    await setPublishPeriod(cluster.topology.sentinel.periods.publish);
     await cluster.waitFor(
       "the node replicates from the master again",
       ({ nodes }) => nodes[1]?.replicaOf?.port === port,

@@ -4,6 +4,7 @@ import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import type { Finding } from "../../src/cluster/finding.ts";
 import { pollUntil } from "../../src/base/clock.ts";
 import { connect } from "../../src/redis/connection.ts";
+import { readText } from "../../src/state/state-files.ts";
 import { getExporterId, requireAuxService, getAuxServiceUrl } from "../../src/config/aux-services.ts";
 import { requireNode } from "../../src/engine/context.ts";
 import { listAllNodes, getConnectTarget } from "../../src/config/topology.ts";
@@ -145,7 +146,8 @@ describe("generated password", () => {
       expect(out + err, args.join(" ")).not.toContain(secret);
     }
     for (const file of listFilesRecursively(cluster.dir)) {
-      if (!readFileSync(file).includes(secret)) continue;
+      // The supervisor may have renamed a temporary file since it was listed.
+      if (!readText(file)?.includes(secret)) continue;
       expect(statSync(file).mode & 0o077, file).toBe(0);
       expect(file).not.toMatch(/\.log$|history|\/plans\/|\/backups\//);
     }

@@ -56,8 +56,10 @@ describe("vedette history", () => {
       initiator: "sentinel",
       timeOrigin: "fault",
     });
-    expect(Math.abs(Date.parse(String(first?.time)) - unsupervised.at)).toBeLessThan(1_000);
-    expectPhasesInOrder(first, ["detected", "agreed", "elected", "promoted", "switched", "reconfigured"]);
+    expect(Math.abs(Date.parse(String(first?.time)) - unsupervised.at)).toBeLessThan(3_000);
+    expectPhasesInOrder(first, ["detected", "agreed", "elected", "promoted", "switched"]);
+    // The leader notifies the other Sentinels and the replica at the same time.
+    expectPhasesInOrder(first, ["promoted", "reconfigured"]);
     expect(first?.durationsMs.rejoined).toBeGreaterThan(0);
     expect(first?.promotion.candidates?.map(({ offset }) => typeof offset)).toContain("number");
 

@@ -59,7 +59,7 @@ describe("startCluster", () => {
       const before = await cluster.master();
       expect(before.node).toBe("redis-master");
       await client.set("kept", "yes");
-      expect(await client.wait(2, 2000)).toBe(2);
+      expect(await client.wait(2, 20_000)).toBe(2);
 
       await cluster.killNode(before.node);
       const after = await cluster.failedOver(before.node);

@@ -20,6 +20,7 @@ import { createMemoryStore } from "../support/memory-store.ts";
 import { useSharedCluster } from "../support/shared-cluster.ts";
 import { runTasks } from "../support/supervisor-tasks.ts";
 import { itExtended } from "../support/extended-tests.ts";
+import { waitForSupervisorObservation } from "../support/supervisor-observation.ts";
 
 let getCluster: () => LiveCluster;
 
@@ -28,14 +29,19 @@ function useLostWritesCluster(settings = ""): void {
   const getSharedCluster = useSharedCluster(() =>
     LiveCluster.createAndStart(SHORT_DOWN_AFTER_YAML + settings, { supervisor: true }),
   );
-  beforeEach(() => {
+  beforeEach(async () => {
     getCluster = getSharedCluster;
+    await waitForSupervisorObservation(getCluster());
   });
 }
 
 /** Disconnects all replicas, runs the commands on the master, and returns the master's ID. */
 async function writeUnreplicated(...commands: string[][]): Promise<NodeId> {
-  await getCluster().waitForConvergence();
+  const converged = await getCluster().waitForConvergence();
+  const masterOffset = converged.nodes.find(({ role }) => role === "master")?.offset ?? 0;
+  await getCluster().waitFor("the replicas have all earlier writes", ({ nodes }) =>
+    nodes.every(({ offset }) => (offset ?? -1) >= masterOffset),
+  );
   const master = await getCluster().getMaster();
   const replicas = getCluster()
     .listDataNodeIds()
@@ -70,6 +76,9 @@ async function waitForLostWrites(node: NodeId) {
     throw new Error(`no lost writes were collected from ${node}: ${last}\n${getCluster().collectLogs()}`);
   }
   returnedEntryIds.add(entry.id);
+  // The collection saves the writes before it updates the failover log and releases its lock.
+  const isCollecting = () => getCluster().runtime.store.isLocked("lost-writes");
+  await expect.poll(isCollecting, { timeout: 30_000 }).toBe(false);
   return entry;
 }
 
@@ -245,13 +254,19 @@ describe("lost writes with the AOF enabled", () => {
     local ends = now() + 4
     while now() < ends do end
     return redis.call('SET', KEYS[1], 'yes')`;
-    await withNodeConnection(
-      getCluster().ctx,
-      node,
+    const { ctx, runtime } = getCluster();
+    const isBlocked = async () =>
+      (await withNodeConnection(ctx, node, (redis) => redis.call("PING"), 1_000).catch(() => null)) === null;
+    await withNodeConnection(ctx, node, async (redis) => {
       // the connection may close first
-      (redis) => redis.callWithTimeout(60_000, "EVAL", slowScript, "1", "late").catch(() => {}),
-    );
-    expect(await getCluster().getMaster()).not.toBe(oldMaster);
+      const finished = redis.callWithTimeout(60_000, "EVAL", slowScript, "1", "late").catch(() => {});
+      expect(await pollUntil(isBlocked, { timeoutMs: 10_000 })).toBe(true);
+      // Suspend the running script, so that it also outlasts a slow election.
+      await runtime.control.injectFault(oldMaster, "hang");
+      await getCluster().waitForNewMaster(oldMaster);
+      await runtime.control.injectFault(oldMaster, "continue");
+      await finished;
+    });
     const entry = await waitForLostWrites(oldMaster);
     await getCluster().call(oldMaster, "CONFIG", "SET", "busy-reply-threshold", "5000");
     expect(entry).toMatchObject({

@@ -156,7 +156,9 @@ it("leaves propagation to the leader if an unmanaged replica is connected", asyn
   await cluster.call(master, "CONFIG", "RESETSTAT");
   await runPodScript(master, "switchover");
   writeFileSync(file, originalEnv);
-  await cluster.call(foreignReplica, "CONFIG", "SET", "replica-priority", "100");
+  // Retry, because the leader closes the replica's connections when it reconfigures it.
+  const restorePriority = () => cluster.call(foreignReplica, "CONFIG", "SET", "replica-priority", "100");
+  await expect.poll(restorePriority, { timeout: 20_000 }).toBe("OK");
   // Propagation would start with a second `REPLICAOF` call.
   expect(String(await cluster.call(master, "INFO", "commandstats"))).toContain("cmdstat_replicaof:calls=1,");
 });

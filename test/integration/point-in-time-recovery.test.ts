@@ -82,7 +82,7 @@ describe("archiving by the supervisor", () => {
 
     // A restore ends the chain, and the time until the next base is a gap. Choose a time after the gap.
     expect(await waitUntilArchived(getUnixTime() + 1)).toBe(true);
-    await cluster.call(await cluster.getMaster(), "SET", "later", "1");
+    await cluster.writeReplicated("later", "1");
     const now = await waitForNextSecond();
     expect(await waitUntilArchived(now + 1)).toBe(true);
     const listed = await run("backup", "list");

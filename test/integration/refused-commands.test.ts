@@ -17,12 +17,13 @@ async function listRunningNodes(): Promise<string[]> {
   return (await cluster.runtime.nodes.inspect()).filter((each) => each.pid !== null).map((each) => each.node);
 }
 
-it("runs only Redis, Sentinel and the start script in a test cluster, to limit CPU load", () => {
+it("runs only Redis, Sentinel and the start script in a test cluster, to limit CPU load", async () => {
   // The start script observes each data node. A process that is exiting has no command line.
   const startScriptPattern = /^$|node-start\.sh |^(?:sleep|awk|sync|mv|rm|id|ls|timeout) |redis-cli /;
-  const running = listProcessesUsingDir(cluster.dir).filter((command) => !startScriptPattern.test(command));
-  expect(running).toHaveLength(6);
-  for (const command of running) expect(command).toMatch(/redis-(server|sentinel) /);
+  // Other short-lived processes follow the first sync, such as a replica's AOF rewrite.
+  await expect
+    .poll(() => listProcessesUsingDir(cluster.dir).filter((command) => !startScriptPattern.test(command)))
+    .toEqual(Array(6).fill(expect.stringMatching(/redis-(server|sentinel) /)));
 });
 
 it("refuses to stop the master without a terminal or --yes", async () => {

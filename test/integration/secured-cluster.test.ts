@@ -7,6 +7,7 @@ import {
   createCertificateAuthority,
 } from "../../src/certificates/certificate-authority.ts";
 import { pollUntil } from "../../src/base/clock.ts";
+import { readText } from "../../src/state/state-files.ts";
 import { buildCertificateReports } from "../../src/features/security/certificate-operations.ts";
 import type { AclUserReport } from "../../src/features/security/acl-report.ts";
 import { connect } from "../../src/redis/connection.ts";
@@ -169,7 +170,9 @@ describe("cluster with ACL users and TLS", () => {
       ["EVAL", "return redis.call('FLUSHALL')", "0"],
       ["PUBLISH", "__sentinel__:hello", "127.0.0.1,1,x,99,mymaster,127.0.0.1,1,99"],
     ] as [string, ...string[]][])("denies %s %s", async (...command) => {
-      const before = await cluster.observe();
+      const observeSentinels = () =>
+        cluster.waitFor("all Sentinels respond", ({ sentinels }) => sentinels.every(({ up }) => up));
+      const before = await observeSentinels();
       for (const node of listNodes())
         expect(
           await tryNodeCommand(node, getAppAccess(), command),
@@ -177,7 +180,7 @@ describe("cluster with ACL users and TLS", () => {
         ).toMatch(
           /refused: .*(NOPERM|no permissions|not allowed|can't run|unknown command|unknown subcommand)/i,
         );
-      const after = await cluster.observe();
+      const after = await observeSentinels();
       expect([after.master, after.epoch]).toEqual([before.master, before.epoch]);
     });
 
@@ -277,7 +280,8 @@ describe("cluster with ACL users and TLS", () => {
     for (const entry of readdirSync(cluster.dir, { recursive: true, withFileTypes: true })) {
       if (!entry.isFile()) continue;
       const file = join(entry.parentPath, entry.name);
-      if (!containsSecret(readFileSync(file, "latin1"))) continue;
+      // A temporary file may have been renamed since the listing.
+      if (!containsSecret(readText(file) ?? "")) continue;
       expect(statSync(file).mode & 0o077, file).toBe(0);
       expect(file).not.toMatch(/\.log$|history|\/plans\/|\/backups\//);
     }

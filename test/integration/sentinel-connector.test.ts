@@ -169,7 +169,10 @@ describe("Sentinel connector on a dedicated cluster", () => {
   });
 
   it("waits for a restarting master and then continues", async () => {
-    cluster = await LiveCluster.createAndStart(LONG_DOWN_AFTER_YAML);
+    // Without `appendfsync always`, a killed master waits for a failover instead of restarting.
+    cluster = await LiveCluster.createAndStart(
+      `redis: { port: BASE, replicas: 2, config: { appendfsync: always } }\n${LONG_DOWN_AFTER_YAML}`,
+    );
     const redis = createClient();
     await redis.set("k", 1);
     await cluster.kill("redis-master");

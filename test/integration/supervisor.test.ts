@@ -330,8 +330,10 @@ describe("supervisor on a new cluster for each test", () => {
     });
     const log = cluster.runtime.paths.log("redis-slave-1");
     await pollUntil(async () => existsSync(`${log}.1`), { timeoutMs: 20_000 });
-    const before = readFileSync(`${log}.1`, "utf8");
-    expect(before).toContain("Ready to accept connections");
+    // The first rotation may happen during the server's startup, so the line can be in any file.
+    const readAllLogs = async () =>
+      (await cluster.runtime.logs.listFiles("redis-slave-1")).map((file) => readFileSync(file)).join("");
+    await expect.poll(readAllLogs).toContain("Ready to accept connections");
     await cluster.call("redis-slave-1", "BGREWRITEAOF");
     const written = await pollUntil(
       async () => existsSync(log) && readFileSync(log, "utf8").includes("rewriting"),

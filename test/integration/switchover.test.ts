@@ -40,8 +40,8 @@ const neverAborted = new AbortController().signal;
 const FAST_HELLO_YAML =
   "sentinel: { port: SENTINELS, downAfter: 5s, failoverTimeout: 5s, periods: { info: 500ms, publish: 300ms } }\n";
 
-async function startTestCluster(options: { supervisor?: boolean } = {}): Promise<void> {
-  cluster = await LiveCluster.createAndStart(FAST_HELLO_YAML, options);
+async function startTestCluster(): Promise<void> {
+  cluster = await LiveCluster.createAndStart(FAST_HELLO_YAML);
 }
 
 async function startWriters(count: number, keyPrefix = ""): Promise<TrackingWriter[]> {
@@ -161,7 +161,9 @@ describe("switchover", () => {
   );
 
   it("promotes an eligible replica when no target is given, and records one event even with a supervisor running", async () => {
-    await startTestCluster({ supervisor: true });
+    // The second switchover must start within the cooldown, which is four hello periods.
+    const yaml = FAST_HELLO_YAML.replace("publish: 300ms", "publish: 750ms");
+    cluster = await LiveCluster.createAndStart(yaml, { supervisor: true });
     const from = await cluster.getMaster();
     const result = await switchover(cluster.ctx, { to: null, reason: null }, neverAborted);
     expect(result.promoted).not.toBe(from);
@@ -212,8 +214,7 @@ describe("switchover", () => {
     expect(await getSetting(promoted, "min-replicas-to-write")).toBe("1");
     foreignReplica.kill();
     await exited;
-    await cluster.waitForConvergence();
-    const found = evaluateFindings(cluster.topology, await cluster.observe());
+    const found = evaluateFindings(cluster.topology, await cluster.waitForConvergence());
     expect(found.filter(({ severity }) => severity !== "info")).toEqual([]);
     expect(found).toContainEqual(expect.objectContaining({ code: "FOREIGN_REPLICA", severity: "info" }));
   });

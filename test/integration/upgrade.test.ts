@@ -37,7 +37,13 @@ afterAll(async () => {
 });
 
 const runDoctor = async () => (await runVedetteInProcess(cluster.dir, "doctor")).out;
-const getNodeVersions = async () => (await cluster.observe()).nodes.map(({ version }) => version);
+
+async function getNodeVersions() {
+  const snapshot = await cluster.waitFor("all nodes respond", ({ nodes }) =>
+    nodes.every(({ state }) => state === "up"),
+  );
+  return snapshot.nodes.map(({ version }) => version);
+}
 
 /** Installs the next version in the cluster's `installed` directory, puts it on the PATH, and returns the version. */
 function installNextVersion(): string {

@@ -25,8 +25,8 @@ export class DoctorHarness {
   ) {}
 
   /**
-   * Waits until the findings above `info` severity are exactly those in `expectedProblems`, then records all
-   * current findings as the baseline.
+   * Waits until the findings above `info` severity are exactly those in `expectedProblems`, then records them
+   * and the current `info` findings as the baseline.
    */
   static async create(
     cluster: LiveCluster,
@@ -35,7 +35,11 @@ export class DoctorHarness {
   ): Promise<DoctorHarness> {
     const harness = new DoctorHarness(cluster, [], { sampleIntervalMs: 200, ...options });
     await harness.waitForFindings(expectedProblems, undefined, (diagnosis) => diagnosis.severity !== "info");
-    harness.baseline = listSortedLabels(await harness.listFindings());
+    // A transient problem or an incidental slow command must not become part of the baseline.
+    const advice = (await harness.listFindings()).filter(
+      ({ severity, code }) => severity === "info" && code !== "SLOW_COMMANDS",
+    );
+    harness.baseline = [...expectedProblems, ...listSortedLabels(advice)];
     return harness;
   }
 

@@ -133,8 +133,11 @@ describe("failover connector", () => {
     createClient();
     expect(await redis.get("who")).toBe("0");
     state.roles.set("1", "master");
+    // Record the connections, because the client may leave the replica before it has answered a query.
+    const ports: (number | undefined)[] = [];
+    redis.on("connect", () => ports.push(redis.stream.remotePort));
     await publishPromotion(addressB());
-    expect(await waitUntilOnNode(1)).toBe(true);
+    await expect.poll(() => ports).toContain(addressB().port);
     expect(await waitUntilOnNode(0)).toBe(true);
   });
 

@@ -1,5 +1,5 @@
 import { NO_SECRETS } from "../../runtimes/interface/credentials.ts";
-import { afterEach, beforeEach, expect, it, vi } from "vitest";
+import { afterEach, beforeEach, expect, it } from "vitest";
 import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
 import { FakeRedis } from "../../../test/support/fake-redis.ts";
 import { createMemoryStore } from "../../../test/support/memory-store.ts";
@@ -28,7 +28,7 @@ it("closes all subscriptions when one log cannot be read, so that the command ca
   };
   const logFiles = async (id: string) => {
     if (id !== first.id) return [];
-    await vi.waitFor(() => expect(redis.subscriberCount).toBe(sentinel.nodes.length));
+    await expect.poll(() => redis.subscriberCount).toBe(sentinel.nodes.length);
     throw new Error("the engine is away");
   };
   const runtime = createFakeRuntime({ logs: { listFiles: logFiles }, store: createMemoryStore() });
@@ -36,5 +36,5 @@ it("closes all subscriptions when one log cannot be read, so that the command ca
   await expect(new ClusterEventStream(ctx).follow(new AbortController().signal, () => {})).rejects.toThrow(
     "away",
   );
-  await vi.waitFor(() => expect(redis.subscriberCount).toBe(0));
+  await expect.poll(() => redis.subscriberCount).toBe(0);
 });

@@ -2,7 +2,7 @@ import { mkdtempSync, writeFileSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
+import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { NO_SECRETS } from "../../runtimes/interface/credentials.ts";
 import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
 import { FakeRedis } from "../../../test/support/fake-redis.ts";
@@ -45,17 +45,17 @@ describe("Sentinel subscription", () => {
 
   it("resubscribes after a disconnect and reports each disconnect once", async () => {
     const running = createSubscription().run(stop.signal, 5);
-    await vi.waitFor(() => expect(notifications).toEqual(["opened"]));
+    await expect.poll(() => notifications).toEqual(["opened"]);
     sentinel.publish("+sdown", MASTER_DETAILS);
-    await vi.waitFor(() => expect(notifications).toContain("+sdown"));
+    await expect.poll(() => notifications).toContain("+sdown");
     sentinel.disconnect();
-    await vi.waitFor(() => expect(notifications).toHaveLength(4));
+    await expect.poll(() => notifications).toHaveLength(4);
     sentinel.publish("-sdown", MASTER_DETAILS);
-    await vi.waitFor(() => expect(notifications).toHaveLength(5));
+    await expect.poll(() => notifications).toHaveLength(5);
     expect(notifications).toEqual(["opened", "+sdown", "the connection was closed", "opened", "-sdown"]);
     stop.abort();
     await running;
-    await vi.waitFor(() => expect(sentinel.subscriberCount).toBe(0));
+    await expect.poll(() => sentinel.subscriberCount).toBe(0);
     expect(notifications).toHaveLength(5);
   });
 
@@ -75,7 +75,7 @@ describe("Sentinel subscription", () => {
       onSubscribed: opened,
     });
     await expect(failing.run(stop.signal, 5)).rejects.toThrow("no log");
-    await vi.waitFor(() => expect(sentinel.subscriberCount).toBe(0));
+    await expect.poll(() => sentinel.subscriberCount).toBe(0);
   });
 
   it("opens only one connection when it is opened repeatedly", async () => {
@@ -91,7 +91,7 @@ describe("Sentinel subscription", () => {
     const opening = subscriber.open();
     subscriber.close();
     await opening;
-    await vi.waitFor(() => expect(sentinel.subscriberCount).toBe(0));
+    await expect.poll(() => sentinel.subscriberCount).toBe(0);
     expect(notifications).toEqual([]);
   });
 });
@@ -103,12 +103,12 @@ describe("gapless subscription", () => {
   });
   afterEach(() => rm(dir, { recursive: true }));
 
-  /** Writes a Sentinel log with one event per second, the last one 100 ms ago, and returns its path. */
+  /** Writes a Sentinel log with an event every 10 s, the last one 100 ms ago, and returns its path. */
   function writeSentinelLog(...events: string[]): string {
     const last = Date.now() - 100;
     const months = "Jan Feb Mar Apr May Jun Jul Aug Sep Oct Nov Dec".split(" ");
     const lines = events.map((event, index) => {
-      const time = new Date(last - (events.length - 1 - index) * 1000);
+      const time = new Date(last - (events.length - 1 - index) * 10_000);
       const [, clock] = /(\d\d:\d\d:\d\d)/.exec(time.toTimeString()) ?? [];
       const ms = String(time.getMilliseconds()).padStart(3, "0");
       return `7:X ${String(time.getDate()).padStart(2, "0")} ${months[time.getMonth()]} ${time.getFullYear()} ${clock}.${ms} # ${event} ${MASTER_DETAILS}\n`;
@@ -119,13 +119,14 @@ describe("gapless subscription", () => {
   }
 
   it("reads earlier events from the log and delivers no event twice", async () => {
-    const startedAt = Date.now() - 1_500;
+    const startedAt = Date.now() - 15_000;
+    const log = writeSentinelLog("+new-epoch", "+sdown", "+odown");
     const received: ClusterEvent[] = [];
     const logFiles = async () => {
       // This event is published after subscribing but before the log is read, so both sources contain it.
       sentinel.publish("+odown", MASTER_DETAILS);
-      await vi.waitFor(() => expect(received).toHaveLength(1));
-      return [writeSentinelLog("+new-epoch", "+sdown", "+odown")];
+      await expect.poll(() => received).toHaveLength(1);
+      return [log];
     };
     const running = new GaplessSentinelSubscription(
       createTestContext({ logs: { listFiles: logFiles } }),
@@ -133,7 +134,7 @@ describe("gapless subscription", () => {
       startedAt,
       (event) => received.push(event),
     ).run(stop.signal);
-    await vi.waitFor(() => expect(received.length).toBeGreaterThan(1));
+    await expect.poll(() => received.length).toBeGreaterThan(1);
     stop.abort();
     await running;
     expect(received.map((each) => (each.kind === "sentinel" ? each.event.channel : each.kind))).toEqual([

@@ -69,7 +69,7 @@ async function startListener(propagate = true): Promise<void> {
 
 async function waitForSubscription(): Promise<void> {
   listener.onSnapshot(SNAPSHOT);
-  await vi.waitFor(() => expect(sentinels.subscriberCount).toBe(1));
+  await expect.poll(() => sentinels.subscriberCount).toBe(1);
 }
 
 function publishElection(epoch: number): void {
@@ -89,21 +89,21 @@ it("subscribes only to reachable Sentinels and acts on a leader's decision", asy
   await startListener();
   publishElection(5);
   publishSelectedReplica();
-  await vi.waitFor(() => expect(reports).toEqual([reportForEpoch(5)]));
+  await expect.poll(() => reports).toEqual([reportForEpoch(5)]);
 });
 
 it("ignores a decision whose events were split by a disconnect", async () => {
   await startListener();
   publishElection(5);
   sentinels.publish("+switch-master", "other 127.0.0.1 6379 127.0.0.1 6381");
-  await vi.waitFor(() => expect(announced).toHaveBeenCalled());
+  await expect.poll(() => announced).toHaveBeenCalled();
   sentinels.disconnect();
-  await vi.waitFor(() => expect(sentinels.subscriberCount).toBe(0));
+  await expect.poll(() => sentinels.subscriberCount).toBe(0);
   await waitForSubscription();
   publishSelectedReplica();
   publishElection(6);
   publishSelectedReplica();
-  await vi.waitFor(() => expect(reports).toEqual([reportForEpoch(6)]));
+  await expect.poll(() => reports).toEqual([reportForEpoch(6)]);
 });
 
 it("ignores decisions when `failover.propagate` is off", async () => {
@@ -111,6 +111,6 @@ it("ignores decisions when `failover.propagate` is off", async () => {
   publishElection(5);
   publishSelectedReplica();
   sentinels.publish("+switch-master", `${MASTER} 127.0.0.1 6381`);
-  await vi.waitFor(() => expect(announced).toHaveBeenCalled());
+  await expect.poll(() => announced).toHaveBeenCalled();
   expect(reports).toEqual([]);
 });
