@@ -1,5 +1,5 @@
 import { createHash } from "node:crypto";
-import { readFileSync } from "node:fs";
+import { closeSync, fstatSync, openSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { UsageError } from "../../base/errors.ts";
 import { VERSION } from "../../base/version.ts";
@@ -19,14 +19,14 @@ export function getArchiveName(machine: string): string {
 
 /**
  * Reads the archive for a supported `uname -m`, and verifies it with the `SHA256SUMS` in the same directory.
- * @throws {UsageError} if a file is missing or the checksum differs
+ * @throws {UsageError} if a file is missing, another user could have written it, or the checksum differs
  */
 export function readReleaseArchive(dir: string, machine: string): ReleaseArchive {
   const name = getArchiveName(machine);
-  const next = `put ${name} and SHA256SUMS from the same release into ${dir}`;
+  const next = `put ${name} and SHA256SUMS from the same release into ${dir}, as files that only you or root can change`;
   const read = (file: string) => {
     try {
-      return readFileSync(join(dir, file));
+      return readTrustedFile(join(dir, file));
     } catch (cause) {
       throw new UsageError(`reading ${file} in VEDETTE_RELEASE_DIR`, { cause, next });
     }
@@ -39,4 +39,17 @@ export function readReleaseArchive(dir: string, machine: string): ReleaseArchive
       { next },
     );
   return { content, nodePath: name.replace(/\.tar\.gz$/, "/lib/vedette/node") };
+}
+
+/** Reads a file that no other user can change, because the hosts execute the archive's Node.js. */
+function readTrustedFile(path: string): Buffer {
+  const descriptor = openSync(path, "r");
+  try {
+    const { uid, mode } = fstatSync(descriptor);
+    if (uid !== 0 && uid !== process.getuid?.()) throw new Error(`it belongs to uid ${uid}`);
+    if ((mode & 0o022) !== 0) throw new Error("its group or other users can write to it");
+    return readFileSync(descriptor);
+  } finally {
+    closeSync(descriptor);
+  }
 }
