@@ -44,7 +44,9 @@ the affected pods wait or halt the rollout (src/runtimes/kubernetes/running-peer
 {{- range dig "status" "conditions" list $firstPod }}
 {{- $isFirstPodReady = or $isFirstPodReady (and (eq .type "Ready") (eq .status "True")) }}
 {{- end }}
-{{- range dig "spec" "containers" (dig "spec" "template" "spec" "containers" list $dataNodes) $firstPod }}
+{{- /* The volumes and the configuration outlive `helm uninstall`. */}}
+{{- $uninstalled := ternary (list (dict "name" "redis" "image" (dig "images" "redis" "" $deployed))) list .Values.persistence.enabled }}
+{{- range dig "spec" "containers" (dig "spec" "template" "spec" "containers" $uninstalled $dataNodes) $firstPod }}
 {{- $written := include "vedette.rdbVersion" (dict "root" $ "image" (.image | default "")) | int }}
 {{- $running := include "vedette.featureRelease" (.image | default "") | split ":" }}
 {{- if and (eq .name "redis") $running._1 $target._1 }}

@@ -171,6 +171,13 @@ describe.skipIf(HELM_SKIP_REASON !== null)("Helm chart with an existing cluster"
     },
   );
 
+  it("refuses a new default image for the volumes of an uninstalled release", async () => {
+    const values = { image: { tag: "7.4.12" } };
+    const existing = [findObject(await renderTemplates(values), "ConfigMap", "cache-topology")];
+    await expect(renderTemplates({}, { existing })).rejects.toThrow("7.4.12, but this chart's default is");
+    await expect(renderTemplates(values, { existing })).resolves.not.toEqual([]);
+  });
+
   it.each([
     ["the deployed user ID", 999, /^accepted$/],
     ["the container's user ID", 1001, /^accepted$/],

@@ -217,6 +217,19 @@ describe("cluster on Kubernetes", () => {
     expect(await cluster.vedette("certs", "show")).toContain("the Secret cache-tls");
   });
 
+  it("refuses an update until an invalid deployed configuration is corrected", async () => {
+    const configMap = ["configmap", "cache-topology"];
+    const { data } = JSON.parse(await cluster.kubectl("get", ...configMap, "-o", "json"));
+    const setConfig = (text: string) =>
+      cluster.kubectl("patch", ...configMap, "-p", JSON.stringify({ data: { "vedette.yaml": text } }));
+    await setConfig(`${data["vedette.yaml"]}\nremovedKey: 1\n`);
+    const refusal = runVedetteSync(cluster.dir, "up");
+    await setConfig(data["vedette.yaml"]);
+    expect(refusal.err).toMatch(/removedKey[^]*kubectl edit configmap cache-topology/);
+    expect(refusal.code).toBe(1);
+    await cluster.vedette("up");
+  });
+
   it("creates and verifies a backup in the supervisor's pod", async () => {
     expect(await cluster.vedette("backup")).toContain("verified: loaded in");
     expect(await cluster.vedette("backup", "list")).toContain("dump-");

@@ -71,6 +71,10 @@ it("applies a new volume size only after the StatefulSets are deleted with --cas
     "-l",
     "app.kubernetes.io/instance=cache",
   );
+  const resized = readFileSync(cluster.file, "utf8");
+  writeFileSync(cluster.file, `${resized.replace(/^images:.*\n/m, "")}\nimages: { redis: "redis:99.0.0" }\n`);
+  expectUpToRefuse("while their StatefulSet is missing");
+  writeFileSync(cluster.file, resized);
   await cluster.vedette("up");
   expect(
     await cluster.getField("statefulset/cache-supervisor", ".spec.volumeClaimTemplates[0]..storage"),

@@ -1,5 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
 import type { StatefulSet, StatefulSetList } from "kubernetes-types/apps/v1.d.ts";
+import { compareFeatureVersions, parseImageRelease } from "../../cluster/version-compatibility.ts";
 import { createRefusalError, VedetteError } from "../../base/errors.ts";
 import { formatAdvice } from "../../base/program-name.ts";
 import { advise, setting, shell, vedette, type Advice } from "../../base/remedy.ts";
@@ -85,13 +86,25 @@ export async function assertRollingUpdatePossible(
     getKubernetesObjectName(topology.name, "redis-0"),
     "--ignore-not-found",
     "-o",
-    "name",
+    'jsonpath={.spec.containers[?(@.name=="redis")].image}',
   ];
-  const isRunning = podCount === null ? (await kubectl.run(action, getFirstPodArgs)) !== "" : podCount > 0;
-  const refusal = findRollingUpdateBlocker(deployed, topology, isRunning);
+  const orphanImage = podCount === null ? await kubectl.run(action, getFirstPodArgs) : "";
+  const isRunning = orphanImage !== "" || (podCount ?? 0) > 0;
+  const refusal =
+    findRollingUpdateBlocker(deployed, topology, isRunning) ?? findOrphanImageBlocker(orphanImage, topology);
   if (refusal === null) return;
   const [reason, next] = refusal;
   throw createRefusalError(`${action}: ${reason}`, next);
+}
+
+/** Refuses another release for pods without a StatefulSet, because the checks and the rollback of an upgrade need one. */
+function findOrphanImageBlocker(image: string, { images }: Topology): [string, Advice] | null {
+  if (image === "" || image === images.redis) return null;
+  if (compareFeatureVersions(parseImageRelease(image), parseImageRelease(images.redis)) === 0) return null;
+  return [
+    `its pods use ${image}, and cannot change to ${images.redis} while their StatefulSet is missing`,
+    advise`run ${vedette`up`} with ${setting("images.redis", image)} first`,
+  ];
 }
 
 /**
