@@ -1,4 +1,5 @@
 import { basename, join, relative, resolve } from "node:path";
+import { readText } from "../state/state-files.ts";
 import { keepRecordedImage } from "../terminal/open-runtime.ts";
 import { compareRenderedFilesToDisk, writeChangedRenderedFiles } from "../engine/write-files.ts";
 import { renderLocalRuntimeConfigFiles } from "../render/local-config-files.ts";
@@ -13,7 +14,7 @@ import { ComposeProject } from "../runtimes/docker/compose-project.ts";
 import { ensureSecrets, readSecrets } from "../runtimes/control-plane/secrets/cluster-secrets.ts";
 import { readRunbooks, readStandaloneScript } from "../runtimes/control-plane/package-files.ts";
 import { getStatePaths } from "../state/state-paths.ts";
-import { assertStateDirUsable } from "../state/state-marker.ts";
+import { assertStateDirUsable, readStateDirMarker } from "../state/state-marker.ts";
 import { assertStateDirNotHijackable } from "../runtimes/control-plane/reserved-path.ts";
 import { renderHostUnits } from "../render/systemd/host-units.ts";
 import { isOnWorkstation, type Topology, type RuntimeKind } from "../config/topology.ts";
@@ -82,6 +83,15 @@ async function writeComposeFiles(topology: Topology, invocation: Invocation): Pr
     dir,
     supervisorHost: null,
   });
+  const paths = getStatePaths(topology);
+  if (readStateDirMarker(paths) !== null) assertStateDirUsable(topology, paths);
+  const previous = readText(join(options.out ?? topology.baseDir, "docker-compose.yml"));
+  const previousImage = /^x-node: &node\n +image: (\S+)/m.exec(previous ?? "")?.[1];
+  // Whether Compose has created volumes is unknown here, so this cannot be a refusal.
+  if (previousImage !== undefined && previousImage !== topology.images.redis)
+    io.log(
+      `warning: the server image changes from ${previousImage} to ${topology.images.redis}. If this cluster has data, back it up first: Compose does not check that the new server can load it, and the change may be irreversible`,
+    );
   if (!options.dryRun) await writeMountedSecrets(topology);
   writeFiles(topology.baseDir, files, invocation);
   if (!options.dryRun) io.log("To start the cluster without Vedette, run `docker compose up -d`");

@@ -161,6 +161,13 @@ describe.skipIf(dockerSkipReason !== null)(`with a Docker engine (${dockerSkipRe
     expect(runVedetteSync(dir, "config", "show").out).toContain("redis:7.0.0");
     expect(runVedetteSync(dir, "render", "--out", "rendered")).toMatchObject({ code: 0 });
     expect(readFileSync(join(dir, "rendered/docker-compose.yml"), "utf8")).toContain("redis:7.0.0");
+    writeConfig("images: { redis: 'redis:7.2.0' }\n");
+    expect(runVedetteSync(dir, "render", "--out", "rendered").err).toContain(
+      "from redis:7.0.0 to redis:7.2.0",
+    );
+    writeConfig("engine: valkey\n");
+    expect(runVedetteSync(dir, "render", "--dry-run").err).toContain("engine cannot change");
+    writeConfig("");
     await docker("container", "prune", "--force");
     expect(runVedetteSync(dir, "up", "--no-supervisor").err).toContain("creating containers");
     expect(new Set((await docker("ps", "--format", "{{.Image}}")).split("\n"))).toEqual(
