@@ -41,6 +41,13 @@ jobs:
         with:
           node-version: ${{ steps.node.outputs.version }}
           package-manager-cache: false
+      - name: Make the published image the chart's default
+        env:
+          REGISTRY: ${{ vars.CONTAINER_REGISTRY }}
+        run: |
+          image=${REGISTRY:?set the repository variable CONTAINER_REGISTRY}/${GITHUB_REPOSITORY,,}
+          sed -i "/^vedette:/,/^ *repository:/ s|repository: \"\"|repository: $image|" chart/values.yaml
+          grep -qF "repository: $image" chart/values.yaml
       - run: make release ARGS="${{ matrix.artifacts }}"
       - uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
         id: upload
@@ -62,6 +69,15 @@ jobs:
     env:
       REGISTRY: ${{ vars.CONTAINER_REGISTRY }}
     steps:
+      - name: Refuse to overwrite a released version
+        env:
+          GH_TOKEN: ${{ github.token }}
+        run: |
+          tags=$(gh api --paginate "repos/$GITHUB_REPOSITORY/releases" --jq '.[].tag_name')
+          if grep -qxF "$GITHUB_REF_NAME" <<<"$tags"; then
+            echo "$GITHUB_REF_NAME already has a release or a draft. Tag a new version." >&2
+            exit 1
+          fi
       - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
         with:
           # The test job could replace an artifact under its name, but not under its ID.
