@@ -90,7 +90,7 @@ jobs:
       fail-fast: false
       matrix:
         shard: [1, 2, 3, 4]
-        server: ["", valkey-9]
+        server: ["", valkey-9, redis-8]
     uses: ./.github/workflows/run.yml
     with:
       results: crash-points-${{ matrix.server || 'redis' }}-${{ matrix.shard }}
