@@ -48,7 +48,7 @@ upstream build as [VERSION_OUTDATED](findings.md#version_outdated). Distribution
 - Redis, as of ${SECURITY_FIXES.redis.date}: ${SECURITY_FIXES.redis.minimums.join(", ")}
 - Valkey, as of ${SECURITY_FIXES.valkey.date}: ${SECURITY_FIXES.valkey.minimums.join(", ")}
 
-The Redis lines before 8.6 are confirmed only up to August 2026. Each list expires ${SECURITY_FIXES_MAX_AGE_DAYS} days after its date.
+Each list expires ${SECURITY_FIXES_MAX_AGE_DAYS} days after its date.
 \`vedette doctor\` then cannot tell whether a server that meets the minimum has all fixes, and reports
 [VERSION_UNVERIFIED](findings.md#version_unverified). It reports the same for a release line that is newer than the list.
 

@@ -15,7 +15,7 @@ import { useKubernetesCluster } from "../support/shared-kubernetes-cluster.ts";
  */
 
 const FIRST_IMAGE = process.env["TEST_KUBERNETES_SERVER_IMAGE"] ?? "redis:7.4.12";
-const NEXT_IMAGE = "redis:8.8.3";
+const NEXT_IMAGE = "redis:8.8.4";
 
 const cluster = useKubernetesCluster(async () => {
   cluster.configure(`security: on\nmonitoring: on\nimages: { redis: "${FIRST_IMAGE}" }\n`);
@@ -250,7 +250,7 @@ describe("cluster on Kubernetes", () => {
     const rollback = runVedetteSync(cluster.dir, "upgrade", "--rollback", "--dry-run", "--json");
     expect(rollback.code).toBe(1);
     expect(JSON.parse(rollback.out).preflight).toMatchObject({
-      source: { version: "8.8.3" },
+      source: { version: "8.8.4" },
       rdbCompatible: false,
     });
   });

@@ -7,7 +7,7 @@
  */
 
 export const ENGINE_IMAGES = {
-  redis: "redis:8.8.3",
+  redis: "redis:8.8.4",
   valkey: "valkey/valkey:9.1.5",
 } as const;
 
@@ -16,7 +16,7 @@ export const ENGINE_IMAGES = {
  * lines.
  */
 export const AUX_SERVICE_IMAGES = {
-  proxy: "haproxy:3.2.23",
+  proxy: "haproxy:3.2.27",
   exporter: "oliver006/redis_exporter:v1.89.0-alpine",
   prometheus: "prom/prometheus:v3.14.0",
   alertmanager: "prom/alertmanager:v0.34.0",

@@ -12,9 +12,8 @@ import { RUNTIME_TRAITS } from "../../../config/runtime-traits.ts";
  */
 export const SECURITY_FIXES: Record<ServerEngine, { date: string; minimums: readonly string[] }> = {
   redis: {
-    // The lines before 8.6 are confirmed only up to the releases of August 2026.
-    date: "2026-09-17",
-    minimums: ["6.2.24", "7.2.16", "7.4.11", "8.2.9", "8.4.6", "8.6.7", "8.8.3", "8.10.2"],
+    date: "2026-10-26",
+    minimums: ["7.2.17", "7.4.12", "8.2.11", "8.4.8", "8.6.8", "8.8.4", "8.10.3", "8.12.0"],
   },
   valkey: {
     date: "2026-12-09",
