@@ -13,7 +13,9 @@ it("reads an archive only if no other user can change it, and SHA256SUMS lists i
   expect(read).toThrow(`reading ${name}`);
   writeFileSync(join(dir, name), "archive", { mode: 0o644 });
   expect(read).toThrow("reading SHA256SUMS");
-  writeFileSync(join(dir, "SHA256SUMS"), `${hashText("archive")}  other\n${hashText("other")}  ${name}\n`, { mode: 0o644 });
+  writeFileSync(join(dir, "SHA256SUMS"), `${hashText("archive")}  other\n${hashText("other")}  ${name}\n`, {
+    mode: 0o644,
+  });
   expect(read).toThrow("does not list it");
   writeFileSync(join(dir, "SHA256SUMS"), `${hashText("archive")}  ${name}\n`);
   expect(read().content.toString()).toBe("archive");
