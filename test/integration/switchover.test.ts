@@ -294,6 +294,28 @@ describe("failed switchover", () => {
     expect(await writer?.findLostWrites(true)).toEqual([]);
   });
 
+  it("waits for a Sentinel that is reconnecting to the candidate", EXTENDED, async () => {
+    await startTestCluster();
+    const to = "redis-slave-1";
+    const { store } = cluster.runtime;
+    let killCount = 0;
+    // A Sentinel reconnects at once after the first kill, and only a ping period later after the second.
+    const killSubscribers = async () => {
+      killCount += Number(await cluster.call(to, "CLIENT", "KILL", "TYPE", "pubsub"));
+      return killCount > cluster.listSentinelIds().length;
+    };
+    const write: typeof store.write = async (record, value, options) => {
+      await store.write(record, value, options);
+      const journal = value as { steps?: { do: string; done: boolean }[] } | null;
+      if (killCount === 0 && journal?.steps?.find(({ done }) => !done)?.do === "move-master")
+        await pollUntil(killSubscribers, { timeoutMs: 20_000, intervalMs: 5 });
+    };
+    const runtime = overrideRuntimePart(cluster.runtime, "store", { write });
+    const result = await switchover({ ...cluster.ctx, runtime }, { to, reason: null }, neverAborted);
+    expect(killCount).toBeGreaterThan(0);
+    expect(result).toMatchObject({ promoted: to, lost: 0 });
+  });
+
   it("accepts writes during every write to the store, however slow", async () => {
     cluster = await LiveCluster.createAndStart(ONE_SENTINEL_YAML);
     const { store } = cluster.runtime;

@@ -1,8 +1,9 @@
 import { stretchTimeout } from "../../../base/cpu-starvation.ts";
-import { pollUntil } from "../../../base/clock.ts";
+import { pollLastValue, pollUntil } from "../../../base/clock.ts";
 import { checkPreconditions } from "../../../cluster/check-preconditions.ts";
+import { checkSwitchoverTarget } from "../../../cluster/failover-candidates.ts";
 import { isExternalMaster } from "../../../cluster/external-master.ts";
-import { getReportedMasterIdOrAddress } from "../../../cluster/cluster-view.ts";
+import { createSnapshotWithTopology, getReportedMasterIdOrAddress } from "../../../cluster/cluster-view.ts";
 import type { Address, Snapshot } from "../../../cluster/snapshot.ts";
 import { VedetteError } from "../../../base/errors.ts";
 import { getCredentialsForAddress } from "../../../redis/access.ts";
@@ -50,6 +51,8 @@ const COMMAND_TIMEOUT_MS = 1_000;
  */
 const RESTART_HOLD_MS = 60_000;
 const AGREEMENT_TIMEOUT_MS = 5_000;
+/** A Sentinel reopens a closed link within one ping period (`sentinelReconnectInstance`). */
+const RECONNECT_TIMEOUT_MS = 3_000;
 
 /**
  * Runs the critical section of a switchover: prepares the nodes, moves the master role, and waits for the
@@ -60,7 +63,7 @@ const AGREEMENT_TIMEOUT_MS = 5_000;
  * `concludeSwitchover`.
  */
 export async function moveMaster(ctx: Context, step: MoveMasterStep): Promise<void> {
-  const snapshot = withoutOwnOperation(await observeCluster(ctx));
+  const snapshot = withoutOwnOperation(await observeAfterReconnect(ctx, step.to));
   assertPlanStillValid(ctx, snapshot, step);
   const to = requireRedisNode(ctx, step.to);
   const leader = selectFailoverSentinel(snapshot, to.id);
@@ -103,6 +106,18 @@ export async function moveMaster(ctx: Context, step: MoveMasterStep): Promise<vo
   } finally {
     connection.close();
   }
+}
+
+/**
+ * Observes the cluster, and waits briefly if the preferred replica is ineligible, as it is while a Sentinel reconnects
+ * to it. Does not wait for a replica that is down or has lost its preferred priority in a restart.
+ */
+function observeAfterReconnect(ctx: Context, to: NodeId): Promise<Snapshot> {
+  const isSettled = (snapshot: Snapshot) =>
+    snapshot.nodes.find(({ node }) => node === to)?.priority !== 1 ||
+    checkSwitchoverTarget(createSnapshotWithTopology(ctx.topology, snapshot), to) === null;
+  const pollOptions = { timeoutMs: stretchTimeout(RECONNECT_TIMEOUT_MS), intervalMs: 100, clock: ctx.clock };
+  return pollLastValue(() => observeCluster(ctx), isSettled, pollOptions);
 }
 
 /**
