@@ -236,6 +236,7 @@ it("shows a backup directory as a relative path only if it is inside the working
   expect(toDisplayPath("/srv/app/backups", "/srv/app")).toBe("backups");
   expect(toDisplayPath("/srv/app", "/srv/app")).toBe(".");
   expect(toDisplayPath("/mnt/backups", "/srv/app")).toBe("/mnt/backups");
+  expect(toDisplayPath("/mnt/backups", "/")).toBe("/mnt/backups");
 });
 
 it("uses the singular for one sampled key", () => {

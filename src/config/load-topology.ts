@@ -241,5 +241,6 @@ function readConfigFile(file: string, required: boolean, read: ReadFile): string
 /** Returns a path for display: relative if it is inside `cwd`, otherwise absolute. */
 export function formatDisplayPath(absolute: string, cwd: string): string {
   const relative = path.relative(cwd, absolute);
-  return relative.startsWith("..") ? absolute : relative;
+  // A command that is forwarded to a host runs in the root directory.
+  return cwd === "/" || relative.startsWith("..") ? absolute : relative;
 }

@@ -1,5 +1,5 @@
-import { relative } from "node:path";
 import prettyMs from "pretty-ms";
+import { formatDisplayPath } from "../../config/load-topology.ts";
 import { formatAdvice } from "../../base/program-name.ts";
 import { vedette } from "../../base/remedy.ts";
 import { isFutureTimestamp } from "./catalog/future-timestamp.ts";
@@ -56,10 +56,7 @@ function formatVerification(verified: BackupVerification | null, colors: Colors)
  * unchanged.
  */
 export function toDisplayPath(dir: string, cwd: string): string {
-  if (dir.includes("://")) return dir;
-  const relativePath = relative(cwd, dir);
-  if (relativePath === "") return ".";
-  return relativePath.startsWith("..") ? dir : relativePath;
+  return dir.includes("://") ? dir : formatDisplayPath(dir, cwd) || ".";
 }
 
 /** Renders the table of backups for `vedette backup list`. */
