@@ -20,7 +20,7 @@ type Report = (line: string) => void;
 export const FIRST_DEPLOYMENT_CHANGES = [
   "create the user vedette, if it does not exist",
   "create the user vedette-server, if it does not exist",
-  "set vm.overcommit_memory to 1, if it is 0",
+  "set vm.overcommit_memory to 1, if it is 0 and the host is not a container",
 ];
 
 /** Installs the user, the packages and Vedette on all hosts. Does not affect a running cluster. */
