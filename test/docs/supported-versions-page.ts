@@ -80,7 +80,7 @@ The Docker tests build their images from the installed programs, so they do not 
 | --- | --- |
 | Debian 12 on x86-64 | Tested. |
 | Debian 13 on x86-64 | One test follows the [hosts guide](../guides/hosts.md) with the distribution's Valkey 8.1. The other tests have not run. |
-| Linux on ARM64 | Not tested on real hardware. Under qemu-user, Vedette starts a cluster of x86-64 servers with an ARM64 Node.js. The \`.deb\` and the image are not tested. |
+| Linux on ARM64 | Not tested on real hardware. Under qemu-user, an archive with Debian's ARM64 Node.js starts a cluster of x86-64 servers. The \`.deb\` and the image are not tested. |
 | Ubuntu, Fedora and macOS | Not tested. \`make up\` can install Redis with apt, dnf or Homebrew. Starting at boot requires systemd. |
 | Windows | Not supported. Vedette needs a POSIX shell and POSIX signals. |`;
 }

@@ -29,6 +29,7 @@ it("reports a recreated Service of the master, and recovers with the suggested c
   expect(await cluster.vedetteInPod("connect-master", "--", "GET", "outlives")).toBe("its address");
 });
 
+// The label updates need a responsive API server. If all nodes share a small machine, give the control plane CPU priority.
 it("moves the master Service without an outage when a scale-down removes the master", async ({
   annotate,
 }) => {
