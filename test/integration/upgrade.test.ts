@@ -170,7 +170,10 @@ it("stops at a node that fails to restart, keeps the others serving, and can be 
   const failed = await runVedetteInProcess(cluster.dir, "upgrade", "--target", broken, "--yes");
   expect(failed).toMatchObject({
     code: 1,
-    err: expect.stringMatching(`${replica}: the process exited during startup[^]*upgrade --rollback`),
+    // If the start check ends before the exit, the wait for the replica's sync reports it.
+    err: expect.stringMatching(
+      `vedette: .*${replica}(: the process exited during startup| is down): Fatal error loading the DB[^]*upgrade --rollback`,
+    ),
   });
   expect(await cluster.call(master, "SET", "serves", "1")).toBe("OK");
   const rollback = await runVedetteInProcess(cluster.dir, "upgrade", "--rollback", "--yes");
@@ -288,7 +291,9 @@ describe.each(CURRENT_SERVERS)("upgrade to $name", (server) => {
       const failed = await runVedetteInProcess(ownCluster.dir, "upgrade", "--target", broken, "--yes");
       expect(failed).toMatchObject({
         code: 1,
-        err: expect.stringContaining(`${failingReplica}: the process exited during startup`),
+        err: expect.stringMatching(
+          `vedette: .*${failingReplica}(: the process exited during startup| is down): Fatal error loading the DB`,
+        ),
       });
       await ownCluster.call(upgradedReplica, "CONFIG", "REWRITE"); // writes the file in the new version's syntax
       await ownCluster.call(upgradedReplica, "BGREWRITEAOF").catch(() => {}); // a rewrite may already be in progress
