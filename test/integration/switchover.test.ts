@@ -105,6 +105,12 @@ async function waitForCooldown(): Promise<void> {
   await pollUntil(async () => Date.now() > cooldownEndsAt, { timeoutMs: 20_000 });
 }
 
+/** Returns the first unfinished step if `record` is an operation's journal. */
+function getNextStep(record: unknown): string | undefined {
+  const journal = record as { steps?: { do: string; done: boolean }[] } | null;
+  return journal?.steps?.find(({ done }) => !done)?.do;
+}
+
 describe("switchover", () => {
   it("promotes each node in turn under four writers without losing an acknowledged write", async () => {
     await startTestCluster();
@@ -306,14 +312,31 @@ describe("failed switchover", () => {
     };
     const write: typeof store.write = async (record, value, options) => {
       await store.write(record, value, options);
-      const journal = value as { steps?: { do: string; done: boolean }[] } | null;
-      if (killCount === 0 && journal?.steps?.find(({ done }) => !done)?.do === "move-master")
+      if (killCount === 0 && getNextStep(value) === "move-master")
         await pollUntil(killSubscribers, { timeoutMs: 20_000, intervalMs: 5 });
     };
     const runtime = overrideRuntimePart(cluster.runtime, "store", { write });
     const result = await switchover({ ...cluster.ctx, runtime }, { to, reason: null }, neverAborted);
     expect(killCount).toBeGreaterThan(0);
     expect(result).toMatchObject({ promoted: to, lost: 0 });
+  });
+
+  it.for([
+    ["redis-slave-1", "200"],
+    ["redis-slave-2", "1"],
+  ] as const)("keeps the master if the priority of %s has become %s", EXTENDED, async ([node, priority]) => {
+    cluster = await LiveCluster.createAndStart(ONE_SENTINEL_YAML);
+    const { store } = cluster.runtime;
+    const write: typeof store.write = async (record, value, options) => {
+      await store.write(record, value, options);
+      if (getNextStep(value) === "move-master")
+        await cluster.call(node, "CONFIG", "SET", "replica-priority", priority);
+    };
+    const runtime = overrideRuntimePart(cluster.runtime, "store", { write });
+    await expect(
+      switchover({ ...cluster.ctx, runtime }, { to: "redis-slave-1", reason: null }, neverAborted),
+    ).rejects.toThrow(`the replica-priority of ${node} has changed`);
+    expect(await cluster.call("redis-master", "SET", "key", "value")).toBe("OK");
   });
 
   it("accepts writes during every write to the store, however slow", async () => {

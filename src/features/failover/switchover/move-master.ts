@@ -6,6 +6,7 @@ import { isExternalMaster } from "../../../cluster/external-master.ts";
 import { createSnapshotWithTopology, getReportedMasterIdOrAddress } from "../../../cluster/cluster-view.ts";
 import type { Address, Snapshot } from "../../../cluster/snapshot.ts";
 import { VedetteError } from "../../../base/errors.ts";
+import { advise, vedette } from "../../../base/remedy.ts";
 import { getCredentialsForAddress } from "../../../redis/access.ts";
 import { connect } from "../../../redis/connection.ts";
 import {
@@ -27,6 +28,7 @@ import { FAILOVER_COMMAND_TIMEOUT_MS } from "../promotion/propagate-failover.ts"
 import { runCoordinatedFailover } from "./coordinated-failover.ts";
 import { checkCoordination } from "./coordination-check.ts";
 import { runPausedFailover } from "./paused-failover.ts";
+import { computeSwitchoverPriorities } from "./plan-switchover.ts";
 import { restoreChangedSettings } from "./restore-settings.ts";
 import { selectFailoverSentinel } from "./switchover-decision.ts";
 import {
@@ -163,6 +165,18 @@ function assertPlanStillValid(
     lastMoveAt: null,
   });
   if (refusal !== null) throw new VedetteError(`${activity}: ${refusal.reason}`, { next: refusal.next });
+  // A replica that restarts loses its temporary priority, so Sentinel could promote another one.
+  const priorities = computeSwitchoverPriorities(ctx.topology, snapshot, to);
+  const changed = snapshot.nodes.find(
+    ({ node, priority }) => priority !== (priorities.get(node) ?? priority),
+  );
+  if (changed !== undefined)
+    throw new VedetteError(
+      `${activity}: the replica-priority of ${changed.node} has changed, so Sentinel might not promote ${to}`,
+      {
+        next: advise`run ${vedette`status`}, then retry the command`,
+      },
+    );
 }
 
 function requireRedisNode(ctx: Context, id: NodeId): RedisNode {
