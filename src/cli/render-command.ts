@@ -6,7 +6,8 @@ import { renderLocalRuntimeConfigFiles } from "../render/local-config-files.ts";
 import type { RenderedFile } from "../render/monitoring/monitoring-files.ts";
 import { renderDockerFiles } from "../render/compose/docker-config-files.ts";
 import { renderClusterManifest } from "../runtimes/kubernetes/deploy.ts";
-import { UsageError, VedetteError } from "../base/errors.ts";
+import { createRefusalError, UsageError, VedetteError } from "../base/errors.ts";
+import { isSameFeatureRelease } from "../cluster/default-image-policy.ts";
 import { formatAdvice } from "../base/program-name.ts";
 import { advise, setting, vedette } from "../base/remedy.ts";
 import { isIpAddress } from "../config/names-and-addresses.ts";
@@ -85,16 +86,29 @@ async function writeComposeFiles(topology: Topology, invocation: Invocation): Pr
   });
   const paths = getStatePaths(topology);
   if (readStateDirMarker(paths) !== null) assertStateDirUsable(topology, paths);
-  const previous = readText(join(options.out ?? topology.baseDir, "docker-compose.yml"));
-  const previousImage = /^x-node: &node\n +image: (\S+)/m.exec(previous ?? "")?.[1];
-  // Whether Compose has created volumes is unknown here, so this cannot be a refusal.
-  if (previousImage !== undefined && previousImage !== topology.images.redis)
-    io.log(
-      `warning: the server image changes from ${previousImage} to ${topology.images.redis}. If this cluster has data, back it up first: Compose does not check that the new server can load it, and the change may be irreversible`,
-    );
+  checkRenderedImage(topology, invocation);
   if (!options.dryRun) await writeMountedSecrets(topology);
   writeFiles(topology.baseDir, files, invocation);
   if (!options.dryRun) io.log("To start the cluster without Vedette, run `docker compose up -d`");
+}
+
+/**
+ * Compares the server image with that of the existing Compose file, whose volumes may have data.
+ * @throws {VedetteError} if the feature release would change although the configuration names no image
+ */
+function checkRenderedImage(
+  { baseDir, images, usesDefaultImage }: Topology,
+  { io, options }: Invocation,
+): void {
+  const file = join(options.out ?? baseDir, "docker-compose.yml");
+  const previous = /^x-node: &node\n +image: (\S+)/m.exec(readText(file) ?? "")?.[1];
+  if (previous === undefined || isSameFeatureRelease(previous, images.redis)) return;
+  const risk = `the server image changes from ${previous} to ${images.redis}. Compose does not check that the new server can load existing data, and the change may be irreversible`;
+  if (usesDefaultImage !== true) return io.log(`warning: ${risk}, so take a backup first`);
+  throw createRefusalError(
+    `replacing ${file}: ${risk}`,
+    advise`set ${setting("images.redis")} to the image that you want; if the cluster has no data, you can delete the file instead`,
+  );
 }
 
 async function printManifest(topology: Topology, { io, options }: Invocation): Promise<void> {

@@ -3,15 +3,19 @@ import { advise, CONFIG_FILE, setting, vedette } from "../base/remedy.ts";
 import type { Topology } from "../config/topology.ts";
 import { compareFeatureVersions, parseImageRelease } from "./version-compatibility.ts";
 
+/** Returns true if two images are equal, or their tags show that they differ only by a patch release. */
+export function isSameFeatureRelease(one: string, other: string): boolean {
+  return one === other || compareFeatureVersions(parseImageRelease(one), parseImageRelease(other)) === 0;
+}
+
 /**
- * Keeps the default image with which a cluster was started, unless the current default is a patch release of it. The cluster
+ * Replaces the default image with the one that the cluster last used, unless the default is a patch release of it. The cluster
  * then still starts after an upgrade of Vedette, also unattended at boot.
  */
-export function withRecordedDefaultImage(topology: Topology, recorded: string | undefined): Topology {
+export function withRecordedDefaultImage(topology: Topology, recorded: string): Topology {
   const { images, usesDefaultImage } = topology;
-  if (usesDefaultImage !== true || recorded === undefined) return topology;
-  const isPatch = compareFeatureVersions(parseImageRelease(recorded), parseImageRelease(images.redis)) === 0;
-  return isPatch ? topology : { ...topology, images: { ...images, redis: recorded } };
+  if (usesDefaultImage !== true || isSameFeatureRelease(recorded, images.redis)) return topology;
+  return { ...topology, images: { ...images, redis: recorded } };
 }
 
 /**
@@ -25,8 +29,7 @@ export function assertDefaultImageKeepsRelease(
   deployed: readonly string[],
 ): void {
   if (usesDefaultImage !== true) return;
-  const target = parseImageRelease(images.redis);
-  const other = deployed.find((image) => compareFeatureVersions(parseImageRelease(image), target) !== 0);
+  const other = deployed.find((image) => !isSameFeatureRelease(image, images.redis));
   if (other === undefined) return;
   throw new VedetteError(
     `changing cluster ${name}: its nodes use ${other}, but the default image is ${images.redis}, and an upgrade may be irreversible`,

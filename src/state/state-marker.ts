@@ -40,8 +40,6 @@ export interface StateDirMarker {
   runtime: string;
   /** Absent in older markers. */
   engine?: ServerEngine;
-  /** The server image of a Docker cluster whose configuration names none. */
-  defaultImage?: string;
   /**
    * The node addresses that the Sentinels have learned. Editing the configuration is not enough to change
    * them.
@@ -91,9 +89,6 @@ export function writeStateDirMarker(topology: Topology, paths: StatePaths, mayBe
     root: resolveRealPath(paths.root),
     runtime: topology.runtime,
     engine: topology.engine,
-    ...(RUNTIME_TRAITS[topology.runtime].usesImages &&
-      !RUNTIME_TRAITS[topology.runtime].spansHosts &&
-      topology.usesDefaultImage === true && { defaultImage: topology.images.redis }),
     nodes,
     ...(usesBridgeNetwork(topology) && { subnet: topology.docker.subnet }),
     security: formatAccessSettings(topology),

@@ -49,6 +49,8 @@ export function getStatePaths(topology: StateLocation) {
     /** On plain hosts, this host's copy of what all hosts share, including the secrets. */
     clusterState: join(root, "cluster-state", "state.json"),
     marker: join(root, "cluster.json"),
+    /** In Docker, the last image that all nodes had. The volumes can outlive the containers. */
+    serverImage: join(root, "server-image"),
     lockDir: (name: "operation" | "repair" | "supervisor" | "records" | "proxy" | ExclusiveTask) =>
       join(run, "locks", name),
     pid: (node: NodeId) => getRunFile(node, "pid"),

@@ -8,6 +8,7 @@ import { UsageError } from "../base/errors.ts";
 import { formatAdvice } from "../base/program-name.ts";
 import { advise, setting, vedette } from "../base/remedy.ts";
 import type { Secrets } from "../runtimes/interface/credentials.ts";
+import { readNonEmptyText } from "../state/state-files.ts";
 import { getStatePaths } from "../state/state-paths.ts";
 import { assertStateFormatSupported, readStateDirMarker } from "../state/state-marker.ts";
 import { assertStateDirNotHijackable } from "../runtimes/control-plane/reserved-path.ts";
@@ -76,16 +77,16 @@ export function loadTopologyWithRuntime(
 }
 
 /**
- * Applies the default image that the state directory records; see `withRecordedDefaultImage`.
+ * Applies the server image that the state directory records; see `withRecordedDefaultImage`.
  * @throws if it records one, and another user could have written it
  */
 export function keepRecordedImage(resolved: ResolvedTopology): ResolvedTopology {
   const { topology } = resolved;
-  if (isOnWorkstation(topology)) return resolved;
-  const marker = readStateDirMarker(getStatePaths(topology));
-  if (marker?.defaultImage === undefined || marker.runtime !== topology.runtime) return resolved;
+  if (RUNTIME_TRAITS[topology.runtime].spansHosts) return resolved;
+  const image = readNonEmptyText(getStatePaths(topology).serverImage);
+  if (image === null) return resolved;
   assertStateDirNotHijackable(topology);
-  return { ...resolved, topology: withRecordedDefaultImage(topology, marker.defaultImage) };
+  return { ...resolved, topology: withRecordedDefaultImage(topology, image) };
 }
 
 /**

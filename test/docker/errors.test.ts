@@ -1,6 +1,6 @@
 /** @module-tag extended */
 import { execFile, spawnSync } from "node:child_process";
-import { chmodSync, chownSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { chmodSync, chownSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { createServer as createTcpServer } from "node:net";
 import { once } from "node:events";
@@ -8,7 +8,6 @@ import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { getStatePaths } from "../../src/state/state-paths.ts";
-import { writeStateDirMarker } from "../../src/state/state-marker.ts";
 import { loadTopology } from "../../src/config/load-topology.ts";
 import { pollUntil } from "../../src/base/clock.ts";
 import { copyPackageTo, runVedetteSync, spawnVedette, type CliResult } from "../support/cli.ts";
@@ -140,6 +139,9 @@ describe.skipIf(dockerSkipReason !== null)(`with a Docker engine (${dockerSkipRe
     writeConfig("images: { redis: 'redis:7.0.0' }\n");
     expect(runVedetteSync(dir, "up", "--no-supervisor").err).toContain("creating containers");
     writeConfig("");
+    // Containers that Compose has created without Vedette have no such record.
+    const { serverImage } = getStatePaths(loadTopology(join(dir, "vedette.yaml"), dir).topology);
+    renameSync(serverImage, `${serverImage}.hidden`);
     const refusal = { code: 1, err: expect.stringContaining("its nodes use redis:7.0.0") };
     const running = await docker("ps", "-q");
     for (const args of [
@@ -152,12 +154,7 @@ describe.skipIf(dockerSkipReason !== null)(`with a Docker engine (${dockerSkipRe
     expect(runVedetteSync(dir, "down", "--yes")).toMatchObject({ code: 0 });
     expect(runVedetteSync(dir, "up")).toMatchObject(refusal);
 
-    // The same cluster starts if its image was the default of an earlier version of Vedette.
-    const { topology } = loadTopology(join(dir, "vedette.yaml"), dir);
-    writeStateDirMarker(
-      { ...topology, images: { ...topology.images, redis: "redis:7.0.0" } },
-      getStatePaths(topology),
-    );
+    renameSync(`${serverImage}.hidden`, serverImage);
     expect(runVedetteSync(dir, "config", "show").out).toContain("redis:7.0.0");
     expect(runVedetteSync(dir, "render", "--out", "rendered")).toMatchObject({ code: 0 });
     expect(readFileSync(join(dir, "rendered/docker-compose.yml"), "utf8")).toContain("redis:7.0.0");
@@ -167,8 +164,14 @@ describe.skipIf(dockerSkipReason !== null)(`with a Docker engine (${dockerSkipRe
     );
     writeConfig("engine: valkey\n");
     expect(runVedetteSync(dir, "render", "--dry-run").err).toContain("engine cannot change");
-    writeConfig("");
     await docker("container", "prune", "--force");
+    writeConfig("images: { redis: 'redis:0.0.1' }\n");
+    expect(runVedetteSync(dir, "up").err).toContain("fetching image redis:0.0.1");
+    writeConfig("");
+    expect(runVedetteSync(dir, "render", "--out", "rendered")).toMatchObject({
+      code: 1,
+      err: expect.stringContaining("from redis:7.2.0 to redis:7.0.0"),
+    });
     expect(runVedetteSync(dir, "up", "--no-supervisor").err).toContain("creating containers");
     expect(new Set((await docker("ps", "--format", "{{.Image}}")).split("\n"))).toEqual(
       new Set(["redis:7.0.0"]),

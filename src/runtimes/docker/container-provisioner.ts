@@ -12,6 +12,8 @@ import {
   type Topology,
 } from "../../config/topology.ts";
 import type { ContainerAuxService } from "../../config/aux-services.ts";
+import { replaceFileIfChanged } from "../../state/state-files.ts";
+import { getStatePaths } from "../../state/state-paths.ts";
 import {
   findClusterByPath,
   formatOwningClusterSuffix,
@@ -42,11 +44,12 @@ export class ContainerProvisioner {
 
   /** Throws if new containers would run another feature release only because the default image has changed. */
   async assertNoImplicitUpgrade(): Promise<void> {
+    assertDefaultImageKeepsRelease(this.topology, await this.listNodeImages());
+  }
+
+  private async listNodeImages(): Promise<string[]> {
     const nodes = (await this.table.getAll()).filter(({ node }) => findNode(this.topology, node) !== null);
-    assertDefaultImageKeepsRelease(
-      this.topology,
-      nodes.map(({ image }) => image),
-    );
+    return [...new Set(nodes.map(({ image }) => image))];
   }
 
   async provisionNodes(ids: readonly NodeId[]): Promise<void> {
@@ -54,10 +57,15 @@ export class ContainerProvisioner {
     const outdated = [
       ...new Set([...(await this.findOutdated(ids)), ...(await this.findWithOutdatedImage(ids))]),
     ];
-    if (outdated.length === 0) return;
-    await this.assertNoNameConflicts(listAllNodes(this.topology).map(({ id }) => id));
-    await ensureImage(this.engine, this.topology.images.redis, this.report);
-    await this.create(outdated);
+    if (outdated.length > 0) {
+      await this.assertNoNameConflicts(listAllNodes(this.topology).map(({ id }) => id));
+      await ensureImage(this.engine, this.topology.images.redis, this.report);
+      await this.create(outdated);
+    }
+    // An incomplete upgrade keeps the previous record.
+    const [image, ...others] = await this.listNodeImages();
+    if (image !== undefined && others.length === 0)
+      replaceFileIfChanged(getStatePaths(this.topology).serverImage, image);
   }
 
   /**
