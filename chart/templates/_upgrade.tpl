@@ -6,7 +6,8 @@ the affected pods wait or halt the rollout (src/runtimes/kubernetes/running-peer
 {{- define "vedette.upgradeErrors" -}}
 {{- $name := include "vedette.fullname" . }}
 {{- $namespace := .Release.Namespace }}
-{{- $deployed := lookup "v1" "ConfigMap" $namespace (printf "%s-topology" $name) | dig "data" "vedette.yaml" "" | fromYaml }}
+{{- $configMap := lookup "v1" "ConfigMap" $namespace (printf "%s-topology" $name) }}
+{{- $deployed := dig "data" "vedette.yaml" "" $configMap | fromYaml }}
 {{- $desired := include "vedette.configFile" . | fromYaml }}
 {{- $dataNodes := lookup "apps/v1" "StatefulSet" $namespace (printf "%s-redis" $name) }}
 {{- $podCount := dig "spec" "replicas" 0 $dataNodes | int }}
@@ -45,7 +46,10 @@ the affected pods wait or halt the rollout (src/runtimes/kubernetes/running-peer
 {{- $isFirstPodReady = or $isFirstPodReady (and (eq .type "Ready") (eq .status "True")) }}
 {{- end }}
 {{- /* The volumes and the configuration outlive `helm uninstall`. */}}
-{{- $uninstalled := ternary (list (dict "name" "redis" "image" (dig "images" "redis" "" $deployed))) list .Values.persistence.enabled }}
+{{- $recordedImage := dig "metadata" "annotations" "vedette.io/server-image" (dig "images" "redis" "" $deployed) $configMap }}
+{{- $uninstalled := ternary (list (dict "name" "redis" "image" $recordedImage)) list .Values.persistence.enabled }}
+{{- $isUninstalled := not (or $dataNodes $firstPod) }}
+{{- $correction := printf ". If no volume has data from that version, run `kubectl -n %s annotate --overwrite configmap %s-topology vedette.io/server-image=%s`" $namespace $name $image }}
 {{- range dig "spec" "containers" (dig "spec" "template" "spec" "containers" $uninstalled $dataNodes) $firstPod }}
 {{- $written := include "vedette.rdbVersion" (dict "root" $ "image" (.image | default "")) | int }}
 {{- $running := include "vedette.featureRelease" (.image | default "") | split ":" }}
@@ -54,8 +58,8 @@ the affected pods wait or halt the rollout (src/runtimes/kubernetes/running-peer
 {{- $isSameProduct := eq $running._0 $target._0 }}
 {{- $isUpgrade := and $isSameProduct (semverCompare (printf ">=%s" $running._1) $target._1) }}
 {{- $limit := ternary $readable (min 11 ($readable | default 11)) $isSameProduct | int }}
-{{- if and $isFirstPodReady (not (or $isUpgrade (and $written (le $written $limit)))) }}
-{{- $errors = append $errors (printf "image.tag: %s %s load the data of %s, which the cluster runs (RDB version %v). Keep that version, or restore an earlier backup into a new release" $image (empty $written | ternary "may be unable to" "cannot") .image ($written | default "unknown")) }}
+{{- if and (or $isFirstPodReady $isUninstalled) (not (or $isUpgrade (and $written (le $written $limit)))) }}
+{{- $errors = append $errors (printf "image.tag: %s %s load the data of %s, which the cluster runs (RDB version %v). Keep that version, or restore an earlier backup into a new release%s" $image (empty $written | ternary "may be unable to" "cannot") .image ($written | default "unknown") (ternary $correction "" $isUninstalled)) }}
 {{- else if and (not $.Values.image.tag) (ne $running._1 $target._1) }}
 {{- $errors = append $errors (printf "image.tag: the cluster runs %s, but this chart's default is %s, and an upgrade may be irreversible. Set this value to the running version. To upgrade, run `kubectl vedette -n %s --cluster %s switchover --to redis-0`, then set it to the new version" .image $image $namespace $name) }}
 {{- end }}

@@ -1,8 +1,9 @@
 {{- /* Helm keeps this ConfigMap on uninstall, so that the next release can be checked against it. */}}
+{{- $annotations := dict "helm.sh/resource-policy" "keep" "vedette.io/server-image" (include "vedette.serverImage" .) }}
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  {{- include "vedette.metadata" (dict "root" . "suffix" "topology" "annotations" (dict "helm.sh/resource-policy" "keep")) | nindent 2 }}
+  {{- include "vedette.metadata" (dict "root" . "suffix" "topology" "annotations" $annotations) | nindent 2 }}
 data:
   vedette.yaml: {{ include "vedette.configFile" . | toYaml | nindent 4 | trim }}
   {{- with include "vedette.bootstrapDeadline" . }}

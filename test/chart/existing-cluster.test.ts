@@ -171,11 +171,15 @@ describe.skipIf(HELM_SKIP_REASON !== null)("Helm chart with an existing cluster"
     },
   );
 
-  it("refuses a new default image for the volumes of an uninstalled release", async () => {
+  it("refuses a new default image or an older server for the volumes of an uninstalled release", async () => {
     const values = { image: { tag: "7.4.12" } };
     const existing = [findObject(await renderTemplates(values), "ConfigMap", "cache-topology")];
     await expect(renderTemplates({}, { existing })).rejects.toThrow("7.4.12, but this chart's default is");
     await expect(renderTemplates(values, { existing })).resolves.not.toEqual([]);
+    const renderOlder = () => renderTemplates({ image: { tag: "7.0.15" } }, { existing });
+    await expect(renderOlder()).rejects.toThrow(/cannot load.*vedette.io\/server-image=redis:7.0.15/);
+    existing[0]!.metadata.annotations = { "vedette.io/server-image": "redis:7.0.15" };
+    await expect(renderOlder()).resolves.not.toEqual([]);
   });
 
   it.each([

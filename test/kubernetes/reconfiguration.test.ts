@@ -81,3 +81,18 @@ it("applies a new volume size only after the StatefulSets are deleted with --cas
   ).toBe("2Gi");
   expect(await cluster.vedette("connect-master", "--", "GET", "kept")).toBe("1");
 });
+
+it("keeps the server release of volumes that have neither a StatefulSet nor a pod", async () => {
+  const image = await cluster.getField("statefulset/cache-redis", ".spec.template.spec.containers[0].image");
+  const annotation = ".metadata.annotations.vedette\\.io/server-image";
+  expect(await cluster.getField("configmap/cache-topology", annotation)).toBe(image);
+  await cluster.vedette("down");
+  await cluster.kubectl("delete", "statefulset", "--all");
+  const recordImage = (name: string) =>
+    cluster.kubectl("annotate", "--overwrite", "configmap/cache-topology", `vedette.io/server-image=${name}`);
+  await recordImage("redis:6.2.0"); // as if an earlier version of Vedette had deployed its default
+  expectUpToRefuse("its nodes use redis:6.2.0");
+  await recordImage(image);
+  await cluster.vedette("up");
+  expect(await cluster.vedette("connect-master", "--", "GET", "kept")).toBe("1");
+});

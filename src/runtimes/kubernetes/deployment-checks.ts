@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
 import type { StatefulSet, StatefulSetList } from "kubernetes-types/apps/v1.d.ts";
-import { compareFeatureVersions, parseImageRelease } from "../../cluster/version-compatibility.ts";
+import { isSameFeatureRelease } from "../../cluster/default-image-policy.ts";
 import { createRefusalError, VedetteError } from "../../base/errors.ts";
 import { formatAdvice } from "../../base/program-name.ts";
 import { advise, setting, shell, vedette, type Advice } from "../../base/remedy.ts";
@@ -45,18 +45,26 @@ export async function hasPersistentVolumes(topology: Topology): Promise<boolean>
   return set === null ? topology.kubernetes.persistence : set.spec?.volumeClaimTemplates?.[0] !== undefined;
 }
 
+type ObjectField = readonly [kind: string, nameSuffix: string, jsonPath: string];
+
+const DEPLOYED_CONFIG: ObjectField = ["configmap", "topology", `.data.${TOPOLOGY_FILE.replace(".", "\\.")}`];
+const RECORDED_IMAGE: ObjectField = [
+  "configmap",
+  "topology",
+  ".metadata.annotations.vedette\\.io/server-image",
+];
+const FIRST_POD_IMAGE: ObjectField = ["pod", "redis-0", '.spec.containers[?(@.name=="redis")].image'];
+
+/** Returns "" if the object or its field does not exist. */
+function readField(kubectl: Kubectl, name: string, [kind, suffix, path]: ObjectField): Promise<string> {
+  const object = getKubernetesObjectName(name, suffix);
+  const args = ["get", kind, object, "--ignore-not-found", "-o", `jsonpath={${path}}`];
+  return kubectl.run(`reading the deployed configuration of ${name}`, args);
+}
+
 /** Returns the configuration file that a cluster's pods use, or "" if none is deployed. */
 export function readDeployedConfig(kubectl: Kubectl, name: string): Promise<string> {
-  const path = `jsonpath={.data.${TOPOLOGY_FILE.replace(".", "\\.")}}`;
-  const args = [
-    "get",
-    "configmap",
-    getKubernetesObjectName(name, "topology"),
-    "--ignore-not-found",
-    "-o",
-    path,
-  ];
-  return kubectl.run(`reading the deployed configuration of ${name}`, args);
+  return readField(kubectl, name, DEPLOYED_CONFIG);
 }
 
 /** Lists the memory settings that differ from the deployed configuration. Empty if none is deployed. */
@@ -80,30 +88,34 @@ export async function assertRollingUpdatePossible(
   if (text === "") return;
   const deployed = parseDeployedConfig(topology, text);
   // Pods outlive a StatefulSet that was deleted to change its storage settings.
-  const getFirstPodArgs = [
-    "get",
-    "pod",
-    getKubernetesObjectName(topology.name, "redis-0"),
-    "--ignore-not-found",
-    "-o",
-    'jsonpath={.spec.containers[?(@.name=="redis")].image}',
-  ];
-  const orphanImage = podCount === null ? await kubectl.run(action, getFirstPodArgs) : "";
-  const isRunning = orphanImage !== "" || (podCount ?? 0) > 0;
+  const podImage = podCount === null ? await readField(kubectl, topology.name, FIRST_POD_IMAGE) : "";
+  const isRunning = podImage !== "" || (podCount ?? 0) > 0;
+  const hasOnlyVolumes = podCount === null && !isRunning && deployed.kubernetes.persistence;
+  const orphanImage = hasOnlyVolumes
+    ? (await readField(kubectl, topology.name, RECORDED_IMAGE)) || deployed.images.redis
+    : podImage;
   const refusal =
-    findRollingUpdateBlocker(deployed, topology, isRunning) ?? findOrphanImageBlocker(orphanImage, topology);
+    findRollingUpdateBlocker(deployed, topology, isRunning) ??
+    findOrphanImageBlocker(orphanImage, topology, hasOnlyVolumes);
   if (refusal === null) return;
   const [reason, next] = refusal;
   throw createRefusalError(`${action}: ${reason}`, next);
 }
 
-/** Refuses another release for pods without a StatefulSet, because the checks and the rollback of an upgrade need one. */
-function findOrphanImageBlocker(image: string, { images }: Topology): [string, Advice] | null {
-  if (image === "" || image === images.redis) return null;
-  if (compareFeatureVersions(parseImageRelease(image), parseImageRelease(images.redis)) === 0) return null;
+/** Refuses another release for pods or volumes without a StatefulSet, because the checks and the rollback of an upgrade need one. */
+function findOrphanImageBlocker(
+  image: string,
+  { name, images }: Topology,
+  isRecorded: boolean,
+): [string, Advice] | null {
+  if (image === "" || isSameFeatureRelease(image, images.redis)) return null;
+  const next = advise`run ${vedette`up`} with ${setting("images.redis", image)} first`;
+  const correction = shell`kubectl annotate --overwrite configmap ${getKubernetesObjectName(name, "topology")} vedette.io/server-image=${images.redis}`;
   return [
-    `its pods use ${image}, and cannot change to ${images.redis} while their StatefulSet is missing`,
-    advise`run ${vedette`up`} with ${setting("images.redis", image)} first`,
+    `its nodes use ${image}, and cannot change to ${images.redis} while their StatefulSet is missing`,
+    isRecorded
+      ? advise`${next}; if no volume has data from that image, run ${correction} in the cluster's namespace instead`
+      : next,
   ];
 }
 
