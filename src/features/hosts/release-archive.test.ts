@@ -1,4 +1,4 @@
-import { chmodSync, chownSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { chmodSync, chownSync, mkdtempSync, renameSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
@@ -19,6 +19,10 @@ it("reads an archive only if no other user can change it, and SHA256SUMS lists i
   expect(read).toThrow("does not list it");
   writeFileSync(join(dir, "SHA256SUMS"), `${hashText("archive")}  ${name}\n`);
   expect(read().content.toString()).toBe("archive");
+  renameSync(join(dir, name), join(dir, "moved"));
+  symlinkSync("moved", join(dir, name));
+  expect(read).toThrow(`reading ${name}`);
+  renameSync(join(dir, "moved"), join(dir, name));
   chmodSync(join(dir, "SHA256SUMS"), 0o666);
   expect(read).toThrow("reading SHA256SUMS");
   if (process.getuid?.() !== 0) return;

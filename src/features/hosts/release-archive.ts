@@ -1,5 +1,5 @@
 import { createHash } from "node:crypto";
-import { closeSync, fstatSync, openSync, readFileSync } from "node:fs";
+import { closeSync, constants, fstatSync, openSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { UsageError } from "../../base/errors.ts";
 import { VERSION } from "../../base/version.ts";
@@ -23,7 +23,7 @@ export function getArchiveName(machine: string): string {
  */
 export function readReleaseArchive(dir: string, machine: string): ReleaseArchive {
   const name = getArchiveName(machine);
-  const next = `put ${name} and SHA256SUMS from the same release into ${dir}, as files that only you or root can change`;
+  const next = `put ${name} and SHA256SUMS from the same release into ${dir}, as regular files that only you or root can change`;
   const read = (file: string) => {
     try {
       return readTrustedFile(join(dir, file));
@@ -43,7 +43,8 @@ export function readReleaseArchive(dir: string, machine: string): ReleaseArchive
 
 /** Reads a file that no other user can change, because the hosts execute the archive's Node.js. */
 function readTrustedFile(path: string): Buffer {
-  const descriptor = openSync(path, "r");
+  // Another user who can write to the directory could plant a link to another file, or a FIFO that blocks.
+  const descriptor = openSync(path, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK);
   try {
     const { uid, mode } = fstatSync(descriptor);
     if (uid !== 0 && uid !== process.getuid?.()) throw new Error(`it belongs to uid ${uid}`);
