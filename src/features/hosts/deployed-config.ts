@@ -124,7 +124,7 @@ export function readCopiedFile(copy: CopiedFile, read: ReadFile): string {
 
 /**
  * Resolves a deployed `vedette.yaml` as a host would. Ignores validation errors, because another version of Vedette
- * may have deployed it.
+ * may have deployed it. The result has no hosts if the file does not show the hosts or a known engine.
  *
  * @param files the content of the included files, by path on the hosts
  */
@@ -141,7 +141,10 @@ export function parseDeployedConfig(
     return content;
   };
   const sources = { baseDir: path.dirname(file), problems, read };
-  return resolveTopology(validateConfigSchema(value, problems), file, sources).resolved.topology;
+  const settings = validateConfigSchema(value, problems);
+  const hasKnownEngine = !problems.hasError("engine");
+  const { topology } = resolveTopology(settings, file, sources).resolved;
+  return hasKnownEngine ? topology : { ...topology, hosts: [] };
 }
 
 function asMapping(value: unknown): Mapping {

@@ -171,12 +171,15 @@ describe("checkHost", () => {
     ]);
   });
 
-  it("reports a damaged configuration, instead of another cluster", () => {
-    const [facts, deployed] = [createHostFacts(), parseDeployedConfig("shop", "{{{")];
-    const expected = "host a: its /etc/vedette/shop/vedette.yaml is damaged";
-    expect(check(facts, { deployed })).toEqual([expect.stringContaining(expected)]);
-    expect(checkCleanup(topology, [{ name: "a", facts, deployed }])[0]?.message).toContain(expected);
-  });
+  it.each(["{{{", "", "hosts: [a, b, c]\nengine: valk"])(
+    "reports the configuration %j as damaged",
+    (text) => {
+      const [facts, deployed] = [createHostFacts(), parseDeployedConfig("shop", text)];
+      const expected = "host a: its /etc/vedette/shop/vedette.yaml is damaged";
+      expect(check(facts, { deployed })).toEqual([expect.stringContaining(expected)]);
+      expect(checkCleanup(topology, [{ name: "a", facts, deployed }])[0]?.message).toContain(expected);
+    },
+  );
 
   it("rejects a host that was deployed under another name", () => {
     expect(check(createHostFacts(formatContent("this-host", "b\n")), { deployed: topology })).toEqual([
