@@ -123,11 +123,15 @@ join_cgroup() {
   echo 0 >"$1/cgroup.procs"
 }
 
-remove_cgroup() {
+try_remove_cgroup() {
   [[ -d $cgroups/$1 ]] || return 0
   echo 1 >"$cgroups/$1/cgroup.kill"
-  poll_until 60 is_empty "$1" || fail "the processes in $cgroups/$1 did not exit within 60 s"
-  find "$cgroups/$1" -depth -type d -exec rmdir {} +
+  is_empty "$1" && find "$cgroups/$1" -depth -type d -exec rmdir {} +
+}
+
+# Repeats the kill, because a concurrent exec_on_host can join the cgroup afterward, and would stay frozen in it.
+remove_cgroup() {
+  poll_until 60 try_remove_cgroup "$1" || fail "the processes in $cgroups/$1 did not exit within 60 s"
 }
 
 # spawn_in_cgroup NAME COMMAND...
