@@ -61,6 +61,12 @@ describe.runIf(HAS_HOSTS)("engine: valkey", () => {
     expect([code, err]).toEqual([1, expect.stringContaining("engine cannot change from valkey to redis")]);
     expect(await readProvisionedState()).toEqual(before);
 
+    const file = "/etc/vedette/shop/vedette.yaml";
+    await runScriptOnHost(THIRD, `mv ${file} ${file}.kept; touch ${file}`);
+    const damaged = await cluster.run("up", "--yes");
+    await runScriptOnHost(THIRD, `mv ${file}.kept ${file}`);
+    expect([damaged.code, damaged.err]).toEqual([1, expect.stringContaining(`${file} is damaged`)]);
+
     cluster.configure(GUIDE_YAML);
     await cluster.vedette("switchover", "--yes");
     await cluster.waitUntilHealthy();
