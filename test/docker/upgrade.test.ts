@@ -1,6 +1,8 @@
 /** @module-tag extended */
 import { join } from "node:path";
 import { describe, expect, it } from "vitest";
+import { readText } from "../../src/state/state-files.ts";
+import { getStatePaths } from "../../src/state/state-paths.ts";
 import { runVedetteInProcess } from "../support/cli.ts";
 import { importRedisImage } from "../support/docker-image.ts";
 import {
@@ -32,6 +34,7 @@ describe.skipIf(dockerSkipReason !== null)(`upgrade in Docker (${dockerSkipReaso
       await writer.waitForWrite();
       const result = await runVedetteInProcess(cluster.dir, "upgrade", "--target", nextVersion, "--yes");
       expect([result.code, await listVersions()], result.err).toEqual([0, [nextVersion, nextVersion]]);
+      expect(readText(getStatePaths(cluster.topology).serverImage)).toBe(`redis:${nextVersion}`);
       const rollback = await runVedetteInProcess(cluster.dir, "upgrade", "--rollback", "--yes");
       expect([rollback.code, await listVersions()], rollback.err).toEqual([0, before]);
       await writer.waitForWrite();
