@@ -45,11 +45,11 @@ the affected pods wait or halt the rollout (src/runtimes/kubernetes/running-peer
 {{- range dig "status" "conditions" list $firstPod }}
 {{- $isFirstPodReady = or $isFirstPodReady (and (eq .type "Ready") (eq .status "True")) }}
 {{- end }}
-{{- /* The volumes and the configuration outlive `helm uninstall`. */}}
-{{- $recordedImage := dig "metadata" "annotations" "vedette.io/server-image" (dig "images" "redis" "" $deployed) $configMap }}
+{{- /* The volumes and the configuration outlive `helm uninstall`. An operator removes the annotation to skip this check. */}}
+{{- $recordedImage := dig "metadata" "annotations" "vedette.io/server-image" "" $configMap }}
 {{- $uninstalled := ternary (list (dict "name" "redis" "image" $recordedImage)) list .Values.persistence.enabled }}
 {{- $isUninstalled := not (or $dataNodes $firstPod) }}
-{{- $correction := printf ". If no volume has data from that version, run `kubectl -n %s annotate --overwrite configmap %s-topology vedette.io/server-image=%s`" $namespace $name $image }}
+{{- $correction := printf ". If no volume has data from that version, run `kubectl -n %s annotate configmap %s-topology vedette.io/server-image-`" $namespace $name }}
 {{- range dig "spec" "containers" (dig "spec" "template" "spec" "containers" $uninstalled $dataNodes) $firstPod }}
 {{- $written := include "vedette.rdbVersion" (dict "root" $ "image" (.image | default "")) | int }}
 {{- $running := include "vedette.featureRelease" (.image | default "") | split ":" }}

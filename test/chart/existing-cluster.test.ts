@@ -177,8 +177,8 @@ describe.skipIf(HELM_SKIP_REASON !== null)("Helm chart with an existing cluster"
     await expect(renderTemplates({}, { existing })).rejects.toThrow("7.4.12, but this chart's default is");
     await expect(renderTemplates(values, { existing })).resolves.not.toEqual([]);
     const renderOlder = () => renderTemplates({ image: { tag: "7.0.15" } }, { existing });
-    await expect(renderOlder()).rejects.toThrow(/cannot load.*vedette.io\/server-image=redis:7.0.15/);
-    existing[0]!.metadata.annotations = { "vedette.io/server-image": "redis:7.0.15" };
+    await expect(renderOlder()).rejects.toThrow(/cannot load.*vedette.io\/server-image-/);
+    existing[0]!.metadata.annotations = {};
     await expect(renderOlder()).resolves.not.toEqual([]);
   });
 

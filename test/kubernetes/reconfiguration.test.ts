@@ -88,11 +88,12 @@ it("keeps the server release of volumes that have neither a StatefulSet nor a po
   expect(await cluster.getField("configmap/cache-topology", annotation)).toBe(image);
   await cluster.vedette("down");
   await cluster.kubectl("delete", "statefulset", "--all");
-  const recordImage = (name: string) =>
-    cluster.kubectl("annotate", "--overwrite", "configmap/cache-topology", `vedette.io/server-image=${name}`);
-  await recordImage("redis:6.2.0"); // as if an earlier version of Vedette had deployed its default
+  const annotate = (...args: string[]) => cluster.kubectl("annotate", "configmap", "cache-topology", ...args);
+  await annotate("--overwrite", "vedette.io/server-image=redis:6.2.0"); // an earlier default
   expectUpToRefuse("its nodes use redis:6.2.0");
-  await recordImage(image);
+  expectUpToRefuse("kubectl annotate configmap cache-topology vedette.io/server-image-");
+  await annotate("vedette.io/server-image-");
   await cluster.vedette("up");
+  expect(await cluster.getField("configmap/cache-topology", annotation)).toBe(image);
   expect(await cluster.vedette("connect-master", "--", "GET", "kept")).toBe("1");
 });

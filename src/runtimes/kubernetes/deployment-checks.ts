@@ -48,6 +48,7 @@ export async function hasPersistentVolumes(topology: Topology): Promise<boolean>
 type ObjectField = readonly [kind: string, nameSuffix: string, jsonPath: string];
 
 const DEPLOYED_CONFIG: ObjectField = ["configmap", "topology", `.data.${TOPOLOGY_FILE.replace(".", "\\.")}`];
+/** The chart always sets this annotation. An operator removes it to skip the check. */
 const RECORDED_IMAGE: ObjectField = [
   "configmap",
   "topology",
@@ -91,9 +92,7 @@ export async function assertRollingUpdatePossible(
   const podImage = podCount === null ? await readField(kubectl, topology.name, FIRST_POD_IMAGE) : "";
   const isRunning = podImage !== "" || (podCount ?? 0) > 0;
   const hasOnlyVolumes = podCount === null && !isRunning && deployed.kubernetes.persistence;
-  const orphanImage = hasOnlyVolumes
-    ? (await readField(kubectl, topology.name, RECORDED_IMAGE)) || deployed.images.redis
-    : podImage;
+  const orphanImage = hasOnlyVolumes ? await readField(kubectl, topology.name, RECORDED_IMAGE) : podImage;
   const refusal =
     findRollingUpdateBlocker(deployed, topology, isRunning) ??
     findOrphanImageBlocker(orphanImage, topology, hasOnlyVolumes);
@@ -110,7 +109,7 @@ function findOrphanImageBlocker(
 ): [string, Advice] | null {
   if (image === "" || isSameFeatureRelease(image, images.redis)) return null;
   const next = advise`run ${vedette`up`} with ${setting("images.redis", image)} first`;
-  const correction = shell`kubectl annotate --overwrite configmap ${getKubernetesObjectName(name, "topology")} vedette.io/server-image=${images.redis}`;
+  const correction = shell`kubectl annotate configmap ${getKubernetesObjectName(name, "topology")} vedette.io/server-image-`;
   return [
     `its nodes use ${image}, and cannot change to ${images.redis} while their StatefulSet is missing`,
     isRecorded
