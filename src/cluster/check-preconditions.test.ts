@@ -224,6 +224,12 @@ describe("reset preconditions", () => {
     );
   });
 
+  it("refuses a reset while a replica is in sync with another replica", () => {
+    expect(checkReset(withReplica({ replicaOf: { host: "127.0.0.1", port: 6381 } }))).toContain(
+      "redis-slave-1 does not replicate from the master",
+    );
+  });
+
   it("allows a reset if the quorum fails only because of stale Sentinel entries", () => {
     const createFixture = () => createClusterBuilder().master("redis-master").replica("redis-slave-1");
     expect(checkReset(createFixture().sentinels(3, { quorumOk: false, otherSentinels: 5 }))).toBeNull();

@@ -10,6 +10,7 @@ import {
   checkReportedMasterUp,
   checkNoForeignListeners,
   checkAllNodesPresent,
+  checkNoChainedReplica,
   checkNoFailoverInProgress,
   checkNoPromotableForeignReplica,
   checkNoOtherOperation,
@@ -129,6 +130,7 @@ const OPERATION_PRECONDITIONS: Record<
     checkSingleMaster,
     checkNoFailoverInProgress,
     checkAllNodesPresent,
+    checkNoChainedReplica,
   ],
 };
 

@@ -649,3 +649,14 @@ describe("cluster-wide findings", () => {
     expect(new Set(severities).size).toBeGreaterThan(1);
   });
 });
+
+it("advises waiting for the Sentinels only if they know the replica that follows the wrong master", () => {
+  const createChain = () =>
+    createClusterBuilder()
+      .master("redis-master")
+      .replica("redis-slave-1", { replicaOf: { host: "127.0.0.1", port: 6381 } })
+      .replica("redis-slave-2");
+  const getAction = (builder: ClusterBuilder) => requireFinding(builder, "REPLICA_WRONG_MASTER").action;
+  expect(getAction(createChain().sentinels(3))).toContain("wait for the Sentinels");
+  expect(getAction(createChain().sentinels(3, { replicas: [] }))).toBe("vedette restart redis-slave-1");
+});

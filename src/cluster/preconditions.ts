@@ -13,7 +13,7 @@ import {
   checkForeignReplicaEntries,
 } from "./checks/foreign-server-checks.ts";
 import { checkUnfinishedRestore } from "./checks/unfinished-operation-checks.ts";
-import { formatList, type OperationRefusal, type SnapshotWithTopology } from "./cluster-view.ts";
+import { formatList, isSameNode, type OperationRefusal, type SnapshotWithTopology } from "./cluster-view.ts";
 import type { RedisStatus, SentinelStatus } from "./snapshot.ts";
 import { isFlaggedUnreachable, listPromotableForeignReplicas } from "./sentinel-entries.ts";
 import { isAtMaxClients } from "./failure-cause.ts";
@@ -140,6 +140,21 @@ export function checkAllNodesPresent({ snapshot, master }: SnapshotWithTopology)
   return {
     reason: `${formatList(unhealthy)} ${unhealthy.length > 1 ? "are" : "is"} unhealthy and would not be rediscovered after the reset: the Sentinels cannot redirect or demote an unknown node when it returns, and an unknown Sentinel lowers the required majority`,
     next: advise`run ${vedette`up`}, or remove permanently lost nodes from ${CONFIG_FILE}`,
+  };
+}
+
+/** Refuses a Sentinel reset while a replica follows another server. Sentinel discovers replicas only in the master's `INFO`. */
+export function checkNoChainedReplica({
+  topology,
+  snapshot: { master, nodes },
+}: SnapshotWithTopology): OperationRefusal | null {
+  const chained = nodes.find(
+    ({ replicaOf }) => replicaOf !== null && master !== null && !isSameNode(topology, replicaOf, master),
+  );
+  if (chained === undefined) return null;
+  return {
+    reason: `${chained.node} does not replicate from the master and would not be rediscovered after the reset`,
+    next: advise`run ${vedette`restart ${chained.node}`}, then retry`,
   };
 }
 

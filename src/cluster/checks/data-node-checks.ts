@@ -54,13 +54,20 @@ function checkReplica(view: SnapshotWithTopology, node: RedisStatus): Finding | 
 }
 
 function checkReplicaSource(
-  { topology, snapshot: { master } }: SnapshotWithTopology,
+  { topology, reachableSentinels, snapshot: { master } }: SnapshotWithTopology,
   node: RedisStatus,
 ): Finding | null {
   if (master === null || node.replicaOf === null || isSameNode(topology, node.replicaOf, master)) return null;
+  // Sentinel discovers replicas only in the master's INFO, so it never reconfigures one that it does not know yet.
+  const isKnown = reachableSentinels.some(({ replicas }) =>
+    replicas.some((entry) => isSameNode(topology, entry, node)),
+  );
+  const restart = vedette`restart ${node.node}`;
   return createFinding("REPLICA_WRONG_MASTER", "warning", node.node, {
     message: `${node.node} replicates from ${formatNodeOrAddress(topology, node.replicaOf)}, expected ${formatNodeOrAddress(topology, master)}`,
-    action: advise`wait for the Sentinels to reconfigure it (${vedette`status --watch`}); if they do not, run ${vedette`restart ${node.node}`}`,
+    action: isKnown
+      ? advise`wait for the Sentinels to reconfigure it (${vedette`status --watch`}); if they do not, run ${restart}`
+      : restart,
   });
 }
 
