@@ -1,5 +1,6 @@
-import { expect, it } from "vitest";
+import { onTestFinished, vi, expect, it } from "vitest";
 import { pollUntil, type Clock } from "./clock.ts";
+import { SlowdownMeter, watchCpuStarvation } from "./cpu-starvation.ts";
 
 /** Creates a fake clock whose `sleep` advances the time and returns immediately. */
 function createFakeClock(): Clock {
@@ -15,6 +16,23 @@ it("returns null at the timeout, or immediately if the signal is aborted", async
   expect(await pollUntil(async () => false, options)).toBeNull();
   expect(clock.monotonic()).toBe(100);
 });
+
+it.each([
+  [true, 300],
+  [false, 100],
+])(
+  "with stretches: %s, waits %i ms if an overload begins and ends during the wait",
+  async (stretches, waitedMs) => {
+    const clock = createFakeClock();
+    const measure = vi
+      .spyOn(SlowdownMeter.prototype, "measure")
+      .mockImplementation(() => (clock.monotonic() === 60 ? 12 : 1));
+    onTestFinished(() => measure.mockRestore());
+    onTestFinished(watchCpuStarvation({ stretchesTimeouts: true }));
+    await pollUntil(async () => false, { timeoutMs: 100, stretches, intervalMs: 30, clock });
+    expect(clock.monotonic()).toBe(waitedMs);
+  },
+);
 
 it("restarts the timeout while progress changes", async () => {
   const clock = createFakeClock();

@@ -1,4 +1,5 @@
 import { setTimeout as delay } from "node:timers/promises";
+import { stretchTimeout } from "./cpu-starvation.ts";
 
 /** An injectable time source, so that tests of long timeouts can use a fake clock. All times are in ms. */
 export interface Clock {
@@ -35,6 +36,8 @@ export const systemClock: Clock = {
 export interface PollOptions {
   /** How long to poll before giving up, in ms. */
   timeoutMs: number;
+  /** Applies `stretchTimeout` after every check, because an overload can begin during the wait. */
+  stretches?: boolean;
   intervalMs?: number;
   /**
    * The maximum polling interval, in ms. Set it for an expensive condition: the interval then grows after a
@@ -71,14 +74,8 @@ export async function pollUntil<T>(
   condition: () => Promise<T | null | undefined | false>,
   options: PollOptions,
 ): Promise<T | null> {
-  const {
-    timeoutMs,
-    intervalMs = 50,
-    maxIntervalMs = intervalMs,
-    clock = systemClock,
-    signal,
-    progress,
-  } = options;
+  const { intervalMs = 50, maxIntervalMs = intervalMs, clock = systemClock, signal, progress } = options;
+  let { timeoutMs } = options;
   let lastProgressAt = clock.monotonic();
   let progressReadAt = lastProgressAt;
   let lastProgress = await progress?.();
@@ -87,6 +84,7 @@ export async function pollUntil<T>(
     const value = await condition();
     if (value !== null && value !== undefined && value !== false) return value;
     const now = clock.monotonic();
+    if (options.stretches) timeoutMs = Math.max(timeoutMs, stretchTimeout(options.timeoutMs));
     if (progress !== undefined && now - progressReadAt >= timeoutMs / PROGRESS_CHECKS_PER_TIMEOUT) {
       const currentProgress = await progress();
       if (!Object.is(currentProgress, lastProgress)) lastProgressAt = now;

@@ -74,7 +74,7 @@ export function isStarved(): boolean {
 
 /**
  * Lengthens a timeout by up to 15 times while this process waits for a CPU. Use it wherever a longer wait is harmless. Never use
- * it inside a write pause or another period that ends by itself.
+ * it inside a write pause or another period that ends by itself. To poll, set `PollOptions.stretches` instead.
  */
 export function stretchTimeout(timeoutMs: number): number {
   if (watched?.stretchesTimeouts !== true) return timeoutMs;

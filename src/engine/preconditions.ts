@@ -1,4 +1,3 @@
-import { stretchTimeout } from "../base/cpu-starvation.ts";
 import { pollLastValue, pollUntil } from "../base/clock.ts";
 import { checkPreconditions, type OperationToCheck } from "../cluster/check-preconditions.ts";
 import { checkClusterIsManaged } from "../cluster/preconditions.ts";
@@ -68,7 +67,7 @@ export async function assertHostsAvailable(
   const processes = await pollLastValue(
     () => runtime.nodes.inspect(),
     (last) => last.every(({ state, isExcluded }) => state !== "unknown" || isExcluded),
-    { timeoutMs: stretchTimeout(AGENT_REPLY_TIMEOUT_MS), intervalMs: 200, clock },
+    { timeoutMs: AGENT_REPLY_TIMEOUT_MS, stretches: true, intervalMs: 200, clock },
   );
   throwIfRefused(checkHostsAvailable(topology, processes, required), activity);
 }
@@ -118,7 +117,8 @@ export async function observeBeforeStop(ctx: Context): Promise<Snapshot> {
     return false;
   };
   await pollUntil(areAllListening, {
-    timeoutMs: stretchTimeout(LISTEN_TIMEOUT_MS),
+    timeoutMs: LISTEN_TIMEOUT_MS,
+    stretches: true,
     intervalMs: 50,
     clock: ctx.clock,
   });

@@ -118,7 +118,7 @@ export const coreStepExecutors: StepExecutors<CoreStepKind> = {
   "reload-aux-service": async (ctx, step) => reloadAuxService(ctx, step.node),
   "await-proxy": async (ctx, step) => awaitProxy(ctx, step.node),
   "drain-proxy": async (ctx) => ctx.runtime.auxServices?.drainProxy(),
-  "await-aux-services": async (ctx, step) => awaitAuxServices(ctx, stretchTimeout(step.timeoutMs)),
+  "await-aux-services": async (ctx, step) => awaitAuxServices(ctx, step.timeoutMs),
   "shorten-info-period": shortenInfoPeriod,
   "set-periods": applyTimingToAllSentinels,
   "set-down-after": async (ctx) => reconcileSentinelTiming(ctx, "vedette up"),

@@ -1,5 +1,4 @@
 import { text } from "node:stream/consumers";
-import { stretchTimeout } from "../base/cpu-starvation.ts";
 import { pollUntil } from "../base/clock.ts";
 import { describeError, VedetteError } from "../base/errors.ts";
 import { advise, vedette } from "../base/remedy.ts";
@@ -67,7 +66,8 @@ export async function prepareAofForPromotion(ctx: ObservingContext, id: NodeId):
   const { aofEnabled, aofRewrites } = getPersistenceInfo(info);
   if (aofEnabled === false || (aofRewrites ?? 0) > 0) return;
   const options = {
-    timeoutMs: stretchTimeout(REWRITE_START_TIMEOUT_MS),
+    timeoutMs: REWRITE_START_TIMEOUT_MS,
+    stretches: true,
     intervalMs: 1_000,
     clock: ctx.clock,
   };

@@ -120,7 +120,7 @@ async function updateProxies(ctx: Context, outdated: readonly { id: NodeId }[]):
   }
   await ctx.runtime.auxServices?.drainProxy();
   await ((await isProxyRunning(ctx)) ? reloadAuxService(ctx, PROXY_ID) : startAuxService(ctx, PROXY_ID));
-  await awaitAuxServices(ctx, stretchTimeout(PROXY_READY_TIMEOUT_MS));
+  await awaitAuxServices(ctx, PROXY_READY_TIMEOUT_MS);
 }
 
 async function restartHostProxy(ctx: Context, id: NodeId): Promise<void> {
@@ -138,7 +138,7 @@ const PROXY_READY_TIMEOUT_MS = 10_000;
 export async function awaitProxy({ runtime, clock }: Context, id: NodeId): Promise<void> {
   const isRouting = async () => runtime.auxServices?.isReady?.(id) ?? true;
   if (
-    await pollUntil(isRouting, { timeoutMs: stretchTimeout(PROXY_READY_TIMEOUT_MS), intervalMs: 50, clock })
+    await pollUntil(isRouting, { timeoutMs: PROXY_READY_TIMEOUT_MS, stretches: true, intervalMs: 50, clock })
   )
     return;
   throw new VedetteError(
@@ -172,7 +172,7 @@ export async function awaitAuxServices(ctx: Context, timeoutMs: number): Promise
     await Promise.all(probes);
     return running.every(({ node }) => ready.has(node)) && !isVirtualIpUnassigned(services);
   };
-  await pollUntil(areAllReady, { timeoutMs, intervalMs: 50, clock: ctx.clock });
+  await pollUntil(areAllReady, { timeoutMs, stretches: true, intervalMs: 50, clock: ctx.clock });
   for (const service of notReady.filter(({ node }) => !ready.has(node))) reportNotReady(ctx, service);
 }
 

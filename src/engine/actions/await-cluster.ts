@@ -1,4 +1,3 @@
-import { stretchTimeout } from "../../base/cpu-starvation.ts";
 import { NodeProgressStallTracker, listLoadSyncSaveProgress } from "../../cluster/node-progress.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import { ConnectionPool } from "../../redis/connection-pool.ts";
@@ -56,7 +55,8 @@ export async function awaitCluster(
     return { snapshot, missing };
   };
   const pollOptions = {
-    timeoutMs: stretchTimeout(stallTimeoutMs),
+    timeoutMs: stallTimeoutMs,
+    stretches: true,
     intervalMs: 100,
     maxIntervalMs: 300,
     clock,

@@ -1,6 +1,5 @@
 import { text } from "node:stream/consumers";
 import { pollUntil } from "../../base/clock.ts";
-import { stretchTimeout } from "../../base/cpu-starvation.ts";
 import { findNodeByAddress, type NodeId } from "../../config/topology.ts";
 import { queryInfo } from "../../redis/connection.ts";
 import { getPersistenceInfo, getReplicationInfo } from "../../redis/info.ts";
@@ -37,7 +36,7 @@ export async function waitForRecordedHistory(ctx: Context, id: NodeId): Promise<
   const replicaIds = replicas
     .filter(({ state }) => state === "online")
     .flatMap(({ host, port }) => findNodeByAddress(ctx.topology, host, port)?.id ?? []);
-  const options = { timeoutMs: stretchTimeout(RECORD_TIMEOUT_MS), intervalMs: 100, clock: ctx.clock };
+  const options = { timeoutMs: RECORD_TIMEOUT_MS, stretches: true, intervalMs: 100, clock: ctx.clock };
   const waitForNode = async (node: NodeId) => {
     const isRecorded = async () => (await readNodeHistory(ctx.runtime.data, node)).includes(replId);
     if (await pollUntil(isRecorded, options).catch(() => null)) return;

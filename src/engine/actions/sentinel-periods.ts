@@ -1,4 +1,3 @@
-import { stretchTimeout } from "../../base/cpu-starvation.ts";
 import { pollUntil } from "../../base/clock.ts";
 import { RedisError } from "../../redis/redis-error.ts";
 import { isTimeWindowActive } from "../../base/time-window.ts";
@@ -58,7 +57,7 @@ export async function applyTimingToAllSentinels(ctx: ObservingContext): Promise<
 
 async function applyTimingWithRetry(ctx: ObservingContext, node: SentinelNode): Promise<void> {
   const set = () => applySentinelTiming(ctx, node).catch(() => null);
-  await pollUntil(set, { timeoutMs: stretchTimeout(REPLY_TIMEOUT_MS), intervalMs: 50, clock: ctx.clock });
+  await pollUntil(set, { timeoutMs: REPLY_TIMEOUT_MS, stretches: true, intervalMs: 50, clock: ctx.clock });
 }
 
 /**

@@ -1,4 +1,3 @@
-import { stretchTimeout } from "../../base/cpu-starvation.ts";
 import { pollUntil } from "../../base/clock.ts";
 import type { Address } from "../../cluster/snapshot.ts";
 import { describeError, createRefusalError, VedetteError } from "../../base/errors.ts";
@@ -54,7 +53,7 @@ export async function discoverSentinels(
   });
   const isComplete = async () =>
     subscriptions.size >= subscriberCount && named.every((sentinel) => hellos.has(formatHostPort(sentinel)));
-  await pollUntil(isComplete, { timeoutMs: stretchTimeout(HELLO_TIMEOUT_MS), intervalMs: 50, clock });
+  await pollUntil(isComplete, { timeoutMs: HELLO_TIMEOUT_MS, stretches: true, intervalMs: 50, clock });
   return { hellos: [...hellos.values()], silentCount: Math.max(0, subscriberCount - subscriptions.size) };
 }
 
@@ -113,7 +112,8 @@ export async function waitForOldSentinelsToFailBack(
       return isAddressOf(externalMaster, master?.host ?? null, master?.port ?? null);
     };
     const isRestored = await pollUntil(reportsExternalMaster, {
-      timeoutMs: stretchTimeout(REDISCOVERY_TIMEOUT_MS),
+      timeoutMs: REDISCOVERY_TIMEOUT_MS,
+      stretches: true,
       intervalMs: 200,
       clock: ctx.clock,
     });
@@ -235,7 +235,8 @@ export async function resetOldSentinels(
         return Array.isArray(others) && others.length >= sentinels.length - 1;
       };
       const isComplete = await pollUntil(hasRediscoveredPeers, {
-        timeoutMs: stretchTimeout(REDISCOVERY_TIMEOUT_MS),
+        timeoutMs: REDISCOVERY_TIMEOUT_MS,
+        stretches: true,
         intervalMs: 200,
         clock: ctx.clock,
       });

@@ -104,7 +104,8 @@ export class DrillWorkload {
     const { writers, ctx } = this;
     const getFewestWrites = () => Math.min(...writers.map(({ acknowledged }) => acknowledged.length));
     const pollOptions = {
-      timeoutMs: stretchTimeout(WARM_UP_STALL_TIMEOUT_MS),
+      timeoutMs: WARM_UP_STALL_TIMEOUT_MS,
+      stretches: true,
       intervalMs: 10,
       clock: ctx.clock,
       progress: getFewestWrites,
@@ -209,7 +210,7 @@ export class DrillWorkload {
         return false;
       }
     };
-    if (await pollUntil(unlink, { timeoutMs: stretchTimeout(CLEANUP_TIMEOUT_MS), clock: this.ctx.clock }))
+    if (await pollUntil(unlink, { timeoutMs: CLEANUP_TIMEOUT_MS, stretches: true, clock: this.ctx.clock }))
       return;
     this.ctx.report(`the test keys could not be deleted and will expire within 15 minutes: ${reason}`);
   }

@@ -266,7 +266,8 @@ export class FaultInjector {
     };
     return (
       (await pollUntil(probeState, {
-        timeoutMs: stretchTimeout(CRASH_EXIT_TIMEOUT_MS),
+        timeoutMs: CRASH_EXIT_TIMEOUT_MS,
+        stretches: true,
         intervalMs: 50,
         clock,
       })) === "ended"

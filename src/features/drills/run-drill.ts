@@ -125,7 +125,8 @@ async function assertProxyReachesMaster(ctx: Context, action: string): Promise<v
   const reachesMaster = () => isProxyRoutingToMaster(ctx);
   if (
     await pollUntil(reachesMaster, {
-      timeoutMs: stretchTimeout(PROXY_TIMEOUT_MS),
+      timeoutMs: PROXY_TIMEOUT_MS,
+      stretches: true,
       intervalMs: 100,
       clock: ctx.clock,
     })
@@ -313,7 +314,7 @@ export async function checkDroppedClientWrites(
   const pendingReason = await pollLastValue(
     () => collect().catch(describeError),
     (last) => last === null || oldMaster === null,
-    { timeoutMs: stretchTimeout(COLLECT_TIMEOUT_MS), intervalMs: 200, clock: ctx.clock },
+    { timeoutMs: COLLECT_TIMEOUT_MS, stretches: true, intervalMs: 200, clock: ctx.clock },
   );
   const checks = (await readLostWrites(store))
     .filter(({ at }) => at >= since)

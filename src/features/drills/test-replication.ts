@@ -150,7 +150,8 @@ async function readBack(
   if (redis === null) return { node, ok: false, ms: null, reason: error };
   try {
     const found = await pollUntil(async () => (await redis.call("GET", key)) === value, {
-      timeoutMs: stretchTimeout(REPLICATION_TIMEOUT_MS),
+      timeoutMs: REPLICATION_TIMEOUT_MS,
+      stretches: true,
       intervalMs: 1,
       clock: ctx.clock,
     });
@@ -183,7 +184,8 @@ async function deleteEverywhere(
   const results = await Promise.allSettled(
     [master, ...replicas].map((redis) =>
       pollUntil(() => isGone(redis), {
-        timeoutMs: stretchTimeout(REPLICATION_TIMEOUT_MS),
+        timeoutMs: REPLICATION_TIMEOUT_MS,
+        stretches: true,
         intervalMs: 5,
         clock: ctx.clock,
       }),

@@ -1,6 +1,5 @@
 import { existsSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { stretchTimeout } from "../../base/cpu-starvation.ts";
 import { pollUntil } from "../../base/clock.ts";
 import { syncToDisk } from "../../base/disk-sync.ts";
 import { shellQuote } from "../../base/shell-quote.ts";
@@ -36,7 +35,7 @@ export class UnitLauncher implements ProcessLauncher {
       env,
     );
     const getPid = async () => (await this.getAccess(id).processes.inspect(id)).pid;
-    return pollUntil(getPid, { timeoutMs: stretchTimeout(LAUNCH_TIMEOUT_MS), intervalMs: 10 });
+    return pollUntil(getPid, { timeoutMs: LAUNCH_TIMEOUT_MS, stretches: true, intervalMs: 10 });
   }
 
   /** Makes the unit of `id` run a command, now and after every exit or reboot. Does not affect a running process. */
@@ -57,7 +56,7 @@ export class UnitLauncher implements ProcessLauncher {
     const isSettled = async () =>
       !(await processes.isRecordedAlive(this.paths.launched(id))) ||
       (await processes.inspect(id)).pid !== null;
-    await pollUntil(isSettled, { timeoutMs: stretchTimeout(LAUNCH_TIMEOUT_MS), intervalMs: 10 });
+    await pollUntil(isSettled, { timeoutMs: LAUNCH_TIMEOUT_MS, stretches: true, intervalMs: 10 });
   }
 
   /** Deletes a launch file durably. Returns false if there was none. */

@@ -1,4 +1,3 @@
-import { stretchTimeout } from "../../base/cpu-starvation.ts";
 import { pollUntil } from "../../base/clock.ts";
 import { VedetteError } from "../../base/errors.ts";
 import { advise, vedette } from "../../base/remedy.ts";
@@ -60,7 +59,7 @@ export async function spawnStartScript(
     onExit(describeProcessExit(code, signal));
   });
   const pollPid = async () => findLiveProcess(id, paths)?.pid ?? (exited || spawnError !== null ? -1 : null);
-  const pid = await pollUntil(pollPid, { timeoutMs: stretchTimeout(PID_FILE_TIMEOUT_MS), intervalMs: 5 });
+  const pid = await pollUntil(pollPid, { timeoutMs: PID_FILE_TIMEOUT_MS, stretches: true, intervalMs: 5 });
   if (pid !== null && pid !== -1) return pid;
   const recordedPid = Number(readText(paths.pid(id))?.split(" ")[0]);
   if (exited && recordedPid === child.pid) return null;

@@ -1,4 +1,3 @@
-import { stretchTimeout } from "../../../base/cpu-starvation.ts";
 import { pollUntil } from "../../../base/clock.ts";
 import { checkNoPromotableForeignReplica } from "../../../cluster/preconditions.ts";
 import { createSnapshotWithTopology } from "../../../cluster/cluster-view.ts";
@@ -24,7 +23,7 @@ export async function forcePromotion(ctx: Context, id: NodeId): Promise<void> {
   const node = requireNode(ctx.topology, id);
   if (node.kind !== "redis")
     throw new VedetteError(`promoting ${id}: the node is a Sentinel, not a data node`);
-  const pollOptions = { timeoutMs: stretchTimeout(PROMOTION_TIMEOUT_MS), intervalMs: 250, clock: ctx.clock };
+  const pollOptions = { timeoutMs: PROMOTION_TIMEOUT_MS, stretches: true, intervalMs: 250, clock: ctx.clock };
   try {
     if (!(await pollUntil(() => tryPromotion(ctx, node), pollOptions)))
       throw new VedetteError(

@@ -118,7 +118,7 @@ function observeAfterReconnect(ctx: Context, to: NodeId): Promise<Snapshot> {
   const isSettled = (snapshot: Snapshot) =>
     snapshot.nodes.find(({ node }) => node === to)?.priority !== 1 ||
     checkSwitchoverTarget(createSnapshotWithTopology(ctx.topology, snapshot), to) === null;
-  const pollOptions = { timeoutMs: stretchTimeout(RECONNECT_TIMEOUT_MS), intervalMs: 100, clock: ctx.clock };
+  const pollOptions = { timeoutMs: RECONNECT_TIMEOUT_MS, stretches: true, intervalMs: 100, clock: ctx.clock };
   return pollLastValue(() => observeCluster(ctx), isSettled, pollOptions);
 }
 
@@ -197,10 +197,10 @@ function listPropagationTargets({ topology }: Context, { nodes, sentinels }: Sna
 async function waitForSentinelAgreement(ctx: Context, from: string): Promise<void> {
   const hasNewMaster = async () =>
     ![null, undefined, from].includes((await observeServers(ctx, ctx.connections)).master?.node);
-  const timeoutMs = stretchTimeout(AGREEMENT_TIMEOUT_MS);
-  if ((await pollUntil(hasNewMaster, { timeoutMs, intervalMs: 20, clock: ctx.clock })) !== null) return;
+  const pollOptions = { timeoutMs: AGREEMENT_TIMEOUT_MS, stretches: true, intervalMs: 20, clock: ctx.clock };
+  if ((await pollUntil(hasNewMaster, pollOptions)) !== null) return;
   throw new VedetteError(
-    `waiting for the Sentinels: no majority reported a master other than ${from} within ${timeoutMs / 1000} s`,
+    `waiting for the Sentinels: no majority reported a master other than ${from} within ${AGREEMENT_TIMEOUT_MS / 1000} s`,
     { code: "TIMEOUT" },
   );
 }

@@ -1,4 +1,3 @@
-import { stretchTimeout } from "../../../base/cpu-starvation.ts";
 import { pollLastValue, type Clock } from "../../../base/clock.ts";
 import { VedetteError } from "../../../base/errors.ts";
 import { advise, vedette } from "../../../base/remedy.ts";
@@ -30,7 +29,12 @@ export async function prioritizeReplicaForPromotion(ctx: Context, to: NodeId): P
   }
   await shortenInfoPeriod(ctx);
   const findUnmetCondition = async () => findStalePriorityReason(ctx.topology, await observeCluster(ctx), to);
-  const pollOptions = { timeoutMs: stretchTimeout(PREFERENCE_TIMEOUT_MS), intervalMs: 100, clock: ctx.clock };
+  const pollOptions = {
+    timeoutMs: PREFERENCE_TIMEOUT_MS,
+    stretches: true,
+    intervalMs: 100,
+    clock: ctx.clock,
+  };
   const missing = await pollLastValue(findUnmetCondition, (last) => last === null, pollOptions);
   if (missing === null) return;
   throw new VedetteError(

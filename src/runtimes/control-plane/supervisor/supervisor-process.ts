@@ -111,7 +111,7 @@ export async function killHungSupervisorProcess(
   const isNoLongerHung = async () =>
     getSupervisorLock(paths)?.token !== lock.token ||
     getSupervisorHangTime(paths, lock, clock.now()) === null;
-  if (await pollUntil(isNoLongerHung, { timeoutMs: stretchTimeout(HANG_CONFIRMATION_MS), clock }))
+  if (await pollUntil(isNoLongerHung, { timeoutMs: HANG_CONFIRMATION_MS, stretches: true, clock }))
     return null;
   await killSupervisorProcess(paths);
   return lock.pid;
@@ -139,7 +139,8 @@ export async function startSupervisorProcess(
     releaseLock(paths.lockDir("supervisor"), copied);
   const exit = spawn();
   const pid = await pollUntil(async () => getSupervisorLock(paths)?.pid ?? (exit.text === null ? null : -1), {
-    timeoutMs: stretchTimeout(START_TIMEOUT_MS),
+    timeoutMs: START_TIMEOUT_MS,
+    stretches: true,
     intervalMs: 20,
   });
   if (pid !== null && pid > 0) return { pid, alreadyRunning: false };
