@@ -439,7 +439,6 @@ export class Supervisor {
       onPropagated: (result) => this.recordPropagatedFailover(result),
       onMasterReplaced: (node, epoch) => this.lostWrites.onMasterReplaced(node, epoch),
       onDemoted: (node, { master, epoch }) => {
-        this.lostWrites.onDemoted(node);
         if (!this.isLocalNode(master)) return;
         const cause = `was still acting as master; reconfigured as a replica of ${master}`;
         this.recordEvent({ kind: "config", node, epoch, cause });

@@ -26,7 +26,7 @@ const NO_FAILOVER: DrillExpectations = { ...ONE_MASTER_CHANGE, promotions: 0 };
 const EXPECTED_WRITE_OUTAGE = createReportOnlyMode(
   "there is no master until the fault is reverted, so writes are expected to fail",
 );
-/** A node that resumes as master finds a queued demotion command, so it may accept writes only briefly. */
+/** A node that resumes as master finds a queued fence, so it may accept writes only briefly. */
 const RESUMED_MASTER = { check: "returning", withinMs: 10 } as const;
 /**
  * Clients may reach a reconnected master before the demotion command does. Sentinel alone would take 10 s to

@@ -1,15 +1,19 @@
 import { pollUntil } from "../../base/clock.ts";
-import type { Address, Snapshot } from "../../cluster/snapshot.ts";
+import type { Snapshot } from "../../cluster/snapshot.ts";
 import { describeError, VedetteError } from "../../base/errors.ts";
 import { advise, vedette } from "../../base/remedy.ts";
 import type { ClusterNode, RedisNode } from "../../config/topology.ts";
 import { withNodeConnection, type Context } from "../../engine/context.ts";
 import { observeCluster } from "../../engine/observe-cluster.ts";
 import {
+  buildFenceCommands,
+  PRESERVATION_TIMEOUT_MS,
   assertNoErrorReply,
   buildDemotionCommands,
   FrozenMasterDemoter,
 } from "../failover/promotion/pending-demotion.ts";
+import { queryInfo } from "../../redis/connection.ts";
+import { getReplicationInfo } from "../../redis/info.ts";
 
 /**
  * How long a process may take to exit without making progress, in ms. `SHUTDOWN` waits up to
@@ -42,7 +46,7 @@ export async function restartAfterExit(ctx: Context, node: ClusterNode): Promise
 }
 
 /**
- * Resumes a frozen master. If the Sentinels have chosen another master, a demotion command is queued first.
+ * Resumes a frozen master. If the Sentinels have chosen another master, a fence is queued first.
  * Sentinel alone would take four hello periods (8 s) to demote it, and writes in that time would be lost.
  *
  * For the same reason, the master stays frozen while the Sentinels consider it down but have not yet chosen
@@ -50,11 +54,10 @@ export async function restartAfterExit(ctx: Context, node: ClusterNode): Promise
  * demotes it.
  */
 export async function resumeFrozenMaster(ctx: Context, oldMaster: RedisNode): Promise<void> {
-  const currentMaster = await waitForMasterDecision(ctx, oldMaster);
+  const snapshot = await waitForMasterDecision(ctx, oldMaster);
   const demotion = new FrozenMasterDemoter(ctx, oldMaster);
   try {
-    if (currentMaster !== null && currentMaster.node !== oldMaster.id)
-      await queueDemotion(demotion, currentMaster);
+    if (isReplaced(snapshot, oldMaster)) await queueFence(demotion);
     await ctx.runtime.control.injectFault(oldMaster.id, "continue");
     await demoteIfReplaced(ctx, oldMaster);
   } finally {
@@ -62,13 +65,23 @@ export async function resumeFrozenMaster(ctx: Context, oldMaster: RedisNode): Pr
   }
 }
 
-/**
- * Queues a demotion command on the frozen master. Errors are ignored, because `demoteIfReplaced` demotes the
- * master again.
- */
-async function queueDemotion(demotion: FrozenMasterDemoter, master: Address): Promise<void> {
-  const queued = await demotion.demote(master).catch(() => null);
+/** Queues a fence on the frozen master. Errors are ignored, because `demoteIfReplaced` fences the master again. */
+async function queueFence(demotion: FrozenMasterDemoter): Promise<void> {
+  const queued = await demotion.fence().catch(() => null);
   queued?.applied.catch(() => {});
+}
+
+/** Fences a replaced master and leaves its demotion to a running supervisor, which first preserves its last writes. */
+async function waitForSupervisorDemotion(ctx: Context, oldMaster: RedisNode): Promise<void> {
+  let isFenced = false;
+  const isReplica = () =>
+    withNodeConnection(ctx, oldMaster, async (redis) => {
+      if (getReplicationInfo(await queryInfo(redis, "replication")).role !== "master") return true;
+      if (!isFenced) assertNoErrorReply(await redis.callPipelined(buildFenceCommands()));
+      isFenced = true;
+      return false;
+    }).catch(() => false); // the supervisor's commands close this connection
+  await pollUntil(isReplica, { timeoutMs: PRESERVATION_TIMEOUT_MS, clock: ctx.clock });
 }
 
 /**
@@ -76,12 +89,17 @@ async function queueDemotion(demotion: FrozenMasterDemoter, master: Address): Pr
  * throwing.
  */
 export async function demoteIfReplaced(ctx: Context, oldMaster: RedisNode): Promise<void> {
-  const currentMaster = await waitForMasterDecision(ctx, oldMaster);
-  if (currentMaster === null || currentMaster.node === oldMaster.id) return;
+  let snapshot = await waitForMasterDecision(ctx, oldMaster);
+  if (isReplaced(snapshot, oldMaster) && snapshot?.supervisor.running) {
+    await waitForSupervisorDemotion(ctx, oldMaster);
+    snapshot = await waitForMasterDecision(ctx, oldMaster);
+  }
+  const currentMaster = snapshot?.master;
+  if (currentMaster == null || currentMaster.node === oldMaster.id) return;
   try {
     assertNoErrorReply(
       await withNodeConnection(ctx, oldMaster, (redis) =>
-        redis.callPipelined(buildDemotionCommands(currentMaster)),
+        redis.callPipelined(buildDemotionCommands(currentMaster, true)),
       ),
     );
   } catch (error) {
@@ -93,13 +111,12 @@ export async function demoteIfReplaced(ctx: Context, oldMaster: RedisNode): Prom
 
 /**
  * Waits until the Sentinels either report a new master or agree that the old one is healthy, and returns
- * their master. Returns null on timeout.
+ * that snapshot. Returns null on timeout.
  */
-async function waitForMasterDecision(ctx: Context, oldMaster: RedisNode): Promise<Snapshot["master"]> {
+async function waitForMasterDecision(ctx: Context, oldMaster: RedisNode): Promise<Snapshot | null> {
   const readDecision = async () => {
     const snapshot = await observeCluster(ctx);
-    const moved = snapshot.master !== null && snapshot.master.node !== oldMaster.id;
-    return moved || isMasterUndisputed(snapshot) ? snapshot.master : null;
+    return isReplaced(snapshot, oldMaster) || isMasterUndisputed(snapshot) ? snapshot : null;
   };
   const { downAfterMs, failoverTimeoutMs } = ctx.topology.sentinel;
   return pollUntil(readDecision, {
@@ -107,6 +124,10 @@ async function waitForMasterDecision(ctx: Context, oldMaster: RedisNode): Promis
     intervalMs: 20,
     clock: ctx.clock,
   });
+}
+
+function isReplaced(snapshot: Snapshot | null, oldMaster: RedisNode): boolean {
+  return snapshot?.master != null && snapshot.master.node !== oldMaster.id;
 }
 
 /**

@@ -1,3 +1,4 @@
+import { setImmediate } from "node:timers/promises";
 import { describe, expect, it, onTestFinished, vi } from "vitest";
 import { createClusterBuilder } from "../../../test/support/cluster-builder.ts";
 import { systemClock } from "../../base/clock.ts";
@@ -72,5 +73,48 @@ describe("a demotion that a network partition has delayed", () => {
     const { guard, withdraw } = sendDemotion(runtime);
     guard.onSnapshot({ ...snapshot, nodes: [], sentinels: snapshot.sentinels.slice(0, 1) });
     expect(withdraw).toHaveBeenCalledTimes(withdrawals);
+  });
+});
+
+describe("a replaced master whose last writes are not preserved yet", () => {
+  async function startDemotion() {
+    const { prototype } = FrozenMasterDemoter;
+    const fence = vi.spyOn(prototype, "fence").mockResolvedValue({ applied: Promise.resolve() });
+    const demote = vi.spyOn(prototype, "demote").mockResolvedValue({ applied: Promise.resolve() });
+    onTestFinished(() => void vi.restoreAllMocks());
+    const end = { preservation: () => {}, timeout: () => {} };
+    const clock = { sleep: () => new Promise<void>((resolve) => (end.timeout = resolve)) };
+    const preserveWrites = () => new Promise<void>((resolve) => (end.preservation = resolve));
+    const events = {
+      onMasterReplaced: (node: string) => (node === "redis-master" ? preserveWrites : null),
+      onDemoted: () => {},
+    };
+    const { topology } = parseTopology("redis: { replicas: 1 }", "/srv/vedette.yaml", "vedette.yaml");
+    const ctx = { topology, clock, report: () => {} } as unknown as Context;
+    const guard = new SplitBrainGuard(ctx, { master: "redis-master", epoch: 0 }, events);
+    guard.enforceDecision({ master: "redis-slave-1", epoch: 1 }, null);
+    await setImmediate();
+    const listTargets = () => demote.mock.calls.map(([{ port }]) => port);
+    return { guard, fence, listTargets, end };
+  }
+
+  it.each(["preservation", "timeout"] as const)(
+    "is fenced at once, and demoted after the %s",
+    async (event) => {
+      const { fence, listTargets, end } = await startDemotion();
+      expect(fence).toHaveBeenCalledOnce();
+      expect(listTargets()).toEqual([]);
+      end[event]();
+      await setImmediate();
+      expect(listTargets()).toEqual([6380]);
+    },
+  );
+
+  it("is not demoted if the Sentinels have promoted it meanwhile", async () => {
+    const { guard, listTargets, end } = await startDemotion();
+    guard.enforceDecision({ master: "redis-master", epoch: 2 }, null);
+    end.preservation();
+    await setImmediate();
+    expect(listTargets()).toEqual([6379]);
   });
 });

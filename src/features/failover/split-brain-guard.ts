@@ -1,7 +1,7 @@
 import { describeError } from "../../base/errors.ts";
 import type { RunningOperationStatus, Snapshot } from "../../cluster/snapshot.ts";
 import { QUERY_TIMEOUT_MS, type ObservingContext } from "../../engine/context.ts";
-import { FrozenMasterDemoter } from "./promotion/pending-demotion.ts";
+import { PRESERVATION_TIMEOUT_MS, FrozenMasterDemoter } from "./promotion/pending-demotion.ts";
 import { RedisError } from "../../redis/redis-error.ts";
 import { getSentinelMajority, type NodeId, type SentinelNode, type Topology } from "../../config/topology.ts";
 import {
@@ -23,20 +23,20 @@ import { RUNTIME_TRAITS } from "../../config/runtime-traits.ts";
 /** Retry delays for a demotion, in ms: after a connection error, and after a BUSY reply during a script. */
 const RETRY_DELAY_MS = 50;
 const BUSY_RETRY_DELAY_MS = 5;
+
 /**
- * Duration of the fence, in ms. Long enough to read the node's last writes, and expires by itself if the
- * supervisor exits.
+ * Preserves the last writes of a replaced master, which its resync would erase.
+ * @param fenced resolves once the node accepts no writes, which takes as long as it stays frozen
  */
-const FENCE_MS = 10_000;
+export type PreserveWrites = (fenced: Promise<void>) => Promise<void>;
 
 export interface SplitBrainGuardEvents {
   /**
    * Called before a running master that was replaced is demoted.
    *
-   * @returns null, or a function that runs after the node stops accepting writes and before it becomes a
-   *   replica, to save data that is only in memory
+   * @returns a function that each attempt at the demotion waits for, or null if nothing can be preserved
    */
-  onMasterReplaced(node: NodeId, epoch: number): (() => Promise<void>) | null;
+  onMasterReplaced(node: NodeId, epoch: number): PreserveWrites | null;
   /**
    * Called when a replaced master has resumed or become reachable again, and now replicates from the new
    * master.
@@ -49,7 +49,8 @@ export interface SplitBrainGuardEvents {
  *
  * With Sentinel alone, a master that resumes from a freeze or becomes reachable again stays master for four
  * publish periods plus one INFO period (about 10 s), and connected clients lose all writes in that time. The
- * guard therefore sends the demotion in advance, so that the node reads it before anything else.
+ * guard therefore sends a fence in advance, so that the node reads it before anything else. The demotion follows
+ * once the node's last writes are preserved.
  */
 export class SplitBrainGuard {
   private state: StaleMasterState;
@@ -133,12 +134,12 @@ export class SplitBrainGuard {
     const decision = this.state.latestDecision;
     if (decision === null || this.demoting.get(id)?.epoch === decision.epoch) return;
     this.demoting.set(id, decision);
-    const beforeDemotion = this.events.onMasterReplaced(id, decision.epoch);
+    const preserveWrites = this.events.onMasterReplaced(id, decision.epoch);
     const isStillNeeded = () =>
       !this.closed && this.demoting.get(id) === decision && listReplacedMasters(this.state).includes(id);
     while (isStillNeeded()) {
       try {
-        await this.demote(id, decision, beforeDemotion);
+        await this.demote(id, decision, preserveWrites);
         if (!isStillNeeded()) break;
         this.state = markMasterDemoted(this.state, id);
         this.events.onDemoted(id, decision);
@@ -155,19 +156,18 @@ export class SplitBrainGuard {
     if (this.demoting.get(id) === decision) this.demoting.delete(id);
   }
 
-  /** Makes one attempt to demote a node. Resolves once it replicates from the decided master. */
+  /** Makes one attempt to demote a node. Resolves once it replicates from the decided master, or the decision no longer applies. */
   private async demote(
     id: NodeId,
-    { master, epoch }: SentinelMajorityMaster,
-    beforeDemotion: (() => Promise<void>) | null,
+    decision: SentinelMajorityMaster,
+    preserveWrites: PreserveWrites | null,
   ): Promise<void> {
+    const { master, epoch } = decision;
     const newMaster = this.ctx.topology.redis.nodes.find((node) => node.id === master);
     const demotion = this.demotions.get(id);
-    if (beforeDemotion !== null) {
-      await (
-        await demotion?.fence(FENCE_MS)
-      )?.applied;
-      await beforeDemotion();
+    if (demotion !== undefined && preserveWrites !== null) {
+      await this.fenceAndPreserve(id, demotion, preserveWrites);
+      if (this.demoting.get(id) !== decision) return;
     }
     const command = newMaster && (await demotion?.demote(newMaster));
     if (this.sentEpochs.get(id) !== epoch)
@@ -177,6 +177,22 @@ export class SplitBrainGuard {
       );
     this.sentEpochs.set(id, epoch);
     await command?.applied;
+  }
+
+  /** Fences a node, and waits until its last writes are preserved or the fence is about to expire. */
+  private async fenceAndPreserve(
+    id: NodeId,
+    demotion: FrozenMasterDemoter,
+    preserveWrites: PreserveWrites,
+  ): Promise<void> {
+    const { applied } = await demotion.fence();
+    const finished = new AbortController();
+    const isPreserved = await Promise.race([
+      preserveWrites(applied).then(() => true),
+      applied.then(() => this.ctx.clock.sleep(PRESERVATION_TIMEOUT_MS, finished.signal)).then(() => false),
+    ]).finally(() => finished.abort());
+    if (!isPreserved)
+      this.errors.reportOnce(`${id}: its last writes were not preserved in time; demoting it anyway`);
   }
 }
 

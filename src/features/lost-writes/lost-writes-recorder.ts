@@ -14,6 +14,7 @@ import {
   updateFailoverLog,
 } from "../../state/failover-log.ts";
 import { getStartupDataPath } from "../backup/restore/data-files.ts";
+import type { PreserveWrites } from "../failover/split-brain-guard.ts";
 import { getSentinelMajorityMaster, type SentinelMajorityMaster } from "../failover/stale-master-decision.ts";
 import { SWITCHOVER_RECORD, type SwitchoverRecord } from "../failover/switchover/switchover-record.ts";
 import { LOSSLESS_SWITCHOVER } from "./check-failover.ts";
@@ -69,11 +70,6 @@ export class LostWritesRecorder {
   private afterGap: SentinelMajorityMaster | null = null;
   /** The start and end of the current period of observations without a gap (Unix ms). */
   private watched = { since: Infinity, until: -Infinity };
-  /**
-   * Old masters whose files could not be set aside while they were unreachable, with the epoch in which they
-   * were replaced.
-   */
-  private readonly pendingPreservation = new Map<NodeId, number>();
   /** Whether each node had AOF enabled when it was last observed as master. */
   private readonly aofEnabled = new Map<NodeId, boolean>();
   private readonly errors = new ErrorDeduplicator((reason) =>
@@ -163,47 +159,36 @@ export class LostWritesRecorder {
   }
 
   /**
-   * Preserves the writes of a still-running old master that is about to become a replica.
+   * Starts to preserve the writes of a still-running old master that is about to become a replica.
    *
-   * @returns null, or a function that must run first, while the node accepts no writes. A node without AOF
-   *   has its last writes only in memory and loses them when it resyncs.
+   * @returns a function that completes this work and logs any failure, or null if the writes cannot be preserved
    */
-  onMasterReplaced(id: NodeId, epoch: number): (() => Promise<void>) | null {
+  onMasterReplaced(id: NodeId, epoch: number): PreserveWrites | null {
     const node = this.ctx.topology.redis.nodes.find((each) => each.id === id);
     if (node === undefined) return null;
     this.announcedEpochs.add(epoch);
-    if (this.aofEnabled.get(id) ?? node.appendOnly) {
-      this.preserveAofFiles(node, epoch).catch(() => this.pendingPreservation.set(id, epoch));
-      return null;
-    }
-    return async () =>
-      saveUnreplicatedBacklog(this.ctx, node).catch((error: unknown) =>
-        this.errors.reportOnce(describeError(error)),
-      );
-  }
-
-  /**
-   * Retries setting aside the files of an old master that has just become a replica. Docker gives no access
-   * to a paused container's files, so this is the last chance.
-   */
-  onDemoted(id: NodeId): void {
-    const node = this.ctx.topology.redis.nodes.find((each) => each.id === id);
-    const epoch = this.pendingPreservation.get(id);
-    if (node === undefined || epoch === undefined) return;
-    this.pendingPreservation.delete(id);
-    this.preserveAofFiles(node, epoch).catch((error: unknown) =>
-      this.errors.reportOnce(describeError(error)),
+    const reportError = (error: unknown) => this.errors.reportOnce(describeError(error));
+    if (!(this.aofEnabled.get(id) ?? node.appendOnly))
+      return (fenced) => fenced.then(() => saveUnreplicatedBacklog(this.ctx, node).catch(reportError));
+    if (this.ctx.runtime.data === null) return null; // the watch-only supervisor cannot reach the files
+    const preserve = () => this.preserveAofFiles(node, epoch);
+    const firstAttempt = preserve().then(
+      () => true,
+      () => false,
     );
+    return async (fenced) => {
+      // The files of a paused container or an unreachable host are accessible only once the node responds.
+      if (!(await firstAttempt)) await fenced.then(() => preserve().catch(reportError));
+    };
   }
 
   private async preserveAofFiles(node: RedisNode, epoch: number): Promise<void> {
     const { runtime } = this.ctx;
-    if (runtime.data === null) return; // the watch-only supervisor cannot reach the files
     const process = (await runtime.nodes.inspect()).find((each) => each.node === node.id);
     if (process?.state === "unknown")
       throw new VedetteError(`preserving the AOF of ${node.id}: host ${process.hostName} is unreachable`);
     const aofDir = dirname(getStartupDataPath(node.directives));
-    if (process?.pid != null) await runtime.data.pinAofFiles(node.id, "lost-writes", aofDir, `${epoch}.`);
+    if (process?.pid != null) await runtime.data?.pinAofFiles(node.id, "lost-writes", aofDir, `${epoch}.`);
   }
 }
 

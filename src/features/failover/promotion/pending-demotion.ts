@@ -15,6 +15,12 @@ import {
 /** The `CLIENT LIST` name of the connection that is held open to demote an unresponsive master. */
 export const DEMOTION_CLIENT_NAME = "vedette-pending-demotion";
 
+/** Duration of the fence on a replaced master, in ms. It expires by itself if the process that set it exits. */
+const FENCE_MS = 10_000;
+
+/** How long a fenced master may wait for its last writes to be preserved, in ms. The demotion must precede the fence's end. */
+export const PRESERVATION_TIMEOUT_MS = FENCE_MS - 2_000;
+
 type CommandList = [string, ...RedisArgument[]][];
 
 /**
@@ -38,10 +44,10 @@ export function buildDemotionCommands({ host, port }: Address, fenced = false): 
  * Builds the transaction that pauses writes and disconnects clients, so that the node's unreplicated data can
  * be read while it accepts no writes.
  */
-function buildFenceCommands(ms: number): CommandList {
+export function buildFenceCommands(): CommandList {
   return [
     ["MULTI"],
-    ["CLIENT", "PAUSE", ms, "WRITE"],
+    ["CLIENT", "PAUSE", FENCE_MS, "WRITE"],
     ["CLIENT", "KILL", "TYPE", "normal"],
     ["CLIENT", "KILL", "TYPE", "pubsub"],
     ["EXEC"],
@@ -96,12 +102,12 @@ export class FrozenMasterDemoter {
   }
 
   /**
-   * Sends the commands that pause writes for `ms` milliseconds. A later `demote` ends the pause.
+   * Sends the commands that pause writes for 10 s. A later `demote` ends the pause.
    * @throws {RedisError} if the node cannot be reached
    */
-  async fence(ms: number): Promise<{ applied: Promise<void> }> {
+  async fence(): Promise<{ applied: Promise<void> }> {
     this.fenced = true;
-    return this.send(buildFenceCommands(ms));
+    return this.send(buildFenceCommands());
   }
 
   private async send(commands: CommandList): Promise<{ applied: Promise<void> }> {
