@@ -2,7 +2,7 @@ import { getSentinelMajority, type NodeId, type Topology } from "../config/topol
 import { findServingMaster } from "./availability.ts";
 import { getRequiredFailoverVotes } from "./failover-readiness.ts";
 import type { Address, RedisStatus, ProcessAndStoredState, SentinelStatus, Snapshot } from "./snapshot.ts";
-import { findRedisNodeIdAt } from "./cluster-view.ts";
+import { findRedisNodeIdAt, isSameNode } from "./cluster-view.ts";
 
 /**
  * Combines the runtime's facts and the status of each Redis node and Sentinel into a snapshot, deriving the
@@ -15,6 +15,7 @@ export function assembleSnapshot(
 ): Snapshot {
   const { nodes, sentinels, observedAt } = observed;
   const master = findMajorityMaster(topology, sentinels);
+  const servers = { master, nodes, sentinels };
   const unreachableHosts = new Map(
     processes.flatMap(({ state, hostName, reason }) =>
       state === "unknown" && hostName !== undefined ? [[hostName, reason ?? "unknown reason"]] : [],
@@ -34,7 +35,7 @@ export function assembleSnapshot(
     master,
     epoch: findMax(sentinels.map((sentinel) => sentinel.epoch)),
     quorum: computeQuorum(topology, sentinels),
-    nodes: withReplicaLag(nodes, findServingMaster({ master, nodes, sentinels })),
+    nodes: withReplicaLag(markWrongMasters(topology, servers), findServingMaster(servers)),
     sentinels,
     hostByNode: new Map(
       processes.flatMap(({ node, hostName: host }) => (host === undefined ? [] : [[node, host]])),
@@ -67,6 +68,19 @@ function computeQuorum(topology: Topology, sentinels: SentinelStatus[]): Snapsho
   const reachable = sentinels.filter((sentinel) => sentinel.up).length;
   const hasFailedQuorumCheck = sentinels.some((sentinel) => sentinel.up && sentinel.quorumOk === false);
   return { ok: reachable >= needed && !hasFailedQuorumCheck, needed, reachable };
+}
+
+/** Returns the nodes with `hasWrongMaster` set. Without a majority of Sentinels, compares with the serving master. */
+export function markWrongMasters(
+  topology: Topology,
+  servers: Pick<Snapshot, "master" | "nodes" | "sentinels">,
+): RedisStatus[] {
+  const master = servers.master ?? servers.nodes.find(({ node }) => node === findServingMaster(servers));
+  return servers.nodes.map((status) =>
+    master === undefined || status.replicaOf === null || isSameNode(topology, status.replicaOf, master)
+      ? status
+      : { ...status, hasWrongMaster: true },
+  );
 }
 
 /**

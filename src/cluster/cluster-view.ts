@@ -43,6 +43,14 @@ export function isWritableMaster({ state, role, fenced }: RedisStatus): boolean 
 }
 
 /**
+ * Returns true if the node is a replica with a working link to the cluster's master. `link` alone is not enough:
+ * it is also up on a replica of another replica, a replaced master or a server outside the cluster.
+ */
+export function isConnectedReplica({ state, link, hasWrongMaster }: RedisStatus): boolean {
+  return state === "up" && link === "up" && hasWrongMaster !== true;
+}
+
+/**
  * Returns true if any node is up with the master role. This includes a master that is cut off from the
  * Sentinels, because clients may still use it.
  */

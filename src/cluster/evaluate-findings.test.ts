@@ -8,6 +8,7 @@ import { parseTopology } from "../config/load-topology.ts";
 import type { Topology } from "../config/topology.ts";
 import { type Finding } from "./finding.ts";
 import { evaluateFindings } from "./evaluate-findings.ts";
+import type { RedisStatus } from "./snapshot.ts";
 
 type ClusterBuilder = ReturnType<typeof createClusterBuilder>;
 
@@ -658,5 +659,17 @@ it("advises waiting for the Sentinels only if they know the replica that follows
       .replica("redis-slave-2");
   const getAction = (builder: ClusterBuilder) => requireFinding(builder, "REPLICA_WRONG_MASTER").action;
   expect(getAction(createChain().sentinels(3))).toContain("wait for the Sentinels");
-  expect(getAction(createChain().sentinels(3, { replicas: [] }))).toBe("vedette restart redis-slave-1");
+  expect(getAction(createChain().sentinels(3, { replicas: [] }))).toBe("run vedette restart redis-slave-1");
+});
+
+it.each<[string, Partial<RedisStatus>, RegExp]>([
+  ["is down", createUnreachableStatus("down"), /^leave redis-slave-1 running/],
+  ["has another history", { replId: "other" }, /^copy any keys that only redis-slave-1 has/],
+])("protects the data of a replica that follows another server if the master %s", (_, master, action) => {
+  const builder = createClusterBuilder()
+    .master("redis-master", master)
+    .replica("redis-slave-1", { replicaOf: { host: "10.0.0.9", port: 6379 } })
+    .sentinels(3, { replicas: [] });
+  expect(requireFinding(builder, "REPLICA_WRONG_MASTER").action).toMatch(action);
+  expect(getFindings(builder).map(({ code }) => code)).not.toContain("SENTINEL_MISSES_REPLICA");
 });

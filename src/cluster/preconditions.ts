@@ -1,4 +1,4 @@
-import { advise, CONFIG_FILE, START_PROCESSES, vedette } from "../base/remedy.ts";
+import { type Advice, advise, CONFIG_FILE, START_PROCESSES, vedette } from "../base/remedy.ts";
 import { isPromotableBySentinel } from "./failover-candidates.ts";
 import {
   getForeignListenerHint,
@@ -13,7 +13,13 @@ import {
   checkForeignReplicaEntries,
 } from "./checks/foreign-server-checks.ts";
 import { checkUnfinishedRestore } from "./checks/unfinished-operation-checks.ts";
-import { formatList, isSameNode, type OperationRefusal, type SnapshotWithTopology } from "./cluster-view.ts";
+import {
+  isConnectedReplica,
+  formatList,
+  isWritableMaster,
+  type OperationRefusal,
+  type SnapshotWithTopology,
+} from "./cluster-view.ts";
 import type { RedisStatus, SentinelStatus } from "./snapshot.ts";
 import { isFlaggedUnreachable, listPromotableForeignReplicas } from "./sentinel-entries.ts";
 import { isAtMaxClients } from "./failure-cause.ts";
@@ -144,18 +150,26 @@ export function checkAllNodesPresent({ snapshot, master }: SnapshotWithTopology)
 }
 
 /** Refuses a Sentinel reset while a replica follows another server. Sentinel discovers replicas only in the master's `INFO`. */
-export function checkNoChainedReplica({
-  topology,
-  snapshot: { master, nodes },
-}: SnapshotWithTopology): OperationRefusal | null {
-  const chained = nodes.find(
-    ({ replicaOf }) => replicaOf !== null && master !== null && !isSameNode(topology, replicaOf, master),
-  );
+export function checkNoChainedReplica(view: SnapshotWithTopology): OperationRefusal | null {
+  const chained = view.snapshot.nodes.find(({ hasWrongMaster }) => hasWrongMaster);
   if (chained === undefined) return null;
   return {
     reason: `${chained.node} does not replicate from the master and would not be rediscovered after the reset`,
-    next: advise`run ${vedette`restart ${chained.node}`}, then retry`,
+    next: advise`${getWrongMasterAdvice(view, chained)}; then retry`,
   };
+}
+
+/** Advises how to reconnect a replica that follows another server. Its restart ends in a full resync from the master. */
+export function getWrongMasterAdvice(
+  { master }: SnapshotWithTopology,
+  { node, replId }: RedisStatus,
+): Advice {
+  if (master !== null && !isWritableMaster(master))
+    return `leave ${node} running until the cluster has a working master, because it may have the newest data`;
+  const restart = advise`run ${vedette`restart ${node}`}`;
+  return replId === master?.replId
+    ? restart
+    : advise`copy any keys that only ${node} has, and ${restart}, which replaces its data with the master's`;
 }
 
 /**
@@ -318,11 +332,9 @@ export function checkConnectedReplicaExists(view: SnapshotWithTopology): Operati
   return { reason: "no replica is connected to the master", next: START_NODES_HINT };
 }
 
-/** Returns the replicas that are up and whose replication link is up. */
+/** Returns the replicas that have a working link to the master. */
 export function listConnectedReplicas({ snapshot }: SnapshotWithTopology): RedisStatus[] {
-  return snapshot.nodes.filter(
-    (node) => node.state === "up" && node.role === "replica" && node.link === "up",
-  );
+  return snapshot.nodes.filter(isConnectedReplica);
 }
 
 /**

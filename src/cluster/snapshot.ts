@@ -179,6 +179,8 @@ export interface RedisStatus extends ServerStatus {
   link: "up" | "sync" | "down" | null;
   /** The address of the master that this replica replicates from. */
   replicaOf: Address | null;
+  /** True if `replicaOf` is known not to be the cluster's master. The link may be up nevertheless. */
+  hasWrongMaster?: boolean;
   /** The replication offset in bytes: `master_repl_offset` on a master, `slave_repl_offset` on a replica. */
   offset: number | null;
   replId: string | null;

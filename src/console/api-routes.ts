@@ -10,6 +10,7 @@ import { parseSize } from "../base/units.ts";
 import { buildOpenApiDocument } from "./openapi.ts";
 import type { SseStreamServer } from "./console-limits.ts";
 import type { ConsolePageModelProvider } from "./cluster-watcher.ts";
+import { isConnectedReplica } from "../cluster/cluster-view.ts";
 
 /** Returns true for the path of a health check that depends on the cluster's state. */
 export function isClusterProbePath(path: string): boolean {
@@ -98,7 +99,7 @@ function registerProbeRoutes(
     if (maxLagBytes === null)
       return request.text(`lag=${lagParam} is not a valid size; use a value such as 1mb\n`, 400);
     const node = (await watcher.getView()).snapshot.nodes.find((each) => each.node === id);
-    if (node?.role !== "replica" || node.link !== "up") return fail(request, "not a connected replica");
+    if (node === undefined || !isConnectedReplica(node)) return fail(request, "not a connected replica");
     return (node.lagBytes ?? Infinity) <= maxLagBytes
       ? pass(request, "replica, in sync")
       : fail(

@@ -4,7 +4,7 @@ import {
   describeForeignListeners,
 } from "../cluster/foreign-listeners.ts";
 import type { RedisStatus, SentinelStatus, Snapshot } from "../cluster/snapshot.ts";
-import { formatNodeOrAddress, describeMissingMaster } from "../cluster/cluster-view.ts";
+import { isConnectedReplica, formatNodeOrAddress, describeMissingMaster } from "../cluster/cluster-view.ts";
 import { VedetteError } from "../base/errors.ts";
 import { advise, CONFIG_FILE, vedette, type Advice } from "../base/remedy.ts";
 import { APPLY_BY_RESTART_ADVICE } from "../config/drift-advice.ts";
@@ -81,7 +81,7 @@ function requireBestReplica(snapshot: Snapshot): RedisStatus {
   const { nodes, cluster } = snapshot;
   const unknownLag = Number.MAX_SAFE_INTEGER;
   const [best] = nodes
-    .filter(({ state, role, link }) => state === "up" && role === "replica" && link === "up")
+    .filter(isConnectedReplica)
     .toSorted(
       (a, b) =>
         (a.lagBytes ?? unknownLag) - (b.lagBytes ?? unknownLag) ||

@@ -2,12 +2,14 @@ import type { UnknownLossStatus } from "../cluster/maintenance-status.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
 import type { ClusterStore } from "../state/cluster-store.ts";
 import { appendEpochs, type FailoverEntry } from "../state/failover-entries.ts";
+import { isConnectedReplica } from "../cluster/cluster-view.ts";
 
 /** Returns true if a node follows the current master or is that master, so that its preserved files are final. */
 export function hasRejoined({ nodes, master }: Snapshot, id: string): boolean {
   const status = nodes.find(({ node }) => node === id);
   return (
-    status?.state === "up" && (status.link === "up" || (status.role === "master" && id === master?.node))
+    status?.state === "up" &&
+    (isConnectedReplica(status) || (status.role === "master" && id === master?.node))
   );
 }
 

@@ -2,6 +2,7 @@ import type { RedisStatus, Snapshot } from "../cluster/snapshot.ts";
 import { getSentinelMajority, type NodeId, type RedisNode, type Topology } from "../config/topology.ts";
 import type { RestartHolds } from "../runtimes/interface/node-host.ts";
 import { describePromotionEviction, estimatePromotionEviction } from "../cluster/eviction.ts";
+import { isConnectedReplica } from "../cluster/cluster-view.ts";
 
 /**
  * A repair that reverts temporary settings that safe start left on a node, or that keeps a replica from being
@@ -143,7 +144,7 @@ function planPriorityRepair(
   status: RedisStatus,
   snapshot: Snapshot,
 ): SafeStartConfigRevert[] {
-  if (status.link !== "up" || status.priority !== 0 || node.priority === 0) return [];
+  if (!isConnectedReplica(status) || status.priority !== 0 || node.priority === 0) return [];
   // A replica that started from its RDB has its AOF disabled (assets/lib/rdb-start.sh).
   const aof = node.appendOnly && status.persistence?.aofEnabled === false ? ["appendonly", "yes"] : [];
   const keepsKeys = estimatePromotionEviction(snapshot, status) === 0;

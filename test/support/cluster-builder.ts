@@ -15,6 +15,7 @@ import type {
 import { evaluateAvailability, planWriteProbe, type Availability } from "../../src/cluster/availability.ts";
 import type { Directive, RedisNode, SentinelNode, Topology } from "../../src/config/topology.ts";
 import { AUX_SERVICE_IMAGES, ENGINE_IMAGES } from "../../src/config/settings/default-images.ts";
+import { markWrongMasters } from "../../src/cluster/assemble-snapshot.ts";
 
 /**
  * Returns an empty builder for topology and snapshot fixtures, for example
@@ -270,6 +271,7 @@ class ClusterBuilder {
     const hasQuorumError = sentinels.some((sentinel) => sentinel.quorumOk === false);
     const reportedMaster =
       this.masterOverride === undefined ? this.findMajorityMaster(sentinels) : this.masterOverride;
+    const nodes = this.redis.map(({ status }) => this.withReplicationDefaults(status));
     const epochs = sentinels.flatMap((sentinel) => (sentinel.epoch === null ? [] : [sentinel.epoch]));
     return {
       cluster: topology.name,
@@ -277,7 +279,7 @@ class ClusterBuilder {
       master: reportedMaster,
       epoch: epochs.length > 0 ? Math.max(...epochs) : null,
       quorum: { ok: reachable >= needed && !hasQuorumError, needed, reachable },
-      nodes: this.redis.map(({ status }) => this.withReplicationDefaults(status)),
+      nodes: markWrongMasters(topology, { master: reportedMaster, nodes, sentinels }),
       sentinels,
       supervisor: this.supervisorStatus,
       operation: this.operationStatus,

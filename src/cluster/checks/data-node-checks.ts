@@ -14,6 +14,7 @@ import { formatBytes } from "../../base/units.ts";
 import { getDirectiveValue } from "../../config/topology.ts";
 import { checkNodeAvailability } from "./availability-checks.ts";
 import { describePromotionEviction, PROMOTION_EVICTION_HINT } from "../eviction.ts";
+import { getWrongMasterAdvice } from "../preconditions.ts";
 
 /** The replication lag above which a replica is reported, because promoting it would lose too much data. */
 const LAG_LIMIT = { bytes: 10e6, seconds: 10 };
@@ -53,21 +54,20 @@ function checkReplica(view: SnapshotWithTopology, node: RedisStatus): Finding | 
   return checkPromotionEviction(view, node) ?? checkReplicaLag(node) ?? checkReplicaPriority(view, node);
 }
 
-function checkReplicaSource(
-  { topology, reachableSentinels, snapshot: { master } }: SnapshotWithTopology,
-  node: RedisStatus,
-): Finding | null {
-  if (master === null || node.replicaOf === null || isSameNode(topology, node.replicaOf, master)) return null;
+function checkReplicaSource(view: SnapshotWithTopology, node: RedisStatus): Finding | null {
+  const { topology, reachableSentinels } = view;
+  const { master } = view.snapshot;
+  if (master === null || node.replicaOf === null || !node.hasWrongMaster) return null;
   // Sentinel discovers replicas only in the master's INFO, so it never reconfigures one that it does not know yet.
   const isKnown = reachableSentinels.some(({ replicas }) =>
     replicas.some((entry) => isSameNode(topology, entry, node)),
   );
-  const restart = vedette`restart ${node.node}`;
+  const advice = getWrongMasterAdvice(view, node);
   return createFinding("REPLICA_WRONG_MASTER", "warning", node.node, {
     message: `${node.node} replicates from ${formatNodeOrAddress(topology, node.replicaOf)}, expected ${formatNodeOrAddress(topology, master)}`,
     action: isKnown
-      ? advise`wait for the Sentinels to reconfigure it (${vedette`status --watch`}); if they do not, run ${restart}`
-      : restart,
+      ? advise`wait for the Sentinels to reconfigure it (${vedette`status --watch`}); if they do not, ${advice}`
+      : advice,
   });
 }
 

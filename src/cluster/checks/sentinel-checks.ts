@@ -4,6 +4,7 @@ import type { SentinelPeriods } from "../../config/settings/failover-profiles.ts
 import { isHiddenNode, type Topology } from "../../config/topology.ts";
 import { findServingMaster, isInconclusive } from "../availability.ts";
 import {
+  isConnectedReplica,
   formatList,
   formatNodeOrAddress,
   isSameNode,
@@ -152,8 +153,7 @@ function checkReplicaDiscovery(
 ): Finding | null {
   const missing = snapshot.nodes.filter(
     (node) =>
-      node.role === "replica" &&
-      node.link === "up" &&
+      isConnectedReplica(node) &&
       node.node !== sentinel.masterNode &&
       !isHiddenNode(topology, node.node) &&
       !sentinel.replicas.some((replica) => isSameNode(topology, replica, node)),

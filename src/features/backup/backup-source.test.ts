@@ -27,6 +27,14 @@ describe("backup source selection", () => {
     });
   });
 
+  it("prefers the master to a replica of another server", () => {
+    const { snapshot } = createClusterBuilder()
+      .master("redis-master")
+      .replica("redis-slave-1", { replicaOf: { host: "10.0.0.9", port: 6379 } })
+      .sentinels(3);
+    expect(chooseBackupSourceNode(snapshot)?.node).toBe("redis-master");
+  });
+
   it("prefers a replica with unknown lag to the master", () => {
     const fixture = createClusterBuilder()
       .master("redis-master")

@@ -1,5 +1,6 @@
 import type { RedisStatus, Snapshot } from "../../cluster/snapshot.ts";
 import type { NodeId } from "../../config/topology.ts";
+import { isConnectedReplica } from "../../cluster/cluster-view.ts";
 
 /** The node from which a backup is taken, and the reason for choosing it. */
 export interface BackupSourceNode {
@@ -20,7 +21,7 @@ export interface BackupSourceNode {
 export function chooseBackupSourceNode(snapshot: Snapshot): BackupSourceNode | null {
   const getLag = ({ lagBytes }: RedisStatus) => lagBytes ?? Number.MAX_SAFE_INTEGER;
   const usable = listUsableNodes(snapshot);
-  const connected = usable.filter((node) => node.role === "replica" && node.link === "up");
+  const connected = usable.filter(isConnectedReplica);
   const [best] = connected.toSorted((a, b) => getLag(a) - getLag(b));
   if (best !== undefined)
     return toBackupSource(snapshot, best, `the replica with the least lag (${describeLag(best.lagBytes)})`);

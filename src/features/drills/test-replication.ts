@@ -9,6 +9,7 @@ import { QUERY_TIMEOUT_MS, withNodeConnection, connectNode, type Context } from 
 import { observeCluster } from "../../engine/observe-cluster.ts";
 import { assertMemoryHeadroom } from "../../engine/memory-headroom.ts";
 import { DRILL_KEY_PREFIX } from "../lost-writes/written-keys.ts";
+import { isConnectedReplica } from "../../cluster/cluster-view.ts";
 
 /** The prefix of all keys that Vedette's test commands write. */
 export const TEST_KEY_PREFIX = `${DRILL_KEY_PREFIX}test:`;
@@ -53,7 +54,7 @@ export async function testReplication(ctx: Context): Promise<ReplicationTestResu
   const snapshot = await observeCluster(ctx);
   assertOperationAllowed(ctx, snapshot, { operation: "testReplication" }, activity);
   const master = requireMajorityMasterNode(ctx, snapshot, activity);
-  const linkedCount = snapshot.nodes.filter((node) => node.role === "replica" && node.link === "up").length;
+  const linkedCount = snapshot.nodes.filter(isConnectedReplica).length;
   const replicas = ctx.topology.redis.nodes.filter((node) => node.id !== master.id);
   return withNodeConnection(ctx, master, async (redis) => {
     await assertMemoryHeadroom(

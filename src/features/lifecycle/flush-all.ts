@@ -14,6 +14,7 @@ import type { Operation } from "../../engine/operation.ts";
 import { KEY_COUNT_BASELINE_RECORD } from "../../state/state-records.ts";
 import type { Step } from "../../engine/steps.ts";
 import { pollLastValue } from "../../base/clock.ts";
+import { isConnectedReplica } from "../../cluster/cluster-view.ts";
 
 export interface FlushPreview {
   master: NodeId;
@@ -116,9 +117,7 @@ export function planFlush(master: NodeId, keys: Record<string, number>): Step[] 
  * or, because clients may keep writing, when it reaches the master's offset from just after the flush.
  */
 async function waitForReplicaFlush(ctx: Context, before: Snapshot): Promise<FlushResult["replicas"]> {
-  const linked = before.nodes
-    .filter((node) => node.role === "replica" && node.link === "up")
-    .map((node) => node.node);
+  const linked = before.nodes.filter(isConnectedReplica).map((node) => node.node);
   const after = await observeCluster(ctx);
   const targetOffset = after.nodes.find((node) => node.node === after.master?.node)?.offset ?? Infinity;
   const done = new Set<NodeId>();

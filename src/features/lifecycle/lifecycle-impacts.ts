@@ -1,5 +1,9 @@
 import { checkPreconditions } from "../../cluster/check-preconditions.ts";
-import { findReachableMaster, createSnapshotWithTopology } from "../../cluster/cluster-view.ts";
+import {
+  isConnectedReplica,
+  findReachableMaster,
+  createSnapshotWithTopology,
+} from "../../cluster/cluster-view.ts";
 import { selectSwitchoverTarget } from "../../cluster/failover-candidates.ts";
 import { describeMasterStopImpact, findFailoverBlocker } from "../../cluster/failover-readiness.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
@@ -151,8 +155,8 @@ function listRedundancyImpacts(topology: Topology, snapshot: Snapshot, id: NodeI
       createDestructiveImpact("writes", "no Sentinel remains, so new clients cannot discover the master"),
     );
   const needed = topology.redis.nodes.find((node) => node.id === master.node)?.minReplicas.toWrite ?? 0;
-  const isConnectedReplica = snapshot.nodes.some(({ node, link }) => node === id && link === "up");
-  if (isConnectedReplica && needed > 0 && (master.connectedReplicas ?? 0) <= needed) {
+  const isConnected = snapshot.nodes.some((status) => status.node === id && isConnectedReplica(status));
+  if (isConnected && needed > 0 && (master.connectedReplicas ?? 0) <= needed) {
     const text = `the master rejects writes while the node is down, because min-replicas-to-write is ${needed}`;
     impacts.push(createDestructiveImpact("writes", text));
   }

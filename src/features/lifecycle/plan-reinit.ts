@@ -4,6 +4,7 @@ import type { DataDiskUsage } from "../../runtimes/interface/node-data.ts";
 import type { NodeId, Topology } from "../../config/topology.ts";
 import type { Step } from "../../engine/steps.ts";
 import { createStopStep } from "../../engine/common-steps.ts";
+import { isConnectedReplica } from "../../cluster/cluster-view.ts";
 
 export interface ReinitRequest {
   node: NodeId;
@@ -60,9 +61,9 @@ export function checkReinitDiskSpace(
 /** Lists the risks to the cluster while a replica is out of service, one message each. */
 export function listReplicaDowntimeRisks(topology: Topology, snapshot: Snapshot, id: NodeId): string[] {
   const status = snapshot.nodes.find((each) => each.node === id);
-  if (status?.link !== "up") return [];
+  if (status === undefined || !isConnectedReplica(status)) return [];
   const promotable = snapshot.nodes.filter(
-    (each) => each.node !== id && each.role === "replica" && each.link === "up" && (each.priority ?? 0) > 0,
+    (each) => each.node !== id && isConnectedReplica(each) && (each.priority ?? 0) > 0,
   );
   const costs =
     promotable.length > 0

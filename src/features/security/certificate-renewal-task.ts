@@ -6,6 +6,7 @@ import { runDetachedCliCommand } from "../../engine/cli-subprocess.ts";
 import type { SupervisorTask } from "../../engine/supervisor-task.ts";
 import type { SupervisableRuntime } from "../../runtimes/runtime.ts";
 import type { Reporter } from "../../base/reporter.ts";
+import { isConnectedReplica } from "../../cluster/cluster-view.ts";
 
 /**
  * The interval between reads of the certificate files, and the delay before a failed renewal is retried, in
@@ -104,7 +105,7 @@ function canRenewSafely({ nodes, sentinels, master, operation, pause }: Snapshot
     operation === null &&
     pause === null &&
     master !== null &&
-    nodes.every(({ state, role, link }) => state === "up" && (role === "master" || link === "up")) &&
+    nodes.every((node) => (node.state === "up" && node.role === "master") || isConnectedReplica(node)) &&
     sentinels.every(({ up }) => up)
   );
 }

@@ -30,7 +30,7 @@ import { assertReadyForRollingRestart, type RestartResult } from "../lifecycle/r
 import { planRollingRestart, type RestartPlan } from "../lifecycle/plan-restart.ts";
 import { assertClusterCanRestart } from "../lifecycle/up.ts";
 import { createImpactConfirmationPrompt, type Proposal, type Operation } from "../../engine/operation.ts";
-import { findReachableMaster } from "../../cluster/cluster-view.ts";
+import { isConnectedReplica, findReachableMaster } from "../../cluster/cluster-view.ts";
 import { assertHostsAvailable } from "../../engine/preconditions.ts";
 
 export interface UpgradePlan extends Pick<RestartPlan, "order" | "switchoverFrom" | "costs"> {
@@ -239,7 +239,7 @@ function findReplicasAheadOfMaster(snapshot: Snapshot, to: ServerBuild): NodeId[
   const serving = findReachableMaster(snapshot);
   if (serving === undefined || compareFeatureVersions(serving, to) !== 0) return [];
   return snapshot.nodes
-    .filter((status) => status.link === "up" && compareFeatureVersions(status, to) !== 0)
+    .filter((status) => isConnectedReplica(status) && compareFeatureVersions(status, to) !== 0)
     .map(({ node }) => node);
 }
 

@@ -2,7 +2,7 @@ import { buffer } from "node:stream/consumers";
 import { stretchTimeout } from "../../../base/cpu-starvation.ts";
 import { VedetteError } from "../../../base/errors.ts";
 import { advise, APPLY_CONFIG } from "../../../base/remedy.ts";
-import type { RedisStatus, Snapshot } from "../../../cluster/snapshot.ts";
+import type { Snapshot } from "../../../cluster/snapshot.ts";
 import type { RedisNode } from "../../../config/topology.ts";
 import { SLOW_QUERY_TIMEOUT_MS, withNodeConnection, type Context } from "../../../engine/context.ts";
 import { MAX_AOF_MANIFEST_BYTES, parseAofManifest, type AofFiles } from "../../../redis/aof-format.ts";
@@ -16,6 +16,7 @@ import {
 import type { DataFile } from "../../../runtimes/interface/node-data.ts";
 import type { AofArchivePosition } from "../../../state/state-records.ts";
 import type { ArchiveChain } from "./archive-chain.ts";
+import { isConnectedReplica } from "../../../cluster/cluster-view.ts";
 
 /** The configured directory and manifest name of a node's append-only files. */
 export interface AofLocation {
@@ -143,8 +144,6 @@ const MAX_AOF_WRITE_DELAY_MS = 2_000;
 
 /** Returns the reason to archive from a node other than `id`, or null if that node is still suitable. */
 export function findReasonToSwitchArchiveNode({ nodes, master }: Snapshot, id: string): string | null {
-  const isConnectedReplica = (status: RedisStatus) =>
-    status.state === "up" && status.role === "replica" && status.link === "up";
   const node = nodes.find((each) => each.node === id);
   if (node === undefined) return `${id} is no longer part of the cluster`;
   if (node.state !== "up") return `${id} is not responding`;
@@ -200,8 +199,9 @@ export function getRecoverableUntil(
 ): number {
   const node = nodes.find((each) => each.node === id);
   const lastCommandTime = getLastArchivedCommandTime({ segments });
-  const lagSeconds = node?.role === "master" ? 0 : node?.link === "up" ? node.lagSeconds : null;
-  if (node?.state !== "up" || lagSeconds === null) return lastCommandTime;
+  if (node?.state !== "up") return lastCommandTime;
+  const lagSeconds = node.role === "master" ? 0 : isConnectedReplica(node) ? node.lagSeconds : null;
+  if (lagSeconds === null) return lastCommandTime;
   return Math.max(lastCommandTime, observedAt - MAX_AOF_WRITE_DELAY_MS - lagSeconds * 1000);
 }
 
