@@ -1,8 +1,11 @@
 import { StandaloneServer } from "../../support/standalone-server.ts";
 import { findMaster } from "../checker/cluster-under-test.ts";
-import { hasFinding, INITIAL_KEYS, runCommand, type Scenario } from "./scenario.ts";
+import { hasFinding, INITIAL_KEYS, REPLICA, runCommand, type Scenario } from "./scenario.ts";
 
 type Phase = "start" | "switchover" | "rollback" | "commit";
+
+/** With a fixed target, the crash points name the same nodes in every trial. */
+const SWITCHOVER = ["switchover", "--to", REPLICA];
 
 /** Creates a scenario for one command of a migration. Every trial then completes the migration. */
 function createAdoptionScenario(phase: Phase): Scenario {
@@ -30,16 +33,13 @@ function createAdoptionScenario(phase: Phase): Scenario {
         await checker.clients.stop();
         checker.clients.start();
       };
-      const switchOver = async () => {
-        if (await isOldMaster()) await runCommand(stage, "switchover");
-      };
       if (phase !== "start") await adopt();
-      if (phase === "rollback" || phase === "commit") await switchOver();
+      if (phase === "rollback" || phase === "commit") await runCommand(stage, ...SWITCHOVER);
       if (phase === "rollback") checker.clients.start(server); // a forgotten client is a common reason to roll back
       if (phase === "commit") await old.killServer();
       const commands = {
         start: ["adopt", old.name],
-        switchover: ["switchover"],
+        switchover: SWITCHOVER,
         rollback: ["adopt", "--rollback"],
         commit: ["adopt", "--commit"],
       };
@@ -47,7 +47,7 @@ function createAdoptionScenario(phase: Phase): Scenario {
         args: commands[phase],
         async complete() {
           if (phase !== "commit") await adopt();
-          await switchOver();
+          if (await isOldMaster()) await runCommand(stage, "switchover");
           await old.killServer();
           if (await hasFinding(stage, "ADOPTING")) await runCommand(stage, ...commands.commit);
         },
