@@ -41,7 +41,7 @@ function writeTestFile(name: string, text: string): string {
 function runShell(code: string, env: Record<string, string> = {}): string {
   const script = `set -u
     node_dir=$1 secret_file=$1/secret
-    for part in common process redis-cli sentinels node-data file-evidence fence-probes isolation-fence; do . "assets/lib/$part.sh"; done
+    for part in common process redis-cli sentinels node-data file-evidence fence-probes isolation-fence shutdown-switchover; do . "assets/lib/$part.sh"; done
     ${code}`;
   const { stdout, stderr } = spawnSync("sh", ["-c", script, "sh", dir], {
     encoding: "utf8",
@@ -190,6 +190,8 @@ describe("preserving the old master's AOF", () => {
       runShell("has_current_files() { true; }; epoch=7; preserve_aof", {
         CONF: writeTestFile("redis.conf", "appendonly yes\n"),
       }),
+    "the switchover at shutdown": () =>
+      runShell("poll_sentinels_within() { epoch=7; }; preserve_unreplicated_aof"),
     "the local runtime": () => {
       const local = structuredClone(topology);
       local.redis.nodes[0].dataDir = dir;
@@ -203,10 +205,18 @@ describe("preserving the old master's AOF", () => {
   };
 
   describe.each(Object.entries(implementations))("in %s", (implementation, preserve) => {
+    it("replaces a complete set only if the process has ended, because a running node may have resynced", async () => {
+      for (const name of AOF_FILES) writeTestFile(`appendonlydir/${name}`, "later");
+      const manifest = writeTestFile("held/lost-writes/7.appendonly.aof.manifest", "earlier");
+      await preserve();
+      expect(readFileSync(manifest, "utf8")).toBe(
+        implementation === "the start script" ? "later" : "earlier",
+      );
+    });
+
     it.each<[string, { files: string[]; existing?: string[]; runs?: number }]>([
       ["links every file under the epoch's prefix", { files: AOF_FILES }],
       ["succeeds if the links already exist", { files: AOF_FILES, runs: 2 }],
-      ["replaces an outdated manifest", { files: AOF_FILES, existing: ["7.appendonly.aof.manifest"] }],
       [
         "keeps the files of an earlier failover",
         { files: AOF_FILES, existing: ["5.appendonly.aof.manifest"] },

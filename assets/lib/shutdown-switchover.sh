@@ -4,7 +4,7 @@
 # start as master because it has been demoted.
 #
 # Reads: node_dir, leaving_file, MASTER_NAME, SENTINELS, REDIS_NODES, DATA_DIR, HOLD_FILE, FAILOVER_PROPAGATE, MAJORITY,
-#        SEPARATE_HOSTS
+#        SEPARATE_HOSTS, AOF_DIR
 # Sets:  TERMINATING_CLIENT_NAME
 
 # The duration of each CLIENT PAUSE (ms). It must be longer than any step before the pause is renewed or ended.
@@ -237,6 +237,18 @@ await_announcement() {
   done
 }
 
+# preserve_unreplicated_aof: hard-links the AOF files into `held/lost-writes`, unless the supervisor has done so. The resync
+# that follows the demotion would delete the writes that the successor lacks.
+preserve_unreplicated_aof() {
+  has_files "$DATA_DIR/$AOF_DIR" || return 0
+  held_epoch=${epoch:-$(poll_sentinels_within 1 >/dev/null; echo "$epoch")}
+  [ "$held_epoch" -ge 0 ] || held_epoch=0 # no Sentinel has replied
+  for file in "$DATA_DIR/held/lost-writes/$held_epoch".*.manifest; do [ ! -e "$file" ] || return 0; done
+  link_aof_files "$DATA_DIR/held/lost-writes" "$held_epoch." ||
+    log_to_server 'cannot preserve the AOF files: the writes that the new master lacks will be lost'
+  (sync_held_dir "$DATA_DIR/held/lost-writes" &) # a stalled disk must not outlast the write pause
+}
+
 # demote_self "HOST PORT": makes this node a replica of that address and disconnects the paused clients. Their pending
 # writes have not run, and they reconnect to the new master immediately.
 # Ends the pause only if ROLE confirms the demotion: the supervisor or a Sentinel may kill this connection, and
@@ -310,6 +322,7 @@ switch_over() {
   # before, for clean_up_after_switchover.
   [ "$lagging_count" -gt 0 ] || printf '%s\n' "$prior_lost_writes" >"$node_dir/handed-over"
   [ -z "$propagate" ] || propagate_decision
+  [ "$lagging_count" -eq 0 ] || preserve_unreplicated_aof
   demote_self "$successor"
   record_final_offset "$info"
   await_announcement || log_to_server "no majority of the Sentinels reports the new master yet"

@@ -163,6 +163,9 @@ describe("switchover", () => {
         neverAborted,
       );
       expect(result).toMatchObject({ promoted: "redis-slave-2", lost: null });
+      expect(await cluster.runtime.data.list("redis-master", "held/lost-writes")).toContainEqual(
+        expect.objectContaining({ name: "1.appendonly.aof.manifest" }),
+      );
     },
   );
 

@@ -6,7 +6,7 @@ import type { ClusterNode, RedisNode } from "../../config/topology.ts";
 import { withNodeConnection, type Context } from "../../engine/context.ts";
 import { observeCluster } from "../../engine/observe-cluster.ts";
 import {
-  buildFenceCommands,
+  FENCE_MS,
   PRESERVATION_TIMEOUT_MS,
   assertNoErrorReply,
   buildDemotionCommands,
@@ -14,6 +14,7 @@ import {
 } from "../failover/promotion/pending-demotion.ts";
 import { queryInfo } from "../../redis/connection.ts";
 import { getReplicationInfo } from "../../redis/info.ts";
+import { tryPreserveAof } from "../../engine/preserve-aof.ts";
 
 /**
  * How long a process may take to exit without making progress, in ms. `SHUTDOWN` waits up to
@@ -77,7 +78,7 @@ async function waitForSupervisorDemotion(ctx: Context, oldMaster: RedisNode): Pr
   const isReplica = () =>
     withNodeConnection(ctx, oldMaster, async (redis) => {
       if (getReplicationInfo(await queryInfo(redis, "replication")).role !== "master") return true;
-      if (!isFenced) assertNoErrorReply(await redis.callPipelined(buildFenceCommands()));
+      if (!isFenced) await redis.call("CLIENT", "PAUSE", FENCE_MS, "WRITE");
       isFenced = true;
       return false;
     }).catch(() => false); // the supervisor's commands close this connection
@@ -96,6 +97,8 @@ export async function demoteIfReplaced(ctx: Context, oldMaster: RedisNode): Prom
   }
   const currentMaster = snapshot?.master;
   if (currentMaster == null || currentMaster.node === oldMaster.id) return;
+  if (snapshot?.nodes.some(({ node, role }) => node === oldMaster.id && role === "master"))
+    await tryPreserveAof(ctx, oldMaster.id, snapshot.epoch ?? 0);
   try {
     assertNoErrorReply(
       await withNodeConnection(ctx, oldMaster, (redis) =>

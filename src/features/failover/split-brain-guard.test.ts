@@ -110,6 +110,18 @@ describe("a replaced master whose last writes are not preserved yet", () => {
     },
   );
 
+  it("is only unfenced if another process has demoted it meanwhile", async () => {
+    const { guard, listTargets, end } = await startDemotion();
+    vi.spyOn(FrozenMasterDemoter.prototype, "prepare").mockResolvedValue();
+    const unfence = vi.spyOn(FrozenMasterDemoter.prototype, "unfence").mockResolvedValue();
+    const { snapshot } = createClusterBuilder().master("redis-slave-1").replica("redis-master").sentinels(3);
+    guard.onSnapshot({ ...snapshot, sentinels: [] });
+    end.preservation();
+    await setImmediate();
+    expect(listTargets()).toEqual([]);
+    expect(unfence).toHaveBeenCalledOnce();
+  });
+
   it("is not demoted if the Sentinels have promoted it meanwhile", async () => {
     const { guard, listTargets, end } = await startDemotion();
     guard.enforceDecision({ master: "redis-master", epoch: 2 }, null);

@@ -132,14 +132,24 @@ export class SplitBrainGuard {
    */
   private async demoteWithRetry(id: NodeId): Promise<void> {
     const decision = this.state.latestDecision;
-    if (decision === null || this.demoting.get(id)?.epoch === decision.epoch) return;
+    const demotion = this.demotions.get(id);
+    if (decision === null || demotion === undefined || this.demoting.get(id)?.epoch === decision.epoch)
+      return;
     this.demoting.set(id, decision);
     const preserveWrites = this.events.onMasterReplaced(id, decision.epoch);
-    const isStillNeeded = () =>
-      !this.closed && this.demoting.get(id) === decision && listReplacedMasters(this.state).includes(id);
+    const isReplaced = () => listReplacedMasters(this.state).includes(id);
+    const isStillNeeded = () => !this.closed && this.demoting.get(id) === decision && isReplaced();
+    let isFenced = false;
     while (isStillNeeded()) {
       try {
-        await this.demote(id, decision, preserveWrites);
+        if (preserveWrites !== null) {
+          const { applied } = await demotion.fence();
+          isFenced = true;
+          await this.waitForPreservation(id, applied, preserveWrites);
+          if (!isStillNeeded()) break;
+        }
+        await this.demote(id, decision);
+        isFenced = false;
         if (!isStillNeeded()) break;
         this.state = markMasterDemoted(this.state, id);
         this.events.onDemoted(id, decision);
@@ -154,22 +164,14 @@ export class SplitBrainGuard {
       }
     }
     if (this.demoting.get(id) === decision) this.demoting.delete(id);
+    // Another process has demoted the node. On the decided master, the pause may belong to a switchover by now.
+    if (isFenced && !isReplaced() && this.state.latestDecision?.master !== id) await demotion.unfence();
   }
 
-  /** Makes one attempt to demote a node. Resolves once it replicates from the decided master, or the decision no longer applies. */
-  private async demote(
-    id: NodeId,
-    decision: SentinelMajorityMaster,
-    preserveWrites: PreserveWrites | null,
-  ): Promise<void> {
-    const { master, epoch } = decision;
+  /** Makes one attempt to demote a node. Resolves once it replicates from the decided master. */
+  private async demote(id: NodeId, { master, epoch }: SentinelMajorityMaster): Promise<void> {
     const newMaster = this.ctx.topology.redis.nodes.find((node) => node.id === master);
-    const demotion = this.demotions.get(id);
-    if (demotion !== undefined && preserveWrites !== null) {
-      await this.fenceAndPreserve(id, demotion, preserveWrites);
-      if (this.demoting.get(id) !== decision) return;
-    }
-    const command = newMaster && (await demotion?.demote(newMaster));
+    const command = newMaster && (await this.demotions.get(id)?.demote(newMaster));
     if (this.sentEpochs.get(id) !== epoch)
       this.ctx.report(
         `${id}: demoting it to a replica because ${master} replaced it as master (config epoch ${epoch})`,
@@ -179,17 +181,16 @@ export class SplitBrainGuard {
     await command?.applied;
   }
 
-  /** Fences a node, and waits until its last writes are preserved or the fence is about to expire. */
-  private async fenceAndPreserve(
+  /** Waits until a node's last writes are preserved, or its fence is about to expire. */
+  private async waitForPreservation(
     id: NodeId,
-    demotion: FrozenMasterDemoter,
+    fenced: Promise<void>,
     preserveWrites: PreserveWrites,
   ): Promise<void> {
-    const { applied } = await demotion.fence();
     const finished = new AbortController();
     const isPreserved = await Promise.race([
-      preserveWrites(applied).then(() => true),
-      applied.then(() => this.ctx.clock.sleep(PRESERVATION_TIMEOUT_MS, finished.signal)).then(() => false),
+      preserveWrites(fenced).then(() => true),
+      fenced.then(() => this.ctx.clock.sleep(PRESERVATION_TIMEOUT_MS, finished.signal)).then(() => false),
     ]).finally(() => finished.abort());
     if (!isPreserved)
       this.errors.reportOnce(`${id}: its last writes were not preserved in time; demoting it anyway`);

@@ -1,9 +1,9 @@
-import { dirname } from "node:path/posix";
 import { pollUntil } from "../../base/clock.ts";
 import { describeError, VedetteError } from "../../base/errors.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import { findNode, isOnLocalHost, type NodeId, type RedisNode } from "../../config/topology.ts";
 import type { ObservingContext } from "../../engine/context.ts";
+import { preserveAof } from "../../engine/preserve-aof.ts";
 import { ErrorDeduplicator, type SupervisorTask } from "../../engine/supervisor-task.ts";
 import { getReplicationInfo } from "../../redis/info.ts";
 import { encodeRespCommand, type ReplicationRange } from "../../redis/replication-stream.ts";
@@ -13,7 +13,6 @@ import {
   readFailoverLog,
   updateFailoverLog,
 } from "../../state/failover-log.ts";
-import { getStartupDataPath } from "../backup/restore/data-files.ts";
 import type { PreserveWrites } from "../failover/split-brain-guard.ts";
 import { getSentinelMajorityMaster, type SentinelMajorityMaster } from "../failover/stale-master-decision.ts";
 import { SWITCHOVER_RECORD, type SwitchoverRecord } from "../failover/switchover/switchover-record.ts";
@@ -187,8 +186,7 @@ export class LostWritesRecorder {
     const process = (await runtime.nodes.inspect()).find((each) => each.node === node.id);
     if (process?.state === "unknown")
       throw new VedetteError(`preserving the AOF of ${node.id}: host ${process.hostName} is unreachable`);
-    const aofDir = dirname(getStartupDataPath(node.directives));
-    if (process?.pid != null) await runtime.data?.pinAofFiles(node.id, "lost-writes", aofDir, `${epoch}.`);
+    if (process?.pid != null) await preserveAof(this.ctx, node, epoch);
   }
 }
 

@@ -3,7 +3,7 @@ import { pipeline } from "node:stream/promises";
 import { isPlainFileName } from "../../base/paths.ts";
 import type { NodeId, Topology } from "../../config/topology.ts";
 import type { BackupHost } from "../interface/backup-hosts.ts";
-import { getTaskHardLinkDir, type FileToInstall, type NodeDataFileManager } from "../interface/node-data.ts";
+import type { FileToInstall, NodeDataFileManager } from "../interface/node-data.ts";
 import type { HostAgent } from "./host-group.ts";
 
 /** Creates the access to the nodes' data files through the agents of their hosts, including this one. */
@@ -81,20 +81,13 @@ export function listBackupHosts(
   return hosts.toSorted((a, b) => Number(b.name === localHost) - Number(a.name === localHost));
 }
 
-/**
- * Returns a `pinAofFiles` for an agent that keeps the first complete set of links with a prefix. Every supervisor
- * pins the files of a replaced master, and a late one would replace them with the files of its full resync.
- */
+/** Returns a `pinAofFiles` for an agent that runs one call at a time. Every supervisor pins the files of a replaced master. */
 export function createSingleAofPinner(
-  data: Pick<NodeDataFileManager, "list" | "pinAofFiles">,
+  data: Pick<NodeDataFileManager, "pinAofFiles">,
 ): NodeDataFileManager["pinAofFiles"] {
   let previous: Promise<unknown> = Promise.resolve();
   return (id, task, dir, prefix) => {
-    const pinning = previous.then(async () => {
-      const pinned = await data.list(id, getTaskHardLinkDir(task));
-      if (!pinned.some(({ name }) => name.startsWith(prefix) && name.endsWith(".manifest")))
-        await data.pinAofFiles(id, task, dir, prefix);
-    });
+    const pinning = previous.then(() => data.pinAofFiles(id, task, dir, prefix));
     previous = pinning.catch(() => {});
     return pinning;
   };

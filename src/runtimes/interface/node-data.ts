@@ -72,7 +72,8 @@ export interface NodeDataFileManager {
   pinFile(node: NodeId, task: HardLinkOwnerTask, path: string): Promise<void>;
   /**
    * Hard-links the manifest of an AOF directory, and all files that it lists, into the node's `held/WORK`
-   * directory. Adds `prefix` to their names and replaces existing links with the same names.
+   * directory. Adds `prefix` to their names. Keeps a complete earlier set with that prefix, because a late caller
+   * would replace it with the files of a full resync.
    */
   pinAofFiles(node: NodeId, task: HardLinkOwnerTask, dir: string, prefix: string): Promise<void>;
   /** Removes the given hard links or subdirectories of a task, or all of them if `names` is null. */

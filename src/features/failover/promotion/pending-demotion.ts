@@ -16,7 +16,7 @@ import {
 export const DEMOTION_CLIENT_NAME = "vedette-pending-demotion";
 
 /** Duration of the fence on a replaced master, in ms. It expires by itself if the process that set it exits. */
-const FENCE_MS = 10_000;
+export const FENCE_MS = 10_000;
 
 /** How long a fenced master may wait for its last writes to be preserved, in ms. The demotion must precede the fence's end. */
 export const PRESERVATION_TIMEOUT_MS = FENCE_MS - 2_000;
@@ -44,7 +44,7 @@ export function buildDemotionCommands({ host, port }: Address, fenced = false): 
  * Builds the transaction that pauses writes and disconnects clients, so that the node's unreplicated data can
  * be read while it accepts no writes.
  */
-export function buildFenceCommands(): CommandList {
+function buildFenceCommands(): CommandList {
   return [
     ["MULTI"],
     ["CLIENT", "PAUSE", FENCE_MS, "WRITE"],
@@ -108,6 +108,11 @@ export class FrozenMasterDemoter {
   async fence(): Promise<{ applied: Promise<void> }> {
     this.fenced = true;
     return this.send(buildFenceCommands());
+  }
+
+  /** Ends the write pause of a node that needs no demotion after all. Never throws, because the pause expires. */
+  async unfence(): Promise<void> {
+    await withNodeConnection(this.ctx, this.node, (redis) => redis.call("CLIENT", "UNPAUSE")).catch(() => {});
   }
 
   private async send(commands: CommandList): Promise<{ applied: Promise<void> }> {

@@ -26,6 +26,7 @@ import {
 import { getReportedMasterIdOrAddress } from "../../../cluster/cluster-view.ts";
 import { restoreChangedSettings } from "./restore-settings.ts";
 import { evaluateSwitchover, isSwitchoverRecent } from "./switchover-decision.ts";
+import { tryPreserveAof } from "../../../engine/preserve-aof.ts";
 
 /** The outcome of concluding a switchover: rolled back or finished. */
 export type SwitchoverOutcome = "undone" | "finished";
@@ -191,6 +192,7 @@ async function demoteOldMaster(
   // In a coordinated failover the node demotes itself, but keeps its clients and does not save its new role.
   const mayHaveClients = isCoordinated && isSwitchoverRecent(ctx.topology, record, snapshot.observedAt);
   if (status.role !== "master" && !mayHaveClients) return true;
+  if (status.role === "master") await tryPreserveAof(ctx, from, snapshot.epoch ?? 0);
   const { host, port } = requireNode(ctx.topology, master);
   const [reply] = await withNodeConnection(ctx, from, (redis) =>
     redis.callPipelined([

@@ -25,6 +25,7 @@ import {
   type MasterMoveMeasurements,
 } from "./switchover-record.ts";
 import type { StepOf } from "../../../engine/steps.ts";
+import { tryPreserveAof } from "../../../engine/preserve-aof.ts";
 
 /**
  * How long to wait for the proxy to switch to the new master. It covers several of the proxy's health checks.
@@ -55,7 +56,7 @@ export interface MoveMasterState extends Omit<StepOf<"move-master">, "to"> {
 /**
  * Takes the switchover through its phases: paused, caught up, requested, promoted and demoted. Clients cannot
  * write from the first phase until the last, so every wait added here extends the outage. The phases therefore use only
- * the connections to the servers, and never the store or the runtime.
+ * the connections to the servers, and neither the store nor the runtime, unless writes may be lost.
  *
  * If this process dies, Redis ends the pause by itself, and the old master rejects writes once the promoted
  * replica disconnects (`fenceOnReplicaDisconnect`).
@@ -242,20 +243,19 @@ async function enterDemoted(
 ): Promise<Demotion> {
   const propagation = propagatePromotion(ctx, failover);
   const pausedMs = pause.getElapsedMs();
-  const [position] = await Promise.all([
-    demoteOldMaster(ctx, state, request, failover.promoted),
-    propagation,
-  ]);
+  const [position] = await Promise.all([demoteOldMaster(ctx, state, request, failover), propagation]);
   return { position, pausedMs };
 }
 
 /** Demotes the old master once the proxy, if any, has switched. Returns its final write position. */
 async function demoteOldMaster(
   ctx: Context,
-  { connection, connectToMaster, proxies }: MoveMasterState,
+  { from, to, connection, connectToMaster, proxies }: MoveMasterState,
   request: FailoverRequest,
-  newMaster: RedisNode,
+  { promoted: newMaster, epoch }: PromotedFailover,
 ): Promise<WritePosition> {
+  // Only the candidate is known to have every write.
+  if (newMaster.id !== to.id) await tryPreserveAof(ctx, from, epoch);
   try {
     if (proxies.length > 0) {
       request.cancelFence();

@@ -245,6 +245,7 @@ const LIST_DATA_SCRIPT = buildDataLoop('echo "$file"');
  */
 export const PIN_AOF_FILES_SCRIPT = `
 mkdir -p -m 700 "$2"
+for f in "$2/$3"*.manifest; do [ ! -e "$f" ] || exit 0; done
 second() { ln -f "$1" "$2/$3\${1##*/}" || [ ! -e "$1" ]; }
 for try in 1 2 3 4 5; do
   was=$(cat "$1"/*.manifest 2>/dev/null)

@@ -1,0 +1,30 @@
+import { describeError } from "../base/errors.ts";
+import { getDirectiveValue, type RedisNode } from "../config/topology.ts";
+import type { ObservingContext } from "./context.ts";
+
+/**
+ * Hard-links the AOF of a replaced master for `vedette lost-writes`. Call it before any demotion that may lose writes,
+ * because the resync deletes these files. Does nothing in a process that cannot reach them.
+ *
+ * @param epoch the config epoch in which the node was replaced
+ */
+export async function preserveAof(
+  { runtime }: ObservingContext,
+  node: RedisNode,
+  epoch: number,
+): Promise<void> {
+  const dir = getDirectiveValue(node, "appenddirname") ?? "appendonlydir";
+  await runtime.data?.pinAofFiles(node.id, "lost-writes", dir, `${epoch}.`);
+}
+
+/**
+ * Runs `preserveAof` if `id` is a node of the cluster that has an AOF. Reports a failure instead of throwing, because a
+ * second master must be demoted in any case.
+ */
+export async function tryPreserveAof(ctx: ObservingContext, id: string, epoch: number): Promise<void> {
+  const node = ctx.topology.redis.nodes.find((each) => each.id === id);
+  if (!node?.appendOnly) return;
+  await preserveAof(ctx, node, epoch).catch((error: unknown) =>
+    ctx.report(`could not preserve the last writes of ${id}: ${describeError(error)}`, { level: "error" }),
+  );
+}
