@@ -1,5 +1,9 @@
 import { describe, expect, it } from "vitest";
-import { buildDefaultCluster, createClusterBuilder } from "../../../test/support/cluster-builder.ts";
+import {
+  createUnreachableStatus,
+  buildDefaultCluster,
+  createClusterBuilder,
+} from "../../../test/support/cluster-builder.ts";
 import { findStaleSentinelEntries } from "../../features/failover/plan-sentinel-reset.ts";
 import { checkPreconditions } from "../check-preconditions.ts";
 import { evaluateFindings } from "../evaluate-findings.ts";
@@ -67,6 +71,16 @@ it.each([
   const externalMaster = { host: "10.0.0.9", port: 6379, isSynced: true };
   const found = listCodes({ topology, snapshot: { ...snapshot, externalMaster } });
   expect(found.filter((code) => code !== "info ONE_HOST")).toEqual([expected]);
+});
+
+it("does not advise stopping an adopted server while the cluster's master is down", () => {
+  const { topology, snapshot } = createClusterBuilder()
+    .master("redis-master", createUnreachableStatus("down"))
+    .replica("redis-slave-1")
+    .sentinels(3);
+  const externalMaster = { host: "10.0.0.9", port: 6379, isSynced: true };
+  const findings = evaluateFindings(topology, { ...snapshot, externalMaster });
+  expect(findings.find(({ code }) => code === "ADOPTING")?.action).toMatch(/^keep that server/);
 });
 
 it("treats a replication client without a port as harmless", () => {

@@ -16,6 +16,7 @@ import { isAtMaxClients } from "../failure-cause.ts";
 import { selectFailoverCandidate } from "../failover-candidates.ts";
 import { listConnectedReplicas } from "../preconditions.ts";
 import {
+  isWritableMaster,
   findRedisNodeConfig,
   formatList,
   formatNodeOrAddress,
@@ -87,7 +88,8 @@ function checkUnmanagedMaster(view: SnapshotWithTopology): Finding | null {
 }
 
 /** Reports the stage of an adoption. The finding is expected until the external server is decommissioned. */
-function checkAdoption({ topology, snapshot, reachableSentinels }: SnapshotWithTopology): Finding | null {
+function checkAdoption(view: SnapshotWithTopology): Finding | null {
+  const { topology, snapshot, reachableSentinels } = view;
   const { externalMaster, master } = snapshot;
   if (!externalMaster) return null;
   const server = `${externalMaster.host}:${externalMaster.port}`;
@@ -103,6 +105,12 @@ function checkAdoption({ topology, snapshot, reachableSentinels }: SnapshotWithT
       "info",
       `the master is the adopted server ${server}; ${topology.name} replicates from it in order to replace it`,
       advise`run ${vedette`switchover`} to promote a node of this cluster, or ${vedette`adopt --rollback`} to return that server to its original state`,
+    );
+  if (view.master === null || !isWritableMaster(view.master))
+    return createAdoptionFinding(
+      "info",
+      `the adoption of ${server} is not finished, and no node of ${topology.name} is a working master`,
+      "keep that server and its files until the cluster has recovered, because it may have the newest data",
     );
   // A failover resets what each Sentinel knows about replicas. An entry without a run ID has not been polled
   // since.
