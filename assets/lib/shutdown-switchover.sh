@@ -321,8 +321,8 @@ switch_over() {
   # If all replicas caught up, AOF files preserved from now on contain no lost writes. Record the files that existed
   # before, for clean_up_after_switchover.
   [ "$lagging_count" -gt 0 ] || printf '%s\n' "$prior_lost_writes" >"$node_dir/handed-over"
-  [ -z "$propagate" ] || propagate_decision
   [ "$lagging_count" -eq 0 ] || preserve_unreplicated_aof
+  [ -z "$propagate" ] || propagate_decision # this already demotes the node
   demote_self "$successor"
   record_final_offset "$info"
   await_announcement || log_to_server "no majority of the Sentinels reports the new master yet"

@@ -2,6 +2,9 @@ import { describeError } from "../base/errors.ts";
 import { getDirectiveValue, type RedisNode } from "../config/topology.ts";
 import type { ObservingContext } from "./context.ts";
 
+/** Sentinel demotes a replaced master after 8 s by default, and could then promote it before the caller's demotion arrives. */
+const TIMEOUT_MS = 4_000;
+
 /**
  * Hard-links the AOF of a replaced master for `vedette lost-writes`. Call it before any demotion that may lose writes,
  * because the resync deletes these files. Does nothing in a process that cannot reach them.
@@ -18,13 +21,18 @@ export async function preserveAof(
 }
 
 /**
- * Runs `preserveAof` if `id` is a node of the cluster that has an AOF. Reports a failure instead of throwing, because a
+ * Runs `preserveAof` if `id` is a node of the cluster that has an AOF. Reports a failure or timeout instead of throwing, because a
  * second master must be demoted in any case.
  */
 export async function tryPreserveAof(ctx: ObservingContext, id: string, epoch: number): Promise<void> {
   const node = ctx.topology.redis.nodes.find((each) => each.id === id);
   if (!node?.appendOnly) return;
-  await preserveAof(ctx, node, epoch).catch((error: unknown) =>
-    ctx.report(`could not preserve the last writes of ${id}: ${describeError(error)}`, { level: "error" }),
-  );
+  const finished = new AbortController();
+  const failure = await Promise.race([
+    preserveAof(ctx, node, epoch).then(() => null, describeError),
+    ctx.clock.sleep(TIMEOUT_MS, finished.signal).then(() => `timed out after ${TIMEOUT_MS / 1000} s`),
+  ]);
+  finished.abort();
+  if (failure !== null)
+    ctx.report(`could not preserve the last writes of ${id}: ${failure}`, { level: "error" });
 }

@@ -204,6 +204,31 @@ it("waits for a lagging replica before it requests the failover", async () => {
   expect(await isDemoted()).toBe(true);
 });
 
+itExtended("preserves the AOF if a replica still lags at the demotion", async () => {
+  const from = await cluster.getMaster();
+  const { data } = cluster.runtime;
+  await data.unpinFiles(from, "lost-writes", null);
+  // Otherwise the Sentinels replace the paused master while the hook waits for the replica.
+  const setDownAfter = async (ms: number) => {
+    for (const id of cluster.listSentinelIds())
+      await cluster.call(id, "SENTINEL", "SET", cluster.topology.name, "down-after-milliseconds", String(ms));
+  };
+  await setDownAfter(60_000);
+  onTestFinished(() => setDownAfter(cluster.topology.sentinel.downAfterMs));
+  const slow = cluster.listDataNodeIds().find((node) => node !== from) ?? "";
+  await cluster.call(slow, "CONFIG", "SET", "replica-priority", "200");
+  await cluster.waitFor("the Sentinels prefer the other replica", ({ sentinels }) =>
+    sentinels.every(({ replicas }) => replicas.some(({ priority }) => priority === 200)),
+  );
+  const resume = await hangNodes(slow);
+  await cluster.call(from, "SET", "last", "write");
+  await runPodScript(from, "switchover");
+  await resume();
+  await cluster.call(slow, "CONFIG", "SET", "replica-priority", "100");
+  const names = (await data.list(from, "held/lost-writes")).map(({ name }) => name);
+  expect(names).toContainEqual(expect.stringMatching(/^[1-9]\d*\.appendonly\.aof\.manifest$/));
+});
+
 it("waits for a running switchover, so that two failovers are never requested at once", async () => {
   const from = await cluster.getMaster();
   const hold = `${Math.ceil(Date.now() / 1000) + 60} a switchover is in progress`;

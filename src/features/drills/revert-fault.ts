@@ -3,7 +3,7 @@ import type { Snapshot } from "../../cluster/snapshot.ts";
 import { describeError, VedetteError } from "../../base/errors.ts";
 import { advise, vedette } from "../../base/remedy.ts";
 import type { ClusterNode, RedisNode } from "../../config/topology.ts";
-import { withNodeConnection, type Context } from "../../engine/context.ts";
+import { queryNode, withNodeConnection, type Context } from "../../engine/context.ts";
 import { observeCluster } from "../../engine/observe-cluster.ts";
 import {
   FENCE_MS,
@@ -97,8 +97,11 @@ export async function demoteIfReplaced(ctx: Context, oldMaster: RedisNode): Prom
   }
   const currentMaster = snapshot?.master;
   if (currentMaster == null || currentMaster.node === oldMaster.id) return;
-  if (snapshot?.nodes.some(({ node, role }) => node === oldMaster.id && role === "master"))
+  if (snapshot?.nodes.some(({ node, role }) => node === oldMaster.id && role === "master")) {
+    // If the pause fails, the demotion reports the reason.
+    await queryNode(ctx, oldMaster, "CLIENT", "PAUSE", FENCE_MS, "WRITE").catch(() => {});
     await tryPreserveAof(ctx, oldMaster.id, snapshot.epoch ?? 0);
+  }
   try {
     assertNoErrorReply(
       await withNodeConnection(ctx, oldMaster, (redis) =>

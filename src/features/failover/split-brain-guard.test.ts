@@ -122,6 +122,16 @@ describe("a replaced master whose last writes are not preserved yet", () => {
     expect(unfence).toHaveBeenCalledOnce();
   });
 
+  it("is still demoted if it has fenced itself", async () => {
+    const { guard, listTargets, end } = await startDemotion();
+    vi.spyOn(FrozenMasterDemoter.prototype, "prepare").mockResolvedValue();
+    const { snapshot } = createClusterBuilder().master("redis-master", { fenced: true }).sentinels(3);
+    guard.onSnapshot({ ...snapshot, sentinels: [] });
+    end.preservation();
+    await setImmediate();
+    expect(listTargets()).toEqual([6380]);
+  });
+
   it("is not demoted if the Sentinels have promoted it meanwhile", async () => {
     const { guard, listTargets, end } = await startDemotion();
     guard.enforceDecision({ master: "redis-master", epoch: 2 }, null);

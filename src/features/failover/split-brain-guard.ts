@@ -74,7 +74,11 @@ export class SplitBrainGuard {
 
   /** Updates the state from a snapshot, and keeps a connection open to every reachable node. */
   onSnapshot(snapshot: Snapshot): void {
-    this.state = applySnapshotToMasterState(this.state, snapshot);
+    // A master that has fenced itself still needs the demotion that is in progress.
+    const nodes = snapshot.nodes.map((each) =>
+      this.demoting.has(each.node) ? { ...each, fenced: false } : each,
+    );
+    this.state = applySnapshotToMasterState(this.state, { ...snapshot, nodes });
     const responsive = snapshot.nodes.filter(({ state }) => state === "up").map(({ node }) => node);
     // A node that responds has not received its demotion if that is stuck on a connection from before a network
     // partition. TCP may deliver it minutes later, when the node is master again, so withdraw it even if another
@@ -164,7 +168,7 @@ export class SplitBrainGuard {
       }
     }
     if (this.demoting.get(id) === decision) this.demoting.delete(id);
-    // Another process has demoted the node. On the decided master, the pause may belong to a switchover by now.
+    // Another process has demoted the node. On the decided master, a switchover may rely on the pause.
     if (isFenced && !isReplaced() && this.state.latestDecision?.master !== id) await demotion.unfence();
   }
 

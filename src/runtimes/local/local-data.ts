@@ -173,8 +173,9 @@ export class LocalNodeDataFileManager implements NodeDataFileManager {
         .catch(fallbackOnErrorCode("EEXIST", undefined)); // the start script has just created the same link
     };
     await mkdir(dir, { recursive: true, mode: 0o700 });
-    if ((await readdir(dir)).some((name) => name.startsWith(prefix) && isManifest(name))) return;
-    for (let tries = 0; tries < MAX_PIN_ATTEMPTS; tries++) {
+    const isPinned = (await readdir(dir)).some((name) => name.startsWith(prefix) && isManifest(name));
+    const maxAttempts = isPinned ? 0 : MAX_PIN_ATTEMPTS;
+    for (let tries = 0; tries < maxAttempts; tries++) {
       const manifest = (await listNames()).find(isManifest);
       const before = manifest === undefined ? null : await readTextOrNull(join(dataDir, from, manifest));
       for (const name of await listNames()) if (!isManifest(name)) await linkFile(name);

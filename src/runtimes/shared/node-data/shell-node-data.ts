@@ -245,9 +245,10 @@ const LIST_DATA_SCRIPT = buildDataLoop('echo "$file"');
  */
 export const PIN_AOF_FILES_SCRIPT = `
 mkdir -p -m 700 "$2"
-for f in "$2/$3"*.manifest; do [ ! -e "$f" ] || exit 0; done
+tries='1 2 3 4 5'
+for f in "$2/$3"*.manifest; do [ ! -e "$f" ] || tries=; done
 second() { ln -f "$1" "$2/$3\${1##*/}" || [ ! -e "$1" ]; }
-for try in 1 2 3 4 5; do
+for try in $tries; do
   was=$(cat "$1"/*.manifest 2>/dev/null)
   for f in "$1"/*; do case $f in *.manifest) ;; *) second "$f" "$2" "$3" || exit 1 ;; esac; done
   for f in "$1"/*.manifest; do [ ! -e "$f" ] || second "$f" "$2" "$3" || exit 1; done
