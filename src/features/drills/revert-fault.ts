@@ -97,7 +97,7 @@ export async function demoteIfReplaced(ctx: Context, oldMaster: RedisNode): Prom
   }
   const currentMaster = snapshot?.master;
   if (currentMaster == null || currentMaster.node === oldMaster.id) return;
-  if (snapshot?.nodes.some(({ node, role }) => node === oldMaster.id && role === "master")) {
+  if (snapshot?.nodes.some(({ node, role }) => node === oldMaster.id && role !== "replica")) {
     // If the pause fails, the demotion reports the reason.
     await queryNode(ctx, oldMaster, "CLIENT", "PAUSE", FENCE_MS, "WRITE").catch(() => {});
     await tryPreserveAof(ctx, oldMaster.id, snapshot.epoch ?? 0);
