@@ -128,7 +128,7 @@ export class Operator {
    * Runs a procedure. A command can find a problem that `status` cannot see, such as missing files. It may therefore fail
    * if its error names another command, which must then succeed.
    */
-  private async follow({ commands }: AdvisedProcedure, mayRedirect = true): Promise<void> {
+  async follow({ commands }: AdvisedProcedure, mayRedirect = true): Promise<void> {
     for (const command of commands) {
       this.runCounts.set(command.line, (this.runCounts.get(command.line) ?? 0) + 1);
       const { code, err } = await this.runAdvised(command);

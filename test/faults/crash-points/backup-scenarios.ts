@@ -44,8 +44,9 @@ async function finishRestore(stage: Stage, flag: string): Promise<void> {
     ({ code }) => code === "RESTORE_NOT_COMMITTED",
   );
   if (finding === undefined) return;
-  const offered = listProcedures(renderAdvice(finding.remedy)).map(({ commands }) => commands[0]!.args!);
-  await runCommand(stage, ...(offered.find((args) => args.includes(flag)) ?? offered[0]!));
+  const offered = listProcedures(renderAdvice(finding.remedy));
+  const wanted = offered.find(({ commands }) => commands[0]!.args!.includes(flag));
+  await stage.checker.operator.follow(wanted ?? offered[0]!);
 }
 
 async function listFalseRestoreClaims({ cluster, checker }: Stage): Promise<string[]> {
