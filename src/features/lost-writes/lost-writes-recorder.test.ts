@@ -49,3 +49,15 @@ it("preserves the AOF behind the fence if the old master's container was paused 
   await preserved;
   expect(pinAofFiles).toHaveBeenNthCalledWith(2, node, "lost-writes", expect.any(String), "2.");
 });
+
+it("holds back the demotion until the AOF is preserved", async () => {
+  const node = "redis-master";
+  let isPinned = false;
+  const pinAofFiles = async () => void (isPinned = await setImmediate(true));
+  const nodes = { inspect: async () => [{ node, state: "running", pid: 7 }] };
+  const runtime = { nodes, data: { pinAofFiles } } as unknown as Runtime;
+  const ctx = createContext(buildDefaultCluster().topology, runtime, NO_SECRETS);
+
+  await new LostWritesRecorder(ctx, null).onMasterReplaced(node, 2)?.(Promise.resolve());
+  expect(isPinned).toBe(true);
+});
