@@ -96,7 +96,18 @@ export class DockerEngine {
 
   async compose(cwd: string, ...args: string[]): Promise<string> {
     const options = { cwd, env: { ...process.env, ...this.env }, maxBuffer: 10_000_000 };
-    return (await promisify(execFile)("docker-compose", args, options)).stdout.trim();
+    const run = async () => (await promisify(execFile)("docker-compose", args, options)).stdout.trim();
+    try {
+      return await run();
+    } catch (error) {
+      // Docker sometimes counts the endpoints of removed containers until it restarts (moby/moby#43286).
+      if (!String(error).includes("has active endpoints") || (await this.docker("ps", "-aq")) !== "")
+        throw error;
+      await this.terminate();
+      this.process = respawnDaemon(this.dir);
+      await this.waitUntilReady();
+      return run();
+    }
   }
 
   /** Removes all containers, stops the daemon and deletes its directory. */
