@@ -6,7 +6,7 @@ import type { ClusterNode, RedisNode } from "../../config/topology.ts";
 import { queryNode, withNodeConnection, type Context } from "../../engine/context.ts";
 import { observeCluster } from "../../engine/observe-cluster.ts";
 import {
-  FENCE_MS,
+  WRITE_PAUSE_MS,
   PRESERVATION_TIMEOUT_MS,
   assertNoErrorReply,
   buildDemotionCommands,
@@ -47,7 +47,7 @@ export async function restartAfterExit(ctx: Context, node: ClusterNode): Promise
 }
 
 /**
- * Resumes a frozen master. If the Sentinels have chosen another master, a fence is queued first.
+ * Resumes a frozen master. If the Sentinels have chosen another master, a write pause is queued first.
  * Sentinel alone would take four hello periods (8 s) to demote it, and writes in that time would be lost.
  *
  * For the same reason, the master stays frozen while the Sentinels consider it down but have not yet chosen
@@ -58,7 +58,7 @@ export async function resumeFrozenMaster(ctx: Context, oldMaster: RedisNode): Pr
   const snapshot = await waitForMasterDecision(ctx, oldMaster);
   const demotion = new FrozenMasterDemoter(ctx, oldMaster);
   try {
-    if (isReplaced(snapshot, oldMaster)) await queueFence(demotion);
+    if (isReplaced(snapshot, oldMaster)) await queueWritePause(demotion);
     await ctx.runtime.control.injectFault(oldMaster.id, "continue");
     await demoteIfReplaced(ctx, oldMaster);
   } finally {
@@ -66,20 +66,20 @@ export async function resumeFrozenMaster(ctx: Context, oldMaster: RedisNode): Pr
   }
 }
 
-/** Queues a fence on the frozen master. Errors are ignored, because `demoteIfReplaced` fences the master again. */
-async function queueFence(demotion: FrozenMasterDemoter): Promise<void> {
-  const queued = await demotion.fence().catch(() => null);
+/** Queues a write pause on the frozen master. Errors are ignored, because `demoteIfReplaced` pauses the master again. */
+async function queueWritePause(demotion: FrozenMasterDemoter): Promise<void> {
+  const queued = await demotion.pauseWrites().catch(() => null);
   queued?.applied.catch(() => {});
 }
 
-/** Fences a replaced master and leaves its demotion to a running supervisor, which first preserves its last writes. */
+/** Pauses writes on a replaced master and leaves its demotion to a running supervisor, which first preserves its last writes. */
 async function waitForSupervisorDemotion(ctx: Context, oldMaster: RedisNode): Promise<void> {
-  let isFenced = false;
+  let isPaused = false;
   const isReplica = () =>
     withNodeConnection(ctx, oldMaster, async (redis) => {
       if (getReplicationInfo(await queryInfo(redis, "replication")).role !== "master") return true;
-      if (!isFenced) await redis.call("CLIENT", "PAUSE", FENCE_MS, "WRITE");
-      isFenced = true;
+      if (!isPaused) await redis.call("CLIENT", "PAUSE", WRITE_PAUSE_MS, "WRITE");
+      isPaused = true;
       return false;
     }).catch(() => false); // the supervisor's commands close this connection
   await pollUntil(isReplica, { timeoutMs: PRESERVATION_TIMEOUT_MS, clock: ctx.clock });
@@ -99,7 +99,7 @@ export async function demoteIfReplaced(ctx: Context, oldMaster: RedisNode): Prom
   if (currentMaster == null || currentMaster.node === oldMaster.id) return;
   if (snapshot?.nodes.some(({ node, role }) => node === oldMaster.id && role !== "replica")) {
     // If the pause fails, the demotion reports the reason.
-    await queryNode(ctx, oldMaster, "CLIENT", "PAUSE", FENCE_MS, "WRITE").catch(() => {});
+    await queryNode(ctx, oldMaster, "CLIENT", "PAUSE", WRITE_PAUSE_MS, "WRITE").catch(() => {});
     await tryPreserveAof(ctx, oldMaster.id, snapshot.epoch ?? 0);
   }
   try {

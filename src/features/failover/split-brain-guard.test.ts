@@ -79,7 +79,7 @@ describe("a demotion that a network partition has delayed", () => {
 describe("a replaced master whose last writes are not preserved yet", () => {
   async function startDemotion() {
     const { prototype } = FrozenMasterDemoter;
-    const fence = vi.spyOn(prototype, "fence").mockResolvedValue({ applied: Promise.resolve() });
+    const pauseWrites = vi.spyOn(prototype, "pauseWrites").mockResolvedValue({ applied: Promise.resolve() });
     const demote = vi.spyOn(prototype, "demote").mockResolvedValue({ applied: Promise.resolve() });
     onTestFinished(() => void vi.restoreAllMocks());
     const end = { preservation: () => {}, timeout: () => {} };
@@ -95,14 +95,14 @@ describe("a replaced master whose last writes are not preserved yet", () => {
     guard.enforceDecision({ master: "redis-slave-1", epoch: 1 }, null);
     await setImmediate();
     const listTargets = () => demote.mock.calls.map(([{ port }]) => port);
-    return { guard, fence, listTargets, end };
+    return { guard, pauseWrites, listTargets, end };
   }
 
   it.each(["preservation", "timeout"] as const)(
-    "is fenced at once, and demoted after the %s",
+    "is paused at once, and demoted after the %s",
     async (event) => {
-      const { fence, listTargets, end } = await startDemotion();
-      expect(fence).toHaveBeenCalledOnce();
+      const { pauseWrites, listTargets, end } = await startDemotion();
+      expect(pauseWrites).toHaveBeenCalledOnce();
       expect(listTargets()).toEqual([]);
       end[event]();
       await setImmediate();
@@ -110,16 +110,16 @@ describe("a replaced master whose last writes are not preserved yet", () => {
     },
   );
 
-  it("is only unfenced if another process has demoted it meanwhile", async () => {
+  it("is only unpaused if another process has demoted it meanwhile", async () => {
     const { guard, listTargets, end } = await startDemotion();
     vi.spyOn(FrozenMasterDemoter.prototype, "prepare").mockResolvedValue();
-    const unfence = vi.spyOn(FrozenMasterDemoter.prototype, "unfence").mockResolvedValue();
+    const endWritePause = vi.spyOn(FrozenMasterDemoter.prototype, "endWritePause").mockResolvedValue();
     const { snapshot } = createClusterBuilder().master("redis-slave-1").replica("redis-master").sentinels(3);
     guard.onSnapshot({ ...snapshot, sentinels: [] });
     end.preservation();
     await setImmediate();
     expect(listTargets()).toEqual([]);
-    expect(unfence).toHaveBeenCalledOnce();
+    expect(endWritePause).toHaveBeenCalledOnce();
   });
 
   it("is still demoted if it has fenced itself", async () => {

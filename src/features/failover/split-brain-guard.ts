@@ -26,9 +26,9 @@ const BUSY_RETRY_DELAY_MS = 5;
 
 /**
  * Preserves the last writes of a replaced master, which its resync would erase.
- * @param fenced resolves once the node accepts no writes, which takes as long as it stays frozen
+ * @param paused resolves once the node accepts no writes, which takes as long as it stays frozen
  */
-export type PreserveWrites = (fenced: Promise<void>) => Promise<void>;
+export type PreserveWrites = (paused: Promise<void>) => Promise<void>;
 
 export interface SplitBrainGuardEvents {
   /**
@@ -49,7 +49,7 @@ export interface SplitBrainGuardEvents {
  *
  * With Sentinel alone, a master that resumes from a freeze or becomes reachable again stays master for four
  * publish periods plus one INFO period (about 10 s), and connected clients lose all writes in that time. The
- * guard therefore sends a fence in advance, so that the node reads it before anything else. The demotion follows
+ * guard therefore sends a write pause in advance, so that the node reads it before anything else. The demotion follows
  * once the node's last writes are preserved.
  */
 export class SplitBrainGuard {
@@ -143,17 +143,17 @@ export class SplitBrainGuard {
     const preserveWrites = this.events.onMasterReplaced(id, decision.epoch);
     const isReplaced = () => listReplacedMasters(this.state).includes(id);
     const isStillNeeded = () => !this.closed && this.demoting.get(id) === decision && isReplaced();
-    let isFenced = false;
+    let isPaused = false;
     while (isStillNeeded()) {
       try {
         if (preserveWrites !== null) {
-          const { applied } = await demotion.fence();
-          isFenced = true;
+          const { applied } = await demotion.pauseWrites();
+          isPaused = true;
           await this.waitForPreservation(id, applied, preserveWrites);
           if (!isStillNeeded()) break;
         }
         await this.demote(id, decision);
-        isFenced = false;
+        isPaused = false;
         if (!isStillNeeded()) break;
         this.state = markMasterDemoted(this.state, id);
         this.events.onDemoted(id, decision);
@@ -169,7 +169,7 @@ export class SplitBrainGuard {
     }
     if (this.demoting.get(id) === decision) this.demoting.delete(id);
     // Another process has demoted the node. On the decided master, a switchover may rely on the pause.
-    if (isFenced && !isReplaced() && this.state.latestDecision?.master !== id) await demotion.unfence();
+    if (isPaused && !isReplaced() && this.state.latestDecision?.master !== id) await demotion.endWritePause();
   }
 
   /** Makes one attempt to demote a node. Resolves once it replicates from the decided master. */
@@ -185,16 +185,16 @@ export class SplitBrainGuard {
     await command?.applied;
   }
 
-  /** Waits until a node's last writes are preserved, or its fence is about to expire. */
+  /** Waits until a node's last writes are preserved, or its write pause is about to expire. */
   private async waitForPreservation(
     id: NodeId,
-    fenced: Promise<void>,
+    paused: Promise<void>,
     preserveWrites: PreserveWrites,
   ): Promise<void> {
     const finished = new AbortController();
     const isPreserved = await Promise.race([
-      preserveWrites(fenced).then(() => true),
-      fenced.then(() => this.ctx.clock.sleep(PRESERVATION_TIMEOUT_MS, finished.signal)).then(() => false),
+      preserveWrites(paused).then(() => true),
+      paused.then(() => this.ctx.clock.sleep(PRESERVATION_TIMEOUT_MS, finished.signal)).then(() => false),
     ]).finally(() => finished.abort());
     if (!isPreserved)
       this.errors.reportOnce(`${id}: its last writes were not preserved in time; demoting it anyway`);

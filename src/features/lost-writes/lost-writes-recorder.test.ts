@@ -28,7 +28,7 @@ it("a change of master without a switchover record may have lost writes", () => 
   expect(classifyMasterChangeWriteLoss(null, MOVE, 0)).toBe("may-have-lost");
 });
 
-it("preserves the AOF behind the fence if the old master's container was paused during the failover", async () => {
+it("preserves the AOF during the write pause if the old master's container was paused during the failover", async () => {
   const node = "redis-master";
   const pinAofFiles = vi
     .fn<() => Promise<void>>()
@@ -40,12 +40,12 @@ it("preserves the AOF behind the fence if the old master's container was paused 
     null,
   );
 
-  let applyFence = () => {};
-  const preserved = recorder.onMasterReplaced(node, 2)?.(new Promise((resolve) => (applyFence = resolve)));
+  let applyPause = () => {};
+  const preserved = recorder.onMasterReplaced(node, 2)?.(new Promise((resolve) => (applyPause = resolve)));
   await setImmediate();
   expect(pinAofFiles).toHaveBeenCalledTimes(1);
 
-  applyFence();
+  applyPause();
   await preserved;
   expect(pinAofFiles).toHaveBeenNthCalledWith(2, node, "lost-writes", expect.any(String), "2.");
 });

@@ -168,16 +168,16 @@ export class LostWritesRecorder {
     this.announcedEpochs.add(epoch);
     const reportError = (error: unknown) => this.errors.reportOnce(describeError(error));
     if (!(this.aofEnabled.get(id) ?? node.appendOnly))
-      return (fenced) => fenced.then(() => saveUnreplicatedBacklog(this.ctx, node).catch(reportError));
+      return (paused) => paused.then(() => saveUnreplicatedBacklog(this.ctx, node).catch(reportError));
     if (this.ctx.runtime.data === null) return null; // the watch-only supervisor cannot reach the files
     const preserve = () => this.preserveAofFiles(node, epoch);
     const firstAttempt = preserve().then(
       () => true,
       () => false,
     );
-    return async (fenced) => {
+    return async (paused) => {
       // The files of a paused container or an unreachable host are accessible only once the node responds.
-      if (!(await firstAttempt)) await fenced.then(() => preserve().catch(reportError));
+      if (!(await firstAttempt)) await paused.then(() => preserve().catch(reportError));
     };
   }
 

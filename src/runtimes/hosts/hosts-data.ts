@@ -81,7 +81,7 @@ export function listBackupHosts(
   return hosts.toSorted((a, b) => Number(b.name === localHost) - Number(a.name === localHost));
 }
 
-/** Returns a `pinAofFiles` for an agent that runs one call at a time. Every supervisor pins the files of a replaced master. */
+/** Returns a `pinAofFiles` for an agent that runs one call at a time. Every supervisor hard-links the files of a replaced master. */
 export function createSingleAofPinner(
   data: Pick<NodeDataFileManager, "pinAofFiles">,
 ): NodeDataFileManager["pinAofFiles"] {

@@ -15,23 +15,23 @@ import {
 /** The `CLIENT LIST` name of the connection that is held open to demote an unresponsive master. */
 export const DEMOTION_CLIENT_NAME = "vedette-pending-demotion";
 
-/** Duration of the fence on a replaced master, in ms. It expires by itself if the process that set it exits. */
-export const FENCE_MS = 10_000;
+/** Duration of the write pause on a replaced master, in ms. It expires by itself if the process that set it exits. */
+export const WRITE_PAUSE_MS = 10_000;
 
-/** How long a fenced master may wait for its last writes to be preserved, in ms. The demotion must precede the fence's end. */
-export const PRESERVATION_TIMEOUT_MS = FENCE_MS - 2_000;
+/** How long a paused master may wait for its last writes to be preserved, in ms. The demotion must precede the end of the pause. */
+export const PRESERVATION_TIMEOUT_MS = WRITE_PAUSE_MS - 2_000;
 
 type CommandList = [string, ...RedisArgument[]][];
 
 /**
  * Builds the transaction that Sentinel itself sends to demote a former master (`sentinelSendSlaveOf`). If
- * `fenced`, it also ends the write pause.
+ * `isPaused`, it also ends the write pause.
  */
-export function buildDemotionCommands({ host, port }: Address, fenced = false): CommandList {
+export function buildDemotionCommands({ host, port }: Address, isPaused = false): CommandList {
   return [
     ["MULTI"],
     // The write pause would also block the replication stream from the new master.
-    ...(fenced ? [["CLIENT", "UNPAUSE"] satisfies CommandList[number]] : []),
+    ...(isPaused ? [["CLIENT", "UNPAUSE"] satisfies CommandList[number]] : []),
     ["REPLICAOF", host, port],
     ["CONFIG", "REWRITE"],
     ["CLIENT", "KILL", "TYPE", "normal"],
@@ -44,10 +44,10 @@ export function buildDemotionCommands({ host, port }: Address, fenced = false): 
  * Builds the transaction that pauses writes and disconnects clients, so that the node's unreplicated data can
  * be read while it accepts no writes.
  */
-function buildFenceCommands(): CommandList {
+function buildPauseCommands(): CommandList {
   return [
     ["MULTI"],
-    ["CLIENT", "PAUSE", FENCE_MS, "WRITE"],
+    ["CLIENT", "PAUSE", WRITE_PAUSE_MS, "WRITE"],
     ["CLIENT", "KILL", "TYPE", "normal"],
     ["CLIENT", "KILL", "TYPE", "pubsub"],
     ["EXEC"],
@@ -70,7 +70,7 @@ export function assertNoErrorReply(replies: readonly unknown[]): void {
  */
 export class FrozenMasterDemoter {
   private connection: RedisConnection | null = null;
-  private fenced = false;
+  private isPaused = false;
 
   constructor(
     private readonly ctx: ObservingContext,
@@ -98,20 +98,20 @@ export class FrozenMasterDemoter {
    * @throws {RedisError} if the node cannot be reached
    */
   async demote(master: Address): Promise<{ applied: Promise<void> }> {
-    return this.send(buildDemotionCommands(master, this.fenced));
+    return this.send(buildDemotionCommands(master, this.isPaused));
   }
 
   /**
    * Sends the commands that pause writes for 10 s. A later `demote` ends the pause.
    * @throws {RedisError} if the node cannot be reached
    */
-  async fence(): Promise<{ applied: Promise<void> }> {
-    this.fenced = true;
-    return this.send(buildFenceCommands());
+  async pauseWrites(): Promise<{ applied: Promise<void> }> {
+    this.isPaused = true;
+    return this.send(buildPauseCommands());
   }
 
   /** Ends the write pause of a node that needs no demotion after all. Never throws, because the pause expires. */
-  async unfence(): Promise<void> {
+  async endWritePause(): Promise<void> {
     await withNodeConnection(this.ctx, this.node, (redis) => redis.call("CLIENT", "UNPAUSE")).catch(() => {});
   }
 
