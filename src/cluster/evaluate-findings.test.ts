@@ -662,6 +662,20 @@ it("advises waiting for the Sentinels only if they know the replica that follows
   expect(getAction(createChain().sentinels(3, { replicas: [] }))).toBe("run vedette restart redis-slave-1");
 });
 
+it.each([
+  ["master", /^copy any keys/],
+  ["s_down", /^leave redis-slave-1 running/],
+])(
+  "protects the data of a replica that follows another server if an external master has the flag %s",
+  (flag, action) => {
+    const builder = createClusterBuilder()
+      .replica("redis-slave-1", { replicaOf: { host: "10.0.0.9", port: 6379 } })
+      .sentinels(3, { replicas: [], flags: [flag] })
+      .reportedMaster({ host: "10.0.0.8", port: 6379, node: null });
+    expect(requireFinding(builder, "REPLICA_WRONG_MASTER").action).toMatch(action);
+  },
+);
+
 it.each<[string, Partial<RedisStatus>, RegExp]>([
   ["is down", createUnreachableStatus("down"), /^leave redis-slave-1 running/],
   ["has another history", { replId: "other" }, /^copy any keys that only redis-slave-1 has/],

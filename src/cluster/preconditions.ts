@@ -161,10 +161,13 @@ export function checkNoChainedReplica(view: SnapshotWithTopology): OperationRefu
 
 /** Advises how to reconnect a replica that follows another server. Its restart ends in a full resync from the master. */
 export function getWrongMasterAdvice(
-  { master }: SnapshotWithTopology,
+  { master, reachableSentinels }: SnapshotWithTopology,
   { node, replId }: RedisStatus,
 ): Advice {
-  if (master !== null && !isWritableMaster(master))
+  // Only the Sentinels observe an external master.
+  const isReportedUp =
+    reachableSentinels.length > 0 && reachableSentinels.every(({ flags }) => !flags.includes("s_down"));
+  if (!(master === null ? isReportedUp : isWritableMaster(master)))
     return `leave ${node} running until the cluster has a working master, because it may have the newest data`;
   const restart = advise`run ${vedette`restart ${node}`}`;
   return replId === master?.replId
