@@ -7,6 +7,7 @@ import { afterEach, beforeEach, describe, expect, it, onTestFinished } from "vit
 import { pollUntil } from "../src/base/clock.ts";
 import type { SentinelStatus } from "../src/cluster/snapshot.ts";
 import { savesOnSigterm } from "../src/engine/actions/persist-before-stop.ts";
+import type { Context } from "../src/engine/context.ts";
 import { getSentinelMajorityMaster } from "../src/features/failover/stale-master-decision.ts";
 import { findUidInSocketTables } from "../src/redis/socket-owner.ts";
 import { buildContainerStartEnv, isRestartHoldActive } from "../src/render/node-start-env.ts";
@@ -18,6 +19,7 @@ import { getBootId, getProcessIdentity, isProcessAlive } from "../src/state/proc
 import { getStatePaths } from "../src/state/state-paths.ts";
 import { findSafeStartConfigReverts } from "../src/supervisor/startup-repairs.ts";
 import { buildDefaultCluster, createClusterBuilder } from "./support/cluster-builder.ts";
+import { listPreservedSets } from "../src/features/lost-writes/preserved-files.ts";
 
 // Some safety rules exist twice: in assets/lib, because a node must be safe without Node.js, and in TypeScript.
 // Each table here runs the same cases against both. A case with `differs` records an intended difference.
@@ -185,24 +187,63 @@ done
 
 describe("preserving the old master's AOF", () => {
   const AOF_FILES = ["appendonly.aof.1.base.rdb", "appendonly.aof.1.incr.aof", "appendonly.aof.manifest"];
+  const openLocalData = () => {
+    const local = structuredClone(topology);
+    local.redis.nodes[0].dataDir = dir;
+    return new LocalNodeDataFileManager(local, getStatePaths(local));
+  };
   const implementations: Record<string, () => unknown> = {
     "the start script": () =>
       runShell("has_current_files() { true; }; epoch=7; preserve_aof", {
         CONF: writeTestFile("redis.conf", "appendonly yes\n"),
       }),
     "the switchover at shutdown": () =>
-      runShell("poll_sentinels_within() { epoch=7; }; preserve_unreplicated_aof"),
-    "the local runtime": () => {
-      const local = structuredClone(topology);
-      local.redis.nodes[0].dataDir = dir;
-      const data = new LocalNodeDataFileManager(local, getStatePaths(local));
-      return data.pinAofFiles(ownNode.id, "lost-writes", "appendonlydir", "7.");
-    },
+      runShell("log_to_server() { :; }; poll_sentinels_within() { epoch=7; }; preserve_unreplicated_aof"),
+    "the local runtime": () => openLocalData().pinAofFiles(ownNode.id, "lost-writes", "appendonlydir", "7."),
     "a container runtime": () => {
       const args = [join(dir, "appendonlydir"), join(dir, "held/lost-writes"), "7."];
       spawnSync("sh", ["-c", PIN_AOF_FILES_SCRIPT, "sh", ...args]);
     },
   };
+
+  it("does not mark a set as complete after a failed link", () => {
+    for (const name of AOF_FILES) writeTestFile(`appendonlydir/${name}`, name);
+    const failForBase = 'ln() { case $2 in *.rdb) false ;; *) command ln "$@" ;; esac; }';
+    expect(isTrueInShell(`${failForBase}; link_aof_files "$DATA_DIR/set" ''`)).toBe(false);
+    expect(readdirSync(join(dir, "set"))).toEqual(["appendonly.aof.1.incr.aof"]);
+  });
+
+  it("creates a set without an epoch if no Sentinel replies at shutdown", async () => {
+    for (const name of AOF_FILES) writeTestFile(`appendonlydir/${name}`, name);
+    writeTestFile("held/lost-writes/0.appendonly.aof.manifest", "earlier");
+    runShell("log_to_server() { :; }; poll_sentinels_within() { epoch=-1; }; preserve_unreplicated_aof");
+    const sets = await listPreservedSets(
+      { runtime: { data: openLocalData() } } as unknown as Context,
+      ownNode.id,
+    );
+    expect(sets.find(({ epoch }) => epoch === null)?.files.map(({ name }) => name)).toEqual(AOF_FILES);
+  });
+
+  it.each([
+    ["succeeds", 'sleep 0.1; echo synced >>"$DATA_DIR/steps"', /^synced\npropagated\ndemoted\n/],
+    ["fails", "false", /^cannot sync.*\npropagated\ndemoted\n/],
+    ["hangs", 'while [ -d "$DATA_DIR" ]; do sleep 0.1; done', /^cannot sync.*\npropagated\ndemoted\n/],
+  ])("precedes the demotion at shutdown if a replica lags and the sync %s", (_, sync, steps) => {
+    for (const name of AOF_FILES) writeTestFile(`appendonlydir/${name}`, name);
+    const output = runShell(`
+      for name in should_switch_over record_final_history parse_replicas probe_sentinels list_replica_addresses \\
+        connect_to_leader await_replicas_in_sync await_promotion await_master_role record_final_offset await_announcement
+      do eval "$name() { :; }"; done
+      log_to_server() { echo "$1" >>"$DATA_DIR/steps"; }
+      print_propagation() { echo propagated; }
+      send_to_self() { log_to_server "$1"; }
+      demote_self() { log_to_server demoted; }
+      sync() { ${sync}; }
+      info='' replica_count=1 reachable_count=3 lagging_count=1 epoch=7 candidate='host 6379' role_queries=''
+      switch_over 4>/dev/null 5<"${writeTestFile("reply", "OK\n")}"
+      cat "$DATA_DIR/steps"`);
+    expect(output).toMatch(steps);
+  });
 
   describe.each(Object.entries(implementations))("in %s", (implementation, preserve) => {
     it("replaces a complete set only if the process has ended, because a running node may have resynced", async () => {

@@ -4,7 +4,7 @@
 # start as master because it has been demoted.
 #
 # Reads: node_dir, leaving_file, MASTER_NAME, SENTINELS, REDIS_NODES, DATA_DIR, HOLD_FILE, FAILOVER_PROPAGATE, MAJORITY,
-#        SEPARATE_HOSTS, AOF_DIR
+#        SEPARATE_HOSTS, AOF_DIR, timeout_command
 # Sets:  TERMINATING_CLIENT_NAME
 
 # The duration of each CLIENT PAUSE (ms). It must be longer than any step before the pause is renewed or ended.
@@ -173,19 +173,22 @@ $1
 ADDRESSES
 }
 
+# print_propagation: prints the redis-cli script of propagate_decision. The replicas come before the Sentinels, because a
+# leader that receives its own decision from another Sentinel stops reconfiguring them.
+print_propagation() {
+  hello="${leader% *},${leader#* },$leader_id,$epoch,$MASTER_NAME,${candidate% *},${candidate#* },$epoch"
+  printf '%s\n' "connect ${LOCAL_HOST:-127.0.0.1} $PORT" "REPLICAOF $candidate" 'CLIENT KILL TYPE normal'
+  print_for_each "$replica_addresses" "$candidate" "REPLICAOF $candidate"
+  print_for_each "$reachable_sentinels" "$leader" "PUBLISH __sentinel__:hello $hello"
+  print_for_each "$replica_addresses" "$candidate" 'CONFIG REWRITE'
+}
+
 # propagate_decision: points this node, the replicas and the other Sentinels to `candidate`, up to a second before the
 # leader would. The supervisor normally does this, but it may be shutting down on the same Kubernetes node. Closes
 # descriptor 4.
-# The replicas come first, because a leader that receives its own decision from another Sentinel stops reconfiguring
-# them.
 propagate_decision() {
-  hello="${leader% *},${leader#* },$leader_id,$epoch,$MASTER_NAME,${candidate% *},${candidate#* },$epoch"
-  {
-    printf '%s\n' "connect ${LOCAL_HOST:-127.0.0.1} $PORT" "REPLICAOF $candidate" 'CLIENT KILL TYPE normal'
-    print_for_each "$replica_addresses" "$candidate" "REPLICAOF $candidate"
-    print_for_each "$reachable_sentinels" "$leader" "PUBLISH __sentinel__:hello $hello"
-    print_for_each "$replica_addresses" "$candidate" 'CONFIG REWRITE'
-  } >&4
+  # The waits for a lagging replica and for the disk can outlast the prepared connection.
+  if [ "$lagging_count" -gt 0 ]; then send_to_self "$(print_propagation)" >/dev/null; else print_propagation >&4; fi
   exec 4>&-
   while read -r _ <&5; do :; done
 }
@@ -242,11 +245,15 @@ await_announcement() {
 preserve_unreplicated_aof() {
   has_files "$DATA_DIR/$AOF_DIR" || return 0
   held_epoch=${epoch:-$(poll_sentinels_within 1 >/dev/null; echo "$epoch")}
-  [ "$held_epoch" -ge 0 ] || held_epoch=0 # no Sentinel has replied
-  for file in "$DATA_DIR/held/lost-writes/$held_epoch".*.manifest; do [ ! -e "$file" ] || return 0; done
-  link_aof_files "$DATA_DIR/held/lost-writes" "$held_epoch." ||
+  # With a guessed epoch, the files could be taken for those of an earlier failover, and deleted.
+  [ "$held_epoch" -ge 0 ] || held_epoch=unknown-$(date +%s)
+  set -- "$DATA_DIR/held/lost-writes/$held_epoch".*.manifest
+  [ -e "$1" ] || link_aof_files "$DATA_DIR/held/lost-writes" "$held_epoch." ||
     log_to_server 'cannot preserve the AOF files: the writes that the new master lacks will be lost'
-  (sync_held_dir "$DATA_DIR/held/lost-writes" &) # a stalled disk must not outlast the write pause
+  # A stalled disk must not outlast the write pause. It makes `sync` unkillable, so only the wait has a timeout.
+  (exec 2>/dev/null 4>&- && { sync_held_dir "$DATA_DIR/held/lost-writes" && echo synced; } &) |
+    ${timeout_command:+"$timeout_command" 2} grep -q synced 4>&- ||
+    log_to_server 'cannot sync the preserved AOF files: a power cut may remove them'
 }
 
 # demote_self "HOST PORT": makes this node a replica of that address and disconnects the paused clients. Their pending

@@ -41,7 +41,7 @@ export async function checkFailover(
   const { epoch, from, to, divergence } = entry;
   if (epoch === null)
     return createUnknownVerdict(
-      sets.some((set) => set.epoch === null)
+      sets.some(({ prefix }) => prefix.startsWith("power-cut."))
         ? "its host lost power or crashed while it was master, possibly before its last writes were on disk"
         : "its files were preserved because it may have acted as master, but they match no recorded failover",
     );

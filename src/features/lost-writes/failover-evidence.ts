@@ -100,7 +100,7 @@ export function addResyncEvidence(
  * Returns the entry that a set of preserved files belongs to.
  *
  * @param epoch the config epoch in the files' names: one of the node's time as master, or a later one before the
- *   node rejoined. Null for the marker of a power cut.
+ *   node rejoined. Null if the names have none.
  * @returns `wait` if that failover may not be in the log yet, or null if the files need an entry of their own
  */
 export function findOwningEntry(

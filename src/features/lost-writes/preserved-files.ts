@@ -15,7 +15,7 @@ export const PRESERVED_DIR = getTaskHardLinkDir("lost-writes");
 export interface PreservedSet {
   node: NodeId;
   prefix: string;
-  /** Null for the marker of a power cut. */
+  /** Null for the marker of a power cut, and for files named `unknown-TIME.FILE` because no Sentinel reported the epoch. */
   epoch: number | null;
   /** The files, without the prefix in their names. */
   files: DataFile[];
@@ -25,7 +25,7 @@ export interface PreservedSet {
 export async function listPreservedSets({ runtime }: Context, node: NodeId): Promise<PreservedSet[]> {
   const sets = new Map<string, PreservedSet>();
   for (const file of await runtime.data.list(node, PRESERVED_DIR)) {
-    const [prefix, epoch] = /^(\d+)\.|^power-cut\..*/.exec(file.name) ?? [];
+    const [prefix, epoch] = /^(\d+)\.|^unknown-\d+\.|^power-cut\..*/.exec(file.name) ?? [];
     if (prefix === undefined) continue;
     const set = sets.get(prefix) ?? {
       node,
