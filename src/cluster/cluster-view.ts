@@ -50,6 +50,14 @@ export function isConnectedReplica({ state, link, hasWrongMaster }: RedisStatus)
   return state === "up" && link === "up" && hasWrongMaster !== true;
 }
 
+/** Returns true if a Sentinel is failing over from `master`. It may then promote any other node, including the previous master. */
+export function isBeingFailedOver({ sentinels }: Snapshot, master: string | null): boolean {
+  return sentinels.some(
+    ({ up, flags, monitoredNode }) =>
+      up && flags.includes("failover_in_progress") && monitoredNode === master,
+  );
+}
+
 /**
  * Returns true if any node is up with the master role. This includes a master that is cut off from the
  * Sentinels, because clients may still use it.

@@ -4,15 +4,36 @@ import { systemClock } from "../base/clock.ts";
 import type { ObservingContext } from "./context.ts";
 import { tryPreserveAof } from "./preserve-aof.ts";
 
+function createFixture() {
+  const { topology, snapshot } = buildDefaultCluster();
+  const pinAofFiles = vi.fn<(...args: string[]) => Promise<unknown>>();
+  const report = vi.fn<(line: string) => void>();
+  const clock = { sleep: () => systemClock.sleep(0), now: () => 5_000 };
+  const ctx = { topology: structuredClone(topology), runtime: { data: { pinAofFiles } }, clock, report };
+  return { ctx: ctx as unknown as ObservingContext, snapshot, pinAofFiles, report };
+}
+
 it.each([
   ["input/output error", () => Promise.reject(new Error("input/output error"))],
   ["timed out after 4 s", () => new Promise(() => {})],
-])("lets the demotion continue, and reports: %s", async (reason, pinAofFiles) => {
-  const report = vi.fn<(line: string) => void>();
-  const clock = { sleep: () => systemClock.sleep(0) };
-  const ctx = { topology: buildDefaultCluster().topology, runtime: { data: { pinAofFiles } }, clock, report };
-  await tryPreserveAof(ctx as unknown as ObservingContext, "redis-master", 1);
+])("lets the demotion continue, and reports: %s", async (reason, link) => {
+  const { ctx, snapshot, pinAofFiles, report } = createFixture();
+  pinAofFiles.mockImplementation(link);
+  await tryPreserveAof(ctx, "redis-master", snapshot);
   expect(report.mock.calls.map(([line]) => line)).toEqual([
     `could not preserve the last writes of redis-master: ${reason}`,
   ]);
+});
+
+it("does not guess an unknown epoch", async () => {
+  const { ctx, snapshot, pinAofFiles } = createFixture();
+  await tryPreserveAof(ctx, "redis-master", { ...snapshot, epoch: null });
+  expect(pinAofFiles).toHaveBeenCalledWith("redis-master", "lost-writes", "appendonlydir", "unknown-5.");
+});
+
+it("preserves an AOF that is enabled only in the running server", async () => {
+  const { ctx, snapshot, pinAofFiles } = createFixture();
+  ctx.topology.redis.nodes[0].appendOnly = false;
+  await tryPreserveAof(ctx, "redis-master", snapshot);
+  expect(pinAofFiles).toHaveBeenCalledOnce();
 });

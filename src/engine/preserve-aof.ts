@@ -1,4 +1,5 @@
 import { describeError } from "../base/errors.ts";
+import type { Snapshot } from "../cluster/snapshot.ts";
 import { getDirectiveValue, type RedisNode } from "../config/topology.ts";
 import type { ObservingContext } from "./context.ts";
 
@@ -9,24 +10,31 @@ const TIMEOUT_MS = 4_000;
  * Hard-links the AOF of a replaced master for `vedette lost-writes`. Call it before any demotion that may lose writes,
  * because the resync deletes these files. Does nothing in a process that cannot reach them.
  *
- * @param epoch the config epoch in which the node was replaced
+ * @param epoch the config epoch in which the node was replaced. If it is null, the files get an entry of their own. With
+ *   a guessed epoch, they could be taken for those of an earlier failover, and deleted.
  */
 export async function preserveAof(
-  { runtime }: ObservingContext,
+  { runtime, clock }: ObservingContext,
   node: RedisNode,
-  epoch: number,
+  epoch: number | null,
 ): Promise<void> {
   const dir = getDirectiveValue(node, "appenddirname") ?? "appendonlydir";
-  await runtime.data?.pinAofFiles(node.id, "lost-writes", dir, `${epoch}.`);
+  const prefix = epoch === null ? `unknown-${Math.floor(clock.now() / 1000)}.` : `${epoch}.`;
+  await runtime.data?.pinAofFiles(node.id, "lost-writes", dir, prefix);
 }
 
 /**
  * Runs `preserveAof` if `id` is a node of the cluster that has an AOF. Reports a failure or timeout instead of throwing, because a
  * second master must be demoted in any case.
  */
-export async function tryPreserveAof(ctx: ObservingContext, id: string, epoch: number): Promise<void> {
+export async function tryPreserveAof(
+  ctx: ObservingContext,
+  id: string,
+  { nodes, epoch }: Pick<Snapshot, "nodes" | "epoch">,
+): Promise<void> {
   const node = ctx.topology.redis.nodes.find((each) => each.id === id);
-  if (!node?.appendOnly) return;
+  const persistence = nodes.find((each) => each.node === id)?.persistence;
+  if (node === undefined || !(persistence?.aofEnabled ?? node.appendOnly)) return;
   const finished = new AbortController();
   const failure = await Promise.race([
     preserveAof(ctx, node, epoch).then(() => null, describeError),

@@ -15,6 +15,7 @@ import {
 import { queryInfo } from "../../redis/connection.ts";
 import { getReplicationInfo } from "../../redis/info.ts";
 import { tryPreserveAof } from "../../engine/preserve-aof.ts";
+import { isBeingFailedOver } from "../../cluster/cluster-view.ts";
 
 /**
  * How long a process may take to exit without making progress, in ms. `SHUTDOWN` waits up to
@@ -91,17 +92,24 @@ async function waitForSupervisorDemotion(ctx: Context, oldMaster: RedisNode): Pr
  */
 export async function demoteIfReplaced(ctx: Context, oldMaster: RedisNode): Promise<void> {
   let snapshot = await waitForMasterDecision(ctx, oldMaster);
-  if (isReplaced(snapshot, oldMaster) && snapshot?.supervisor.running) {
+  if (!isReplaced(snapshot, oldMaster)) return;
+  if (snapshot?.supervisor.running) {
     await waitForSupervisorDemotion(ctx, oldMaster);
     snapshot = await waitForMasterDecision(ctx, oldMaster);
   }
-  const currentMaster = snapshot?.master;
-  if (currentMaster == null || currentMaster.node === oldMaster.id) return;
-  if (snapshot?.nodes.some(({ node, role }) => node === oldMaster.id && role !== "replica")) {
+  if (
+    isReplaced(snapshot, oldMaster) &&
+    snapshot?.nodes.some(({ node, role }) => node === oldMaster.id && role !== "replica")
+  ) {
     // If the pause fails, the demotion reports the reason.
     await queryNode(ctx, oldMaster, "CLIENT", "PAUSE", WRITE_PAUSE_MS, "WRITE").catch(() => {});
-    await tryPreserveAof(ctx, oldMaster.id, snapshot.epoch ?? 0);
+    await tryPreserveAof(ctx, oldMaster.id, snapshot);
+    // That can take seconds, in which the Sentinels may promote this node again.
+    snapshot = await waitForMasterDecision(ctx, oldMaster);
   }
+  const currentMaster = snapshot?.master;
+  if (currentMaster == null) return;
+  if (currentMaster.node === oldMaster.id) return new FrozenMasterDemoter(ctx, oldMaster).endWritePause();
   try {
     assertNoErrorReply(
       await withNodeConnection(ctx, oldMaster, (redis) =>
@@ -122,6 +130,7 @@ export async function demoteIfReplaced(ctx: Context, oldMaster: RedisNode): Prom
 async function waitForMasterDecision(ctx: Context, oldMaster: RedisNode): Promise<Snapshot | null> {
   const readDecision = async () => {
     const snapshot = await observeCluster(ctx);
+    if (isBeingFailedOver(snapshot, snapshot.master?.node ?? null)) return null;
     return isReplaced(snapshot, oldMaster) || isMasterUndisputed(snapshot) ? snapshot : null;
   };
   const { downAfterMs, failoverTimeoutMs } = ctx.topology.sentinel;

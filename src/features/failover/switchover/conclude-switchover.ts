@@ -192,7 +192,12 @@ async function demoteOldMaster(
   // In a coordinated failover the node demotes itself, but keeps its clients and does not save its new role.
   const mayHaveClients = isCoordinated && isSwitchoverRecent(ctx.topology, record, snapshot.observedAt);
   if (status.role !== "master" && !mayHaveClients) return true;
-  if (status.role === "master") await tryPreserveAof(ctx, from, snapshot.epoch ?? 0);
+  if (status.role === "master") {
+    await tryPreserveAof(ctx, from, snapshot);
+    // That can take seconds, in which the Sentinels may begin to promote this node again.
+    const decision = evaluateSwitchover(record, await observeCluster(ctx));
+    if (decision.do !== "finish" || decision.master !== master) return false;
+  }
   const { host, port } = requireNode(ctx.topology, master);
   const [reply] = await withNodeConnection(ctx, from, (redis) =>
     redis.callPipelined([

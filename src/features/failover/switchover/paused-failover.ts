@@ -26,6 +26,8 @@ import {
 } from "./switchover-record.ts";
 import type { StepOf } from "../../../engine/steps.ts";
 import { tryPreserveAof } from "../../../engine/preserve-aof.ts";
+import { isBeingFailedOver } from "../../../cluster/cluster-view.ts";
+import { observeCluster } from "../../../engine/observe-cluster.ts";
 
 /**
  * How long to wait for the proxy to switch to the new master. It covers several of the proxy's health checks.
@@ -250,12 +252,19 @@ async function enterDemoted(
 /** Demotes the old master once the proxy, if any, has switched. Returns its final write position. */
 async function demoteOldMaster(
   ctx: Context,
-  { from, to, connection, connectToMaster, proxies }: MoveMasterState,
+  { from, to, connection, connectToMaster, proxies, snapshot }: MoveMasterState,
   request: FailoverRequest,
   { promoted: newMaster, epoch }: PromotedFailover,
 ): Promise<WritePosition> {
   // Only the candidate is known to have every write.
-  if (newMaster.id !== to.id) await tryPreserveAof(ctx, from, epoch);
+  if (newMaster.id !== to.id) {
+    await tryPreserveAof(ctx, from, { ...snapshot, epoch });
+    const current = await observeCluster(ctx);
+    if (current.epoch === null || current.epoch > epoch || isBeingFailedOver(current, newMaster.id))
+      throw new VedetteError(`demoting ${from}: the Sentinels no longer confirm ${newMaster.id} as master`, {
+        next: advise`run ${vedette`status`}`,
+      });
+  }
   try {
     if (proxies.length > 0) {
       request.cancelFence();

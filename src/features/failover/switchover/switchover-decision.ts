@@ -1,7 +1,7 @@
 import type { SentinelStatus, Snapshot } from "../../../cluster/snapshot.ts";
 import { findNode, type NodeId, type Topology } from "../../../config/topology.ts";
 import type { OriginalSettingValue, SwitchoverRecord } from "./switchover-record.ts";
-import { getReportedMasterIdOrAddress } from "../../../cluster/cluster-view.ts";
+import { isBeingFailedOver, getReportedMasterIdOrAddress } from "../../../cluster/cluster-view.ts";
 import { canBeRunning } from "../../../cluster/host-status.ts";
 
 /**
@@ -37,11 +37,7 @@ export function evaluateSwitchover(
   // Finishing disconnects the old master's clients, which can crash the leader of a coordinated failover
   // (valkey-io/valkey#4066).
   const isCoordinating = reachable.some((each) => each.flags.includes("coordinated_failover"));
-  // In a later failover, the old master may be the node that is being promoted.
-  const isMovingAgain = reachable.some(
-    ({ flags, monitoredNode }) => flags.includes("failover_in_progress") && monitoredNode === reportedMaster,
-  );
-  if (reportedMaster !== record.from && !isCoordinating && !isMovingAgain)
+  if (reportedMaster !== record.from && !isCoordinating && !isBeingFailedOver(snapshot, reportedMaster))
     return finishIfPromoted(reportedMaster, snapshot);
   if (busy !== undefined) return { do: "wait", reason: `${busy.node} reports a failover in progress` };
   const swapDecision = record.isCoordinated === true ? evaluateRoleSwap(record, snapshot) : null;

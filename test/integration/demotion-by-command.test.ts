@@ -1,0 +1,72 @@
+import { describe, expect, onTestFinished } from "vitest";
+import type { Context } from "../../src/engine/context.ts";
+import { demoteIfReplaced } from "../../src/features/drills/revert-fault.ts";
+import { concludeSwitchover } from "../../src/features/failover/switchover/conclude-switchover.ts";
+import { SWITCHOVER_RECORD } from "../../src/features/failover/switchover/switchover-record.ts";
+import { itExtended } from "../support/extended-tests.ts";
+import { overrideRuntimePart } from "../support/fake-runtime.ts";
+import { LiveCluster, ONE_SENTINEL_YAML } from "../support/live-cluster.ts";
+
+const OLD_MASTER = "redis-master";
+
+const commands: Record<string, (ctx: Context) => Promise<unknown>> = {
+  "a drill": (ctx) => demoteIfReplaced(ctx, ctx.topology.redis.nodes[0]),
+  "an interrupted switchover": async (ctx) => {
+    await ctx.runtime.store.write(SWITCHOVER_RECORD, {
+      from: OLD_MASTER,
+      to: "redis-slave-1",
+      epoch: 0,
+      reason: null,
+      startedAt: Date.now(),
+      state: "running",
+      requestedSentinel: null,
+      changed: [],
+      moved: null,
+    });
+    await concludeSwitchover(ctx);
+  },
+};
+
+/** Starts a cluster whose first master has been replaced, and has not been demoted. */
+async function startWithStaleMaster(): Promise<LiveCluster> {
+  const cluster = await LiveCluster.createAndStart(ONE_SENTINEL_YAML);
+  onTestFinished(() => cluster.destroy());
+  await cluster.waitForConvergence();
+  // Sentinel demotes a replaced master after four publish periods.
+  await cluster.call("redis-sentinel-1", "SENTINEL", "DEBUG", "publish-period", "600000");
+  await cluster.call("redis-sentinel-1", "SENTINEL", "FAILOVER", cluster.topology.name);
+  await cluster.waitFor("the failover has ended", ({ sentinels }) =>
+    sentinels.every(({ up, monitoredNode }) => up && monitoredNode !== OLD_MASTER),
+  );
+  return cluster;
+}
+
+const queryRole = async (cluster: LiveCluster) => ((await cluster.call(OLD_MASTER, "ROLE")) as [string])[0];
+
+describe.each(Object.entries(commands))("%s without a supervisor", (_, run) => {
+  itExtended("preserves the AOF of a replaced master before it demotes it", async () => {
+    const cluster = await startWithStaleMaster();
+    const roles: string[] = [];
+    const runtime = overrideRuntimePart(cluster.runtime, "data", {
+      pinAofFiles: async () => void roles.push(await queryRole(cluster)),
+    });
+    await run({ ...cluster.ctx, runtime });
+    expect([...roles, await queryRole(cluster)]).toEqual(["master", "slave"]);
+  });
+
+  itExtended("does not demote a node that has become the master again in the meantime", async () => {
+    const cluster = await startWithStaleMaster();
+    const { name, redis } = cluster.topology;
+    const { host, port } = redis.nodes[0];
+    const successor = await cluster.getMaster();
+    const runtime = overrideRuntimePart(cluster.runtime, "data", {
+      async pinAofFiles() {
+        const hello = `${host},1,${"a".repeat(40)},2,${name},${host},${port},2`;
+        await cluster.call("redis-sentinel-1", "PUBLISH", "__sentinel__:hello", hello);
+        await cluster.call(successor, "REPLICAOF", host, String(port));
+      },
+    });
+    await run({ ...cluster.ctx, runtime });
+    expect(await cluster.call(OLD_MASTER, "SET", "key", "value")).toBe("OK");
+  });
+});
