@@ -38,6 +38,7 @@ async function listCrashPoints(
   const file = join(dir, `${scenario.name}.txt`);
   if (existsSync(file)) return readFileSync(file, "utf8").trimEnd().split("\n");
   mkdirSync(dir, { recursive: true });
+  printLine(`${scenario.name}: recording its crash points in ${file}`);
   const points: string[] = [];
   const onPoint = (name: string) => void points.push(name);
   const result = await runTrial(

@@ -11,7 +11,7 @@ import {
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { getSelectedServer, type CurrentServer } from "../support/current-servers.ts";
-import type { Violation } from "./checker/write-rules.ts";
+import { RULES, type Violation } from "./checker/write-rules.ts";
 
 // Runs the trials of any mode, and records their results. CONTRIBUTING.md documents the variables.
 
@@ -41,7 +41,7 @@ export interface TrialResult {
 export interface RunOptions {
   /** A trial that has passed according to this directory does not run again. */
   resultsDir: string;
-  /** Returns true if `FAULTS_ONLY` is this ID, or matches it as a regular expression. */
+  /** Returns true if `FAULTS_ONLY` is part of this ID, or matches it as a regular expression. */
   isSelected: (id: string) => boolean;
   /** Runs part `index` of `count`, counted from 1. */
   shard: { index: number; count: number };
@@ -56,9 +56,21 @@ export interface RunOptions {
 }
 
 const RESULTS_FILE = "results.jsonl";
+const VARIABLES = ["RESULTS", "ONLY", "SEED", "SHARD", "MINUTES", "STOP_AT", "OPERATIONS", "JOBS"].map(
+  (name) => `FAULTS_${name}`,
+);
+
+function assertKnownNames(names: string[], known: readonly string[]): void {
+  const unknown = names.find((name) => !known.includes(name));
+  if (unknown !== undefined) throw new Error(`"${unknown}" is not one of ${known.join(", ")}`);
+}
 
 /** Reads `TEST_SERVER` and the `FAULTS_*` variables. Throws if one is invalid. */
 export function readRunOptions(env = process.env): RunOptions {
+  const variables = Object.keys(env).filter((name) => name.startsWith("FAULTS_"));
+  assertKnownNames(variables, VARIABLES);
+  const stopAtRules = env["FAULTS_STOP_AT"]?.match(/[^\s,]+/g) ?? [];
+  assertKnownNames(stopAtRules, RULES);
   const readNumber = (name: string, fallback: number) => {
     const value = Number(env[name] || fallback);
     if (!(value > 0)) throw new Error(`${name} must be a positive number, not "${env[name]}"`);
@@ -69,10 +81,10 @@ export function readRunOptions(env = process.env): RunOptions {
   const server = getSelectedServer(env);
   const pattern = new RegExp(env["FAULTS_ONLY"] ?? "");
   return {
-    isSelected: (id) => id === env["FAULTS_ONLY"] || pattern.test(id),
+    isSelected: (id) => id.includes(env["FAULTS_ONLY"] ?? "") || pattern.test(id),
     shard: { index, count },
     minutes: readNumber("FAULTS_MINUTES", Infinity),
-    stopAtRules: env["FAULTS_STOP_AT"]?.split(",") ?? [],
+    stopAtRules,
     seed: readNumber("FAULTS_SEED", 1),
     server,
     concurrency: readNumber("FAULTS_JOBS", 3),

@@ -1,16 +1,19 @@
 // The checker's verdict on the data. It restates docs/concepts/durability.md as a pure function.
 
+export const RULES = [
+  "lost-write",
+  "unreported-loss",
+  "unexpected-write",
+  "destroyed-copy",
+  "final-state",
+  "false-success",
+  "recovery",
+  "harness",
+] as const;
+
 /** A broken rule. A trial passes if it has none. */
 export interface Violation {
-  rule:
-    | "lost-write"
-    | "unreported-loss"
-    | "unexpected-write"
-    | "destroyed-copy"
-    | "final-state"
-    | "false-success"
-    | "recovery"
-    | "harness";
+  rule: (typeof RULES)[number];
   detail: string;
 }
 
