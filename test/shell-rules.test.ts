@@ -213,6 +213,15 @@ describe("preserving the old master's AOF", () => {
     expect(readdirSync(join(dir, "set"))).toEqual(["appendonly.aof.1.incr.aof"]);
   });
 
+  it.each([
+    ["the new master", "epoch=8 reported_master=other"],
+    ["the old master", "epoch=7 reported_master=$ADDRESS"],
+  ])("names an isolated master's files after its own epoch if the Sentinels report %s", (_, reply) => {
+    const preserved = dirname(writeTestFile("held/isolated/appendonly.aof.manifest", ""));
+    runShell(`poll_sentinels_within() { ${reply}; }; preserved_dir="${preserved}"; publish_preserved_aof`);
+    expect(readdirSync(join(dir, "held/lost-writes"))).toEqual(["7.appendonly.aof.manifest"]);
+  });
+
   it("creates a set without an epoch if no Sentinel replies at shutdown", async () => {
     for (const name of AOF_FILES) writeTestFile(`appendonlydir/${name}`, name);
     writeTestFile("held/lost-writes/0.appendonly.aof.manifest", "earlier");

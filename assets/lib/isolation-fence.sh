@@ -1,6 +1,6 @@
 # Fences a master that is isolated by a network partition, and preserves its AOF.
 #
-# Reads: node_dir, REDIS_NODES, SENTINEL_COUNT, MAJORITY, FENCE, DATA_DIR, AOF_DIR, and the results of poll_sentinels
+# Reads: node_dir, ADDRESS, REDIS_NODES, SENTINEL_COUNT, MAJORITY, FENCE, DATA_DIR, AOF_DIR, and the results of poll_sentinels
 #        and of fence-probes.sh
 # Sets:  preserved_dir, now_ms
 
@@ -142,7 +142,8 @@ preserve_isolated_aof() {
 # check.
 publish_preserved_aof() {
   poll_sentinels_within 3
-  epoch=$((epoch - 1))
+  # An outdated Sentinel still reports this node. An earlier epoch would assign the files to an earlier failover.
+  [ "$reported_master" = "$ADDRESS" ] || epoch=$((epoch - 1))
   lost_writes_dir=$DATA_DIR/held/lost-writes
   [ "$epoch" -ge 0 ] && (umask 077 && mkdir -p "$lost_writes_dir") || return 0
   for file in "$preserved_dir"/*; do
