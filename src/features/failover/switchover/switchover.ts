@@ -178,8 +178,9 @@ export async function switchoverUnderHeldLease(
     throw new VedetteError(
       `switching over ${ctx.topology.name}: the switchover state record is missing or incomplete`,
     );
-  await saveSwitchoverOutcome(ctx, record, "finished");
+  // Release first, because no other process cleans up after a switchover that is recorded as finished.
   await ctx.runtime.holds.release(plan.from);
+  await saveSwitchoverOutcome(ctx, record, "finished");
   return recordSwitchover(ctx, record, record.moved, ctx.clock.monotonic() - startedAt, request.by);
 }
 
