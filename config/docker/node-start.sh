@@ -130,7 +130,7 @@ sync_held_dir() { sync "$1" "${1%/*}" "$DATA_DIR/held" "$DATA_DIR"; }
 
 # link_aof_files DIR PREFIX: hard-links the node's AOF files into DIR, with PREFIX before each name, so that they survive
 # a full resync. Fails if any file cannot be linked. The manifest sorts after the files that it lists, so it is linked
-# last. It tells readers that the set is complete, so it is skipped after a failure.
+# last. It marks the set as complete, so it is skipped after a failure.
 link_aof_files() {
   link_status=0
   for file in "$DATA_DIR/$AOF_DIR"/*; do

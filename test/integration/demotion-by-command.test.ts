@@ -32,7 +32,7 @@ async function startWithStaleMaster(): Promise<LiveCluster> {
   const cluster = await LiveCluster.createAndStart(ONE_SENTINEL_YAML);
   onTestFinished(() => cluster.destroy());
   await cluster.waitForConvergence();
-  // Sentinel demotes a replaced master after four publish periods.
+  // Keep Sentinel from demoting the old master, which it does after four publish periods.
   await cluster.call("redis-sentinel-1", "SENTINEL", "DEBUG", "publish-period", "600000");
   await cluster.call("redis-sentinel-1", "SENTINEL", "FAILOVER", cluster.topology.name);
   await cluster.waitFor("the failover has ended", ({ sentinels }) =>

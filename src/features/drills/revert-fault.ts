@@ -104,7 +104,7 @@ export async function demoteIfReplaced(ctx: Context, oldMaster: RedisNode): Prom
     // If the pause fails, the demotion reports the reason.
     await queryNode(ctx, oldMaster, "CLIENT", "PAUSE", WRITE_PAUSE_MS, "WRITE").catch(() => {});
     await tryPreserveAof(ctx, oldMaster.id, snapshot);
-    // That can take seconds, in which the Sentinels may promote this node again.
+    // Preserving the AOF can take seconds, in which the Sentinels may promote this node again.
     snapshot = await waitForMasterDecision(ctx, oldMaster);
   }
   const currentMaster = snapshot?.master;

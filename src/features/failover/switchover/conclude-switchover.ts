@@ -194,7 +194,7 @@ async function demoteOldMaster(
   if (status.role !== "master" && !mayHaveClients) return true;
   if (status.role === "master") {
     await tryPreserveAof(ctx, from, snapshot);
-    // That can take seconds, in which the Sentinels may begin to promote this node again.
+    // Preserving the AOF can take seconds, in which the Sentinels may begin to promote this node again.
     const decision = evaluateSwitchover(record, await observeCluster(ctx));
     if (decision.do !== "finish" || decision.master !== master) return false;
   }

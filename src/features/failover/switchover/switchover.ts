@@ -178,7 +178,7 @@ export async function switchoverUnderHeldLease(
     throw new VedetteError(
       `switching over ${ctx.topology.name}: the switchover state record is missing or incomplete`,
     );
-  // Release first, because no other process cleans up after a switchover that is recorded as finished.
+  // Release the restart hold first, because no other process cleans up after a switchover that is recorded as finished.
   await ctx.runtime.holds.release(plan.from);
   await saveSwitchoverOutcome(ctx, record, "finished");
   return recordSwitchover(ctx, record, record.moved, ctx.clock.monotonic() - startedAt, request.by);
