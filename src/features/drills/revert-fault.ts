@@ -92,7 +92,7 @@ async function waitForSupervisorDemotion(ctx: Context, oldMaster: RedisNode): Pr
  */
 export async function demoteIfReplaced(ctx: Context, oldMaster: RedisNode): Promise<void> {
   let snapshot = await waitForMasterDecision(ctx, oldMaster);
-  if (!isReplaced(snapshot, oldMaster)) return;
+  if (snapshot !== null && !isReplaced(snapshot, oldMaster)) return;
   if (snapshot?.supervisor.running) {
     await waitForSupervisorDemotion(ctx, oldMaster);
     snapshot = await waitForMasterDecision(ctx, oldMaster);
@@ -108,7 +108,8 @@ export async function demoteIfReplaced(ctx: Context, oldMaster: RedisNode): Prom
     snapshot = await waitForMasterDecision(ctx, oldMaster);
   }
   const currentMaster = snapshot?.master;
-  if (currentMaster == null) return;
+  if (currentMaster == null)
+    return ctx.report(`did not demote ${oldMaster.id}: the Sentinels did not agree on a master in time`);
   if (currentMaster.node === oldMaster.id) return new FrozenMasterDemoter(ctx, oldMaster).endWritePause();
   try {
     assertNoErrorReply(
