@@ -43,12 +43,14 @@ function writeTestFile(name: string, text: string): string {
 function runShell(code: string, env: Record<string, string> = {}): string {
   const script = `set -u
     node_dir=$1 secret_file=$1/secret
-    for part in common process redis-cli sentinels node-data file-evidence fence-probes isolation-fence shutdown-switchover; do . "assets/lib/$part.sh"; done
+    for part in common process redis-cli sentinels node-data file-evidence run-server fence-probes isolation-fence shutdown-switchover; do . "assets/lib/$part.sh"; done
     ${code}`;
-  const { stdout, stderr } = spawnSync("sh", ["-c", script, "sh", dir], {
+  const { stdout, stderr, error } = spawnSync("sh", ["-c", script, "sh", dir], {
     encoding: "utf8",
+    timeout: 60_000, // Vitest cannot interrupt a synchronous call
     env: { PATH: process.env["PATH"], ...buildContainerStartEnv(topology, ownNode), DATA_DIR: dir, ...env },
   });
+  if (error) throw error;
   expect(stderr).toBe("");
   return stdout.trim();
 }
@@ -220,6 +222,64 @@ describe("preserving the old master's AOF", () => {
     const preserved = dirname(writeTestFile("held/isolated/appendonly.aof.manifest", ""));
     runShell(`poll_sentinels_within() { ${reply}; }; preserved_dir="${preserved}"; publish_preserved_aof`);
     expect(readdirSync(join(dir, "held/lost-writes"))).toEqual(["7.appendonly.aof.manifest"]);
+  });
+
+  describe.each([
+    ["it is no longer fenced", "handle_probe_line second"],
+    ["it is isolated again", "preserve_isolated_aof"],
+  ])("of a master that was isolated, once %s", (_, lastStep) => {
+    /** Replaces the AOF after `steps`, and returns the paths in `held` that still have the old content. */
+    function listOldFiles(steps: string): string[] {
+      for (const name of AOF_FILES) writeTestFile(`appendonlydir/${name}`, "old");
+      runShell(`
+        for name in log_to_server update_probes has_replica_majority sync; do eval "$name() { :; }"; done
+        query_self() { echo "$own_reply"; }
+        poll_sentinels_within() { epoch=-1 reported_master=''; }
+        is_isolated() { false; }
+        now_ms=0 owns_fence='' isolated_since=''
+        preserve_isolated_aof
+        ${steps}
+        for file in "$DATA_DIR/$AOF_DIR"/*; do rm "$file" && echo new >"$file"; done
+        own_reply=role:master && handle_probe_line 'master 0 self'
+        ${lastStep}`);
+      const isOld = (path: string) => statSync(path).isFile() && readFileSync(path, "utf8") === "old";
+      return readdirSync(join(dir, "held"), { recursive: true, encoding: "utf8" })
+        .filter((path) => isOld(join(dir, "held", path)))
+        .map((path) => path.replace(/unknown-\d+/, "unknown-TIME"));
+    }
+    const demote = "handle_probe_line 'slave host 1 connected 0 self'";
+
+    it("deletes the files if the node has remained master", () => {
+      expect(listOldFiles("")).toEqual([]);
+    });
+
+    it.each([
+      ["a probe has seen the demotion", demote],
+      ["the readiness check has seen the demotion", "own_reply=role:slave; check_ready"],
+      ["no Sentinel replied after the resync", "own_reply=master_link_status:up; check_ready"],
+      ["it was demoted and lacks a majority of replicas", `${demote}; has_replica_majority() { false; }`],
+    ])("publishes the files if %s", (_title, steps) => {
+      expect(listOldFiles(steps)).toEqual(AOF_FILES.map((name) => `lost-writes/unknown-TIME.${name}`));
+    });
+
+    it("keeps the files of a demoted node if they cannot be moved", () => {
+      expect(listOldFiles(`${demote}; mv() { false; }`)).toEqual(AOF_FILES.map((name) => `cut-off/${name}`));
+    });
+  });
+
+  it("does not publish the files of an isolation that begins while it asks for the epoch", () => {
+    writeTestFile("appendonlydir/appendonly.aof.manifest", "");
+    runShell(`
+      poll_sentinels_within() { epoch=8 reported_master=other; preserve_isolated_aof; }
+      publish_preserved_aof`);
+    expect(readdirSync(join(dir, "held/cut-off"))).toContain("appendonly.aof.manifest");
+  });
+
+  it("keeps earlier files and those without an epoch after a lossless switchover at shutdown", () => {
+    for (const name of ["5.aof", "7.aof", "unknown-1.aof"]) writeTestFile(`held/lost-writes/${name}`, "");
+    writeTestFile("handed-over", "5.aof\n");
+    runShell("clean_up_after_switchover");
+    expect(readdirSync(join(dir, "held/lost-writes"))).toEqual(["5.aof", "unknown-1.aof"]);
   });
 
   it("creates a set without an epoch if no Sentinel replies at shutdown", async () => {

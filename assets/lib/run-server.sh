@@ -22,9 +22,11 @@ check_ready() {
   case $(query_self INFO replication) in
     *role:master*) ;;
     *master_link_status:up*)
+      record_demotion
       [ ! -d "$preserved_dir" ] || publish_preserved_aof
       [ ! -e "$rdb_start_file" ] || is_aof_complete
       ;;
+    *role:slave*) record_demotion; return 1 ;;
     *) return 1 ;;
   esac
 }
@@ -45,10 +47,10 @@ begin_termination() {
 
 # clean_up_after_switchover: deletes the AOF files that were preserved after a switchover on shutdown. That master had no
 # unreplicated writes, and the data that it then received as a replica would look like writes lost in a failover.
-# switch_over lists the files to keep in `handed-over`.
+# switch_over lists the files to keep in `handed-over`. Files without an epoch may be older, so they stay too.
 clean_up_after_switchover() {
   [ -e "$node_dir/handed-over" ] || return 0
-  for file in "$DATA_DIR"/held/lost-writes/*; do
+  for file in "$DATA_DIR"/held/lost-writes/[0-9]*; do
     grep -qxF -e "${file##*/}" "$node_dir/handed-over" || rm -f "$file"
   done
   rm -f "$node_dir/handed-over"

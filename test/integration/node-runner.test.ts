@@ -1,6 +1,6 @@
 import { execFile, spawn } from "node:child_process";
 import { once } from "node:events";
-import { existsSync, openSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, openSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { promisify } from "node:util";
 import { afterEach, expect, it, onTestFinished } from "vitest";
@@ -414,4 +414,23 @@ it("fences an isolated master, and lifts the fence if it is still the master aft
   await Promise.all([resumeSentinels(), resumeReplicas()]);
   await expect.poll(tryWrite, wait).toBe("OK");
   await expect.poll(() => existsSync(heldAofDir), wait).toBe(false);
+});
+
+itExtended("keeps the AOF of an isolated master that is demoted and then promoted again", async () => {
+  const master = await cluster.getMaster();
+  const heldDir = `${cluster.runtime.paths.redis(master)}/data/held`;
+  const wait = { timeout: 30_000, interval: 200 };
+  await startGuard(master);
+  await hangNodes(
+    ...cluster.listSentinelIds(),
+    ...cluster.listDataNodeIds().filter((node) => node !== master),
+  );
+  await expect.poll(() => existsSync(`${heldDir}/cut-off/appendonly.aof.manifest`), wait).toBe(true);
+  await cluster.call(master, "REPLICAOF", "127.0.0.1", "1");
+  const readFence = () => cluster.call(master, "CONFIG", "GET", "min-replicas-to-write");
+  await expect.poll(readFence, wait).toContain("0"); // the guard has seen the demotion
+  await cluster.call(master, "REPLICAOF", "NO", "ONE");
+  await expect
+    .poll(() => readdirSync(`${heldDir}/lost-writes`).join(" "), wait)
+    .toMatch(/unknown-\d+\.appendonly\.aof\.manifest/);
 });
