@@ -282,6 +282,18 @@ describe("preserving the old master's AOF", () => {
     expect(readdirSync(join(dir, "held/lost-writes"))).toEqual(["5.aof", "unknown-1.aof"]);
   });
 
+  it("does not replace the set of an earlier start in the same epoch", () => {
+    for (const content of ["earlier", "later"]) {
+      rmSync(join(dir, "appendonlydir"), { recursive: true, force: true });
+      writeTestFile("appendonlydir/appendonly.aof.manifest", content);
+      implementations["the start script"]!();
+    }
+    const manifests = readdirSync(join(dir, "held/lost-writes"))
+      .filter((name) => name.endsWith(".manifest"))
+      .map((name) => `${name.split(/[.-]/)[0]} ${readFileSync(join(dir, "held/lost-writes", name), "utf8")}`);
+    expect(manifests).toEqual(["7 earlier", "unknown later"]);
+  });
+
   it("creates a set without an epoch if no Sentinel replies at shutdown", async () => {
     for (const name of AOF_FILES) writeTestFile(`appendonlydir/${name}`, name);
     writeTestFile("held/lost-writes/0.appendonly.aof.manifest", "earlier");

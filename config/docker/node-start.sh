@@ -640,6 +640,13 @@ assign_data_id() {
   fi
 }
 
+# has_earlier_set PATH_PREFIX: succeeds if preserve_aof has already used this prefix for other AOF files.
+has_earlier_set() {
+  [ -e "$1.exited" ] || [ -e "$1.outdated" ] || [ -e "$1.power-cut" ] || return 1
+  # shellcheck disable=SC3013 # dash and BusyBox support -ef
+  ! [ "$1.$AOF_FILE.manifest" -ef "$DATA_DIR/$AOF_DIR/$AOF_FILE.manifest" ]
+}
+
 # preserve_aof: hard-links the AOF files of a former master into `held/lost-writes` before it starts as a replica. The
 # full resync replaces these files, and the new master may lack their last writes. `vedette lost-writes` reads the
 # links. Their names start with the config epoch, to separate them from the files of earlier failovers. A marker says
@@ -652,7 +659,10 @@ preserve_aof() {
   elif loads_aof && is_aof_configured && has_current_files; then # a current RDB file says nothing about the AOF
     process_end=exited
   fi
-  { link_aof_files "$DATA_DIR/held/lost-writes" "$epoch." && true >"$DATA_DIR/held/lost-writes/$epoch.$process_end"; } &&
+  set_prefix=$epoch
+  # An aborted failover can make the node master again in the same epoch.
+  if has_earlier_set "$DATA_DIR/held/lost-writes/$epoch"; then set_prefix=unknown-$(date +%s); fi
+  { link_aof_files "$DATA_DIR/held/lost-writes" "$set_prefix." && true >"$DATA_DIR/held/lost-writes/$set_prefix.$process_end"; } &&
     sync_held_dir "$DATA_DIR/held/lost-writes" && is_aof_preserved=yes ||
     log_message "cannot preserve the AOF files: vedette lost-writes may not find the writes that were not replicated to $reported_master"
 }

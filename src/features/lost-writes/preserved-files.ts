@@ -15,7 +15,7 @@ export const PRESERVED_DIR = getTaskHardLinkDir("lost-writes");
 export interface PreservedSet {
   node: NodeId;
   prefix: string;
-  /** Null for the marker of a power cut, and for files named `unknown-TIME.FILE` because no Sentinel reported the epoch. */
+  /** Null for the marker of a power cut, and for files named `unknown-TIME.FILE` because no epoch identifies them. */
   epoch: number | null;
   /** The files, without the prefix in their names. */
   files: DataFile[];
