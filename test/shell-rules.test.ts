@@ -1,6 +1,15 @@
 import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
+import {
+  linkSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from "node:fs";
 import { endianness, tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { afterEach, beforeEach, describe, expect, it, onTestFinished } from "vitest";
@@ -282,17 +291,22 @@ describe("preserving the old master's AOF", () => {
     expect(readdirSync(join(dir, "held/lost-writes"))).toEqual(["5.aof", "unknown-1.aof"]);
   });
 
-  it("does not replace the set of an earlier start in the same epoch", () => {
-    for (const content of ["earlier", "later"]) {
-      rmSync(join(dir, "appendonlydir"), { recursive: true, force: true });
-      writeTestFile("appendonlydir/appendonly.aof.manifest", content);
+  it.each(Object.keys(implementations))(
+    "keeps a set from %s after a resync in the same epoch",
+    async (first) => {
+      for (const name of AOF_FILES) writeTestFile(`appendonlydir/${name}`, "earlier");
+      await implementations[first]!();
+      rmSync(join(dir, "appendonlydir"), { recursive: true });
+      for (const name of AOF_FILES) writeTestFile(`appendonlydir/${name}`, "later");
       implementations["the start script"]!();
-    }
-    const manifests = readdirSync(join(dir, "held/lost-writes"))
-      .filter((name) => name.endsWith(".manifest"))
-      .map((name) => `${name.split(/[.-]/)[0]} ${readFileSync(join(dir, "held/lost-writes", name), "utf8")}`);
-    expect(manifests).toEqual(["7 earlier", "unknown later"]);
-  });
+      const manifests = readdirSync(join(dir, "held/lost-writes"))
+        .filter((name) => name.endsWith(".manifest"))
+        .map(
+          (name) => `${name.split(/[.-]/)[0]} ${readFileSync(join(dir, "held/lost-writes", name), "utf8")}`,
+        );
+      expect(manifests).toEqual(["7 earlier", "unknown later"]);
+    },
+  );
 
   it("creates a set without an epoch if no Sentinel replies at shutdown", async () => {
     for (const name of AOF_FILES) writeTestFile(`appendonlydir/${name}`, name);
@@ -327,9 +341,10 @@ describe("preserving the old master's AOF", () => {
   });
 
   describe.each(Object.entries(implementations))("in %s", (implementation, preserve) => {
-    it("replaces a complete set only if the process has ended, because a running node may have resynced", async () => {
+    it("updates a complete set only if the process has ended, because a running node may have resynced", async () => {
       for (const name of AOF_FILES) writeTestFile(`appendonlydir/${name}`, "later");
       const manifest = writeTestFile("held/lost-writes/7.appendonly.aof.manifest", "earlier");
+      linkSync(join(dir, `appendonlydir/${AOF_FILES[0]}`), join(dir, `held/lost-writes/7.${AOF_FILES[0]}`));
       await preserve();
       expect(readFileSync(manifest, "utf8")).toBe(
         implementation === "the start script" ? "later" : "earlier",

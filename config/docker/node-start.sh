@@ -640,11 +640,13 @@ assign_data_id() {
   fi
 }
 
-# has_earlier_set PATH_PREFIX: succeeds if preserve_aof has already used this prefix for other AOF files.
+# has_earlier_set PATH_PREFIX: succeeds if a complete set has this prefix, and shares no file with the node's current AOF.
 has_earlier_set() {
-  [ -e "$1.exited" ] || [ -e "$1.outdated" ] || [ -e "$1.power-cut" ] || return 1
-  # shellcheck disable=SC3013 # dash and BusyBox support -ef
-  ! [ "$1.$AOF_FILE.manifest" -ef "$DATA_DIR/$AOF_DIR/$AOF_FILE.manifest" ]
+  [ -e "$1.$AOF_FILE.manifest" ] || return 1
+  for file in "$DATA_DIR/$AOF_DIR"/*; do
+    # shellcheck disable=SC3013 # dash and BusyBox support -ef
+    if [ "$file" -ef "$1.${file##*/}" ]; then return 1; fi
+  done
 }
 
 # preserve_aof: hard-links the AOF files of a former master into `held/lost-writes` before it starts as a replica. The
