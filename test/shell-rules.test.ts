@@ -276,6 +276,14 @@ describe("preserving the old master's AOF", () => {
     });
   });
 
+  it("does not publish over an earlier set if the Sentinels report an outdated epoch", () => {
+    const earlier = writeTestFile("held/lost-writes/7.appendonly.aof.manifest", "earlier");
+    writeTestFile("held/cut-off/appendonly.aof.manifest", "later");
+    runShell("poll_sentinels_within() { epoch=8 reported_master=other; }; publish_preserved_aof");
+    expect(readFileSync(earlier, "utf8")).toBe("earlier");
+    expect(readdirSync(dirname(earlier))).toContainEqual(expect.stringMatching(/^unknown-/));
+  });
+
   it("does not publish the files of an isolation that begins while it asks for the epoch", () => {
     writeTestFile("appendonlydir/appendonly.aof.manifest", "");
     runShell(`

@@ -1,6 +1,6 @@
 # Logging, file operations, the AOF files and the restart hold.
 #
-# Reads: node_dir, NODE, DATA_DIR, AOF_DIR, HOLD_FILE, WAIT_FILE
+# Reads: node_dir, NODE, DATA_DIR, AOF_DIR, AOF_FILE, HOLD_FILE, WAIT_FILE
 # Sets:  nl (a newline), starting_file, rdb_start_file, hold_reason
 
 nl='
@@ -82,6 +82,19 @@ has_files() {
 # sync_held_dir DIR: makes the links in a directory below `held/` survive a power cut, even if the directory is new.
 # Fails if that is not certain.
 sync_held_dir() { sync "$1" "${1%/*}" "$DATA_DIR/held" "$DATA_DIR"; }
+
+# choose_set_prefix DIR EPOCH: sets `set_prefix`, the prefix in `held/lost-writes` for the AOF files in DIR. It is EPOCH,
+# unless that would overwrite a complete set that shares no file with DIR. An aborted failover or an outdated Sentinel
+# can give a node the same epoch before and after a resync.
+choose_set_prefix() {
+  set_prefix=$2
+  [ -e "$DATA_DIR/held/lost-writes/$2.$AOF_FILE.manifest" ] || return 0
+  for file in "$1"/*; do
+    # shellcheck disable=SC3013 # dash and BusyBox support -ef
+    if [ "$file" -ef "$DATA_DIR/held/lost-writes/$2.${file##*/}" ]; then return 0; fi
+  done
+  set_prefix=unknown-$(date +%s)
+}
 
 # link_aof_files DIR PREFIX: hard-links the node's AOF files into DIR, with PREFIX before each name, so that they survive
 # a full resync. Fails if any file cannot be linked. The manifest sorts after the files that it lists, so it is linked

@@ -188,7 +188,8 @@ publish_preserved_aof() {
   [ ! -e "$still_master_file" ] || return 0 # the files are from an isolation that began during the poll
   # An outdated Sentinel still reports this node. An earlier epoch would assign the files to an earlier failover.
   [ "$reported_master" = "$ADDRESS" ] || epoch=$((epoch - 1))
-  [ "$epoch" -ge 0 ] && move_preserved_aof "$epoch" && sync_held_dir "$lost_writes_dir" || return 0
+  choose_set_prefix "$preserved_dir" "$epoch"
+  [ "$epoch" -ge 0 ] && move_preserved_aof "$set_prefix" && sync_held_dir "$lost_writes_dir" || return 0
   rmdir "$preserved_dir" 2>/dev/null || : # a new isolation may have added files during the sync
 }
 

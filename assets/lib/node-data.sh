@@ -123,15 +123,6 @@ assign_data_id() {
   fi
 }
 
-# has_earlier_set PATH_PREFIX: succeeds if a complete set has this prefix, and shares no file with the node's current AOF.
-has_earlier_set() {
-  [ -e "$1.$AOF_FILE.manifest" ] || return 1
-  for file in "$DATA_DIR/$AOF_DIR"/*; do
-    # shellcheck disable=SC3013 # dash and BusyBox support -ef
-    if [ "$file" -ef "$1.${file##*/}" ]; then return 1; fi
-  done
-}
-
 # preserve_aof: hard-links the AOF files of a former master into `held/lost-writes` before it starts as a replica. The
 # full resync replaces these files, and the new master may lack their last writes. `vedette lost-writes` reads the
 # links. Their names start with the config epoch, to separate them from the files of earlier failovers. A marker says
@@ -144,9 +135,7 @@ preserve_aof() {
   elif loads_aof && is_aof_configured && has_current_files; then # a current RDB file says nothing about the AOF
     process_end=exited
   fi
-  set_prefix=$epoch
-  # An aborted failover can make the node master again in the same epoch.
-  if has_earlier_set "$DATA_DIR/held/lost-writes/$epoch"; then set_prefix=unknown-$(date +%s); fi
+  choose_set_prefix "$DATA_DIR/$AOF_DIR" "$epoch"
   { link_aof_files "$DATA_DIR/held/lost-writes" "$set_prefix." && true >"$DATA_DIR/held/lost-writes/$set_prefix.$process_end"; } &&
     sync_held_dir "$DATA_DIR/held/lost-writes" && is_aof_preserved=yes ||
     log_message "cannot preserve the AOF files: vedette lost-writes may not find the writes that were not replicated to $reported_master"

@@ -45,7 +45,7 @@ saved_stop_file=$clean_stop_file.saved
 # --- assets/lib/common.sh ---
 # Logging, file operations, the AOF files and the restart hold.
 #
-# Reads: node_dir, NODE, DATA_DIR, AOF_DIR, HOLD_FILE, WAIT_FILE
+# Reads: node_dir, NODE, DATA_DIR, AOF_DIR, AOF_FILE, HOLD_FILE, WAIT_FILE
 # Sets:  nl (a newline), starting_file, rdb_start_file, hold_reason
 
 nl='
@@ -127,6 +127,19 @@ has_files() {
 # sync_held_dir DIR: makes the links in a directory below `held/` survive a power cut, even if the directory is new.
 # Fails if that is not certain.
 sync_held_dir() { sync "$1" "${1%/*}" "$DATA_DIR/held" "$DATA_DIR"; }
+
+# choose_set_prefix DIR EPOCH: sets `set_prefix`, the prefix in `held/lost-writes` for the AOF files in DIR. It is EPOCH,
+# unless that would overwrite a complete set that shares no file with DIR. An aborted failover or an outdated Sentinel
+# can give a node the same epoch before and after a resync.
+choose_set_prefix() {
+  set_prefix=$2
+  [ -e "$DATA_DIR/held/lost-writes/$2.$AOF_FILE.manifest" ] || return 0
+  for file in "$1"/*; do
+    # shellcheck disable=SC3013 # dash and BusyBox support -ef
+    if [ "$file" -ef "$DATA_DIR/held/lost-writes/$2.${file##*/}" ]; then return 0; fi
+  done
+  set_prefix=unknown-$(date +%s)
+}
 
 # link_aof_files DIR PREFIX: hard-links the node's AOF files into DIR, with PREFIX before each name, so that they survive
 # a full resync. Fails if any file cannot be linked. The manifest sorts after the files that it lists, so it is linked
@@ -640,15 +653,6 @@ assign_data_id() {
   fi
 }
 
-# has_earlier_set PATH_PREFIX: succeeds if a complete set has this prefix, and shares no file with the node's current AOF.
-has_earlier_set() {
-  [ -e "$1.$AOF_FILE.manifest" ] || return 1
-  for file in "$DATA_DIR/$AOF_DIR"/*; do
-    # shellcheck disable=SC3013 # dash and BusyBox support -ef
-    if [ "$file" -ef "$1.${file##*/}" ]; then return 1; fi
-  done
-}
-
 # preserve_aof: hard-links the AOF files of a former master into `held/lost-writes` before it starts as a replica. The
 # full resync replaces these files, and the new master may lack their last writes. `vedette lost-writes` reads the
 # links. Their names start with the config epoch, to separate them from the files of earlier failovers. A marker says
@@ -661,9 +665,7 @@ preserve_aof() {
   elif loads_aof && is_aof_configured && has_current_files; then # a current RDB file says nothing about the AOF
     process_end=exited
   fi
-  set_prefix=$epoch
-  # An aborted failover can make the node master again in the same epoch.
-  if has_earlier_set "$DATA_DIR/held/lost-writes/$epoch"; then set_prefix=unknown-$(date +%s); fi
+  choose_set_prefix "$DATA_DIR/$AOF_DIR" "$epoch"
   { link_aof_files "$DATA_DIR/held/lost-writes" "$set_prefix." && true >"$DATA_DIR/held/lost-writes/$set_prefix.$process_end"; } &&
     sync_held_dir "$DATA_DIR/held/lost-writes" && is_aof_preserved=yes ||
     log_message "cannot preserve the AOF files: vedette lost-writes may not find the writes that were not replicated to $reported_master"
