@@ -1,4 +1,4 @@
-import { spawn, spawnSync } from "node:child_process";
+import { execFileSync, spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import {
   linkSync,
@@ -12,6 +12,7 @@ import {
 } from "node:fs";
 import { endianness, tmpdir } from "node:os";
 import { dirname, join } from "node:path";
+import { Readable } from "node:stream";
 import { afterEach, beforeEach, describe, expect, it, onTestFinished } from "vitest";
 import { pollUntil } from "../src/base/clock.ts";
 import type { SentinelStatus } from "../src/cluster/snapshot.ts";
@@ -23,7 +24,10 @@ import { buildContainerStartEnv, isRestartHoldActive } from "../src/render/node-
 import { LocalNodeDataFileManager } from "../src/runtimes/local/local-data.ts";
 import { readPidFile } from "../src/runtimes/local/pid-files.ts";
 import { computeReachedEpoch, parseReplicaOf } from "../src/runtimes/interface/node-records.ts";
-import { PIN_AOF_FILES_SCRIPT } from "../src/runtimes/shared/node-data/shell-node-data.ts";
+import {
+  createContainerShellDataMethods,
+  type ContainerShellDataAccess,
+} from "../src/runtimes/shared/node-data/shell-node-data.ts";
 import { getBootId, getProcessIdentity, isProcessAlive } from "../src/state/process-identity.ts";
 import { getStatePaths } from "../src/state/state-paths.ts";
 import { findSafeStartConfigReverts } from "../src/supervisor/startup-repairs.ts";
@@ -212,10 +216,26 @@ describe("preserving the old master's AOF", () => {
       runShell("log_to_server() { :; }; poll_sentinels_within() { epoch=7; }; preserve_unreplicated_aof"),
     "the local runtime": () => openLocalData().pinAofFiles(ownNode.id, "lost-writes", "appendonlydir", "7."),
     "a container runtime": () => {
-      const args = [join(dir, "appendonlydir"), join(dir, "held/lost-writes"), "7."];
-      spawnSync("sh", ["-c", PIN_AOF_FILES_SCRIPT, "sh", ...args]);
+      const getShell = () => async (_: string, script: string, args: readonly string[]) => {
+        const paths = args.map((each) => each.replace(/^\/data/, dir));
+        return Readable.from([execFileSync("sh", ["-c", script, "sh", ...paths], { stdio: "pipe" })]);
+      };
+      const data = createContainerShellDataMethods({ getShell } as unknown as ContainerShellDataAccess);
+      return data.pinAofFiles(ownNode.id, "lost-writes", "appendonlydir", "7.");
     },
   };
+
+  /** Replaces the AOF with new files, as a full resync does. */
+  function replaceAof(content: string): void {
+    rmSync(join(dir, "appendonlydir"), { recursive: true, force: true });
+    for (const name of AOF_FILES) writeTestFile(`appendonlydir/${name}`, content);
+  }
+
+  /** Lists each complete set as "EPOCH CONTENT". */
+  const listManifests = () =>
+    readdirSync(join(dir, "held/lost-writes"))
+      .filter((name) => name.endsWith(".manifest"))
+      .map((name) => `${name.split(/[.-]/)[0]} ${readFileSync(join(dir, "held/lost-writes", name), "utf8")}`);
 
   it("does not mark a set as complete after a failed link", () => {
     for (const name of AOF_FILES) writeTestFile(`appendonlydir/${name}`, name);
@@ -237,7 +257,7 @@ describe("preserving the old master's AOF", () => {
     ["it is no longer fenced", "handle_probe_line second"],
     ["it is isolated again", "preserve_isolated_aof"],
   ])("of a master that was isolated, once %s", (_, lastStep) => {
-    /** Replaces the AOF after `steps`, and returns the paths in `held` that still have the old content. */
+    /** Runs `steps` after the isolation, and returns the paths in `held` that still have the old content. */
     function listOldFiles(steps: string): string[] {
       for (const name of AOF_FILES) writeTestFile(`appendonlydir/${name}`, "old");
       runShell(`
@@ -248,8 +268,8 @@ describe("preserving the old master's AOF", () => {
         now_ms=0 owns_fence='' isolated_since=''
         preserve_isolated_aof
         ${steps}
-        for file in "$DATA_DIR/$AOF_DIR"/*; do rm "$file" && echo new >"$file"; done
         own_reply=role:master && handle_probe_line 'master 0 self'
+        link_aof_files() { :; } # a new set would look like the old one
         ${lastStep}`);
       const isOld = (path: string) => statSync(path).isFile() && readFileSync(path, "utf8") === "old";
       return readdirSync(join(dir, "held"), { recursive: true, encoding: "utf8" })
@@ -257,6 +277,7 @@ describe("preserving the old master's AOF", () => {
         .map((path) => path.replace(/unknown-\d+/, "unknown-TIME"));
     }
     const demote = "handle_probe_line 'slave host 1 connected 0 self'";
+    const resync = 'echo new >"$temp_aof_file"';
 
     it("deletes the files if the node has remained master", () => {
       expect(listOldFiles("")).toEqual([]);
@@ -264,6 +285,9 @@ describe("preserving the old master's AOF", () => {
 
     it.each([
       ["a probe has seen the demotion", demote],
+      ["no check has seen the resync", resync],
+      ["it has new files and lacks a majority of replicas", `${resync}; has_replica_majority() { false; }`],
+      ["the demotion could not be recorded", `rm() { false; }; ${demote}; unset -f rm; ${resync}`],
       ["the readiness check has seen the demotion", "own_reply=role:slave; check_ready"],
       ["no Sentinel replied after the resync", "own_reply=master_link_status:up; check_ready"],
       ["it was demoted and lacks a majority of replicas", `${demote}; has_replica_majority() { false; }`],
@@ -274,6 +298,15 @@ describe("preserving the old master's AOF", () => {
     it("keeps the files of a demoted node if they cannot be moved", () => {
       expect(listOldFiles(`${demote}; mv() { false; }`)).toEqual(AOF_FILES.map((name) => `cut-off/${name}`));
     });
+  });
+
+  it.each([
+    ["role:master", true],
+    ["role:slave", false],
+    ["", false],
+  ])("releases an isolated master's files only on a confirmed master (reply: '%s')", (reply, expected) => {
+    writeTestFile("held/cut-off/appendonly.aof.manifest", "");
+    expect(isTrueInShell(`query_self() { echo ${reply}; }; should_release_preserved_aof`)).toBe(expected);
   });
 
   it("does not publish over an earlier set if the Sentinels report an outdated epoch", () => {
@@ -302,19 +335,58 @@ describe("preserving the old master's AOF", () => {
   it.each(Object.keys(implementations))(
     "keeps a set from %s after a resync in the same epoch",
     async (first) => {
-      for (const name of AOF_FILES) writeTestFile(`appendonlydir/${name}`, "earlier");
+      replaceAof("earlier");
       await implementations[first]!();
-      rmSync(join(dir, "appendonlydir"), { recursive: true });
-      for (const name of AOF_FILES) writeTestFile(`appendonlydir/${name}`, "later");
+      replaceAof("later");
       implementations["the start script"]!();
-      const manifests = readdirSync(join(dir, "held/lost-writes"))
-        .filter((name) => name.endsWith(".manifest"))
-        .map(
-          (name) => `${name.split(/[.-]/)[0]} ${readFileSync(join(dir, "held/lost-writes", name), "utf8")}`,
-        );
-      expect(manifests).toEqual(["7 earlier", "unknown later"]);
+      expect(listManifests()).toEqual(["7 earlier", "unknown later"]);
     },
   );
+
+  it.each(["the local runtime", "a container runtime"])(
+    "reports in %s that a set lacks a new incremental file",
+    async (name) => {
+      const pin = implementations[name]!;
+      replaceAof("earlier");
+      expect(await pin()).toBe(true);
+      writeTestFile("appendonlydir/appendonly.aof.2.base.rdb", "a rewrite has finished");
+      expect(await pin()).toBe(true);
+      writeTestFile("appendonlydir/temp-appendonly.aof.incr", "later");
+      expect(await pin()).toBe(false);
+      replaceAof("earlier"); // the same names and sizes
+      expect(await pin()).toBe(false);
+    },
+  );
+
+  it.each([
+    ["adds a set for a master", "role:master", ["7 earlier", "unknown later"]],
+    ["adds a set for a node that does not reply", "", ["7 earlier", "unknown later"]],
+    ["adds no set for a replica", "role:slave", ["7 earlier"]],
+  ])("%s at shutdown if other files already have the epoch", (_, reply, manifests) => {
+    for (const content of ["earlier", "later"]) {
+      replaceAof(content);
+      runShell(`log_to_server() { :; }; query_self() { echo ${reply}; }; epoch=7; preserve_unreplicated_aof`);
+    }
+    expect(listManifests()).toEqual(manifests);
+  });
+
+  it("publishes the files of two isolations as separate sets", () => {
+    for (const content of ["first", "second"]) {
+      writeTestFile("held/cut-off/appendonly.aof.manifest", content);
+      runShell("date() { echo 1; }; release_preserved_aof");
+    }
+    expect(listManifests()).toEqual(["unknown first", "unknown second"]);
+  });
+
+  it("creates one set per start, even if the start waits or the clock repeats a second", () => {
+    for (const content of ["first", "second", "third"]) {
+      replaceAof(content);
+      runShell("date() { echo 1; }; has_current_files() { true; }; epoch=7; preserve_aof; preserve_aof", {
+        CONF: writeTestFile("redis.conf", "appendonly yes\n"),
+      });
+    }
+    expect(listManifests()).toEqual(["7 first", "unknown second", "unknown third"]);
+  });
 
   it("creates a set without an epoch if no Sentinel replies at shutdown", async () => {
     for (const name of AOF_FILES) writeTestFile(`appendonlydir/${name}`, name);
@@ -352,7 +424,7 @@ describe("preserving the old master's AOF", () => {
     it("updates a complete set only if the process has ended, because a running node may have resynced", async () => {
       for (const name of AOF_FILES) writeTestFile(`appendonlydir/${name}`, "later");
       const manifest = writeTestFile("held/lost-writes/7.appendonly.aof.manifest", "earlier");
-      linkSync(join(dir, `appendonlydir/${AOF_FILES[0]}`), join(dir, `held/lost-writes/7.${AOF_FILES[0]}`));
+      linkSync(join(dir, `appendonlydir/${AOF_FILES[1]}`), join(dir, `held/lost-writes/7.${AOF_FILES[1]}`));
       await preserve();
       expect(readFileSync(manifest, "utf8")).toBe(
         implementation === "the start script" ? "later" : "earlier",

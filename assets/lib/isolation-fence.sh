@@ -131,7 +131,7 @@ start_confirmation() {
 preserve_isolated_aof() {
   [ -d "$DATA_DIR/$AOF_DIR" ] || return 0
   release_preserved_aof && {
-    # The marker comes first, so that an interruption is not reported as a possible loss. The links do not depend on it.
+    # The marker comes first, because it stops publish_preserved_aof. The links do not depend on it.
     (umask 077 && mkdir -p "$preserved_dir" && true >"$still_master_file")
     link_aof_files "$preserved_dir" ''
   } || log_to_server 'cannot preserve the AOF files: if another node is promoted, the unreplicated writes of this node will be lost'
@@ -150,23 +150,29 @@ record_demotion() {
   (sync "$preserved_dir" 2>/dev/null &) # fails if the files have been published in the meantime
 }
 
+# is_preserved_aof_current: succeeds if the node has remained master, and still appends to the preserved files. The marker
+# alone does not prove that: a demotion can go unseen, and record_demotion can fail.
+is_preserved_aof_current() { [ -e "$still_master_file" ] && has_every_increment "$preserved_dir/" "$DATA_DIR/$AOF_DIR"; }
+
 # should_release_preserved_aof: succeeds if this node is a master with preserved files that belong to no coming failover:
-# either its replicas receive all its writes again, or the files are from before a demotion.
+# either its replicas receive all its writes again, or the files are from before a demotion or a rewrite.
 should_release_preserved_aof() {
   [ -d "$preserved_dir" ] || return 1
   own_info=$(query_self INFO replication)
   case $own_info in *role:master*) ;; *) return 1 ;; esac
-  [ ! -e "$still_master_file" ] || has_replica_majority "$own_info" 1
+  ! is_preserved_aof_current || has_replica_majority "$own_info" 1
 }
 
-# release_preserved_aof: removes `preserved_dir` from a master. Deletes its files only if the node has remained master.
-# Otherwise it was promoted again before it could publish them, and their epoch is unknown. Fails if files remain.
+# release_preserved_aof: removes `preserved_dir` from a master. Deletes its files only if they are current.
+# Otherwise they may be from before a resync, and their epoch is unknown. Fails if files remain.
 release_preserved_aof() {
   [ -d "$preserved_dir" ] || return 0
-  if [ -e "$still_master_file" ]; then
-    rm -f "$preserved_dir"/* && rm -rf "$preserved_dir" # the marker last, in case this process is killed
+  if is_preserved_aof_current; then
+    rm -rf "$preserved_dir"
   else
-    move_preserved_aof "unknown-$(date +%s)" && sync_in_background "$lost_writes_dir" && rmdir "$preserved_dir"
+    choose_unknown_prefix
+    move_preserved_aof "$set_prefix" && sync_in_background "$lost_writes_dir" && rm -f "$still_master_file" &&
+      rmdir "$preserved_dir"
   fi
 }
 

@@ -135,7 +135,9 @@ preserve_aof() {
   elif loads_aof && is_aof_configured && has_current_files; then # a current RDB file says nothing about the AOF
     process_end=exited
   fi
-  choose_set_prefix "$DATA_DIR/$AOF_DIR" "$epoch"
+  # A start that must wait repeats this call, and would otherwise add a set each time.
+  [ "${set_epoch:-}" = "$epoch" ] || choose_set_prefix "$DATA_DIR/$AOF_DIR" "$epoch"
+  set_epoch=$epoch
   { link_aof_files "$DATA_DIR/held/lost-writes" "$set_prefix." && true >"$DATA_DIR/held/lost-writes/$set_prefix.$process_end"; } &&
     sync_held_dir "$DATA_DIR/held/lost-writes" && is_aof_preserved=yes ||
     log_message "cannot preserve the AOF files: vedette lost-writes may not find the writes that were not replicated to $reported_master"

@@ -245,10 +245,10 @@ await_announcement() {
 preserve_unreplicated_aof() {
   has_files "$DATA_DIR/$AOF_DIR" || return 0
   held_epoch=${epoch:-$(poll_sentinels_within 1 >/dev/null; echo "$epoch")}
-  # With a guessed epoch, the files could be taken for those of an earlier failover, and deleted.
-  [ "$held_epoch" -ge 0 ] || held_epoch=unknown-$(date +%s)
-  set -- "$DATA_DIR/held/lost-writes/$held_epoch".*.manifest
-  [ -e "$1" ] || link_aof_files "$DATA_DIR/held/lost-writes" "$held_epoch." ||
+  choose_set_prefix "$DATA_DIR/$AOF_DIR" "$held_epoch"
+  # If the supervisor has preserved the files and demoted this node, any newer files come from the resync.
+  has_complete_set "$set_prefix" || { has_complete_set "$held_epoch" && query_self INFO replication | grep -q role:slave; } ||
+    link_aof_files "$DATA_DIR/held/lost-writes" "$set_prefix." ||
     log_to_server 'cannot preserve the AOF files: the writes that the new master lacks will be lost'
   # A stalled disk must not outlast the write pause. It makes `sync` unkillable, so only the wait has a timeout.
   (exec 2>/dev/null 4>&- && { sync_held_dir "$DATA_DIR/held/lost-writes" && echo synced; } &) |

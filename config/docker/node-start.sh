@@ -128,17 +128,33 @@ has_files() {
 # Fails if that is not certain.
 sync_held_dir() { sync "$1" "${1%/*}" "$DATA_DIR/held" "$DATA_DIR"; }
 
+# has_every_increment SET DIR: succeeds if DIR has incremental AOF files, and each is hard-linked to a path that starts with
+# SET. Every rewrite and full resync opens a new incremental file (openNewIncrAofForAppend in the Redis source).
+has_every_increment() {
+  for increment in "$2"/*.incr*; do
+    # shellcheck disable=SC3013 # dash and BusyBox support -ef
+    for set_file in "$1"*; do if [ "$increment" -ef "$set_file" ]; then continue 2; fi; done
+    return 1
+  done
+}
+
+# has_complete_set PREFIX: succeeds if `held/lost-writes` has a manifest with that prefix.
+has_complete_set() { [ -e "$DATA_DIR/held/lost-writes/$1.$AOF_FILE.manifest" ]; }
+
+# choose_unknown_prefix: sets `set_prefix` to `unknown-TIME`, which no file in `held/lost-writes` has yet.
+choose_unknown_prefix() {
+  set_time=$(date +%s)
+  while set -- "$DATA_DIR/held/lost-writes/unknown-$set_time".* && [ -e "$1" ]; do set_time=$((set_time + 1)); done
+  set_prefix=unknown-$set_time
+}
+
 # choose_set_prefix DIR EPOCH: sets `set_prefix`, the prefix in `held/lost-writes` for the AOF files in DIR. It is EPOCH,
-# unless that would overwrite a complete set that shares no file with DIR. An aborted failover or an outdated Sentinel
-# can give a node the same epoch before and after a resync.
+# unless that is -1 (unknown) or names a complete set with other incremental files. An aborted failover or an outdated
+# Sentinel can give a node the same epoch before and after a resync.
 choose_set_prefix() {
   set_prefix=$2
-  [ -e "$DATA_DIR/held/lost-writes/$2.$AOF_FILE.manifest" ] || return 0
-  for file in "$1"/*; do
-    # shellcheck disable=SC3013 # dash and BusyBox support -ef
-    if [ "$file" -ef "$DATA_DIR/held/lost-writes/$2.${file##*/}" ]; then return 0; fi
-  done
-  set_prefix=unknown-$(date +%s)
+  [ "$2" -ge 0 ] && { ! has_complete_set "$2" || has_every_increment "$DATA_DIR/held/lost-writes/$2." "$1"; } ||
+    choose_unknown_prefix
 }
 
 # link_aof_files DIR PREFIX: hard-links the node's AOF files into DIR, with PREFIX before each name, so that they survive
@@ -665,7 +681,9 @@ preserve_aof() {
   elif loads_aof && is_aof_configured && has_current_files; then # a current RDB file says nothing about the AOF
     process_end=exited
   fi
-  choose_set_prefix "$DATA_DIR/$AOF_DIR" "$epoch"
+  # A start that must wait repeats this call, and would otherwise add a set each time.
+  [ "${set_epoch:-}" = "$epoch" ] || choose_set_prefix "$DATA_DIR/$AOF_DIR" "$epoch"
+  set_epoch=$epoch
   { link_aof_files "$DATA_DIR/held/lost-writes" "$set_prefix." && true >"$DATA_DIR/held/lost-writes/$set_prefix.$process_end"; } &&
     sync_held_dir "$DATA_DIR/held/lost-writes" && is_aof_preserved=yes ||
     log_message "cannot preserve the AOF files: vedette lost-writes may not find the writes that were not replicated to $reported_master"

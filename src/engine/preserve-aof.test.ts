@@ -1,12 +1,14 @@
-import { expect, it, vi } from "vitest";
+import { expect, it, onTestFinished, vi } from "vitest";
 import { buildDefaultCluster } from "../../test/support/cluster-builder.ts";
+import { FakeRedis } from "../../test/support/fake-redis.ts";
 import { systemClock } from "../base/clock.ts";
+import { NO_CREDENTIALS } from "../redis/access.ts";
 import type { ObservingContext } from "./context.ts";
-import { tryPreserveAof } from "./preserve-aof.ts";
+import { preserveAof, tryPreserveAof } from "./preserve-aof.ts";
 
 function createFixture() {
   const { topology, snapshot } = buildDefaultCluster();
-  const pinAofFiles = vi.fn<(...args: string[]) => Promise<unknown>>();
+  const pinAofFiles = vi.fn<(...args: string[]) => Promise<unknown>>().mockResolvedValue(true);
   const report = vi.fn<(line: string) => void>();
   const clock = { sleep: () => systemClock.sleep(0), now: () => 5_000 };
   const ctx = { topology: structuredClone(topology), runtime: { data: { pinAofFiles } }, clock, report };
@@ -28,7 +30,7 @@ it.each([
 it("does not guess an unknown epoch", async () => {
   const { ctx, snapshot, pinAofFiles } = createFixture();
   await tryPreserveAof(ctx, "redis-master", { ...snapshot, epoch: null });
-  expect(pinAofFiles).toHaveBeenCalledWith("redis-master", "lost-writes", "appendonlydir", "unknown-5.");
+  expect(pinAofFiles).toHaveBeenCalledWith("redis-master", "lost-writes", "appendonlydir", "unknown-5000.");
 });
 
 it("preserves an AOF that is enabled only in the running server", async () => {
@@ -36,4 +38,22 @@ it("preserves an AOF that is enabled only in the running server", async () => {
   ctx.topology.redis.nodes[0].appendOnly = false;
   await tryPreserveAof(ctx, "redis-master", snapshot);
   expect(pinAofFiles).toHaveBeenCalledOnce();
+});
+
+it.each([
+  ["adds a set for a master", ["master"], ["7.", "unknown-5000."]],
+  [
+    "adds a set for a node whose role is unknown",
+    new Error("BUSY running a script"),
+    ["7.", "unknown-5000."],
+  ],
+  ["adds no set for a replica", ["slave"], ["7."]],
+])("%s if other files already have the epoch", async (_, role, prefixes) => {
+  const { ctx, pinAofFiles } = createFixture();
+  const server = await FakeRedis.start((name) => (name === "ROLE" ? role : "OK"));
+  onTestFinished(() => server.stop());
+  pinAofFiles.mockResolvedValueOnce(false);
+  const node = { ...ctx.topology.redis.nodes[0], connectAddress: server.address };
+  await preserveAof({ ...ctx, access: NO_CREDENTIALS }, node, 7);
+  expect(pinAofFiles.mock.calls.map((args) => args[3])).toEqual(prefixes);
 });

@@ -1,7 +1,7 @@
 import { describeError } from "../base/errors.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
 import { getDirectiveValue, type RedisNode } from "../config/topology.ts";
-import type { ObservingContext } from "./context.ts";
+import { queryNode, type ObservingContext } from "./context.ts";
 
 /** Sentinel demotes a replaced master after 8 s by default, and could then promote it before the caller's demotion arrives. */
 const TIMEOUT_MS = 4_000;
@@ -10,17 +10,31 @@ const TIMEOUT_MS = 4_000;
  * Hard-links the AOF of a replaced master for `vedette lost-writes`. Call it before any demotion that may lose writes,
  * because the resync deletes these files. Does nothing in a process that cannot reach them.
  *
- * @param epoch the config epoch in which the node was replaced. If it is null, the files get an entry of their own. With
- *   a guessed epoch, they could be taken for those of an earlier failover, and deleted.
+ * @param epoch the config epoch in which the node was replaced. If it is null, or other files already have it, the files get
+ *   an entry of their own. With a guessed epoch, they could be taken for those of an earlier failover, and deleted.
  */
 export async function preserveAof(
-  { runtime, clock }: ObservingContext,
+  ctx: ObservingContext,
   node: RedisNode,
   epoch: number | null,
 ): Promise<void> {
+  const { data } = ctx.runtime;
+  if (data === null) return;
   const dir = getDirectiveValue(node, "appenddirname") ?? "appendonlydir";
-  const prefix = epoch === null ? `unknown-${Math.floor(clock.now() / 1000)}.` : `${epoch}.`;
-  await runtime.data?.pinAofFiles(node.id, "lost-writes", dir, prefix);
+  const pin = (prefix: string) => data.pinAofFiles(node.id, "lost-writes", dir, prefix);
+  // If another process has preserved the files and demoted the node, any newer files come from the resync.
+  if (epoch !== null && ((await pin(`${epoch}.`)) || (await isConfirmedReplica(ctx, node)))) return;
+  // The node's scripts use seconds, so milliseconds cannot collide with their sets.
+  await pin(`unknown-${Math.floor(ctx.clock.now())}.`);
+}
+
+async function isConfirmedReplica(ctx: ObservingContext, node: RedisNode): Promise<boolean> {
+  const queryRole = () => queryNode(ctx, node, "ROLE");
+  // Query twice, because a demotion closes the connection.
+  const reply = await queryRole()
+    .catch(queryRole)
+    .catch(() => null);
+  return Array.isArray(reply) && reply[0] === "slave";
 }
 
 /**

@@ -1,8 +1,11 @@
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
 import { describe, expect, onTestFinished } from "vitest";
 import type { Context } from "../../src/engine/context.ts";
 import { demoteIfReplaced } from "../../src/features/drills/revert-fault.ts";
 import { concludeSwitchover } from "../../src/features/failover/switchover/conclude-switchover.ts";
 import { SWITCHOVER_RECORD } from "../../src/features/failover/switchover/switchover-record.ts";
+import { runVedetteInProcess } from "../support/cli.ts";
 import { itExtended } from "../support/extended-tests.ts";
 import { overrideRuntimePart } from "../support/fake-runtime.ts";
 import { LiveCluster, ONE_SENTINEL_YAML } from "../support/live-cluster.ts";
@@ -48,10 +51,33 @@ describe.each(Object.entries(commands))("%s without a supervisor", (_, run) => {
     const cluster = await startWithStaleMaster();
     const roles: string[] = [];
     const runtime = overrideRuntimePart(cluster.runtime, "data", {
-      pinAofFiles: async () => void roles.push(await queryRole(cluster)),
+      async pinAofFiles() {
+        roles.push(await queryRole(cluster));
+        return true;
+      },
     });
     await run({ ...cluster.ctx, runtime });
     expect([...roles, await queryRole(cluster)]).toEqual(["master", "slave"]);
+  });
+
+  itExtended("preserves the last writes even if older files have the same epoch", async () => {
+    const cluster = await startWithStaleMaster();
+    await cluster.runtime.data.pinAofFiles(OLD_MASTER, "lost-writes", "appendonlydir", "1.");
+    await cluster.call(OLD_MASTER, "BGREWRITEAOF");
+    await expect
+      .poll(() => cluster.call(OLD_MASTER, "INFO", "persistence"), { timeout: 30_000 })
+      .toContain("aof_rewrite_scheduled:0");
+    await cluster.call(OLD_MASTER, "SET", "last-write", "1");
+    await run(cluster.ctx);
+    await cluster.waitForConvergence();
+    expect(await cluster.call(OLD_MASTER, "EXISTS", "last-write")).toBe(0);
+    const { out } = await runVedetteInProcess(cluster.dir, "lost-writes");
+    const file = join(cluster.dir, "last.resp");
+    const id = /\S+-incident-\d+/.exec(out)?.[0] ?? "";
+    expect(await runVedetteInProcess(cluster.dir, "lost-writes", id, "--export", file)).toMatchObject({
+      code: 0,
+    });
+    expect(readFileSync(file, "latin1")).toContain("last-write");
   });
 
   itExtended("does not demote a node that has become the master again in the meantime", async () => {
@@ -64,6 +90,7 @@ describe.each(Object.entries(commands))("%s without a supervisor", (_, run) => {
         const hello = `${host},1,${"a".repeat(40)},2,${name},${host},${port},2`;
         await cluster.call("redis-sentinel-1", "PUBLISH", "__sentinel__:hello", hello);
         await cluster.call(successor, "REPLICAOF", host, String(port));
+        return true;
       },
     });
     await run({ ...cluster.ctx, runtime });

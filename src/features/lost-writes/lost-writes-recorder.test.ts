@@ -31,7 +31,8 @@ it("a change of master without a switchover record may have lost writes", () => 
 it("preserves the AOF during the write pause if the old master's container was paused during the failover", async () => {
   const node = "redis-master";
   const pinAofFiles = vi
-    .fn<() => Promise<void>>()
+    .fn<() => Promise<boolean>>()
+    .mockResolvedValue(true)
     .mockRejectedValueOnce(new Error("the container is paused"));
   const nodes = { inspect: async () => [{ node, state: "running", pid: 7 }] };
   const runtime = { nodes, data: { pinAofFiles } } as unknown as Runtime;
@@ -53,7 +54,7 @@ it("preserves the AOF during the write pause if the old master's container was p
 it("holds back the demotion until the AOF is preserved", async () => {
   const node = "redis-master";
   let isPinned = false;
-  const pinAofFiles = async () => void (isPinned = await setImmediate(true));
+  const pinAofFiles = async () => (isPinned = await setImmediate(true));
   const nodes = { inspect: async () => [{ node, state: "running", pid: 7 }] };
   const runtime = { nodes, data: { pinAofFiles } } as unknown as Runtime;
   const ctx = createContext(buildDefaultCluster().topology, runtime, NO_SECRETS);

@@ -119,7 +119,7 @@ const REPLIES: ReplySchemas = {
       .transform((files) => files.filter(({ name }) => isPlainFileName(name))),
     read: STREAM,
     pinFile: NOTHING,
-    pinAofFiles: NOTHING,
+    pinAofFiles: FLAG,
     unpinFiles: NOTHING,
     readConfig: TEXT.nullable(),
     install: NOTHING,

@@ -74,8 +74,10 @@ export interface NodeDataFileManager {
    * Hard-links the manifest of an AOF directory, and all files that it lists, into the node's `held/WORK`
    * directory. Adds `prefix` to their names. Keeps a complete earlier set with that prefix, because a late caller
    * would replace it with the files of a full resync.
+   *
+   * @returns false if it kept an earlier set that lacks one of the current incremental files
    */
-  pinAofFiles(node: NodeId, task: HardLinkOwnerTask, dir: string, prefix: string): Promise<void>;
+  pinAofFiles(node: NodeId, task: HardLinkOwnerTask, dir: string, prefix: string): Promise<boolean>;
   /** Removes the given hard links or subdirectories of a task, or all of them if `names` is null. */
   unpinFiles(node: NodeId, task: HardLinkOwnerTask, names: readonly string[] | null): Promise<void>;
   /**

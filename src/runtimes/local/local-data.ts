@@ -159,7 +159,7 @@ export class LocalNodeDataFileManager implements NodeDataFileManager {
     );
   }
 
-  async pinAofFiles(id: NodeId, task: HardLinkOwnerTask, from: string, prefix: string): Promise<void> {
+  async pinAofFiles(id: NodeId, task: HardLinkOwnerTask, from: string, prefix: string): Promise<boolean> {
     const { dataDir } = this.requireRedisNode(id);
     const dir = join(dataDir, getTaskHardLinkDir(task));
     const isManifest = (name: string) => name.endsWith(".manifest");
@@ -167,7 +167,11 @@ export class LocalNodeDataFileManager implements NodeDataFileManager {
     const readTextOrNull = (path: string) =>
       readFile(path, "utf8").catch(fallbackOnErrorCode("ENOENT", null));
     const linkFile = async (name: string) => {
-      await rm(join(dir, prefix + name), { force: true });
+      // Replacing a correct link would hide it from other callers for a moment.
+      const linked = await readInode(join(dir, prefix + name));
+      const source = await readInode(join(dataDir, from, name));
+      if (source === null || source === linked) return;
+      if (linked !== null) await rm(join(dir, prefix + name), { force: true });
       await link(join(dataDir, from, name), join(dir, prefix + name))
         .catch(fallbackOnErrorCode("ENOENT", undefined)) // deleted concurrently
         .catch(fallbackOnErrorCode("EEXIST", undefined)); // the start script has just created the same link
@@ -187,6 +191,9 @@ export class LocalNodeDataFileManager implements NodeDataFileManager {
     }
     // After a resync, these links are the only copy.
     for (const each of [dir, dirname(dir), dataDir]) await syncToDisk(each);
+    if (!isPinned) return true;
+    const linked = await listIncrementInodes(dir, prefix);
+    return (await listIncrementInodes(join(dataDir, from), "")).every((inode) => linked.includes(inode));
   }
 
   async unpinFiles(id: NodeId, task: HardLinkOwnerTask, names: readonly string[] | null): Promise<void> {
@@ -349,4 +356,17 @@ export function listOwnedDirs(topology: Topology, paths: StatePaths): string[] {
     (dir) =>
       existsSync(dir) && !isInsideDir(dir, paths.root) && describeForeignDataDirOwner(dir, paths) === null,
   );
+}
+
+/** Lists the inodes of the incremental AOF files in `dir` whose names start with `prefix`. */
+async function listIncrementInodes(dir: string, prefix: string): Promise<bigint[]> {
+  const names = await readdir(dir).catch(fallbackOnErrorCode<string[]>("ENOENT", []));
+  const increments = names.filter((name) => name.startsWith(prefix) && name.includes(".incr"));
+  const inodes = await Promise.all(increments.map((name) => readInode(join(dir, name))));
+  return inodes.filter((inode) => inode !== null);
+}
+
+/** Returns the inode of a file, or null if it does not exist. */
+function readInode(path: string): Promise<bigint | null> {
+  return stat(path, { bigint: true }).then(({ ino }) => ino, fallbackOnErrorCode("ENOENT", null));
 }

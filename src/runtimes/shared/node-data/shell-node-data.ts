@@ -128,13 +128,18 @@ export function createContainerShellDataMethods(
       await text(await access.getShell(id)(`hard-linking ${path}`, script, paths));
     },
 
-    async pinAofFiles(id: NodeId, task: HardLinkOwnerTask, from: string, prefix: string): Promise<void> {
+    async pinAofFiles(id: NodeId, task: HardLinkOwnerTask, from: string, prefix: string): Promise<boolean> {
       const paths = [
         `${CONTAINER_DATA_DIR}/${from}`,
         `${CONTAINER_DATA_DIR}/${getTaskHardLinkDir(task)}`,
         prefix,
       ];
-      await text(await access.getShell(id)(`hard-linking the files in ${from}`, PIN_AOF_FILES_SCRIPT, paths));
+      const output = await access.getShell(id)(
+        `hard-linking the files in ${from}`,
+        PIN_AOF_FILES_SCRIPT,
+        paths,
+      );
+      return (await text(output)) === "";
     },
 
     async unpinFiles(id: NodeId, task: HardLinkOwnerTask, names: readonly string[] | null): Promise<void> {
@@ -241,9 +246,9 @@ const LIST_DATA_SCRIPT = buildDataLoop('echo "$file"');
 /**
  * Hard-links the files of an AOF directory. The manifest is linked last, because readers take it as a sign
  * that the other files are complete. If the manifest changed meanwhile, it lists files that were not linked,
- * so the script tries again.
+ * so the script tries again. If it keeps an earlier set, it prints the incremental files that the set lacks.
  */
-export const PIN_AOF_FILES_SCRIPT = `
+const PIN_AOF_FILES_SCRIPT = `
 mkdir -p -m 700 "$2"
 tries='1 2 3 4 5'
 for f in "$2/$3"*.manifest; do [ ! -e "$f" ] || tries=; done
@@ -253,5 +258,9 @@ for try in $tries; do
   for f in "$1"/*; do case $f in *.manifest) ;; *) second "$f" "$2" "$3" || exit 1 ;; esac; done
   for f in "$1"/*.manifest; do [ ! -e "$f" ] || second "$f" "$2" "$3" || exit 1; done
   [ "$was" != "$(cat "$2/$3"*.manifest 2>/dev/null)" ] || break
+done
+[ -n "$tries" ] || for f in "$1"/*.incr*; do
+  for link in "$2/$3"*; do if [ "$f" -ef "$link" ]; then continue 2; fi; done
+  [ ! -e "$f" ] || echo "$f"
 done
 sync "$2" "$2/.." "$2/../.."`;
