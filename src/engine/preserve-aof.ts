@@ -28,7 +28,8 @@ export async function preserveAof(
   await pin(`unknown-${Math.floor(ctx.clock.now())}.`);
 }
 
-async function isConfirmedReplica(ctx: ObservingContext, node: RedisNode): Promise<boolean> {
+/** Returns true only if the node replies that it is a replica. Never throws. */
+export async function isConfirmedReplica(ctx: ObservingContext, node: RedisNode): Promise<boolean> {
   const queryRole = () => queryNode(ctx, node, "ROLE");
   // Query twice, because a demotion closes the connection.
   const reply = await queryRole()

@@ -31,12 +31,14 @@ const DIVERGENCE: Divergence = {
   aof: AOF,
   didFullResync: false,
 };
-const MANIFEST = "file base seq 1 type b\nfile incr seq 1 type i\n";
+const MANIFEST = "file base seq 1 type b\nfile 1.incr.aof seq 1 type i\n";
 
 interface Scenario {
   /** The old master's unreplicated commands, and the other files in `held/lost-writes` without their prefix. */
   tail?: string;
   files?: string[];
+  /** Files of other sets, with their modification times relative to this set. */
+  others?: Record<string, number>;
   shutdownMarker?: string;
   divergence?: Partial<Divergence>;
   later?: FailoverEntry;
@@ -61,15 +63,22 @@ async function check(scenario: Scenario, store = createMemoryStore()): Promise<s
   const { topology, snapshot } = buildDefaultCluster();
   const contents = new Map([
     ["base", ""],
-    ["incr", tail],
+    ["1.incr.aof", tail],
     ["a.manifest", MANIFEST],
     ...files.map((name) => [name, ""] as const),
   ]);
+  const others = Object.entries(scenario.others ?? {}).map(([name, modifiedAtMs]) => ({
+    name,
+    bytes: 1,
+    modifiedAtMs,
+  }));
   const data = {
     list: async (_: string, dir: string) =>
       dir === "held/switchover"
         ? [{ name: shutdownMarker }]
-        : [...contents].map(([name, text]) => ({ name: `1.${name}`, bytes: text.length, modifiedAtMs: 0 })),
+        : [...contents]
+            .map(([name, text]) => ({ name: `1.${name}`, bytes: text.length, modifiedAtMs: 0 }))
+            .concat(others),
     read: async (_: string, path: string) =>
       Readable.from([Buffer.from(contents.get(path.split("/1.")[1] ?? "") ?? "")]),
   };
@@ -94,12 +103,13 @@ async function check(scenario: Scenario, store = createMemoryStore()): Promise<s
     snapshot,
     log,
     entry,
-    await listPreservedSets(ctx, OLD_MASTER),
+    (await listPreservedSets(ctx, OLD_MASTER)).filter(({ epoch }) => epoch === 1),
   );
   return [answer, state, ...(await readLostWrites(store)).map(({ commands }) => commands)].join(" ");
 }
 
 const UNOBSERVED = createFailoverEntry("epoch-2", 0, { epoch: 2 });
+const RESYNCED: Scenario = { tail: "", files: [], divergence: { didFullResync: true } };
 
 it.each<[string, string, Scenario]>([
   ["lost closed 1", "an exited master has a write after the divergence point", {}],
@@ -125,6 +135,18 @@ it.each<[string, string, Scenario]>([
     "the AOF was outdated after a full resync",
     { tail: "", files: ["exited", "temp-a.incr"] },
   ],
+  [
+    "unknown open",
+    "the AOF continues in another set",
+    { ...RESYNCED, others: { "unknown-1.2.incr.aof": 0 } },
+  ],
+  [
+    "unknown open",
+    "only another set shows the master's exit",
+    { tail: "", files: [], others: { "unknown-1.exited": 1 } },
+  ],
+  ["none closed", "another set has older files", { ...RESYNCED, others: { "unknown-1.0.incr.aof": -1 } }],
+  ["none closed", "another set has the same file", { ...RESYNCED, others: { "unknown-1.1.incr.aof": 0 } }],
   ["unknown open", "a later master may have the write", { later: UNOBSERVED }],
 ])("answers %s if %s", async (expected, _, scenario) => {
   expect(await check(scenario)).toBe(expected);

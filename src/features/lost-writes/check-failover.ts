@@ -5,7 +5,13 @@ import { ignoreUnreachableBlob, type StoredBlob } from "../../state/cluster-stor
 import { getSavedReplicationStreamBlob } from "../../state/failover-log.ts";
 import { AofScanner } from "../../redis/aof-format.ts";
 import { locateDivergenceInAof, type AofLayout, type AofPosition } from "./locate-divergence.ts";
-import { findProcessEnd, readAofLayout, type PreservedSet } from "./preserved-files.ts";
+import {
+  findProcessEnd,
+  listPreservedSets,
+  mayContinueIn,
+  readAofLayout,
+  type PreservedSet,
+} from "./preserved-files.ts";
 import {
   END_OF_WRITES,
   OUTDATED_AOF_REASON,
@@ -77,9 +83,12 @@ export async function checkFailover(
     return explainUnknown(
       "the position of the last replicated write in the old master's AOF was not recorded",
     );
+  const unnumbered = (await listPreservedSets(ctx, from)).filter((set) => set.epoch === null);
   for (const set of ownSets) {
     // After a partial resync, a running node appends the new master's writes to the same files.
-    if (!divergence.didFullResync && findProcessEnd([set]) === undefined) continue;
+    // If it began a rewrite before its write pause, its last writes are in a set without an epoch.
+    const isFinal = divergence.didFullResync && !unnumbered.some((other) => mayContinueIn(set, other));
+    if (!isFinal && findProcessEnd([set]) === undefined) continue;
     const layout = await readAofLayout(ctx, set);
     const position = layout && (await locateDivergenceInAof(divergence.aof, layout));
     if (layout && position)

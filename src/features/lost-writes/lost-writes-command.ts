@@ -31,7 +31,7 @@ import { runOperationInCli } from "../../terminal/run-operation.ts";
 import { renderTable } from "../../terminal/table.ts";
 import { collectLostWrites, listSetsOfEntry } from "./collect-lost-writes.ts";
 import { parseKeyId } from "./key-states.ts";
-import { PRESERVED_DIR, readPreservedFile } from "./preserved-files.ts";
+import { PRESERVED_DIR, listIncrements, readPreservedFile } from "./preserved-files.ts";
 import {
   countReplayedWrites,
   deleteLostWritesOperation,
@@ -266,8 +266,7 @@ async function openPreservedFiles(
     if (damagedAt !== null) io.log(`${name} is damaged after byte ${damagedAt}; omitted the rest of it`);
   }
   const files = (await listSetsOfEntry(ctx, entry)).flatMap((set) =>
-    set.files
-      .filter(({ name }) => /\.incr(\.aof)?$/.test(name))
+    listIncrements(set)
       .toSorted((a, b) => a.name.localeCompare(b.name, "en", { numeric: true }))
       .map(({ name }) => [`${name} of ${set.node}`, () => readPreservedFile(ctx, set, name)] as const),
   );

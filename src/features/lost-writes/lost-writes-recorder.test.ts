@@ -1,6 +1,7 @@
 import { setImmediate } from "node:timers/promises";
-import { expect, it, vi } from "vitest";
+import { expect, it, onTestFinished, vi } from "vitest";
 import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
+import { FakeRedis } from "../../../test/support/fake-redis.ts";
 import { createContext } from "../../engine/context.ts";
 import { NO_SECRETS } from "../../runtimes/interface/credentials.ts";
 import type { Runtime } from "../../runtimes/runtime.ts";
@@ -28,37 +29,46 @@ it("a change of master without a switchover record may have lost writes", () => 
   expect(classifyMasterChangeWriteLoss(null, MOVE, 0)).toBe("may-have-lost");
 });
 
+const NODE = "redis-master";
+
+/** Reports to a new recorder that a running node with this role was replaced, and returns its `PreserveWrites`. */
+async function replaceMaster(pinAofFiles: () => Promise<boolean>, role = "master") {
+  const server = await FakeRedis.start((name) => (name === "ROLE" ? [role] : "OK"));
+  onTestFinished(() => server.stop());
+  const topology = structuredClone(buildDefaultCluster().topology);
+  topology.redis.nodes[0].connectAddress = server.address;
+  const nodes = { inspect: async () => [{ node: NODE, state: "running", pid: 7 }] };
+  const runtime = { nodes, data: { pinAofFiles } } as unknown as Runtime;
+  return new LostWritesRecorder(createContext(topology, runtime, NO_SECRETS), null).onMasterReplaced(
+    NODE,
+    2,
+  )!;
+}
+
 it("preserves the AOF during the write pause if the old master's container was paused during the failover", async () => {
-  const node = "redis-master";
   const pinAofFiles = vi
     .fn<() => Promise<boolean>>()
     .mockResolvedValue(true)
     .mockRejectedValueOnce(new Error("the container is paused"));
-  const nodes = { inspect: async () => [{ node, state: "running", pid: 7 }] };
-  const runtime = { nodes, data: { pinAofFiles } } as unknown as Runtime;
-  const recorder = new LostWritesRecorder(
-    createContext(buildDefaultCluster().topology, runtime, NO_SECRETS),
-    null,
-  );
+  const preserveWrites = await replaceMaster(pinAofFiles);
 
   let applyPause = () => {};
-  const preserved = recorder.onMasterReplaced(node, 2)?.(new Promise((resolve) => (applyPause = resolve)));
+  const preserved = preserveWrites(new Promise((resolve) => (applyPause = resolve)));
   await setImmediate();
   expect(pinAofFiles).toHaveBeenCalledTimes(1);
 
   applyPause();
   await preserved;
-  expect(pinAofFiles).toHaveBeenNthCalledWith(2, node, "lost-writes", expect.any(String), "2.");
+  expect(pinAofFiles).toHaveBeenNthCalledWith(2, NODE, "lost-writes", expect.any(String), "2.");
 });
 
-it("holds back the demotion until the AOF is preserved", async () => {
-  const node = "redis-master";
-  let isPinned = false;
-  const pinAofFiles = async () => (isPinned = await setImmediate(true));
-  const nodes = { inspect: async () => [{ node, state: "running", pid: 7 }] };
-  const runtime = { nodes, data: { pinAofFiles } } as unknown as Runtime;
-  const ctx = createContext(buildDefaultCluster().topology, runtime, NO_SECRETS);
-
-  await new LostWritesRecorder(ctx, null).onMasterReplaced(node, 2)?.(Promise.resolve());
-  expect(isPinned).toBe(true);
+it.each([
+  ["again once a running master is paused", "master", Promise.resolve(), 2],
+  ["of a frozen master without waiting for it to resume", "master", new Promise<void>(() => {}), 1],
+  ["only once if the node has become a replica", "slave", Promise.resolve(), 1],
+])("holds back the demotion, and preserves the AOF %s", async (_, role, paused, count) => {
+  let finished = 0;
+  const preserveWrites = await replaceMaster(() => setImmediate(true).finally(() => (finished += 1)), role);
+  await preserveWrites(paused);
+  expect(finished).toBe(count);
 });

@@ -2,8 +2,8 @@ import { pollUntil } from "../../base/clock.ts";
 import { describeError, VedetteError } from "../../base/errors.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import { findNode, isOnLocalHost, type NodeId, type RedisNode } from "../../config/topology.ts";
-import type { ObservingContext } from "../../engine/context.ts";
-import { preserveAof } from "../../engine/preserve-aof.ts";
+import { QUERY_TIMEOUT_MS, type ObservingContext } from "../../engine/context.ts";
+import { isConfirmedReplica, preserveAof } from "../../engine/preserve-aof.ts";
 import { ErrorDeduplicator, type SupervisorTask } from "../../engine/supervisor-task.ts";
 import { getReplicationInfo } from "../../redis/info.ts";
 import { encodeRespCommand, type ReplicationRange } from "../../redis/replication-stream.ts";
@@ -176,9 +176,23 @@ export class LostWritesRecorder {
       () => false,
     );
     return async (paused) => {
-      // The files of a paused container or an unreachable host are accessible only once the node responds.
-      if (!(await firstAttempt)) await paused.then(() => preserve().catch(reportError));
+      if (await firstAttempt) {
+        // A frozen node accepts no writes, so its demotion can be queued now.
+        if (!(await this.isAppliedInTime(paused))) return;
+        // It may have restarted with other data, as after a restore.
+        if (await isConfirmedReplica(this.ctx, node)) return;
+      }
+      // A running master may have opened a new file before the pause. The files of a paused container or an unreachable
+      // host are accessible only once the node responds.
+      await paused;
+      await preserve().catch(reportError);
     };
+  }
+
+  private isAppliedInTime(command: Promise<void>): Promise<boolean> {
+    const finished = new AbortController();
+    const timeout = this.ctx.clock.sleep(QUERY_TIMEOUT_MS, finished.signal).then(() => false);
+    return Promise.race([command.then(() => true), timeout]).finally(() => finished.abort());
   }
 
   private async preserveAofFiles(node: RedisNode, epoch: number): Promise<void> {

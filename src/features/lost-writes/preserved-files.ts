@@ -49,6 +49,20 @@ export function findProcessEnd(sets: readonly PreservedSet[]): ProcessEnd | unde
   return PROCESS_ENDS.find((marker) => names.includes(marker));
 }
 
+/** Lists the incremental AOF files of a set, including the temporary one of a first rewrite. */
+export function listIncrements({ files }: PreservedSet): DataFile[] {
+  return files.filter(({ name }) => /\.incr(\.aof)?$/.test(name));
+}
+
+/** Returns true if `other`, a set of the same node, has an incremental file that `set` lacks and that is not older. */
+export function mayContinueIn(set: PreservedSet, other: PreservedSet): boolean {
+  return listIncrements(other).some((file) =>
+    listIncrements(set).every(
+      ({ name, modifiedAtMs }) => name !== file.name && modifiedAtMs <= file.modifiedAtMs,
+    ),
+  );
+}
+
 /** Removes the hard links of a set. */
 export function releasePreservedSet(
   { runtime }: Context,
