@@ -1,5 +1,5 @@
 /** @module-tag extended */
-import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, beforeEach, expect, it } from "vitest";
 import { pollUntil } from "../../src/base/clock.ts";
@@ -164,12 +164,14 @@ it("deletes only the AOF files that were preserved during a switchover at shutdo
   const nodeDir = getStatePaths(topology).redis(node);
   const heldDir = join(topology.redis.nodes.find(({ id }) => id === node)!.dataDir, "held", "lost-writes");
   mkdirSync(heldDir, { recursive: true });
-  for (const name of ["earlier", "during"]) writeFileSync(join(heldDir, name), "");
+  // The node runner deletes only files whose names start with a digit. The supervisors ignore these names.
+  for (const name of ["1-earlier", "2-during"]) writeFileSync(join(heldDir, name), "");
   expect(existsSync(join(nodeDir, "handed-over"))).toBe(true);
-  writeFileSync(join(nodeDir, "handed-over"), "earlier\n");
+  writeFileSync(join(nodeDir, "handed-over"), "1-earlier\n");
   await hosts.boot(host);
   await waitForConvergence();
-  expect(readdirSync(heldDir)).toEqual(["earlier"]);
+  expect(readdirSync(heldDir)).toEqual(["1-earlier"]);
+  rmSync(join(heldDir, "1-earlier")); // a later test expects an empty directory
   await runOn(otherHosts[0]!, "lost-writes");
   expect(await readLostWrites(hosts.openContext(host).runtime.store)).toEqual([]);
 });
