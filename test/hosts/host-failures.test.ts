@@ -1,6 +1,7 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { resolve } from "node:path";
+import { text } from "node:stream/consumers";
 import { setTimeout as delay } from "node:timers/promises";
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from "vitest";
 import { shellQuote } from "../../src/base/shell-quote.ts";
@@ -146,9 +147,18 @@ describe.runIf(CAN_INJECT_FAULTS)("host failures with the default durability", (
       if (command === "up") cluster.configure("redis: { config: { maxmemory: 300mb } }");
       const { lost } = await expectSafeWrites(async () => {
         const args = [resolve("dist/vedette.js"), command, "--yes"];
-        const child = spawn(process.execPath, args, { cwd: cluster.dir, detached: true, stdio: "ignore" });
+        const child = spawn(process.execPath, args, {
+          cwd: cluster.dir,
+          detached: true,
+          stdio: ["ignore", "ignore", "pipe"],
+        });
+        const errors = text(child.stderr);
         const exited = once(child, "exit");
-        await waitForOperation();
+        const hasExited = await Promise.race([exited.then(() => true), waitForOperation().then(() => false)]);
+        if (hasExited)
+          throw new Error(
+            `${command} exited with ${child.exitCode} before its lock was seen:\n${await errors}`,
+          );
         process.kill(-child.pid!, "SIGKILL"); // includes its ssh processes
         expect(await exited).toEqual([null, "SIGKILL"]);
         const runAgain = async () => (await cluster.run(command, "--yes")).code === 0;
