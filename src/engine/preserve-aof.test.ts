@@ -41,16 +41,17 @@ it("preserves an AOF that is enabled only in the running server", async () => {
 });
 
 it.each([
-  ["adds a set for a master", ["master"], ["7.", "unknown-5000."]],
+  ["adds a set for a master", "role:master", ["7.", "unknown-5000."]],
   [
     "adds a set for a node whose role is unknown",
     new Error("BUSY running a script"),
     ["7.", "unknown-5000."],
   ],
-  ["adds no set for a replica", ["slave"], ["7."]],
+  ["adds a set for a replica before its resync", "role:slave", ["7.", "unknown-5000."]],
+  ["adds no set for a replica in sync", "master_link_status:up", ["7."]],
 ])("%s if other files already have the epoch", async (_, role, prefixes) => {
   const { ctx, pinAofFiles } = createFixture();
-  const server = await FakeRedis.start((name) => (name === "ROLE" ? role : "OK"));
+  const server = await FakeRedis.start((name) => (name === "INFO" ? role : "OK"));
   onTestFinished(() => server.stop());
   pinAofFiles.mockResolvedValueOnce(false);
   const node = { ...ctx.topology.redis.nodes[0], connectAddress: server.address };

@@ -22,20 +22,47 @@ export async function preserveAof(
   if (data === null) return;
   const dir = getDirectiveValue(node, "appenddirname") ?? "appendonlydir";
   const pin = (prefix: string) => data.pinAofFiles(node.id, "lost-writes", dir, prefix);
-  // If another process has preserved the files and demoted the node, any newer files come from the resync.
-  if (epoch !== null && ((await pin(`${epoch}.`)) || (await isConfirmedReplica(ctx, node)))) return;
+  if (epoch !== null) {
+    if (await pin(`${epoch}.`)) return;
+    // Another process has preserved the files and demoted the node, and the resync has added a file.
+    if ((await queryInfoFields(ctx, node)).has("master_link_status:up")) return;
+  }
   // The node's scripts use seconds, so milliseconds cannot collide with their sets.
   await pin(`unknown-${Math.floor(ctx.clock.now())}.`);
 }
 
-/** Returns true only if the node replies that it is a replica. Never throws. */
-export async function isConfirmedReplica(ctx: ObservingContext, node: RedisNode): Promise<boolean> {
-  const queryRole = () => queryNode(ctx, node, "ROLE");
-  // Query twice, because a demotion closes the connection.
-  const reply = await queryRole()
-    .catch(queryRole)
-    .catch(() => null);
-  return Array.isArray(reply) && reply[0] === "slave";
+/** Returns true only if the node replies that it is a replica, and not the process with this run ID. Never throws. */
+export async function isRestartedReplica(
+  ctx: ObservingContext,
+  node: RedisNode,
+  runId: string | null,
+): Promise<boolean> {
+  const fields = await queryInfoFields(ctx, node);
+  return fields.has("role:slave") && !fields.has(`run_id:${runId}`);
+}
+
+/**
+ * Returns true only if the node replies that it is a replica whose AOF has no unreplicated writes left. After a full resync,
+ * the old files remain until a rewrite succeeds (restartAOFAfterSYNC in the Redis source). Never throws.
+ */
+export async function hasFinishedResync(ctx: ObservingContext, node: RedisNode): Promise<boolean> {
+  const fields = await queryInfoFields(ctx, node);
+  return [
+    "master_link_status:up",
+    "aof_rewrite_in_progress:0",
+    "aof_rewrite_scheduled:0",
+    "aof_last_bgrewrite_status:ok",
+  ].every((field) => fields.has(field));
+}
+
+/** Returns the `NAME:VALUE` lines of a node's `INFO`, or none if the query fails. */
+async function queryInfoFields(ctx: ObservingContext, node: RedisNode): Promise<Set<string>> {
+  const query = () => queryNode(ctx, node, "INFO");
+  // Query twice, because a write pause or a demotion closes the connection.
+  const reply = await query()
+    .catch(query)
+    .catch(() => "");
+  return new Set(String(reply).split("\r\n"));
 }
 
 /**

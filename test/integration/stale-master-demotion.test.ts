@@ -4,6 +4,7 @@ import { expect, it } from "vitest";
 import { pollUntil } from "../../src/base/clock.ts";
 import { FixedAddressWriters } from "../../src/features/drills/sticky-clients.ts";
 import type { NodeId } from "../../src/config/topology.ts";
+import { readFailoverLog } from "../../src/state/failover-log.ts";
 import { LiveCluster, SHORT_DOWN_AFTER_YAML } from "../support/live-cluster.ts";
 import { useSharedCluster } from "../support/shared-cluster.ts";
 
@@ -48,12 +49,12 @@ async function withStickyClients(
   return { acceptedWrites: clients.accepted.filter(({ at }) => at > since).length };
 }
 
-/** Waits until the supervisor has sent the address of the current master to the frozen old master. */
-async function waitForDemotionSent(oldMaster: NodeId): Promise<void> {
+/** Waits until the supervisor has sent the frozen old master the write pause that begins its demotion. */
+async function waitForDemotionSent(oldMaster: NodeId, count = 1): Promise<void> {
   const { master, epoch } = await cluster().waitForNewMaster(oldMaster);
   const expectedLine = `${oldMaster}: demoting it to a replica because ${master?.node} replaced it as master (config epoch ${epoch})`;
   const log = join(cluster().runtime.paths.logs, "supervisor.log");
-  const isLogged = async () => readFileSync(log, "utf8").includes(expectedLine);
+  const isLogged = async () => readFileSync(log, "utf8").split(expectedLine).length > count;
   expect(await pollUntil(isLogged, { timeoutMs: 30_000 }), expectedLine).toBe(true);
 }
 
@@ -61,7 +62,7 @@ it("accepts no new writes on a frozen master that resumes after it was replaced"
   const { acceptedWrites } = await withStickyClients(async (oldMaster, mark) => {
     await cluster().runtime.control.injectFault(oldMaster, "hang");
     await waitForDemotionSent(oldMaster);
-    // Kill the successor too. The old master must obey the most recent demotion that it was sent.
+    // Kill the successor too. The old master must follow the most recent decision.
     const next = await cluster().getMaster();
     await cluster().runtime.control.injectFault(next, "kill");
     await cluster().waitForNewMaster(next);
@@ -73,13 +74,22 @@ it("accepts no new writes on a frozen master that resumes after it was replaced"
   expect(acceptedWrites).toBeLessThanOrEqual(CLIENTS);
 });
 
-it("demotes a frozen old master even if the supervisor starts only after the failover", async () => {
+it("demotes a frozen old master even if the supervisor starts only after the failover, and restarts", async () => {
   const { acceptedWrites } = await withStickyClients(async (oldMaster, mark) => {
     await cluster().runtime.supervisor.kill();
     await cluster().runtime.control.injectFault(oldMaster, "hang");
     await cluster().waitForNewMaster(oldMaster);
     await cluster().runtime.supervisor.start();
     await waitForDemotionSent(oldMaster);
+    const { epoch } = await cluster().waitForNewMaster(oldMaster);
+    const { nodeRecords, store, supervisor } = cluster().runtime;
+    const isRecorded = async () =>
+      (await nodeRecords.read()).positions?.epoch === epoch &&
+      (await readFailoverLog(store)).some(({ from, state }) => from === oldMaster && state === "pending");
+    expect(await pollUntil(isRecorded, { timeoutMs: 30_000 })).toBe(true);
+    await supervisor.kill();
+    await supervisor.start();
+    await waitForDemotionSent(oldMaster, 2);
     mark();
     await cluster().runtime.control.injectFault(oldMaster, "continue");
   });

@@ -5,6 +5,7 @@ import { PRESERVATION_TIMEOUT_MS, FrozenMasterDemoter } from "./promotion/pendin
 import { RedisError } from "../../redis/redis-error.ts";
 import { getSentinelMajority, type NodeId, type SentinelNode, type Topology } from "../../config/topology.ts";
 import {
+  applyPendingFailovers,
   applySentinelMajorityMaster,
   markMasterDemoted,
   listReplacedMasters,
@@ -19,6 +20,7 @@ import { queryNodeBatch, type ObserveOptions } from "../../cluster/batch-query.t
 import { parseMasterAddress, parseSentinelMaster } from "../../redis/sentinel-replies.ts";
 import { ErrorDeduplicator } from "../../engine/supervisor-task.ts";
 import { RUNTIME_TRAITS } from "../../config/runtime-traits.ts";
+import { readFailoverLog } from "../../state/failover-log.ts";
 
 /** Retry delays for a demotion, in ms: after a connection error, and after a BUSY reply during a script. */
 const RETRY_DELAY_MS = 50;
@@ -60,6 +62,7 @@ export class SplitBrainGuard {
   /** The epoch of the last decision sent to each node. */
   private readonly sentEpochs = new Map<NodeId, number>();
   private readonly errors = new ErrorDeduplicator((reason) => this.ctx.report(reason, { level: "error" }));
+  private hasObserved = false;
   private closed = false;
 
   constructor(
@@ -79,6 +82,8 @@ export class SplitBrainGuard {
       this.demoting.has(each.node) ? { ...each, fenced: false } : each,
     );
     this.state = applySnapshotToMasterState(this.state, { ...snapshot, nodes });
+    if (!this.hasObserved) void this.loadPendingFailovers(snapshot);
+    this.hasObserved = true;
     const responsive = snapshot.nodes.filter(({ state }) => state === "up").map(({ node }) => node);
     // A node that responds has not received its demotion if that is stuck on a connection from before a network
     // partition. TCP may deliver it minutes later, when the node is master again, so withdraw it even if another
@@ -124,6 +129,16 @@ export class SplitBrainGuard {
     for (const demotion of this.demotions.values()) demotion.close();
   }
 
+  /** Lets the next observation continue the demotions of an earlier supervisor. Logs a failure instead of rejecting. */
+  private async loadPendingFailovers(snapshot: Snapshot): Promise<void> {
+    try {
+      const log = await readFailoverLog(this.ctx.runtime.store);
+      this.state = applyPendingFailovers(this.state, log, snapshot);
+    } catch (error) {
+      this.errors.reportOnce(`could not check for unfinished demotions: ${describeError(error)}`);
+    }
+  }
+
   /** Stops all demotions until the next decision, because the Sentinels may promote these nodes unobserved. */
   private cancelDemotions(): void {
     for (const id of this.demoting.keys()) this.demotions.get(id)?.withdraw();
@@ -149,6 +164,7 @@ export class SplitBrainGuard {
         if (preserveWrites !== null) {
           const { applied } = await demotion.pauseWrites();
           isPaused = true;
+          this.reportDemotion(id, decision);
           await this.waitForPreservation(id, applied, preserveWrites);
           if (!isStillNeeded()) break;
         }
@@ -176,13 +192,18 @@ export class SplitBrainGuard {
   private async demote(id: NodeId, { master, epoch }: SentinelMajorityMaster): Promise<void> {
     const newMaster = this.ctx.topology.redis.nodes.find((node) => node.id === master);
     const command = newMaster && (await this.demotions.get(id)?.demote(newMaster));
+    this.reportDemotion(id, { master, epoch });
+    await command?.applied;
+  }
+
+  /** Logs the first command that is sent to a node for a decision. */
+  private reportDemotion(id: NodeId, { master, epoch }: SentinelMajorityMaster): void {
     if (this.sentEpochs.get(id) !== epoch)
       this.ctx.report(
         `${id}: demoting it to a replica because ${master} replaced it as master (config epoch ${epoch})`,
         { level: "warn", node: id, epoch },
       );
     this.sentEpochs.set(id, epoch);
-    await command?.applied;
   }
 
   /** Waits until a node's last writes are preserved, or its write pause is about to expire. */

@@ -1,7 +1,9 @@
 import { describe, expect, it } from "vitest";
 import type { RedisStatus } from "../../cluster/snapshot.ts";
 import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
+import { createFailoverEntry, type FailoverEntry } from "../../state/failover-entries.ts";
 import {
+  applyPendingFailovers,
   applySentinelMajorityMaster,
   markMasterDemoted,
   listReplacedMasters,
@@ -170,4 +172,18 @@ describe("the Sentinels' majority decision", () => {
   ])("%s", (_, replies, decision) => {
     expect(getSentinelMajorityMaster(topology, replies)).toEqual(decision);
   });
+});
+
+it.each<[string, Partial<FailoverEntry>[], string, string[]]>([
+  ["continues the demotion of an unreachable old master", [{}], "unreachable", [A]],
+  ["ignores an old master that responds, because it may be a new candidate", [{}], "up", []],
+  ["ignores an old master that has rejoined", [{ state: "closed" }], "unreachable", []],
+  ["ignores an old master that was promoted again", [{}, { from: B, to: A }], "unreachable", []],
+])("a restarted supervisor %s", (_, entries, state, expected) => {
+  const log = entries.map((fields, index) =>
+    createFailoverEntry("", 0, { epoch: index + 1, from: A, to: B, ...fields }),
+  );
+  const nodes = [A, C].map((node) => ({ node, state }) as RedisStatus);
+  const initial = createStaleMasterState(NODES, { master: B, epoch: 1 });
+  expect(listReplacedMasters(applyPendingFailovers(initial, log, { nodes }))).toEqual(expected);
 });

@@ -2,6 +2,7 @@ import type { Snapshot, Address } from "../../cluster/snapshot.ts";
 import { isWritableMaster } from "../../cluster/cluster-view.ts";
 import type { NodeId, Topology } from "../../config/topology.ts";
 import { findMajorityMaster } from "../../cluster/assemble-snapshot.ts";
+import type { FailoverEntry } from "../../state/failover-entries.ts";
 
 /**
  * Tracks the nodes that act as master in addition to the one that the Sentinels report.
@@ -64,6 +65,24 @@ export function applySentinelMajorityMaster(
     latestDecision: decision,
     masterEpochs: new Map(state.masterEpochs).set(decision.master, decision.epoch),
   };
+}
+
+/**
+ * Marks the unreachable old masters of unchecked failovers as replaced. An earlier supervisor may have exited between a node's
+ * write pause and its demotion.
+ */
+export function applyPendingFailovers(
+  state: StaleMasterState,
+  log: readonly FailoverEntry[],
+  { nodes }: Pick<Snapshot, "nodes">,
+): StaleMasterState {
+  const masterEpochs = new Map(state.masterEpochs);
+  for (const { node } of nodes.filter((each) => each.state === "unreachable")) {
+    const entry = log.findLast(({ epoch, from, to }) => epoch !== null && (from === node || to === node));
+    if (entry?.epoch != null && entry.state === "pending" && entry.from === node && masterEpochs.has(node))
+      masterEpochs.set(node, entry.epoch - 1);
+  }
+  return { ...state, masterEpochs };
 }
 
 /** Records that a node has obeyed the demotion and now replicates from the decided master. */

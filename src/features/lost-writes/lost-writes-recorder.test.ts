@@ -1,8 +1,8 @@
-import { setImmediate } from "node:timers/promises";
+import { setImmediate, setTimeout } from "node:timers/promises";
 import { expect, it, onTestFinished, vi } from "vitest";
 import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
 import { FakeRedis } from "../../../test/support/fake-redis.ts";
-import { createContext } from "../../engine/context.ts";
+import { createContext, QUERY_TIMEOUT_MS } from "../../engine/context.ts";
 import { NO_SECRETS } from "../../runtimes/interface/credentials.ts";
 import type { Runtime } from "../../runtimes/runtime.ts";
 import type { MasterMoveMeasurements, SwitchoverRecord } from "../failover/switchover/switchover-record.ts";
@@ -31,44 +31,57 @@ it("a change of master without a switchover record may have lost writes", () => 
 
 const NODE = "redis-master";
 
-/** Reports to a new recorder that a running node with this role was replaced, and returns its `PreserveWrites`. */
-async function replaceMaster(pinAofFiles: () => Promise<boolean>, role = "master") {
-  const server = await FakeRedis.start((name) => (name === "ROLE" ? [role] : "OK"));
+/** Reports to a new recorder that a running node with this `INFO` was replaced, and returns its `PreserveWrites`. */
+async function replaceMaster(pinAofFiles: () => Promise<boolean>, info = "role:master") {
+  const server = await FakeRedis.start((name) => (name === "INFO" ? info : "OK"));
   onTestFinished(() => server.stop());
   const topology = structuredClone(buildDefaultCluster().topology);
   topology.redis.nodes[0].connectAddress = server.address;
   const nodes = { inspect: async () => [{ node: NODE, state: "running", pid: 7 }] };
   const runtime = { nodes, data: { pinAofFiles } } as unknown as Runtime;
-  return new LostWritesRecorder(createContext(topology, runtime, NO_SECRETS), null).onMasterReplaced(
-    NODE,
-    2,
-  )!;
+  const recorder = new LostWritesRecorder(createContext(topology, runtime, NO_SECRETS), null);
+  const { snapshot } = buildDefaultCluster();
+  recorder.tasks[0]?.observe?.({
+    ...snapshot,
+    nodes: snapshot.nodes.map((each) => ({ ...each, runId: "old" })),
+  });
+  return recorder.onMasterReplaced(NODE, 2)!;
 }
 
-it("preserves the AOF during the write pause if the old master's container was paused during the failover", async () => {
+it.each([
+  ["succeeded", () => Promise.resolve(true)],
+  ["failed", () => Promise.reject(new Error("the container is paused"))],
+])("preserves the AOF again after a late write pause if the first attempt %s", async (_, firstAttempt) => {
+  const steps: string[] = [];
   const pinAofFiles = vi
-    .fn<() => Promise<boolean>>()
-    .mockResolvedValue(true)
-    .mockRejectedValueOnce(new Error("the container is paused"));
+    .fn<() => Promise<boolean>>(async () => steps.push("preserved") > 0)
+    .mockImplementationOnce(firstAttempt);
   const preserveWrites = await replaceMaster(pinAofFiles);
-
-  let applyPause = () => {};
-  const preserved = preserveWrites(new Promise((resolve) => (applyPause = resolve)));
-  await setImmediate();
-  expect(pinAofFiles).toHaveBeenCalledTimes(1);
-
-  applyPause();
-  await preserved;
+  await preserveWrites(setTimeout(1.5 * QUERY_TIMEOUT_MS).then(() => void steps.push("paused")));
+  expect(steps).toEqual(["paused", "preserved"]);
   expect(pinAofFiles).toHaveBeenNthCalledWith(2, NODE, "lost-writes", expect.any(String), "2.");
 });
 
+const RESYNCED = [
+  "role:slave",
+  "run_id:old",
+  "master_link_status:up",
+  "aof_rewrite_in_progress:0",
+  "aof_rewrite_scheduled:0",
+  "aof_last_bgrewrite_status:ok",
+].join("\r\n");
+
 it.each([
-  ["again once a running master is paused", "master", Promise.resolve(), 2],
-  ["of a frozen master without waiting for it to resume", "master", new Promise<void>(() => {}), 1],
-  ["only once if the node has become a replica", "slave", Promise.resolve(), 1],
-])("holds back the demotion, and preserves the AOF %s", async (_, role, paused, count) => {
+  [2, "a master", "role:master"],
+  [1, "a node that has restarted as a replica", "role:slave\r\nrun_id:new"],
+  [2, "a replica before its resync", RESYNCED.replace(":up", ":down")],
+  [2, "a replica that is rewriting its AOF", RESYNCED.replace("progress:0", "progress:1")],
+  [2, "a replica that has yet to rewrite its AOF", RESYNCED.replace("scheduled:0", "scheduled:1")],
+  [2, "a replica that could not rewrite its AOF", RESYNCED.replace(":ok", ":err")],
+  [0, "a replica that has finished its resync", RESYNCED],
+])("holds back the demotion for %i preservations of %s", async (count, _, info) => {
   let finished = 0;
-  const preserveWrites = await replaceMaster(() => setImmediate(true).finally(() => (finished += 1)), role);
-  await preserveWrites(paused);
+  const preserveWrites = await replaceMaster(() => setImmediate(true).finally(() => (finished += 1)), info);
+  await preserveWrites(Promise.resolve());
   expect(finished).toBe(count);
 });

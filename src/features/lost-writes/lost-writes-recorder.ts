@@ -2,8 +2,8 @@ import { pollUntil } from "../../base/clock.ts";
 import { describeError, VedetteError } from "../../base/errors.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import { findNode, isOnLocalHost, type NodeId, type RedisNode } from "../../config/topology.ts";
-import { QUERY_TIMEOUT_MS, type ObservingContext } from "../../engine/context.ts";
-import { isConfirmedReplica, preserveAof } from "../../engine/preserve-aof.ts";
+import type { ObservingContext } from "../../engine/context.ts";
+import { hasFinishedResync, isRestartedReplica, preserveAof } from "../../engine/preserve-aof.ts";
 import { ErrorDeduplicator, type SupervisorTask } from "../../engine/supervisor-task.ts";
 import { getReplicationInfo } from "../../redis/info.ts";
 import { encodeRespCommand, type ReplicationRange } from "../../redis/replication-stream.ts";
@@ -69,8 +69,8 @@ export class LostWritesRecorder {
   private afterGap: SentinelMajorityMaster | null = null;
   /** The start and end of the current period of observations without a gap (Unix ms). */
   private watched = { since: Infinity, until: -Infinity };
-  /** Whether each node had AOF enabled when it was last observed as master. */
-  private readonly aofEnabled = new Map<NodeId, boolean>();
+  /** The state of each node when it was last observed as master. */
+  private readonly lastMasterStates = new Map<NodeId, { aofEnabled: boolean; runId: string | null }>();
   private readonly errors = new ErrorDeduplicator((reason) =>
     this.ctx.report(`saving the writes lost in a failover: ${reason}`, { level: "error" }),
   );
@@ -88,8 +88,9 @@ export class LostWritesRecorder {
   }
 
   private observe(snapshot: Snapshot): void {
-    for (const { node, role, persistence } of snapshot.nodes)
-      if (role === "master" && persistence !== null) this.aofEnabled.set(node, persistence.aofEnabled);
+    for (const { node, role, persistence, runId } of snapshot.nodes)
+      if (role === "master" && persistence !== null)
+        this.lastMasterStates.set(node, { aofEnabled: persistence.aofEnabled, runId });
     const after = getSentinelMajorityMaster(this.ctx.topology, snapshot.sentinels);
     if (after === null) return;
     const at = snapshot.observedAt;
@@ -167,7 +168,11 @@ export class LostWritesRecorder {
     if (node === undefined) return null;
     this.announcedEpochs.add(epoch);
     const reportError = (error: unknown) => this.errors.reportOnce(describeError(error));
-    if (!(this.aofEnabled.get(id) ?? node.appendOnly))
+    const { aofEnabled, runId } = this.lastMasterStates.get(id) ?? {
+      aofEnabled: node.appendOnly,
+      runId: null,
+    };
+    if (!aofEnabled)
       return (paused) => paused.then(() => saveUnreplicatedBacklog(this.ctx, node).catch(reportError));
     if (this.ctx.runtime.data === null) return null; // the watch-only supervisor cannot reach the files
     const preserve = () => this.preserveAofFiles(node, epoch);
@@ -176,23 +181,13 @@ export class LostWritesRecorder {
       () => false,
     );
     return async (paused) => {
-      if (await firstAttempt) {
-        // A frozen node accepts no writes, so its demotion can be queued now.
-        if (!(await this.isAppliedInTime(paused))) return;
-        // It may have restarted with other data, as after a restore.
-        if (await isConfirmedReplica(this.ctx, node)) return;
-      }
-      // A running master may have opened a new file before the pause. The files of a paused container or an unreachable
-      // host are accessible only once the node responds.
+      // The node can open a new file until it confirms the pause. The files of a paused container or an unreachable
+      // host are accessible only then.
       await paused;
+      // A new process may have other data, as after a restore.
+      if ((await firstAttempt) && (await isRestartedReplica(this.ctx, node, runId))) return;
       await preserve().catch(reportError);
     };
-  }
-
-  private isAppliedInTime(command: Promise<void>): Promise<boolean> {
-    const finished = new AbortController();
-    const timeout = this.ctx.clock.sleep(QUERY_TIMEOUT_MS, finished.signal).then(() => false);
-    return Promise.race([command.then(() => true), timeout]).finally(() => finished.abort());
   }
 
   private async preserveAofFiles(node: RedisNode, epoch: number): Promise<void> {
@@ -200,7 +195,8 @@ export class LostWritesRecorder {
     const process = (await runtime.nodes.inspect()).find((each) => each.node === node.id);
     if (process?.state === "unknown")
       throw new VedetteError(`preserving the AOF of ${node.id}: host ${process.hostName} is unreachable`);
-    if (process?.pid != null) await preserveAof(this.ctx, node, epoch);
+    if (process?.pid == null || (await hasFinishedResync(this.ctx, node))) return;
+    await preserveAof(this.ctx, node, epoch);
   }
 }
 
