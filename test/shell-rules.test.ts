@@ -325,11 +325,14 @@ describe("preserving the old master's AOF", () => {
     expect(readdirSync(join(dir, "held/cut-off"))).toContain("appendonly.aof.manifest");
   });
 
-  it("keeps earlier files and those without an epoch after a lossless switchover at shutdown", () => {
-    for (const name of ["5.aof", "7.aof", "unknown-1.aof"]) writeTestFile(`held/lost-writes/${name}`, "");
-    writeTestFile("handed-over", "5.aof\n");
-    runShell("clean_up_after_switchover");
-    expect(readdirSync(join(dir, "held/lost-writes"))).toEqual(["5.aof", "unknown-1.aof"]);
+  it.each(Object.keys(implementations))("does not overwrite an interrupted set in %s", async (name) => {
+    const earlier = writeTestFile("held/lost-writes/7.temp-appendonly.aof.incr", "earlier");
+    replaceAof("later");
+    writeTestFile("appendonlydir/temp-appendonly.aof.incr", "later");
+    const result = await implementations[name]!();
+    expect(readFileSync(earlier, "utf8")).toBe("earlier");
+    // A runtime leaves the choice of another prefix to its caller.
+    expect([result, ...listManifests()]).toEqual(name.endsWith("runtime") ? [false] : ["", "unknown later"]);
   });
 
   it.each(Object.keys(implementations))(
@@ -361,7 +364,8 @@ describe("preserving the old master's AOF", () => {
   it.each([
     ["adds a set for a master", "role:master", ["7 earlier", "unknown later"]],
     ["adds a set for a node that does not reply", "", ["7 earlier", "unknown later"]],
-    ["adds no set for a replica", "role:slave", ["7 earlier"]],
+    ["adds a set for a replica before its resync", "role:slave", ["7 earlier", "unknown later"]],
+    ["adds no set for a replica in sync", "master_link_status:up", ["7 earlier"]],
   ])("%s at shutdown if other files already have the epoch", (_, reply, manifests) => {
     for (const content of ["earlier", "later"]) {
       replaceAof(content);
@@ -386,6 +390,14 @@ describe("preserving the old master's AOF", () => {
       });
     }
     expect(listManifests()).toEqual(["7 first", "unknown second", "unknown third"]);
+  });
+
+  it("uses the next epoch at shutdown if the Sentinels still report the old master", () => {
+    replaceAof("last");
+    runShell(
+      "poll_sentinels_within() { epoch=7 reported_master=$ADDRESS; }; log_to_server() { :; }; preserve_unreplicated_aof",
+    );
+    expect(listManifests()).toEqual(["8 last"]);
   });
 
   it("creates a set without an epoch if no Sentinel replies at shutdown", async () => {

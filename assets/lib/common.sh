@@ -103,13 +103,24 @@ choose_unknown_prefix() {
   set_prefix=unknown-$set_time
 }
 
+# can_extend_set PREFIX DIR: succeeds if the AOF files in DIR can join the set with that prefix in `held/lost-writes`. They
+# may replace only its manifest, and may add incremental files only to an incomplete set.
+can_extend_set() {
+  for file in "$2"/*; do
+    case $file in *.manifest) continue ;; esac
+    set_file=$DATA_DIR/held/lost-writes/$1.${file##*/}
+    # shellcheck disable=SC3013 # dash and BusyBox support -ef
+    [ ! -e "$set_file" ] || [ "$file" -ef "$set_file" ] || return 1
+  done
+  ! has_complete_set "$1" || has_every_increment "$DATA_DIR/held/lost-writes/$1." "$2"
+}
+
 # choose_set_prefix DIR EPOCH: sets `set_prefix`, the prefix in `held/lost-writes` for the AOF files in DIR. It is EPOCH,
-# unless that is -1 (unknown) or names a complete set with other incremental files. An aborted failover or an outdated
-# Sentinel can give a node the same epoch before and after a resync.
+# unless that is -1 (unknown) or names a set of other files. An aborted failover or an outdated Sentinel can give a node
+# the same epoch before and after a resync.
 choose_set_prefix() {
   set_prefix=$2
-  [ "$2" -ge 0 ] && { ! has_complete_set "$2" || has_every_increment "$DATA_DIR/held/lost-writes/$2." "$1"; } ||
-    choose_unknown_prefix
+  [ "$2" -ge 0 ] && can_extend_set "$2" "$1" || choose_unknown_prefix
 }
 
 # link_aof_files DIR PREFIX: hard-links the node's AOF files into DIR, with PREFIX before each name, so that they survive

@@ -45,17 +45,6 @@ begin_termination() {
   terminate_server "$server_pid" &
 }
 
-# clean_up_after_switchover: deletes the AOF files that were preserved after a switchover on shutdown. That master had no
-# unreplicated writes, and the data that it then received as a replica would look like writes lost in a failover.
-# switch_over lists the files to keep in `handed-over`. Files without an epoch may be older, so they stay too.
-clean_up_after_switchover() {
-  [ -e "$node_dir/handed-over" ] || return 0
-  for file in "$DATA_DIR"/held/lost-writes/[0-9]*; do
-    grep -qxF -e "${file##*/}" "$node_dir/handed-over" || rm -f "$file"
-  done
-  rm -f "$node_dir/handed-over"
-}
-
 # should_retry_in_container EXIT_CODE: succeeds if the pod's container must outlive a server that exited with this code.
 # Repairs run in the container, which CrashLoopBackOff would take away. A killed server (137) needs no repair, and only
 # Kubernetes can report that it exceeded its memory limit.
@@ -101,7 +90,6 @@ run_server() {
   rm -f "$leaving_file"
   # These files outlive a container, and the next container assigns the same PIDs again.
   [ -z "${IN_POD:-}" ] || rm -f "$PID_FILE" "$PID_FILE".* "$ready_file" "$failed_file"
-  clean_up_after_switchover
   trap begin_termination TERM INT
   while :; do
     wait_while_stopped

@@ -244,10 +244,14 @@ await_announcement() {
 # that follows the demotion would delete the writes that the successor lacks.
 preserve_unreplicated_aof() {
   has_files "$DATA_DIR/$AOF_DIR" || return 0
-  held_epoch=${epoch:-$(poll_sentinels_within 1 >/dev/null; echo "$epoch")}
+  # The files get the successor's epoch, which the Sentinels may not report yet.
+  held_epoch=${epoch:-$(
+    poll_sentinels_within 1 >/dev/null
+    if [ "${reported_master:-}" = "$ADDRESS" ]; then echo $((epoch + 1)); else echo "$epoch"; fi
+  )}
   choose_set_prefix "$DATA_DIR/$AOF_DIR" "$held_epoch"
-  # If the supervisor has preserved the files and demoted this node, any newer files come from the resync.
-  has_complete_set "$set_prefix" || { has_complete_set "$held_epoch" && query_self INFO replication | grep -q role:slave; } ||
+  # Add no set for the files of a resync that followed the supervisor's preservation.
+  has_complete_set "$set_prefix" || { has_complete_set "$held_epoch" && query_self INFO replication | grep -q master_link_status:up; } ||
     link_aof_files "$DATA_DIR/held/lost-writes" "$set_prefix." ||
     log_to_server 'cannot preserve the AOF files: the writes that the new master lacks will be lost'
   # A stalled disk must not outlast the write pause. It makes `sync` unkillable, so only the wait has a timeout.
@@ -297,7 +301,6 @@ switch_over() {
   record_final_history
   parse_replicas "$info"
   [ "$replica_count" -gt 0 ] || return 0 # no replica to promote
-  prior_lost_writes=$(ls "$DATA_DIR/held/lost-writes" 2>/dev/null)
   probe_sentinels
   # A requested failover needs no votes. In a minority, it could get the same epoch as a failover by the majority.
   if [ "$reachable_count" -lt "$MAJORITY" ] && ! has_replica_majority "$(query_self INFO replication)" 2; then
@@ -325,9 +328,6 @@ switch_over() {
     return
   fi
   case $role_queries in *"connect $successor$nl"*) ;; *) lagging_count=1 ;; esac # its offset was not checked
-  # If all replicas caught up, AOF files preserved from now on contain no lost writes. Record the files that existed
-  # before, for clean_up_after_switchover.
-  [ "$lagging_count" -gt 0 ] || printf '%s\n' "$prior_lost_writes" >"$node_dir/handed-over"
   [ "$lagging_count" -eq 0 ] || preserve_unreplicated_aof
   [ -z "$propagate" ] || propagate_decision # this already demotes the node
   demote_self "$successor"

@@ -1,5 +1,5 @@
 /** @module-tag extended */
-import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, beforeEach, expect, it } from "vitest";
 import { pollUntil } from "../../src/base/clock.ts";
@@ -7,6 +7,8 @@ import { listConvergenceIssues } from "../../src/cluster/convergence.ts";
 import type { Snapshot } from "../../src/cluster/snapshot.ts";
 import { getBackupDir } from "../../src/config/topology.ts";
 import { queryNode, requireNode, withNodeConnection } from "../../src/engine/context.ts";
+import { hasFinishedResync } from "../../src/engine/preserve-aof.ts";
+import { LostWritesRecorder } from "../../src/features/lost-writes/lost-writes-recorder.ts";
 import { observeCluster } from "../../src/engine/observe-cluster.ts";
 import type { RedisConnection } from "../../src/redis/connection.ts";
 import { getSupervisorLock } from "../../src/runtimes/control-plane/supervisor/supervisor-process.ts";
@@ -148,32 +150,21 @@ it("reports the unreplicated writes of a crashed master once, and replays them o
     expect(await readLostWrites(store)).toMatchObject([{ node, commands: 3 }]);
     expect((await readFailoverLog(store)).filter(({ from }) => from === node)).toHaveLength(1);
   }
-  // A supervisor that learns of the failover late pins the files of the full resync.
+  // A supervisor that learns of the failover late must not preserve the files of the full resync.
   const { epoch } = await waitForConvergence();
-  await ctx.runtime.data.pinAofFiles(node, "lost-writes", "appendonlydir", `${epoch}.`);
+  await waitFor("the AOF is rewritten", () =>
+    hasFinishedResync(
+      ctx,
+      ctx.topology.redis.nodes.find(({ id }) => id === node)!,
+    ),
+  );
+  await new LostWritesRecorder(ctx, null).onMasterReplaced(node, epoch!)!(Promise.resolve());
+  await runOn(host, "lost-writes");
+  expect(await ctx.runtime.data.list(node, "held/lost-writes")).toEqual([]);
   expect(await runOn(host, "lost-writes", "--apply", "--yes")).toContain("3 writes replayed");
   expect(await runOn(otherHosts[0]!, "lost-writes", "--apply", "--yes")).toContain("no writes were replayed");
   expect(await queryNode(ctx, (await getMaster()).node, "GET", "lost")).toBe("3");
   expect(await readLostWrites(ctx.runtime.store)).toEqual([]);
-});
-
-it("deletes only the AOF files that were preserved during a switchover at shutdown", async () => {
-  const { node, host, otherHosts } = await getMaster();
-  const topology = hosts.getTopology(host);
-  await hosts.shutDown(host);
-  const nodeDir = getStatePaths(topology).redis(node);
-  const heldDir = join(topology.redis.nodes.find(({ id }) => id === node)!.dataDir, "held", "lost-writes");
-  mkdirSync(heldDir, { recursive: true });
-  // The node runner deletes only files whose names start with a digit. The supervisors ignore these names.
-  for (const name of ["1-earlier", "2-during"]) writeFileSync(join(heldDir, name), "");
-  expect(existsSync(join(nodeDir, "handed-over"))).toBe(true);
-  writeFileSync(join(nodeDir, "handed-over"), "1-earlier\n");
-  await hosts.boot(host);
-  await waitForConvergence();
-  expect(readdirSync(heldDir)).toEqual(["1-earlier"]);
-  rmSync(join(heldDir, "1-earlier")); // a later test expects an empty directory
-  await runOn(otherHosts[0]!, "lost-writes");
-  expect(await readLostWrites(hosts.openContext(host).runtime.store)).toEqual([]);
 });
 
 it("reports no lost writes from files that are preserved after a switchover at shutdown and a restart", async () => {
@@ -189,7 +180,9 @@ it("reports no lost writes from files that are preserved after a switchover at s
   // A supervisor that starts late pins the replica's files, and can no longer observe the partial resync.
   await updateFailoverLog(store, (log) =>
     log.map((each) =>
-      each.epoch === epoch ? { ...each, answer: "unknown", state: "pending", updatedAt: 0 } : each,
+      each.epoch === epoch
+        ? { ...each, answer: "unknown", state: "pending", updatedAt: 0, coveredFiles: undefined }
+        : each,
     ),
   );
   await data.pinAofFiles(node, "lost-writes", "appendonlydir", `${epoch}.`);

@@ -75,7 +75,8 @@ export interface NodeDataFileManager {
    * directory. Adds `prefix` to their names. Keeps a complete earlier set with that prefix, because a late caller
    * would replace it with the files of a full resync.
    *
-   * @returns false if it kept an earlier set that lacks one of the current incremental files
+   * @returns false if it kept an earlier set that lacks one of the current incremental files, or if a link would
+   *   replace other data
    */
   pinAofFiles(node: NodeId, task: HardLinkOwnerTask, dir: string, prefix: string): Promise<boolean>;
   /** Removes the given hard links or subdirectories of a task, or all of them if `names` is null. */

@@ -166,24 +166,28 @@ export class LocalNodeDataFileManager implements NodeDataFileManager {
     const listNames = () => readdir(join(dataDir, from)).catch(fallbackOnErrorCode<string[]>("ENOENT", []));
     const readTextOrNull = (path: string) =>
       readFile(path, "utf8").catch(fallbackOnErrorCode("ENOENT", null));
+    /** Returns false if the link would replace other data. */
     const linkFile = async (name: string) => {
       // Replacing a correct link would hide it from other callers for a moment.
       const linked = await readInode(join(dir, prefix + name));
       const source = await readInode(join(dataDir, from, name));
-      if (source === null || source === linked) return;
+      if (source === null || source === linked) return true;
+      if (linked !== null && !isManifest(name)) return false;
       if (linked !== null) await rm(join(dir, prefix + name), { force: true });
       await link(join(dataDir, from, name), join(dir, prefix + name))
         .catch(fallbackOnErrorCode("ENOENT", undefined)) // deleted concurrently
         .catch(fallbackOnErrorCode("EEXIST", undefined)); // the start script has just created the same link
+      return true;
     };
     await mkdir(dir, { recursive: true, mode: 0o700 });
     const isPinned = (await readdir(dir)).some((name) => name.startsWith(prefix) && isManifest(name));
     const maxAttempts = isPinned ? 0 : MAX_PIN_ATTEMPTS;
+    let hasConflict = false;
     for (let tries = 0; tries < maxAttempts; tries++) {
       const manifest = (await listNames()).find(isManifest);
       const before = manifest === undefined ? null : await readTextOrNull(join(dataDir, from, manifest));
-      for (const name of await listNames()) if (!isManifest(name)) await linkFile(name);
-      if (manifest === undefined) break;
+      for (const name of await listNames()) if (!isManifest(name)) hasConflict ||= !(await linkFile(name));
+      if (manifest === undefined || hasConflict) break;
       // Link the manifest last, because readers take it as a sign that the other files are complete.
       await linkFile(manifest);
       // If the manifest changed meanwhile, it lists files that were not linked, so try again.
@@ -191,7 +195,7 @@ export class LocalNodeDataFileManager implements NodeDataFileManager {
     }
     // After a resync, these links are the only copy.
     for (const each of [dir, dirname(dir), dataDir]) await syncToDisk(each);
-    if (!isPinned) return true;
+    if (!isPinned) return !hasConflict;
     const linked = await listIncrementInodes(dir, prefix);
     return (await listIncrementInodes(join(dataDir, from), "")).every((inode) => linked.includes(inode));
   }

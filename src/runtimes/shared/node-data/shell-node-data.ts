@@ -246,7 +246,8 @@ const LIST_DATA_SCRIPT = buildDataLoop('echo "$file"');
 /**
  * Hard-links the files of an AOF directory. The manifest is linked last, because readers take it as a sign
  * that the other files are complete. If the manifest changed meanwhile, it lists files that were not linked,
- * so the script tries again. If it keeps an earlier set, it prints the incremental files that the set lacks.
+ * so the script tries again. If it keeps an earlier set, it prints the incremental files that the set lacks. It also
+ * prints a file whose link would replace other data, and stops there.
  */
 const PIN_AOF_FILES_SCRIPT = `
 mkdir -p -m 700 "$2"
@@ -255,7 +256,12 @@ for f in "$2/$3"*.manifest; do [ ! -e "$f" ] || tries=; done
 second() { ln -f "$1" "$2/$3\${1##*/}" || [ ! -e "$1" ]; }
 for try in $tries; do
   was=$(cat "$1"/*.manifest 2>/dev/null)
-  for f in "$1"/*; do case $f in *.manifest) ;; *) second "$f" "$2" "$3" || exit 1 ;; esac; done
+  for f in "$1"/*; do
+    case $f in *.manifest) continue ;; esac
+    link=$2/$3\${f##*/}
+    if [ -e "$link" ] && [ ! "$f" -ef "$link" ] && [ -e "$f" ]; then echo "$f"; break 2; fi
+    second "$f" "$2" "$3" || exit 1
+  done
   for f in "$1"/*.manifest; do [ ! -e "$f" ] || second "$f" "$2" "$3" || exit 1; done
   [ "$was" != "$(cat "$2/$3"*.manifest 2>/dev/null)" ] || break
 done
