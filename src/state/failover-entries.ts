@@ -53,6 +53,11 @@ export const FailoverEntry = z.object({
   state: z.enum(["pending", "open", "closed", "assigned"]),
   /** The sets of files in `held/lost-writes` that are preserved for this entry, with their file count at the last check. */
   files: z.array(z.object({ node: z.string(), prefix: z.string(), count: z.number() })),
+  /**
+   * The fingerprints of the preserved files that were read for the answer. An answer that needed no files gets an empty list
+   * after the old master has rejoined. Until then, `isCoveredByAnswer` accepts the files of that master's demotion.
+   */
+  coveredFiles: z.array(z.string()).optional(),
 });
 
 export type FailoverEntry = z.infer<typeof FailoverEntry>;
@@ -134,7 +139,7 @@ function isSameFailover(a: FailoverEntry, b: FailoverEntry): boolean {
 
 function hasMoreEvidence(entry: FailoverEntry, other: FailoverEntry): boolean {
   // Most important first. An open entry outranks a closed one, because it protects its files.
-  const listEvidence = ({ answer, state, divergence, from, to }: FailoverEntry) => [
+  const listEvidence = ({ answer, state, divergence, from, to, coveredFiles }: FailoverEntry) => [
     answer === "lost",
     state === "assigned",
     answer === "none",
@@ -145,6 +150,7 @@ function hasMoreEvidence(entry: FailoverEntry, other: FailoverEntry): boolean {
     state === "closed",
     from !== null,
     to !== null,
+    coveredFiles !== undefined,
   ];
   const otherEvidence = listEvidence(other);
   return listEvidence(entry).find((has, index) => has !== otherEvidence[index]) ?? false;

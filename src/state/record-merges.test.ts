@@ -16,6 +16,11 @@ it("merges two failover logs into one entry per epoch, in order, with the most e
   expect(mergeFailoverLogs(other, one)).toEqual([lost, second, open]);
 });
 
+it("keeps the list of covered files when another host lacks it", () => {
+  const final = createEntry(1, 0, { coveredFiles: [] });
+  expect(mergeFailoverLogs([createEntry(1, 0)], [final])).toEqual([final]);
+});
+
 it("keeps every incident of two failover logs, but only one for the same files", () => {
   const createIncident = (at: number, prefix: string) =>
     createEntry(null, at, { files: [{ node: "a", prefix, count: 0 }] });

@@ -103,6 +103,37 @@ describe.each([{ name: "the server on PATH", yaml: "", isSkipped: false }, ...CU
       expect((await run("report")).out).toContain("unknown for 2 failovers");
     });
 
+    test.each(["switchover", "crash"])(
+      "keeps the writes of a node that was master again in the epoch of its %s",
+      EXTENDED,
+      async (cause) => {
+        await startCluster(server.yaml, true);
+        await waitForCheckpoint();
+        const node = await cluster.getMaster();
+        if (cause === "switchover") await run("switchover", "--yes");
+        else await cluster.runtime.control.injectFault(node, "kill");
+        await cluster.waitForNewMaster(node);
+        await cluster.waitForConvergence();
+        expect((await waitForAnswers(1)).failovers).toMatchObject([{ answer: "none" }]);
+        await expect
+          .poll(() => cluster.call(node, "INFO", "persistence"), { timeout: 30_000 })
+          .toMatch(/aof_rewrite_in_progress:0\s+aof_rewrite_scheduled:0/);
+        await cluster.runtime.supervisor.stop(10_000);
+        // Sentinel sends these two commands in a failover that it may then abort.
+        await cluster.call(node, "REPLICAOF", "NO", "ONE");
+        await cluster.call(node, "CONFIG", "REWRITE");
+        await cluster.call(node, "CONFIG", "SET", "appendfsync", "always");
+        await cluster.call(node, "SET", "late-key", "1");
+        await cluster.runtime.control.injectFault(node, "kill");
+        await cluster.up({ supervisor: true });
+        await cluster.waitForConvergence();
+        expect(await cluster.call(node, "EXISTS", "late-key")).toBe(0);
+        const { failovers } = await list();
+        expect(failovers.map(({ answer }) => answer)).toEqual(["none", "unknown"]);
+        expect(await exportEntry(failovers[1]?.id ?? "")).toContain("late-key");
+      },
+    );
+
     test("keeps an earlier entry's writes when the same master loses more unobserved", EXTENDED, async () => {
       await startCluster(server.yaml, true);
       await waitForCheckpoint();

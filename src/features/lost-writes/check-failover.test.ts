@@ -103,7 +103,7 @@ async function check(scenario: Scenario, store = createMemoryStore()): Promise<s
     snapshot,
     log,
     entry,
-    (await listPreservedSets(ctx, OLD_MASTER)).filter(({ epoch }) => epoch === 1),
+    (await listPreservedSets(ctx, OLD_MASTER)).filter(({ epoch }) => epoch !== null),
   );
   return [answer, state, ...(await readLostWrites(store)).map(({ commands }) => commands)].join(" ");
 }
@@ -144,6 +144,18 @@ it.each<[string, string, Scenario]>([
     "unknown open",
     "only another set shows the master's exit",
     { tail: "", files: [], others: { "unknown-1.exited": 1 } },
+  ],
+  [
+    "unknown open",
+    "the AOF continues in a set with an epoch",
+    { ...RESYNCED, others: { "2.2.incr.aof": 0 } },
+  ],
+  ["unknown open", "the manifest omits a file of the set", { ...RESYNCED, others: { "1.2.incr.aof": 0 } }],
+  ["none closed", "the manifest omits a leftover file", { ...RESYNCED, others: { "1.0.incr.aof": -1 } }],
+  [
+    "none closed",
+    "a later set adds only the file of the resync",
+    { ...RESYNCED, others: { "2.temp-a.incr": 0 } },
   ],
   ["none closed", "another set has older files", { ...RESYNCED, others: { "unknown-1.0.incr.aof": -1 } }],
   ["none closed", "another set has the same file", { ...RESYNCED, others: { "unknown-1.1.incr.aof": 0 } }],

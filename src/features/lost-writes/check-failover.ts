@@ -7,6 +7,7 @@ import { AofScanner } from "../../redis/aof-format.ts";
 import { locateDivergenceInAof, type AofLayout, type AofPosition } from "./locate-divergence.ts";
 import {
   findProcessEnd,
+  listFingerprints,
   listPreservedSets,
   mayContinueIn,
   readAofLayout,
@@ -86,19 +87,16 @@ export async function checkFailover(
   const unnumbered = (await listPreservedSets(ctx, from)).filter((set) => set.epoch === null);
   for (const set of ownSets) {
     // After a partial resync, a running node appends the new master's writes to the same files.
-    // If it began a rewrite before its write pause, its last writes are in a set without an epoch.
-    const isFinal = divergence.didFullResync && !unnumbered.some((other) => mayContinueIn(set, other));
+    // If the node began a rewrite before its write pause, its last writes are in another set.
+    const isFinal =
+      divergence.didFullResync && ![...ownSets, ...unnumbered].some((other) => mayContinueIn(set, other));
     if (!isFinal && findProcessEnd([set]) === undefined) continue;
     const layout = await readAofLayout(ctx, set);
     const position = layout && (await locateDivergenceInAof(divergence.aof, layout));
-    if (layout && position)
-      return saveUnreplicatedWrites(
-        ctx,
-        snapshot,
-        failover,
-        readAofTail(layout, position),
-        findProcessEnd(ownSets),
-      );
+    if (!layout || !position) continue;
+    const tail = readAofTail(layout, position);
+    const verdict = await saveUnreplicatedWrites(ctx, snapshot, failover, tail, findProcessEnd(ownSets));
+    return { ...verdict, coveredFiles: listFingerprints(set) };
   }
   return explainUnknown("the preserved files do not prove where the old master's replicated writes end");
 }

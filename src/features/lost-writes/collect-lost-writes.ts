@@ -16,7 +16,13 @@ import { deleteLostWritesEntry, readLostWrites } from "../../state/lost-writes-s
 import { getSentinelMajorityMaster } from "../failover/stale-master-decision.ts";
 import { SWITCHOVER_RECORD } from "../failover/switchover/switchover-record.ts";
 import { checkFailover } from "./check-failover.ts";
-import { addResyncEvidence, EVIDENCE_WAIT_MS, findOwningEntry } from "./failover-evidence.ts";
+import {
+  addResyncEvidence,
+  EVIDENCE_WAIT_MS,
+  finalizeCoveredFiles,
+  findOwningEntry,
+  isCoveredByAnswer,
+} from "./failover-evidence.ts";
 import {
   findProcessEnd,
   listPreservedSets,
@@ -44,6 +50,9 @@ export async function collectLostWrites(ctx: Context, by: string): Promise<void>
     const addError = (error: unknown) => void errors.push(error);
     for (const { entry, sets } of due) await processEntry(ctx, snapshot, entry, sets, by).catch(addError);
     for (const id of expired) await discardEntryData(ctx, id).catch(addError);
+    // Sets that the new answers do not cover get entries of their own.
+    for (const { entry, sets } of (await findDueWork(ctx, snapshot))?.due ?? [])
+      if (entry.epoch === null) await processEntry(ctx, snapshot, entry, sets, by).catch(addError);
     if (errors.length > 0) throw errors[0];
   });
 }
@@ -67,19 +76,24 @@ export async function findDueWork(ctx: Context, snapshot: Snapshot): Promise<Due
   // A running switchover has yet to record that it lost nothing.
   if (snapshot.operation !== null && (await runtime.store.read(SWITCHOVER_RECORD))?.state === "running")
     return { due: [], expired: [] };
-  const nodes = snapshot.nodes.filter(({ node }) => hasRejoined(snapshot, node));
-  const allSets = (await Promise.all(nodes.map(({ node }) => listPreservedSets(ctx, node)))).flat();
+  const nodes = snapshot.nodes.map(({ node }) => node).filter((node) => hasRejoined(snapshot, node));
+  const allSets = (await Promise.all(nodes.map((node) => listPreservedSets(ctx, node)))).flat();
   const log = await updateFailoverLog(runtime.store, (before) => {
     const entries = addResyncEvidence(appendEpochs(before, decision, now), snapshot, Infinity);
+    // The length alone would repeat an ID once the log drops old entries.
+    const nextNumber = Math.max(
+      entries.length,
+      ...entries.map(({ id }) => Number(/incident-(\d+)$/.exec(id)?.[1] ?? -1) + 1),
+    );
     const ownEntries = allSets
       .filter((set) => findOwningEntry(entries, set) === null)
       .map(({ node, prefix }, index) =>
-        createFailoverEntry(`incident-${entries.length + index}`, now, {
+        createFailoverEntry(`incident-${nextNumber + index}`, now, {
           from: node,
           files: [{ node, prefix, count: 0 }],
         }),
       );
-    return [...entries, ...ownEntries];
+    return [...finalizeCoveredFiles(entries, nodes, allSets, now), ...ownEntries];
   });
   const due = log
     .map((entry) => ({ entry, sets: allSets.filter((set) => findOwningEntry(log, set) === entry) }))
@@ -148,9 +162,8 @@ async function processEntry(
     if (entry.state === "closed")
       await getSavedReplicationStreamBlob(store, entry).delete().catch(ignoreUnreachableBlob);
   }
-  // The answer concerns only the old master. Another node's files get their own entry in the next run.
   for (const set of sets)
-    if (set.node === entry.from && !isSetOfEntry(entry, set)) await releasePreservedSet(ctx, set);
+    if (isCoveredByAnswer(entry, set) && !isSetOfEntry(entry, set)) await releasePreservedSet(ctx, set);
 }
 
 /**

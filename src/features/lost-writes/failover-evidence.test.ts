@@ -6,6 +6,8 @@ import {
   addMasterChange,
   addResyncEvidence,
   addUnobservedFailovers,
+  EVIDENCE_WAIT_MS,
+  finalizeCoveredFiles,
   findOwningEntry,
 } from "./failover-evidence.ts";
 import {
@@ -14,6 +16,8 @@ import {
   type Divergence,
   type FailoverEntry,
 } from "../../state/failover-entries.ts";
+import { LOSSLESS_SWITCHOVER } from "./check-failover.ts";
+import { listFingerprints, type PreservedSet } from "./preserved-files.ts";
 
 const DIVERGENCE = {
   replId: "old",
@@ -99,8 +103,50 @@ describe("the entry that owns a set of files", () => {
     ["is a new one if the node's last failover is closed", [lost, createEntry(2, "b", "c")], "a", 2, null],
     ["is a new one for a power cut", [lost], "a", null, null],
   ])("%s", (_, log, node, epoch, expected) => {
-    const owner = findOwningEntry(log, { node, prefix: `${epoch}.`, epoch });
+    const owner = findOwningEntry(log, { node, prefix: `${epoch}.`, epoch, files: [] });
     expect(owner === null || owner === "wait" ? owner : owner.epoch).toBe(expected);
+  });
+});
+
+describe("the files that an answer covers", () => {
+  const createSet = (sizes: Record<string, number>, modifiedAtMs = 0): PreservedSet => ({
+    node: "a",
+    prefix: "1.",
+    epoch: 1,
+    files: Object.entries(sizes).map(([name, bytes]) => ({ name, bytes, modifiedAtMs })),
+  });
+  const checked = createSet({ base: 5, incr: 5, "a.manifest": 5 });
+  const answered = createEntry(1, "a", "b", { answer: "none", state: "closed" });
+
+  it.each([
+    ["include other links to the checked files", createSet({ incr: 5, "a.manifest": 3, exited: 0 }), true],
+    ["exclude a file that has grown", createSet({ base: 5, incr: 6 }), false],
+    ["exclude a later file with the same name and size", createSet({ incr: 5 }, 1), false],
+    ["exclude another base file", createSet({ base2: 5, incr2: 0 }), false],
+  ])("%s", (_, set, isCovered) => {
+    const entry = { ...answered, coveredFiles: listFingerprints(checked) };
+    expect(findOwningEntry([entry], set)).toBe(isCovered ? entry : null);
+  });
+
+  it("include those of an isolation after a partial resync, but not after a switchover", () => {
+    const published = { ...checked, prefix: "0.", epoch: 0 };
+    const switchover = { ...answered, ...LOSSLESS_SWITCHOVER };
+    expect(findOwningEntry([answered], published)).toBe(answered);
+    expect(findOwningEntry([switchover], published)).toBeNull();
+    expect(findOwningEntry([switchover], checked)).toBe(switchover);
+  });
+
+  it("exclude those of an exited master if no AOF was read", () => {
+    expect(findOwningEntry([answered], createSet({ incr: 5, exited: 0 }))).toBeNull();
+  });
+
+  it.each([
+    ["exclude files that arrive long after a switchover", ["a"], [], EVIDENCE_WAIT_MS, null],
+    ["include files that arrive soon after it", ["a"], [], EVIDENCE_WAIT_MS - 1, answered],
+    ["include the files of a node that rejoins late", ["b"], [], EVIDENCE_WAIT_MS, answered],
+    ["include files that await their release", ["a"], [checked], EVIDENCE_WAIT_MS, answered],
+  ])("%s", (_, rejoinedNodes, sets, now, owner) => {
+    expect(findOwningEntry(finalizeCoveredFiles([answered], rejoinedNodes, sets, now), checked)).toBe(owner);
   });
 });
 

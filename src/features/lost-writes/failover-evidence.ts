@@ -2,6 +2,8 @@ import type { Snapshot } from "../../cluster/snapshot.ts";
 import type { NodeId } from "../../config/topology.ts";
 import type { SentinelMajorityMaster } from "../failover/stale-master-decision.ts";
 import { appendEpochs, getLastEpoch, type FailoverEntry } from "../../state/failover-entries.ts";
+import { LOSSLESS_SWITCHOVER } from "./check-failover.ts";
+import { findProcessEnd, listFingerprints, type PreservedSet } from "./preserved-files.ts";
 
 /**
  * How long evidence may still arrive after an entry's last update, in ms. Replicas must switch to the new master
@@ -89,6 +91,7 @@ export function addResyncEvidence(
         answer: "none",
         state: "closed",
         reason: "the old master needed only a partial resync",
+        updatedAt: observedAt,
       };
     const isWatched = (divergence.aof?.observedAt ?? -Infinity) >= watchedSince;
     if (!isWatched || entry.epoch !== getLastEpoch(log).epoch) return entry;
@@ -99,14 +102,14 @@ export function addResyncEvidence(
 /**
  * Returns the entry that a set of preserved files belongs to.
  *
- * @param epoch the config epoch in the files' names: one of the node's time as master, or a later one before the
- *   node rejoined. Null if the names have none.
+ * @param set its epoch is one of the node's time as master, or a later one before the node rejoined
  * @returns `wait` if that failover may not be in the log yet, or null if the files need an entry of their own
  */
 export function findOwningEntry(
   log: readonly FailoverEntry[],
-  { node, prefix, epoch }: { node: NodeId; prefix: string; epoch: number | null },
+  set: PreservedSet,
 ): FailoverEntry | "wait" | null {
+  const { node, prefix, epoch } = set;
   const keeper = log.find(({ files }) => files.some((each) => each.node === node && each.prefix === prefix));
   if (keeper !== undefined || epoch === null) return keeper ?? null;
   const last = getLastEpoch(log);
@@ -119,5 +122,44 @@ export function findOwningEntry(
   const candidates = [...recent.toReversed(), ...(next === undefined ? [] : [next])].filter(
     ({ state, to }) => state !== "assigned" && to !== node,
   );
-  return candidates.find(({ from }) => from === node) ?? candidates.find(({ from }) => from === null) ?? null;
+  const owner = candidates.find(({ from }) => from === node) ?? candidates.find(({ from }) => from === null);
+  return owner !== undefined && (owner.answer === "unknown" || isCoveredByAnswer(owner, set)) ? owner : null;
+}
+
+/**
+ * Returns true if an entry's answer accounts for the writes in a set, so that the set may be deleted. The set's epoch does not
+ * prove that: an aborted failover makes a node master again without a new config epoch.
+ */
+export function isCoveredByAnswer(entry: FailoverEntry, set: PreservedSet): boolean {
+  const { answer, reason, epoch, from, coveredFiles } = entry;
+  if (answer === "unknown" || from !== set.node) return false;
+  if (coveredFiles !== undefined) return listFingerprints(set).every((file) => coveredFiles.includes(file));
+  // Files with an earlier epoch come from an isolation (`publish_preserved_aof`), which a switchover does not account for.
+  if (reason === LOSSLESS_SWITCHOVER.reason && (set.epoch ?? 0) < (epoch ?? 0)) return false;
+  // An answer that needed no AOF concerns a master that was demoted while it ran, not one that exited.
+  return findProcessEnd([set]) === undefined;
+}
+
+/**
+ * Stops an answer that needed no AOF from covering further sets, once the files of its failover have had time to arrive
+ * and have been released.
+ *
+ * @param sets all preserved sets of `rejoinedNodes`
+ * @param now Unix time in ms
+ */
+export function finalizeCoveredFiles(
+  log: readonly FailoverEntry[],
+  rejoinedNodes: readonly NodeId[],
+  sets: readonly PreservedSet[],
+  now: number,
+): FailoverEntry[] {
+  const owners = new Set(sets.map((set) => findOwningEntry(log, set)));
+  return log.map((entry) => {
+    const isFinal =
+      entry.answer !== "unknown" &&
+      rejoinedNodes.some((node) => node === entry.from) &&
+      Math.abs(now - entry.updatedAt) >= EVIDENCE_WAIT_MS &&
+      (entry.state === "open" || !owners.has(entry));
+    return isFinal ? { ...entry, coveredFiles: entry.coveredFiles ?? [] } : entry;
+  });
 }

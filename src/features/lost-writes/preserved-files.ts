@@ -54,9 +54,20 @@ export function listIncrements({ files }: PreservedSet): DataFile[] {
   return files.filter(({ name }) => /\.incr(\.aof)?$/.test(name));
 }
 
+/** Returns a fingerprint for each file of a set that holds data. Hard links to one file have the same fingerprint. */
+export function listFingerprints({ files }: PreservedSet): string[] {
+  return files
+    .filter(({ name, bytes }) => bytes > 0 && !name.endsWith(".manifest"))
+    .map(({ name, bytes, modifiedAtMs }) => `${name} ${bytes} ${modifiedAtMs}`);
+}
+
 /** Returns true if `other`, a set of the same node, has an incremental file that `set` lacks and that is not older. */
 export function mayContinueIn(set: PreservedSet, other: PreservedSet): boolean {
-  return listIncrements(other).some((file) =>
+  // A late supervisor also links the temporary file that follows a full resync, which has the new master's writes.
+  const candidates = listIncrements(other).filter(
+    ({ name }) => other.epoch === null || !name.startsWith("temp-"),
+  );
+  return candidates.some((file) =>
     listIncrements(set).every(
       ({ name, modifiedAtMs }) => name !== file.name && modifiedAtMs <= file.modifiedAtMs,
     ),
@@ -96,8 +107,13 @@ export async function readAofLayout(ctx: Context, set: PreservedSet): Promise<Ao
   const text = await buffer(await readPreservedFile(ctx, set, manifest.name, 0, MAX_AOF_MANIFEST_BYTES));
   const listed = parseAofManifest(String(text));
   const base = set.files.find(({ name }) => name === listed?.base);
+  // A manifest from before a rewrite omits the file with the last writes. Files older than the base are leftovers.
+  const unlisted = listIncrements(set).filter(
+    ({ name, bytes }) => bytes > 0 && !listed?.increments.includes(name),
+  );
+  if (base === undefined || unlisted.some((file) => file.modifiedAtMs >= base.modifiedAtMs)) return null;
   const increments = (listed?.increments ?? [])
     .flatMap((name) => set.files.filter((file) => file.name === name))
     .map(({ name, bytes }) => ({ bytes, read: (start: number) => readPreservedFile(ctx, set, name, start) }));
-  return base !== undefined && increments.length === listed?.increments.length ? { base, increments } : null;
+  return increments.length === listed?.increments.length ? { base, increments } : null;
 }
