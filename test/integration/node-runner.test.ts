@@ -224,7 +224,10 @@ itExtended("preserves the AOF if a replica still lags at the demotion", async ()
   await cluster.call(from, "SET", "last", "write");
   await runPodScript(from, "switchover");
   await resume();
-  await cluster.call(slow, "CONFIG", "SET", "replica-priority", "100");
+  // The replica disconnects its clients when it reads the new master's address.
+  await expect
+    .poll(() => cluster.call(slow, "CONFIG", "SET", "replica-priority", "100"), { timeout: 20_000 })
+    .toBe("OK");
   const names = (await data.list(from, "held/lost-writes")).map(({ name }) => name);
   expect(names).toContainEqual(expect.stringMatching(/^[1-9]\d*\.appendonly\.aof\.manifest$/));
 });
