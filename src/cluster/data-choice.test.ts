@@ -19,6 +19,7 @@ function findMasterDown({ topology, snapshot }: ReturnType<typeof createClusterB
 it.each<[string, masterWriteAt: number, Partial<RedisStatus>, string]>([
   ["the replica that wrote last, although it has fewer keys", 0, restarted(5, 90_000), "redis-slave-2"],
   ["the replica with more keys if both wrote at the same time", 0, restarted(5, 61_000), "redis-slave-1"],
+  ["the replica that wrote last if both have as many keys", 0, restarted(10, 60_020), "redis-slave-2"],
   ["no empty replica", 0, restarted(0, 90_000), "redis-slave-1"],
   ["the master if the replicas stopped long before it", 90_000, restarted(5, 61_000), "redis-master"],
 ])("suggests %s", (_, lastWriteAt, second, expected) => {

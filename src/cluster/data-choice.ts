@@ -29,8 +29,8 @@ export function needsDataChoice({ master, nodes }: Pick<Snapshot, "master" | "no
 /**
  * Returns the node that most likely has the newest data, or null if no replica has any. It is advice for an operator.
  *
- * Among the replicas whose files were written last, it prefers the highest offset, and then the most keys. A waiting
- * master wins only if its files are clearly newer than those of all replicas.
+ * Among the replicas whose files were written last, it prefers the highest offset, then the most keys, and then the latest
+ * write. A waiting master wins only if its files are clearly newer than those of all replicas.
  */
 export function suggestNewestNode({ master, nodes }: Pick<Snapshot, "master" | "nodes">): NodeId | null {
   const replicas = nodes.filter((each) => each.state === "up" && (countKeys(each) ?? 0) > 0);
@@ -40,7 +40,12 @@ export function suggestNewestNode({ master, nodes }: Pick<Snapshot, "master" | "
     return waiting?.node ?? null;
   const [newest] = replicas
     .filter(({ lastWriteAt }) => (lastWriteAt ?? latest) >= latest - LAST_WRITE_TOLERANCE_MS)
-    .toSorted((a, b) => (b.offset ?? 0) - (a.offset ?? 0) || (countKeys(b) ?? 0) - (countKeys(a) ?? 0));
+    .toSorted(
+      (a, b) =>
+        (b.offset ?? 0) - (a.offset ?? 0) ||
+        (countKeys(b) ?? 0) - (countKeys(a) ?? 0) ||
+        (b.lastWriteAt ?? 0) - (a.lastWriteAt ?? 0),
+    );
   return newest?.node ?? null;
 }
 

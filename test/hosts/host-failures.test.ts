@@ -185,9 +185,13 @@ async function cutPowerWithMasterLast(work: () => Promise<void>): Promise<void> 
 
 /**
  * Cuts the power of all hosts. During the next boot, before the data node starts, the given hosts run `script` with `$aof`
- * set to their last incremental AOF file.
+ * set to their last incremental AOF file. `beforeCut` runs just before the power fails.
  */
-async function cutPowerAndDamageAof(hosts: readonly string[], script: string): Promise<void> {
+async function cutPowerAndDamageAof(
+  hosts: readonly string[],
+  script: string,
+  beforeCut?: () => Promise<void>,
+): Promise<void> {
   for (const host of hosts) {
     const { dataDir } = cluster.topology.redis.nodes.find(({ hostName }) => hostName === host)!;
     // A power cut leaves the file's time unchanged. `status` compares it with that of the other nodes' files.
@@ -204,6 +208,7 @@ async function cutPowerAndDamageAof(hosts: readonly string[], script: string): P
        systemctl enable test-damage-aof.service && sync`,
     );
   }
+  await beforeCut?.();
   await cutPower(cluster.hosts);
   for (const host of hosts)
     await runScriptOnHost(host, `timeout 120 sh -c 'while [ -e ${DAMAGE_SCRIPT} ]; do sleep 0.1; done'`);
@@ -226,8 +231,12 @@ describe.runIf(CAN_INJECT_FAULTS)("host failures with durability: confirmed", ()
   });
 
   it("continues with the command that status prints if a power cut damages the master's AOF", async () => {
-    await expectSafeWrites(async () => {
-      await cutPowerAndDamageAof([masterHost], 'printf "damage\\r\\n" >>"$aof"');
+    await expectSafeWrites(async (writers) => {
+      // Only the second replica gets the last writes. They add no key.
+      await cutPowerAndDamageAof([masterHost], 'printf "damage\\r\\n" >>"$aof"', async () => {
+        await controlHost("stop", replicaHosts[0]);
+        await writers.waitForWrites();
+      });
       const runAdvice = (description: string, pattern: RegExp) =>
         waitFor(
           description,
