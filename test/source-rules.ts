@@ -121,7 +121,7 @@ const PURE_FILES = [
   DECISION_FILES,
   /^src\/(redis\/aof-format|state\/(backup-origin|failover-entries))\.ts$/,
   /^src\/features\/backup\/(backup-(manifest|source)|archive\/archive-chain|catalog\/future-timestamp)\.ts$/,
-  /^src\/features\/lost-writes\/(failover-evidence|locate-divergence|offset-checkpoints)\.ts$/,
+  /^src\/features\/lost-writes\/(failover-evidence|locate-divergence|offset-checkpoints|preserved-set-evidence)\.ts$/,
   /^src\/(config|render|cluster)\//,
   /^src\/base\/(free-memory|node-options|paths|remedy|shell-quote|time-window|typo-suggestions|units)\.ts$/,
   /^src\/runtimes\/(interface\/node-records|hosts\/cluster-state)\.ts$/,

@@ -4,15 +4,15 @@ import { encodeRespCommand } from "../../redis/replication-stream.ts";
 import { ignoreUnreachableBlob, type StoredBlob } from "../../state/cluster-store.ts";
 import { getSavedReplicationStreamBlob } from "../../state/failover-log.ts";
 import { AofScanner } from "../../redis/aof-format.ts";
+import { LOSSLESS_SWITCHOVER } from "./failover-evidence.ts";
 import { locateDivergenceInAof, type AofLayout, type AofPosition } from "./locate-divergence.ts";
+import { listPreservedSets, readAofLayout } from "./preserved-files.ts";
 import {
   findProcessEnd,
   listFingerprints,
-  listPreservedSets,
   mayContinueIn,
-  readAofLayout,
   type PreservedSet,
-} from "./preserved-files.ts";
+} from "./preserved-set-evidence.ts";
 import {
   END_OF_WRITES,
   OUTDATED_AOF_REASON,
@@ -21,13 +21,6 @@ import {
 } from "./save-lost-writes.ts";
 import { filterCompleteCommands } from "./stored-commands.ts";
 import type { FailoverEntry } from "../../state/failover-entries.ts";
-
-/** The verdict for a switchover that verified that it lost nothing. */
-export const LOSSLESS_SWITCHOVER: Verdict = {
-  answer: "none",
-  reason: "the switchover waited until the new master had every write",
-  state: "closed",
-};
 
 const createUnknownVerdict = (reason: string): Verdict => ({ answer: "unknown", reason, state: "open" });
 

@@ -23,12 +23,8 @@ import {
   findOwningEntry,
   isCoveredByAnswer,
 } from "./failover-evidence.ts";
-import {
-  findProcessEnd,
-  listPreservedSets,
-  releasePreservedSet,
-  type PreservedSet,
-} from "./preserved-files.ts";
+import { listPreservedSets, releasePreservedSet } from "./preserved-files.ts";
+import { findProcessEnd, type PreservedSet } from "./preserved-set-evidence.ts";
 import { appendEpochs, createFailoverEntry, type FailoverEntry } from "../../state/failover-entries.ts";
 
 /**

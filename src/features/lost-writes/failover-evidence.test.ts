@@ -9,6 +9,7 @@ import {
   EVIDENCE_WAIT_MS,
   finalizeCoveredFiles,
   findOwningEntry,
+  LOSSLESS_SWITCHOVER,
 } from "./failover-evidence.ts";
 import {
   appendEpochs,
@@ -16,8 +17,7 @@ import {
   type Divergence,
   type FailoverEntry,
 } from "../../state/failover-entries.ts";
-import { LOSSLESS_SWITCHOVER } from "./check-failover.ts";
-import { listFingerprints, type PreservedSet } from "./preserved-files.ts";
+import { listFingerprints, type PreservedSet } from "./preserved-set-evidence.ts";
 
 const DIVERGENCE = {
   replId: "old",

@@ -2,14 +2,20 @@ import type { Snapshot } from "../../cluster/snapshot.ts";
 import type { NodeId } from "../../config/topology.ts";
 import type { SentinelMajorityMaster } from "../failover/stale-master-decision.ts";
 import { appendEpochs, getLastEpoch, type FailoverEntry } from "../../state/failover-entries.ts";
-import { LOSSLESS_SWITCHOVER } from "./check-failover.ts";
-import { findProcessEnd, listFingerprints, type PreservedSet } from "./preserved-files.ts";
+import { findProcessEnd, listFingerprints, type PreservedSet } from "./preserved-set-evidence.ts";
 
 /**
  * How long evidence may still arrive after an entry's last update, in ms. Replicas must switch to the new master
  * before their backlog can be read, and a fenced master publishes its files after it has rejoined.
  */
 export const EVIDENCE_WAIT_MS = 15_000;
+
+/** The verdict for a switchover that verified that it lost nothing. */
+export const LOSSLESS_SWITCHOVER = {
+  answer: "none",
+  reason: "the switchover waited until the new master had every write",
+  state: "closed",
+} as const;
 
 /** A change of master between two observations. */
 export interface MasterChange {

@@ -31,7 +31,8 @@ import { runOperationInCli } from "../../terminal/run-operation.ts";
 import { renderTable } from "../../terminal/table.ts";
 import { collectLostWrites, listSetsOfEntry } from "./collect-lost-writes.ts";
 import { parseKeyId } from "./key-states.ts";
-import { PRESERVED_DIR, listIncrements, readPreservedFile } from "./preserved-files.ts";
+import { PRESERVED_DIR, readPreservedFile } from "./preserved-files.ts";
+import { listIncrements } from "./preserved-set-evidence.ts";
 import {
   countReplayedWrites,
   deleteLostWritesOperation,

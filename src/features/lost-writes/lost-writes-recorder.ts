@@ -16,13 +16,13 @@ import {
 import type { PreserveWrites } from "../failover/split-brain-guard.ts";
 import { getSentinelMajorityMaster, type SentinelMajorityMaster } from "../failover/stale-master-decision.ts";
 import { SWITCHOVER_RECORD, type SwitchoverRecord } from "../failover/switchover/switchover-record.ts";
-import { LOSSLESS_SWITCHOVER } from "./check-failover.ts";
 import {
   addMasterChange,
   addResyncEvidence,
   addUnobservedFailovers,
   EVIDENCE_WAIT_MS,
   type MasterChange,
+  LOSSLESS_SWITCHOVER,
 } from "./failover-evidence.ts";
 import { appendOffsetCheckpoint, type OffsetCheckpointLog } from "./offset-checkpoints.ts";
 import {

@@ -19,7 +19,7 @@ import {
 import { fetchKeyStates, findKeysWrittenSince } from "./key-states.ts";
 import { isDataCommand } from "./locate-divergence.ts";
 import { selectBacklogSourceNode } from "./record-divergence.ts";
-import type { ProcessEnd } from "./preserved-files.ts";
+import type { ProcessEnd } from "./preserved-set-evidence.ts";
 import { filterCompleteCommands } from "./stored-commands.ts";
 import { findKeysIfReplayable, isDrillWrite } from "./written-keys.ts";
 import type { Divergence, FailoverEntry } from "../../state/failover-entries.ts";
