@@ -151,11 +151,26 @@ it.each<[string, string, Scenario]>([
     { ...RESYNCED, others: { "2.2.incr.aof": 0 } },
   ],
   ["unknown open", "the manifest omits a file of the set", { ...RESYNCED, others: { "1.2.incr.aof": 0 } }],
+  [
+    "unknown open",
+    "the manifest omits a later file with an earlier time",
+    { ...RESYNCED, others: { "1.10.incr.aof": -1 } },
+  ],
   ["none closed", "the manifest omits a leftover file", { ...RESYNCED, others: { "1.0.incr.aof": -1 } }],
   [
     "none closed",
     "a later set adds only the file of the resync",
     { ...RESYNCED, others: { "2.temp-a.incr": 0 } },
+  ],
+  [
+    "unknown open",
+    "another set has a later file with an earlier time",
+    { ...RESYNCED, others: { "unknown-1.2.incr.aof": -1 } },
+  ],
+  [
+    "none closed",
+    "another set has an older temporary file",
+    { ...RESYNCED, others: { "unknown-1.temp-a.incr": -1 } },
   ],
   ["none closed", "another set has older files", { ...RESYNCED, others: { "unknown-1.0.incr.aof": -1 } }],
   ["none closed", "another set has the same file", { ...RESYNCED, others: { "unknown-1.1.incr.aof": 0 } }],

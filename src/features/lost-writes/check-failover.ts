@@ -68,9 +68,11 @@ export async function checkFailover(
   const failover = { ...entry, epoch, from, to, divergence, isContinued };
   const ownSets = sets.filter(({ node }) => node === from);
   const stream = getSavedReplicationStreamBlob(store, entry);
-  // Only a node without AOF has a stream, so an unreachable host must not block the check of other nodes.
-  if (await (oldMaster.appendOnly ? stream.exists().catch(ignoreUnreachableBlob) : stream.exists()))
-    return saveUnreplicatedWrites(ctx, snapshot, failover, readStreamTail(stream, divergence.db), undefined);
+  // A node with an AOF rarely has a stream, so an unreachable host must not block its check. An unknown answer keeps the stream.
+  if (await (oldMaster.appendOnly ? stream.exists().catch(ignoreUnreachableBlob) : stream.exists())) {
+    const tail = readStreamTail(stream, divergence.db);
+    return { ...(await saveUnreplicatedWrites(ctx, snapshot, failover, tail, undefined)), coveredFiles: [] };
+  }
   if (ownSets.length === 0)
     return createUnknownVerdict("no copy of the old master's last writes was preserved");
   if (divergence.aof === null)
@@ -89,7 +91,7 @@ export async function checkFailover(
     if (!layout || !position) continue;
     const tail = readAofTail(layout, position);
     const verdict = await saveUnreplicatedWrites(ctx, snapshot, failover, tail, findProcessEnd(ownSets));
-    return { ...verdict, coveredFiles: listFingerprints(set) };
+    return { ...verdict, coveredFiles: listFingerprints(layout) };
   }
   return explainUnknown("the preserved files do not prove where the old master's replicated writes end");
 }

@@ -2,9 +2,9 @@ import { buffer } from "node:stream/consumers";
 import type { NodeId } from "../../config/topology.ts";
 import type { Context } from "../../engine/context.ts";
 import { MAX_AOF_MANIFEST_BYTES, parseAofManifest } from "../../redis/aof-format.ts";
-import { getTaskHardLinkDir } from "../../runtimes/interface/node-data.ts";
+import { getTaskHardLinkDir, type DataFile } from "../../runtimes/interface/node-data.ts";
 import type { AofLayout } from "./locate-divergence.ts";
-import { listIncrements, type PreservedSet } from "./preserved-set-evidence.ts";
+import { compareIncrementNames, listIncrements, type PreservedSet } from "./preserved-set-evidence.ts";
 
 /** The directory of the preserved files, relative to a node's data directory. */
 export const PRESERVED_DIR = getTaskHardLinkDir("lost-writes");
@@ -53,20 +53,31 @@ export function readPreservedFile(
 /**
  * Returns the append-only files of a set, or null if they are incomplete. During the first rewrite after a full
  * resync, writes go to a temporary file that the manifest does not list (aof.c, openNewIncrAofForAppend).
+ *
+ * @returns in `files`, only the files that the manifest lists
  */
-export async function readAofLayout(ctx: Context, set: PreservedSet): Promise<AofLayout | null> {
+export async function readAofLayout(
+  ctx: Context,
+  set: PreservedSet,
+): Promise<(AofLayout & { files: DataFile[] }) | null> {
   const manifest = set.files.find(({ name }) => name.endsWith(".manifest"));
   if (manifest === undefined || set.files.some(({ name }) => name.startsWith("temp-"))) return null;
   const text = await buffer(await readPreservedFile(ctx, set, manifest.name, 0, MAX_AOF_MANIFEST_BYTES));
   const listed = parseAofManifest(String(text));
   const base = set.files.find(({ name }) => name === listed?.base);
-  // A manifest from before a rewrite omits the file with the last writes. Files older than the base are leftovers.
-  const unlisted = listIncrements(set).filter(
-    ({ name, bytes }) => bytes > 0 && !listed?.increments.includes(name),
-  );
-  if (base === undefined || unlisted.some((file) => file.modifiedAtMs >= base.modifiedAtMs)) return null;
-  const increments = (listed?.increments ?? [])
-    .flatMap((name) => set.files.filter((file) => file.name === name))
-    .map(({ name, bytes }) => ({ bytes, read: (start: number) => readPreservedFile(ctx, set, name, start) }));
-  return increments.length === listed?.increments.length ? { base, increments } : null;
+  if (listed === null || base === undefined) return null;
+  // A manifest from before a rewrite omits the file with the last writes. File times alone would miss that file after
+  // the clock was set back.
+  const mayHaveLastWrites = ({ name, bytes, modifiedAtMs }: DataFile) =>
+    bytes > 0 &&
+    !listed.increments.includes(name) &&
+    (modifiedAtMs >= base.modifiedAtMs ||
+      listed.increments.every((each) => compareIncrementNames(each, name) < 0));
+  if (listIncrements(set).some(mayHaveLastWrites)) return null;
+  const files = listed.increments.flatMap((name) => set.files.filter((file) => file.name === name));
+  const increments = files.map(({ name, bytes }) => ({
+    bytes,
+    read: (start: number) => readPreservedFile(ctx, set, name, start),
+  }));
+  return files.length === listed.increments.length ? { base, increments, files: [base, ...files] } : null;
 }

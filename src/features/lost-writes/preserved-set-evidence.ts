@@ -29,22 +29,29 @@ export function listIncrements({ files }: PreservedSet): DataFile[] {
   return files.filter(({ name }) => /\.incr(\.aof)?$/.test(name));
 }
 
+/** Compares the names of two incremental files by their sequence numbers. The result is negative if `a` comes first. */
+export function compareIncrementNames(a: string, b: string): number {
+  return a.localeCompare(b, "en", { numeric: true });
+}
+
 /** Returns a fingerprint for each file of a set that holds data. Hard links to one file have the same fingerprint. */
-export function listFingerprints({ files }: PreservedSet): string[] {
+export function listFingerprints({ files }: Pick<PreservedSet, "files">): string[] {
   return files
     .filter(({ name, bytes }) => bytes > 0 && !name.endsWith(".manifest"))
     .map(({ name, bytes, modifiedAtMs }) => `${name} ${bytes} ${modifiedAtMs}`);
 }
 
-/** Returns true if `other`, a set of the same node, has an incremental file that `set` lacks and that is not older. */
+/** Returns true if `other`, a set of the same node, has an incremental file that `set` lacks and that may be newer. */
 export function mayContinueIn(set: PreservedSet, other: PreservedSet): boolean {
-  // A late supervisor also links the temporary file that follows a full resync, which has the new master's writes.
+  // A supervisor that reaches the old master after its full resync also links a temporary file with the new master's writes.
   const candidates = listIncrements(other).filter(
     ({ name }) => other.epoch === null || !name.startsWith("temp-"),
   );
+  // File times alone would miss a newer file after the clock was set back.
+  const mayFollow = (file: DataFile, own: DataFile) =>
+    file.modifiedAtMs >= own.modifiedAtMs ||
+    (!file.name.startsWith("temp-") && compareIncrementNames(own.name, file.name) < 0);
   return candidates.some((file) =>
-    listIncrements(set).every(
-      ({ name, modifiedAtMs }) => name !== file.name && modifiedAtMs <= file.modifiedAtMs,
-    ),
+    listIncrements(set).every((own) => own.name !== file.name && mayFollow(file, own)),
   );
 }
