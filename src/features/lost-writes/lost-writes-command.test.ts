@@ -1,7 +1,10 @@
 import { expect, it } from "vitest";
+import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
+import { createStoreWithUnreachableBlobs } from "../../../test/support/memory-store.ts";
+import type { Context } from "../../engine/context.ts";
 import type { LostWrites } from "../../state/lost-writes-store.ts";
 import type { Colors } from "../../terminal/colors.ts";
-import { renderEntries } from "./lost-writes-command.ts";
+import { openPreservedFiles, renderEntries } from "./lost-writes-command.ts";
 import { createFailoverEntry, type FailoverEntry } from "../../state/failover-entries.ts";
 
 const ID = "entry-id";
@@ -35,4 +38,16 @@ it("prints a failover with saved writes once", () => {
   const text = render(LOST, { listings: [{ entry, commands: [] }] });
   expect(text).toContain(`${ID}: writes lost\n`);
   expect([text.split(ID).length - 1, text.split(CAUSE).length - 1]).toEqual([1, 1]);
+});
+
+it("warns that the preserved writes may be incomplete while a host is unreachable", async () => {
+  const data = { list: async () => [{ name: "1.temp-a.incr", bytes: 1, modifiedAtMs: 0 }] };
+  const ctx = {
+    topology: buildDefaultCluster().topology,
+    runtime: { data, store: createStoreWithUnreachableBlobs() },
+  } as unknown as Context;
+  const entry = createFailoverEntry("", 0, { files: [{ node: "redis-master", prefix: "1.", count: 1 }] });
+  const lines: string[] = [];
+  expect(await openPreservedFiles({ log: (line) => void lines.push(line) }, ctx, entry)).toHaveLength(1);
+  expect(lines).toEqual([expect.stringContaining("an unreachable host may have more writes")]);
 });

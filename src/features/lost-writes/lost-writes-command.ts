@@ -20,7 +20,7 @@ import {
   type RedisCommandTable,
   isDataWrite,
 } from "../../redis/command-table.ts";
-import { ignoreUnreachableBlob, type ClusterStore } from "../../state/cluster-store.ts";
+import { BlobUnreachableError, ignoreUnreachableBlob, type ClusterStore } from "../../state/cluster-store.ts";
 import { getSavedReplicationStreamBlob, readFailoverLog } from "../../state/failover-log.ts";
 import { scanLostWrites, type LostWrites, type LostWritesStoreScan } from "../../state/lost-writes-store.ts";
 import type { Colors } from "../../terminal/colors.ts";
@@ -32,7 +32,7 @@ import { renderTable } from "../../terminal/table.ts";
 import { collectLostWrites, listSetsOfEntry } from "./collect-lost-writes.ts";
 import { parseKeyId } from "./key-states.ts";
 import { PRESERVED_DIR, readPreservedFile } from "./preserved-files.ts";
-import { listIncrements } from "./preserved-set-evidence.ts";
+import { compareIncrementNames, listIncrements } from "./preserved-set-evidence.ts";
 import {
   countReplayedWrites,
   deleteLostWritesOperation,
@@ -256,9 +256,13 @@ async function readEntryForDisplay(
   return { entry, commands };
 }
 
-/** Opens the incremental AOF files, oldest first, and the replication stream preserved for an unknown answer. */
-async function openPreservedFiles(
-  io: Io,
+/**
+ * Opens the incremental AOF files, oldest first, and the replication stream preserved for an unknown answer.
+ *
+ * @throws {BlobUnreachableError} if there is no AOF file, and an unreachable host may have the stream
+ */
+export async function openPreservedFiles(
+  io: Pick<Io, "log">,
   ctx: Context,
   entry: FailoverEntry,
 ): Promise<AsyncIterable<LostWriteCommand>[]> {
@@ -268,15 +272,24 @@ async function openPreservedFiles(
   }
   const files = (await listSetsOfEntry(ctx, entry)).flatMap((set) =>
     listIncrements(set)
-      .toSorted((a, b) => a.name.localeCompare(b.name, "en", { numeric: true }))
-      .map(({ name }) => [`${name} of ${set.node}`, () => readPreservedFile(ctx, set, name)] as const),
+      .toSorted((a, b) => compareIncrementNames(a.name, b.name))
+      .map(
+        ({ name, bytes, modifiedAtMs }) =>
+          [`${set.node} ${name} ${bytes} ${modifiedAtMs}`, { set, name }] as const,
+      ),
   );
-  // Several sets can link the same file, which the map keeps once.
-  const sources = [...new Map(files)].map(([name, open]) => parse(name, open));
+  // Several sets can link the same file, which the map keeps once. Different files can have the same name.
+  const sources = [...new Map(files).values()].map(({ set, name }) =>
+    parse(`${name} of ${set.node}`, () => readPreservedFile(ctx, set, name)),
+  );
   const stream = getSavedReplicationStreamBlob(ctx.runtime.store, entry);
-  const hasStream = await (sources.length === 0
-    ? stream.exists()
-    : stream.exists().catch(ignoreUnreachableBlob));
+  const hasStream = await stream.exists().catch((error: unknown) => {
+    if (sources.length === 0 || !(error instanceof BlobUnreachableError)) throw error;
+    io.log(
+      `an unreachable host may have more writes of ${entry.id}; export the entry when all hosts are back, before you close it`,
+    );
+    return false;
+  });
   return hasStream ? [...sources, parse("the saved backlog", () => stream.read())] : sources;
 }
 
