@@ -361,11 +361,34 @@ describe("preserving the old master's AOF", () => {
     },
   );
 
+  const RESYNCED =
+    "master_link_status:up aof_rewrite_in_progress:0 aof_rewrite_scheduled:0 aof_last_bgrewrite_status:ok";
+  const REWRITING = RESYNCED.replace("progress:0", "progress:1");
+
+  it("adds no set at shutdown for the temporary file of a resync", () => {
+    replaceAof("earlier");
+    runShell(`
+      log_to_server() { :; }; query_self() { echo ${REWRITING}; }; epoch=7
+      preserve_unreplicated_aof; echo new >"$temp_aof_file"; preserve_unreplicated_aof`);
+    expect(listManifests()).toEqual(["7 earlier"]);
+  });
+
   it.each([
     ["adds a set for a master", "role:master", ["7 earlier", "unknown later"]],
     ["adds a set for a node that does not reply", "", ["7 earlier", "unknown later"]],
     ["adds a set for a replica before its resync", "role:slave", ["7 earlier", "unknown later"]],
-    ["adds no set for a replica in sync", "master_link_status:up", ["7 earlier"]],
+    [
+      "adds a set for a replica that has not replaced its files yet",
+      REWRITING,
+      ["7 earlier", "unknown later"],
+    ],
+    [
+      "adds a set before the rewrite",
+      RESYNCED.replace("scheduled:0", "scheduled:1"),
+      ["7 earlier", "unknown later"],
+    ],
+    ["adds a set after a failed rewrite", RESYNCED.replace(":ok", ":err"), ["7 earlier", "unknown later"]],
+    ["adds no set for a replica that has finished its resync", RESYNCED, ["7 earlier"]],
   ])("%s at shutdown if other files already have the epoch", (_, reply, manifests) => {
     for (const content of ["earlier", "later"]) {
       replaceAof(content);

@@ -83,10 +83,12 @@ has_files() {
 # Fails if that is not certain.
 sync_held_dir() { sync "$1" "${1%/*}" "$DATA_DIR/held" "$DATA_DIR"; }
 
-# has_every_increment SET DIR: succeeds if DIR has incremental AOF files, and each is hard-linked to a path that starts with
+# has_every_increment SET DIR [SUFFIX]: succeeds if DIR has incremental AOF files, and each is hard-linked to a path that starts with
 # SET. Every rewrite and full resync opens a new incremental file (openNewIncrAofForAppend in the Redis source).
+# The exception is a resync during a first rewrite, which reuses the temporary file.
+# With SUFFIX, it checks only the files whose names end with it.
 has_every_increment() {
-  for increment in "$2"/*.incr*; do
+  for increment in "$2"/*.incr*"${3:-}"; do
     # shellcheck disable=SC3013 # dash and BusyBox support -ef
     for set_file in "$1"*; do if [ "$increment" -ef "$set_file" ]; then continue 2; fi; done
     return 1

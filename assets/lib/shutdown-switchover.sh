@@ -250,14 +250,24 @@ preserve_unreplicated_aof() {
     if [ "${reported_master:-}" = "$ADDRESS" ]; then echo $((epoch + 1)); else echo "$epoch"; fi
   )}
   choose_set_prefix "$DATA_DIR/$AOF_DIR" "$held_epoch"
-  # Add no set for the files of a resync that followed the supervisor's preservation.
-  has_complete_set "$set_prefix" || { has_complete_set "$held_epoch" && query_self INFO replication | grep -q master_link_status:up; } ||
+  has_complete_set "$set_prefix" || lacks_only_resync_files "$held_epoch" ||
     link_aof_files "$DATA_DIR/held/lost-writes" "$set_prefix." ||
     log_to_server 'cannot preserve the AOF files: the writes that the new master lacks will be lost'
   # A stalled disk must not outlast the write pause. It makes `sync` unkillable, so only the wait has a timeout.
   (exec 2>/dev/null 4>&- && { sync_held_dir "$DATA_DIR/held/lost-writes" && echo synced; } &) |
     ${timeout_command:+"$timeout_command" 2} grep -q synced 4>&- ||
     log_to_server 'cannot sync the preserved AOF files: a power cut may remove them'
+}
+
+# lacks_only_resync_files PREFIX: succeeds if the set is complete, and a later resync created all incremental files that it lacks.
+# The numbered files from before a full resync remain until a rewrite succeeds (restartAOFAfterSYNC in the Redis source).
+lacks_only_resync_files() {
+  has_complete_set "$1" || return 1
+  required_fields=master_link_status:up
+  has_every_increment "$DATA_DIR/held/lost-writes/$1." "$DATA_DIR/$AOF_DIR" .aof ||
+    required_fields="$required_fields aof_rewrite_in_progress:0 aof_rewrite_scheduled:0 aof_last_bgrewrite_status:ok"
+  resync_info=$(query_self INFO)
+  for required_field in $required_fields; do case $resync_info in *"$required_field"*) ;; *) return 1 ;; esac; done
 }
 
 # demote_self "HOST PORT": makes this node a replica of that address and disconnects the paused clients. Their pending

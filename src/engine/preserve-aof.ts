@@ -1,6 +1,12 @@
+import { isDeepStrictEqual } from "node:util";
 import { describeError } from "../base/errors.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
 import { getDirectiveValue, type RedisNode } from "../config/topology.ts";
+import {
+  getTaskHardLinkDir,
+  type DataFile,
+  type NodeDataFileManager,
+} from "../runtimes/interface/node-data.ts";
 import { queryNode, type ObservingContext } from "./context.ts";
 
 /** Sentinel demotes a replaced master after 8 s by default, and could then promote it before the caller's demotion arrives. */
@@ -24,21 +30,60 @@ export async function preserveAof(
   const pin = (prefix: string) => data.pinAofFiles(node.id, "lost-writes", dir, prefix);
   if (epoch !== null) {
     if (await pin(`${epoch}.`)) return;
-    // Another process has preserved the files and demoted the node, and the resync has added a file.
-    if ((await queryInfoFields(ctx, node)).has("master_link_status:up")) return;
+    // The files that a resync adds need no set. Until it has finished, however, the numbered files are the old ones.
+    if ((await queryInfoFields(ctx, node)).has("master_link_status:up")) {
+      const areLinked = await hasNumberedIncrements(data, node, dir, `${epoch}.`).catch(() => false);
+      if (areLinked || (await hasFinishedResync(ctx, node))) return;
+    }
   }
   // The node's scripts use seconds, so milliseconds cannot collide with their sets.
   await pin(`unknown-${Math.floor(ctx.clock.now())}.`);
 }
 
-/** Returns true only if the node replies that it is a replica, and not the process with this run ID. Never throws. */
+/**
+ * Returns true if the node appends to the temporary file of a first rewrite. A link cannot preserve that file, because a
+ * full resync truncates it (openNewIncrAofForAppend in the Redis source).
+ *
+ * @throws if the node's files cannot be listed
+ */
+export async function hasTemporaryIncrement(
+  data: Pick<NodeDataFileManager, "list">,
+  node: RedisNode,
+): Promise<boolean> {
+  const files = await data.list(node.id, getDirectiveValue(node, "appenddirname") ?? "appendonlydir");
+  return files.some(({ name }) => name.endsWith(".incr"));
+}
+
+/** Returns true if `dir` has numbered incremental files, and the preserved set with this prefix has all of them. */
+async function hasNumberedIncrements(
+  data: Pick<NodeDataFileManager, "list">,
+  { id }: RedisNode,
+  dir: string,
+  prefix: string,
+): Promise<boolean> {
+  const [current, preserved] = await Promise.all([
+    data.list(id, dir),
+    data.list(id, getTaskHardLinkDir("lost-writes")),
+  ]);
+  const increments = current.filter(({ name }) => name.endsWith(".incr.aof"));
+  const isPreserved = (file: DataFile) =>
+    preserved.some((each) => isDeepStrictEqual(each, { ...file, name: prefix + file.name }));
+  return increments.length > 0 && increments.every(isPreserved);
+}
+
+/**
+ * Returns true only if the node replies that it is a replica, and its process is known to be new. Never throws.
+ *
+ * @param earlier the last known run ID of the node as master, and whether it had no process when it was replaced
+ */
 export async function isRestartedReplica(
   ctx: ObservingContext,
   node: RedisNode,
-  runId: string | null,
+  earlier: { runId: string | null; hadExited: boolean },
 ): Promise<boolean> {
   const fields = await queryInfoFields(ctx, node);
-  return fields.has("role:slave") && !fields.has(`run_id:${runId}`);
+  const isNewProcess = earlier.runId === null ? earlier.hadExited : !fields.has(`run_id:${earlier.runId}`);
+  return fields.has("role:slave") && isNewProcess;
 }
 
 /**

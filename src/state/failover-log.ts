@@ -70,7 +70,7 @@ export async function recordAssignedEpoch(
   });
 }
 
-/** Returns the blob with the last writes of an old master without AOF, as read from its replication backlog. */
+/** Returns the blob with the last writes of an old master without a usable AOF, as read from its replication backlog. */
 export function getSavedReplicationStreamBlob(store: ClusterStore, { id }: { id: string }): StoredBlob {
   return store.getBlob(`lost-writes/${id}.stream`);
 }

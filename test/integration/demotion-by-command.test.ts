@@ -5,6 +5,7 @@ import type { Context } from "../../src/engine/context.ts";
 import { demoteIfReplaced } from "../../src/features/drills/revert-fault.ts";
 import { concludeSwitchover } from "../../src/features/failover/switchover/conclude-switchover.ts";
 import { SWITCHOVER_RECORD } from "../../src/features/failover/switchover/switchover-record.ts";
+import { LostWritesRecorder } from "../../src/features/lost-writes/lost-writes-recorder.ts";
 import { runVedetteInProcess } from "../support/cli.ts";
 import { itExtended } from "../support/extended-tests.ts";
 import { overrideRuntimePart } from "../support/fake-runtime.ts";
@@ -46,6 +47,49 @@ async function startWithStaleMaster(): Promise<LiveCluster> {
 
 const queryRole = async (cluster: LiveCluster) => ((await cluster.call(OLD_MASTER, "ROLE")) as [string])[0];
 
+async function writeToNewIncrement(cluster: LiveCluster): Promise<void> {
+  await cluster.call(OLD_MASTER, "BGREWRITEAOF");
+  await expect
+    .poll(() => cluster.call(OLD_MASTER, "INFO", "persistence"), { timeout: 30_000 })
+    .toContain("aof_rewrite_scheduled:0");
+  await cluster.call(OLD_MASTER, "SET", "last-write", "1");
+}
+
+async function expectLastWritePreserved(cluster: LiveCluster): Promise<void> {
+  await cluster.waitForConvergence();
+  expect(await cluster.call(OLD_MASTER, "EXISTS", "last-write")).toBe(0);
+  const { out } = await runVedetteInProcess(cluster.dir, "lost-writes");
+  const file = join(cluster.dir, "last.resp");
+  const id = /\S+-incident-\d+/.exec(out)?.[0] ?? "";
+  expect(await runVedetteInProcess(cluster.dir, "lost-writes", id, "--export", file)).toMatchObject({
+    code: 0,
+  });
+  expect(readFileSync(file, "latin1")).toContain("last-write");
+}
+
+itExtended(
+  "a new supervisor preserves the last writes of a node that resynced before its write pause",
+  async () => {
+    const cluster = await startWithStaleMaster();
+    const preserveWrites = new LostWritesRecorder(cluster.ctx, null).onMasterReplaced(OLD_MASTER, 1)!;
+    await preserveWrites(Promise.resolve());
+    await writeToNewIncrement(cluster);
+    const master = await cluster.getMaster();
+    // This key delays the rewrite after the resync, so that the old files remain.
+    await cluster.call(master, "SET", "slow-key", "1");
+    await cluster.call(OLD_MASTER, "CONFIG", "SET", "rdb-key-save-delay", "600000000");
+    const { port } = cluster.topology.redis.nodes.find(({ id }) => id === master)!;
+    await cluster.call(OLD_MASTER, "REPLICAOF", "127.0.0.1", String(port));
+    await expect
+      .poll(() => cluster.call(OLD_MASTER, "INFO", "replication"), { timeout: 30_000 })
+      .toContain("master_link_status:up");
+    await preserveWrites(Promise.resolve());
+    await cluster.call(OLD_MASTER, "CONFIG", "SET", "rdb-key-save-delay", "0", "appendonly", "no");
+    await cluster.call(OLD_MASTER, "CONFIG", "SET", "appendonly", "yes");
+    await expectLastWritePreserved(cluster);
+  },
+);
+
 describe.each(Object.entries(commands))("%s without a supervisor", (_, run) => {
   itExtended("preserves the AOF of a replaced master before it demotes it", async () => {
     const cluster = await startWithStaleMaster();
@@ -63,21 +107,9 @@ describe.each(Object.entries(commands))("%s without a supervisor", (_, run) => {
   itExtended("preserves the last writes even if older files have the same epoch", async () => {
     const cluster = await startWithStaleMaster();
     await cluster.runtime.data.pinAofFiles(OLD_MASTER, "lost-writes", "appendonlydir", "1.");
-    await cluster.call(OLD_MASTER, "BGREWRITEAOF");
-    await expect
-      .poll(() => cluster.call(OLD_MASTER, "INFO", "persistence"), { timeout: 30_000 })
-      .toContain("aof_rewrite_scheduled:0");
-    await cluster.call(OLD_MASTER, "SET", "last-write", "1");
+    await writeToNewIncrement(cluster);
     await run(cluster.ctx);
-    await cluster.waitForConvergence();
-    expect(await cluster.call(OLD_MASTER, "EXISTS", "last-write")).toBe(0);
-    const { out } = await runVedetteInProcess(cluster.dir, "lost-writes");
-    const file = join(cluster.dir, "last.resp");
-    const id = /\S+-incident-\d+/.exec(out)?.[0] ?? "";
-    expect(await runVedetteInProcess(cluster.dir, "lost-writes", id, "--export", file)).toMatchObject({
-      code: 0,
-    });
-    expect(readFileSync(file, "latin1")).toContain("last-write");
+    await expectLastWritePreserved(cluster);
   });
 
   itExtended("does not demote a node that has become the master again in the meantime", async () => {

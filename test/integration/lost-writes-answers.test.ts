@@ -1,8 +1,9 @@
-import { readFileSync } from "node:fs";
-import { join } from "node:path";
+import { mkdirSync, readFileSync, utimesSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { pollUntil } from "../../src/base/clock.ts";
 import type { NodeId } from "../../src/config/topology.ts";
+import { encodeRespCommand } from "../../src/redis/replication-stream.ts";
 import { runVedetteInProcess } from "../support/cli.ts";
 import { CURRENT_SERVERS } from "../support/current-servers.ts";
 import { EXTENDED } from "../support/extended-tests.ts";
@@ -33,13 +34,13 @@ async function waitForCheckpoint(): Promise<void> {
 }
 
 /** Writes a key that only the master has, and returns the master. */
-async function writeUnreplicated(key: string): Promise<NodeId> {
+async function writeUnreplicated(key: string, db = 0): Promise<NodeId> {
   await cluster.waitForConvergence();
   const master = await cluster.getMaster();
   // Nothing listens on port 1.
   for (const id of cluster.listDataNodeIds())
     if (id !== master) await cluster.call(id, "REPLICAOF", "127.0.0.1", "1");
-  await cluster.call(master, "SET", key, "1");
+  await cluster.call(master, "EVAL", `redis.call('SELECT', ${db}) redis.call('SET', KEYS[1], 1)`, "1", key);
   const isFlushed = async () =>
     /^aof_buffer_length:0/m.test(String(await cluster.call(master, "INFO", "persistence")));
   expect(await pollUntil(isFlushed, { timeoutMs: 10_000, intervalMs: 5 })).toBe(true);
@@ -70,6 +71,35 @@ async function exportEntry(id: string): Promise<string> {
   expect(await run("lost-writes", id, "--export", file)).toMatchObject({ code: 0 });
   return readFileSync(file, "latin1");
 }
+
+/** Creates an incremental AOF file that sets `key`, dated 1970, in the data directory of the first master. */
+function writeOldIncrement(path: string, key: string): void {
+  const file = join(cluster.topology.redis.nodes[0].dataDir, path);
+  mkdirSync(dirname(file), { recursive: true });
+  writeFileSync(file, encodeRespCommand(["SET", key, "1"]));
+  utimesSync(file, 1, 1);
+}
+
+it("keeps a preserved file that was not read for the answer", EXTENDED, async () => {
+  await startCluster("", true);
+  await waitForCheckpoint();
+  writeOldIncrement("appendonlydir/appendonly.aof.0.incr.aof", "unread-key");
+  const master = await cluster.getMaster();
+  await cluster.runtime.control.injectFault(master, "kill");
+  await cluster.waitForNewMaster(master);
+  await cluster.waitForConvergence();
+  const { failovers } = await waitForAnswers(2);
+  expect(failovers.map(({ answer }) => answer)).toEqual(["none", "unknown"]);
+  expect(await exportEntry(failovers[1]?.id ?? "")).toContain("unread-key");
+});
+
+it("exports both of two preserved files that have the same name", EXTENDED, async () => {
+  await startCluster("", false);
+  writeOldIncrement("held/lost-writes/0.appendonly.aof.1.incr.aof", "old-key");
+  await loseInUnobservedCrash("new-key");
+  const { failovers } = await list();
+  expect(await exportEntry(failovers[0]?.id ?? "")).toMatch(/old-key.*new-key/s);
+});
 
 describe.each([{ name: "the server on PATH", yaml: "", isSkipped: false }, ...CURRENT_SERVERS])(
   "on $name",
@@ -133,6 +163,28 @@ describe.each([{ name: "the server on PATH", yaml: "", isSkipped: false }, ...CU
         expect(await exportEntry(failovers[1]?.id ?? "")).toContain("late-key");
       },
     );
+
+    test("saves the writes of a master that is replaced during its first AOF rewrite", EXTENDED, async () => {
+      await startCluster(server.yaml, true);
+      const master = await cluster.getMaster();
+      await cluster.waitForConvergence();
+      await cluster.call(master, "SET", "slow-key", "1");
+      await cluster.call(master, "CONFIG", "SET", "rdb-key-save-delay", "600000000", "appendonly", "no");
+      await cluster.call(master, "CONFIG", "SET", "appendonly", "yes");
+      // Only the rewrite that has already begun stays slow.
+      await cluster.call(master, "CONFIG", "SET", "rdb-key-save-delay", "0");
+      await waitForCheckpoint();
+      // The backlog names a database only when it changes, and the answer is unknown without it.
+      await writeUnreplicated("last-key", 1);
+      expect(await cluster.call(master, "INFO", "persistence")).toContain("aof_rewrite_in_progress:1");
+      await cluster.call(cluster.listSentinelIds()[0] ?? "", "SENTINEL", "FAILOVER", cluster.topology.name);
+      await cluster.waitForNewMaster(master);
+      await cluster.waitForConvergence();
+      const { failovers } = await waitForAnswers(2);
+      expect(await exportEntry(failovers[0]?.id ?? "")).toContain("last-key");
+      // The AOF files were not read, so they get an entry of their own.
+      expect(failovers.map(({ answer }) => answer)).toEqual(["lost", "unknown"]);
+    });
 
     test("keeps an earlier entry's writes when the same master loses more unobserved", EXTENDED, async () => {
       await startCluster(server.yaml, true);

@@ -32,18 +32,23 @@ it("a change of master without a switchover record may have lost writes", () => 
 const NODE = "redis-master";
 
 /** Reports to a new recorder that a running node with this `INFO` was replaced, and returns its `PreserveWrites`. */
-async function replaceMaster(pinAofFiles: () => Promise<boolean>, info = "role:master") {
+async function replaceMaster(
+  pinAofFiles: () => Promise<boolean>,
+  info = "role:master",
+  { runId, firstPid }: { runId: string | null; firstPid: number | null } = { runId: "old", firstPid: 7 },
+) {
   const server = await FakeRedis.start((name) => (name === "INFO" ? info : "OK"));
   onTestFinished(() => server.stop());
   const topology = structuredClone(buildDefaultCluster().topology);
   topology.redis.nodes[0].connectAddress = server.address;
-  const nodes = { inspect: async () => [{ node: NODE, state: "running", pid: 7 }] };
-  const runtime = { nodes, data: { pinAofFiles } } as unknown as Runtime;
+  const pids = [firstPid, 7];
+  const nodes = { inspect: async () => [{ node: NODE, state: "running", pid: pids.shift() }] };
+  const runtime = { nodes, data: { pinAofFiles, list: async () => [] } } as unknown as Runtime;
   const recorder = new LostWritesRecorder(createContext(topology, runtime, NO_SECRETS), null);
   const { snapshot } = buildDefaultCluster();
   recorder.tasks[0]?.observe?.({
     ...snapshot,
-    nodes: snapshot.nodes.map((each) => ({ ...each, runId: "old" })),
+    nodes: snapshot.nodes.map((each) => ({ ...each, runId })),
   });
   return recorder.onMasterReplaced(NODE, 2)!;
 }
@@ -85,3 +90,19 @@ it.each([
   await preserveWrites(Promise.resolve());
   expect(finished).toBe(count);
 });
+
+it.each([
+  [2, "was running", 7],
+  [0, "had exited", null],
+])(
+  "makes %i preservations of a replica with no known run ID that %s when it was replaced",
+  async (count, _, firstPid) => {
+    const pinAofFiles = vi.fn<() => Promise<boolean>>().mockResolvedValue(true);
+    const preserveWrites = await replaceMaster(pinAofFiles, "role:slave\r\nrun_id:any", {
+      runId: null,
+      firstPid,
+    });
+    await preserveWrites(Promise.resolve());
+    expect(pinAofFiles).toHaveBeenCalledTimes(count);
+  },
+);

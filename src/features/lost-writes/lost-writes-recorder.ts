@@ -3,7 +3,12 @@ import { describeError, VedetteError } from "../../base/errors.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import { findNode, isOnLocalHost, type NodeId, type RedisNode } from "../../config/topology.ts";
 import type { ObservingContext } from "../../engine/context.ts";
-import { hasFinishedResync, isRestartedReplica, preserveAof } from "../../engine/preserve-aof.ts";
+import {
+  hasFinishedResync,
+  hasTemporaryIncrement,
+  isRestartedReplica,
+  preserveAof,
+} from "../../engine/preserve-aof.ts";
 import { ErrorDeduplicator, type SupervisorTask } from "../../engine/supervisor-task.ts";
 import { getReplicationInfo } from "../../redis/info.ts";
 import { encodeRespCommand, type ReplicationRange } from "../../redis/replication-stream.ts";
@@ -172,31 +177,32 @@ export class LostWritesRecorder {
       aofEnabled: node.appendOnly,
       runId: null,
     };
-    if (!aofEnabled)
-      return (paused) => paused.then(() => saveUnreplicatedBacklog(this.ctx, node).catch(reportError));
-    if (this.ctx.runtime.data === null) return null; // the watch-only supervisor cannot reach the files
+    const saveBacklog = () => saveUnreplicatedBacklog(this.ctx, node).catch(reportError);
+    if (!aofEnabled) return (paused) => paused.then(saveBacklog);
+    const { data } = this.ctx.runtime;
+    if (data === null) return null; // the watch-only supervisor cannot reach the files
     const preserve = () => this.preserveAofFiles(node, epoch);
-    const firstAttempt = preserve().then(
-      () => true,
-      () => false,
-    );
+    const firstAttempt = preserve().catch(() => null);
     return async (paused) => {
       // The node can open a new file until it confirms the pause. The files of a paused container or an unreachable
       // host are accessible only then.
       await paused;
+      const first = await firstAttempt;
       // A new process may have other data, as after a restore.
-      if ((await firstAttempt) && (await isRestartedReplica(this.ctx, node, runId))) return;
+      if (first !== null && (await isRestartedReplica(this.ctx, node, { ...first, runId }))) return;
       await preserve().catch(reportError);
+      if (await hasTemporaryIncrement(data, node).catch(() => true)) await saveBacklog();
     };
   }
 
-  private async preserveAofFiles(node: RedisNode, epoch: number): Promise<void> {
+  private async preserveAofFiles(node: RedisNode, epoch: number): Promise<{ hadExited: boolean }> {
     const { runtime } = this.ctx;
     const process = (await runtime.nodes.inspect()).find((each) => each.node === node.id);
     if (process?.state === "unknown")
       throw new VedetteError(`preserving the AOF of ${node.id}: host ${process.hostName} is unreachable`);
-    if (process?.pid == null || (await hasFinishedResync(this.ctx, node))) return;
-    await preserveAof(this.ctx, node, epoch);
+    const hadExited = process?.pid == null;
+    if (!hadExited && !(await hasFinishedResync(this.ctx, node))) await preserveAof(this.ctx, node, epoch);
+    return { hadExited };
   }
 }
 
@@ -234,7 +240,7 @@ export function classifyMasterChangeWriteLoss(
 const BACKLOG_SAVE_TIMEOUT_MS = 2_000;
 
 /**
- * Saves the writes that a former master without AOF accepted and its successor never received. They stay in
+ * Saves the writes that a former master without a usable AOF accepted and its successor never received. They stay in
  * its replication backlog until it becomes a replica. The node must already be rejecting writes.
  *
  * @throws {VedetteError} if the divergence point is unknown or the backlog does not reach back to it
