@@ -1,6 +1,7 @@
 import { setImmediate } from "node:timers/promises";
 import { describe, expect, it, onTestFinished, vi } from "vitest";
 import { createClusterBuilder } from "../../../test/support/cluster-builder.ts";
+import { createMemoryStore } from "../../../test/support/memory-store.ts";
 import { systemClock } from "../../base/clock.ts";
 import { parseTopology } from "../../config/load-topology.ts";
 import { FrozenMasterDemoter } from "./promotion/pending-demotion.ts";
@@ -31,6 +32,19 @@ it("retries a demotion after an error that is not from Redis, and logs that erro
   expect(lines.filter((line) => line.includes("permission denied"))).toEqual([
     "redis-master: could not demote it; retrying: permission denied",
   ]);
+});
+
+it("reads the failover log at each observation until that succeeds", async () => {
+  const { topology, snapshot } = createClusterBuilder().master("redis-master").sentinels(3);
+  const store = createMemoryStore();
+  const read = vi.spyOn(store, "read").mockRejectedValueOnce(new Error("input/output error"));
+  const ctx = { topology, runtime: { store }, report: () => {} } as unknown as Context;
+  const guard = new SplitBrainGuard(ctx, null, { onMasterReplaced: () => null, onDemoted: () => {} });
+  for (let i = 0; i < 3; i += 1) {
+    guard.onSnapshot({ ...snapshot, nodes: [] });
+    await setImmediate();
+  }
+  expect(read).toHaveBeenCalledTimes(2);
 });
 
 describe("a demotion that a network partition has delayed", () => {

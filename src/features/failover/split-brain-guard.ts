@@ -62,7 +62,7 @@ export class SplitBrainGuard {
   /** The epoch of the last decision sent to each node. */
   private readonly sentEpochs = new Map<NodeId, number>();
   private readonly errors = new ErrorDeduplicator((reason) => this.ctx.report(reason, { level: "error" }));
-  private hasObserved = false;
+  private shouldLoadFailovers = true;
   private closed = false;
 
   constructor(
@@ -82,8 +82,7 @@ export class SplitBrainGuard {
       this.demoting.has(each.node) ? { ...each, fenced: false } : each,
     );
     this.state = applySnapshotToMasterState(this.state, { ...snapshot, nodes });
-    if (!this.hasObserved) void this.loadPendingFailovers(snapshot);
-    this.hasObserved = true;
+    if (this.shouldLoadFailovers) void this.loadPendingFailovers(snapshot);
     const responsive = snapshot.nodes.filter(({ state }) => state === "up").map(({ node }) => node);
     // A node that responds has not received its demotion if that is stuck on a connection from before a network
     // partition. TCP may deliver it minutes later, when the node is master again, so withdraw it even if another
@@ -131,11 +130,13 @@ export class SplitBrainGuard {
 
   /** Lets the next observation continue the demotions of an earlier supervisor. Logs a failure instead of rejecting. */
   private async loadPendingFailovers(snapshot: Snapshot): Promise<void> {
+    this.shouldLoadFailovers = false;
     try {
       const log = await readFailoverLog(this.ctx.runtime.store);
       this.state = applyPendingFailovers(this.state, log, snapshot);
     } catch (error) {
-      this.errors.reportOnce(`could not check for unfinished demotions: ${describeError(error)}`);
+      this.shouldLoadFailovers = true;
+      this.errors.reportOnce(`could not check for unfinished demotions; retrying: ${describeError(error)}`);
     }
   }
 
