@@ -226,7 +226,7 @@ export interface RedisStatus extends ServerStatus {
   trackedKeys?: number | null;
   /** The key count per database, keyed by name such as `db0`. */
   keys: Record<string, number> | null;
-  /** When the files that the node loads were last written (wall clock ms). Read only if `needsDataChoice` is true. */
+  /** When the files that the node loads were last written (wall clock ms). Read only when the nodes must be compared. */
   lastWriteAt?: number;
   /** True if the node stays fenced until an AOF rewrite starts. Read only for a master whose fence has outlasted a normal start. */
   hasTruncatedAof?: boolean;

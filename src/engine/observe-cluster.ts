@@ -62,7 +62,8 @@ const NORMAL_FENCE_SECONDS = 3;
  * @param pool keeps connections for the next observation; connecting is half of an observation's cost
  */
 export async function observeCluster(ctx: ObservingContext, pool = ctx.pool): Promise<Snapshot> {
-  const snapshot = await addLastWriteTimes(ctx, await observeWithoutLogs(ctx, pool));
+  const observed = await observeWithoutLogs(ctx, pool);
+  const snapshot = needsDataChoice(observed) ? await addLastWriteTimes(ctx, observed) : observed;
   return addNodeLogErrorsToSnapshot(ctx.runtime, await addAofTruncation(ctx, snapshot));
 }
 
@@ -166,12 +167,12 @@ async function addLoadProgress(ctx: ObservingContext, snapshot: Snapshot): Promi
   return { ...snapshot, nodes: await Promise.all(snapshot.nodes.map(addNodeProgress)) };
 }
 
-/** Adds `lastWriteAt` to the data nodes if the cluster has no master and their data must be compared. */
-async function addLastWriteTimes(
+/** Adds `lastWriteAt` to the data nodes whose files can be read, so that their data can be compared. */
+export async function addLastWriteTimes(
   { topology, runtime: { data } }: ObservingContext,
   snapshot: Snapshot,
 ): Promise<Snapshot> {
-  if (data === null || !needsDataChoice(snapshot)) return snapshot;
+  if (data === null) return snapshot;
   const addLastWriteTime = async (status: RedisStatus): Promise<RedisStatus> => {
     const node = topology.redis.nodes.find(({ id }) => id === status.node);
     if (node === undefined || status.isProcessUnknown === true) return status;

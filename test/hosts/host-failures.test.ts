@@ -232,7 +232,7 @@ describe.runIf(CAN_INJECT_FAULTS)("host failures with durability: confirmed", ()
 
   it("continues with the command that status prints if a power cut damages the master's AOF", async () => {
     await expectSafeWrites(async (writers) => {
-      // Only the second replica gets the last writes. They add no key.
+      // Only the second replica gets the last writes. Both replicas keep the same key count.
       await cutPowerAndDamageAof([masterHost], 'printf "damage\\r\\n" >>"$aof"', async () => {
         await controlHost("stop", replicaHosts[0]);
         await writers.waitForWrites();

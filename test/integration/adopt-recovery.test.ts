@@ -117,33 +117,42 @@ it("changes nothing in a refused commit after the switchover", async () => {
   expect(await cluster.runtime.store.read(EXTERNAL_MASTER_RECORD)).not.toBeNull();
 });
 
-it("promotes the node with the most keys and keeps the others' files after all nodes restarted", async () => {
-  const { cluster, old, sentinels, succeed, expectRefusal, adopt, waitForOutage, expectRecovered } =
-    await setUp({
-      supervisor: false,
-      yaml: "redis: { port: BASE, replicas: 2, config: { appendfsync: always } }\n",
-    });
-  await adopt();
-  for (const node of cluster.listDataNodeIds())
-    await waitForText(
-      () => cluster.call(node, "INFO", "persistence"),
-      "aof_rewrite_in_progress:0\r\naof_rewrite_scheduled:0",
+it.each([
+  ["the most keys", "newest", 3],
+  ["the later write", "updated", 2],
+])(
+  "promotes the node with %s and keeps the others' files after all nodes restarted",
+  async (_, key, keyCount) => {
+    const { cluster, old, sentinels, succeed, expectRefusal, adopt, waitForOutage, expectRecovered } =
+      await setUp({
+        supervisor: false,
+        yaml: "redis: { port: BASE, replicas: 2, config: { appendfsync: always } }\n",
+      });
+    await old.call("SET", "updated", "before");
+    await adopt();
+    for (const node of cluster.listDataNodeIds())
+      await waitForText(
+        () => cluster.call(node, "INFO", "persistence"),
+        "aof_rewrite_in_progress:0\r\naof_rewrite_scheduled:0",
+      );
+    await cluster.kill("redis-master", "redis-slave-1");
+    await old.call("SET", key, "write");
+    await waitForText(() => cluster.call("redis-slave-2", "GET", key), "write");
+    await stopAll([old, ...sentinels]);
+    await cluster.killAll();
+    await cluster.start(...cluster.listSentinelIds(), "redis-master", "redis-slave-1");
+    await waitForOutage();
+    await expectRefusal(["adopt", "--commit"], "redis-slave-2 may have newer data");
+    await succeed("start", "redis-slave-2");
+    expect(await succeed("adopt", "--commit")).toContain(
+      `promoted redis-slave-2, which has ${keyCount} keys`,
     );
-  await cluster.kill("redis-master", "redis-slave-1");
-  await old.call("SET", "newest", "write");
-  await waitForText(() => cluster.call("redis-slave-2", "GET", "newest"), "write");
-  await stopAll([old, ...sentinels]);
-  await cluster.killAll();
-  await cluster.start(...cluster.listSentinelIds(), "redis-master", "redis-slave-1");
-  await waitForOutage();
-  await expectRefusal(["adopt", "--commit"], "redis-slave-2 may have newer data");
-  await succeed("start", "redis-slave-2");
-  expect(await succeed("adopt", "--commit")).toContain("promoted redis-slave-2, which has 2 keys");
-  await expectRecovered();
-  expect(readdirSync(cluster.topology.redis.nodes[0].dataDir)).toContainEqual(
-    expect.stringMatching(/^aside-/),
-  );
-});
+    await expectRecovered();
+    expect(readdirSync(cluster.topology.redis.nodes[0].dataDir)).toContainEqual(
+      expect.stringMatching(/^aside-/),
+    );
+  },
+);
 
 it("promotes a node and not an old replica that is still running", async () => {
   const { old, sentinels, succeed, adopt, expectRecovered } = await setUp({ yaml: NO_AUTH_YAML });

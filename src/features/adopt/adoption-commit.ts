@@ -9,7 +9,7 @@ import { isAdoptedMasterDown, isExternalMaster } from "../../cluster/external-ma
 import { checkFailoverNotPaused } from "../../cluster/preconditions.ts";
 import type { Address, Snapshot } from "../../cluster/snapshot.ts";
 import { withLease, type Context } from "../../engine/context.ts";
-import { observeCluster } from "../../engine/observe-cluster.ts";
+import { addLastWriteTimes, observeCluster } from "../../engine/observe-cluster.ts";
 import { createImpactConfirmationPrompt, type Proposal } from "../../engine/operation.ts";
 import { assertManagedCluster, assertOperationAllowed } from "../../engine/preconditions.ts";
 import { runSteps } from "../../engine/step-runner.ts";
@@ -131,7 +131,7 @@ async function assertCommitAllowed(
     });
   // The Sentinels may have promoted an old replica before it stopped.
   if (!isExternalMaster(snapshot, master)) assertNone(await checkOldServerStopped(ctx, master, accepted));
-  const takeover = selectTakeover(ctx.topology, snapshot);
+  const takeover = selectTakeover(ctx.topology, await addLastWriteTimes(ctx, snapshot));
   if ("reason" in takeover) throw createCommitRefusal(externalMaster, takeover);
   return { externalMaster, snapshot, takeover };
 }
@@ -200,7 +200,7 @@ async function takeOver(ctx: Context, lease: Lease): Promise<string> {
   // Select the node only after the Sentinels have stopped, because until then they may promote another one.
   await runSteps(ctx, "adopt --commit", lease, planSentinelStops(ctx.topology));
   const snapshot = await observeCluster(ctx);
-  const takeover = selectTakeover(ctx.topology, snapshot);
+  const takeover = selectTakeover(ctx.topology, await addLastWriteTimes(ctx, snapshot));
   if ("reason" in takeover)
     throw new VedetteError(`promoting a node: ${takeover.reason}; the Sentinels are stopped`, {
       next: advise`run ${vedette`up`}, and ${takeover.next}`,

@@ -34,6 +34,14 @@ it.each<[string, (Partial<RedisStatus> | null)[], object]>([
   ],
   ["a newer node that restarted from its RDB", [synced(1), { ...synced(2), priority: 0 }], { node: "n1" }],
   ["the most keys if all nodes restarted", [restarted(0), restarted(7)], { node: "n1", preserved: ["n0"] }],
+  [
+    "the later write among equal key counts",
+    [
+      { ...restarted(7), lastWriteAt: 1 },
+      { ...restarted(7), replId: "other", lastWriteAt: 2 },
+    ],
+    { node: "n1", preserved: ["n0"] },
+  ],
   ["a node that is already master", [synced(9), { ...restarted(1), role: "master" }], { node: "n1" }],
   [
     "no node while a stopped one may be newer",

@@ -18,6 +18,7 @@ export interface Takeover {
  *
  * A node with a priority above 0 has been in sync since it started. Offsets are comparable only within one replication
  * ID, which a restart from the AOF discards. If they cannot be compared, the node with the most keys is chosen.
+ * The later write breaks a tie.
  */
 export function selectTakeover(topology: Topology, { nodes }: Snapshot): Takeover | OperationRefusal {
   const isPromotable = ({ node }: RedisStatus) =>
@@ -40,7 +41,9 @@ export function selectTakeover(topology: Topology, { nodes }: Snapshot): Takeove
           .filter((each) => synced.length === 0 || synced.some(({ replId }) => replId === each.replId));
   const areComparable = new Set(candidates.map(({ replId }) => replId)).size === 1;
   const rank = (status: RedisStatus) => (areComparable ? (status.offset ?? 0) : countKeys(status));
-  const [best] = candidates.toSorted((a, b) => rank(b) - rank(a));
+  const [best] = candidates.toSorted(
+    (a, b) => rank(b) - rank(a) || (areComparable ? 0 : (b.lastWriteAt ?? 0) - (a.lastWriteAt ?? 0)),
+  );
   if (best === undefined || (synced.length === 0 && missing.length > 0))
     return {
       reason: `no running node is known to be in sync, and ${formatList(missing)} may have newer data`,
