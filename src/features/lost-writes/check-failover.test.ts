@@ -126,8 +126,6 @@ it.each<[string, string, Scenario]>([
     "the switchover at shutdown promoted a node that was behind",
     { shutdownMarker: "abc.101" },
   ],
-  ["none closed", "only a PING followed the switchover at shutdown", { shutdownMarker: "abc.114" }],
-  ["lost closed 1", "the gap at shutdown fits two PINGs, and so a write", { shutdownMarker: "abc.128" }],
   ["lost closed 1", "the shutdown marker has another replication ID", { shutdownMarker: "def.100" }],
   ["unknown open", "the AOF ends there after a power cut", { tail: "", files: ["power-cut"] }],
   ["unknown open", "the node may have appended writes as a replica", { files: [] }],

@@ -22,12 +22,6 @@ import {
 import { filterCompleteCommands } from "./stored-commands.ts";
 import type { FailoverEntry } from "../../state/failover-entries.ts";
 
-/**
- * A paused master still pings its replicas (replicationCron in the Redis source), so it can end this far ahead of its
- * successor. Every write is longer, and a replica's offset never stops inside a transaction (commandProcessed).
- */
-const PING_BYTES = encodeRespCommand(["PING"]).length;
-
 const createUnknownVerdict = (reason: string): Verdict => ({ answer: "unknown", reason, state: "open" });
 
 /**
@@ -66,9 +60,7 @@ export async function checkFailover(
   // `record_final_offset` in assets/lib/shutdown-switchover.sh creates these markers.
   for (const { name } of await ctx.runtime.data.list(from, "held/switchover")) {
     const [, replId, offset] = /^(\w+)\.(\d+)$/.exec(name) ?? [];
-    const bytesAhead = Number(offset) - divergence.offset;
-    if (replId === divergence.replId && (bytesAhead <= 0 || bytesAhead === PING_BYTES))
-      return LOSSLESS_SWITCHOVER;
+    if (replId === divergence.replId && Number(offset) <= divergence.offset) return LOSSLESS_SWITCHOVER;
   }
   const isContinued = log.every(
     (each) => (each.epoch ?? 0) <= epoch || each.divergence !== null || each.answer === "none",
