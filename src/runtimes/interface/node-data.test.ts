@@ -78,6 +78,13 @@ describe.each([
     expect(readFileSync(join(dir, "aside-7/dump.rdb"), "utf8")).toBe("new");
   });
 
+  it("survives a full resync that truncates the temporary AOF file", async () => {
+    write("aof/temp-a.aof.incr", "last writes");
+    await data.linkAside(NODE, 8);
+    writeFileSync(join(dir, "aof/temp-a.aof.incr"), "");
+    expect(readFileSync(join(dir, "aside-8/aof/temp-a.aof.incr"), "utf8")).toBe("last writes");
+  });
+
   it("is deleted by stamp or all at once, and survives the deletion of the current data", async () => {
     await data.linkAside(NODE, 8);
     await data.deleteCurrent(NODE);

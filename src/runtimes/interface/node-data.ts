@@ -46,7 +46,8 @@ export interface NodeDataFileManager {
   /**
    * Hard-links all of a node's data into a directory that the node does not read, so that it survives
    * whatever the node does next. Returns that location, or null if the node has no data. Uses no extra space
-   * while the node keeps its files.
+   * while the node keeps its files, except for `temp-*.incr`. That AOF file is copied, because a full resync truncates
+   * it (openNewIncrAofForAppend in the Redis source).
    */
   linkAside(node: NodeId, stamp: number): Promise<string | null>;
   /**

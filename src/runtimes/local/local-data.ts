@@ -1,4 +1,5 @@
 import {
+  copyFileSync,
   linkSync,
   readdirSync,
   renameSync,
@@ -296,6 +297,7 @@ function linkRecursively(from: string, to: string): void {
   createPrivateDir(dirname(to));
   if (stat.isDirectory())
     for (const name of readdirSync(from)) linkRecursively(join(from, name), join(to, name));
+  else if (/^temp-.*\.incr$/.test(basename(from))) copyFileSync(from, to, constants.COPYFILE_EXCL);
   else linkSync(from, to);
 }
 

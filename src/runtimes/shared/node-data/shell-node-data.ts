@@ -214,6 +214,9 @@ ${SYNC_VOLUME_COMMAND}
 
 const LINK_ASIDE_SCRIPT = `
 ${buildDataLoop('mkdir -p "/data/aside-$1" && cp -al "$file" "/data/aside-$1/" || exit 1')}
+for file in "/data/aside-$1"/*/temp-*.incr; do
+  [ ! -f "$file" ] || { cp -p "$file" "$file.copy" && mv "$file.copy" "$file"; } || exit 1
+done
 ${SYNC_VOLUME_COMMAND}
 [ ! -d "/data/aside-$1" ] || echo kept
 `;
