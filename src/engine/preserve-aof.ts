@@ -41,8 +41,8 @@ export async function preserveAof(
 }
 
 /**
- * Returns true if the node appends to the temporary file of a first rewrite. A link cannot preserve that file, because a
- * full resync truncates it (openNewIncrAofForAppend in the Redis source).
+ * Returns true if the node appends to a temporary AOF file, as it does while it rebuilds its AOF. A hard link cannot
+ * preserve that file, because a full resync truncates it (openNewIncrAofForAppend in the Redis source).
  *
  * @throws if the node's files cannot be listed
  */

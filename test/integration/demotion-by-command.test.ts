@@ -75,7 +75,7 @@ itExtended(
     await preserveWrites(Promise.resolve());
     await writeToNewIncrement(cluster);
     const master = await cluster.getMaster();
-    // This key delays the rewrite after the resync, so that the old files remain.
+    // Delay the AOF rewrite after the resync, so that the old files remain. The delay applies per key, so it needs one.
     await cluster.call(master, "SET", "slow-key", "1");
     await cluster.call(OLD_MASTER, "CONFIG", "SET", "rdb-key-save-delay", "600000000");
     const { port } = cluster.topology.redis.nodes.find(({ id }) => id === master)!;

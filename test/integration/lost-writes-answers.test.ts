@@ -171,7 +171,7 @@ describe.each([{ name: "the server on PATH", yaml: "", isSkipped: false }, ...CU
       await cluster.call(master, "SET", "slow-key", "1");
       await cluster.call(master, "CONFIG", "SET", "rdb-key-save-delay", "600000000", "appendonly", "no");
       await cluster.call(master, "CONFIG", "SET", "appendonly", "yes");
-      // Only the rewrite that has already begun stays slow.
+      // The running rewrite keeps the delay, because its process has already forked.
       await cluster.call(master, "CONFIG", "SET", "rdb-key-save-delay", "0");
       await waitForCheckpoint();
       // The backlog names a database only when it changes, and the answer is unknown without it.
@@ -182,7 +182,7 @@ describe.each([{ name: "the server on PATH", yaml: "", isSkipped: false }, ...CU
       await cluster.waitForConvergence();
       const { failovers } = await waitForAnswers(2);
       expect(await exportEntry(failovers[0]?.id ?? "")).toContain("last-key");
-      // The AOF files were not read, so they get an entry of their own.
+      // The writes came from the backlog. The unread AOF files are kept, and listed as a second entry.
       expect(failovers.map(({ answer }) => answer)).toEqual(["lost", "unknown"]);
     });
 

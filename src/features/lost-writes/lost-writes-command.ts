@@ -257,7 +257,8 @@ async function readEntryForDisplay(
 }
 
 /**
- * Opens the incremental AOF files, oldest first, and the replication stream preserved for an unknown answer.
+ * Opens what was preserved for a failover that may have lost writes: the incremental AOF files, oldest first, and then
+ * the saved replication stream.
  *
  * @throws {BlobUnreachableError} if there is no AOF file, and an unreachable host may have the stream
  */
@@ -278,7 +279,7 @@ export async function openPreservedFiles(
           [`${set.node} ${name} ${bytes} ${modifiedAtMs}`, { set, name }] as const,
       ),
   );
-  // Several sets can link the same file, which the map keeps once. Different files can have the same name.
+  // Export each file once, even if it has several hard links. Its name alone does not identify it.
   const sources = [...new Map(files).values()].map(({ set, name }) =>
     parse(`${name} of ${set.node}`, () => readPreservedFile(ctx, set, name)),
   );
