@@ -64,6 +64,22 @@ describe("DirectoryBackupStore", () => {
     expect(readdirSync(dir)).toEqual([]);
   });
 
+  it("waits for the writer before it cleans up after a failed source", async () => {
+    const content = new Readable({ read() {} });
+    let isWriterFinished = false;
+    // Keep the writer busy after the failure, as a slow disk would.
+    content[Symbol.asyncIterator] = async function* () {
+      for (let count = 0; count < 100; count++) yield Buffer.from("buffered");
+      isWriterFinished = true;
+      return undefined;
+    };
+    const creation = store.create("a.rdb", content, options);
+    content.destroy(new Error("the source is gone"));
+    await expect(creation).rejects.toThrow("writing a.rdb");
+    expect(isWriterFinished).toBe(true);
+    expect(readdirSync(dir)).toEqual([]);
+  });
+
   it("deletes the cluster's own leftover temporary files, and those of other clusters after a day", async () => {
     for (const name of [".tmp-mymaster~1", ".tmp-mymaster2~2", "dump-1.rdb"])
       writeFileSync(join(dir, name), "x");

@@ -100,11 +100,18 @@ export class DirectoryBackupStore implements BackupStore {
     modifiedAtMs?: number,
   ): Promise<boolean> {
     return this.withTempFile(name, cluster, async (temporary, path) => {
-      await pipeline(
-        content,
-        (chunks: AsyncIterable<Buffer>) => writeWithIncrementalSync(temporary, chunks, modifiedAtMs),
-        { signal },
-      );
+      let writing: Promise<void> | undefined;
+      const startWriting = (chunks: AsyncIterable<Buffer>) => {
+        writing = writeWithIncrementalSync(temporary, chunks, modifiedAtMs);
+        return writing;
+      };
+      try {
+        await pipeline(content, startWriting, { signal });
+      } catch (error) {
+        // If `content` fails, `pipeline` does not wait for the writer, which could create the file after the cleanup.
+        await writing?.catch(() => {});
+        throw error;
+      }
       return publishFile(temporary, path);
     });
   }
