@@ -1,6 +1,6 @@
-import { createWriteStream, existsSync } from "node:fs";
+import { existsSync } from "node:fs";
 import { resolve } from "node:path";
-import { pipeline } from "node:stream/promises";
+import { writeStreamToFile } from "../../base/stream-to-file.ts";
 import { describeError, UsageError, VedetteError } from "../../base/errors.ts";
 import { formatAdvice } from "../../base/program-name.ts";
 import { advise, vedette } from "../../base/remedy.ts";
@@ -310,7 +310,7 @@ async function exportWrites(
   async function* encodeSources() {
     for (const source of sources) yield* encodeLostWritesForExport(source, table, omitted);
   }
-  await pipeline(encodeSources, createWriteStream(file, { mode: 0o600, flags: "wx" }));
+  await writeStreamToFile(encodeSources(), file, { flags: "wx" });
   io.out(
     areLost
       ? `exported the lost writes to ${file} in RESP format; to replay all of them, run \`redis-cli --pipe < ${file}\``

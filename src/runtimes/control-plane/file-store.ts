@@ -1,14 +1,6 @@
-import {
-  createReadStream,
-  createWriteStream,
-  existsSync,
-  openSync,
-  readdirSync,
-  renameSync,
-  rmSync,
-} from "node:fs";
+import { createReadStream, existsSync, readdirSync, renameSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { pipeline } from "node:stream/promises";
+import { writeStreamToFile } from "../../base/stream-to-file.ts";
 import { pollUntil, type Clock } from "../../base/clock.ts";
 import {
   appendToHistoryFile,
@@ -179,11 +171,8 @@ export class FileClusterStore implements ClusterStore {
       read: () => createReadStream(file, { highWaterMark: 1024 * 1024 }),
       write: async (chunks, { synced } = { synced: true }) => {
         createPrivateDir(dirname(file));
-        // Open the file now. If `chunks` throws immediately, a stream that opened it lazily would recreate it
-        // after the cleanup.
-        const fd = openSync(part, "w", 0o600);
         try {
-          await pipeline(chunks, createWriteStream(part, { fd, flush: synced }));
+          await writeStreamToFile(chunks, part, { flush: synced });
           renameSync(part, file);
           if (synced) await syncToDisk(dirname(file));
         } finally {

@@ -1,9 +1,10 @@
-import { createWriteStream, createReadStream } from "node:fs";
+import { createReadStream } from "node:fs";
 import { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { stat } from "node:fs/promises";
 import { buffer } from "node:stream/consumers";
 import { pack, type Pack } from "tar-stream";
+import { writeStreamToFile } from "../../base/stream-to-file.ts";
 import { VedetteError } from "../../base/errors.ts";
 import { getContainerName } from "../../config/settings/docker-settings.ts";
 import { CONTAINER_DATA_DIR, CONTAINER_NODE_DIR } from "../../config/container-view.ts";
@@ -50,7 +51,7 @@ export function createDockerDataFileManager(engine: DockerEngine, topology: Topo
         `${CONTAINER_DATA_DIR}/${name}`,
       );
       if (file === null) throw new VedetteError(`reading ${name} of ${id}: the file does not exist`);
-      await pipeline(file, createWriteStream(to, { flags: "wx", mode: 0o600 }));
+      await writeStreamToFile(file, to, { flags: "wx" });
     },
 
     async readConfig(node: ClusterNode): Promise<string | null> {

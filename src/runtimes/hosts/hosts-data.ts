@@ -1,5 +1,5 @@
-import { createReadStream, createWriteStream } from "node:fs";
-import { pipeline } from "node:stream/promises";
+import { createReadStream } from "node:fs";
+import { writeStreamToFile } from "../../base/stream-to-file.ts";
 import { isPlainFileName } from "../../base/paths.ts";
 import type { NodeId, Topology } from "../../config/topology.ts";
 import type { BackupHost } from "../interface/backup-hosts.ts";
@@ -31,10 +31,7 @@ export function createHostsDataFileManager(getHost: (id: NodeId) => HostAgent): 
     readConfig: async (node) => getData(node.id).readConfig(node),
 
     async fetch(id, name, to) {
-      await pipeline(
-        await getData(id).read(id, name, 0),
-        createWriteStream(to, { flags: "wx", mode: 0o600 }),
-      );
+      await writeStreamToFile(await getData(id).read(id, name, 0), to, { flags: "wx" });
     },
 
     async install(id, files) {

@@ -1,14 +1,6 @@
-import {
-  createWriteStream,
-  existsSync,
-  rmSync,
-  statSync,
-  truncateSync,
-  utimesSync,
-  writeFileSync,
-} from "node:fs";
+import { existsSync, rmSync, statSync, truncateSync, utimesSync, writeFileSync } from "node:fs";
 import { buffer } from "node:stream/consumers";
-import { pipeline } from "node:stream/promises";
+import { writeStreamToFile } from "../../base/stream-to-file.ts";
 import { truncateStream } from "../../base/truncate-stream.ts";
 import type { LogSettings } from "../../config/settings/log-settings.ts";
 import type { NodeId } from "../../config/topology.ts";
@@ -90,10 +82,7 @@ async function updateMirror(mirror: string, host: HostAgent, id: NodeId, file: L
   // A file that has shrunk was truncated by a rotation.
   if (mirroredBytes > file.bytes) truncateSync(mirror);
   const start = mirroredBytes > file.bytes ? 0 : Math.max(0, mirroredBytes);
-  await pipeline(
-    await openLog(host, id, file, start),
-    createWriteStream(mirror, { flags: "a", mode: 0o600 }),
-  );
+  await writeStreamToFile(await openLog(host, id, file, start), mirror, { flags: "a" });
   // Readers skip logs that were last modified before the time that they search for.
   utimesSync(mirror, new Date(file.modifiedAtMs), new Date(file.modifiedAtMs));
 }

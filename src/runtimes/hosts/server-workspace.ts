@@ -1,10 +1,11 @@
 import { randomUUID } from "node:crypto";
 import { once, setMaxListeners } from "node:events";
-import { createReadStream, createWriteStream, lstatSync, readdirSync } from "node:fs";
+import { createReadStream, lstatSync, readdirSync } from "node:fs";
 import { createServer } from "node:net";
 import { userInfo } from "node:os";
 import { join } from "node:path";
 import { pipeline } from "node:stream/promises";
+import { writeStreamToFile } from "../../base/stream-to-file.ts";
 import { tryOrNull } from "../../base/errors.ts";
 import type { Topology } from "../../config/topology.ts";
 import { getServerAgentSocket, HOST_USER } from "../../render/systemd/host-layout.ts";
@@ -51,8 +52,7 @@ export async function openServerWorkspace(
   };
   return {
     upload,
-    download: async (dir, name) =>
-      pipeline(await workspaces.read(id, name), createWriteStream(join(dir, name), { mode: 0o600 })),
+    download: async (dir, name) => writeStreamToFile(await workspaces.read(id, name), join(dir, name)),
     run: (command) => workspaces.run(id, command),
     async forwardSocket(path, name) {
       const server = createServer((client) => {

@@ -1,13 +1,13 @@
 import { spawn, type ChildProcess } from "node:child_process";
 import { once } from "node:events";
-import { createWriteStream, mkdirSync, mkdtempSync, symlinkSync } from "node:fs";
+import { mkdirSync, mkdtempSync, symlinkSync } from "node:fs";
 import { mkdir, open, rm } from "node:fs/promises";
 import { connect } from "node:net";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { PassThrough, type Readable } from "node:stream";
-import { pipeline } from "node:stream/promises";
 import prettyBytes from "pretty-bytes";
+import { writeStreamToFile } from "../../base/stream-to-file.ts";
 import { readDiskSpace, RESERVED_DISK_BYTES } from "../../base/disk-space.ts";
 import { tryOrNull, VedetteError } from "../../base/errors.ts";
 import { getServerEnv } from "../control-plane/processes/child-environment.ts";
@@ -81,7 +81,7 @@ export function createWorkspaceService(dataRoot: string): WorkspaceService {
           { next: `free some space on the volume of ${dirname(dataRoot)}` },
         );
       await mkdir(dirname(join(dir, name)), { recursive: true });
-      await pipeline(content, createWriteStream(join(dir, name), { mode: 0o600 }));
+      await writeStreamToFile(content, join(dir, name));
     },
 
     read: async (id, name) => (await open(join(get(id).dir, name))).createReadStream(),

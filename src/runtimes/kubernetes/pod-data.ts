@@ -1,7 +1,7 @@
-import { createReadStream, createWriteStream } from "node:fs";
+import { createReadStream } from "node:fs";
 import { stat } from "node:fs/promises";
 import { text } from "node:stream/consumers";
-import { pipeline } from "node:stream/promises";
+import { writeStreamToFile } from "../../base/stream-to-file.ts";
 import { POD_DATA, POD_NODE, POD_VEDETTE_DIR } from "../../render/kubernetes/pod-paths.ts";
 import type { ClusterNode, NodeId } from "../../config/topology.ts";
 import type { DataDiskUsage, FileToInstall, NodeDataFileManager } from "../interface/node-data.ts";
@@ -39,7 +39,7 @@ export function createPodDataFileManager(pods: ClusterPods): NodeDataFileManager
     ...shared,
 
     async fetch(id: NodeId, name: string, to: string): Promise<void> {
-      await pipeline(await shared.read(id, name, 0), createWriteStream(to, { flags: "wx", mode: 0o600 }));
+      await writeStreamToFile(await shared.read(id, name, 0), to, { flags: "wx" });
     },
 
     async readConfig({ id, kind }: ClusterNode): Promise<string | null> {

@@ -1,9 +1,9 @@
 import { randomUUID } from "node:crypto";
-import { createReadStream, createWriteStream, existsSync, renameSync, rmSync, statSync } from "node:fs";
+import { createReadStream, existsSync, renameSync, rmSync, statSync } from "node:fs";
 import { get, type RequestOptions } from "node:http";
 import { join } from "node:path";
 import { Readable } from "node:stream";
-import { pipeline } from "node:stream/promises";
+import { writeStreamToFile } from "../../base/stream-to-file.ts";
 import { readDiskSpace } from "../../base/disk-space.ts";
 import { tryOrNull } from "../../base/errors.ts";
 import type { Progress } from "../../cluster/snapshot.ts";
@@ -121,7 +121,7 @@ export function createDirectAccess(layout: DataLayout, paths: StatePaths, root =
       create: async (content) => {
         createPrivateDir(getUploadDir(paths));
         const file = join(getUploadDir(paths), randomUUID());
-        await pipeline(content, createWriteStream(file, { mode: 0o600 }));
+        await writeStreamToFile(content, file);
         return file;
       },
       deleteAll: () => removeTree(getUploadDir(paths)),

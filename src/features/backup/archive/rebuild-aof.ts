@@ -1,7 +1,7 @@
-import { createReadStream, createWriteStream } from "node:fs";
+import { createReadStream } from "node:fs";
 import { mkdir, rm, stat, truncate, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { pipeline } from "node:stream/promises";
+import { writeStreamToFile } from "../../../base/stream-to-file.ts";
 import { VedetteError } from "../../../base/errors.ts";
 import { advise, vedette } from "../../../base/remedy.ts";
 import { ChecksumStream, pipeWithCleanup } from "../encoding/checksum-stream.ts";
@@ -106,7 +106,7 @@ async function appendChainFile(
     const source = pipeWithCleanup(await store.open(file), stored);
     const plain = await decodeBackupStream(source, { ...chain, file }, identities);
     const bounded = pipeWithCleanup(plain, new ChecksumStream(() => {}, plainBytes));
-    await pipeline(bounded, createWriteStream(to, { flags: "a", mode: 0o600 }), { signal });
+    await writeStreamToFile(bounded, to, { flags: "a", signal });
   } catch (cause) {
     signal.throwIfAborted();
     if (cause instanceof VedetteError) throw cause;

@@ -1,7 +1,7 @@
-import { createReadStream, createWriteStream } from "node:fs";
+import { createReadStream } from "node:fs";
 import { appendFile, rename, stat, cp, lstat, readdir, realpath } from "node:fs/promises";
 import { join, dirname, basename, resolve } from "node:path";
-import { pipeline } from "node:stream/promises";
+import { writeStreamToFile } from "../../../base/stream-to-file.ts";
 import { VedetteError, describeError } from "../../../base/errors.ts";
 import { advise, joinAdvice, setting, vedette } from "../../../base/remedy.ts";
 import { detectInstalledServerBuild } from "../../../engine/installed-server.ts";
@@ -397,7 +397,7 @@ async function unpackRdbFile(
       plain,
       new ChecksumStream(() => {}, await getUsableLocalBytes(dirname(rdb))),
     );
-    await pipeline(sizeLimited, createWriteStream(rdb, { flags: "wx", mode: 0o600 }), { signal });
+    await writeStreamToFile(sizeLimited, rdb, { flags: "wx", signal });
   } catch (error) {
     signal.throwIfAborted();
     if (error instanceof VedetteError) throw error;

@@ -1,6 +1,5 @@
-import { createWriteStream } from "node:fs";
 import { dirname } from "node:path";
-import { pipeline } from "node:stream/promises";
+import { writeStreamToFile } from "../../../base/stream-to-file.ts";
 import { getErrorCode, VedetteError } from "../../../base/errors.ts";
 import { advise, vedette } from "../../../base/remedy.ts";
 import type { BackupManifest } from "../backup-manifest.ts";
@@ -39,7 +38,7 @@ export async function fetchRdb(request: FetchRdbRequest, to: string): Promise<vo
   const description = `${manifest.file} in ${store.location}`;
   try {
     const rdb = pipeWithCleanup(await decodeBackupStream(source, manifest, identities), plain);
-    await pipeline(rdb, createWriteStream(to, { flags: "wx", mode: 0o600 }), { signal });
+    await writeStreamToFile(rdb, to, { flags: "wx", signal });
   } catch (cause) {
     signal.throwIfAborted();
     if (cause instanceof VedetteError) throw cause;
