@@ -1,5 +1,5 @@
 import { randomBytes } from "node:crypto";
-import { Readable } from "node:stream";
+import { PassThrough, Readable } from "node:stream";
 import { buffer } from "node:stream/consumers";
 import { gunzipSync } from "node:zlib";
 import { generateIdentity, identityToRecipient } from "age-encryption";
@@ -39,6 +39,28 @@ describe("backup compression and encryption", () => {
       );
     },
   );
+
+  describe.each(["none", "gzip"] as const)("with encryption and compression %s", (compression) => {
+    const failure = new Error("the source is gone");
+    /** Fails a source before its reader has started. `emit` throws if nothing handles the error. */
+    const failAtOnce = (source: Readable) => source.destroy(failure).emit("error", failure);
+
+    it("reports an early failure of the source instead of encoding an empty backup", async () => {
+      const recipients = [await identityToRecipient(await generateIdentity())];
+      const source = new PassThrough();
+      const stored = encodeBackupStream(source, { compression, recipients }).then(buffer);
+      failAtOnce(source);
+      await expect(stored).rejects.toBe(failure);
+    });
+
+    it("reports an early failure of the source when it decodes", async () => {
+      const identities = [await generateIdentity()];
+      const source = new PassThrough();
+      const plain = decodeBackupStream(source, { compression, encryption: "age", file: "f" }, identities);
+      failAtOnce(source);
+      await expect(plain).rejects.toMatchObject({ cause: failure });
+    });
+  });
 
   it.each([0, 1, 4 * 1024 * 1024, 21_000_000])(
     "compresses %i bytes in parallel and preserves their order",

@@ -31,13 +31,14 @@ export function getEncodingSuffix({ compression, recipients }: BackupEncoding): 
   return `${compression === "gzip" ? ".gz" : ""}${recipients.length > 0 ? ".age" : ""}`;
 }
 
-/** Compresses and encrypts an RDB stream for storage. An error in any step fails the returned stream. */
+/** Compresses and encrypts an RDB stream for storage. An error in any step fails the call or its stream. */
 export async function encodeBackupStream(
   rdb: Readable,
   { compression, recipients }: BackupEncoding,
 ): Promise<Readable> {
   const compressed = compression === "gzip" ? Readable.from(gzipBlocks(rdb), { objectMode: false }) : rdb;
   if (recipients.length === 0) return compressed;
+  deferErrorToReader(rdb);
   const { encryptWithAge } = await import("./age-encryption.ts");
   return fromWeb(await encryptWithAge(recipients, toWeb(compressed)));
 }
@@ -83,6 +84,7 @@ export function createMissingAgeIdentityError(action: string): VedetteError {
 }
 
 async function decrypt(stored: Readable, file: string, identities: readonly string[]): Promise<Readable> {
+  deferErrorToReader(stored);
   if (identities.length === 0) throw createMissingAgeIdentityError(`decrypting ${file}`);
   const { decryptWithAge } = await import("./age-encryption.ts");
   try {
@@ -117,7 +119,14 @@ async function* limitHeaderSize(stored: AsyncIterable<Buffer>): AsyncGenerator<B
   if (header !== null) yield header;
 }
 
+/** Keeps a stream that fails while the age library loads from crashing the process. Its reader gets the error. */
+function deferErrorToReader(stream: Readable): void {
+  stream.on("error", () => {});
+}
+
 function toWeb(stream: Readable): ReadableStream<Uint8Array> {
+  // `Readable.toWeb` would turn a destroyed stream into an empty one that ends without an error.
+  if (stream.destroyed) throw stream.errored ?? new Error("the stream closed before it was read");
   return Readable.toWeb(stream) as ReadableStream<Uint8Array>;
 }
 

@@ -388,15 +388,14 @@ async function unpackRdbFile(
     encryption: path.endsWith(".age") ? ("age" as const) : null,
   };
   try {
+    // Read the limit first: a stream that fails before it has a reader crashes the process.
+    const maxBytes = await getUsableLocalBytes(dirname(rdb));
     const plain = await decodeBackupStream(
       createReadStream(path, { highWaterMark: STREAM_CHUNK_BYTES }),
       packed,
       identities,
     );
-    const sizeLimited = pipeWithCleanup(
-      plain,
-      new ChecksumStream(() => {}, await getUsableLocalBytes(dirname(rdb))),
-    );
+    const sizeLimited = pipeWithCleanup(plain, new ChecksumStream(() => {}, maxBytes));
     await writeStreamToFile(sizeLimited, rdb, { flags: "wx", signal });
   } catch (error) {
     signal.throwIfAborted();
