@@ -1,9 +1,12 @@
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { basename, join } from "node:path";
+import { Readable } from "node:stream";
+import { pipeline } from "node:stream/promises";
 import { afterAll, expect, it } from "vitest";
+import { createSilentIo } from "../../../test/support/cli.ts";
 import type { CliOptions } from "../../terminal/options.ts";
-import { rewriteFileArguments, planFileTransfers } from "./file-transfer.ts";
+import { rewriteFileArguments, planFileTransfers, runWithFileTransfers } from "./file-transfer.ts";
 
 const dir = mkdtempSync(join(tmpdir(), "vedette-files-"));
 const [dump, key] = [join(dir, "dump.rdb.age"), join(dir, "key")];
@@ -41,4 +44,32 @@ it("rejects a missing input file or an unwritable output file before the command
   expect(() => rewriteForPod("drill kill", { report: join(dir, "no/a.html") })).toThrow("no/a.html");
   expect(() => rewriteForPod("drill kill", { report: dir })).toThrow("the path already exists");
   expect(() => rewriteForPod("lost-writes", { export: key })).toThrow("the path already exists");
+});
+
+/** Exports a file of 5 bytes from a target whose download ends before the first byte. */
+function exportWithFailedDownload(path: string, duringCommand = () => {}): Promise<number> {
+  const invocation = { io: createSilentIo(), args: [], options: { export: path }, passthroughArgs: [] };
+  return runWithFileTransfers(invocation, ["lost-writes"], {
+    ...POD,
+    run: async () => `5 ${basename(path)}\n`,
+    runToStream: (_activity, _command, output) => pipeline(Readable.from([]), output),
+    async runVedette() {
+      duringCommand();
+      return 0;
+    },
+    formatDownloadCommand: () => "download",
+  });
+}
+
+it("leaves no empty file after a failed download", async () => {
+  const path = join(dir, "empty.resp");
+  await expect(exportWithFailedDownload(path)).rejects.toThrow("could not be downloaded");
+  expect(existsSync(path)).toBe(false);
+});
+
+it("keeps a file that took the output's name while the command ran", async () => {
+  const path = join(dir, "taken.resp");
+  const exporting = exportWithFailedDownload(path, () => writeFileSync(path, "theirs"));
+  await expect(exporting).rejects.toThrow("could not be downloaded");
+  expect(readFileSync(path, "utf8")).toBe("theirs");
 });

@@ -3,12 +3,12 @@ import {
   accessSync,
   constants,
   createReadStream,
-  createWriteStream,
   existsSync,
   readdirSync,
   statSync,
+  type WriteStream,
 } from "node:fs";
-import { rm } from "node:fs/promises";
+import { open, rm } from "node:fs/promises";
 import { basename, dirname, isAbsolute, join, resolve } from "node:path";
 import type { Readable, Writable } from "node:stream";
 import { describeError, UsageError, VedetteError } from "../../base/errors.ts";
@@ -292,8 +292,12 @@ class FileCopier {
   ): Promise<void> {
     const { io, target } = this;
     const [localPath, remotePath] = [join(localDir, name), `${remoteDir}/${name}`];
-    const file = createWriteStream(localPath, use === "new-output" ? { flags: "wx", mode: 0o600 } : {});
+    const isNew = use === "new-output";
+    let file: WriteStream | null = null;
     try {
+      // Open the file first, so that the cleanup knows whether this call created it.
+      const handle = await (isNew ? open(localPath, "wx", 0o600) : open(localPath, "w"));
+      file = handle.createWriteStream();
       await this.target.runToStream(
         `downloading ${localPath}`,
         buildShellCommand('cat "$1"', remotePath),
@@ -301,7 +305,8 @@ class FileCopier {
       );
       assertFullyTransferred(`downloading ${localPath}`, file.bytesWritten, bytes);
     } catch (cause) {
-      if (use === "new-output" && file.bytesWritten > 0) await rm(localPath, { force: true });
+      file?.destroy();
+      if (isNew && file !== null) await rm(localPath, { force: true });
       throw new VedetteError(`${name} was written, but could not be downloaded from ${target.name}`, {
         cause,
         next: `run \`${target.formatDownloadCommand(remotePath, name)}\` to download it; the file is kept for one day`,
