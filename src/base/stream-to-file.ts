@@ -6,6 +6,7 @@ interface StreamToFileOptions {
   flags?: "w" | "wx" | "a";
   /** Sync the content to disk before closing the file. */
   flush?: boolean;
+  /** Cannot interrupt a source that is a blocked generator. */
   signal?: AbortSignal;
 }
 
