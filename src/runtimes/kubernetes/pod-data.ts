@@ -61,12 +61,17 @@ export function createPodDataFileManager(pods: ClusterPods): NodeDataFileManager
         const [bytes, size] =
           "text" in content
             ? [[Buffer.from(content.text)], Buffer.byteLength(content.text)]
-            : [createReadStream(content.from) as AsyncIterable<Buffer>, (await stat(content.from)).size];
+            : [readFileLazily(content.from), (await stat(content.from)).size];
         const args = [`${POD_DATA}/${path}`, String(size)];
         await text(await pods.createShell(id)(`writing ${path}`, PUT_FILE_SCRIPT, args, bytes));
       }
     },
   };
+}
+
+/** Opens a file only when reading starts. A stream that fails before it has a reader crashes the process. */
+async function* readFileLazily(path: string): AsyncGenerator<Buffer> {
+  yield* createReadStream(path) as AsyncIterable<Buffer>;
 }
 
 /** Prints the PID if the node's process is running, and nothing otherwise. */
