@@ -11,6 +11,7 @@ import {
 import { open, rm } from "node:fs/promises";
 import { basename, dirname, isAbsolute, join, resolve } from "node:path";
 import type { Readable, Writable } from "node:stream";
+import { syncToDisk } from "../../base/disk-sync.ts";
 import { describeError, UsageError, VedetteError } from "../../base/errors.ts";
 import { advise, vedette } from "../../base/remedy.ts";
 import type { Invocation } from "../../terminal/command.ts";
@@ -304,6 +305,8 @@ class FileCopier {
         file,
       );
       assertFullyTransferred(`downloading ${localPath}`, file.bytesWritten, bytes);
+      // The remote copy is deleted next. Only a new output is known to be a regular file, which can be synced.
+      if (isNew) for (const path of [localPath, localDir]) await syncToDisk(path);
     } catch (cause) {
       file?.destroy();
       if (isNew && file !== null) await rm(localPath, { force: true });

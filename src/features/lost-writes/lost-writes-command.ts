@@ -1,6 +1,7 @@
 import { existsSync } from "node:fs";
-import { resolve } from "node:path";
+import { dirname, resolve } from "node:path";
 import { writeStreamToFile } from "../../base/stream-to-file.ts";
+import { syncToDisk } from "../../base/disk-sync.ts";
 import { describeError, UsageError, VedetteError } from "../../base/errors.ts";
 import { formatAdvice } from "../../base/program-name.ts";
 import { advise, vedette } from "../../base/remedy.ts";
@@ -310,7 +311,9 @@ async function exportWrites(
   async function* encodeSources() {
     for (const source of sources) yield* encodeLostWritesForExport(source, table, omitted);
   }
-  await writeStreamToFile(encodeSources(), file, { flags: "wx" });
+  // The export must survive a power cut, because it is the only copy once the user closes the entry.
+  await writeStreamToFile(encodeSources(), file, { flags: "wx", flush: true });
+  await syncToDisk(dirname(file));
   io.out(
     areLost
       ? `exported the lost writes to ${file} in RESP format; to replay all of them, run \`redis-cli --pipe < ${file}\``
