@@ -171,7 +171,7 @@ describe.each([{ name: "the server on PATH", yaml: "", isSkipped: false }, ...CU
       await cluster.call(master, "SET", "slow-key", "1");
       await cluster.call(master, "CONFIG", "SET", "rdb-key-save-delay", "600000000", "appendonly", "no");
       await cluster.call(master, "CONFIG", "SET", "appendonly", "yes");
-      // The running rewrite keeps the delay, because its process has already forked.
+      // Make later saves fast again. The AOF rewrite stays slow, because its child process has the old setting.
       await cluster.call(master, "CONFIG", "SET", "rdb-key-save-delay", "0");
       await waitForCheckpoint();
       // The backlog names a database only when it changes, and the answer is unknown without it.

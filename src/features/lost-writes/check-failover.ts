@@ -68,7 +68,8 @@ export async function checkFailover(
   const failover = { ...entry, epoch, from, to, divergence, isContinued };
   const ownSets = sets.filter(({ node }) => node === from);
   const stream = getSavedReplicationStreamBlob(store, entry);
-  // A node with an AOF rarely has a stream, so an unreachable host must not block its check. An unknown answer keeps the stream.
+  // The replication backlog of a node with an AOF is rarely saved, so do not wait for an unreachable host that may store it.
+  // The saved backlog is kept for as long as it is unknown whether writes were lost.
   if (await (oldMaster.appendOnly ? stream.exists().catch(ignoreUnreachableBlob) : stream.exists())) {
     const tail = readStreamTail(stream, divergence.db);
     return { ...(await saveUnreplicatedWrites(ctx, snapshot, failover, tail, undefined)), coveredFiles: [] };
