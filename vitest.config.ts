@@ -3,7 +3,7 @@ import { BaseSequencer, type TestSpecification } from "vitest/node";
 import { WAIT_TIMEOUT_PREFIX } from "./test/support/wait-timeout.ts";
 import { TEST_START_ORDER } from "./test/test-order.ts";
 
-const isProcessTest = (file: string) => /(?:^|\/)test\/(?:integration|docker)\/[^/]+$/.test(file);
+const isProcessTest = (file: string) => /(?:^|\/)test\/(?:integration|docker)\//.test(file);
 
 /**
  * Orders test files: unit tests first, because they give the fastest feedback. Within each kind, the files in
@@ -62,9 +62,9 @@ const processTestOptions = {
  */
 const ATTACK_TESTS = [
   "test/attack/**/*.test.ts",
-  "test/integration/acl-permissions.test.ts",
-  "test/integration/generated-password.test.ts",
-  "test/integration/alertmanager.test.ts",
+  "test/integration/security/acl-permissions.test.ts",
+  "test/integration/security/generated-password.test.ts",
+  "test/integration/monitoring/alertmanager.test.ts",
   "test/docker/secured.test.ts",
 ];
 

@@ -13,7 +13,7 @@ export interface CommandPermissions {
 
 /**
  * The expected ACL permissions for every command of Redis 7.0 to 8.8 and Valkey 9.1, reviewed individually.
- * `test/integration/acl-permissions.test.ts` tries every command that the server supports, and fails on one that is not
+ * `test/integration/security/acl-permissions.test.ts` tries every command that the server supports, and fails on one that is not
  * listed here.
  */
 export const EXPECTED_PERMISSIONS: readonly CommandPermissions[] = [

@@ -1,0 +1,483 @@
+import { existsSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { generateIdentity, identityToRecipient } from "age-encryption";
+import { beforeEach, describe, expect, it, onTestFinished } from "vitest";
+import { pollUntil } from "../../../src/base/clock.ts";
+import { evaluateFindings } from "../../../src/cluster/evaluate-findings.ts";
+import { archiveAof } from "../../../src/features/backup/archive/archive-aof.ts";
+import {
+  listRecoveryWindows,
+  type ArchiveChain,
+} from "../../../src/features/backup/archive/archive-chain.ts";
+import { readAofChainCatalog } from "../../../src/features/backup/archive/chain-store.ts";
+import { createBackup } from "../../../src/features/backup/create-backup.ts";
+import { loadBackupOwnerIdentity } from "../../../src/features/backup/catalog/backup-ownership.ts";
+import { DirectoryBackupStore } from "../../../src/features/backup/store/directory-store.ts";
+import { getTaskHardLinkDir } from "../../../src/runtimes/interface/node-data.ts";
+import { runVedetteSync, runVedetteInProcess } from "../../support/cli.ts";
+import { LiveCluster, ONE_SENTINEL_YAML } from "../../support/live-cluster.ts";
+import { itExtended } from "../../support/extended-tests.ts";
+import { overrideRuntimePart } from "../../support/fake-runtime.ts";
+import { useSharedCluster } from "../../support/shared-cluster.ts";
+import { waitFor } from "../../support/wait-timeout.ts";
+import { AOF_ARCHIVE_POSITION_RECORD } from "../../../src/state/state-records.ts";
+
+const getUnixTime = () => Math.floor(Date.now() / 1000);
+const formatTime = (time: number) => `${new Date(time * 1000).toISOString().slice(0, 19)}Z`;
+
+/**
+ * Waits until the next second starts and returns the one that just ended (Unix time). Recovery has a
+ * resolution of one second, so this separates earlier writes from later ones.
+ */
+async function waitForNextSecond(): Promise<number> {
+  const now = getUnixTime();
+  await pollUntil(async () => getUnixTime() > now, { timeoutMs: 3_000, intervalMs: 20 });
+  return now;
+}
+
+describe("archiving by the supervisor", () => {
+  const shared = useSharedCluster(() =>
+    LiveCluster.createAndStart(`${ONE_SENTINEL_YAML}backup: { pointInTime: true, archiveInterval: 1s }\n`, {
+      supervisor: true,
+    }),
+  );
+  let cluster: LiveCluster;
+  beforeEach(async () => {
+    cluster = shared();
+    await cluster.waitForConvergence();
+  });
+
+  const run = (...args: string[]) => runVedetteInProcess(cluster.dir, ...args);
+  const getArchiveEnd = async () =>
+    Math.floor(
+      ((await cluster.runtime.store.read(AOF_ARCHIVE_POSITION_RECORD))?.restorableUntil ?? 0) / 1000,
+    );
+  const waitUntilArchived = (time: number) =>
+    pollUntil(async () => (await getArchiveEnd()) >= time, { timeoutMs: 30_000 });
+  const waitForFirstArchive = () =>
+    waitFor("the first archive", async () => (await getArchiveEnd()) > 0, { timeoutMs: 30_000 });
+  const listReplicatedKeys = async () => {
+    await cluster.waitForConvergence();
+    const keysPerNode = await Promise.all(
+      cluster
+        .listDataNodeIds()
+        .map(async (node) => ((await cluster.call(node, "KEYS", "*")) as string[]).toSorted()),
+    );
+    for (const nodeKeys of keysPerNode) expect(nodeKeys).toEqual(keysPerNode[0]);
+    return keysPerNode[0];
+  };
+
+  it("undoes a FLUSHALL by restoring all writes before it and none after it, then continues archiving", async () => {
+    const master = await cluster.getMaster();
+    // The archive starts at its first base file. Its timestamps are the times at which the replica received
+    // each write.
+    expect(await waitUntilArchived(getUnixTime())).toBe(true);
+    for (const name of ["a", "b", "c"]) await cluster.writeReplicated(name, name);
+    const before = await waitForNextSecond();
+    await cluster.call(master, "FLUSHALL");
+    await cluster.call(master, "SET", "after", "1");
+    expect(await waitUntilArchived(await waitForNextSecond())).toBe(true);
+    const result = await run("restore", "--to-time", formatTime(before), "--yes", "--json");
+    expect(result.code, result.err).toBe(0);
+    expect(JSON.parse(result.out)).toMatchObject({ keys: { db0: 3 }, problems: [] });
+    expect(await listReplicatedKeys()).toEqual(["a", "b", "c"]);
+    expect((await run("restore", "--commit", "--yes")).code).toBe(0);
+
+    // A restore ends the chain, and the time until the next base is a gap. Choose a time after the gap.
+    expect(await waitUntilArchived(getUnixTime() + 1)).toBe(true);
+    await cluster.writeReplicated("later", "1");
+    const now = await waitForNextSecond();
+    expect(await waitUntilArchived(now + 1)).toBe(true);
+    const listed = await run("backup", "list");
+    expect(listed.out).toMatch(/time ranges available to restore --to-time/);
+    const preview = runVedetteSync(
+      cluster.dir,
+      "restore",
+      "--to-time",
+      formatTime(now),
+      "--inspect",
+      "--",
+      "DBSIZE",
+    );
+    expect(preview.out.trim(), preview.err).toBe(
+      String(await cluster.call(await cluster.getMaster(), "DBSIZE")),
+    );
+    const found = evaluateFindings(cluster.topology, await cluster.observe());
+    expect(found.map(({ code }) => code)).not.toContain("ARCHIVE_BEHIND");
+  });
+
+  it("reports ARCHIVE_BEHIND when the supervisor is stopped", async () => {
+    await waitForFirstArchive();
+    await cluster.runtime.supervisor.stop(5_000);
+    const getFindingsAt = (time: number) =>
+      cluster
+        .observe()
+        .then((snapshot) => evaluateFindings(cluster.topology, { ...snapshot, observedAt: time }));
+    const finding = (await getFindingsAt(Date.now() + 60_000)).find(({ code }) => code === "ARCHIVE_BEHIND");
+    expect(finding?.message).toMatch(/no process is updating it/);
+  });
+
+  it("rejects a time outside the archive, an invalid time, and a time combined with a backup name", async () => {
+    await waitForFirstArchive();
+    const early = await run("restore", "--to-time", "2020-01-01T00:00:00Z", "--yes");
+    expect([early.code, early.err]).toEqual([
+      1,
+      expect.stringMatching(/does not cover the requested time[^]*choose a time from/),
+    ]);
+    expect(await run("restore", "--to-time", "yesterday", "--yes")).toMatchObject({
+      code: 2,
+      err: expect.stringContaining("--to-time yesterday"),
+    });
+    expect((await run("restore", "latest", "--to-time", "10m", "--yes")).code).toBe(2);
+  });
+});
+
+describe("AOF archive", () => {
+  let cluster: LiveCluster;
+  let store: DirectoryBackupStore;
+  let testIndex = 0;
+  const neverAborted = new AbortController().signal;
+  const runArchiver = () => archiveAof(cluster.ctx, store, neverAborted);
+  const listChains = async (): Promise<ArchiveChain[]> =>
+    (await readAofChainCatalog(store, await loadBackupOwnerIdentity(cluster.ctx))).own;
+  const listFindingCodes = async () =>
+    evaluateFindings(cluster.topology, await cluster.observe()).map(({ code }) => code);
+
+  const shared = useSharedCluster(async () => {
+    const identity = await generateIdentity();
+    const recipient = await identityToRecipient(identity);
+    const backupYaml = `backup: { pointInTime: true, recipients: [${recipient}], identityFile: ./identity }\n`;
+    const created = await LiveCluster.createAndStart(ONE_SENTINEL_YAML + backupYaml);
+    writeFileSync(join(created.dir, "identity"), identity);
+    return created;
+  });
+
+  /** Each test starts with a new archive and an empty cluster. */
+  beforeEach(async () => {
+    cluster = shared();
+    store = new DirectoryBackupStore(join(cluster.dir, `archive-${testIndex++}`));
+    await cluster.waitForConvergence();
+    await cluster.call(await cluster.getMaster(), "FLUSHALL");
+    await cluster.waitForConvergence();
+    await cluster.runtime.store.write(AOF_ARCHIVE_POSITION_RECORD, null);
+  });
+
+  const restore = (time: number, ...extraArgs: string[]) =>
+    runVedetteSync(
+      cluster.dir,
+      "restore",
+      "--store",
+      store.location,
+      "--to-time",
+      formatTime(time),
+      ...extraArgs,
+    );
+
+  /** Returns the keys that existed at `time` (Unix time), using only the archive. */
+  function listKeysAt(time: number): string[] {
+    const preview = restore(time, "--inspect", "--", "--raw", "KEYS", "*");
+    expect(preview.code, preview.err).toBe(0);
+    return preview.out.trim().split("\n").toSorted();
+  }
+
+  async function rewriteAof(node: string): Promise<void> {
+    const findBaseFile = () =>
+      readdirSync(join(getDataDir(node), "appendonlydir")).find((name) => name.includes(".base."));
+    const oldBaseFile = findBaseFile();
+    await cluster.call(node, "BGREWRITEAOF");
+    expect(await pollUntil(async () => findBaseFile() !== oldBaseFile, { timeoutMs: 20_000 })).toBe(true);
+  }
+
+  /**
+   * Writes a key, waits until every replica has it, and returns a Unix time that includes this write and no
+   * later one.
+   *
+   * The wait is needed because, after a full resync, a replica's link can be up for up to a second before it
+   * receives any commands (replication.c, replicaStartCommandStream).
+   */
+  async function writeKeyAndGetTime(name: string): Promise<number> {
+    await cluster.writeReplicated(name, "1");
+    return waitForNextSecond();
+  }
+
+  async function archiveUpTo(time: number): Promise<void> {
+    expect(
+      await pollUntil(async () => (await runArchiver()).until >= time * 1000, { timeoutMs: 15_000 }),
+    ).toBe(true);
+  }
+
+  itExtended("fails if the AOF rewrite is killed, and the next run waits for a slow rewrite", async () => {
+    const setSaveDelay = async (seconds: number) => {
+      for (const node of cluster.listDataNodeIds())
+        await cluster.call(node, "CONFIG", "SET", "rdb-key-save-delay", String(seconds * 1e6));
+    };
+    const listRewritePids = () =>
+      cluster.listDataNodeIds().flatMap((node) => {
+        const log = readFileSync(cluster.runtime.paths.log(node), "utf8");
+        return [...log.matchAll(/rewriting started by pid (\d+)/g)].map(([, pid]) => Number(pid));
+      });
+    await cluster.writeReplicated("key", "1");
+    await setSaveDelay(13); // longer than the idle timeout
+    onTestFinished(() => setSaveDelay(0));
+    const earlier = listRewritePids();
+    const outcome = archiveAof(cluster.ctx, store, AbortSignal.timeout(60_000)).catch(String);
+    const findRewrite = async () => listRewritePids().find((pid) => !earlier.includes(pid));
+    process.kill(await waitFor("the AOF rewrite", findRewrite, { timeoutMs: 30_000 }), "SIGKILL");
+    expect(await outcome).toContain("did not produce a new base file");
+    await runArchiver();
+    expect(await listChains()).toHaveLength(1);
+  });
+
+  it("starts from a new base file on a replica, appends new writes, and continues across an AOF rewrite", async () => {
+    const first = await runArchiver();
+    expect(first).toMatchObject({ newChainReason: "there is no active chain" });
+    expect((await cluster.observe()).master?.node).not.toBe(first.node);
+    const one = await writeKeyAndGetTime("one");
+    await archiveUpTo(one);
+    expect(await runArchiver()).toMatchObject({ chain: first.chain, newChainReason: null });
+    const two = await writeKeyAndGetTime("two");
+    await rewriteAof(first.node);
+    const three = await writeKeyAndGetTime("three");
+    await archiveUpTo(three);
+    const found = await listChains();
+    expect(found.find(({ id }) => id === first.chain)?.ended).toMatch(/rewritten/);
+    expect(listRecoveryWindows(found)).toHaveLength(1);
+    expect([listKeysAt(one), listKeysAt(two), listKeysAt(three)]).toEqual([
+      ["one"],
+      ["one", "two"],
+      ["one", "three", "two"],
+    ]);
+    const stored = readdirSync(store.location).filter((name) => !name.endsWith(".json"));
+    for (const name of stored)
+      expect(readFileSync(join(store.location, name)).subarray(0, 21).toString()).toBe(
+        "age-encryption.org/v1",
+      );
+    const nodesWithHardLinks = cluster
+      .listDataNodeIds()
+      .filter((node) => existsSync(join(getDataDir(node), getTaskHardLinkDir("archive"))));
+    expect(nodesWithHardLinks).toEqual([first.node]);
+  });
+
+  it("ignores a manifest that refers to a file outside the archive, and does not write through a symlinked manifest", async () => {
+    const { chain } = await runArchiver();
+    const outsideFile = join(cluster.dir, "theirs");
+    writeFileSync(outsideFile, "theirs");
+    const [manifest] = await listChains();
+    const forgedFields = {
+      id: "chain-1",
+      from: 0,
+      until: 1,
+      ended: "x",
+      base: { ...manifest?.base, file: "../theirs" },
+    };
+    writeFileSync(join(store.location, "chain-1.json"), JSON.stringify({ ...manifest, ...forgedFields }));
+    rmSync(join(store.location, `${chain}.json`));
+    symlinkSync(outsideFile, join(store.location, `${chain}.json`));
+    expect((await runArchiver()).chain).not.toBe(chain);
+    expect(readFileSync(outsideFile, "utf8")).toBe("theirs");
+    const { unreadable } = await readAofChainCatalog(store, await loadBackupOwnerIdentity(cluster.ctx));
+    expect(unreadable).toEqual([
+      { id: "chain-1", reason: "the manifest refers to a file that does not belong to this archive chain" },
+    ]);
+    const one = await writeKeyAndGetTime("one");
+    await archiveUpTo(one);
+    expect(listKeysAt(one)).toEqual(["one"]);
+  });
+
+  itExtended("reports a gap if the AOF is rewritten twice between two archiver runs", async () => {
+    const { node } = await runArchiver();
+    await waitForNextSecond();
+    await rewriteAof(node);
+    await waitForNextSecond();
+    const between = await writeKeyAndGetTime("between");
+    await waitForNextSecond();
+    await rewriteAof(node);
+    const after = await writeKeyAndGetTime("after");
+    await archiveUpTo(after);
+    expect(listRecoveryWindows(await listChains())).toHaveLength(2);
+    await runArchiver();
+    expect(await listFindingCodes()).toContain("ARCHIVE_GAP");
+    expect(restore(between, "--inspect", "--", "PING")).toMatchObject({
+      code: 1,
+      err: expect.stringMatching(/does not cover the requested time/),
+    });
+    expect(listKeysAt(after)).toEqual(["after", "between"]);
+  });
+
+  /** Writes a key, and runs the archiver three seconds later, while the given nodes are frozen. */
+  async function archiveWhileFrozen(nodes: string[]): Promise<{ time: number; outcome: unknown }> {
+    const time = await writeKeyAndGetTime("unarchived");
+    for (let second = 0; second < 3; second++) await waitForNextSecond();
+    for (const node of nodes) await cluster.runtime.control.injectFault(node, "hang");
+    const outcome = await runArchiver().catch(String);
+    for (const node of nodes) await cluster.runtime.control.injectFault(node, "continue");
+    await cluster.waitForConvergence();
+    return { time, outcome };
+  }
+
+  itExtended("continues the chain after a run in which no node responded", async () => {
+    const { chain } = await runArchiver();
+    const { time, outcome } = await archiveWhileFrozen(cluster.listDataNodeIds());
+    expect(outcome).toContain("no master or connected replica is available");
+    expect(await runArchiver()).toMatchObject({ chain, newChainReason: null });
+    expect(listKeysAt(time)).toEqual(["unarchived"]);
+  });
+
+  it("archives from another node while its source does not respond, and then fills the gap", async () => {
+    const { node } = await runArchiver();
+    const { time, outcome } = await archiveWhileFrozen([node]);
+    expect(outcome).toMatchObject({ newChainReason: `${node} is not responding` });
+    const isOldChainClosed = async () => {
+      await runArchiver();
+      return (await listChains()).some(({ ended }) => ended !== null);
+    };
+    await waitFor("the old chain is closed", isOldChainClosed, { timeoutMs: 30_000, intervalMs: 500 });
+    expect(listRecoveryWindows(await listChains())).toHaveLength(1);
+    expect(listKeysAt(time)).toEqual(["unarchived"]);
+    expect(await listFindingCodes()).not.toContain("ARCHIVE_GAP");
+    expect(existsSync(join(getDataDir(node), getTaskHardLinkDir("archive")))).toBe(false);
+  });
+
+  itExtended("loses no write if a run fails while it follows an AOF rewrite", async () => {
+    const { node } = await runArchiver();
+    await archiveUpTo(await writeKeyAndGetTime("one"));
+    const two = await writeKeyAndGetTime("two");
+    await rewriteAof(node);
+    await writeKeyAndGetTime("three");
+    const fetch = () => Promise.reject(new Error("timed out"));
+    const runtime = overrideRuntimePart(cluster.runtime, "data", { fetch });
+    await expect(archiveAof({ ...cluster.ctx, runtime }, store, neverAborted)).rejects.toThrow("timed out");
+    await archiveUpTo(getUnixTime());
+    const [old] = (await listChains()).toSorted((a, b) => a.from - b.from);
+    for (const { id } of await listChains()) if (id !== old?.id) rmSync(join(store.location, `${id}.json`));
+    expect(listKeysAt(two)).toEqual(["one", "two"]);
+  });
+
+  itExtended("overwrites a partial segment that a killed run left behind", async () => {
+    const { chain } = await runArchiver();
+    const manifest = (await listChains()).find(({ id }) => id === chain);
+    const number = String((manifest?.segments.length ?? 0) + 1).padStart(6, "0");
+    writeFileSync(join(store.location, `${chain}.${number}.aof.gz.age`), "partial segment");
+    const one = await writeKeyAndGetTime("one");
+    await archiveUpTo(one);
+    expect(listKeysAt(one)).toEqual(["one"]);
+  });
+
+  it("starts a new chain after a full resync or a restart of the archived node", async () => {
+    const { node, chain } = await runArchiver();
+    const master = await cluster.getMaster();
+    const limits = (await cluster.call(master, "CONFIG", "GET", "client-output-buffer-limit")) as string[];
+    await cluster.call(master, "CONFIG", "SET", "client-output-buffer-limit", "replica 64kb 64kb 0");
+    await cluster.call(master, "CONFIG", "SET", "repl-backlog-size", "16kb");
+    const countFullResyncs = async () =>
+      Number(/sync_full:(\d+)/.exec(String(await cluster.call(master, "INFO", "stats")))?.[1]);
+    const before = await countFullResyncs();
+    await cluster.runtime.control.injectFault(node, "hang");
+    try {
+      const script = "for i=1,200 do redis.call('SET','big',string.rep('x',100000)) end";
+      await cluster.call(master, "EVAL", script, "0");
+    } finally {
+      await cluster.runtime.control.injectFault(node, "continue");
+    }
+    expect(await pollUntil(async () => (await countFullResyncs()) > before, { timeoutMs: 20_000 })).toBe(
+      true,
+    );
+    await cluster.waitForConvergence();
+    await cluster.call(master, "CONFIG", "SET", "client-output-buffer-limit", limits[1] ?? "");
+    const next = await runArchiver();
+    expect(next.newChainReason).toMatch(/performed a full resync/);
+    expect(next.chain).not.toBe(chain);
+    // The new base file holds the data from the full resync, and the new chain holds the writes after it.
+    const one = await writeKeyAndGetTime("one");
+    await archiveUpTo(one);
+    expect(listKeysAt(one)).toEqual(["big", "one"]);
+
+    const last = await runArchiver();
+    await cluster.kill(last.node);
+    await cluster.start(last.node);
+    await cluster.waitForConvergence();
+    expect((await runArchiver()).newChainReason).toMatch(/was restarted/);
+    const two = await writeKeyAndGetTime("two");
+    await archiveUpTo(two);
+    expect(listKeysAt(two)).toEqual(["big", "one", "two"]);
+  });
+
+  itExtended("continues across a failover", async () => {
+    const { node } = await runArchiver();
+    const one = await writeKeyAndGetTime("one");
+    await archiveUpTo(one);
+    const master = await cluster.getMaster();
+    // Make the archived node the only replica that can be promoted.
+    const others = cluster.listDataNodeIds().filter((id) => id !== node && id !== master);
+    const setPriorityOfOthers = (priority: string) =>
+      Promise.all(others.map((id) => cluster.call(id, "CONFIG", "SET", "replica-priority", priority)));
+    await setPriorityOfOthers("0");
+    await cluster.waitFor("the Sentinels see the new priorities", ({ sentinels }) =>
+      sentinels.every(
+        ({ replicas }) => replicas.filter((replica) => replica.priority === 0).length === others.length,
+      ),
+    );
+    await cluster.kill(master);
+    await cluster.waitFor(
+      "a failover",
+      (snapshot) => snapshot.master?.node !== master && snapshot.master !== null,
+    );
+    await setPriorityOfOthers("100");
+    await cluster.start(master);
+    await cluster.waitForConvergence();
+    // There is a gap between the end of the current chain and the base file of the next one.
+    expect((await runArchiver()).node).not.toBe(await cluster.getMaster());
+    const two = await writeKeyAndGetTime("two");
+    await archiveUpTo(two);
+    expect([listKeysAt(one), listKeysAt(two)]).toEqual([["one"], ["one", "two"]]);
+  });
+
+  itExtended("does not disturb a backup that is in progress", async () => {
+    await writeKeyAndGetTime("one");
+    const replicas = (await cluster.observe()).nodes.filter(({ role }) => role === "replica");
+    const setSaveDelay = (delay: string) =>
+      Promise.all(
+        replicas.map(({ node }) => cluster.call(node, "CONFIG", "SET", "rdb-key-save-delay", delay)),
+      );
+    await setSaveDelay("2000000");
+    const pendingBackup = createBackup(cluster.ctx, { store, from: null, full: false }, neverAborted);
+    const hasBackupStarted = async () =>
+      existsSync(store.location) && readdirSync(store.location).some((name) => name.startsWith(".tmp-"));
+    expect(await pollUntil(hasBackupStarted, { timeoutMs: 10_000 })).toBe(true);
+    const archiving = runArchiver();
+    await setSaveDelay("0");
+    expect((await pendingBackup).verified).toMatchObject({ ok: true, problems: [] });
+    expect((await archiving).newChainReason).toBe("there is no active chain");
+  });
+
+  it("refuses to restore from a corrupted file or with the wrong decryption key", async () => {
+    const { chain } = await runArchiver();
+    const one = await writeKeyAndGetTime("one");
+    await archiveUpTo(one);
+    const manifest = (await listChains()).find(({ id }) => id === chain);
+    const file = join(store.location, manifest?.base.file ?? "");
+    const original = readFileSync(file);
+    for (const damaged of [original.subarray(0, -20), flipOneBit(original)]) {
+      writeFileSync(file, damaged);
+      expect(restore(one, "--yes")).toMatchObject({ code: 1, err: expect.stringMatching(/base\.rdb/) });
+    }
+    writeFileSync(file, original);
+    writeFileSync(join(cluster.dir, "other"), await generateIdentity());
+    expect(restore(one, "--identity", "other", "--yes")).toMatchObject({
+      code: 1,
+      err: expect.stringContaining("no age identity matches"),
+    });
+    expect(listKeysAt(one)).toEqual(["one"]);
+  });
+
+  function getDataDir(node: string): string {
+    return cluster.topology.redis.nodes.find(({ id }) => id === node)?.dataDir ?? "";
+  }
+});
+
+function flipOneBit(bytes: Buffer): Buffer {
+  const copy = Buffer.from(bytes);
+  const offset = copy.length - 30;
+  copy[offset] = (copy[offset] ?? 0) ^ 1;
+  return copy;
+}

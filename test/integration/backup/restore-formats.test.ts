@@ -1,0 +1,44 @@
+/** @module-tag extended */
+import { mkdirSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { afterAll, beforeAll, expect, it } from "vitest";
+import { runVedetteInProcess } from "../../support/cli.ts";
+import { LiveCluster } from "../../support/live-cluster.ts";
+
+const SET_COMMAND = "*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$1\r\nv\r\n";
+/** An RDB file without keys or a checksum. */
+const createRdb = (header: string) => `${header}\xff${"\0".repeat(8)}`;
+
+let cluster: LiveCluster;
+beforeAll(async () => {
+  cluster = await LiveCluster.createAndStart("redis: { port: BASE, replicas: 1 }\n");
+  mkdirSync(join(cluster.dir, "old"));
+});
+afterAll(() => cluster.destroy());
+
+function restoreFile(content: string) {
+  const file = join(cluster.dir, "old/appendonly.aof");
+  writeFileSync(file, content, "latin1");
+  return runVedetteInProcess(cluster.dir, "restore", file, "--yes");
+}
+
+it.each([
+  ["REDIS0079", "RDB version 79"],
+  ["VALKEY999", "RDB format of Valkey 9"],
+])("names the format of a file that starts with %s", async (header, text) => {
+  expect(await restoreFile(createRdb(header))).toMatchObject({ code: 1, err: expect.stringContaining(text) });
+});
+
+it.each([
+  ["without", SET_COMMAND],
+  ["with", createRdb("REDIS0009") + SET_COMMAND],
+])("restores a single-file AOF %s an RDB preamble as its refusal advises", async (_, content) => {
+  await cluster.call("redis-master", "DEL", "k");
+  const { err } = await restoreFile(content);
+  const line = /single-file AOF[^]*the line "(.*)"/.exec(err)?.[1];
+  expect(line, err).toBeDefined();
+  writeFileSync(join(cluster.dir, "old/appendonly.aof.manifest"), `${line}\n`);
+  for (const argument of [join(cluster.dir, "old"), "--commit"])
+    expect(await runVedetteInProcess(cluster.dir, "restore", argument, "--yes")).toMatchObject({ code: 0 });
+  expect(await cluster.call("redis-master", "GET", "k")).toBe("v");
+});

@@ -1,0 +1,108 @@
+/** @module-tag extended */
+import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi, type TestContext } from "vitest";
+import {
+  buildClientConnectionConfig,
+  getInitialClientAddresses,
+} from "../../../src/features/connect/snippets/client-config.ts";
+import { CLIENT_SNIPPETS } from "../../../src/features/connect/snippets/client-snippets.ts";
+import { runVedetteAsync } from "../../support/cli.ts";
+import {
+  CLIENT_LIBRARIES,
+  installClientLibraries,
+  startExample,
+  type LibraryInstallation,
+} from "../../support/client-examples/client-libraries.ts";
+import {
+  CLIENT_FAULTS,
+  runFailoverTrial,
+  type ClientFault,
+  type TrialCluster,
+} from "../../support/client-examples/failover-trial.ts";
+import { LiveCluster, NO_AUTH_YAML } from "../../support/live-cluster.ts";
+import { RecordingProxy } from "../../support/recording-proxy.ts";
+import { useSharedCluster, useSharedFixture } from "../../support/shared-cluster.ts";
+
+const SECURED_YAML = "security: { auth: acl, tls: on, clientCertificates: required }\n";
+
+// The hooks download libraries and run compilers, which takes minutes on a busy host.
+vi.setConfig({ hookTimeout: 900_000 });
+
+let installDir: string;
+let installation: LibraryInstallation;
+
+beforeAll(async () => {
+  installDir = mkdtempSync(join(tmpdir(), "vedette-clients-"));
+  installation = await installClientLibraries(installDir);
+});
+afterAll(() => rmSync(installDir, { recursive: true, force: true }));
+
+describe.each([
+  ["without authentication", NO_AUTH_YAML],
+  ["with ACL users, TLS and client certificates", SECURED_YAML],
+])("the client examples %s", (_, yaml) => {
+  describe.each(CLIENT_FAULTS)("after a %s", (fault) => {
+    const getOutcomes = useSharedFixture(
+      () => runTrial(yaml, fault),
+      async () => {},
+    );
+
+    it.for(CLIENT_LIBRARIES)("$name writes to the new master", ({ name }, context) => {
+      skipUnlessInstalled(name, context);
+      const outcome = getOutcomes().get(name);
+      // The other faults can lose writes, and a split vote can make them last longer than the examples retry.
+      const guarantees = fault === "switchover" ? { errors: [], lost: 0 } : {};
+      expect(outcome, JSON.stringify(outcome)).toMatchObject({ hasRecovered: true, ...guarantees });
+    });
+  });
+});
+
+describe("the client examples with a NAT mapping", () => {
+  const getCluster = useSharedCluster(() => LiveCluster.createAndStart("security: { auth: acl, tls: on }\n"));
+
+  it.for(CLIENT_LIBRARIES)("$name connects to the mapped address", async (library, context) => {
+    skipUnlessInstalled(library.name, context);
+    const { topology } = getCluster();
+    const { host, port } = topology.redis.nodes[0];
+    const forwarder = await RecordingProxy.open({ host, port });
+    onTestFinished(() => forwarder.close());
+    const config = buildClientConnectionConfig(topology, {
+      ...getInitialClientAddresses(topology),
+      nat: [{ advertised: { host, port }, reachable: forwarder.address }],
+    });
+    const example = CLIENT_SNIPPETS.find(({ name }) => name === library.name)!.render(config);
+    const client = await startExample(installDir, library, example, readClientEnv(getCluster()));
+    await client.stop();
+    expect(forwarder.connections).toBeGreaterThan(0);
+    expect(client.role, "the role of the node that serves replica reads").not.toBe("master");
+  });
+});
+
+function skipUnlessInstalled(name: string, context: TestContext): void {
+  context.skip(installation.skipped.has(name), installation.skipped.get(name));
+}
+
+function readClientEnv({ topology }: LiveCluster): Record<string, string> {
+  if (topology.security.auth === "off") return {};
+  return { REDIS_PASSWORD: readFileSync(join(topology.stateDir, "secrets", "app"), "utf8").trim() };
+}
+
+async function runTrial(yaml: string, fault: ClientFault) {
+  const cluster = await LiveCluster.createAndStart(yaml, { supervisor: true });
+  const target: TrialCluster = {
+    ctx: cluster.ctx,
+    injectFault: (node, kind) => cluster.runtime.control.injectFault(node, kind),
+    runCommand: async (...args) => {
+      const { code, out, err } = await runVedetteAsync(cluster.dir, ...args);
+      expect(code, err).toBe(0);
+      return out;
+    },
+  };
+  try {
+    return await runFailoverTrial(target, installation, fault, { env: readClientEnv(cluster) });
+  } finally {
+    await cluster.destroy();
+  }
+}

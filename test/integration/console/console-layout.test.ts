@@ -1,0 +1,250 @@
+import type { Browser, Page } from "playwright-core";
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
+import type { ConsolePageModel } from "../../../src/console/cluster-watcher.ts";
+import { expectAccessible, shouldSkipBrowserTests, openBrowser } from "../../support/browser.ts";
+import { createClusterBuilder, buildDefaultCluster, FIXTURE_NOW } from "../../support/cluster-builder.ts";
+import {
+  buildGraphs,
+  buildPageModel,
+  LOADED_DATA,
+  serveFixtureConsole,
+  WRITES_FAILING,
+} from "../../support/console-fixtures.ts";
+import { itExtended } from "../../support/extended-tests.ts";
+
+const MASTER_DOWN_CLUSTER = createClusterBuilder()
+  .down("redis-master")
+  .replica("redis-slave-1")
+  .replica("redis-slave-2", { link: "down" })
+  .sentinels(2)
+  .sentinelDown("redis-sentinel-3");
+
+const DEGRADED_CLUSTER = createClusterBuilder()
+  .master("redis-master")
+  .replica("redis-slave-1")
+  .down("redis-slave-2")
+  .sentinel("redis-sentinel-1", { quorumOk: false })
+  .sentinelDown("redis-sentinel-2")
+  .sentinelDown("redis-sentinel-3");
+
+/** Cluster states that would be slow to create live. The page layout must fit all of them. */
+const CLUSTERS = [
+  { what: "a healthy cluster", built: buildDefaultCluster(), overrides: {} },
+  {
+    what: "nine nodes with long names",
+    built: Array.from({ length: 8 }, (_, i) => `orders-eu-central-1-production-redis-${i + 2}`)
+      .reduce(
+        (all, id) => all.replica(id, { lagBytes: 123_456 }),
+        createClusterBuilder().master("orders-eu-central-1-production-redis-1"),
+      )
+      .sentinels(5),
+    overrides: {},
+  },
+  { what: "a cluster without a quorum", built: DEGRADED_CLUSTER, overrides: {} },
+  { what: "a master that is down", built: MASTER_DOWN_CLUSTER, overrides: { writes: WRITES_FAILING } },
+  {
+    what: "a stopped cluster",
+    built: createClusterBuilder().down("redis-master").down("redis-slave-1").sentinelDown("redis-sentinel-1"),
+    overrides: { writes: WRITES_FAILING },
+  },
+];
+
+const listPaths = (node: string) => [
+  "/",
+  "/nodes",
+  `/nodes/${node}`,
+  "/metrics",
+  "/events",
+  "/backups",
+  "/alerts",
+  "/wall",
+];
+
+/**
+ * A browser expression that lists the elements that overflow the viewport. Charts are excluded because they
+ * scroll within their container.
+ */
+const FIND_OVERFLOW_SCRIPT = `[...document.querySelectorAll("body *")]
+  .filter((each) => !each.closest(".scroll") && each.getBoundingClientRect().right > innerWidth)
+  .map((each) => each.outerHTML.slice(0, 80))`;
+
+describe.skipIf(shouldSkipBrowserTests())("console pages without a cluster", () => {
+  let browser: Browser;
+  beforeAll(async () => (browser = await openBrowser()));
+  afterAll(() => browser.close());
+
+  /** Serves a fixture and opens a tab. The test fails on any script error or violation of the security policy. */
+  async function openConsole(
+    built = buildDefaultCluster(),
+    overrides: Partial<ConsolePageModel> = {},
+    auth: "off" | "acl" = "off",
+  ) {
+    const topology = { ...built.topology, security: { ...built.topology.security, auth } };
+    const fixture = await serveFixtureConsole(
+      topology,
+      buildPageModel(built, { ...LOADED_DATA, ...overrides }),
+    );
+    const page = await browser.newPage({ baseURL: fixture.url });
+    page.setDefaultTimeout(20_000);
+    const errors: string[] = [];
+    page.on("pageerror", ({ message }) => errors.push(message));
+    page.on(
+      "console",
+      (line) => void (line.text().includes("Content Security Policy") && errors.push(line.text())),
+    );
+    onTestFinished(async () => {
+      await page.close();
+      fixture.close();
+      expect(errors).toEqual([]);
+    });
+    const update = (changes: Partial<ConsolePageModel>) =>
+      (fixture.state.view = { ...fixture.state.view, ...changes });
+    return { ...fixture, page, update };
+  }
+
+  async function expectToFit(page: Page, widths: readonly number[]): Promise<void> {
+    for (const width of widths) {
+      await page.setViewportSize({ width, height: 800 });
+      // The charts are resized in the next frame.
+      await expect
+        .poll(() => page.evaluate<string[]>(FIND_OVERFLOW_SCRIPT), {
+          message: `${page.url()} at ${width} px`,
+          timeout: 10_000,
+        })
+        .toEqual([]);
+    }
+  }
+
+  it("renders each page accessibly and fits it on a phone", async () => {
+    const { page } = await openConsole(DEGRADED_CLUSTER);
+    for (const path of listPaths("redis-master")) {
+      await page.goto(path);
+      await expectToFit(page, [390]);
+      await expectAccessible(page);
+    }
+  });
+
+  it.each(CLUSTERS)(
+    "fits the overview on phones, tablets and desktops: $what",
+    async ({ built, overrides }) => {
+      const { page } = await openConsole(built, overrides);
+      await page.goto("/");
+      await expectToFit(page, [390, 820, 1280]);
+    },
+  );
+
+  for (const { what, built, overrides } of CLUSTERS)
+    itExtended(
+      `renders each page accessibly in both themes and fits it on all screens: ${what}`,
+      async () => {
+        const { page } = await openConsole(built, overrides);
+        const otherPaths = [
+          "/nodes/redis-sentinel-1",
+          "/nodes/none",
+          "/?range=none",
+          "/memory",
+          "/finding/NO_QUORUM",
+          "/login",
+        ];
+        for (const path of [...listPaths(built.topology.redis.nodes[0].id), ...otherPaths]) {
+          await page.goto(path);
+          await expectToFit(page, [390, 820, 1280]);
+          for (const colorScheme of ["dark", "light"] as const) {
+            await page.emulateMedia({ colorScheme });
+            await expectAccessible(page);
+          }
+        }
+      },
+    );
+
+  it("keeps an open failover, focus, selection and form input when a new event arrives", async () => {
+    const { page, update } = await openConsole();
+    await page.goto("/events");
+    await page.getByLabel("Kind").selectOption("failover");
+    await page.locator("summary").press("Enter");
+    const step = page.getByText("was promoted to master");
+    await step.selectText();
+    await page.locator("summary").focus();
+    update({
+      history: [...LOADED_DATA.history, { time: FIXTURE_NOW, kind: "drill", cause: "a new event", by: "x" }],
+    });
+    await page.getByText("a new event").waitFor();
+    expect(await step.isVisible()).toBe(true);
+    expect(await page.evaluate("[document.activeElement.localName, String(getSelection())]")).toEqual([
+      "summary",
+      "redis-master was promoted to master",
+    ]);
+    await page.getByRole("button", { name: "Apply" }).click();
+    await page.waitForURL("**/events?kind=failover&node=&range=24h");
+    expect(await page.locator(".event").count()).toBe(1);
+  });
+
+  it("shows a tooltip on a chart, and keeps its zoom when new samples arrive", async () => {
+    const { page, update } = await openConsole();
+    await page.goto("/metrics");
+    const chart = page.locator("metric-chart").first();
+    const { x, y, width, height } = (await chart.locator(".u-over").boundingBox())!;
+    const moveTo = (fraction: number) => page.mouse.move(x + fraction * width, y + height / 2, { steps: 2 });
+    const expectTooltipAt = async (fraction: number, value: number) => {
+      await moveTo(fraction);
+      await chart.locator(".chart-tooltip", { hasText: `redis-master: ${value}/s` }).waitFor();
+    };
+    await expectTooltipAt(0.5, 30);
+    await page.mouse.down();
+    await moveTo(5 / 6);
+    await page.mouse.up();
+    await expectTooltipAt(0.5, 40);
+    // The new samples end five minutes later, so the value at each time is lower by five.
+    const graphs = buildGraphs(FIXTURE_NOW + 5 * 60_000);
+    update({ getMetrics: () => ({ value: { graphs, prometheusError: null, slowCommands: [] } }) });
+    await page.getByText("KEYS", { exact: true }).waitFor({ state: "detached" });
+    await expectTooltipAt(0.25, 30);
+    await chart.getByRole("button", { name: "Reset zoom" }).click();
+    await expectTooltipAt(0.25, 15);
+  });
+
+  it("marks a page as stale when its connection is lost, and recovers by itself", async () => {
+    const { page, server, url, close } = await openConsole();
+    await page.goto("/nodes");
+    close();
+    await page.locator("#banner[data-writes=unknown]").waitFor();
+    expect(await page.locator("#lost").isVisible()).toBe(true);
+    server.listen(Number(new URL(url).port), "127.0.0.1");
+    await page.locator("#banner[data-writes=ok]").waitFor();
+    expect(await page.locator("#lost").isVisible()).toBe(false);
+  });
+
+  itExtended("marks a page that was opened in a background tab as stale until it is shown", async () => {
+    const { page } = await openConsole();
+    await page.addInitScript(
+      `Object.defineProperty(document, "hidden", { value: true, configurable: true })`,
+    );
+    await page.goto("/nodes");
+    expect(await page.locator("#banner").getAttribute("data-writes")).toBe("unknown");
+    await page.evaluate(`delete document.hidden; document.dispatchEvent(new Event("visibilitychange"))`);
+    await page.locator("#banner[data-writes=ok]").waitFor();
+  });
+
+  itExtended("marks a page without live content as stale", async () => {
+    const { page, close } = await openConsole();
+    await page.goto("/login");
+    close();
+    await page.getByText("the console is not responding").waitFor();
+  });
+
+  itExtended(
+    "asks for a new login when the session of an open page ends, and returns to that page",
+    async () => {
+      const { page, state } = await openConsole(buildDefaultCluster(), {}, "acl");
+      await page.goto("/share/link");
+      await page.waitForURL("**/wall");
+      await page.goto("/events?range=7d");
+      state.password = "changed";
+      await page.getByText("Your session has expired").waitFor();
+      await page.getByLabel("Your name").fill("Anna");
+      await page.getByLabel("Password").fill("changed");
+      await page.getByRole("button", { name: "Log in" }).click();
+      await page.waitForURL("**/events?range=7d");
+    },
+  );
+});

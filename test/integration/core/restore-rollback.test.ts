@@ -1,0 +1,351 @@
+import { existsSync, mkdirSync, readdirSync, renameSync, rmSync } from "node:fs";
+import { join } from "node:path";
+import { describe, expect, it, onTestFinished } from "vitest";
+import { describeError } from "../../../src/base/errors.ts";
+import {
+  commitRestoreOperation,
+  rollBackRestoreOperation,
+} from "../../../src/features/backup/restore/finish-restore.ts";
+import type { Runtime } from "../../../src/runtimes/runtime.ts";
+import { RESTORE_RECORD } from "../../../src/state/restore-record.ts";
+import { readAllTypes, writeAllTypes, type CommandClient } from "../../support/all-types.ts";
+import { runVedetteInProcess } from "../../support/cli.ts";
+import { CURRENT_SERVERS } from "../../support/current-servers.ts";
+import { itExtended } from "../../support/extended-tests.ts";
+import { overrideRuntimePart } from "../../support/fake-runtime.ts";
+import { writeKeptSet } from "../../support/kept-sets.ts";
+import { LiveCluster, ONE_SENTINEL_YAML } from "../../support/live-cluster.ts";
+
+const [MASTER, FIRST, SECOND] = ["redis-master", "redis-slave-1", "redis-slave-2"];
+const neverAborted = new AbortController().signal;
+
+/** Starts a cluster that has every data type, and a backup in which each key has a different value. */
+async function createCluster(yaml = "") {
+  const cluster = await LiveCluster.createAndStart(ONE_SENTINEL_YAML + yaml);
+  onTestFinished(() => cluster.destroy());
+  const createClient = (node: string): CommandClient => ({
+    call: (command, ...args) => cluster.call(node, command, ...args.map(String)),
+  });
+  const tryRun = (...args: string[]) => runVedetteInProcess(cluster.dir, ...args);
+  const run = async (...args: string[]) => {
+    const { code, out, err } = await tryRun(...args);
+    expect(code, `${args.join(" ")}\n${out}${err}`).toBe(0);
+    return out + err;
+  };
+  const write = async (value: string) => {
+    await writeAllTypes(createClient(MASTER), value);
+    await cluster.writeReplicated("replicated", value);
+    return readAllTypes(createClient(MASTER));
+  };
+  const getDataDir = (node: string) =>
+    cluster.topology.redis.nodes.find(({ id }) => id === node)?.dataDir ?? "";
+  const listAsideDirs = (node: string) =>
+    readdirSync(getDataDir(node))
+      .filter((name) => name.startsWith("aside-"))
+      .map((name) => join(getDataDir(node), name));
+
+  await cluster.waitForConvergence();
+  const backedUp = await write("backed up");
+  await run("backup");
+  const previous = await write("previous");
+  expect(previous).not.toEqual(backedUp);
+  return {
+    cluster,
+    backedUp,
+    previous,
+    run,
+    tryRun,
+    getDataDir,
+    listAsideDirs,
+    listNodesWithAsideData: () => cluster.listDataNodeIds().filter((node) => listAsideDirs(node).length > 0),
+    /** Replaces the data directories with empty ones, as a new disk would. */
+    wipe: (...nodes: string[]) => {
+      for (const node of nodes) {
+        rmSync(getDataDir(node), { recursive: true });
+        mkdirSync(getDataDir(node));
+      }
+    },
+    expectOnEveryNode: async (contents: Record<string, unknown>) => {
+      await cluster.waitForConvergence();
+      for (const node of cluster.listDataNodeIds())
+        expect(await readAllTypes(createClient(node)), node).toEqual(contents);
+    },
+    /** Runs a rollback or a commit that ends where the replaced methods of `runtime` reject. */
+    interrupt: async (mode: "rollback" | "commit", runtime: Runtime) => {
+      const ctx = { ...cluster.ctx, runtime };
+      const finish = async () => {
+        if (mode === "commit") {
+          const { plan } = await commitRestoreOperation.propose(ctx, { force: false }, false);
+          return commitRestoreOperation.run(ctx, { force: false }, plan, neverAborted);
+        }
+        const { plan } = await rollBackRestoreOperation.propose(ctx, { node: null }, false);
+        return rollBackRestoreOperation.run(ctx, { node: null }, plan, neverAborted);
+      };
+      await expect(finish()).rejects.toSatisfy((error) => describeError(error).includes("interrupted"));
+    },
+  };
+}
+
+const failInterrupted = () => Promise.reject(new Error("interrupted"));
+
+for (const server of [{ name: "the Redis on the PATH", yaml: "", isSkipped: false }, ...CURRENT_SERVERS])
+  describe.skipIf(server.isSkipped)(`restore and rollback on ${server.name}`, () => {
+    itExtended("restores every data type, and rolls back to the previous values", async () => {
+      const { run, expectOnEveryNode, backedUp, previous, listNodesWithAsideData } = await createCluster(
+        server.yaml,
+      );
+      await run("restore", "latest", "--yes");
+      await expectOnEveryNode(backedUp);
+      await run("restore", "--rollback", "--yes");
+      await expectOnEveryNode(previous);
+      expect(listNodesWithAsideData()).toEqual([]);
+    });
+
+    it("rolls back from the last intact copy if the previous master and a replica were wiped", async () => {
+      const { cluster, run, wipe, expectOnEveryNode, backedUp, previous } = await createCluster(server.yaml);
+      await run("restore", "latest", "--yes");
+      await expectOnEveryNode(backedUp);
+      wipe(MASTER, FIRST);
+      const output = await run("restore", "--rollback", "--yes");
+      await expectOnEveryNode(previous);
+      expect(await cluster.getMaster()).toBe(SECOND);
+      expect(output).toContain(`${SECOND} loads its copy`);
+    });
+  });
+
+itExtended("deletes kept files in a commit only after a confirmation that names them", async () => {
+  const { cluster, run, getDataDir, listNodesWithAsideData } = await createCluster();
+  writeKeptSet(getDataDir(FIRST), "1");
+  await run("restore", "latest", "--yes");
+  const loss = /redis-slave-1 kept after an unclean stop \(aside-\d+\/held\/unclean-stop\/1 in/;
+  expect(await run("restore", "--commit", "--dry-run")).toMatch(loss);
+  const { plan } = await commitRestoreOperation.propose(cluster.ctx, { force: false }, false);
+  await expect(
+    commitRestoreOperation.run(cluster.ctx, { force: false }, { ...plan, losses: [] }, neverAborted),
+  ).rejects.toThrow(loss);
+  expect(listNodesWithAsideData()).toContain(FIRST);
+  await run("restore", "--commit", "--yes");
+  expect(listNodesWithAsideData()).toEqual([]);
+});
+
+describe("rollback with missing or outdated copies", () => {
+  itExtended("deletes kept files only after a confirmation that names them", async () => {
+    const { cluster, run, getDataDir, listAsideDirs } = await createCluster();
+    const [incompleteSet, intactSet] = [FIRST, SECOND].map((node) => writeKeptSet(getDataDir(node), "1"));
+    await run("restore", "latest", "--yes");
+    rmSync(join(listAsideDirs(FIRST)[0] ?? "", "appendonlydir"), { recursive: true });
+    writeKeptSet(getDataDir(MASTER), "2");
+    const output = await run("restore", "--rollback", "--dry-run");
+    expect(output).toMatch(/redis-slave-1 kept after an unclean stop \(aside-\d+\/held\/unclean-stop\/1 in/);
+    expect(output).toContain(`${MASTER} kept after an unclean stop (held/unclean-stop/2 in`);
+    expect(output).not.toContain(`${SECOND} kept`);
+    const { plan } = await rollBackRestoreOperation.propose(cluster.ctx, { node: null }, false);
+    await expect(
+      rollBackRestoreOperation.run(cluster.ctx, { node: null }, { ...plan, losses: [] }, neverAborted),
+    ).rejects.toThrow("not in the confirmed plan");
+    await run("restore", "--rollback", "--yes");
+    expect([incompleteSet, intactSet].map((dir = "") => existsSync(dir))).toEqual([false, true]);
+  });
+
+  itExtended(
+    "does not keep the restored data of a previous master that was wiped and has resynced",
+    async () => {
+      const { cluster, run, wipe, expectOnEveryNode, backedUp, previous } = await createCluster();
+      await run("restore", "latest", "--yes");
+      await cluster.forceFailover();
+      await cluster.waitForConvergence();
+      await run("stop", MASTER, "--yes");
+      wipe(MASTER);
+      await run("up");
+      await expectOnEveryNode(backedUp);
+      await run("restore", "--rollback", "--yes");
+      await expectOnEveryNode(previous);
+    },
+  );
+
+  itExtended("refuses before it stops a node if no copy is complete, and allows the commit", async () => {
+    const { cluster, run, tryRun, listAsideDirs, expectOnEveryNode, backedUp } = await createCluster();
+    await run("restore", "latest", "--yes");
+    for (const node of [MASTER, FIRST]) rmSync(listAsideDirs(node)[0] ?? "", { recursive: true });
+    const aofDir = join(listAsideDirs(SECOND)[0] ?? "", "appendonlydir");
+    rmSync(join(aofDir, readdirSync(aofDir).find((name) => name.includes(".incr.")) ?? ""));
+    const listPids = async () => (await cluster.runtime.nodes.inspect()).map(({ pid }) => pid);
+    const pids = await listPids();
+    expect(await tryRun("restore", "--rollback", "--yes")).toMatchObject({
+      code: 1,
+      err: expect.stringMatching(/redis-slave-2: .*incr\.aof is missing[^]*vedette restore --commit/),
+    });
+    expect(await listPids()).toEqual(pids);
+    await run("restore", "--commit", "--yes");
+    await expectOnEveryNode(backedUp);
+  });
+
+  itExtended("uses the copy of a replica that was stopped only if --node names it", async () => {
+    const { cluster, run, tryRun, wipe, expectOnEveryNode, previous } = await createCluster();
+    await run("stop", SECOND, "--yes");
+    await cluster.call(MASTER, "SET", "types:string", "missed by the stopped replica");
+    await run("restore", "latest", "--yes");
+    wipe(MASTER, FIRST);
+    expect(await tryRun("restore", "--rollback", "--yes")).toMatchObject({
+      code: 1,
+      err: expect.stringContaining(`vedette restore --rollback --node ${SECOND}`),
+    });
+    await run("restore", "--rollback", "--node", SECOND, "--yes");
+    await expectOnEveryNode(previous);
+  });
+
+  itExtended("keeps the other nodes' copies if the cluster was stopped before the restore", async () => {
+    const { run, expectOnEveryNode, previous, listNodesWithAsideData } = await createCluster();
+    await run("down");
+    await run("restore", "latest", "--yes");
+    await run("restore", "--rollback", "--yes");
+    await expectOnEveryNode(previous);
+    expect(listNodesWithAsideData()).toEqual([FIRST, SECOND]);
+  });
+
+  itExtended("refuses if no node had data before the restore", async () => {
+    const { run, tryRun } = await createCluster();
+    const empty = await LiveCluster.create(ONE_SENTINEL_YAML);
+    onTestFinished(() => empty.destroy());
+    const into = ["--into", join(empty.dir, "vedette.yaml"), "--yes"];
+    await run("restore", "latest", ...into);
+    expect(await tryRun("restore", "--rollback", ...into)).toMatchObject({
+      code: 1,
+      err: expect.stringContaining("had no data files before the restore"),
+    });
+    expect(await empty.call(await empty.getMaster(), "GET", "replicated")).toBe("backed up");
+  });
+});
+
+describe("interrupted rollback", () => {
+  itExtended("continues from another copy if its master is wiped before it has started", async () => {
+    const { cluster, run, wipe, interrupt, expectOnEveryNode, previous } = await createCluster();
+    await run("restore", "latest", "--yes");
+    await interrupt("rollback", overrideRuntimePart(cluster.runtime, "control", { start: failInterrupted }));
+    wipe(MASTER);
+    await run("restore", "--rollback", "--yes");
+    await expectOnEveryNode(previous);
+  });
+
+  itExtended("keeps the writes that the cluster has accepted since it started again", async () => {
+    const { cluster, run, interrupt, expectOnEveryNode, previous } = await createCluster();
+    await run("restore", "latest", "--yes");
+    const { store } = cluster.runtime;
+    const write: typeof store.write = (record, ...args) =>
+      record.name === "run/keys" ? failInterrupted() : store.write(record, ...args);
+    await interrupt("rollback", overrideRuntimePart(cluster.runtime, "store", { write }));
+    await cluster.writeReplicated("accepted", "1");
+    await cluster.call(MASTER, "BGREWRITEAOF");
+    await run("restore", "--rollback", "--yes");
+    await expectOnEveryNode(previous);
+    expect(await cluster.call(await cluster.getMaster(), "GET", "accepted")).toBe("1");
+  });
+
+  itExtended("keeps every copy if the cluster lacks the previous keys after it has started", async () => {
+    const { cluster, run, tryRun, interrupt, expectOnEveryNode, previous, listNodesWithAsideData } =
+      await createCluster();
+    await run("restore", "latest", "--yes");
+    const { store } = cluster.runtime;
+    const write: typeof store.write = (record, ...args) =>
+      record.name === "run/keys" ? failInterrupted() : store.write(record, ...args);
+    await interrupt("rollback", overrideRuntimePart(cluster.runtime, "store", { write }));
+    await cluster.call(MASTER, "FLUSHALL");
+    expect(await tryRun("restore", "--rollback", "--yes")).toMatchObject({
+      code: 1,
+      err: expect.stringContaining(`vedette restore --rollback --node ${MASTER}`),
+    });
+    expect(listNodesWithAsideData()).toEqual([MASTER, FIRST, SECOND]);
+    await run("restore", "--rollback", "--node", MASTER, "--yes");
+    await expectOnEveryNode(previous);
+  });
+});
+
+describe("commit", () => {
+  itExtended("refuses while the restored data is gone, so that a rollback remains possible", async () => {
+    const { cluster, run, tryRun, getDataDir, expectOnEveryNode, previous } = await createCluster();
+    await run("restore", "latest", "--yes");
+    const refused = { code: 1, err: expect.stringContaining("vedette restore --commit --force") };
+    await cluster.call(MASTER, "FLUSHALL");
+    expect(await tryRun("restore", "--commit", "--yes")).toMatchObject(refused);
+    await run("down");
+    for (const node of cluster.listDataNodeIds())
+      rmSync(join(getDataDir(node), "appendonlydir"), { recursive: true });
+    expect(await tryRun("restore", "--commit", "--yes")).toMatchObject(refused);
+    expect(await tryRun("restore", "latest", "--yes")).toMatchObject({ code: 1 });
+    await run("restore", "--rollback", "--yes");
+    await expectOnEveryNode(previous);
+  });
+
+  itExtended(
+    "cannot be rolled back once it has started, and deletes only this restore's copies",
+    async () => {
+      const { cluster, run, tryRun, interrupt, getDataDir, listAsideDirs } = await createCluster();
+      const earlierCopy = (await cluster.runtime.data.linkAside(FIRST, 1)) ?? "";
+      await run("restore", "latest", "--yes");
+      const { data } = cluster.runtime;
+      const deleteAside: typeof data.deleteAside = (node, stamp) =>
+        node === MASTER ? data.deleteAside(node, stamp) : failInterrupted();
+      await interrupt("commit", overrideRuntimePart(cluster.runtime, "data", { deleteAside }));
+      expect(await tryRun("restore", "--rollback", "--yes")).toMatchObject({
+        code: 1,
+        err: expect.stringContaining("vedette restore --commit"),
+      });
+      await run("restore", "--commit", "--yes");
+      expect(cluster.listDataNodeIds().flatMap(listAsideDirs)).toEqual([earlierCopy]);
+      expect(existsSync(join(getDataDir(FIRST), "appendonlydir"))).toBe(true);
+    },
+  );
+});
+
+describe("restore", () => {
+  itExtended("can be rolled back after it has moved only a part of the data aside", async () => {
+    const { cluster, run, wipe, getDataDir, listAsideDirs, expectOnEveryNode, previous } =
+      await createCluster();
+    await run("restore", "latest", "--yes");
+    await run("down");
+    await cluster.runtime.store.update(
+      RESTORE_RECORD,
+      (record) => record && { ...record, phase: "aside" as const },
+    );
+    wipe(MASTER, FIRST);
+    await cluster.runtime.data.deleteCurrent(SECOND);
+    renameSync(
+      join(listAsideDirs(SECOND)[0] ?? "", "appendonlydir"),
+      join(getDataDir(SECOND), "appendonlydir"),
+    );
+    await run("restore", "--rollback", "--yes");
+    await expectOnEveryNode(previous);
+  });
+
+  itExtended("does not resume on a wiped master, and can be abandoned if every copy is gone", async () => {
+    const { cluster, run, tryRun, wipe, expectOnEveryNode, backedUp } = await createCluster();
+    await run("restore", "latest", "--yes");
+    await run("down");
+    await cluster.runtime.store.update(
+      RESTORE_RECORD,
+      (record) => record && { ...record, phase: "start" as const },
+    );
+    wipe(MASTER, FIRST, SECOND);
+    expect(await tryRun("restore", "--resume", "--yes")).toMatchObject({
+      code: 1,
+      err: expect.stringContaining(`the restored data is missing on ${MASTER}`),
+    });
+    expect(await tryRun("restore", "--rollback", "--yes")).toMatchObject({
+      code: 1,
+      err: expect.stringContaining("vedette restore --commit --force"),
+    });
+    await run("restore", "--commit", "--force", "--yes");
+    await run("restore", "latest", "--yes");
+    await expectOnEveryNode(backedUp);
+  });
+
+  itExtended("refuses to stop a cluster whose data exists only in memory", async () => {
+    const { tryRun, wipe, expectOnEveryNode, previous } = await createCluster();
+    wipe(MASTER, FIRST, SECOND);
+    expect(await tryRun("restore", "latest", "--yes")).toMatchObject({
+      code: 1,
+      err: expect.stringContaining("exists only in memory"),
+    });
+    await expectOnEveryNode(previous);
+  });
+});
