@@ -4,7 +4,7 @@ import { join, relative } from "node:path";
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
 import { COMMANDS } from "../../../src/cli/commands.ts";
 import { listAllNodes } from "../../../src/config/topology.ts";
-import { runVedetteAsync, type CliResult } from "../../support/cli.ts";
+import { runVedetteInProcess, type CliResult } from "../../support/cli.ts";
 import { LiveCluster, ONE_SENTINEL_YAML, reserveTestPorts } from "../../support/live-cluster.ts";
 
 interface DryRunCase {
@@ -66,7 +66,7 @@ let closedPort: number;
 
 function runLine({ dir }: LiveCluster, line: string, ...flags: string[]): Promise<CliResult> {
   const words = line.replace("CLOSED_PORT", String(closedPort)).split(" ");
-  return runVedetteAsync(
+  return runVedetteInProcess(
     dir,
     ...words.map((word) => word.replace("STORE", join(running.dir, "backups"))),
     ...flags,
