@@ -77,6 +77,10 @@ describe("a healthy cluster", () => {
     expect(listProblems(withMaster(full))).toEqual([]);
     const store = { ...full, evictionPolicy: "noeviction" };
     expect(listProblems(withMaster(store))).toEqual(["MEMORY_HIGH redis-master"]);
+    expect(requireFinding(withMaster(store), "MEMORY_HIGH")).toMatchObject({
+      message: expect.stringContaining("248 MiB of 256 MiB maxmemory"),
+      action: expect.stringContaining("raise maxmemory in vedette.yaml, then run vedette up"),
+    });
     const { topology, snapshot } = withMaster({ ...store, memoryBytes: 268_435_456 });
     expect(evaluateFindings(topology, snapshot)).toContainEqual(
       expect.objectContaining({
@@ -103,6 +107,7 @@ describe("master findings", () => {
     expect(requireFinding(builder, "MASTER_DOWN").message).toContain(
       "promote a replica after the master has been unreachable for 5s",
     );
+    expect(requireFinding(builder, "MASTER_DOWN").action).toBe("vedette status --watch");
   });
 
   it("does not report replica lag when the master hangs", () => {
@@ -344,6 +349,14 @@ describe("node findings", () => {
     expect(listProblems(withReplica(status))).toEqual(codes.map((code) => `${code} redis-slave-1`));
   });
 
+  it("names the actual and the expected master of a replica that follows an unknown server", () => {
+    const builder = withReplica({ replicaOf: { host: "nowhere.invalid", port: 6379 }, link: "down" });
+    expect(requireFinding(builder, "REPLICA_WRONG_MASTER")).toMatchObject({
+      message: "redis-slave-1 replicates from nowhere.invalid:6379, expected redis-master",
+      action: expect.stringContaining("vedette restart redis-slave-1"),
+    });
+  });
+
   it("accepts priority 0 on a replica that is configured never to be promoted", () => {
     expect(listProblems(withReplica({ priority: 0 }, { configuredPriority: 0 }))).toEqual([]);
   });
@@ -402,6 +415,21 @@ describe("Sentinel findings", () => {
         "the last known master, redis-master, is not responding, so no node accepts writes",
       ),
       action: "vedette restart redis-sentinel-2, then vedette restart redis-sentinel-3",
+    });
+  });
+
+  it("advises vedette up when the master and two Sentinels have exited and no supervisor runs", () => {
+    const builder = createClusterBuilder()
+      .down("redis-master")
+      .replica("redis-slave-1")
+      .sentinel("redis-sentinel-1", { masterNode: "redis-master" })
+      .sentinelDown("redis-sentinel-2")
+      .sentinelDown("redis-sentinel-3")
+      .supervisor({ running: false });
+    expect(requireFinding(builder, "NO_QUORUM").action).toBe("vedette up");
+    expect(requireFinding(builder, "NODE_DOWN")).toMatchObject({
+      message: expect.stringContaining("redis-master is not running"),
+      action: "vedette up",
     });
   });
 
@@ -472,6 +500,17 @@ describe("Sentinel findings", () => {
   ];
   it.each(cases)("reports the expected findings for a Sentinel that %s", (_, status, expected) => {
     expect(listProblems(withSentinel(status))).toEqual(expected);
+  });
+
+  it.each<[Finding["code"], Parameters<ClusterBuilder["sentinel"]>[1], string]>([
+    ["SENTINEL_TILT", { tilt: true }, "TILT"],
+    ["SENTINEL_MISSES_REPLICA", { replicas: [] }, "has not discovered redis-slave-1"],
+    ["SENTINEL_MISSES_PEER", { otherSentinels: 0 }, "has discovered 0 other Sentinels, expected 2"],
+  ])("advises waiting for %s to clear", (code, status, message) => {
+    expect(requireFinding(withSentinel(status), code)).toMatchObject({
+      message: expect.stringContaining(message),
+      action: expect.stringContaining("vedette status --watch"),
+    });
   });
 
   it("tolerates a missing link to a Sentinel for 10 s after that Sentinel starts", () => {

@@ -48,7 +48,9 @@ describe("a failover pause", () => {
 
   it("counts as healthy, but warns about a Sentinel that does not apply the pause", () => {
     const builder = buildDefaultCluster().paused();
-    expect(getFindings(builder).map((each) => each.code)).toContain("PAUSED");
+    expect(getFindings(builder)).toContainEqual(
+      expect.objectContaining({ code: "PAUSED", severity: "info" }),
+    );
     expect(isHealthy(getFindings(builder))).toBe(true);
     const unpausedSentinel = createClusterBuilder()
       .master("redis-master")

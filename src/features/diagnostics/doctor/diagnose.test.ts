@@ -455,6 +455,13 @@ describe("backup checks", () => {
     "reports the expected diagnoses when %s",
     (_, scenario, expected) => expect(summarizeDiagnoses(scenario)).toEqual(expected),
   );
+
+  it("states the age of an old backup, and advises a new one", () => {
+    expect(expectOneDiagnosis(withBackup(9 * day, true, null))).toMatchObject({
+      message: expect.stringContaining("9 days ago"),
+      action: expect.stringContaining("vedette backup"),
+    });
+  });
 });
 
 describe("automatic fixes", () => {

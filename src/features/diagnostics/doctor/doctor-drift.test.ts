@@ -37,6 +37,7 @@ describe("setting drift", () => {
   it("reports an unconfigured setting that differs from all other nodes", () => {
     const [outlier, ...others] = diagnoseProblems(withSettings({ timeout: "0" }, { timeout: "5" }));
     expect(outlier).toMatchObject({ code: "SETTING_DRIFT", node: "redis-slave-1", fix: null });
+    expect(outlier?.message).toContain("differ from all other nodes: timeout is 5");
     expect(outlier?.action).toBe(
       "set timeout to the intended value in vedette.yaml (redis.config), then run vedette up; vedette init creates vedette.yaml",
     );
@@ -56,6 +57,8 @@ describe("setting drift", () => {
     const [diagnosis] = diagnoseProblems(withSettings({}, { "replica-announce-port": "7000" }));
     expect(diagnosis).toMatchObject({
       code: "SETTING_DRIFT",
+      node: "redis-slave-1",
+      action: expect.stringContaining("vedette doctor --fix"),
       fix: { settings: [["replica-announce-port", "0"]] },
     });
   });

@@ -136,6 +136,10 @@ describe("checks of effective settings", () => {
   it("reports a master with priority 0, as info if it is configured that way", () => {
     const zero = { settings: createNodeSettings({ "replica-priority": "0" }) };
     expect(summarizeDiagnoses({ master: zero })).toEqual(["warning MASTER_PRIORITY_ZERO redis-master"]);
+    expect(expectOneDiagnosis({ master: zero })).toMatchObject({
+      action: expect.stringContaining("vedette doctor --fix"),
+      fix: { do: "set-config", node: "redis-master", settings: [["replica-priority", "100"]] },
+    });
     expect(
       summarizeDiagnoses({ fixture: buildClusterWithMaster({}, { configuredPriority: 0 }), master: zero }),
     ).toEqual(["info MASTER_PRIORITY_ZERO redis-master"]);
