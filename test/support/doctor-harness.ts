@@ -9,7 +9,7 @@ import { WaitTimeoutError } from "./wait-timeout.ts";
 /** Codes of findings that depend on the test host rather than on the cluster. */
 const HOST_FINDING_CODES: ReadonlySet<string> = new Set(["OVERCOMMIT_OFF", "HUGE_PAGES", "OUTSIDE_SERVICE"]);
 /** Codes of findings that depend on the installed server's patch release. */
-export const VERSION_FINDING_CODES: ReadonlySet<string> = new Set(["VERSION_OUTDATED", "VERSION_UNVERIFIED"]);
+const VERSION_FINDING_CODES: ReadonlySet<string> = new Set(["VERSION_OUTDATED", "VERSION_UNVERIFIED"]);
 
 /** How long to wait for a finding to appear or clear. */
 const FINDING_TIMEOUT_MS = 30_000;

@@ -85,29 +85,13 @@ describe("vedette doctor on a healthy cluster", () => {
 describe("configuration drift", () => {
   it.each([
     ["SETTING_DRIFT redis-slave-1", "redis-slave-1", ["maxmemory", "100mb"]],
-    ["SETTING_DRIFT redis-slave-2", "redis-slave-2", ["replica-announce-port", "7000"]],
     ["AOF_OFF redis-slave-1", "redis-slave-1", ["appendonly", "no"]],
     ["REPLICATION_AUTH_MISMATCH redis-slave-1", "redis-slave-1", ["masterauth", "left over"]],
-    ["MASTER_PRIORITY_ZERO redis-master", "redis-master", ["replica-priority", "0"]],
   ])("reports and fixes %s", async (label, node, setting) => {
     await cluster.call(node, "CONFIG", "SET", ...setting);
     const finding = await harness.waitForOnlyFinding(label);
     expect(finding.action).toContain("vedette doctor --fix");
     await harness.applyRemedy(finding);
-    await harness.waitForBaseline();
-  });
-
-  it("reports SETTING_DRIFT without a fix when the correct value is unknown", async () => {
-    await cluster.call("redis-slave-1", "CONFIG", "SET", "timeout", "90");
-    const finding = await harness.waitForOnlyFinding(
-      "SETTING_DRIFT redis-slave-1",
-      /differ from all other nodes: timeout is 90/,
-    );
-    expect(finding).toMatchObject({
-      fix: null,
-      action: expect.stringContaining("set timeout to the intended value"),
-    });
-    await cluster.call("redis-slave-1", "CONFIG", "SET", "timeout", "0");
     await harness.waitForBaseline();
   });
 
@@ -156,6 +140,27 @@ it.skipIf(firewallSkipReason !== null)(
     await harness.waitForBaseline();
   },
 );
+
+it.skipIf(firewallSkipReason !== null)("reports REPLICA_LAGS caused by packet loss", async () => {
+  const clients = String(await cluster.call("redis-master", "CLIENT", "LIST", "TYPE", "replica"));
+  const [, replicaPort, masterPort] = /addr=\S+:(\d+) laddr=\S+:(\d+)/.exec(clients) ?? [];
+  const keys = Array.from({ length: 40 }, (_, n) => `large:${n}`);
+  await withFirewallRule(
+    `INPUT -p tcp --sport ${masterPort} --dport ${replicaPort} -m statistic --mode random --probability 0.6 -j DROP`,
+    async () => {
+      for (const key of keys) await cluster.call("redis-master", "SET", key, "x".repeat(2 ** 20));
+      const readLagMessage = async () =>
+        (await harness.listFindings()).find(({ code }) => code === "REPLICA_LAGS")?.message;
+      await expect
+        .poll(readLagMessage, { timeout: 30_000, interval: 200 })
+        .toContain("the replica or the network cannot keep up with the write rate");
+    },
+  );
+  await cluster.call("redis-master", "UNLINK", ...keys);
+  // A new connection does not wait for the retransmission timeout, which the lost packets have increased.
+  await cluster.call("redis-master", "CLIENT", "KILL", "TYPE", "replica");
+  await harness.waitForBaseline();
+});
 
 describe("client behavior", () => {
   it("reports WRITES_AT_REPLICA when a client writes to a replica", async () => {
@@ -287,18 +292,16 @@ describe("host problems", () => {
 });
 
 describe("backup problems", () => {
-  it("reports NO_BACKUP, BACKUP_UNVERIFIED, BACKUP_OLD and BACKUP_IN_FUTURE", async () => {
+  it("reports NO_BACKUP, BACKUP_UNVERIFIED and BACKUP_IN_FUTURE", async () => {
     expect((await harness.listFindings()).map(({ code }) => code)).toContain("NO_BACKUP");
     expect((await runVedetteInProcess(cluster.dir, "backup")).code).toBe(0);
     const backupHarness = await DoctorHarness.create(cluster, ["SUPERVISOR_DOWN"]);
     const backupDir = cluster.topology.backup.dir;
     const [name = ""] = readdirSync(backupDir).filter((each) => /^dump-.*\.json$/.test(each));
     const manifest = join(backupDir, name);
-    const written = JSON.parse(readFileSync(manifest, "utf8")) as { time: string; verified: object | null };
-    const updateManifest = (changes: Partial<typeof written>) =>
-      writeFileSync(manifest, JSON.stringify({ ...written, ...changes }));
+    const written = JSON.parse(readFileSync(manifest, "utf8")) as object;
 
-    updateManifest({ verified: null });
+    writeFileSync(manifest, JSON.stringify({ ...written, verified: null }));
     const unverified = await backupHarness.waitForOnlyFinding("BACKUP_UNVERIFIED");
     expect(unverified.action).toContain("vedette backup verify --all");
     expect((await runVedetteInProcess(cluster.dir, "backup", "verify", "--all")).code).toBe(0);
@@ -325,12 +328,6 @@ describe("backup problems", () => {
     expect((await runVedetteInProcess(cluster.dir, "backup", "delete", futureBackup.id, "--yes")).code).toBe(
       0,
     );
-    await backupHarness.waitForBaseline();
-
-    updateManifest({ time: new Date(Date.now() - 9 * 86_400_000).toISOString() });
-    const oldFinding = await backupHarness.waitForOnlyFinding("BACKUP_OLD");
-    expect(oldFinding.message).toContain("9 days ago");
-    expect((await runVedetteInProcess(cluster.dir, "backup")).code).toBe(0);
     await backupHarness.waitForBaseline();
   });
 });

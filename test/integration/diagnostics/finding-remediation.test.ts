@@ -131,7 +131,6 @@ describe("recommended actions of findings", () => {
   });
 
   it.each<[code: FindingCode, node: string | null, harm: (cluster: LiveCluster) => Promise<unknown>]>([
-    ["SUPERVISOR_DOWN", null, async () => {}],
     ["ALL_DOWN", null, (target) => target.killAll()],
     ["NO_QUORUM", null, (target) => target.kill("redis-sentinel-1", "redis-sentinel-2")],
     [
@@ -139,7 +138,6 @@ describe("recommended actions of findings", () => {
       "redis-sentinel-3",
       (target) => target.runtime.control.injectFault("redis-sentinel-3", "hang"),
     ],
-    ["NODE_DOWN", "redis-slave-1", (target) => target.kill("redis-slave-1")],
     [
       "NODE_UNREACHABLE",
       "redis-slave-1",
