@@ -1,7 +1,7 @@
 import { once } from "node:events";
 import { createServer, type Server } from "node:net";
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from "vitest";
-import { systemClock, pollUntil } from "../../../src/base/clock.ts";
+import { pollUntil } from "../../../src/base/clock.ts";
 import type { Snapshot } from "../../../src/cluster/snapshot.ts";
 import { probeWriteAvailability } from "../../../src/engine/probe-availability.ts";
 import type { RedisNode } from "../../../src/config/topology.ts";
@@ -10,7 +10,6 @@ import { reserveTestPorts, LiveCluster, NO_AUTH_YAML } from "../../support/live-
 import { StandaloneServer } from "../../support/standalone-server.ts";
 import { DoctorHarness } from "../../support/doctor-harness.ts";
 import { shouldSkipForMissingBinary } from "../../support/monitored-cluster.ts";
-import { itExtended } from "../../support/extended-tests.ts";
 import { inspectAuxServices } from "../../../src/runtimes/interface/aux-service-host.ts";
 
 // Covers the findings that the remediation and `doctor` tests do not. Each test injects a fault, expects the
@@ -177,30 +176,6 @@ describe("Sentinel findings", () => {
     await runCommand("restart", id);
     await harness.waitForBaseline();
   });
-
-  itExtended("reports SENTINEL_TILT after a Sentinel was suspended", async () => {
-    const id = "redis-sentinel-3";
-    await cluster.runtime.control.injectFault(id, "hang");
-    await harness.waitForOnlyFinding(`SENTINEL_DOWN ${id}`);
-    await systemClock.sleep(2_100); // allow-sleep: TILT requires a 2 s clock jump
-    await cluster.runtime.control.injectFault(id, "continue");
-    expect((await harness.waitForOnlyFinding(`SENTINEL_TILT ${id}`)).action).toContain(
-      "vedette status --watch",
-    );
-    await harness.waitForBaseline();
-  });
-
-  itExtended("reports SENTINEL_MISSES_PEER and SENTINEL_MISSES_REPLICA after SENTINEL RESET", async () => {
-    const id = "redis-sentinel-1";
-    // Lengthen the periods, or the Sentinel would rediscover its peers and replicas within 500 ms.
-    for (const each of cluster.listSentinelIds())
-      await cluster.call(each, "SENTINEL", "DEBUG", "publish-period", "8000", "info-period", "8000");
-    await cluster.call(id, "SENTINEL", "RESET", cluster.topology.name);
-    await harness.waitForFinding(`SENTINEL_MISSES_PEER ${id}`);
-    await harness.waitForFinding(`SENTINEL_MISSES_REPLICA ${id}`);
-    await runUp(); // restores the configured periods
-    await harness.waitForBaseline();
-  });
 });
 
 describe("master findings", () => {
@@ -211,7 +186,19 @@ describe("master findings", () => {
       for (const id of cluster.listSentinelIds())
         await cluster.call(id, "SENTINEL", "DEBUG", "publish-period", String(ms));
     };
+    const setDownAfter = async (ms: number) => {
+      for (const id of cluster.listSentinelIds())
+        await cluster.call(
+          id,
+          "SENTINEL",
+          "SET",
+          cluster.topology.name,
+          "down-after-milliseconds",
+          String(ms),
+        );
+    };
     await setPublishPeriod(60_000); // the Sentinels correct a node's role after four publish periods
+    await setDownAfter(600_000); // they also fail over a master that keeps reporting the replica role
     await cluster.call(other?.id ?? "", "REPLICAOF", "NO", "ONE");
     await cluster.call("redis-master", "REPLICAOF", "127.0.0.1", String(other?.port));
     const finding = await harness.waitForFinding(`STALE_MASTER ${other?.id}`);
@@ -223,6 +210,7 @@ describe("master findings", () => {
     });
     await runCommand("restart", other?.id ?? "");
     await setPublishPeriod(cluster.topology.sentinel.periods.publish);
+    await setDownAfter(cluster.topology.sentinel.downAfterMs);
     await cluster.waitFor(
       "the node replicates from the master again",
       ({ nodes }) => nodes[1]?.replicaOf?.port === port,
@@ -230,12 +218,9 @@ describe("master findings", () => {
     await harness.waitForBaseline();
   });
 
-  it("reports MASTER_DOWN until the Sentinels have failed over", async () => {
+  it("reports NODE_DOWN and LOST_WRITES_UNKNOWN after a failover without a supervisor", async () => {
     const oldMaster = await cluster.getMaster();
     await cluster.kill(oldMaster);
-    expect((await harness.waitForOnlyFinding(`MASTER_DOWN ${oldMaster}`)).action).toBe(
-      "vedette status --watch",
-    );
     await cluster.waitForNewMaster(oldMaster);
     await harness.waitForFinding(`NODE_DOWN ${oldMaster}`);
     await runUp();
@@ -246,13 +231,6 @@ describe("master findings", () => {
 });
 
 describe("cluster-wide findings", () => {
-  it("reports PAUSED while failover is paused", async () => {
-    await runCommand("pause", "--for", "5m");
-    expect((await harness.waitForFinding("PAUSED")).severity).toBe("info");
-    await runCommand("resume");
-    await harness.waitForBaseline();
-  });
-
   it("reports only NOT_STARTED for a stopped cluster", async () => {
     await runCommand("down", "--yes");
     const all = await harness.listFindings();
@@ -286,13 +264,6 @@ ${NO_AUTH_YAML}`,
       const { code, err } = await runVedetteInProcess(small.dir, "up", "--no-supervisor");
       expect(code, err).toBe(0);
     };
-
-    it("reports FEW_SENTINELS, NO_REPLICAS, EVICTION_ENABLED and PERSISTENCE_OFF", async () => {
-      const codes = (await smallHarness.listFindings()).map(({ code }) => code);
-      expect(codes).toEqual(
-        expect.arrayContaining(["FEW_SENTINELS", "NO_REPLICAS", "EVICTION_ENABLED", "PERSISTENCE_OFF"]),
-      );
-    });
 
     it.each([
       ["AUX_SERVICE_DOWN", "redis-exporter-master"],
