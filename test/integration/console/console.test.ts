@@ -64,8 +64,17 @@ it("runs with the cluster, streams a failover, and serves health checks as HTTP 
   expect(await fetchStatusCode(`/replica/${oldMaster}?lag=much`)).toBe(400);
 });
 
+/** Pauses failover until the test ends, so that the Sentinels do not replace an unresponsive master. */
+async function pauseFailoverDuringTest(): Promise<void> {
+  const run = async (...args: string[]) =>
+    expect(await runVedetteInProcess(getCluster().dir, ...args)).toMatchObject({ code: 0 });
+  await run("pause", "--for", "10m");
+  onTestFinished(() => run("resume"));
+}
+
 it("reports an unresponsive master immediately, and a write outage if it stays unresponsive", async () => {
   await getCluster().waitForConvergence();
+  await pauseFailoverDuringTest();
   const [master, received] = [await getCluster().getMaster(), subscribe("/live/all")];
   const waitForText = (text: string) => pollUntil(async () => received.text.includes(text), POLL_OPTIONS);
   expect(await waitForText("Writes OK")).toBe(true);
@@ -138,6 +147,7 @@ it("shows a node's slow log and log without application data or secrets", async 
 
 it("records an outage when the master is running but does not accept writes", async () => {
   await getCluster().waitForConvergence();
+  await pauseFailoverDuringTest();
   const waitForHistoryEvent = (kind: string) =>
     pollUntil(
       async () => (await getCluster().runtime.store.readHistory()).at(-1)?.kind === kind,

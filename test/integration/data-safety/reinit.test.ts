@@ -59,6 +59,8 @@ describe("reinit", () => {
     cluster = await LiveCluster.createAndStart(ONE_SENTINEL_YAML);
     const request = { node: "redis-master", keepOldData: true };
     await expect(reinitReplica(cluster.ctx, request)).rejects.toThrow(/redis-master is the master/);
+    // Keep Sentinel from demoting the node, which it does after four publish periods.
+    await cluster.call("redis-sentinel-1", "SENTINEL", "DEBUG", "publish-period", "600000");
     await cluster.call("redis-slave-2", "REPLICAOF", "NO", "ONE");
     await expect(reinitReplica(cluster.ctx, { ...request, node: "redis-slave-2" })).rejects.toThrow(
       /reports the master role|more than one node is master/,

@@ -293,6 +293,13 @@ it("reports a replica as ready only when it is in sync with its master", async (
   const master = await cluster.getMaster();
   const replica = cluster.listDataNodeIds().find((node) => node !== master) ?? "";
   await runPodScript(replica, "ready");
+  // The Sentinels reconfigure a replica that has followed the wrong master for `failover-timeout`.
+  const setFailoverTimeout = async (ms: number) => {
+    for (const id of cluster.listSentinelIds())
+      await cluster.call(id, "SENTINEL", "SET", cluster.topology.name, "failover-timeout", String(ms));
+  };
+  await setFailoverTimeout(600_000);
+  onTestFinished(() => setFailoverTimeout(cluster.topology.sentinel.failoverTimeoutMs));
   // Point the replica at an unreachable master.
   await cluster.call(replica, "REPLICAOF", "127.0.0.1", "1");
   await runPodScript(replica, "started");
