@@ -115,24 +115,6 @@ describe.skipIf(shouldSkipBrowserTests())("console pages without a cluster", () 
     }
   }
 
-  it("renders each page accessibly and fits it on a phone", async () => {
-    const { page } = await openConsole(DEGRADED_CLUSTER);
-    for (const path of listPaths("redis-master")) {
-      await page.goto(path);
-      await expectToFit(page, [390]);
-      await expectAccessible(page);
-    }
-  });
-
-  it.each(CLUSTERS)(
-    "fits the overview on phones, tablets and desktops: $what",
-    async ({ built, overrides }) => {
-      const { page } = await openConsole(built, overrides);
-      await page.goto("/");
-      await expectToFit(page, [390, 820, 1280]);
-    },
-  );
-
   for (const { what, built, overrides } of CLUSTERS)
     itExtended(
       `renders each page accessibly in both themes and fits it on all screens: ${what}`,

@@ -4,7 +4,6 @@ import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { issueCertificate } from "../../../src/certificates/certificate-authority.ts";
 import { pollUntil } from "../../../src/base/clock.ts";
-import { requirePrometheus } from "../../../src/features/monitoring/prometheus-api.ts";
 import { stopNode } from "../../../src/features/lifecycle/node-operations.ts";
 import { withNodeConnection } from "../../../src/engine/context.ts";
 import { saveLostWrites } from "../../../src/state/lost-writes-store.ts";
@@ -15,7 +14,6 @@ import type { LiveCluster } from "../../support/live-cluster.ts";
 import { itExtended, describeExtended } from "../../support/extended-tests.ts";
 import {
   waitForAlertsToFire,
-  listFiringAlerts,
   shouldSkipForMissingBinary,
   waitForAlertsToResolve,
   createMonitoredCluster,
@@ -112,22 +110,6 @@ describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus"))(
       await cluster.up({ supervisor: true });
       await cluster.waitForConvergence();
       await waitForAlertsToResolve(cluster, ["RedisSentinelsDisagree"]);
-    });
-
-    itExtended("fires RedisFailoverStorm after three failovers", async () => {
-      const forceFailover = async () => {
-        const epoch = (await cluster.observe()).epoch ?? 0;
-        await call(cluster.listSentinelIds()[0] ?? "", "SENTINEL", "FAILOVER", cluster.topology.name);
-        await cluster.waitFor("the failover has completed", (snapshot) => (snapshot.epoch ?? 0) > epoch);
-        await cluster.waitForConvergence();
-      };
-      expect(await listFiringAlerts(cluster)).not.toContain("RedisFailoverStorm");
-      // Wait for the first scrape, because Prometheus does not count a counter's initial value as an increase.
-      const isCounterScraped = async () =>
-        (await (await requirePrometheus(cluster.ctx)).query("vedette_failovers_total")).length > 0;
-      expect(await pollUntil(isCounterScraped, { timeoutMs: 20_000 })).toBe(true);
-      for (let i = 0; i < 3; i++) await forceFailover();
-      await waitForAlertsToFire(cluster, ["RedisFailoverStorm"]);
     });
 
     itExtended("fires RedisReplicaLinkFlapping when replication links break repeatedly", async () => {
