@@ -1,11 +1,6 @@
-import { execFileSync } from "node:child_process";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { createServer, connect } from "node:tls";
 import { once } from "node:events";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { expect, it } from "vitest";
-import { hasOpenssl } from "../../test/support/external-tls-cluster.ts";
 import { issueCertificate, createCertificateAuthority } from "./certificate-authority.ts";
 import { parseCertificateInfo, canActAsServer, findKeyPairProblem } from "./pem.ts";
 
@@ -51,16 +46,6 @@ it("reports a wrong CA, a wrong key, an invalid date and malformed PEM", async (
   expect(findKeyPairProblem(ca.cert, pair, validity.notAfter)).toMatch(/certificate expired/);
   expect(findKeyPairProblem(ca.cert, pair, now - DAY_MS)).toMatch(/not valid before/);
   expect(() => parseCertificateInfo("half a certificate")).toThrow();
-});
-
-it.skipIf(!hasOpenssl())("issues certificates that pass strict OpenSSL verification", () => {
-  const dir = mkdtempSync(join(tmpdir(), "vedette-ca-"));
-  const [caFile, certFile] = [join(dir, "ca"), join(dir, "cert")];
-  writeFileSync(caFile, ca.cert);
-  writeFileSync(certFile, pair.cert);
-  const output = execFileSync("openssl", ["verify", "-x509_strict", "-CAfile", caFile, certFile]);
-  expect(String(output)).toContain("OK");
-  rmSync(dir, { recursive: true });
 });
 
 it("issues client certificates that a server cannot use", async () => {

@@ -1,6 +1,4 @@
-import { once } from "node:events";
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { createServer } from "node:http";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, it, onTestFinished, vi } from "vitest";
@@ -8,61 +6,7 @@ import { reserveTestPorts } from "../../../test/support/live-cluster.ts";
 import { createMemoryStore } from "../../../test/support/memory-store.ts";
 import { parseTestTopology } from "../../../test/support/topology-text.ts";
 import type { Reporter } from "../../base/reporter.ts";
-import { listHostAddresses } from "../../runtimes/shared/os/host-addresses.ts";
 import { startPrometheusMetricsPublisher } from "./metrics-task.ts";
-
-const HOST_ADDRESS = listHostAddresses().find((address) => !address.includes(":"));
-
-it.skipIf(HOST_ADDRESS === undefined).each(["0.0.0.0", "its own address"])(
-  "serves other hosts only with the token, and only the metrics paths, when bound to %s",
-  async (bind) => {
-    const port = await reserveTestPorts(8);
-    const stateDir = mkdtempSync(join(tmpdir(), "vedette-scrape-"));
-    const { topology } = parseTestTopology(
-      `security: { auth: acl }\nmonitoring: { metricsBind: ${bind === "0.0.0.0" ? bind : HOST_ADDRESS}, supervisor: { port: ${port} }, exporters: { port: ${port + 1} } }`,
-    );
-    const received: unknown[] = [];
-    const exporter = createServer(({ url, headers }, response) => {
-      received.push([url, headers.authorization]);
-      response.end("redis_up 1\n");
-    });
-    await once(exporter.listen(port + 1, "127.0.0.1"), "listening");
-    const publisher = await startPrometheusMetricsPublisher(
-      { ...topology, stateDir },
-      createMemoryStore(),
-      false,
-      () => {},
-    );
-    onTestFinished(() => {
-      exporter.close();
-      rmSync(stateDir, { recursive: true });
-      for (const task of publisher?.tasks ?? []) task.close?.();
-    });
-    const tokenFile = join(stateDir, "metrics", "token");
-    const token = readFileSync(tokenFile, "utf8").trim();
-    const request = (path: string, bearer?: string, host = HOST_ADDRESS) =>
-      fetch(`http://${host}:${port}${path}`, {
-        headers: bearer === undefined ? {} : { authorization: `Bearer ${bearer}` },
-      });
-    const getStatus = async (...args: Parameters<typeof request>) => (await request(...args)).status;
-
-    await expect.poll(() => getStatus("/metrics", undefined, "127.0.0.1")).toBe(200);
-    for (const path of ["/metrics", "/metrics/redis-master"])
-      expect([await getStatus(path), await getStatus(path, "wrong")]).toEqual([401, 401]);
-    for (const path of [
-      "/scrape?target=attacker:6379",
-      "/metrics/redis-master?check-keys=*",
-      "/metrics/other",
-    ])
-      expect(await getStatus(path, token)).toBe(404);
-    expect(await (await request("/metrics", token)).text()).toContain("vedette_");
-    expect(await (await request("/metrics/redis-master", token)).text()).toBe("redis_up 1\n");
-    expect(received).toEqual([["/metrics", undefined]]);
-    expect(await getStatus("/metrics/redis-slave-1", token)).toBe(502);
-    writeFileSync(tokenFile, "");
-    expect([await getStatus("/metrics", token), await getStatus("/metrics", "")]).toEqual([401, 401]);
-  },
-);
 
 it("reports a token file that cannot be created, and still serves this host", async () => {
   const port = await reserveTestPorts(1);

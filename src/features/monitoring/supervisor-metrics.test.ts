@@ -1,4 +1,3 @@
-import { networkInterfaces } from "node:os";
 import { setImmediate } from "node:timers/promises";
 import { afterEach, describe, expect, it } from "vitest";
 import { connectRawClients, countOpenClients, formatGetRequest } from "../../../test/support/http-flood.ts";
@@ -194,24 +193,6 @@ describe("metrics server", () => {
     expect(messages[0]).toContain("192.0.2.1");
     expect(server.getListenError()).toEqual({ message: messages[0], isBindMissing: true });
   });
-
-  const hostAddress = Object.values(networkInterfaces())
-    .flatMap((each) => each ?? [])
-    .find(({ family, internal }) => family === "IPv4" && !internal)?.address;
-
-  it.skipIf(hostAddress === undefined)(
-    "accepts clients from the allowed subnet and disconnects all others",
-    async () => {
-      const scrape = async (subnet: string | null) => {
-        const { server } = serve(subnet, ["0.0.0.0"]);
-        await expect.poll(() => server.getPort("0.0.0.0")).toBeGreaterThan(0);
-        return (await fetch(`http://${hostAddress}:${server.getPort("0.0.0.0")}/metrics`)).text();
-      };
-      await expect(scrape(null)).rejects.toThrow();
-      await expect(scrape("203.0.113.0/24")).rejects.toThrow();
-      expect(await scrape(`${hostAddress}/32`)).toBe("up 1\n");
-    },
-  );
 });
 
 describe("the metrics of several supervisors", () => {

@@ -1,45 +1,14 @@
-import { execFileSync } from "node:child_process";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { describe, expect, it } from "vitest";
-import { findOnPath } from "../../runtimes/control-plane/processes/binaries.ts";
-import { parseTopology } from "../../config/load-topology.ts";
-import type { Topology } from "../../config/topology.ts";
-import { ACL_USERS, type UserPasswords } from "../../config/acl-users.ts";
-import { renderHaproxyConfig, type ProxyAddressesAndPaths } from "./haproxy-config.ts";
-import { addExternalMasterToProxy, renderHaproxyServerStates } from "./haproxy-checks.ts";
+import {
+  createPasswords,
+  createTopology,
+  PLAINTEXT_LAYOUT,
+  renderConfig,
+} from "../../../test/support/haproxy-fixtures.ts";
+import { renderHaproxyServerStates } from "./haproxy-checks.ts";
 import { renderProxyAuth } from "./proxy-files.ts";
 
-const HAPROXY = findOnPath("haproxy", process.env);
-const PLAINTEXT_LAYOUT: ProxyAddressesAndPaths = {
-  bind: null,
-  tls: null,
-  admissionSocket: "admission.sock",
-  stateFile: "servers.state",
-};
 const TLS = { ca: "/t/ca.crt", cert: "/t/own.pem" };
-
-function createTopology(yaml = ""): Topology {
-  return parseTopology(
-    yaml.includes("proxy") ? yaml : `proxy: on\n${yaml}`,
-    "/srv/vedette.yaml",
-    "vedette.yaml",
-  ).topology;
-}
-
-function createAdoptingTopology(yaml: string): Topology {
-  const topology = createTopology(yaml);
-  return {
-    ...topology,
-    proxyBackends: addExternalMasterToProxy(topology, { host: "127.0.0.1", port: 7000 }),
-  };
-}
-
-function renderConfig(topology: Topology, layout = PLAINTEXT_LAYOUT): string {
-  if (topology.proxy === null) throw new Error("no proxy");
-  return renderHaproxyConfig(topology, topology.proxy, layout, topology.security.auth !== "off");
-}
 
 function getSection(text: string, head: string): string[] {
   const section = text.split("\n\n").find((each) => each.startsWith(`${head}\n`));
@@ -49,10 +18,6 @@ function getSection(text: string, head: string): string[] {
 
 function getMasterRules(text: string, master: string): string[] {
   return getSection(text, "frontend admission").filter((rule) => rule.includes(`/master/${master} `));
-}
-
-function createPasswords(password: string): UserPasswords {
-  return Object.fromEntries(ACL_USERS.map((user) => [user, password])) as UserPasswords;
 }
 
 describe("haproxy.cfg", () => {
@@ -126,37 +91,6 @@ describe("haproxy.cfg", () => {
     expect(Buffer.from(hex, "hex").toString()).toBe(
       '*3\r\n$4\r\nAUTH\r\n$8\r\nexporter\r\n$11\r\na "b" $c \\d\r\n',
     );
-  });
-
-  it.skipIf(HAPROXY === null)("passes `haproxy -c` for several topologies", () => {
-    const dir = mkdtempSync(join(tmpdir(), "vedette-haproxy-"));
-    try {
-      for (const topology of [
-        createTopology("proxy: { bind: '*' }\nsecurity: { auth: acl }"),
-        createTopology("proxy: { readPort: off }\nredis: { replicas: 0 }\nsentinel: { count: 1 }"),
-        createTopology("redis: { nodes: { redis-slave-1: { bind: '::1' } }, config: { maxclients: 100 } }"),
-        createAdoptingTopology("security: { auth: acl }"),
-      ]) {
-        const states = join(dir, "servers.state");
-        writeFileSync(
-          join(dir, "haproxy.cfg"),
-          renderConfig(topology, { ...PLAINTEXT_LAYOUT, stateFile: states }),
-        );
-        writeFileSync(join(dir, "auth.cfg"), renderProxyAuth(topology, createPasswords("secret")));
-        if (topology.proxy !== null)
-          writeFileSync(states, renderHaproxyServerStates(topology, topology.proxy));
-        const args = ["-c", "-f", "auth.cfg", "-f", "haproxy.cfg"];
-        expect(() =>
-          execFileSync(HAPROXY ?? "", args, {
-            cwd: dir,
-            encoding: "utf8",
-            stdio: ["ignore", "pipe", "ignore"],
-          }),
-        ).not.toThrow();
-      }
-    } finally {
-      rmSync(dir, { recursive: true, force: true });
-    }
   });
 });
 

@@ -1,7 +1,5 @@
-import { execFileSync } from "node:child_process";
 import {
   chmodSync,
-  chownSync,
   closeSync,
   cpSync,
   existsSync,
@@ -23,15 +21,11 @@ import { afterEach, beforeEach, expect, it, onTestFinished, vi } from "vitest";
 import { parseTestTopology } from "../../../test/support/topology-text.ts";
 import type { LogSettings } from "../../config/settings/log-settings.ts";
 import { listLogSources } from "../shared/logs/log-sources.ts";
-import { tryAcquireLock } from "../../state/file-locks.ts";
 import { ensureLogDir, openLogFile } from "../../state/log-files.ts";
 import { getStatePaths, type StatePaths } from "../../state/state-paths.ts";
-import { mountSmallTmpfs } from "../local/temporary-cluster.ts";
 import { applyLogDirSettings, deleteLogs, listLogDirResources } from "./log-directory.ts";
-import { createSupervisorFileAccessors } from "./supervisor/supervisor-files.ts";
 
 const { topology } = parseTestTopology("");
-const IS_ROOT = process.geteuid?.() === 0;
 let base: string;
 let dir: string;
 let paths: StatePaths;
@@ -74,22 +68,6 @@ it.skipIf(!existsSync("/dev/shm"))("keeps the content and modification time on a
   apply({ dir: other });
   expect(readFileSync(join(other, "redis-master.log"), "utf8")).toBe("new\n");
   expect(statSync(join(other, "redis-master.log")).mtimeMs).toBe(1_000_000);
-});
-
-it("moves each line once if the first attempt ran out of disk space", ({ skip }) => {
-  const disk = join(base, "disk");
-  skip(!mountSmallTmpfs(disk, 1), "cannot mount a file system");
-  try {
-    const content = "line\n".repeat(100_000);
-    writeFileSync(paths.log("redis-master"), content);
-    writeFileSync(join(disk, "filler"), Buffer.alloc(800_000));
-    expect(() => apply({ dir: join(disk, "logs") })).toThrow("setting up the log directory");
-    rmSync(join(disk, "filler"));
-    apply({ dir: join(disk, "logs") });
-    expect(statSync(paths.log("redis-master")).size).toBe(content.length);
-  } finally {
-    execFileSync("umount", [disk]);
-  }
 });
 
 it("finishes moving the logs back after a crash between removing the link and renaming the directory", () => {
@@ -154,19 +132,6 @@ it.each<[string, () => void, Partial<LogSettings>?]>([
   expect([lstatSync(paths.logs).isDirectory(), listLogs(paths.logs).length]).toEqual([true, 2]);
 });
 
-it.skipIf(!IS_ROOT)("refuses a directory that belongs to another user, and one inside it", () => {
-  mkdirSync(dir);
-  chownSync(dir, 54_321, 0);
-  for (const each of [dir, join(dir, "inner")])
-    expect(() => apply({ dir: each })).toThrow("belongs to another user (uid 54321)");
-});
-
-it.skipIf(!IS_ROOT)("refuses a parent that another group can write to", () => {
-  chownSync(base, 0, 54_322);
-  chmodSync(base, 0o775);
-  expect(() => apply({ dir })).toThrow(`${base} is writable by group 54322`);
-});
-
 it("lets a moved cluster keep its directory, and leaves the original's logs alone in a copy", () => {
   apply({ dir });
   const [moved, copy] = [getPaths("moved"), getPaths("copy")];
@@ -206,17 +171,4 @@ it("opens the log of a scheduled job although the configured directory is gone",
   rmSync(dir, { recursive: true });
   closeSync(openLogFile(paths.log("backup"), "w"));
   expect(listLogs(paths.logs)).toEqual(["backup.log"]);
-});
-
-it.skipIf(!IS_ROOT)("makes the supervisor abandon a directory that another user has recreated", () => {
-  const secret = join(base, "secret");
-  writeFileSync(secret, "", { mode: 0o600 });
-  apply({ dir });
-  rmSync(dir, { recursive: true });
-  mkdirSync(dir, 0o755);
-  chownSync(dir, 54_321, 0);
-  symlinkSync(secret, join(dir, "supervisor.log"));
-  const { token } = tryAcquireLock(paths.lockDir("supervisor"), "supervisor", 0);
-  createSupervisorFileAccessors(topology, { paths, processMonitor: null }, token).rotateLogs();
-  expect([getMode(secret), lstatSync(paths.logs).isDirectory()]).toEqual(["600", true]);
 });

@@ -1,27 +1,9 @@
-import { execFileSync, spawnSync } from "node:child_process";
+import { execFileSync } from "node:child_process";
 import { transformSync } from "esbuild";
 import { describe, expect, it } from "vitest";
-import { parseTopology } from "../../../config/load-topology.ts";
+import { CLUSTERS, createClientConfig, SECURED_YAML } from "../../../../test/support/client-configs.ts";
 import { CLIENT_SNIPPETS } from "./client-snippets.ts";
-import {
-  buildClientConnectionConfig,
-  getInitialClientAddresses,
-  type ClientConnectionConfig,
-} from "./client-config.ts";
 
-function createClientConfig(yaml: string): ClientConnectionConfig {
-  const { topology } = parseTopology(yaml, "/srv/shop/vedette.yaml", "vedette.yaml");
-  return buildClientConnectionConfig(topology, getInitialClientAddresses(topology));
-}
-
-const SECURED_YAML = "security: { auth: acl, tls: on, clientCertificates: required }\nname: shop\n";
-const CLUSTERS: Record<string, ClientConnectionConfig> = {
-  secured: createClientConfig(SECURED_YAML),
-  "password-translated": createClientConfig(
-    "runtime: docker\nredis: { replicas: 1 }\nsecurity: { auth: password, passwordEnv: SHOP_REDIS }\n",
-  ),
-  "secured-translated": createClientConfig(`runtime: docker\nredis: { replicas: 1 }\n${SECURED_YAML}`),
-};
 const getGoldenPath = (name: string) =>
   new URL(`../../../../test/golden/${name}.txt`, import.meta.url).pathname;
 
@@ -44,12 +26,6 @@ describe.each(Object.entries(CLUSTERS))("client snippets for a %s cluster", (var
       expect(execFileSync("sh", ["-n"], { input: render(cluster), encoding: "utf8" })).toBe("");
     },
   );
-
-  it.skipIf(spawnSync("python3", ["--version"]).status !== 0)("renders valid Python for redis-py", () => {
-    const python = CLIENT_SNIPPETS.find(({ name }) => name === "redis-py")?.render(cluster) ?? "";
-    const parse = "import ast, sys; ast.parse(sys.stdin.read())";
-    expect(execFileSync("python3", ["-c", parse], { input: python, encoding: "utf8" })).toBe("");
-  });
 });
 
 describe("client connection settings", () => {

@@ -1,4 +1,4 @@
-import { mkdtempSync, rmSync, writeFileSync, chmodSync, lchownSync, mkdirSync, symlinkSync } from "node:fs";
+import { mkdtempSync, rmSync, writeFileSync, chmodSync, mkdirSync, symlinkSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { delimiter, join } from "node:path";
 import { describe, expect, onTestFinished, afterEach, beforeEach, it } from "vitest";
@@ -31,7 +31,6 @@ it("accepts only Valkey's binaries for engine: valkey", () => {
 });
 
 describe("trusted binaries", () => {
-  const OTHER_UID = 54_321;
   let root: string;
   const inRoot = (path: string) => join(root, path);
   const check = (path: string) => () => getEnvWithBinariesPath({ binaries: inRoot(path) });
@@ -80,13 +79,4 @@ describe("trusted binaries", () => {
     symlinkSync("loop", inRoot("loop"));
     expect(check("loop")).toThrow("symlink loop");
   });
-
-  it.skipIf(process.geteuid?.() !== 0).each(["opt", "opt/bin/redis-server", "sticky/current"])(
-    "refuses %s if it belongs to another user",
-    (path) => {
-      symlinkSync("../opt/bin", inRoot("sticky/current"));
-      lchownSync(inRoot(path), OTHER_UID, OTHER_UID);
-      expect(check("sticky/current")).toThrow(`${inRoot(path)} belongs to uid ${OTHER_UID}`);
-    },
-  );
 });

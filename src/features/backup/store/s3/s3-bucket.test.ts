@@ -1,7 +1,7 @@
 import { createServer as createHttpServer, type Server } from "node:http";
 import { createServer as createHttpsServer } from "node:https";
 import { connect, type AddressInfo } from "node:net";
-import { afterEach, beforeEach, expect, it, vi } from "vitest";
+import { afterEach, beforeEach, expect, it, onTestFinished, vi } from "vitest";
 import {
   TEST_BUCKET,
   expectVedetteError,
@@ -29,6 +29,8 @@ beforeEach(async () => {
   proxiedHosts.length = 0;
   stubAwsCredentials();
   vi.stubEnv("NODE_TLS_REJECT_UNAUTHORIZED", "0"); // Node.js reads trusted CAs only at startup.
+  const warnings = vi.spyOn(process, "emitWarning").mockReturnValue(); // it warns about that variable
+  onTestFinished(() => warnings.mockRestore());
   const validity = { notBefore: Date.now() - 60_000, notAfter: Date.now() + 60_000 };
   const pair = await issueCertificate(await createCertificateAuthority({ name: "a", ...validity }), {
     name: "s3",
