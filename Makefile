@@ -6,7 +6,7 @@
 .DEFAULT_GOAL := help
 
 # Accept these variables only from the command line (`make clean YES=1`), not from the environment.
-$(foreach name,FILE ARGS YES RUNTIME,$(if $(filter command,$(firstword $(origin $(name)))),,$(eval $(name) :=)))
+$(foreach name,FILE ARGS YES RUNTIME AREA,$(if $(filter command,$(firstword $(origin $(name)))),,$(eval $(name) :=)))
 
 # $(call quote,TEXT): quotes TEXT as one shell argument.
 quote = '$(subst ','\'',$(1))'
@@ -71,7 +71,7 @@ flush-all: ## Data: Delete all keys, after you confirm the cluster name
 	@$(call vedette,flush-all)
 
 # These targets install missing dependencies and build Vedette. If everything is up to date, they print nothing and take
-# a few milliseconds.
+# a few milliseconds. `needs` lists the programs that a target needs besides Redis.
 .PHONY: ready ready-build ready-lint ready-test
 ready:
 	@scripts/bootstrap.sh runtime
@@ -80,7 +80,7 @@ ready-build:
 ready-lint:
 	@scripts/bootstrap.sh lint
 ready-test:
-	@TEST_ALL=$(ALL) scripts/bootstrap.sh test
+	@scripts/bootstrap.sh test $(needs) $(TEST_SERVER)
 
 .PHONY: docs screenshots
 docs: site/node_modules/.package-lock.json ## Development: Build the documentation site into site/dist/ (ARGS=dev serves it with live reload)
@@ -98,32 +98,30 @@ release: | ready-build ## Development: Build the release artifacts into release/
 vitest = node_modules/.bin/vitest run
 with_hosts = $(if $(TEST_HOSTS),,scripts/test-hosts.sh run)
 
-.PHONY: build lint test test-unit test-integration test-kubernetes test-hosts test-faults attack soak bench
+.PHONY: build lint test test-all test-unit test-kubernetes test-hosts test-faults soak bench
 build: | ready-build ## Development: Build dist/ with type declarations, even if it is up to date
 	@node scripts/build.mjs --force --types
 lint: | ready-lint ## Development: Check types, lint rules, formatting, dead code and shell scripts
 	@npm run --silent lint
-# Lint has no timeouts, so it runs at the lowest priority and uses the CPU time that the tests leave. It gets one thread,
-# because parallel type checkers would each check the shared files. It prints nothing unless it fails.
-test: | ready-test ## Development: Run lint and the tests (ALL=1 includes the slow tests; ARGS is passed to Vitest)
-	@{ output=$$(GOMAXPROCS=1 GOGC=300 nice -n 19 npm run --silent lint 2>&1) || { printf '%s\n' "$$output"; exit 1; }; } & \
-	TEST_ALL=$(ALL) $(vitest) --project all $(ARGS); status=$$?; \
-	wait $$! || { echo 'Lint failed: see above, or run `make lint`.' >&2; status=1; }; \
-	exit $$status
-test-unit: | ready-test ## Development: Run the unit tests, which start no servers
+test: ## Development: Run lint, the unit tests and the tests of the core promises (ARGS is passed to Vitest)
+	$(if $(ALL)$(AREA),$(error `make test` runs only the gate. Run `$(strip make test-all $(if $(AREA),AREA=$(call quote,$(AREA))))`))
+	@node scripts/test.mjs gate -- $(ARGS)
+test-all: ## Development: Run every test that fits on one machine (AREA=console for one area; AREA=list lists them)
+	@node scripts/test.mjs $(AREA) -- $(ARGS)
+test-unit: needs = procps
+test-unit: | ready-test ## Development: Run only the unit and shell tests
 	@$(vitest) --project unit $(ARGS)
-test-integration: | ready-test ## Development: Run the integration tests against real Redis processes
-	@TEST_ALL=$(ALL) $(vitest) --project integration $(ARGS)
 test-kubernetes: | ready-build ## Development: Run the Kubernetes tests in a dedicated namespace of the current kubectl context
 	@[ -n "$$TEST_KUBERNETES_IMAGE" ] || { echo 'TEST_KUBERNETES_IMAGE is not set. Run `docker build -t IMAGE .` and `docker push IMAGE`, then `make test-kubernetes TEST_KUBERNETES_IMAGE=IMAGE`.' >&2; exit 2; }
 	@$(vitest) --project kubernetes $(ARGS)
 test-hosts: | ready-build ## Development: Run the tests on disposable Linux hosts, which needs root, or on those in TEST_HOSTS
 	@$(with_hosts) $(vitest) --project hosts $(ARGS)
+test-faults: needs = haproxy
 test-faults: | ready-test ## Development: Run the fault harness for hours (ARGS=crash-points for one mode; see CONTRIBUTING.md)
 	@$(if $(filter crash-points overload,$(ARGS)),,$(with_hosts)) $(vitest) --project faults $(ARGS)
-attack: | ready-test ## Development: Run the pre-release attack tests in every security mode
-	@TEST_ALL=1 $(vitest) --project attack $(ARGS)
-soak: | ready-test ## Development: Run the long versions of the integration tests, and the attack tests
-	@TEST_ALL=1 $(vitest) --project soak --project attack $(ARGS)
+soak: needs = chromium docker procps strace
+soak: | ready-test ## Development: Run the long versions of the integration tests, which needs root
+	@$(vitest) --project soak $(ARGS)
+bench: needs = chromium monitoring python3-redis
 bench: | ready-test ## Development: Benchmark Vedette against plain Redis
 	@npm run --silent bench -- $(ARGS)

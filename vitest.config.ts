@@ -1,24 +1,31 @@
+import { delimiter } from "node:path";
 import { defineConfig } from "vitest/config";
 import { BaseSequencer, type TestSpecification } from "vitest/node";
+import { getSelectedServer } from "./test/support/current-servers.ts";
+import { SummaryReporter } from "./test/support/summary-reporter.ts";
 import { WAIT_TIMEOUT_PREFIX } from "./test/support/wait-timeout.ts";
+import { SEPARATE_SUITES, TEST_AREAS, type TestArea } from "./test/test-areas.ts";
 import { TEST_START_ORDER } from "./test/test-order.ts";
 
 const isProcessTest = (file: string) => /(?:^|\/)test\/(?:integration|docker)\//.test(file);
 
 /**
- * Orders test files: unit tests first, because they give the fastest feedback. Within each kind, the files in
- * `TEST_START_ORDER` run before the others.
+ * Orders test files. The areas run in the order of test/areas.json. Within an area, the unit tests come first, because
+ * they give the fastest feedback. Within each kind, the files in `TEST_START_ORDER` run before the others.
  */
 class UnitFirstSequencer extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
-    const getRank = ({ moduleId }: TestSpecification) => {
+    const getAreaRank = ({ project }: TestSpecification) => Object.keys(TEST_AREAS).indexOf(project.name);
+    const getFileRank = ({ moduleId }: TestSpecification) => {
       const index = TEST_START_ORDER.findIndex((name) => moduleId.endsWith(name));
       if (index !== -1) return index;
       return isProcessTest(moduleId)
         ? TEST_START_ORDER.length
         : TEST_START_ORDER.findIndex(isProcessTest) - 0.5;
     };
-    return (await super.sort(files)).toSorted((a, b) => getRank(a) - getRank(b));
+    return (await super.sort(files)).toSorted(
+      (a, b) => getAreaRank(a) - getAreaRank(b) || getFileRank(a) - getFileRank(b),
+    );
   }
 }
 
@@ -30,11 +37,6 @@ class UnitFirstSequencer extends BaseSequencer {
  */
 const execArgv = ["--no-memory-reducer", "--initial-old-space-size=512"];
 
-/** Tag a test with `EXTENDED` from test/support/extended-tests.ts, or an entire file with a `@module-tag` comment. */
-const tags = [
-  { name: "extended", description: "Slow; runs only with ALL=1.", skip: process.env["TEST_ALL"] !== "1" },
-];
-
 /** A stall on a busy host can exceed the default `expect.poll` timeout of 1 s. */
 const expect = { poll: { timeout: 10_000 } };
 
@@ -44,7 +46,6 @@ const expect = { poll: { timeout: 10_000 } };
  * condition, so timeouts can be generous.
  */
 const processTestOptions = {
-  tags,
   expect,
   isolate: false,
   execArgv,
@@ -56,64 +57,49 @@ const processTestOptions = {
   sequence: { groupOrder: 1 },
 };
 
-/**
- * The attack tests, plus the process and container tests that guard against vulnerabilities found by earlier
- * attacks.
- */
-const ATTACK_TESTS = [
-  "test/attack/**/*.test.ts",
-  "test/integration/security/acl-permissions.test.ts",
-  "test/integration/security/generated-password.test.ts",
-  "test/integration/monitoring/alertmanager.test.ts",
-  "test/docker/secured.test.ts",
-];
-
-const UNIT_TESTS = [
-  "src/**/*.test.ts",
-  "test/*.test.ts",
-  "test/{chart,docs}/*.test.ts",
-  "test/faults/*/*.test.ts",
-];
-const INTEGRATION_TESTS = "test/integration/**/*.test.ts";
-const DOCKER_TESTS = "test/docker/**/*.test.ts";
+/** Returns the project that runs one area of `make test-all`. */
+function defineAreaProject([name, { include, exclude = [], isExclusive, server }]: [string, TestArea]) {
+  const binDir = getSelectedServer({ TEST_SERVER: server })?.binDir;
+  return {
+    test: {
+      ...processTestOptions,
+      name,
+      include,
+      exclude,
+      ...(isExclusive === true && { maxWorkers: 1, sequence: { groupOrder: 2 } }),
+      ...(binDir !== undefined && {
+        env: { TEST_SERVER: server, PATH: `${binDir}${delimiter}${process.env["PATH"]}` },
+      }),
+    },
+  };
+}
 
 export default defineConfig({
   test: {
     globalSetup: "test/support/global-setup.ts",
-    // Vitest selects a quieter reporter in some environments, which would hide retries.
-    reporters: ["default"],
+    reporters: [new SummaryReporter()],
     sequence: { sequencer: UnitFirstSequencer },
     projects: [
-      // `make test` runs the next three projects as one, because each project starts its own workers and
-      // transpiles and loads the sources again.
+      ...Object.entries(TEST_AREAS).map(defineAreaProject),
       {
-        test: {
-          ...processTestOptions,
-          name: "all",
-          include: [...UNIT_TESTS, INTEGRATION_TESTS, DOCKER_TESTS],
-        },
-      },
-      {
+        // Run by `make test-unit`. The gate includes these tests.
         test: {
           name: "unit",
-          tags,
           expect,
-          include: UNIT_TESTS,
+          include: TEST_AREAS.gate.include,
+          exclude: [...(TEST_AREAS.gate.exclude ?? []), "test/integration/**"],
           isolate: false,
           maxWorkers: 2,
           testTimeout: 60_000,
           sequence: { groupOrder: 0 },
         },
       },
-      { test: { ...processTestOptions, name: "integration", include: [INTEGRATION_TESTS] } },
-      // Each test file gets its own Docker engine.
-      { test: { ...processTestOptions, name: "docker", include: [DOCKER_TESTS] } },
       {
         // Run by `make test-kubernetes`. Requires a Kubernetes cluster that kubectl can reach.
         test: {
           ...processTestOptions,
           name: "kubernetes",
-          include: ["test/kubernetes/**/*.test.ts"],
+          include: [SEPARATE_SUITES.kubernetes],
           fileParallelism: false, // a test may stop a Kubernetes node that all files share
           retry: 0,
           testTimeout: 600_000,
@@ -126,7 +112,7 @@ export default defineConfig({
         test: {
           ...processTestOptions,
           name: "hosts",
-          include: ["test/hosts/**/*.test.ts"],
+          include: [SEPARATE_SUITES.hosts],
           fileParallelism: false, // all files share the hosts
           retry: 0,
           testTimeout: 600_000,
@@ -134,21 +120,11 @@ export default defineConfig({
           sequence: { groupOrder: 5 },
         },
       },
-      // Run by `make attack` and `make soak`.
-      {
-        test: {
-          ...processTestOptions,
-          name: "attack",
-          include: ATTACK_TESTS,
-          maxWorkers: 1,
-          sequence: { groupOrder: 2 },
-        },
-      },
       {
         // Run by `make test-faults`. Each file is one mode of the fault harness.
         test: {
           name: "faults",
-          include: ["test/faults/*.test.ts"],
+          include: [SEPARATE_SUITES.faults],
           fileParallelism: false,
           execArgv,
           testTimeout: 0,
@@ -160,8 +136,7 @@ export default defineConfig({
         // Long-running; only `make soak` runs this project.
         test: {
           name: "soak",
-          tags,
-          include: ["test/soak/**/*.test.ts"],
+          include: [SEPARATE_SUITES.soak],
           fileParallelism: false,
           testTimeout: 0,
           hookTimeout: 120_000,

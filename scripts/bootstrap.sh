@@ -4,7 +4,11 @@
 #
 #   scripts/bootstrap.sh runtime     for `./vedette up`: Redis and its tools, npm packages and the build
 #   scripts/bootstrap.sh docker      for `./vedette up --runtime docker`: Docker and Compose instead of Redis
-#   scripts/bootstrap.sh test        for `make test`: everything; Docker only as root on Debian
+#   scripts/bootstrap.sh test NEED...
+#                                    for the tests: Redis, npm packages, the build and each NEED (see test/areas.json).
+#                                    A NEED that cannot be installed is only reported.
+#   scripts/bootstrap.sh missing NEED...
+#                                    prints the packages that these needs still lack to stdout, and installs nothing
 #   scripts/bootstrap.sh monitoring  Prometheus and the exporter, unless vedette.yaml has `monitoring: off`;
 #                                    Alertmanager and HAProxy if configured. A failed installation is not an error.
 #   scripts/bootstrap.sh lint        for `make lint`: ShellCheck, npm packages and the build
@@ -44,11 +48,6 @@ die() {
 # has_command NAME: succeeds if the command is available.
 has_command() {
   command -v "$1" >/dev/null 2>&1
-}
-
-# is_root_with_apt: succeeds if the script runs as root on a system with apt-get.
-is_root_with_apt() {
-  has_command apt-get && [ "$(id -u)" -eq 0 ]
 }
 
 # is_version_at_least VERSION MINIMUM: compares the major and minor numbers, for example of 20.20.2 and 20.19.
@@ -278,130 +277,62 @@ install_docker() {
 
 # --- Test dependencies -----------------------------------------------------------------------------------------
 
-# Each find_packages_for_GROUP function sets `packages` to the Debian packages of that group that are missing. Some
-# callers build the function name from GROUP.
-
-# find_packages_for_redis: sets `packages` for Redis and its tools.
-find_packages_for_redis() {
-  packages=
-  find_missing_redis
-  [ -z "$missing" ] || choose_redis_packages
+# find_packages_for_need NEED: sets `packages` to the missing packages of NEED. If they come from conda-forge, sets
+# `conda_prefix` to their directory, and otherwise to an empty string. Exits if NEED is unknown.
+find_packages_for_need() {
+  packages='' conda_prefix=''
+  case $1 in
+    monitoring) find_packages_for_monitoring all ;;
+    docker)
+      find_missing_docker docker dockerd iptables
+      choose_docker_packages
+      ;;
+    swift) # the S3 server of the backup tests
+      for part in proxy account container object; do
+        has_command "swift-$part-server" || packages="${packages:+$packages }swift-$part"
+      done
+      ;;
+    python3-redis | python3-celery) "$python" -c "import ${1#python3-}" 2>/dev/null || packages=$1 ;;
+    procps) has_command ps || packages=procps ;;
+    gcc) has_command cc || packages='gcc libc6-dev' ;;
+    chromium | haproxy | iptables | openssl | python3 | shellcheck | strace) has_command "$1" || packages=$1 ;;
+    helm) has_command helm || find_conda_package kubernetes-helm=4.2 helm ;;
+    actionlint) has_command actionlint || find_conda_package actionlint=1.7 actionlint ;;
+    redis-8) find_conda_package redis-server=8.8 redis-server ;;
+    valkey-9) find_conda_package valkey-server=9.1 valkey-server ;;
+    *) die "scripts/bootstrap.sh: unknown test dependency: $1" ;;
+  esac
 }
 
-# find_packages_for_engine: sets `packages` for Docker. The tests start their own Docker engine, which requires root.
-find_packages_for_engine() {
-  find_missing_docker docker dockerd iptables
-  choose_docker_packages
+# find_conda_package PACKAGE=VERSION BINARY: sets `conda_prefix`, and `packages` unless the package is installed there.
+# The prefix is in node_modules, which needs no root.
+find_conda_package() {
+  conda_prefix=$PWD/node_modules/.cache/$2
+  [ -x "$conda_prefix/bin/$2" ] || packages=$1
 }
 
-# find_packages_for_swift: sets `packages` for OpenStack Swift, the S3 server for the backup tests.
-find_packages_for_swift() {
-  packages=
-  for part in proxy account container object; do
-    has_command "swift-$part-server" || packages="$packages swift-$part"
-  done
-  packages=${packages# }
-}
-
-# find_packages_for_test_tools: sets `packages` for redis-py and, with ALL=1, Celery (client guides), strace (slow disk
-# simulation) and Chromium (console).
-find_packages_for_test_tools() {
-  packages=
-  "$python" -c 'import redis' 2>/dev/null || packages=python3-redis
-  has_command strace || packages="$packages strace"
-  [ "${TEST_ALL:-}" != 1 ] || "$python" -c 'import celery' 2>/dev/null || packages="$packages python3-celery"
-  has_command chromium || packages="$packages chromium"
-  packages=${packages# }
-}
-
-# find_packages_for_shellcheck: sets `packages` for ShellCheck.
-find_packages_for_shellcheck() {
-  packages=
-  has_command shellcheck || packages=shellcheck
-}
-
-# install_shellcheck: installs ShellCheck if it is missing. A failure is only reported.
-install_shellcheck() {
-  find_packages_for_shellcheck
-  install_optional 'The linter' "$packages" 'The shell script check will fail.'
-}
-
-# install_all_test_packages: installs the missing packages of all groups in one apt-get run, because each run has about
-# 5 s of overhead. Does nothing unless at least two groups are incomplete. Requires root.
-# If one package is unavailable, apt-get installs none. The caller then installs the groups one by one.
-install_all_test_packages() {
-  all_packages='' group_count=0
-  for group in redis monitoring proxy engine swift test_tools shellcheck; do
-    "find_packages_for_$group" all
-    [ -z "$packages" ] || all_packages="$all_packages $packages" group_count=$((group_count + 1))
-  done
-  [ "$group_count" -gt 1 ] || return 0
-  log_message "The tests need these packages:$all_packages. Installing with apt-get (no service is started)."
-  sh "$self" install-redis apt-get "${all_packages# }" || log_message 'Retrying the installation one package group at a time.'
-}
-
-# install_for_tests GROUP SUBJECT FAILURE_MESSAGE: installs the missing packages of GROUP. SUBJECT names the tests that
-# need them. Prints FAILURE_MESSAGE if the installation fails. Requires root.
-install_for_tests() {
-  "find_packages_for_$1"
+# install_need NEED: installs the missing packages of NEED. A failure is only reported. A conda-forge package must be
+# installed after `npm ci`, which deletes node_modules.
+install_need() {
+  find_packages_for_need "$1"
   [ -n "$packages" ] || return 0
-  log_message "The tests for $2 need $packages. Installing with apt-get (no service is started)."
-  sh "$self" install-redis apt-get "$packages" || log_message "$3"
-  hash -r
-}
-
-# install_from_conda_forge PACKAGE=VERSION BINARY SUBJECT: installs a package that Debian lacks. SUBJECT names the tests
-# that need it. A failure is only reported.
-# The package goes into node_modules/.cache, which needs no root. Call this function after `npm ci`, which deletes
-# node_modules.
-install_from_conda_forge() {
-  [ ! -x "node_modules/.cache/$2/bin/$2" ] || return 0
-  if ! has_command micromamba; then
-    log_message "$3 need $1, which is not in Debian and requires micromamba to install. These tests will be skipped (see CONTRIBUTING.md)."
-    return 0
-  fi
-  log_message "$3 need $1. Installing from conda-forge with micromamba."
-  micromamba create -y -q -p "$PWD/node_modules/.cache/$2" --override-channels -c conda-forge "$1" >&2 ||
-    log_message 'These tests will be skipped.'
-}
-
-# prepare_checkout_for_tests: installs the test dependencies that live inside the checkout, and builds Vedette. Does not
-# require root.
-prepare_checkout_for_tests() {
-  install_npm_packages
-  has_command helm || install_from_conda_forge kubernetes-helm=4.2 helm 'The Helm chart tests'
-  has_command actionlint || install_from_conda_forge actionlint=1.7 actionlint 'The workflow tests'
-  if [ "${TEST_ALL:-}" = 1 ] || [ -n "${TEST_SERVER:-}" ]; then
-    install_from_conda_forge redis-server=8.8 redis-server 'The Redis 8 upgrade tests'
-    install_from_conda_forge valkey-server=9.1 valkey-server 'The Valkey upgrade tests'
-  fi
-  build_if_stale
-}
-
-# prepare_for_tests: installs everything that `make test` needs, and builds Vedette.
-prepare_for_tests() {
-  if is_root_with_apt; then
-    # The pipe carries no data. It runs both steps in parallel, and unlike a background job both receive Ctrl-C. The
-    # traps make each shell wait for its child process to clean up.
-    trap 'exit 130' INT
-    (trap 'exit 130' INT && install_all_test_packages) | prepare_checkout_for_tests
-    trap - INT
-    hash -r
-  fi
-  install_redis
-  check_redis_version
-  install_monitoring all
-  install_proxy all
-  install_shellcheck
-  if is_root_with_apt; then
-    install_for_tests engine containers 'These tests will be skipped.'
+  if [ -z "$conda_prefix" ]; then
+    install_optional 'The checks' "$packages" 'Some checks cannot run.'
+  elif has_command micromamba; then
+    log_message "The checks need $packages. Installing from conda-forge with micromamba."
+    micromamba create -y -q -p "$conda_prefix" --override-channels -c conda-forge "$packages" >&2 ||
+      log_message 'Some checks cannot run.'
   else
-    prepare_checkout_for_tests
+    log_message "The checks need $packages, which is not in Debian. Install micromamba, which gets it from conda-forge."
   fi
-  find_packages_for_swift
-  install_optional 'The S3 tests' "$packages" 'These tests will be skipped.'
-  find_packages_for_test_tools
-  install_optional 'The client, slow disk and console tests' "$packages" 'These tests will be skipped.'
+}
+
+# print_missing_packages NEED...: prints the missing packages to stdout, one line for each incomplete NEED.
+print_missing_packages() {
+  for need in "$@"; do
+    find_packages_for_need "$need"
+    [ -z "$packages" ] || printf '%s\n' "$packages"
+  done
 }
 
 # --- Auxiliary services ----------------------------------------------------------------------------------------
@@ -419,26 +350,18 @@ find_packages_for_monitoring() {
   packages=${packages# }
 }
 
-# find_packages_for_proxy all|wanted: sets `packages` for HAProxy. `wanted` includes it only if vedette.yaml enables the
-# proxy.
-find_packages_for_proxy() {
-  packages=
-  [ "$1" = all ] || { grep -qs '^proxy:' "$project_dir/vedette.yaml" && ! grep -qs '^proxy: *off' "$project_dir/vedette.yaml"; } || return 0
-  has_command haproxy || packages=haproxy
-}
-
-# install_monitoring all|wanted: installs the monitoring services. A failure is only reported, because the cluster runs
-# without them.
+# install_monitoring: installs the monitoring services that vedette.yaml enables. A failure is only reported, because the
+# cluster runs without them.
 install_monitoring() {
-  find_packages_for_monitoring "$1"
+  find_packages_for_monitoring wanted
   install_optional 'Metrics and alerts' "$packages" 'The cluster will run without metrics and alerts.'
 }
 
-# install_proxy all|wanted: installs HAProxy. A failure is only reported, and `vedette up` reports the missing proxy
-# too.
+# install_proxy: installs HAProxy if vedette.yaml enables the proxy. A failure is only reported, and `vedette up` reports
+# the missing proxy too.
 install_proxy() {
-  find_packages_for_proxy "$1"
-  install_optional 'The proxy' "$packages" 'The cluster will run without the proxy.'
+  grep -qs '^proxy:' "$project_dir/vedette.yaml" && ! grep -qs '^proxy: *off' "$project_dir/vedette.yaml" || return 0
+  has_command haproxy || install_optional 'The proxy' haproxy 'The cluster will run without the proxy.'
 }
 
 # install_optional SUBJECT "PACKAGE..." FAILURE_MESSAGE: installs packages with apt-get, without starting their
@@ -593,18 +516,27 @@ case ${1:-} in
     build_if_stale
     ;;
   test)
+    shift
     check_node
-    prepare_for_tests
+    install_redis
+    check_redis_version
+    install_npm_packages
+    for need in "$@"; do install_need "$need"; done
+    build_if_stale
+    ;;
+  missing)
+    shift
+    print_missing_packages "$@"
     ;;
   monitoring)
     if ! uses_docker; then
-      install_monitoring wanted
-      install_proxy wanted
+      install_monitoring
+      install_proxy
     fi
     ;;
   lint | build)
     check_node
-    [ "$1" = build ] || install_shellcheck
+    [ "$1" = build ] || install_need shellcheck
     install_npm_packages
     build_if_stale
     ;;
@@ -616,5 +548,5 @@ case ${1:-} in
     [ $# -eq 2 ] || die 'usage: scripts/bootstrap.sh install-docker "PACKAGE..."'
     install_docker_as_root "$2"
     ;;
-  *) die 'usage: scripts/bootstrap.sh runtime|docker|test|monitoring|lint|build' ;;
+  *) die 'usage: scripts/bootstrap.sh runtime|docker|test|missing|monitoring|lint|build' ;;
 esac

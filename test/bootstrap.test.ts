@@ -6,6 +6,7 @@ import { delimiter, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { afterEach, describe, expect, test } from "vitest";
 import { pollUntil } from "../src/base/clock.ts";
+import { TEST_AREAS } from "./test-areas.ts";
 
 // The script runs with an isolated PATH that contains a few basic tools and stubs that record their calls.
 // Nothing is installed, started or stopped on the real host.
@@ -52,11 +53,8 @@ async function createFakeCheckout(checkout: string): Promise<void> {
   }
 }
 
-/**
- * Creates a fake host with Node.js, npm and an up-to-date build. `redis` adds the Redis binaries, and `all`
- * simulates `ALL=1`.
- */
-async function createFakeHost(options: { redis: boolean; all?: boolean }): Promise<FakeHost> {
+/** Creates a fake host with Node.js, npm and an up-to-date build. `redis` adds the Redis binaries. */
+async function createFakeHost(options: { redis: boolean }): Promise<FakeHost> {
   const directory = await mkdtemp(join(tmpdir(), "vedette-bootstrap-"));
   tempDirs.push(directory);
   const [bin, checkout, units] = [
@@ -76,7 +74,6 @@ async function createFakeHost(options: { redis: boolean; all?: boolean }): Promi
     VEDETTE_UNIT_DIRS: units,
     VEDETTE_PYTHON: join(bin, "debians-python"),
     TMPDIR: directory,
-    TEST_ALL: options.all === true ? "1" : "",
   });
   const host: FakeHost = {
     directory,
@@ -101,25 +98,8 @@ async function createFakeHost(options: { redis: boolean; all?: boolean }): Promi
   await host.stub("npm", "mkdir -p node_modules && touch node_modules/.package-lock.json");
   await host.stub("id", "echo 0");
   await host.stub("systemctl");
-  for (const executable of ["debians-python", "strace", "helm", "actionlint", "shellcheck"])
-    await host.stub(executable);
-  await host.stub("micromamba", MICROMAMBA_STUB);
   if (options.redis)
     for (const binary of redisBinaries) await host.stub(binary, renderRedisVersionStub("7.0.15"));
-  return host;
-}
-
-/**
- * Creates a fake host with all the Debian packages that `make test` needs, except the binaries that start
- * with a name in `missing`.
- */
-async function createHostForTests(missing: readonly string[], all = false): Promise<FakeHost> {
-  const host = await createFakeHost({ redis: !missing.includes("redis-server"), all });
-  const swift = ["proxy", "account", "container", "object"].map((part) => `swift-${part}-server`);
-  const engine = ["docker", "dockerd", "iptables", "docker-compose"];
-  const auxServices = ["prometheus", "redis_exporter", "alertmanager", "haproxy"];
-  for (const executable of [...swift, ...engine, ...auxServices, "chromium", "apt-get"])
-    if (!missing.some((name) => executable.startsWith(name))) await host.stub(executable);
   return host;
 }
 
@@ -406,7 +386,7 @@ describe("other systems", () => {
   });
 });
 
-describe("Docker and optional test dependencies", () => {
+describe("the Docker runtime", () => {
   const stubDocker = async (host: FakeHost) => {
     await host.stub("docker");
     await host.stub("docker-compose");
@@ -457,22 +437,49 @@ describe("Docker and optional test dependencies", () => {
     );
     expect(code).toBe(1);
   });
+});
 
-  test("installs an S3 server for the backup tests and disables its services", async () => {
-    const host = await createHostForTests(["swift"]);
+describe("test dependencies", () => {
+  const listInstalledPackages = async (host: FakeHost) =>
+    (await host.calls()).flatMap((call) => / -y install --no-install-recommends (.+)/.exec(call)?.[1] ?? []);
+
+  test("installs only Redis and ShellCheck for the gate on a fresh host", async () => {
+    const host = await createFakeHost({ redis: false });
+    await host.stub("ps");
+    await host.stub("apt-get", renderAptGetStub(host));
+    expect(host.run("test", ...TEST_AREAS.gate.needs).code).toBe(0);
+    expect(await listInstalledPackages(host)).toEqual([
+      "redis-server redis-sentinel redis-tools",
+      "shellcheck",
+    ]);
+  });
+
+  test("names a package for every need of every area, and rejects an unknown need", async () => {
+    const host = await createFakeHost({ redis: true });
+    const needs = new Set(Object.values(TEST_AREAS).flatMap((area) => area.needs));
+    const { code, output } = host.run("missing", ...needs);
+    expect([code, output.trimEnd().split("\n").length], output).toEqual([0, needs.size]);
+    expect(host.run("test", "nothing")).toEqual({
+      code: 1,
+      output: expect.stringContaining("unknown test dependency: nothing"),
+    });
+  });
+
+  test("installs an S3 server and Docker without starting their services", async () => {
+    const host = await createFakeHost({ redis: true });
     await host.stub(
       "apt-get",
-      `case "$*" in *" -y install "*) ;; *) exit 0 ;; esac
-for service in swift-proxy swift-object-auditor rsync; do
+      `case "$*" in *" -y install "*swift*) services='swift-proxy swift-object-auditor rsync' ;; *" -y install "*) services=docker ;; *) exit 0 ;; esac
+for service in $services; do
   touch "${host.units}/$service.service"
   "${host.policy}" $service.service start; echo "policy $service $?" >>"${host.directory}/calls"
 done`,
     );
-    const { code, output } = host.run("test");
-    expect(code).toBe(0);
-    expect(output).toMatch(
-      /S3 tests need swift-proxy swift-account swift-container swift-object\. Installing/,
-    );
+    expect(host.run("test", "swift", "docker").code).toBe(0);
+    expect(await listInstalledPackages(host)).toEqual([
+      "swift-proxy swift-account swift-container swift-object",
+      "docker.io iptables docker-compose",
+    ]);
     expect((await host.calls()).filter((call) => /^policy|^systemctl/.test(call))).toEqual([
       "policy swift-proxy 101",
       "policy swift-object-auditor 101",
@@ -480,108 +487,52 @@ done`,
       "systemctl disable --now swift-proxy",
       "systemctl disable --now rsync",
       "systemctl disable --now swift-object-auditor",
+      "policy docker 101",
+      "systemctl disable --now docker",
     ]);
-    for (const part of ["proxy", "account", "container", "object"]) await host.stub(`swift-${part}-server`);
-    expect(host.run("test")).toEqual({ code: 0, output: "" });
   });
 
-  test("installs redis-py and strace as root, prints the command otherwise, and continues without them", async () => {
-    const host = await createHostForTests([]);
-    await host.stub("debians-python", "exit 1");
-    await rm(join(host.bin, "strace"));
-    await host.stub("apt-get", 'case "$*" in *" -y install "*) exit 100 ;; esac');
-    const { code, output } = host.run("test");
-    expect(code).toBe(0);
-    expect(output).toMatch(
-      /console tests need python3-redis strace\. Installing[^]*These tests will be skipped/,
+  test("installs the remaining packages if one is unavailable, and reports that one as missing", async () => {
+    const host = await createFakeHost({ redis: true });
+    const installStrace = `touch "${host.bin}/strace"; chmod 755 "${host.bin}/strace"`;
+    await host.stub(
+      "apt-get",
+      `case "$*" in *chromium*) exit 100 ;; *" -y install "*) ${installStrace} ;; esac`,
     );
-    expect((await host.calls()).at(-1)).toContain("python3-redis strace");
-    await host.stub("id", "echo 1000");
-    expect(host.run("test")).toEqual({
+    expect(host.run("test", "chromium", "strace")).toEqual({
       code: 0,
-      output: expect.stringMatching(/sudo apt-get .* python3-redis strace/),
+      output: expect.stringContaining("could not install chromium"),
+    });
+    expect(host.run("missing", "chromium", "strace")).toEqual({ code: 0, output: "chromium\n" });
+  });
+
+  test("prints the installation command for a missing Python module when not run as root", async () => {
+    const host = await createFakeHost({ redis: true });
+    await host.stub("debians-python", 'case "$*" in *celery*) exit 1 ;; esac');
+    await host.stub("apt-get");
+    await host.stub("id", "echo 1000");
+    expect(host.run("test", "python3-redis", "python3-celery")).toEqual({
+      code: 0,
+      output: expect.stringMatching(
+        /^[^\n]*sudo apt-get install -y --no-install-recommends python3-celery\n$/,
+      ),
     });
   });
 
-  test("installs a browser always, and Celery only with ALL=1", async () => {
-    const runTestMode = async (all: boolean) => {
-      const host = await createHostForTests(["chromium"], all);
-      await host.stub("debians-python", 'case "$*" in *celery*) exit 1 ;; esac');
-      return host.run("test").output;
-    };
-    expect(await runTestMode(true)).toMatch(/need python3-celery chromium\. Installing/);
-    expect(await runTestMode(false)).toMatch(/need chromium\. Installing/);
-  });
-
-  test("installs Docker for the tests without starting it, and skips it when not run as root", async () => {
-    const host = await createHostForTests(["docker", "iptables"]);
-    await host.stub(
-      "apt-get",
-      `case "$*" in *" -y install "*) "${host.policy}" docker start; echo "policy docker $?" >>"${host.directory}/calls" ;; esac`,
-    );
-    const { code, output } = host.run("test");
-    expect(output).toMatch(/The tests for containers need docker\.io iptables docker-compose\. Installing/);
-    expect(code).toBe(0);
-    expect(await host.calls()).toContain("policy docker 101");
-    await host.stub("id", "echo 1000");
-    expect(host.run("test")).toEqual({ code: 0, output: "" });
-  });
-});
-
-describe("test dependencies on a fresh host", () => {
-  const listInstalledPackages = async (host: FakeHost) =>
-    (await host.calls()).flatMap((call) => / -y install --no-install-recommends (.+)/.exec(call)?.[1] ?? []);
-
-  async function createFreshHost(): Promise<FakeHost> {
-    const host = await createHostForTests(["redis-server", "haproxy"]);
-    await rm(join(host.directory, "checkout/node_modules"), { recursive: true });
-    return host;
-  }
-
-  /** Returns shell code that waits for `file` to exist and fails after 20 s. */
-  const renderWaitForFile = (file: string) =>
-    `n=0; until [ -e "${file}" ]; do [ $((n += 1)) -lt 400 ] || exit 1; sleep 0.05; done`;
-
-  test("installs all packages in one apt-get run, concurrently with npm", async () => {
-    const host = await createFreshHost();
-    const [apt, npm] = [join(host.directory, "apt"), join(host.directory, "npm")];
-    const proxy = `touch "${host.bin}/haproxy"; chmod 755 "${host.bin}/haproxy"`;
-    await host.stub(
-      "apt-get",
-      `touch "${apt}"; ${renderWaitForFile(npm)}\n${renderAptGetStub(host)}\n${proxy}`,
-    );
-    await host.stub("npm", `touch "${npm}"; ${renderWaitForFile(apt)}; mkdir node_modules`);
-    expect(host.run("test").code).toBe(0);
-    expect(await listInstalledPackages(host)).toEqual(["redis-server redis-sentinel redis-tools haproxy"]);
-    expect(await host.calls()).toContain("policy redis-server.service 101");
-  });
-
-  test("installs the remaining packages if one is unavailable", async () => {
-    const host = await createFreshHost();
-    await host.stub("apt-get", `case "$*" in *haproxy*) exit 100 ;; esac\n${renderAptGetStub(host)}`);
-    expect(host.run("test")).toEqual({
+  test("installs Helm once from conda-forge, and names micromamba if that is missing", async () => {
+    const host = await createFakeHost({ redis: true });
+    expect(host.run("test", "helm")).toEqual({
       code: 0,
-      output: expect.stringContaining("will run without the proxy."),
+      output: expect.stringContaining("Install micromamba"),
     });
-    expect(await listInstalledPackages(host)).toContain("redis-server redis-sentinel redis-tools");
+    expect(host.run("missing", "helm").output).toContain("kubernetes-helm");
+    await host.stub("micromamba", MICROMAMBA_STUB);
+    expect(host.run("test", "helm")).toEqual({
+      code: 0,
+      output: expect.stringContaining("Installing from conda-forge"),
+    });
+    for (const mode of ["test", "missing"]) expect(host.run(mode, "helm")).toEqual({ code: 0, output: "" });
   });
-
-  test("fails if npm fails, even though apt-get succeeds", async () => {
-    const host = await createFreshHost();
-    await host.stub("apt-get", renderAptGetStub(host));
-    await host.stub("npm", "exit 1");
-    expect(host.run("test")).toEqual({ code: 1, output: expect.stringContaining("npm ci failed") });
-    expect(existsSync(host.policy)).toBe(false);
-  });
-});
-
-test("installs Helm once from conda-forge if micromamba exists, and otherwise reports the skipped tests", async () => {
-  const host = await createFakeHost({ redis: true });
-  for (const executable of ["helm", "micromamba"]) await rm(join(host.bin, executable));
-  expect(host.run("test")).toEqual({ code: 0, output: expect.stringMatching(/helm.*will be skipped/) });
-  await host.stub("micromamba", MICROMAMBA_STUB);
-  expect(host.run("test")).toEqual({ code: 0, output: expect.stringContaining("from conda-forge") });
-  expect(host.run("test")).toEqual({ code: 0, output: "" });
 });
 
 describe("monitoring and proxy dependencies", () => {
@@ -604,7 +555,7 @@ done`;
     expect(existsSync(host.policy)).toBe(false);
   });
 
-  test("installs Alertmanager if it is configured, and for the tests", async () => {
+  test("installs Alertmanager if it is configured", async () => {
     const host = await createFakeHost({ redis: true });
     for (const executable of ["prometheus", "redis_exporter"]) await host.stub(executable);
     await host.stub("apt-get");
@@ -618,10 +569,6 @@ done`;
       await writeFile(file, `monitoring:\n  ${text}\n`);
       expect(host.run("monitoring")).toEqual({ code: 0, output: "" });
     }
-    expect((await createHostForTests(["alertmanager"])).run("test")).toMatchObject({
-      code: 0,
-      output: needed,
-    });
   });
 
   test("installs nothing if monitoring is off or already installed", async () => {
@@ -636,7 +583,7 @@ done`;
     expect(await host.calls()).toEqual([]);
   });
 
-  test("installs HAProxy if a proxy is configured, and for the tests", async () => {
+  test("installs HAProxy if a proxy is configured", async () => {
     const host = await createFakeHost({ redis: true });
     for (const executable of ["prometheus", "redis_exporter", "alertmanager"]) await host.stub(executable);
     await host.stub(
@@ -656,7 +603,6 @@ done`;
     expect(await host.calls()).toContain("policy haproxy 101");
     await host.stub("haproxy");
     expect(host.run("monitoring")).toEqual({ code: 0, output: "" });
-    expect((await createHostForTests(["haproxy"])).run("test")).toMatchObject({ code: 0, output: needed });
   });
 
   test("continues without monitoring if it cannot be installed, and prints the installation command", async () => {

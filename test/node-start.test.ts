@@ -25,7 +25,6 @@ import { canSentinelsReplaceMaster } from "../src/cluster/failover-readiness.ts"
 import type { Snapshot } from "../src/cluster/snapshot.ts";
 import type { RedisNode, Topology } from "../src/config/topology.ts";
 import { buildDefaultCluster } from "./support/cluster-builder.ts";
-import { EXTENDED } from "./support/extended-tests.ts";
 import { parseWaitFile } from "../src/runtimes/shared/logs/script-events.ts";
 import { findExitError } from "../src/runtimes/shared/logs/log-errors.ts";
 import { parseLogLine } from "../src/runtimes/shared/logs/log-lines.ts";
@@ -1319,7 +1318,6 @@ describe("evidence that the AOF is current", () => {
 
   it.each(["ERR unknown command", "Background append only file rewriting scheduled"])(
     "records the truncated AOF of a promoted replica as outdated, and retries, while BGREWRITEAOF replies %s",
-    EXTENDED,
     async (reply) => {
       const info = ["loading:0", "aof_enabled:1", "aof_current_size:9999", "role:master", ""];
       writeFileSync(join(stubDataDir, `${MASTER_PORT}.watched`), info.join("\r\n"));

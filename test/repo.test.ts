@@ -4,7 +4,6 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, describe, expect, test } from "vitest";
 import { checkNoCommandInText } from "./remedy-rule.ts";
-import { TEST_START_ORDER } from "./test-order.ts";
 import { repoFiles, makeTargets, readRepoFile, repoRoot } from "./repo-files.ts";
 import {
   checkFileLength,
@@ -238,11 +237,6 @@ describe("source files", () => {
   test("mocks no modules", () => expect(sources.flatMap(checkNoModuleMock)).toEqual([]));
 });
 
-test("lists only existing files in the test start order, each once", () => {
-  expect(TEST_START_ORDER.filter((path) => !repoFiles.includes(path))).toEqual([]);
-  expect(new Set(TEST_START_ORDER).size).toBe(TEST_START_ORDER.length);
-});
-
 describe("the Makefile", () => {
   // Every make target documented in the original README, in the same order, with the Vedette command that it
   // runs.
@@ -315,25 +309,6 @@ describe("the Makefile", () => {
       rmSync(bin, { recursive: true });
     }
   });
-
-  test.each([
-    { lint: 0, tests: 0, status: 0 },
-    { lint: 1, tests: 0, status: 2 },
-    { lint: 0, tests: 1, status: 2 },
-  ])(
-    "exits make test with $status if lint exits with $lint and Vitest with $tests",
-    ({ lint, tests, status }) => {
-      const bin = mkdtempSync(join(tmpdir(), "vedette-make-"));
-      try {
-        writeFileSync(join(bin, "npm"), `#!/bin/sh\nexit ${lint}\n`, { mode: 0o755 });
-        writeFileSync(join(bin, "node"), `#!/bin/sh\nexit ${tests}\n`, { mode: 0o755 });
-        const env = { ...process.env, PATH: `${bin}:${process.env["PATH"]}`, MAKEFLAGS: "" };
-        expect(spawnSync("make", ["-o", "ready-test", "test"], { cwd: repoRoot, env }).status).toBe(status);
-      } finally {
-        rmSync(bin, { recursive: true });
-      }
-    },
-  );
 
   test("passes FILE, YES, RUNTIME and ARGS to the CLI with shell quoting", () => {
     const line = dryRunMake("restart", "FILE=it's mine.yaml", "YES=1", "RUNTIME=local", "ARGS=--json");

@@ -13,7 +13,36 @@ concurrency:
   cancel-in-progress: ${{ github.event_name == 'pull_request' }}
 
 jobs:
-  test:
+  gate:
     uses: ./.github/workflows/run.yml
     with:
       command: .ci/run
+
+  area:
+    strategy:
+      fail-fast: false
+      matrix:
+        # A test compares this list with test/areas.json.
+        area:
+          - failover
+          - data-safety
+          - lifecycle
+          - backup
+          - security
+          - attack
+          - diagnostics
+          - drills
+          - monitoring
+          - console
+          - clients
+          - versions
+          - redis-8
+          - valkey-9
+          - docker
+          - simulated-hosts
+          - chart
+          - packaging
+          - system
+    uses: ./.github/workflows/run.yml
+    with:
+      command: make test-all AREA=${{ matrix.area }}

@@ -9,7 +9,6 @@ permissions:
   contents: read
 
 jobs:
-  # ALL=1 includes the tests on the current Redis and Valkey releases that scripts/bootstrap.sh names.
   all-tests:
     strategy:
       fail-fast: false
@@ -18,7 +17,7 @@ jobs:
     uses: ./.github/workflows/run.yml
     with:
       node: ${{ matrix.node }}
-      command: make test ALL=1
+      command: make test-all
 
   current-servers:
     strategy:
@@ -30,9 +29,8 @@ jobs:
       node: "24"
       command: |
         micromamba create -y -q -p /opt/compose --override-channels -c conda-forge docker-compose
-        PATH=/opt/compose/bin:$PATH make test TEST_SERVER=${{ matrix.server }}
+        PATH=/opt/compose/bin:$PATH make test-all AREA="gate failover lifecycle diagnostics docker" TEST_SERVER=${{ matrix.server }}
 
-  # `make soak` includes the attack tests, on Debian's Redis.
   soak:
     uses: ./.github/workflows/run.yml
     with:
@@ -43,7 +41,7 @@ jobs:
     with:
       command: |
         micromamba create -y -q -p /opt/redis --override-channels -c conda-forge redis-server
-        PATH=/opt/redis/bin:$PATH make attack
+        PATH=/opt/redis/bin:$PATH make test-all AREA="attack security"
 
   # Debian 12 and Debian 13.
   hosts:

@@ -13,7 +13,7 @@ jobs:
   test:
     uses: ./.github/workflows/run.yml
     with:
-      command: make test ALL=1
+      command: make test-all
 
   build:
     strategy:

@@ -1,4 +1,4 @@
-# Runs one command as root on Debian 12, where `make test` can install all of its dependencies.
+# Runs one command as root on Debian 12, where the tests can install all of their dependencies.
 name: Run
 
 on:

@@ -1,6 +1,6 @@
 import { beforeAll, describe, expect, it } from "vitest";
 import { ROLE_LABEL } from "../../src/render/kubernetes/object-helpers.ts";
-import { findObject, HELM_SKIP_REASON, renderTemplates, type RenderedObject } from "../support/helm.ts";
+import { findObject, renderTemplates, type RenderedObject } from "../support/helm.ts";
 
 /** Tests the templates that look up existing objects. */
 
@@ -10,7 +10,7 @@ const createObject = (kind: string, name: string, labels = {}): RenderedObject =
   metadata: { name, labels },
 });
 
-describe.skipIf(HELM_SKIP_REASON !== null)("Helm chart with an existing cluster", () => {
+describe("Helm chart with an existing cluster", () => {
   let deployed: RenderedObject[];
   beforeAll(async () => {
     deployed = await renderTemplates({});

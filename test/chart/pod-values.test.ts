@@ -1,8 +1,8 @@
 import { describe, expect, it } from "vitest";
-import { findObject, HELM_SKIP_REASON, renderTemplates } from "../support/helm.ts";
+import { findObject, renderTemplates } from "../support/helm.ts";
 import { findSchemaErrors } from "../support/kubernetes-schemas.ts";
 
-describe.skipIf(HELM_SKIP_REASON !== null)("additions to the chart's pods and objects", () => {
+describe("additions to the chart's pods and objects", () => {
   it.each([
     ["replica", "redis", 5],
     ["sentinel", "sentinel", 5],

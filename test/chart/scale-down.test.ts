@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
-import { findObject, HELM_SKIP_REASON, renderTemplates } from "../support/helm.ts";
+import { findObject, renderTemplates } from "../support/helm.ts";
 
-describe.skipIf(HELM_SKIP_REASON !== null)("a scale-down", () => {
+describe("a scale-down", () => {
   it("keeps the permission to relabel the removed pods, and grants none for foreign pods", async () => {
     const objects = await renderTemplates({ replica: { replicas: 0 } });
     for (const role of ["cache-supervisor", "cache-role-labeler"]) {

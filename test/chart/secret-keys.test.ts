@@ -1,8 +1,8 @@
 import { describe, expect, it } from "vitest";
 import { parseTopology } from "../../src/config/load-topology.ts";
-import { findObject, HELM_SKIP_REASON, renderTemplates } from "../support/helm.ts";
+import { findObject, renderTemplates } from "../support/helm.ts";
 
-describe.skipIf(HELM_SKIP_REASON !== null)("auth.existingSecretKeys", () => {
+describe("auth.existingSecretKeys", () => {
   it("reaches the pods, the exporter and `helm test`", async () => {
     const auth = { existingSecret: "own", existingSecretKeys: { operator: "admin", exporter: "scrape" } };
     const objects = await renderTemplates({ auth, metrics: { enabled: true } });

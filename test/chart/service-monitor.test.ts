@@ -1,8 +1,8 @@
 import { describe, expect, it } from "vitest";
-import { findObject, HELM_SKIP_REASON, renderTemplates } from "../support/helm.ts";
+import { findObject, renderTemplates } from "../support/helm.ts";
 import { findSchemaErrors } from "../support/kubernetes-schemas.ts";
 
-describe.skipIf(HELM_SKIP_REASON !== null)("the ServiceMonitor", () => {
+describe("the ServiceMonitor", () => {
   const serviceMonitor = { enabled: true };
 
   it("replaces the PodMonitor, with the same ports and labels", async () => {

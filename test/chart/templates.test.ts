@@ -14,7 +14,6 @@ import { listPasswordSecretKeys } from "../../src/render/kubernetes/object-helpe
 import { renderPrometheusRules } from "../../src/render/monitoring/prometheus-config.ts";
 import {
   findObject,
-  HELM_SKIP_REASON,
   IMAGE_VALUES,
   OFFLINE_VALUES,
   renderTemplates,
@@ -100,7 +99,7 @@ function createTempDir(): string {
   return dir;
 }
 
-describe.skipIf(HELM_SKIP_REASON !== null)("Helm chart", () => {
+describe("Helm chart", () => {
   let defaults: RenderedObject[];
   let customized: RenderedObject[];
   beforeAll(async () => {

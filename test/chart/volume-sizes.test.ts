@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { HELM_SKIP_REASON, renderNotes, renderTemplates, type RenderedObject } from "../support/helm.ts";
+import { renderNotes, renderTemplates, type RenderedObject } from "../support/helm.ts";
 
 const listSets = (objects: RenderedObject[]) => objects.filter(({ kind }) => kind === "StatefulSet");
 
@@ -7,7 +7,7 @@ const listSets = (objects: RenderedObject[]) => objects.filter(({ kind }) => kin
 const listSizes = (objects: RenderedObject[]) =>
   JSON.stringify(listSets(objects)).match(/(?<="storage":")\w+/g);
 
-describe.skipIf(HELM_SKIP_REASON !== null)("the default volume sizes", () => {
+describe("the default volume sizes", () => {
   it.each([
     [{}, "2Gi", "4Gi"],
     [{ size: "large" }, "128Gi", "130Gi"],

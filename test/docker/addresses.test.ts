@@ -1,4 +1,3 @@
-/** @module-tag extended */
 import { randomUUID } from "node:crypto";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { networkInterfaces, tmpdir } from "node:os";
@@ -9,22 +8,16 @@ import { pollUntil } from "../../src/base/clock.ts";
 import { probeAdvertisedAddresses } from "../../src/features/connect/advertised-addresses.ts";
 import { getDockerNetworkName } from "../../src/config/settings/docker-settings.ts";
 import { runVedetteSync, runVedetteAsGroup, runVedetteInProcess } from "../support/cli.ts";
-import {
-  startDockerCluster,
-  setUpDockerEngine,
-  dockerSkipReason,
-  SMALL_CLUSTER_YAML,
-} from "../support/docker-setup.ts";
+import { startDockerCluster, setUpDockerEngine, SMALL_CLUSTER_YAML } from "../support/docker-setup.ts";
 import { withFirewallRule } from "../support/firewall.ts";
 import { ForeignListener } from "../support/foreign-listener.ts";
 import { reserveTestPorts, LiveCluster, NO_AUTH_YAML } from "../support/live-cluster.ts";
 import { StandaloneServer } from "../support/standalone-server.ts";
 import { tryNodeCommand } from "../support/access-probes.ts";
 import { useSharedCluster } from "../support/shared-cluster.ts";
-import { itExtended } from "../support/extended-tests.ts";
 import { ENGINE_IMAGES } from "../../src/config/settings/default-images.ts";
 
-describe.skipIf(dockerSkipReason !== null)(`container addresses (${dockerSkipReason ?? "Docker"})`, () => {
+describe("container addresses", () => {
   const dockerEnv = setUpDockerEngine();
 
   describe("in a dedicated Docker network", () => {
@@ -124,107 +117,98 @@ describe.skipIf(dockerSkipReason !== null)(`container addresses (${dockerSkipRea
     });
   });
 
-  itExtended(
-    "recreates the network after `docker network prune` has deleted it from a stopped cluster",
-    async () => {
-      const cluster = await startDockerCluster(SMALL_CLUSTER_YAML);
-      try {
-        await cluster.writeReplicated("kept", "1");
-        expect((await runVedetteInProcess(cluster.dir, "down")).code).toBe(0);
-        await dockerEnv.engine().docker("network", "rm", getDockerNetworkName(cluster.topology.name));
-        const { code, err } = await runVedetteInProcess(cluster.dir, "up");
-        expect(code, err).toBe(0);
-        expect(await cluster.call(await cluster.getMaster(), "GET", "kept")).toBe("1");
-      } finally {
-        await cluster.destroy();
-      }
-    },
-  );
-
-  itExtended(
-    "refuses a live change of bind or ports, and applies it with restart --all-at-once",
-    async () => {
-      const before = await startDockerCluster(`${SMALL_CLUSTER_YAML}security: { auth: password }\n`);
-      onTestFinished(() => before.destroy());
-      await before.waitForConvergence();
-      await before.writeReplicated("kept", "1");
-      const file = join(before.dir, "vedette.yaml");
-      const original = readFileSync(file, "utf8");
-      const base = await reserveTestPorts(10);
-      const moved = original.replaceAll(/port: \d+(\d)\b/g, (_, last) => `port: ${base + Number(last)}`);
-      const bind = "bind: [127.0.0.1, 127.0.0.2]\n";
-      const listPids = async () => (await before.runtime.nodes.inspect()).map(({ pid }) => pid);
-      const pids = await listPids();
-      for (const edited of [original + bind, moved]) {
-        writeFileSync(file, edited);
-        expect(await runVedetteInProcess(before.dir, "up")).toMatchObject({
-          code: 2,
-          err: expect.stringMatching(/nothing was changed[^]*restart --all-at-once/),
-        });
-      }
-      expect(await listPids()).toEqual(pids);
-
-      writeFileSync(file, moved + bind);
-      const { code, err } = await runVedetteInProcess(before.dir, "restart", "--all-at-once", "--yes");
+  it("recreates the network after `docker network prune` has deleted it from a stopped cluster", async () => {
+    const cluster = await startDockerCluster(SMALL_CLUSTER_YAML);
+    try {
+      await cluster.writeReplicated("kept", "1");
+      expect((await runVedetteInProcess(cluster.dir, "down")).code).toBe(0);
+      await dockerEnv.engine().docker("network", "rm", getDockerNetworkName(cluster.topology.name));
+      const { code, err } = await runVedetteInProcess(cluster.dir, "up");
       expect(code, err).toBe(0);
-      const after = LiveCluster.open(before.dir, "docker");
-      expect((await after.waitForConvergence()).nodes.map(({ port }) => port)).toEqual([base, base + 1]);
-      const added = { host: "127.0.0.2", port: base };
-      expect(
-        await tryNodeCommand({ ...added, connectAddress: added }, after.ctx.access, ["GET", "kept"]),
-      ).toBe("1");
-    },
-  );
+      expect(await cluster.call(await cluster.getMaster(), "GET", "kept")).toBe("1");
+    } finally {
+      await cluster.destroy();
+    }
+  });
 
-  itExtended(
-    "supports host networking, and does not send the password to a foreign listener on a waiting node's port",
-    async () => {
-      const yaml = `runtime: docker\ndocker: { network: host }\n${SMALL_CLUSTER_YAML}security: { auth: password }\n`;
-      const cluster = await LiveCluster.createAndStart(yaml, { supervisor: true }, "docker");
-      const docker = (...args: string[]) => dockerEnv.engine().docker(...args);
-      try {
-        const oldMaster = await cluster.getMaster();
-        const getContainerName = (id: string) => `${cluster.topology.name}-${id}`;
-        await docker("kill", getContainerName(oldMaster));
-        expect((await cluster.waitForNewMaster(oldMaster)).master?.host).toBe("127.0.0.1");
-        await cluster.waitForConvergence();
-        const replica = cluster.topology.redis.nodes.find(({ id }) => id === oldMaster);
-        const healthCheck = await docker(
-          "inspect",
-          "-f",
-          "{{index .Config.Healthcheck.Test 1}}",
-          getContainerName(oldMaster),
-        );
-        expect(
-          await docker("exec", getContainerName(oldMaster), "sh", "-c", `${healthCheck} && echo healthy`),
-        ).toContain("healthy");
-        await cluster.ctx.runtime.supervisor.stop(10_000);
-        for (const { id } of cluster.topology.sentinel.nodes) await docker("stop", getContainerName(id));
-        await docker("restart", getContainerName(oldMaster));
-        // The listener must belong to another user. Vedette trusts root, and the `lost-writes` command that
-        // the supervisor started after the failover may still be running.
-        const foreignListener = await ForeignListener.listen(replica?.port ?? 0);
-        onTestFinished(() => foreignListener.stop());
-        const output = await docker(
-          "exec",
-          getContainerName(oldMaster),
-          "sh",
-          "-c",
-          `${healthCheck} || echo ill`,
-        );
-        expect(output).toContain("ill");
-        expect(foreignListener.getReceivedText()).toEqual([]);
-      } finally {
-        await cluster.destroy();
-      }
-    },
-  );
+  it("refuses a live change of bind or ports, and applies it with restart --all-at-once", async () => {
+    const before = await startDockerCluster(`${SMALL_CLUSTER_YAML}security: { auth: password }\n`);
+    onTestFinished(() => before.destroy());
+    await before.waitForConvergence();
+    await before.writeReplicated("kept", "1");
+    const file = join(before.dir, "vedette.yaml");
+    const original = readFileSync(file, "utf8");
+    const base = await reserveTestPorts(10);
+    const moved = original.replaceAll(/port: \d+(\d)\b/g, (_, last) => `port: ${base + Number(last)}`);
+    const bind = "bind: [127.0.0.1, 127.0.0.2]\n";
+    const listPids = async () => (await before.runtime.nodes.inspect()).map(({ pid }) => pid);
+    const pids = await listPids();
+    for (const edited of [original + bind, moved]) {
+      writeFileSync(file, edited);
+      expect(await runVedetteInProcess(before.dir, "up")).toMatchObject({
+        code: 2,
+        err: expect.stringMatching(/nothing was changed[^]*restart --all-at-once/),
+      });
+    }
+    expect(await listPids()).toEqual(pids);
+
+    writeFileSync(file, moved + bind);
+    const { code, err } = await runVedetteInProcess(before.dir, "restart", "--all-at-once", "--yes");
+    expect(code, err).toBe(0);
+    const after = LiveCluster.open(before.dir, "docker");
+    expect((await after.waitForConvergence()).nodes.map(({ port }) => port)).toEqual([base, base + 1]);
+    const added = { host: "127.0.0.2", port: base };
+    expect(await tryNodeCommand({ ...added, connectAddress: added }, after.ctx.access, ["GET", "kept"])).toBe(
+      "1",
+    );
+  });
+
+  it("supports host networking, and does not send the password to a foreign listener on a waiting node's port", async () => {
+    const yaml = `runtime: docker\ndocker: { network: host }\n${SMALL_CLUSTER_YAML}security: { auth: password }\n`;
+    const cluster = await LiveCluster.createAndStart(yaml, { supervisor: true }, "docker");
+    const docker = (...args: string[]) => dockerEnv.engine().docker(...args);
+    try {
+      const oldMaster = await cluster.getMaster();
+      const getContainerName = (id: string) => `${cluster.topology.name}-${id}`;
+      await docker("kill", getContainerName(oldMaster));
+      expect((await cluster.waitForNewMaster(oldMaster)).master?.host).toBe("127.0.0.1");
+      await cluster.waitForConvergence();
+      const replica = cluster.topology.redis.nodes.find(({ id }) => id === oldMaster);
+      const healthCheck = await docker(
+        "inspect",
+        "-f",
+        "{{index .Config.Healthcheck.Test 1}}",
+        getContainerName(oldMaster),
+      );
+      expect(
+        await docker("exec", getContainerName(oldMaster), "sh", "-c", `${healthCheck} && echo healthy`),
+      ).toContain("healthy");
+      await cluster.ctx.runtime.supervisor.stop(10_000);
+      for (const { id } of cluster.topology.sentinel.nodes) await docker("stop", getContainerName(id));
+      await docker("restart", getContainerName(oldMaster));
+      // The listener must belong to another user. Vedette trusts root, and the `lost-writes` command that
+      // the supervisor started after the failover may still be running.
+      const foreignListener = await ForeignListener.listen(replica?.port ?? 0);
+      onTestFinished(() => foreignListener.stop());
+      const output = await docker(
+        "exec",
+        getContainerName(oldMaster),
+        "sh",
+        "-c",
+        `${healthCheck} || echo ill`,
+      );
+      expect(output).toContain("ill");
+      expect(foreignListener.getReceivedText()).toEqual([]);
+    } finally {
+      await cluster.destroy();
+    }
+  });
 
   const lanAddress = Object.values(networkInterfaces())
     .flat()
     .find((each) => each?.family === "IPv4" && !each.internal && !each.address.startsWith("172."))?.address;
 
-  (lanAddress === undefined ? it.skip : itExtended)(
+  it.skipIf(lanAddress === undefined)(
     "adopts a server on the host, even if a node crashes during the adoption",
     async () => {
       // Use a random password, because other hosts can reach this server.
@@ -254,7 +238,7 @@ describe.skipIf(dockerSkipReason !== null)(`container addresses (${dockerSkipRea
     },
   );
 
-  (lanAddress === undefined ? it.skip : itExtended)(
+  it.skipIf(lanAddress === undefined)(
     "announces an externally reachable address on every node when one is configured",
     async () => {
       const dir = mkdtempSync(join(tmpdir(), "vedette-lan-"));

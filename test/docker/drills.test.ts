@@ -1,4 +1,3 @@
-/** @module-tag extended */
 import { expect, it } from "vitest";
 import { DOCKER_SCENARIO_IDS, defineDockerDrillTests } from "../support/docker-drills.ts";
 

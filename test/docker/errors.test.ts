@@ -1,4 +1,3 @@
-/** @module-tag extended */
 import { execFile, spawnSync } from "node:child_process";
 import { chmodSync, chownSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
@@ -11,9 +10,8 @@ import { getStatePaths } from "../../src/state/state-paths.ts";
 import { loadTopology } from "../../src/config/load-topology.ts";
 import { pollUntil } from "../../src/base/clock.ts";
 import { copyPackageTo, runVedetteSync, spawnVedette, type CliResult } from "../support/cli.ts";
-import { setUpDockerEngine, allocateTestSubnet, dockerSkipReason } from "../support/docker-setup.ts";
+import { setUpDockerEngine, allocateTestSubnet } from "../support/docker-setup.ts";
 import { reserveTestPorts, LiveCluster } from "../support/live-cluster.ts";
-import { itExtended } from "../support/extended-tests.ts";
 import { ENGINE_IMAGES } from "../../src/config/settings/default-images.ts";
 
 let dir: string;
@@ -85,7 +83,7 @@ describe("without a usable Docker engine", () => {
   });
 });
 
-describe.skipIf(dockerSkipReason !== null)(`with a Docker engine (${dockerSkipReason ?? "Docker"})`, () => {
+describe("with a Docker engine", () => {
   const dockerEnv = setUpDockerEngine();
   const docker = (...args: string[]) => dockerEnv.engine().docker(...args);
   const expectNoContainers = async () => expect(await docker("ps", "-aq")).toBe("");
@@ -215,7 +213,7 @@ describe.skipIf(dockerSkipReason !== null)(`with a Docker engine (${dockerSkipRe
     await expectNoContainers();
   });
 
-  itExtended("resumes an `up` that was killed halfway", async () => {
+  it("resumes an `up` that was killed halfway", async () => {
     const cluster = LiveCluster.open(dir, "docker");
     const running = spawnVedette(dir, "up");
     const hasStartedContainers = async () =>

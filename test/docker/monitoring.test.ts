@@ -1,4 +1,3 @@
-/** @module-tag extended */
 import { mkdtempSync, readFileSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -7,24 +6,14 @@ import { pollLastValue, pollUntil } from "../../src/base/clock.ts";
 import { fetchClusterAlerts, requirePrometheus } from "../../src/features/monitoring/prometheus-api.ts";
 import { connect } from "../../src/redis/connection.ts";
 import { getRunbookUrl } from "../../src/render/monitoring/prometheus-config.ts";
-import { findAuxServiceBinary } from "../../src/runtimes/local/aux-service-binaries.ts";
 import { listAllNodes } from "../../src/config/topology.ts";
 import { PROXY_ID } from "../../src/config/settings/proxy-settings.ts";
 import { importAuxServiceImages } from "../support/docker-image.ts";
-import {
-  startDockerCluster,
-  setUpDockerEngine,
-  dockerSkipReason,
-  SMALL_CLUSTER_YAML,
-} from "../support/docker-setup.ts";
+import { startDockerCluster, setUpDockerEngine, SMALL_CLUSTER_YAML } from "../support/docker-setup.ts";
 import { reserveTestPorts, type LiveCluster } from "../support/live-cluster.ts";
 import { inspectAuxServices } from "../../src/runtimes/interface/aux-service-host.ts";
 
-const kinds = ["exporter", "prometheus", "alertmanager", "proxy"] as const;
-const isBinaryMissing = kinds.some((kind) => "missing" in findAuxServiceBinary(kind, process.env));
-const isSkipped = dockerSkipReason !== null || (isBinaryMissing && process.env["CI"] === undefined);
-
-describe.skipIf(isSkipped)("monitoring and proxy in Docker", () => {
+describe("monitoring and proxy in Docker", () => {
   const dockerEnv = setUpDockerEngine();
   let cluster: LiveCluster;
 

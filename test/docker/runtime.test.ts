@@ -11,19 +11,13 @@ import { readHistoryFile } from "../../src/state/history-file.ts";
 import { switchover } from "../../src/features/failover/switchover/switchover.ts";
 import { runDrillScenario } from "../support/drill-helpers.ts";
 import { runVedetteSync, runVedetteInProcess } from "../support/cli.ts";
-import {
-  startDockerCluster,
-  setUpDockerEngine,
-  allocateTestSubnet,
-  dockerSkipReason,
-} from "../support/docker-setup.ts";
+import { startDockerCluster, setUpDockerEngine, allocateTestSubnet } from "../support/docker-setup.ts";
 import { logIn, withConsole } from "../support/console-attacks.ts";
 import { LiveCluster, LONG_DOWN_AFTER_YAML, reserveTestPorts } from "../support/live-cluster.ts";
 import { useSharedCluster } from "../support/shared-cluster.ts";
-import { itExtended } from "../support/extended-tests.ts";
 import { TrackingWriter } from "../support/tracking-writer.ts";
 
-describe.skipIf(dockerSkipReason !== null)(`Docker runtime (${dockerSkipReason ?? "Docker"})`, () => {
+describe("Docker runtime", () => {
   const dockerEnv = setUpDockerEngine();
   // Use a long down-after: on a busy host the supervisor can take 5 s to detect a container exit, and it
   // leaves the failover to Sentinel when down-after is about to expire.
@@ -74,7 +68,7 @@ describe.skipIf(dockerSkipReason !== null)(`Docker runtime (${dockerSkipReason ?
 
   // With ACL users there is no single password to change.
   if (process.env["TEST_SECURITY"] === undefined)
-    itExtended("fails the container health check when the server rejects clients", async () => {
+    it("fails the container health check when the server rejects clients", async () => {
       const getHealth = (node: string) => inspectContainer(node, "{{.State.Health.Status}}");
       const waitForHealth = (node: string, status: string) =>
         pollUntil(async () => (await getHealth(node)) === status, { timeoutMs: 60_000, intervalMs: 200 });
@@ -148,7 +142,7 @@ describe.skipIf(dockerSkipReason !== null)(`Docker runtime (${dockerSkipReason ?
     expect((await runVedetteInProcess(cluster.dir, "history")).out).toMatch(/node-down .* killed by SIGKILL/);
   });
 
-  itExtended("recovers unreplicated writes after the master crashes or hangs", async () => {
+  it("recovers unreplicated writes after the master crashes or hangs", async () => {
     for (const fault of ["kill", "hang"] as const) {
       await cluster.waitForConvergence();
       const oldMaster = await cluster.getMaster();
@@ -198,7 +192,7 @@ describe.skipIf(dockerSkipReason !== null)(`Docker runtime (${dockerSkipReason ?
     );
   });
 
-  itExtended("shows a container's log in the console, and runs a job from there", async () => {
+  it("shows a container's log in the console, and runs a job from there", async () => {
     await withConsole(cluster, await reserveTestPorts(1), async ({ url }) => {
       const headers = { cookie: await logIn(cluster, url), origin: url };
       const getPage = async (path: string) => (await fetch(new URL(path, url), { headers })).text();
@@ -227,7 +221,7 @@ describe.skipIf(dockerSkipReason !== null)(`Docker runtime (${dockerSkipReason ?
     expect((await runSuccessfully("backup")).out).toMatch(/verified: loaded in/);
   });
 
-  itExtended("inspects a backup, restores it, and rolls back the restore", async () => {
+  it("inspects a backup, restores it, and rolls back the restore", async () => {
     await cluster.writeReplicated("kept", "1");
     await runSuccessfully("backup");
     await cluster.writeReplicated("kept", "2");
@@ -258,43 +252,37 @@ describe.skipIf(dockerSkipReason !== null)(`Docker runtime (${dockerSkipReason ?
     return evaluateFindings(testCluster.topology, snapshot).find(({ code }) => code === "NODE_CRASH_LOOP");
   };
 
-  itExtended(
-    "reinitializes a replica with a corrupt AOF and keeps its old data until the sync completes",
-    async () => {
-      const replica = cluster.listDataNodeIds().find((node) => node !== "redis-master") ?? "";
-      const target = (await cluster.getMaster()) === replica ? "redis-master" : replica;
-      const finding = await corruptAof(cluster, target);
-      expect(finding?.message).toContain("Bad file format reading the append only file");
-      expect(finding?.action).toBe(`vedette reinit ${target}`);
-      const result = await runVedetteInProcess(cluster.dir, "reinit", target, "--yes");
-      expect(result.err).toMatch(/moved the previous data of \S+ to aside-\d+ in volume/);
-      expect(result.code).toBe(0);
-      expect((await cluster.runtime.data.getDiskUsage(target)).asideLocations).toEqual([]);
-    },
-  );
+  it("reinitializes a replica with a corrupt AOF and keeps its old data until the sync completes", async () => {
+    const replica = cluster.listDataNodeIds().find((node) => node !== "redis-master") ?? "";
+    const target = (await cluster.getMaster()) === replica ? "redis-master" : replica;
+    const finding = await corruptAof(cluster, target);
+    expect(finding?.message).toContain("Bad file format reading the append only file");
+    expect(finding?.action).toBe(`vedette reinit ${target}`);
+    const result = await runVedetteInProcess(cluster.dir, "reinit", target, "--yes");
+    expect(result.err).toMatch(/moved the previous data of \S+ to aside-\d+ in volume/);
+    expect(result.code).toBe(0);
+    expect((await cluster.runtime.data.getDiskUsage(target)).asideLocations).toEqual([]);
+  });
 
-  itExtended(
-    "repairs a corrupt AOF on a single-node cluster with the command that the finding suggests",
-    async () => {
-      const singleNode = await startDockerCluster(
-        "redis: { port: BASE, replicas: 0 }\nsentinel: { port: SENTINELS, count: 1 }\n",
-      );
-      try {
-        await singleNode.writeReplicated("kept", "1");
-        const finding = await corruptAof(singleNode, "redis-master");
-        const [, command = ""] =
-          /^(docker run .*manifest'), .* then run vedette start/.exec(finding?.action ?? "") ?? [];
-        execFileSync("sh", ["-c", command.replace(" -it ", " -i ")], { input: "y\n" }); // tests have no TTY
-        expect((await runVedetteInProcess(singleNode.dir, "start", "redis-master")).code).toBe(0);
-        await singleNode.waitForConvergence();
-        expect(await singleNode.call("redis-master", "GET", "kept")).toBe("1");
-      } finally {
-        await singleNode.destroy();
-      }
-    },
-  );
+  it("repairs a corrupt AOF on a single-node cluster with the command that the finding suggests", async () => {
+    const singleNode = await startDockerCluster(
+      "redis: { port: BASE, replicas: 0 }\nsentinel: { port: SENTINELS, count: 1 }\n",
+    );
+    try {
+      await singleNode.writeReplicated("kept", "1");
+      const finding = await corruptAof(singleNode, "redis-master");
+      const [, command = ""] =
+        /^(docker run .*manifest'), .* then run vedette start/.exec(finding?.action ?? "") ?? [];
+      execFileSync("sh", ["-c", command.replace(" -it ", " -i ")], { input: "y\n" }); // tests have no TTY
+      expect((await runVedetteInProcess(singleNode.dir, "start", "redis-master")).code).toBe(0);
+      await singleNode.waitForConvergence();
+      expect(await singleNode.call("redis-master", "GET", "kept")).toBe("1");
+    } finally {
+      await singleNode.destroy();
+    }
+  });
 
-  itExtended("restarts a replica, and stops and starts a Sentinel, without changing the master", async () => {
+  it("restarts a replica, and stops and starts a Sentinel, without changing the master", async () => {
     expect((await runVedetteInProcess(cluster.dir, "restart", "redis-slave-2")).code).toBe(0);
     await cluster.waitForConvergence();
     const master = await cluster.getMaster();
@@ -304,7 +292,7 @@ describe.skipIf(dockerSkipReason !== null)(`Docker runtime (${dockerSkipReason ?
     expect(await cluster.getMaster()).toBe(master);
   });
 
-  itExtended("applies Redis settings live, and container limits at the next restart", async () => {
+  it("applies Redis settings live, and container limits at the next restart", async () => {
     const file = join(cluster.dir, "vedette.yaml");
     const changed = readFileSync(file, "utf8")
       .replace("docker: {", "resources: { memory: 900mb }\ndocker: {")
@@ -321,36 +309,33 @@ describe.skipIf(dockerSkipReason !== null)(`Docker runtime (${dockerSkipReason ?
     expect(await inspectContainer("redis-slave-1", "{{.HostConfig.Memory}}")).toBe(String(900 * 1024 * 1024));
   });
 
-  itExtended(
-    "refuses to stop or delete the containers from another directory with the same configuration",
-    async () => {
-      const otherDir = mkdtempSync(join(tmpdir(), "vedette-elsewhere-"));
-      copyFileSync(join(cluster.dir, "vedette.yaml"), join(otherDir, "vedette.yaml"));
-      const ownerMessage = `of cluster ${cluster.topology.name} in ${cluster.dir}`;
-      await cluster.writeReplicated("kept", "1");
-      const running = await dockerEnv.engine().docker("ps", "-q");
-      for (const command of ["up", "down", "clean --yes", "flush-all --yes", "switchover"]) {
-        const refused = await runVedetteInProcess(otherDir, ...command.split(" "));
-        expect(refused.err, command).toContain(ownerMessage);
-        expect(refused.code, command).toBe(1);
-      }
-      expect((await runVedetteInProcess(otherDir, "status")).out).toContain(ownerMessage);
-      // The runtime itself refuses, so a supervisor is blocked too. Otherwise Compose would take over the
-      // containers and recreate them.
-      const otherRuntime = LiveCluster.open(otherDir, "docker").runtime;
-      await expect(otherRuntime.config.prepare("redis-slave-1", null)).rejects.toThrow(ownerMessage);
-      // A full copy of the directory has the same cluster identity, but still does not own the Docker
-      // resources.
-      cpSync(cluster.dir, otherDir, { recursive: true });
-      expect((await runVedetteInProcess(otherDir, "down")).err).toContain(ownerMessage);
-      expect((await runVedetteInProcess(otherDir, "clean", "--yes")).err).not.toMatch(
-        /volume|container|network/,
-      );
-      expect(await dockerEnv.engine().docker("ps", "-q")).toBe(running);
-      expect(await cluster.call(await cluster.getMaster(), "GET", "kept")).toBe("1");
-      rmSync(otherDir, { recursive: true });
-    },
-  );
+  it("refuses to stop or delete the containers from another directory with the same configuration", async () => {
+    const otherDir = mkdtempSync(join(tmpdir(), "vedette-elsewhere-"));
+    copyFileSync(join(cluster.dir, "vedette.yaml"), join(otherDir, "vedette.yaml"));
+    const ownerMessage = `of cluster ${cluster.topology.name} in ${cluster.dir}`;
+    await cluster.writeReplicated("kept", "1");
+    const running = await dockerEnv.engine().docker("ps", "-q");
+    for (const command of ["up", "down", "clean --yes", "flush-all --yes", "switchover"]) {
+      const refused = await runVedetteInProcess(otherDir, ...command.split(" "));
+      expect(refused.err, command).toContain(ownerMessage);
+      expect(refused.code, command).toBe(1);
+    }
+    expect((await runVedetteInProcess(otherDir, "status")).out).toContain(ownerMessage);
+    // The runtime itself refuses, so a supervisor is blocked too. Otherwise Compose would take over the
+    // containers and recreate them.
+    const otherRuntime = LiveCluster.open(otherDir, "docker").runtime;
+    await expect(otherRuntime.config.prepare("redis-slave-1", null)).rejects.toThrow(ownerMessage);
+    // A full copy of the directory has the same cluster identity, but still does not own the Docker
+    // resources.
+    cpSync(cluster.dir, otherDir, { recursive: true });
+    expect((await runVedetteInProcess(otherDir, "down")).err).toContain(ownerMessage);
+    expect((await runVedetteInProcess(otherDir, "clean", "--yes")).err).not.toMatch(
+      /volume|container|network/,
+    );
+    expect(await dockerEnv.engine().docker("ps", "-q")).toBe(running);
+    expect(await cluster.call(await cluster.getMaster(), "GET", "kept")).toBe("1");
+    rmSync(otherDir, { recursive: true });
+  });
 
   it("rejects the local runtime for a cluster that was started with Docker", async () => {
     const result = await runVedetteInProcess(cluster.dir, "up", "--runtime", "local");
@@ -361,31 +346,28 @@ describe.skipIf(dockerSkipReason !== null)(`Docker runtime (${dockerSkipReason ?
     );
   });
 
-  itExtended(
-    "keeps master and data across down and up with a new directory and subnet, and deletes everything on clean",
-    async () => {
-      const { name } = cluster.topology;
-      const docker = dockerEnv.engine();
-      const master = await cluster.getMaster();
-      await cluster.writeReplicated("moved", "1");
-      const movedDir = `${cluster.dir}-moved`;
-      renameSync(cluster.dir, movedDir);
-      expect((await runVedetteInProcess(movedDir, "down")).out).toMatch(/stopped in [\d.]+ s/);
-      expect(await docker.docker("ps", "-q")).toBe("");
-      const file = join(movedDir, "vedette.yaml");
-      const subnet = allocateTestSubnet();
-      writeFileSync(file, readFileSync(file, "utf8").replace(cluster.topology.docker.subnet, subnet));
-      const up = await runVedetteInProcess(movedDir, "up");
-      expect(up.code, up.err).toBe(0);
-      expect(up.out).toMatch(new RegExp(`master +${master} +${subnet.replace("0/24", "")}`));
-      expect(await cluster.call(master, "GET", "moved")).toBe("1");
-      const result = await runVedetteInProcess(movedDir, "clean", "--yes");
-      expect(result.err + result.out).toMatch(new RegExp(`deleted volume ${name}-redis-master-data`));
-      expect(result.code).toBe(0);
-      rmSync(movedDir, { recursive: true });
-      expect(await docker.docker("ps", "-aq")).toBe("");
-      expect(await docker.docker("volume", "ls", "-q")).toBe("");
-      expect(await docker.docker("network", "ls", "--format", "{{.Name}}")).not.toContain(name);
-    },
-  );
+  it("keeps master and data across down and up with a new directory and subnet, and deletes everything on clean", async () => {
+    const { name } = cluster.topology;
+    const docker = dockerEnv.engine();
+    const master = await cluster.getMaster();
+    await cluster.writeReplicated("moved", "1");
+    const movedDir = `${cluster.dir}-moved`;
+    renameSync(cluster.dir, movedDir);
+    expect((await runVedetteInProcess(movedDir, "down")).out).toMatch(/stopped in [\d.]+ s/);
+    expect(await docker.docker("ps", "-q")).toBe("");
+    const file = join(movedDir, "vedette.yaml");
+    const subnet = allocateTestSubnet();
+    writeFileSync(file, readFileSync(file, "utf8").replace(cluster.topology.docker.subnet, subnet));
+    const up = await runVedetteInProcess(movedDir, "up");
+    expect(up.code, up.err).toBe(0);
+    expect(up.out).toMatch(new RegExp(`master +${master} +${subnet.replace("0/24", "")}`));
+    expect(await cluster.call(master, "GET", "moved")).toBe("1");
+    const result = await runVedetteInProcess(movedDir, "clean", "--yes");
+    expect(result.err + result.out).toMatch(new RegExp(`deleted volume ${name}-redis-master-data`));
+    expect(result.code).toBe(0);
+    rmSync(movedDir, { recursive: true });
+    expect(await docker.docker("ps", "-aq")).toBe("");
+    expect(await docker.docker("volume", "ls", "-q")).toBe("");
+    expect(await docker.docker("network", "ls", "--format", "{{.Name}}")).not.toContain(name);
+  });
 });

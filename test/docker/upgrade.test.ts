@@ -1,21 +1,15 @@
-/** @module-tag extended */
 import { join } from "node:path";
 import { describe, expect, it } from "vitest";
 import { readText } from "../../src/state/state-files.ts";
 import { getStatePaths } from "../../src/state/state-paths.ts";
 import { runVedetteInProcess } from "../support/cli.ts";
 import { importRedisImage } from "../support/docker-image.ts";
-import {
-  startDockerCluster,
-  setUpDockerEngine,
-  dockerSkipReason,
-  SMALL_CLUSTER_YAML,
-} from "../support/docker-setup.ts";
+import { startDockerCluster, setUpDockerEngine, SMALL_CLUSTER_YAML } from "../support/docker-setup.ts";
 import { installFakeNextVersion } from "../support/fake-next-version.ts";
 import { useSharedCluster } from "../support/shared-cluster.ts";
 import { TrackingWriter } from "../support/tracking-writer.ts";
 
-describe.skipIf(dockerSkipReason !== null)(`upgrade in Docker (${dockerSkipReason ?? "Docker"})`, () => {
+describe("upgrade in Docker", () => {
   const dockerEnv = setUpDockerEngine();
   const getCluster = useSharedCluster(() => startDockerCluster(SMALL_CLUSTER_YAML));
 

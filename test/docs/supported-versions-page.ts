@@ -31,10 +31,11 @@ that the tests have run with. Other versions from the minimum upward are expecte
 
 | Server | Minimum | Tested | Default image (untested) |
 | --- | --- | --- | --- |
-| Redis | ${readBootstrapVersion("redis_minimum")} | 7.0 (all tests), ${readBootstrapVersion("redis-server")} (default suite, upgrade and compatibility tests) | \`${ENGINE_IMAGES.redis}\` |
-| Valkey | - | ${readBootstrapVersion("valkey-server")} (default suite, upgrade and compatibility tests) | \`${ENGINE_IMAGES.valkey}\` |
+| Redis | ${readBootstrapVersion("redis_minimum")} | 7.0 (all tests), ${readBootstrapVersion("redis-server")} (main tests, upgrade and compatibility tests) | \`${ENGINE_IMAGES.redis}\` |
+| Valkey | - | ${readBootstrapVersion("valkey-server")} (main tests, upgrade and compatibility tests) | \`${ENGINE_IMAGES.valkey}\` |
 
-The default suite is \`make test\`. It has run on Debian 12 in these combinations:
+The main tests are \`make test\` and the shorter tests of the other areas, including Docker. They have run on Debian 12 in
+these combinations:
 
 | Server | Node.js | Docker Compose |
 | --- | --- | --- |
@@ -56,9 +57,9 @@ Each list expires ${SECURITY_FIXES_MAX_AGE_DAYS} days after its date.
 
 | Component | Minimum | Tested | Needed for |
 | --- | --- | --- | --- |
-| Node.js | ${packageJson.engines.node.replace(">=", "")} | 20 (all tests), 22 (unit tests and a smoke test), 24 (default suite) | Vedette itself. Containers use \`${NODEJS_IMAGE}\`. |
+| Node.js | ${packageJson.engines.node.replace(">=", "")} | 20 (all tests), 22 (unit tests and a smoke test), 24 (main tests) | Vedette itself. Containers use \`${NODEJS_IMAGE}\`. |
 | Docker Engine | ${MIN_DOCKER_VERSION} | 20.10 | The [Docker runtime](../guides/docker.md). |
-| Docker Compose | - | 1.29, 5.5 (default suite) | The Docker runtime. Vedette finds \`docker compose\` or \`docker-compose\`. |
+| Docker Compose | - | 1.29, 5.5 (main tests) | The Docker runtime. Vedette finds \`docker compose\` or \`docker-compose\`. |
 | Kubernetes | ${/\d+\.\d+/.exec(kubeVersion)?.[0]} | 1.34 | The [Kubernetes runtime](../guides/kubernetes.md), with kubectl. |
 | Helm | 3.14 | ${readBootstrapVersion("kubernetes-helm")} | The Kubernetes runtime. |
 

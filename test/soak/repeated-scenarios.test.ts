@@ -4,7 +4,7 @@ import { interruptDrillAtFault, expectDrillCleanedUp } from "../support/drill-he
 import { LiveCluster, SHORT_DOWN_AFTER_YAML, THREE_REPLICAS_YAML } from "../support/live-cluster.ts";
 import { restartMasterDuringFailover } from "../support/restart-during-failover.ts";
 
-// Long versions of live tests that `make test` runs for only a few rounds.
+// Long versions of live tests that `make test-all` runs for only a few rounds.
 
 it(
   "loses no confirmed write when the old master returns during a failover, 20 times",

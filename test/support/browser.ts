@@ -1,17 +1,8 @@
-import { existsSync } from "node:fs";
 import axe from "axe-core";
 import { chromium, type Browser, type BrowserContext, type Page } from "playwright-core";
 import { afterAll, beforeAll, beforeEach, expect } from "vitest";
 
 const CHROMIUM = "/usr/bin/chromium";
-
-/**
- * Returns true if browser tests should be skipped because Chromium is not installed. `make test` installs it
- * if it has root or sudo; with `ALL=1` a missing browser fails the tests instead.
- */
-export function shouldSkipBrowserTests(): boolean {
-  return !existsSync(CHROMIUM) && process.env["TEST_ALL"] !== "1";
-}
 
 /** Launches the system's Chromium in headless mode. */
 export function openBrowser(): Promise<Browser> {

@@ -1,23 +1,18 @@
 import { existsSync } from "node:fs";
 import { delimiter, join, resolve } from "node:path";
 
-/**
- * A recent Redis or Valkey release that `make test ALL=1` installs from conda-forge (scripts/bootstrap.sh).
- */
+/** A recent Redis or Valkey release that scripts/bootstrap.sh installs from conda-forge. */
 export interface CurrentServer {
   name: string;
   /** The directory that contains the server's binaries. */
   binDir: string;
   /** The line of `vedette.yaml` that selects this server. */
   yaml: string;
-  /** For `skipIf`: true if `ALL=1` is not set or the server is not installed. */
-  isSkipped: boolean;
 }
 
 function describeServer(name: string, condaPackage: string): CurrentServer {
   const binDir = resolve("node_modules/.cache", condaPackage, "bin");
-  const isSkipped = process.env["TEST_ALL"] !== "1" || !existsSync(join(binDir, "redis-server"));
-  return { name, binDir, yaml: `binaries: ${JSON.stringify(binDir)}\n`, isSkipped };
+  return { name, binDir, yaml: `binaries: ${JSON.stringify(binDir)}\n` };
 }
 
 export const REDIS_8 = describeServer("Redis 8.8", "redis-server");
@@ -43,6 +38,8 @@ export function putSelectedServerOnPath(): void {
   const server = getSelectedServer();
   if (server === null) return;
   if (!existsSync(join(server.binDir, "redis-server")))
-    throw new Error(`${server.name} is not installed: install micromamba, and run make ready-test ALL=1`);
+    throw new Error(
+      `${server.name} is not installed: run scripts/bootstrap.sh test ${process.env["TEST_SERVER"]}`,
+    );
   process.env["PATH"] = `${server.binDir}${delimiter}${process.env["PATH"]}`;
 }

@@ -5,7 +5,7 @@ import { afterAll, beforeEach, describe, expect, it } from "vitest";
 import { findScenarioSkipReason, type DrillScenarioId } from "../../src/features/drills/drill-scenario.ts";
 import { DRILL_SCENARIOS } from "../../src/features/drills/drill-scenarios.ts";
 import { parseTopology } from "../../src/config/load-topology.ts";
-import { startDockerCluster, setUpDockerEngine, dockerSkipReason } from "./docker-setup.ts";
+import { startDockerCluster, setUpDockerEngine } from "./docker-setup.ts";
 import { runVedetteSync } from "./cli.ts";
 import { importRedisImage } from "./docker-image.ts";
 import { runDrillScenario } from "./drill-helpers.ts";
@@ -29,51 +29,48 @@ const DRILL_YAML =
  * Valkey's binary names, but they wrap the host's Redis.
  */
 export function defineDockerDrillTests(ids: readonly DrillScenarioId[]): void {
-  describe.skipIf(dockerSkipReason !== null)(
-    `drills in Docker with Valkey and a password (${dockerSkipReason ?? "Docker"})`,
-    () => {
-      const secretsDir = mkdtempSync(join(tmpdir(), "vedette-secret-"));
-      const dockerEnv = setUpDockerEngine();
-      const getCluster = useSharedCluster(async () => {
-        const file = join(secretsDir, "password");
-        writeFileSync(file, "a-user-supplied-password", { mode: 0o600 });
-        await importRedisImage(dockerEnv.engine(), ENGINE_IMAGES.valkey, "valkey");
-        return startDockerCluster(`engine: valkey\nsecurity: { passwordFile: "${file}" }\n${DRILL_YAML}`);
-      });
-      let cluster: LiveCluster;
+  describe("drills in Docker with Valkey and a password", () => {
+    const secretsDir = mkdtempSync(join(tmpdir(), "vedette-secret-"));
+    const dockerEnv = setUpDockerEngine();
+    const getCluster = useSharedCluster(async () => {
+      const file = join(secretsDir, "password");
+      writeFileSync(file, "a-user-supplied-password", { mode: 0o600 });
+      await importRedisImage(dockerEnv.engine(), ENGINE_IMAGES.valkey, "valkey");
+      return startDockerCluster(`engine: valkey\nsecurity: { passwordFile: "${file}" }\n${DRILL_YAML}`);
+    });
+    let cluster: LiveCluster;
 
-      beforeEach(async () => {
-        cluster = getCluster();
-        await cluster.waitForConvergence();
-      });
-      afterAll(() => rmSync(secretsDir, { recursive: true, force: true }));
+    beforeEach(async () => {
+      cluster = getCluster();
+      await cluster.waitForConvergence();
+    });
+    afterAll(() => rmSync(secretsDir, { recursive: true, force: true }));
 
-      it.each(ids)("passes the %s drill and leaves exactly one master", async (id) => {
-        const run = await runDrillScenario(cluster, id);
-        expect(run.checks.filter(({ ok }) => ok === false)).toEqual([]);
-        expect(run.ok).toBe(true);
-        expect(run.writes.acknowledged).toBeGreaterThan(100);
-        const { nodes } = await cluster.waitForConvergence();
-        expect(nodes.filter(({ role }) => role === "master")).toHaveLength(1);
-      });
+    it.each(ids)("passes the %s drill and leaves exactly one master", async (id) => {
+      const run = await runDrillScenario(cluster, id);
+      expect(run.checks.filter(({ ok }) => ok === false)).toEqual([]);
+      expect(run.ok).toBe(true);
+      expect(run.writes.acknowledged).toBeGreaterThan(100);
+      const { nodes } = await cluster.waitForConvergence();
+      expect(nodes.filter(({ role }) => role === "master")).toHaveLength(1);
+    });
 
-      it("runs connect-master and backup with Valkey's binary names", async () => {
-        await cluster.writeReplicated("kept", "1");
-        expect(runVedetteSync(cluster.dir, "connect-master", "--", "GET", "kept")).toMatchObject({
-          out: "1\n",
-        });
-        expect(runVedetteSync(cluster.dir, "backup")).toMatchObject({ code: 0 });
+    it("runs connect-master and backup with Valkey's binary names", async () => {
+      await cluster.writeReplicated("kept", "1");
+      expect(runVedetteSync(cluster.dir, "connect-master", "--", "GET", "kept")).toMatchObject({
+        out: "1\n",
       });
+      expect(runVedetteSync(cluster.dir, "backup")).toMatchObject({ code: 0 });
+    });
 
-      it("does not expose the password in docker inspect, container logs or process arguments", async () => {
-        const docker = dockerEnv.engine();
-        for (const node of [...cluster.listDataNodeIds(), ...cluster.listSentinelIds()]) {
-          const name = `${cluster.topology.name}-${node}`;
-          expect(await docker.docker("inspect", name)).not.toContain("a-user-supplied-password");
-          expect(await docker.docker("logs", name)).not.toContain("a-user-supplied-password");
-          expect(await docker.docker("top", name)).not.toContain("a-user-supplied-password");
-        }
-      });
-    },
-  );
+    it("does not expose the password in docker inspect, container logs or process arguments", async () => {
+      const docker = dockerEnv.engine();
+      for (const node of [...cluster.listDataNodeIds(), ...cluster.listSentinelIds()]) {
+        const name = `${cluster.topology.name}-${node}`;
+        expect(await docker.docker("inspect", name)).not.toContain("a-user-supplied-password");
+        expect(await docker.docker("logs", name)).not.toContain("a-user-supplied-password");
+        expect(await docker.docker("top", name)).not.toContain("a-user-supplied-password");
+      }
+    });
+  });
 }

@@ -6,12 +6,6 @@ import { importRedisImage } from "./docker-image.ts";
 import { ENGINE_IMAGES } from "../../src/config/settings/default-images.ts";
 
 /**
- * The reason to skip Docker tests, or null. Always null in CI, where a missing Docker must fail the tests
- * rather than skip them.
- */
-export const dockerSkipReason = process.env["CI"] === undefined ? findDockerBlocker() : null;
-
-/**
  * Registers hooks that start an isolated Docker daemon for the current test file, import the default Redis
  * image and point this process at the daemon.
  */
@@ -19,7 +13,6 @@ export function setUpDockerEngine(): { engine: () => DockerEngine } {
   let engine: DockerEngine | null = null;
   const originalEnv = { host: process.env["DOCKER_HOST"], config: process.env["DOCKER_CONFIG"] };
   beforeAll(async () => {
-    if (dockerSkipReason !== null) return;
     const blocker = findDockerBlocker();
     if (blocker !== null) throw new Error(`Docker cannot run here: ${blocker}`);
     engine = await DockerEngine.start();

@@ -1,4 +1,4 @@
-import { spawn, spawnSync, type ChildProcess } from "node:child_process";
+import { spawn, type ChildProcess } from "node:child_process";
 import { once } from "node:events";
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
@@ -11,17 +11,6 @@ export type CommandLine = readonly [program: string, ...args: string[]];
 
 /** Debian's Python, which the apt packages are installed for. Another Python may come first on the PATH. */
 const PYTHON = "/usr/bin/python3";
-
-/** Returns the installed version of redis-py, or null if it is not installed. */
-export function getRedisPyVersion(): string | null {
-  const result = spawnSync(PYTHON, ["-c", "import redis; print(redis.__version__)"], { encoding: "utf8" });
-  return result.status === 0 ? result.stdout.trim() : null;
-}
-
-/** Returns true if Celery is installed for the system's Python. */
-export function hasCelery(): boolean {
-  return spawnSync(PYTHON, ["-c", "import celery"]).status === 0;
-}
 
 /**
  * A child process that runs a client guide's example with a third-party Redis client and reports the result

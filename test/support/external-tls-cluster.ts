@@ -13,16 +13,6 @@ export const TLS_CLUSTER_USER = { username: "app", password: "app-secret" };
 const NODE_COUNT = 3;
 const SENTINEL_COUNT = 3;
 
-/** Returns true if `openssl` is available. Node.js has no API for issuing certificates. */
-export function hasOpenssl(): boolean {
-  try {
-    execFileSync("openssl", ["version"], { stdio: "ignore" });
-    return true;
-  } catch {
-    return false;
-  }
-}
-
 /**
  * An unmanaged cluster of one master, two replicas and three Sentinels, started from plain configuration
  * files. All servers accept only TLS and have the default user disabled.

@@ -19,10 +19,6 @@ export interface RenderedObject extends KubernetesObject {
   rules?: PolicyRule[];
 }
 
-/** The reason to skip the Helm chart tests, or null if Helm is available. */
-export const HELM_SKIP_REASON =
-  HELM_BINARY === undefined ? "helm is not installed, and micromamba is not available to install it" : null;
-
 /** The only value that the chart requires. */
 export const IMAGE_VALUES = { vedette: { image: { repository: "vedette" } } };
 

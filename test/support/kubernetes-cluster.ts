@@ -40,7 +40,7 @@ export function getTestChartValues(): object {
 }
 
 /**
- * The Helm binary on the PATH, or else the one that `make test` installed (scripts/bootstrap.sh). Undefined
+ * The Helm binary on the PATH, or else the one that `make test-all AREA=chart` installed (scripts/bootstrap.sh). Undefined
  * if there is none.
  */
 export const HELM_BINARY = ["helm", resolve("node_modules/.cache/helm/bin/helm")].find(

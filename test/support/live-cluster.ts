@@ -25,8 +25,8 @@ import { formatLogTail } from "../../src/runtimes/local/process-launcher.ts";
 const SECURITY_YAML = process.env["TEST_SECURITY"] ? `security: ${process.env["TEST_SECURITY"]}\n` : "";
 
 /**
- * The parent directory of test clusters. `make test` uses an in-memory file system if it has enough free
- * space (global-setup.ts).
+ * The parent directory of test clusters. `make test` and `make test-all` use an in-memory file system if
+ * it has enough free space (scripts/test.mjs).
  */
 const CLUSTERS_DIR = process.env["TEST_CLUSTERS_IN"] ?? tmpdir();
 

@@ -1,21 +1,10 @@
 import { expect } from "vitest";
 import { pollUntil } from "../../src/base/clock.ts";
 import { fetchClusterAlerts } from "../../src/features/monitoring/prometheus-api.ts";
-import { findAuxServiceBinary } from "../../src/runtimes/local/aux-service-binaries.ts";
 import type { AlertName } from "../../src/config/settings/alert-defaults.ts";
-import type { ContainerAuxService } from "../../src/config/aux-services.ts";
 import { reserveTestPorts, LiveCluster } from "./live-cluster.ts";
 
 const POLL_OPTIONS = { timeoutMs: 60_000, intervalMs: 200 };
-
-/**
- * Returns true if one of the binaries is missing and the tests that need it may be skipped. Always false in
- * CI, where a skipped test would go unnoticed.
- */
-export function shouldSkipForMissingBinary(...kinds: ContainerAuxService["kind"][]): boolean {
-  const missing = kinds.some((kind) => "missing" in findAuxServiceBinary(kind, process.env));
-  return missing && process.env["CI"] === undefined;
-}
 
 /**
  * Creates a test cluster with exporters and Prometheus.

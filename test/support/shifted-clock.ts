@@ -27,16 +27,6 @@ int gettimeofday(struct timeval *tv, void *tz) {
 }
 `;
 
-/** Returns true if `ShiftedClock` works on this host, which requires Linux and a C compiler. */
-export function canShiftClocks(): boolean {
-  try {
-    execFileSync("cc", ["--version"], { stdio: "ignore" });
-    return process.platform === "linux";
-  } catch {
-    return false;
-  }
-}
-
 /**
  * A wall clock for Sentinel processes that tests can move backward with `setBack`. It applies to the
  * Sentinels that are prepared inside `ShiftedClock.withClock`.

@@ -50,19 +50,11 @@ function isInstalled(): boolean {
 }
 
 /**
- * Returns true if Swift is not installed and its tests may be skipped. `make test` installs Swift if it has
- * root or sudo. With `ALL=1`, a missing Swift fails the tests instead.
- */
-export function shouldSkipSwiftTests(): boolean {
-  return !isInstalled() && process.env["TEST_ALL"] !== "1";
-}
-
-/**
  * Starts a Swift server on free ports of 127.0.0.1. Its files are in a temporary directory that `stop`
  * deletes.
  */
 export async function startSwift(): Promise<SwiftServer> {
-  if (!isInstalled()) throw new Error("Swift is not installed: run scripts/bootstrap.sh test");
+  if (!isInstalled()) throw new Error("Swift is not installed: run make test-all AREA=backup");
   const dir = createDataDirectory();
   const basePort = await reserveTestPorts(SERVERS.length);
   for (const [index, server] of SERVERS.entries()) {

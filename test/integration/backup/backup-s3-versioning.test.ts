@@ -5,7 +5,6 @@ import { openS3Store } from "../../../src/features/backup/store/open-store.ts";
 import { runVedetteInProcess } from "../../support/cli.ts";
 import { LiveCluster, ONE_SENTINEL_YAML } from "../../support/live-cluster.ts";
 import { TEST_BUCKET, createS3Settings, stubAwsCredentials } from "../../support/s3-fixtures.ts";
-import { EXTENDED } from "../../support/extended-tests.ts";
 import { useSharedFixture } from "../../support/shared-cluster.ts";
 import { SWIFT_PAGE_SIZE, startSwift, type SwiftServer } from "../../support/swift-server.ts";
 
@@ -25,7 +24,7 @@ async function startClusterWithBucket(): Promise<{ swift: SwiftServer; cluster: 
   return { swift, cluster };
 }
 
-describe("backups in a bucket with versioning", EXTENDED, () => {
+describe("backups in a bucket with versioning", () => {
   const getFixture = useSharedFixture(startClusterWithBucket, async ({ swift, cluster }) => {
     await cluster.destroy();
     await swift.stop();

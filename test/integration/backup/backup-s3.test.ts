@@ -6,7 +6,7 @@ import { runVedetteInProcess } from "../../support/cli.ts";
 import { LiveCluster } from "../../support/live-cluster.ts";
 import { TEST_BUCKET, stubAwsCredentials } from "../../support/s3-fixtures.ts";
 import { useSharedFixture } from "../../support/shared-cluster.ts";
-import { shouldSkipSwiftTests, startSwift, type SwiftServer } from "../../support/swift-server.ts";
+import { startSwift, type SwiftServer } from "../../support/swift-server.ts";
 
 beforeEach(stubAwsCredentials);
 afterEach(() => vi.unstubAllEnvs());
@@ -21,7 +21,7 @@ async function startClusterWithBucket(): Promise<{ swift: SwiftServer; cluster: 
   return { swift, cluster };
 }
 
-describe.skipIf(shouldSkipSwiftTests())("backups in an S3 bucket", () => {
+describe("backups in an S3 bucket", () => {
   const getFixture = useSharedFixture(startClusterWithBucket, async ({ swift, cluster }) => {
     await cluster.destroy();
     await swift.stop();

@@ -16,7 +16,6 @@ import { DirectoryBackupStore } from "../../../src/features/backup/store/directo
 import { getTaskHardLinkDir } from "../../../src/runtimes/interface/node-data.ts";
 import { runVedetteSync, runVedetteInProcess } from "../../support/cli.ts";
 import { LiveCluster, ONE_SENTINEL_YAML } from "../../support/live-cluster.ts";
-import { itExtended } from "../../support/extended-tests.ts";
 import { overrideRuntimePart } from "../../support/fake-runtime.ts";
 import { useSharedCluster } from "../../support/shared-cluster.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
@@ -206,7 +205,7 @@ describe("AOF archive", () => {
     ).toBe(true);
   }
 
-  itExtended("fails if the AOF rewrite is killed, and the next run waits for a slow rewrite", async () => {
+  it("fails if the AOF rewrite is killed, and the next run waits for a slow rewrite", async () => {
     const setSaveDelay = async (seconds: number) => {
       for (const node of cluster.listDataNodeIds())
         await cluster.call(node, "CONFIG", "SET", "rdb-key-save-delay", String(seconds * 1e6));
@@ -284,7 +283,7 @@ describe("AOF archive", () => {
     expect(listKeysAt(one)).toEqual(["one"]);
   });
 
-  itExtended("reports a gap if the AOF is rewritten twice between two archiver runs", async () => {
+  it("reports a gap if the AOF is rewritten twice between two archiver runs", async () => {
     const { node } = await runArchiver();
     await waitForNextSecond();
     await rewriteAof(node);
@@ -315,7 +314,7 @@ describe("AOF archive", () => {
     return { time, outcome };
   }
 
-  itExtended("continues the chain after a run in which no node responded", async () => {
+  it("continues the chain after a run in which no node responded", async () => {
     const { chain } = await runArchiver();
     const { time, outcome } = await archiveWhileFrozen(cluster.listDataNodeIds());
     expect(outcome).toContain("no master or connected replica is available");
@@ -338,7 +337,7 @@ describe("AOF archive", () => {
     expect(existsSync(join(getDataDir(node), getTaskHardLinkDir("archive")))).toBe(false);
   });
 
-  itExtended("loses no write if a run fails while it follows an AOF rewrite", async () => {
+  it("loses no write if a run fails while it follows an AOF rewrite", async () => {
     const { node } = await runArchiver();
     await archiveUpTo(await writeKeyAndGetTime("one"));
     const two = await writeKeyAndGetTime("two");
@@ -353,7 +352,7 @@ describe("AOF archive", () => {
     expect(listKeysAt(two)).toEqual(["one", "two"]);
   });
 
-  itExtended("overwrites a partial segment that a killed run left behind", async () => {
+  it("overwrites a partial segment that a killed run left behind", async () => {
     const { chain } = await runArchiver();
     const manifest = (await listChains()).find(({ id }) => id === chain);
     const number = String((manifest?.segments.length ?? 0) + 1).padStart(6, "0");
@@ -402,7 +401,7 @@ describe("AOF archive", () => {
     expect(listKeysAt(two)).toEqual(["big", "one", "two"]);
   });
 
-  itExtended("continues across a failover", async () => {
+  it("continues across a failover", async () => {
     const { node } = await runArchiver();
     const one = await writeKeyAndGetTime("one");
     await archiveUpTo(one);
@@ -432,7 +431,7 @@ describe("AOF archive", () => {
     expect([listKeysAt(one), listKeysAt(two)]).toEqual([["one"], ["one", "two"]]);
   });
 
-  itExtended("does not disturb a backup that is in progress", async () => {
+  it("does not disturb a backup that is in progress", async () => {
     await writeKeyAndGetTime("one");
     const replicas = (await cluster.observe()).nodes.filter(({ role }) => role === "replica");
     const setSaveDelay = (delay: string) =>

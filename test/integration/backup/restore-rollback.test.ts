@@ -10,8 +10,6 @@ import type { Runtime } from "../../../src/runtimes/runtime.ts";
 import { RESTORE_RECORD } from "../../../src/state/restore-record.ts";
 import { readAllTypes, writeAllTypes, type CommandClient } from "../../support/all-types.ts";
 import { runVedetteInProcess } from "../../support/cli.ts";
-import { CURRENT_SERVERS } from "../../support/current-servers.ts";
-import { itExtended } from "../../support/extended-tests.ts";
 import { overrideRuntimePart } from "../../support/fake-runtime.ts";
 import { writeKeptSet } from "../../support/kept-sets.ts";
 import { LiveCluster, ONE_SENTINEL_YAML } from "../../support/live-cluster.ts";
@@ -88,32 +86,29 @@ async function createCluster(yaml = "") {
 
 const failInterrupted = () => Promise.reject(new Error("interrupted"));
 
-for (const server of [{ name: "the Redis on the PATH", yaml: "", isSkipped: false }, ...CURRENT_SERVERS])
-  describe.skipIf(server.isSkipped)(`restore and rollback on ${server.name}`, () => {
-    itExtended("restores every data type, and rolls back to the previous values", async () => {
-      const { run, expectOnEveryNode, backedUp, previous, listNodesWithAsideData } = await createCluster(
-        server.yaml,
-      );
-      await run("restore", "latest", "--yes");
-      await expectOnEveryNode(backedUp);
-      await run("restore", "--rollback", "--yes");
-      await expectOnEveryNode(previous);
-      expect(listNodesWithAsideData()).toEqual([]);
-    });
-
-    it("rolls back from the last intact copy if the previous master and a replica were wiped", async () => {
-      const { cluster, run, wipe, expectOnEveryNode, backedUp, previous } = await createCluster(server.yaml);
-      await run("restore", "latest", "--yes");
-      await expectOnEveryNode(backedUp);
-      wipe(MASTER, FIRST);
-      const output = await run("restore", "--rollback", "--yes");
-      await expectOnEveryNode(previous);
-      expect(await cluster.getMaster()).toBe(SECOND);
-      expect(output).toContain(`${SECOND} loads its copy`);
-    });
+describe("restore and rollback", () => {
+  it("restores every data type, and rolls back to the previous values", async () => {
+    const { run, expectOnEveryNode, backedUp, previous, listNodesWithAsideData } = await createCluster();
+    await run("restore", "latest", "--yes");
+    await expectOnEveryNode(backedUp);
+    await run("restore", "--rollback", "--yes");
+    await expectOnEveryNode(previous);
+    expect(listNodesWithAsideData()).toEqual([]);
   });
 
-itExtended("deletes kept files in a commit only after a confirmation that names them", async () => {
+  it("rolls back from the last intact copy if the previous master and a replica were wiped", async () => {
+    const { cluster, run, wipe, expectOnEveryNode, backedUp, previous } = await createCluster();
+    await run("restore", "latest", "--yes");
+    await expectOnEveryNode(backedUp);
+    wipe(MASTER, FIRST);
+    const output = await run("restore", "--rollback", "--yes");
+    await expectOnEveryNode(previous);
+    expect(await cluster.getMaster()).toBe(SECOND);
+    expect(output).toContain(`${SECOND} loads its copy`);
+  });
+});
+
+it("deletes kept files in a commit only after a confirmation that names them", async () => {
   const { cluster, run, getDataDir, listNodesWithAsideData } = await createCluster();
   writeKeptSet(getDataDir(FIRST), "1");
   await run("restore", "latest", "--yes");
@@ -129,7 +124,7 @@ itExtended("deletes kept files in a commit only after a confirmation that names 
 });
 
 describe("rollback with missing or outdated copies", () => {
-  itExtended("deletes kept files only after a confirmation that names them", async () => {
+  it("deletes kept files only after a confirmation that names them", async () => {
     const { cluster, run, getDataDir, listAsideDirs } = await createCluster();
     const [incompleteSet, intactSet] = [FIRST, SECOND].map((node) => writeKeptSet(getDataDir(node), "1"));
     await run("restore", "latest", "--yes");
@@ -147,23 +142,20 @@ describe("rollback with missing or outdated copies", () => {
     expect([incompleteSet, intactSet].map((dir = "") => existsSync(dir))).toEqual([false, true]);
   });
 
-  itExtended(
-    "does not keep the restored data of a previous master that was wiped and has resynced",
-    async () => {
-      const { cluster, run, wipe, expectOnEveryNode, backedUp, previous } = await createCluster();
-      await run("restore", "latest", "--yes");
-      await cluster.forceFailover();
-      await cluster.waitForConvergence();
-      await run("stop", MASTER, "--yes");
-      wipe(MASTER);
-      await run("up");
-      await expectOnEveryNode(backedUp);
-      await run("restore", "--rollback", "--yes");
-      await expectOnEveryNode(previous);
-    },
-  );
+  it("does not keep the restored data of a previous master that was wiped and has resynced", async () => {
+    const { cluster, run, wipe, expectOnEveryNode, backedUp, previous } = await createCluster();
+    await run("restore", "latest", "--yes");
+    await cluster.forceFailover();
+    await cluster.waitForConvergence();
+    await run("stop", MASTER, "--yes");
+    wipe(MASTER);
+    await run("up");
+    await expectOnEveryNode(backedUp);
+    await run("restore", "--rollback", "--yes");
+    await expectOnEveryNode(previous);
+  });
 
-  itExtended("refuses before it stops a node if no copy is complete, and allows the commit", async () => {
+  it("refuses before it stops a node if no copy is complete, and allows the commit", async () => {
     const { cluster, run, tryRun, listAsideDirs, expectOnEveryNode, backedUp } = await createCluster();
     await run("restore", "latest", "--yes");
     for (const node of [MASTER, FIRST]) rmSync(listAsideDirs(node)[0] ?? "", { recursive: true });
@@ -180,7 +172,7 @@ describe("rollback with missing or outdated copies", () => {
     await expectOnEveryNode(backedUp);
   });
 
-  itExtended("uses the copy of a replica that was stopped only if --node names it", async () => {
+  it("uses the copy of a replica that was stopped only if --node names it", async () => {
     const { cluster, run, tryRun, wipe, expectOnEveryNode, previous } = await createCluster();
     await run("stop", SECOND, "--yes");
     await cluster.call(MASTER, "SET", "types:string", "missed by the stopped replica");
@@ -194,7 +186,7 @@ describe("rollback with missing or outdated copies", () => {
     await expectOnEveryNode(previous);
   });
 
-  itExtended("keeps the other nodes' copies if the cluster was stopped before the restore", async () => {
+  it("keeps the other nodes' copies if the cluster was stopped before the restore", async () => {
     const { run, expectOnEveryNode, previous, listNodesWithAsideData } = await createCluster();
     await run("down");
     await run("restore", "latest", "--yes");
@@ -203,7 +195,7 @@ describe("rollback with missing or outdated copies", () => {
     expect(listNodesWithAsideData()).toEqual([FIRST, SECOND]);
   });
 
-  itExtended("refuses if no node had data before the restore", async () => {
+  it("refuses if no node had data before the restore", async () => {
     const { run, tryRun } = await createCluster();
     const empty = await LiveCluster.create(ONE_SENTINEL_YAML);
     onTestFinished(() => empty.destroy());
@@ -218,7 +210,7 @@ describe("rollback with missing or outdated copies", () => {
 });
 
 describe("interrupted rollback", () => {
-  itExtended("continues from another copy if its master is wiped before it has started", async () => {
+  it("continues from another copy if its master is wiped before it has started", async () => {
     const { cluster, run, wipe, interrupt, expectOnEveryNode, previous } = await createCluster();
     await run("restore", "latest", "--yes");
     await interrupt("rollback", overrideRuntimePart(cluster.runtime, "control", { start: failInterrupted }));
@@ -227,7 +219,7 @@ describe("interrupted rollback", () => {
     await expectOnEveryNode(previous);
   });
 
-  itExtended("keeps the writes that the cluster has accepted since it started again", async () => {
+  it("keeps the writes that the cluster has accepted since it started again", async () => {
     const { cluster, run, interrupt, expectOnEveryNode, previous } = await createCluster();
     await run("restore", "latest", "--yes");
     const { store } = cluster.runtime;
@@ -241,7 +233,7 @@ describe("interrupted rollback", () => {
     expect(await cluster.call(await cluster.getMaster(), "GET", "accepted")).toBe("1");
   });
 
-  itExtended("keeps every copy if the cluster lacks the previous keys after it has started", async () => {
+  it("keeps every copy if the cluster lacks the previous keys after it has started", async () => {
     const { cluster, run, tryRun, interrupt, expectOnEveryNode, previous, listNodesWithAsideData } =
       await createCluster();
     await run("restore", "latest", "--yes");
@@ -261,7 +253,7 @@ describe("interrupted rollback", () => {
 });
 
 describe("commit", () => {
-  itExtended("refuses while the restored data is gone, so that a rollback remains possible", async () => {
+  it("refuses while the restored data is gone, so that a rollback remains possible", async () => {
     const { cluster, run, tryRun, getDataDir, expectOnEveryNode, previous } = await createCluster();
     await run("restore", "latest", "--yes");
     const refused = { code: 1, err: expect.stringContaining("vedette restore --commit --force") };
@@ -276,29 +268,26 @@ describe("commit", () => {
     await expectOnEveryNode(previous);
   });
 
-  itExtended(
-    "cannot be rolled back once it has started, and deletes only this restore's copies",
-    async () => {
-      const { cluster, run, tryRun, interrupt, getDataDir, listAsideDirs } = await createCluster();
-      const earlierCopy = (await cluster.runtime.data.linkAside(FIRST, 1)) ?? "";
-      await run("restore", "latest", "--yes");
-      const { data } = cluster.runtime;
-      const deleteAside: typeof data.deleteAside = (node, stamp) =>
-        node === MASTER ? data.deleteAside(node, stamp) : failInterrupted();
-      await interrupt("commit", overrideRuntimePart(cluster.runtime, "data", { deleteAside }));
-      expect(await tryRun("restore", "--rollback", "--yes")).toMatchObject({
-        code: 1,
-        err: expect.stringContaining("vedette restore --commit"),
-      });
-      await run("restore", "--commit", "--yes");
-      expect(cluster.listDataNodeIds().flatMap(listAsideDirs)).toEqual([earlierCopy]);
-      expect(existsSync(join(getDataDir(FIRST), "appendonlydir"))).toBe(true);
-    },
-  );
+  it("cannot be rolled back once it has started, and deletes only this restore's copies", async () => {
+    const { cluster, run, tryRun, interrupt, getDataDir, listAsideDirs } = await createCluster();
+    const earlierCopy = (await cluster.runtime.data.linkAside(FIRST, 1)) ?? "";
+    await run("restore", "latest", "--yes");
+    const { data } = cluster.runtime;
+    const deleteAside: typeof data.deleteAside = (node, stamp) =>
+      node === MASTER ? data.deleteAside(node, stamp) : failInterrupted();
+    await interrupt("commit", overrideRuntimePart(cluster.runtime, "data", { deleteAside }));
+    expect(await tryRun("restore", "--rollback", "--yes")).toMatchObject({
+      code: 1,
+      err: expect.stringContaining("vedette restore --commit"),
+    });
+    await run("restore", "--commit", "--yes");
+    expect(cluster.listDataNodeIds().flatMap(listAsideDirs)).toEqual([earlierCopy]);
+    expect(existsSync(join(getDataDir(FIRST), "appendonlydir"))).toBe(true);
+  });
 });
 
 describe("restore", () => {
-  itExtended("can be rolled back after it has moved only a part of the data aside", async () => {
+  it("can be rolled back after it has moved only a part of the data aside", async () => {
     const { cluster, run, wipe, getDataDir, listAsideDirs, expectOnEveryNode, previous } =
       await createCluster();
     await run("restore", "latest", "--yes");
@@ -317,7 +306,7 @@ describe("restore", () => {
     await expectOnEveryNode(previous);
   });
 
-  itExtended("does not resume on a wiped master, and can be abandoned if every copy is gone", async () => {
+  it("does not resume on a wiped master, and can be abandoned if every copy is gone", async () => {
     const { cluster, run, tryRun, wipe, expectOnEveryNode, backedUp } = await createCluster();
     await run("restore", "latest", "--yes");
     await run("down");
@@ -339,7 +328,7 @@ describe("restore", () => {
     await expectOnEveryNode(backedUp);
   });
 
-  itExtended("refuses to stop a cluster whose data exists only in memory", async () => {
+  it("refuses to stop a cluster whose data exists only in memory", async () => {
     const { tryRun, wipe, expectOnEveryNode, previous } = await createCluster();
     wipe(MASTER, FIRST, SECOND);
     expect(await tryRun("restore", "latest", "--yes")).toMatchObject({

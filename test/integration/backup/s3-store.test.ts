@@ -1,4 +1,3 @@
-/** @module-tag extended */
 import { createHash, randomBytes } from "node:crypto";
 import { Readable } from "node:stream";
 import { buffer } from "node:stream/consumers";
@@ -15,12 +14,7 @@ import {
   createS3Settings,
   stubAwsCredentials,
 } from "../../support/s3-fixtures.ts";
-import {
-  shouldSkipSwiftTests,
-  SWIFT_PAGE_SIZE,
-  startSwift,
-  type SwiftServer,
-} from "../../support/swift-server.ts";
+import { SWIFT_PAGE_SIZE, startSwift, type SwiftServer } from "../../support/swift-server.ts";
 
 const MIB = 1024 * 1024;
 const PART_BYTES = 5 * MIB;
@@ -37,7 +31,7 @@ function createRandomStream(mib: number, beforeEnd: () => Promise<unknown> = asy
 beforeEach(stubAwsCredentials);
 afterEach(() => vi.unstubAllEnvs());
 
-describe.skipIf(shouldSkipSwiftTests())("S3 store on a Swift bucket", () => {
+describe("S3 store on a Swift bucket", () => {
   let swift: SwiftServer;
   let store: BackupStore;
 

@@ -108,21 +108,18 @@ function runRender(yaml: string) {
   return runVedetteWithEnv({ KUBECONFIG: "/nowhere", PATH }, dir, "render", "--runtime", "kubernetes");
 }
 
-it.skipIf(HELM_BINARY === undefined)(
-  "renders the chart with kubernetes.values, and without passwords",
-  () => {
-    const { code, out } = runRender(
-      "kubernetes: { vedetteImage: 'host:5000/vedette:1', values: { replica: { podLabels: { tier: data } } } }",
-    );
-    expect(code).toBe(0);
-    expect(out).toMatch(/^kind: StatefulSet\nmetadata:\n {2}name: cache-redis$/m);
-    expect(out).toContain("image: host:5000/vedette:1");
-    expect(out).toContain("tier: data");
-    expect(out).not.toMatch(/^ {2}name: \S+-users$|^ {2}namespace:|managed-by: Helm/m);
-  },
-);
+it("renders the chart with kubernetes.values, and without passwords", () => {
+  const { code, out } = runRender(
+    "kubernetes: { vedetteImage: 'host:5000/vedette:1', values: { replica: { podLabels: { tier: data } } } }",
+  );
+  expect(code).toBe(0);
+  expect(out).toMatch(/^kind: StatefulSet\nmetadata:\n {2}name: cache-redis$/m);
+  expect(out).toContain("image: host:5000/vedette:1");
+  expect(out).toContain("tier: data");
+  expect(out).not.toMatch(/^ {2}name: \S+-users$|^ {2}namespace:|managed-by: Helm/m);
+});
 
-it.skipIf(HELM_BINARY === undefined).each([
+it.each([
   ["", /kubernetes.vedetteImage is not set[^]*docker build/],
   ["kubernetes: { vedetteImage: 'vedette:1', values: { podLabel: {} } }", /'podLabel' not allowed/],
   [

@@ -1,7 +1,4 @@
-/**
- * Compares what Vedette says about the proxy and about new connections with the experience of an independent client.
- * @module-tag extended
- */
+// Compares what Vedette says about the proxy and about new connections with the experience of an independent client.
 import { execFile } from "node:child_process";
 import { setTimeout as delay } from "node:timers/promises";
 import { promisify } from "node:util";

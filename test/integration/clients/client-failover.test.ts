@@ -1,4 +1,3 @@
-/** @module-tag extended */
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

@@ -8,7 +8,7 @@ import {
 } from "../../../src/features/connect/snippets/client-config.ts";
 import { runVedetteInProcess } from "../../support/cli.ts";
 import { RecordingProxy } from "../../support/recording-proxy.ts";
-import { ExampleClient, getRedisPyVersion } from "../../support/example-client.ts";
+import { ExampleClient } from "../../support/example-client.ts";
 import { renderGuideDriver, RUNNABLE_GUIDES, type RunnableGuide } from "../../support/client-guides.ts";
 import { LiveCluster } from "../../support/live-cluster.ts";
 
@@ -29,10 +29,6 @@ const WRITE_INTERVAL_MS: Record<RunnableGuide, number> = {
   cli: 200,
 };
 
-const runnableGuides = RUNNABLE_GUIDES.filter(
-  (guide) => guide !== "redis-py" || getRedisPyVersion() !== null,
-);
-
 const hasReplicaClient = (guide: string) => guide === "ioredis" || guide === "redis-py";
 
 it("connects to a cluster with ACL users, TLS and client certificates using the code from connect-info", async () => {
@@ -51,13 +47,13 @@ it("connects to a cluster with ACL users, TLS and client certificates using the 
     expect(connectInfo.out).not.toContain(password);
     const { clients, reachableSentinels } = JSON.parse(connectInfo.out) as ConnectInfoJson;
     expect(reachableSentinels).toBe(3);
-    for (const guide of runnableGuides) {
+    for (const guide of RUNNABLE_GUIDES) {
       const code = clients.find(({ name }) => name === guide)?.code ?? "";
       const script = `${code}\n${renderGuideDriver(guide, `${guide}:`, WRITE_INTERVAL_MS[guide])}`;
       clientProcesses.push(ExampleClient.start(guide, script, { env: { REDIS_PASSWORD: password } }));
     }
     // Repeat with NAT address mapping.
-    for (const guide of runnableGuides) {
+    for (const guide of RUNNABLE_GUIDES) {
       const nat = [];
       for (const { host, port } of redis.nodes) {
         const forwarder = await RecordingProxy.open({ host, port });
@@ -77,7 +73,7 @@ it("connects to a cluster with ACL users, TLS and client certificates using the 
     expect(new Set(replicas)).toEqual(new Set(["slave"]));
     // The first node is the master.
     const used = forwarders.map(({ connections }) => connections > 0);
-    expect(used).toEqual(runnableGuides.flatMap((guide) => [true, hasReplicaClient(guide)]));
+    expect(used).toEqual(RUNNABLE_GUIDES.flatMap((guide) => [true, hasReplicaClient(guide)]));
     // node-redis and Lettuce subscribe to these patterns. If the ACL denied them, the clients would silently
     // miss failovers.
     const subscribeDryRun = ["ACL", "DRYRUN", "shop", "PSUBSCRIBE", "[-+]sdown", "*"] as const;

@@ -20,7 +20,6 @@ import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { pollUntil } from "../../../src/base/clock.ts";
 import { openCluster, startCluster, UsageError, type RunningCluster } from "../../../src/index.ts";
 import { readGuideExamples } from "../../support/client-guides.ts";
-import { EXTENDED } from "../../support/extended-tests.ts";
 
 const root = fileURLToPath(new URL("../../..", import.meta.url));
 
@@ -177,7 +176,7 @@ describe("the installed package", () => {
 
   it(
     "type-checks user code against the declarations that `npm pack` generates",
-    { ...EXTENDED, timeout: 900_000 },
+    { timeout: 900_000 },
     async () => {
       const tsc = (...args: string[]) =>
         promisify(execFile)(process.execPath, [join(root, "node_modules/typescript/bin/tsc"), ...args], {

@@ -20,8 +20,6 @@ import { getProxyCheckTimeoutMs, PROXY_ID } from "../../../src/config/settings/p
 import { runVedetteInProcess } from "../../support/cli.ts";
 import { LOW_MAXCLIENTS_YAML, reserveTestPorts, LiveCluster } from "../../support/live-cluster.ts";
 import { listClusterSecrets } from "../../support/access-probes.ts";
-import { IS_EXTENDED_RUN, itExtended } from "../../support/extended-tests.ts";
-import { shouldSkipForMissingBinary } from "../../support/monitored-cluster.ts";
 import { inspectAuxServices } from "../../../src/runtimes/interface/aux-service-host.ts";
 
 const POLL_OPTIONS = { timeoutMs: 30_000, intervalMs: 50 };
@@ -95,7 +93,7 @@ async function getProxyPid(): Promise<number> {
   return status?.pid ?? 0;
 }
 
-describe.skipIf(shouldSkipForMissingBinary("proxy"))("proxy with ACL users and TLS", () => {
+describe("proxy with ACL users and TLS", () => {
   setUpProxyCluster(TLS_SECURITY);
 
   it("routes the write port to the master and the read port to a replica", async () => {
@@ -225,49 +223,44 @@ describe.skipIf(shouldSkipForMissingBinary("proxy"))("proxy with ACL users and T
   });
 });
 
-// These tests do not depend on TLS, so only the full suite enables it. With TLS, each health check needs a
-// handshake with every node and Sentinel, which would dominate their cost.
-describe.skipIf(shouldSkipForMissingBinary("proxy"))("proxy with ACL users", () => {
-  setUpProxyCluster(IS_EXTENDED_RUN ? TLS_SECURITY : "{ auth: acl }");
+describe("operating the proxy", () => {
+  setUpProxyCluster(TLS_SECURITY);
 
-  itExtended(
-    "rejects only new connections at its file descriptor limit, and keeps running health checks",
-    async () => {
-      const { pid: supervisorPid } = await cluster.runtime.supervisor.getStatus();
-      // The restarted proxy inherits the supervisor's resource limits.
-      expect(spawnSync("prlimit", ["--pid", String(supervisorPid), "--nofile=256:256"]).status).toBe(0);
-      const before = await getProxyPid();
-      process.kill(before, "SIGKILL");
-      await pollUntil(async () => ![0, before].includes(await getProxyPid()), POLL_OPTIONS);
-      await waitForProxyRouting();
-      const connections: RedisConnection[] = [];
-      const isLimitReached = async () => {
-        const redis = await connectTo().catch(() => null);
-        if (redis !== null) connections.push(redis);
-        return redis === null || connections.length > 130;
-      };
-      await pollUntil(isLimitReached, { ...POLL_OPTIONS, intervalMs: 1 });
-      try {
-        expect(connections.length).toBeGreaterThan(40);
-        expect(connections.length).toBeLessThan(80);
-        let closedCount = 0;
-        for (const redis of connections) redis.onClose(() => (closedCount += 1));
-        // Wait long enough for two health checks to time out, as they would if they had no file descriptors
-        // left.
-        const hasLostConnection = async () => closedCount > 0;
-        expect(
-          await pollUntil(hasLostConnection, {
-            timeoutMs: 3 * getProxyCheckTimeoutMs(cluster.topology.sentinel),
-          }),
-        ).toBeNull();
-      } finally {
-        for (const redis of connections) redis.close();
-        await cluster.runtime.supervisor.kill();
-        await cluster.runtime.supervisor.start();
-        process.kill(await getProxyPid(), "SIGKILL");
-      }
-    },
-  );
+  it("rejects only new connections at its file descriptor limit, and keeps running health checks", async () => {
+    const { pid: supervisorPid } = await cluster.runtime.supervisor.getStatus();
+    // The restarted proxy inherits the supervisor's resource limits.
+    expect(spawnSync("prlimit", ["--pid", String(supervisorPid), "--nofile=256:256"]).status).toBe(0);
+    const before = await getProxyPid();
+    process.kill(before, "SIGKILL");
+    await pollUntil(async () => ![0, before].includes(await getProxyPid()), POLL_OPTIONS);
+    await waitForProxyRouting();
+    const connections: RedisConnection[] = [];
+    const isLimitReached = async () => {
+      const redis = await connectTo().catch(() => null);
+      if (redis !== null) connections.push(redis);
+      return redis === null || connections.length > 130;
+    };
+    await pollUntil(isLimitReached, { ...POLL_OPTIONS, intervalMs: 1 });
+    try {
+      expect(connections.length).toBeGreaterThan(40);
+      expect(connections.length).toBeLessThan(80);
+      let closedCount = 0;
+      for (const redis of connections) redis.onClose(() => (closedCount += 1));
+      // Wait long enough for two health checks to time out, as they would if they had no file descriptors
+      // left.
+      const hasLostConnection = async () => closedCount > 0;
+      expect(
+        await pollUntil(hasLostConnection, {
+          timeoutMs: 3 * getProxyCheckTimeoutMs(cluster.topology.sentinel),
+        }),
+      ).toBeNull();
+    } finally {
+      for (const redis of connections) redis.close();
+      await cluster.runtime.supervisor.kill();
+      await cluster.runtime.supervisor.start();
+      process.kill(await getProxyPid(), "SIGKILL");
+    }
+  });
 
   it("does not block a switchover if a Sentinel reconfigures the old master first", async () => {
     const request = { to: null, reason: "a test", by: "test" };
@@ -306,7 +299,7 @@ describe.skipIf(shouldSkipForMissingBinary("proxy"))("proxy with ACL users", () 
     expect(suite.scenarios[0]?.runs[0]?.writes).toMatchObject({ lost: 0 });
   });
 
-  itExtended("keeps running on its old port if the new port is in use", async () => {
+  it("keeps running on its old port if the new port is in use", async () => {
     const file = join(cluster.dir, "vedette.yaml");
     const text = readFileSync(file, "utf8");
     const foreignListener = createServer().listen(0, "127.0.0.1");
@@ -325,15 +318,13 @@ describe.skipIf(shouldSkipForMissingBinary("proxy"))("proxy with ACL users", () 
     );
     expect(health).toMatchObject({
       code: 1,
-      out: expect.stringContaining(
-        `is still listening on ${IS_EXTENDED_RUN ? "rediss" : "redis"}://127.0.0.1:${port} instead of `,
-      ),
+      out: expect.stringContaining(`is still listening on rediss://127.0.0.1:${port} instead of `),
     });
     expect(await getProxyPid()).toBe(before);
     await waitForProxyRouting();
   });
 
-  itExtended("is reported by doctor when it hangs, and is restarted after it is killed", async () => {
+  it("is reported by doctor when it hangs, and is restarted after it is killed", async () => {
     const pid = await getProxyPid();
     process.kill(pid, "SIGSTOP");
     const found = (
@@ -386,50 +377,44 @@ describe.skipIf(shouldSkipForMissingBinary("proxy"))("proxy with ACL users", () 
   }
 });
 
-it.skipIf(shouldSkipForMissingBinary("proxy"))(
-  "routes to the new master after a switchover without waiting for the next health check",
-  async () => {
-    const port = await reserveTestPorts(1);
-    const yaml = "redis: { port: BASE, replicas: 1 }\nsecurity: { auth: acl }\n";
-    const cluster = await LiveCluster.createAndStart(
-      `${yaml}proxy: { writePort: ${port}, readPort: off, checkInterval: 10s }\n`,
+it("routes to the new master after a switchover without waiting for the next health check", async () => {
+  const port = await reserveTestPorts(1);
+  const yaml = "redis: { port: BASE, replicas: 1 }\nsecurity: { auth: acl }\n";
+  const cluster = await LiveCluster.createAndStart(
+    `${yaml}proxy: { writePort: ${port}, readPort: off, checkInterval: 10s }\n`,
+  );
+  onTestFinished(() => cluster.destroy());
+  const getRunId = async (id: string) =>
+    (await cluster.waitForConvergence()).nodes.find(({ node }) => node === id)?.runId ?? "";
+  await cluster.waitForConvergence();
+  expect(await pollUntil(() => isProxyRoutingToMaster(cluster.ctx), POLL_OPTIONS)).toBe(true);
+  // Make the proxy's first health check find no replica, which can happen when both start at the same time.
+  await cluster.kill("redis-slave-1");
+  await cluster.kill(PROXY_ID);
+  await cluster.runtime.auxServices!.start(PROXY_ID);
+  expect(await pollUntil(() => isProxyRoutingToMaster(cluster.ctx), POLL_OPTIONS)).toBe(true);
+  await cluster.start("redis-slave-1");
+  await cluster.waitForConvergence();
+  for (const next of ["redis-slave-1", "redis-master"]) {
+    const moved = await runVedetteInProcess(cluster.dir, "switchover", "--to", next, "--yes");
+    expect(moved.code, moved.err).toBe(0);
+    // Retry, because a Sentinel may close the connection (sentinelSendSlaveOf). The first reply must come
+    // from the new master.
+    const first = await pollUntil(
+      () => identifyProxyBackend(cluster.ctx, getProxyWriteAddress(cluster.ctx)!),
+      { timeoutMs: 1_500 },
     );
-    onTestFinished(() => cluster.destroy());
-    const getRunId = async (id: string) =>
-      (await cluster.waitForConvergence()).nodes.find(({ node }) => node === id)?.runId ?? "";
-    await cluster.waitForConvergence();
-    expect(await pollUntil(() => isProxyRoutingToMaster(cluster.ctx), POLL_OPTIONS)).toBe(true);
-    // Make the proxy's first health check find no replica, which can happen when both start at the same time.
-    await cluster.kill("redis-slave-1");
-    await cluster.kill(PROXY_ID);
-    await cluster.runtime.auxServices!.start(PROXY_ID);
-    expect(await pollUntil(() => isProxyRoutingToMaster(cluster.ctx), POLL_OPTIONS)).toBe(true);
-    await cluster.start("redis-slave-1");
-    await cluster.waitForConvergence();
-    for (const next of ["redis-slave-1", "redis-master"]) {
-      const moved = await runVedetteInProcess(cluster.dir, "switchover", "--to", next, "--yes");
-      expect(moved.code, moved.err).toBe(0);
-      // Retry, because a Sentinel may close the connection (sentinelSendSlaveOf). The first reply must come
-      // from the new master.
-      const first = await pollUntil(
-        () => identifyProxyBackend(cluster.ctx, getProxyWriteAddress(cluster.ctx)!),
-        { timeoutMs: 1_500 },
-      );
-      expect(first?.runId).toBe(await getRunId(next));
-    }
-  },
-);
+    expect(first?.runId).toBe(await getRunId(next));
+  }
+});
 
-it.skipIf(shouldSkipForMissingBinary("proxy"))(
-  "starts only one proxy process on concurrent start requests",
-  async () => {
-    const cluster = await LiveCluster.create(
-      `proxy: { writePort: ${await reserveTestPorts(1)}, readPort: off }\n`,
-    );
-    const auxServices = cluster.runtime.auxServices!;
-    onTestFinished(() => cluster.destroy());
-    await auxServices.prepare();
-    const started = await Promise.all([auxServices.start(PROXY_ID), auxServices.start(PROXY_ID)]);
-    expect(started.map(({ alreadyRunning }) => alreadyRunning)).toEqual([false, true]);
-  },
-);
+it("starts only one proxy process on concurrent start requests", async () => {
+  const cluster = await LiveCluster.create(
+    `proxy: { writePort: ${await reserveTestPorts(1)}, readPort: off }\n`,
+  );
+  const auxServices = cluster.runtime.auxServices!;
+  onTestFinished(() => cluster.destroy());
+  await auxServices.prepare();
+  const started = await Promise.all([auxServices.start(PROXY_ID), auxServices.start(PROXY_ID)]);
+  expect(started.map(({ alreadyRunning }) => alreadyRunning)).toEqual([false, true]);
+});

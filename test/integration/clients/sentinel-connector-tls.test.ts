@@ -2,15 +2,9 @@ import { Redis } from "ioredis";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { pollUntil } from "../../../src/base/clock.ts";
 import { sentinelConnector } from "../../../src/client/connector/sentinel-connector.ts";
-import {
-  hasOpenssl,
-  TLS_MASTER_NAME,
-  ExternalTlsCluster,
-  TLS_CLUSTER_USER,
-} from "../../support/external-tls-cluster.ts";
+import { TLS_MASTER_NAME, ExternalTlsCluster, TLS_CLUSTER_USER } from "../../support/external-tls-cluster.ts";
 
-// The test cluster needs the `openssl` command to issue certificates.
-describe.skipIf(!hasOpenssl())("Sentinel connector with TLS and ACL users", () => {
+describe("Sentinel connector with TLS and ACL users", () => {
   let cluster: ExternalTlsCluster;
   const clients: Redis[] = [];
   beforeAll(async () => {

@@ -11,7 +11,6 @@ import {
   LONG_DOWN_AFTER_YAML,
   THREE_REPLICAS_YAML,
 } from "../../support/live-cluster.ts";
-import { itExtended } from "../../support/extended-tests.ts";
 import { useSharedCluster } from "../../support/shared-cluster.ts";
 
 let cluster: LiveCluster;
@@ -153,7 +152,7 @@ describe("Sentinel connector", () => {
 describe("Sentinel connector on a dedicated cluster", () => {
   afterEach(() => cluster.destroy());
 
-  itExtended("fails over 100 clients without exhausting the Sentinels' connection slots", async () => {
+  it("fails over 100 clients without exhausting the Sentinels' connection slots", async () => {
     cluster = await LiveCluster.createAndStart(LOW_MAXCLIENTS_YAML);
     // Clients in one process share their Sentinel connections. A different timeout gives each client its own.
     const all = Array.from({ length: 100 }, (_, i) => createClient({ timeoutMs: 2_000 + i }));

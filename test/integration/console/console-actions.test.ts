@@ -11,21 +11,14 @@ import {
 } from "../../../src/runtimes/control-plane/secrets/aux-service-secrets.ts";
 import { getProcessIdentity } from "../../../src/state/process-identity.ts";
 import { withBackgroundLoad } from "../../support/background-load.ts";
-import {
-  expectAccessible,
-  shouldSkipBrowserTests,
-  readHeading,
-  useBrowserPage,
-  waitForHeading,
-} from "../../support/browser.ts";
+import { expectAccessible, readHeading, useBrowserPage, waitForHeading } from "../../support/browser.ts";
 import { runVedetteSync, runVedetteInProcess } from "../../support/cli.ts";
-import { itExtended } from "../../support/extended-tests.ts";
 import { useSharedConsole } from "../../support/shared-cluster.ts";
 import { TrackingWriter } from "../../support/tracking-writer.ts";
 
 const POLL_OPTIONS = { timeoutMs: 20_000, intervalMs: 50 };
 
-describe.skipIf(shouldSkipBrowserTests())("console actions", () => {
+describe("console actions", () => {
   const { getCluster, getConsoleUrl, inspectConsole } = useSharedConsole();
   let page: Page;
   useBrowserPage((each) => (page = each));
@@ -81,35 +74,32 @@ describe.skipIf(shouldSkipBrowserTests())("console actions", () => {
     await expectJobDone(result);
   }
 
-  itExtended(
-    "promotes the confirmed replica under write load, although the best candidate keeps changing",
-    async () => {
-      const cluster = getCluster();
-      const writer = new TrackingWriter(cluster).start();
-      const switchOver = async () => {
-        await previewJob("Switchover", "under load");
-        const confirmed = await page.locator("input[name=to]").inputValue();
-        await expectPreview("disruptive");
-        const hasCandidateChanged = async () =>
-          (await prepareSwitchover(cluster.ctx, null, { isDryRun: true })).to !== confirmed;
-        expect(await pollUntil(hasCandidateChanged, POLL_OPTIONS)).toBe(true);
-        await confirmJob();
-        await expectJobDone(/Acknowledged writes lost\s+None/);
-        expect(await readFact("New master")).toBe(confirmed);
-        expect((await cluster.waitForConvergence()).master?.node).toBe(confirmed);
-      };
-      // The switchover closes this connection, so only the tracking writer continues on the new master.
-      const write = (redis: RedisConnection) => redis.call("INCR", "load").catch(() => systemClock.sleep(50));
-      try {
-        for (let round = 0; round < 3; round++)
-          await withBackgroundLoad(cluster, await cluster.getMaster(), write, switchOver);
-      } finally {
-        await writer.stop();
-      }
-      expect(writer.acknowledged.length).toBeGreaterThan(0);
-      expect(await writer.findLostWrites()).toEqual([]);
-    },
-  );
+  it("promotes the confirmed replica under write load, although the best candidate keeps changing", async () => {
+    const cluster = getCluster();
+    const writer = new TrackingWriter(cluster).start();
+    const switchOver = async () => {
+      await previewJob("Switchover", "under load");
+      const confirmed = await page.locator("input[name=to]").inputValue();
+      await expectPreview("disruptive");
+      const hasCandidateChanged = async () =>
+        (await prepareSwitchover(cluster.ctx, null, { isDryRun: true })).to !== confirmed;
+      expect(await pollUntil(hasCandidateChanged, POLL_OPTIONS)).toBe(true);
+      await confirmJob();
+      await expectJobDone(/Acknowledged writes lost\s+None/);
+      expect(await readFact("New master")).toBe(confirmed);
+      expect((await cluster.waitForConvergence()).master?.node).toBe(confirmed);
+    };
+    // The switchover closes this connection, so only the tracking writer continues on the new master.
+    const write = (redis: RedisConnection) => redis.call("INCR", "load").catch(() => systemClock.sleep(50));
+    try {
+      for (let round = 0; round < 3; round++)
+        await withBackgroundLoad(cluster, await cluster.getMaster(), write, switchOver);
+    } finally {
+      await writer.stop();
+    }
+    expect(writer.acknowledged.length).toBeGreaterThan(0);
+    expect(await writer.findLostWrites()).toEqual([]);
+  });
 
   it("refuses to stop the master if it can no longer be replaced, in the preview and in the job", async () => {
     const [master, jobRunner] = [await getCluster().getMaster(), new CliJobRunner(getCluster().topology)];
@@ -130,7 +120,7 @@ describe.skipIf(shouldSkipBrowserTests())("console actions", () => {
     expect(await getCluster().call(master, "PING")).toBe("PONG");
   });
 
-  itExtended("shows why an action is not possible, and what to do", async () => {
+  it("shows why an action is not possible, and what to do", async () => {
     await runVedetteInProcess(getCluster().dir, "pause", "--for", "10m");
     onTestFinished(async () => void (await runVedetteInProcess(getCluster().dir, "resume")));
     await previewJob("Switchover", "");
@@ -169,46 +159,43 @@ describe.skipIf(shouldSkipBrowserTests())("console actions", () => {
     expect(out).toMatch(/resume.*disk replaced; by vedette resume for Anna/);
   });
 
-  itExtended(
-    "runs backup, stop, up, start and restart jobs, and records the reason and the user in the history",
-    async () => {
-      const waitForNodeState = (node: string, up: boolean) =>
-        getCluster().waitFor(
-          `${node} is ${up ? "up" : "down"}`,
-          ({ nodes, sentinels }) =>
-            [...nodes.filter(({ state }) => state === "up"), ...sentinels.filter((each) => each.up)].some(
-              (each) => each.node === node,
-            ) === up,
-        );
-      const listPids = async () =>
-        (await getCluster().runtime.nodes.inspect()).map(({ node, pid }) => `${node} ${pid}`);
-      const replica = (await getCluster().observe()).nodes.find(({ role }) => role === "replica")?.node ?? "";
+  it("runs backup, stop, up, start and restart jobs, and records the reason and the user in the history", async () => {
+    const waitForNodeState = (node: string, up: boolean) =>
+      getCluster().waitFor(
+        `${node} is ${up ? "up" : "down"}`,
+        ({ nodes, sentinels }) =>
+          [...nodes.filter(({ state }) => state === "up"), ...sentinels.filter((each) => each.up)].some(
+            (each) => each.node === node,
+          ) === up,
+      );
+    const listPids = async () =>
+      (await getCluster().runtime.nodes.inspect()).map(({ node, pid }) => `${node} ${pid}`);
+    const replica = (await getCluster().observe()).nodes.find(({ role }) => role === "replica")?.node ?? "";
 
-      await runJob("Back up", "before the change", "harmless", /Verification\s+Passed/);
-      expect(runVedetteSync(getCluster().dir, "backup", "list").out).toMatch(/  verified/);
-      await runJob("Stop a node", "a new disk", "disruptive", /Stopped until/, replica);
-      await waitForNodeState(replica, false);
-      await runJob("Start and apply configuration", "disk replaced", "harmless", /Running with/);
-      await waitForNodeState(replica, true);
-      runVedetteSync(getCluster().dir, "stop", "redis-sentinel-1");
-      await waitForNodeState("redis-sentinel-1", false);
-      await runJob("Start a node", "needed", "harmless", /Starting/, "redis-sentinel-1");
-      await waitForNodeState("redis-sentinel-1", true);
-      const before = await listPids();
-      await runJob("Restart", "a new kernel", "disruptive", /Restarted[^]*Progress[^]*restarted \(1 of/);
-      expect((await listPids()).filter((each) => before.includes(each))).toEqual([]);
+    await runJob("Back up", "before the change", "harmless", /Verification\s+Passed/);
+    expect(runVedetteSync(getCluster().dir, "backup", "list").out).toMatch(/  verified/);
+    await runJob("Stop a node", "a new disk", "disruptive", /Stopped until/, replica);
+    await waitForNodeState(replica, false);
+    await runJob("Start and apply configuration", "disk replaced", "harmless", /Running with/);
+    await waitForNodeState(replica, true);
+    runVedetteSync(getCluster().dir, "stop", "redis-sentinel-1");
+    await waitForNodeState("redis-sentinel-1", false);
+    await runJob("Start a node", "needed", "harmless", /Starting/, "redis-sentinel-1");
+    await waitForNodeState("redis-sentinel-1", true);
+    const before = await listPids();
+    await runJob("Restart", "a new kernel", "disruptive", /Restarted[^]*Progress[^]*restarted \(1 of/);
+    expect((await listPids()).filter((each) => before.includes(each))).toEqual([]);
 
-      const { out } = runVedetteSync(getCluster().dir, "history");
-      for (const pattern of [
-        /backup .*before the change/,
-        /a new disk/,
-        /disk replaced/,
-        /needed/,
-        /a new kernel/,
-      ])
-        expect(out).toMatch(new RegExp(`${pattern.source}.*for Anna`));
-    },
-  );
+    const { out } = runVedetteSync(getCluster().dir, "history");
+    for (const pattern of [
+      /backup .*before the change/,
+      /a new disk/,
+      /disk replaced/,
+      /needed/,
+      /a new kernel/,
+    ])
+      expect(out).toMatch(new RegExp(`${pattern.source}.*for Anna`));
+  });
 
   it("completes a switchover even if the console is killed during it", async () => {
     const [oldMaster, jobRunner] = [await getCluster().getMaster(), new CliJobRunner(getCluster().topology)];

@@ -1,4 +1,3 @@
-/** @module-tag extended */
 import { writeFileSync } from "node:fs";
 import { expect, it, onTestFinished } from "vitest";
 import { listHistoryFiles, type HistoryEvent } from "../../../src/state/history-file.ts";

@@ -1,7 +1,7 @@
 import type { Browser, Page } from "playwright-core";
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
 import type { ConsolePageModel } from "../../../src/console/cluster-watcher.ts";
-import { expectAccessible, shouldSkipBrowserTests, openBrowser } from "../../support/browser.ts";
+import { expectAccessible, openBrowser } from "../../support/browser.ts";
 import { createClusterBuilder, buildDefaultCluster, FIXTURE_NOW } from "../../support/cluster-builder.ts";
 import {
   buildGraphs,
@@ -10,7 +10,6 @@ import {
   serveFixtureConsole,
   WRITES_FAILING,
 } from "../../support/console-fixtures.ts";
-import { itExtended } from "../../support/extended-tests.ts";
 
 const MASTER_DOWN_CLUSTER = createClusterBuilder()
   .down("redis-master")
@@ -68,7 +67,7 @@ const FIND_OVERFLOW_SCRIPT = `[...document.querySelectorAll("body *")]
   .filter((each) => !each.closest(".scroll") && each.getBoundingClientRect().right > innerWidth)
   .map((each) => each.outerHTML.slice(0, 80))`;
 
-describe.skipIf(shouldSkipBrowserTests())("console pages without a cluster", () => {
+describe("console pages without a cluster", () => {
   let browser: Browser;
   beforeAll(async () => (browser = await openBrowser()));
   afterAll(() => browser.close());
@@ -116,28 +115,25 @@ describe.skipIf(shouldSkipBrowserTests())("console pages without a cluster", () 
   }
 
   for (const { what, built, overrides } of CLUSTERS)
-    itExtended(
-      `renders each page accessibly in both themes and fits it on all screens: ${what}`,
-      async () => {
-        const { page } = await openConsole(built, overrides);
-        const otherPaths = [
-          "/nodes/redis-sentinel-1",
-          "/nodes/none",
-          "/?range=none",
-          "/memory",
-          "/finding/NO_QUORUM",
-          "/login",
-        ];
-        for (const path of [...listPaths(built.topology.redis.nodes[0].id), ...otherPaths]) {
-          await page.goto(path);
-          await expectToFit(page, [390, 820, 1280]);
-          for (const colorScheme of ["dark", "light"] as const) {
-            await page.emulateMedia({ colorScheme });
-            await expectAccessible(page);
-          }
+    it(`renders each page accessibly in both themes and fits it on all screens: ${what}`, async () => {
+      const { page } = await openConsole(built, overrides);
+      const otherPaths = [
+        "/nodes/redis-sentinel-1",
+        "/nodes/none",
+        "/?range=none",
+        "/memory",
+        "/finding/NO_QUORUM",
+        "/login",
+      ];
+      for (const path of [...listPaths(built.topology.redis.nodes[0].id), ...otherPaths]) {
+        await page.goto(path);
+        await expectToFit(page, [390, 820, 1280]);
+        for (const colorScheme of ["dark", "light"] as const) {
+          await page.emulateMedia({ colorScheme });
+          await expectAccessible(page);
         }
-      },
-    );
+      }
+    });
 
   it("keeps an open failover, focus, selection and form input when a new event arrives", async () => {
     const { page, update } = await openConsole();
@@ -196,7 +192,7 @@ describe.skipIf(shouldSkipBrowserTests())("console pages without a cluster", () 
     expect(await page.locator("#lost").isVisible()).toBe(false);
   });
 
-  itExtended("marks a page that was opened in a background tab as stale until it is shown", async () => {
+  it("marks a page that was opened in a background tab as stale until it is shown", async () => {
     const { page } = await openConsole();
     await page.addInitScript(
       `Object.defineProperty(document, "hidden", { value: true, configurable: true })`,
@@ -207,26 +203,23 @@ describe.skipIf(shouldSkipBrowserTests())("console pages without a cluster", () 
     await page.locator("#banner[data-writes=ok]").waitFor();
   });
 
-  itExtended("marks a page without live content as stale", async () => {
+  it("marks a page without live content as stale", async () => {
     const { page, close } = await openConsole();
     await page.goto("/login");
     close();
     await page.getByText("the console is not responding").waitFor();
   });
 
-  itExtended(
-    "asks for a new login when the session of an open page ends, and returns to that page",
-    async () => {
-      const { page, state } = await openConsole(buildDefaultCluster(), {}, "acl");
-      await page.goto("/share/link");
-      await page.waitForURL("**/wall");
-      await page.goto("/events?range=7d");
-      state.password = "changed";
-      await page.getByText("Your session has expired").waitFor();
-      await page.getByLabel("Your name").fill("Anna");
-      await page.getByLabel("Password").fill("changed");
-      await page.getByRole("button", { name: "Log in" }).click();
-      await page.waitForURL("**/events?range=7d");
-    },
-  );
+  it("asks for a new login when the session of an open page ends, and returns to that page", async () => {
+    const { page, state } = await openConsole(buildDefaultCluster(), {}, "acl");
+    await page.goto("/share/link");
+    await page.waitForURL("**/wall");
+    await page.goto("/events?range=7d");
+    state.password = "changed";
+    await page.getByText("Your session has expired").waitFor();
+    await page.getByLabel("Your name").fill("Anna");
+    await page.getByLabel("Password").fill("changed");
+    await page.getByRole("button", { name: "Log in" }).click();
+    await page.waitForURL("**/events?range=7d");
+  });
 });

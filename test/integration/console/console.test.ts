@@ -3,16 +3,10 @@ import type { Page } from "playwright-core";
 import { beforeEach, describe, expect, it, onTestFinished, vi } from "vitest";
 import { pollUntil } from "../../../src/base/clock.ts";
 import { getConsolePassword } from "../../../src/runtimes/control-plane/secrets/aux-service-secrets.ts";
-import {
-  shouldSkipBrowserTests,
-  readHeading,
-  useBrowserPage,
-  waitForHeading,
-} from "../../support/browser.ts";
+import { readHeading, useBrowserPage, waitForHeading } from "../../support/browser.ts";
 import { withBackgroundLoad } from "../../support/background-load.ts";
 import { runVedetteSync, runVedetteInProcess } from "../../support/cli.ts";
 import { useSharedConsole } from "../../support/shared-cluster.ts";
-import { itExtended } from "../../support/extended-tests.ts";
 
 // These tests read pages without a login. secured-cluster.test.ts and test/attack/ cover the console with authentication.
 const { getCluster, getConsoleUrl, inspectConsole } = useSharedConsole();
@@ -193,7 +187,7 @@ it("prints the URL of the running console, and refuses to start another on a por
   });
 });
 
-describe.skipIf(shouldSkipBrowserTests())("console in a browser", () => {
+describe("console in a browser", () => {
   let page: Page;
   useBrowserPage((each) => (page = each));
   beforeEach(async () => void (await getCluster().waitForConvergence()));
@@ -216,7 +210,7 @@ describe.skipIf(shouldSkipBrowserTests())("console in a browser", () => {
     expect(await page.locator("#lost").isVisible()).toBe(false);
   });
 
-  itExtended("reports that only failover is unavailable while two Sentinels are frozen", async () => {
+  it("reports that only failover is unavailable while two Sentinels are frozen", async () => {
     const frozen = getCluster().listSentinelIds().slice(1);
     await page.goto(getConsoleUrl());
     for (const id of frozen) await getCluster().runtime.control.injectFault(id, "hang");
@@ -231,7 +225,7 @@ describe.skipIf(shouldSkipBrowserTests())("console in a browser", () => {
   });
 });
 
-itExtended("suggests commands with the program name of the command that started it", async () => {
+it("suggests commands with the program name of the command that started it", async () => {
   vi.stubEnv("VEDETTE_PROGRAM", "./vedette");
   onTestFinished(() => void vi.unstubAllEnvs());
   for (const command of ["down", "up"])

@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
 import { restartNode, startNode, stopNode } from "../../../src/features/lifecycle/node-operations.ts";
 import type { NodeId } from "../../../src/config/topology.ts";
-import { LiveCluster, THREE_REPLICAS_YAML } from "../../support/live-cluster.ts";
+import { LiveCluster, LONG_DOWN_AFTER_YAML, THREE_REPLICAS_YAML } from "../../support/live-cluster.ts";
 import { useSharedCluster } from "../../support/shared-cluster.ts";
 import { watchSentinels } from "../../support/watch-sentinels.ts";
 
@@ -9,7 +9,9 @@ import { watchSentinels } from "../../support/watch-sentinels.ts";
 // stays long because the supervisor requests the second failover only before a Sentinel marks the new master
 // as down. With a short one, a supervisor that is a second late would restart that node instead.
 const cluster = useSharedCluster(() =>
-  LiveCluster.createAndStart(`failover: { propagate: off }\n${THREE_REPLICAS_YAML}`, { supervisor: true }),
+  LiveCluster.createAndStart(`failover: { propagate: off }\n${THREE_REPLICAS_YAML}${LONG_DOWN_AFTER_YAML}`, {
+    supervisor: true,
+  }),
 );
 
 /**

@@ -14,7 +14,6 @@ import {
 import { WriteProber } from "../../support/write-prober.ts";
 import { useSharedCluster } from "../../support/shared-cluster.ts";
 import { TrackingWriter } from "../../support/tracking-writer.ts";
-import { itExtended } from "../../support/extended-tests.ts";
 import { waitForSupervisorObservation } from "../../support/supervisor-observation.ts";
 
 let cluster: LiveCluster;
@@ -180,7 +179,7 @@ describe("fast failover on a dedicated cluster", () => {
     await cluster.waitForConvergence();
   });
 
-  itExtended("waits for Sentinel's down-after with failover.onCrash: off", async () => {
+  it("waits for Sentinel's down-after with failover.onCrash: off", async () => {
     cluster = await LiveCluster.createAndStart(`failover: { onCrash: off }\n${SHORT_DOWN_AFTER_YAML}`, {
       supervisor: true,
     });
@@ -191,7 +190,7 @@ describe("fast failover on a dedicated cluster", () => {
     await cluster.waitForConvergence();
   });
 
-  itExtended("still fails over before down-after with failover.propagate: off", async () => {
+  it("still fails over before down-after with failover.propagate: off", async () => {
     cluster = await LiveCluster.createAndStart(`failover: { propagate: off }\n${LONG_DOWN_AFTER_YAML}`, {
       supervisor: true,
     });

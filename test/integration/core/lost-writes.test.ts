@@ -19,7 +19,6 @@ import { LiveCluster, SHORT_DOWN_AFTER_YAML } from "../../support/live-cluster.t
 import { createMemoryStore } from "../../support/memory-store.ts";
 import { useSharedCluster } from "../../support/shared-cluster.ts";
 import { runTasks } from "../../support/supervisor-tasks.ts";
-import { itExtended } from "../../support/extended-tests.ts";
 import { waitForSupervisorObservation } from "../../support/supervisor-observation.ts";
 
 let getCluster: () => LiveCluster;
@@ -205,7 +204,7 @@ describe("lost writes with the AOF enabled", () => {
     expect(await readKey("same")).toBe("57");
   });
 
-  itExtended("answers unknown and counts nothing if no backlog shows the divergence point", async () => {
+  it("answers unknown and counts nothing if no backlog shows the divergence point", async () => {
     await getCluster().waitForConvergence();
     const master = await getCluster().getMaster();
     const { host, port } = requireNode(getCluster().topology, master);
@@ -323,7 +322,7 @@ describe("lost writes with the AOF enabled", () => {
   });
 });
 
-itExtended("collects and reapplies lost writes with a state store that is not file-based", async () => {
+it("collects and reapplies lost writes with a state store that is not file-based", async () => {
   const dedicated = await LiveCluster.createAndStart(
     `${SHORT_DOWN_AFTER_YAML}redis: { port: BASE, replicas: 1 }\n`,
   );

@@ -3,11 +3,10 @@ import { once } from "node:events";
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { afterEach, expect, it, onTestFinished } from "vitest";
+import { afterEach, describe, expect, it, onTestFinished } from "vitest";
 import { coreStepExecutors } from "../../../src/engine/step-executors.ts";
 import { readText } from "../../../src/state/state-files.ts";
 import { runVedetteInProcess } from "../../support/cli.ts";
-import { describeExtended, itExtended } from "../../support/extended-tests.ts";
 import {
   reserveTestPorts,
   LiveCluster,
@@ -82,61 +81,52 @@ it("keeps writes made while the AOF was off across a restart with changed ports 
   expect(await readKeyAfter("users", "restart", "--all-at-once", "--yes")).toBe("added");
 });
 
-itExtended(
-  "starts a master from its RDB file alone if its own configuration has disabled the AOF",
-  async () => {
-    cluster = await LiveCluster.createAndStart(`redis: { port: BASE, replicas: 1 }\n${LONG_DOWN_AFTER_YAML}`);
-    // The node saves `appendonly no` to its configuration file, as Sentinel makes it do at each failover.
-    await cluster.call(MASTER, "CONFIG", "SET", "appendonly", "no");
-    await cluster.call(MASTER, "CONFIG", "REWRITE");
-    await cluster.writeReplicated("rewritten", "yes");
-    const isOutdated = async () =>
-      readFileSync(getDataPath("vedette-aof-state"), "utf8").startsWith("outdated");
-    await waitFor("the AOF to be recorded as outdated", isOutdated, { timeoutMs: 30_000 });
+it("starts a master from its RDB file alone if its own configuration has disabled the AOF", async () => {
+  cluster = await LiveCluster.createAndStart(`redis: { port: BASE, replicas: 1 }\n${LONG_DOWN_AFTER_YAML}`);
+  // The node saves `appendonly no` to its configuration file, as Sentinel makes it do at each failover.
+  await cluster.call(MASTER, "CONFIG", "SET", "appendonly", "no");
+  await cluster.call(MASTER, "CONFIG", "REWRITE");
+  await cluster.writeReplicated("rewritten", "yes");
+  const isOutdated = async () =>
+    readFileSync(getDataPath("vedette-aof-state"), "utf8").startsWith("outdated");
+  await waitFor("the AOF to be recorded as outdated", isOutdated, { timeoutMs: 30_000 });
+  expect((await runVedetteInProcess(cluster.dir, "down")).code).toBe(0);
+  // The replica stays down, so the master needs evidence of its own.
+  await cluster.start(...cluster.listSentinelIds(), MASTER);
+  expect(await readKeyOnceStarted("rewritten")).toBe("yes");
+});
+
+it("keeps serving without persistence until the stop, and stops only once it has saved every write", async () => {
+  cluster = await LiveCluster.createAndStart(
+    MINIMAL_CLUSTER.replace("replicas: 1", `replicas: 0, ${NO_PERSISTENCE}`),
+  );
+  await persistMaster();
+  expect(await cluster.call(MASTER, "SET", "late", "1")).toBe("OK");
+
+  mkdirSync(getDataPath("dump.rdb")); // Redis cannot rename its temporary file to this name
+  await expect(stopMaster(2_000)).rejects.toThrow("killing it would lose unsaved data");
+  expect(await cluster.call(MASTER, "INCR", "late")).toBe(2);
+
+  rmSync(getDataPath("dump.rdb"), { recursive: true });
+  await stopMaster();
+  expect(await readKeyAfter("late", "up")).toBe("2");
+});
+
+it("starts a master without its replica after `up` has turned the AOF off, and on again", async () => {
+  const redis = "redis: { port: BASE, replicas: 1, config: { appendonly: yes } }";
+  cluster = await LiveCluster.createAndStart(`${redis}\n${LONG_DOWN_AFTER_YAML}`);
+  for (const value of ["no", "yes"]) {
+    editConfig((text) => text.replace(/appendonly: \w+/, `appendonly: ${value}`));
+    await readKeyAfter("aof", "up", "--yes", "--no-supervisor");
+    await cluster.writeReplicated("aof", value);
     expect((await runVedetteInProcess(cluster.dir, "down")).code).toBe(0);
-    // The replica stays down, so the master needs evidence of its own.
     await cluster.start(...cluster.listSentinelIds(), MASTER);
-    expect(await readKeyOnceStarted("rewritten")).toBe("yes");
-  },
-);
+    expect(await readKeyOnceStarted("aof")).toBe(value);
+    expect(await readKeyAfter("aof", "up", "--no-supervisor")).toBe(value);
+  }
+});
 
-itExtended(
-  "keeps serving without persistence until the stop, and stops only once it has saved every write",
-  async () => {
-    cluster = await LiveCluster.createAndStart(
-      MINIMAL_CLUSTER.replace("replicas: 1", `replicas: 0, ${NO_PERSISTENCE}`),
-    );
-    await persistMaster();
-    expect(await cluster.call(MASTER, "SET", "late", "1")).toBe("OK");
-
-    mkdirSync(getDataPath("dump.rdb")); // Redis cannot rename its temporary file to this name
-    await expect(stopMaster(2_000)).rejects.toThrow("killing it would lose unsaved data");
-    expect(await cluster.call(MASTER, "INCR", "late")).toBe(2);
-
-    rmSync(getDataPath("dump.rdb"), { recursive: true });
-    await stopMaster();
-    expect(await readKeyAfter("late", "up")).toBe("2");
-  },
-);
-
-itExtended(
-  "starts a master without its replica after `up` has turned the AOF off, and on again",
-  async () => {
-    const redis = "redis: { port: BASE, replicas: 1, config: { appendonly: yes } }";
-    cluster = await LiveCluster.createAndStart(`${redis}\n${LONG_DOWN_AFTER_YAML}`);
-    for (const value of ["no", "yes"]) {
-      editConfig((text) => text.replace(/appendonly: \w+/, `appendonly: ${value}`));
-      await readKeyAfter("aof", "up", "--yes", "--no-supervisor");
-      await cluster.writeReplicated("aof", value);
-      expect((await runVedetteInProcess(cluster.dir, "down")).code).toBe(0);
-      await cluster.start(...cluster.listSentinelIds(), MASTER);
-      expect(await readKeyOnceStarted("aof")).toBe(value);
-      expect(await readKeyAfter("aof", "up", "--no-supervisor")).toBe(value);
-    }
-  },
-);
-
-describeExtended("a master without an AOF in a pod or a systemd unit", () => {
+describe("a master without an AOF in a pod or a systemd unit", () => {
   /** Starts the master in `node-runner.sh`, and returns a function that terminates the runner. */
   async function startInRunner(config: string): Promise<() => Promise<unknown>> {
     cluster = await LiveCluster.createAndStart(

@@ -22,7 +22,6 @@ import { rollBackRestoreOperation } from "../../../src/features/backup/restore/f
 import type { RestoreRecord } from "../../../src/state/restore-record.ts";
 import { runVedetteSync, runVedetteInProcess, spawnVedette } from "../../support/cli.ts";
 import { LiveCluster } from "../../support/live-cluster.ts";
-import { itExtended } from "../../support/extended-tests.ts";
 import { useSharedCluster } from "../../support/shared-cluster.ts";
 import { RESTORE_RECORD } from "../../../src/state/restore-record.ts";
 
@@ -397,27 +396,24 @@ describe("restore", () => {
     }
   });
 
-  itExtended(
-    "recreates the cluster on a new host that has only the configuration file and the backups",
-    async () => {
-      const newHost = await LiveCluster.create();
-      const text = readFileSync(join(newHost.dir, "vedette.yaml"), "utf8");
-      writeFileSync(
-        join(newHost.dir, "vedette.yaml"),
-        text.replace(/^name: .*/, `name: ${cluster.topology.name}`),
-      );
-      cpSync(cluster.topology.backup.dir, join(newHost.dir, "backups"), { recursive: true });
-      const moved = LiveCluster.open(newHost.dir);
-      try {
-        const restored = await runVedetteInProcess(newHost.dir, "restore", backupId, "--yes");
-        expect(restored.code, restored.err).toBe(0);
-        await moved.waitForConvergence();
-        expect(await moved.call(await moved.getMaster(), "DBSIZE")).toBe(200);
-      } finally {
-        await moved.destroy();
-      }
-    },
-  );
+  it("recreates the cluster on a new host that has only the configuration file and the backups", async () => {
+    const newHost = await LiveCluster.create();
+    const text = readFileSync(join(newHost.dir, "vedette.yaml"), "utf8");
+    writeFileSync(
+      join(newHost.dir, "vedette.yaml"),
+      text.replace(/^name: .*/, `name: ${cluster.topology.name}`),
+    );
+    cpSync(cluster.topology.backup.dir, join(newHost.dir, "backups"), { recursive: true });
+    const moved = LiveCluster.open(newHost.dir);
+    try {
+      const restored = await runVedetteInProcess(newHost.dir, "restore", backupId, "--yes");
+      expect(restored.code, restored.err).toBe(0);
+      await moved.waitForConvergence();
+      expect(await moved.call(await moved.getMaster(), "DBSIZE")).toBe(200);
+    } finally {
+      await moved.destroy();
+    }
+  });
 });
 
 describe("restore with invalid input", () => {
@@ -486,7 +482,7 @@ describe("interrupted restore", () => {
     await exited;
   }
 
-  itExtended("refuses `up`, and rolls back although the first rollback is killed too", async () => {
+  it("refuses `up`, and rolls back although the first rollback is killed too", async () => {
     await killRestoreInPhase("install");
     expect(await run("up")).toMatchObject({ code: 1, err: expect.stringContaining("was interrupted") });
     const rollback = spawnVedette(cluster.dir, "restore", "--rollback", "--yes");

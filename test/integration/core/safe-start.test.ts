@@ -14,7 +14,6 @@ import { waitForKeyInAof, waitForRecordedPositions } from "../../support/persist
 import { WriteProber } from "../../support/write-prober.ts";
 import { restartMasterDuringFailover } from "../../support/restart-during-failover.ts";
 import { runVedetteInProcess } from "../../support/cli.ts";
-import { itExtended } from "../../support/extended-tests.ts";
 import { useHealthySharedCluster } from "../../support/shared-cluster.ts";
 import { TrackingWriter } from "../../support/tracking-writer.ts";
 import { forcePromotion } from "../../../src/features/failover/promotion/force-promotion.ts";
@@ -345,54 +344,48 @@ describe("safe start with unreachable Sentinels", () => {
 describe("safe start after a second fault", () => {
   afterEach(() => cluster.destroy());
 
-  itExtended(
-    "the supervisor lifts the fence later than the start script if a Sentinel is frozen",
-    async () => {
-      cluster = await LiveCluster.createAndStart("", { supervisor: true });
-      await cluster.runtime.control.injectFault("redis-sentinel-3", "hang");
-      await cluster.waitFor("the frozen Sentinel is unreachable", ({ sentinels }) =>
-        sentinels.some(({ up }) => !up),
-      );
-      const fencedAt = performance.now();
-      // The state that remains if the start script dies before it lifts the fence.
-      await cluster.call("redis-master", "CONFIG", "SET", "min-replicas-to-write", "1000");
-      const acceptsWrites = () => cluster.call("redis-master", "SET", "key", "1").catch(() => null);
-      expect(await pollUntil(acceptsWrites, { timeoutMs: 60_000, intervalMs: 200 })).toBe("OK");
-      // The script takes about 12 s in this case, including its query timeouts.
-      expect(performance.now() - fencedAt).toBeGreaterThan(12_000);
-    },
-  );
+  it("the supervisor lifts the fence later than the start script if a Sentinel is frozen", async () => {
+    cluster = await LiveCluster.createAndStart("", { supervisor: true });
+    await cluster.runtime.control.injectFault("redis-sentinel-3", "hang");
+    await cluster.waitFor("the frozen Sentinel is unreachable", ({ sentinels }) =>
+      sentinels.some(({ up }) => !up),
+    );
+    const fencedAt = performance.now();
+    // The state that remains if the start script dies before it lifts the fence.
+    await cluster.call("redis-master", "CONFIG", "SET", "min-replicas-to-write", "1000");
+    const acceptsWrites = () => cluster.call("redis-master", "SET", "key", "1").catch(() => null);
+    expect(await pollUntil(acceptsWrites, { timeoutMs: 60_000, intervalMs: 200 })).toBe("OK");
+    // The script takes about 12 s in this case, including its query timeouts.
+    expect(performance.now() - fencedAt).toBeGreaterThan(12_000);
+  });
 
-  itExtended(
-    "promotes a running replica with `start NODE --as-master` if no replica is eligible",
-    async () => {
-      cluster = await LiveCluster.createAndStart(FSYNC_ALWAYS_YAML);
-      const forced = "redis-slave-2";
-      await cluster.call("redis-master", "SET", "precious", "1");
-      await expect.poll(() => cluster.call(forced, "GET", "precious"), { timeout: 20_000 }).toBe("1");
-      await cluster.killAll();
-      wipeData("redis-master");
-      // Without a master to sync from, the replicas keep priority 0, so the Sentinels promote neither.
-      await cluster.start(...cluster.listSentinelIds(), ...listOtherRedisNodes("redis-master"));
-      await cluster.waitFor(
-        "the replicas are up",
-        ({ nodes }) => nodes.filter(({ state }) => state === "up").length === 2,
-      );
-      const { code, out, err } = await runVedetteInProcess(
-        cluster.dir,
-        "start",
-        forced,
-        "--as-master",
-        "--yes",
-      );
-      expect(code, out + err).toBe(0);
-      expect((await cluster.observe()).master?.node).toBe(forced);
-      expect(await cluster.call(forced, "SET", "forced", "1")).toBe("OK");
-      expect(await cluster.call(forced, "GET", "precious")).toBe("1");
-    },
-  );
+  it("promotes a running replica with `start NODE --as-master` if no replica is eligible", async () => {
+    cluster = await LiveCluster.createAndStart(FSYNC_ALWAYS_YAML);
+    const forced = "redis-slave-2";
+    await cluster.call("redis-master", "SET", "precious", "1");
+    await expect.poll(() => cluster.call(forced, "GET", "precious"), { timeout: 20_000 }).toBe("1");
+    await cluster.killAll();
+    wipeData("redis-master");
+    // Without a master to sync from, the replicas keep priority 0, so the Sentinels promote neither.
+    await cluster.start(...cluster.listSentinelIds(), ...listOtherRedisNodes("redis-master"));
+    await cluster.waitFor(
+      "the replicas are up",
+      ({ nodes }) => nodes.filter(({ state }) => state === "up").length === 2,
+    );
+    const { code, out, err } = await runVedetteInProcess(
+      cluster.dir,
+      "start",
+      forced,
+      "--as-master",
+      "--yes",
+    );
+    expect(code, out + err).toBe(0);
+    expect((await cluster.observe()).master?.node).toBe(forced);
+    expect(await cluster.call(forced, "SET", "forced", "1")).toBe("OK");
+    expect(await cluster.call(forced, "GET", "precious")).toBe("1");
+  });
 
-  itExtended("keeps a master with an empty start record waiting until the start is forced", async () => {
+  it("keeps a master with an empty start record waiting until the start is forced", async () => {
     cluster = await LiveCluster.createAndStart(FSYNC_ALWAYS_YAML);
     await cluster.call("redis-master", "SET", "precious", "1");
     await cluster.killAll();

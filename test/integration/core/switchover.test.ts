@@ -21,7 +21,6 @@ import type { NodeId } from "../../../src/config/topology.ts";
 import { runVedetteInProcess } from "../../support/cli.ts";
 import { LiveCluster, ONE_SENTINEL_YAML, NO_AUTH_YAML } from "../../support/live-cluster.ts";
 import { WriteProber } from "../../support/write-prober.ts";
-import { EXTENDED, itExtended } from "../../support/extended-tests.ts";
 import { TrackingWriter } from "../../support/tracking-writer.ts";
 import { overrideRuntimePart } from "../../support/fake-runtime.ts";
 
@@ -140,34 +139,31 @@ describe("switchover", () => {
     expect(await getSwitchoverSettings()).toEqual({ ...before });
   });
 
-  itExtended(
-    "does not claim a lossless move if Sentinel promotes another replica than the candidate",
-    async () => {
-      await startTestCluster();
-      const { store } = cluster.runtime;
-      let isWithdrawn = false;
-      const runtime = overrideRuntimePart(cluster.runtime, "store", {
-        async write(record, value) {
-          await store.write(record, value);
-          if (isWithdrawn || !(await store.read(SWITCHOVER_RECORD))?.requestedSentinel) return;
-          isWithdrawn = true;
-          await cluster.call("redis-slave-1", "CONFIG", "SET", "replica-priority", "200");
-          await cluster.waitFor("the Sentinels know the priority", ({ sentinels }) =>
-            sentinels.every(({ replicas }) => replicas.some(({ priority }) => priority === 200)),
-          );
-        },
-      });
-      const result = await switchover(
-        { ...cluster.ctx, runtime },
-        { to: "redis-slave-1", reason: null },
-        neverAborted,
-      );
-      expect(result).toMatchObject({ promoted: "redis-slave-2", lost: null });
-      expect(await cluster.runtime.data.list("redis-master", "held/lost-writes")).toContainEqual(
-        expect.objectContaining({ name: "1.appendonly.aof.manifest" }),
-      );
-    },
-  );
+  it("does not claim a lossless move if Sentinel promotes another replica than the candidate", async () => {
+    await startTestCluster();
+    const { store } = cluster.runtime;
+    let isWithdrawn = false;
+    const runtime = overrideRuntimePart(cluster.runtime, "store", {
+      async write(record, value) {
+        await store.write(record, value);
+        if (isWithdrawn || !(await store.read(SWITCHOVER_RECORD))?.requestedSentinel) return;
+        isWithdrawn = true;
+        await cluster.call("redis-slave-1", "CONFIG", "SET", "replica-priority", "200");
+        await cluster.waitFor("the Sentinels know the priority", ({ sentinels }) =>
+          sentinels.every(({ replicas }) => replicas.some(({ priority }) => priority === 200)),
+        );
+      },
+    });
+    const result = await switchover(
+      { ...cluster.ctx, runtime },
+      { to: "redis-slave-1", reason: null },
+      neverAborted,
+    );
+    expect(result).toMatchObject({ promoted: "redis-slave-2", lost: null });
+    expect(await cluster.runtime.data.list("redis-master", "held/lost-writes")).toContainEqual(
+      expect.objectContaining({ name: "1.appendonly.aof.manifest" }),
+    );
+  });
 
   it("promotes an eligible replica when no target is given, and records one event even with a supervisor running", async () => {
     // The second switchover must start within the cooldown, which is four hello periods.
@@ -303,7 +299,7 @@ describe("failed switchover", () => {
     expect(await writer?.findLostWrites(true)).toEqual([]);
   });
 
-  it("waits for a Sentinel that is reconnecting to the candidate", EXTENDED, async () => {
+  it("waits for a Sentinel that is reconnecting to the candidate", async () => {
     await startTestCluster();
     const to = "redis-slave-1";
     const { store } = cluster.runtime;
@@ -327,7 +323,7 @@ describe("failed switchover", () => {
   it.for([
     ["redis-slave-1", "200"],
     ["redis-slave-2", "1"],
-  ] as const)("keeps the master if the priority of %s has become %s", EXTENDED, async ([node, priority]) => {
+  ] as const)("keeps the master if the priority of %s has become %s", async ([node, priority]) => {
     cluster = await LiveCluster.createAndStart(ONE_SENTINEL_YAML);
     const { store } = cluster.runtime;
     const write: typeof store.write = async (record, value, options) => {
@@ -378,7 +374,6 @@ describe("failed switchover", () => {
     ["after the move", "moved", "redis-slave-1", /has moved the master/],
   ] as const)(
     "restores the settings and reports the outcome if the store fails %s",
-    EXTENDED,
     async ([, field, master, message]) => {
       await startTestCluster();
       const before = await getSwitchoverSettings();
@@ -400,38 +395,35 @@ describe("failed switchover", () => {
     },
   );
 
-  itExtended(
-    "keeps newer settings and ends no write pause when it concludes an old record twice",
-    async () => {
-      cluster = await LiveCluster.createAndStart(ONE_SENTINEL_YAML);
-      await cluster.runtime.store.write(SWITCHOVER_RECORD, {
-        from: "redis-master",
-        to: "redis-slave-1",
-        epoch: 0,
-        reason: null,
-        startedAt: Date.now() - 86_400_000,
-        state: "running",
-        requestedSentinel: null,
-        changed: [
-          { node: "redis-slave-1", name: "replica-priority", previous: "100", temporary: ["1"] },
-          {
-            node: "redis-master",
-            name: "min-replicas-to-write",
-            previous: "0",
-            temporary: ["1", SWITCHOVER_FENCE],
-          },
-        ],
-        moved: null,
-      });
-      await cluster.call("redis-slave-1", "CONFIG", "SET", "replica-priority", "0");
-      await cluster.call("redis-master", "CONFIG", "SET", "min-replicas-to-write", "1000");
-      await Promise.all([concludeSwitchover(cluster.ctx), concludeSwitchover(cluster.ctx)]);
-      expect((await cluster.runtime.store.read(SWITCHOVER_RECORD))?.state).toBe("undone");
-      expect(await getSetting("redis-slave-1", "replica-priority")).toBe("0");
-      expect(await getSetting("redis-master", "min-replicas-to-write")).toBe("1000");
-      expect(await cluster.call("redis-master", "INFO", "commandstats")).not.toContain("client|unpause");
-    },
-  );
+  it("keeps newer settings and ends no write pause when it concludes an old record twice", async () => {
+    cluster = await LiveCluster.createAndStart(ONE_SENTINEL_YAML);
+    await cluster.runtime.store.write(SWITCHOVER_RECORD, {
+      from: "redis-master",
+      to: "redis-slave-1",
+      epoch: 0,
+      reason: null,
+      startedAt: Date.now() - 86_400_000,
+      state: "running",
+      requestedSentinel: null,
+      changed: [
+        { node: "redis-slave-1", name: "replica-priority", previous: "100", temporary: ["1"] },
+        {
+          node: "redis-master",
+          name: "min-replicas-to-write",
+          previous: "0",
+          temporary: ["1", SWITCHOVER_FENCE],
+        },
+      ],
+      moved: null,
+    });
+    await cluster.call("redis-slave-1", "CONFIG", "SET", "replica-priority", "0");
+    await cluster.call("redis-master", "CONFIG", "SET", "min-replicas-to-write", "1000");
+    await Promise.all([concludeSwitchover(cluster.ctx), concludeSwitchover(cluster.ctx)]);
+    expect((await cluster.runtime.store.read(SWITCHOVER_RECORD))?.state).toBe("undone");
+    expect(await getSetting("redis-slave-1", "replica-priority")).toBe("0");
+    expect(await getSetting("redis-master", "min-replicas-to-write")).toBe("1000");
+    expect(await cluster.call("redis-master", "INFO", "commandstats")).not.toContain("client|unpause");
+  });
 
   it("requests no failover if the process is frozen past the write pause just before the request", async () => {
     cluster = await LiveCluster.createAndStart(ONE_SENTINEL_YAML);
@@ -475,7 +467,7 @@ describe("failed switchover", () => {
   });
 });
 
-itExtended("succeeds while another replica is down", async () => {
+it("succeeds while another replica is down", async () => {
   await startTestCluster();
   await cluster.kill("redis-slave-2");
   const { code, err } = await runVedetteInProcess(cluster.dir, "switchover", "--yes");
@@ -485,7 +477,7 @@ itExtended("succeeds while another replica is down", async () => {
 describe("switchover killed with SIGKILL", () => {
   const readRecord = () => cluster.runtime.store.read(SWITCHOVER_RECORD);
 
-  itExtended("does not keep the supervisor from restarting a node while the candidate hangs", async () => {
+  it("does not keep the supervisor from restarting a node while the candidate hangs", async () => {
     await startTestCluster();
     const { store, control, supervisor } = cluster.runtime;
     await store.write(SWITCHOVER_RECORD, {

@@ -1,4 +1,3 @@
-/** @module-tag extended */
 import { execFileSync, spawnSync } from "node:child_process";
 import { appendFileSync, copyFileSync, mkdirSync, readFileSync, rmdirSync } from "node:fs";
 import { join } from "node:path";
@@ -8,65 +7,62 @@ import { evaluateFindings } from "../../../src/cluster/evaluate-findings.ts";
 import { forcePromotion } from "../../../src/features/failover/promotion/force-promotion.ts";
 import { parseAofManifest } from "../../../src/redis/aof-format.ts";
 import { runVedetteInProcess, runVedetteSync } from "../../support/cli.ts";
-import { CURRENT_SERVERS } from "../../support/current-servers.ts";
 import { LiveCluster, ONE_SENTINEL_YAML } from "../../support/live-cluster.ts";
 
-const SERVERS = [{ name: "the installed server", yaml: "", isSkipped: false }, ...CURRENT_SERVERS];
 const MASTER = "redis-master";
 const NODE_YAML = "redis: { port: BASE, replicas: 0, config: { appendfsync: always } }\n";
 /** Longer than the start script and the supervisor take to lift a fence (ms). */
 const FENCE_WINDOW_MS = 8_000;
 
-for (const server of SERVERS)
-  describe.skipIf(server.isSkipped)(`an AOF that ends inside a transaction, on ${server.name}`, () => {
-    /** Crashes a master that has one key, and starts it again after `prepare`. */
-    async function restartWithTruncatedAof(prepare: (aofDir: string, conf: string) => void, force = false) {
-      const cluster = await LiveCluster.createAndStart(ONE_SENTINEL_YAML + NODE_YAML + server.yaml);
-      onTestFinished(() => cluster.destroy());
-      await cluster.call(MASTER, "SET", "before", "1");
-      await crashNode(cluster, MASTER);
-      const aofDir = appendIncompleteTransaction(cluster.topology.redis.nodes[0].dataDir);
-      prepare(aofDir, join(cluster.runtime.paths.redis(MASTER), "redis.conf"));
-      await cluster.runtime.control.start(MASTER, { force });
-      await cluster.waitFor("the master is up", ({ nodes }) => nodes[0]?.state === "up");
-      await cluster.runtime.supervisor.start();
-      return cluster;
-    }
+describe("an AOF that ends inside a transaction", () => {
+  /** Crashes a master that has one key, and starts it again after `prepare`. */
+  async function restartWithTruncatedAof(prepare: (aofDir: string, conf: string) => void, force = false) {
+    const cluster = await LiveCluster.createAndStart(ONE_SENTINEL_YAML + NODE_YAML);
+    onTestFinished(() => cluster.destroy());
+    await cluster.call(MASTER, "SET", "before", "1");
+    await crashNode(cluster, MASTER);
+    const aofDir = appendIncompleteTransaction(cluster.topology.redis.nodes[0].dataDir);
+    prepare(aofDir, join(cluster.runtime.paths.redis(MASTER), "redis.conf"));
+    await cluster.runtime.control.start(MASTER, { force });
+    await cluster.waitFor("the master is up", ({ nodes }) => nodes[0]?.state === "up");
+    await cluster.runtime.supervisor.start();
+    return cluster;
+  }
 
-    it.each(["the start script", "a forced start", "the supervisor"])(
-      "keeps the fence until %s starts a rewrite, and loses no write in a crash during it",
-      async (actor) => {
-        let nextIncr = "";
-        const cluster = await restartWithTruncatedAof((aofDir) => {
-          nextIncr = join(aofDir, "appendonly.aof.2.incr.aof");
-          mkdirSync(nextIncr);
-          // A crash at the end of a rewrite leaves a base file that the manifest does not list.
-          copyFileSync(join(aofDir, "appendonly.aof.1.base.rdb"), join(aofDir, "appendonly.aof.2.base.rdb"));
-        }, actor === "a forced start");
-        await expectLastingFence(cluster);
-        await cluster.call(MASTER, "CONFIG", "SET", "rdb-key-save-delay", "100000000");
-        if (actor === "the supervisor") await killStartScript(cluster);
-        else await cluster.runtime.supervisor.stop(5_000);
-        rmdirSync(nextIncr);
-        await cluster.waitForConvergence();
-        if (actor !== "the supervisor") await cluster.runtime.supervisor.start();
-        await expectDurableWrite(cluster);
-      },
-    );
-
-    it("keeps the fence while BGREWRITEAOF is disabled, until the operator follows the advice", async () => {
-      const cluster = await restartWithTruncatedAof((_, conf) =>
-        appendFileSync(conf, '\nrename-command BGREWRITEAOF ""\n'),
-      );
-      const advice = await expectLastingFence(cluster);
-      for (const [command] of advice.matchAll(/connect [^,]+/g))
-        expect(runVedetteSync(cluster.dir, ...command.split(" ")).out).toContain("OK");
-      await expect
-        .poll(() => cluster.call(MASTER, "INFO", "persistence"), { timeout: 20_000 })
-        .toContain("aof_rewrite_in_progress:0");
+  it.each(["the start script", "a forced start", "the supervisor"])(
+    "keeps the fence until %s starts a rewrite, and loses no write in a crash during it",
+    async (actor) => {
+      let nextIncr = "";
+      const cluster = await restartWithTruncatedAof((aofDir) => {
+        nextIncr = join(aofDir, "appendonly.aof.2.incr.aof");
+        mkdirSync(nextIncr);
+        // A crash at the end of a rewrite leaves a base file that the manifest does not list.
+        copyFileSync(join(aofDir, "appendonly.aof.1.base.rdb"), join(aofDir, "appendonly.aof.2.base.rdb"));
+      }, actor === "a forced start");
+      await expectLastingFence(cluster);
+      await cluster.call(MASTER, "CONFIG", "SET", "rdb-key-save-delay", "100000000");
+      if (actor === "the supervisor") await killStartScript(cluster);
+      else await cluster.runtime.supervisor.stop(5_000);
+      rmdirSync(nextIncr);
+      await cluster.waitForConvergence();
+      if (actor !== "the supervisor") await cluster.runtime.supervisor.start();
       await expectDurableWrite(cluster);
-    });
+    },
+  );
+
+  it("keeps the fence while BGREWRITEAOF is disabled, until the operator follows the advice", async () => {
+    const cluster = await restartWithTruncatedAof((_, conf) =>
+      appendFileSync(conf, '\nrename-command BGREWRITEAOF ""\n'),
+    );
+    const advice = await expectLastingFence(cluster);
+    for (const [command] of advice.matchAll(/connect [^,]+/g))
+      expect(runVedetteSync(cluster.dir, ...command.split(" ")).out).toContain("OK");
+    await expect
+      .poll(() => cluster.call(MASTER, "INFO", "persistence"), { timeout: 20_000 })
+      .toContain("aof_rewrite_in_progress:0");
+    await expectDurableWrite(cluster);
   });
+});
 
 it("starts a rewrite before it promotes a replica that has not synced since its start", async () => {
   const cluster = await LiveCluster.createAndStart(

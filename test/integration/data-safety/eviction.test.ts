@@ -1,9 +1,7 @@
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { describe, expect, it, onTestFinished } from "vitest";
+import { expect, it, onTestFinished } from "vitest";
 import { runVedetteInProcess } from "../../support/cli.ts";
-import { CURRENT_SERVERS } from "../../support/current-servers.ts";
-import { itExtended } from "../../support/extended-tests.ts";
 import { LiveCluster, NO_AUTH_YAML } from "../../support/live-cluster.ts";
 
 const KEY_COUNT = 100;
@@ -11,7 +9,7 @@ const STORE = "maxmemory: 64mb, maxmemory-policy: noeviction";
 const SMALL_CACHE = "maxmemory: 6mb, maxmemory-policy: allkeys-lru";
 
 /** Starts a master and two replicas that hold 10 MB and never evict. */
-async function startFilledCluster(yaml: string) {
+async function startFilledCluster(yaml = "") {
   const cluster = await LiveCluster.createAndStart(
     `redis: { port: BASE, replicas: 2, config: { ${STORE} } }\n${yaml}`,
     {
@@ -31,87 +29,77 @@ async function startFilledCluster(yaml: string) {
   };
 }
 
-describe.for([{ name: "the installed server", yaml: "", isSkipped: false }, ...CURRENT_SERVERS])(
-  "on $name",
-  ({ yaml, isSkipped }) => {
-    it.skipIf(isSkipped)("applies a file that evicts keys only with `up --accept eviction`", async () => {
-      const { cluster, run, edit, countKeys } = await startFilledCluster(yaml);
-      const listPids = async () => (await cluster.runtime.nodes.inspect()).map(({ pid }) => pid);
-      const pids = await listPids();
-      edit(STORE, SMALL_CACHE);
-      for (const command of [
-        "up",
-        "restart",
-        "restart --all-at-once",
-        "restart redis-slave-1",
-        "start redis-slave-1",
-        "reinit redis-slave-1",
-        "restore latest",
-      ])
-        expect(await run(...command.split(" "), "--yes"), command).toMatchObject({
-          code: 2,
-          err: expect.stringMatching(/ 100 keys [^]*evict up to [\d.]+ MiB of keys[^]*up --accept eviction/),
-        });
-      expect(await listPids()).toEqual(pids);
-
-      // A supervisor that has read the declined file restarts a crashed node in the same way.
-      await cluster.runtime.stateDirectory.acquireLease("test", "change").then(async (lease) => {
-        await cluster.kill("redis-slave-1");
-        await LiveCluster.open(cluster.dir).start("redis-slave-1");
-        await lease.release();
-      });
-      await cluster.waitForConvergence();
-      expect(await cluster.call("redis-slave-1", "CONFIG", "GET", "maxmemory-policy")).toContain(
-        "noeviction",
-      );
-      expect(await countKeys()).toBe(KEY_COUNT);
-
-      expect(await run("up", "--accept", "eviction")).toMatchObject({
-        code: 0,
-        err: expect.stringContaining("evict up to"),
-      });
-      expect(await countKeys()).toBeLessThan(KEY_COUNT);
+it("applies a file that evicts keys only with `up --accept eviction`", async () => {
+  const { cluster, run, edit, countKeys } = await startFilledCluster();
+  const listPids = async () => (await cluster.runtime.nodes.inspect()).map(({ pid }) => pid);
+  const pids = await listPids();
+  edit(STORE, SMALL_CACHE);
+  for (const command of [
+    "up",
+    "restart",
+    "restart --all-at-once",
+    "restart redis-slave-1",
+    "start redis-slave-1",
+    "reinit redis-slave-1",
+    "restore latest",
+  ])
+    expect(await run(...command.split(" "), "--yes"), command).toMatchObject({
+      code: 2,
+      err: expect.stringMatching(/ 100 keys [^]*evict up to [\d.]+ MiB of keys[^]*up --accept eviction/),
     });
+  expect(await listPids()).toEqual(pids);
 
-    it.skipIf(isSkipped)(
-      "promotes no replica that would evict keys, even if Sentinel prefers it",
-      async () => {
-        const { cluster, run, countKeys } = await startFilledCluster(yaml);
-        const small = "redis-slave-1";
-        await cluster.call(
-          small,
-          "CONFIG",
-          "SET",
-          "maxmemory",
-          "6mb",
-          "maxmemory-policy",
-          "allkeys-lru",
-          "replica-priority",
-          "1",
-        );
-        expect(await run("switchover", "--to", small, "--yes")).toMatchObject({
-          code: 1,
-          err: expect.stringMatching(/as master it would evict [\d.]+ MiB/),
-        });
-        await cluster.waitFor("priority 0", ({ nodes }) =>
-          nodes.some(({ node, priority }) => node === small && priority === 0),
-        );
-        expect((await run("status", "--json")).out).toContain("REPLICA_WOULD_EVICT");
-        await cluster.kill("redis-master");
-        expect((await cluster.waitForNewMaster("redis-master")).master?.node).toBe("redis-slave-2");
-        expect(await countKeys()).toBe(KEY_COUNT);
+  // A supervisor that has read the declined file restarts a crashed node in the same way.
+  await cluster.runtime.stateDirectory.acquireLease("test", "change").then(async (lease) => {
+    await cluster.kill("redis-slave-1");
+    await LiveCluster.open(cluster.dir).start("redis-slave-1");
+    await lease.release();
+  });
+  await cluster.waitForConvergence();
+  expect(await cluster.call("redis-slave-1", "CONFIG", "GET", "maxmemory-policy")).toContain("noeviction");
+  expect(await countKeys()).toBe(KEY_COUNT);
 
-        await cluster.waitForConvergence();
-        await run("doctor", "--fix", "--yes");
-        await cluster.waitFor("priority 100", ({ nodes }) =>
-          nodes.some(({ node, priority }) => node === small && priority === 100),
-        );
-      },
-    );
-  },
-);
+  expect(await run("up", "--accept", "eviction")).toMatchObject({
+    code: 0,
+    err: expect.stringContaining("evict up to"),
+  });
+  expect(await countKeys()).toBeLessThan(KEY_COUNT);
+});
 
-itExtended("refuses a lower limit on a stopped cluster, whose data cannot be measured", async () => {
+it("promotes no replica that would evict keys, even if Sentinel prefers it", async () => {
+  const { cluster, run, countKeys } = await startFilledCluster();
+  const small = "redis-slave-1";
+  await cluster.call(
+    small,
+    "CONFIG",
+    "SET",
+    "maxmemory",
+    "6mb",
+    "maxmemory-policy",
+    "allkeys-lru",
+    "replica-priority",
+    "1",
+  );
+  expect(await run("switchover", "--to", small, "--yes")).toMatchObject({
+    code: 1,
+    err: expect.stringMatching(/as master it would evict [\d.]+ MiB/),
+  });
+  await cluster.waitFor("priority 0", ({ nodes }) =>
+    nodes.some(({ node, priority }) => node === small && priority === 0),
+  );
+  expect((await run("status", "--json")).out).toContain("REPLICA_WOULD_EVICT");
+  await cluster.kill("redis-master");
+  expect((await cluster.waitForNewMaster("redis-master")).master?.node).toBe("redis-slave-2");
+  expect(await countKeys()).toBe(KEY_COUNT);
+
+  await cluster.waitForConvergence();
+  await run("doctor", "--fix", "--yes");
+  await cluster.waitFor("priority 100", ({ nodes }) =>
+    nodes.some(({ node, priority }) => node === small && priority === 100),
+  );
+});
+
+it("refuses a lower limit on a stopped cluster, whose data cannot be measured", async () => {
   const { run, edit, countKeys } = await startFilledCluster("");
   expect((await run("down")).code).toBe(0);
   edit(STORE, SMALL_CACHE);
@@ -125,7 +113,7 @@ itExtended("refuses a lower limit on a stopped cluster, whose data cannot be mea
   expect(await countKeys()).toBe(KEY_COUNT);
 });
 
-itExtended("generates no password or certificate for a command that is not confirmed", async () => {
+it("generates no password or certificate for a command that is not confirmed", async () => {
   const { cluster, run, edit } = await startFilledCluster(NO_AUTH_YAML);
   const listSecrets = () =>
     readdirSync(cluster.topology.stateDir, { recursive: true, encoding: "utf8" }).filter((name) =>

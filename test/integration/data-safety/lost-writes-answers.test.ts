@@ -1,12 +1,10 @@
 import { mkdirSync, readFileSync, utimesSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { describe, expect, it, onTestFinished } from "vitest";
+import { expect, it, onTestFinished } from "vitest";
 import { pollUntil } from "../../../src/base/clock.ts";
 import type { NodeId } from "../../../src/config/topology.ts";
 import { encodeRespCommand } from "../../../src/redis/replication-stream.ts";
 import { runVedetteInProcess } from "../../support/cli.ts";
-import { CURRENT_SERVERS } from "../../support/current-servers.ts";
-import { EXTENDED } from "../../support/extended-tests.ts";
 import { LiveCluster, ONE_SENTINEL_YAML } from "../../support/live-cluster.ts";
 
 interface Listing {
@@ -80,7 +78,7 @@ function writeOldIncrement(path: string, key: string): void {
   utimesSync(file, 1, 1);
 }
 
-it("keeps a preserved file that was not read for the answer", EXTENDED, async () => {
+it("keeps a preserved file that was not read for the answer", async () => {
   await startCluster("", true);
   await waitForCheckpoint();
   writeOldIncrement("appendonlydir/appendonly.aof.0.incr.aof", "unread-key");
@@ -93,7 +91,7 @@ it("keeps a preserved file that was not read for the answer", EXTENDED, async ()
   expect(await exportEntry(failovers[1]?.id ?? "")).toContain("unread-key");
 });
 
-it("exports both of two preserved files that have the same name", EXTENDED, async () => {
+it("exports both of two preserved files that have the same name", async () => {
   await startCluster("", false);
   writeOldIncrement("held/lost-writes/0.appendonly.aof.1.incr.aof", "old-key");
   await loseInUnobservedCrash("new-key");
@@ -101,171 +99,151 @@ it("exports both of two preserved files that have the same name", EXTENDED, asyn
   expect(await exportEntry(failovers[0]?.id ?? "")).toMatch(/old-key.*new-key/s);
 });
 
-describe.each([{ name: "the server on PATH", yaml: "", isSkipped: false }, ...CURRENT_SERVERS])(
-  "on $name",
-  (server) => {
-    const test = it.skipIf(server.isSkipped);
+it("answers for each failover without a supervisor, and preserves files until their entry is closed", async () => {
+  await startCluster(`redis: { port: BASE, replicas: 1 }\n`, false);
+  const first = await loseInUnobservedCrash("first-key");
+  const second = await loseInUnobservedCrash("second-key");
+  expect((await run("switchover", "--yes")).code).toBe(0);
+  await cluster.waitForConvergence();
+  expect(await listFindingCodes()).toContain("LOST_WRITES_UNKNOWN");
+  const { failovers, lostWrites } = await list();
+  expect(lostWrites).toEqual([]);
+  expect(failovers.map(({ answer }) => answer)).toEqual(["unknown", "unknown", "none"]);
+  expect(failovers.flatMap(({ filesKeptOn }) => filesKeptOn).toSorted()).toEqual([first, second].toSorted());
+  expect(await listFindingCodes()).toContain("LOST_WRITES_UNKNOWN");
+  expect(await listFindingCodes()).not.toContain("WRITES_DROPPED");
+  const findId = (node: NodeId) => failovers.find(({ filesKeptOn }) => filesKeptOn.includes(node))?.id ?? "";
+  expect((await run("lost-writes", findId(first), "--apply", "--yes")).code).toBe(1);
+  expect(await exportEntry(findId(first))).toContain("first-key");
+  expect((await run("lost-writes", findId(first), "--delete", "--yes")).code).toBe(0);
+  expect(await cluster.runtime.data.list(first, "held/lost-writes")).toEqual([]);
+  expect(await exportEntry(findId(second))).toContain("second-key");
+  expect((await run("lost-writes", "--delete", "--yes")).code).toBe(0);
+  expect(await listFindingCodes()).not.toContain("LOST_WRITES_UNKNOWN");
+  expect((await run("report")).out).toContain("unknown for 2 failovers");
+});
 
-    test("answers for each failover without a supervisor, and preserves files until their entry is closed", async () => {
-      await startCluster(`redis: { port: BASE, replicas: 1 }\n${server.yaml}`, false);
-      const first = await loseInUnobservedCrash("first-key");
-      const second = await loseInUnobservedCrash("second-key");
-      expect((await run("switchover", "--yes")).code).toBe(0);
-      await cluster.waitForConvergence();
-      expect(await listFindingCodes()).toContain("LOST_WRITES_UNKNOWN");
-      const { failovers, lostWrites } = await list();
-      expect(lostWrites).toEqual([]);
-      expect(failovers.map(({ answer }) => answer)).toEqual(["unknown", "unknown", "none"]);
-      expect(failovers.flatMap(({ filesKeptOn }) => filesKeptOn).toSorted()).toEqual(
-        [first, second].toSorted(),
-      );
-      expect(await listFindingCodes()).toContain("LOST_WRITES_UNKNOWN");
-      expect(await listFindingCodes()).not.toContain("WRITES_DROPPED");
-      const findId = (node: NodeId) =>
-        failovers.find(({ filesKeptOn }) => filesKeptOn.includes(node))?.id ?? "";
-      expect((await run("lost-writes", findId(first), "--apply", "--yes")).code).toBe(1);
-      expect(await exportEntry(findId(first))).toContain("first-key");
-      expect((await run("lost-writes", findId(first), "--delete", "--yes")).code).toBe(0);
-      expect(await cluster.runtime.data.list(first, "held/lost-writes")).toEqual([]);
-      expect(await exportEntry(findId(second))).toContain("second-key");
-      expect((await run("lost-writes", "--delete", "--yes")).code).toBe(0);
-      expect(await listFindingCodes()).not.toContain("LOST_WRITES_UNKNOWN");
-      expect((await run("report")).out).toContain("unknown for 2 failovers");
-    });
-
-    test.each(["switchover", "crash"])(
-      "keeps the writes of a node that was master again in the epoch of its %s",
-      EXTENDED,
-      async (cause) => {
-        await startCluster(server.yaml, true);
-        await waitForCheckpoint();
-        const node = await cluster.getMaster();
-        if (cause === "switchover") await run("switchover", "--yes");
-        else await cluster.runtime.control.injectFault(node, "kill");
-        await cluster.waitForNewMaster(node);
-        await cluster.waitForConvergence();
-        expect((await waitForAnswers(1)).failovers).toMatchObject([{ answer: "none" }]);
-        await expect
-          .poll(() => cluster.call(node, "INFO", "persistence"), { timeout: 30_000 })
-          .toMatch(/aof_rewrite_in_progress:0\s+aof_rewrite_scheduled:0/);
-        await cluster.runtime.supervisor.stop(10_000);
-        // Sentinel sends these two commands in a failover that it may then abort.
-        await cluster.call(node, "REPLICAOF", "NO", "ONE");
-        await cluster.call(node, "CONFIG", "REWRITE");
-        await cluster.call(node, "CONFIG", "SET", "appendfsync", "always");
-        await cluster.call(node, "SET", "late-key", "1");
-        await cluster.runtime.control.injectFault(node, "kill");
-        await cluster.up({ supervisor: true });
-        await cluster.waitForConvergence();
-        expect(await cluster.call(node, "EXISTS", "late-key")).toBe(0);
-        const { failovers } = await list();
-        expect(failovers.map(({ answer }) => answer)).toEqual(["none", "unknown"]);
-        expect(await exportEntry(failovers[1]?.id ?? "")).toContain("late-key");
-      },
-    );
-
-    test("saves the writes of a master that is replaced during its first AOF rewrite", EXTENDED, async () => {
-      await startCluster(server.yaml, true);
-      const master = await cluster.getMaster();
-      await cluster.waitForConvergence();
-      await cluster.call(master, "SET", "slow-key", "1");
-      await cluster.call(master, "CONFIG", "SET", "rdb-key-save-delay", "600000000", "appendonly", "no");
-      await cluster.call(master, "CONFIG", "SET", "appendonly", "yes");
-      // Make later saves fast again. The AOF rewrite stays slow, because its child process has the old setting.
-      await cluster.call(master, "CONFIG", "SET", "rdb-key-save-delay", "0");
-      await waitForCheckpoint();
-      // The backlog names a database only when it changes, and the answer is unknown without it.
-      await writeUnreplicated("last-key", 1);
-      expect(await cluster.call(master, "INFO", "persistence")).toContain("aof_rewrite_in_progress:1");
-      await cluster.call(cluster.listSentinelIds()[0] ?? "", "SENTINEL", "FAILOVER", cluster.topology.name);
-      await cluster.waitForNewMaster(master);
-      await cluster.waitForConvergence();
-      const { failovers } = await waitForAnswers(2);
-      expect(await exportEntry(failovers[0]?.id ?? "")).toContain("last-key");
-      // The writes came from the backlog. The unread AOF files are kept, and listed as a second entry.
-      expect(failovers.map(({ answer }) => answer)).toEqual(["lost", "unknown"]);
-    });
-
-    test("keeps an earlier entry's writes when the same master loses more unobserved", EXTENDED, async () => {
-      await startCluster(server.yaml, true);
-      await waitForCheckpoint();
-      const master = await writeUnreplicated("first-key");
-      await cluster.runtime.control.injectFault(master, "kill");
-      await cluster.waitForNewMaster(master);
-      await pollUntil(async () => (await list()).lostWrites.length > 0, {
-        timeoutMs: 45_000,
-        intervalMs: 500,
-      });
-      await cluster.waitForConvergence();
-      expect((await run("switchover", "--to", master, "--yes")).code).toBe(0);
-      await waitForCheckpoint();
-      await cluster.runtime.supervisor.stop(10_000);
-      await loseInUnobservedCrash("second-key");
-      await loseInUnobservedCrash("third-key");
-      await cluster.up({ supervisor: true });
-      const { failovers, lostWrites } = await waitForAnswers(4);
-      expect(lostWrites).toMatchObject([{ commands: 1, writes: [{ keys: ["first-key"] }] }]);
-      expect(failovers.map(({ answer }) => answer)).toEqual(["lost", "none", "unknown", "unknown"]);
-      expect(await exportEntry(failovers[2]?.id ?? "")).toContain("second-key");
-      expect(await exportEntry(failovers[3]?.id ?? "")).toContain("third-key");
-    });
-
-    test(
-      "answers unknown if a Sentinel replaced a running master while the supervisor was stopped",
-      EXTENDED,
-      async () => {
-        await startCluster(server.yaml, true);
-        await waitForCheckpoint();
-        await cluster.runtime.supervisor.stop(10_000);
-        const master = await writeUnreplicated("alone");
-        await cluster.call(cluster.listSentinelIds()[0] ?? "", "SENTINEL", "FAILOVER", cluster.topology.name);
-        await cluster.waitForNewMaster(master);
-        await cluster.waitForConvergence();
-        await cluster.up({ supervisor: true });
-        // Only the supervisor runs the check here.
-        const isReported = async () => (await listFindingCodes()).includes("LOST_WRITES_UNKNOWN");
-        expect(await pollUntil(isReported, { timeoutMs: 45_000, intervalMs: 1_000 })).toBe(true);
-        expect(await list()).toMatchObject({ failovers: [{ answer: "unknown" }], lostWrites: [] });
-        // The supervisor logs the failover first, and adds the old master a moment later.
-        await expect
-          .poll(list, { timeout: 30_000 })
-          .toMatchObject({ failovers: [{ answer: "unknown", from: master }], lostWrites: [] });
-      },
-    );
-
-    test(
-      "counts only writes that are missing when the master and then its successor crash",
-      EXTENDED,
-      async () => {
-        await startCluster(server.yaml, true);
-        let [sequence, isWriting] = [0, true];
-        const write = async () =>
-          cluster.call(await cluster.getMaster(), "SET", `key-${(sequence += 1)}`, "1");
-        const writing = pollUntil(
-          async () =>
-            write().then(
-              () => !isWriting,
-              () => !isWriting,
-            ),
-          { timeoutMs: 300_000, intervalMs: 1 },
-        );
-        for (let round = 0; round < 3; round += 1) {
-          await waitForCheckpoint();
-          const master = await cluster.getMaster();
-          await cluster.runtime.control.injectFault(master, "kill");
-          const successor = (await cluster.waitForNewMaster(master)).master?.node ?? "";
-          await cluster.runtime.control.injectFault(successor, "kill");
-        }
-        isWriting = false;
-        await writing;
-        await cluster.waitForConvergence();
-        const failoverCount = await cluster.countMasterChanges();
-        const { failovers, lostWrites } = await waitForAnswers(failoverCount);
-        const master = await cluster.getMaster();
-        for (const key of lostWrites.flatMap(({ writes }) => writes.flatMap(({ keys }) => keys)))
-          expect(await cluster.call(master, "EXISTS", key), key).toBe(0);
-        expect(failovers.length).toBeGreaterThanOrEqual(failoverCount);
-      },
-    );
+it.each(["switchover", "crash"])(
+  "keeps the writes of a node that was master again in the epoch of its %s",
+  async (cause) => {
+    await startCluster("", true);
+    await waitForCheckpoint();
+    const node = await cluster.getMaster();
+    if (cause === "switchover") await run("switchover", "--yes");
+    else await cluster.runtime.control.injectFault(node, "kill");
+    await cluster.waitForNewMaster(node);
+    await cluster.waitForConvergence();
+    expect((await waitForAnswers(1)).failovers).toMatchObject([{ answer: "none" }]);
+    await expect
+      .poll(() => cluster.call(node, "INFO", "persistence"), { timeout: 30_000 })
+      .toMatch(/aof_rewrite_in_progress:0\s+aof_rewrite_scheduled:0/);
+    await cluster.runtime.supervisor.stop(10_000);
+    // Sentinel sends these two commands in a failover that it may then abort.
+    await cluster.call(node, "REPLICAOF", "NO", "ONE");
+    await cluster.call(node, "CONFIG", "REWRITE");
+    await cluster.call(node, "CONFIG", "SET", "appendfsync", "always");
+    await cluster.call(node, "SET", "late-key", "1");
+    await cluster.runtime.control.injectFault(node, "kill");
+    await cluster.up({ supervisor: true });
+    await cluster.waitForConvergence();
+    expect(await cluster.call(node, "EXISTS", "late-key")).toBe(0);
+    const { failovers } = await list();
+    expect(failovers.map(({ answer }) => answer)).toEqual(["none", "unknown"]);
+    expect(await exportEntry(failovers[1]?.id ?? "")).toContain("late-key");
   },
 );
+
+it("saves the writes of a master that is replaced during its first AOF rewrite", async () => {
+  await startCluster("", true);
+  const master = await cluster.getMaster();
+  await cluster.waitForConvergence();
+  await cluster.call(master, "SET", "slow-key", "1");
+  await cluster.call(master, "CONFIG", "SET", "rdb-key-save-delay", "600000000", "appendonly", "no");
+  await cluster.call(master, "CONFIG", "SET", "appendonly", "yes");
+  // Make later saves fast again. The AOF rewrite stays slow, because its child process has the old setting.
+  await cluster.call(master, "CONFIG", "SET", "rdb-key-save-delay", "0");
+  await waitForCheckpoint();
+  // The backlog names a database only when it changes, and the answer is unknown without it.
+  await writeUnreplicated("last-key", 1);
+  expect(await cluster.call(master, "INFO", "persistence")).toContain("aof_rewrite_in_progress:1");
+  await cluster.call(cluster.listSentinelIds()[0] ?? "", "SENTINEL", "FAILOVER", cluster.topology.name);
+  await cluster.waitForNewMaster(master);
+  await cluster.waitForConvergence();
+  const { failovers } = await waitForAnswers(2);
+  expect(await exportEntry(failovers[0]?.id ?? "")).toContain("last-key");
+  // The writes came from the backlog. The unread AOF files are kept, and listed as a second entry.
+  expect(failovers.map(({ answer }) => answer)).toEqual(["lost", "unknown"]);
+});
+
+it("keeps an earlier entry's writes when the same master loses more unobserved", async () => {
+  await startCluster("", true);
+  await waitForCheckpoint();
+  const master = await writeUnreplicated("first-key");
+  await cluster.runtime.control.injectFault(master, "kill");
+  await cluster.waitForNewMaster(master);
+  await pollUntil(async () => (await list()).lostWrites.length > 0, {
+    timeoutMs: 45_000,
+    intervalMs: 500,
+  });
+  await cluster.waitForConvergence();
+  expect((await run("switchover", "--to", master, "--yes")).code).toBe(0);
+  await waitForCheckpoint();
+  await cluster.runtime.supervisor.stop(10_000);
+  await loseInUnobservedCrash("second-key");
+  await loseInUnobservedCrash("third-key");
+  await cluster.up({ supervisor: true });
+  const { failovers, lostWrites } = await waitForAnswers(4);
+  expect(lostWrites).toMatchObject([{ commands: 1, writes: [{ keys: ["first-key"] }] }]);
+  expect(failovers.map(({ answer }) => answer)).toEqual(["lost", "none", "unknown", "unknown"]);
+  expect(await exportEntry(failovers[2]?.id ?? "")).toContain("second-key");
+  expect(await exportEntry(failovers[3]?.id ?? "")).toContain("third-key");
+});
+
+it("answers unknown if a Sentinel replaced a running master while the supervisor was stopped", async () => {
+  await startCluster("", true);
+  await waitForCheckpoint();
+  await cluster.runtime.supervisor.stop(10_000);
+  const master = await writeUnreplicated("alone");
+  await cluster.call(cluster.listSentinelIds()[0] ?? "", "SENTINEL", "FAILOVER", cluster.topology.name);
+  await cluster.waitForNewMaster(master);
+  await cluster.waitForConvergence();
+  await cluster.up({ supervisor: true });
+  // Only the supervisor runs the check here.
+  const isReported = async () => (await listFindingCodes()).includes("LOST_WRITES_UNKNOWN");
+  expect(await pollUntil(isReported, { timeoutMs: 45_000, intervalMs: 1_000 })).toBe(true);
+  expect(await list()).toMatchObject({ failovers: [{ answer: "unknown" }], lostWrites: [] });
+  // The supervisor logs the failover first, and adds the old master a moment later.
+  await expect
+    .poll(list, { timeout: 30_000 })
+    .toMatchObject({ failovers: [{ answer: "unknown", from: master }], lostWrites: [] });
+});
+
+it("counts only writes that are missing when the master and then its successor crash", async () => {
+  await startCluster("", true);
+  let [sequence, isWriting] = [0, true];
+  const write = async () => cluster.call(await cluster.getMaster(), "SET", `key-${(sequence += 1)}`, "1");
+  const writing = pollUntil(
+    async () =>
+      write().then(
+        () => !isWriting,
+        () => !isWriting,
+      ),
+    { timeoutMs: 300_000, intervalMs: 1 },
+  );
+  for (let round = 0; round < 3; round += 1) {
+    await waitForCheckpoint();
+    const master = await cluster.getMaster();
+    await cluster.runtime.control.injectFault(master, "kill");
+    const successor = (await cluster.waitForNewMaster(master)).master?.node ?? "";
+    await cluster.runtime.control.injectFault(successor, "kill");
+  }
+  isWriting = false;
+  await writing;
+  await cluster.waitForConvergence();
+  const failoverCount = await cluster.countMasterChanges();
+  const { failovers, lostWrites } = await waitForAnswers(failoverCount);
+  const master = await cluster.getMaster();
+  for (const key of lostWrites.flatMap(({ writes }) => writes.flatMap(({ keys }) => keys)))
+    expect(await cluster.call(master, "EXISTS", key), key).toBe(0);
+  expect(failovers.length).toBeGreaterThanOrEqual(failoverCount);
+});

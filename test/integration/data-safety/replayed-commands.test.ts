@@ -17,9 +17,7 @@ import { encodeRespCommand } from "../../../src/redis/replication-stream.ts";
 import { getLostCommandsBlob, saveKeyDigests, saveLostWrites } from "../../../src/state/lost-writes-store.ts";
 import { writeAllTypes } from "../../support/all-types.ts";
 import { runVedetteSync, runVedetteInProcess } from "../../support/cli.ts";
-import { CURRENT_SERVERS } from "../../support/current-servers.ts";
 import { LiveCluster, ONE_SENTINEL_YAML } from "../../support/live-cluster.ts";
-import { EXTENDED } from "../../support/extended-tests.ts";
 import { useSharedCluster } from "../../support/shared-cluster.ts";
 
 /** Encodes commands, given as lines of space-separated arguments, in AOF format. */
@@ -27,14 +25,10 @@ const toAof = (...lines: string[]) => Buffer.concat(lines.map((line) => encodeRe
 
 const SCRIPT = "EVAL redis.call('SET','planted',1) 0";
 const LIBRARY = "#!lua name=lib\nredis.register_function('one', function() return 1 end)";
-const SERVERS = [{ name: "the server on PATH", yaml: "", isSkipped: false }, ...CURRENT_SERVERS];
 
-describe.each(SERVERS)("stored commands on $name", (server) => {
+describe("stored commands", () => {
   const settings = "redis: { port: BASE, replicas: 1 }\nbackup: { pointInTime: true, compression: none }\n";
-  const test = it.skipIf(server.isSkipped);
-  const shared = useSharedCluster(() =>
-    LiveCluster.createAndStart(ONE_SENTINEL_YAML + settings + server.yaml),
-  );
+  const shared = useSharedCluster(() => LiveCluster.createAndStart(ONE_SENTINEL_YAML + settings));
   let cluster: LiveCluster;
   const run = (...args: string[]) => runVedetteInProcess(cluster.dir, ...args);
   const onMaster = async <T>(use: (redis: RedisConnection) => Promise<T>) =>
@@ -78,7 +72,7 @@ describe.each(SERVERS)("stored commands on $name", (server) => {
     await saveLostWrites(store, entry);
   }
 
-  test("lost-writes --apply skips a transaction that contains a command other than a write to keys", async () => {
+  it("lost-writes --apply skips a transaction that contains a command other than a write to keys", async () => {
     await call("SET", "bystander", "1");
     const forbidden = ["ACL SETUSER thief on nopass +@all", SCRIPT, "FLUSHALL"];
     const transactions = forbidden.flatMap((line) => ["MULTI", "SET a 1", line, "EXEC"]);
@@ -89,7 +83,7 @@ describe.each(SERVERS)("stored commands on $name", (server) => {
     expect(out).toMatch(/2 writes replayed, 6 skipped \(still saved\)\n.*: ACL, EVAL, FLUSHALL/);
   });
 
-  test("lost-writes --export writes only data commands and reports the commands that it skipped", async () => {
+  it("lost-writes --export writes only data commands and reports the commands that it skipped", async () => {
     const aof = toAof(
       "SET a 1",
       "PUBLISH __sentinel__:hello x",
@@ -106,7 +100,7 @@ describe.each(SERVERS)("stored commands on $name", (server) => {
     expect([code, err]).toEqual([1, expect.stringContaining("EVAL")]);
   });
 
-  test("lost-writes --apply checks the destination of COPY and MOVE in another database", async () => {
+  it("lost-writes --apply checks the destination of COPY and MOVE in another database", async () => {
     const aof = toAof("SET k lost", "COPY k k DB 1 REPLACE", "SET m lost", "MOVE m 2", "COPY k k DB 3");
     await plantLostWrites(aof, ["0:k", "1:k", "0:m", "2:m", "3:k"]);
     const callInDatabase = (db: number, ...command: [string, ...string[]]) =>
@@ -121,13 +115,13 @@ describe.each(SERVERS)("stored commands on $name", (server) => {
     expect(out).toMatch(/3 writes replayed, 2 skipped \(still saved\)\n.*: k \(db 1\), m \(db 2\)/);
   });
 
-  test("lost-writes --apply does not write to database 0 in place of a database that does not exist", async () => {
+  it("lost-writes --apply does not write to database 0 in place of a database that does not exist", async () => {
     await plantLostWrites(toAof("SELECT 99", "SET k lost"), ["99:k"]);
     await run("lost-writes", "--apply", "--yes");
     expect(await call("GET", "k")).toBeNull();
   });
 
-  test("lost-writes --apply writes nothing if the server denies WATCH", async () => {
+  it("lost-writes --apply writes nothing if the server denies WATCH", async () => {
     await plantLostWrites(toAof("SET k lost"), ["0:k"]);
     const user = String(await call("ACL", "WHOAMI"));
     await call("ACL", "SETUSER", user, "-watch");
@@ -137,7 +131,7 @@ describe.each(SERVERS)("stored commands on $name", (server) => {
     expect([code, err]).toEqual([1, expect.stringContaining("WATCH")]);
   });
 
-  test("lost-writes --apply stops writing to a key that has become too large to compare between two batches", async () => {
+  it("lost-writes --apply stops writing to a key that has become too large to compare between two batches", async () => {
     const fillers = Array.from({ length: 4_999 }, () => "INCR counter");
     const aof = toAof(`SET large ${"x".repeat(100_000)}`, ...fillers, "SET large lost");
     await plantLostWrites(aof, ["0:large", "0:counter"]);
@@ -146,7 +140,7 @@ describe.each(SERVERS)("stored commands on $name", (server) => {
     expect(out).toMatch(/5000 writes replayed, 1 skipped \(still saved\)\n.*: large/);
   });
 
-  test("lost-writes --apply keeps a value that a client writes between two batches", EXTENDED, async () => {
+  it("lost-writes --apply keeps a value that a client writes between two batches", async () => {
     const fillers = Array.from({ length: 4_999 }, (_, i) => `filler${i}`);
     const writes = fillers.map((key) => `SET ${key} 1`);
     // The blocked client writes to `list` directly after the transaction that creates `trigger`.
@@ -166,7 +160,7 @@ describe.each(SERVERS)("stored commands on $name", (server) => {
     expect(out).toMatch(/5003 writes replayed, 1 skipped \(still saved\)\n.*: list/);
   });
 
-  test("restore --to-time --dry-run refuses an archive segment that contains a script", async () => {
+  it("restore --to-time --dry-run refuses an archive segment that contains a script", async () => {
     const store = new DirectoryBackupStore(cluster.topology.backup.dir);
     await archiveAof(cluster.ctx, store, new AbortController().signal);
     const [chain] = (await readAofChainCatalog(store, await loadBackupOwnerIdentity(cluster.ctx))).own;
@@ -202,7 +196,7 @@ describe.each(SERVERS)("stored commands on $name", (server) => {
     return dir;
   }
 
-  test("restore from a directory refuses commands other than writes in an AOF base and after an RDB preamble", async () => {
+  it("restore from a directory refuses commands other than writes in an AOF base and after an RDB preamble", async () => {
     await call("SAVE");
     const rdb = readFileSync(join(cluster.topology.redis.nodes[0].dataDir, "dump.rdb"));
     const library = encodeRespCommand(["FUNCTION", "LOAD", LIBRARY]);
@@ -219,7 +213,7 @@ describe.each(SERVERS)("stored commands on $name", (server) => {
       });
   });
 
-  test("restore from a directory loads every data type and function libraries from an AOF base", async () => {
+  it("restore from a directory loads every data type and function libraries from an AOF base", async () => {
     const keys = await onMaster((redis) => writeAllTypes(redis, "one", "base:"));
     // Redis 8.8 cannot write a vector set in AOF format.
     const deleted = Number(await call("DEL", "base:vectorset"));

@@ -10,8 +10,8 @@ import { restartNode } from "../../../src/features/lifecycle/node-operations.ts"
 import { withBackgroundLoad } from "../../support/background-load.ts";
 import { runVedetteInProcess } from "../../support/cli.ts";
 import { LiveCluster, ONE_SENTINEL_YAML } from "../../support/live-cluster.ts";
+import { isNonRoot } from "../../support/foreign-listener.ts";
 import { DoctorHarness } from "../../support/doctor-harness.ts";
-import { itExtended } from "../../support/extended-tests.ts";
 
 // Covers problems caused by the configuration itself. The printed fix is a change to `vedette.yaml`, followed
 // by `vedette up`.
@@ -94,7 +94,8 @@ const KILOBYTE = "x".repeat(1024);
  */
 const THROTTLE_COMMAND: [string, ...(string | number)[]] = ["BLPOP", "nothing", 0.01];
 
-describe("vedette doctor on a problematic configuration", () => {
+// Mounting the small disk requires root.
+describe.skipIf(isNonRoot)("vedette doctor on a problematic configuration", () => {
   it("reports MEMORY_OVERCOMMITTED, which the recommended maxmemory resolves", async () => {
     await applySetting("maxmemory", "512gb");
     const finding = await harness.waitForOnlyFinding("MEMORY_OVERCOMMITTED");
@@ -137,7 +138,7 @@ describe("vedette doctor on a problematic configuration", () => {
     await harness.waitForBaseline();
   });
 
-  itExtended("reports SYNC_LOOP when full resyncs overflow the output buffer", async () => {
+  it("reports SYNC_LOOP when full resyncs overflow the output buffer", async () => {
     const [{ id }] = cluster.topology.redis.nodes;
     await applySetting("client-output-buffer-limit", "replica 64kb 0 0");
     for (let n = 0; n < 50; n += 1) await cluster.call(id, "SET", `key:${n}`, KILOBYTE);
@@ -219,7 +220,7 @@ describe("vedette doctor on a problematic configuration", () => {
     await harness.waitForBaseline();
   });
 
-  itExtended("reports FRAGMENTED, which a switchover and a restart resolve", async () => {
+  it("reports FRAGMENTED, which a switchover and a restart resolve", async () => {
     const [{ id }] = cluster.topology.redis.nodes;
     // Use batches: one command for all 400,000 keys blocks the master for seconds on a busy host.
     const prefixes = Array.from({ length: 20 }, (_, batch) => `crumb${batch}`);

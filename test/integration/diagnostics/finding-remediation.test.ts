@@ -11,7 +11,6 @@ import { requireNode } from "../../../src/engine/context.ts";
 import { observeCluster } from "../../../src/engine/observe-cluster.ts";
 import { runVedetteInProcess } from "../../support/cli.ts";
 import { LiveCluster } from "../../support/live-cluster.ts";
-import { itExtended } from "../../support/extended-tests.ts";
 import { useSharedCluster } from "../../support/shared-cluster.ts";
 import { SETTLE_TIMEOUT_MS } from "../../../src/engine/common-steps.ts";
 import type { FindingCode } from "../../../src/cluster/finding-codes/finding-table.ts";
@@ -213,7 +212,7 @@ describe("recommended actions of findings", () => {
     expect(await cluster.call(node.id, "CONFIG", "GET", "maxclients")).toEqual(["maxclients", "500"]);
   });
 
-  itExtended("resolves NODE_CRASH_LOOP caused by an invalid line in a node's redis.conf", async () => {
+  it("resolves NODE_CRASH_LOOP caused by an invalid line in a node's redis.conf", async () => {
     const file = join(cluster.topology.stateDir, "redis/redis-slave-1/redis.conf");
     await cluster.kill("redis-slave-1");
     appendFileSync(file, "maxmemory lots\n");

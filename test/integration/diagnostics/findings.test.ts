@@ -9,7 +9,6 @@ import { runVedetteInProcess } from "../../support/cli.ts";
 import { reserveTestPorts, LiveCluster, NO_AUTH_YAML } from "../../support/live-cluster.ts";
 import { StandaloneServer } from "../../support/standalone-server.ts";
 import { DoctorHarness } from "../../support/doctor-harness.ts";
-import { shouldSkipForMissingBinary } from "../../support/monitored-cluster.ts";
 import { inspectAuxServices } from "../../../src/runtimes/interface/aux-service-host.ts";
 
 // Covers the findings that the remediation and `doctor` tests do not. Each test injects a fault, expects the
@@ -240,67 +239,64 @@ describe("cluster-wide findings", () => {
   });
 });
 
-describe.skipIf(shouldSkipForMissingBinary("exporter", "proxy"))(
-  "a single-node cluster with auxiliary services",
-  () => {
-    let small: LiveCluster;
-    let smallHarness: DoctorHarness;
-    beforeAll(async () => {
-      const port = await reserveTestPorts(5);
-      small = await LiveCluster.createAndStart(
-        `redis: { port: BASE, replicas: 0, config: { appendonly: no, save: "" } }
+describe("a single-node cluster with auxiliary services", () => {
+  let small: LiveCluster;
+  let smallHarness: DoctorHarness;
+  beforeAll(async () => {
+    const port = await reserveTestPorts(5);
+    small = await LiveCluster.createAndStart(
+      `redis: { port: BASE, replicas: 0, config: { appendonly: no, save: "" } }
 sentinel: { port: SENTINELS, count: 1, quorum: 1 }
 monitoring: { exporters: { port: ${port} }, supervisor: { port: ${port + 2} }, prometheus: off, grafana: off }
 proxy: { writePort: ${port + 3}, readPort: ${port + 4} }
 ${NO_AUTH_YAML}`,
+    );
+    smallHarness = await DoctorHarness.create(small, ["SUPERVISOR_DOWN"]);
+  });
+  afterAll(() => small?.destroy());
+
+  const inspectAuxService = async (id: string) =>
+    (await inspectAuxServices(small.runtime.auxServices)).find(({ node }) => node === id);
+  const startSmallCluster = async () => {
+    const { code, err } = await runVedetteInProcess(small.dir, "up", "--no-supervisor");
+    expect(code, err).toBe(0);
+  };
+
+  it.each([
+    ["AUX_SERVICE_DOWN", "redis-exporter-master"],
+    ["PROXY_DOWN", "redis-proxy"],
+  ])("reports %s when %s is killed", async (code, id) => {
+    process.kill((await inspectAuxService(id))?.pid ?? NaN, "SIGKILL");
+    const finding = await smallHarness.waitForOnlyFinding(`${code} ${id}`);
+    expect(finding.action).toBe("vedette up");
+    await startSmallCluster();
+    await smallHarness.waitForBaseline();
+    // The kernel closes a dead process's sockets shortly after it exits. `up` must not mistake them for a
+    // foreign listener.
+    process.kill((await inspectAuxService(id))?.pid ?? NaN, "SIGKILL");
+    await startSmallCluster();
+    expect((await inspectAuxService(id))?.state).toBe("running");
+  });
+
+  it("reports AUX_SERVICE_PORT_CONFLICT for a port in use, and AUX_SERVICE_MISSING and PROXY_MISSING for missing binaries", async () => {
+    const [exporter, proxy] = ["redis-exporter-master", "redis-proxy"];
+    const { url = "" } = (await inspectAuxService(exporter)) ?? {};
+    for (const id of [exporter, proxy]) await small.runtime.control.stop(id, "kill", 5_000);
+    const foreignListener = await occupyPort(Number(new URL(url).port));
+    const blocked = await smallHarness.waitForFinding(`AUX_SERVICE_PORT_CONFLICT ${exporter}`);
+    expect(blocked.action).toContain("monitoring.exporters.port");
+    foreignListener.close();
+    const path = process.env["PATH"];
+    process.env["PATH"] = "/nowhere";
+    try {
+      expect((await smallHarness.waitForFinding(`PROXY_MISSING ${proxy}`)).action).toContain(
+        "install the missing binary",
       );
-      smallHarness = await DoctorHarness.create(small, ["SUPERVISOR_DOWN"]);
-    });
-    afterAll(() => small?.destroy());
-
-    const inspectAuxService = async (id: string) =>
-      (await inspectAuxServices(small.runtime.auxServices)).find(({ node }) => node === id);
-    const startSmallCluster = async () => {
-      const { code, err } = await runVedetteInProcess(small.dir, "up", "--no-supervisor");
-      expect(code, err).toBe(0);
-    };
-
-    it.each([
-      ["AUX_SERVICE_DOWN", "redis-exporter-master"],
-      ["PROXY_DOWN", "redis-proxy"],
-    ])("reports %s when %s is killed", async (code, id) => {
-      process.kill((await inspectAuxService(id))?.pid ?? NaN, "SIGKILL");
-      const finding = await smallHarness.waitForOnlyFinding(`${code} ${id}`);
-      expect(finding.action).toBe("vedette up");
-      await startSmallCluster();
-      await smallHarness.waitForBaseline();
-      // The kernel closes a dead process's sockets shortly after it exits. `up` must not mistake them for a
-      // foreign listener.
-      process.kill((await inspectAuxService(id))?.pid ?? NaN, "SIGKILL");
-      await startSmallCluster();
-      expect((await inspectAuxService(id))?.state).toBe("running");
-    });
-
-    it("reports AUX_SERVICE_PORT_CONFLICT for a port in use, and AUX_SERVICE_MISSING and PROXY_MISSING for missing binaries", async () => {
-      const [exporter, proxy] = ["redis-exporter-master", "redis-proxy"];
-      const { url = "" } = (await inspectAuxService(exporter)) ?? {};
-      for (const id of [exporter, proxy]) await small.runtime.control.stop(id, "kill", 5_000);
-      const foreignListener = await occupyPort(Number(new URL(url).port));
-      const blocked = await smallHarness.waitForFinding(`AUX_SERVICE_PORT_CONFLICT ${exporter}`);
-      expect(blocked.action).toContain("monitoring.exporters.port");
-      foreignListener.close();
-      const path = process.env["PATH"];
-      process.env["PATH"] = "/nowhere";
-      try {
-        expect((await smallHarness.waitForFinding(`PROXY_MISSING ${proxy}`)).action).toContain(
-          "install the missing binary",
-        );
-        expect((await smallHarness.waitForFinding(`AUX_SERVICE_MISSING ${exporter}`)).severity).toBe("info");
-      } finally {
-        process.env["PATH"] = path;
-      }
-      await startSmallCluster();
-      await smallHarness.waitForBaseline();
-    });
-  },
-);
+      expect((await smallHarness.waitForFinding(`AUX_SERVICE_MISSING ${exporter}`)).severity).toBe("info");
+    } finally {
+      process.env["PATH"] = path;
+    }
+    await startSmallCluster();
+    await smallHarness.waitForBaseline();
+  });
+});

@@ -15,7 +15,6 @@ import { fileURLToPath } from "node:url";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { pollUntil } from "../../../src/base/clock.ts";
 import { listProcessesUsingDir } from "../../support/processes.ts";
-import { itExtended } from "../../support/extended-tests.ts";
 
 const cliPath = fileURLToPath(new URL("../../../dist/vedette.js", import.meta.url));
 const TOPOLOGY =
@@ -84,7 +83,7 @@ describe("vedette drill --sandbox", () => {
     await expectNothingLeft();
   });
 
-  itExtended("fills only the sandbox's disk in the disk-full scenario", async () => {
+  it("fills only the sandbox's disk in the disk-full scenario", async () => {
     const { said: output, ended: exited } = startDrill("disk-full", "--sandbox", "--json");
     expect(await exited, output.err + output.out).toBe(0);
     const [scenario] = JSON.parse(output.out).scenarios;
@@ -95,7 +94,7 @@ describe("vedette drill --sandbox", () => {
     await expectNothingLeft();
   });
 
-  itExtended("recovers the backed-up data after a total loss in the restore scenario", async () => {
+  it("recovers the backed-up data after a total loss in the restore scenario", async () => {
     const { said: output, ended: exited } = startDrill("restore", "--sandbox", "--json");
     expect(await exited, output.err + output.out).toBe(0);
     const [run] = JSON.parse(output.out).scenarios[0].runs;
@@ -116,11 +115,6 @@ describe("vedette drill --sandbox", () => {
     await expectNothingLeft();
     return code;
   };
-  itExtended(
-    "cleans up after it is killed during a drill",
-    async () => void (await interruptDrill("SIGKILL")),
-  );
-  itExtended("cleans up after Ctrl-C during a drill", async () =>
-    expect(await interruptDrill("SIGINT")).toBe(1),
-  );
+  it("cleans up after it is killed during a drill", async () => void (await interruptDrill("SIGKILL")));
+  it("cleans up after Ctrl-C during a drill", async () => expect(await interruptDrill("SIGINT")).toBe(1));
 });

@@ -21,7 +21,6 @@ import {
 } from "../../support/drill-helpers.ts";
 import { LiveCluster } from "../../support/live-cluster.ts";
 import { useSharedCluster } from "../../support/shared-cluster.ts";
-import { IS_EXTENDED_RUN } from "../../support/extended-tests.ts";
 
 /**
  * The test cluster has a password and no supervisor, so the results depend only on safe start and Sentinel.
@@ -59,35 +58,28 @@ describe("running a drill", () => {
       !requirements.some((need) => ["supervisor", "small-disk", "network", "disposable"].includes(need)),
   );
 
-  // These vary the `hang-short` and `kill` scenarios.
-  const extendedIds: DrillScenarioId[] = ["slow-replica", "stop", "sentinel-loss"];
-
-  it.for(runnable.map(({ id }) => id))(
-    "produces the expected outcome for the %s scenario",
-    async (id, { skip }) => {
-      skip(extendedIds.includes(id) && !IS_EXTENDED_RUN);
-      const { expects } = requireDrillScenario(id);
-      const run = await runDrillScenario(cluster, id);
-      expect(run.checks.filter((check) => check.ok === false)).toEqual([]);
-      expect(run.ok).toBe(true);
-      if (typeof expects.promotions === "number") expect(run.promoted).toHaveLength(expects.promotions);
-      expect(run.after.master).toBe(run.promoted.at(-1) ?? run.before.master);
-      expect(run.writes.acknowledged).toBeGreaterThan(240);
-      expect(run.reads.reads).toBeGreaterThan(20);
-      const charted = run.throughput.acknowledged.reduce((sum, count) => sum + count, 0);
-      expect(charted).toBeLessThanOrEqual(run.writes.acknowledged);
-      expect(charted).toBeGreaterThan(run.writes.acknowledged * 0.8);
-      expect(run.roleTimelines.map((series) => series.node)).toEqual([
-        ...cluster.listDataNodeIds(),
-        ...cluster.listSentinelIds(),
-      ]);
-      // Lost writes confirm that the partition worked, because an isolated master cannot replicate the writes
-      // that it acknowledges.
-      if (id === "partition") expect(run.writes.lost).toBeGreaterThan(0);
-      if (id === "partition") expect(run.caveat).toMatch(/simulated/);
-      await expectDrillCleanedUp(cluster);
-    },
-  );
+  it.for(runnable.map(({ id }) => id))("produces the expected outcome for the %s scenario", async (id) => {
+    const { expects } = requireDrillScenario(id);
+    const run = await runDrillScenario(cluster, id);
+    expect(run.checks.filter((check) => check.ok === false)).toEqual([]);
+    expect(run.ok).toBe(true);
+    if (typeof expects.promotions === "number") expect(run.promoted).toHaveLength(expects.promotions);
+    expect(run.after.master).toBe(run.promoted.at(-1) ?? run.before.master);
+    expect(run.writes.acknowledged).toBeGreaterThan(240);
+    expect(run.reads.reads).toBeGreaterThan(20);
+    const charted = run.throughput.acknowledged.reduce((sum, count) => sum + count, 0);
+    expect(charted).toBeLessThanOrEqual(run.writes.acknowledged);
+    expect(charted).toBeGreaterThan(run.writes.acknowledged * 0.8);
+    expect(run.roleTimelines.map((series) => series.node)).toEqual([
+      ...cluster.listDataNodeIds(),
+      ...cluster.listSentinelIds(),
+    ]);
+    // Lost writes confirm that the partition worked, because an isolated master cannot replicate the writes
+    // that it acknowledges.
+    if (id === "partition") expect(run.writes.lost).toBeGreaterThan(0);
+    if (id === "partition") expect(run.caveat).toMatch(/simulated/);
+    await expectDrillCleanedUp(cluster);
+  });
 
   it("loses no confirmed writes in a partition", async () => {
     const confirmed = await runDrillScenario(cluster, "partition", 1);

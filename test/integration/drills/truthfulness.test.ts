@@ -1,7 +1,4 @@
-/**
- * Compares everything that Vedette says about writes with the experience of an independent client.
- * @module-tag extended
- */
+// Compares everything that Vedette says about writes with the experience of an independent client.
 import { execFileSync } from "node:child_process";
 import { setTimeout as delay } from "node:timers/promises";
 import type { Page } from "playwright-core";
@@ -158,7 +155,10 @@ async function expectTruthfulReports(runScenario: () => Promise<TimeSpan[] | voi
   return history;
 }
 
-it.for(DRILL_SCENARIOS)("agrees with the client during the $id drill", async (scenario, { skip }) => {
+// Local processes cannot be disconnected from the network.
+const LOCAL_SCENARIOS = DRILL_SCENARIOS.filter(({ requirements }) => !requirements.includes("network"));
+
+it.for(LOCAL_SCENARIOS)("agrees with the client during the $id drill", async (scenario, { skip }) => {
   const hasSmallDisk = getFixture().mounts.length > 0;
   const environment = { hasSupervisor: true, hasSmallDisk, isDisposable: true };
   const skipReason = findScenarioSkipReason(scenario, cluster.topology, environment);

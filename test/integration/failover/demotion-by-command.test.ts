@@ -1,13 +1,12 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { describe, expect, onTestFinished } from "vitest";
+import { describe, expect, it, onTestFinished } from "vitest";
 import type { Context } from "../../../src/engine/context.ts";
 import { demoteIfReplaced } from "../../../src/features/drills/revert-fault.ts";
 import { concludeSwitchover } from "../../../src/features/failover/switchover/conclude-switchover.ts";
 import { SWITCHOVER_RECORD } from "../../../src/features/failover/switchover/switchover-record.ts";
 import { LostWritesRecorder } from "../../../src/features/lost-writes/lost-writes-recorder.ts";
 import { runVedetteInProcess } from "../../support/cli.ts";
-import { itExtended } from "../../support/extended-tests.ts";
 import { overrideRuntimePart } from "../../support/fake-runtime.ts";
 import { LiveCluster, ONE_SENTINEL_YAML } from "../../support/live-cluster.ts";
 
@@ -67,31 +66,28 @@ async function expectLastWritePreserved(cluster: LiveCluster): Promise<void> {
   expect(readFileSync(file, "latin1")).toContain("last-write");
 }
 
-itExtended(
-  "a new supervisor preserves the last writes of a node that resynced before its write pause",
-  async () => {
-    const cluster = await startWithStaleMaster();
-    const preserveWrites = new LostWritesRecorder(cluster.ctx, null).onMasterReplaced(OLD_MASTER, 1)!;
-    await preserveWrites(Promise.resolve());
-    await writeToNewIncrement(cluster);
-    const master = await cluster.getMaster();
-    // Delay the AOF rewrite after the resync, so that the old files remain. The delay applies per key, so it needs one.
-    await cluster.call(master, "SET", "slow-key", "1");
-    await cluster.call(OLD_MASTER, "CONFIG", "SET", "rdb-key-save-delay", "600000000");
-    const { port } = cluster.topology.redis.nodes.find(({ id }) => id === master)!;
-    await cluster.call(OLD_MASTER, "REPLICAOF", "127.0.0.1", String(port));
-    await expect
-      .poll(() => cluster.call(OLD_MASTER, "INFO", "replication"), { timeout: 30_000 })
-      .toContain("master_link_status:up");
-    await preserveWrites(Promise.resolve());
-    await cluster.call(OLD_MASTER, "CONFIG", "SET", "rdb-key-save-delay", "0", "appendonly", "no");
-    await cluster.call(OLD_MASTER, "CONFIG", "SET", "appendonly", "yes");
-    await expectLastWritePreserved(cluster);
-  },
-);
+it("a new supervisor preserves the last writes of a node that resynced before its write pause", async () => {
+  const cluster = await startWithStaleMaster();
+  const preserveWrites = new LostWritesRecorder(cluster.ctx, null).onMasterReplaced(OLD_MASTER, 1)!;
+  await preserveWrites(Promise.resolve());
+  await writeToNewIncrement(cluster);
+  const master = await cluster.getMaster();
+  // Delay the AOF rewrite after the resync, so that the old files remain. The delay applies per key, so it needs one.
+  await cluster.call(master, "SET", "slow-key", "1");
+  await cluster.call(OLD_MASTER, "CONFIG", "SET", "rdb-key-save-delay", "600000000");
+  const { port } = cluster.topology.redis.nodes.find(({ id }) => id === master)!;
+  await cluster.call(OLD_MASTER, "REPLICAOF", "127.0.0.1", String(port));
+  await expect
+    .poll(() => cluster.call(OLD_MASTER, "INFO", "replication"), { timeout: 30_000 })
+    .toContain("master_link_status:up");
+  await preserveWrites(Promise.resolve());
+  await cluster.call(OLD_MASTER, "CONFIG", "SET", "rdb-key-save-delay", "0", "appendonly", "no");
+  await cluster.call(OLD_MASTER, "CONFIG", "SET", "appendonly", "yes");
+  await expectLastWritePreserved(cluster);
+});
 
 describe.each(Object.entries(commands))("%s without a supervisor", (_, run) => {
-  itExtended("preserves the AOF of a replaced master before it demotes it", async () => {
+  it("preserves the AOF of a replaced master before it demotes it", async () => {
     const cluster = await startWithStaleMaster();
     const roles: string[] = [];
     const runtime = overrideRuntimePart(cluster.runtime, "data", {
@@ -104,7 +100,7 @@ describe.each(Object.entries(commands))("%s without a supervisor", (_, run) => {
     expect([...roles, await queryRole(cluster)]).toEqual(["master", "slave"]);
   });
 
-  itExtended("preserves the last writes even if older files have the same epoch", async () => {
+  it("preserves the last writes even if older files have the same epoch", async () => {
     const cluster = await startWithStaleMaster();
     await cluster.runtime.data.pinAofFiles(OLD_MASTER, "lost-writes", "appendonlydir", "1.");
     await writeToNewIncrement(cluster);
@@ -112,7 +108,7 @@ describe.each(Object.entries(commands))("%s without a supervisor", (_, run) => {
     await expectLastWritePreserved(cluster);
   });
 
-  itExtended("does not demote a node that has become the master again in the meantime", async () => {
+  it("does not demote a node that has become the master again in the meantime", async () => {
     const cluster = await startWithStaleMaster();
     const { name, redis } = cluster.topology;
     const { host, port } = redis.nodes[0];

@@ -4,7 +4,6 @@ import { readHistoryFile } from "../../../src/state/history-file.ts";
 import type { ReceivedSentinelEvent } from "../../../src/features/history/sentinel-subscription.ts";
 import { LiveCluster } from "../../support/live-cluster.ts";
 import { watchSentinels } from "../../support/watch-sentinels.ts";
-import { itExtended } from "../../support/extended-tests.ts";
 import { waitForSupervisorObservation } from "../../support/supervisor-observation.ts";
 
 let cluster: LiveCluster;
@@ -114,7 +113,7 @@ describe("automatic Sentinel failover", () => {
     expect(listFailovers()).toHaveLength(await cluster.countMasterChanges());
   });
 
-  itExtended("completes the failover without propagation when `failover.propagate` is off", async () => {
+  it("completes the failover without propagation when `failover.propagate` is off", async () => {
     cluster = await LiveCluster.createAndStart(
       `failover: { propagate: off }\n${LONG_FAILOVER_TIMEOUT_YAML}`,
       {

@@ -6,7 +6,6 @@ import { restartNode } from "../../../src/features/lifecycle/node-operations.ts"
 import type { NodeId } from "../../../src/config/topology.ts";
 import { MASTER_FAULTS, runFailoverSoak } from "../../support/failover-soak.ts";
 import { LiveCluster } from "../../support/live-cluster.ts";
-import { EXTENDED, itExtended } from "../../support/extended-tests.ts";
 
 let cluster: LiveCluster;
 
@@ -57,7 +56,7 @@ describe("the fast failover profile", () => {
     await expectTimings("1000 250", "1000 250", "1000 250");
   });
 
-  itExtended("is restored by the supervisor after a Sentinel restart or a manual change", async () => {
+  it("is restored by the supervisor after a Sentinel restart or a manual change", async () => {
     cluster = await LiveCluster.createAndStart(FAST_PROFILE_CONFIG, { supervisor: true });
     const { pid } =
       (await cluster.runtime.nodes.inspect()).find(({ node }) => node === "redis-sentinel-1") ?? {};
@@ -94,17 +93,13 @@ describe("the fast failover profile", () => {
   });
 });
 
-it(
-  "fails over exactly once for each kill, hang and hang-then-kill",
-  { ...EXTENDED, timeout: 300_000 },
-  async () => {
-    const result = await runFailoverSoak({
-      seed: 7,
-      runsPerFault: 1,
-      maxSpuriousFailovers: 1,
-      log: () => {},
-    });
-    for (const fault of MASTER_FAULTS) expect(result.failoverMs[fault]).toHaveLength(1);
-    expect(result.confirmed).toBeGreaterThan(50);
-  },
-);
+it("fails over exactly once for each kill, hang and hang-then-kill", { timeout: 300_000 }, async () => {
+  const result = await runFailoverSoak({
+    seed: 7,
+    runsPerFault: 1,
+    maxSpuriousFailovers: 1,
+    log: () => {},
+  });
+  for (const fault of MASTER_FAULTS) expect(result.failoverMs[fault]).toHaveLength(1);
+  expect(result.confirmed).toBeGreaterThan(50);
+});

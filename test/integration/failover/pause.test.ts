@@ -8,7 +8,6 @@ import { pauseFailover, resumeFailover } from "../../../src/features/failover/pa
 import { runVedetteSync, runVedetteInProcess, spawnVedette } from "../../support/cli.ts";
 import { LiveCluster, SHORT_DOWN_AFTER_YAML, THREE_REPLICAS_YAML } from "../../support/live-cluster.ts";
 import { useHealthySharedCluster } from "../../support/shared-cluster.ts";
-import { itExtended, IS_EXTENDED_RUN } from "../../support/extended-tests.ts";
 import { FAILOVER_PAUSE_RECORD } from "../../../src/state/state-records.ts";
 import type { ClusterStore } from "../../../src/state/cluster-store.ts";
 
@@ -72,26 +71,23 @@ describe("master failure during a pause", () => {
     expect(readHistoryEntries("resume")).toHaveLength(1);
   });
 
-  itExtended(
-    "promotes a replica on resume without a supervisor, even if the master has been down for over 10 times down-after",
-    async () => {
-      // A ping period of 250 ms allows a down-after as short as 600 ms.
-      const periods = "periods: { ping: 250ms, info: 500ms, ask: 250ms, publish: 300ms }";
-      cluster = await LiveCluster.createAndStart(
-        `sentinel: { port: SENTINELS, downAfter: 600ms, failoverTimeout: 5s, ${periods} }\n`,
-      );
-      await pauseFailover(cluster.ctx, createPauseRequest(HALF_HOUR_MS));
-      await cluster.runtime.control.injectFault("redis-master", "kill");
-      await cluster.waitFor(
-        "the master is down for over 10 times down-after",
-        isMasterDownFor(10 * cluster.topology.sentinel.downAfterMs + 2_000),
-      );
-      expect(await resumeFailover(cluster.ctx)).toEqual([]);
-      const snapshot = await cluster.waitFor("a failover", hasFailedOver);
-      expect(isResumed(snapshot)).toBe(true);
-      expect(await cluster.countMasterChanges()).toBe(1);
-    },
-  );
+  it("promotes a replica on resume without a supervisor, even if the master has been down for over 10 times down-after", async () => {
+    // A ping period of 250 ms allows a down-after as short as 600 ms.
+    const periods = "periods: { ping: 250ms, info: 500ms, ask: 250ms, publish: 300ms }";
+    cluster = await LiveCluster.createAndStart(
+      `sentinel: { port: SENTINELS, downAfter: 600ms, failoverTimeout: 5s, ${periods} }\n`,
+    );
+    await pauseFailover(cluster.ctx, createPauseRequest(HALF_HOUR_MS));
+    await cluster.runtime.control.injectFault("redis-master", "kill");
+    await cluster.waitFor(
+      "the master is down for over 10 times down-after",
+      isMasterDownFor(10 * cluster.topology.sentinel.downAfterMs + 2_000),
+    );
+    expect(await resumeFailover(cluster.ctx)).toEqual([]);
+    const snapshot = await cluster.waitFor("a failover", hasFailedOver);
+    expect(isResumed(snapshot)).toBe(true);
+    expect(await cluster.countMasterChanges()).toBe(1);
+  });
 });
 
 describe("pause without a supervisor", () => {
@@ -205,7 +201,7 @@ describe("pause without a supervisor", () => {
     });
 
     it("restores down-after even if the pause command was killed halfway", async () => {
-      for (const killDelayMs of IS_EXTENDED_RUN ? [0, 10] : [0]) {
+      for (const killDelayMs of [0, 10]) {
         const cli = spawnVedette(cluster.dir, "pause", "--for", "3s");
         const exited = new Promise((resolve) => cli.once("exit", resolve));
         // Each round kills the command later, so it is interrupted at a different stage: after recording the

@@ -1,4 +1,3 @@
-/** @module-tag extended */
 import { beforeEach, expect, it } from "vitest";
 import type { toAvailabilityJson } from "../../../src/features/history/write-gaps.ts";
 import { runVedetteInProcess } from "../../support/cli.ts";

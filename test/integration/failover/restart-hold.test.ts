@@ -1,10 +1,9 @@
-import { expect, onTestFinished } from "vitest";
+import { expect, it, onTestFinished } from "vitest";
 import { MasterProcessExitWatcher } from "../../../src/features/failover/crash/master-watcher.ts";
-import { itExtended } from "../../support/extended-tests.ts";
 import { overrideRuntimePart } from "../../support/fake-runtime.ts";
 import { LiveCluster } from "../../support/live-cluster.ts";
 
-itExtended("keeps the old master's restart hold if the Sentinels do not agree in time", async () => {
+it("keeps the old master's restart hold if the Sentinels do not agree in time", async () => {
   const cluster = await LiveCluster.createAndStart();
   onTestFinished(() => cluster.destroy());
   const { holds, nodes } = cluster.runtime;

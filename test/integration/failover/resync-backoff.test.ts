@@ -1,4 +1,3 @@
-/** @module-tag extended */
 import { execFileSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { rmSync, writeFileSync } from "node:fs";

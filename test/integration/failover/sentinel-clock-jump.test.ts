@@ -1,4 +1,3 @@
-/** @module-tag extended */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -7,13 +6,13 @@ import { evaluateFindings } from "../../../src/cluster/evaluate-findings.ts";
 import type { Snapshot } from "../../../src/cluster/snapshot.ts";
 import { LiveCluster } from "../../support/live-cluster.ts";
 import { useSharedFixture } from "../../support/shared-cluster.ts";
-import { canShiftClocks, ShiftedClock } from "../../support/shifted-clock.ts";
+import { ShiftedClock } from "../../support/shifted-clock.ts";
 
 /** Sentinel settings with a TILT period that outlasts everything a test waits for during TILT. */
 const SENTINEL_CONFIG =
   "sentinel: { port: SENTINELS, downAfter: 1500ms, failoverTimeout: 5s, periods: { info: 500ms, publish: 300ms, tilt: 60s } }\n";
 
-describe.skipIf(!canShiftClocks())("setting the Sentinels' clock back", () => {
+describe("setting the Sentinels' clock back", () => {
   const getFixture = useSharedFixture(
     async () => {
       const dir = mkdtempSync(join(tmpdir(), "vedette-clock-"));

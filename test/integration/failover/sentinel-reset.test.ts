@@ -12,7 +12,6 @@ import {
 } from "../../../src/features/failover/reset-sentinels.ts";
 import { runVedetteSync } from "../../support/cli.ts";
 import { LiveCluster } from "../../support/live-cluster.ts";
-import { itExtended } from "../../support/extended-tests.ts";
 
 let cluster: LiveCluster;
 afterEach(() => cluster.destroy());
@@ -78,23 +77,20 @@ describe("sentinel reset", () => {
     );
   });
 
-  itExtended(
-    "removes the last replica from sentinel.conf too, so that a Sentinel restart does not restore the entry",
-    async () => {
-      cluster = await LiveCluster.createAndStart(
-        "redis: { port: BASE, replicas: 1 }\nsentinel: { port: SENTINELS, count: 1 }\n",
-      );
-      const file = join(cluster.runtime.paths.sentinel("redis-sentinel-1"), "sentinel.conf");
-      await cluster.waitFor("sentinel.conf lists the replica", () =>
-        readFileSync(file, "utf8").includes("known-replica"),
-      );
-      editConfigFile("replicas: 1", "replicas: 0");
-      await cluster.up();
-      expect(readFileSync(file, "utf8")).not.toContain("known-replica");
-    },
-  );
+  it("removes the last replica from sentinel.conf too, so that a Sentinel restart does not restore the entry", async () => {
+    cluster = await LiveCluster.createAndStart(
+      "redis: { port: BASE, replicas: 1 }\nsentinel: { port: SENTINELS, count: 1 }\n",
+    );
+    const file = join(cluster.runtime.paths.sentinel("redis-sentinel-1"), "sentinel.conf");
+    await cluster.waitFor("sentinel.conf lists the replica", () =>
+      readFileSync(file, "utf8").includes("known-replica"),
+    );
+    editConfigFile("replicas: 1", "replicas: 0");
+    await cluster.up();
+    expect(readFileSync(file, "utf8")).not.toContain("known-replica");
+  });
 
-  itExtended("refuses to reset while a replica is down or the cluster is paused", async () => {
+  it("refuses to reset while a replica is down or the cluster is paused", async () => {
     cluster = await LiveCluster.createAndStart();
     await cluster.kill("redis-slave-1");
     await expect(previewSentinelReset(cluster.ctx, { all: true })).rejects.toThrow(

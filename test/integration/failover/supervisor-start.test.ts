@@ -1,4 +1,3 @@
-/** @module-tag extended */
 import { expect, it, onTestFinished } from "vitest";
 import { VedetteError } from "../../../src/base/errors.ts";
 import { bringClusterUp } from "../../../src/features/lifecycle/up.ts";

@@ -21,7 +21,6 @@ import { ConnectionPool } from "../../../src/redis/connection-pool.ts";
 import { runVedetteInProcess } from "../../support/cli.ts";
 import { freezeForFirstObservation } from "../../support/transient-hang.ts";
 import { LiveCluster, ONE_SENTINEL_YAML } from "../../support/live-cluster.ts";
-import { itExtended } from "../../support/extended-tests.ts";
 import { useHealthySharedCluster } from "../../support/shared-cluster.ts";
 import { TrackingWriter } from "../../support/tracking-writer.ts";
 
@@ -131,7 +130,7 @@ describe("supervisor on a shared cluster", () => {
     expect((await cluster.runtime.supervisor.getStatus()).pid).toBe(pid);
   });
 
-  itExtended("keeps running while each of its state files in turn is inaccessible", async () => {
+  it("keeps running while each of its state files in turn is inaccessible", async () => {
     const { pid } = await cluster.runtime.supervisor.getStatus();
     const { paths } = cluster.runtime;
     const files = [
@@ -163,7 +162,7 @@ describe("supervisor on a shared cluster", () => {
     }
   });
 
-  itExtended("is reported while it is frozen, and replaced by the next up", async () => {
+  it("is reported while it is frozen, and replaced by the next up", async () => {
     const nodePids = await getNodePids();
     const { pid } = await cluster.runtime.supervisor.getStatus();
     process.kill(pid ?? NaN, "SIGSTOP");
@@ -265,7 +264,7 @@ describe("supervisor on a new cluster for each test", () => {
     expect(restartIndex).toBeGreaterThan(-1);
   });
 
-  itExtended("reports a crash-looping node as an error and still restarts it", async () => {
+  it("reports a crash-looping node as an error and still restarts it", async () => {
     cluster = await LiveCluster.createAndStart(
       `${ONE_SENTINEL_YAML}supervisor: { restarts: 2, window: 60s }`,
       {

@@ -1,10 +1,9 @@
-import { expect, onTestFinished } from "vitest";
+import { expect, it, onTestFinished } from "vitest";
 import { requireNode } from "../../../src/engine/context.ts";
 import { connect } from "../../../src/redis/connection.ts";
 import { getConnectTarget } from "../../../src/config/topology.ts";
 import { runVedetteInProcess } from "../../support/cli.ts";
 import { LiveCluster } from "../../support/live-cluster.ts";
-import { itExtended } from "../../support/extended-tests.ts";
 
 const MB = 2 ** 20;
 
@@ -24,28 +23,25 @@ async function startSmallCluster(moreYaml = "") {
   return { cluster, master, app };
 }
 
-itExtended(
-  "denies CLIENT TRACKING by default, and reports an oversized tracking table that the recommended restart resolves",
-  async () => {
-    const { cluster, master, app } = await startSmallCluster();
-    await expect(app.call("CLIENT", "TRACKING", "on")).rejects.toThrow(/NOPERM/);
+it("denies CLIENT TRACKING by default, and reports an oversized tracking table that the recommended restart resolves", async () => {
+  const { cluster, master, app } = await startSmallCluster();
+  await expect(app.call("CLIENT", "TRACKING", "on")).rejects.toThrow(/NOPERM/);
 
-    await cluster.call(master.id, "ACL", "SETUSER", "app", "+client|tracking");
-    await app.call("CLIENT", "TRACKING", "on");
-    for (let count = 0; count < 80; count += 1) await app.call("GET", `${count}:${"x".repeat(MB)}`);
-    app.close();
-    await expect(cluster.call(master.id, "SET", "a", "1")).rejects.toThrow(/OOM/);
-    const readStatus = async () => (await runVedetteInProcess(cluster.dir, "status")).out;
-    expect(await readStatus()).toMatch(/error +TRACKING_TABLE_LARGE/);
+  await cluster.call(master.id, "ACL", "SETUSER", "app", "+client|tracking");
+  await app.call("CLIENT", "TRACKING", "on");
+  for (let count = 0; count < 80; count += 1) await app.call("GET", `${count}:${"x".repeat(MB)}`);
+  app.close();
+  await expect(cluster.call(master.id, "SET", "a", "1")).rejects.toThrow(/OOM/);
+  const readStatus = async () => (await runVedetteInProcess(cluster.dir, "status")).out;
+  expect(await readStatus()).toMatch(/error +TRACKING_TABLE_LARGE/);
 
-    expect(await runVedetteInProcess(cluster.dir, "switchover", "--yes")).toMatchObject({ code: 0 });
-    expect(await runVedetteInProcess(cluster.dir, "restart", master.id, "--yes")).toMatchObject({ code: 0 });
-    await cluster.writeReplicated("a", "1");
-    expect(await readStatus()).not.toContain("TRACKING_TABLE_LARGE");
-  },
-);
+  expect(await runVedetteInProcess(cluster.dir, "switchover", "--yes")).toMatchObject({ code: 0 });
+  expect(await runVedetteInProcess(cluster.dir, "restart", master.id, "--yes")).toMatchObject({ code: 0 });
+  await cluster.writeReplicated("a", "1");
+  expect(await readStatus()).not.toContain("TRACKING_TABLE_LARGE");
+});
 
-itExtended("stores 32 MB with maxmemory 64mb after the replication backlog has filled", async () => {
+it("stores 32 MB with maxmemory 64mb after the replication backlog has filled", async () => {
   const { app } = await startSmallCluster("profile: store\n");
   for (let count = 0; count < 256; count += 1) {
     expect(await app.call("SET", `key:${count % 128}`, "x".repeat(MB / 4 - 64))).toBe("OK");

@@ -1,10 +1,9 @@
 import { describe } from "vitest";
 import { withJsonSerialization, defineNodeHostContract } from "../../support/host-contract.ts";
 import { LiveCluster } from "../../support/live-cluster.ts";
-import { describeExtended } from "../../support/extended-tests.ts";
 
 // Nodes can run on remote hosts only if the contract holds when every call is serialized as JSON.
 describe("process host with JSON-serialized calls", () =>
   defineNodeHostContract(() => LiveCluster.create(), withJsonSerialization));
 
-describeExtended("process host", () => defineNodeHostContract(() => LiveCluster.create()));
+describe("process host", () => defineNodeHostContract(() => LiveCluster.create()));

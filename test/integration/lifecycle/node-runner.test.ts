@@ -10,7 +10,6 @@ import type { NodeId } from "../../../src/config/topology.ts";
 import { waitForCompleteAof } from "../../../src/engine/actions/persist-before-stop.ts";
 import { buildNodeRunnerEnv } from "../../../src/render/node-start-env.ts";
 import { requireBinary } from "../../../src/runtimes/control-plane/processes/binaries.ts";
-import { itExtended } from "../../support/extended-tests.ts";
 import type { LiveCluster } from "../../support/live-cluster.ts";
 import { useHealthySharedCluster } from "../../support/shared-cluster.ts";
 import { watchSentinels } from "../../support/watch-sentinels.ts";
@@ -170,7 +169,7 @@ it("uses another Sentinel if the last one is unresponsive", async () => {
   expect(String(await cluster.call(from, "ROLE"))).toMatch(/^slave/);
 });
 
-itExtended("does not select a terminating Sentinel to lead the failover", async () => {
+it("does not select a terminating Sentinel to lead the failover", async () => {
   const [staying, terminating = ""] = cluster.listSentinelIds().slice(-2);
   // A Sentinel's start.env has these settings only in a pod.
   const podEnv = {
@@ -204,7 +203,7 @@ it("waits for a lagging replica before it requests the failover", async () => {
   expect(await isDemoted()).toBe(true);
 });
 
-itExtended("preserves the AOF if a replica still lags at the demotion", async () => {
+it("preserves the AOF if a replica still lags at the demotion", async () => {
   const from = await cluster.getMaster();
   const { data } = cluster.runtime;
   await data.unpinFiles(from, "lost-writes", null);
@@ -252,25 +251,22 @@ it("does not switch over when a replica shuts down", async () => {
   expect(await cluster.getMaster()).toBe(master);
 });
 
-itExtended(
-  "hands over only to a replica that is not terminating, and serves until there is one",
-  async () => {
-    const master = await cluster.getMaster();
-    const replicas = cluster.listDataNodeIds().filter((node) => node !== master);
-    const restorePriority = (node: NodeId) => cluster.call(node, "CONFIG", "SET", "replica-priority", "100");
-    onTestFinished(async () => void (await Promise.all(cluster.listDataNodeIds().map(restorePriority))));
-    await Promise.all(replicas.map((node) => runPodScript(node, "pre-stop")));
-    const hook = runPodScript(master, "pre-stop");
-    const hasExited = async () => hook.child.exitCode !== null;
-    expect(await pollUntil(hasExited, { timeoutMs: 3_000 })).toBeNull();
-    expect(await cluster.call(master, "SET", "while", "waiting")).toBe("OK");
-    const [replacement = ""] = replicas;
-    await restorePriority(replacement);
-    await hook;
-    expect(await getRole(replacement)).toBe("master");
-    expect(await cluster.call(replacement, "GET", "while")).toBe("waiting");
-  },
-);
+it("hands over only to a replica that is not terminating, and serves until there is one", async () => {
+  const master = await cluster.getMaster();
+  const replicas = cluster.listDataNodeIds().filter((node) => node !== master);
+  const restorePriority = (node: NodeId) => cluster.call(node, "CONFIG", "SET", "replica-priority", "100");
+  onTestFinished(async () => void (await Promise.all(cluster.listDataNodeIds().map(restorePriority))));
+  await Promise.all(replicas.map((node) => runPodScript(node, "pre-stop")));
+  const hook = runPodScript(master, "pre-stop");
+  const hasExited = async () => hook.child.exitCode !== null;
+  expect(await pollUntil(hasExited, { timeoutMs: 3_000 })).toBeNull();
+  expect(await cluster.call(master, "SET", "while", "waiting")).toBe("OK");
+  const [replacement = ""] = replicas;
+  await restorePriority(replacement);
+  await hook;
+  expect(await getRole(replacement)).toBe("master");
+  expect(await cluster.call(replacement, "GET", "while")).toBe("waiting");
+});
 
 it("reports a replica as ready only once it has rewritten its AOF after a start from the RDB", async () => {
   const master = await cluster.getMaster();
@@ -328,30 +324,26 @@ it("keeps running when the node is stopped intentionally, and exits when the nod
   expect(await exited).toEqual([137, null]);
 });
 
-itExtended(
-  "keeps a pod's container alive while its server fails, and starts the server after a repair",
-  async () => {
-    const master = await cluster.getMaster();
-    const node = cluster.listDataNodeIds().find((each) => each !== master) ?? "";
-    const dir = cluster.runtime.paths.redis(node);
-    await cluster.runtime.control.stop(node, "graceful", 20_000);
-    const conf = readFileSync(`${dir}/redis.conf`, "utf8");
-    writeFileSync(`${dir}/redis.conf`, `${conf}hz many\n`);
-    const log = openSync(`${dir}/pod.log`, "w");
-    const env = { ...process.env, IN_POD: "yes" };
-    const pod = spawn("sh", ["assets/node-runner.sh", dir, "serve"], { env, stdio: ["ignore", log, log] });
-    const exited = once(pod, "exit");
-    onTestFinished(() => void pod.kill());
-    const hasBackedOff = async () =>
-      readFileSync(`${dir}/pod.log`, "utf8").includes("next attempt is in 4 s");
-    expect(await pollUntil(hasBackedOff, { timeoutMs: 30_000, intervalMs: 50 })).toBe(true);
-    await runPodScript(node, "started"); // must pass, or Kubernetes would kill the container
-    writeFileSync(`${dir}/redis.conf`, conf);
-    expect(await pollUntil(async () => existsSync(`${dir}/ready`), { timeoutMs: 30_000 })).toBe(true);
-    await cluster.runtime.control.injectFault(node, "kill");
-    expect(await exited).toEqual([137, null]);
-  },
-);
+it("keeps a pod's container alive while its server fails, and starts the server after a repair", async () => {
+  const master = await cluster.getMaster();
+  const node = cluster.listDataNodeIds().find((each) => each !== master) ?? "";
+  const dir = cluster.runtime.paths.redis(node);
+  await cluster.runtime.control.stop(node, "graceful", 20_000);
+  const conf = readFileSync(`${dir}/redis.conf`, "utf8");
+  writeFileSync(`${dir}/redis.conf`, `${conf}hz many\n`);
+  const log = openSync(`${dir}/pod.log`, "w");
+  const env = { ...process.env, IN_POD: "yes" };
+  const pod = spawn("sh", ["assets/node-runner.sh", dir, "serve"], { env, stdio: ["ignore", log, log] });
+  const exited = once(pod, "exit");
+  onTestFinished(() => void pod.kill());
+  const hasBackedOff = async () => readFileSync(`${dir}/pod.log`, "utf8").includes("next attempt is in 4 s");
+  expect(await pollUntil(hasBackedOff, { timeoutMs: 30_000, intervalMs: 50 })).toBe(true);
+  await runPodScript(node, "started"); // must pass, or Kubernetes would kill the container
+  writeFileSync(`${dir}/redis.conf`, conf);
+  expect(await pollUntil(async () => existsSync(`${dir}/ready`), { timeoutMs: 30_000 })).toBe(true);
+  await cluster.runtime.control.injectFault(node, "kill");
+  expect(await exited).toEqual([137, null]);
+});
 
 it.each(["vedette stop", "Kubernetes"])(
   "stops a node for %s, although it refuses to shut down while writing its first AOF",
@@ -426,7 +418,7 @@ it("fences an isolated master, and lifts the fence if it is still the master aft
   await expect.poll(() => existsSync(heldAofDir), wait).toBe(false);
 });
 
-itExtended("keeps the AOF of an isolated master that is demoted and then promoted again", async () => {
+it("keeps the AOF of an isolated master that is demoted and then promoted again", async () => {
   const master = await cluster.getMaster();
   const heldDir = `${cluster.runtime.paths.redis(master)}/data/held`;
   const wait = { timeout: 30_000, interval: 200 };

@@ -11,10 +11,8 @@ import type { AlertName } from "../../../src/config/settings/alert-defaults.ts";
 import type { NodeId, RedisNode } from "../../../src/config/topology.ts";
 import { runVedetteInProcess } from "../../support/cli.ts";
 import type { LiveCluster } from "../../support/live-cluster.ts";
-import { itExtended, describeExtended } from "../../support/extended-tests.ts";
 import {
   waitForAlertsToFire,
-  shouldSkipForMissingBinary,
   waitForAlertsToResolve,
   createMonitoredCluster,
 } from "../../support/monitored-cluster.ts";
@@ -37,415 +35,406 @@ const BACKUPS = 'backup: { schedule: "0 0 1 1 *", jitter: 1ms }\n';
  * exporters, the supervisor, and failed scrapes. `alert-rules.test.ts` uses promtool to verify the rule logic
  * of every alert.
  */
-describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus"))(
-  "alerts triggered by real conditions",
-  () => {
-    let cluster: LiveCluster;
+describe("alerts triggered by real conditions", () => {
+  let cluster: LiveCluster;
 
-    beforeAll(async () => {
-      cluster = await createMonitoredCluster(0.01, ALERTS, `${BACKUPS}security: { tls: on }\n`);
-      await cluster.up({ supervisor: true });
-      await cluster.waitForConvergence();
-    }, 60_000);
+  beforeAll(async () => {
+    cluster = await createMonitoredCluster(0.01, ALERTS, `${BACKUPS}security: { tls: on }\n`);
+    await cluster.up({ supervisor: true });
+    await cluster.waitForConvergence();
+  }, 60_000);
 
-    afterAll(async () => cluster?.destroy());
+  afterAll(async () => cluster?.destroy());
 
-    const call = (node: NodeId, ...command: [string, ...string[]]) => cluster.call(node, ...command);
-    const getNode = (id: NodeId) => cluster.topology.redis.nodes.find((each) => each.id === id) as RedisNode;
-    const getMaster = async () => getNode(await cluster.getMaster());
+  const call = (node: NodeId, ...command: [string, ...string[]]) => cluster.call(node, ...command);
+  const getNode = (id: NodeId) => cluster.topology.redis.nodes.find((each) => each.id === id) as RedisNode;
+  const getMaster = async () => getNode(await cluster.getMaster());
 
-    async function findReplica(): Promise<RedisNode> {
-      const status = (await cluster.observe()).nodes.find(
-        ({ role, link }) => role === "replica" && link === "up",
-      );
-      if (status === undefined) throw new Error("no connected replica was found");
-      return getNode(status.node);
+  async function findReplica(): Promise<RedisNode> {
+    const status = (await cluster.observe()).nodes.find(
+      ({ role, link }) => role === "replica" && link === "up",
+    );
+    if (status === undefined) throw new Error("no connected replica was found");
+    return getNode(status.node);
+  }
+
+  async function readInfoNumber(id: NodeId, field: string): Promise<number> {
+    const text = String(await call(id, "INFO", "everything"));
+    return Number(new RegExp(`^${field}:(\\d+)`, "m").exec(text)?.[1]);
+  }
+
+  /**
+   * Verifies that the alerts are inactive at first, fire after `cause`, and resolve after `repair`.
+   * @param whileWaiting runs repeatedly while waiting for the alerts to fire
+   */
+  async function verifyAlertCycle(
+    names: readonly AlertName[],
+    cause: () => Promise<unknown>,
+    repair: () => Promise<unknown>,
+    whileWaiting?: () => Promise<unknown>,
+  ): Promise<void> {
+    await waitForAlertsToResolve(cluster, names);
+    await cause();
+    try {
+      await waitForAlertsToFire(cluster, names, whileWaiting);
+    } finally {
+      await repair();
     }
+    await waitForAlertsToResolve(cluster, names);
+    await cluster.waitForConvergence();
+  }
 
-    async function readInfoNumber(id: NodeId, field: string): Promise<number> {
-      const text = String(await call(id, "INFO", "everything"));
-      return Number(new RegExp(`^${field}:(\\d+)`, "m").exec(text)?.[1]);
-    }
+  it("fires RedisSentinelsDisagree when a Sentinel monitors a replica as master", async () => {
+    const [, , third = ""] = cluster.listSentinelIds();
+    const other = await findReplica();
+    const { name } = cluster.topology;
+    const monitorAsMaster = async ({ host, port }: RedisNode) => {
+      await call(third, "SENTINEL", "MONITOR", name, host, String(port), "2");
+      const { username, password } = cluster.ctx.getAccess("sentinel");
+      const login = [
+        ...(username ? ["auth-user", username] : []),
+        ...(password ? ["auth-pass", password] : []),
+      ];
+      if (login.length > 0) await call(third, "SENTINEL", "SET", name, ...login);
+    };
+    await call(third, "SENTINEL", "REMOVE", name);
+    await monitorAsMaster(other);
+    await waitForAlertsToFire(cluster, ["RedisSentinelsDisagree"]);
+    await call(third, "SENTINEL", "REMOVE", name);
+    const actualMaster = await getMaster();
+    await monitorAsMaster(actualMaster);
+    await cluster.up({ supervisor: true });
+    await cluster.waitForConvergence();
+    await waitForAlertsToResolve(cluster, ["RedisSentinelsDisagree"]);
+  });
 
-    /**
-     * Verifies that the alerts are inactive at first, fire after `cause`, and resolve after `repair`.
-     * @param whileWaiting runs repeatedly while waiting for the alerts to fire
-     */
-    async function verifyAlertCycle(
-      names: readonly AlertName[],
-      cause: () => Promise<unknown>,
-      repair: () => Promise<unknown>,
-      whileWaiting?: () => Promise<unknown>,
-    ): Promise<void> {
-      await waitForAlertsToResolve(cluster, names);
-      await cause();
-      try {
-        await waitForAlertsToFire(cluster, names, whileWaiting);
-      } finally {
-        await repair();
-      }
-      await waitForAlertsToResolve(cluster, names);
-      await cluster.waitForConvergence();
-    }
+  it("fires RedisReplicaLinkFlapping when replication links break repeatedly", async () => {
+    const { id } = await getMaster();
+    const breakReplicationLinks = async () => {
+      const before = await readInfoNumber(id, "sync_partial_ok");
+      await call(id, "CLIENT", "KILL", "TYPE", "replica");
+      const haveResynced = async () =>
+        (await readInfoNumber(id, "sync_partial_ok")) >= before + cluster.listDataNodeIds().length - 1;
+      expect(await pollUntil(haveResynced, { timeoutMs: 20_000 })).toBe(true);
+    };
+    await verifyAlertCycle(
+      ["RedisReplicaLinkFlapping"],
+      breakReplicationLinks,
+      async () => {}, // the replicas reconnect by themselves
+      breakReplicationLinks,
+    );
+  });
 
-    it("fires RedisSentinelsDisagree when a Sentinel monitors a replica as master", async () => {
-      const [, , third = ""] = cluster.listSentinelIds();
-      const other = await findReplica();
-      const { name } = cluster.topology;
-      const monitorAsMaster = async ({ host, port }: RedisNode) => {
-        await call(third, "SENTINEL", "MONITOR", name, host, String(port), "2");
-        const { username, password } = cluster.ctx.getAccess("sentinel");
-        const login = [
-          ...(username ? ["auth-user", username] : []),
-          ...(password ? ["auth-pass", password] : []),
-        ];
-        if (login.length > 0) await call(third, "SENTINEL", "SET", name, ...login);
-      };
-      await call(third, "SENTINEL", "REMOVE", name);
-      await monitorAsMaster(other);
-      await waitForAlertsToFire(cluster, ["RedisSentinelsDisagree"]);
-      await call(third, "SENTINEL", "REMOVE", name);
-      const actualMaster = await getMaster();
-      await monitorAsMaster(actualMaster);
-      await cluster.up({ supervisor: true });
-      await cluster.waitForConvergence();
-      await waitForAlertsToResolve(cluster, ["RedisSentinelsDisagree"]);
-    });
+  it("fires VedetteMemoryLow with a threshold that every host is below", async () => {
+    await waitForAlertsToFire(cluster, ["VedetteMemoryLow"]);
+  });
 
-    itExtended("fires RedisReplicaLinkFlapping when replication links break repeatedly", async () => {
-      const { id } = await getMaster();
-      const breakReplicationLinks = async () => {
-        const before = await readInfoNumber(id, "sync_partial_ok");
-        await call(id, "CLIENT", "KILL", "TYPE", "replica");
-        const haveResynced = async () =>
-          (await readInfoNumber(id, "sync_partial_ok")) >= before + cluster.listDataNodeIds().length - 1;
-        expect(await pollUntil(haveResynced, { timeoutMs: 20_000 })).toBe(true);
-      };
-      await verifyAlertCycle(
-        ["RedisReplicaLinkFlapping"],
-        breakReplicationLinks,
-        async () => {}, // the replicas reconnect by themselves
-        breakReplicationLinks,
-      );
-    });
-
-    it("fires VedetteMemoryLow with a threshold that every host is below", async () => {
-      await waitForAlertsToFire(cluster, ["VedetteMemoryLow"]);
-    });
-
-    itExtended("fires RedisFullResyncs after repeated full resyncs", async () => {
-      const { id, host, port } = await getMaster();
-      const others = cluster.listDataNodeIds().filter((each) => each !== id);
-      await verifyAlertCycle(
-        ["RedisFullResyncs"],
-        async () => {
-          for (let round = 0; round < 2; round++) {
-            const before = await readInfoNumber(id, "sync_full");
-            for (const other of others) {
-              // Promotion gives the replica a new replication ID, so the master cannot continue with a partial
-              // resync.
-              await call(other, "REPLICAOF", "NO", "ONE");
-              await call(other, "REPLICAOF", host, String(port));
-            }
-            const haveResynced = async () =>
-              (await readInfoNumber(id, "sync_full")) >= before + others.length;
-            expect(await pollUntil(haveResynced, { timeoutMs: 20_000 })).toBe(true);
-          }
-        },
-        async () => {}, // the replicas reconnect by themselves
-      );
-    });
-
-    it("fires RedisNodeDown and the replication alerts when a replica hangs", async () => {
-      const frozen = await findReplica();
-      await verifyAlertCycle(
-        // With TLS, the exporter blocks in the handshake with the hung node and the scrape times out.
-        ["RedisReplicationLag", "RedisReplicaUnresponsive", "RedisNodeDown"],
-        async () => {
-          await cluster.runtime.control.injectFault(frozen.id, "hang");
-          await call((await getMaster()).id, "SET", "bulk", "x".repeat(1_000_000));
-        },
-        () => cluster.runtime.control.injectFault(frozen.id, "continue"),
-      );
-    });
-
-    itExtended("fires RedisPersistenceFailing when the RDB file cannot be written", async () => {
-      const { id, dataDir } = await findReplica();
-      const file = join(dataDir, "dump.rdb");
-      const runBgsave = async () => {
-        await call(id, "BGSAVE");
-        const isFinished = async () => (await readInfoNumber(id, "rdb_bgsave_in_progress")) === 0;
-        expect(await pollUntil(isFinished, { timeoutMs: 10_000 })).toBe(true);
-      };
-      await verifyAlertCycle(
-        ["RedisPersistenceFailing"],
-        async () => {
-          rmSync(file, { force: true });
-          mkdirSync(file);
-          writeFileSync(join(file, "in-the-way"), "");
-          await runBgsave();
-        },
-        async () => {
-          rmSync(file, { recursive: true });
-          await runBgsave();
-        },
-      );
-    });
-
-    itExtended("fires RedisMemoryHigh when memory usage is near maxmemory", async () => {
-      const { id } = await findReplica();
-      await verifyAlertCycle(
-        ["RedisMemoryHigh"],
-        async () =>
-          call(
-            id,
-            "CONFIG",
-            "SET",
-            "maxmemory",
-            String(Math.round((await readInfoNumber(id, "used_memory")) * 1.04)),
-          ),
-        () => call(id, "CONFIG", "SET", "maxmemory", "0"),
-      );
-    });
-
-    itExtended("fires RedisEvicting and RedisLowHitRate under evictions and cache misses", async () => {
-      const { id } = await getMaster();
-      let keys = 0;
-      // Write in small batches: the replication backlog grows with each write and counts as used memory, up to
-      // its configured size.
-      const fill = (count: number, bytes: number) =>
-        withNodeConnection(cluster.ctx, getNode(id), async (redis) => {
-          for (let i = 0; i < count; i++) await redis.call("SET", `fill:${keys++}`, "x".repeat(bytes));
-        });
-      const cacheMissScript = "for i=1,200 do redis.call('GET','none:'..i) end";
-      await verifyAlertCycle(
-        ["RedisEvicting", "RedisLowHitRate"],
-        async () => {
-          await fill(2_000, 5_000);
-          await call(id, "CONFIG", "SET", "maxmemory-policy", "allkeys-lru");
-          await call(
-            id,
-            "CONFIG",
-            "SET",
-            "maxmemory",
-            String((await readInfoNumber(id, "used_memory")) - 2_000_000),
-          );
-        },
-        async () => {
-          await call(id, "CONFIG", "SET", "maxmemory", "0");
-          await call(id, "CONFIG", "SET", "maxmemory-policy", "noeviction");
-        },
-        async () => {
-          await fill(100, 100);
-          await call(id, "EVAL", cacheMissScript, "0");
-        },
-      );
-    });
-
-    itExtended(
-      "fires RedisClientsHigh and RedisClientsRejected when connections reach maxclients",
+  it("fires RedisFullResyncs after repeated full resyncs", async () => {
+    const { id, host, port } = await getMaster();
+    const others = cluster.listDataNodeIds().filter((each) => each !== id);
+    await verifyAlertCycle(
+      ["RedisFullResyncs"],
       async () => {
-        const { id, host, port } = await findReplica();
-        const openClients = (count: number): Socket[] =>
-          Array.from({ length: count }, () =>
-            connect(port, host)
-              .on("error", () => {})
-              .resume(),
-          );
-        const closeAll = (sockets: readonly Socket[]) => sockets.forEach((socket) => socket.destroy());
-        let persistentClients: Socket[] = [];
-        await verifyAlertCycle(
-          ["RedisClientsHigh", "RedisClientsRejected"],
-          async () => {
-            persistentClients = openClients(40);
-            const countClients = () => readInfoNumber(id, "connected_clients");
-            expect(await pollUntil(async () => (await countClients()) >= 40, { timeoutMs: 10_000 })).toBe(
-              true,
-            );
-            await call(id, "CONFIG", "SET", "maxclients", String(Math.round((await countClients()) * 1.1)));
-          },
-          async () => {
-            closeAll(persistentClients);
-            await call(id, "CONFIG", "SET", "maxclients", "10000");
-          },
-          // Exceed `maxclients` only briefly, because the exporter also needs a connection to report the
-          // rejections.
-          async () => {
-            const tooMany = openClients(20);
-            const isAnyRejected = async () => tooMany.some(({ closed }) => closed);
-            expect(await pollUntil(isAnyRejected, { timeoutMs: 10_000, intervalMs: 5 })).toBe(true);
-            closeAll(tooMany);
-          },
-        );
+        for (let round = 0; round < 2; round++) {
+          const before = await readInfoNumber(id, "sync_full");
+          for (const other of others) {
+            // Promotion gives the replica a new replication ID, so the master cannot continue with a partial
+            // resync.
+            await call(other, "REPLICAOF", "NO", "ONE");
+            await call(other, "REPLICAOF", host, String(port));
+          }
+          const haveResynced = async () => (await readInfoNumber(id, "sync_full")) >= before + others.length;
+          expect(await pollUntil(haveResynced, { timeoutMs: 20_000 })).toBe(true);
+        }
+      },
+      async () => {}, // the replicas reconnect by themselves
+    );
+  });
+
+  it("fires RedisNodeDown and the replication alerts when a replica hangs", async () => {
+    const frozen = await findReplica();
+    await verifyAlertCycle(
+      // With TLS, the exporter blocks in the handshake with the hung node and the scrape times out.
+      ["RedisReplicationLag", "RedisReplicaUnresponsive", "RedisNodeDown"],
+      async () => {
+        await cluster.runtime.control.injectFault(frozen.id, "hang");
+        await call((await getMaster()).id, "SET", "bulk", "x".repeat(1_000_000));
+      },
+      () => cluster.runtime.control.injectFault(frozen.id, "continue"),
+    );
+  });
+
+  it("fires RedisPersistenceFailing when the RDB file cannot be written", async () => {
+    const { id, dataDir } = await findReplica();
+    const file = join(dataDir, "dump.rdb");
+    const runBgsave = async () => {
+      await call(id, "BGSAVE");
+      const isFinished = async () => (await readInfoNumber(id, "rdb_bgsave_in_progress")) === 0;
+      expect(await pollUntil(isFinished, { timeoutMs: 10_000 })).toBe(true);
+    };
+    await verifyAlertCycle(
+      ["RedisPersistenceFailing"],
+      async () => {
+        rmSync(file, { force: true });
+        mkdirSync(file);
+        writeFileSync(join(file, "in-the-way"), "");
+        await runBgsave();
+      },
+      async () => {
+        rmSync(file, { recursive: true });
+        await runBgsave();
       },
     );
+  });
 
-    it("fires VedetteBackupFailed when a scheduled backup fails", async () => {
-      const backupDir = cluster.topology.backup.dir;
-      await verifyAlertCycle(
-        ["VedetteBackupFailed"],
-        async () => {
-          writeFileSync(backupDir, "a file in place of the directory");
-          const missed = { lastDueAt: 0, at: 0, running: false, attempts: 0, error: null };
-          await cluster.runtime.store.write(getScheduledRunRecord("backup"), missed);
-        },
-        async () => {
-          rmSync(backupDir);
-          expect(await runVedetteInProcess(cluster.dir, "backup", "--scheduled")).toMatchObject({ code: 0 });
-        },
-      );
-    });
+  it("fires RedisMemoryHigh when memory usage is near maxmemory", async () => {
+    const { id } = await findReplica();
+    await verifyAlertCycle(
+      ["RedisMemoryHigh"],
+      async () =>
+        call(
+          id,
+          "CONFIG",
+          "SET",
+          "maxmemory",
+          String(Math.round((await readInfoNumber(id, "used_memory")) * 1.04)),
+        ),
+      () => call(id, "CONFIG", "SET", "maxmemory", "0"),
+    );
+  });
 
-    itExtended("fires VedetteBackupOld when all backups are too old", async () => {
-      expect(await runVedetteInProcess(cluster.dir, "backup")).toMatchObject({ code: 0 });
-      const backupDir = cluster.topology.backup.dir;
-      const metadataFiles = readdirSync(backupDir).filter((name) => /^dump-.*\.json$/.test(name));
-      const texts = metadataFiles.map((name) => readFileSync(join(backupDir, name), "utf8"));
-      const writeAll = (change: (text: string) => string) =>
-        metadataFiles.forEach((name, index) =>
-          writeFileSync(join(backupDir, name), change(texts[index] ?? "")),
+  it("fires RedisEvicting and RedisLowHitRate under evictions and cache misses", async () => {
+    const { id } = await getMaster();
+    let keys = 0;
+    // Write in small batches: the replication backlog grows with each write and counts as used memory, up to
+    // its configured size.
+    const fill = (count: number, bytes: number) =>
+      withNodeConnection(cluster.ctx, getNode(id), async (redis) => {
+        for (let i = 0; i < count; i++) await redis.call("SET", `fill:${keys++}`, "x".repeat(bytes));
+      });
+    const cacheMissScript = "for i=1,200 do redis.call('GET','none:'..i) end";
+    await verifyAlertCycle(
+      ["RedisEvicting", "RedisLowHitRate"],
+      async () => {
+        await fill(2_000, 5_000);
+        await call(id, "CONFIG", "SET", "maxmemory-policy", "allkeys-lru");
+        await call(
+          id,
+          "CONFIG",
+          "SET",
+          "maxmemory",
+          String((await readInfoNumber(id, "used_memory")) - 2_000_000),
         );
-      const oldTimestamp = new Date(Date.now() - 3 * 366 * DAY_MS).toISOString();
+      },
+      async () => {
+        await call(id, "CONFIG", "SET", "maxmemory", "0");
+        await call(id, "CONFIG", "SET", "maxmemory-policy", "noeviction");
+      },
+      async () => {
+        await fill(100, 100);
+        await call(id, "EVAL", cacheMissScript, "0");
+      },
+    );
+  });
+
+  it("fires RedisClientsHigh and RedisClientsRejected when connections reach maxclients", async () => {
+    const { id, host, port } = await findReplica();
+    const openClients = (count: number): Socket[] =>
+      Array.from({ length: count }, () =>
+        connect(port, host)
+          .on("error", () => {})
+          .resume(),
+      );
+    const closeAll = (sockets: readonly Socket[]) => sockets.forEach((socket) => socket.destroy());
+    let persistentClients: Socket[] = [];
+    await verifyAlertCycle(
+      ["RedisClientsHigh", "RedisClientsRejected"],
+      async () => {
+        persistentClients = openClients(40);
+        const countClients = () => readInfoNumber(id, "connected_clients");
+        expect(await pollUntil(async () => (await countClients()) >= 40, { timeoutMs: 10_000 })).toBe(true);
+        await call(id, "CONFIG", "SET", "maxclients", String(Math.round((await countClients()) * 1.1)));
+      },
+      async () => {
+        closeAll(persistentClients);
+        await call(id, "CONFIG", "SET", "maxclients", "10000");
+      },
+      // Exceed `maxclients` only briefly, because the exporter also needs a connection to report the
+      // rejections.
+      async () => {
+        const tooMany = openClients(20);
+        const isAnyRejected = async () => tooMany.some(({ closed }) => closed);
+        expect(await pollUntil(isAnyRejected, { timeoutMs: 10_000, intervalMs: 5 })).toBe(true);
+        closeAll(tooMany);
+      },
+    );
+  });
+
+  it("fires VedetteBackupFailed when a scheduled backup fails", async () => {
+    const backupDir = cluster.topology.backup.dir;
+    await verifyAlertCycle(
+      ["VedetteBackupFailed"],
+      async () => {
+        writeFileSync(backupDir, "a file in place of the directory");
+        const missed = { lastDueAt: 0, at: 0, running: false, attempts: 0, error: null };
+        await cluster.runtime.store.write(getScheduledRunRecord("backup"), missed);
+      },
+      async () => {
+        rmSync(backupDir);
+        expect(await runVedetteInProcess(cluster.dir, "backup", "--scheduled")).toMatchObject({ code: 0 });
+      },
+    );
+  });
+
+  it("fires VedetteBackupOld when all backups are too old", async () => {
+    expect(await runVedetteInProcess(cluster.dir, "backup")).toMatchObject({ code: 0 });
+    const backupDir = cluster.topology.backup.dir;
+    const metadataFiles = readdirSync(backupDir).filter((name) => /^dump-.*\.json$/.test(name));
+    const texts = metadataFiles.map((name) => readFileSync(join(backupDir, name), "utf8"));
+    const writeAll = (change: (text: string) => string) =>
+      metadataFiles.forEach((name, index) =>
+        writeFileSync(join(backupDir, name), change(texts[index] ?? "")),
+      );
+    const oldTimestamp = new Date(Date.now() - 3 * 366 * DAY_MS).toISOString();
+    await verifyAlertCycle(
+      ["VedetteBackupOld"],
+      async () => writeAll((text) => text.replace(/"time": ?"[^"]+"/, `"time": "${oldTimestamp}"`)),
+      async () => writeAll((text) => text),
+    );
+  });
+
+  it("fires VedetteWritesDropped when lost writes are recorded", async () => {
+    const { id } = await getMaster();
+    const at = Date.now();
+    const clearLostWrites = async () =>
+      expect(await runVedetteInProcess(cluster.dir, "lost-writes", "--delete", "--yes")).toMatchObject({
+        code: 0,
+      });
+    await clearLostWrites(); // failovers in other tests may have lost writes
+    // Uses a synthetic record. `lost-writes.test.ts` covers how real records are created.
+    const dropped = {
+      at,
+      from: at,
+      until: at,
+      epoch: 1,
+      node: id,
+      to: id,
+      commands: 1,
+      bytes: 1,
+    };
+    const details = {
+      incompleteReason: null,
+      cause: "the master's process exited",
+      advice: "a test",
+    };
+    await verifyAlertCycle(
+      ["VedetteWritesDropped"],
+      async () =>
+        saveLostWrites(cluster.runtime.store, {
+          schema: 1,
+          id: "20260101-000000-a",
+          ...dropped,
+          ...details,
+        }),
+      clearLostWrites,
+    );
+  });
+
+  it("fires VedetteKeyCountDrop when the key count drops", async () => {
+    const keyCountRecord = {
+      id: "dump-1",
+      location: "",
+      time: Date.now(),
+      keys: { db7: 1000 },
+      expires: {},
+      sampledExpiryTimes: [],
+      drop: null,
+    };
+    await verifyAlertCycle(
+      ["VedetteKeyCountDrop"],
+      () => cluster.runtime.store.write(KEY_COUNT_BASELINE_RECORD, keyCountRecord),
+      () => cluster.runtime.store.write(KEY_COUNT_BASELINE_RECORD, { ...keyCountRecord, keys: {} }),
+    );
+  });
+
+  it("fires VedetteCertificateExpires when a certificate is about to expire", async () => {
+    const getTlsPath = (name: string) => join(cluster.topology.stateDir, "tls", name);
+    const { id, host } = await findReplica();
+    const expiringValidity = { notBefore: Date.now() - 300 * DAY_MS, notAfter: Date.now() + 20 * DAY_MS };
+    await verifyAlertCycle(
+      ["VedetteCertificateExpires"],
+      async () => {
+        const ca = {
+          cert: readFileSync(getTlsPath("ca.crt"), "utf8"),
+          key: readFileSync(getTlsPath("ca.key"), "utf8"),
+        };
+        const pair = await issueCertificate(ca, { name: id, hosts: [host], ...expiringValidity });
+        // Hide the CA key, or the supervisor would renew the certificate before the alert fires.
+        renameSync(getTlsPath("ca.key"), getTlsPath("ca.key.away"));
+        writeFileSync(getTlsPath(`${id}.key`), pair.key);
+        writeFileSync(getTlsPath(`${id}.crt`), pair.cert);
+        await call(id, "CONFIG", "SET", "tls-cert-file", getTlsPath(`${id}.crt`));
+        // Force the supervisor to reconnect, because its open connections still report the previous
+        // certificate.
+        await call(id, "CLIENT", "KILL", "TYPE", "normal", "SKIPME", "yes");
+      },
+      async () => {
+        renameSync(getTlsPath("ca.key.away"), getTlsPath("ca.key"));
+        // Retry, because the supervisor may already be renewing the certificate now that the CA key is back.
+        const tryRenew = async () => (await runVedetteInProcess(cluster.dir, "certs", "renew")).code === 0;
+        expect(await pollUntil(tryRenew, { timeoutMs: 60_000, intervalMs: 500 })).toBe(true);
+      },
+    );
+  });
+
+  it("fires VedetteFindingError when two Sentinels are stopped", async () => {
+    const [first = "", second = ""] = cluster.listSentinelIds();
+    await verifyAlertCycle(
+      ["VedetteFindingError"],
+      async () => {
+        for (const sentinel of [first, second]) await stopNode(cluster.ctx, sentinel, true);
+      },
+      () => cluster.up({ supervisor: true }),
+    );
+  });
+
+  // The default test run covers two related faults in `monitoring.test.ts`: a node that is down, and
+  // Sentinels without a quorum.
+  describe("with the supervisor stopped", () => {
+    beforeAll(async () => {
+      // Wait for the exporters first: after a certificate renewal, the supervisor restarts them one at a
+      // time.
+      const areAuxServicesRunning = async () =>
+        (await cluster.observe()).auxServices.every(
+          ({ state, unavailableReason }) => state === "running" || unavailableReason !== null,
+        );
+      expect(await pollUntil(areAuxServicesRunning, { timeoutMs: 60_000 })).toBe(true);
+      await cluster.runtime.supervisor.stop(10_000);
+    }, 90_000);
+
+    it("fires RedisMultipleMasters when a replica is promoted manually", async () => {
+      const { id } = await findReplica();
+      const signalAllSentinels = (fault: "hang" | "continue") =>
+        Promise.all(
+          cluster.listSentinelIds().map((each) => cluster.runtime.control.injectFault(each, fault)),
+        );
       await verifyAlertCycle(
-        ["VedetteBackupOld"],
-        async () => writeAll((text) => text.replace(/"time": ?"[^"]+"/, `"time": "${oldTimestamp}"`)),
-        async () => writeAll((text) => text),
+        ["RedisMultipleMasters"],
+        async () => {
+          await signalAllSentinels("hang");
+          await call(id, "REPLICAOF", "NO", "ONE");
+        },
+        () => signalAllSentinels("continue"),
       );
     });
 
-    itExtended("fires VedetteWritesDropped when lost writes are recorded", async () => {
+    it("fires RedisNoMaster and RedisReplicaLinkDown when the master and all Sentinels are killed", async () => {
       const { id } = await getMaster();
-      const at = Date.now();
-      const clearLostWrites = async () =>
-        expect(await runVedetteInProcess(cluster.dir, "lost-writes", "--delete", "--yes")).toMatchObject({
-          code: 0,
-        });
-      await clearLostWrites(); // failovers in other tests may have lost writes
-      // Uses a synthetic record. `lost-writes.test.ts` covers how real records are created.
-      const dropped = {
-        at,
-        from: at,
-        until: at,
-        epoch: 1,
-        node: id,
-        to: id,
-        commands: 1,
-        bytes: 1,
-      };
-      const details = {
-        incompleteReason: null,
-        cause: "the master's process exited",
-        advice: "a test",
-      };
       await verifyAlertCycle(
-        ["VedetteWritesDropped"],
-        async () =>
-          saveLostWrites(cluster.runtime.store, {
-            schema: 1,
-            id: "20260101-000000-a",
-            ...dropped,
-            ...details,
-          }),
-        clearLostWrites,
+        ["RedisNoMaster", "RedisReplicaLinkDown"],
+        () => cluster.kill(...cluster.listSentinelIds(), id),
+        () => cluster.up(),
       );
     });
-
-    itExtended("fires VedetteKeyCountDrop when the key count drops", async () => {
-      const keyCountRecord = {
-        id: "dump-1",
-        location: "",
-        time: Date.now(),
-        keys: { db7: 1000 },
-        expires: {},
-        sampledExpiryTimes: [],
-        drop: null,
-      };
-      await verifyAlertCycle(
-        ["VedetteKeyCountDrop"],
-        () => cluster.runtime.store.write(KEY_COUNT_BASELINE_RECORD, keyCountRecord),
-        () => cluster.runtime.store.write(KEY_COUNT_BASELINE_RECORD, { ...keyCountRecord, keys: {} }),
-      );
-    });
-
-    itExtended("fires VedetteCertificateExpires when a certificate is about to expire", async () => {
-      const getTlsPath = (name: string) => join(cluster.topology.stateDir, "tls", name);
-      const { id, host } = await findReplica();
-      const expiringValidity = { notBefore: Date.now() - 300 * DAY_MS, notAfter: Date.now() + 20 * DAY_MS };
-      await verifyAlertCycle(
-        ["VedetteCertificateExpires"],
-        async () => {
-          const ca = {
-            cert: readFileSync(getTlsPath("ca.crt"), "utf8"),
-            key: readFileSync(getTlsPath("ca.key"), "utf8"),
-          };
-          const pair = await issueCertificate(ca, { name: id, hosts: [host], ...expiringValidity });
-          // Hide the CA key, or the supervisor would renew the certificate before the alert fires.
-          renameSync(getTlsPath("ca.key"), getTlsPath("ca.key.away"));
-          writeFileSync(getTlsPath(`${id}.key`), pair.key);
-          writeFileSync(getTlsPath(`${id}.crt`), pair.cert);
-          await call(id, "CONFIG", "SET", "tls-cert-file", getTlsPath(`${id}.crt`));
-          // Force the supervisor to reconnect, because its open connections still report the previous
-          // certificate.
-          await call(id, "CLIENT", "KILL", "TYPE", "normal", "SKIPME", "yes");
-        },
-        async () => {
-          renameSync(getTlsPath("ca.key.away"), getTlsPath("ca.key"));
-          // Retry, because the supervisor may already be renewing the certificate now that the CA key is back.
-          const tryRenew = async () => (await runVedetteInProcess(cluster.dir, "certs", "renew")).code === 0;
-          expect(await pollUntil(tryRenew, { timeoutMs: 60_000, intervalMs: 500 })).toBe(true);
-        },
-      );
-    });
-
-    itExtended("fires VedetteFindingError when two Sentinels are stopped", async () => {
-      const [first = "", second = ""] = cluster.listSentinelIds();
-      await verifyAlertCycle(
-        ["VedetteFindingError"],
-        async () => {
-          for (const sentinel of [first, second]) await stopNode(cluster.ctx, sentinel, true);
-        },
-        () => cluster.up({ supervisor: true }),
-      );
-    });
-
-    // The default test run covers two related faults in `monitoring.test.ts`: a node that is down, and
-    // Sentinels without a quorum.
-    describeExtended("with the supervisor stopped", () => {
-      beforeAll(async () => {
-        // Wait for the exporters first: after a certificate renewal, the supervisor restarts them one at a
-        // time.
-        const areAuxServicesRunning = async () =>
-          (await cluster.observe()).auxServices.every(
-            ({ state, unavailableReason }) => state === "running" || unavailableReason !== null,
-          );
-        expect(await pollUntil(areAuxServicesRunning, { timeoutMs: 60_000 })).toBe(true);
-        await cluster.runtime.supervisor.stop(10_000);
-      }, 90_000);
-
-      it("fires RedisMultipleMasters when a replica is promoted manually", async () => {
-        const { id } = await findReplica();
-        const signalAllSentinels = (fault: "hang" | "continue") =>
-          Promise.all(
-            cluster.listSentinelIds().map((each) => cluster.runtime.control.injectFault(each, fault)),
-          );
-        await verifyAlertCycle(
-          ["RedisMultipleMasters"],
-          async () => {
-            await signalAllSentinels("hang");
-            await call(id, "REPLICAOF", "NO", "ONE");
-          },
-          () => signalAllSentinels("continue"),
-        );
-      });
-
-      it("fires RedisNoMaster and RedisReplicaLinkDown when the master and all Sentinels are killed", async () => {
-        const { id } = await getMaster();
-        await verifyAlertCycle(
-          ["RedisNoMaster", "RedisReplicaLinkDown"],
-          () => cluster.kill(...cluster.listSentinelIds(), id),
-          () => cluster.up(),
-        );
-      });
-    });
-  },
-);
+  });
+});

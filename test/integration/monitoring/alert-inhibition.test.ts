@@ -10,11 +10,6 @@ import { parseTopology } from "../../../src/config/load-topology.ts";
 import { ALERT_TEMPLATES } from "../../../src/render/monitoring/alert-rules.ts";
 import { INHIBIT_RULES, type InhibitRule } from "../../../src/render/monitoring/inhibit-rules.ts";
 import { renderPrometheusRules } from "../../../src/render/monitoring/prometheus-config.ts";
-import { findOnPath } from "../../../src/runtimes/control-plane/processes/binaries.ts";
-import { describeExtended } from "../../support/extended-tests.ts";
-
-/** True if `promtool` is not installed. Never true in CI, where a skipped test would go unnoticed. */
-const shouldSkip = findOnPath("promtool", process.env) === null && process.env["CI"] === undefined;
 
 const NODES = ["r1", "r2", "r3"];
 const SENTINELS = ["s1", "s2", "s3"];
@@ -207,7 +202,7 @@ const FULL_MEMORY = { [selectOn("r1", "redis_memory_used_bytes")]: 257 * 1024 * 
 const FULL_DISK = (id: string) => ({ [selectOn(id, "redis_aof_last_write_status")]: 0 });
 const ALL = [...NODES, ...SENTINELS];
 
-describe.skipIf(shouldSkip)("one page for each fault (promtool)", () => {
+describe("one page for each fault (promtool)", () => {
   it("pages once for full memory", () => {
     const fault: Fault = { writeFailure: "maxmemory", findings: ["MEMORY_HIGH r1"], samples: FULL_MEMORY };
     expectPages(["RedisWritesFailing"], [fault, 63]);
@@ -257,7 +252,7 @@ describe.skipIf(shouldSkip)("one page for each fault (promtool)", () => {
     ],
   ])("pages once for %s", (_, fault, pages) => expectPages(pages, [fault, LASTING]));
 
-  describeExtended("on plain hosts", () => {
+  describe("on plain hosts", () => {
     const loseHost = (host: string, lead: string): Fault => ({
       frozen: [`r${host}`, `s${host}`],
       findings: ["HOST_UNREACHABLE"],
@@ -309,7 +304,7 @@ describe.skipIf(shouldSkip)("one page for each fault (promtool)", () => {
     });
   });
 
-  describeExtended("less common faults", () => {
+  describe("less common faults", () => {
     const lag = { [selectOn("r1", "redis_connected_slave_lag_seconds", ', replica="r2"')]: 30 };
     it.each<[string, Fault, string[]]>([
       ["nothing in a healthy cluster", {}, []],

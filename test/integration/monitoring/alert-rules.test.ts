@@ -5,12 +5,8 @@ import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, describe, expect, it } from "vitest";
 import { Document, parse, stringify } from "yaml";
 import { renderPrometheusRules } from "../../../src/render/monitoring/prometheus-config.ts";
-import { findOnPath } from "../../../src/runtimes/control-plane/processes/binaries.ts";
 import type { AlertName } from "../../../src/config/settings/alert-defaults.ts";
 import { parseTopology } from "../../../src/config/load-topology.ts";
-
-/** True if `promtool` is not installed. Never true in CI, where a skipped test would go unnoticed. */
-const shouldSkip = findOnPath("promtool", process.env) === null && process.env["CI"] === undefined;
 
 /**
  * The input time series of cluster `c`, sampled every 15 s. Maps a series selector to its values in
@@ -51,7 +47,7 @@ function renderSelectedRules(yaml: string, alerts: readonly string[]): string {
 }
 
 /** Uses `promtool test rules` to check which alerts fire, and with which labels, for given input series. */
-describe.skipIf(shouldSkip)("default alert rules (promtool)", () => {
+describe("default alert rules (promtool)", () => {
   let dir: string;
   beforeAll(() => void (dir = mkdtempSync(join(tmpdir(), "vedette-rules-"))));
   afterAll(() => rmSync(dir, { recursive: true }));

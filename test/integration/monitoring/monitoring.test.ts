@@ -17,14 +17,12 @@ import {
 import { buildRecordingRules } from "../../../src/render/monitoring/recording-rules.ts";
 import { WRITE_COMMANDS } from "../../../src/render/monitoring/write-commands.ts";
 import { WRITE_FAILURE_SERIES } from "../../../src/render/monitoring/write-failure-rules.ts";
-import { findOnPath } from "../../../src/runtimes/control-plane/processes/binaries.ts";
 import { ALERT_NAMES } from "../../../src/config/settings/alert-defaults.ts";
 import { runVedetteInProcess } from "../../support/cli.ts";
 import { LiveCluster } from "../../support/live-cluster.ts";
 import {
   waitForAlertsToFire,
   listFiringAlerts,
-  shouldSkipForMissingBinary,
   waitForAlertsToResolve,
   createMonitoredCluster,
 } from "../../support/monitored-cluster.ts";
@@ -34,7 +32,7 @@ import { waitFor } from "../../support/wait-timeout.ts";
 /** A scrape times out after 500 ms, and the target's series are then absent until one succeeds. */
 const SCRAPE_WAIT = { timeout: 20_000, interval: 250 };
 
-describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus"))("a monitored cluster", () => {
+describe("a monitored cluster", () => {
   let cluster: LiveCluster;
 
   beforeAll(async () => {
@@ -308,19 +306,16 @@ describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus"))("a monitor
     await expect.poll(measureClientDeviation, SCRAPE_WAIT).toBeLessThanOrEqual(3);
   });
 
-  it.skipIf(findOnPath("promtool", process.env) === null)(
-    "exposes supervisor metrics that pass promtool check metrics",
-    async () => {
-      const { monitoring } = cluster.topology;
-      const text = await (await fetch(`http://127.0.0.1:${monitoring?.supervisorPort}/metrics`)).text();
-      expect(text).toContain("vedette_build_info");
-      const { status, stdout, stderr } = spawnSync("promtool", ["check", "metrics"], {
-        input: text,
-        encoding: "utf8",
-      });
-      expect([status, stdout, stderr]).toEqual([0, "", ""]);
-    },
-  );
+  it("exposes supervisor metrics that pass promtool check metrics", async () => {
+    const { monitoring } = cluster.topology;
+    const text = await (await fetch(`http://127.0.0.1:${monitoring?.supervisorPort}/metrics`)).text();
+    expect(text).toContain("vedette_build_info");
+    const { status, stdout, stderr } = spawnSync("promtool", ["check", "metrics"], {
+      input: text,
+      encoding: "utf8",
+    });
+    expect([status, stdout, stderr]).toEqual([0, "", ""]);
+  });
 
   it("reloads changed rules without restarting Prometheus or losing its data", async () => {
     const api = await requirePrometheus(cluster.ctx);

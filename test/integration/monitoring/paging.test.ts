@@ -1,15 +1,10 @@
-/** @module-tag extended */
 import { readdirSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { describe, it, type TestContext } from "vitest";
 import { systemClock } from "../../../src/base/clock.ts";
 import { fetchClusterAlerts, requirePrometheus } from "../../../src/features/monitoring/prometheus-api.ts";
 import { reserveTestPorts, type LiveCluster } from "../../support/live-cluster.ts";
-import {
-  createMonitoredCluster,
-  listFiringAlerts,
-  shouldSkipForMissingBinary,
-} from "../../support/monitored-cluster.ts";
+import { createMonitoredCluster, listFiringAlerts } from "../../support/monitored-cluster.ts";
 import { startWebhookSink } from "../../support/notification-sinks.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
 
@@ -54,119 +49,111 @@ async function freeze(cluster: LiveCluster, ...nodes: string[]): Promise<void> {
   for (const node of nodes) await cluster.runtime.control.injectFault(node, "hang");
 }
 
-const shouldSkip = shouldSkipForMissingBinary("exporter", "prometheus", "alertmanager");
-
 // The tests run concurrently because they mostly wait.
-describe.skipIf(shouldSkip)(
-  "notifications with the default timing",
-  { concurrent: true, timeout: 360_000 },
-  () => {
-    const TLS = "{ auth: acl, tls: on }";
-    const faults: {
-      fault: string;
-      security: string;
-      inject: (cluster: LiveCluster) => Promise<unknown>;
-      page: RegExp;
-    }[] = [
-      {
-        fault: "full memory",
-        security: "{ auth: acl }",
-        inject: async (cluster) => {
-          await cluster.call("redis-master", "SET", "bulk", "x".repeat(3_000_000));
-          await cluster.call(
-            "redis-master",
-            "CONFIG",
-            "SET",
-            "maxmemory-policy",
-            "noeviction",
-            "maxmemory",
-            "2mb",
-          );
-        },
-        page: /^firing RedisWritesFailing: Writes to live\d+ are failing: redis-master has reached maxmemory \(2MiB\)$/,
-      },
-      {
-        fault: "a master at maxclients",
-        security: TLS,
-        inject: (cluster) => cluster.call("redis-master", "CONFIG", "SET", "maxclients", "1"),
-        page: /^firing RedisEndpointFailing: Some clients of live\d+ cannot write: master \S+ has reached maxclients$/,
-      },
-      {
-        fault: "a frozen replica",
-        security: TLS,
-        inject: (cluster) => freeze(cluster, "redis-slave-1"),
-        page: /^firing RedisNodeDown: redis-slave-1 of live\d+ is not responding$/,
-      },
-      {
-        fault: "a frozen master",
-        security: TLS,
-        inject: (cluster) => freeze(cluster, "redis-master"),
-        page: /^firing RedisNodeDown: redis-master of live\d+ is not responding$/,
-      },
-      {
-        fault: "two frozen Sentinels",
-        security: "off",
-        inject: (cluster) => freeze(cluster, "redis-sentinel-1", "redis-sentinel-2"),
-        page: /^firing RedisSentinelQuorumLost: failover of live\d+ is unavailable: /,
-      },
-      {
-        fault: "the loss of the supervisor and all nodes",
-        security: "off",
-        inject: async (cluster) => {
-          await cluster.runtime.supervisor.stop(10_000);
-          await cluster.kill(...cluster.listSentinelIds(), ...cluster.listDataNodeIds());
-        },
-        page: /^firing RedisWritesFailing: Writes to live\d+ are failing: no node is master$/,
-      },
-    ];
-
-    it.for(faults)(
-      "pages once for $fault, with a link to the runbook",
-      async ({ security, inject, page }, context) => {
-        const { expect } = context;
-        const { cluster, listNotifications } = await startPagingCluster(context, security);
-        await inject(cluster);
-        await systemClock.sleep(WATCH_MS); // allow-sleep: the test expects that no further notification arrives
-        const alerts = listNotifications().flatMap(({ status, alerts }) =>
-          alerts.map((alert) => ({ status, ...alert })),
+describe("notifications with the default timing", { concurrent: true, timeout: 360_000 }, () => {
+  const TLS = "{ auth: acl, tls: on }";
+  const faults: {
+    fault: string;
+    security: string;
+    inject: (cluster: LiveCluster) => Promise<unknown>;
+    page: RegExp;
+  }[] = [
+    {
+      fault: "full memory",
+      security: "{ auth: acl }",
+      inject: async (cluster) => {
+        await cluster.call("redis-master", "SET", "bulk", "x".repeat(3_000_000));
+        await cluster.call(
+          "redis-master",
+          "CONFIG",
+          "SET",
+          "maxmemory-policy",
+          "noeviction",
+          "maxmemory",
+          "2mb",
         );
-        expect(
-          alerts.map(
-            ({ status, labels, annotations }) => `${status} ${labels.alertname}: ${annotations.summary}`,
-          ),
-        ).toEqual([expect.stringMatching(page)]);
-        const [{ labels, annotations }] = alerts as [(typeof alerts)[number]];
-        expect(await (await fetch(annotations.runbook_url)).text()).toMatch(`# ${labels.alertname}\n`);
       },
-    );
+      page: /^firing RedisWritesFailing: Writes to live\d+ are failing: redis-master has reached maxmemory \(2MiB\)$/,
+    },
+    {
+      fault: "a master at maxclients",
+      security: TLS,
+      inject: (cluster) => cluster.call("redis-master", "CONFIG", "SET", "maxclients", "1"),
+      page: /^firing RedisEndpointFailing: Some clients of live\d+ cannot write: master \S+ has reached maxclients$/,
+    },
+    {
+      fault: "a frozen replica",
+      security: TLS,
+      inject: (cluster) => freeze(cluster, "redis-slave-1"),
+      page: /^firing RedisNodeDown: redis-slave-1 of live\d+ is not responding$/,
+    },
+    {
+      fault: "a frozen master",
+      security: TLS,
+      inject: (cluster) => freeze(cluster, "redis-master"),
+      page: /^firing RedisNodeDown: redis-master of live\d+ is not responding$/,
+    },
+    {
+      fault: "two frozen Sentinels",
+      security: "off",
+      inject: (cluster) => freeze(cluster, "redis-sentinel-1", "redis-sentinel-2"),
+      page: /^firing RedisSentinelQuorumLost: failover of live\d+ is unavailable: /,
+    },
+    {
+      fault: "the loss of the supervisor and all nodes",
+      security: "off",
+      inject: async (cluster) => {
+        await cluster.runtime.supervisor.stop(10_000);
+        await cluster.kill(...cluster.listSentinelIds(), ...cluster.listDataNodeIds());
+      },
+      page: /^firing RedisWritesFailing: Writes to live\d+ are failing: no node is master$/,
+    },
+  ];
 
-    it("pages if the proxy stops routing because two Sentinels are frozen", async (context) => {
-      const port = await reserveTestPorts(2);
-      const yaml = `proxy: { writePort: ${port}, readPort: ${port + 1} }\n`;
-      const { cluster, waitForPage } = await startPagingCluster(context, TLS, yaml);
-      await freeze(cluster, "redis-sentinel-1", "redis-sentinel-2");
-      const { alerts } = await waitForPage("firing", "RedisEndpointFailing");
-      context.expect(alerts[0]?.annotations.summary).toContain(`proxy 127.0.0.1:${port} does not serve`);
-    });
-
-    it("announces the end of an outage and the next one, even if that starts at once", async (context) => {
-      const { cluster, waitForPage } = await startPagingCluster(context, "off");
-      const requireReplicas = (count: string) =>
-        cluster.call("redis-master", "CONFIG", "SET", "min-replicas-to-write", count);
-      await requireReplicas("9");
-      await waitForPage("firing", "RedisWritesFailing");
-      // Alertmanager sends neither if both happen within one `group_interval`.
-      const pages = Promise.all(
-        ["resolved", "firing"].map((each) => waitForPage(each, "RedisWritesFailing")),
+  it.for(faults)(
+    "pages once for $fault, with a link to the runbook",
+    async ({ security, inject, page }, context) => {
+      const { expect } = context;
+      const { cluster, listNotifications } = await startPagingCluster(context, security);
+      await inject(cluster);
+      await systemClock.sleep(WATCH_MS); // allow-sleep: the test expects that no further notification arrives
+      const alerts = listNotifications().flatMap(({ status, alerts }) =>
+        alerts.map((alert) => ({ status, ...alert })),
       );
-      await requireReplicas("0");
-      const hasEnded = async () => !(await listFiringAlerts(cluster)).includes("RedisWritesFailing");
-      await waitFor("the alert ends", hasEnded, { timeoutMs: 60_000, intervalMs: 200 });
-      await requireReplicas("9");
-      context.expect((await pages).map(({ status }) => status)).toEqual(["resolved", "firing"]);
-    });
-  },
-);
+      expect(
+        alerts.map(
+          ({ status, labels, annotations }) => `${status} ${labels.alertname}: ${annotations.summary}`,
+        ),
+      ).toEqual([expect.stringMatching(page)]);
+      const [{ labels, annotations }] = alerts as [(typeof alerts)[number]];
+      expect(await (await fetch(annotations.runbook_url)).text()).toMatch(`# ${labels.alertname}\n`);
+    },
+  );
+
+  it("pages if the proxy stops routing because two Sentinels are frozen", async (context) => {
+    const port = await reserveTestPorts(2);
+    const yaml = `proxy: { writePort: ${port}, readPort: ${port + 1} }\n`;
+    const { cluster, waitForPage } = await startPagingCluster(context, TLS, yaml);
+    await freeze(cluster, "redis-sentinel-1", "redis-sentinel-2");
+    const { alerts } = await waitForPage("firing", "RedisEndpointFailing");
+    context.expect(alerts[0]?.annotations.summary).toContain(`proxy 127.0.0.1:${port} does not serve`);
+  });
+
+  it("announces the end of an outage and the next one, even if that starts at once", async (context) => {
+    const { cluster, waitForPage } = await startPagingCluster(context, "off");
+    const requireReplicas = (count: string) =>
+      cluster.call("redis-master", "CONFIG", "SET", "min-replicas-to-write", count);
+    await requireReplicas("9");
+    await waitForPage("firing", "RedisWritesFailing");
+    // Alertmanager sends neither if both happen within one `group_interval`.
+    const pages = Promise.all(["resolved", "firing"].map((each) => waitForPage(each, "RedisWritesFailing")));
+    await requireReplicas("0");
+    const hasEnded = async () => !(await listFiringAlerts(cluster)).includes("RedisWritesFailing");
+    await waitFor("the alert ends", hasEnded, { timeoutMs: 60_000, intervalMs: 200 });
+    await requireReplicas("9");
+    context.expect((await pages).map(({ status }) => status)).toEqual(["resolved", "firing"]);
+  });
+});
 
 /** Exporters before 1.60 cannot skip `LATENCY LATEST`, which Sentinels lack. They log this once at startup. */
 const SENTINEL_EXPORTER_NOTICE = /^redis-exporter-sentinel-.*LOGGED ONCE ONLY: cmd LATENCY/;
@@ -183,7 +170,7 @@ function listErrorLogLines(cluster: LiveCluster): string[] {
     .filter((line) => /\b(error|fatal)\b/i.test(line) && !SENTINEL_EXPORTER_NOTICE.test(line));
 }
 
-describe.skipIf(shouldSkip)("a healthy cluster", { timeout: 180_000 }, () => {
+describe("a healthy cluster", { timeout: 180_000 }, () => {
   it.for([
     "off",
     "{ auth: password }",

@@ -1,4 +1,3 @@
-/** @module-tag extended */
 import { execFile as execFileCallback } from "node:child_process";
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";

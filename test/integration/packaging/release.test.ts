@@ -1,4 +1,3 @@
-/** @module-tag extended */
 import { execFile, spawnSync, type ExecFileOptions } from "node:child_process";
 import {
   chmodSync,

@@ -1,12 +1,11 @@
 import { rmSync } from "node:fs";
-import { expect, onTestFinished } from "vitest";
+import { expect, it, onTestFinished } from "vitest";
 import { waitForHealthSuccess } from "../../support/cli.ts";
-import { itExtended } from "../../support/extended-tests.ts";
 import { LiveCluster } from "../../support/live-cluster.ts";
 import { PreviousBuild } from "../../support/previous-build.ts";
 import { TrackingWriter } from "../../support/tracking-writer.ts";
 
-itExtended("takes over a running cluster from the previous build without interrupting writes", async () => {
+it("takes over a running cluster from the previous build without interrupting writes", async () => {
   const build = new PreviousBuild();
   onTestFinished(() => build.remove());
   await build.install();

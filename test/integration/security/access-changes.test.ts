@@ -7,7 +7,6 @@ import { NO_CREDENTIALS } from "../../../src/redis/access.ts";
 import { FAILOVER_PAUSE_RECORD } from "../../../src/state/state-records.ts";
 import { tryNodeCommand } from "../../support/access-probes.ts";
 import { runVedetteAsync, spawnVedette } from "../../support/cli.ts";
-import { itExtended } from "../../support/extended-tests.ts";
 import { LiveCluster, NO_AUTH_YAML, reserveTestPorts } from "../../support/live-cluster.ts";
 import { TrackingWriter } from "../../support/tracking-writer.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
@@ -132,7 +131,7 @@ it("refuses new ports and authentication in up, and applies them with restart --
   await expectAnonymousReply(before, /ECONNREFUSED|connection refused/);
 });
 
-itExtended("ends a pause without a supervisor, and connects, while an edit is not applied", async () => {
+it("ends a pause without a supervisor, and connects, while an edit is not applied", async () => {
   const cluster = await LiveCluster.createAndStart(NO_AUTH_YAML);
   onTestFinished(() => cluster.destroy());
   const original = readFileSync(join(cluster.dir, "vedette.yaml"), "utf8");
@@ -160,7 +159,7 @@ itExtended("ends a pause without a supervisor, and connects, while an edit is no
   expect(await readDownAfter()).toEqual(normal);
 });
 
-itExtended("switches authentication from off to password, to acl, and off again", async () => {
+it("switches authentication from off to password, to acl, and off again", async () => {
   let cluster = await startCluster();
   for (const auth of ["password", "acl", "off"]) {
     const before = cluster;
@@ -172,7 +171,7 @@ itExtended("switches authentication from off to password, to acl, and off again"
   }
 });
 
-itExtended("refuses a password that was edited during a rotation, and keeps the supervisor", async () => {
+it("refuses a password that was edited during a rotation, and keeps the supervisor", async () => {
   const cluster = await LiveCluster.createAndStart("security: { auth: password }\n", { supervisor: true });
   onTestFinished(() => cluster.destroy());
   await run(cluster, "rotate", "password", "--yes");
@@ -183,7 +182,7 @@ itExtended("refuses a password that was edited during a rotation, and keeps the 
   expect((await cluster.runtime.supervisor.getStatus()).pid).toBe(pid);
 });
 
-itExtended("switches TLS on and off on the same ports", async () => {
+it("switches TLS on and off on the same ports", async () => {
   let cluster = await startCluster();
   for (const tls of ["on", "off"]) {
     const before = cluster;
@@ -194,14 +193,14 @@ itExtended("switches TLS on and off on the same ports", async () => {
   }
 });
 
-itExtended("keeps every acknowledged write when persistence is off", async () => {
+it("keeps every acknowledged write when persistence is off", async () => {
   const cluster = await startCluster(
     `redis: { port: BASE, replicas: 2, config: { appendonly: "no", save: "" } }\n`,
   );
   await applyEdit(cluster, await createPortEdit(), /redis-master port/);
 });
 
-itExtended("completes a restart that was killed while it stopped or started the nodes", async () => {
+it("completes a restart that was killed while it stopped or started the nodes", async () => {
   let cluster = await startCluster();
   for (const [security, line] of [
     ["on", "redis-sentinel-1 stopped"],
@@ -214,7 +213,7 @@ itExtended("completes a restart that was killed while it stopped or started the 
   }
 });
 
-itExtended("replaces a crashed master and stops the cluster while an edit is not applied", async () => {
+it("replaces a crashed master and stops the cluster while an edit is not applied", async () => {
   const cluster = await startCluster();
   await cluster.waitForConvergence();
   await cluster.writeReplicated("kept", "1");

@@ -4,7 +4,6 @@ import { afterAll, beforeAll, expect, it } from "vitest";
 import { waitForHealthSuccess, runVedetteInProcess } from "../../support/cli.ts";
 import { issueCertificateChain, type CertificateChain } from "../../support/certificate-chain.ts";
 import { LiveCluster } from "../../support/live-cluster.ts";
-import { itExtended } from "../../support/extended-tests.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
 
 const SECURITY =
@@ -41,33 +40,30 @@ it("accepts a certificate chain with only its root CA, and refuses to start with
   await waitForHealthSuccess(cluster.dir);
 });
 
-itExtended(
-  "restarts with a renewed certificate that is server-only and lacks the nodes' addresses",
-  async () => {
-    expect(await run("up")).toMatchObject({ code: 0 });
-    await waitForHealthSuccess(cluster.dir);
-    for (let i = 0; i < 2; i++) {
-      writeCertificates(
-        cluster.dir,
-        await initialChain.renew({ usages: ["server"], hosts: ["redis.example.com"] }),
-      );
-      expect(await run("health")).toMatchObject({ code: 0 });
-      // The supervisor also runs this command when it notices the new files, and may hold the lease.
-      const renewed = await waitFor(
-        "the lease",
-        async () => {
-          const result = await run("certs", "renew", "--json");
-          return !result.out.includes('"LEASE_HELD"') && result;
-        },
-        { timeoutMs: 120_000, intervalMs: 500 },
-      );
-      expect(renewed.code, renewed.err).toBe(0);
-    }
-    const down = await run("down");
-    expect(down.code, down.err).toBe(0);
-    const up = await run("up");
-    expect(up.code, up.err).toBe(0);
-    expect(up.err).toContain("not valid for 127.0.0.1");
-    await waitForHealthSuccess(cluster.dir);
-  },
-);
+it("restarts with a renewed certificate that is server-only and lacks the nodes' addresses", async () => {
+  expect(await run("up")).toMatchObject({ code: 0 });
+  await waitForHealthSuccess(cluster.dir);
+  for (let i = 0; i < 2; i++) {
+    writeCertificates(
+      cluster.dir,
+      await initialChain.renew({ usages: ["server"], hosts: ["redis.example.com"] }),
+    );
+    expect(await run("health")).toMatchObject({ code: 0 });
+    // The supervisor also runs this command when it notices the new files, and may hold the lease.
+    const renewed = await waitFor(
+      "the lease",
+      async () => {
+        const result = await run("certs", "renew", "--json");
+        return !result.out.includes('"LEASE_HELD"') && result;
+      },
+      { timeoutMs: 120_000, intervalMs: 500 },
+    );
+    expect(renewed.code, renewed.err).toBe(0);
+  }
+  const down = await run("down");
+  expect(down.code, down.err).toBe(0);
+  const up = await run("up");
+  expect(up.code, up.err).toBe(0);
+  expect(up.err).toContain("not valid for 127.0.0.1");
+  await waitForHealthSuccess(cluster.dir);
+});

@@ -13,8 +13,6 @@ import { runVedetteSync, runVedetteInProcess } from "../../support/cli.ts";
 import { isNonRoot, ForeignListener } from "../../support/foreign-listener.ts";
 import { FakeRedis } from "../../support/fake-redis.ts";
 import { reserveTestPorts, LiveCluster } from "../../support/live-cluster.ts";
-import { itExtended } from "../../support/extended-tests.ts";
-import { shouldSkipForMissingBinary } from "../../support/monitored-cluster.ts";
 
 describe("generated password", () => {
   let cluster: LiveCluster;
@@ -51,39 +49,36 @@ describe("generated password", () => {
     }
   });
 
-  it.skipIf(shouldSkipForMissingBinary("exporter"))(
-    "is not sent by an exporter to a scrape target that the caller chooses",
-    async () => {
-      const master = cluster.topology.redis.nodes[0];
-      await cluster.writeReplicated("confidential", "a confidential value");
-      const url = getAuxServiceUrl(
-        cluster.topology,
-        requireAuxService(cluster.topology, getExporterId(master.id)),
-      );
-      const get = async (path: string, query: Record<string, string> = {}) =>
-        (await fetch(`${new URL(path, url).href}?${new URLSearchParams(query).toString()}`)).text();
-      const isUp = async () => /^redis_up 1$/m.test(await get("metrics").catch(() => ""));
-      expect(await pollUntil(isUp, { timeoutMs: 20_000, intervalMs: 100 })).toBe(true);
+  it("is not sent by an exporter to a scrape target that the caller chooses", async () => {
+    const master = cluster.topology.redis.nodes[0];
+    await cluster.writeReplicated("confidential", "a confidential value");
+    const url = getAuxServiceUrl(
+      cluster.topology,
+      requireAuxService(cluster.topology, getExporterId(master.id)),
+    );
+    const get = async (path: string, query: Record<string, string> = {}) =>
+      (await fetch(`${new URL(path, url).href}?${new URLSearchParams(query).toString()}`)).text();
+    const isUp = async () => /^redis_up 1$/m.test(await get("metrics").catch(() => ""));
+    expect(await pollUntil(isUp, { timeoutMs: 20_000, intervalMs: 100 })).toBe(true);
 
-      const receivedCommands: string[] = [];
-      const foreignServer = await FakeRedis.start((command, args) => {
-        receivedCommands.push([command, ...args].join(" "));
-        return "OK";
-      });
-      const { host, port } = foreignServer.address;
-      for (const user of ["", "exporter@", "default@", "operator:x@"])
-        await get("scrape", { target: `redis://${user}${host}:${port}` });
-      await foreignServer.stop();
-      expect(receivedCommands).toContain("CLIENT SETNAME redis_exporter");
-      expect(receivedCommands.join("\n")).not.toContain(secret);
+    const receivedCommands: string[] = [];
+    const foreignServer = await FakeRedis.start((command, args) => {
+      receivedCommands.push([command, ...args].join(" "));
+      return "OK";
+    });
+    const { host, port } = foreignServer.address;
+    for (const user of ["", "exporter@", "default@", "operator:x@"])
+      await get("scrape", { target: `redis://${user}${host}:${port}` });
+    await foreignServer.stop();
+    expect(receivedCommands).toContain("CLIENT SETNAME redis_exporter");
+    expect(receivedCommands.join("\n")).not.toContain(secret);
 
-      const masterScrapeQuery = {
-        target: `redis://${master.host}:${master.port}`,
-        "check-single-keys": "confidential",
-      };
-      expect(await get("scrape", masterScrapeQuery)).toMatch(/NOAUTH/);
-    },
-  );
+    const masterScrapeQuery = {
+      target: `redis://${master.host}:${master.port}`,
+      "check-single-keys": "confidential",
+    };
+    expect(await get("scrape", masterScrapeQuery)).toMatch(/NOAUTH/);
+  });
 
   it.skipIf(isNonRoot)(
     "is not sent by Vedette to another user's process that listens on a stopped node's port",
@@ -123,7 +118,7 @@ describe("generated password", () => {
     },
   );
 
-  itExtended("does not prevent a failover or the old master from rejoining", async () => {
+  it("does not prevent a failover or the old master from rejoining", async () => {
     const before = await cluster.getMaster();
     const result = run("test-failover", "--yes");
     expect(result.code, result.out + result.err).toBe(0);

@@ -1,4 +1,3 @@
-/** @module-tag extended */
 import { spawnSync } from "node:child_process";
 import {
   chmodSync,

@@ -13,7 +13,6 @@ import { ACL_USERS, type AclUser } from "../../../src/config/acl-users.ts";
 import { waitForHealthSuccess, runVedetteSync, spawnVedette } from "../../support/cli.ts";
 import { LiveCluster } from "../../support/live-cluster.ts";
 import { tryNodeCommand } from "../../support/access-probes.ts";
-import { itExtended } from "../../support/extended-tests.ts";
 import { TrackingWriter } from "../../support/tracking-writer.ts";
 
 let cluster: LiveCluster;
@@ -104,7 +103,7 @@ async function expectFinishAfterKill(phase: PasswordRotationRecord["phase"]): Pr
 }
 
 describe("password rotation for Vedette's internal users", () => {
-  itExtended("replaces the passwords on every node without errors for a writing client", async () => {
+  it("replaces the passwords on every node without errors for a writing client", async () => {
     await startSecuredCluster("{ auth: acl, tls: on }");
     const old = readAccessByUser();
     const writer = new TrackingWriter(cluster).start();
@@ -142,41 +141,34 @@ describe("password rotation for Vedette's internal users", () => {
     await cluster.waitForConvergence();
   });
 
-  itExtended("finishes after a kill -9 while the nodes switch to the new passwords", () =>
-    expectFinishAfterKill("use"),
-  );
-  itExtended("finishes after a kill -9 while the new passwords are added to the nodes", () =>
-    expectFinishAfterKill("accept"),
-  );
-  itExtended("finishes after a kill -9 while the old passwords are removed", () =>
-    expectFinishAfterKill("retire"),
-  );
+  it("finishes after a kill -9 while the nodes switch to the new passwords", () =>
+    expectFinishAfterKill("use"));
+  it("finishes after a kill -9 while the new passwords are added to the nodes", () =>
+    expectFinishAfterKill("accept"));
+  it("finishes after a kill -9 while the old passwords are removed", () => expectFinishAfterKill("retire"));
 
-  itExtended(
-    "refuses to rotate while a node is down, because it would restart with the old passwords",
-    async () => {
-      await startSecuredCluster("{ auth: acl }");
-      expect(run("stop", "redis-slave-1").code).toBe(0);
-      const refused = run("rotate", "password");
-      expect(refused).toMatchObject({
-        code: 1,
-        err: expect.stringContaining("redis-slave-1 is not responding"),
-      });
-      expect(await cluster.runtime.store.read(PASSWORD_ROTATION_RECORD)).toBeNull();
-      expect(run("rotate", "password", "--user", "unknown-user")).toMatchObject({
-        code: 2,
-        err: expect.stringContaining("specify one of these users: app, operator"),
-      });
-      expect(run("rotate", "password", "--from-file", "x")).toMatchObject({
-        code: 2,
-        err: expect.stringContaining("add --user app"),
-      });
-      expect(run("rotate", "--commit")).toMatchObject({
-        code: 1,
-        err: expect.stringContaining("no rotation is in progress"),
-      });
-    },
-  );
+  it("refuses to rotate while a node is down, because it would restart with the old passwords", async () => {
+    await startSecuredCluster("{ auth: acl }");
+    expect(run("stop", "redis-slave-1").code).toBe(0);
+    const refused = run("rotate", "password");
+    expect(refused).toMatchObject({
+      code: 1,
+      err: expect.stringContaining("redis-slave-1 is not responding"),
+    });
+    expect(await cluster.runtime.store.read(PASSWORD_ROTATION_RECORD)).toBeNull();
+    expect(run("rotate", "password", "--user", "unknown-user")).toMatchObject({
+      code: 2,
+      err: expect.stringContaining("specify one of these users: app, operator"),
+    });
+    expect(run("rotate", "password", "--from-file", "x")).toMatchObject({
+      code: 2,
+      err: expect.stringContaining("add --user app"),
+    });
+    expect(run("rotate", "--commit")).toMatchObject({
+      code: 1,
+      err: expect.stringContaining("no rotation is in progress"),
+    });
+  });
 });
 
 async function expectOverlappingPasswords(security: string): Promise<void> {
@@ -230,12 +222,11 @@ async function expectOverlappingPasswords(security: string): Promise<void> {
 describe("client password rotation", () => {
   it("accepts both passwords of the application user until no client uses the old one", () =>
     expectOverlappingPasswords("{ auth: acl, tls: on }"));
-  itExtended("accepts both shared passwords with auth: password until no client uses the old one", () =>
-    expectOverlappingPasswords("{ auth: password }"),
-  );
+  it("accepts both shared passwords with auth: password until no client uses the old one", () =>
+    expectOverlappingPasswords("{ auth: password }"));
 });
 
-itExtended("leaves a pending edit of vedette.yaml for the next up", async () => {
+it("leaves a pending edit of vedette.yaml for the next up", async () => {
   await startSecuredCluster("{ auth: acl }");
   appendFileSync(join(cluster.dir, "vedette.yaml"), "\nprofile: cache\n");
   const listPendingChanges = () => {
@@ -256,7 +247,7 @@ itExtended("leaves a pending edit of vedette.yaml for the next up", async () => 
   }
 });
 
-itExtended("applies a password that was written to the secret file before rotate --commit", async () => {
+it("applies a password that was written to the secret file before rotate --commit", async () => {
   await startSecuredCluster("{ auth: acl }");
   expect(run("rotate", "password", "--user", "app").code).toBe(0);
   const rotated = readAccessByUser().application;
@@ -267,7 +258,7 @@ itExtended("applies a password that was written to the secret file before rotate
   expect((await tryAuthenticate(readAccessByUser().application)).every(Boolean)).toBe(true);
 });
 
-itExtended("rotates a password in passwordFile, but refuses to rotate one from passwordCommand", async () => {
+it("rotates a password in passwordFile, but refuses to rotate one from passwordCommand", async () => {
   const dir = mkdtempSync(join(tmpdir(), "vedette-own-"));
   try {
     writeFileSync(join(dir, "own"), "first-password\n", { mode: 0o600 });

@@ -1,4 +1,3 @@
-/** @module-tag extended */
 import { spawnSync } from "node:child_process";
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { connect as connectTcp } from "node:net";
@@ -11,39 +10,35 @@ import { listAuxServices } from "../../../src/config/aux-services.ts";
 import { runVedetteSync } from "../../support/cli.ts";
 import { LiveCluster } from "../../support/live-cluster.ts";
 import { tryNodeCommand, sendPlaintextProbe } from "../../support/access-probes.ts";
-import { shouldSkipForMissingBinary, createMonitoredCluster } from "../../support/monitored-cluster.ts";
-import { itExtended } from "../../support/extended-tests.ts";
+import { createMonitoredCluster } from "../../support/monitored-cluster.ts";
 
 describe("changing the security settings of a running cluster", () => {
-  itExtended(
-    "refuses an edited password file in up and restart, and applies it with restart --all-at-once",
-    async () => {
-      const cluster = await LiveCluster.create("security: { passwordFile: secret }", 10, "local", (dir) =>
-        writeFileSync(join(dir, "secret"), "first\n", { mode: 0o600 }),
-      );
-      const run = (...args: string[]) => runVedetteSync(cluster.dir, ...args);
-      try {
-        await cluster.up();
-        writeFileSync(join(cluster.dir, "secret"), "second\n");
-        for (const command of [["up"], ["up", "--dry-run"], ["restart"], ["restart", "redis-slave-1"]])
-          expect(run(...command)).toMatchObject({
-            code: 2,
-            err: expect.stringMatching(/a password in `security` changed[^]*vedette restart --all-at-once/),
-          });
-        const [node] = cluster.topology.redis.nodes;
-        const pingWithPassword = (password: string) =>
-          tryNodeCommand(node, { ...cluster.ctx.access, password });
-        expect(await pingWithPassword("first")).toBe("PONG");
-        expect(run("restart", "--all-at-once", "--yes").code).toBe(0);
-        expect([await pingWithPassword("first"), await pingWithPassword("second")]).toEqual([
-          expect.stringMatching(/refused/),
-          "PONG",
-        ]);
-      } finally {
-        await cluster.destroy();
-      }
-    },
-  );
+  it("refuses an edited password file in up and restart, and applies it with restart --all-at-once", async () => {
+    const cluster = await LiveCluster.create("security: { passwordFile: secret }", 10, "local", (dir) =>
+      writeFileSync(join(dir, "secret"), "first\n", { mode: 0o600 }),
+    );
+    const run = (...args: string[]) => runVedetteSync(cluster.dir, ...args);
+    try {
+      await cluster.up();
+      writeFileSync(join(cluster.dir, "secret"), "second\n");
+      for (const command of [["up"], ["up", "--dry-run"], ["restart"], ["restart", "redis-slave-1"]])
+        expect(run(...command)).toMatchObject({
+          code: 2,
+          err: expect.stringMatching(/a password in `security` changed[^]*vedette restart --all-at-once/),
+        });
+      const [node] = cluster.topology.redis.nodes;
+      const pingWithPassword = (password: string) =>
+        tryNodeCommand(node, { ...cluster.ctx.access, password });
+      expect(await pingWithPassword("first")).toBe("PONG");
+      expect(run("restart", "--all-at-once", "--yes").code).toBe(0);
+      expect([await pingWithPassword("first"), await pingWithPassword("second")]).toEqual([
+        expect.stringMatching(/refused/),
+        "PONG",
+      ]);
+    } finally {
+      await cluster.destroy();
+    }
+  });
 
   it("applies changed application permissions without a restart", async () => {
     const cluster = await LiveCluster.create("security: { auth: acl, application: { keys: ['app:*'] } }");
@@ -102,7 +97,7 @@ const lanAddress = Object.values(networkInterfaces())
   .flat()
   .find((iface) => iface?.family === "IPv4" && !iface.internal)?.address;
 
-it.skipIf(lanAddress === undefined || shouldSkipForMissingBinary("exporter", "prometheus"))(
+it.skipIf(lanAddress === undefined)(
   "requires credentials on an external address, and binds the monitoring ports only to loopback",
   async () => {
     const yaml = `bind: [127.0.0.1, ${lanAddress}]\nannounce: ${lanAddress}\nsecurity: { auth: acl, tls: on }`;

@@ -1,4 +1,3 @@
-/** @module-tag extended */
 import { once } from "node:events";
 import { appendFileSync, readFileSync } from "node:fs";
 import { join } from "node:path";

@@ -1,4 +1,3 @@
-/** @module-tag extended */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";

@@ -1,4 +1,3 @@
-/** @module-tag extended */
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import type { StatusJson } from "../../../src/cluster/status-json.ts";
 import { identifyProxyBackend, listRunningProxyAddresses } from "../../../src/engine/proxy-probe.ts";

@@ -1,4 +1,3 @@
-/** @module-tag extended */
 import { afterEach, beforeEach, expect, it } from "vitest";
 import { pollUntil } from "../../../src/base/clock.ts";
 import type { Snapshot } from "../../../src/cluster/snapshot.ts";

@@ -14,7 +14,6 @@ import {
   listenOnBindEntry,
 } from "../../../src/runtimes/hosts/agent-transport.ts";
 import { getStatePaths } from "../../../src/state/state-paths.ts";
-import { itExtended } from "../../support/extended-tests.ts";
 import { LoopbackHosts } from "../../support/loopback-hosts.ts";
 import { waitFor as waitUntil, WaitTimeoutError } from "../../support/wait-timeout.ts";
 
@@ -85,23 +84,20 @@ it("fails over after a crash, hands over at shutdown, and refuses operations whi
   expect((await waitForConvergence("a")).master).toEqual(master);
 });
 
-itExtended(
-  "keeps the master and its data while all agents and supervisors are dead, and restarts a crashed replica",
-  async () => {
-    const ctx = hosts.openContext("a");
-    const before = await observeCluster(ctx);
-    await Promise.all(hosts.names.map((name) => hosts.kill(name, "agent", "supervisor")));
-    const crashed = before.nodes.find(({ node }) => node === "redis-b")!;
-    process.kill(crashed.pid!, "SIGKILL");
-    const after = await waitFor("a", "the replica is back in sync", ({ nodes }) =>
-      nodes.some(({ node, runId, link }) => node === "redis-b" && runId !== crashed.runId && link === "up"),
-    );
-    expect(after.master).toEqual(before.master);
-    expect(await queryNode(ctx, "redis-b", "GET", "order")).toBe("1");
-  },
-);
+it("keeps the master and its data while all agents and supervisors are dead, and restarts a crashed replica", async () => {
+  const ctx = hosts.openContext("a");
+  const before = await observeCluster(ctx);
+  await Promise.all(hosts.names.map((name) => hosts.kill(name, "agent", "supervisor")));
+  const crashed = before.nodes.find(({ node }) => node === "redis-b")!;
+  process.kill(crashed.pid!, "SIGKILL");
+  const after = await waitFor("a", "the replica is back in sync", ({ nodes }) =>
+    nodes.some(({ node, runId, link }) => node === "redis-b" && runId !== crashed.runId && link === "up"),
+  );
+  expect(after.master).toEqual(before.master);
+  expect(await queryNode(ctx, "redis-b", "GET", "order")).toBe("1");
+});
 
-itExtended("keeps a stopped node stopped across a reboot of its host", async () => {
+it("keeps a stopped node stopped across a reboot of its host", async () => {
   expect(await hosts.run("a", "stop", "redis-c", "--yes")).toMatchObject({ code: 0 });
   await hosts.shutDown("c");
   await hosts.boot("c");
@@ -113,7 +109,7 @@ itExtended("keeps a stopped node stopped across a reboot of its host", async () 
   await waitForConvergence("a");
 });
 
-itExtended("rolls back an interrupted switchover while the host that ran it is lost", async () => {
+it("rolls back an interrupted switchover while the host that ran it is lost", async () => {
   const ctx = hosts.openContext("a");
   const { store } = ctx.runtime;
   const lease = await store.acquireLease("switchover", "move-master");
@@ -141,7 +137,7 @@ itExtended("rolls back an interrupted switchover while the host that ran it is l
 
 const POLL_OPTIONS = { timeoutMs: 60_000, intervalMs: 100 };
 
-itExtended("fails over after a crash while the calls to another host's agent never return", async () => {
+it("fails over after a crash while the calls to another host's agent never return", async () => {
   const ctx = hosts.openContext("a");
   const { topology } = ctx;
   const hasSeenMaster = async () => readRecordedPositions(getStatePaths(topology))?.master === "redis-a";
@@ -170,7 +166,7 @@ itExtended("fails over after a crash while the calls to another host's agent nev
   await expect.poll(getEpoch, { timeout: 20_000 }).toBe(1);
 });
 
-itExtended("accepts writes and restores the settings if a host is lost during a switchover", async () => {
+it("accepts writes and restores the settings if a host is lost during a switchover", async () => {
   const ctx = hosts.openContext("a");
   const readRecord = () => ctx.runtime.store.read(SWITCHOVER_RECORD);
   const command = hosts.run("a", "switchover", "--to", "redis-b", "--yes");
@@ -195,16 +191,13 @@ itExtended("accepts writes and restores the settings if a host is lost during a 
   }
 });
 
-itExtended(
-  "reports an excluded host as outdated, and lets another host lead, until the next operation",
-  async () => {
-    expect(await hosts.run("b", "up", "--exclude-host", "a")).toMatchObject({ code: 0 });
-    for (const name of ["a", "b"]) {
-      const ctx = hosts.openContext(name);
-      expect(selectLeadHost(ctx.topology, await observeCluster(ctx))).toBe("b");
-    }
-    expect((await hosts.run("a", "status")).out).toContain("HOST_OUTDATED");
-    expect(await hosts.run("a", "up")).toMatchObject({ code: 0 });
-    expect((await observeCluster(hosts.openContext("b"))).outdatedHosts).toBeUndefined();
-  },
-);
+it("reports an excluded host as outdated, and lets another host lead, until the next operation", async () => {
+  expect(await hosts.run("b", "up", "--exclude-host", "a")).toMatchObject({ code: 0 });
+  for (const name of ["a", "b"]) {
+    const ctx = hosts.openContext(name);
+    expect(selectLeadHost(ctx.topology, await observeCluster(ctx))).toBe("b");
+  }
+  expect((await hosts.run("a", "status")).out).toContain("HOST_OUTDATED");
+  expect(await hosts.run("a", "up")).toMatchObject({ code: 0 });
+  expect((await observeCluster(hosts.openContext("b"))).outdatedHosts).toBeUndefined();
+});

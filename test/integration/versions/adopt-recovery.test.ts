@@ -1,4 +1,3 @@
-/** @module-tag extended */
 import { readdirSync } from "node:fs";
 import { expect, it, onTestFinished } from "vitest";
 import { commitAdoption, proposeAdoptionCommit } from "../../../src/features/adopt/adoption-commit.ts";
@@ -65,25 +64,22 @@ async function setUp({ sentinelCount = 3, yaml = "", supervisor = true, config =
 
 const stopAll = (servers: ExternalServer[]) => Promise.all(servers.map((server) => server.stop()));
 
-for (const server of [{ name: "the Redis on PATH", yaml: "", isSkipped: false }, ...CURRENT_SERVERS])
-  it.skipIf(server.isSkipped)(
-    `recovers with the command that status names after all old processes stopped, on ${server.name}`,
-    async () => {
-      const { cluster, old, sentinels, succeed, expectRefusal, adopt, waitForOutage, expectRecovered } =
-        await setUp({ yaml: server.yaml });
-      await adopt();
-      await stopAll([old, ...sentinels]);
-      await waitForOutage();
-      const { findings } = JSON.parse((await runVedetteInProcess(cluster.dir, "status", "--json")).out);
-      expect(findings.filter(({ severity }: { severity: string }) => severity === "error")).toMatchObject([
-        { code: "MASTER_DOWN", action: expect.stringContaining("vedette adopt --commit") },
-      ]);
-      for (const args of [["switchover"], ["sentinel", "reset", "--all"], ["adopt", "--rollback"]])
-        await expectRefusal(args, "vedette adopt --commit");
-      expect(await succeed("adopt", "--commit")).toMatch(/promoted redis-\S+, which has 1 key/);
-      await expectRecovered();
-    },
-  );
+for (const server of [{ name: "the Redis on PATH", yaml: "" }, ...CURRENT_SERVERS])
+  it(`recovers with the command that status names after all old processes stopped, on ${server.name}`, async () => {
+    const { cluster, old, sentinels, succeed, expectRefusal, adopt, waitForOutage, expectRecovered } =
+      await setUp({ yaml: server.yaml });
+    await adopt();
+    await stopAll([old, ...sentinels]);
+    await waitForOutage();
+    const { findings } = JSON.parse((await runVedetteInProcess(cluster.dir, "status", "--json")).out);
+    expect(findings.filter(({ severity }: { severity: string }) => severity === "error")).toMatchObject([
+      { code: "MASTER_DOWN", action: expect.stringContaining("vedette adopt --commit") },
+    ]);
+    for (const args of [["switchover"], ["sentinel", "reset", "--all"], ["adopt", "--rollback"]])
+      await expectRefusal(args, "vedette adopt --commit");
+    expect(await succeed("adopt", "--commit")).toMatch(/promoted redis-\S+, which has 1 key/);
+    await expectRecovered();
+  });
 
 it.each([0, 2])("commits immediately after the old master and %i of its Sentinels stopped", async (count) => {
   const { old, sentinels, succeed, adopt, expectRecovered } = await setUp();

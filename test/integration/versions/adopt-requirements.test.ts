@@ -6,8 +6,6 @@ import { EXTERNAL_MASTER_RECORD } from "../../../src/state/state-records.ts";
 import { runVedetteInProcess } from "../../support/cli.ts";
 import { CURRENT_SERVERS } from "../../support/current-servers.ts";
 import { ExternalServer, waitForText } from "../../support/external-deployment.ts";
-import { hasOpenssl } from "../../support/external-tls-cluster.ts";
-import { itExtended } from "../../support/extended-tests.ts";
 import {
   LiveCluster,
   NO_AUTH_YAML,
@@ -15,10 +13,10 @@ import {
   reserveTestPorts,
 } from "../../support/live-cluster.ts";
 
-const DEFAULT_SERVER = { name: "the Redis on PATH", binDir: "", yaml: "", isSkipped: false };
+const DEFAULT_SERVER = { name: "the Redis on PATH", binDir: "", yaml: "" };
 
 for (const server of [DEFAULT_SERVER, ...CURRENT_SERVERS])
-  describe.skipIf(server.isSkipped)(`the adoption preflight on ${server.name}`, () => {
+  describe(`the adoption preflight on ${server.name}`, () => {
     let cluster: LiveCluster;
 
     beforeAll(async () => {
@@ -80,7 +78,7 @@ for (const server of [DEFAULT_SERVER, ...CURRENT_SERVERS])
       );
     });
 
-    itExtended("refuses a server with a silent subscriber, which may be a hung Sentinel", async () => {
+    it("refuses a server with a silent subscriber, which may be a hung Sentinel", async () => {
       const source = await startSource();
       const subscriber = await connect({ host: source.host, port: source.port, timeoutMs: 3_000 });
       onTestFinished(() => subscriber.close());
@@ -88,27 +86,22 @@ for (const server of [DEFAULT_SERVER, ...CURRENT_SERVERS])
       expect(await getRefusal(source.name)).toContain("may have more Sentinels");
     });
 
-    it.runIf(hasOpenssl()).each(["TLSv1.2", "TLSv1.3"])(
-      "names a %s port and TLS replication",
-      async (protocol) => {
-        const [key, certificate] = [join(cluster.dir, "old.key"), join(cluster.dir, "old.crt")];
-        const request = "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=old".split(
-          " ",
-        );
-        execFileSync("openssl", [...request, "-keyout", key, "-out", certificate], { stdio: "ignore" });
-        const tlsPort = await reserveTestPorts(1);
-        const source = await startSource(
-          `tls-port ${tlsPort}`,
-          `tls-protocols ${protocol}`,
-          `tls-key-file ${key}`,
-          `tls-cert-file ${certificate}`,
-          `tls-ca-cert-file ${certificate}`,
-          "tls-replication yes",
-        );
-        expect(await getRefusal(`${source.host}:${tlsPort}`)).toContain("accepts only TLS connections");
-        expect(await getRefusal(source.name)).toContain("CONFIG SET tls-replication no");
-        await source.call("CONFIG", "SET", "tls-replication", "no");
-        expect(await dryRun(source.name)).toMatchObject({ code: 0 });
-      },
-    );
+    it.each(["TLSv1.2", "TLSv1.3"])("names a %s port and TLS replication", async (protocol) => {
+      const [key, certificate] = [join(cluster.dir, "old.key"), join(cluster.dir, "old.crt")];
+      const request = "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=old".split(" ");
+      execFileSync("openssl", [...request, "-keyout", key, "-out", certificate], { stdio: "ignore" });
+      const tlsPort = await reserveTestPorts(1);
+      const source = await startSource(
+        `tls-port ${tlsPort}`,
+        `tls-protocols ${protocol}`,
+        `tls-key-file ${key}`,
+        `tls-cert-file ${certificate}`,
+        `tls-ca-cert-file ${certificate}`,
+        "tls-replication yes",
+      );
+      expect(await getRefusal(`${source.host}:${tlsPort}`)).toContain("accepts only TLS connections");
+      expect(await getRefusal(source.name)).toContain("CONFIG SET tls-replication no");
+      await source.call("CONFIG", "SET", "tls-replication", "no");
+      expect(await dryRun(source.name)).toMatchObject({ code: 0 });
+    });
   });

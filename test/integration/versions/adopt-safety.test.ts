@@ -17,7 +17,6 @@ import {
   runCliWithPassword,
   waitForText,
 } from "../../support/external-deployment.ts";
-import { EXTENDED, itExtended } from "../../support/extended-tests.ts";
 
 const ACL = "security: { auth: acl }\n";
 const PASSWORD = "old-admin";
@@ -98,7 +97,7 @@ it("sends no password to a forged Sentinel, and revokes the external server's ac
   expect((await runVedetteInProcess(cluster.dir, "doctor", "--json")).out).not.toContain("USERS_DIFFER");
 });
 
-itExtended("removes planted logins and a forged Sentinel before --commit rotates the passwords", async () => {
+it("removes planted logins and a forged Sentinel before --commit rotates the passwords", async () => {
   const { cluster, old, succeed, switchOver } = await setUp(ACL, PASSWORD);
   await succeed("adopt", old.name);
   await old.call("DEBUG", "REPLICATE", "ACL", "SETUSER", "operator", ">planted");
@@ -114,99 +113,84 @@ itExtended("removes planted logins and a forged Sentinel before --commit rotates
   expect(await succeed("status")).not.toContain("rotation");
 });
 
-itExtended(
-  "revokes the external server's access with rotate --commit after an interrupted rollback",
-  async () => {
-    const { cluster, old, succeed } = await setUp(ACL, PASSWORD);
-    await succeed("adopt", old.name);
-    const request: AdoptRequest = {
-      do: "rollback",
-      server: null,
-      login: { username: null, password: PASSWORD },
-      peers: { sentinels: [], replicas: [] },
-      // The first call comes after the external server is detached and before any password changes.
-      reopen: () => {
-        throw new Error("interrupted");
-      },
-    };
-    const { plan } = await adoptOperation.propose(cluster.ctx, request, false);
-    const rollback = adoptOperation.run(cluster.ctx, request, plan, new AbortController().signal);
-    await expect(rollback).rejects.toThrow("interrupted");
-    const session = await connect({
-      ...cluster.ctx.access,
-      ...getConnectTarget(cluster.topology.redis.nodes[0]),
-      timeoutMs: 3_000,
-    });
-    onTestFinished(() => session.close());
-    await session.call("ACL", "SETUSER", "thief", "on", ">planted", "+@all");
+it("revokes the external server's access with rotate --commit after an interrupted rollback", async () => {
+  const { cluster, old, succeed } = await setUp(ACL, PASSWORD);
+  await succeed("adopt", old.name);
+  const request: AdoptRequest = {
+    do: "rollback",
+    server: null,
+    login: { username: null, password: PASSWORD },
+    peers: { sentinels: [], replicas: [] },
+    // The first call comes after the external server is detached and before any password changes.
+    reopen: () => {
+      throw new Error("interrupted");
+    },
+  };
+  const { plan } = await adoptOperation.propose(cluster.ctx, request, false);
+  const rollback = adoptOperation.run(cluster.ctx, request, plan, new AbortController().signal);
+  await expect(rollback).rejects.toThrow("interrupted");
+  const session = await connect({
+    ...cluster.ctx.access,
+    ...getConnectTarget(cluster.topology.redis.nodes[0]),
+    timeoutMs: 3_000,
+  });
+  onTestFinished(() => session.close());
+  await session.call("ACL", "SETUSER", "thief", "on", ">planted", "+@all");
 
-    expect((await runVedetteInProcess(cluster.dir, "rotate", "--commit")).err).toMatch(/thief[^]*--yes/);
-    const output = await succeed("rotate", "--commit");
-    await expect(session.call("PING")).rejects.toThrow("closed");
-    expect(
-      await probeAccess(cluster, [{ username: "thief", password: "planted" }, cluster.ctx.access]),
-    ).toEqual([]);
-    expect(output).toContain("removed the user thief");
-  },
-);
+  expect((await runVedetteInProcess(cluster.dir, "rotate", "--commit")).err).toMatch(/thief[^]*--yes/);
+  const output = await succeed("rotate", "--commit");
+  await expect(session.call("PING")).rejects.toThrow("closed");
+  expect(
+    await probeAccess(cluster, [{ username: "thief", password: "planted" }, cluster.ctx.access]),
+  ).toEqual([]);
+  expect(output).toContain("removed the user thief");
+});
 
-itExtended(
-  "rotates the internal passwords if the external server denies the cluster's user a command after the grant",
-  async () => {
-    const { cluster, old, attempt } = await setUp(ACL, PASSWORD);
-    // A server that has all of these users is another Vedette cluster, so the users keep their permissions.
-    for (const user of ["operator", "replication", "sentinel", "exporter", "backup"])
-      await old.call("ACL", "SETUSER", user, "on", "allchannels", "+@all", "-replicaof");
-    expect(await attempt("adopt", old.name)).toMatchObject({
-      code: 1,
-      err: expect.stringContaining("ACL SETUSER operator +replicaof"),
-    });
-    expect(await cluster.runtime.store.read(EXTERNAL_MASTER_RECORD)).toBeNull();
-    const { passwords } = LiveCluster.open(cluster.dir).ctx.secrets;
-    expect(passwords?.replication).not.toBe(cluster.ctx.secrets.passwords?.replication);
-  },
-);
+it("rotates the internal passwords if the external server denies the cluster's user a command after the grant", async () => {
+  const { cluster, old, attempt } = await setUp(ACL, PASSWORD);
+  // A server that has all of these users is another Vedette cluster, so the users keep their permissions.
+  for (const user of ["operator", "replication", "sentinel", "exporter", "backup"])
+    await old.call("ACL", "SETUSER", user, "on", "allchannels", "+@all", "-replicaof");
+  expect(await attempt("adopt", old.name)).toMatchObject({
+    code: 1,
+    err: expect.stringContaining("ACL SETUSER operator +replicaof"),
+  });
+  expect(await cluster.runtime.store.read(EXTERNAL_MASTER_RECORD)).toBeNull();
+  const { passwords } = LiveCluster.open(cluster.dir).ctx.secrets;
+  expect(passwords?.replication).not.toBe(cluster.ctx.secrets.passwords?.replication);
+});
 
 for (const server of CURRENT_SERVERS)
-  it.skipIf(server.isSkipped)(
-    `reports a configured user in doctor only after a password is planted on ${server.name}`,
-    async () => {
-      const user = `own on #${"a".repeat(64)} allkeys +@read`;
-      const redis = `redis: { port: BASE, replicas: 1, config: { user: "${user}" } }\n`;
-      const cluster = await LiveCluster.createAndStart(server.yaml + redis + ACL);
-      onTestFinished(() => cluster.destroy());
-      const diagnose = async () => (await runVedetteInProcess(cluster.dir, "doctor", "--json")).out;
-      expect(await diagnose()).not.toMatch(/USERS_DIFFER|USER_UNMANAGED/);
-      for (const node of cluster.listDataNodeIds())
-        await cluster.call(node, "ACL", "SETUSER", "own", ">planted");
-      expect(await diagnose()).toContain(
-        "grants own more permissions than vedette.yaml defines (1 password)",
-      );
-    },
-  );
+  it(`reports a configured user in doctor only after a password is planted on ${server.name}`, async () => {
+    const user = `own on #${"a".repeat(64)} allkeys +@read`;
+    const redis = `redis: { port: BASE, replicas: 1, config: { user: "${user}" } }\n`;
+    const cluster = await LiveCluster.createAndStart(server.yaml + redis + ACL);
+    onTestFinished(() => cluster.destroy());
+    const diagnose = async () => (await runVedetteInProcess(cluster.dir, "doctor", "--json")).out;
+    expect(await diagnose()).not.toMatch(/USERS_DIFFER|USER_UNMANAGED/);
+    for (const node of cluster.listDataNodeIds())
+      await cluster.call(node, "ACL", "SETUSER", "own", ">planted");
+    expect(await diagnose()).toContain("grants own more permissions than vedette.yaml defines (1 password)");
+  });
 
-itExtended(
-  "refuses replicas that are not named, including one that only the external Sentinels list",
-  async () => {
-    const { cluster, old, attempt } = await setUp(ACL, PASSWORD);
-    const replica = await old.startReplica();
-    const refusal = {
-      code: 1,
-      err: expect.stringContaining(`replicas at ${replica.name} that you have not listed`),
-    };
-    expect(await attempt("adopt", old.name)).toMatchObject(refusal);
-    const sentinel = await old.startSentinel(cluster.topology.name);
-    await waitForText(() => sentinel.call("INFO", "sentinel"), "slaves=1");
-    await replica.stop();
-    await waitForText(() => old.call("INFO", "replication"), "connected_slaves:0");
-    expect(await attempt("adopt", old.name, "--sentinels", sentinel.name)).toMatchObject(refusal);
-    expect(await cluster.runtime.store.read(EXTERNAL_MASTER_RECORD)).toBeNull();
-  },
-);
+it("refuses replicas that are not named, including one that only the external Sentinels list", async () => {
+  const { cluster, old, attempt } = await setUp(ACL, PASSWORD);
+  const replica = await old.startReplica();
+  const refusal = {
+    code: 1,
+    err: expect.stringContaining(`replicas at ${replica.name} that you have not listed`),
+  };
+  expect(await attempt("adopt", old.name)).toMatchObject(refusal);
+  const sentinel = await old.startSentinel(cluster.topology.name);
+  await waitForText(() => sentinel.call("INFO", "sentinel"), "slaves=1");
+  await replica.stop();
+  await waitForText(() => old.call("INFO", "replication"), "connected_slaves:0");
+  expect(await attempt("adopt", old.name, "--sentinels", sentinel.name)).toMatchObject(refusal);
+  expect(await cluster.runtime.store.read(EXTERNAL_MASTER_RECORD)).toBeNull();
+});
 
 it.skipIf(isNonRoot)(
   "sends no password to another user who takes the port of an external Sentinel or replica",
-  EXTENDED,
   async () => {
     const { cluster, old, attempt, succeed } = await setUp(ACL, PASSWORD);
     const replica = await old.startReplica();
@@ -259,7 +243,7 @@ it("persists a rollback in the external server's configuration file, and refuses
   expect(await write("SET", "still", "writable")).toBe("OK");
 });
 
-it.skipIf(REDIS_8.isSkipped)("refuses to roll back from Redis 8.8 to 7.0 after HINCRBYFLOAT", async () => {
+it("refuses to roll back from Redis 8.8 to 7.0 after HINCRBYFLOAT", async () => {
   const { old, attempt, succeed, switchOver, write } = await setUp(REDIS_8.yaml + NO_AUTH_YAML, null);
   await old.call("HSET", "account", "balance", "100");
   await succeed("adopt", old.name);
@@ -272,86 +256,77 @@ it.skipIf(REDIS_8.isSkipped)("refuses to roll back from Redis 8.8 to 7.0 after H
   expect(await write("HGET", "account", "balance")).toBe("125.5");
 });
 
-itExtended(
-  "restores the external server's configuration file, replica and Sentinels on rollback after two switchovers",
-  async () => {
-    const { cluster, old, succeed, switchOver, write } = await setUp(NO_AUTH_YAML, null);
-    const { name } = cluster.topology;
-    const replica = await old.startReplica("replica-priority 42");
-    const sentinels = [await old.startSentinel(name), await old.startSentinel(name)];
-    await succeed("adopt", old.name, "--sentinels", formatAddressList(sentinels), "--replicas", replica.name);
-    await replica.call("CONFIG", "SET", "replica-priority", "0"); // as `FOREIGN_REPLICA` advises
-    await cluster.waitFor("the replica cannot be promoted", (snapshot) =>
-      snapshot.sentinels.every(({ replicas }) =>
-        replicas.some(({ port, priority }) => port === replica.port && priority === 0),
-      ),
-    );
-    await switchOver();
-    await switchOver();
-    await write("SET", "during", "adoption");
-    await waitForText(() => old.readConfig(), "\nreplicaof ");
+it("restores the external server's configuration file, replica and Sentinels on rollback after two switchovers", async () => {
+  const { cluster, old, succeed, switchOver, write } = await setUp(NO_AUTH_YAML, null);
+  const { name } = cluster.topology;
+  const replica = await old.startReplica("replica-priority 42");
+  const sentinels = [await old.startSentinel(name), await old.startSentinel(name)];
+  await succeed("adopt", old.name, "--sentinels", formatAddressList(sentinels), "--replicas", replica.name);
+  await replica.call("CONFIG", "SET", "replica-priority", "0"); // as `FOREIGN_REPLICA` advises
+  await cluster.waitFor("the replica cannot be promoted", (snapshot) =>
+    snapshot.sentinels.every(({ replicas }) =>
+      replicas.some(({ port, priority }) => port === replica.port && priority === 0),
+    ),
+  );
+  await switchOver();
+  await switchOver();
+  await write("SET", "during", "adoption");
+  await waitForText(() => old.readConfig(), "\nreplicaof ");
 
-    await succeed("adopt", "--rollback");
-    expect(old.readConfig()).not.toMatch(/^replicaof /m);
-    await succeed("adopt", "--rollback");
-    await old.call("SET", "after", "rollback");
-    for (const server of [old, replica, ...sentinels]) await server.restart();
-    expect(await old.call("INFO", "replication")).toContain("role:master");
-    expect(await old.call("MGET", "during", "after")).toEqual(["adoption", "rollback"]);
-    expect(await old.call("CONFIG", "GET", "replica-priority")).toEqual(["replica-priority", "100"]);
-    expect(await replica.call("INFO", "replication")).toContain(`master_port:${old.port}\r\n`);
-    expect(await replica.call("CONFIG", "GET", "replica-priority")).toEqual(["replica-priority", "42"]);
-    for (const sentinel of sentinels) {
-      expect(await sentinel.call("SENTINEL", "GET-MASTER-ADDR-BY-NAME", name)).toEqual([
-        old.host,
-        `${old.port}`,
-      ]);
-      for (const { port } of [...cluster.topology.redis.nodes, ...cluster.topology.sentinel.nodes])
-        expect(sentinel.readConfig()).not.toContain(` ${port}`);
-    }
-  },
-);
-
-itExtended(
-  "removes the cluster's logins from the external server's configuration file on rollback, or reports that it cannot",
-  async () => {
-    const { cluster, old, attempt, succeed, switchOver } = await setUp(ACL, PASSWORD);
-    await succeed("adopt", old.name);
-    await switchOver();
-    await old.call("CONFIG", "REWRITE"); // as Sentinel does after a role change
-    await succeed("adopt", "--rollback");
-    expect(await succeed("adopt", "--rollback")).toContain("was restored to its original state");
-    expect(old.readConfig()).not.toMatch(/^(replicaof|masteruser|user operator|replica-priority 0)/m);
-    expect(old.readConfig()).not.toContain(cluster.ctx.secrets.passwords?.replication);
-
-    await succeed("adopt", old.name);
-    rmSync(dirname(old.file), { recursive: true });
-    expect(await attempt("adopt", "--rollback")).toMatchObject({
-      code: 1,
-      out: expect.stringContaining(`the configuration file of ${old.name} was not rewritten`),
-    });
-  },
-);
-
-itExtended(
-  "restores a replica and a Sentinel on rollback that were first named when the adoption resumed",
-  async () => {
-    const { cluster, old, succeed } = await setUp(NO_AUTH_YAML, null);
-    const { store } = cluster.runtime;
-    await succeed("adopt", old.name);
-    // simulates a crash before the last step
-    await store.write(EXTERNAL_MASTER_RECORD, {
-      ...(await store.read(EXTERNAL_MASTER_RECORD))!,
-      isSynced: false,
-    });
-    const replica = await old.startReplica("replica-priority 42");
-    const sentinel = await old.startSentinel(cluster.topology.name);
-    await succeed("adopt", old.name, "--sentinels", sentinel.name, "--replicas", replica.name);
-    await replica.call("CONFIG", "SET", "replica-priority", "0"); // as `FOREIGN_REPLICA` advises
-
-    await succeed("adopt", "--rollback");
-    expect(await replica.call("CONFIG", "GET", "replica-priority")).toEqual(["replica-priority", "42"]);
-    for (const { port } of cluster.topology.sentinel.nodes)
+  await succeed("adopt", "--rollback");
+  expect(old.readConfig()).not.toMatch(/^replicaof /m);
+  await succeed("adopt", "--rollback");
+  await old.call("SET", "after", "rollback");
+  for (const server of [old, replica, ...sentinels]) await server.restart();
+  expect(await old.call("INFO", "replication")).toContain("role:master");
+  expect(await old.call("MGET", "during", "after")).toEqual(["adoption", "rollback"]);
+  expect(await old.call("CONFIG", "GET", "replica-priority")).toEqual(["replica-priority", "100"]);
+  expect(await replica.call("INFO", "replication")).toContain(`master_port:${old.port}\r\n`);
+  expect(await replica.call("CONFIG", "GET", "replica-priority")).toEqual(["replica-priority", "42"]);
+  for (const sentinel of sentinels) {
+    expect(await sentinel.call("SENTINEL", "GET-MASTER-ADDR-BY-NAME", name)).toEqual([
+      old.host,
+      `${old.port}`,
+    ]);
+    for (const { port } of [...cluster.topology.redis.nodes, ...cluster.topology.sentinel.nodes])
       expect(sentinel.readConfig()).not.toContain(` ${port}`);
-  },
-);
+  }
+});
+
+it("removes the cluster's logins from the external server's configuration file on rollback, or reports that it cannot", async () => {
+  const { cluster, old, attempt, succeed, switchOver } = await setUp(ACL, PASSWORD);
+  await succeed("adopt", old.name);
+  await switchOver();
+  await old.call("CONFIG", "REWRITE"); // as Sentinel does after a role change
+  await succeed("adopt", "--rollback");
+  expect(await succeed("adopt", "--rollback")).toContain("was restored to its original state");
+  expect(old.readConfig()).not.toMatch(/^(replicaof|masteruser|user operator|replica-priority 0)/m);
+  expect(old.readConfig()).not.toContain(cluster.ctx.secrets.passwords?.replication);
+
+  await succeed("adopt", old.name);
+  rmSync(dirname(old.file), { recursive: true });
+  expect(await attempt("adopt", "--rollback")).toMatchObject({
+    code: 1,
+    out: expect.stringContaining(`the configuration file of ${old.name} was not rewritten`),
+  });
+});
+
+it("restores a replica and a Sentinel on rollback that were first named when the adoption resumed", async () => {
+  const { cluster, old, succeed } = await setUp(NO_AUTH_YAML, null);
+  const { store } = cluster.runtime;
+  await succeed("adopt", old.name);
+  // simulates a crash before the last step
+  await store.write(EXTERNAL_MASTER_RECORD, {
+    ...(await store.read(EXTERNAL_MASTER_RECORD))!,
+    isSynced: false,
+  });
+  const replica = await old.startReplica("replica-priority 42");
+  const sentinel = await old.startSentinel(cluster.topology.name);
+  await succeed("adopt", old.name, "--sentinels", sentinel.name, "--replicas", replica.name);
+  await replica.call("CONFIG", "SET", "replica-priority", "0"); // as `FOREIGN_REPLICA` advises
+
+  await succeed("adopt", "--rollback");
+  expect(await replica.call("CONFIG", "GET", "replica-priority")).toEqual(["replica-priority", "42"]);
+  for (const { port } of cluster.topology.sentinel.nodes)
+    expect(sentinel.readConfig()).not.toContain(` ${port}`);
+});

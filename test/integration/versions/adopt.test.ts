@@ -23,7 +23,6 @@ import { isNonRoot, ForeignListener } from "../../support/foreign-listener.ts";
 import { formatAddressList } from "../../support/external-deployment.ts";
 import { StandaloneServer } from "../../support/standalone-server.ts";
 import { tryNodeCommand } from "../../support/access-probes.ts";
-import { itExtended } from "../../support/extended-tests.ts";
 import { TrackingWriter } from "../../support/tracking-writer.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
 
@@ -145,83 +144,79 @@ async function expectAdoptionAndRollback(security: string, password: string | nu
 
 it("adopts a running server with its own password, rolls back, and detaches from it", () =>
   expectAdoptionAndRollback("security: { auth: acl }\n", "ancient"));
-itExtended("adopts a running server without a password, rolls back, and detaches from it", () =>
-  expectAdoptionAndRollback(NO_AUTH_YAML, null),
-);
+it("adopts a running server without a password, rolls back, and detaches from it", () =>
+  expectAdoptionAndRollback(NO_AUTH_YAML, null));
 
-itExtended(
-  "adopts a server with its own Sentinels and passwords, redirects their clients, and restores them on rollback",
-  async () => {
-    const password = "ancient";
-    external = await StandaloneServer.start(password);
-    const running = (cluster = await LiveCluster.createAndStart("security: { auth: acl }\n", {
-      supervisor: true,
-    }));
-    await running.waitForConvergence();
-    const { name } = running.topology;
-    const externalSentinels = await external.startSentinels(name);
-    const query = async (address: { host: string; port: number }, ...command: [string, ...string[]]) => {
-      const connection = await connect({ ...NO_CREDENTIALS, password, ...address, timeoutMs: 3_000 });
-      return connection.call(...command).finally(() => connection.close());
-    };
-    const listReportedMasterPorts = () =>
-      Promise.all(
-        externalSentinels.map(async (address) =>
-          Number(((await query(address, "SENTINEL", "GET-MASTER-ADDR-BY-NAME", name)) as string[])[1]),
-        ),
-      );
-    const runCommand = async (...args: string[]) => {
-      if (args[1] === external?.name) process.env["REDISCLI_AUTH"] = password; // later commands use the stored password
-      const result = await runVedetteInProcess(running.dir, ...args, "--yes");
-      delete process.env["REDISCLI_AUTH"];
-      expect(result, result.err).toMatchObject({ code: 0 });
-    };
-    await runCommand("adopt", external.name, "--sentinels", formatAddressList(externalSentinels));
-    expect(await listReportedMasterPorts()).toEqual([external.port, external.port]);
-    // The Sentinels must be able to authenticate to each other, or they cannot form a majority for a failover.
-    for (const address of externalSentinels)
-      expect(
-        await tryNodeCommand({ ...address, connectAddress: address }, running.ctx.getAccess("sentinel")),
-      ).toBe("PONG");
-    await runCommand("switchover");
-    const { master } = await running.waitForConvergence();
-    const reportsNewMaster = async () =>
-      (await listReportedMasterPorts()).every((port) => port === master?.port);
-    expect(await pollUntil(reportsNewMaster, { timeoutMs: 20_000, intervalMs: 100 })).toBe(true);
-    const listProblems = (snapshot: Snapshot) =>
-      evaluateFindings(running.topology, snapshot).filter(
-        ({ severity, code }) => severity !== "info" && code !== "ADOPTING",
-      );
-    await running.waitFor("no other warning or error remains", (now) => listProblems(now).length === 0);
-
-    await waitUntilRollbackReady(running);
-    await runCommand("adopt", "--rollback");
-    await runCommand("adopt", "--rollback");
-    const reportsExternalMaster = async () =>
-      (await listReportedMasterPorts()).every((port) => port === external?.port);
-    expect(await pollUntil(reportsExternalMaster, { timeoutMs: 20_000, intervalMs: 100 })).toBe(true);
-    for (const address of externalSentinels) {
-      const others = (await query(address, "SENTINEL", "SENTINELS", name)) as unknown[];
-      expect(others).toHaveLength(externalSentinels.length - 1);
-      expect(await query(address, "SENTINEL", "CKQUORUM", name)).toMatch(/^OK 2 usable/);
-      expect(await query(address, "ACL", "USERS")).toEqual(["default"]);
-    }
-    expect(await external.call("CONFIG", "GET", "masterauth")).toEqual(["masterauth", password]);
-
-    const recordedSentinels = externalSentinels.map((address) => ({ ...address, users: [], shared: [] }));
-    const stopMonitoring = (login = password) =>
-      retireOldSentinels(running.ctx, { sentinels: recordedSentinels }, { username: null, password: login });
-    expect(await stopMonitoring("wrong")).toEqual(
-      externalSentinels.map(() => expect.stringContaining("may still monitor")),
+it("adopts a server with its own Sentinels and passwords, redirects their clients, and restores them on rollback", async () => {
+  const password = "ancient";
+  external = await StandaloneServer.start(password);
+  const running = (cluster = await LiveCluster.createAndStart("security: { auth: acl }\n", {
+    supervisor: true,
+  }));
+  await running.waitForConvergence();
+  const { name } = running.topology;
+  const externalSentinels = await external.startSentinels(name);
+  const query = async (address: { host: string; port: number }, ...command: [string, ...string[]]) => {
+    const connection = await connect({ ...NO_CREDENTIALS, password, ...address, timeoutMs: 3_000 });
+    return connection.call(...command).finally(() => connection.close());
+  };
+  const listReportedMasterPorts = () =>
+    Promise.all(
+      externalSentinels.map(async (address) =>
+        Number(((await query(address, "SENTINEL", "GET-MASTER-ADDR-BY-NAME", name)) as string[])[1]),
+      ),
     );
-    expect(await stopMonitoring()).toEqual([]);
-    for (const address of externalSentinels)
-      await expect(query(address, "SENTINEL", "MASTER", name)).rejects.toThrow("No such");
-    expect(await stopMonitoring()).toEqual([]);
-    await external.stop();
-    expect(await stopMonitoring()).toEqual([]);
-  },
-);
+  const runCommand = async (...args: string[]) => {
+    if (args[1] === external?.name) process.env["REDISCLI_AUTH"] = password; // later commands use the stored password
+    const result = await runVedetteInProcess(running.dir, ...args, "--yes");
+    delete process.env["REDISCLI_AUTH"];
+    expect(result, result.err).toMatchObject({ code: 0 });
+  };
+  await runCommand("adopt", external.name, "--sentinels", formatAddressList(externalSentinels));
+  expect(await listReportedMasterPorts()).toEqual([external.port, external.port]);
+  // The Sentinels must be able to authenticate to each other, or they cannot form a majority for a failover.
+  for (const address of externalSentinels)
+    expect(
+      await tryNodeCommand({ ...address, connectAddress: address }, running.ctx.getAccess("sentinel")),
+    ).toBe("PONG");
+  await runCommand("switchover");
+  const { master } = await running.waitForConvergence();
+  const reportsNewMaster = async () =>
+    (await listReportedMasterPorts()).every((port) => port === master?.port);
+  expect(await pollUntil(reportsNewMaster, { timeoutMs: 20_000, intervalMs: 100 })).toBe(true);
+  const listProblems = (snapshot: Snapshot) =>
+    evaluateFindings(running.topology, snapshot).filter(
+      ({ severity, code }) => severity !== "info" && code !== "ADOPTING",
+    );
+  await running.waitFor("no other warning or error remains", (now) => listProblems(now).length === 0);
+
+  await waitUntilRollbackReady(running);
+  await runCommand("adopt", "--rollback");
+  await runCommand("adopt", "--rollback");
+  const reportsExternalMaster = async () =>
+    (await listReportedMasterPorts()).every((port) => port === external?.port);
+  expect(await pollUntil(reportsExternalMaster, { timeoutMs: 20_000, intervalMs: 100 })).toBe(true);
+  for (const address of externalSentinels) {
+    const others = (await query(address, "SENTINEL", "SENTINELS", name)) as unknown[];
+    expect(others).toHaveLength(externalSentinels.length - 1);
+    expect(await query(address, "SENTINEL", "CKQUORUM", name)).toMatch(/^OK 2 usable/);
+    expect(await query(address, "ACL", "USERS")).toEqual(["default"]);
+  }
+  expect(await external.call("CONFIG", "GET", "masterauth")).toEqual(["masterauth", password]);
+
+  const recordedSentinels = externalSentinels.map((address) => ({ ...address, users: [], shared: [] }));
+  const stopMonitoring = (login = password) =>
+    retireOldSentinels(running.ctx, { sentinels: recordedSentinels }, { username: null, password: login });
+  expect(await stopMonitoring("wrong")).toEqual(
+    externalSentinels.map(() => expect.stringContaining("may still monitor")),
+  );
+  expect(await stopMonitoring()).toEqual([]);
+  for (const address of externalSentinels)
+    await expect(query(address, "SENTINEL", "MASTER", name)).rejects.toThrow("No such");
+  expect(await stopMonitoring()).toEqual([]);
+  await external.stop();
+  expect(await stopMonitoring()).toEqual([]);
+});
 
 it("resumes a killed adoption with the same command, and refuses to finish while the external server runs", async () => {
   external = await StandaloneServer.start();
@@ -310,79 +305,73 @@ it.skipIf(isNonRoot)(
 );
 
 // Slow: the Sentinels are reset one at a time, 30 s apart.
-itExtended(
-  "removes a stopped external server from both the managed and the external Sentinels on --commit",
-  async () => {
-    external = await StandaloneServer.start();
-    const running = (cluster = await LiveCluster.createAndStart(NO_AUTH_YAML, { supervisor: true }));
-    await running.waitForConvergence();
-    const externalSentinels = await external.startSentinels(running.topology.name);
-    for (const args of [
-      ["adopt", external.name, "--sentinels", formatAddressList(externalSentinels)],
-      ["switchover"],
-    ])
-      expect((await runVedetteInProcess(running.dir, ...args, "--yes")).code).toBe(0);
-    await external.killServer();
-    const result = await runVedetteInProcess(running.dir, "adopt", "--commit", "--yes");
-    expect(result, result.err).toMatchObject({
-      code: 0,
-      out: `the adoption is committed; ${external.name} was removed from the cluster\n`,
-    });
-    const { sentinels } = await running.waitForConvergence();
-    expect(
-      sentinels.flatMap(({ replicas }) => replicas.filter(({ port }) => port === external?.port)),
-    ).toEqual([]);
-    expect(await running.runtime.store.read(EXTERNAL_MASTER_RECORD)).toBeNull();
-    for (const address of externalSentinels) {
-      const sentinel = await connect({ ...NO_CREDENTIALS, ...address, timeoutMs: 3_000 });
-      expect(await sentinel.call("SENTINEL", "MASTERS").finally(() => sentinel.close())).toEqual([]);
-    }
-  },
-);
+it("removes a stopped external server from both the managed and the external Sentinels on --commit", async () => {
+  external = await StandaloneServer.start();
+  const running = (cluster = await LiveCluster.createAndStart(NO_AUTH_YAML, { supervisor: true }));
+  await running.waitForConvergence();
+  const externalSentinels = await external.startSentinels(running.topology.name);
+  for (const args of [
+    ["adopt", external.name, "--sentinels", formatAddressList(externalSentinels)],
+    ["switchover"],
+  ])
+    expect((await runVedetteInProcess(running.dir, ...args, "--yes")).code).toBe(0);
+  await external.killServer();
+  const result = await runVedetteInProcess(running.dir, "adopt", "--commit", "--yes");
+  expect(result, result.err).toMatchObject({
+    code: 0,
+    out: `the adoption is committed; ${external.name} was removed from the cluster\n`,
+  });
+  const { sentinels } = await running.waitForConvergence();
+  expect(sentinels.flatMap(({ replicas }) => replicas.filter(({ port }) => port === external?.port))).toEqual(
+    [],
+  );
+  expect(await running.runtime.store.read(EXTERNAL_MASTER_RECORD)).toBeNull();
+  for (const address of externalSentinels) {
+    const sentinel = await connect({ ...NO_CREDENTIALS, ...address, timeoutMs: 3_000 });
+    expect(await sentinel.call("SENTINEL", "MASTERS").finally(() => sentinel.close())).toEqual([]);
+  }
+});
 
-itExtended(
-  "migrates a managed cluster into another one while clients write, without losing writes",
-  async () => {
-    const source = await LiveCluster.createAndStart(NO_AUTH_YAML, { supervisor: true });
-    onTestFinished(() => source.destroy());
-    const useSourceName = (dir: string) => {
-      const file = join(dir, "vedette.yaml");
-      writeFileSync(file, readFileSync(file, "utf8").replace(/^name: .*/, `name: ${source.topology.name}`));
-    };
-    const target = (cluster = await LiveCluster.create(NO_AUTH_YAML, 10, "local", useSourceName));
-    await target.up({ supervisor: true });
-    const runCommand = async (dir: string, ...args: string[]) => {
-      const result = await runVedetteInProcess(dir, ...args, "--yes");
-      expect(result.code, result.err).toBe(0);
-    };
-    const [{ host, port }] = source.topology.redis.nodes;
-    const writer = new TrackingWriter(source).start(); // knows only the source Sentinels
-    try {
-      await writer.waitForWrite();
-      // Follows the procedure in `docs/runbooks/replace-a-host.md`.
-      const sentinels = formatAddressList(source.topology.sentinel.nodes);
-      const replicas = formatAddressList(source.topology.redis.nodes.slice(1));
-      await runCommand(
-        target.dir,
-        "adopt",
-        `${host}:${port}`,
-        "--sentinels",
-        sentinels,
-        "--replicas",
-        replicas,
-      );
-      for (const replica of source.listDataNodeIds().slice(1)) await runCommand(source.dir, "stop", replica);
-      await runCommand(target.dir, "switchover");
-      await writer.waitForWrite();
-    } finally {
-      await writer.stop();
-    }
-    await runCommand(source.dir, "down");
-    await target.waitFor("three of six Sentinels are not a majority", ({ sentinels }) =>
-      sentinels.every(({ quorumOk }) => quorumOk === false),
+it("migrates a managed cluster into another one while clients write, without losing writes", async () => {
+  const source = await LiveCluster.createAndStart(NO_AUTH_YAML, { supervisor: true });
+  onTestFinished(() => source.destroy());
+  const useSourceName = (dir: string) => {
+    const file = join(dir, "vedette.yaml");
+    writeFileSync(file, readFileSync(file, "utf8").replace(/^name: .*/, `name: ${source.topology.name}`));
+  };
+  const target = (cluster = await LiveCluster.create(NO_AUTH_YAML, 10, "local", useSourceName));
+  await target.up({ supervisor: true });
+  const runCommand = async (dir: string, ...args: string[]) => {
+    const result = await runVedetteInProcess(dir, ...args, "--yes");
+    expect(result.code, result.err).toBe(0);
+  };
+  const [{ host, port }] = source.topology.redis.nodes;
+  const writer = new TrackingWriter(source).start(); // knows only the source Sentinels
+  try {
+    await writer.waitForWrite();
+    // Follows the procedure in `docs/runbooks/replace-a-host.md`.
+    const sentinels = formatAddressList(source.topology.sentinel.nodes);
+    const replicas = formatAddressList(source.topology.redis.nodes.slice(1));
+    await runCommand(
+      target.dir,
+      "adopt",
+      `${host}:${port}`,
+      "--sentinels",
+      sentinels,
+      "--replicas",
+      replicas,
     );
-    await runCommand(target.dir, "adopt", "--commit");
-    await target.waitForConvergence();
-    expect(await writer.findLostWrites(true, target)).toEqual([]);
-  },
-);
+    for (const replica of source.listDataNodeIds().slice(1)) await runCommand(source.dir, "stop", replica);
+    await runCommand(target.dir, "switchover");
+    await writer.waitForWrite();
+  } finally {
+    await writer.stop();
+  }
+  await runCommand(source.dir, "down");
+  await target.waitFor("three of six Sentinels are not a majority", ({ sentinels }) =>
+    sentinels.every(({ quorumOk }) => quorumOk === false),
+  );
+  await runCommand(target.dir, "adopt", "--commit");
+  await target.waitForConvergence();
+  expect(await writer.findLostWrites(true, target)).toEqual([]);
+});

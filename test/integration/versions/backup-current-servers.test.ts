@@ -29,7 +29,7 @@ async function waitUntilAfter(time: number): Promise<void> {
 }
 
 for (const server of CURRENT_SERVERS)
-  describe.skipIf(server.isSkipped)(`backups on ${server.name}`, () => {
+  describe(`backups on ${server.name}`, () => {
     const getCluster = useSharedCluster(() =>
       LiveCluster.createAndStart(
         `${TOPOLOGY}${server.yaml}backup: { pointInTime: true, archiveInterval: 1h }\n`,

@@ -98,7 +98,7 @@ async function recoverWithSupervisor(): Promise<string | undefined> {
   return (await readRecord())?.state;
 }
 
-describe.skipIf(VALKEY_9.isSkipped)("coordinated switchover on Valkey 9", () => {
+describe("coordinated switchover on Valkey 9", () => {
   afterEach(async () => {
     await stopWriters();
     await cluster.destroy();

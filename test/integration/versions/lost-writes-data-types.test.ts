@@ -12,7 +12,6 @@ import { useSharedCluster } from "../../support/shared-cluster.ts";
 type RedisCallback<T> = (redis: RedisConnection) => Promise<T>;
 
 describe.each(CURRENT_SERVERS)("lost writes on $name", (server) => {
-  const test = it.skipIf(server.isSkipped);
   const getCluster = useSharedCluster(() =>
     LiveCluster.createAndStart(SHORT_DOWN_AFTER_YAML + server.yaml, { supervisor: true }),
   );
@@ -51,7 +50,7 @@ describe.each(CURRENT_SERVERS)("lost writes on $name", (server) => {
     return result;
   }
 
-  test("--apply restores new keys of every type, and existing keys of the types that have a digest", async () => {
+  it("--apply restores new keys of every type, and existing keys of the types that have a digest", async () => {
     const readBoth = async (redis: RedisConnection) => ({
       ...(await readAllTypes(redis, "old:")),
       ...(await readAllTypes(redis, "new:")),
@@ -69,7 +68,7 @@ describe.each(CURRENT_SERVERS)("lost writes on $name", (server) => {
     expect(await withMaster((redis) => redis.call("MGET", "first", "second"))).toEqual(["1", "2"]);
   });
 
-  test("--apply overwrites no newer value of any type", async () => {
+  it("--apply overwrites no newer value of any type", async () => {
     await withMaster((redis) => writeAllTypes(redis, "one"));
     await loseWrites((redis) => writeAllTypes(redis, "lost"));
     await withMaster((redis) => writeAllTypes(redis, "newer"));
@@ -79,7 +78,7 @@ describe.each(CURRENT_SERVERS)("lost writes on $name", (server) => {
     expect(err).toContain("0 writes can be replayed");
   });
 
-  test("--apply treats a newer key TTL, field TTL or acknowledgment as a change", async () => {
+  it("--apply treats a newer key TTL, field TTL or acknowledgment as a change", async () => {
     await withMaster((redis) => writeAllTypes(redis, "one", "meta:"));
     await loseWrites((redis) => writeAllTypes(redis, "lost", "meta:"));
     await withMaster(async (redis) => {
@@ -96,7 +95,7 @@ describe.each(CURRENT_SERVERS)("lost writes on $name", (server) => {
     expect(after["meta:string"]).toBe("lost");
   });
 
-  test("--apply keeps values that COPY, MSETEX and SORT wrote on the new master before the collection", async () => {
+  it("--apply keeps values that COPY, MSETEX and SORT wrote on the new master before the collection", async () => {
     await withMaster((redis) => redis.call("RPUSH", "list", "1"));
     await loseWrites(
       (redis) =>
@@ -117,7 +116,7 @@ describe.each(CURRENT_SERVERS)("lost writes on $name", (server) => {
     );
   });
 
-  test("--apply restores nothing if the new master was flushed before the collection", async () => {
+  it("--apply restores nothing if the new master was flushed before the collection", async () => {
     await loseWrites(
       (redis) => redis.call("SET", "flushed", "lost"),
       (redis) => redis.call("FLUSHALL"),

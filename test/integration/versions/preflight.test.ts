@@ -15,7 +15,6 @@ import { installFakeNextVersion } from "../../support/fake-next-version.ts";
 import { runCliWithPassword, waitForText } from "../../support/external-deployment.ts";
 import { StandaloneServer } from "../../support/standalone-server.ts";
 import { tryNodeCommand } from "../../support/access-probes.ts";
-import { itExtended } from "../../support/extended-tests.ts";
 
 const TWO_NODES = "redis: { port: BASE, replicas: 1 }\n";
 
@@ -161,28 +160,22 @@ function installUnreadableServer(dir: string): string {
   return binary;
 }
 
-itExtended(
-  "adopt rolls back after three full resyncs per node if the nodes cannot load the source's RDB",
-  async () => {
-    const cluster = await startCluster(TWO_NODES + ONE_SENTINEL_YAML + NO_AUTH_YAML);
-    // Without a delay, the nodes retry so fast that the count would measure the duration of the rollback.
-    const source = await startSource(
-      ["--repl-diskless-sync-delay", "1"],
-      installUnreadableServer(cluster.dir),
-    );
-    const result = await runVedetteInProcess(cluster.dir, "adopt", source.name, "--yes");
-    expect(result).toMatchObject({ code: 1, err: expect.stringMatching(/full resyncs.*was rolled back/) });
-    const resyncs = await countFullResyncs(source);
-    expect(resyncs).toBeLessThan(20);
-    expect(
-      await pollUntil(async () => (await countFullResyncs(source)) > resyncs, { timeoutMs: 3_000 }),
-    ).toBeNull();
-    expect(await cluster.runtime.store.read(EXTERNAL_MASTER_RECORD)).toBeNull();
-    await cluster.waitForConvergence();
-  },
-);
+it("adopt rolls back after three full resyncs per node if the nodes cannot load the source's RDB", async () => {
+  const cluster = await startCluster(TWO_NODES + ONE_SENTINEL_YAML + NO_AUTH_YAML);
+  // Without a delay, the nodes retry so fast that the count would measure the duration of the rollback.
+  const source = await startSource(["--repl-diskless-sync-delay", "1"], installUnreadableServer(cluster.dir));
+  const result = await runVedetteInProcess(cluster.dir, "adopt", source.name, "--yes");
+  expect(result).toMatchObject({ code: 1, err: expect.stringMatching(/full resyncs.*was rolled back/) });
+  const resyncs = await countFullResyncs(source);
+  expect(resyncs).toBeLessThan(20);
+  expect(
+    await pollUntil(async () => (await countFullResyncs(source)) > resyncs, { timeoutMs: 3_000 }),
+  ).toBeNull();
+  expect(await cluster.runtime.store.read(EXTERNAL_MASTER_RECORD)).toBeNull();
+  await cluster.waitForConvergence();
+});
 
-itExtended("the rollback of a failed initial sync reports its warnings, also with --json", async () => {
+it("the rollback of a failed initial sync reports its warnings, also with --json", async () => {
   const cluster = await startCluster(`${TWO_NODES}${ONE_SENTINEL_YAML}security: { auth: password }\n`);
   const password = cluster.ctx.secrets.passwords?.application ?? null;
   const source = await StandaloneServer.start(password, [], installUnreadableServer(cluster.dir));
@@ -191,7 +184,7 @@ itExtended("the rollback of a failed initial sync reports its warnings, also wit
   expect(err).toContain("was rolled back\n  warning: the old server knows the cluster's password");
 });
 
-itExtended("the initial sync does not time out while the source saves its RDB to disk", async () => {
+it("the initial sync does not time out while the source saves its RDB to disk", async () => {
   const cluster = await startCluster(TWO_NODES + ONE_SENTINEL_YAML + NO_AUTH_YAML);
   // The save takes one second per key.
   const source = await startSource(["--repl-diskless-sync", "no", "--rdb-key-save-delay", "1000000"]);
@@ -208,7 +201,7 @@ itExtended("the initial sync does not time out while the source saves its RDB to
 const getServerBinary = (server: CurrentServer) => join(server.binDir, "redis-server");
 
 describe.each(CURRENT_SERVERS)("adoption into $name", (server) => {
-  it.skipIf(server.isSkipped).each([
+  it.each([
     { from: "the Redis on PATH", binary: "redis-server", rollback: "uncertain" },
     { from: "the same release", binary: getServerBinary(server), rollback: "yes" },
   ])(
@@ -251,7 +244,7 @@ describe.each(CURRENT_SERVERS)("adoption into $name", (server) => {
   );
 });
 
-it.skipIf(REDIS_8.isSkipped || VALKEY_9.isSkipped).each([
+it.each([
   { from: REDIS_8, to: VALKEY_9 },
   { from: VALKEY_9, to: REDIS_8 },
 ])("adopt, upgrade and up refuse to move from $from.name to $to.name", async ({ from, to }) => {

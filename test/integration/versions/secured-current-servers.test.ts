@@ -25,7 +25,7 @@ function readDocumentedCommands(): string {
 }
 
 for (const server of CURRENT_SERVERS)
-  describe.skipIf(server.isSkipped)(`security: on with ${server.name}`, () => {
+  describe(`security: on with ${server.name}`, () => {
     let cluster: LiveCluster;
 
     beforeAll(async () => {
@@ -108,20 +108,17 @@ for (const server of CURRENT_SERVERS)
     });
   });
 
-it.skipIf(VALKEY_9.isSkipped)(
-  "Valkey replicas sync with security: on and dual-channel replication",
-  async () => {
-    const redis = `redis: { port: BASE, replicas: 1, config: { ${DUAL_CHANNEL} } }`;
-    const cluster = await LiveCluster.createAndStart(
-      `${VALKEY_9.yaml}${ONE_SENTINEL_YAML}security: on\n${redis}`,
-    );
-    onTestFinished(() => cluster.destroy());
-    const { nodes } = await cluster.waitForConvergence();
-    expect(nodes.filter(({ link }) => link === "up")).toHaveLength(1);
-  },
-);
+it("Valkey replicas sync with security: on and dual-channel replication", async () => {
+  const redis = `redis: { port: BASE, replicas: 1, config: { ${DUAL_CHANNEL} } }`;
+  const cluster = await LiveCluster.createAndStart(
+    `${VALKEY_9.yaml}${ONE_SENTINEL_YAML}security: on\n${redis}`,
+  );
+  onTestFinished(() => cluster.destroy());
+  const { nodes } = await cluster.waitForConvergence();
+  expect(nodes.filter(({ link }) => link === "up")).toHaveLength(1);
+});
 
-it.skipIf(VALKEY_9.isSkipped)("the config dry run fails when a replica cannot sync", async () => {
+it("the config dry run fails when a replica cannot sync", async () => {
   const yaml = `${VALKEY_9.yaml}security: { auth: acl }\nredis: { config: { ${DUAL_CHANNEL} } }`;
   const { topology } = parseTopology(yaml, join(process.cwd(), "vedette.yaml"), "vedette.yaml");
   const sandbox = {

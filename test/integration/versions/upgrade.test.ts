@@ -20,7 +20,6 @@ import { writeKeptSet } from "../../support/kept-sets.ts";
 import { LiveCluster } from "../../support/live-cluster.ts";
 import { installFakeNextVersion } from "../../support/fake-next-version.ts";
 import { CURRENT_SERVERS } from "../../support/current-servers.ts";
-import { itExtended } from "../../support/extended-tests.ts";
 import { TrackingWriter } from "../../support/tracking-writer.ts";
 
 const PATH = process.env["PATH"] ?? "";
@@ -195,135 +194,117 @@ it("keeps a copy of a server binary that a package update replaced, for rollback
   expect(readFileSync(join(savedBinDir, "redis-server")).equals(readFileSync(path))).toBe(true);
 });
 
-itExtended(
-  "resumes after being killed during a Sentinel restart, a replica restart and the switchover",
-  async () => {
-    const ownCluster = await LiveCluster.createAndStart("", { supervisor: true });
-    onTestFinished(() => ownCluster.destroy());
-    await ownCluster.waitForConvergence();
-    const installed = join(ownCluster.dir, "installed");
-    const nextVersion = installFakeNextVersion(installed);
-    const isAnyDown = (nodes: string[]) => async () =>
-      (await ownCluster.runtime.nodes.inspect()).some(
-        ({ node, pid }) => nodes.includes(node) && pid === null,
-      );
-    const isMovingMaster = async () =>
-      (await ownCluster.runtime.store.getOperation())?.kind === "move-master";
-    const writer = new TrackingWriter(ownCluster).start();
-    onTestFinished(() => writer.stop());
-    for (const isAtKillPoint of [
-      isAnyDown(ownCluster.listSentinelIds()),
-      isAnyDown(ownCluster.listDataNodeIds()),
-      isMovingMaster,
-    ]) {
-      const upgrading = spawnVedette(ownCluster.dir, "upgrade", "--target", installed, "--yes");
-      const closed = once(upgrading, "close");
-      let stderr = "";
-      upgrading.stderr?.on("data", (part) => (stderr += part));
-      const shouldKill = async () => upgrading.exitCode !== null || isAtKillPoint();
-      const reached = await pollUntil(shouldKill, { timeoutMs: 60_000, intervalMs: 2 });
-      upgrading.kill("SIGKILL");
-      expect(reached, stderr).toBe(true);
-      expect(await closed, stderr).toEqual([null, "SIGKILL"]);
-      await writer.waitForWrite();
-    }
-    const upgraded = await runVedetteInProcess(ownCluster.dir, "upgrade", "--target", installed, "--yes");
-    expect(upgraded.code, upgraded.err).toBe(0);
-    await writer.stop();
-    const { nodes, sentinels } = await ownCluster.waitForConvergence();
-    expect(new Set([...nodes, ...sentinels].map(({ version }) => version))).toEqual(new Set([nextVersion]));
-    expect(await writer.findLostWrites(true)).toEqual([]);
-  },
-);
+it("resumes after being killed during a Sentinel restart, a replica restart and the switchover", async () => {
+  const ownCluster = await LiveCluster.createAndStart("", { supervisor: true });
+  onTestFinished(() => ownCluster.destroy());
+  await ownCluster.waitForConvergence();
+  const installed = join(ownCluster.dir, "installed");
+  const nextVersion = installFakeNextVersion(installed);
+  const isAnyDown = (nodes: string[]) => async () =>
+    (await ownCluster.runtime.nodes.inspect()).some(({ node, pid }) => nodes.includes(node) && pid === null);
+  const isMovingMaster = async () => (await ownCluster.runtime.store.getOperation())?.kind === "move-master";
+  const writer = new TrackingWriter(ownCluster).start();
+  onTestFinished(() => writer.stop());
+  for (const isAtKillPoint of [
+    isAnyDown(ownCluster.listSentinelIds()),
+    isAnyDown(ownCluster.listDataNodeIds()),
+    isMovingMaster,
+  ]) {
+    const upgrading = spawnVedette(ownCluster.dir, "upgrade", "--target", installed, "--yes");
+    const closed = once(upgrading, "close");
+    let stderr = "";
+    upgrading.stderr?.on("data", (part) => (stderr += part));
+    const shouldKill = async () => upgrading.exitCode !== null || isAtKillPoint();
+    const reached = await pollUntil(shouldKill, { timeoutMs: 60_000, intervalMs: 2 });
+    upgrading.kill("SIGKILL");
+    expect(reached, stderr).toBe(true);
+    expect(await closed, stderr).toEqual([null, "SIGKILL"]);
+    await writer.waitForWrite();
+  }
+  const upgraded = await runVedetteInProcess(ownCluster.dir, "upgrade", "--target", installed, "--yes");
+  expect(upgraded.code, upgraded.err).toBe(0);
+  await writer.stop();
+  const { nodes, sentinels } = await ownCluster.waitForConvergence();
+  expect(new Set([...nodes, ...sentinels].map(({ version }) => version))).toEqual(new Set([nextVersion]));
+  expect(await writer.findLostWrites(true)).toEqual([]);
+});
 
 describe.each(CURRENT_SERVERS)("upgrade to $name", (server) => {
   const newBinDir = server.binDir;
 
-  it.skipIf(server.isSkipped)(
-    "requires confirmation if there is no verified backup, and loses no write",
-    async () => {
-      const ownCluster = await LiveCluster.createAndStart("redis: { port: BASE, replicas: 2 }\n");
-      onTestFinished(() => ownCluster.destroy());
-      await ownCluster.waitForConvergence();
-      const unconfirmed = await runVedetteInProcess(ownCluster.dir, "upgrade", "--target", newBinDir);
-      expect(unconfirmed).toMatchObject({
-        code: 2,
-        err: expect.stringContaining("there is no verified backup"),
-      });
-      const writer = new TrackingWriter(ownCluster).start();
-      await writer.waitForWrite();
-      const upgraded = await runVedetteInProcess(
-        ownCluster.dir,
-        "upgrade",
-        "--target",
-        newBinDir,
-        "--yes",
-        "--json",
-      );
-      await writer.waitForWrite();
-      await writer.stop();
-      expect(upgraded.code, upgraded.err).toBe(0);
-      const running = (await ownCluster.observe()).nodes.map(({ version }) => version);
-      expect(new Set(running)).toEqual(new Set([JSON.parse(upgraded.out).to.version]));
-      expect(await writer.findLostWrites(true)).toEqual([]);
-    },
-  );
+  it("requires confirmation if there is no verified backup, and loses no write", async () => {
+    const ownCluster = await LiveCluster.createAndStart("redis: { port: BASE, replicas: 2 }\n");
+    onTestFinished(() => ownCluster.destroy());
+    await ownCluster.waitForConvergence();
+    const unconfirmed = await runVedetteInProcess(ownCluster.dir, "upgrade", "--target", newBinDir);
+    expect(unconfirmed).toMatchObject({
+      code: 2,
+      err: expect.stringContaining("there is no verified backup"),
+    });
+    const writer = new TrackingWriter(ownCluster).start();
+    await writer.waitForWrite();
+    const upgraded = await runVedetteInProcess(
+      ownCluster.dir,
+      "upgrade",
+      "--target",
+      newBinDir,
+      "--yes",
+      "--json",
+    );
+    await writer.waitForWrite();
+    await writer.stop();
+    expect(upgraded.code, upgraded.err).toBe(0);
+    const running = (await ownCluster.observe()).nodes.map(({ version }) => version);
+    expect(new Set(running)).toEqual(new Set([JSON.parse(upgraded.out).to.version]));
+    expect(await writer.findLostWrites(true)).toEqual([]);
+  });
 
-  it.skipIf(server.isSkipped)(
-    "rolls back a partial upgrade even though the old server cannot read the new data",
-    async () => {
-      const ownCluster = await LiveCluster.createAndStart("redis: { port: BASE, replicas: 2 }\n");
-      onTestFinished(() => ownCluster.destroy());
-      const before = (await ownCluster.waitForConvergence()).nodes.map(({ version }) => version);
-      await ownCluster.call("redis-master", "SET", "stays", "1");
-      const broken = join(ownCluster.dir, "broken");
-      mkdirSync(broken);
-      for (const name of ["redis-cli", "redis-check-rdb", "redis-check-aof"])
-        symlinkSync(join(newBinDir, name), join(broken, name));
-      const { order } = JSON.parse(
-        (await runVedetteInProcess(ownCluster.dir, "restart", "--dry-run", "--json")).out,
-      );
-      const [upgradedReplica, failingReplica] = (order as string[]).filter((id) => id.includes("slave")) as [
-        string,
-        string,
-      ];
-      installFailingServer(broken, join(newBinDir, "redis-server"), ownCluster, failingReplica);
-      const failed = await runVedetteInProcess(ownCluster.dir, "upgrade", "--target", broken, "--yes");
-      expect(failed).toMatchObject({
-        code: 1,
-        err: expect.stringMatching(
-          `vedette: .*${failingReplica}(: the process exited during startup| is down): Fatal error loading the DB`,
-        ),
-      });
-      await ownCluster.call(upgradedReplica, "CONFIG", "REWRITE"); // writes the file in the new version's syntax
-      await ownCluster.call(upgradedReplica, "BGREWRITEAOF").catch(() => {}); // a rewrite may already be in progress
-      const getPlannedRebuild = async () => {
-        const result = await runVedetteInProcess(
-          ownCluster.dir,
-          "upgrade",
-          "--rollback",
-          "--dry-run",
-          "--json",
-        );
-        return JSON.parse(result.out).rebuilt?.[0] as string | undefined;
-      };
-      expect(await pollUntil(getPlannedRebuild, { timeoutMs: 30_000 })).toBe(upgradedReplica);
-      writeKeptSet(join(ownCluster.topology.stateDir, "redis", upgradedReplica, "data"), "1");
-      const dryRun = await runVedetteInProcess(
+  it("rolls back a partial upgrade even though the old server cannot read the new data", async () => {
+    const ownCluster = await LiveCluster.createAndStart("redis: { port: BASE, replicas: 2 }\n");
+    onTestFinished(() => ownCluster.destroy());
+    const before = (await ownCluster.waitForConvergence()).nodes.map(({ version }) => version);
+    await ownCluster.call("redis-master", "SET", "stays", "1");
+    const broken = join(ownCluster.dir, "broken");
+    mkdirSync(broken);
+    for (const name of ["redis-cli", "redis-check-rdb", "redis-check-aof"])
+      symlinkSync(join(newBinDir, name), join(broken, name));
+    const { order } = JSON.parse(
+      (await runVedetteInProcess(ownCluster.dir, "restart", "--dry-run", "--json")).out,
+    );
+    const [upgradedReplica, failingReplica] = (order as string[]).filter((id) => id.includes("slave")) as [
+      string,
+      string,
+    ];
+    installFailingServer(broken, join(newBinDir, "redis-server"), ownCluster, failingReplica);
+    const failed = await runVedetteInProcess(ownCluster.dir, "upgrade", "--target", broken, "--yes");
+    expect(failed).toMatchObject({
+      code: 1,
+      err: expect.stringMatching(
+        `vedette: .*${failingReplica}(: the process exited during startup| is down): Fatal error loading the DB`,
+      ),
+    });
+    await ownCluster.call(upgradedReplica, "CONFIG", "REWRITE"); // writes the file in the new version's syntax
+    await ownCluster.call(upgradedReplica, "BGREWRITEAOF").catch(() => {}); // a rewrite may already be in progress
+    const getPlannedRebuild = async () => {
+      const result = await runVedetteInProcess(
         ownCluster.dir,
         "upgrade",
         "--rollback",
         "--dry-run",
         "--json",
       );
-      const naming = expect.stringContaining(
-        `${upgradedReplica} kept after an unclean stop (held/unclean-stop/1`,
-      );
-      expect(JSON.parse(dryRun.out)).toMatchObject({ output: naming, question: { text: naming } });
-      const rollback = await runVedetteInProcess(ownCluster.dir, "upgrade", "--rollback", "--yes");
-      expect(rollback.code, rollback.err).toBe(0);
-      expect((await ownCluster.waitForConvergence()).nodes.map(({ version }) => version)).toEqual(before);
-      expect(await ownCluster.call(upgradedReplica, "GET", "stays")).toBe("1");
-    },
-  );
+      return JSON.parse(result.out).rebuilt?.[0] as string | undefined;
+    };
+    expect(await pollUntil(getPlannedRebuild, { timeoutMs: 30_000 })).toBe(upgradedReplica);
+    writeKeptSet(join(ownCluster.topology.stateDir, "redis", upgradedReplica, "data"), "1");
+    const dryRun = await runVedetteInProcess(ownCluster.dir, "upgrade", "--rollback", "--dry-run", "--json");
+    const naming = expect.stringContaining(
+      `${upgradedReplica} kept after an unclean stop (held/unclean-stop/1`,
+    );
+    expect(JSON.parse(dryRun.out)).toMatchObject({ output: naming, question: { text: naming } });
+    const rollback = await runVedetteInProcess(ownCluster.dir, "upgrade", "--rollback", "--yes");
+    expect(rollback.code, rollback.err).toBe(0);
+    expect((await ownCluster.waitForConvergence()).nodes.map(({ version }) => version)).toEqual(before);
+    expect(await ownCluster.call(upgradedReplica, "GET", "stays")).toBe("1");
+  });
 });
