@@ -26,6 +26,7 @@ jobs:
         area:
           - failover
           - data-safety
+          - seeded-defects
           - lifecycle
           - backup
           - security

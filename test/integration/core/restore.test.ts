@@ -21,6 +21,7 @@ import { planRestore, restoreOperation } from "../../../src/features/backup/rest
 import { rollBackRestoreOperation } from "../../../src/features/backup/restore/finish-restore.ts";
 import type { RestoreRecord } from "../../../src/state/restore-record.ts";
 import { runVedetteSync, runVedetteInProcess, spawnVedette } from "../../support/cli.ts";
+import { overrideRuntimePart } from "../../support/fake-runtime.ts";
 import { LiveCluster } from "../../support/live-cluster.ts";
 import { useSharedCluster } from "../../support/shared-cluster.ts";
 import { RESTORE_RECORD } from "../../../src/state/restore-record.ts";
@@ -84,6 +85,23 @@ async function listSetAsideData(): Promise<string[]> {
 }
 
 const neverAborted = new AbortController().signal;
+
+/** The request for a restore that ends before it reads its file. */
+const UNREAD_FILE_REQUEST = {
+  source: {
+    source: "/never-read.rdb",
+    storeLocation: null,
+    rdb: "/never-read.rdb",
+    keys: {},
+    expires: {},
+    size: { memoryBytes: 1, rdbBytes: 1, databases: 1 },
+    ignoredProblems: null,
+    serverVersion: null,
+    expired: 0,
+  },
+  node: null,
+  keepExpired: false,
+};
 
 /** Creates an RDB file in the cluster directory that contains the backup's data with `commands` applied. */
 async function createModifiedRdb(
@@ -186,18 +204,7 @@ describe("restore", () => {
   });
 
   it("records the current master for rollback when the master changed after the restore was planned", async () => {
-    const size = { memoryBytes: 1, rdbBytes: 1, databases: 1 };
-    const data = {
-      source: "/never-read.rdb",
-      storeLocation: null,
-      rdb: "/never-read.rdb",
-      keys: {},
-      expires: {},
-      size,
-      ignoredProblems: null,
-    };
-    const source = { ...data, serverVersion: null, expired: 0 };
-    const request = { source, node: null, keepExpired: false };
+    const request = UNREAD_FILE_REQUEST;
     const { plan } = await restoreOperation.propose(cluster.ctx, request, true);
     await switchOverBeforeRestart(cluster.ctx, await cluster.getMaster(), neverAborted);
     onTestFinished(() => cluster.runtime.store.write(RESTORE_RECORD, null));
@@ -494,5 +501,36 @@ describe("interrupted restore", () => {
     await runSuccessfully("restore", "--rollback", "--yes");
     expect(await readClusterKeys()).toEqual(keysAfterBackup);
     expect(await listSetAsideData()).toEqual([]);
+  });
+
+  const createContextThatFailsAt = (method: "setAside" | "restoreAside") => ({
+    ...cluster.ctx,
+    runtime: overrideRuntimePart(cluster.runtime, "data", {
+      [method]: () => Promise.reject(new Error("interrupted")),
+    }),
+  });
+
+  it("rolls back after a restore has failed to set the data aside", async () => {
+    const { plan } = await restoreOperation.propose(cluster.ctx, UNREAD_FILE_REQUEST, false);
+    await expect(
+      restoreOperation.run(createContextThatFailsAt("setAside"), UNREAD_FILE_REQUEST, plan, neverAborted),
+    ).rejects.toThrow("interrupted");
+    await runSuccessfully("restore", "--rollback", "--yes");
+    expect(await readClusterKeys()).toEqual(keysAfterBackup);
+  });
+
+  it("rolls back after a first rollback has failed to copy the data back", async () => {
+    await runSuccessfully("restore", backupId, "--yes");
+    const { plan } = await rollBackRestoreOperation.propose(cluster.ctx, { node: null }, false);
+    await expect(
+      rollBackRestoreOperation.run(
+        createContextThatFailsAt("restoreAside"),
+        { node: null },
+        plan,
+        neverAborted,
+      ),
+    ).rejects.toThrow("could not restore the previous data");
+    await runSuccessfully("restore", "--rollback", "--yes");
+    expect(await readClusterKeys()).toEqual(keysAfterBackup);
   });
 });

@@ -299,6 +299,25 @@ describe("failed switchover", () => {
     expect(await writer?.findLostWrites(true)).toEqual([]);
   });
 
+  it("does not promote a candidate that responds but lacks an acknowledged write", async () => {
+    cluster = await LiveCluster.createAndStart(ONE_SENTINEL_YAML);
+    await cluster.call("redis-master", "ACL", "SETUSER", "default", "-failover"); // see the previous test
+    // A write pause keeps the candidate from applying the replication stream, after the preconditions have passed.
+    const runtime = overrideRuntimePart(cluster.runtime, "holds", {
+      set: async (...args) => {
+        await cluster.runtime.holds.set(...args);
+        await cluster.call("redis-slave-1", "CLIENT", "PAUSE", "240000", "WRITE");
+        await cluster.call("redis-master", "SET", "acknowledged", "1");
+      },
+    });
+    await expect(
+      switchover({ ...cluster.ctx, runtime }, { to: "redis-slave-1", reason: null }, neverAborted),
+    ).rejects.toThrow("did not reach the master's replication offset");
+    await cluster.call("redis-slave-1", "CLIENT", "UNPAUSE");
+    expect(await cluster.waitForConvergence()).toMatchObject({ master: { node: "redis-master" }, epoch: 0 });
+    expect(await cluster.call("redis-master", "GET", "acknowledged")).toBe("1");
+  });
+
   it("waits for a Sentinel that is reconnecting to the candidate", async () => {
     await startTestCluster();
     const to = "redis-slave-1";
