@@ -6,7 +6,7 @@
 .DEFAULT_GOAL := help
 
 # Accept these variables only from the command line (`make clean YES=1`), not from the environment.
-$(foreach name,FILE ARGS YES RUNTIME AREA,$(if $(filter command,$(firstword $(origin $(name)))),,$(eval $(name) :=)))
+$(foreach name,FILE ARGS YES RUNTIME AREA ALL,$(if $(filter command,$(firstword $(origin $(name)))),,$(eval $(name) :=)))
 
 # $(call quote,TEXT): quotes TEXT as one shell argument.
 quote = '$(subst ','\'',$(1))'

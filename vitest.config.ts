@@ -1,7 +1,5 @@
-import { delimiter } from "node:path";
 import { defineConfig } from "vitest/config";
 import { BaseSequencer, type TestSpecification } from "vitest/node";
-import { getSelectedServer } from "./test/support/current-servers.ts";
 import { SummaryReporter } from "./test/support/summary-reporter.ts";
 import { WAIT_TIMEOUT_PREFIX } from "./test/support/wait-timeout.ts";
 import { SEPARATE_SUITES, TEST_AREAS, type TestArea } from "./test/test-areas.ts";
@@ -59,7 +57,6 @@ const processTestOptions = {
 
 /** Returns the project that runs one area of `make test-all`. */
 function defineAreaProject([name, { include, exclude = [], isExclusive, server }]: [string, TestArea]) {
-  const binDir = getSelectedServer({ TEST_SERVER: server })?.binDir;
   return {
     test: {
       ...processTestOptions,
@@ -67,8 +64,9 @@ function defineAreaProject([name, { include, exclude = [], isExclusive, server }
       include,
       exclude,
       ...(isExclusive === true && { maxWorkers: 1, sequence: { groupOrder: 2 } }),
-      ...(binDir !== undefined && {
-        env: { TEST_SERVER: server, PATH: `${binDir}${delimiter}${process.env["PATH"]}` },
+      ...(server !== undefined && {
+        env: { TEST_SERVER: server },
+        setupFiles: [...processTestOptions.setupFiles, "test/support/select-server.ts"],
       }),
     },
   };

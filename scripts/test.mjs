@@ -1,8 +1,8 @@
 // Runs areas of the tests (test/areas.json), after installing what they need. The area `gate` includes lint.
 //
 // Usage: node scripts/test.mjs [AREA...] [-- VITEST_ARGUMENT...]
-// An area that lacks a program is an error if it was named. Without names, all other areas run, and the last lines list
-// those that did not. Exits with 1 on a failure, and with 2 for an unknown area.
+// An area that lacks a program is an error if it was named, or if CI is set. Otherwise the other areas run, and the last
+// lines list those that did not. Exits with 1 on a failure, and with 2 for an unknown area.
 //
 // This script runs before `npm ci`, so it can import only Node.js modules.
 import { execFileSync, spawn, spawnSync } from "node:child_process";
@@ -100,7 +100,8 @@ async function main(argv) {
     selected.map((area) => [area, findBlocker(area)]).filter(([, why]) => why !== null),
   );
   const areas = selected.filter((area) => !blocked.has(area));
-  if (blocked.size > 0 && (named.length > 0 || blocked.has("gate"))) {
+  const requiresAll = named.length > 0 || Boolean(process.env.CI);
+  if (blocked.has("gate") || (requiresAll && blocked.size > 0)) {
     for (const [area, why] of blocked) console.error(`Cannot run the test area ${area}: ${why}.`);
     return 1;
   }

@@ -73,6 +73,7 @@ describe("make test and make test-all", () => {
   it.each([
     [["test"], "shellcheck"],
     [["test-all"], "shellcheck"],
+    [["test-all", "CI=true"], "helm"],
     [["test-all", "AREA=console chart"], "helm"],
   ])("fails %j before any test runs if %s is missing", (args, missing) => {
     const { status, output } = runMake(args, { missing });

@@ -34,8 +34,8 @@ that the tests have run with. Other versions from the minimum upward are expecte
 | Redis | ${readBootstrapVersion("redis_minimum")} | 7.0 (all tests), ${readBootstrapVersion("redis-server")} (main tests, upgrade and compatibility tests) | \`${ENGINE_IMAGES.redis}\` |
 | Valkey | - | ${readBootstrapVersion("valkey-server")} (main tests, upgrade and compatibility tests) | \`${ENGINE_IMAGES.valkey}\` |
 
-The main tests are \`make test\` and the shorter tests of the other areas, including Docker. They have run on Debian 12 in
-these combinations:
+The main tests are the unit tests and the shorter integration and Docker tests. They have run on Debian 12 in these
+combinations:
 
 | Server | Node.js | Docker Compose |
 | --- | --- | --- |
