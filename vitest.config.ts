@@ -1,6 +1,6 @@
 import { defineConfig } from "vitest/config";
 import { BaseSequencer, type TestSpecification } from "vitest/node";
-import { SummaryReporter } from "./test/support/summary-reporter.ts";
+import { QuietReporter } from "./test/support/quiet-reporter.ts";
 import { WAIT_TIMEOUT_PREFIX } from "./test/support/wait-timeout.ts";
 import { SEPARATE_SUITES, TEST_AREAS, type TestArea } from "./test/test-areas.ts";
 import { TEST_START_ORDER } from "./test/test-order.ts";
@@ -75,7 +75,7 @@ function defineAreaProject([name, { include, exclude = [], isExclusive, server }
 export default defineConfig({
   test: {
     globalSetup: "test/support/global-setup.ts",
-    reporters: [new SummaryReporter()],
+    reporters: [new QuietReporter()],
     sequence: { sequencer: UnitFirstSequencer },
     projects: [
       ...Object.entries(TEST_AREAS).map(defineAreaProject),

@@ -294,6 +294,7 @@ find_packages_for_need() {
       ;;
     python3-redis | python3-celery) "$python" -c "import ${1#python3-}" 2>/dev/null || packages=$1 ;;
     procps) has_command ps || packages=procps ;;
+    systemd) has_command systemd-analyze || packages=systemd ;;
     gcc) has_command cc || packages='gcc libc6-dev' ;;
     chromium | haproxy | iptables | openssl | python3 | shellcheck | strace) has_command "$1" || packages=$1 ;;
     helm) has_command helm || find_conda_package kubernetes-helm=4.2 helm ;;

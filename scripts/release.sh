@@ -11,7 +11,7 @@
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 umask 022
-# `make test` installs Helm here.
+# `make test-all AREA=chart` installs Helm here.
 PATH=$PATH:$PWD/node_modules/.cache/helm/bin
 
 out=$PWD/release

@@ -98,11 +98,12 @@ describe("make test and make test-all", () => {
   });
 });
 
-describe("the summary of a run", () => {
+describe("the check for skipped tests", () => {
+  const globalSetup = join(repoRoot, "test/support/global-setup.ts");
+
   function runVitest(project: string, ...args: string[]) {
     const dir = createCheckout({
-      "vitest.config.mts": `import { SummaryReporter } from ${JSON.stringify(join(repoRoot, "test/support/summary-reporter.ts"))};
-        export default { cacheDir: "cache", test: { name: "${project}", globals: true, reporters: [new SummaryReporter()] } };`,
+      "vitest.config.mts": `export default ${JSON.stringify({ cacheDir: "cache", test: { name: project, globals: true, globalSetup } })};`,
       "a.test.js": `describe("a suite", () => {
         it("passes", () => {});
         it("mounts a disk", ({ skip }) => skip("needs root"));

@@ -29,7 +29,8 @@ jobs:
       node: "24"
       command: |
         micromamba create -y -q -p /opt/compose --override-channels -c conda-forge docker-compose
-        PATH=/opt/compose/bin:$PATH make test-all AREA="gate failover lifecycle diagnostics docker" TEST_SERVER=${{ matrix.server }}
+        PATH=/opt/compose/bin:$PATH make test-all TEST_SERVER=${{ matrix.server }} \
+          AREA="gate failover data-safety lifecycle backup security diagnostics drills monitoring console clients docker simulated-hosts"
 
   soak:
     uses: ./.github/workflows/run.yml
@@ -41,7 +42,7 @@ jobs:
     with:
       command: |
         micromamba create -y -q -p /opt/redis --override-channels -c conda-forge redis-server
-        PATH=/opt/redis/bin:$PATH make test-all AREA="attack security"
+        PATH=/opt/redis/bin:$PATH make test-all AREA="attack security monitoring"
 
   # Debian 12 and Debian 13.
   hosts:

@@ -1,10 +1,12 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import type { TestProject } from "vitest/node";
 import { putSelectedServerOnPath } from "./current-servers.ts";
+import { checkSkippedTests } from "./skipped-tests.ts";
 
 /** Prepares the environment that the test workers inherit, and returns Vitest's teardown function. */
-export function setup(): () => void {
+export function setup({ vitest }: TestProject): () => void {
   putSelectedServerOnPath();
   // Tests share the cache of config dry runs, and leave nothing in the home directory.
   const cacheDir = mkdtempSync(join(tmpdir(), "vedette-test-cache-"));
@@ -13,5 +15,9 @@ export function setup(): () => void {
   delete process.env["VEDETTE_PROGRAM"];
   // Helm, promtool and Docker are short-lived Go programs that spend a fifth of their time on garbage collection.
   process.env["GOGC"] ??= "300";
-  return () => rmSync(cacheDir, { recursive: true, force: true });
+  return () => {
+    rmSync(cacheDir, { recursive: true, force: true });
+    // This check is not in the reporter, because `--reporter` would replace it.
+    if (!process.exitCode) checkSkippedTests(vitest);
+  };
 }

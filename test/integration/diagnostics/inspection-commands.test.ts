@@ -449,8 +449,6 @@ describe("completion", () => {
 });
 
 describe("service install", () => {
-  const hasSystemdAnalyze = existsSync("/usr/bin/systemd-analyze");
-
   it("prints only the unit on stdout, and the next steps on stderr", () => {
     const { code, out, err } = runInSubprocess("service", "install", "--print");
     expect(code).toBe(0);
@@ -459,8 +457,7 @@ describe("service install", () => {
     expect(err).toContain(`systemctl enable vedette-${cluster.topology.name}.service`);
   });
 
-  // Validating the unit requires `systemd-analyze`.
-  it.skipIf(!hasSystemdAnalyze)("writes a valid systemd unit for a path with special characters", () => {
+  it("writes a valid systemd unit for a path with special characters", () => {
     const dir = join(cluster.dir, 'it\'s 100% "strange" $x');
     mkdirSync(dir);
     writeFileSync(join(dir, "vedette.yaml"), "name: strange\n");
