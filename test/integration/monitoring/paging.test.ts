@@ -62,7 +62,7 @@ describe("notifications with the default timing", { concurrent: true, timeout: 3
       fault: "full memory",
       security: "{ auth: acl }",
       inject: async (cluster) => {
-        await cluster.call("redis-master", "SET", "bulk", "x".repeat(3_000_000));
+        await cluster.call("redis-master", "SETRANGE", "bulk", "3000000", "x"); // allocates 3 MB without sending them
         await cluster.call(
           "redis-master",
           "CONFIG",
