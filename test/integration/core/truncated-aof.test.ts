@@ -71,7 +71,10 @@ it("starts a rewrite before it promotes a replica that has not synced since its 
   onTestFinished(() => cluster.destroy());
   const { id, dataDir } = cluster.topology.redis.nodes[1]!;
   const readInfo = () => cluster.call(id, "INFO", "persistence");
-  await expect.poll(readInfo, { timeout: 20_000 }).toMatch(/aof_rewrite_in_progress:0[^]*aof_rewrites:1/);
+  // After the first sync, Redis rewrites the AOF, and Valkey 9.1 uses the received RDB file as its base.
+  await expect
+    .poll(readInfo, { timeout: 20_000 })
+    .toMatch(/aof_enabled:1[^]*aof_rewrite_in_progress:0[^]*aof_rewrite_scheduled:0/);
   await crashNode(cluster, id);
   await crashNode(cluster, MASTER);
   appendIncompleteTransaction(dataDir);
