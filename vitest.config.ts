@@ -56,14 +56,15 @@ const processTestOptions = {
 };
 
 /** Returns the project that runs one area of `make test-all`. */
-function defineAreaProject([name, { include, exclude = [], isExclusive, server }]: [string, TestArea]) {
+function defineAreaProject([name, { include, exclude = [], workers, server }]: [string, TestArea]) {
   return {
     test: {
       ...processTestOptions,
       name,
       include,
       exclude,
-      ...(isExclusive === true && { maxWorkers: 1, sequence: { groupOrder: 2 } }),
+      // The projects of one group must have the same number of workers.
+      ...(workers !== undefined && { maxWorkers: workers, sequence: { groupOrder: 10 - workers } }),
       ...(server !== undefined && {
         env: { TEST_SERVER: server },
         setupFiles: [...processTestOptions.setupFiles, "test/support/select-server.ts"],

@@ -8,8 +8,8 @@ export interface TestArea {
   needsRoot?: boolean;
   include: string[];
   exclude?: string[];
-  /** The area's files run one at a time and after the others, because they overload the machine. */
-  isExclusive?: boolean;
+  /** How many files run at once, if the default of four would overload two cores. Such an area runs after the others. */
+  workers?: number;
   /** A value of `TEST_SERVER`. Such an area repeats files of other areas on that server. */
   server?: string;
 }
