@@ -43,7 +43,7 @@ export function buildWithDefect(file: string): string {
   });
   symlinkSync(resolve("node_modules"), join(cwd, "node_modules"));
   execFileSync("git", ["apply", file], { cwd });
-  execFileSync(process.execPath, ["scripts/build.mjs"], { cwd });
+  execFileSync(process.execPath, ["scripts/build.mjs"], { cwd, stdio: "pipe" });
 
   return cwd;
 }
