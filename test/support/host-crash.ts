@@ -142,14 +142,16 @@ export function listKeptSets(cluster: LiveCluster): string[] {
 }
 
 export function findIncrFile(cluster: LiveCluster, id: NodeId): string {
-  return (
-    readdirSync(join(getDataDir(cluster, id), "appendonlydir")).find((name) => name.endsWith(".incr.aof")) ??
-    ""
-  );
+  const dir = join(getDataDir(cluster, id), "appendonlydir");
+  const file = readdirSync(dir).find((name) => name.endsWith(".incr.aof"));
+  if (file === undefined) throw new Error(`${dir} has no incremental AOF file`);
+  return file;
 }
 
 export function getDataDir(cluster: LiveCluster, id: NodeId): string {
-  return cluster.topology.redis.nodes.find((node) => node.id === id)?.dataDir ?? "";
+  const node = cluster.topology.redis.nodes.find((each) => each.id === id);
+  if (node === undefined) throw new Error(`${id} is not a data node`);
+  return node.dataDir;
 }
 
 export function getConfPath(cluster: LiveCluster, id: NodeId): string {
