@@ -29,3 +29,19 @@ it("reacts only once to the exit of the master's process", async () => {
   await expect(watch.handleMasterExit(masterProcesses(null), false)).rejects.toThrow("reacting");
   expect(await watch.handleMasterExit(masterProcesses(null), false)).toBeNull();
 });
+
+it("keeps watching the successor when an observation from before the exit finishes late", async () => {
+  const watch = createWatcher();
+  await expect(watch.handleMasterExit(masterProcesses(null), false)).rejects.toThrow("reacting");
+  const { snapshot: before } = buildDefaultCluster();
+  const successor = { node: "redis-slave-1", pid: 8, state: "running" } as NodeProcess;
+  const after = {
+    ...before,
+    master: before.master && { ...before.master, node: successor.node },
+    nodes: before.nodes.map((each) => ({ ...each, role: "master" as const })),
+  };
+  watch.onSnapshot(after, [successor]);
+  watch.onSnapshot(before, masterProcesses(7));
+  const exited = { ...successor, pid: null, state: "stopped" } as NodeProcess;
+  expect(watch.findExitedMaster([exited])).toBe(exited);
+});

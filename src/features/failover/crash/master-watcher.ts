@@ -81,7 +81,8 @@ export class MasterProcessExitWatcher {
   onSnapshot(snapshot: Snapshot, processes: readonly NodeProcess[]): void {
     const status = snapshot.nodes.find((each) => each.node === snapshot.master?.node);
     const pid = processes.find((each) => each.node === status?.node)?.pid ?? null;
-    if (status?.state === "up" && status.role === "master" && pid !== null) {
+    // An observation that began before the exit may finish after the failover, and must not hide the successor.
+    if (status?.state === "up" && status.role === "master" && pid !== null && pid !== this.handledPid) {
       this.knownMaster = { master: status.node, pid, epoch: snapshot.epoch, snapshot };
     }
   }
