@@ -7,7 +7,9 @@
 // This script runs before `npm ci`, so it can import only Node.js modules.
 import { execFileSync, spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
-import { readFileSync, statfsSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync, statfsSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 
 process.chdir(fileURLToPath(new URL("..", import.meta.url)));
@@ -60,9 +62,14 @@ async function runVitest(areas, args) {
   const env = { ...(isTmpfsUsable() && { TEST_CLUSTERS_IN: TMPFS_DIR }), ...process.env };
   // Only the client tests use the network, and every Node.js process would parse this file.
   if (!areas.includes("clients") && !areas.includes("packaging")) delete env.NODE_EXTRA_CA_CERTS;
+  // Many unit tests leave their temporary files. Other areas create sockets, for which a longer path may be too long.
+  const tempDir = String(areas) === "gate" ? mkdtempSync(join(tmpdir(), "vedette-")) : null;
+  if (tempDir !== null) env.TMPDIR = tempDir;
   const projects = areas.map((area) => `--project=${area}`);
   const vitest = spawn("node_modules/.bin/vitest", ["run", ...projects, ...args], { env, stdio: "inherit" });
-  return (await once(vitest, "close"))[0] === 0;
+  const passed = (await once(vitest, "close"))[0] === 0;
+  if (passed && tempDir !== null) rmSync(tempDir, { recursive: true, force: true });
+  return passed;
 }
 
 /**
