@@ -181,6 +181,22 @@ describe("confirmedWrites", () => {
     );
   });
 
+  it.each([
+    [2, "unknown"],
+    [3, "ok"],
+  ])("with confirmOn: all and %i of 3 acknowledgments, reports %s", async (acknowledged, outcome) => {
+    const client = new FakeClient([OK, [null, acknowledged]]);
+    const confirm = confirmedWrites(client, { replicas: 3, confirmOn: "all" });
+    expect(await confirm((commands) => commands.call("SET", "k", 1))).toMatchObject({ outcome });
+    expect(client.sent.at(-1)).toEqual(["WAIT", 3, 1000]);
+  });
+
+  it("rejects an unknown value of confirmOn", () => {
+    expect(() => confirmedWrites(new FakeClient([]), { replicas: 3, confirmOn: "ALL" as "all" })).toThrow(
+      'confirmOn must be "majority" or "all" (got ALL)',
+    );
+  });
+
   it("rejects a timeout of 0, which would wait indefinitely", () => {
     expect(() => confirmedWrites(new FakeClient([]), { replicas: 3, timeoutMs: 0 })).toThrow(
       "timeoutMs must be an integer of at least 1 (got 0)",

@@ -18,6 +18,11 @@ interface ClientLike<C extends PipelineLike> {
 export interface ConfirmedOptions {
   /** The number of replicas in the cluster, including those that are down. */
   replicas: number;
+  /**
+   * The nodes that must have a write. Defaults to `majority`, which survives an automatic failover while a supervisor
+   * is running. `all` survives any failover, but no write is confirmed while a replica is down.
+   */
+  confirmOn?: "majority" | "all";
   /** How long to wait for the replicas to acknowledge a write, in ms. Defaults to 1000. */
   timeoutMs?: number;
 }
@@ -55,12 +60,12 @@ const DEFAULT_WAIT_TIMEOUT_MS = 1_000;
  * commands, because it may resend only some of them. `WAIT` blocks its connection, so all writes that arrive
  * during one `WAIT` share the next.
  *
- * @throws `UsageError` for a Redis Cluster client, for fewer than one replica, or if `write` queues no
- *   command or returns a promise
+ * @throws `UsageError` for a Redis Cluster client, for an invalid option, or if `write` queues no command or
+ *   returns a promise
  */
 export function confirmedWrites<C extends PipelineLike>(
   redis: ClientLike<C>,
-  { replicas, timeoutMs = DEFAULT_WAIT_TIMEOUT_MS }: ConfirmedOptions,
+  { replicas, confirmOn = "majority", timeoutMs = DEFAULT_WAIT_TIMEOUT_MS }: ConfirmedOptions,
 ): Confirm<C> {
   if (redis.isCluster === true) {
     throw new UsageError(
@@ -74,7 +79,12 @@ export function confirmedWrites<C extends PipelineLike>(
   if (!Number.isInteger(timeoutMs) || timeoutMs < 1) {
     throw new UsageError(`confirmedWrites: timeoutMs must be an integer of at least 1 (got ${timeoutMs})`);
   }
-  const batcher = new WriteBatcher(redis, replicasToConfirm(replicas), timeoutMs);
+  // In JavaScript, a misspelled value would silently select one of the two.
+  if (!["majority", "all"].includes(confirmOn)) {
+    throw new UsageError(`confirmedWrites: confirmOn must be "majority" or "all" (got ${confirmOn})`);
+  }
+  const required = confirmOn === "all" ? replicas : replicasToConfirm(replicas);
+  const batcher = new WriteBatcher(redis, required, timeoutMs);
   return async (write) => {
     const commands = redis.pipeline();
     return batcher.add(commands, queueCommands(commands, write));
