@@ -11,6 +11,8 @@ import { ClusterPods } from "../runtimes/kubernetes/cluster-pods.ts";
 import { copyMountedPasswordsToStateDir } from "../runtimes/kubernetes/password-secrets.ts";
 import { readSecrets } from "../runtimes/control-plane/secrets/cluster-secrets.ts";
 import { createWatchOnlyRuntime } from "../runtimes/watch-only/watch-only-runtime.ts";
+import { EarlyWritePause } from "../features/failover/crash/early-pause.ts";
+import { FrozenMasterDemoter } from "../features/failover/promotion/pending-demotion.ts";
 import { FailoverPropagator } from "../features/failover/crash/failover-propagator.ts";
 import { RoleLabelUpdater } from "../features/kubernetes/role-label-updater.ts";
 import { loadTopology } from "../config/load-topology.ts";
@@ -55,7 +57,7 @@ async function main(namespace: string): Promise<void> {
 }
 
 /**
- * Propagates the Sentinels' failover decision when the failed master ran on the same Kubernetes node as the
+ * Pauses the old master and propagates the Sentinels' decision when that master ran on the same Kubernetes node as the
  * supervisor. The supervisor handles all other failovers.
  *
  * This class ignores pauses and running operations, and a supervisor that is still alive propagates the
@@ -63,11 +65,15 @@ async function main(namespace: string): Promise<void> {
  */
 class StandbyPropagator {
   private readonly subscriptions: SentinelSubscription[];
+  private readonly earlyPause: EarlyWritePause;
+  /** An open connection to each data node on the supervisor's Kubernetes node. */
+  private readonly demotions = new Map<NodeId, FrozenMasterDemoter>();
   private snapshot: Snapshot | null = null;
   private colocatedNodes: NodeId[] = [];
 
-  constructor(ctx: ObservingContext) {
+  constructor(private readonly ctx: ObservingContext) {
     const { topology } = ctx;
+    this.earlyPause = new EarlyWritePause(ctx, { demotions: this.demotions, isDemoting: () => false });
     const propagator = new FailoverPropagator(ctx, {
       getLastSnapshot: () => this.snapshot,
       isRequestingFailover: () => false,
@@ -87,8 +93,14 @@ class StandbyPropagator {
     this.subscriptions = topology.sentinel.nodes.map(
       (node) =>
         new SentinelSubscription(ctx, node, {
-          onEvent: (event) => propagator.onEvent(event),
-          onLost: () => propagator.resetProgress(node.id),
+          onEvent: (event) => {
+            this.earlyPause.onEvent(event);
+            propagator.onEvent(event);
+          },
+          onLost: () => {
+            this.earlyPause.resetProgress(node.id);
+            propagator.resetProgress(node.id);
+          },
         }),
     );
   }
@@ -97,6 +109,18 @@ class StandbyPropagator {
     this.snapshot = snapshot;
     this.colocatedNodes = colocatedNodes;
     for (const subscription of this.subscriptions) subscription.updateFromSnapshot(snapshot);
+    this.earlyPause.onSnapshot(snapshot);
+    for (const node of this.ctx.topology.redis.nodes) {
+      const demotion = this.demotions.get(node.id) ?? new FrozenMasterDemoter(this.ctx, node);
+      if (colocatedNodes.includes(node.id)) {
+        this.demotions.set(node.id, demotion);
+        if (snapshot.nodes.some((each) => each.node === node.id && each.state === "up"))
+          void demotion.prepare();
+      } else {
+        demotion.close();
+        this.demotions.delete(node.id);
+      }
+    }
   }
 }
 

@@ -1,7 +1,11 @@
 import { describeError } from "../../base/errors.ts";
 import type { RunningOperationStatus, Snapshot } from "../../cluster/snapshot.ts";
 import { QUERY_TIMEOUT_MS, type ObservingContext } from "../../engine/context.ts";
-import { PRESERVATION_TIMEOUT_MS, FrozenMasterDemoter } from "./promotion/pending-demotion.ts";
+import {
+  getRetryDelayMs,
+  PRESERVATION_TIMEOUT_MS,
+  FrozenMasterDemoter,
+} from "./promotion/pending-demotion.ts";
 import { RedisError } from "../../redis/redis-error.ts";
 import { getSentinelMajority, type NodeId, type SentinelNode, type Topology } from "../../config/topology.ts";
 import {
@@ -21,10 +25,6 @@ import { parseMasterAddress, parseSentinelMaster } from "../../redis/sentinel-re
 import { ErrorDeduplicator } from "../../engine/supervisor-task.ts";
 import { RUNTIME_TRAITS } from "../../config/runtime-traits.ts";
 import { readFailoverLog } from "../../state/failover-log.ts";
-
-/** Retry delays for a demotion, in ms: after a connection error, and after a BUSY reply during a script. */
-const RETRY_DELAY_MS = 50;
-const BUSY_RETRY_DELAY_MS = 5;
 
 /**
  * Preserves the last writes of a replaced master, which its resync would erase.
@@ -55,8 +55,9 @@ export interface SplitBrainGuardEvents {
  * once the node's last writes are preserved.
  */
 export class SplitBrainGuard {
+  /** The open connection to each data node. */
+  readonly demotions: ReadonlyMap<NodeId, FrozenMasterDemoter>;
   private state: StaleMasterState;
-  private readonly demotions: ReadonlyMap<NodeId, FrozenMasterDemoter>;
   /** The decision for which each node's demotion is in progress. */
   private readonly demoting = new Map<NodeId, SentinelMajorityMaster>();
   /** The epoch of the last decision sent to each node. */
@@ -123,6 +124,11 @@ export class SplitBrainGuard {
     for (const id of listReplacedMasters(this.state)) void this.demoteWithRetry(id);
   }
 
+  /** Returns true while the guard demotes the node, whose write pause must then stay. */
+  isDemoting(node: NodeId): boolean {
+    return this.demoting.has(node);
+  }
+
   close(): void {
     this.closed = true;
     for (const demotion of this.demotions.values()) demotion.close();
@@ -179,9 +185,7 @@ export class SplitBrainGuard {
         // Redis errors are expected from a node that is down or hung.
         if (!(error instanceof RedisError))
           this.errors.reportOnce(`${id}: could not demote it; retrying: ${describeError(error)}`);
-        // Retry quickly on BUSY, because the node serves clients again as soon as the script ends.
-        const isBusy = error instanceof RedisError && error.reply === "BUSY";
-        await this.ctx.clock.sleep(isBusy ? BUSY_RETRY_DELAY_MS : RETRY_DELAY_MS);
+        await this.ctx.clock.sleep(getRetryDelayMs(error));
       }
     }
     if (this.demoting.get(id) === decision) this.demoting.delete(id);

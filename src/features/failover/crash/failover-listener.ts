@@ -1,8 +1,10 @@
 import type { Snapshot } from "../../../cluster/snapshot.ts";
+import type { NodeId } from "../../../config/topology.ts";
 import type { ObservingContext } from "../../../engine/context.ts";
 import { SentinelSubscription, type ReceivedSentinelEvent } from "../../history/sentinel-subscription.ts";
 import type { SentinelMajorityMaster } from "../stale-master-decision.ts";
 import { SplitBrainGuard, type SplitBrainGuardEvents } from "../split-brain-guard.ts";
+import { EarlyWritePause } from "./early-pause.ts";
 import { FailoverPropagator, type FailoverPropagatorEvents } from "./failover-propagator.ts";
 
 export interface FailoverListenerEvents extends FailoverPropagatorEvents, SplitBrainGuardEvents {
@@ -11,12 +13,13 @@ export interface FailoverListenerEvents extends FailoverPropagatorEvents, SplitB
 }
 
 /**
- * Subscribes to the Sentinels' events and propagates their failover decisions to the other Sentinels, the
- * replicas and the old master.
+ * Subscribes to the Sentinels' events. Pauses the old master when a failover starts, and propagates the decision to the
+ * other Sentinels, the replicas and the old master.
  */
 export class FailoverListener {
   private readonly subscriptions: readonly SentinelSubscription[];
   private readonly guard: SplitBrainGuard;
+  private readonly earlyPause: EarlyWritePause;
 
   constructor(
     ctx: ObservingContext,
@@ -24,6 +27,7 @@ export class FailoverListener {
     events: FailoverListenerEvents,
   ) {
     this.guard = new SplitBrainGuard(ctx, recorded, events);
+    this.earlyPause = new EarlyWritePause(ctx, this.guard);
     const propagator = new FailoverPropagator(ctx, {
       ...events,
       onPropagating: (to, epoch) => {
@@ -32,25 +36,31 @@ export class FailoverListener {
       },
     });
     const onEvent = (received: ReceivedSentinelEvent) => {
+      this.earlyPause.onEvent(received);
       if (received.event.kind === "switch-master") {
         void this.guard.onMasterAnnounced();
         events.onMasterAnnounced();
       }
       if (ctx.topology.failover.propagate) propagator.onEvent(received);
     };
+    const onLost = (sentinel: NodeId) => {
+      this.earlyPause.resetProgress(sentinel);
+      propagator.resetProgress(sentinel);
+    };
     this.subscriptions = ctx.topology.sentinel.nodes.map(
-      (node) =>
-        new SentinelSubscription(ctx, node, { onEvent, onLost: () => propagator.resetProgress(node.id) }),
+      (node) => new SentinelSubscription(ctx, node, { onEvent, onLost: () => onLost(node.id) }),
     );
   }
 
   onSnapshot(snapshot: Snapshot): void {
     for (const subscription of this.subscriptions) subscription.updateFromSnapshot(snapshot);
+    this.earlyPause.onSnapshot(snapshot);
     this.guard.onSnapshot(snapshot);
   }
 
   close(): void {
     for (const subscription of this.subscriptions) subscription.close();
+    this.earlyPause.close();
     this.guard.close();
   }
 }

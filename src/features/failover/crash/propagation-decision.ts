@@ -139,7 +139,7 @@ function listReplicasToReconfigure(
 }
 
 /** The state of a failover attempt, according to the events of the Sentinel that leads it. */
-interface FailoverAttempt {
+export interface FailoverAttempt {
   epoch: number;
   from: SentinelEventAddress;
   /** True if the failover was forced with `SENTINEL FAILOVER` instead of triggered by ODOWN. */

@@ -21,6 +21,16 @@ export const WRITE_PAUSE_MS = 10_000;
 /** How long a paused master may wait for its last writes to be preserved, in ms. The demotion must precede the end of the pause. */
 export const PRESERVATION_TIMEOUT_MS = WRITE_PAUSE_MS - 2_000;
 
+/** Retry delays for a pause or a demotion, in ms: after a connection error, and after a BUSY reply during a script. */
+const RETRY_DELAY_MS = 50;
+const BUSY_RETRY_DELAY_MS = 5;
+
+/** Returns the time until a failed pause or demotion is sent again, in ms. */
+export function getRetryDelayMs(error: unknown): number {
+  // Retry quickly on BUSY, because the node serves clients again as soon as the script ends.
+  return error instanceof RedisError && error.reply === "BUSY" ? BUSY_RETRY_DELAY_MS : RETRY_DELAY_MS;
+}
+
 type CommandList = [string, ...RedisArgument[]][];
 
 /**
@@ -41,13 +51,13 @@ export function buildDemotionCommands({ host, port }: Address, isPaused = false)
 }
 
 /**
- * Builds the transaction that pauses writes and disconnects clients, so that the node's unreplicated data can
- * be read while it accepts no writes.
+ * Builds the transaction that pauses writes and disconnects clients. A pause alone would not end the `WAIT` for a write
+ * that came before it.
  */
-function buildPauseCommands(): CommandList {
+function buildPauseCommands(durationMs: number): CommandList {
   return [
     ["MULTI"],
-    ["CLIENT", "PAUSE", WRITE_PAUSE_MS, "WRITE"],
+    ["CLIENT", "PAUSE", durationMs, "WRITE"],
     ["CLIENT", "KILL", "TYPE", "normal"],
     ["CLIENT", "KILL", "TYPE", "pubsub"],
     ["EXEC"],
@@ -102,12 +112,21 @@ export class FrozenMasterDemoter {
   }
 
   /**
-   * Sends the commands that pause writes for 10 s. A later `demote` ends the pause.
+   * Sends the commands that pause writes. The duration (ms) counts from when the node executes them, and cannot shorten
+   * an earlier pause. A later `demote` ends the pause.
    * @throws {RedisError} if the node cannot be reached
    */
-  async pauseWrites(): Promise<{ applied: Promise<void> }> {
+  async pauseWrites(durationMs = WRITE_PAUSE_MS): Promise<{ applied: Promise<void> }> {
     this.isPaused = true;
-    return this.send(buildPauseCommands());
+    return this.send(buildPauseCommands(durationMs));
+  }
+
+  /**
+   * Sends the command that ends the write pause, so that a node that is still frozen executes it right after the pause.
+   * @throws {RedisError} if the node cannot be reached
+   */
+  async resumeWrites(): Promise<{ applied: Promise<void> }> {
+    return this.send([["CLIENT", "UNPAUSE"]]);
   }
 
   /** Ends the write pause of a node that needs no demotion after all. Never throws, because the pause expires. */
