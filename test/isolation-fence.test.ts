@@ -39,6 +39,7 @@ const STUBS = `
   send_to_self() {
     case $1 in
       *GET*) echo "$now_ms fence" >&5; [ -n "$mute" ] || printf '%s\\n' min-replicas-to-write "$previous" OK OK ;;
+      *KILL*) echo "$now_ms disconnect" >&5 ;;
       *) echo "$now_ms lift" >&5; [ -n "$mute" ] || printf '%s\\n' OK OK ;;
     esac
   }
@@ -146,7 +147,7 @@ describe("the decision to fence", () => {
       { ...UNREACHABLE, sentinels: [ok, silent, "waiting"] },
     ],
   ])("fences a master that is in contact with %s", (_, scenario) => {
-    expect(listActions(scenario).slice(0, 3)).toEqual(["fence", "preserve", "fence"]);
+    expect(listActions(scenario).slice(0, 5)).toEqual(["fence", "preserve", "disconnect", "fence", "fence"]);
   });
 
   it.each<[string, Scenario]>([
@@ -211,7 +212,14 @@ describe("lifting the fence", () => {
 
   it("waits until the Sentinels confirm the master", () => {
     const lines = { 1500: "unconfirmed", 3000: "confirmed" };
-    expect(listActions({ ...HEALED, lines })).toEqual(["fence", "preserve", "ask", "ask", "lift"]);
+    expect(listActions({ ...HEALED, lines })).toEqual([
+      "fence",
+      "preserve",
+      "disconnect",
+      "ask",
+      "ask",
+      "lift",
+    ]);
   });
 
   it("tries again if the server does not confirm the command", () => {
@@ -226,12 +234,13 @@ describe("lifting the fence", () => {
     expect(listActions({ ...HEALED, lines: { 1500: "confirmed" }, setup })).toEqual([
       "fence",
       "preserve",
+      "disconnect",
       "ask",
     ]);
   });
 
   it("lifts it when the node is demoted", () => {
-    expect(listActions({ ...ALONE, lines: { 900: "slave host 1 connect -1 self" } })[2]).toBe("lift");
+    expect(listActions({ ...ALONE, lines: { 900: "slave host 1 connect -1 self" } })[3]).toBe("lift");
   });
 
   it("leaves the fence of safe start or a switchover to its owner", () => {

@@ -99,8 +99,8 @@ check_isolation() {
   fi
 }
 
-# set_fence: makes this master reject writes, and preserves its AOF. The caller repeats it after a failure, and otherwise
-# once per second, because another process may reset the setting.
+# set_fence: makes this master reject writes, preserves its AOF, and disconnects its clients. The caller repeats it after a
+# failure, and otherwise once per second, because another process may reset the setting.
 # Sets `owns_fence`, unless safe start or a switchover has already fenced the node: they have their own conditions for
 # lifting it.
 set_fence() {
@@ -114,6 +114,8 @@ set_fence() {
   case $owns_fence$reply in yes* | "min-replicas-to-write$nl$FENCE$nl"*) return 0 ;; esac
   owns_fence=yes
   preserve_isolated_aof
+  # End each WAIT for an earlier write. A replica could acknowledge it after another one has been promoted.
+  send_to_self 'CLIENT KILL TYPE normal' >/dev/null
   log_to_server "$outcome: it is in contact with $contact_count of $SENTINEL_COUNT Sentinels and $replica_count of $peer_count replicas"
 }
 
