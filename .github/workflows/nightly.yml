@@ -106,6 +106,13 @@ jobs:
       results: overload
       command: make test-faults ARGS=overload FAULTS_RESULTS=/tmp/results
 
+  sentinel-events:
+    uses: ./.github/workflows/run.yml
+    with:
+      starts-hosts: true
+      results: sentinel-events
+      command: make test-faults ARGS=sentinel-events FAULTS_RESULTS=/tmp/results
+
   seeded-defects:
     uses: ./.github/workflows/run.yml
     with:

@@ -44,6 +44,7 @@ const REPLY_TIMEOUT_MS = 5_000;
 export async function openConnection(
   { host, port }: Server,
   { username, password, tls }: Credentials,
+  replyTimeoutMs = REPLY_TIMEOUT_MS,
 ): Promise<Redis> {
   const redis = new Redis({
     host,
@@ -53,7 +54,7 @@ export async function openConnection(
     ...(tls && { tls }),
     lazyConnect: true,
     connectTimeout: 2_000,
-    commandTimeout: REPLY_TIMEOUT_MS,
+    commandTimeout: replyTimeoutMs,
     enableOfflineQueue: false,
     enableReadyCheck: false,
     retryStrategy: () => null,

@@ -16,6 +16,15 @@ export const DATA_SET_KEY = "data-set";
 const WRITE_INTERVAL_MS = 40;
 const RECONNECT_INTERVAL_MS = 250;
 const WAIT_TIMEOUT_MS = 200;
+/** Longer than a failover. */
+const PATIENT_TIMEOUT_MS = 15_000;
+const PATIENT_INTERVAL_MS = 5;
+
+/** The arguments of the `WAIT` after a write. */
+interface Confirmation {
+  replicas: number;
+  timeoutMs: number;
+}
 
 /** Clients that write continuously, and record the outcome of every write outside Redis. */
 export class RecordingClients {
@@ -37,6 +46,15 @@ export class RecordingClients {
     if (server === null) this.loops.push(this.runClient(false, null));
   }
 
+  /**
+   * Starts a client that never leaves a server, and confirms each write. It keeps its connection and its `WAIT` through
+   * a failover, so it finds every moment at which a replaced master confirms a write.
+   */
+  startPatientClient(server: Server, replicas: number): void {
+    this.isStopping = false;
+    this.loops.push(this.runPatientClient(server, { replicas, timeoutMs: PATIENT_TIMEOUT_MS }));
+  }
+
   async stop(): Promise<void> {
     this.isStopping = true;
     await Promise.all(this.loops.splice(0));
@@ -46,7 +64,7 @@ export class RecordingClients {
   async writeBatch(server: Server, count: number, replicas = this.cluster.confirmingReplicas): Promise<void> {
     const redis = await this.connect(server);
     try {
-      await Promise.all(Array.from({ length: count }, () => this.write(redis, server, false)));
+      await Promise.all(Array.from({ length: count }, () => this.write(redis, server, null)));
       await redis.wait(replicas, 0);
     } finally {
       redis.disconnect();
@@ -60,8 +78,22 @@ export class RecordingClients {
     await waitFor("an acknowledged write", hasWrite, { timeoutMs, intervalMs: 50 });
   }
 
-  private connect(server: Server): Promise<Redis> {
-    return openConnection(server, this.cluster.getCredentials("application"));
+  private connect(server: Server, replyTimeoutMs?: number): Promise<Redis> {
+    return openConnection(server, this.cluster.getCredentials("application"), replyTimeoutMs);
+  }
+
+  private async runPatientClient(server: Server, confirmation: Confirmation): Promise<void> {
+    let redis: Redis | null = null;
+    while (!this.isStopping) {
+      try {
+        if (redis?.status !== "ready") redis = await this.connect(server, 2 * PATIENT_TIMEOUT_MS);
+        await this.write(redis, server, confirmation);
+        await delay(PATIENT_INTERVAL_MS);
+      } catch {
+        await delay(WRITE_INTERVAL_MS);
+      }
+    }
+    redis?.disconnect();
   }
 
   private async runClient(isSticky: boolean, fixedServer: Server | null): Promise<void> {
@@ -78,10 +110,11 @@ export class RecordingClients {
   }
 
   private async writeUntilStopped(server: Server, shouldConfirm: boolean): Promise<void> {
+    const confirmation = { replicas: this.cluster.confirmingReplicas, timeoutMs: WAIT_TIMEOUT_MS };
     const redis = await this.connect(server);
     try {
       while (!this.isStopping) {
-        await this.write(redis, server, shouldConfirm);
+        await this.write(redis, server, shouldConfirm ? confirmation : null);
         await delay(WRITE_INTERVAL_MS);
       }
     } finally {
@@ -89,7 +122,7 @@ export class RecordingClients {
     }
   }
 
-  private async write(redis: Redis, { id }: Server, shouldConfirm: boolean): Promise<void> {
+  private async write(redis: Redis, { id }: Server, confirmation: Confirmation | null): Promise<void> {
     const [key, sentAt] = [`write:${this.writes.length};`, Date.now()];
     const write: Write = { key, outcome: "unknown", server: id, sentAt, endedAt: sentAt, dataSet: null };
     this.writes.push(write);
@@ -101,8 +134,8 @@ export class RecordingClients {
     }
     if (label.status === "rejected") throw label.reason;
     Object.assign(write, { outcome: "acknowledged", dataSet: label.value });
-    const replicas = this.cluster.confirmingReplicas;
-    if (shouldConfirm && (await redis.wait(replicas, WAIT_TIMEOUT_MS)) >= replicas)
-      write.outcome = "confirmed";
+    if (confirmation === null) return;
+    const { replicas, timeoutMs } = confirmation;
+    if ((await redis.wait(replicas, timeoutMs)) >= replicas) write.outcome = "confirmed";
   }
 }

@@ -167,6 +167,12 @@ export abstract class ProcessCluster implements ClusterUnderTest {
     signalAll(listProcesses(this.locateNode(node).nodeDir, "-server "), "SIGKILL");
   }
 
+  /** Suspends a node's server, and returns the function that resumes it. */
+  stallNode(node: Server): () => Promise<void> {
+    const pids = freezeProcesses(this.locateNode(node).nodeDir, "-server ");
+    return async () => signalAll(pids, "SIGCONT");
+  }
+
   /** Kills a node, and replaces its data directory with an empty one. */
   async loseDisk(node: Server): Promise<void> {
     const { nodeDir, dataDir } = this.locateNode(node);

@@ -158,6 +158,6 @@ export class EventInjector {
 }
 
 /** Returns a script that signals a server. After a reboot, the PID file may name another process. */
-function formatKill(signal: string, id: string): string {
+export function formatKill(signal: string, id: string): string {
   return `read -r pid _ <${SERVER_DIR}/run/${id}.pid && grep -q -e -server "/proc/$pid/comm" && kill -${signal} "$pid"`;
 }
