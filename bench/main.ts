@@ -34,6 +34,7 @@ import { benchSwitchover } from "./switchover.ts";
 import { benchThroughput } from "./throughput.ts";
 import { benchTls } from "./tls.ts";
 import { benchUpAndDown } from "./up.ts";
+import { benchStall } from "./stall.ts";
 import { benchStaleMasterWrites } from "./stale-master-writes.ts";
 
 const BENCHMARKS: Record<string, (bench: BenchContext) => Promise<Measurement[]>> = {
@@ -50,6 +51,7 @@ const BENCHMARKS: Record<string, (bench: BenchContext) => Promise<Measurement[]>
   clients: benchClients,
   "client-guides": benchClientGuides,
   durability: benchDurability,
+  stall: benchStall,
   "stale-master": benchStaleMasterWrites,
   "lost-writes": benchLostWrites,
   monitoring: benchMonitoring,
