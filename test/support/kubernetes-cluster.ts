@@ -289,7 +289,7 @@ export class KubernetesCluster {
   }
 
   /** Sends a signal to the Redis server process of a data node. */
-  async signalServer(node: string, name: "KILL" | "STOP"): Promise<void> {
+  async signalServer(node: string, name: "KILL" | "STOP" | "CONT"): Promise<void> {
     const script = `read -r pid _ <${CONTAINER_PID_FILE} && kill -${name} "$pid"`;
     await this.kubectl("exec", `cache-${node}`, "-c", "redis", "--", "sh", "-c", script).catch(
       (error: unknown) => {

@@ -93,11 +93,13 @@ export class PodWriter {
   /**
    * Starts a writer and waits until its writes are confirmed.
    * @param nodeFilter selects the Kubernetes node of the client pod: `=NAME` or `!=NAME`
+   * @param variables additional `NAME=VALUE` settings of the client
    */
   static async start(
     cluster: KubernetesCluster,
     nodeFilter = "!=",
     path: ClientPath = "Sentinel",
+    variables: readonly string[] = [],
   ): Promise<PodWriter> {
     const writer = new PodWriter(cluster);
     const { sentinel, redis } = cluster.topology;
@@ -116,6 +118,7 @@ export class PodWriter {
     const sentinels = usesSentinel ? sentinel.nodes.map(({ id, port }) => getAddress(id, port)) : [];
     const command = [
       "env",
+      ...variables,
       ...(usesSentinel
         ? []
         : [`PROXY=${await getAddress("master", redis.nodes[0].port)}`, "STAY_ON_READONLY=1"]),

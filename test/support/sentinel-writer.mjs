@@ -17,8 +17,8 @@ const {
   CA_FILE = "/tls/ca.crt",
   FIRST_NUMBER = "0",
   WAIT_MS = "20",
+  TIMEOUT_MS = "500",
 } = process.env;
-const TIMEOUT_MS = 500;
 
 /** The address of each open connection. */
 const addressBySocket = new Map();
@@ -50,7 +50,7 @@ async function open(address) {
   const call = (command, lines = 1) =>
     new Promise((resolve, reject) => {
       if (socket.destroyed) return reject(new Error("closed"));
-      const end = setTimeout(() => reject(new Error("timed out")), TIMEOUT_MS);
+      const end = setTimeout(() => reject(new Error("timed out")), Number(TIMEOUT_MS));
       const closed = () => reject(new Error("closed"));
       socket.once("close", closed);
       text = "";
