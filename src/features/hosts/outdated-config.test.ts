@@ -165,17 +165,44 @@ describe("the deployed revision", () => {
       expect.stringContaining("host c: its /etc/vedette/shop/revision.json is damaged"),
     ]);
   });
+});
 
-  it("is what a refused deployment returns to, even if the first host missed it", () => {
-    const deployment = toDeployment("size: dev");
-    const hosts = [createHost("a", ""), createHost("b"), createHost("c", "", "size: large")].map((host) => ({
+describe("findPreviousDeployment", () => {
+  function findPreviousText(inspected: PlannedHost[]): string | undefined {
+    const deployment = toDeployment("size: medium");
+    const hosts = inspected.map((host) => ({
       ...host,
       plan: planHostDeployment(deployment, host.name, "v1", host.facts),
     }));
     const membership = planMembershipChange(deployment.topology.hosts, hosts);
     const preflight = { deployment, hosts, membership, restartOnlyChanges: [] } as unknown as Preflight;
-    expect(findPreviousDeployment(preflight)?.configText).toBe(toDeployment("size: large").configText);
+    return findPreviousDeployment(preflight)?.configText;
+  }
+
+  it("returns the file that all hosts have", () => {
+    expect(findPreviousText(createHosts("size: large"))).toBe(toDeployment("size: large").configText);
   });
+
+  it.each([1, 2])("returns no file that only %i hosts report, even with the highest revision", (count) => {
+    const forged = createHosts("", "backup: { dir: /run/systemd/system/ssh.service.d }");
+    expect(findPreviousText([...forged.slice(0, count), ...createHosts("").slice(count)])).toBeUndefined();
+  });
+
+  it("returns no environment that only one host reports", () => {
+    const forged = withContents(createHost("a", ""), { environment: "LD_PRELOAD=/tmp/x.so" });
+    expect(findPreviousText([forged, ...createHosts("").slice(1)])).toBeUndefined();
+  });
+});
+
+it("ignores a malformed address that a new host reports", () => {
+  const text = "name: shop\nhosts: [a, b, c]";
+  const hosts = ["a", "b", "c"].map((name, index) => ({
+    name,
+    deployed: null,
+    facts: createHostFacts(`ssh-connection 10.0.0.254 40000 ${name === "a" ? "x}" : `10.0.0.${index}`} 22`),
+  }));
+  const { topology } = createDeployment(parseTestTopology(text).topology, hosts, {}, text);
+  expect(topology.hosts.map(({ address }) => address)).toEqual(["a", "10.0.0.1", "10.0.0.2"]);
 });
 
 describe("confirmUndoneChanges", () => {

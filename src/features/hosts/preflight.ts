@@ -2,6 +2,7 @@ import { readFileSync } from "node:fs";
 import { UsageError } from "../../base/errors.ts";
 import { advise, shell } from "../../base/remedy.ts";
 import { VERSION } from "../../base/version.ts";
+import { isValidHost } from "../../config/names-and-addresses.ts";
 import { getSecretFilePath } from "../../config/settings/security-settings.ts";
 import type { Topology } from "../../config/topology.ts";
 import { ARCHITECTURES, ENVIRONMENT_FILE } from "../../render/systemd/host-layout.ts";
@@ -58,12 +59,7 @@ export async function runPreflight(
   const deployment = createDeployment(topology, inspected, process.env, text);
   const target = deployment.topology;
   const localPackage = readLocalPackage();
-  const hostProblems = await runOnAllHosts(inspected, async (host) => {
-    const bind = target.hosts.find(({ name }) => name === host.name)?.bind ?? [];
-    const targets = listReachabilityTargets(target, host, inspected);
-    return checkHost(target, host, await readNetworkFacts(host.session, bind, targets));
-  });
-  const problems = [...hostProblems.flat(), ...checkHostGroup(target, inspected)];
+  const problems = await checkHosts(target, inspected);
   const releaseDir = process.env["VEDETTE_RELEASE_DIR"];
   const hosts = inspected.flatMap((host) => {
     const { machine } = host.facts;
@@ -85,6 +81,16 @@ export async function runPreflight(
   ];
   const membership = planMembershipChange(target.hosts, inspected);
   return { deployment, localPackage, hosts, problems, restartOnlyChanges, membership };
+}
+
+/** Runs the checks that every deployment must pass before root writes its files. */
+export async function checkHosts(target: Topology, hosts: readonly ConnectedHost[]): Promise<HostProblem[]> {
+  const problems = await runOnAllHosts(hosts, async (host) => {
+    const bind = target.hosts.find(({ name }) => name === host.name)?.bind ?? [];
+    const targets = listReachabilityTargets(target, host, hosts);
+    return checkHost(target, host, await readNetworkFacts(host.session, bind, targets));
+  });
+  return [...problems.flat(), ...checkHostGroup(target, hosts)];
 }
 
 /**
@@ -123,7 +129,10 @@ function selectDefaultAddresses(hosts: readonly InspectedHost[]): Map<string, st
     const own = deployed?.hosts.find((host) => host.name === name)?.address;
     // A reinstalled host keeps its address only if it still has it.
     const previous = facts.addresses.find((address) => address === addresses.get(name));
-    addresses.set(name, own ?? previous ?? facts.sshAddress);
+    const address = own ?? previous ?? facts.sshAddress;
+    // All hosts get this address in their file, so a malformed one must not invalidate that.
+    if (isValidHost(address)) addresses.set(name, address);
+    else addresses.delete(name);
   }
   return addresses;
 }
