@@ -1,4 +1,5 @@
 import { expect, it, describe } from "vitest";
+import { parse } from "yaml";
 import { withConfigKey, addMissingConfigKeys, setConfigKeys } from "./edit-config.ts";
 import { parseTopology } from "./load-topology.ts";
 
@@ -38,6 +39,37 @@ it("preserves the comments of an empty section", () => {
   const edited = withConfigKey(text, ["images", "redis"], "redis:8.0.1");
   expect(edited).toContain("# pinned\nimages:");
   expect(edited).toContain("# redis: redis:7.4.2");
+});
+
+describe.each([
+  "{ name: shop, binaries: /old }",
+  '{"name":"shop","binaries":"/old"}',
+  "{ name: shop }",
+  "binaries: /old # note\nname: shop\n",
+  "binaries: >-\n  /old\nname: shop\n",
+  "binaries:\n  /old\nname: shop\n",
+  "  name: shop\n",
+  "name: shop\n...\n",
+])("editing %j", (text) => {
+  it.each([
+    '/new,"backup":{"identityFile":"/root/.ssh/id_ed25519"}',
+    "/new}",
+    "/new\nbackup: { identityFile: /etc/shadow }",
+    "/new # note",
+    "*alias",
+    `/${"long name ".repeat(20)}x`,
+    null,
+  ])("changes only the key for the value %j", (binaries) => {
+    expect(parse(withConfigKey(text, ["binaries"], binaries))).toEqual({
+      name: "shop",
+      ...(binaries !== null && { binaries }),
+    });
+  });
+});
+
+it.each(["/new", null])("refuses to set a value to %j if another key refers to it", (value) => {
+  const text = "binaries: &dir /old\nbackup: { identityFile: *dir }\n";
+  expect(() => withConfigKey(text, ["binaries"], value)).toThrow("would change other keys");
 });
 
 function loadYaml(text: string) {

@@ -1,31 +1,73 @@
 import { isMap, isScalar, parseDocument, stringify, YAMLMap } from "yaml";
+import { tryOrNull, UsageError } from "../base/errors.ts";
+import { advise, CONFIG_FILE, setting } from "../base/remedy.ts";
+import { parseYamlDocument } from "./yaml-document.ts";
+
+type KeyPath = readonly [string, ...string[]];
 
 /**
  * Returns the text of a configuration file with one key changed. The rest of the file, including comments, is
  * preserved.
  *
- * @param value the new value, or null to remove the key
+ * @param value the new value, which may be untrusted, or null to remove the key
+ * @throws {UsageError} if another key would change too, as it does through a YAML alias
  */
-export function withConfigKey(
-  text: string,
-  path: readonly [string, ...string[]],
-  value: string | null,
-): string {
+export function withConfigKey(text: string, path: KeyPath, value: string | null): string {
+  const expected = listValues(text)?.filter(([key]) => !isOnPath(key, path));
+  const isExact = (edited: string) => {
+    const values = listValues(edited);
+    const others = values?.filter(([key]) => !isOnPath(key, path));
+    const actual = values?.find(([key]) => key === path.join("."))?.[1];
+    return (
+      values !== null &&
+      actual === (value ?? undefined) &&
+      JSON.stringify(others) === JSON.stringify(expected)
+    );
+  };
+  // The meaning of patched text depends on its surroundings: in a flow mapping, a comma starts another key.
+  for (const edit of [patchText, serializeWithKey]) {
+    const edited = tryOrNull(() => edit(text, path, value));
+    if (edited !== null && isExact(edited)) return edited;
+  }
+  throw new UsageError(
+    `changing ${path.join(".")} in vedette.yaml: the edit would change other keys too; nothing was changed`,
+    { next: advise`write ${setting(path.join("."))} in ${CONFIG_FILE} without a YAML anchor or alias` },
+  );
+}
+
+/** Lists the values of a file that are not mappings, or are empty ones, by dotted key. Null if the YAML is malformed. */
+function listValues(text: string): [string, unknown][] | null {
+  const flatten = (value: unknown, keys: string[]): [string, unknown][] =>
+    typeof value === "object" && value !== null && !Array.isArray(value) && Object.keys(value).length > 0
+      ? Object.entries(value).flatMap(([key, child]) => flatten(child, [...keys, key]))
+      : [[keys.join("."), value]];
+  const { value, isWellFormed } = parseYamlDocument(text, "vedette.yaml");
+  return isWellFormed ? flatten(value, []) : null;
+}
+
+/** Returns true for the dotted key of `path` and of its parents, which are values only while they are empty. */
+function isOnPath(key: string, path: KeyPath): boolean {
+  return key === "" || `${path.join(".")}.`.startsWith(`${key}.`);
+}
+
+/** Edits the text in place, which keeps its layout. Returns null if the position of a new key depends on the YAML style. */
+function patchText(text: string, path: KeyPath, value: string | null): string | null {
   const document = parseDocument(text);
   const node = document.getIn(path, true);
   const [from, to] = (isScalar(node) && node.range) || [];
   // A key without a value, such as a bare `binaries:`, has no text to replace.
-  const isBareKey = value !== null && from !== undefined && from === to;
-  if (value !== null && from !== undefined && !isBareKey)
-    return `${text.slice(0, from)}${stringify(value).trim()}${text.slice(to)}`;
+  if (value !== null && from !== undefined)
+    return from === to ? null : `${text.slice(0, from)}${stringify(value).trim()}${text.slice(to)}`;
   const [key, ...nestedPath] = path;
   const root = document.contents;
-  if (!isBareKey && nestedPath.length === 0 && (root === null || (isMap(root) && root.flow !== true)))
-    return value === null
-      ? removeLine(text, from, to)
-      : `${ensureTrailingNewline(text)}${stringify({ [key]: value })}`;
-  // Serialize the document again instead of patching the text, because the position of a new key depends on
-  // the file's YAML style.
+  if (nestedPath.length > 0 || !(root === null || (isMap(root) && root.flow !== true))) return null;
+  return value === null
+    ? removeLine(text, from, to)
+    : `${ensureTrailingNewline(text)}${stringify({ [key]: value })}`;
+}
+
+function serializeWithKey(text: string, path: KeyPath, value: string | null): string {
+  const document = parseDocument(text);
   replaceNullParents(document, path);
   if (value === null) document.deleteIn(path);
   else document.setIn(path, value);

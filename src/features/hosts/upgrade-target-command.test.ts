@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { isExpectedBinaryDir } from "./upgrade-target-command.ts";
+import { isExpectedBinaryDir, withBinariesQuestion } from "./upgrade-target-command.ts";
 
 it.each([
   ["/opt/redis/bin", "/opt/redis/bin/", true],
@@ -13,3 +13,13 @@ it.each([
 ])("decides whether a host may select %j for the target %j", (binaries, to, expected) => {
   expect(isExpectedBinaryDir(binaries, to)).toBe(expected);
 });
+
+it.each([null, { text: "Continue?", answer: "yes" as const }])(
+  "asks about a rollback's directory by name if the host's question is %j",
+  (question) => {
+    const plan = withBinariesQuestion({ binaries: "/opt/old", output: "", question }, "db1");
+    expect(plan.question?.text).toContain(
+      'Set binaries to "/opt/old" in vedette.yaml, as recorded on host db1',
+    );
+  },
+);

@@ -5,7 +5,7 @@ import { isPlainRelativePath } from "../../base/paths.ts";
 import { prepareServerVersionChange } from "../lifecycle/server-version.ts";
 import { runDeployingCommand } from "./deploy-command.ts";
 import { selectCommandHost } from "./forward-command.ts";
-import { confirmRemotePlan, planOnHost } from "./confirm-command.ts";
+import { confirmRemotePlan, planOnHost, type RemotePlan } from "./confirm-command.ts";
 import type { WorkstationInvocation } from "../../terminal/command.ts";
 
 /**
@@ -38,10 +38,14 @@ export async function runUpgradeToTargetCommand(
         next: advise`set ${setting("binaries")} in ${CONFIG_FILE} yourself, and run ${vedette`upgrade`}`,
       },
     );
-  const answers = await confirmRemotePlan(invocation, plan);
-  if (typeof answers === "number") return answers;
   const { binaries = null } = plan;
   const edit = prepareServerVersionChange(topology, binaries);
+  const isHostsChoice = options.target === undefined && binaries !== topology.binaries;
+  const answers = await confirmRemotePlan(
+    invocation,
+    isHostsChoice ? withBinariesQuestion(plan, session.host.name) : plan,
+  );
+  if (typeof answers === "number") return answers;
   const write = () => {
     if (binaries === topology.binaries) return;
     edit.write();
@@ -55,6 +59,19 @@ export async function runUpgradeToTargetCommand(
     { ...invocation, topology: edit.topology },
     { argv: [...argv, ...answers], edit: { ...edit, write } },
   );
+}
+
+/** Returns a rollback's plan with a question that names the new value of `binaries`, whatever the host would ask. */
+export function withBinariesQuestion(plan: RemotePlan, hostName: string): RemotePlan {
+  const { binaries = null, question } = plan;
+  const change =
+    binaries === null ? "Remove binaries from" : `Set binaries to ${JSON.stringify(binaries)} in`;
+  const text = `${change} vedette.yaml, as recorded on host ${hostName}, and deploy it to all hosts?`;
+  return {
+    ...plan,
+    output: [plan.output, question?.text ?? []].flat().join("\n"),
+    question: { text, answer: question?.answer ?? "yes" },
+  };
 }
 
 /**

@@ -254,7 +254,11 @@ export const upgradePodsOperation: Operation<
       costs,
       `Update all pods from ${from} to ${to}, one at a time?`,
     );
-    return { plan: { images: { from, to }, costs, preflight }, question };
+    // The image of a rollback comes from the cluster, so the user confirms it even if the pods already run it.
+    const text = `Set images.redis to ${to} in vedette.yaml?`;
+    const editQuestion =
+      request.rollback && to !== topology.images.redis ? ({ text, answer: "yes" } as const) : null;
+    return { plan: { images: { from, to }, costs, preflight }, question: question ?? editQuestion };
   },
   run: async (ctx, { rollback }, { images, costs, preflight }) => {
     const { current, isRolledOut } = await requireRunningImages(ctx.topology);
