@@ -48,7 +48,12 @@ import {
   selectSharedDataLoadingSettings,
   selectAofCommandRenames,
 } from "./load-settings.ts";
-import type { FetchedRestoreData, RestoreSource, RestoreSourceRequest } from "./restore-source.ts";
+import {
+  isRestorePath,
+  type FetchedRestoreData,
+  type RestoreSource,
+  type RestoreSourceRequest,
+} from "./restore-source.ts";
 import { formatLocalHostSuffix } from "../../../config/topology.ts";
 import { SINGLE_FILE_AOF_ADVICE, throwWithFormat } from "./unsupported-formats.ts";
 
@@ -72,11 +77,6 @@ async function fetchRestoreData(request: RestoreSourceRequest): Promise<FetchedR
   const time = parseRestoreTime(request.source);
   if (time !== null) return fetchFromArchive(request, time);
   return isRestorePath(request.source) ? fetchRestoreDataFromPath(request) : fetchFromBackup(request);
-}
-
-/** Returns true if a restore argument is the path of a file or directory rather than a backup ID. */
-export function isRestorePath(source: string): boolean {
-  return /[/\\]|\.rdb\b/.test(source);
 }
 
 /**

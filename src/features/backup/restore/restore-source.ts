@@ -38,3 +38,8 @@ export interface RestoreSourceRequest extends BackupDownloadOptions, BackupRepos
   force: boolean;
   cwd: string;
 }
+
+/** Returns true if a restore argument is the path of a file or directory rather than a backup ID. */
+export function isRestorePath(source: string): boolean {
+  return /[/\\]|\.rdb\b/.test(source);
+}
