@@ -53,6 +53,7 @@ export async function runRoutedCommand(
     return runHere();
   }
   const route = routes[routeName];
+  await assertSafePathArguments(route, invocation, topology);
   const { isRemoteCluster } = await import("../config/load-topology.ts");
   if (!isRemoteCluster(topology)) {
     if (route.refusalInCluster !== undefined) throw createRefusalError(route, route.refusalInCluster);
@@ -107,6 +108,20 @@ async function assertAllowedInPod(route: SelectedRoute): Promise<void> {
   if (route.refusalInCluster === undefined) return;
   const { isInSupervisorPod } = await import("../config/load-topology.ts");
   if (isInSupervisorPod()) throw createRefusalError(route, route.refusalInCluster);
+}
+
+/** On a host, and on a workstation that is one, refuses the paths of a command line that the server user controls. */
+async function assertSafePathArguments(
+  { commandText }: SelectedRoute,
+  invocation: Invocation,
+  topology: Topology,
+): Promise<void> {
+  const { assertNotServerControlled, listPathArguments } = await import("./path-arguments.ts");
+  const { findServerUserId } = await import("../runtimes/control-plane/processes/server-uid.ts");
+  for (const path of listPathArguments(commandText.split(" ")[0] ?? "", invocation)) {
+    const serverUid = findServerUserId(topology);
+    if (serverUid !== null) assertNotServerControlled(path, serverUid, process.cwd());
+  }
 }
 
 function createRefusalError({ commandText }: SelectedRoute, { reason, next }: CommandRefusal): UsageError {

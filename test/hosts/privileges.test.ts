@@ -170,6 +170,31 @@ describe.runIf(HAS_HOSTS)("code in the Redis unit", () => {
     expect(await readAsRoot(AGENT_KEY)).toBe(key);
   });
 
+  it("gets nothing from a link in a path that the operator passes to a command", async () => {
+    const dir = `${STATE_DIR}.servers`;
+    await runInRedisUnit(`chmod 777 ${dir} && ln -s ${AGENT_KEY} ${dir}/dump.rdb && echo data >${dir}/own`);
+    onTestFinished(async () => {
+      await runScriptOnHost(FIRST, `chmod 700 ${dir}; rm -f ${dir}/dump.rdb ${dir}/own /srv/dump.rdb`);
+    });
+    for (const args of [
+      ["restore", `${dir}/dump.rdb`, "--dry-run"],
+      ["restore", "latest", "--inspect", "--identity", `${dir}/dump.rdb`],
+      ["report", "--out", `${dir}/dump.rdb`],
+      ["backup", "--store", `${dir}/backups`],
+    ])
+      expect(await cluster.runOn(FIRST, ...args)).toMatchObject({
+        code: 2,
+        err: expect.stringContaining(`${dir} belongs to the user vedette-server`),
+      });
+    const [, advice = ""] = /`(.*)`/.exec((await cluster.runOn(FIRST, "restore", `${dir}/own`)).err) ?? [];
+    expect(await runScriptOnHost(FIRST, `cd /root && ${advice} && cat COPY && rm COPY`)).toBe("data");
+    // A copy of the link belongs to root.
+    await runScriptOnHost(FIRST, `cp -r ${dir}/dump.rdb /srv`);
+    expect((await cluster.runOn(FIRST, "restore", "/srv/dump.rdb", "--dry-run")).err).toContain(
+      "not an RDB file",
+    );
+  });
+
   it("cannot make the agent signal one of Vedette's processes through a PID file", async () => {
     const getSupervisorPid = () =>
       runScriptOnHost(FIRST, "systemctl show -P MainPID vedette-supervisor@test");

@@ -55,7 +55,7 @@ import {
   type RestoreSourceRequest,
 } from "./restore-source.ts";
 import { formatLocalHostSuffix } from "../../../config/topology.ts";
-import { SINGLE_FILE_AOF_ADVICE, throwWithFormat } from "./unsupported-formats.ts";
+import { assertRdbHeader, SINGLE_FILE_AOF_ADVICE, throwWithFormat } from "./unsupported-formats.ts";
 
 /**
  * Fetches the data for a restore to a local RDB file and verifies that it loads. Throws, without changing the
@@ -357,6 +357,7 @@ async function convertAndMeasureDataAtPath(
   const rdb = join(dir, "dump.rdb");
   if (stats.isDirectory()) await convertAofToRdb(request, path, rdb);
   else await unpackRdbFile(request, path, rdb);
+  await assertRdbHeader(action, rdb);
   const scratchOptions = {
     rdb,
     databases: SCRATCH_DATABASE_COUNT,

@@ -7,18 +7,34 @@ import { DataLoadRejectedError, OTHER_SERVER_ADVICE } from "../verification/scra
 export const SINGLE_FILE_AOF_ADVICE =
   'copy it into a new directory as appendonly.aof, add a file appendonly.aof.manifest with the line "file appendonly.aof seq 1 type b", and restore that directory';
 
-/** Throws an error that names the format of a file that a server has rejected, or `error` itself if the format is unknown. */
-export async function throwWithFormat(action: string, file: string, error: unknown): Promise<never> {
-  if (!(error instanceof DataLoadRejectedError)) throw error;
-  const header = await text(createReadStream(file, { end: 8 }));
+/**
+ * Throws unless a file starts like an RDB file. Call it before a temporary server gets the file: a link may have led to
+ * a secret, and that server runs as the server user.
+ */
+export async function assertRdbHeader(action: string, file: string): Promise<void> {
+  const header = await readHeader(file);
+  if (/^(?:REDIS|VALKEY)\d/.test(header)) return;
   if (/^\*\d+\r\n\$/.test(header))
     throw createRefusalError(
       `${action}: the file is a single-file AOF, as Redis 6 writes it`,
       SINGLE_FILE_AOF_ADVICE,
     );
-  if (!header.startsWith("VALKEY")) throw error;
+  throw createRefusalError(
+    `${action}: the file is not an RDB file`,
+    "pass the path of a dump.rdb, or of an appendonlydir from Redis 7 or later",
+  );
+}
+
+/** Throws an error that names the format of a file that a server has rejected, or `error` itself if the format is unknown. */
+export async function throwWithFormat(action: string, file: string, error: unknown): Promise<never> {
+  if (!(error instanceof DataLoadRejectedError) || !(await readHeader(file)).startsWith("VALKEY"))
+    throw error;
   throw new DataLoadRejectedError(`${action}: the file has the RDB format of Valkey 9 or later`, {
     cause: error,
     next: `unless it is damaged, ${OTHER_SERVER_ADVICE}`,
   });
+}
+
+function readHeader(file: string): Promise<string> {
+  return text(createReadStream(file, { end: 8 }));
 }
