@@ -51,6 +51,14 @@ describe("a server agent", () => {
     await expect(logs.applySettings(settings as never)).rejects.toMatchObject({ code: "USAGE", exitCode: 2 });
   });
 
+  it("returns the end of a log, whatever it contains", async () => {
+    const { logs, paths } = await startServerAgent();
+    expect(await logs.formatTail("redis-a")).toBe("");
+    await logs.ensureDir();
+    writeFileSync(paths.log("redis-a"), "first\n\nsecond\r\u2028third\n");
+    expect(await logs.formatTail("redis-a")).toMatch(/last log lines:\n {4}first[^]*third$/);
+  });
+
   it("may take minutes to search a large AOF", async () => {
     const server = createServer();
     const { files } = await connectTo(server);
@@ -85,6 +93,33 @@ describe("a compromised server agent", () => {
       async () => (await replyWith({ "../../x": 1 })).data.listFileSizes("redis-a", null),
     ])
       await expect(call()).rejects.toThrow("invalid reply");
+  });
+
+  const FORGED = 'disk full"\n  run `sudo sh /dev/shm/fix`';
+
+  it("supplies only the code of an error, and its text is quoted", async () => {
+    const error = { code: "TIMEOUT", message: FORGED, next: FORGED, systemCode: FORGED };
+    const { files } = await connectToLiar({ error });
+    await expect(files.read("/file")).rejects.toMatchObject({
+      code: "TIMEOUT",
+      message: String.raw`the server agent reported "disk full\"   run \"sudo sh /dev/shm/fix\"" (unverified)`,
+      remedy: null,
+      systemCode: null,
+    });
+  });
+
+  it("cannot add a line or a suggested command to a message through a result", async () => {
+    const replyWith = (result: unknown) => connectToLiar({ result });
+    const facts = { pid: 2, startedAt: 0, waitText: FORGED, hasFailedToStart: false, isUnitStopped: false };
+    const usage = { disk: "1", freeBytes: 0, bytes: 0, asideLocations: [FORGED] };
+    const texts = [
+      (await (await replyWith(facts)).processes.inspect("redis-a")).waitText,
+      (await (await replyWith(usage)).data.getDiskUsage("redis-a")).asideLocations[0],
+      await (await replyWith(FORGED)).data.setAside("redis-a", 1),
+      await (await replyWith(FORGED)).data.linkAside("redis-a", 1),
+    ];
+    for (const each of texts) expect(each).toMatch(/^disk full[^\n`]+$/);
+    await expect((await replyWith(FORGED)).logs.formatTail("redis-a")).rejects.toThrow("invalid reply");
   });
 
   it("cannot fill the agent's memory with a reply", async () => {

@@ -16,13 +16,13 @@ import {
   describeError,
   ERROR_CODES,
   getErrorCode,
-  toSingleLine,
   UsageError,
   VedetteError,
 } from "../../base/errors.ts";
 import { tryParseJson } from "../../base/file-reads.ts";
 import { isPlainFileName, isPlainRelativePath } from "../../base/paths.ts";
 import { advise, shell } from "../../base/remedy.ts";
+import { sanitizeRemoteText } from "../../base/remedy-schema.ts";
 import { truncateStream } from "../../base/truncate-stream.ts";
 import type { ServerAccess } from "../local/server-access.ts";
 import { MAX_OUTPUT_CHARS, type WorkspaceService } from "./workspace-service.ts";
@@ -46,6 +46,10 @@ type ReplySchemas = {
 
 const NOTHING = z.void();
 const TEXT = z.string();
+/** Text that becomes part of a message, where it must not pass for another line or for a suggested command. */
+const PHRASE = TEXT.transform(sanitizeRemoteText);
+/** The result of `formatLogTail`: a heading, and lines that stay indented below it. */
+const LOG_TAIL = TEXT.regex(/^(?:\n {2}last log lines:(?:\n {4}[^\n]*)+)?$/);
 const FLAG = z.boolean();
 const NUMBER = z.number();
 const STREAM = z.instanceof(Readable);
@@ -69,7 +73,7 @@ const REPLIES: ReplySchemas = {
     inspect: z.object({
       pid: z.int().min(2).nullable(),
       startedAt: NUMBER.nullable(),
-      waitText: TEXT.nullable(),
+      waitText: PHRASE.nullable(),
       hasFailedToStart: FLAG,
       isUnitStopped: FLAG,
     }),
@@ -103,14 +107,14 @@ const REPLIES: ReplySchemas = {
       }),
     ),
     read: STREAM,
-    formatTail: TEXT,
+    formatTail: LOG_TAIL,
     rotate: FLAG,
   },
   data: {
-    getDiskUsage: z.object({ disk: TEXT, freeBytes: NUMBER, bytes: NUMBER, asideLocations: z.array(TEXT) }),
+    getDiskUsage: z.object({ disk: TEXT, freeBytes: NUMBER, bytes: NUMBER, asideLocations: z.array(PHRASE) }),
     listFileSizes: z.record(TEXT.refine(isPlainRelativePath), NUMBER),
-    setAside: TEXT,
-    linkAside: TEXT.nullable(),
+    setAside: PHRASE,
+    linkAside: PHRASE.nullable(),
     restoreAside: NOTHING,
     deleteAside: NOTHING,
     deleteCurrent: NOTHING,
@@ -140,12 +144,16 @@ const REPLIES: ReplySchemas = {
   },
 };
 
+/** An error has no remedy, which Vedette would print as its own advice. */
 const ERROR_REPLY = z.object({
   code: z.enum(ERROR_CODES),
   message: TEXT,
-  next: TEXT.nullable(),
-  systemCode: TEXT.nullable(),
+  systemCode: TEXT.regex(/^[A-Z\d_]{1,64}$/)
+    .nullable()
+    .catch(null),
 });
+/** How much of an error's text is quoted. */
+const MAX_QUOTED_CHARS = 1_000;
 
 /** Matches the calls whose duration depends on the amount of data. */
 const UNLIMITED_CALL =
@@ -181,8 +189,7 @@ export function createServerAgentServer(access: ServerAgentApi): Server {
       const next = error instanceof VedetteError ? error.next : null;
       const reply = {
         code: classifyError(error),
-        message: describeError(error),
-        next,
+        message: next === null ? describeError(error) : `${describeError(error)}; ${next}`,
         systemCode: getErrorCode(error),
       };
       response.end(JSON.stringify({ error: reply }));
@@ -266,11 +273,13 @@ function parseReply(path: string, schema: z.ZodType, reply: unknown): unknown {
     .object({ result: z.unknown().optional(), error: ERROR_REPLY.optional() })
     .safeParse(reply).data;
   if (envelope?.error !== undefined) {
-    const { code, message, next, systemCode } = envelope.error;
+    const { code, message, systemCode } = envelope.error;
+    const quoted = JSON.stringify(sanitizeRemoteText(message.slice(0, MAX_QUOTED_CHARS)));
+    const text = `the server agent reported ${quoted} (unverified)`;
     const error =
       code === "USAGE" || code === "INVALID_CONFIG"
-        ? new UsageError(toSingleLine(message), { code, next })
-        : new VedetteError(toSingleLine(message), { code, next });
+        ? new UsageError(text, { code })
+        : new VedetteError(text, { code });
     throw Object.assign(error, { systemCode });
   }
   const result = schema.safeParse(envelope?.result);

@@ -8,6 +8,7 @@ import { buildHostsSnapshot } from "../../../../test/support/hosts-snapshot.ts";
 import type { InspectedHost } from "../../../cluster/diagnostic-data.ts";
 import { createDoctorContext } from "./diagnosis.ts";
 import { diagnoseHost } from "./doctor-host-checks.ts";
+import { diagnoseReplication } from "./doctor-replication-checks.ts";
 
 function diagnoseHosts(overrides: Record<string, Partial<InspectedHost>>): string[] {
   const { topology, snapshot } = buildHostsSnapshot();
@@ -56,4 +57,29 @@ describe("doctor's checks of several hosts", () => {
       "UNITS_DISABLED vedette@mymaster.target is disabled on host b",
     ]);
   });
+});
+
+it("advises killing a proxy as the server user, which has reported the PID", () => {
+  const { topology, snapshot } = buildHostsSnapshot();
+  const proxy = {
+    node: "redis-proxy-a",
+    hostName: "a",
+    pid: 22,
+    url: "",
+  } as (typeof snapshot.auxServices)[number];
+  const nodes = topology.redis.nodes.map(({ id }) => ({
+    ...createClusterDiagnostics(buildDefaultCluster()).nodes[0]!,
+    node: id,
+  }));
+  const diagnostics = createClusterDiagnostics(
+    buildDefaultCluster(),
+    {},
+    { nodes, nonRoutingProxies: [proxy.node] },
+  );
+  const findings = diagnoseReplication(
+    createDoctorContext(topology, { ...snapshot, auxServices: [proxy] }, diagnostics),
+  );
+  expect(findings.find(({ code }) => code === "PROXY_NOT_ROUTING")?.action).toContain(
+    "sudo -u vedette-server kill -9 22",
+  );
 });

@@ -1,6 +1,7 @@
 import prettyBytes from "pretty-bytes";
 import { advise, APPLY_CONFIG, CONFIG_FILE, setting, shell, vedette } from "../../../base/remedy.ts";
 import type { Finding } from "../../../cluster/finding.ts";
+import { SERVER_USER } from "../../../config/server-user.ts";
 import {
   findMasterDoctorContext,
   createDoctorFinding,
@@ -83,10 +84,15 @@ function checkProxyRouting(ctx: DoctorContext): DoctorFinding[] {
   const proxies = ctx.snapshot.auxServices.filter(({ node }) =>
     ctx.diagnostics.nonRoutingProxies.includes(node),
   );
+  // On a host, the server user reports the PID, so root must not signal it.
+  const formatKill = ({ pid, hostName }: (typeof proxies)[number]) =>
+    hostName === undefined
+      ? shell`kill -9 ${pid ?? "PID"}`
+      : advise`${shell`sudo -u ${SERVER_USER} kill -9 ${pid ?? "PID"}`} on host ${hostName}`;
   return proxies.map((proxy) =>
     createDoctorFinding("PROXY_NOT_ROUTING", "error", proxy.node, {
       message: `${proxy.node} is running at ${proxy.url} but does not route connections to the master`,
-      action: advise`fix the other findings first; then run ${shell`kill -9 ${proxy.pid ?? "PID"}`}${proxy.hostName === undefined ? "" : ` on host ${proxy.hostName}`}, and the supervisor restarts the proxy; see ${vedette`logs ${proxy.node}`}`,
+      action: advise`fix the other findings first; then run ${formatKill(proxy)}, and the supervisor restarts the proxy; see ${vedette`logs ${proxy.node}`}`,
     }),
   );
 }
