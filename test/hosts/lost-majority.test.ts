@@ -36,7 +36,10 @@ describe.runIf(CAN_INJECT_FAULTS)("the runbook for two of three hosts that are l
     expect([backup, others]).toEqual([["backup"], []]);
     await cluster.vedette(...backup);
     for (const host of lost) await controlHost("wipe", host);
-    await cluster.vedette(...up, "--yes");
+    // A rebuilt Sentinel knows no replica. If it is asked, `up` succeeds only if the survivor's wins an election.
+    const { code, err } = await cluster.run(...up, "--yes");
+    expect(code, err).toBe(0);
+    expect(err).not.toContain("NOGOODSLAVE");
 
     await cluster.waitUntilHealthy();
     expect(await cluster.getMasterHost()).toBe(survivor);

@@ -8,11 +8,8 @@ import type { RedisNode, NodeId } from "../../../config/topology.ts";
 import { requireNode, queryNode, type Context } from "../../../engine/context.ts";
 import { observeCluster } from "../../../engine/observe-cluster.ts";
 import { prepareAofForPromotion } from "../../../engine/truncated-aof.ts";
+import { PREFERRED_PRIORITY, selectPromotingSentinel } from "./force-promotion-decision.ts";
 
-/**
- * The `replica-priority` that makes a node the first choice: Sentinel prefers the lowest priority above 0.
- */
-const PREFERRED_PRIORITY = "1";
 const PROMOTION_TIMEOUT_MS = 30_000;
 
 /**
@@ -73,16 +70,16 @@ async function tryPromotion(ctx: Context, node: RedisNode): Promise<boolean> {
   const refusal = checkNoPromotableForeignReplica(createSnapshotWithTopology(ctx.topology, snapshot));
   if (refusal !== null)
     throw new VedetteError(`promoting ${node.id}: ${refusal.reason}`, { next: refusal.next });
-  const inProgress = snapshot.sentinels.some((each) => each.flags.includes("failover_in_progress"));
-  const sentinel = snapshot.sentinels.find((each) => each.up);
-  if (inProgress || sentinel === undefined) return false;
+  if (snapshot.sentinels.some((each) => each.flags.includes("failover_in_progress"))) return false;
   await prepareAofForPromotion(ctx, node.id);
-  await queryNode(ctx, node, "CONFIG", "SET", "replica-priority", PREFERRED_PRIORITY);
+  await queryNode(ctx, node, "CONFIG", "SET", "replica-priority", String(PREFERRED_PRIORITY));
+  const sentinel = selectPromotingSentinel(ctx.topology, snapshot.sentinels, node.id);
+  if (sentinel === null) return false;
   try {
-    await queryNode(ctx, sentinel.node, "SENTINEL", "FAILOVER", ctx.topology.name);
-    ctx.report(`${sentinel.node} started a failover to ${node.id}`);
+    await queryNode(ctx, sentinel, "SENTINEL", "FAILOVER", ctx.topology.name);
+    ctx.report(`${sentinel} started a failover to ${node.id}`);
   } catch (error) {
-    ctx.report(`${sentinel.node}: ${describeError(error)}; retrying`);
+    ctx.report(`${sentinel}: ${describeError(error)}; retrying`);
   }
   return false;
 }
