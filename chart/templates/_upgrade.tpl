@@ -1,6 +1,6 @@
 {{/*
 Returns the changes to an existing cluster that cannot work, as a JSON list of messages. These checks need `lookup`, so they
-do not run for `helm rollback`, `helm template` or Argo CD. Except for the name check, they only refuse earlier: without them,
+do not run for `helm rollback`, `helm template` or Argo CD. Except for the name and the durability, they only refuse earlier: without them,
 the affected pods wait or halt the rollout (src/runtimes/kubernetes/running-peers.ts, assets/lib/pod-termination.sh).
 */}}
 {{- define "vedette.upgradeErrors" -}}
@@ -66,6 +66,14 @@ the affected pods wait or halt the rollout (src/runtimes/kubernetes/running-peer
 {{- end }}
 {{- end }}
 
+{{- /* An operator removes the annotation to accept a lower level. */}}
+{{- $ranks := dict "async" 0 "fenced" 1 "confirmed" 2 }}
+{{- $applied := dig "metadata" "annotations" "vedette.io/durability" "async" $configMap }}
+{{- $durability := include "vedette.durability" . }}
+{{- if lt (get $ranks $durability | int) (get $ranks $applied | int) }}
+{{- $errors = append $errors (printf "config.durability: the durability would drop from %s to %s, so a failover could lose more writes. Restore that value or the profile `store`. To accept the risk, first run `kubectl -n %s annotate configmap %s-topology vedette.io/durability-`" $applied $durability $namespace $name) }}
+{{- end }}
+
 {{- if $deployed }}
 {{- /* Earlier versions of the chart wrote `docker.engine`. */}}
 {{- $engine := $deployed.engine | default (dig "docker" "engine" "redis" $deployed) }}
@@ -124,6 +132,16 @@ the affected pods wait or halt the rollout (src/runtimes/kubernetes/running-peer
 {{- end }}
 
 {{- toJson $errors }}
+{{- end }}
+
+{{/* The effective durability level, as in getEffectiveDurability (src/cluster/durability-change.ts). */}}
+{{- define "vedette.durability" -}}
+{{- $config := include "vedette.configFile" . | fromYaml }}
+{{- $directives := ($config.redis | default dict).config | default dict }}
+{{- $minReplicas := dig "min-replicas-to-write" (toJson $config.profile | contains `"store"` | ternary 1 0) $directives | int }}
+{{- $isFenced := and $minReplicas (dig "min-replicas-max-lag" 10 $directives | int) }}
+{{- $level := $config.durability | default "async" }}
+{{- if and (eq $level "async") $isFenced }}fenced{{ else }}{{ $level }}{{ end }}
 {{- end }}
 
 {{/* The user ID that a pod spec sets for its Redis container, or 0 if it sets none. A service mesh may inject other containers. */}}

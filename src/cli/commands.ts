@@ -37,7 +37,7 @@ const LIFECYCLE_COMMANDS = defineCommandGroup("Lifecycle", [
     common: true,
     options: [
       ["--force-master <node>", "start with this node as master, ignoring the recorded state"],
-      ["--accept <risks>", "`eviction`: apply a maxmemory or eviction policy that evicts existing keys"],
+      ["--accept <risks>", "apply settings that can lose data: `eviction`, `durability` (comma-separated)"],
       ["--no-supervisor", "do not start the supervisor"],
       OVERWRITE_REVISION_OPTION,
       DRY_RUN_OPTION,

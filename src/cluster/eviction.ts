@@ -35,6 +35,11 @@ export function canEvictMore(next: MemorySettings, current: MemorySettings): boo
   return getEvictionLimit(next) < getComparableLimit(current, next);
 }
 
+/** Returns true unless the policy is `noeviction`. */
+export function hasEvictingPolicy({ evictionPolicy }: MemorySettings): boolean {
+  return (evictionPolicy ?? NO_EVICTION) !== NO_EVICTION;
+}
+
 /** Formats settings such as `maxmemory 256 MiB and allkeys-lru`. */
 export function formatMemorySettings({ maxMemoryBytes, evictionPolicy }: MemorySettings): string {
   return `maxmemory ${formatBytes(maxMemoryBytes ?? 0)} and ${evictionPolicy ?? NO_EVICTION}`;
@@ -93,8 +98,8 @@ export function sortConfigSetsToAvoidEviction<T>(
 const NO_EVICTION = "noeviction";
 
 /** Returns the memory usage above which keys are evicted, in bytes, or Infinity if they never are. */
-function getEvictionLimit({ maxMemoryBytes, evictionPolicy }: MemorySettings): number {
-  return (evictionPolicy ?? NO_EVICTION) === NO_EVICTION ? Infinity : maxMemoryBytes || Infinity;
+function getEvictionLimit(settings: MemorySettings): number {
+  return hasEvictingPolicy(settings) ? settings.maxMemoryBytes || Infinity : Infinity;
 }
 
 /** Like `getEvictionLimit`, but a `volatile-*` policy sets no limit on the keys that only `next` can evict. */

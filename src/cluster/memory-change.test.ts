@@ -26,8 +26,17 @@ it("says how much an outdated file would evict", () => {
   );
 });
 
-it("reports nothing if the data fits, or if the policy never evicts", () => {
-  expect(describeEdit(STORE, "size: small", MASTER)).toBeNull();
+it.each(["", "redis: { config: { maxmemory-policy: volatile-ttl } }", "redis: { config: { maxmemory: 0 } }"])(
+  "reports leaving noeviction although the data fits: %j",
+  (yaml) => {
+    for (const master of [MASTER, null])
+      expect(describeEdit(STORE, `size: small\n${yaml}`, master)).toMatch(/from noeviction to|it is unknown/);
+  },
+);
+
+it("reports nothing if the master already evicts and the data fits, or if the policy never evicts", () => {
+  expect(describeEdit(STORE, "size: small", { ...MASTER, evictionPolicy: "allkeys-lru" })).toBeNull();
+  expect(describeEdit("size: medium", "size: small", MASTER)).toBeNull();
   expect(describeEdit(STORE, "profile: store\nsize: dev", MASTER)).toBeNull();
 });
 

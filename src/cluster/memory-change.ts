@@ -7,6 +7,7 @@ import {
   estimateEvictedBytes,
   formatMemorySettings,
   getMemorySettings,
+  hasEvictingPolicy,
   type MemorySettings,
 } from "./eviction.ts";
 import type { RedisStatus } from "./snapshot.ts";
@@ -59,11 +60,31 @@ export function listMemoryChanges(deployed: Topology | null, desired: Topology):
 
 /**
  * Describes the keys that memory changes would evict, as a clause. Returns null if all keys are kept. A replica
- * counts too, because a failover can promote it.
+ * counts too, because a failover can promote it. Leaving `noeviction` counts even if the data fits today.
  *
  * @param master null if the data cannot be measured; any change that could evict keys is then reported
  */
 export function describeEviction(
+  changes: readonly MemoryChange[],
+  master: MasterMemory | null,
+): string | null {
+  return describeImmediateEviction(changes, master) ?? describeEvictingPolicy(changes, master);
+}
+
+function describeEvictingPolicy(
+  changes: readonly MemoryChange[],
+  master: MasterMemory | null,
+): string | null {
+  // An operator accepts the change for a Helm release by setting the policy on the master first.
+  if (master !== null && hasEvictingPolicy(master)) return null;
+  const change = changes.find(
+    ({ node, from }) => !hasEvictingPolicy(from) && hasEvictingPolicy(getMemorySettings(node)),
+  );
+  if (change === undefined) return null;
+  return `maxmemory-policy would change from noeviction to ${getMemorySettings(change.node).evictionPolicy}, so a full master would delete keys instead of rejecting writes`;
+}
+
+function describeImmediateEviction(
   changes: readonly MemoryChange[],
   master: MasterMemory | null,
 ): string | null {

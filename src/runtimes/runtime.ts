@@ -1,3 +1,4 @@
+import type { Durability } from "../config/settings/durability.ts";
 import type { OperationKind, SupervisorStatus } from "../cluster/snapshot.ts";
 import type { PasswordSecretChanges } from "../cluster/maintenance-status.ts";
 import type { ClusterNode, NodeId } from "../config/topology.ts";
@@ -136,6 +137,8 @@ export interface SupervisableRuntime extends Runtime {
 export interface StateDirectoryBinding {
   /** Returns true if a cluster was ever started from this state directory. */
   wasStarted(): boolean;
+  /** Returns the effective durability level at the last `bind`, or null if none is recorded. */
+  getAppliedDurability(): Durability | null;
   /**
    * Marks the state directory as belonging to this topology, and updates the addresses in the files of
    * stopped nodes. Also sets up `logs.dir`. Throws if the cluster is running at other addresses.

@@ -5,6 +5,8 @@ import { basename, dirname, join, relative } from "node:path";
 import * as z from "zod";
 import { UsageError } from "../base/errors.ts";
 import { advise, setting, shell, vedette, type Advice } from "../base/remedy.ts";
+import { getEffectiveDurability } from "../cluster/durability-change.ts";
+import type { Durability } from "../config/settings/durability.ts";
 import { listAllNodes, usesBridgeNetwork, type ClusterNode, type Topology } from "../config/topology.ts";
 import type { OwnBackupOrigin } from "./backup-origin.ts";
 import { createPrivateDir, readJson, replaceJson } from "./state-files.ts";
@@ -57,6 +59,8 @@ export interface StateDirMarker {
   security?: string;
   /** The TLS files that Vedette connects to the nodes with; null for plaintext. Absent in older markers. */
   tls?: TlsFiles | null;
+  /** The result of `getEffectiveDurability`. Absent in older markers. */
+  durability?: Durability;
 }
 
 /** Reads the state marker (`cluster.json`). Returns null if it is missing or invalid. */
@@ -93,6 +97,7 @@ export function writeStateDirMarker(topology: Topology, paths: StatePaths, mayBe
     ...(usesBridgeNetwork(topology) && { subnet: topology.docker.subnet }),
     security: formatAccessSettings(topology),
     tls: topology.security.tls && getTlsFiles(topology.security.tls, "client"),
+    durability: getEffectiveDurability(topology),
   } satisfies StateDirMarker);
 }
 

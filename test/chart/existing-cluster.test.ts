@@ -171,6 +171,24 @@ describe("Helm chart with an existing cluster", () => {
     },
   );
 
+  it.each([
+    [{ durability: "confirmed" }, {}, "confirmed to async"],
+    [{ durability: "confirmed" }, { durability: "fenced" }, "confirmed to fenced"],
+    [
+      { profile: ["store"] },
+      { profile: "store", redis: { config: { "min-replicas-to-write": 0 } } },
+      "fenced to async",
+    ],
+  ])("refuses to change %j to %j until the annotation is removed", async (from, config, expected) => {
+    const existing = [findObject(await renderTemplates({ config: from }), "ConfigMap", "cache-topology")];
+    await expect(renderTemplates({ config }, { existing })).rejects.toThrow(expected);
+    await expect(renderTemplates({ config: { durability: "confirmed" } }, { existing })).resolves.not.toEqual(
+      [],
+    );
+    delete existing[0]!.metadata.annotations?.["vedette.io/durability"];
+    await expect(renderTemplates({ config }, { existing })).resolves.not.toEqual([]);
+  });
+
   it("refuses a new default image or an older server for the volumes of an uninstalled release", async () => {
     const values = { image: { tag: "7.4.12" } };
     const existing = [findObject(await renderTemplates(values), "ConfigMap", "cache-topology")];

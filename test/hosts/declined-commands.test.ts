@@ -63,6 +63,17 @@ describe.runIf(HAS_HOSTS)("a declined or refused command", () => {
     expect(await countKeys()).toBe(KEY_COUNT);
   });
 
+  it("deploys no file that leaves noeviction or lowers the durability, although the data fits", async () => {
+    const before = await readProvisionedState();
+    cluster.configure("size: small");
+    for (const command of [["up"], ["up", "--accept", "eviction"], ["restart", "--yes"]])
+      expect(await cluster.run(...command)).toMatchObject({
+        code: 2,
+        err: expect.stringMatching(/from noeviction[^]*fenced to async[^]*up --accept eviction,durability/),
+      });
+    expect(await readProvisionedState()).toEqual(before);
+  });
+
   it("deploys no other edit either", async () => {
     await cluster.waitUntilHealthy();
     const before = await readProvisionedState();

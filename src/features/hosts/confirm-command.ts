@@ -1,14 +1,16 @@
 import { UsageError } from "../../base/errors.ts";
 import { advise, vedette } from "../../base/remedy.ts";
+import { describeDurabilityLoss, getEffectiveDurability } from "../../cluster/durability-change.ts";
 import { describeEviction, listMemoryChanges, type MemoryChange } from "../../cluster/memory-change.ts";
 import type { ConfirmationPrompt } from "../../engine/operation.ts";
 import { buildLauncherCommand } from "./launcher-command.ts";
 import { confirmAction } from "../../terminal/io.ts";
 import {
-  createEvictionRefusal,
-  EVICTION_RISK,
-  getEvictionConsent,
+  createRiskRefusal,
+  getRiskConsent,
   parseMasterMemory,
+  toConfigRisks,
+  type ConfigRisk,
 } from "../lifecycle/eviction-check.ts";
 import { createUpPrompt } from "../lifecycle/up.ts";
 import { parseDeployedConfig } from "./deployed-config.ts";
@@ -58,37 +60,45 @@ export async function confirmRemotePlan(
   return (await confirmAction(io, false, question, topology.name)) ? ["--yes"] : 1;
 }
 
-/**
- * Asks the question of `up`. The deployed configuration is not used to plan it, because `up` may be what repairs it.
- * @param eviction the result of `getDeploymentEvictionWarning`
- */
+/** Asks the question of `up`. The deployed configuration is not used to plan it, because `up` may be what repairs it. */
 export async function confirmUp(
   invocation: WorkstationInvocation,
-  eviction: string | null,
+  risks: readonly ConfigRisk[],
 ): Promise<Confirmation> {
   const { io, options, topology } = invocation;
-  const force = options.forceMaster ?? null;
-  const question = createUpPrompt(topology, { force, eviction: getEvictionConsent(invocation) }, eviction);
+  const consent = getRiskConsent(invocation);
+  const question = createUpPrompt(topology, { force: options.forceMaster ?? null, consent }, risks);
   if (question === null) return [];
   if (!(await confirmAction(io, options.yes === true, question, topology.name))) return 1;
-  return eviction === null ? ["--yes"] : ["--yes", "--accept", EVICTION_RISK];
+  // The last --accept replaces the user's.
+  const accepted = new Set([...consent.accepted, ...risks.map(({ name }) => name)]);
+  return accepted.size === 0 ? ["--yes"] : ["--yes", "--accept", [...accepted].join()];
 }
 
-/**
- * Throws if `restart` or `upgrade` must not deploy the configuration.
- * @param eviction the result of `getDeploymentEvictionWarning`
- */
-export function assertRestartCanDeploy({ deployment, hosts }: Preflight, eviction: string | null): void {
+/** Throws if `restart` or `upgrade` must not deploy the configuration. */
+export function assertRestartCanDeploy({ deployment, hosts }: Preflight, risks: readonly ConfigRisk[]): void {
   const activity = `deploying vedette.yaml to ${deployment.topology.name}`;
-  if (eviction !== null) throw createEvictionRefusal(activity, eviction);
+  if (risks.length > 0) throw createRiskRefusal(activity, risks);
   if (listClusterMembers(hosts).length === 0)
     throw new UsageError(`${activity}: no host has the cluster yet; nothing was changed`, {
       next: advise`run ${vedette`up`}`,
     });
 }
 
-/** Describes the keys that the deployment would evict, or returns null if all are kept. */
-export async function getDeploymentEvictionWarning(preflight: Preflight): Promise<string | null> {
+/** Lists the risks of a deployment, compared with every member's copy of the file. */
+export async function listDeploymentRisks(preflight: Preflight): Promise<ConfigRisk[]> {
+  const { topology, copies } = preflight.deployment;
+  const losses = listClusterMembers(preflight.hosts).map(({ facts }) => {
+    const deployed = parseDeployedConfig(topology.name, facts.contents["vedette.yaml"] ?? "", copies);
+    return describeDurabilityLoss(getEffectiveDurability(deployed), topology);
+  });
+  return toConfigRisks({
+    eviction: await getDeploymentEvictionWarning(preflight),
+    durability: losses.find((loss) => loss !== null) ?? null,
+  });
+}
+
+async function getDeploymentEvictionWarning(preflight: Preflight): Promise<string | null> {
   const changes = listDeploymentMemoryChanges(preflight);
   if (changes.length === 0) return null;
   const command = [...buildLauncherCommand(preflight.deployment.topology.name), "info", "--json"];

@@ -48,7 +48,7 @@ import {
   assertRestartCanDeploy,
   confirmRemotePlan,
   confirmUp,
-  getDeploymentEvictionWarning,
+  listDeploymentRisks,
   planOnHost,
   type Confirmation,
 } from "./confirm-command.ts";
@@ -59,7 +59,7 @@ import type { WorkstationInvocation } from "../../terminal/command.ts";
 export interface DeployingCommand {
   /** The command line for the host. */
   argv: readonly string[];
-  /** True for `up`, the only command that adds and removes hosts, or evicts keys. */
+  /** True for `up`, the only command that adds and removes hosts, evicts keys or lowers the durability. */
   isUp?: boolean;
   /** An edit whose plan the user has confirmed. It is deployed, and saved once the command is about to run. */
   edit?: ConfigEdit;
@@ -139,9 +139,9 @@ async function confirmCommand(
   { argv, isUp, edit }: DeployingCommand,
 ): Promise<Confirmation> {
   if (preflight.hosts.every(({ plan }) => describeHostPlan(plan).length === 0)) return [];
-  const eviction = await getDeploymentEvictionWarning(preflight);
-  if (isUp === true) return confirmUp(invocation, eviction);
-  assertRestartCanDeploy(preflight, eviction);
+  const risks = await listDeploymentRisks(preflight);
+  if (isUp === true) return confirmUp(invocation, risks);
+  assertRestartCanDeploy(preflight, risks);
   // The host cannot measure the data of a stopped cluster. `confirmFullRestart` asks the only question.
   if (preflight.restartOnlyChanges.length > 0) return ["--eviction-checked"];
   if (edit !== undefined) return [];
@@ -302,8 +302,8 @@ async function showPlan(
     throw error;
   });
   const s3Warning = getS3CredentialsWarning(preflight.deployment, preflight.hosts);
-  const eviction = await getDeploymentEvictionWarning(preflight);
-  const costs = [...removalCosts, ...listRedundancyWarnings(preflight), s3Warning, eviction].filter(
+  const risks = (await listDeploymentRisks(preflight)).map(({ text }) => text);
+  const costs = [...removalCosts, ...listRedundancyWarnings(preflight), s3Warning, ...risks].filter(
     (cost) => cost !== null,
   );
   const output = [

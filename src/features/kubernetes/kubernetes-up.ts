@@ -8,7 +8,7 @@ import { advise, vedette } from "../../base/remedy.ts";
 import {
   assertRollingUpdatePossible,
   getDeployedImages,
-  listUndeployedMemoryChanges,
+  readDeployedTopology,
   recordRollbackImage,
   type DeployedImages,
 } from "../../runtimes/kubernetes/deployment-checks.ts";
@@ -26,11 +26,14 @@ import { assertDefaultImageKeepsRelease } from "../../cluster/default-image-poli
 import { assertPreflightPassed } from "../upgrade/preflight/preflight-refusal.ts";
 import { createImpactConfirmationPrompt, type Operation } from "../../engine/operation.ts";
 import { getMemorySettings, sortConfigSetsToAvoidEviction } from "../../cluster/eviction.ts";
-import { describeEviction } from "../../cluster/memory-change.ts";
+import { describeDurabilityLoss, getEffectiveDurability } from "../../cluster/durability-change.ts";
+import { describeEviction, listMemoryChanges } from "../../cluster/memory-change.ts";
 import {
-  createEvictionRefusal,
+  createRiskRefusal,
   parseMasterMemory,
-  type EvictionConsent,
+  toConfigRisks,
+  type ConfigRisk,
+  type RiskConsent,
 } from "../lifecycle/eviction-check.ts";
 import { createUpPrompt } from "../lifecycle/up.ts";
 
@@ -44,27 +47,36 @@ const SETTLE_TIMEOUT = "2m";
 /** How long to wait for the Sentinels to discover each other once their pods are ready, in ms. */
 const QUORUM_TIMEOUT_MS = 120_000;
 
-/** Describes the keys that deploying the topology would evict, or returns null if all are kept. */
-export async function getPodEvictionWarning(topology: Topology): Promise<string | null> {
-  const changes = await listUndeployedMemoryChanges(topology);
+/** Lists the risks of deploying the topology. */
+export async function listPodConfigRisks(topology: Topology): Promise<ConfigRisk[]> {
+  const deployed = await readDeployedTopology(topology);
+  if (deployed === null) return [];
+  return toConfigRisks({
+    eviction: await getPodEvictionWarning(deployed, topology),
+    durability: describeDurabilityLoss(getEffectiveDurability(deployed), topology),
+  });
+}
+
+async function getPodEvictionWarning(deployed: Topology, topology: Topology): Promise<string | null> {
+  const changes = listMemoryChanges(deployed, topology);
   if (changes.length === 0) return null;
   // A failure leaves the size unknown, which `describeEviction` reports.
   const output = await runInSupervisorPod(topology, "measuring the data", "info", "--json").catch(() => "");
   return describeEviction(changes, parseMasterMemory(output));
 }
 
-/** Deploys the topology. Asks first if that would evict keys. */
+/** Deploys the topology. Asks first if that would evict keys or lower the durability. */
 export const startPodsOperation: Operation<
-  EvictionConsent,
+  RiskConsent,
   { evictsKeys: boolean },
   { healthy: boolean },
   KubectlContext
 > = {
   propose: async ({ topology, report }, consent) => {
-    const eviction = await getPodEvictionWarning(topology);
-    const question = createUpPrompt(topology, { force: null, eviction: consent }, eviction);
-    if (eviction !== null && question === null) report(`warning: ${eviction}`);
-    return { plan: { evictsKeys: eviction !== null }, question };
+    const risks = await listPodConfigRisks(topology);
+    const question = createUpPrompt(topology, { force: null, consent }, risks);
+    for (const { name, text } of risks) if (consent.accepted.includes(name)) report(`warning: ${text}`);
+    return { plan: { evictsKeys: risks.some(({ name }) => name === "eviction") }, question };
   },
   run: async (ctx, _, plan) => ({ healthy: await startOnKubernetes(ctx, plan) }),
 };
@@ -243,8 +255,8 @@ export const upgradePodsOperation: Operation<
     const [from, to] = [images.current, resolveTargetImage(topology, request, images)];
     prepareServerVersionChange(topology, to); // throws if the image name is invalid
     const preflight = checkImageChange(topology, images, to);
-    const eviction = await getPodEvictionWarning(topology);
-    if (eviction !== null) throw createEvictionRefusal(`upgrading ${topology.name}`, eviction);
+    const risks = await listPodConfigRisks(topology);
+    if (risks.length > 0) throw createRiskRefusal(`upgrading ${topology.name}`, risks);
     const changeRisks = [
       `an older major or minor version may be unable to load data written by a newer one, so a rollback may require a backup (${formatAdvice(vedette`backup`)})`,
       ...(images.isRolledOut ? [] : [PODS_NOT_READY_RISK]),

@@ -6,7 +6,7 @@ import {
   restartPodsOperation,
 } from "./pod-operations.ts";
 import {
-  getPodEvictionWarning,
+  listPodConfigRisks,
   startPodsOperation,
   upgradePodsOperation,
   type KubectlContext,
@@ -18,7 +18,7 @@ import { assertSingleUpgradeTarget } from "../upgrade/upgrade-command.ts";
 import { printJson } from "../../terminal/io.ts";
 import { formatPreflight, reportPreflightRefusal } from "../upgrade/preflight/render-preflight.ts";
 import { runInSupervisorPod, createUnsupportedOnKubernetesError } from "./pod-exec.ts";
-import { getEvictionConsent } from "../lifecycle/eviction-check.ts";
+import { getRiskConsent } from "../lifecycle/eviction-check.ts";
 import type { WorkstationInvocation } from "../../terminal/command.ts";
 
 /**
@@ -38,11 +38,10 @@ export async function runKubernetesUpCommand(invocation: WorkstationInvocation):
       "up --no-supervisor",
       "omit --no-supervisor: all commands run in the supervisor's pod",
     );
-  const consent = getEvictionConsent(invocation);
+  const consent = getRiskConsent(invocation);
   if (options.dryRun === true) {
     const changes = await previewDeployChanges(topology);
-    const eviction = await getPodEvictionWarning(topology);
-    if (eviction !== null) io.log(`warning: ${eviction}`);
+    for (const { text } of await listPodConfigRisks(topology)) io.log(`warning: ${text}`);
     if (options.json === true) printJson(io, { schema: 1, cluster: topology.name, changes });
     else io.out(changes.join("\n") || "no changes: the Kubernetes objects match vedette.yaml");
     return 0;

@@ -1,22 +1,38 @@
 import { expect, it } from "vitest";
+import type { Topology } from "../../config/topology.ts";
 import type { Io } from "../../terminal/io.ts";
 import type { CliOptions } from "../../terminal/options.ts";
-import { getEvictionConsent, parseMasterMemory } from "./eviction-check.ts";
+import { getRiskConsent, parseMasterMemory, toConfigRisks } from "./eviction-check.ts";
+import { createUpPrompt } from "./up.ts";
 
-it.each<[string, CliOptions, boolean]>([
-  ["refuse", { yes: true }, true],
-  ["refuse", { yes: true, dryRun: true }, false],
-  ["refuse", {}, false],
-  ["ask", {}, true],
-  ["ask", { dryRun: true }, false],
-  ["ask", { yes: true, confirmed: "" }, false],
-  ["accepted", { accept: "eviction" }, false],
-])("derives the consent %s from %j (terminal: %s)", (expected, options, interactive) => {
-  expect(getEvictionConsent({ io: { interactive } as Io, options })).toBe(expected);
+it.each<[boolean, CliOptions, boolean]>([
+  [false, { yes: true }, true],
+  [false, { yes: true, dryRun: true }, false],
+  [false, {}, false],
+  [true, {}, true],
+  [true, { dryRun: true }, false],
+  [true, { yes: true, confirmed: "" }, false],
+])("derives that it can ask (%s) from %j (terminal: %s)", (canAsk, options, interactive) => {
+  expect(getRiskConsent({ io: { interactive } as Io, options })).toEqual({ accepted: [], canAsk });
 });
 
 it("rejects another name in --accept", () => {
-  expect(() => getEvictionConsent({ io: {} as Io, options: { accept: "all" } })).toThrow("no such risk");
+  expect(() => getRiskConsent({ io: {} as Io, options: { accept: "all" } })).toThrow("no such risk");
+});
+
+it("needs the consent to each risk, and advises a command that accepts all of them", () => {
+  const risks = toConfigRisks({ eviction: "keys go", durability: "writes go" });
+  const prompt = (accept: string, interactive = false) => {
+    const consent = getRiskConsent({ io: { interactive } as Io, options: { accept } });
+    return createUpPrompt({ name: "shop" } as Topology, { force: null, consent }, risks);
+  };
+  const advice = expect.objectContaining({
+    next: expect.stringContaining("up --accept eviction,durability"),
+  });
+  expect(() => prompt("eviction")).toThrow(advice);
+  expect(() => prompt("durability")).toThrow(advice);
+  expect(prompt("eviction,durability")).toBeNull();
+  expect(prompt("eviction", true)?.text).toMatch(/^(?!.*keys go).*writes go/is);
 });
 
 it("measures the largest master that has loaded its data", () => {

@@ -1,6 +1,7 @@
 import { UsageError } from "../../base/errors.ts";
 import { advise, CONFIG_FILE, vedette } from "../../base/remedy.ts";
 import { tryParseJson } from "../../base/file-reads.ts";
+import { describeDurabilityLoss } from "../../cluster/durability-change.ts";
 import {
   describeEviction,
   listPendingMemoryChanges,
@@ -14,14 +15,36 @@ import type { Invocation } from "../../terminal/command.ts";
 import { toMasterMemory } from "../../cluster/redis-status.ts";
 import { RUNTIME_TRAITS } from "../../config/runtime-traits.ts";
 
-// Only `up` applies a change that evicts keys. A command that restarts nodes would apply it to the replicas first, and
-// none of them could then be promoted.
+// Only `up` applies a change that evicts keys or lowers the durability. A command that restarts nodes would apply it
+// without asking, and to the replicas first, none of which could then be promoted if it evicts keys.
 
-/** The name that `--accept` takes. */
-export const EVICTION_RISK = "eviction";
+/** The names that `--accept` takes. */
+const RISK_NAMES = ["eviction", "durability"] as const;
+type RiskName = (typeof RISK_NAMES)[number];
 
-/** What `up` does about a change that evicts keys. */
-export type EvictionConsent = "accepted" | "ask" | "refuse";
+/** A way in which an edit of `vedette.yaml` can lose data. */
+export interface ConfigRisk {
+  name: RiskName;
+  /** A clause. */
+  text: string;
+}
+
+/** What the user has said about the risks of an edit. */
+export interface RiskConsent {
+  accepted: readonly RiskName[];
+  /** True if `up` asks about the other risks, instead of refusing. */
+  canAsk: boolean;
+}
+
+const RISK_SUMMARIES: Record<RiskName, { effect: string; keys: string }> = {
+  eviction: { effect: "evict keys", keys: "size, profile, maxmemory or maxmemory-policy" },
+  durability: { effect: "lower the durability", keys: "durability, profile or min-replicas-to-write" },
+};
+
+/** Lists the risks for the results of `describeEviction` and `describeDurabilityLoss`. */
+export function toConfigRisks(texts: Record<RiskName, string | null>): ConfigRisk[] {
+  return RISK_NAMES.flatMap((name) => (texts[name] === null ? [] : { name, text: texts[name] }));
+}
 
 /**
  * Derives the consent from the command line. `--yes` is no consent, because a script passes it whatever the file says.
@@ -29,30 +52,33 @@ export type EvictionConsent = "accepted" | "ask" | "refuse";
  *
  * @throws {UsageError} if `--accept` names another risk
  */
-export function getEvictionConsent({ io, options }: Pick<Invocation, "io" | "options">): EvictionConsent {
-  if (options.accept === EVICTION_RISK) return "accepted";
-  if (options.accept !== undefined)
-    throw new UsageError(`reading --accept ${options.accept}: this command has no such risk`, {
-      next: `use --accept ${EVICTION_RISK}, or omit the option`,
+export function getRiskConsent({ io, options }: Pick<Invocation, "io" | "options">): RiskConsent {
+  const accepted = (options.accept?.split(",") ?? []).map((given) => {
+    const name = RISK_NAMES.find((each) => each === given.trim());
+    if (name !== undefined) return name;
+    throw new UsageError(`reading --accept ${given}: this command has no such risk`, {
+      next: `use ${RISK_NAMES.join(" or ")}, or omit the option`,
     });
-  if (options.confirmed !== undefined) return "ask";
-  return options.yes !== true && (io.interactive || options.dryRun === true) ? "ask" : "refuse";
+  });
+  const isAttended = options.yes !== true && (io.interactive || options.dryRun === true);
+  return { accepted, canAsk: isAttended || options.confirmed !== undefined };
 }
 
-/** Creates the refusal for a result of `describeEviction`. */
-export function createEvictionRefusal(activity: string, eviction: string): UsageError {
+/** Creates the refusal for an edit with at least one risk. */
+export function createRiskRefusal(activity: string, risks: readonly ConfigRisk[]): UsageError {
+  const summaries = risks.map(({ name }) => RISK_SUMMARIES[name]);
   const lines = [
-    `${activity}: the memory settings could evict keys`,
-    ...eviction.split("; "),
+    `${activity}: the new settings could ${summaries.map(({ effect }) => effect).join(" and ")}`,
+    ...risks.flatMap(({ text }) => text.split("; ")),
     "nothing was changed",
   ];
   return new UsageError(lines.join("\n  "), {
-    next: advise`to keep the keys, change the memory settings in ${CONFIG_FILE} (size, profile, maxmemory or maxmemory-policy); to accept the loss, run ${vedette`up --accept ${EVICTION_RISK}`}`,
+    next: advise`to protect the data, undo the edit in ${CONFIG_FILE} (${summaries.map(({ keys }) => keys).join("; ")}); to accept the risk, run ${vedette`up --accept ${risks.map(({ name }) => name).join()}`}`,
   });
 }
 
 /**
- * Throws if applying `vedette.yaml` would evict keys, or if that is unknown.
+ * Throws if applying `vedette.yaml` could evict keys or would lower the durability.
  * @param nodes the nodes that would apply it (default: all)
  */
 export async function assertNoEviction(
@@ -60,17 +86,23 @@ export async function assertNoEviction(
   activity: string,
   nodes?: readonly NodeId[],
 ): Promise<void> {
-  const eviction = await getEvictionWarning(ctx, nodes);
-  if (eviction !== null) throw createEvictionRefusal(activity, eviction);
+  const risks = await listConfigRisks(ctx, nodes);
+  if (risks.length > 0) throw createRiskRefusal(activity, risks);
 }
 
 /**
- * Describes the keys that applying `vedette.yaml` would evict, or returns null if all are kept. Queries the nodes
- * only if a memory setting has changed.
- *
+ * Lists the risks of applying `vedette.yaml`.
  * @param nodes the nodes that would apply it (default: all)
  */
-export async function getEvictionWarning(ctx: Context, nodes?: readonly NodeId[]): Promise<string | null> {
+export async function listConfigRisks(ctx: Context, nodes?: readonly NodeId[]): Promise<ConfigRisk[]> {
+  return toConfigRisks({
+    eviction: await getEvictionWarning(ctx, nodes),
+    durability: describeDurabilityLoss(ctx.runtime.stateDirectory.getAppliedDurability(), ctx.topology),
+  });
+}
+
+/** Queries the nodes only if a memory setting has changed. */
+async function getEvictionWarning(ctx: Context, nodes?: readonly NodeId[]): Promise<string | null> {
   const { runtime, topology } = ctx;
   const processes = RUNTIME_TRAITS[topology.runtime].hasHostAgents ? await runtime.nodes.inspect() : [];
   const excluded = processes.filter(({ isExcluded }) => isExcluded).map(({ node }) => node);

@@ -20,7 +20,7 @@ import {
 import { renderPlanSteps } from "../../terminal/render-steps.ts";
 import { runOperationInCli } from "../../terminal/run-operation.ts";
 import { upOperation } from "./up.ts";
-import { getEvictionConsent } from "./eviction-check.ts";
+import { getRiskConsent } from "./eviction-check.ts";
 import { RUNTIME_TRAITS } from "../../config/runtime-traits.ts";
 
 /** Implements `vedette up`: starts the cluster, or its missing parts, and applies configuration changes. */
@@ -29,8 +29,8 @@ export async function runUpCommand(invocation: Invocation): Promise<number> {
   const warn = (line: string) => io.log(line);
   const ctx = await openContextForPlan(io, options, warn);
   const force = options.forceMaster ?? null;
-  const eviction = getEvictionConsent(invocation);
-  const request = { force, supervisor: options.supervisor !== false, eviction };
+  const consent = getRiskConsent(invocation);
+  const request = { force, supervisor: options.supervisor !== false, consent };
   if (!options.dryRun && request.supervisor && usesExpiringS3Credentials(ctx.topology, process.env))
     io.log(
       `the temporary AWS credentials (AWS_SESSION_TOKEN) expire within hours, after which every scheduled backup will fail; run ${formatAdvice(vedette`up`)} with long-lived credentials, such as those of a dedicated backup user, or use the host's IAM role`,

@@ -18,9 +18,10 @@ import { withLease, type Context } from "../../engine/context.ts";
 import { observeCluster } from "../../engine/observe-cluster.ts";
 import {
   assertNoEviction,
-  createEvictionRefusal,
-  getEvictionWarning,
-  type EvictionConsent,
+  createRiskRefusal,
+  listConfigRisks,
+  type ConfigRisk,
+  type RiskConsent,
 } from "./eviction-check.ts";
 import { listStartupImpacts } from "./lifecycle-impacts.ts";
 import { planUp } from "./plan-up.ts";
@@ -46,8 +47,8 @@ import { promotionExecutors } from "../failover/promotion/promotion-executors.ts
 export interface UpOptions {
   supervisor: boolean;
   force: NodeId | null;
-  /** Used only by `upOperation`. The default is `refuse`. */
-  eviction?: EvictionConsent;
+  /** Used only by `upOperation`. By default, it refuses every risk. */
+  consent?: RiskConsent;
 }
 
 /** Returns the steps that `up` would run now. Throws without changing anything if a precondition fails. */
@@ -170,9 +171,10 @@ export const upOperation: Operation<UpOptions, { steps: Step[] }, UpResult> = {
   propose: async (ctx, request, isShown) => {
     await assertHostsAvailableForUp(ctx, request);
     await assertAccessUnchangedForUp(ctx); // before secrets are generated for the new settings
-    const eviction = await getEvictionWarning(ctx);
-    const question = createUpPrompt(ctx.topology, request, eviction);
-    if (eviction !== null && (isShown || request.eviction === "accepted")) ctx.report(`warning: ${eviction}`);
+    const risks = await listConfigRisks(ctx);
+    const question = createUpPrompt(ctx.topology, request, risks);
+    for (const { name, text } of risks)
+      if (isShown || request.consent?.accepted.includes(name) === true) ctx.report(`warning: ${text}`);
     return {
       plan: { steps: isShown ? await getUpSteps(ctx, request) : [] },
       question,
@@ -180,12 +182,12 @@ export const upOperation: Operation<UpOptions, { steps: Step[] }, UpResult> = {
   },
   preview: async (ctx, request, plan) => {
     const steps = plan.steps.length > 0 ? plan.steps : await getUpSteps(ctx, request);
-    const eviction = await getEvictionWarning(ctx);
+    const risks = await listConfigRisks(ctx);
     return {
       steps: describeVisibleSteps(steps),
       impacts: [
         ...listStartupImpacts(steps, request.force),
-        ...(eviction === null ? [] : [createDestructiveImpact("data", eviction)]),
+        ...risks.map(({ text }) => createDestructiveImpact("data", text)),
       ],
     };
   },
@@ -202,17 +204,18 @@ export const upOperation: Operation<UpOptions, { steps: Step[] }, UpResult> = {
 
 /**
  * Returns the question that `up` asks, or null if it needs none.
- * @param eviction the result of `describeEviction`
- * @throws {UsageError} if keys would be evicted, and the user has not accepted that and cannot be asked
+ * @throws {UsageError} if the user has not accepted a risk, and cannot be asked
  */
 export function createUpPrompt(
   { name }: Topology,
-  { force, eviction: consent = "refuse" }: Pick<UpOptions, "force" | "eviction">,
-  eviction: string | null,
+  { force, consent }: Pick<UpOptions, "force" | "consent">,
+  risks: readonly ConfigRisk[],
 ): ConfirmationPrompt | null {
-  if (eviction !== null && consent === "refuse")
-    throw createEvictionRefusal(`applying vedette.yaml to ${name}`, eviction);
-  const costs = eviction !== null && consent === "ask" ? [eviction] : [];
+  const costs = risks
+    .filter((risk) => consent?.accepted.includes(risk.name) !== true)
+    .map(({ text }) => text);
+  if (costs.length > 0 && consent?.canAsk !== true)
+    throw createRiskRefusal(`applying vedette.yaml to ${name}`, risks);
   if (force === null) return createImpactConfirmationPrompt(costs, "Continue?");
   const text = `Start the cluster with ${force} as master? The other nodes will resync from it. A copy of their current data is kept, but is no longer served.`;
   return createImpactConfirmationPrompt(costs, text) ?? { text, answer: "yes" };

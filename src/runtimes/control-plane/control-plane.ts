@@ -136,6 +136,7 @@ export function createStateDirectoryBinding(
   return {
     describeAddressDrift,
     assertLogDirUsable: () => assertLogDirUsable(getLogSettingsOf(topology, "vedette"), paths),
+    getAppliedDurability: () => readStateDirMarker(paths)?.durability ?? null,
 
     wasStarted(): boolean {
       return readStateDirMarker(paths) !== null;

@@ -12,7 +12,6 @@ import type { Topology } from "../../config/topology.ts";
 import { checkEngineUnchanged } from "../../config/settings/server-engine.ts";
 import { Kubectl, KubectlOperation } from "./kubectl.ts";
 import { computeRolloutStatus } from "./rollout.ts";
-import { listMemoryChanges, type MemoryChange } from "../../cluster/memory-change.ts";
 
 /**
  * Returns the StatefulSet of the data nodes, or null if there is none. Throws if a Helm release manages the
@@ -68,10 +67,10 @@ export function readDeployedConfig(kubectl: Kubectl, name: string): Promise<stri
   return readField(kubectl, name, DEPLOYED_CONFIG);
 }
 
-/** Lists the memory settings that differ from the deployed configuration. Empty if none is deployed. */
-export async function listUndeployedMemoryChanges(topology: Topology): Promise<MemoryChange[]> {
+/** Returns the deployed configuration, or null if there is none. */
+export async function readDeployedTopology(topology: Topology): Promise<Topology | null> {
   const text = await readDeployedConfig(new Kubectl(topology.kubernetes), topology.name);
-  return text === "" ? [] : listMemoryChanges(parseDeployedConfig(topology, text), topology);
+  return text === "" ? null : parseDeployedConfig(topology, text);
 }
 
 /**

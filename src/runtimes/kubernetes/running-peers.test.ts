@@ -117,3 +117,13 @@ it("refuses to start a pod whose new memory settings would evict the running mas
   expect(() => assertPodKeepsKeys(probeMaster(0), [])).not.toThrow();
   expect(() => assertPodKeepsKeys([], changes)).not.toThrow();
 });
+
+it("refuses to start a pod that leaves noeviction until the master has left it, although the data fits", () => {
+  const changes = [{ node, from: { maxMemoryBytes: 0, evictionPolicy: "noeviction" } }];
+  const probeMaster = (policy: string) => {
+    const info = `# Server\r\ntcp_port:6379\r\n# Memory\r\nused_memory:1000\r\nmaxmemory:0\r\nmaxmemory_policy:${policy}\r\n# Replication\r\nrole:master\r\n`;
+    return [classifyPeer(node, ACL, { info }, AUTH)!];
+  };
+  expect(() => assertPodKeepsKeys(probeMaster("noeviction"), changes)).toThrow("from noeviction to");
+  expect(() => assertPodKeepsKeys(probeMaster("allkeys-lru"), changes)).not.toThrow();
+});

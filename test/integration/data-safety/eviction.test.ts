@@ -66,6 +66,32 @@ it("applies a file that evicts keys only with `up --accept eviction`", async () 
   expect(await countKeys()).toBeLessThan(KEY_COUNT);
 });
 
+it("leaves noeviction and lowers the durability only with consent, although the data fits", async () => {
+  const { cluster, run, edit } = await startFilledCluster("durability: confirmed");
+  const expectRefusals = async (risks: string) => {
+    for (const command of ["up", "restart"])
+      expect(await run(command, "--yes"), command).toMatchObject({
+        code: 2,
+        err: expect.stringContaining(`up --accept ${risks}\``),
+      });
+  };
+  const readSetting = (name: string) => cluster.call("redis-master", "CONFIG", "GET", name);
+  // With two replicas, these levels have the same directives.
+  edit("durability: confirmed", "durability: fenced");
+  await expectRefusals("durability");
+  edit("durability: fenced", "");
+  edit("noeviction", "allkeys-lru");
+  await expectRefusals("eviction,durability");
+  expect((await run("up", "--accept", "eviction")).code).toBe(2);
+  expect(await readSetting("maxmemory-policy")).toContain("noeviction");
+  expect(await readSetting("min-replicas-to-write")).toContain("1");
+
+  expect((await run("up", "--accept", "eviction,durability")).code).toBe(0);
+  expect(await readSetting("maxmemory-policy")).toContain("allkeys-lru");
+  expect(await readSetting("min-replicas-to-write")).toContain("0");
+  expect((await run("up")).code).toBe(0);
+});
+
 it("promotes no replica that would evict keys, even if Sentinel prefers it", async () => {
   const { cluster, run, countKeys } = await startFilledCluster();
   const small = "redis-slave-1";

@@ -266,7 +266,7 @@ describe("configuration changes", () => {
   it("reverts a change while part of it is waiting for a restart", async () => {
     cluster = await LiveCluster.createAndStart(`redis: { port: BASE, replicas: 0 }\n${ONE_SENTINEL_YAML}`);
     const { dir } = cluster;
-    const up = () => runVedetteInProcess(dir, "up", "--no-supervisor");
+    const up = (...args: string[]) => runVedetteInProcess(dir, "up", "--no-supervisor", ...args);
     const readPolicy = () => cluster?.call("redis-master", "CONFIG", "GET", "maxmemory-policy");
     const readLimits = () => cluster?.call("redis-master", "CONFIG", "GET", "client-output-buffer-limit");
     const originalLimits = await readLimits();
@@ -279,7 +279,7 @@ describe("configuration changes", () => {
     expect((await up()).err).toMatch(/databases .* requires a restart/);
 
     editConfig((text) => text.replace(edit, ""));
-    expect((await up()).code).toBe(0);
+    expect((await up("--accept", "eviction")).code).toBe(0);
     expect(await readPolicy()).toContain("allkeys-lru");
     expect(await readLimits()).toEqual(originalLimits);
   });
