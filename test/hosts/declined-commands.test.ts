@@ -102,13 +102,20 @@ describe.runIf(HAS_HOSTS)("a declined or refused command", () => {
   });
 
   it("differs from a confirmed command, which restarts with a lower limit or evicts the keys", async () => {
-    cluster.configure("redis: { port: 7000, config: { maxmemory: 900mb } }");
+    const edit = "redis: { port: 7000, config: { maxmemory: 900mb } }";
+    cluster.configure(edit);
+    expect((await cluster.run("restart", "--all-at-once", "--yes")).err).toContain(
+      "up --accept eviction,durability` before you make the edits that need a full restart",
+    );
+    cluster.configure("size: small");
+    await cluster.vedette("up", "--accept", "eviction,durability");
+    cluster.configure(edit);
     await cluster.vedette("restart", "--all-at-once", "--yes");
     expect(await countKeys()).toBe(KEY_COUNT);
     cluster.configure(`${OUTDATED}\nredis: { port: 7000 }`);
     expect(await answerPrompt("n", "up", "--yes")).toEqual({
       code: 1,
-      output: expect.stringMatching(/redis.config.maxmemory, changed in revision 2[^]*Undo these changes/),
+      output: expect.stringMatching(/redis.config.maxmemory, changed in revision 3[^]*Undo these changes/),
     });
     const { code, output } = await answerPrompt("y", "up", ...(await cluster.allowUndo()));
     expect(code, output).toBe(0);

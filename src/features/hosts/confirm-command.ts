@@ -76,9 +76,12 @@ export async function confirmUp(
 }
 
 /** Throws if `restart` or `upgrade` must not deploy the configuration. */
-export function assertRestartCanDeploy({ deployment, hosts }: Preflight, risks: readonly ConfigRisk[]): void {
+export function assertRestartCanDeploy(
+  { deployment, hosts, restartOnlyChanges }: Preflight,
+  risks: readonly ConfigRisk[],
+): void {
   const activity = `deploying vedette.yaml to ${deployment.topology.name}`;
-  if (risks.length > 0) throw createRiskRefusal(activity, risks);
+  if (risks.length > 0) throw createRiskRefusal(activity, risks, restartOnlyChanges.length > 0);
   if (listClusterMembers(hosts).length === 0)
     throw new UsageError(`${activity}: no host has the cluster yet; nothing was changed`, {
       next: advise`run ${vedette`up`}`,

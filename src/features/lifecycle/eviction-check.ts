@@ -64,8 +64,16 @@ export function getRiskConsent({ io, options }: Pick<Invocation, "io" | "options
   return { accepted, canAsk: isAttended || options.confirmed !== undefined };
 }
 
-/** Creates the refusal for an edit with at least one risk. */
-export function createRiskRefusal(activity: string, risks: readonly ConfigRisk[]): UsageError {
+/**
+ * Creates the refusal for an edit with at least one risk.
+ * @param needsFullRestart true if the file has other edits that `up` refuses, such as a new port
+ */
+export function createRiskRefusal(
+  activity: string,
+  risks: readonly ConfigRisk[],
+  needsFullRestart = false,
+): UsageError {
+  const order = needsFullRestart ? " before you make the edits that need a full restart" : "";
   const summaries = risks.map(({ name }) => RISK_SUMMARIES[name]);
   const lines = [
     `${activity}: the new settings could ${summaries.map(({ effect }) => effect).join(" and ")}`,
@@ -73,7 +81,7 @@ export function createRiskRefusal(activity: string, risks: readonly ConfigRisk[]
     "nothing was changed",
   ];
   return new UsageError(lines.join("\n  "), {
-    next: advise`to protect the data, undo the edit in ${CONFIG_FILE} (${summaries.map(({ keys }) => keys).join("; ")}); to accept the risk, run ${vedette`up --accept ${risks.map(({ name }) => name).join()}`}`,
+    next: advise`to protect the data, undo the edit in ${CONFIG_FILE} (${summaries.map(({ keys }) => keys).join("; ")}); to accept the risk, run ${vedette`up --accept ${risks.map(({ name }) => name).join()}`}${order}`,
   });
 }
 
@@ -87,7 +95,12 @@ export async function assertNoEviction(
   nodes?: readonly NodeId[],
 ): Promise<void> {
   const risks = await listConfigRisks(ctx, nodes);
-  if (risks.length > 0) throw createRiskRefusal(activity, risks);
+  if (risks.length === 0) return;
+  throw createRiskRefusal(
+    activity,
+    risks,
+    (await ctx.runtime.stateDirectory.describeAddressDrift()) !== null,
+  );
 }
 
 /**
