@@ -89,7 +89,7 @@ export function createRiskRefusal(
  * Throws if applying `vedette.yaml` could evict keys or would lower the durability.
  * @param nodes the nodes that would apply it (default: all)
  */
-export async function assertNoEviction(
+export async function assertNoConfigRisks(
   ctx: Context,
   activity: string,
   nodes?: readonly NodeId[],

@@ -28,7 +28,7 @@ import type { Operation } from "../../engine/operation.ts";
 import type { DesiredNodeState } from "../../runtimes/runtime.ts";
 import type { NodeId } from "../../config/topology.ts";
 import { createStopStep } from "../../engine/common-steps.ts";
-import { assertNoEviction } from "./eviction-check.ts";
+import { assertNoConfigRisks } from "./eviction-check.ts";
 import { promotionExecutors } from "../failover/promotion/promotion-executors.ts";
 
 /**
@@ -70,7 +70,7 @@ type NodeRequest = { node: NodeId; force: boolean };
 export const startOperation: Operation<NodeRequest, object, { node: NodeId; state: "started" }> = {
   propose: async (ctx, { node, force }) => {
     await assertHostsAvailable(ctx, `starting ${node}`, [node]);
-    await assertNoEviction(ctx, `starting ${node}`, [node]);
+    await assertNoConfigRisks(ctx, `starting ${node}`, [node]);
     const text = `Start ${node} as master, regardless of which master the Sentinels report? The other nodes will resync from it, and a copy of their current data is kept. Two masters may accept writes until the Sentinels resolve the conflict.`;
     return { plan: {}, question: force ? { text, answer: "yes" } : null };
   },
@@ -166,7 +166,7 @@ export async function restartNode(ctx: Context, id: NodeId, mayBeMaster = true):
 export async function assertNodeCanRestart(ctx: Context, id: NodeId): Promise<void> {
   await assertHostsAvailable(ctx, `restarting ${id}`, [id]);
   await assertConfigDryRunPasses(ctx); // it restarts with the current configuration
-  await assertNoEviction(ctx, `restarting ${id}`, [id]);
+  await assertNoConfigRisks(ctx, `restarting ${id}`, [id]);
   await assertNodeCanStart(ctx, id);
 }
 

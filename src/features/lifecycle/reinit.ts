@@ -25,7 +25,7 @@ import {
   createImpactConfirmationPrompt,
   type Operation,
 } from "../../engine/operation.ts";
-import { assertNoEviction } from "./eviction-check.ts";
+import { assertNoConfigRisks } from "./eviction-check.ts";
 import { listKeptFilesLosses } from "./kept-files/kept-files-loss.ts";
 
 export interface ReinitPlan {
@@ -97,7 +97,7 @@ async function prepareReinit(ctx: Context, request: ReinitRequest, snapshot: Sna
     throw new VedetteError(`${activity}: it has kept files that are newer than the master's data`, {
       next: advise`run ${vedette`status`}, and restore or delete those files first`,
     });
-  await assertNoEviction(ctx, activity, [request.node]);
+  await assertNoConfigRisks(ctx, activity, [request.node]);
   const [processes, records] = await Promise.all([
     ctx.runtime.nodes.inspect(),
     ctx.runtime.nodeRecords.read(),

@@ -18,7 +18,7 @@ import { awaitCluster } from "../../engine/actions/await-cluster.ts";
 import { loadContextForRunningNodes, requireNode, type Context } from "../../engine/context.ts";
 import { observeCluster } from "../../engine/observe-cluster.ts";
 import { bringClusterDown } from "./down.ts";
-import { assertNoEviction } from "./eviction-check.ts";
+import { assertNoConfigRisks } from "./eviction-check.ts";
 import { getLongDataLoadWarning } from "./restart-warnings.ts";
 import { previewRestart } from "./lifecycle-impacts.ts";
 import { assertNodeCanRestart, restartNode } from "./node-operations.ts";
@@ -91,7 +91,7 @@ async function proposeClusterRestart(ctx: Context, request: RestartRequest): Pro
   const planDefaults = { order: everyNode, switchoverFrom: null };
   if ([...running.nodes, ...running.sentinels].every(({ pid }) => pid === null)) {
     assertStopTargetsManagedNodes(ctx, running);
-    if (request.isEvictionChecked !== true) await assertNoEviction(ctx, activity);
+    if (request.isEvictionChecked !== true) await assertNoConfigRisks(ctx, activity);
     return { plan: { strategy: "start", ...planDefaults, costs: [] }, question: null };
   }
   if (request.allAtOnce) {

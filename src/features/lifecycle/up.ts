@@ -17,7 +17,7 @@ import { concludeSwitchover } from "../failover/switchover/conclude-switchover.t
 import { withLease, type Context } from "../../engine/context.ts";
 import { observeCluster } from "../../engine/observe-cluster.ts";
 import {
-  assertNoEviction,
+  assertNoConfigRisks,
   createRiskRefusal,
   listConfigRisks,
   type ConfigRisk,
@@ -133,7 +133,7 @@ export async function assertClusterCanRestart(ctx: Context, rebuilt: readonly No
   await assertHostsAvailable(ctx, `restarting ${ctx.topology.name}`, "all");
   await assertNoInterruptedRestore(ctx);
   await assertConfigDryRunPasses(ctx);
-  await assertNoEviction(ctx, `restarting ${ctx.topology.name}`);
+  await assertNoConfigRisks(ctx, `restarting ${ctx.topology.name}`);
   await assertNewPortsFree(ctx);
   const [processes, records] = await Promise.all([
     ctx.runtime.nodes.inspect(),

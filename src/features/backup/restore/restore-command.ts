@@ -46,7 +46,7 @@ import {
   type RestoreResult,
   type RestorePlan,
 } from "./restore.ts";
-import { assertNoEviction } from "../../lifecycle/eviction-check.ts";
+import { assertNoConfigRisks } from "../../lifecycle/eviction-check.ts";
 
 /** The inputs of a restore: the context of the target cluster, and the backup to restore from. */
 interface RestoreArgs {
@@ -83,7 +83,7 @@ export async function runRestoreCommand(invocation: Invocation): Promise<number>
       },
     );
   // The nodes restart with vedette.yaml, and a rollback must find room for the current data.
-  if (options.resume !== true && options.inspect !== true) await assertNoEviction(ctx, "restoring");
+  if (options.resume !== true && options.inspect !== true) await assertNoConfigRisks(ctx, "restoring");
   if (options.rollback === true)
     return runOperationInCli(
       invocation,
