@@ -1,6 +1,6 @@
 import { isMap, isScalar, parseDocument, stringify, YAMLMap } from "yaml";
 import { tryOrNull, UsageError } from "../base/errors.ts";
-import { advise, CONFIG_FILE, setting } from "../base/remedy.ts";
+import { advise, CONFIG_FILE } from "../base/remedy.ts";
 import { parseYamlDocument } from "./yaml-document.ts";
 
 type KeyPath = readonly [string, ...string[]];
@@ -31,7 +31,7 @@ export function withConfigKey(text: string, path: KeyPath, value: string | null)
   }
   throw new UsageError(
     `changing ${path.join(".")} in vedette.yaml: the edit would change other keys too; nothing was changed`,
-    { next: advise`write ${setting(path.join("."))} in ${CONFIG_FILE} without a YAML anchor or alias` },
+    { next: advise`write ${path.join(".")} in ${CONFIG_FILE} without a YAML anchor or alias` },
   );
 }
 

@@ -19,9 +19,9 @@ describe.runIf(HAS_HOSTS)("a compromised host", () => {
     const plan = JSON.stringify({ question: null, output: "", binaries: by });
     await runScriptOnHost(
       attacker,
-      `cp ${launcher} /root/launcher; printf '#!/bin/sh\\necho %s\\n' ${shellQuote(shellQuote(plan))} >${launcher}`,
+      `cp ${launcher} /run/launcher; printf '#!/bin/sh\\necho %s\\n' ${shellQuote(shellQuote(plan))} >${launcher}`,
     );
-    onTestFinished(async () => void (await runScriptOnHost(attacker, `mv /root/launcher ${launcher}`)));
+    onTestFinished(async () => void (await runScriptOnHost(attacker, `mv /run/launcher ${launcher}`)));
     const file = JSON.stringify({ ...parse(readFileSync(cluster.file, "utf8")), binaries: "/usr/bin" });
     writeFileSync(cluster.file, file);
     expect(await cluster.run("upgrade", "--rollback")).toMatchObject({

@@ -187,7 +187,7 @@ describe.runIf(HAS_HOSTS)("code in the Redis unit", () => {
         err: expect.stringContaining(`${dir} belongs to the user vedette-server`),
       });
     const [, advice = ""] = /`(.*)`/.exec((await cluster.runOn(FIRST, "restore", `${dir}/own`)).err) ?? [];
-    expect(await runScriptOnHost(FIRST, `cd /root && ${advice} && cat COPY && rm COPY`)).toBe("data");
+    expect(await runScriptOnHost(FIRST, `cd /run && ${advice} && cat COPY && rm COPY`)).toBe("data");
     // A copy of the link belongs to root.
     await runScriptOnHost(FIRST, `cp -r ${dir}/dump.rdb /srv`);
     expect((await cluster.runOn(FIRST, "restore", "/srv/dump.rdb", "--dry-run")).err).toContain(
