@@ -41,6 +41,7 @@ import { selectAdviceCluster } from "../terminal/advice-cluster.ts";
 import { loadTopologyWithRuntime, openRuntime } from "../terminal/open-runtime.ts";
 import { createFileWriter, createProcessLogger, writeToStdout } from "../terminal/process-logger.ts";
 import { PeriodicAofArchiver } from "../features/backup/archive-task.ts";
+import { createReplicationDelayTask } from "../features/backup/replication-delay-task.ts";
 import { CertificateRenewalTask } from "../features/security/certificate-renewal-task.ts";
 import { AlertDeliveryFailureMonitor } from "../features/monitoring/alert-delivery-task.ts";
 import { KeptFilesMonitor } from "../features/lifecycle/kept-files/kept-files-task.ts";
@@ -189,6 +190,7 @@ function createMaintenanceTasks(ctx: Context, runtime: SupervisableRuntime): Sup
     new AlertDeliveryFailureMonitor(topology, runtime, report),
     ...listScheduledJobs(topology).map((job) => new ScheduledJobLauncher(job, topology, runtime, report)),
     new ScheduledSwitchoverLauncher(ctx, runtime.paths.logs),
+    ...(topology.backup.pointInTime ? [createReplicationDelayTask(runtime.store)] : []),
     new PeriodicAofArchiver(topology, runtime, report),
     new CertificateRenewalTask(topology, runtime, report),
     new LostWritesExtractionTask(ctx, runtime),

@@ -246,6 +246,8 @@ const archivePositionSchema = z.object({
   offset: z.number().nullable(),
   /** For a promoted master, its previous replication ID and the offset up to which that ID is valid. */
   before: z.object({ replId: z.string(), offset: z.number() }).nullable(),
+  /** The local address of a replica's connection to its master, which changes when it reconnects; empty if it has none. */
+  link: z.string().optional(),
 });
 export type AofArchivePosition = z.infer<typeof archivePositionSchema>;
 
@@ -284,6 +286,35 @@ export const AOF_ARCHIVE_POSITION_RECORD: StateRecord<AofArchiveState> = {
   name: "run/archive",
   scope: "host",
   schema: archiveStateSchema,
+};
+
+/** Times are in Unix ms. */
+const replicationDelaysSchema = z.object({
+  /** The latest period of uninterrupted observation. */
+  observedSince: z.number(),
+  observedUntil: z.number(),
+  /** The master's replication position when it was last observed. */
+  master: z.object({ replId: z.string(), offset: z.number(), at: z.number() }).nullable(),
+  nodes: z.record(
+    z.string(),
+    z.object({
+      /** The node has all writes that the master accepted up to this time. */
+      currentAt: z.number(),
+      /** Earliest first. `until` is null while the node is still behind. */
+      delays: z.array(z.object({ from: z.number(), until: z.number().nullable() })),
+    }),
+  ),
+});
+export type ReplicationDelays = z.infer<typeof replicationDelaysSchema>;
+
+/**
+ * The periods in which each node was behind the master. It is written after every observation, so it is outside the
+ * folders that are copied to a ConfigMap on Kubernetes.
+ */
+export const REPLICATION_DELAYS_RECORD: StateRecord<ReplicationDelays> = {
+  name: "availability/replication-delays",
+  scope: "host",
+  schema: replicationDelaysSchema,
 };
 
 const keyCountsSchema = z.record(z.string(), z.number());

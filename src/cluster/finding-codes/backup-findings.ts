@@ -71,9 +71,9 @@ export const BACKUP_FINDINGS = {
     severities: ["warning", "info"],
     risk: "point-in-time recovery cannot restore a time inside the gap",
     meaning:
-      "The AOF archive does not cover a time range within `backup.archiveRetention`, for example because the archived node restarted or the cluster was stopped. The finding is a warning if a gap exceeds `backup.archiveInterval` by more than 15 seconds.",
+      "The AOF archive does not cover a time range within `backup.archiveRetention`, for example because the archived node restarted or was behind its master, or the cluster was stopped. The finding is a warning if a gap exceeds `backup.archiveInterval` by more than 15 seconds.",
     action:
-      "Run `vedette backup list` to see the time ranges that can be restored. The finding clears when the gap leaves the retention period, or when a node that did not respond provides the missing writes.",
+      "Run `vedette backup list` to see the time ranges that can be restored. The finding clears when the gap leaves the retention period, or when a node that did not respond proves to have missed no writes.",
   },
   DRILL_FAILED: {
     rank: 770,

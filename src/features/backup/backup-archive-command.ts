@@ -1,4 +1,5 @@
 import { archiveAof } from "./archive/archive-aof.ts";
+import { toWindowJson } from "./archive/archive-chain.ts";
 import type { Invocation } from "../../terminal/command.ts";
 import { createInterruptAbortSignal, printJson } from "../../terminal/io.ts";
 import { openLowPriorityBackupContext } from "./open-backups.ts";
@@ -12,8 +13,8 @@ export async function runBackupArchiveCommand({ io, options }: Invocation): Prom
     store,
     createInterruptAbortSignal(io, `archiving ${ctx.topology.name}`),
   );
-  const [from, until] = [result.from, result.until].map((time) => new Date(time).toISOString());
-  if (options.json) printJson(io, { schema: 1, ...result, from, until });
+  if (options.json)
+    printJson(io, { schema: 1, ...result, ...toWindowJson(result), spans: result.spans.map(toWindowJson) });
   else io.out(renderAofArchiveResult(result));
   return 0;
 }

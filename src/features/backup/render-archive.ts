@@ -3,7 +3,7 @@ import { vedette } from "../../base/remedy.ts";
 import type { AofArchiveRunResult } from "./archive/archive-aof.ts";
 import {
   getAofChainBytes,
-  formatArchiveTime,
+  formatWindow,
   listRecoveryWindows,
   type ArchiveChain,
 } from "./archive/archive-chain.ts";
@@ -15,14 +15,15 @@ import { formatBytes } from "../../base/units.ts";
 export function renderAofArchiveResult({
   chain,
   node,
-  from,
-  until,
+  spans,
   addedBytes,
   bytes,
 }: AofArchiveRunResult): string {
   return [
     `archive ${chain} from ${node}: ${formatBytes(addedBytes)} added, ${formatBytes(bytes)} in total`,
-    `${formatAdvice(vedette`restore --to-time TIME`)} can restore any time from ${formatArchiveTime(from)} to ${formatArchiveTime(until)}`,
+    spans.length === 0
+      ? `this chain cannot restore any time yet, because ${node} was behind its master`
+      : `${formatAdvice(vedette`restore --to-time TIME`)} can restore any time from ${spans.map(formatWindow).join(", or from ")}`,
   ].join("\n");
 }
 
@@ -35,9 +36,7 @@ export function renderRestorableTimeRanges(
   location = "in the archive",
 ): string {
   if (chains.length === 0) return "";
-  const ranges = listRecoveryWindows(chains).map(
-    ({ from, until }) => `  ${formatArchiveTime(from)} to ${formatArchiveTime(until)}`,
-  );
+  const ranges = listRecoveryWindows(chains).map((window) => `  ${formatWindow(window)}`);
   const bytes = chains.reduce((sum, chain) => sum + getAofChainBytes(chain), 0);
   return [
     "",

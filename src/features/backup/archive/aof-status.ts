@@ -84,11 +84,14 @@ async function readReplicationPosition(
   const getField = (section: string, name: string) => info.get(section)?.get(name) ?? null;
   const { replId } = getReplicationInfo(info);
   const offset = getField("replication", "slave_read_repl_offset");
+  // An ACL or `rename-command` may deny CLIENT LIST.
+  const masterClient = await redis.call("CLIENT", "LIST", "TYPE", "master").catch(() => "");
   const position: AofArchivePosition = {
     replId,
     receivedBytes: Number(getField("stats", "total_net_repl_input_bytes") ?? 0),
     offset: offset === null ? null : Number(offset),
     before: getPreviousHistory(info),
+    link: / laddr=(\S+)/.exec(String(masterClient))?.[1] ?? "",
   };
   return { runId: getField("server", "run_id") ?? "", version: getServerInfo(info).version, position };
 }
@@ -162,6 +165,11 @@ export function findReasonToCloseAofChain(
   // replaced it.
   if (status.runId !== chain.runId) return `${chain.node} was restarted`;
   return isContinuous(last, status.position) ? null : `${chain.node} may have performed a full resync`;
+}
+
+/** Returns true if a replica has lost its link to the same master between two positions. */
+export function hasReconnected(last: AofArchivePosition, now: AofArchivePosition): boolean {
+  return last.link !== undefined && last.link !== now.link && last.replId === now.replId;
 }
 
 function isContinuous(last: AofArchivePosition, now: AofArchivePosition): boolean {

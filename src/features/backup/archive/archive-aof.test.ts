@@ -62,6 +62,8 @@ const createChain = (change: Partial<ArchiveChain> = {}): ArchiveChain => ({
   first: "appendonly.aof.1.incr.aof",
   from: 100_000,
   until: 200_000,
+  delays: [],
+  unobserved: [],
   segments: [],
   ended: null,
   ...change,

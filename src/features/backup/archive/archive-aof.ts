@@ -12,6 +12,7 @@ import {
   createAofChainFromBase,
   rewriteAofAndWait,
   extendAofChain,
+  withRecordedDelays,
   type AofArchiveRunContext,
 } from "./extend-chain.ts";
 import {
@@ -19,8 +20,11 @@ import {
   MAX_AOF_CHAIN_DURATION_MS,
   findExpiredAofChains,
   listArchiveGaps,
+  listChainWindows,
   type ArchiveChain,
+  type RecoveryWindow,
 } from "./archive-chain.ts";
+import { getCurrentDelayMs } from "./delay-decision.ts";
 import {
   getArchiveUploadOwner,
   readAofChainCatalog,
@@ -33,6 +37,7 @@ import {
   isAofRewritten,
   getLastArchivedCommandTime,
   getRecoverableUntil,
+  hasReconnected,
   findReasonToCloseAofChain,
   findReasonToSwitchArchiveNode,
   type AofStatus,
@@ -42,6 +47,7 @@ import {
 } from "./aof-status.ts";
 import {
   AOF_ARCHIVE_POSITION_RECORD,
+  REPLICATION_DELAYS_RECORD,
   type AofArchivePosition,
   type AofArchiveState,
   type ReplacedAofChain,
@@ -52,9 +58,10 @@ export interface AofArchiveRunResult {
   location: string;
   chain: string;
   node: string;
-  /** The recoverable time range (Unix time in ms). */
+  /** The chain's time range (Unix time in ms), and the parts of it that can be restored. */
   from: number;
   until: number;
+  spans: RecoveryWindow[];
   /** The stored size of the chain, in bytes. */
   bytes: number;
   /** The bytes that this run stored. */
@@ -62,6 +69,9 @@ export interface AofArchiveRunResult {
   /** Why this run started a new chain; null if it extended the existing one. */
   newChainReason: string | null;
 }
+
+/** How long the archived node may be behind the master before another node takes over, in ms. */
+const MAX_SOURCE_DELAY_MS = 15_000;
 
 const EMPTY_STATE: AofArchiveState = {
   node: null,
@@ -104,11 +114,18 @@ export async function archiveAof(
       };
       const record = (await runtime.store.read(AOF_ARCHIVE_POSITION_RECORD)) ?? EMPTY_STATE;
       const waiting = await finishReplacedChains(job, record.replacedChains);
-      const { chain, addedBytes, newChainReason, position, replaced } = await runArchivePass(job, record);
+      const pass = await runArchivePass(job, record);
+      const { chain, addedBytes, newChainReason, position, replaced } = pass;
       const { id, node, from, until } = chain;
       const replacedChains = replaced === undefined ? waiting : [...waiting, replaced];
-      const state = { node, restorableUntil: until, error: null, chain: id, position, replacedChains };
-      const hasChainChanged = newChainReason !== null || waiting.length < record.replacedChains.length;
+      const spans = listChainWindows(chain);
+      const restorableUntil = spans.at(-1)?.until ?? record.restorableUntil;
+      const error = restorableUntil === until ? null : `${node} is behind its master`;
+      const state = { node, restorableUntil, error, chain: id, position, replacedChains };
+      const hasChainChanged =
+        newChainReason !== null ||
+        pass.hasNewWindow === true ||
+        waiting.length < record.replacedChains.length;
       const gaps = hasChainChanged ? await cleanUpArchive(job, [chain, ...replacedChains]) : record.gaps;
       await runtime.store.write(AOF_ARCHIVE_POSITION_RECORD, { ...state, at: clock.now(), gaps });
       const [cluster, bytes] = [topology.name, getAofChainBytes(chain)];
@@ -119,6 +136,7 @@ export async function archiveAof(
         node,
         from,
         until,
+        spans,
         bytes,
         addedBytes,
         newChainReason,
@@ -141,6 +159,8 @@ type ArchivePassResult = Pick<AofArchiveRunResult, "addedBytes" | "newChainReaso
   position: AofArchivePosition;
   /** The previously active chain, if its node may still provide more of it. */
   replaced?: ReplacedAofChain;
+  /** True if the chain can restore a new time range after a delay. */
+  hasNewWindow?: boolean;
 };
 
 async function runArchivePass(
@@ -152,7 +172,8 @@ async function runArchivePass(
   if (record.position === null || active === null || active.ended !== null)
     return startFreshChain(job, "there is no active chain");
   const node = ctx.topology.redis.nodes.find(({ id }) => id === active.node);
-  const switchReason = findReasonToSwitchArchiveNode(snapshot, active.node);
+  const switchReason =
+    findReasonToSwitchArchiveNode(snapshot, active.node) ?? (await findLagReason(job, active.node));
   if (node === undefined)
     return closeAndRestartChain(job, active, `${active.node} is no longer part of the cluster`);
   const { position } = record;
@@ -178,7 +199,16 @@ async function runArchivePass(
     addedBytes: getAofChainBytes(updated) - getAofChainBytes(active),
     newChainReason: null,
     position: aofStatus.position,
+    hasNewWindow: listChainWindows(updated).length !== listChainWindows(active).length,
   };
+}
+
+/** Returns a reason to switch if the node stays behind the master, and the node that would take over does not. */
+async function findLagReason({ ctx, snapshot }: AofArchiveRunContext, id: string): Promise<string | null> {
+  const record = await ctx.runtime.store.read(REPLICATION_DELAYS_RECORD);
+  const getDelayMs = (node: string) => getCurrentDelayMs(record, node, snapshot.observedAt);
+  const next = chooseBackupSourceNode(snapshot)?.node ?? id;
+  return getDelayMs(id) > MAX_SOURCE_DELAY_MS && getDelayMs(next) === 0 ? `${id} is behind its master` : null;
 }
 
 interface ExtendedChain {
@@ -215,7 +245,13 @@ async function continueChain(
   if (endReason !== null) return { endReason };
   const { chain: extended, isComplete } = await extendAofChain(job, chain, aofStatus, location);
   const until = isComplete ? getRecoverableUntil(snapshot, extended) : getLastArchivedCommandTime(extended);
-  return { chain: { ...extended, until: Math.max(chain.until, until) }, aofStatus, isComplete };
+  const updated = await withRecordedDelays(
+    job,
+    { ...extended, until: Math.max(chain.until, until) },
+    chain.until,
+    hasReconnected(position, aofStatus.position),
+  );
+  return { chain: updated, aofStatus, isComplete };
 }
 
 /**
@@ -232,8 +268,7 @@ async function finishReplacedChains(
     const chain = await readActiveChain(job, replaced.id);
     if (chain === null || chain.ended !== null) continue;
     const node = topology.redis.nodes.find(({ id }) => id === chain.node);
-    const close = (last: ArchiveChain) =>
-      updateAofChainManifest(job.store, { ...last, ended: replaced.reason });
+    const close = (last: ArchiveChain) => closeChain(job, last, replaced.reason);
     if (node === undefined || chain.until < clock.now() - topology.backup.archiveRetentionMs)
       await close(chain);
     else if (!isNodeUp(job, node.id)) waiting.push(replaced);
@@ -306,8 +341,14 @@ async function rollOverChain(
   return toNewChainResult(next, reason, aofStatus);
 }
 
+/** A delay is detected a few seconds after it begins, so it may reach back into the archived range. */
+async function closeChain(job: AofArchiveRunContext, chain: ArchiveChain, reason: string): Promise<void> {
+  const { delays } = await withRecordedDelays(job, chain, chain.until);
+  await updateAofChainManifest(job.store, { ...chain, delays, ended: reason });
+}
+
 async function closeAndRestartChain(job: AofArchiveRunContext, chain: ArchiveChain, reason: string) {
-  await updateAofChainManifest(job.store, { ...chain, ended: reason });
+  await closeChain(job, chain, reason);
   return startFreshChain(job, reason);
 }
 

@@ -30,7 +30,7 @@ const CHAIN_SCHEMA_VERSION = 1;
 
 /**
  * An archive chain: an AOF base and all later commands of its node, without gaps. It can recover the data of
- * any second between `from` and `until`.
+ * any second between `from` and `until`, except during its `delays`.
  *
  * A chain belongs to one node, one run of its server process, and one base.
  */
@@ -59,6 +59,10 @@ const chainFieldsSchema = z.object({
   /** The recoverable time range (Unix time in ms). */
   from: timestampSchema,
   until: timestampSchema,
+  /** When the node was behind the master (Unix time in ms). `until` is null if it has not caught up. */
+  delays: z.array(z.object({ from: timestampSchema, until: timestampSchema.nullable() })).default([]),
+  /** When no supervisor compared the node with the master (Unix time in ms), earliest first. */
+  unobserved: z.array(z.object({ from: timestampSchema, until: timestampSchema })).default([]),
   segments: z.array(ChainSegment),
   /** Why the chain was closed; null while it is active. */
   ended: z.string().nullable(),
@@ -142,7 +146,9 @@ export function getAofChainBytes({ base, segments }: ArchiveChain): number {
  * because it replays fastest.
  */
 export function findAofChainsCoveringTime(chains: readonly ArchiveChain[], time: number): ArchiveChain[] {
-  const covering = chains.filter(({ from, until }) => from <= time && time <= until);
+  const covering = chains.filter((chain) =>
+    listChainWindows(chain).some(({ from, until }) => from <= time && time <= until),
+  );
   return covering.toSorted((a, b) => b.from - a.from);
 }
 
@@ -166,10 +172,32 @@ export interface RecoveryWindow {
   until: number;
 }
 
+/** Returns the time ranges that one chain can restore, earliest first: its own range without its delays. */
+export function listChainWindows(chain: ArchiveChain): RecoveryWindow[] {
+  const windows: RecoveryWindow[] = [];
+  let { from } = chain;
+  const delays = chain.delays.filter((delay) => mayHaveDelayedWrites(chain, delay));
+  for (const delay of delays.toSorted((a, b) => a.from - b.from)) {
+    // A restore includes the whole second that it names.
+    windows.push({ from, until: Math.min(chain.until, delay.from - 1_000) });
+    from = Math.max(from, Math.ceil((delay.until ?? Infinity) / 1000) * 1000);
+  }
+  return [...windows, { from, until: chain.until }].filter((window) => window.from <= window.until);
+}
+
+/** Returns false if the node caught up without receiving a write. Pings and Sentinel messages also advance the offset. */
+function mayHaveDelayedWrites(chain: ArchiveChain, { from, until }: ArchiveChain["delays"][number]): boolean {
+  if (until === null || until > chain.until) return true;
+  return chain.segments.some(
+    ({ firstTime, lastTime }) =>
+      firstTime !== null && lastTime !== null && firstTime * 1000 <= until && (lastTime + 1) * 1000 > from,
+  );
+}
+
 /** Returns the recoverable time ranges, earliest first. Overlapping and adjacent chains are merged. */
 export function listRecoveryWindows(chains: readonly ArchiveChain[]): RecoveryWindow[] {
   const spans: RecoveryWindow[] = [];
-  for (const { from, until } of chains.toSorted((a, b) => a.from - b.from)) {
+  for (const { from, until } of chains.flatMap(listChainWindows).toSorted((a, b) => a.from - b.from)) {
     const last = spans.at(-1);
     // Timestamps have a resolution of one second, so a chain that starts in the next second leaves no gap.
     if (last !== undefined && from <= last.until + 1_000) last.until = Math.max(last.until, until);
@@ -224,9 +252,16 @@ export function findExpiredAofChains(
 export function toArchiveJson(chains: readonly ArchiveChain[]) {
   return {
     bytes: chains.reduce((sum, chain) => sum + getAofChainBytes(chain), 0),
-    spans: listRecoveryWindows(chains).map(({ from, until }) => ({
-      from: new Date(from).toISOString(),
-      until: new Date(until).toISOString(),
-    })),
+    spans: listRecoveryWindows(chains).map(toWindowJson),
   };
+}
+
+/** Converts a time range to ISO 8601 for JSON output. */
+export function toWindowJson({ from, until }: RecoveryWindow) {
+  return { from: new Date(from).toISOString(), until: new Date(until).toISOString() };
+}
+
+/** Formats a time range as `FROM to UNTIL`. */
+export function formatWindow({ from, until }: RecoveryWindow): string {
+  return `${formatArchiveTime(from)} to ${formatArchiveTime(until)}`;
 }

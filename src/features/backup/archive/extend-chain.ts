@@ -15,6 +15,8 @@ import {
   type ChainSegment,
   type StoredAofChainFile,
 } from "./archive-chain.ts";
+import { addDelaysToChain } from "./delay-decision.ts";
+import { REPLICATION_DELAYS_RECORD } from "../../../state/state-records.ts";
 import { getArchiveUploadOwner, writeAofChainManifest } from "./chain-store.ts";
 import {
   getRecoverableUntil,
@@ -69,6 +71,21 @@ export async function extendAofChain(
   let extended = chain;
   for (const name of next) extended = await appendSegment(job, extended, name);
   return { chain: extended, isComplete: increments.every((name) => next.includes(name)) };
+}
+
+/**
+ * Returns the chain with the delays that the supervisor has recorded for its node.
+ *
+ * @param since the end of the chain before this run (Unix time in ms)
+ */
+export async function withRecordedDelays(
+  { ctx }: AofArchiveRunContext,
+  chain: ArchiveChain,
+  since: number,
+  hasReconnected = false,
+): Promise<ArchiveChain> {
+  const record = await ctx.runtime.store.read(REPLICATION_DELAYS_RECORD);
+  return addDelaysToChain(chain, { record, since, now: ctx.clock.now(), hasReconnected });
 }
 
 /**
@@ -227,11 +244,14 @@ export async function createAofChainFromBase(
       first: aofStatus.files.increments[0] ?? null,
       from: baseCreatedAt,
       until: baseCreatedAt,
+      delays: [],
+      unobserved: [],
       segments: [],
       ended: null,
     };
     const { chain: extended } = await extendAofChain(job, chain, aofStatus, location);
-    const updated = { ...extended, until: Math.max(extended.from, getRecoverableUntil(snapshot, extended)) };
+    const until = Math.max(extended.from, getRecoverableUntil(snapshot, extended));
+    const updated = await withRecordedDelays(job, { ...extended, until }, chain.from);
     await writeAofChainManifest(store, updated);
     return updated;
   });

@@ -13,7 +13,7 @@ import { parseTimestamp } from "../../../terminal/time-options.ts";
 import {
   findAofChainsCoveringTime,
   listAofChainFiles,
-  formatArchiveTime,
+  formatWindow,
   listRecoveryWindows,
   type ArchiveChain,
 } from "../archive/archive-chain.ts";
@@ -206,6 +206,12 @@ async function rebuildFromFirstUsableChain(
   let firstError: unknown = null;
   for (const chain of chains) {
     ctx.report(`reading archive chain ${chain.id} (from ${chain.node})`);
+    const unobserved = chain.unobserved.find(({ from, until }) => from <= time && time <= until);
+    if (unobserved !== undefined)
+      ctx.report(
+        `warning: no supervisor observed ${chain.node} from ${formatWindow(unobserved)}; if it was behind its master, the restored data is older than the requested time`,
+        { level: "warn" },
+      );
     try {
       return await rebuildAofDirectory(request, chain, time);
     } catch (error) {
@@ -224,9 +230,7 @@ function createTimeNotCoveredError(
   chains: readonly ArchiveChain[],
   { others, unreadable }: AofChainCatalog,
 ): VedetteError {
-  const spans = listRecoveryWindows(chains).map(
-    ({ from, until }) => `${formatArchiveTime(from)} to ${formatArchiveTime(until)}`,
-  );
+  const spans = listRecoveryWindows(chains).map(formatWindow);
   const [undecryptable] = unreadable;
   const unreadableText =
     undecryptable === undefined ? "" : `; ${undecryptable.id} cannot be read: ${undecryptable.reason}`;
