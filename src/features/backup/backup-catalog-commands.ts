@@ -8,7 +8,7 @@ import { unpinBackupsOperation } from "./catalog/key-drop-pinning.ts";
 import { groupBackupsByOriginCluster, toForeignBackupsJson } from "./catalog/backup-ownership.ts";
 import { listPrunableBackups, evaluateRetention } from "./catalog/retention-policy.ts";
 import { getBackupOwnershipFields, toBackupListJson } from "./backup-manifest.ts";
-import { toArchiveJson } from "./archive/archive-chain.ts";
+import { toArchiveJson } from "./archive/archive-origins.ts";
 import { tryIncludeHiddenBackups } from "./store/backup-store.ts";
 import { runOperationInCli } from "../../terminal/run-operation.ts";
 import type { Invocation } from "../../terminal/command.ts";
@@ -48,10 +48,11 @@ export async function runBackupListCommand({ io, options }: Invocation): Promise
     printJson(io, {
       ...toBackupListJson(visibleBackups, store.location),
       cluster: ctx.topology.name,
-      archive: toArchiveJson(chains),
+      archive: toArchiveJson(owner, chains),
       hidden: toBackupListJson(hiddenBackups, store.location).backups,
-      hiddenArchive: toArchiveJson(hiddenChains),
+      hiddenArchive: toArchiveJson(owner, hiddenChains),
       others: toForeignBackupsJson(foreignBackups),
+      otherArchives: toArchiveJson(owner, archiveCatalog.others),
       unreadable: [...unreadable, ...archiveCatalog.unreadable],
     });
   else {
@@ -65,9 +66,10 @@ export async function runBackupListCommand({ io, options }: Invocation): Promise
         [...unreadable, ...archiveCatalog.unreadable],
         hidden,
       ) +
-        renderRestorableTimeRanges(chains) +
-        renderRestorableTimeRanges(hiddenChains, "behind delete markers") +
-        renderForeignBackupsSection(foreignBackups, now),
+        renderRestorableTimeRanges(owner, chains) +
+        renderRestorableTimeRanges(owner, hiddenChains, "behind delete markers") +
+        renderForeignBackupsSection(foreignBackups, now) +
+        renderRestorableTimeRanges(owner, archiveCatalog.others, "in the archives of other clusters"),
     );
     if (hiddenBackups.length > 0)
       io.log(

@@ -1,12 +1,9 @@
 import { formatAdvice } from "../../base/program-name.ts";
 import { vedette } from "../../base/remedy.ts";
 import type { AofArchiveRunResult } from "./archive/archive-aof.ts";
-import {
-  getAofChainBytes,
-  formatWindow,
-  listRecoveryWindows,
-  type ArchiveChain,
-} from "./archive/archive-chain.ts";
+import { getAofChainBytes, formatWindow, type ArchiveChain } from "./archive/archive-chain.ts";
+import { formatLabeledWindow, listLabeledWindows } from "./archive/archive-origins.ts";
+import type { BackupOwnerIdentity } from "./catalog/backup-ownership.ts";
 import { formatBytes } from "../../base/units.ts";
 
 /**
@@ -32,11 +29,12 @@ export function renderAofArchiveResult({
  * archive.
  */
 export function renderRestorableTimeRanges(
+  owner: BackupOwnerIdentity,
   chains: readonly ArchiveChain[],
   location = "in the archive",
 ): string {
   if (chains.length === 0) return "";
-  const ranges = listRecoveryWindows(chains).map((window) => `  ${formatWindow(window)}`);
+  const ranges = listLabeledWindows(owner, chains).map((window) => `  ${formatLabeledWindow(window)}`);
   const bytes = chains.reduce((sum, chain) => sum + getAofChainBytes(chain), 0);
   return [
     "",

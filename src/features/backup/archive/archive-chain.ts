@@ -248,14 +248,6 @@ export function findExpiredAofChains(
   });
 }
 
-/** Returns the archive's total size and recoverable time ranges for JSON output. */
-export function toArchiveJson(chains: readonly ArchiveChain[]) {
-  return {
-    bytes: chains.reduce((sum, chain) => sum + getAofChainBytes(chain), 0),
-    spans: listRecoveryWindows(chains).map(toWindowJson),
-  };
-}
-
 /** Converts a time range to ISO 8601 for JSON output. */
 export function toWindowJson({ from, until }: RecoveryWindow) {
   return { from: new Date(from).toISOString(), until: new Date(until).toISOString() };

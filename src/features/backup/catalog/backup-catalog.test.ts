@@ -126,6 +126,22 @@ describe("backup catalog", () => {
     });
   });
 
+  it("does not choose a replacement cluster's empty backup over the lost cluster's, before or after the import", async () => {
+    const origin = createOrigin("bbbbbbbb");
+    const { expected } = createOwnBackup("dump-2");
+    await storeBackups(
+      createOwnBackup("dump-1", { origin }),
+      createOwnBackup("dump-2", { time: "2026-02-01T00:00:00.000Z", expected: { ...expected, keys: {} } }),
+    );
+    for (const imported of [[], [{ cluster: "mymaster", id: origin.id, at: 1 }]])
+      expect(await resolveLatestBackup({ store, owner: createOwner({ imported }) })).toMatchObject({
+        ambiguity: expect.stringContaining(
+          "has no keys, but dump-1, from the cluster mymaster-bbbbbbbb, has 1 key",
+        ),
+        candidateIds: ["dump-1", "dump-2"],
+      });
+  });
+
   it("never treats a backup with a future timestamp as the newest", async () => {
     await storeBackups(
       createOwnBackup("dump-1"),

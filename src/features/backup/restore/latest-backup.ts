@@ -6,8 +6,13 @@ import {
   isFutureBackup,
   type BackupRepository,
 } from "../catalog/backup-catalog.ts";
-import type { BackupOwnerIdentity } from "../catalog/backup-ownership.ts";
-import { hasPassedVerification, formatTotalKeys, type BackupManifest } from "../backup-manifest.ts";
+import { formatOriginName, type BackupOwnerIdentity } from "../catalog/backup-ownership.ts";
+import {
+  hasPassedVerification,
+  formatTotalKeys,
+  sumKeyCounts,
+  type BackupManifest,
+} from "../backup-manifest.ts";
 import { findBackupBeforeKeyDrop, isPinnedByKeyDrop } from "../catalog/key-drop-decision.ts";
 import { describeIsolatedSource } from "../render-backups.ts";
 
@@ -54,6 +59,10 @@ export async function resolveLatestBackup(repository: BackupRepository): Promise
     ...backups,
     ...others.filter(hasSameOriginAs(newest)),
   ]);
+  const ofPredecessor = findPredecessorBackup(owner, newest, [
+    ...backups,
+    ...others.filter(({ id, cluster }) => cluster === owner.cluster && !hidden.has(id)),
+  ]);
   const pinned = backups.find((each) => each.time < newest.time && isPinnedByKeyDrop(each));
   const lastKnown = findNewestInHistory(owner, newest, backups);
   const withLaterWrites = newest.source.isIsolated
@@ -75,6 +84,8 @@ export async function resolveLatestBackup(repository: BackupRepository): Promise
   ];
   const ambiguities = [
     withLaterWrites && `${withLaterWrites.id} is older than ${newest.id}, but its source had later writes`,
+    ofPredecessor &&
+      `the newest verified backup, ${newest.id}, has no keys, but ${ofPredecessor.id}, from the cluster ${formatOriginName(ofPredecessor)}, has ${formatTotalKeys(ofPredecessor.expected.keys)}`,
     newerHidden && `${newerHidden.id} is newer than ${newest.id}, but is hidden by an S3 delete marker`,
     lastKnown &&
       `this cluster's history has no record of ${newest.id}; the newest verified backup that it records is ${lastKnown.id}`,
@@ -88,8 +99,8 @@ export async function resolveLatestBackup(repository: BackupRepository): Promise
     candidateIds: [
       ...new Set(
         [
-          withLaterWrites ?? withMoreKeys ?? newest,
-          withMoreKeys ?? newest,
+          withLaterWrites ?? withMoreKeys ?? ofPredecessor ?? newest,
+          withMoreKeys ?? ofPredecessor ?? newest,
           lastKnown ?? newest,
           newest,
           newerHidden ?? newest,
@@ -113,6 +124,22 @@ function findNewestInHistory(
     backups.find(
       (each) => hasPassedVerification(each) && !isFutureBackup(owner, each) && owner.isInHistory(each),
     ) ?? null
+  );
+}
+
+/** Returns another cluster's backup if `newest` is empty, as the backups of a replacement cluster are until it is restored. */
+function findPredecessorBackup(
+  owner: BackupOwnerIdentity,
+  newest: BackupManifest,
+  backups: readonly BackupManifest[],
+): BackupManifest | undefined {
+  if (sumKeyCounts(newest.expected.keys) > 0) return undefined;
+  return backups.find(
+    (each) =>
+      !hasSameOriginAs(newest)(each) &&
+      hasPassedVerification(each) &&
+      !isFutureBackup(owner, each) &&
+      sumKeyCounts(each.expected.keys) > 0,
   );
 }
 

@@ -3,7 +3,8 @@ import { appendFile, rename, stat, cp, lstat, readdir, realpath } from "node:fs/
 import { join, dirname, basename, resolve } from "node:path";
 import { writeStreamToFile } from "../../../base/stream-to-file.ts";
 import { VedetteError, describeError } from "../../../base/errors.ts";
-import { advise, joinAdvice, setting, vedette } from "../../../base/remedy.ts";
+import { formatAdvice } from "../../../base/program-name.ts";
+import { advise, joinAdvice, vedette } from "../../../base/remedy.ts";
 import { detectInstalledServerBuild } from "../../../engine/installed-server.ts";
 import { runRdbCheck } from "../../../engine/run-rdb-check.ts";
 import { queryInfo } from "../../../redis/connection.ts";
@@ -14,22 +15,14 @@ import {
   findAofChainsCoveringTime,
   listAofChainFiles,
   formatWindow,
-  listRecoveryWindows,
   type ArchiveChain,
 } from "../archive/archive-chain.ts";
-import {
-  readAofChainCatalog,
-  getAofChainOwnershipFields,
-  type AofChainCatalog,
-} from "../archive/chain-store.ts";
+import { adviseOnArchiveTime, selectChainsForTime } from "../archive/archive-origins.ts";
+import { readAofChainCatalog } from "../archive/chain-store.ts";
 import { rebuildAofDirectory } from "../archive/rebuild-aof.ts";
-import { countVolatileKeys, type BackupManifest, type KeyCounts } from "../backup-manifest.ts";
+import { countVolatileKeys, sumKeyCounts, type BackupManifest, type KeyCounts } from "../backup-manifest.ts";
 import { findBackup, includeHiddenBackup } from "../catalog/backup-catalog.ts";
-import {
-  groupBackupsByOriginCluster,
-  selectRestoreCandidates,
-  describeForeignOrigin,
-} from "../catalog/backup-ownership.ts";
+import { formatOriginName, selectRestoreCandidates } from "../catalog/backup-ownership.ts";
 import { decodeBackupStream } from "../encoding/backup-encoding.ts";
 import { STREAM_CHUNK_BYTES, ChecksumStream, pipeWithCleanup } from "../encoding/checksum-stream.ts";
 import { getUsableLocalBytes } from "../free-space.ts";
@@ -162,18 +155,27 @@ async function verifyForRestore(
 
 /** Rebuilds the cluster's data at a point in time (Unix ms) from the AOF archive. */
 async function fetchFromArchive(request: RestoreSourceRequest, time: number): Promise<FetchedRestoreData> {
-  const { owner, action } = request;
+  const { ctx, owner, action } = request;
   const store = await includeHiddenChains(request, time);
   const catalog = await readAofChainCatalog(store, owner);
   const chains = selectRestoreCandidates(owner, catalog.own, catalog.others);
-  const covering = findAofChainsCoveringTime(chains, time);
-  if (covering.length === 0) throw createTimeNotCoveredError(action, store.location, chains, catalog);
+  const covering = selectChainsForTime(owner, chains, time);
+  const next = adviseOnArchiveTime(owner, { restorable: chains, others: catalog.others }, time);
+  if (covering.length === 0) {
+    const problem =
+      chains.length === 0
+        ? `${store.location} has no AOF archive of this cluster`
+        : `the archive in ${store.location} does not cover the requested time`;
+    const [unreadable] = catalog.unreadable;
+    const detail = unreadable === undefined ? "" : `; ${unreadable.id} cannot be read: ${unreadable.reason}`;
+    throw new VedetteError(`${action}: ${problem}${detail}`, { next });
+  }
   const path = await rebuildFromFirstUsableChain({ ...request, store }, covering, time);
-  return {
-    ...(await convertAndMeasureDataAtPath(request, path)),
-    source: request.source,
-    storeLocation: store.location,
-  };
+  const data = await convertAndMeasureDataAtPath(request, path);
+  // A replacement cluster has archived its empty data set since it started.
+  if (sumKeyCounts(data.keys) === 0)
+    ctx.report(`warning: the archive has no keys at that time; ${formatAdvice(next)}`, { level: "warn" });
+  return { ...data, source: request.source, storeLocation: store.location };
 }
 
 /**
@@ -205,7 +207,7 @@ async function rebuildFromFirstUsableChain(
   const { ctx, signal } = request;
   let firstError: unknown = null;
   for (const chain of chains) {
-    ctx.report(`reading archive chain ${chain.id} (from ${chain.node})`);
+    ctx.report(`reading archive chain ${chain.id} (from ${chain.node} of ${formatOriginName(chain)})`);
     const unobserved = chain.unobserved.find(({ from, until }) => from <= time && time <= until);
     if (unobserved !== undefined)
       ctx.report(
@@ -222,36 +224,6 @@ async function rebuildFromFirstUsableChain(
     }
   }
   throw firstError;
-}
-
-function createTimeNotCoveredError(
-  action: string,
-  location: string,
-  chains: readonly ArchiveChain[],
-  { others, unreadable }: AofChainCatalog,
-): VedetteError {
-  const spans = listRecoveryWindows(chains).map(formatWindow);
-  const [undecryptable] = unreadable;
-  const unreadableText =
-    undecryptable === undefined ? "" : `; ${undecryptable.id} cannot be read: ${undecryptable.reason}`;
-  const [foreignOrigin] = groupBackupsByOriginCluster(others.map(getAofChainOwnershipFields));
-  if (spans.length === 0 && foreignOrigin !== undefined)
-    return new VedetteError(
-      `${action}: ${location} has no AOF archive of this cluster${unreadableText}; the archive there belongs to ${describeForeignOrigin(foreignOrigin)}`,
-      {
-        next: advise`run ${vedette`backup import ${foreignOrigin.name}`} if this cluster replaces that cluster`,
-      },
-    );
-  if (spans.length === 0)
-    return new VedetteError(`${action}: ${location} has no AOF archive${unreadableText}`, {
-      next: advise`run ${vedette`backup list`} to choose a backup instead; set ${setting("backup.pointInTime", "true")} to start archiving`,
-    });
-  return new VedetteError(
-    `${action}: the archive in ${location} does not cover the requested time${unreadableText}`,
-    {
-      next: `choose a time from ${spans.join(", or from ")}`,
-    },
-  );
 }
 
 /**
