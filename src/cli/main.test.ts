@@ -362,3 +362,13 @@ describe("the remedy of an error", () => {
     expect(stderr).toBe("");
   });
 });
+
+it("warns which offset local times have if Node.js cannot interpret TZ, except with --json", async () => {
+  onTestFinished(() => void vi.unstubAllEnvs());
+  vi.stubEnv("TZ", "CET-1CEST,M3.5.0,M10.5.0/3");
+  stubCommand("version");
+  await runCli(["version", "--json"], io);
+  expect(stderr).toBe("");
+  expect(await runCli(["version"], io)).toBe(0);
+  expect(stderr).toMatch(/^warning: Node.js cannot interpret TZ=CET-1CEST.* use UTC[+-]\d\d:\d\d; unset TZ/);
+});

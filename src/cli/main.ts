@@ -8,6 +8,8 @@ import {
   listErrorChain,
 } from "../base/errors.ts";
 import type { Remedy } from "../base/remedy.ts";
+import { findUnsupportedTimeZone, TIME_ZONE_ADVICE } from "../base/time-zone.ts";
+import { formatUtcOffset } from "../base/units.ts";
 import { MustRunAsClusterOwnerError } from "../config/file-ownership.ts";
 import { resolvePackageFile } from "../runtimes/control-plane/package-files.ts";
 import { sanitizeOutput } from "../terminal/colors.ts";
@@ -43,6 +45,7 @@ export async function runCli(argv: readonly string[], terminal: Io): Promise<num
   try {
     const dispatch = async (run: CommandRunner, invocation: Invocation) => {
       options = invocation.options;
+      warnAboutTimeZone(invocation);
       code = await runAsOwner(run, invocation, argv);
     };
     const program = buildArgumentParser(
@@ -75,6 +78,17 @@ export async function runCli(argv: readonly string[], terminal: Io): Promise<num
     else process.env[PROGRAM_VARIABLE] = programWords;
     setAdviceAdapter(null);
   }
+}
+
+/** Local times are printed without a zone, and the supervisor inherits `TZ` for its schedules. */
+function warnAboutTimeZone({ io, options }: Invocation): void {
+  // Root's process has already warned before it switched the user.
+  const zone = options.json === true || io.switchedUser !== null ? null : findUnsupportedTimeZone();
+  if (zone === null) return;
+  const offset = formatUtcOffset(0 - new Date().getTimezoneOffset());
+  io.log(
+    `warning: Node.js cannot interpret TZ=${zone}, so local times and schedules use UTC${offset}; ${TIME_ZONE_ADVICE}`,
+  );
 }
 
 /** The variables that root passes to another user. Any other variable may hold one of root's secrets. */

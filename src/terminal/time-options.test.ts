@@ -29,6 +29,16 @@ describe("parsing a time in Berlin", () => {
   ])("refuses %s, which %s", (text, problem) => expect(() => parseTimeArgument(text, NOW)).toThrow(problem));
 });
 
+it("refuses only a time without an offset if Node.js cannot interpret TZ", () => {
+  vi.stubEnv("TZ", "CET-1CEST,M3.5.0,M10.5.0/3");
+  for (const text of ["2026-07-01", "2026-07-01T12:00"]) {
+    expect(() => parseTimeArgument(text, NOW)).toThrow("cannot interpret TZ=CET-1CEST");
+    expect(() => addUtcOffsets([], { at: text })).toThrow("cannot interpret TZ=CET-1CEST");
+  }
+  expect(parseTimeArgument("2026-07-01T12:00+02:00", NOW)).toBe(Date.parse("2026-07-01T10:00Z"));
+  expect(parseTimeArgument("1m", NOW)).toBe(NOW - 60_000);
+});
+
 describe("forwarding a command from Berlin", () => {
   it.each([
     ["2026-01-31T12:00", "2026-01-31T12:00+01:00"],

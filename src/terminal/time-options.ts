@@ -1,4 +1,5 @@
 import { UsageError } from "../base/errors.ts";
+import { findUnsupportedTimeZone, TIME_ZONE_ADVICE } from "../base/time-zone.ts";
 import { DAY_MS, formatUtcOffset, formatZonedTime, parseDuration, type ZonedTime } from "../base/units.ts";
 import type { CliOptions } from "./options.ts";
 
@@ -32,7 +33,7 @@ export function parseTimeArgument(text: string, now: number): number | null {
  * Parses a date and time. Without a UTC offset, it is in this process's time zone.
  *
  * @returns null for invalid input
- * @throws {UsageError} if a daylight saving time change skips or repeats the time
+ * @throws {UsageError} if a daylight saving time change skips or repeats the time, or Node.js cannot interpret `TZ`
  */
 export function parseTimestamp(text: string): ZonedTime | null {
   const [, date, hourMinute, second = "00", fraction = "", utc, sign, hours, minutes] =
@@ -47,6 +48,14 @@ export function parseTimestamp(text: string): ZonedTime | null {
   });
   if (utc !== undefined) return atOffset(0);
   if (sign !== undefined) return atOffset((sign === "-" ? -1 : 1) * (Number(hours) * 60 + Number(minutes)));
+  const zone = findUnsupportedTimeZone();
+  if (zone !== null)
+    throw new UsageError(
+      `reading ${text}: the time has no UTC offset, and Node.js cannot interpret TZ=${zone}`,
+      {
+        next: `append your UTC offset (such as +01:00, or Z for UTC), ${TIME_ZONE_ADVICE}`,
+      },
+    );
   // The offsets a day earlier and later differ if daylight saving time starts or ends in between.
   const offsets = new Set([wallTime - DAY_MS, wallTime + DAY_MS].map(getLocalUtcOffset));
   const candidates = [...offsets].map(atOffset);

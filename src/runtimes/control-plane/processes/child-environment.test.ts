@@ -24,3 +24,10 @@ it("passes the caller's OpenSSL policy to servers, but no secrets", () => {
   expect(getServerEnv()).toMatchObject({ OPENSSL_CONF: "/etc/company/openssl.cnf" });
   expect(getServerEnv()).not.toHaveProperty("AWS_SECRET_ACCESS_KEY");
 });
+
+it("passes TZ to servers only if Node.js reads their log times in the same zone", () => {
+  vi.stubEnv("TZ", "Europe/Berlin");
+  expect(getServerEnv()).toMatchObject({ TZ: "Europe/Berlin" });
+  vi.stubEnv("TZ", "CET-1CEST,M3.5.0,M10.5.0/3");
+  expect(getServerEnv()).not.toHaveProperty("TZ");
+});

@@ -1,4 +1,5 @@
 import { NO_INSPECTOR_OPTION } from "../../../base/node-options.ts";
+import { findUnsupportedTimeZone } from "../../../base/time-zone.ts";
 import type { Topology } from "../../../config/topology.ts";
 
 /**
@@ -13,7 +14,8 @@ const DOCKER_VARIABLES = ["DOCKER_HOST", "DOCKER_CONTEXT", "DOCKER_CONFIG", "XDG
 
 /** Returns the allowlisted environment for server processes. */
 export function getServerEnv(): Record<string, string> {
-  return pickEnv(SERVER_VARIABLES);
+  // Redis logs local times without a zone, so it must not follow a `TZ` that Vedette ignores when it reads them.
+  return pickEnv(SERVER_VARIABLES.filter((name) => name !== "TZ" || findUnsupportedTimeZone() === null));
 }
 
 /**
