@@ -15,7 +15,7 @@ it.runIf(HAS_HOSTS)("restores a lost cluster's archive into a new cluster", asyn
     await Promise.all(hosts.map((host) => runScriptOnHost(host, `rm -rf ${getBackupDir(topology)}`)));
   });
   await prepareLostCluster(run);
-  // This deletes the cluster but not its backups, which stand in for a bucket.
+  // This deletes the cluster but not its backups, which take the place of a bucket.
   await cluster.create(yaml);
   expect(await run("connect-master", "--", "DBSIZE")).toBe("0");
   await recoverAfterStart(run);
