@@ -5,7 +5,7 @@
 #
 # NODE_DIR contains the working copy of the configuration, `secret` (the password, if authentication is enabled) and
 # `start.env` (the uppercase variables used below; a Docker container has them in its environment instead). The script
-# replaces itself with the server (exec), so its PID is the server's PID.
+# rebuilds the working copy (lib/rebuild-config.sh), and replaces itself with the server (exec), so its PID is the server's PID.
 #
 # A Redis node goes through safe start (docs/decisions/safe-start.md). It queries the Sentinels for the master, and then
 # does one of the following:
@@ -46,6 +46,7 @@ saved_stop_file=$clean_stop_file.saved
 . "${0%/*}/lib/process.sh"
 . "${0%/*}/lib/redis-cli.sh"
 . "${0%/*}/lib/sentinels.sh"
+. "${0%/*}/lib/rebuild-config.sh"
 . "${0%/*}/lib/node-data.sh"
 . "${0%/*}/lib/file-evidence.sh"
 . "${0%/*}/lib/kept-files.sh"
@@ -54,11 +55,10 @@ saved_stop_file=$clean_stop_file.saved
 . "${0%/*}/lib/start-redis.sh"
 . "${0%/*}/lib/start-sentinel.sh"
 
-# create_working_config: creates CONF and CONF.rendered from TEMPLATE if CONF is missing or empty, as in a container
-# started with Compose alone. Exits with 1 on failure.
-# An existing CONF is left as Redis or Sentinel rewrote it. `vedette up` applies later template changes.
+# create_working_config: creates CONF.rendered and CONF from TEMPLATE if one is missing or empty, as in a container
+# started with Compose alone. Exits with 1 on failure. Only `vedette up` applies later template changes.
 create_working_config() {
-  if [ -s "$CONF" ] || [ -z "${TEMPLATE:-}" ]; then return 0; fi
+  if { [ -s "$CONF" ] && [ -s "$CONF.rendered" ]; } || [ -z "${TEMPLATE:-}" ]; then return 0; fi
   if ! [ -r "$TEMPLATE" ]; then
     log_event fatal "cannot read $TEMPLATE: user $(id -u) needs read access to the file and execute access to its directory"
     exit 1
@@ -66,9 +66,10 @@ create_working_config() {
   run_or_exit "cannot write $CONF" install_template
 }
 
-# install_template: writes the rendered TEMPLATE to CONF.rendered and CONF.
+# install_template: writes the rendered TEMPLATE to CONF.rendered, and to CONF unless that has state.
 install_template() {
-  mkdir -p "$node_dir" && render_template | replace_file "$CONF.rendered" && replace_file "$CONF" <"$CONF.rendered"
+  mkdir -p "$node_dir" && render_template | replace_file "$CONF.rendered" &&
+    { [ -s "$CONF" ] || replace_file "$CONF" <"$CONF.rendered"; }
 }
 
 # render_template: prints TEMPLATE, followed by USERS_FILE if it is set, or else by the password directives.
@@ -95,11 +96,12 @@ acquire_pid_file
 if [ -n "${IN_POD:-}" ] && [ -e "$node_dir/stopped" ]; then exit 1; fi
 trap mark_starting EXIT # the script exits only after it has logged an error
 create_working_config
-# With an empty configuration the server would start as a master on the default port, without a password.
-if [ -e "$CONF" ] && [ ! -s "$CONF" ]; then
-  log_event fatal "$CONF is empty; run vedette up to regenerate it"
+# Without the first file the node has lost its role, and without the second its port and its password.
+for file in "$CONF" "$CONF.rendered"; do
+  [ ! -s "$file" ] || continue
+  log_event fatal "$file is missing or empty; run vedette up to regenerate it"
   exit 1
-fi
+done
 case $KIND in
   sentinel) start_sentinel ;;
   redis) start_redis ;;

@@ -169,7 +169,9 @@ function setUpTopology(desired: Topology): void {
 
 function writeRedisConf(id: string, masterPort: number | null): void {
   const line = masterPort === null ? "" : `replicaof 127.0.0.1 ${masterPort}\n`;
-  writeFileSync(join(paths.redis(id), "redis.conf"), `port 1\nrequirepass secret\n${line}appendonly yes\n`);
+  const aofLine = `appendonly ${getNode(id).appendOnly ? "yes" : "no"}\n`;
+  writeNodeFile(id, "redis.conf", `port 1\nrequirepass secret\n${line}${aofLine}`);
+  writeNodeFile(id, "redis.conf.rendered", `port 1\nrequirepass secret\n${aofLine}`);
 }
 
 function readRedisConf(id: string): string {
@@ -312,12 +314,13 @@ function readWait(id: string) {
  * Starts the first Sentinel with the given configuration and returns the content of `sentinel.conf` once it
  * runs.
  */
-async function startSentinel(confText: string): Promise<string> {
+async function startSentinel(confText: string, renderedText: string): Promise<string> {
   const [sentinel] = topology.sentinel.nodes;
   const nodeDir = paths.sentinel(sentinel.id);
   const binaries = { server: join(dir, "bin", "redis-server"), cli: join(dir, "bin", "redis-cli") };
   mkdirSync(nodeDir, { recursive: true });
   writeFileSync(join(nodeDir, "sentinel.conf"), confText, { mode: 0o600 });
+  writeFileSync(join(nodeDir, "sentinel.conf.rendered"), renderedText);
   writeFileSync(join(nodeDir, "start.env"), renderStartEnv(topology, sentinel, paths, binaries));
   const child = spawn("sh", [SCRIPT, nodeDir], {
     detached: true,
@@ -926,6 +929,7 @@ describe("a node without an append-only file", () => {
 
       beforeEach(() => {
         getNode("redis-master").appendOnly = true;
+        writeRedisConf("redis-master", null);
         writeNodeFile("redis-master", "redis.conf", "appendonly no\n");
         writeFileSync(getDataPath("vedette-aof-state"), `${state} 0\n`);
       });
@@ -1441,7 +1445,7 @@ describe("a master whose host lost power", () => {
 
   it.each([
     ["it stopped cleanly", "clean-stop", ""],
-    ["it syncs every write", "redis.conf", "appendonly yes\nappendfsync always\n"],
+    ["it syncs every write", "redis.conf.rendered", "appendonly yes\nappendfsync always\n"],
   ])("starts as master and records nothing if %s", async (_, file, text) => {
     writeNodeFile("redis-master", file, text);
     expect(await startNode("redis-master", ON_HOSTS)).toBe(FENCED_MASTER_ARGS);
@@ -1628,9 +1632,9 @@ describe("state files after a power failure", () => {
     expect(readFileSync(join(paths.redis("redis-master"), "started"), "utf8")).toBe("0 forced \n");
   });
 
-  it("exits if the configuration is empty", async () => {
+  it.each(["redis.conf", "redis.conf.rendered"])("exits if %s is empty", async (file) => {
     setSentinelViews(SELF, SELF, SELF);
-    writeNodeFile("redis-master", "redis.conf", "");
+    writeNodeFile("redis-master", file, "");
     const child = spawnScript("redis-master");
     await pollUntil(async () => child.exitCode ?? getLastStartArgs() ?? readWaitReason("redis-master"), {
       timeoutMs: 10_000,
@@ -1666,7 +1670,7 @@ describe("state files after a power failure", () => {
     // The file size limit is in blocks of 512 or 1,024 bytes: the small records fit, and the configuration does not.
     writeStub("sh", '#!/bin/sh\ntrap "" XFSZ\nulimit -f 2\nexec /bin/sh "$@"\n');
     const fullConfig = `${"# padding\n".repeat(500)}appendonly yes\nrequirepass secret\n`;
-    writeNodeFile("redis-master", "redis.conf", fullConfig);
+    for (const file of ["redis.conf", "redis.conf.rendered"]) writeNodeFile("redis-master", file, fullConfig);
     setSentinelViews(SELF, SELF, SELF);
     expect(await startNode("redis-master")).toMatch(/^waits: cannot write the start records/);
     expect(readRedisConf("redis-master")).toBe(fullConfig);
@@ -1950,35 +1954,40 @@ function readProcStat(pid: number): string[] {
 
 describe("starting a Sentinel", () => {
   const MONITOR = "sentinel monitor mymaster 127.0.0.1 6379 2\n";
-  const formatDownAfter = (ms: number, name = "mymaster") =>
-    `sentinel down-after-milliseconds ${name} ${ms}\nsentinel failover-timeout ${name} 4000\n`;
-  const OTHER_LINES = "sentinel myid 0123\nuser default on nopass\n";
+  const formatDownAfter = (ms: number) => `sentinel down-after-milliseconds mymaster ${ms}\n`;
 
   it.each([
-    ["too short for the default ping period", formatDownAfter(1000), formatDownAfter(1500)],
-    ["already at the minimum", formatDownAfter(1500), formatDownAfter(1500)],
-    ["raised by a failover pause", formatDownAfter(1_800_000), formatDownAfter(1_800_000)],
-    ["set for another, unmanaged master", formatDownAfter(300, "other"), formatDownAfter(300, "other")],
-    ["not set", "", ""],
+    ["too short for the default ping period", formatDownAfter(1000), 1500],
+    ["already at the minimum", formatDownAfter(1500), 1500],
+    ["raised by a failover pause", formatDownAfter(1_800_000), 1_800_000],
+    ["not set", "", 1500],
   ])("starts with a safe down-after when the configured value is %s", async (_, before, after) => {
     topology.sentinel.startDownAfterMs = 1500;
-    expect(await startSentinel(MONITOR + before + OTHER_LINES)).toBe(MONITOR + after + OTHER_LINES);
+    const conf = await startSentinel(MONITOR + before, MONITOR + formatDownAfter(1500));
+    expect(conf.match(/^sentinel down-after.*\n/gm)).toEqual([formatDownAfter(after)]);
     const [sentinel] = topology.sentinel.nodes;
     expect(statSync(join(paths.sentinel(sentinel.id), "sentinel.conf")).mode & 0o777).toBe(0o600);
   });
 
-  it("exits without starting when it cannot read or correct its configuration", async () => {
+  it.each([
+    ["names no master", "port 1\n", /does not name the master of mymaster; run vedette up/],
+    ["cannot be replaced", MONITOR, /cannot read or write .*sentinel.conf: No space left on device/],
+  ])("exits without starting when its configuration %s", (_, conf, message) => {
     const [sentinel] = topology.sentinel.nodes;
     const nodeDir = paths.sentinel(sentinel.id);
     mkdirSync(nodeDir, { recursive: true });
+    writeFileSync(join(nodeDir, "sentinel.conf"), conf);
+    writeFileSync(join(nodeDir, "sentinel.conf.rendered"), MONITOR);
+    writeStub("mv", '#!/bin/sh\necho "mv: cannot move: No space left on device" >&2\nexit 1\n');
     const binaries = { server: join(dir, "bin", "redis-server"), cli: join(dir, "bin", "redis-cli") };
     writeFileSync(join(nodeDir, "start.env"), renderStartEnv(topology, sentinel, paths, binaries));
     const result = spawnSync("sh", [SCRIPT, nodeDir], {
       encoding: "utf8",
-      env: { PATH: process.env["PATH"], FAKE: stubDataDir },
+      env: { PATH: `${join(dir, "bin")}:${process.env["PATH"]}`, FAKE: stubDataDir },
     });
     expect(result.status).toBe(1);
-    expect(result.stdout).toContain("cannot read or write");
+    expect(result.stdout).toMatch(message);
+    expect(readFileSync(join(nodeDir, "sentinel.conf"), "utf8")).toBe(conf);
     expect(listServerStarts()).toEqual([]);
   });
 

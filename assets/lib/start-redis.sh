@@ -258,6 +258,7 @@ start_as_replica() {
 # returns.
 start_redis() {
   remove_files "$WAIT_FILE"
+  until rebuild_config; do wait_after_record_failure; done
   restart_grace=${RESTART_GRACE:-}
   # shellcheck disable=SC2153 # FENCE comes from the environment
   fence_options="--min-replicas-to-write $FENCE --min-replicas-max-lag 10"

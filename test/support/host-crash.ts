@@ -4,6 +4,7 @@ import { expect, onTestFinished } from "vitest";
 import { evaluateFindings } from "../../src/cluster/evaluate-findings.ts";
 import type { Finding } from "../../src/cluster/finding.ts";
 import type { NodeId } from "../../src/config/topology.ts";
+import { requireNode } from "../../src/engine/context.ts";
 import { stopNode } from "../../src/features/lifecycle/node-operations.ts";
 import { runVedetteInProcess } from "./cli.ts";
 import { LiveCluster } from "./live-cluster.ts";
@@ -154,6 +155,10 @@ export function getDataDir(cluster: LiveCluster, id: NodeId): string {
   return node.dataDir;
 }
 
-export function getConfPath(cluster: LiveCluster, id: NodeId): string {
-  return join(cluster.runtime.paths.redis(id), "redis.conf");
+/** Adds a setting for the starts of a node through `cluster.runtime`. Returns a function that removes it again. */
+export function addStartSetting(cluster: LiveCluster, id: NodeId, name: string, value: string): () => void {
+  const node = requireNode(cluster.topology, id);
+  const { directives } = node;
+  node.directives = [...directives, { name, args: [value], origin: { from: "default" } }];
+  return () => void (node.directives = directives);
 }

@@ -11,7 +11,7 @@ import {
 } from "../../base/remedy.ts";
 import { getEngineBinaryName } from "../../config/settings/server-engine.ts";
 import { shellQuoteIfNeeded } from "../../base/shell-quote.ts";
-import { CONTAINER_DATA_DIR, CONTAINER_NODE_DIR } from "../../config/container-view.ts";
+import { CONTAINER_DATA_DIR } from "../../config/container-view.ts";
 import { getContainerName } from "../../config/settings/docker-settings.ts";
 import { getHostUnitName } from "../../config/settings/host-settings.ts";
 import { getKubernetesObjectName } from "../../config/settings/kubernetes-settings.ts";
@@ -24,7 +24,7 @@ import { isAtMaxClients } from "../failure-cause.ts";
 import { findRedisNodeConfig, type SnapshotWithTopology } from "../cluster-view.ts";
 import { getHostTargetName } from "../../render/systemd/host-layout.ts";
 import type { LoggedError } from "../node-causes.ts";
-import { getServerDir, SERVER_USER } from "../../config/server-user.ts";
+import { SERVER_USER } from "../../config/server-user.ts";
 
 /**
  * Returns the suggested fix for a node that exited, based on the error in its log. Returns null if the cause
@@ -50,7 +50,7 @@ export function getNodeExitHint(
     case "permission denied":
       return advise`give the user that runs ${node} access to the affected path${onHost}, then run ${vedette`start ${node}`}`;
     case "wrong configuration":
-      return advise`fix the errors that ${vedette`validate`} reports, or the invalid line in ${describeServerConfPath(view, node)}${onHost}, then run ${vedette`start ${node}`}`;
+      return advise`fix the errors that ${vedette`validate`} reports, then run ${vedette`start ${node}`}`;
     default:
       return null;
   }
@@ -176,14 +176,6 @@ function buildAofRepairCommand(topology: Topology, node: RedisNode, dataDir: str
     case "kubernetes":
       return shell`kubectl exec -it ${getKubernetesObjectName(topology.name, node.id)} -c redis -- sh -c ${script}`;
   }
-}
-
-/** Returns the location of the configuration file that the server reads and rewrites. */
-function describeServerConfPath({ topology }: SnapshotWithTopology, id: string): string {
-  const kind = topology.sentinel.nodes.some((node) => node.id === id) ? "sentinel" : "redis";
-  return RUNTIME_TRAITS[topology.runtime].usesImages
-    ? `${CONTAINER_NODE_DIR}/${kind}.conf in its container`
-    : `${getServerDir(topology)}/${kind}/${id}/${kind}.conf`;
 }
 
 /** Formats a reason as a message suffix (`: reason`), or returns an empty string if there is none. */

@@ -68,7 +68,7 @@ export const SECURITY_FINDINGS = {
     meaning:
       "The ACL users of a node differ from `vedette.yaml` or from most other nodes. The finding is an error if a user needs no password, rejects its configured password, or has more permissions than configured.",
     action:
-      "Run `vedette doctor --fix` to reset the configured users. Define any other user on every node (`ACL SETUSER`) or on none (`ACL DELUSER`).",
+      "Run `vedette doctor --fix` to reset the configured users. Define any other user in `redis.config.user`, or remove it from every node (`ACL DELUSER`).",
   },
   USER_UNMANAGED: {
     rank: 970,
@@ -78,7 +78,7 @@ export const SECURITY_FINDINGS = {
     meaning:
       "The nodes have an ACL user that is not in `vedette.yaml`, and password rotation does not affect it. The finding is a warning if the user can run administrative commands.",
     action:
-      "If the user is yours, define it in `redis.config.user`. Otherwise, run `ACL DELUSER` and `CONFIG REWRITE` on every node, then `vedette rotate password`.",
+      "If the user is yours, define it in `redis.config.user`. Otherwise, run `ACL DELUSER` on every node, then `vedette rotate password`.",
   },
   ACL_DENIALS: {
     rank: 1140,

@@ -8,8 +8,8 @@ import type { RedisConnection } from "../../redis/connection.ts";
 import { RUNTIME_TRAITS } from "../../config/runtime-traits.ts";
 
 /**
- * Applies settings to a running Redis node with `CONFIG SET` and persists them, so that they survive its next
- * start. Rejected settings are reported, not thrown.
+ * Applies settings to a running Redis node with `CONFIG SET`, and rewrites its configuration file.
+ * Rejected settings are reported, not thrown.
  */
 export async function setNodeConfig(
   ctx: Context,
@@ -91,7 +91,7 @@ export async function reloadNodeCertificate(ctx: Context, id: NodeId): Promise<v
   ctx.report(`${id} loaded its new certificate`);
 }
 
-/** Writes a node's running configuration to its file, so that it survives a restart. */
+/** Writes a node's running configuration to its file. A setting survives a restart only after `markApplied`. */
 export async function persistNodeConfig(
   redis: RedisConnection,
   { kind }: Pick<ClusterNode, "kind">,

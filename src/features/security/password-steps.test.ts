@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { changesAclRules } from "./password-steps.ts";
+import { changesAclRules, withoutAclRuleChanges } from "./password-steps.ts";
 
 const [OLD, NEW] = [`#${"a".repeat(64)}`, `#${"b".repeat(64)}`];
 const changeUser = (from: string, to: string) => ({
@@ -28,4 +28,9 @@ it("ignores added users, removed users and other directives", () => {
   expect(changesAclRules({ name: "user default", from: [], to: lines })).toBe(false);
   expect(changesAclRules({ name: "user default", from: lines, to: [] })).toBe(false);
   expect(changesAclRules({ name: "masterauth", from: ["masterauth a"], to: ["masterauth b"] })).toBe(false);
+});
+
+it("records the new password of a user whose edited permissions are not applied yet", () => {
+  const change = changeUser(`"${OLD}" ~* +@all`, `"${NEW}" ~shop:* +@all`);
+  expect(withoutAclRuleChanges(change).to).toEqual([`user app on ~* +@all "${NEW}"`]);
 });

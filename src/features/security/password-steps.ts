@@ -112,8 +112,8 @@ async function setSentinelPasswords({ topology, secrets }: Context, redis: Redis
 }
 
 /**
- * Records that a node has applied the pending changes to its authentication directives. Other edits of
- * vedette.yaml stay pending for the next `up`.
+ * Records that a node has applied the pending changes to its authentication directives, so that it also restarts with
+ * them. Other edits of vedette.yaml stay pending for the next `up`.
  */
 export async function markPasswordsApplied(
   { topology, secrets, runtime }: Context,
@@ -124,9 +124,20 @@ export async function markPasswordsApplied(
   // With `auth: password`, this line is rendered only until the old password is removed.
   names.add("user default");
   const pending = await runtime.config.getPendingChanges(id);
-  const applied = pending.filter((change) => names.has(change.name) && !changesAclRules(change));
+  const applied = pending.filter(({ name }) => names.has(name));
   // Without other edits, record the whole configuration: Kubernetes never lists pending changes.
-  await runtime.config.markApplied(id, applied.length === pending.length ? undefined : applied);
+  const isComplete = applied.length === pending.length && !applied.some(changesAclRules);
+  await runtime.config.markApplied(id, isComplete ? undefined : applied.map(withoutAclRuleChanges));
+}
+
+/** Matches an ACL rule that sets a password, with the space before it. */
+const PASSWORD_RULE_PATTERN = / "?(?:#[0-9a-f]{64}|nopass)"?/g;
+
+/** Reduces a change of an existing ACL user to its passwords. Returns any other change as it is. */
+export function withoutAclRuleChanges(change: ConfChange): ConfChange {
+  if (!changesAclRules(change)) return change;
+  const passwords = change.to.join(" ").match(PASSWORD_RULE_PATTERN) ?? [];
+  return { ...change, to: [withoutPasswordRules(change.from) + passwords.join("")] };
 }
 
 /** Returns true if a change to an existing ACL user affects more than its passwords. */
@@ -136,5 +147,5 @@ export function changesAclRules({ name, from, to }: ConfChange): boolean {
 }
 
 function withoutPasswordRules(lines: readonly string[]): string {
-  return lines.join(" ").replaceAll(/ "?(?:#[0-9a-f]{64}|nopass)"?/g, "");
+  return lines.join(" ").replaceAll(PASSWORD_RULE_PATTERN, "");
 }

@@ -41,6 +41,12 @@ it("makes every node and Sentinel accept and use the new password, and retire th
   expect(listStepNodes("retire-passwords", planRetireOldPasswords(topology, ["application"]))).toEqual(NODES);
 });
 
+it("records a shared password for the next start of every node and Sentinel", () => {
+  const shared = parseTestTopology("security: { auth: password }").topology;
+  const steps = planAcceptNewPasswords(shared, ["application"]);
+  expect(steps.flatMap((step) => (step.do === "mark-passwords-applied" ? [step.node] : []))).toEqual(NODES);
+});
+
 it("reloads the proxy instead of restarting it, so that its clients stay connected", () => {
   const statuses = [
     createAuxServiceStatus({ node: "redis-proxy", kind: "proxy", pid: 1 }),

@@ -24,7 +24,7 @@ const listNodeIds = (topology: Topology): NodeId[] => listAllNodes(topology).map
 export function planAcceptNewPasswords(topology: Topology, users: readonly AclUser[]): Step[] {
   return listNodeIds(topology).flatMap((node): Step[] => [
     { do: "accept-passwords", node, users: [...users] },
-    ...planMarkPasswordsApplied(topology, node),
+    { do: "mark-passwords-applied", node },
   ]);
 }
 
@@ -43,7 +43,7 @@ export function planUseNewPasswords(
       // Repeat this step for a node that restarted with an older configuration, and for `requirepass`, which
       // holds only one password.
       { do: "accept-passwords", node, users: [...users] },
-      ...planMarkPasswordsApplied(topology, node),
+      { do: "mark-passwords-applied", node },
     ]),
     ...topology.redis.nodes.map(({ id }): Step => ({ do: "update-start-credentials", node: id })),
     // Wait so that new connections are clearly younger than the change. Redis computes a connection's age
@@ -59,23 +59,11 @@ export function planRetireOldPasswords(topology: Topology, users: readonly AclUs
 }
 
 /**
- * Plans recording that a node runs with the current passwords.
- *
- * With `auth: password`, Sentinels are skipped. A Sentinel has no `CONFIG` command and keeps its original
- * `requirepass`, which its next start would accept again. A restart at the end of the rotation updates its
- * configuration.
- */
-function planMarkPasswordsApplied({ security, sentinel }: Topology, node: NodeId): Step[] {
-  const needsRestart = security.auth === "password" && sentinel.nodes.some(({ id }) => id === node);
-  return needsRestart ? [] : [{ do: "mark-passwords-applied", node }];
-}
-
-/**
  * Plans the final phase of a password rotation: removes the old passwords from the files, and restarts the
  * supervisor, which would otherwise write them back into a node's configuration.
  *
  * Users are set once more first, because the application's password file may have been changed in the
- * meantime.
+ * meantime. With `auth: password`, the Sentinels restart, because they have no `CONFIG` command to change `requirepass`.
  */
 export function planPasswordRotationCleanup(topology: Topology, hasSupervisor: boolean): Step[] {
   const { redis, sentinel, security } = topology;

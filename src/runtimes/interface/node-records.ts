@@ -107,14 +107,21 @@ export function parseSentinelOnDiskState(
   cluster: string,
   conf: string | null,
 ): SentinelOnDiskState {
-  const monitor = /^sentinel monitor (\S+) (\S+) (\d+) \d+/m.exec(stripQuotes(conf ?? ""));
-  const epoch = /^sentinel config-epoch \S+ (\d+)/m.exec(stripQuotes(conf ?? ""));
-  const host = monitor?.[2];
+  const lines = stripQuotes(conf ?? "")
+    .split("\n")
+    .map((line) => line.trim().split(/\s+/));
+  // The first line counts, as in assets/lib/rebuild-config.sh.
+  const findArguments = (option: string) =>
+    lines.find((words) => words[0] === "sentinel" && words[1] === option && words[2] === cluster)?.slice(3) ??
+    [];
+  const [host, port = "", quorum] = findArguments("monitor");
+  const [epoch = ""] = findArguments("config-epoch");
+  const hasMaster = host !== undefined && /^\d+$/.test(port) && quorum !== undefined;
   return {
     node,
     hasConfig: conf !== null,
-    master: monitor?.[1] === cluster && host !== undefined ? { host, port: Number(monitor[3]) } : null,
-    epoch: Number(epoch?.[1] ?? 0),
+    master: hasMaster ? { host, port: Number(port) } : null,
+    epoch: /^\d+$/.test(epoch) ? Number(epoch) : 0,
   };
 }
 

@@ -144,45 +144,6 @@ describe("a working copy that Redis has rewritten", () => {
     expect(await createCopy(getRedis(0)).listPendingChanges()).toEqual([]);
   });
 
-  it("restores the configured authentication and save settings after changes at runtime", async () => {
-    const saves = { name: "save", args: ["3600", "1"], origin: { from: "default" } } as const;
-    for (const node of topology.redis.nodes) node.directives = [{ ...saves, args: [...saves.args] }];
-    await prepareCopy(getRedis(0), INITIAL_MASTER, "secret");
-    const original = readFileSync(paths.conf(getRedis(0)), "utf8");
-    rewriteConf(getRedis(0), (text) =>
-      text.replace(/^masterauth .*/m, "masterauth another").replace(/^save .*/m, 'save ""'),
-    );
-    await prepareCopy(getRedis(0), null, "secret");
-    expect([readValues(getRedis(0), "masterauth"), readValues(getRedis(0), "save")]).toEqual([
-      ["secret"],
-      ["3600 1"],
-    ]);
-    await prepareCopy(getRedis(0), null, "secret");
-    expect(readFileSync(paths.conf(getRedis(0)), "utf8").length).toBeLessThanOrEqual(original.length);
-    const [sentinel] = topology.sentinel.nodes;
-    await prepareCopy(sentinel, INITIAL_MASTER, "secret");
-    rewriteConf(sentinel, (text) => text.replace(/^sentinel auth-pass .*\n/m, ""));
-    await prepareCopy(sentinel, null, "secret");
-    expect(readValues(sentinel, "sentinel")).toContain("auth-pass mymaster secret");
-  });
-
-  it("restores the managed ACL users and leaves other users unchanged", async () => {
-    topology = { ...topology, security: { ...topology.security, auth: "acl" } };
-    await prepareCopy(getRedis(0), INITIAL_MASTER, "secret");
-    rewriteConf(
-      getRedis(0),
-      (text) =>
-        `${text.replace(/^user replication .*/m, "user replication off")}\nuser mine on nopass ~* +@read\n`,
-    );
-    await prepareCopy(getRedis(0), null, "secret");
-    const users = readValues(getRedis(0), "user");
-    expect(users.filter((user) => /^(?:replication|mine|default) /.test(user))).toEqual([
-      "mine on nopass ~* +@read",
-      "default off resetpass ~* &* +@all",
-      expect.stringMatching(/^replication on #[0-9a-f]{64} resetchannels -@all \+psync/),
-    ]);
-  });
-
   it("drops the old password that CONFIG REWRITE saved in the default user's line", async () => {
     await prepareCopy(getRedis(0), INITIAL_MASTER, "old");
     rewriteConf(

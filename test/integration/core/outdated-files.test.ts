@@ -1,5 +1,5 @@
 import { execSync } from "node:child_process";
-import { appendFileSync, cpSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { appendFileSync, cpSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, it } from "vitest";
 import { startNode } from "../../../src/features/lifecycle/node-operations.ts";
@@ -12,7 +12,7 @@ import {
   crashWithOlderMaster,
   expectKeysEverywhere,
   findIncrFile,
-  getConfPath,
+  addStartSetting,
   getDataDir,
   listKeptSets,
   recoverAsAdvised,
@@ -31,14 +31,13 @@ describe("a host crash", () => {
     const cluster = await startCluster();
     await cluster.kill(REPLICA);
     await writeKeys(cluster, "missed", 4000, 1);
-    const conf = getConfPath(cluster, REPLICA);
-    appendFileSync(conf, "\nrdb-key-save-delay 50000\n");
+    const removeDelay = addStartSetting(cluster, REPLICA, "rdb-key-save-delay", "50000");
     await startNode(cluster.ctx, REPLICA, false);
     await cluster.waitForConvergence();
     await runOrFail(cluster, "switchover", "--to", REPLICA, "--yes");
     await writeKeys(cluster, "last", 100);
     await crashHost(cluster);
-    writeFileSync(conf, readFileSync(conf, "utf8").replaceAll(/^rdb-key-save-delay .*$/gm, ""));
+    removeDelay();
     await recoverAsAdvised(cluster);
     await expectKeysEverywhere(cluster, 4200);
   });

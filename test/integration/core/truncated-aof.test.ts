@@ -22,7 +22,7 @@ describe("an AOF that ends inside a transaction", () => {
     await cluster.call(MASTER, "SET", "before", "1");
     await crashNode(cluster, MASTER);
     const aofDir = appendIncompleteTransaction(cluster.topology.redis.nodes[0].dataDir);
-    prepare(aofDir, join(cluster.runtime.paths.redis(MASTER), "redis.conf"));
+    prepare(aofDir, join(cluster.runtime.paths.redis(MASTER), "redis.conf.rendered"));
     await cluster.runtime.control.start(MASTER, { force });
     await cluster.waitFor("the master is up", ({ nodes }) => nodes[0]?.state === "up");
     await cluster.runtime.supervisor.start();

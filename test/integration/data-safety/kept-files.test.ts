@@ -11,7 +11,6 @@ import {
   crashWithOlderMaster,
   expectKeysEverywhere,
   expectUnverifiedSet,
-  getConfPath,
   getDataDir,
   listKeptSets,
   removeLastWrites,
@@ -45,8 +44,6 @@ describe("a host crash", () => {
       writeFileSync(file, readFileSync(file, "utf8").replace(from, to));
       await runOrFail(cluster, "up", "--yes");
       await crashHost(cluster);
-      for (const conf of cluster.listDataNodeIds().map((id) => getConfPath(cluster, id)))
-        writeFileSync(conf, readFileSync(conf, "utf8").replaceAll(/^rdb-key-save-delay .*$/gm, ""));
       cluster = LiveCluster.open(cluster.dir);
       await cluster.up({ supervisor: true });
       await expectKeysEverywhere(cluster, 100);

@@ -1,4 +1,4 @@
-import { appendFileSync, readFileSync, writeFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { pollUntil } from "../../../src/base/clock.ts";
@@ -6,6 +6,7 @@ import type { NodeId } from "../../../src/config/topology.ts";
 import { waitForCompleteAof } from "../../../src/engine/actions/persist-before-stop.ts";
 import { startNode, stopNode } from "../../../src/features/lifecycle/node-operations.ts";
 import { runVedetteInProcess } from "../../support/cli.ts";
+import { addStartSetting } from "../../support/host-crash.ts";
 import { LiveCluster } from "../../support/live-cluster.ts";
 import { useSharedCluster } from "../../support/shared-cluster.ts";
 import { TrackingWriter } from "../../support/tracking-writer.ts";
@@ -62,8 +63,6 @@ describe("a restart", () => {
     const children = await listChildPids(cluster, replica);
     await cluster.kill(replica);
     for (const pid of children) process.kill(pid, "SIGKILL"); // the slow rewrite would outlive the test
-    const conf = getConfPath(cluster, replica);
-    writeFileSync(conf, readFileSync(conf, "utf8").replaceAll(/^rdb-key-save-delay .*$/gm, ""));
     await cluster.start(replica);
     await cluster.waitForConvergence();
     expect(await cluster.getMaster()).not.toBe(replica);
@@ -170,8 +169,8 @@ async function stopReplica(cluster: LiveCluster): Promise<{ master: NodeId; repl
 
 /** Starts a stopped replica with an AOF rewrite that takes a second per key, and switches over to it. */
 async function promoteDuringSlowRewrite(cluster: LiveCluster, id: NodeId): Promise<void> {
-  appendFileSync(getConfPath(cluster, id), "\nrdb-key-save-delay 1000000\n");
-  await startAndLoad(cluster, id);
+  const removeDelay = addStartSetting(cluster, id, "rdb-key-save-delay", "1000000");
+  await startAndLoad(cluster, id).finally(removeDelay);
   await cluster.waitForConvergence();
   const result = await runVedetteInProcess(cluster.dir, "switchover", "--to", id, "--yes");
   expect(result.code, result.err).toBe(0);
@@ -208,10 +207,6 @@ async function listChildPids(cluster: LiveCluster, id: NodeId): Promise<number[]
 
 function readLog(cluster: LiveCluster, id: NodeId): string {
   return readFileSync(cluster.runtime.paths.log(id), "utf8");
-}
-
-function getConfPath(cluster: LiveCluster, id: NodeId): string {
-  return join(cluster.runtime.paths.redis(id), "redis.conf");
 }
 
 function getRdbPath(cluster: LiveCluster, id: NodeId): string {

@@ -212,15 +212,19 @@ describe("recommended actions of findings", () => {
     expect(await cluster.call(node.id, "CONFIG", "GET", "maxclients")).toEqual(["maxclients", "500"]);
   });
 
-  it("resolves NODE_CRASH_LOOP caused by an invalid line in a node's redis.conf", async () => {
-    const file = join(cluster.topology.stateDir, "redis/redis-slave-1/redis.conf");
+  it("resolves NODE_CRASH_LOOP caused by a setting that the server rejects", async () => {
+    const file = join(cluster.dir, "vedette.yaml");
+    const valid = readFileSync(file, "utf8");
     await cluster.kill("redis-slave-1");
-    appendFileSync(file, "maxmemory lots\n");
+    writeFileSync(
+      file,
+      valid.replace(/^redis: \{/m, "redis: { nodes: { redis-slave-1: { config: { hz: many } } },"),
+    );
     await cluster.runtime.supervisor.start();
     const finding = await waitForFinding(cluster, "NODE_CRASH_LOOP", "redis-slave-1");
-    expect(finding.message).toContain("'maxmemory lots': argument must be a memory value");
-    expect(finding.action).toContain(file);
-    writeFileSync(file, readFileSync(file, "utf8").replace("maxmemory lots\n", ""));
+    expect(finding.message).toContain("'hz many': argument couldn't be parsed into an integer");
+    expect(finding.action).toContain("vedette validate");
+    writeFileSync(file, valid);
     await runRecommendedAction(cluster, finding);
     await expectResolved(cluster);
   });

@@ -329,8 +329,8 @@ it("keeps a pod's container alive while its server fails, and starts the server 
   const node = cluster.listDataNodeIds().find((each) => each !== master) ?? "";
   const dir = cluster.runtime.paths.redis(node);
   await cluster.runtime.control.stop(node, "graceful", 20_000);
-  const conf = readFileSync(`${dir}/redis.conf`, "utf8");
-  writeFileSync(`${dir}/redis.conf`, `${conf}hz many\n`);
+  const conf = readFileSync(`${dir}/redis.conf.rendered`, "utf8");
+  writeFileSync(`${dir}/redis.conf.rendered`, `${conf}hz many\n`);
   const log = openSync(`${dir}/pod.log`, "w");
   const env = { ...process.env, IN_POD: "yes" };
   const pod = spawn("sh", ["assets/node-runner.sh", dir, "serve"], { env, stdio: ["ignore", log, log] });
@@ -339,7 +339,7 @@ it("keeps a pod's container alive while its server fails, and starts the server 
   const hasBackedOff = async () => readFileSync(`${dir}/pod.log`, "utf8").includes("next attempt is in 4 s");
   expect(await pollUntil(hasBackedOff, { timeoutMs: 30_000, intervalMs: 50 })).toBe(true);
   await runPodScript(node, "started"); // must pass, or Kubernetes would kill the container
-  writeFileSync(`${dir}/redis.conf`, conf);
+  writeFileSync(`${dir}/redis.conf.rendered`, conf);
   expect(await pollUntil(async () => existsSync(`${dir}/ready`), { timeoutMs: 30_000 })).toBe(true);
   await cluster.runtime.control.injectFault(node, "kill");
   expect(await exited).toEqual([137, null]);

@@ -4,7 +4,6 @@ import prettyBytes from "pretty-bytes";
 import { describeError, VedetteError } from "../../../base/errors.ts";
 import { describeFreeMemory } from "../../../base/free-memory.ts";
 import { canLoadRdb, formatRelease } from "../../../cluster/version-compatibility.ts";
-import { parseRedisConf, type ConfLine } from "../../../config/conf-parser.ts";
 import type { Context } from "../../../engine/context.ts";
 import { detectInstalledServerBuild } from "../../../engine/installed-server.ts";
 import { readFreeMemory } from "../../../engine/memory-headroom.ts";
@@ -33,7 +32,6 @@ import {
   type ScratchServerOptions,
   IncompatibleSettingsError,
 } from "./scratch-server.ts";
-import { RUNTIME_TRAITS } from "../../../config/runtime-traits.ts";
 
 /** The tolerance for comparing expiry times, in ms. Servers before Redis 7 report only the remaining TTL. */
 const TTL_TOLERANCE_MS = 1_000;
@@ -264,7 +262,8 @@ async function loadOrCheckRdb(
     const options = {
       rdb,
       databases,
-      settings: await readSourceLoadSettings(job),
+      // A client can add a line such as `loadmodule` to the node's own file, so never take the settings from there.
+      settings: selectDataLoadingSettings(job.node.directives),
       action: `${action}: loading the backup into a temporary server`,
       signal,
     };
@@ -279,14 +278,6 @@ async function loadOrCheckRdb(
       settingsError: error instanceof IncompatibleSettingsError ? error : null,
     };
   }
-}
-
-/** Returns the settings with which the source node would load its data at its next start. */
-async function readSourceLoadSettings({ ctx, node }: BackupJob): Promise<ConfLine[]> {
-  // A compromised server could name a module of its own, which the temporary server would then run on this host.
-  const isTrusted = !RUNTIME_TRAITS[ctx.topology.runtime].hasServerUser;
-  const configText = isTrusted ? await ctx.runtime.data.readConfig(node) : null;
-  return selectDataLoadingSettings(configText === null ? node.directives : parseRedisConf(configText));
 }
 
 /**

@@ -167,7 +167,7 @@ function findUnmanagedUsers({ topology, nodes }: DoctorContext, hasMixedVersions
   return [
     createDoctorFinding("USER_UNMANAGED", admins.length > 0 ? "warning" : "info", null, {
       message: `the nodes have users that are not in vedette.yaml: ${formatList(names)}${admins.length > 0 ? `; ${formatList(admins)} can run administrative commands` : ""}`,
-      action: advise`define your own users in ${setting("redis.config.user")}; to remove any other user, run ACL DELUSER and CONFIG REWRITE on every node, then run ${vedette`rotate password`}`,
+      action: advise`define your own users in ${setting("redis.config.user")}; to remove any other user, run ACL DELUSER on every node, then run ${vedette`rotate password`}`,
       evidence: { users: names.join(", ") },
     }),
   ];
@@ -205,7 +205,7 @@ function checkUserDrift({ topology, nodes }: DoctorContext, node: DoctorNodeCont
         ...(isFixable ? [vedette`doctor --fix`] : []),
         ...(unmanaged.length > 0
           ? [
-              `define ${formatList(unmanaged)} with a password on every node (ACL SETUSER), or on none (ACL DELUSER)`,
+              advise`define ${formatList(unmanaged)} with a password in ${setting("redis.config.user")}, or run ACL DELUSER on every node`,
             ]
           : []),
       ],

@@ -1,5 +1,5 @@
 import type { ConnectionCredentials } from "../../../redis/access.ts";
-import { parseDirectiveName, type ConfChange } from "../../../render/redis/conf-merge.ts";
+import type { ConfChange } from "../../../render/redis/conf-merge.ts";
 import { parseRedisConf } from "../../../config/conf-parser.ts";
 import type { ServerEndpoint, NodeId } from "../../../config/topology.ts";
 import { formatPasswordHashRule } from "./auth-config.ts";
@@ -55,28 +55,4 @@ export function listChangedPeerSettings(changes: readonly ConfChange[], isRotati
     ...(!isRotating && hasChanged(LOGIN_DIRECTIVES) ? ["a password in `security`"] : []),
     ...(hasChanged(PEER_TLS_DIRECTIVES) ? ["the CA in `security`"] : []),
   ];
-}
-
-/**
- * Returns the configuration with the template's users and credentials restored, overriding changes made on
- * the running server. A node that had lost its replication password or the managed ACL rules would otherwise
- * break replication or block Sentinels after every start. Other users are kept.
- */
-export function restoreAccessSettings(template: string, conf: string): string {
-  const managedLines = template.split("\n").filter((line) => isAccessLine(line));
-  const names = new Set(managedLines.map(parseDirectiveName));
-  const isManaged = (line: string) => isLoginLine(line) || names.has(parseDirectiveName(line));
-  const [lines, before] = [conf.split("\n"), conf.split("\n").filter(isManaged)];
-  if (before.join("\n") === managedLines.join("\n")) return conf;
-  const kept = lines.filter((line) => !isManaged(line));
-  while (kept.at(-1) === "") kept.pop();
-  return [...kept, ...managedLines, ""].join("\n");
-}
-
-function isAccessLine(line: string): boolean {
-  return isLoginLine(line) || line.startsWith("user ");
-}
-
-function isLoginLine(line: string): boolean {
-  return LOGIN_DIRECTIVES.has(parseDirectiveName(line) ?? "");
 }

@@ -118,10 +118,16 @@ export function toEpochOnlyStartRecord(conf: string, startRecord: string): strin
   return epoch === null ? startRecord : formatEpochOnlyStartRecord(epoch);
 }
 
-/** Returns the node addresses that `withAddressComments` has recorded in a configuration. */
+/**
+ * Returns the node addresses that `withAddressComments` has recorded in the first lines of a configuration. A client can add
+ * such a comment further down (assets/lib/rebuild-config.sh).
+ */
 export function parseAddressComments(conf: string): NodeAddress[] {
-  return conf.split("\n").flatMap((line) => {
+  const addresses: NodeAddress[] = [];
+  for (const line of conf.split("\n")) {
     const [, id, host, port] = ADDRESS_COMMENT_PATTERN.exec(line) ?? [];
-    return id === undefined || host === undefined ? [] : [{ id, host, port: Number(port) }];
-  });
+    if (id === undefined || host === undefined) break;
+    addresses.push({ id, host, port: Number(port) });
+  }
+  return addresses;
 }

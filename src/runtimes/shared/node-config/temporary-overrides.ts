@@ -17,19 +17,6 @@ export const PING_PERIOD_DIRECTIVE = "repl-ping-replica-period";
 /** The ping period, in seconds, that is set on the old master during a switchover. */
 export const SWITCHOVER_PING_PERIOD_SECONDS = "3600";
 
-/**
- * Restores the ping period of a node that exited during a switchover, after a Sentinel had rewritten its
- * file. The start script resets the other settings that a switchover changes.
- */
-function restorePingPeriod({ directives }: ClusterNode, conf: string): string {
-  const configured = directives.findLast(({ name }) => name === PING_PERIOD_DIRECTIVE)?.args[0];
-  const line = configured === undefined ? "" : `${PING_PERIOD_DIRECTIVE} ${configured}\n`;
-  return conf.replace(
-    new RegExp(`^${PING_PERIOD_DIRECTIVE} ${SWITCHOVER_PING_PERIOD_SECONDS}\\n`, "m"),
-    line,
-  );
-}
-
 /** Reads the temporary overrides from the cluster's state records. `now` is in Unix ms. */
 export async function readTemporaryConfigOverrides(
   store: Pick<ClusterStore, "read">,
@@ -48,11 +35,10 @@ export async function readTemporaryConfigOverrides(
 export function applyTemporaryConfigOverrides(
   topology: Topology,
   node: ClusterNode,
-  text: string,
+  conf: string,
   overrides: TemporaryConfigOverrides,
 ): string {
   const { name, sentinel } = topology;
-  const conf = restorePingPeriod(node, text);
   if (node.kind === "redis") return conf;
   return withDownAfter(
     conf,

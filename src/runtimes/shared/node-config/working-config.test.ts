@@ -63,12 +63,3 @@ it("applies template changes to directives that Valkey renamed and restores thei
     "slowlog-max-len 256",
   ]);
 });
-
-it("restores the dir directive of a node whose data directory was deleted while it ran", () => {
-  const [node] = topology.redis.nodes;
-  const template = "port 6379\ndir /srv/data\n";
-  const update = (live: string) =>
-    buildUpdatedWorkingConfig(topology, node, { live, appliedTemplate: template }, template, null);
-  expect(update("port 6379\n")).toBe(template);
-  expect(update('port 6379\ndir "/srv/data"\n')).toBe('port 6379\ndir "/srv/data"\n');
-});

@@ -7,13 +7,12 @@ import { findNodeByAddress, type ClusterNode, type Topology } from "../../../con
 import { renderAuthLines } from "./auth-config.ts";
 import { parseSentinelOnDiskState } from "../../interface/node-records.ts";
 import type { InitialMaster } from "../../interface/node-host.ts";
-import { restoreAccessSettings } from "./access-settings.ts";
 import { affectsDataLoading } from "../node-data/orphaned-data.ts";
 import { EVICTION_SETTINGS } from "../../../cluster/eviction.ts";
 
 /**
  * A node's working configuration (`live`), which Redis or Sentinel rewrites, and the template that was last
- * applied to it.
+ * applied to it. At each start, assets/lib/rebuild-config.sh replaces `live` with that template and the server's state.
  */
 export interface WorkingConfig {
   live: string | null;
@@ -64,7 +63,7 @@ export function previewNextConfig(copy: WorkingConfig, template: string): string
 
 /**
  * Returns the text of a new working copy, or of the existing one with the template's changes applied.
- * Preserves what Redis or Sentinel has written.
+ * Preserves what Redis or Sentinel has written, so that the start script can select the state and log the rest.
  *
  * @throws {VedetteError} if there is neither a working copy nor an initial master
  */
@@ -77,14 +76,11 @@ export function buildUpdatedWorkingConfig(
 ): string {
   const stale =
     copy.live !== null &&
-    (hasNoMonitoredMaster(node, copy.live) || isMasterOverridden(topology, node, copy.live, initialMaster));
+    (hasNoMonitoredMaster(topology, node, copy.live) ||
+      isMasterOverridden(topology, node, copy.live, initialMaster));
   if (copy.live !== null && !stale) {
     const [live, changes] = [withRedisNames(copy.live), listPendingConfChanges(copy, template)];
-    const text = changes.length === 0 ? live : applyConfChanges(live, changes);
-    return restoreDirDirective(
-      template,
-      restoreSavePoints(template, restoreAccessSettings(template, removeInvalidUsers(template, text))),
-    );
+    return changes.length === 0 ? live : applyConfChanges(live, changes);
   }
   if (initialMaster === null) throw createMissingConfigError(node);
   return buildConfigWithRoleReset(topology, node, copy, template, initialMaster);
@@ -126,11 +122,11 @@ function isMasterOverridden(
 }
 
 /**
- * Returns true for a Sentinel that monitors no master, because it persisted a `SENTINEL REMOVE`. It would not
- * start with the remaining directives for that master.
+ * Returns true for a Sentinel that does not monitor the cluster's master, because it persisted a `SENTINEL REMOVE`. The
+ * start script refuses to start it.
  */
-function hasNoMonitoredMaster({ kind }: ClusterNode, conf: string): boolean {
-  return kind === "sentinel" && !/^sentinel monitor /m.test(conf);
+function hasNoMonitoredMaster({ name }: Topology, { id, kind }: ClusterNode, conf: string): boolean {
+  return kind === "sentinel" && parseSentinelOnDiskState(id, name, conf).master === null;
 }
 
 /**
@@ -150,52 +146,6 @@ const VALKEY_TO_REDIS_DIRECTIVES = new Map([
  */
 function withRedisNames(conf: string): string {
   return conf.replaceAll(/^[a-z-]+(?= )/gm, (name) => VALKEY_TO_REDIS_DIRECTIVES.get(name) ?? name);
-}
-
-/**
- * Restores the template's save points if the configuration has `save ""`. A stopping node is configured to
- * skip the RDB save when it has an AOF (persist-before-stop.ts), and a Sentinel's `CONFIG REWRITE` at that moment would
- * make this permanent.
- */
-function restoreSavePoints(template: string, conf: string): string {
-  const noSavePattern = /^save ""$/m;
-  if (!noSavePattern.test(conf) || noSavePattern.test(template)) return conf;
-  const saves = template.split("\n").filter((line) => line.startsWith("save "));
-  return [...conf.split("\n").filter((line) => !noSavePattern.test(line) && line !== ""), ...saves, ""].join(
-    "\n",
-  );
-}
-
-/**
- * Restores the template's `dir` directive if it is missing. A server whose directory was deleted omits it
- * when it rewrites its configuration (config.c, `rewriteConfigDirOption`), and would then write to whichever
- * directory it is started in.
- */
-function restoreDirDirective(template: string, conf: string): string {
-  const dirPattern = /^dir .*$/m;
-  const [line] = dirPattern.exec(template) ?? [];
-  return line === undefined || dirPattern.test(conf) ? conf : `${conf.trimEnd()}\n${line}\n`;
-}
-
-/**
- * Removes the `user` lines that Redis has persisted but must not start with:
- * - Rules that restrict the `default` user, which all components use here. Rules set at runtime would
- *   otherwise survive every restart. The password is also in `requirepass`.
- * - All users if an `aclfile` is set, because the server refuses to start with both.
- */
-function removeInvalidUsers(template: string, conf: string): string {
-  if (/^user default /m.test(template)) return conf;
-  const passwordRule = /^requirepass /m.test(conf) ? "#[0-9a-f]+" : "nopass";
-  const unrestrictedDefault = new RegExp(
-    `^user default on (?:sanitize-payload )?${passwordRule} (?:sanitize-payload )?~\\* &\\* \\+@all$`,
-  );
-  const hasAclFile = /^aclfile (?!""$)/m.test(conf);
-  const shouldKeep = (line: string) =>
-    !line.startsWith("user ") ||
-    (!hasAclFile && (!line.startsWith("user default ") || unrestrictedDefault.test(line.trim())));
-  const lines = conf.split("\n");
-  const kept = lines.filter(shouldKeep);
-  return kept.length === lines.length ? conf : kept.join("\n");
 }
 
 function applyInitialMaster(
