@@ -49,6 +49,7 @@ export interface ClusterDiagnostics {
    * in containers.
    */
   serverPath: string | null;
+  areServersRunAsRoot: boolean;
 }
 
 /** The access that the running processes actually allow, regardless of the configuration file. */

@@ -87,6 +87,7 @@ export function createClusterDiagnostics(
     unreachableAddresses: [],
     installed: null,
     serverPath: "/usr/bin/redis-server",
+    areServersRunAsRoot: false,
     service: null,
     nonRoutingProxies: [],
     backups: {

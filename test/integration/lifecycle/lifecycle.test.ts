@@ -192,6 +192,7 @@ describe("vedette up and vedette down", () => {
     expect(await listRunningNodes()).toEqual([]);
     const up = await runVedetteInProcess(cluster.dir, "up");
     expect(up.code, up.err).toBe(0);
+    expect(up.err.includes("run as root")).toBe(process.geteuid?.() === 0);
     expect(await cluster.call(await cluster.getMaster(), "GET", "kept")).toBe("yes");
   });
 });

@@ -5,6 +5,7 @@ import { parseTopology } from "../../../config/load-topology.ts";
 import { listAllNodes } from "../../../config/topology.ts";
 import type { Snapshot } from "../../../cluster/snapshot.ts";
 import type { AccessDiagnostics, NodeAuthExposure } from "../../../cluster/diagnostic-data.ts";
+import { areServersRunAsRoot } from "../../../runtimes/control-plane/root-servers.ts";
 import { evaluateProductionChecklist } from "./production-checklist.ts";
 
 function evaluateItem(item: string, yaml: string, getOverrides: (ids: string[]) => Partial<Snapshot>) {
@@ -19,6 +20,28 @@ function evaluateItem(item: string, yaml: string, getOverrides: (ids: string[]) 
   };
   return evaluateProductionChecklist(inputs).find((each) => each.item === item);
 }
+
+it.each([
+  ["local", 0, "fail"],
+  ["local", 1000, "pass"],
+  ["kubernetes", 0, "fail"],
+  ["docker", 0, "pass"],
+] as const)(
+  "rates the servers' user with runtime %s and a command that runs as uid %i as %s",
+  (runtime, uid, result) => {
+    const builder = buildDefaultCluster();
+    const { topology, snapshot } = builder;
+    const diagnostics = createClusterDiagnostics(
+      builder,
+      {},
+      { areServersRunAsRoot: areServersRunAsRoot({ runtime }, uid) },
+    );
+    const lastTests = { failover: null, restore: null };
+    expect(evaluateProductionChecklist({ topology, snapshot, diagnostics, lastTests })).toContainEqual(
+      expect.objectContaining({ item: "server-user", result }),
+    );
+  },
+);
 
 it("passes host redundancy only if a data node and a Sentinel majority survive any host failure", () => {
   const evaluatePlacement = (hosts: string) =>

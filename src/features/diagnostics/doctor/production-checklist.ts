@@ -101,6 +101,7 @@ const CHECKLIST: readonly (readonly [
 ])[] = [
   ["authentication", "Authentication", checkAuthentication],
   ["encryption", "TLS encryption", checkEncryption],
+  ["server-user", "Unprivileged user", checkServerUser],
   ["versions", "Security fixes", checkSecurityFixes],
   ["alerts", "Alert delivery", checkAlerting],
   ["backups", "Backup schedule", checkBackups],
@@ -192,6 +193,16 @@ function checkEncryption(inputs: ChecklistInputs): ChecklistResult {
   if (diagnostics.access.proxyAcceptsPlaintext)
     return fail("the proxy accepts plaintext", getSecurityDriftAdvice(topology));
   return failIfUnanswered(inputs) ?? pass("nodes and Sentinels use TLS");
+}
+
+function checkServerUser({ topology, diagnostics }: ChecklistInputs): ChecklistResult {
+  if (!diagnostics.areServersRunAsRoot) return pass("Redis and Sentinel do not run as root");
+  return fail(
+    "Redis and Sentinel run as root",
+    RUNTIME_TRAITS[topology.runtime].usesImages
+      ? "set the Helm value podSecurityContext.runAsUser to an unprivileged user"
+      : advise`run ${vedette`down`}, give the cluster's directories to an unprivileged user with chown -R, and run ${vedette`up`}`,
+  );
 }
 
 function checkSecurityFixes(inputs: ChecklistInputs): ChecklistResult {
