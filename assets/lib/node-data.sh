@@ -1,8 +1,8 @@
 # A Redis node's files: the records of its last start, the state of its data, and the preservation of its AOF.
 #
-# Reads: node_dir, clean_stop_file, CONF, FORCE_FILE, DATA_DIR, APPEND_ONLY, AOF_DIR, AOF_FILE, RDB_FILE, MAJORITY,
+# Reads: node_dir, clean_stop_file, CONF, FORCE_FILE, DATA_DIR, AOF_DIR, AOF_FILE, RDB_FILE, MAJORITY,
 #        SEPARATE_HOSTS, IN_POD, boot_id, and the results of poll_sentinels
-# Sets:  ignored_rdb_reason, is_aof_preserved
+# Sets:  APPEND_ONLY, ignored_rdb_reason, is_aof_preserved
 
 # read_configured_master: prints the "HOST PORT" of the last `replicaof` line in CONF. The output is empty if the node
 # is configured as a master.
@@ -65,6 +65,12 @@ read_min_epoch() {
     forced) echo "$start_epoch" ;;
     replica) [ "$now" = "$start_master" ] && echo "$start_epoch" || echo $((start_epoch + 1)) ;;
   esac
+}
+
+# read_aof_setting: sets APPEND_ONLY to "yes" if the node has an AOF or is meant to have one, and otherwise to "no". The node's
+# own files decide, because it applies a change in vedette.yaml only while it runs.
+read_aof_setting() {
+  if grep -qi '^appendonly "\{0,1\}yes' "$CONF" "$CONF.rendered"; then APPEND_ONLY=yes; else APPEND_ONLY=no; fi
 }
 
 # loads_aof: succeeds if the server will load its AOF, and not its RDB file. See prefer_newer_rdb.

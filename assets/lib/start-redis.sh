@@ -259,6 +259,7 @@ start_as_replica() {
 start_redis() {
   remove_files "$WAIT_FILE"
   until rebuild_config; do wait_after_record_failure; done
+  read_aof_setting
   restart_grace=${RESTART_GRACE:-}
   # shellcheck disable=SC2153 # FENCE comes from the environment
   fence_options="--min-replicas-to-write $FENCE --min-replicas-max-lag 10"

@@ -125,7 +125,6 @@ function buildSafeStartEnv(
     MIN_REPLICAS: String(node.minReplicas.toWrite),
     MIN_REPLICAS_MAX_LAG: String(node.minReplicas.maxLag),
     FENCE: String(START_FENCE_MIN_REPLICAS),
-    APPEND_ONLY: node.appendOnly ? "yes" : "no",
     DATA_DIR: node.dataDir,
     AOF_DIR: getDirectiveValue(node, "appenddirname") ?? "appendonlydir",
     AOF_FILE: getDirectiveValue(node, "appendfilename") ?? "appendonly.aof",

@@ -350,3 +350,25 @@ describe("with nodes whose state is unknown", () => {
     },
   );
 });
+
+it.each([
+  ["running", false, ["redis-slave-1", "redis-master"]],
+  ["running", true, ["redis-master", "redis-slave-1"]],
+  ["stopped", false, ["redis-slave-1", "redis-master"]],
+] as const)("keeps the AOF longest on a %s master when appendonly becomes %s", (state, appendOnly, nodes) => {
+  const edited = structuredClone(topology);
+  for (const node of edited.redis.nodes) node.appendOnly = appendOnly;
+  const changed = nodes.toReversed();
+  const processes = [...edited.sentinel.nodes, ...edited.redis.nodes].map(({ id }) =>
+    createProcess(id, state),
+  );
+  const steps = plan(edited, {
+    processes,
+    records: createRecords(edited, true),
+    changed,
+    aofChanged: changed,
+  });
+  expect(steps.filter((step) => step.do === "reconfigure")).toEqual([{ do: "reconfigure", nodes }]);
+  const summary = steps.map(summarizeStep);
+  expect(summary.indexOf("reconfigure") > summary.indexOf("await settled")).toBe(state === "stopped");
+});

@@ -18,6 +18,8 @@ export interface UpPlanInputs {
   records: ClusterOnDiskState;
   /** Nodes whose running configuration differs from the topology's. */
   changed: NodeId[];
+  /** Those of `changed` that have yet to enable or disable their AOF. */
+  aofChanged?: NodeId[];
   /** Whether the topology enables the supervisor. If false, the plan does not start it. */
   supervisor: boolean;
   force: NodeId | null;
@@ -68,7 +70,13 @@ export function planUp(topology: Topology, inputs: UpPlanInputs): Step[] {
   const availableServices = inputs.auxServices
     .filter((each) => each.unavailableReason === null)
     .map((each) => each.node);
-  const changed = inputs.changed.filter((id) => serving.has(id));
+  const { aofChanged = [] } = inputs;
+  const changed = sortForAofChange(topology, initialMaster, inputs).filter((id) => serving.has(id));
+  // These nodes start with their old setting, and can change it only once they have their data.
+  const changedAfterStart = sortForAofChange(topology, initialMaster, {
+    changed: aofChanged,
+    aofChanged,
+  }).filter((id) => !serving.has(id));
   // A forced master that the Sentinels do not report starts as a normal replica, and Sentinel is then asked
   // to fail over to it. Sentinel thus remains in control of the decision and the epoch.
   const nodeToPromote =
@@ -101,6 +109,7 @@ export function planUp(topology: Topology, inputs: UpPlanInputs): Step[] {
       condition: inputs.hasStaleEntries === true ? "rediscovered" : "settled",
       stallTimeoutMs: SETTLE_TIMEOUT_MS,
     },
+    ...(changedAfterStart.length > 0 ? [{ do: "reconfigure", nodes: changedAfterStart } as const] : []),
     { do: "set-periods" },
     { do: "set-down-after" },
     // Sentinel never forgets a node on its own, so a removed node would count as a candidate or voter
@@ -220,6 +229,21 @@ function isForcedMasterUncontested(topology: Topology, inputs: UpPlanInputs): bo
     master === null ? [] : (findNodeByAddress(topology, master.host, master.port)?.id ?? []),
   );
   return recordedMasters.every((id) => id === inputs.force);
+}
+
+/**
+ * Orders the changed nodes so that the master enables its AOF first, or disables it last. After a crash in between, it
+ * then has files that it can start from.
+ */
+function sortForAofChange(
+  topology: Topology,
+  { master: { host, port } }: InitialMaster,
+  { changed, aofChanged = [] }: Pick<UpPlanInputs, "changed" | "aofChanged">,
+): NodeId[] {
+  const master = topology.redis.nodes.find((node) => node.host === host && node.port === port);
+  if (master === undefined || !aofChanged.includes(master.id)) return changed;
+  const others = changed.filter((id) => id !== master.id);
+  return master.appendOnly ? [master.id, ...others] : [...others, master.id];
 }
 
 function sortMasterFirst(topology: Topology, initialMaster: InitialMaster): ClusterNode[] {

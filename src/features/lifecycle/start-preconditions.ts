@@ -20,10 +20,11 @@ export function assertDataWillBeLoaded(
 ): void {
   // A running node counts even without files, because it saves its data when it shuts down.
   const running = new Set(processes.filter(({ state }) => state === "running").map(({ node }) => node));
-  const affected = records.redis.filter(
-    ({ node, orphanedData }) =>
-      starting.includes(node) && orphanedData !== null && (orphanedData.hasData || running.has(node)),
-  );
+  const affected = records.redis.filter(({ node, orphanedData }) => {
+    if (!starting.includes(node) || orphanedData === null) return false;
+    // A stopped node starts with its old `appendonly`. A restart must not appear to apply the new one.
+    return running.has(node) || (orphanedData.hasData && orphanedData.setting !== "appendonly");
+  });
   const [first] = affected;
   if (first?.orphanedData == null) return;
   throw new UsageError(
@@ -44,14 +45,14 @@ function describeUnreadData({ setting, oldValue, newValue, move }: DataOrphaning
   return `its data is in ${move.from}, but it would load data from ${move.to}${conflictText}`;
 }
 
-function suggestFix({ setting, oldValue, newValue, move }: DataOrphaningSettingChange): Advice {
+function suggestFix({ setting, oldValue, move }: DataOrphaningSettingChange): Advice {
   switch (setting) {
     case "dir":
     case "appenddirname":
     case "dbfilename":
       return `${move?.targetHasData === true ? "move the older data elsewhere, " : ""}stop the cluster if it is running, and move each node's data to its new path (mkdir -p, then mv); or revert the setting`;
     case "appendonly":
-      return advise`revert to appendonly: ${oldValue} and start the cluster; then set it to ${newValue} and run ${vedette`up`}, which switches a running cluster without data loss`;
+      return advise`run ${vedette`up`}, which changes appendonly without data loss; if ports or security settings have changed too, run ${vedette`down`} first`;
     case "appendfilename":
       return `revert to appendfilename: ${oldValue}, because Redis stores its AOF manifest under that name`;
     case "rename-command":

@@ -36,6 +36,7 @@ import {
   type ConfirmationPrompt,
   type Operation,
 } from "../../engine/operation.ts";
+import { hasAofChange } from "../../runtimes/shared/node-config/working-config.ts";
 import { inspectAuxServices } from "../../runtimes/interface/aux-service-host.ts";
 import {
   findSentinelsWithRemovedHosts,
@@ -90,7 +91,7 @@ export async function getStartupSteps(ctx: Context, options: UpOptions): Promise
       return blockedReason === undefined;
     }),
     records,
-    changed: await listChangedNodes(ctx, processes),
+    ...(await listChangedNodes(ctx, processes)),
     droppedNodes,
     externalMaster: await runtime.store.read(EXTERNAL_MASTER_RECORD),
     paused: (await runtime.store.read(FAILOVER_PAUSE_RECORD)) !== null,
@@ -118,11 +119,18 @@ export async function listRunningNodes({ runtime }: Context): Promise<NodeId[]> 
 }
 
 /** Returns the nodes that have not applied all of their configuration. */
-async function listChangedNodes({ runtime }: Context, processes: readonly NodeProcess[]): Promise<NodeId[]> {
+async function listChangedNodes(
+  { runtime }: Context,
+  processes: readonly NodeProcess[],
+): Promise<{ changed: NodeId[]; aofChanged: NodeId[] }> {
   const changed: NodeId[] = [];
-  for (const { node } of processes.filter(({ state }) => state !== "unknown"))
-    if ((await runtime.config.getPendingChanges(node)).length > 0) changed.push(node);
-  return changed;
+  const aofChanged: NodeId[] = [];
+  for (const { node } of processes.filter(({ state }) => state !== "unknown")) {
+    const changes = await runtime.config.getPendingChanges(node);
+    if (changes.length > 0) changed.push(node);
+    if (hasAofChange(changes)) aofChanged.push(node);
+  }
+  return { changed, aofChanged };
 }
 
 /**

@@ -2,6 +2,7 @@ import type { Address } from "../../cluster/snapshot.ts";
 import { detectOnDiskDataFormat, type OnDiskDataFormat } from "../shared/node-data/data-format.ts";
 import {
   findDataOrphaningSettingChange,
+  parsePersistenceMode,
   type DataOrphaningSettingChange,
   type DataFileProbes,
 } from "../shared/node-data/orphaned-data.ts";
@@ -90,7 +91,7 @@ export function buildRedisOnDiskState(
     node: node.id,
     hasConfig: conf !== null,
     replicaOf,
-    hasData: listDataFileNames(node).some((name) => probes.getSize(`${node.dataDir}/${name}`) > 0),
+    hasData: listDataFileNames(node, conf).some((name) => probes.getSize(`${node.dataDir}/${name}`) > 0),
     orphanedData:
       conf === null || nextConf === null ? null : findDataOrphaningSettingChange(conf, nextConf, probes),
     format: conf === null ? null : detectOnDiskDataFormat(conf, probes),
@@ -172,9 +173,10 @@ export function computeReachedEpoch(startRecord: string | null, replicaOf: Addre
  * Returns the names of a node's data files. With `appendonly` on, Redis loads only the AOF, so a `dump.rdb`
  * next to it does not count as data (trap T1).
  */
-function listDataFileNames(node: RedisNode): string[] {
+function listDataFileNames(node: RedisNode, conf: string | null): string[] {
   const getSetting = (name: string, fallback: string) => getDirectiveValue(node, name) ?? fallback;
-  if (!node.appendOnly) return [getSetting("dbfilename", "dump.rdb")];
+  const loadsAof = conf === null ? node.appendOnly : parsePersistenceMode(conf).aofName !== null;
+  if (!loadsAof) return [getSetting("dbfilename", "dump.rdb")];
   return [getSetting("appendfilename", "appendonly.aof"), getSetting("appenddirname", "appendonlydir")];
 }
 

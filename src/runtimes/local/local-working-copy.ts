@@ -18,6 +18,7 @@ import {
 import {
   buildConfigWithRoleReset,
   buildUpdatedWorkingConfig,
+  deferAofChange,
   previewNextConfig,
   formatDirective,
   listPendingConfChanges,
@@ -86,7 +87,8 @@ export class LocalWorkingConfig {
    * wrote to it.
    */
   async createOrUpdate(initialMaster: InitialMaster | null): Promise<void> {
-    const [copy, next] = [await this.read(), this.renderTemplate()];
+    const copy = await this.read();
+    const next = deferAofChange(copy, this.renderTemplate());
     const live = buildUpdatedWorkingConfig(this.topology, this.node, copy, next, initialMaster);
     if (live !== copy.live) await this.disk.replace(this.files.live, live);
     await this.disk.replace(this.files.installed, next);

@@ -28,6 +28,7 @@ import type { InitialMaster } from "../../interface/node-host.ts";
 import {
   buildConfigWithRoleReset,
   buildUpdatedWorkingConfig,
+  deferAofChange,
   previewNextConfig,
   listPendingConfChanges,
   buildWorkingConfigTemplate,
@@ -159,7 +160,7 @@ export class ContainerNodeConfigFiles {
     initialMaster: InitialMaster | null,
     overrides: TemporaryConfigOverrides,
   ): Promise<void> {
-    const template = this.renderTemplate(node);
+    const template = deferAofChange(copy, this.renderTemplate(node));
     const live = buildUpdatedWorkingConfig(this.topology, node, copy, template, initialMaster);
     const desired = applyTemporaryConfigOverrides(this.topology, node, live, overrides);
     if (desired === copy.live && template === copy.appliedTemplate) return;

@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
 import { parseTopology } from "../../../config/load-topology.ts";
-import { buildUpdatedWorkingConfig } from "./working-config.ts";
+import { buildUpdatedWorkingConfig, listPendingConfChanges } from "./working-config.ts";
 
 const { topology } = parseTopology("", "/srv/app/vedette.yaml", "vedette.yaml");
 const [sentinel] = topology.sentinel.nodes;
@@ -61,5 +61,12 @@ it("applies template changes to directives that Valkey renamed and restores thei
   expect(lines.filter((line) => /^\w/.test(line)).toSorted()).toEqual([
     "slowlog-log-slower-than 10",
     "slowlog-max-len 256",
+  ]);
+});
+
+it("lists appendonly as pending if only the working copy has changed", () => {
+  const template = "appendonly yes\n";
+  expect(listPendingConfChanges({ live: "appendonly no\n", appliedTemplate: template }, template)).toEqual([
+    { name: "appendonly", from: ["appendonly no"], to: ["appendonly yes"] },
   ]);
 });

@@ -7,7 +7,7 @@ import { findNodeByAddress, type ClusterNode, type Topology } from "../../../con
 import { renderAuthLines } from "./auth-config.ts";
 import { parseSentinelOnDiskState } from "../../interface/node-records.ts";
 import type { InitialMaster } from "../../interface/node-host.ts";
-import { affectsDataLoading } from "../node-data/orphaned-data.ts";
+import { affectsDataLoading, parsePersistenceMode } from "../node-data/orphaned-data.ts";
 import { EVICTION_SETTINGS } from "../../../cluster/eviction.ts";
 
 /**
@@ -36,12 +36,38 @@ export function buildWorkingConfigTemplate(
   return lines.length === 0 ? rendered : `${rendered}\n# Added by the runtime.\n${lines.join("\n")}\n`;
 }
 
+const AOF_DIRECTIVE = "appendonly";
+
 /** Returns the changes in `template` since it was last applied. Returns none if there is no working copy. */
-export function listPendingConfChanges(
-  { live, appliedTemplate }: WorkingConfig,
-  template: string,
-): ConfChange[] {
+function listTemplateChanges({ live, appliedTemplate }: WorkingConfig, template: string): ConfChange[] {
   return live === null || appliedTemplate === null ? [] : diffConfTemplates(appliedTemplate, template);
+}
+
+/**
+ * Returns the changes that a node has yet to apply. These include an `appendonly` that only its working copy has, as
+ * after an interrupted `up`, because that setting survives a restart.
+ */
+export function listPendingConfChanges(copy: WorkingConfig, template: string): ConfChange[] {
+  const changes = listTemplateChanges(copy, template);
+  if (copy.live === null || hasAofChange(changes)) return changes;
+  const formatAofLine = (conf: string) =>
+    `${AOF_DIRECTIVE} ${parsePersistenceMode(conf).aofName === null ? "no" : "yes"}`;
+  const [from, to] = [formatAofLine(copy.live), formatAofLine(template)];
+  return from === to ? changes : [...changes, { name: AOF_DIRECTIVE, from: [from], to: [to] }];
+}
+
+/** Returns true if one of the changes enables or disables the AOF. */
+export function hasAofChange(changes: readonly ConfChange[]): boolean {
+  return changes.some(({ name }) => name === AOF_DIRECTIVE);
+}
+
+/**
+ * Returns the template for a node's next start, in which a change of `appendonly` stays pending. Only a running server
+ * can convert its data, and a starting one would load the files of the other format.
+ */
+export function deferAofChange(copy: WorkingConfig, template: string): string {
+  const change = listTemplateChanges(copy, template).find(({ name }) => name === AOF_DIRECTIVE);
+  return change === undefined ? template : applyConfChanges(template, [{ ...change, to: change.from }]);
 }
 
 /**
@@ -57,7 +83,7 @@ export function needsCheckBeforeApply(changes: readonly ConfChange[]): boolean {
  * copy.
  */
 export function previewNextConfig(copy: WorkingConfig, template: string): string | null {
-  const changes = listPendingConfChanges(copy, template);
+  const changes = listTemplateChanges(copy, template);
   return copy.live === null || changes.length === 0 ? copy.live : applyConfChanges(copy.live, changes);
 }
 
@@ -79,7 +105,7 @@ export function buildUpdatedWorkingConfig(
     (hasNoMonitoredMaster(topology, node, copy.live) ||
       isMasterOverridden(topology, node, copy.live, initialMaster));
   if (copy.live !== null && !stale) {
-    const [live, changes] = [withRedisNames(copy.live), listPendingConfChanges(copy, template)];
+    const [live, changes] = [withRedisNames(copy.live), listTemplateChanges(copy, template)];
     return changes.length === 0 ? live : applyConfChanges(live, changes);
   }
   if (initialMaster === null) throw createMissingConfigError(node);

@@ -67,7 +67,11 @@ export function findDataOrphaningSettingChange(
 ): DataOrphaningSettingChange | null {
   const [before, after] = [parseRedisConf(lastConf), parseRedisConf(nextConf)];
   const [oldSettings, newSettings] = [parseDataSettings(before), parseDataSettings(after)];
-  const [from, to] = [resolveDataPath(oldSettings), resolveDataPath(newSettings)];
+  // A node starts with its old `appendonly` (deferAofChange), so the other settings must fit that format.
+  const [from, to] = [
+    resolveDataPath(oldSettings),
+    resolveDataPath({ ...newSettings, appendonly: oldSettings.appendonly }),
+  ];
   const buildResult = (
     setting: keyof DataSettings,
     move: DataOrphaningSettingChange["move"] = null,
@@ -78,8 +82,6 @@ export function findDataOrphaningSettingChange(
     move,
     hasData: getSize(from) > 0,
   });
-  // Any data in the other format is older, because a running server keeps only one of the two up to date.
-  if (oldSettings.appendonly !== newSettings.appendonly) return buildResult("appendonly");
   const aof = oldSettings.appendonly === "yes";
   if (resolvePath(from) !== resolvePath(to)) {
     const targetHasData = getSize(to) > 0;
@@ -99,8 +101,10 @@ export function findDataOrphaningSettingChange(
   const removedCommand = aof
     ? findRemovedCommandNames(before, after).find((name) => containsCommand(to, name))
     : undefined;
-  if (removedCommand === undefined) return null;
-  return { setting: "rename-command", oldValue: removedCommand, newValue: "", hasData: true, move: null };
+  if (removedCommand !== undefined)
+    return { setting: "rename-command", oldValue: removedCommand, newValue: "", hasData: true, move: null };
+  // Any data in the other format is older, because a running server keeps only one of the two up to date.
+  return oldSettings.appendonly === newSettings.appendonly ? null : buildResult("appendonly");
 }
 
 /** How a node must persist its data on shutdown so that its next start loads all of it. */
