@@ -922,6 +922,40 @@ describe("a node without an append-only file", () => {
     expect(await startNode("redis-master")).toContain(expected);
   });
 
+  describe("and without save points", () => {
+    const hasRdb = () => existsSync(join(getNode("redis-master").dataDir, "dump.rdb"));
+
+    beforeEach(() => {
+      writeNodeFile("redis-master", "redis.conf.rendered", 'appendonly no\nsave ""\n');
+      writeLastSeen("redis-master", {});
+      setAllPeers();
+      setSentinelViews(...Array.from({ length: 3 }, () => ({ ...SELF, epoch: 2 })));
+    });
+
+    it.each([
+      ["a crash", () => {}, false],
+      ["a clean stop without a save", () => stopCleanly({ isSaved: false }), false],
+      ["a stop that saved its data", () => stopCleanly(), true],
+      ["a start that failed", () => writeFileSync(paths.starting("redis-master"), ""), true],
+      ["the rollback of a restore", () => writeNodeFile("redis-master", "sentinels", ""), true],
+    ])("decides whether to load its RDB file after %s", async (_, prepare, isLoaded) => {
+      prepare();
+      expect(await startNode("redis-master")).toBe(FENCED_MASTER_ARGS);
+      expect(hasRdb()).toBe(isLoaded);
+    });
+
+    it("waits after a crash while another node has data", async () => {
+      setAllPeers("db0:keys=1,expires=0");
+      expect(await startNode("redis-master")).toMatch(/^waits: it is empty because persistence is disabled/);
+    });
+
+    it("waits if the data that it had saved is missing", async () => {
+      stopCleanly();
+      wipeDataDir("redis-master");
+      expect(await startNode("redis-master")).toMatch(/^waits: .* the cluster had data before/);
+    });
+  });
+
   describe.each(["outdated", "current"])(
     "because it has disabled an AOF that was last seen as %s",
     (state) => {

@@ -1,7 +1,7 @@
 # A Redis node's files: the records of its last start, the state of its data, and the preservation of its AOF.
 #
 # Reads: node_dir, clean_stop_file, CONF, FORCE_FILE, DATA_DIR, AOF_DIR, AOF_FILE, RDB_FILE, MAJORITY,
-#        SEPARATE_HOSTS, IN_POD, boot_id, and the results of poll_sentinels
+#        SEPARATE_HOSTS, IN_POD, boot_id, saved_stop_file, installed_file, starting_file, and the results of poll_sentinels
 # Sets:  APPEND_ONLY, ignored_rdb_reason, is_aof_preserved
 
 # read_configured_master: prints the "HOST PORT" of the last `replicaof` line in CONF. The output is empty if the node
@@ -83,6 +83,23 @@ has_data() {
   # a directory since then. The temporary file of an unfinished first rewrite is not part of it.
   for file in "$DATA_DIR/$AOF_DIR/$AOF_FILE".*; do [ ! -e "$file" ] || return 0; done
   [ -s "$DATA_DIR/$AOF_FILE" ]
+}
+
+# has_lost_volatile_data: succeeds if the node has no persistence, and did not save its data when it last stopped. An RDB file is
+# then left over from an earlier restart, resync or backup. A restore resets the record `sentinels` along with the data.
+has_lost_volatile_data() {
+  [ "$APPEND_ONLY" = no ] && [ -s "$node_dir/sentinels" ] && [ -e "$DATA_DIR/vedette-data-id" ] || return 1
+  [ ! -e "$saved_stop_file" ] && [ ! -e "$installed_file" ] || return 1
+  # The last `save` line decides, because `save ""` clears the earlier save points.
+  awk '$1 == "save" { is_off = $2 == "\"\"" } $1 == "shutdown-on-sigterm" && /[ "]save/ { saves = 1 } END { exit !is_off || saves }' "$CONF"
+}
+
+# set_aside_stale_rdb: moves a leftover RDB file to `held/stale.rdb`, because loading it would bring back deleted keys and old
+# values. A server that failed to start has not changed the data in its file. Fails if the file cannot be moved.
+set_aside_stale_rdb() {
+  [ -f "$DATA_DIR/$RDB_FILE" ] && [ ! -e "$starting_file" ] && has_lost_volatile_data || return 0
+  mkdir -p "$DATA_DIR/held" && mv -f "$DATA_DIR/$RDB_FILE" "$DATA_DIR/held/stale.rdb" || return 1
+  log_message "starts empty, because persistence is disabled and it did not save when it stopped; moved the older $RDB_FILE to held/stale.rdb"
 }
 
 # has_only_ignored_rdb: succeeds if the node's only data is an RDB file that Redis will ignore because the AOF is

@@ -175,12 +175,15 @@ can_start_as_master() {
   # out instead of being refused, which would delay the master.
   if ! has_data || [ "$evidence" = outdated ] || may_lack_last_writes || has_suspect_sentinels; then poll_peers; fi
   if ! has_data; then
-    if [ -n "$peer_with_data" ]; then
+    if [ -n "$peer_with_data" ] && has_lost_volatile_data; then
+      reason_token=waiting:empty-data
+      reason="it is empty because persistence is disabled, so ${peer_with_data%% *} may have newer writes; the Sentinels must promote a node that has the data"
+    elif [ -n "$peer_with_data" ]; then
       reason_token=waiting:empty-data
       reason="its data directory is empty but $peer_with_data, and starting as master would erase the data on every replica; the Sentinels must promote a node that has the data"
     elif has_only_ignored_rdb; then
       reason=$ignored_rdb_reason
-    elif [ "$epoch" -gt 0 ] && [ -z "${EPHEMERAL_STORAGE:-}" ]; then
+    elif [ "$epoch" -gt 0 ] && [ -z "${EPHEMERAL_STORAGE:-}" ] && ! has_lost_volatile_data; then
       # A persistent volume may come back, whereas ephemeral data is gone once all nodes are empty.
       reason_token=waiting:empty-data
       reason="its data directory is empty, but config epoch $epoch shows that the cluster had data before"
@@ -260,6 +263,7 @@ start_redis() {
   remove_files "$WAIT_FILE"
   until rebuild_config; do wait_after_record_failure; done
   read_aof_setting
+  until set_aside_stale_rdb; do wait_after_record_failure; done
   restart_grace=${RESTART_GRACE:-}
   # shellcheck disable=SC2153 # FENCE comes from the environment
   fence_options="--min-replicas-to-write $FENCE --min-replicas-max-lag 10"

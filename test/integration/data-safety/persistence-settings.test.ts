@@ -6,6 +6,8 @@ import { reconfigureNodes } from "../../../src/engine/actions/reconfigure.ts";
 import {
   crashHost,
   expectKeysEverywhere,
+  getDataDir,
+  listKeptSets,
   MASTER,
   REPLICA,
   runOrFail,
@@ -46,3 +48,17 @@ it.each([
     for (const each of [edited, cluster]) each.disconnect();
   },
 );
+
+it("starts empty after a host crash without persistence, although a rolling restart has saved the data", async () => {
+  const cluster = await startCluster(
+    'redis: { port: BASE, replicas: 2, config: { appendonly: no, save: "" } }\n',
+  );
+  await runOrFail(cluster, "restart", "--yes");
+  await expectKeysEverywhere(cluster, 100);
+  await cluster.call(await cluster.getMaster(), "DEL", "first:1");
+  await crashHost(cluster);
+  await runOrFail(cluster, "up");
+  await expectKeysEverywhere(cluster, 0);
+  expect(existsSync(join(getDataDir(cluster, MASTER), "held/stale.rdb"))).toBe(true);
+  expect(listKeptSets(cluster)).toEqual([]);
+});
