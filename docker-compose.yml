@@ -52,7 +52,6 @@ x-redis: &redis
   MIN_REPLICAS: "0"
   MIN_REPLICAS_MAX_LAG: "10"
   FENCE: "1000"
-  APPEND_ONLY: "yes"
   DATA_DIR: /data
   AOF_DIR: appendonlydir
   AOF_FILE: appendonly.aof

@@ -61,7 +61,13 @@ function runShell(code: string, env: Record<string, string> = {}): string {
   const { stdout, stderr, error } = spawnSync("sh", ["-c", script, "sh", dir], {
     encoding: "utf8",
     timeout: 60_000, // Vitest cannot interrupt a synchronous call
-    env: { PATH: process.env["PATH"], ...buildContainerStartEnv(topology, ownNode), DATA_DIR: dir, ...env },
+    env: {
+      PATH: process.env["PATH"],
+      ...buildContainerStartEnv(topology, ownNode),
+      DATA_DIR: dir,
+      APPEND_ONLY: "yes",
+      ...env,
+    },
   });
   if (error) throw error;
   expect(stderr).toBe("");

@@ -770,9 +770,9 @@ rebuild_config() {
 # --- assets/lib/node-data.sh ---
 # A Redis node's files: the records of its last start, the state of its data, and the preservation of its AOF.
 #
-# Reads: node_dir, clean_stop_file, CONF, FORCE_FILE, DATA_DIR, APPEND_ONLY, AOF_DIR, AOF_FILE, RDB_FILE, MAJORITY,
-#        SEPARATE_HOSTS, IN_POD, boot_id, and the results of poll_sentinels
-# Sets:  ignored_rdb_reason, is_aof_preserved
+# Reads: node_dir, clean_stop_file, CONF, FORCE_FILE, DATA_DIR, AOF_DIR, AOF_FILE, RDB_FILE, MAJORITY,
+#        SEPARATE_HOSTS, IN_POD, boot_id, saved_stop_file, installed_file, starting_file, and the results of poll_sentinels
+# Sets:  APPEND_ONLY, ignored_rdb_reason, is_aof_preserved
 
 # read_configured_master: prints the "HOST PORT" of the last `replicaof` line in CONF. The output is empty if the node
 # is configured as a master.
@@ -837,6 +837,12 @@ read_min_epoch() {
   esac
 }
 
+# read_aof_setting: sets APPEND_ONLY to "yes" if the node has an AOF or is meant to have one, and otherwise to "no". The node's
+# own files decide, because it applies a change in vedette.yaml only while it runs.
+read_aof_setting() {
+  if grep -qi '^appendonly "\{0,1\}yes' "$CONF" "$CONF.rendered"; then APPEND_ONLY=yes; else APPEND_ONLY=no; fi
+}
+
 # loads_aof: succeeds if the server will load its AOF, and not its RDB file. See prefer_newer_rdb.
 loads_aof() { [ "$APPEND_ONLY" = yes ] && [ -z "${prefers_rdb:-}" ]; }
 
@@ -847,6 +853,23 @@ has_data() {
   # a directory since then. The temporary file of an unfinished first rewrite is not part of it.
   for file in "$DATA_DIR/$AOF_DIR/$AOF_FILE".*; do [ ! -e "$file" ] || return 0; done
   [ -s "$DATA_DIR/$AOF_FILE" ]
+}
+
+# has_lost_volatile_data: succeeds if the node has no persistence, and did not save its data when it last stopped. An RDB file is
+# then left over from an earlier restart, resync or backup. A restore resets the record `sentinels` along with the data.
+has_lost_volatile_data() {
+  [ "$APPEND_ONLY" = no ] && [ -s "$node_dir/sentinels" ] && [ -e "$DATA_DIR/vedette-data-id" ] || return 1
+  [ ! -e "$saved_stop_file" ] && [ ! -e "$installed_file" ] || return 1
+  # The last `save` line decides, because `save ""` clears the earlier save points.
+  awk '$1 == "save" { is_off = $2 == "\"\"" } $1 == "shutdown-on-sigterm" && /[ "]save/ { saves = 1 } END { exit !is_off || saves }' "$CONF"
+}
+
+# set_aside_stale_rdb: moves a leftover RDB file to `held/stale.rdb`, because loading it would bring back deleted keys and old
+# values. A server that failed to start has not changed the data in its file. Fails if the file cannot be moved.
+set_aside_stale_rdb() {
+  [ -f "$DATA_DIR/$RDB_FILE" ] && [ ! -e "$starting_file" ] && has_lost_volatile_data || return 0
+  mkdir -p "$DATA_DIR/held" && mv -f "$DATA_DIR/$RDB_FILE" "$DATA_DIR/held/stale.rdb" || return 1
+  log_message "starts empty, because persistence is disabled and it did not save when it stopped; moved the older $RDB_FILE to held/stale.rdb"
 }
 
 # has_only_ignored_rdb: succeeds if the node's only data is an RDB file that Redis will ignore because the AOF is
@@ -1908,12 +1931,15 @@ can_start_as_master() {
   # out instead of being refused, which would delay the master.
   if ! has_data || [ "$evidence" = outdated ] || may_lack_last_writes || has_suspect_sentinels; then poll_peers; fi
   if ! has_data; then
-    if [ -n "$peer_with_data" ]; then
+    if [ -n "$peer_with_data" ] && has_lost_volatile_data; then
+      reason_token=waiting:empty-data
+      reason="it is empty because persistence is disabled, so ${peer_with_data%% *} may have newer writes; the Sentinels must promote a node that has the data"
+    elif [ -n "$peer_with_data" ]; then
       reason_token=waiting:empty-data
       reason="its data directory is empty but $peer_with_data, and starting as master would erase the data on every replica; the Sentinels must promote a node that has the data"
     elif has_only_ignored_rdb; then
       reason=$ignored_rdb_reason
-    elif [ "$epoch" -gt 0 ] && [ -z "${EPHEMERAL_STORAGE:-}" ]; then
+    elif [ "$epoch" -gt 0 ] && [ -z "${EPHEMERAL_STORAGE:-}" ] && ! has_lost_volatile_data; then
       # A persistent volume may come back, whereas ephemeral data is gone once all nodes are empty.
       reason_token=waiting:empty-data
       reason="its data directory is empty, but config epoch $epoch shows that the cluster had data before"
@@ -1992,6 +2018,8 @@ start_as_replica() {
 start_redis() {
   remove_files "$WAIT_FILE"
   until rebuild_config; do wait_after_record_failure; done
+  read_aof_setting
+  until set_aside_stale_rdb; do wait_after_record_failure; done
   restart_grace=${RESTART_GRACE:-}
   # shellcheck disable=SC2153 # FENCE comes from the environment
   fence_options="--min-replicas-to-write $FENCE --min-replicas-max-lag 10"

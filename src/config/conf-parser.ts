@@ -29,6 +29,17 @@ export function parseRedisConf(text: string): NumberedConfLine[] {
   });
 }
 
+/**
+ * Parses a file that a server has rewritten, to which a client may have added any line. Like the start script
+ * (assets/lib/rebuild-config.sh), it skips lines with unbalanced quotes, and every `appendonly` after the first.
+ */
+export function parseWorkingConf(text: string): ConfLine[] {
+  const balanced = text.split("\n").filter((line) => splitArguments(line) !== null);
+  const lines = parseRedisConf(balanced.join("\n"));
+  const aofLine = lines.find(({ name }) => name === "appendonly");
+  return lines.filter((line) => line.name !== "appendonly" || line === aofLine);
+}
+
 const ENCODER = new TextEncoder();
 const DECODER = new TextDecoder("utf-8", { ignoreBOM: true });
 const ESCAPES: Record<string, number> = { n: 10, r: 13, t: 9, b: 8, a: 7 };

@@ -55,7 +55,6 @@ describe("start.env", () => {
       .sentinels(1);
     const [customNode] = topology.redis.nodes;
     expect(readShellVariable(topology, customNode, "RDB_FILE")).toBe("my dump.rdb");
-    expect(readShellVariable(topology, customNode, "APPEND_ONLY")).toBe("no");
     expect(readShellVariable(topology, customNode, "AOF_DIR")).toBe("appendonlydir");
   });
 

@@ -24,6 +24,7 @@ const listDroppedLines = (cluster: LiveCluster, id: string) =>
 
 it("drops the lines of a forged hello message when the supervisor restarts the Sentinel, and keeps its state", async () => {
   const cluster = await startCluster();
+  const { name } = cluster.topology;
   await runOrFail(cluster, "switchover", "--yes");
   const readState = () =>
     readConf(cluster, SENTINEL)
@@ -34,17 +35,18 @@ it("drops the lines of a forged hello message when the supervisor restarts the S
   const voteRequest = [master.host, String(master.port), "5", "e".repeat(40)];
   await cluster.call(SENTINEL, "SENTINEL", "IS-MASTER-DOWN-BY-ADDR", ...voteRequest);
   const state = readState();
-  expect(state).toContain("sentinel leader-epoch mymaster 5");
+  expect(state).toContain(`sentinel leader-epoch ${name} 5`);
 
   const [script, proof] = [join(cluster.dir, "attack.sh"), join(cluster.dir, "attacked")];
   writeFileSync(script, `#!/bin/sh\ntouch ${proof}\n`, { mode: 0o755 });
   const lines = [
-    `sentinel notification-script mymaster ${script}`,
+    `sentinel notification-script ${name} ${script}`,
     "user intruder on >planted +@all",
-    "sentinel leader-epoch mymaster 0",
+    `sentinel leader-epoch ${name} 0`,
+    "unbalanced '",
     `sentinel myid ${"f".repeat(40)}`,
   ];
-  const hello = `127.0.0.1,1,x\n${lines.join("\n")},0,mymaster,${master.host},${master.port},0`;
+  const hello = `127.0.0.1,1,x\n${lines.join("\n")},0,${name},${master.host},${master.port},0`;
   await cluster.call(SENTINEL, "PUBLISH", "__sentinel__:hello", hello);
   expect(readConf(cluster, SENTINEL)).toContain(lines[0]);
   await cluster.kill(SENTINEL);
@@ -52,11 +54,11 @@ it("drops the lines of a forged hello message when the supervisor restarts the S
   await cluster.waitFor("the Sentinel is back", ({ sentinels }) => sentinels.every(({ up }) => up));
 
   expect(await cluster.call(SENTINEL, "ACL", "USERS")).not.toContain("intruder");
-  expect(await cluster.call(SENTINEL, "SENTINEL", "MASTER", "mymaster")).not.toContain(script);
+  expect(await cluster.call(SENTINEL, "SENTINEL", "MASTER", name)).not.toContain(script);
   expect(existsSync(proof)).toBe(false);
   expect(readState()).toEqual(state);
   expect(listDroppedLines(cluster, SENTINEL)).toEqual([
-    "sentinel known-sentinel mymaster 127.0.0.1 1 x",
+    `sentinel known-sentinel ${name} 127.0.0.1 1 x`,
     ...lines.with(1, "user intruder (redacted)"),
   ]);
 });

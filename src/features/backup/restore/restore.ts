@@ -18,7 +18,7 @@ import {
   type Context,
 } from "../../../engine/context.ts";
 import { observeCluster } from "../../../engine/observe-cluster.ts";
-import { parseRedisConf } from "../../../config/conf-parser.ts";
+import { parseWorkingConf } from "../../../config/conf-parser.ts";
 import { getStartupDataPath } from "./data-files.ts";
 import {
   computeRestoreEpoch,
@@ -203,7 +203,7 @@ async function readCurrentDataPaths({ topology, runtime }: Context): Promise<Rec
   );
   return Object.fromEntries(
     confs.flatMap(({ node, conf }) =>
-      conf === null ? [] : [[node.id, getStartupDataPath(parseRedisConf(conf))]],
+      conf === null ? [] : [[node.id, getStartupDataPath(parseWorkingConf(conf))]],
     ),
   );
 }

@@ -1,6 +1,6 @@
 import type { ConnectionCredentials } from "../../../redis/access.ts";
 import type { ConfChange } from "../../../render/redis/conf-merge.ts";
-import { parseRedisConf } from "../../../config/conf-parser.ts";
+import { parseWorkingConf } from "../../../config/conf-parser.ts";
 import type { ServerEndpoint, NodeId } from "../../../config/topology.ts";
 import { formatPasswordHashRule } from "./auth-config.ts";
 
@@ -22,7 +22,7 @@ export function findVedetteCredentials(
   conf: string,
   candidates: readonly string[],
 ): Pick<ConnectionCredentials, "username" | "password"> {
-  const lines = parseRedisConf(conf);
+  const lines = parseWorkingConf(conf);
   const operator = lines.find(({ name, args }) => name === "user" && args[0] === "operator");
   const sharedPassword = lines.find(({ name }) => name === "requirepass")?.args[0] || null;
   if (operator === undefined) return { username: null, password: sharedPassword };

@@ -65,8 +65,14 @@ it("applies template changes to directives that Valkey renamed and restores thei
 });
 
 it("lists appendonly as pending if only the working copy has changed", () => {
-  const template = "appendonly yes\n";
+  const template = "appendonly YES\n";
   expect(listPendingConfChanges({ live: "appendonly no\n", appliedTemplate: template }, template)).toEqual([
     { name: "appendonly", from: ["appendonly no"], to: ["appendonly yes"] },
   ]);
+});
+
+it("lists no change for lines that a client has added, even if they are malformed", () => {
+  const template = "appendonly yes\n";
+  const live = `${template}x "\nappendonly no\n`;
+  expect(listPendingConfChanges({ live, appliedTemplate: template }, template)).toEqual([]);
 });

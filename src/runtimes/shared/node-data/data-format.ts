@@ -1,4 +1,4 @@
-import { parseRedisConf } from "../../../config/conf-parser.ts";
+import { parseWorkingConf } from "../../../config/conf-parser.ts";
 import { getDataLocation, type DataFileProbes } from "./orphaned-data.ts";
 
 /**
@@ -31,7 +31,7 @@ export function detectOnDiskDataFormat(
   lastConf: string,
   { readHead }: Pick<DataFileProbes, "readHead">,
 ): OnDiskDataFormat | null {
-  const { path, aofName } = getDataLocation(parseRedisConf(lastConf));
+  const { path, aofName } = getDataLocation(parseWorkingConf(lastConf));
   if (aofName === null) return parseDataFormat(readHead(path), false);
   const manifest = readHead(`${path}/${aofName}.manifest`);
   if (manifest === "")

@@ -1,6 +1,6 @@
 import { resolve } from "node:path/posix";
 import type { ConfChange } from "../../../render/redis/conf-merge.ts";
-import { parseRedisConf, type ConfLine } from "../../../config/conf-parser.ts";
+import { parseWorkingConf, type ConfLine } from "../../../config/conf-parser.ts";
 
 /** A setting change after which a node would not load the data that it has written. */
 export interface DataOrphaningSettingChange {
@@ -65,7 +65,7 @@ export function findDataOrphaningSettingChange(
   nextConf: string,
   { getSize, resolvePath, containsCommand }: Omit<DataFileProbes, "readHead">,
 ): DataOrphaningSettingChange | null {
-  const [before, after] = [parseRedisConf(lastConf), parseRedisConf(nextConf)];
+  const [before, after] = [parseWorkingConf(lastConf), parseWorkingConf(nextConf)];
   const [oldSettings, newSettings] = [parseDataSettings(before), parseDataSettings(after)];
   // A node starts with its old `appendonly` (deferAofChange), so the other settings must fit that format.
   const [from, to] = [
@@ -120,7 +120,7 @@ export interface PersistenceMode {
 
 /** Parses from a configuration how the node persists its data. */
 export function parsePersistenceMode(conf: string): PersistenceMode {
-  const lines = parseRedisConf(conf);
+  const lines = parseWorkingConf(conf);
   const { appendonly, appendfilename } = parseDataSettings(lines);
   // The last line decides, because `save ""` clears all earlier save points.
   const hasSavePoints = lines.findLast(({ name }) => name === "save")?.args.join("") !== "";
@@ -163,5 +163,5 @@ function parseDataSettings(lines: readonly ConfLine[]): DataSettings {
   const settings: DataSettings = { ...DATA_SETTING_DEFAULTS };
   for (const { name, args } of lines)
     if (name in settings) settings[name as keyof DataSettings] = args[0] ?? "";
-  return settings;
+  return { ...settings, appendonly: settings.appendonly.toLowerCase() };
 }
