@@ -26,6 +26,25 @@ export function runsAsServerUser({ runtime }: Pick<StateLocation, "runtime">, id
   return RUNTIME_TRAITS[runtime].hasServerUser && SERVER_PROCESS_ID.test(id);
 }
 
+/**
+ * Whether the servers run as the same user as Vedette's commands. On Kubernetes, the commands run in the supervisor's pod,
+ * which has the nodes' security context. The other runtimes have a fixed, unprivileged user.
+ */
+const SHARES_USER_WITH_SERVERS: Record<StateLocation["runtime"], boolean> = {
+  local: true,
+  kubernetes: true,
+  docker: false,
+  hosts: false,
+};
+
+/** Returns true if the cluster's servers run as root. `uid` is the effective user ID of this command. */
+export function areServersRunAsRoot(
+  { runtime }: Pick<StateLocation, "runtime">,
+  uid: number | undefined,
+): boolean {
+  return SHARES_USER_WITH_SERVERS[runtime] && uid === 0;
+}
+
 /** Returns the directory in which the servers keep their files. Without a server user, it is the state directory. */
 export function getServerDir({ runtime, stateDir }: StateLocation): string {
   return RUNTIME_TRAITS[runtime].hasServerUser ? `${stateDir}.servers` : stateDir;

@@ -5,7 +5,7 @@ import { parseTopology } from "../../../config/load-topology.ts";
 import { listAllNodes } from "../../../config/topology.ts";
 import type { Snapshot } from "../../../cluster/snapshot.ts";
 import type { AccessDiagnostics, NodeAuthExposure } from "../../../cluster/diagnostic-data.ts";
-import { areServersRunAsRoot } from "../../../runtimes/control-plane/root-servers.ts";
+import { areServersRunAsRoot } from "../../../config/server-user.ts";
 import { evaluateProductionChecklist } from "./production-checklist.ts";
 
 function evaluateItem(item: string, yaml: string, getOverrides: (ids: string[]) => Partial<Snapshot>) {
