@@ -4,7 +4,8 @@ import { connect, createServer, type SecureContextOptions, type TLSSocket } from
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import { advise, setting, type Advice } from "../base/remedy.ts";
 import {
-  getCommonName,
+  getIssuerName,
+  getSubjectName,
   isSignedBy,
   findKeyUsageProblem,
   findValidityPeriodProblem,
@@ -123,7 +124,7 @@ function findBrokenChainLink(
       next: `add the certificate of ${getSubjectName(last)} to the CA file`,
     };
   }
-  const missing = getCommonName(last.issuer);
+  const missing = getIssuerName(last);
   const reason = `${getSubjectName(last)} was signed by ${missing}, whose certificate is in neither the CA file nor the certificate file`;
   if (trusted.some(isRoot))
     return {
@@ -152,10 +153,6 @@ function buildIssuerChain(leaf: X509Certificate, candidates: readonly X509Certif
 
 function isRoot(cert: X509Certificate): boolean {
   return isSignedBy(cert, cert);
-}
-
-function getSubjectName({ subject }: X509Certificate): string {
-  return getCommonName(subject);
 }
 
 function parseCertificates(text: string): X509Certificate[] {

@@ -35,14 +35,19 @@ export function isRenewalDue(notAfter: number, now: number): boolean {
 export function parseCertificateInfo(pem: string): CertificateInfo {
   const cert = new X509Certificate(pem);
   return {
-    name: getCommonName(cert.subject),
-    hosts: (cert.subjectAltName ?? "")
-      .split(", ")
-      .flatMap((altName) => /^(?:DNS|IP Address):(.*)$/.exec(altName)?.[1] ?? []),
+    name: getSubjectName(cert),
+    hosts: listHosts(cert),
     notBefore: Date.parse(cert.validFrom),
     notAfter: Date.parse(cert.validTo),
-    issuer: getCommonName(cert.issuer),
+    issuer: getIssuerName(cert),
   };
+}
+
+/** Returns the DNS names and IP addresses of a certificate. Node.js escapes the commas within a name. */
+function listHosts({ subjectAltName }: X509Certificate): string[] {
+  return (subjectAltName ?? "")
+    .split(", ")
+    .flatMap((altName) => /^(?:DNS|IP Address):(.*)$/.exec(altName)?.[1] ?? []);
 }
 
 /** Maps the OpenSSL names of extended key usages to their OIDs. */
@@ -67,9 +72,7 @@ export function findKeyPairProblem(
     findKeyUsageProblem(leaf, clientOnly ? ["clientAuth"] : ["clientAuth", "serverAuth"]);
   if (reason !== null) return reason;
   if (!leaf.checkPrivateKey(createPrivateKey(key))) return "the private key does not match the certificate";
-  return isSignedBy(leaf, caCert)
-    ? null
-    : `the certificate was not signed by ${getCommonName(caCert.subject)}`;
+  return isSignedBy(leaf, caCert) ? null : `the certificate was not signed by ${getSubjectName(caCert)}`;
 }
 
 /**
@@ -125,9 +128,26 @@ export function hasSameCertificateOwner({ raw, subjectAltName }: X509Certificate
   return raw.equals(der) || (names !== "" && names === new X509Certificate(der).subjectAltName);
 }
 
-/** Returns the CN of an X.509 subject, or the entire subject on one line if it has no CN. */
-export function getCommonName(subject: string): string {
-  return /(?:^|\n)CN=(.*)/.exec(subject)?.[1] ?? subject.replaceAll("\n", ", ");
+/**
+ * Returns a certificate's name for messages. If its subject is empty, as in cert-manager's certificates, this is
+ * its first host.
+ */
+export function getSubjectName(cert: X509Certificate): string {
+  return getCommonName(cert.subject) ?? listHosts(cert)[0] ?? "a certificate without a name";
+}
+
+/** Returns the name of a certificate's issuer for messages. */
+export function getIssuerName({ issuer }: X509Certificate): string {
+  return getCommonName(issuer) ?? "a CA without a name";
+}
+
+/**
+ * Returns the CN of a distinguished name, or the entire name on one line if it has no CN. Despite its types,
+ * Node.js reports an empty name as undefined, for which this returns null.
+ */
+function getCommonName(name: string | undefined): string | null {
+  if (name === undefined || name === "") return null;
+  return /(?:^|\n)CN=(.*)/.exec(name)?.[1] ?? name.replaceAll("\n", ", ");
 }
 
 /** Returns the required hosts that the certificate does not cover. */

@@ -1,10 +1,18 @@
-import { webcrypto } from "node:crypto";
+import { KeyObject, webcrypto } from "node:crypto";
 import "reflect-metadata";
 import * as x509 from "@peculiar/x509";
 import type { PemKeyPair } from "../../src/certificates/pem.ts";
 
 const DAY_MS = 86_400_000;
-const KEY_ALGORITHM = { name: "ECDSA", namedCurve: "P-256" } as const;
+const KEY_ALGORITHMS = {
+  ecdsa: { name: "ECDSA", namedCurve: "P-256", hash: "SHA-256" },
+  rsa: {
+    name: "RSASSA-PKCS1-v1_5",
+    modulusLength: 2048,
+    publicExponent: new Uint8Array([1, 0, 1]),
+    hash: "SHA-256",
+  },
+};
 const KEY_USAGES = { server: x509.ExtendedKeyUsage.serverAuth, client: x509.ExtendedKeyUsage.clientAuth };
 
 interface CertificateWithKeys {
@@ -12,11 +20,22 @@ interface CertificateWithKeys {
   keys: webcrypto.CryptoKeyPair;
 }
 
-interface ChainOptions {
+/** Describes the leaf certificate and its issuer. Times are in Unix ms. */
+export interface ChainOptions {
+  /** An empty subject makes the subject alternative names critical, as RFC 5280 requires. */
+  subject?: string;
+  /** An empty list omits the extended key usage, which allows every usage. */
   usages?: readonly (keyof typeof KEY_USAGES)[];
   hosts?: readonly string[];
+  key?: `rsa ${"pkcs1" | "pkcs8"}` | `ecdsa ${"sec1" | "pkcs8"}`;
+  notBefore?: number;
+  notAfter?: number;
+  /** In a renewal, this replaces the intermediate CA. */
   intermediateExpiresAt?: number;
 }
+
+/** The defaults of cert-manager for a Certificate without `commonName`. */
+export const CERT_MANAGER_DEFAULTS = { subject: "", usages: [], key: "rsa pkcs1" } satisfies ChainOptions;
 
 /** A certificate chain with a root CA, an intermediate CA and a leaf certificate, all in PEM format. */
 export interface CertificateChain {
@@ -33,52 +52,64 @@ export interface CertificateChain {
  */
 export async function issueCertificateChain(options: ChainOptions = {}): Promise<CertificateChain> {
   x509.cryptoProvider.set(webcrypto as unknown as Parameters<typeof x509.cryptoProvider.set>[0]);
-  const caExtensions = [new x509.BasicConstraintsExtension(true, undefined, true)];
-  const root = await issueCertificate("Example Root", null, caExtensions);
-  const intermediate = await issueCertificate(
-    "Example Issuing",
-    root,
-    caExtensions,
-    options.intermediateExpiresAt,
-  );
-  return issueLeaf(root, intermediate, options);
+  return issueLeaf(await issueCa("CN=Example Root", null, Date.now() + 3650 * DAY_MS), null, options);
+}
+
+function issueCa(subject: string, issuer: CertificateWithKeys | null, notAfter: number) {
+  const extensions = [new x509.BasicConstraintsExtension(true, undefined, true)];
+  return issueCertificate(subject, issuer, extensions, { notAfter });
 }
 
 async function issueLeaf(
   root: CertificateWithKeys,
-  intermediate: CertificateWithKeys,
-  { usages = ["server", "client"], hosts = ["127.0.0.1", "localhost"] }: ChainOptions,
+  previousIntermediate: CertificateWithKeys | null,
+  options: ChainOptions,
 ): Promise<CertificateChain> {
-  const leaf = await issueCertificate("redis.example.com", intermediate, [
-    new x509.ExtendedKeyUsageExtension(usages.map((usage) => KEY_USAGES[usage])),
+  const { subject = "CN=redis.example.com", usages = ["server", "client"], intermediateExpiresAt } = options;
+  const { hosts = ["127.0.0.1", "localhost"], key = "ecdsa pkcs8" } = options;
+  const intermediate =
+    (intermediateExpiresAt === undefined ? previousIntermediate : null) ??
+    (await issueCa("CN=Example Issuing", root, intermediateExpiresAt ?? Date.now() + 1825 * DAY_MS));
+  const { digitalSignature, keyEncipherment } = x509.KeyUsageFlags;
+  const extensions = [
+    new x509.KeyUsagesExtension(digitalSignature | keyEncipherment, true),
+    ...(usages.length === 0
+      ? []
+      : [new x509.ExtendedKeyUsageExtension(usages.map((each) => KEY_USAGES[each]))]),
+    new x509.BasicConstraintsExtension(false, undefined, true),
     new x509.SubjectAlternativeNameExtension(
       hosts.map((value) => ({ type: /^[\d.]+$/.test(value) ? "ip" : "dns", value })),
+      subject === "",
     ),
-  ]);
-  const der = await webcrypto.subtle.exportKey("pkcs8", leaf.keys.privateKey);
-  const key = `${x509.PemConverter.encode(der, "PRIVATE KEY")}\n`;
+  ];
+  const leaf = await issueCertificate(subject, intermediate, extensions, options);
+  const type = key.split(" ")[1] as "pkcs1" | "pkcs8" | "sec1";
   return {
     root: toPem(root),
     intermediate: toPem(intermediate),
-    leaf: { cert: toPem(leaf), key },
+    leaf: {
+      cert: toPem(leaf),
+      key: KeyObject.from(leaf.keys.privateKey).export({ type, format: "pem" }).toString(),
+    },
     renew: (next = {}) => issueLeaf(root, intermediate, next),
   };
 }
 
 async function issueCertificate(
-  name: string,
+  subject: string,
   issuer: CertificateWithKeys | null,
   extensions: x509.Extension[],
-  expiresAt = Date.now() + 90 * DAY_MS,
+  { key, notBefore = Date.now() - 2 * DAY_MS, notAfter = Date.now() + 90 * DAY_MS }: ChainOptions,
 ): Promise<CertificateWithKeys> {
-  const keys = await webcrypto.subtle.generateKey(KEY_ALGORITHM, true, ["sign", "verify"]);
+  const algorithm = KEY_ALGORITHMS[key?.startsWith("rsa") ? "rsa" : "ecdsa"];
+  const keys = await webcrypto.subtle.generateKey(algorithm, true, ["sign", "verify"]);
   const cert = await x509.X509CertificateGenerator.create({
     serialNumber: webcrypto.randomUUID().replaceAll("-", "").replace(/^./, "4"),
-    subject: `CN=${name}`,
-    issuer: issuer?.cert.subject ?? `CN=${name}`,
-    notBefore: new Date(Date.now() - 2 * DAY_MS),
-    notAfter: new Date(expiresAt),
-    signingAlgorithm: { name: "ECDSA", hash: "SHA-256" },
+    subject,
+    issuer: issuer?.cert.subject ?? subject,
+    notBefore: new Date(notBefore),
+    notAfter: new Date(notAfter),
+    signingAlgorithm: KEY_ALGORITHMS.ecdsa,
     publicKey: keys.publicKey,
     signingKey: (issuer?.keys ?? keys).privateKey,
     extensions,

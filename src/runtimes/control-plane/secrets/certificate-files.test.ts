@@ -3,7 +3,11 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { networkInterfaces, tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, it, afterEach, beforeEach } from "vitest";
-import { issueCertificateChain, type CertificateChain } from "../../../../test/support/certificate-chain.ts";
+import {
+  CERT_MANAGER_DEFAULTS,
+  issueCertificateChain,
+  type CertificateChain,
+} from "../../../../test/support/certificate-chain.ts";
 import { issueCertificate } from "../../../certificates/certificate-authority.ts";
 import { parseCertificateInfo, canActAsServer } from "../../../certificates/pem.ts";
 import { parseTopology } from "../../../config/load-topology.ts";
@@ -11,7 +15,7 @@ import type { Topology } from "../../../config/topology.ts";
 import { replaceFile } from "../../../state/state-files.ts";
 import { writeStateDirMarker } from "../../../state/state-marker.ts";
 import { getStatePaths } from "../../../state/state-paths.ts";
-import { ensureCertificates } from "./certificate-files.ts";
+import { ensureCertificates, readCertificates } from "./certificate-files.ts";
 import { loadClientTls } from "./cluster-secrets.ts";
 
 const YEAR_MS = 365 * 86_400_000;
@@ -123,6 +127,19 @@ describe("user certificates", () => {
     writeStateDirMarker(topology, getStatePaths(topology));
     expect(await collectStartWarnings(topology)).toContain("not valid for a.example.com");
   });
+
+  it.each(["rsa pkcs1", "rsa pkcs8", "ecdsa sec1", "ecdsa pkcs8"] as const)(
+    "accepts and describes a certificate with an empty subject and a key in the format %s",
+    async (key) => {
+      const chain = await issueCertificateChain({ ...CERT_MANAGER_DEFAULTS, key });
+      writeCertificates(chain);
+      const topology = createTopology(", clientCertificates: required");
+      expect(await collectStartWarnings(topology)).toBe("");
+      expect(readCertificates(topology)?.[1]).toMatchObject({ name: "127.0.0.1", issuer: "Example Issuing" });
+      writeCertificates({ ...chain, intermediate: "" });
+      await expect(collectStartWarnings(topology)).rejects.toThrow("127.0.0.1 was signed by Example Issuing");
+    },
+  );
 
   it("recognizes nodes by the supplied certificate, and does not send a server-only certificate as a client", async () => {
     const chain = await issueCertificateChain({ usages: ["server"], hosts: ["redis.example.com"] });
