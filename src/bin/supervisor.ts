@@ -2,7 +2,7 @@ import { parseArgs } from "node:util";
 import { watchCpuStarvation } from "../base/cpu-starvation.ts";
 import { systemClock } from "../base/clock.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
-import { describeError, UsageError } from "../base/errors.ts";
+import { tryOrNull, describeError, UsageError } from "../base/errors.ts";
 import { canControlNodes, createContext, type Context, type ObservingContext } from "../engine/context.ts";
 import { ConnectionPool } from "../redis/connection-pool.ts";
 import { tryAcquireLock, isLockAcquired } from "../state/file-locks.ts";
@@ -42,6 +42,7 @@ import { loadTopologyWithRuntime, openRuntime } from "../terminal/open-runtime.t
 import { createFileWriter, createProcessLogger, writeToStdout } from "../terminal/process-logger.ts";
 import { PeriodicAofArchiver } from "../features/backup/archive-task.ts";
 import { createReplicationDelayTask } from "../features/backup/replication-delay-task.ts";
+import { rememberSuppliedCertificate } from "../runtimes/control-plane/secrets/server-identity.ts";
 import { CertificateRenewalTask } from "../features/security/certificate-renewal-task.ts";
 import { AlertDeliveryFailureMonitor } from "../features/monitoring/alert-delivery-task.ts";
 import { KeptFilesMonitor } from "../features/lifecycle/kept-files/kept-files-task.ts";
@@ -243,6 +244,8 @@ function openManagedCluster(file: string | null, runtimeName: string | undefined
   const { topology } = loadTopologyWithRuntime(file, runtimeName, () => {});
   selectAdviceCluster(topology);
   const secrets = createReloadingSecrets(topology);
+  // On Kubernetes and on the other hosts, the nodes start without a command that records their certificate.
+  tryOrNull(() => rememberSuppliedCertificate(topology));
   return { topology, secrets, runtime: openRuntime(topology, secrets, log) };
 }
 

@@ -117,15 +117,20 @@ export function tryParseCertificate(text: string): X509Certificate | null {
   return tryOrNull(() => new X509Certificate(text));
 }
 
+/** Matches the loopback names, which certificates of unrelated owners have in common. */
+const LOOPBACK_HOST = /^(?:(?:.*\.)?localhost(?:\.localdomain)?|127(?:\.\d+){3}|\[::1\])$/;
+
 /**
- * Returns true if two certificates are identical or have the same subject alternative names. A CA issues
- * certificates for a name only to its owner.
- *
- * @param der the second certificate, in DER format
+ * Returns true if two certificates are identical, have the same subject alternative names, or share a host
+ * other than a loopback name. A CA issues certificates for a name only to its owner.
  */
-export function hasSameCertificateOwner({ raw, subjectAltName }: X509Certificate, der: Buffer): boolean {
-  const names = subjectAltName ?? "";
-  return raw.equals(der) || (names !== "" && names === new X509Certificate(der).subjectAltName);
+export function hasSameCertificateOwner(one: X509Certificate, other: X509Certificate): boolean {
+  const names = one.subjectAltName ?? "";
+  if (one.raw.equals(other.raw) || (names !== "" && names === other.subjectAltName)) return true;
+  const otherHosts = new Set(listHosts(other).map(normalizeHost));
+  return listHosts(one)
+    .map(normalizeHost)
+    .some((host) => otherHosts.has(host) && !LOOPBACK_HOST.test(host));
 }
 
 /**
@@ -161,6 +166,6 @@ export function findHostsMissingFromCertificate(
 
 /** Normalizes a host for comparison. `X509Certificate` reports IPv6 addresses in uncompressed form. */
 function normalizeHost(host: string): string {
-  if (!host.includes(":")) return host.toLowerCase();
-  return new URL(`http://[${host}]`).hostname.toLowerCase();
+  const ipv6 = host.includes(":") ? tryOrNull(() => new URL(`http://[${host}]`).hostname) : null;
+  return (ipv6 ?? host).toLowerCase();
 }

@@ -46,6 +46,8 @@ export function getStatePaths(topology: StateLocation) {
     rotation: join(root, "rotation.json"),
     desiredState: join(run, "desired-state.json"),
     restartState: join(run, "restart-state.json"),
+    /** The fingerprints of the certificates that the user has supplied, newest first. */
+    knownCertificates: join(run, "known-certificates"),
     /** On plain hosts, this host's copy of what all hosts share, including the secrets. */
     clusterState: join(root, "cluster-state", "state.json"),
     marker: join(root, "cluster.json"),

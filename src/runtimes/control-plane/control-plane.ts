@@ -319,7 +319,7 @@ function readEffectiveAccess(
     return [id, { host, port, connectAddress }] as const;
   });
   const login = findVedetteCredentials(conf, listKnownPasswords(topology, paths));
-  const tls = files && loadClientTls(files).options;
+  const tls = files && loadClientTls(files, paths.knownCertificates).options;
   const access = { ...login, tls, trustedUids: getTrustedServerUids(topology) };
   return { nodes: new Map(nodes), access };
 }

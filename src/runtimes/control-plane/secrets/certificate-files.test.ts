@@ -16,7 +16,7 @@ import { replaceFile } from "../../../state/state-files.ts";
 import { writeStateDirMarker } from "../../../state/state-marker.ts";
 import { getStatePaths } from "../../../state/state-paths.ts";
 import { ensureCertificates, readCertificates } from "./certificate-files.ts";
-import { loadClientTls } from "./cluster-secrets.ts";
+import { loadClientTls, readSecrets } from "./cluster-secrets.ts";
 
 const YEAR_MS = 365 * 86_400_000;
 
@@ -140,6 +140,48 @@ describe("user certificates", () => {
       await expect(collectStartWarnings(topology)).rejects.toThrow("127.0.0.1 was signed by Example Issuing");
     },
   );
+
+  describe("after a renewal that changes the names", () => {
+    const isAccepted = (secrets: ReturnType<typeof readSecrets>, { leaf }: CertificateChain) =>
+      secrets.tls?.options.checkServerIdentity?.(
+        "10.0.0.5",
+        new X509Certificate(leaf.cert).toLegacyObject(),
+      ) === undefined;
+
+    it("accepts a certificate that shares a name with the supplied one, unless every host has that name", async () => {
+      const loopback = ["localhost", "127.0.0.1"];
+      const chain = await issueCertificateChain({
+        subject: "",
+        hosts: [...loopback, "a.example", "b.example"],
+      });
+      writeCertificates(chain);
+      const secrets = readSecrets(createTopology());
+      const accepts = async (...hosts: string[]) =>
+        isAccepted(secrets, await chain.renew({ subject: "", hosts }));
+      expect(await accepts(...loopback, "a.example")).toBe(true);
+      expect(await accepts("c.example", "B.example", "10.0.0.9")).toBe(true);
+      expect(await accepts(...loopback, "mail.example")).toBe(false);
+      expect(await accepts("mail.example, DNS:a.example")).toBe(false);
+    });
+
+    it("accepts the previous and the next certificate if they share no name with the loaded one", async () => {
+      const previous = await issueCertificateChain({ hosts: ["127.0.0.1", "old.example"] });
+      const next = await previous.renew({ hosts: ["127.0.0.1", "new.example"] });
+      const topology = createTopology();
+      writeCertificates(previous);
+      await collectStartWarnings(topology);
+      const loadedBefore = readSecrets(topology);
+      expect(isAccepted(loadedBefore, next)).toBe(false);
+      writeCertificates(next);
+      await collectStartWarnings(topology);
+      expect([isAccepted(loadedBefore, next), isAccepted(readSecrets(topology), previous)]).toEqual([
+        true,
+        true,
+      ]);
+      // The former name may have a new owner.
+      expect(isAccepted(readSecrets(topology), await next.renew({ hosts: ["old.example"] }))).toBe(false);
+    });
+  });
 
   it("recognizes nodes by the supplied certificate, and does not send a server-only certificate as a client", async () => {
     const chain = await issueCertificateChain({ usages: ["server"], hosts: ["redis.example.com"] });

@@ -37,6 +37,7 @@ import { createPrivateDir, readText, replaceFile } from "../../../state/state-fi
 import { readStateDirMarker } from "../../../state/state-marker.ts";
 import { getStatePaths } from "../../../state/state-paths.ts";
 import { listHostAddresses } from "../../shared/os/host-addresses.ts";
+import { rememberSuppliedCertificate } from "./server-identity.ts";
 import type { CertificateStatus } from "../../runtime.ts";
 
 const CA_VALIDITY_DAYS = 3650;
@@ -76,6 +77,7 @@ export async function ensureCertificates(
   if (tls === null) return [];
   if (tls.providedFiles !== null) {
     await assertUserCertificatesValid(topology, now, onWarning);
+    rememberSuppliedCertificate(topology);
     return [];
   }
   const toIssue = listCertificateOwners(topology).filter(

@@ -1,11 +1,5 @@
-import type { X509Certificate } from "node:crypto";
 import { existsSync, statSync } from "node:fs";
-import { checkServerIdentity, type ConnectionOptions } from "node:tls";
-import {
-  hasSameCertificateOwner,
-  tryParseCertificate,
-  findKeyUsageProblem,
-} from "../../../certificates/pem.ts";
+import { tryParseCertificate, findKeyUsageProblem } from "../../../certificates/pem.ts";
 import { describeError, UsageError, VedetteError } from "../../../base/errors.ts";
 import { formatAdvice } from "../../../base/program-name.ts";
 import { advise, vedette } from "../../../base/remedy.ts";
@@ -24,6 +18,7 @@ import { getStatePaths } from "../../../state/state-paths.ts";
 import { getManagedPasswordFile, readRotationPasswords } from "./password-rotation-files.ts";
 import { CONTAINER_SERVER_USER } from "../../../render/compose/compose-node-service.ts";
 import { ensureCertificates } from "./certificate-files.ts";
+import { createServerIdentityCheck } from "./server-identity.ts";
 import { findServerUserId } from "../processes/server-uid.ts";
 
 /** Reads the cluster's existing passwords and TLS files without generating missing ones. */
@@ -54,7 +49,7 @@ function buildSecrets(
   return {
     passwords,
     alternatePasswords: rotationPasswords,
-    tls: tls && loadClientTls(getTlsFiles(tls, "client")),
+    tls: tls && loadClientTls(getTlsFiles(tls, "client"), getStatePaths(topology).knownCertificates),
     owners: getTrustedServerUids(topology),
   };
 }
@@ -166,8 +161,11 @@ export function readMountedSecrets(env: NodeJS.ProcessEnv): Secrets {
   };
 }
 
-/** Loads the CA, certificate and key, and builds the TLS options for connecting to nodes. */
-export function loadClientTls(files: TlsFiles): NonNullable<Secrets["tls"]> {
+/**
+ * Loads the CA, certificate and key, and builds the TLS options for connecting to nodes.
+ * @param knownFile see `createServerIdentityCheck`
+ */
+export function loadClientTls(files: TlsFiles, knownFile: string | null = null): NonNullable<Secrets["tls"]> {
   const [ca, cert, key] = [readPem(files.ca), readPem(files.cert), readPem(files.key)];
   const certificate = cert === null ? null : tryParseCertificate(cert);
   // Do not send a server-only certificate: a peer that asks for one would reject it, so omitting it loses
@@ -179,18 +177,11 @@ export function loadClientTls(files: TlsFiles): NonNullable<Secrets["tls"]> {
       rejectUnauthorized: true, // the default depends on NODE_TLS_REJECT_UNAUTHORIZED
       ...(ca && { ca }),
       ...(sendCertificate && cert && key && { cert, key }),
-      ...(certificate && { checkServerIdentity: createServerIdentityCheck(certificate) }),
+      ...(certificate && {
+        checkServerIdentity: createServerIdentityCheck(certificate, files.cert, knownFile),
+      }),
     },
   };
-}
-
-/**
- * Returns an identity check that accepts this cluster's certificate, or its predecessor, at any address,
- * because a renewal may have dropped a host name. Other certificates must match the host.
- */
-function createServerIdentityCheck(certificate: X509Certificate): ConnectionOptions["checkServerIdentity"] {
-  return (host, peer) =>
-    hasSameCertificateOwner(certificate, peer.raw) ? undefined : checkServerIdentity(host, peer);
 }
 
 /** Reads a PEM file. Returns null if it does not exist yet; the first start creates it. */
