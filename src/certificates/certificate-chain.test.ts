@@ -11,7 +11,13 @@ import {
   root,
 } from "../../test/support/certificate-chain-cases.ts";
 import { issueCertificateChain } from "../../test/support/certificate-chain.ts";
-import { findTrustAnchor, findCertificateChainProblem } from "./certificate-chain.ts";
+import {
+  describeCertificateChain,
+  parseCertificates,
+  findTrustAnchor,
+  findCertificateChainProblem,
+} from "./certificate-chain.ts";
+import { getChainExpiry } from "./certificate-expiry.ts";
 import { parseCertificateInfo } from "./pem.ts";
 
 it.each(CHAIN_CASES)("accepts or rejects a chain as nodes would: %s", async (_, ca, cert, expected) => {
@@ -57,4 +63,13 @@ it("finds the trust anchor in a file with several CAs", () => {
   const getName = (pem: string) => parseCertificateInfo(pem).name;
   expect(getName(findTrustAnchor(otherCa.cert + intermediate + root, leaf.cert))).toBe("Example Root");
   expect(getName(findTrustAnchor(otherCa.cert, leaf.cert))).toBe("Another Root");
+});
+
+it("takes the earliest expiry from the issuers in either file, and ignores unrelated certificates", async () => {
+  const expiresAt = Math.floor(now / 1000) * 1000 + 2 * 86_400_000;
+  const chain = await issueCertificateChain({ intermediateExpiresAt: expiresAt });
+  const getExpiry = (cert: string, ca: string) =>
+    getChainExpiry(describeCertificateChain(parseCertificates(cert), parseCertificates(ca)));
+  expect(getExpiry(chain.leaf.cert + chain.intermediate, otherCa.cert + chain.root)).toBe(expiresAt);
+  expect(getExpiry(chain.leaf.cert + otherCa.cert, chain.root + chain.intermediate)).toBe(expiresAt);
 });

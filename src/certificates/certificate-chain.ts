@@ -3,6 +3,7 @@ import { duplexPair } from "node:stream";
 import { connect, createServer, type SecureContextOptions, type TLSSocket } from "node:tls";
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import { advise, setting, type Advice } from "../base/remedy.ts";
+import type { CertificateChain } from "./certificate-expiry.ts";
 import {
   getIssuerName,
   getSubjectName,
@@ -69,9 +70,27 @@ export async function findCertificateChainProblem(
  */
 export function findTrustAnchor(ca: string, cert: string): string {
   const [trusted, presented] = [parseCertificates(ca), parseCertificates(cert)];
-  const [leaf] = presented;
-  const last = leaf && buildIssuerChain(leaf, [...trusted, ...presented]).at(-1);
+  const last = buildIssuerChain(presented, trusted).at(-1);
   return trusted.find((candidate) => last && candidate.raw.equals(last.raw))?.toString() ?? ca;
+}
+
+/**
+ * Returns the chain by which a peer verifies a certificate. It omits the certificates that are not needed, such as
+ * unrelated CAs in a bundle.
+ *
+ * @param presented the leaf certificate, optionally followed by issuers
+ * @param trusted the certificates of the CA file
+ */
+export function describeCertificateChain(
+  presented: readonly X509Certificate[],
+  trusted: readonly X509Certificate[],
+): CertificateChain {
+  return buildIssuerChain(presented, trusted).map((each) => ({
+    name: getSubjectName(each),
+    fingerprint: each.fingerprint256,
+    notBefore: Date.parse(each.validFrom),
+    notAfter: Date.parse(each.validTo),
+  }));
 }
 
 /**
@@ -107,7 +126,7 @@ function findBrokenChainLink(
   trusted: readonly X509Certificate[],
   now: number,
 ): CertificateProblem | null {
-  const path = buildIssuerChain(leaf, [...trusted, ...presented]);
+  const path = buildIssuerChain(presented, trusted);
   const last = path.at(-1) ?? leaf;
   const outOfDate = path.find((candidate) => findValidityPeriodProblem(candidate, now) !== null);
   if (outOfDate !== undefined)
@@ -139,8 +158,19 @@ function findBrokenChainLink(
   };
 }
 
-/** Returns the chain from a certificate up through its issuers, as far as they are found in `candidates`. */
-function buildIssuerChain(leaf: X509Certificate, candidates: readonly X509Certificate[]): X509Certificate[] {
+/**
+ * Returns the chain from the first presented certificate up through its issuers, as far as they are found. Like
+ * OpenSSL, it prefers a trusted issuer to a presented one, and a renewed issuer to its predecessor.
+ */
+function buildIssuerChain(
+  presented: readonly X509Certificate[],
+  trusted: readonly X509Certificate[],
+): X509Certificate[] {
+  const [leaf] = presented;
+  if (leaf === undefined) return [];
+  const candidates = [trusted, presented].flatMap((group) =>
+    group.toSorted((a, b) => Date.parse(b.validTo) - Date.parse(a.validTo)),
+  );
   const path = [leaf];
   for (let last = leaf; !isRoot(last);) {
     const issuer = candidates.find((candidate) => !path.includes(candidate) && isSignedBy(last, candidate));
@@ -155,7 +185,11 @@ function isRoot(cert: X509Certificate): boolean {
   return isSignedBy(cert, cert);
 }
 
-function parseCertificates(text: string): X509Certificate[] {
+/**
+ * Parses all certificates in a PEM string.
+ * @throws Error if one of them is malformed
+ */
+export function parseCertificates(text: string): X509Certificate[] {
   const blocks = text.match(/-----BEGIN ((?:X509 |TRUSTED )?CERTIFICATE)-----[^]+?-----END \1-----/g) ?? [];
   return blocks.map((block) => new X509Certificate(block));
 }

@@ -6,6 +6,8 @@ import { connect, type RedisArgument } from "../redis/connection.ts";
 import type { ConnectionPool } from "../redis/connection-pool.ts";
 import { RedisError } from "../redis/redis-error.ts";
 import { getConnectTarget, type ServerEndpoint } from "../config/topology.ts";
+import type { CertificateChain } from "../certificates/certificate-expiry.ts";
+import { readServedCertificateChain } from "./served-certificate.ts";
 
 export interface ObserveOptions {
   /** The credentials and TLS settings used to query Redis nodes and Sentinels. */
@@ -32,7 +34,7 @@ export type BatchCommand = [string, ...RedisArgument[]];
 
 /** One node's replies to a batch of commands, or the error that prevented them. */
 export type NodeBatchResult =
-  | { replies: unknown[]; certificateUntil?: number | null }
+  | { replies: unknown[]; certificateChain?: CertificateChain | null }
   | { error: RedisError };
 
 /**
@@ -93,7 +95,11 @@ async function sendBatch(
     const [info] = replies;
     if (info instanceof RedisError) pool?.drop(connection);
     if (info instanceof RedisError) return { error: info };
-    return { replies, certificateUntil: connection.certificateExpiresAt };
+    const remaining = { ...connectOptions, timeoutMs: getRemainingMs() };
+    return {
+      replies,
+      certificateChain: await readServedCertificateChain(connection, remaining, options.clock.now()),
+    };
   } catch (error) {
     if (error instanceof RedisError && error.kind === "timeout") pool?.markUnresponsive(connection);
     else pool?.drop(connection);

@@ -73,7 +73,7 @@ export function buildRedisStatus(node: RedisNode, process: NodeProcess, reply: N
     trackedKeys: stats.trackedKeys,
     keys: getKeyspaceInfo(info),
     progress: getProgress(getPersistenceInfo(info), replication),
-    certificateExpiresAt: reply.certificateUntil ?? null,
+    certificateChain: reply.certificateChain ?? null,
     persistence: getPersistenceStatus(info),
     ...buildProcessStatus(process, getServerInfo(info)),
   };
@@ -123,7 +123,7 @@ function buildUnavailableStatus(node: RedisNode, process: NodeProcess, error: Re
     evictedKeys: null,
     keys: null,
     progress: null,
-    certificateExpiresAt: null,
+    certificateChain: null,
     persistence: null,
     ...buildProcessStatus(process, null),
   };

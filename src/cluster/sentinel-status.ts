@@ -80,7 +80,7 @@ export function buildSentinelStatus(
     downAfterMs: monitored?.downAfterMs ?? null,
     clients: clients.connected,
     maxClients: clients.max,
-    certificateExpiresAt: reply.certificateUntil ?? null,
+    certificateChain: reply.certificateChain ?? null,
     periods: parseSentinelPeriods(debug),
     ...buildProcessStatus(process, getServerInfo(info)),
   };
@@ -117,7 +117,7 @@ function buildUnavailableStatus(node: SentinelNode, process: NodeProcess, error:
     downAfterMs: null,
     clients: null,
     maxClients: null,
-    certificateExpiresAt: null,
+    certificateChain: null,
     periods: null,
     ...buildProcessStatus(process, null),
   };

@@ -1,3 +1,4 @@
+import type { CertificateChain } from "../certificates/certificate-expiry.ts";
 import type { RecordedOperationsAndIncidents } from "./maintenance-status.ts";
 import type { NodeId } from "../config/topology.ts";
 import type { SentinelPeriods } from "../config/settings/failover-profiles.ts";
@@ -145,8 +146,8 @@ interface ServerStatus extends Address {
   clients: number | null;
   /** `maxclients`, or null if the server does not report it. */
   maxClients: number | null;
-  /** When the server's TLS certificate expires (wall clock ms), or null without TLS. */
-  certificateExpiresAt: number | null;
+  /** The TLS certificate that the server serves, with its issuers. Null without TLS or without a reply. */
+  certificateChain: CertificateChain | null;
   runId: string | null;
   /** `Redis` or `Valkey`. Versions are only comparable within one product. */
   product: string | null;

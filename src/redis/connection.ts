@@ -2,6 +2,7 @@ import { Socket } from "node:net";
 import { TLSSocket } from "node:tls";
 import { getHeapStatistics } from "node:v8";
 import { Redis } from "ioredis";
+import type { CertificateChain } from "../certificates/certificate-expiry.ts";
 import { parseInfo, type ParsedInfo } from "./info.ts";
 import {
   classifyRedisError,
@@ -9,6 +10,7 @@ import {
   extractUnsolicitedError,
   RedisError,
 } from "./redis-error.ts";
+import { readPeerCertificateChain } from "./peer-certificates.ts";
 import { SocketConnector, type ConnectionTarget } from "./socket-connector.ts";
 import { assertTrustedSocketOwner } from "./socket-owner.ts";
 
@@ -46,11 +48,8 @@ export interface ConnectOptions extends ConnectionTarget {
 export interface RedisConnection {
   readonly host: string;
   readonly port: number;
-  /**
-   * The expiry time of the certificate that the peer presented during the handshake (wall-clock ms), or null
-   * without TLS.
-   */
-  readonly certificateExpiresAt: number | null;
+  /** Returns the certificate chain that the peer presented during the handshake. Null without TLS, or once closed. */
+  getCertificateChain(): CertificateChain | null;
   /**
    * Sends a command and returns its reply. Rejects with a `RedisError` on failure or after the connection's
    * timeout.
@@ -184,7 +183,7 @@ class IoredisConnection implements RedisConnection {
   private lastError: unknown = null;
 
   private readonly resetReplySize: () => void;
-  certificateExpiresAt: number | null = null;
+  private readonly tls: ConnectOptions["tls"];
   /** True until the TLS handshake completes. */
   private isHandshaking: boolean;
 
@@ -194,6 +193,7 @@ class IoredisConnection implements RedisConnection {
     this.port = options.port;
     this.timeoutMs = options.timeoutMs;
     this.background = options.background === true;
+    this.tls = options.tls;
     this.isHandshaking = options.tls != null;
     this.resetReplySize = limitReplySize(redis);
     redis.on("error", (error: unknown) => {
@@ -204,9 +204,11 @@ class IoredisConnection implements RedisConnection {
   async open(): Promise<void> {
     await this.awaitWithTimeout(this.timeoutMs, "connecting to", this.redis.connect());
     this.isHandshaking = false;
+  }
+
+  getCertificateChain(): CertificateChain | null {
     const { stream } = this.redis;
-    if (stream instanceof TLSSocket)
-      this.certificateExpiresAt = Date.parse(stream.getPeerCertificate().valid_to) || null;
+    return this.tls && stream instanceof TLSSocket ? readPeerCertificateChain(stream, this.tls) : null;
   }
 
   async call(command: string, ...args: RedisArgument[]): Promise<unknown> {

@@ -22,6 +22,7 @@ import type { StatePaths } from "../state/state-paths.ts";
 import type { OwnBackupOrigin } from "../state/backup-origin.ts";
 import type { ConfigValidationSandbox } from "./interface/validation-sandbox.ts";
 import type { WorkspaceOpener } from "./interface/workspace.ts";
+import type { CertificateChain } from "../certificates/certificate-expiry.ts";
 import type { CertificateInfo } from "../certificates/pem.ts";
 import type { BackupHost } from "./interface/backup-hosts.ts";
 
@@ -267,6 +268,8 @@ export interface RuntimeDiagnostics {
  * (the CA).
  */
 export interface CertificateStatus extends CertificateInfo {
+  /** The certificate and its issuers. `notAfter` is the earliest expiry among them. */
+  chain: CertificateChain;
   owner: string;
   /** The absolute path of the certificate. */
   file: string;

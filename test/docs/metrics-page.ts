@@ -50,7 +50,7 @@ function createAllSupervisorMetrics(): SupervisorMetrics {
   metrics.recordBackup({ time: 0, bytes: 0 });
   metrics.recordBackupPeriod(0);
   const { snapshot } = buildDefaultCluster();
-  const nodes = snapshot.nodes.map((node) => ({ ...node, certificateExpiresAt: 0 }));
+  const nodes = snapshot.nodes.map((node) => ({ ...node, certificateChain: [] }));
   metrics.recordSnapshot({ ...snapshot, nodes }, []);
   return metrics;
 }

@@ -78,7 +78,7 @@ async function issueLeaf(
       : [new x509.ExtendedKeyUsageExtension(usages.map((each) => KEY_USAGES[each]))]),
     new x509.BasicConstraintsExtension(false, undefined, true),
     new x509.SubjectAlternativeNameExtension(
-      hosts.map((value) => ({ type: /^[\d.]+$/.test(value) ? "ip" : "dns", value })),
+      hosts.map((value) => ({ type: /^[\d.]+$/.test(value) ? "ip" : "dns", value }) as const),
       subject === "",
     ),
   ];

@@ -2,45 +2,38 @@ import { advise, vedette, type Advice } from "../../base/remedy.ts";
 import { describeTlsFileLocation, type TlsSettings } from "../../config/settings/security-settings.ts";
 import { createFinding, type Finding } from "../finding.ts";
 import type { SnapshotWithTopology } from "../cluster-view.ts";
-import { DAY_MS } from "../../base/units.ts";
+import { findExpiringCertificate, type ExpiringCertificate } from "../../certificates/certificate-expiry.ts";
 
 /**
- * How long before its expiry a certificate is reported (ms). Certificates that Vedette generates are valid
- * for one year.
- */
-export const CERTIFICATE_EXPIRY_WARNING_MS = 30 * DAY_MS;
-
-/**
- * With less validity left than this (ms), the finding is an error, because renewal cannot wait for the next
- * working day.
- */
-const CERTIFICATE_EXPIRY_ERROR_MS = 3 * DAY_MS;
-
-/**
- * Reports certificates that have expired or will soon. After expiry, no client can connect, including
- * replicas and Sentinels.
+ * Reports the servers whose certificate, or one of its issuers, has expired or will soon. After expiry, no client
+ * can connect, including replicas and Sentinels.
  */
 export function checkCertificateExpiry({ topology, snapshot }: SnapshotWithTopology): Finding[] {
   const { nodes, sentinels, observedAt } = snapshot;
   const { tls } = topology.security;
   if (tls === null) return [];
-  return [...nodes, ...sentinels].flatMap(({ node, certificateExpiresAt, cause }): Finding[] => {
-    if (cause === "certificate-expired") return [createExpiredFinding(node, tls)];
-    const remainingMs = (certificateExpiresAt ?? Infinity) - observedAt;
-    if (remainingMs > CERTIFICATE_EXPIRY_WARNING_MS) return [];
-    const expiresAt = new Date(observedAt + remainingMs).toISOString();
+  return [...nodes, ...sentinels].flatMap(({ node, certificateChain, cause }): Finding[] => {
+    const expiring = findExpiringCertificate(certificateChain ?? [], observedAt);
+    // A connection that was opened before the expiry keeps working.
+    if (cause === "certificate-expired" || (expiring !== null && expiring.notAfter <= observedAt))
+      return [createExpiredFinding(node, tls)];
+    if (expiring === null) return [];
+    const subject = expiring.isIssuer ? `${node} depends on the CA ${expiring.name}, which` : node;
     return [
-      createFinding(
-        "CERTIFICATE_EXPIRES",
-        remainingMs > CERTIFICATE_EXPIRY_ERROR_MS ? "warning" : "error",
-        node,
-        {
-          message: `the certificate of ${node} expires at ${expiresAt}; after that, all new connections to it will fail`,
-          action: advise`${getReplaceCertificateStep(tls)}${vedette`certs renew`}`,
-        },
-      ),
+      createFinding("CERTIFICATE_EXPIRES", expiring.severity, node, {
+        message: `the certificate of ${subject} expires at ${new Date(expiring.notAfter).toISOString()}; after that, all new connections to ${expiring.isIssuer ? node : "it"} will fail`,
+        action: adviseRenewal(tls, expiring),
+      }),
     ];
   });
+}
+
+function adviseRenewal(tls: TlsSettings, { isIssuer }: ExpiringCertificate): Advice {
+  if (!isIssuer) return advise`${getReplaceCertificateStep(tls)}${vedette`certs renew`}`;
+  if (tls.providedFiles === null || tls.secret?.from === "vedette up")
+    return "replace the CA that Vedette generated; see docs/runbooks/rotate-secrets.md";
+  const { ca, cert } = tls.providedFiles;
+  return advise`install a current chain as ${describeTlsFileLocation(tls, cert)} and ${describeTlsFileLocation(tls, ca)}, then ${vedette`certs renew`}`;
 }
 
 /**
@@ -56,7 +49,7 @@ export function checkAllCertificatesExpired({ topology, snapshot }: SnapshotWith
     ...createExpiredFinding("every node", tls),
     node: null,
     message:
-      "the certificates of all nodes and Sentinels have expired: clients cannot connect, and the nodes cannot connect to each other",
+      "the certificates of all nodes and Sentinels have expired, or a CA in their chain has: clients cannot connect, and the nodes cannot connect to each other",
   };
 }
 
@@ -66,7 +59,7 @@ export function checkAllCertificatesExpired({ topology, snapshot }: SnapshotWith
  */
 function createExpiredFinding(node: string, tls: TlsSettings): Finding {
   return createFinding("CERTIFICATE_EXPIRES", "error", node, {
-    message: `the certificate of ${node} has expired, so all new connections to it fail`,
+    message: `the certificate of ${node} has expired, or a CA in its chain has, so all new connections to the node fail`,
     action: advise`${getReplaceCertificateStep(tls)}${vedette`restart --all-at-once`}; this also renews the certificates that Vedette issued`,
   });
 }

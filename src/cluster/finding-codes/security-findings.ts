@@ -37,7 +37,7 @@ export const SECURITY_FINDINGS = {
     severities: ["warning", "error"],
     risk: "after the certificate expires, clients, replicas and Sentinels cannot connect",
     meaning:
-      "The certificate of a node or Sentinel expires within 30 days. The finding is an error within 3 days and after expiry, when all new connections fail.",
+      "The certificate of a node or Sentinel, or a CA in its chain, is in the last tenth of its lifetime and expires within 30 days. The finding is an error in the last twentieth and within 3 days, and after expiry, when all new connections fail.",
     action:
       "Run `vedette certs renew`, or `vedette restart --all-at-once` if the certificate has already expired. If you use your own certificates, replace their files first.",
   },

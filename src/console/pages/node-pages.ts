@@ -2,7 +2,8 @@ import { html } from "hono/html";
 import prettyMs from "pretty-ms";
 import { renderRemedy } from "../remedy-html.ts";
 import { vedette } from "../../base/remedy.ts";
-import { formatBytes, pluralize } from "../../base/units.ts";
+import { formatBytes, formatUtcTime, pluralize } from "../../base/units.ts";
+import { getChainExpiry } from "../../certificates/certificate-expiry.ts";
 import { formatNodeOrAddress } from "../../cluster/cluster-view.ts";
 import type { Address, RedisStatus, SentinelStatus } from "../../cluster/snapshot.ts";
 import { findNode, type Topology } from "../../config/topology.ts";
@@ -127,7 +128,7 @@ export function renderNodePage(input: PageInput): Html {
 }
 
 function renderServerCard(status: NodeStatus, host: string | null): Html {
-  const { uptimeSeconds, pid, reason, clients, maxClients, certificateExpiresAt } = status;
+  const { uptimeSeconds, pid, reason, clients, maxClients, certificateChain } = status;
   const facts = renderFacts([
     ["Host", host],
     ["Address", formatAddress(status)],
@@ -135,10 +136,7 @@ function renderServerCard(status: NodeStatus, host: string | null): Html {
     ["Uptime", uptimeSeconds === null ? UNKNOWN : formatRoughDuration(uptimeSeconds * 1_000)],
     ["Process ID", `${pid ?? UNKNOWN}`],
     ["Clients", clients === null ? UNKNOWN : `${clients}${maxClients === null ? "" : ` of ${maxClients}`}`],
-    [
-      "Certificate expires",
-      certificateExpiresAt === null ? null : new Date(certificateExpiresAt).toISOString().slice(0, 10),
-    ],
+    ["Certificate expires", certificateChain && formatUtcTime(getChainExpiry(certificateChain))],
     ["Problem", reason],
   ]);
   return renderCard("server", "Server", facts);

@@ -1,4 +1,5 @@
 import { Counter, Gauge, Histogram, Registry } from "prom-client";
+import { getChainExpiry } from "../../certificates/certificate-expiry.ts";
 import { areEndpointsAvailable } from "../../cluster/endpoint-availability.ts";
 import type { Availability } from "../../cluster/availability.ts";
 import type { Finding } from "../../cluster/finding.ts";
@@ -313,14 +314,14 @@ export class SupervisorMetrics {
   }
 
   private recordCertificates({ nodes, sentinels }: Snapshot): void {
-    for (const { node, certificateExpiresAt } of [...nodes, ...sentinels]) {
-      if (certificateExpiresAt === null) continue;
+    for (const { node, certificateChain } of [...nodes, ...sentinels]) {
+      if (certificateChain === null) continue;
       this.certificateExpiry ??= this.leadGauge(
         "certificate_expiry_timestamp_seconds",
-        "Expiry time of the certificate that the node serves",
+        "Earliest expiry time of the certificate that the node serves and its issuers",
         ["node"],
       );
-      this.certificateExpiry.set({ node }, certificateExpiresAt / 1000);
+      this.certificateExpiry.set({ node }, getChainExpiry(certificateChain) / 1000);
     }
   }
 

@@ -1,5 +1,6 @@
 import { UsageError, VedetteError } from "../../base/errors.ts";
 import { advise, CONFIG_FILE, setting, vedette } from "../../base/remedy.ts";
+import { getChainExpiry, type CertificateChain } from "../../certificates/certificate-expiry.ts";
 import type { CertificateStatus } from "../../runtimes/runtime.ts";
 import { withLease, type Context } from "../../engine/context.ts";
 import { observeCluster } from "../../engine/observe-cluster.ts";
@@ -13,9 +14,11 @@ import { assertHostsAvailable } from "../../engine/preconditions.ts";
 /** A certificate stored on this host, and the certificate that its node currently serves. */
 export interface CertificateReport extends CertificateStatus {
   /**
-   * Expiry of the certificate that the node serves (Unix ms), or null for a client certificate or an
-   * unreachable node.
+   * The chain of each responding node or Sentinel that should serve this file. All of them share a supplied
+   * certificate.
    */
+  servedChains: CertificateChain[];
+  /** The earliest expiry in `servedChains` (Unix ms), or null if it is empty. */
   servedUntil: number | null;
 }
 
@@ -26,10 +29,14 @@ export interface CertificateReport extends CertificateStatus {
 export async function buildCertificateReports(ctx: Context): Promise<CertificateReport[]> {
   const certificates = requireTls(ctx, "showing certificates");
   const { nodes, sentinels } = await observeCluster(ctx);
-  const servedUntilByNode = new Map(
-    [...nodes, ...sentinels].map((each) => [each.node, each.certificateExpiresAt]),
-  );
-  return certificates.map((each) => ({ ...each, servedUntil: servedUntilByNode.get(each.owner) ?? null }));
+  const isShared = ctx.topology.security.tls?.providedFiles != null;
+  return certificates.map((each) => {
+    const servedChains = [...nodes, ...sentinels]
+      .filter(({ node }) => node === each.owner || (isShared && each.owner !== "ca"))
+      .flatMap(({ certificateChain }) => (certificateChain === null ? [] : [certificateChain]));
+    const servedUntil = servedChains.length === 0 ? null : getChainExpiry(servedChains.flat());
+    return { ...each, servedChains, servedUntil };
+  });
 }
 
 /**

@@ -34,7 +34,7 @@ async function getCommandsRun(
   const task = new CertificateRenewalTask(secured, runtime, () => {}, run);
   const nodes = snapshot.nodes.map((node) => ({
     ...node,
-    certificateExpiresAt: observedAt + servedDays * DAY_MS,
+    certificateChain: [{ ...facts, fingerprint: "", notAfter: observedAt + servedDays * DAY_MS }],
   }));
   const observed = { ...snapshot, nodes, operation: null, pause: null, ...overrides };
   await task.run(observed).catch((error: unknown) => expect(error).toEqual(new Error("a node is down")));

@@ -1,3 +1,4 @@
+import { getChainExpiry } from "../../certificates/certificate-expiry.ts";
 import { isRenewalDue } from "../../certificates/pem.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import { describeError } from "../../base/errors.ts";
@@ -93,7 +94,7 @@ export class CertificateRenewalTask implements SupervisorTask {
 }
 
 function getServedExpiry({ nodes, sentinels }: Snapshot): number {
-  return Math.min(...[...nodes, ...sentinels].map((server) => server.certificateExpiresAt ?? Infinity));
+  return Math.min(...[...nodes, ...sentinels].map((server) => getChainExpiry(server.certificateChain ?? [])));
 }
 
 /**

@@ -1,6 +1,6 @@
 import { formatAdvice } from "../../base/program-name.ts";
 import { vedette } from "../../base/remedy.ts";
-import { CERTIFICATE_EXPIRY_WARNING_MS } from "../../cluster/checks/certificate-checks.ts";
+import { findExpiringCertificate, getChainId } from "../../certificates/certificate-expiry.ts";
 import {
   buildCertificateReports,
   renewCertificatesOperation,
@@ -8,7 +8,7 @@ import {
 } from "./certificate-operations.ts";
 import type { Topology } from "../../config/topology.ts";
 import { describeTlsFileLocation } from "../../config/settings/security-settings.ts";
-import { DAY_MS } from "../../base/units.ts";
+import { DAY_MS, formatUtcTime, HOUR_MS } from "../../base/units.ts";
 import { runOperationInCli } from "../../terminal/run-operation.ts";
 import type { Invocation } from "../../terminal/command.ts";
 import { printJson } from "../../terminal/io.ts";
@@ -28,20 +28,25 @@ export async function runCertsShowCommand({ io, options }: Invocation): Promise<
   const reports = await buildCertificateReports(ctx);
   const now = ctx.clock.now();
   const toIso = (time: number) => new Date(time).toISOString();
-  const certificates = reports.map(({ notBefore, notAfter, servedUntil, ...rest }) => ({
-    ...rest,
-    notBefore: toIso(notBefore),
-    notAfter: toIso(notAfter),
-    servedUntil: servedUntil === null ? null : toIso(servedUntil),
-  }));
+  const certificates = reports.map(
+    ({ owner, file, name, hosts, issuer, notBefore, notAfter, servedUntil }) => ({
+      owner,
+      file,
+      name,
+      hosts,
+      issuer,
+      notBefore: toIso(notBefore),
+      notAfter: toIso(notAfter),
+      servedUntil: servedUntil === null ? null : toIso(servedUntil),
+    }),
+  );
   if (options.json) printJson(io, { schema: 1, cluster: ctx.topology.name, certificates });
   else io.out(renderCertificates(ctx.topology, reports, now, io.colors));
-  return reports.every(
-    ({ notAfter, servedUntil }) =>
-      Math.min(notAfter, servedUntil ?? notAfter) - now > CERTIFICATE_EXPIRY_WARNING_MS,
-  )
-    ? 0
-    : 1;
+  return reports.some((report) => isExpiring(report, now)) ? 1 : 0;
+}
+
+function isExpiring({ chain, servedChains }: CertificateReport, now: number): boolean {
+  return [chain, ...servedChains].some((each) => findExpiringCertificate(each, now) !== null);
 }
 
 /** Implements `vedette certs renew`: renews or reloads the certificates while the cluster runs. */
@@ -78,15 +83,14 @@ function renderCertificates(
   now: number,
   colors: Colors,
 ): string {
-  const rows = reports.map(({ owner, notAfter, servedUntil, hosts }) => {
-    const days = Math.floor((notAfter - now) / DAY_MS);
-    const daysLeft = notAfter - now > CERTIFICATE_EXPIRY_WARNING_MS ? `${days} d` : colors.red(`${days} d`);
+  const rows = reports.map((report) => {
+    const timeLeft = formatTimeLeft(report.notAfter - now);
     return [
-      owner,
-      new Date(notAfter).toISOString().slice(0, 10),
-      daysLeft,
-      formatServedState(notAfter, servedUntil),
-      hosts.join(" "),
+      report.owner,
+      formatUtcTime(report.notAfter),
+      isExpiring(report, now) ? colors.red(timeLeft) : timeLeft,
+      formatServedState(report),
+      report.hosts.join(" "),
     ];
   });
   const columns = ["OWNER", "VALID UNTIL", alignRight("LEFT"), "IN USE", { title: "HOSTS", optional: true }];
@@ -102,13 +106,16 @@ function renderCertificates(
   return [...renderTable(columns, rows), ...footer].join("\n");
 }
 
-/**
- * Describes whether a node serves the certificate that is on disk. Compares expiry times to within a second,
- * the resolution of X.509.
- */
-function formatServedState(fileExpiry: number, servedExpiry: number | null): string {
-  if (servedExpiry === null) return "-";
-  return Math.abs(fileExpiry - servedExpiry) < 1_000
+function formatTimeLeft(ms: number): string {
+  if (ms <= 0) return "expired";
+  if (ms >= 2 * DAY_MS) return `${Math.floor(ms / DAY_MS)} d`;
+  return ms >= 2 * HOUR_MS ? `${Math.floor(ms / HOUR_MS)} h` : `${Math.floor(ms / 60_000)} min`;
+}
+
+/** Describes whether the nodes serve the certificate that is on disk. */
+function formatServedState({ chain, servedChains, servedUntil }: CertificateReport): string {
+  if (servedUntil === null) return "-";
+  return servedChains.every((served) => getChainId(served) === getChainId(chain))
     ? "yes"
-    : `no, served one expires ${new Date(servedExpiry).toISOString().slice(0, 10)}`;
+    : `no, served one expires ${formatUtcTime(servedUntil)}`;
 }

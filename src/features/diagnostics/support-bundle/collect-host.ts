@@ -155,8 +155,12 @@ function describeSystem() {
 export function collectCertificatesFile({ runtime }: Context): CollectedBundleFiles {
   const toIsoString = (time: number) => new Date(time).toISOString();
   const certificates = runtime.certificates.read() ?? [];
-  const formatted = certificates.map(({ notBefore, notAfter, ...rest }) => ({
-    ...rest,
+  const formatted = certificates.map(({ owner, file, name, hosts, issuer, notBefore, notAfter }) => ({
+    owner,
+    file,
+    name,
+    hosts,
+    issuer,
     notBefore: toIsoString(notBefore),
     notAfter: toIsoString(notAfter),
   }));

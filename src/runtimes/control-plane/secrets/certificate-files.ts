@@ -6,17 +6,19 @@ import { formatAdvice } from "../../../base/program-name.ts";
 import { advise, setting, vedette } from "../../../base/remedy.ts";
 import { DAY_MS } from "../../../base/units.ts";
 import {
+  describeCertificateChain,
+  parseCertificates,
   findTrustAnchor,
   findCertificateChainProblem,
   type CertificateProblem,
 } from "../../../certificates/certificate-chain.ts";
+import { getChainExpiry } from "../../../certificates/certificate-expiry.ts";
 import {
   parseCertificateInfo,
   isRenewalDue,
   findHostsMissingFromCertificate,
   canActAsServer,
   findKeyPairProblem,
-  type CertificateInfo,
   type PemKeyPair,
 } from "../../../certificates/pem.ts";
 import {
@@ -51,14 +53,22 @@ export function readCertificates(topology: Topology): CertificateStatus[] | null
     who: owner,
     file: getTlsFiles(tls, owner).cert,
   }));
-  const all = [{ who: "ca", file: getTlsFiles(tls, "client").ca }, ...files];
-  const unique = all.filter(({ file }, index) => all.findIndex((each) => each.file === file) === index);
-  return unique.flatMap(({ who, file }) => {
+  const caFile = getTlsFiles(tls, "client").ca;
+  const ca = readText(caFile);
+  const trusted = parseCertificateFile(caFile, () => parseCertificates(ca ?? ""));
+  const describe = (owner: string, file: string, pem: string): CertificateStatus =>
+    parseCertificateFile(file, () => {
+      const chain = describeCertificateChain(parseCertificates(pem), trusted);
+      return { owner, file, ...parseCertificateInfo(pem), notAfter: getChainExpiry(chain), chain };
+    });
+  const unique = files.filter(({ file }, index) => files.findIndex((each) => each.file === file) === index);
+  const leaves = unique.flatMap(({ who, file }) => {
     const text = readText(file);
-    if (text === null) return [];
-    const cert = who === "ca" && tls.providedFiles !== null ? readText(tls.providedFiles.cert) : null;
-    return [{ owner: who, file, ...parseCertificateFile(file, text, cert) }];
+    return text === null ? [] : [describe(who, file, text)];
   });
+  if (ca === null) return leaves;
+  const supplied = tls.providedFiles && readText(tls.providedFiles.cert);
+  return [describe("ca", caFile, supplied === null ? ca : findTrustAnchor(ca, supplied)), ...leaves];
 }
 
 /**
@@ -176,14 +186,10 @@ function listCertificateOwners(topology: Topology): { owner: string; hosts: stri
   return [...nodes, ...proxy, ...webConsole, { owner: "client", hosts: [] }];
 }
 
-/**
- * Parses a PEM certificate.
- * @param issuedCert if set, `text` is a CA bundle, and the CA that issued this certificate is selected from
- *   it
- */
-function parseCertificateFile(file: string, text: string, issuedCert: string | null): CertificateInfo {
+/** Returns the result of `parse`, and names the file if it throws. */
+function parseCertificateFile<T>(file: string, parse: () => T): T {
   try {
-    return parseCertificateInfo(issuedCert === null ? text : findTrustAnchor(text, issuedCert));
+    return parse();
   } catch (cause) {
     throw new VedetteError(`reading the certificate ${file}: ${describeError(cause)}`, {
       next: advise`make sure that the file is in PEM format; for certificates that Vedette generated, run ${vedette`certs renew`}`,
