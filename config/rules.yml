@@ -446,15 +446,15 @@ groups:
           runbook_url: http://127.0.0.1:9092/user/runbooks/VedetteMemoryLow.md
       - alert: VedetteCertificateExpires
         expr: |-
-          max by (cluster, node) (vedette_findings{job="vedette", code="CERTIFICATE_EXPIRES"}) > 0
+          max by (cluster, node) (vedette_findings{job="vedette", code=~"CERTIFICATE_EXPIRES|CERTIFICATE_RENEWAL_FAILED"}) > 0
           or on (cluster) (NaN * group without (alertname, alertstate) (ALERTS{alertname="VedetteCertificateExpires", alertstate="firing"})
             and on (cluster) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster) (vedette_node_desired_up{job="vedette"}))
         for: 1m
         labels:
           severity: warning
         annotations:
-          summary: the certificate of {{ $labels.node }} in {{ $labels.cluster }} expires soon
-          description: After it expires, clients, replicas and Sentinels can no longer connect. Run `vedette certs renew` to renew the certificates while the cluster is running.
+          summary: "{{ with $labels.node }}the certificate of {{ . }} in {{ $labels.cluster }} expires soon{{ else }}the certificates of {{ $labels.cluster }} were not renewed{{ end }}"
+          description: After a certificate expires, clients, replicas and Sentinels can no longer connect. Run `vedette status` for the cause, and `vedette certs renew` to renew the certificates while the cluster is running.
           runbook_url: http://127.0.0.1:9092/user/runbooks/VedetteCertificateExpires.md
       - alert: VedetteAlertsUndelivered
         expr: |-

@@ -9,7 +9,11 @@ import {
 import { checkDeploymentBestPractices } from "./checks/deployment-checks.ts";
 import { checkApplicationOverload, checkClientCounts } from "./checks/application-load-checks.ts";
 import { checkBackups } from "./checks/backup-checks.ts";
-import { checkCertificateExpiry, checkAllCertificatesExpired } from "./checks/certificate-checks.ts";
+import {
+  checkCertificateExpiry,
+  checkCertificateRenewal,
+  checkAllCertificatesExpired,
+} from "./checks/certificate-checks.ts";
 import { checkSentinelClocks, checkSentinelTiming, checkSentinels } from "./checks/sentinel-checks.ts";
 import { checkAuxServices, checkAlertDelivery } from "./checks/aux-service-checks.ts";
 import { checkRecentCrashLoops } from "./checks/availability-checks.ts";
@@ -96,6 +100,7 @@ function runChecks(topology: Topology, snapshot: Snapshot): Finding[] {
     ...checkAnonymousAccess(view),
     ...checkApplicationOverload(view),
     ...checkCertificateExpiry(view),
+    checkCertificateRenewal(view),
     ...checkDataNodes(view),
     ...checkKeptFiles(view),
     ...checkRecentCrashLoops(view),

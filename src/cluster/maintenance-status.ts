@@ -145,6 +145,17 @@ export interface PasswordSecretChanges {
   problems: string[];
 }
 
+/** The supervisor's attempts to renew or reload the certificates. */
+export interface CertificateRenewalStatus {
+  /** Identifies the certificate to load. The attempts start again when it changes. */
+  target: string;
+  attempts: number;
+  /** The earliest time of the next attempt (Unix ms). */
+  retryAt: number;
+  /** Null unless the renewal is known to have failed. */
+  error: string | null;
+}
+
 /** The alert receivers for which the most recent delivery attempt failed. */
 export interface AlertDeliveryFailures {
   /**
@@ -218,6 +229,8 @@ export interface RecordedOperationsAndIncidents {
   rotation?: PasswordRotationStatus | null;
   /** Null or absent unless the Kubernetes password Secret differs from the active passwords. */
   passwordSecret?: PasswordSecretChanges | null;
+  /** Null or absent unless the supervisor has begun a certificate renewal that is not complete. */
+  certificateRenewal?: CertificateRenewalStatus | null;
   /** Null or absent unless the Kubernetes Service of a node was deleted or recreated. */
   changedServices?: ChangedService[] | null;
   /** The last overload of each kind, however old. Null or absent if none was ever recorded. */

@@ -220,6 +220,11 @@ export interface CertificateManager {
    * where the nodes read them. Running nodes are not affected.
    */
   renew(): Promise<void>;
+  /**
+   * Waits until every running node can read the same certificate files as this process, and throws after a timeout.
+   * Absent if `renew` installs the files.
+   */
+  awaitDistribution?(report: (line: string) => void): Promise<void>;
 }
 
 /** Provides the Redis binaries that the nodes use. */

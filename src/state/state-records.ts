@@ -9,6 +9,7 @@ import type {
   ChangedService,
   PasswordSecretChanges,
   AlertDeliveryFailures,
+  CertificateRenewalStatus,
   SwitchoverSchedule,
 } from "../cluster/maintenance-status.ts";
 import type { AvailabilityHeartbeat } from "../cluster/recorded-availability.ts";
@@ -63,6 +64,18 @@ export const PASSWORD_SECRET_CHANGES_RECORD: StateRecord<PasswordSecretChanges> 
   name: "run/password-secret",
   scope: "host",
   schema: z.object({ secret: z.string(), users: z.array(z.enum(ACL_USERS)), problems: z.array(z.string()) }),
+};
+
+/** The supervisor's attempts to renew the certificates. Absent once the nodes serve the current ones. */
+export const CERTIFICATE_RENEWAL_RECORD: StateRecord<CertificateRenewalStatus> = {
+  name: "run/certificate-renewal",
+  scope: "host",
+  schema: z.object({
+    target: z.string(),
+    attempts: z.number(),
+    retryAt: z.number(),
+    error: z.string().nullable(),
+  }),
 };
 
 /** The supervisor's latest comparison of the nodes' Kubernetes Services. Absent if it found no changes. */

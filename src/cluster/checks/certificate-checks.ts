@@ -36,6 +36,16 @@ function adviseRenewal(tls: TlsSettings, { isIssuer }: ExpiringCertificate): Adv
   return advise`install a current chain as ${describeTlsFileLocation(tls, cert)} and ${describeTlsFileLocation(tls, ca)}, then ${vedette`certs renew`}`;
 }
 
+/** Reports that the supervisor cannot renew the certificates, or load the ones that the user has replaced. */
+export function checkCertificateRenewal({ topology, snapshot }: SnapshotWithTopology): Finding | null {
+  const error = snapshot.certificateRenewal?.error ?? null;
+  if (topology.security.tls === null || error === null) return null;
+  return createFinding("CERTIFICATE_RENEWAL_FAILED", "warning", null, {
+    message: `the supervisor could not renew the certificates: ${error}`,
+    action: advise`correct the cause, then run ${vedette`certs renew`}`,
+  });
+}
+
 /**
  * Returns one finding if the certificates of all running nodes and Sentinels have expired. It replaces the
  * per-node findings and their consequences.

@@ -41,6 +41,16 @@ export const SECURITY_FINDINGS = {
     action:
       "Run `vedette certs renew`, or `vedette restart --all-at-once` if the certificate has already expired. If you use your own certificates, replace their files first.",
   },
+  CERTIFICATE_RENEWAL_FAILED: {
+    rank: 465,
+    reportedBy: "status",
+    group: "cluster",
+    severities: ["warning"],
+    risk: "the nodes keep their certificate until it expires, and a node that restarts may be unable to use the new files",
+    meaning:
+      "The supervisor could not renew the generated certificates, or could not load your own after their files changed. It tries again after a minute, and then at longer intervals of up to an hour.",
+    action: "Correct the cause that the finding names, and run `vedette certs renew`.",
+  },
   REPLICATION_AUTH_MISMATCH: {
     rank: 940,
     reportedBy: "doctor",

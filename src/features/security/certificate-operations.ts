@@ -9,6 +9,7 @@ import { runSteps } from "../../engine/step-runner.ts";
 import type { Step } from "../../engine/steps.ts";
 import type { Operation } from "../../engine/operation.ts";
 import { listUnavailableNodes } from "../../cluster/cluster-view.ts";
+import { CERTIFICATE_RENEWAL_RECORD } from "../../state/state-records.ts";
 import { assertHostsAvailable } from "../../engine/preconditions.ts";
 
 /** A certificate stored on this host, and the certificate that its node currently serves. */
@@ -71,8 +72,11 @@ async function prepareRenewalSteps(ctx: Context): Promise<Step[]> {
 export const renewCertificatesOperation: Operation<null, { steps: Step[] }, { state: "renewed" }> = {
   propose: async (ctx) => ({ plan: { steps: await prepareRenewalSteps(ctx) }, question: null }),
   run: async (ctx) => {
+    // This can take minutes, during which the lease would keep the supervisor from acting.
+    await ctx.runtime.certificates.awaitDistribution?.(ctx.report);
     await withLease(ctx, "certs renew", "change", async (lease) => {
       await runSteps(ctx, "certs renew", lease, await prepareRenewalSteps(ctx));
+      await ctx.runtime.store.update(CERTIFICATE_RENEWAL_RECORD, (last) => last && { ...last, error: null });
     });
     return { state: "renewed" };
   },

@@ -1,19 +1,27 @@
-import { getChainExpiry } from "../../certificates/certificate-expiry.ts";
+import { getChainExpiry, getChainId, type CertificateChain } from "../../certificates/certificate-expiry.ts";
 import { isRenewalDue } from "../../certificates/pem.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import { describeError } from "../../base/errors.ts";
+import { HOUR_MS } from "../../base/units.ts";
 import type { Topology } from "../../config/topology.ts";
 import { runDetachedCliCommand } from "../../engine/cli-subprocess.ts";
 import type { SupervisorTask } from "../../engine/supervisor-task.ts";
 import type { SupervisableRuntime } from "../../runtimes/runtime.ts";
 import type { Reporter } from "../../base/reporter.ts";
 import { isConnectedReplica } from "../../cluster/cluster-view.ts";
+import type { CertificateRenewalStatus } from "../../cluster/maintenance-status.ts";
+import { CERTIFICATE_RENEWAL_RECORD } from "../../state/state-records.ts";
 
-/**
- * The interval between reads of the certificate files, and the delay before a failed renewal is retried, in
- * ms.
- */
-const CHECK_INTERVAL_MS = 3_600_000;
+/** The interval between reads of supplied certificate files, in ms. Their lifetime can be as short as an hour. */
+const SUPPLIED_READ_INTERVAL_MS = 30_000;
+
+/** The delay before the second attempt at a renewal, in ms. It doubles up to an hour. */
+const FIRST_RETRY_DELAY_MS = 60_000;
+
+const NOT_LOADED_ERROR = "the last attempt did not replace the certificate of every node and Sentinel";
+
+/** The chains of the certificate files, or the reason why they cannot be read. */
+type CertificateFiles = { chains: CertificateChain[]; error: string | null };
 
 /**
  * A supervisor task that renews Vedette-issued certificates before the expiry warning appears, so that
@@ -21,67 +29,79 @@ const CHECK_INTERVAL_MS = 3_600_000;
  * certbot has replaced the files, because nodes do not notice that on their own.
  *
  * Runs `vedette certs renew` in a separate process, because the command also restarts the supervisor when it
- * finishes.
+ * finishes. For the same reason, the attempts are counted in a state record.
  */
 export class CertificateRenewalTask implements SupervisorTask {
   readonly name = "certificate-renewal";
   readonly timeoutMs = 30 * 60_000;
-  private nextAttemptAt = 0;
   private filesReadAt = -Infinity;
-  /**
-   * The earliest expiry among the certificate files, in ms since the Unix epoch. Infinity until the files
-   * have been read.
-   */
-  private filesExpireAt = Infinity;
+  private files: CertificateFiles = { chains: [], error: null };
 
   constructor(
     private readonly topology: Topology,
-    private readonly runtime: Pick<SupervisableRuntime, "certificates" | "paths">,
+    private readonly runtime: Pick<SupervisableRuntime, "certificates" | "paths" | "store">,
     private readonly log: Reporter,
     private readonly runCommand: typeof runDetachedCliCommand = runDetachedCliCommand,
   ) {}
 
   async run(snapshot: Snapshot): Promise<void> {
     const { tls } = this.topology.security;
-    if (tls === null || snapshot.observedAt < this.nextAttemptAt) return;
-    const [fileExpiry, servedExpiry] = [this.getFileExpiry(snapshot), getServedExpiry(snapshot)];
-    const hasNewerFile = fileExpiry !== Infinity && fileExpiry > servedExpiry;
-    const shouldRenew =
-      tls.providedFiles === null
-        ? isRenewalDue(Math.min(fileExpiry, servedExpiry), snapshot.observedAt)
-        : hasNewerFile;
-    if (!shouldRenew || !canRenewSafely(snapshot)) return;
-    this.nextAttemptAt = snapshot.observedAt + CHECK_INTERVAL_MS;
-    const message =
-      tls.providedFiles === null
-        ? "renewing the certificates because they expire soon"
-        : "reloading the new certificate on the nodes";
-    await this.renew(message);
+    if (tls === null || snapshot.operation !== null) return;
+    const { observedAt: now, nodes, sentinels } = snapshot;
+    const isSupplied = tls.providedFiles !== null;
+    const { chains, error: readError } = this.readFiles(now, isSupplied);
+    const served = [...nodes, ...sentinels].flatMap(({ certificateChain: chain }) => (chain ? [chain] : []));
+    const target = isSupplied ? getChainId(chains.flat()) : "generated";
+    const recorded = await this.runtime.store.read(CERTIFICATE_RENEWAL_RECORD);
+    const last = recorded?.target === target ? recorded : null;
+    if (isSupplied && readError !== null) {
+      if (last?.error !== readError)
+        await this.record({ target, attempts: 0, retryAt: now, error: readError });
+      return;
+    }
+    // The generated files are checked too, because clients and the proxy have only files.
+    const isDue = isSupplied
+      ? served.some((chain) => getChainId(chain) !== target)
+      : isRenewalDue(getChainExpiry([...chains, ...served].flat()), now);
+    // A renewal that failed after it reloaded the nodes may have missed the proxy.
+    if (!isDue && last?.error == null) {
+      if (recorded !== null && served.length > 0) await this.record(null);
+      return;
+    }
+    if (last?.error === null) return this.record({ ...last, error: NOT_LOADED_ERROR });
+    if (now < (last?.retryAt ?? now) || !canRenewSafely(snapshot)) return;
+    const attempts = last?.attempts ?? 0;
+    const retryAt = now + Math.min(HOUR_MS, FIRST_RETRY_DELAY_MS * 2 ** attempts);
+    await this.renew(isSupplied, { target, attempts: attempts + 1, retryAt, error: last?.error ?? null });
   }
 
-  /**
-   * Returns the earliest expiry among the certificate files. The files are checked separately because a node
-   * may still serve an older certificate, and because clients and the proxy have only files. The CA is
-   * excluded: renewing it would require every client to trust the new one.
-   */
-  private getFileExpiry({ observedAt }: Snapshot): number {
-    if (observedAt - this.filesReadAt < CHECK_INTERVAL_MS) return this.filesExpireAt;
-    this.filesReadAt = observedAt;
+  /** Reads the certificate files, or returns the last result if it is recent. */
+  private readFiles(now: number, isSupplied: boolean): CertificateFiles {
+    if (Math.abs(now - this.filesReadAt) < (isSupplied ? SUPPLIED_READ_INTERVAL_MS : HOUR_MS))
+      return this.files;
+    this.filesReadAt = now;
     try {
-      const certificates = (this.runtime.certificates.read() ?? []).filter(({ owner }) => owner !== "ca");
-      this.filesExpireAt = Math.min(...certificates.map(({ notAfter }) => notAfter));
+      const leaves = (this.runtime.certificates.read() ?? []).filter(({ owner }) => owner !== "ca");
+      const error = leaves.length === 0 ? "the certificate file does not exist" : null;
+      this.files = { chains: leaves.map(({ chain }) => chain), error };
     } catch (error) {
       // Continue, because the certificates that the nodes serve may still be due for renewal.
-      this.log(`could not read the certificate files: ${describeError(error)}`, {
-        level: "warn",
-        task: this.name,
-        err: error,
-      });
+      if (describeError(error) !== this.files.error)
+        this.log(`could not read the certificate files: ${describeError(error)}`, {
+          level: "warn",
+          task: this.name,
+          err: error,
+        });
+      this.files = { chains: [], error: describeError(error) };
     }
-    return this.filesExpireAt;
+    return this.files;
   }
 
-  private async renew(message: string): Promise<void> {
+  private async renew(isSupplied: boolean, attempt: CertificateRenewalStatus): Promise<void> {
+    await this.record(attempt);
+    const message = isSupplied
+      ? "reloading the new certificate on the nodes"
+      : "renewing the certificates because they expire soon";
     this.log(message, { task: this.name });
     const failure = await this.runCommand(
       this.topology,
@@ -89,12 +109,15 @@ export class CertificateRenewalTask implements SupervisorTask {
       "certs",
       "renew",
     );
-    if (failure !== null) throw new Error(failure);
+    this.filesReadAt = -Infinity;
+    if (failure === null) return;
+    await this.record({ ...attempt, error: failure });
+    throw new Error(failure);
   }
-}
 
-function getServedExpiry({ nodes, sentinels }: Snapshot): number {
-  return Math.min(...[...nodes, ...sentinels].map((server) => getChainExpiry(server.certificateChain ?? [])));
+  private record(status: CertificateRenewalStatus | null): Promise<void> {
+    return this.runtime.store.write(CERTIFICATE_RENEWAL_RECORD, status);
+  }
 }
 
 /**

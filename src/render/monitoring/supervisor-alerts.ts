@@ -59,10 +59,12 @@ export const VEDETTE_ALERTS: Record<Extract<AlertName, `Vedette${string}`>, Aler
       "When memory runs out, saves fail and then the kernel kills the largest process, which is often the master. Run `top -o %MEM` on the host to see the memory usage of each process. The cause may be a process outside the cluster.",
   },
   VedetteCertificateExpires: {
-    expr: () => 'max by (cluster, node) (vedette_findings{job="vedette", code="CERTIFICATE_EXPIRES"}) > 0',
-    summary: "the certificate of {{ $labels.node }} in {{ $labels.cluster }} expires soon",
+    expr: () =>
+      'max by (cluster, node) (vedette_findings{job="vedette", code=~"CERTIFICATE_EXPIRES|CERTIFICATE_RENEWAL_FAILED"}) > 0',
+    summary:
+      "{{ with $labels.node }}the certificate of {{ . }} in {{ $labels.cluster }} expires soon{{ else }}the certificates of {{ $labels.cluster }} were not renewed{{ end }}",
     description:
-      "After it expires, clients, replicas and Sentinels can no longer connect. Run `vedette certs renew` to renew the certificates while the cluster is running.",
+      "After a certificate expires, clients, replicas and Sentinels can no longer connect. Run `vedette status` for the cause, and `vedette certs renew` to renew the certificates while the cluster is running.",
   },
   VedetteAlertsUndelivered: {
     expr: () => 'max by (cluster) (vedette_findings{job="vedette", code="ALERTS_UNDELIVERED"}) > 0',

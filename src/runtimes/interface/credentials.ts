@@ -14,7 +14,12 @@ export interface Secrets {
    */
   alternatePasswords: Partial<UserPasswords>;
   /** Vedette's client certificate and the CA that it trusts. Null without TLS. */
-  tls: { files: TlsFiles; options: ConnectionOptions } | null;
+  tls: {
+    files: TlsFiles;
+    options: ConnectionOptions;
+    /** The certificate file's content, which `options` omits if it is not valid for clients. A change restarts the supervisor. */
+    certificate?: string;
+  } | null;
   /** The uids of the local users whose servers may be sent passwords. See `ConnectOptions`. */
   owners?: readonly number[];
 }

@@ -33,7 +33,6 @@ import {
   type StopResult,
 } from "../interface/node-host.ts";
 import {
-  createCertificateManager,
   createEffectiveConfigReader,
   createPasswordRotator,
   createStateDirectoryBinding,
@@ -60,6 +59,7 @@ import { writeStateDirMarker } from "../../state/state-marker.ts";
 import { KubernetesApi } from "./kubernetes-api.ts";
 import { KubernetesClusterStore } from "./kubernetes-store.ts";
 import { createPodBinaryProvider } from "./pod-binaries.ts";
+import { createPodCertificateManager } from "./pod-certificates.ts";
 import { PasswordSecrets } from "./password-secrets.ts";
 import { createPodDiskAccess, createPodDataFileManager } from "./pod-data.ts";
 import { ClusterPods, isConnectionRefused } from "./cluster-pods.ts";
@@ -143,7 +143,7 @@ export function createKubernetesRuntime(
     config: createNodeConfigManager(cluster),
     effectiveConfig,
     passwords: createPodPasswordRotator(cluster, passwordSecrets),
-    certificates: createCertificateManager(cluster),
+    certificates: createPodCertificateManager(cluster, pods),
     binaries: createPodBinaryProvider(cluster, async (id) => pods.getImage(id)),
     backupHosts: null,
     resources: null,

@@ -34,6 +34,7 @@ import {
 } from "../shared/node-config/address-rewrite.ts";
 import { readRotationPasswordFiles } from "../control-plane/secrets/password-rotation-files.ts";
 import { resolvePackageFile } from "../control-plane/package-files.ts";
+import { assertUserCertificatesValid } from "../control-plane/secrets/certificate-files.ts";
 import { readSecrets } from "../control-plane/secrets/cluster-secrets.ts";
 import { formatModuleList } from "./pod-binaries.ts";
 import {
@@ -71,6 +72,8 @@ export async function preparePod(podName: string): Promise<void> {
   const node = listAllNodes(topology).find(
     ({ id }) => getKubernetesObjectName(topology.name, id) === podName,
   );
+  // A node that its peers reject would start, and then only log handshake errors.
+  if (node !== undefined) await assertUserCertificatesValid(topology, Date.now(), () => {});
   const peers = await probeRunningPeers(topology, readSecrets(topology), node ?? null);
   assertPeersCompatible(peers, node !== undefined);
   if (node !== undefined) return prepareNode(topology, node, peers);

@@ -244,6 +244,8 @@ export async function checkUserCertificates(
     const next = "provide the CA, certificate and key as PEM files, and the key without a passphrase";
     return toBlockingProblem({ part: "cert", reason: describeError(error), next });
   }
+  // Service addresses are unknown when the certificate is requested, so clients verify a fixed name instead.
+  if (tls.secret !== undefined) return [];
   return findMissingHostNames(topology, texts.cert, providedFiles).map((fault) => ({
     ...fault,
     part: "cert",
@@ -286,7 +288,6 @@ function findMissingHostNames(
 ): Pick<UserCertificateProblem, "reason" | "next" | "blocksStart">[] {
   const certificate = new X509Certificate(text).toLegacyObject();
   const marker = readStateDirMarker(getStatePaths(topology));
-  const key = topology.runtime === "kubernetes" ? "kubernetes.tlsSecret" : "security.certificates";
   const previousNodes = marker?.tls?.cert === cert ? marker.nodes : [];
   return listAllNodes(topology).flatMap(({ id, host, connectAddress }) => {
     const missing = [...new Set([host, connectAddress.host])].filter(
@@ -295,7 +296,7 @@ function findMissingHostNames(
     if (missing.length === 0) return [];
     return {
       reason: `the certificate is not valid for ${missing.join(" and ")}, where clients reach ${id}`,
-      next: `issue a certificate that covers all node names and addresses, or remove ${key}`,
+      next: advise`issue a certificate that covers all node names and addresses, or remove ${setting("security.certificates")}`,
       blocksStart: !previousNodes.some((node) => node.id === id && node.host === host),
     };
   });

@@ -173,6 +173,7 @@ export function loadClientTls(files: TlsFiles, knownFile: string | null = null):
   const sendCertificate = certificate === null || findKeyUsageProblem(certificate, ["clientAuth"]) === null;
   return {
     files,
+    ...(cert && { certificate: cert }),
     options: {
       rejectUnauthorized: true, // the default depends on NODE_TLS_REJECT_UNAUTHORIZED
       ...(ca && { ca }),
