@@ -210,7 +210,7 @@ export function describeStep(step: Step): string {
     case "delete-aside":
       return `delete the previous data of ${step.node}`;
     case "renew-certificates":
-      return "generate new certificates for every node, Sentinel and client";
+      return "generate new certificates for every node, Sentinel and client, or check the supplied one";
     case "reload-certificate":
       return `reload the certificate of ${step.node} without a restart`;
     case "accept-passwords":

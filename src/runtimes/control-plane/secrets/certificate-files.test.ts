@@ -2,6 +2,7 @@ import { X509Certificate } from "node:crypto";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { networkInterfaces, tmpdir } from "node:os";
 import { join } from "node:path";
+import { createSecureContext } from "node:tls";
 import { describe, expect, it, afterEach, beforeEach } from "vitest";
 import {
   CERT_MANAGER_DEFAULTS,
@@ -162,6 +163,22 @@ describe("user certificates", () => {
       expect(await accepts("c.example", "B.example", "10.0.0.9")).toBe(true);
       expect(await accepts(...loopback, "mail.example")).toBe(false);
       expect(await accepts("mail.example, DNS:a.example")).toBe(false);
+    });
+
+    it("still connects if the new key does not match, or the new certificate is not PEM", async () => {
+      const chain = await issueCertificateChain({ hosts: ["127.0.0.1", "old.example"] });
+      writeCertificates(chain);
+      await collectStartWarnings(createTopology());
+      const { leaf } = await chain.renew();
+      for (const broken of [
+        { ...leaf, key: chain.leaf.key },
+        { ...leaf, cert: "truncated" },
+      ]) {
+        writeCertificates({ ...chain, intermediate: "", leaf: broken });
+        const secrets = readSecrets(createTopology());
+        expect(() => createSecureContext(secrets.tls?.options)).not.toThrow();
+        expect(isAccepted(secrets, chain)).toBe(true);
+      }
     });
 
     it("accepts the previous and the next certificate if they share no name with the loaded one", async () => {

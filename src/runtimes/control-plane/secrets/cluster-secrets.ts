@@ -1,6 +1,7 @@
+import { createPrivateKey } from "node:crypto";
 import { existsSync, statSync } from "node:fs";
 import { tryParseCertificate, findKeyUsageProblem } from "../../../certificates/pem.ts";
-import { describeError, UsageError, VedetteError } from "../../../base/errors.ts";
+import { describeError, tryOrNull, UsageError, VedetteError } from "../../../base/errors.ts";
 import { formatAdvice } from "../../../base/program-name.ts";
 import { advise, vedette } from "../../../base/remedy.ts";
 import { usesBridgeNetwork, type Topology } from "../../../config/topology.ts";
@@ -168,9 +169,12 @@ export function readMountedSecrets(env: NodeJS.ProcessEnv): Secrets {
 export function loadClientTls(files: TlsFiles, knownFile: string | null = null): NonNullable<Secrets["tls"]> {
   const [ca, cert, key] = [readPem(files.ca), readPem(files.cert), readPem(files.key)];
   const certificate = cert === null ? null : tryParseCertificate(cert);
-  // Do not send a server-only certificate: a peer that asks for one would reject it, so omitting it loses
-  // nothing.
-  const sendCertificate = certificate === null || findKeyUsageProblem(certificate, ["clientAuth"]) === null;
+  // Omit a server-only certificate and a broken key pair. A node that asks for one would reject them, and the other
+  // nodes stay reachable, so that `status` can report the failed renewal.
+  const sendCertificate =
+    certificate !== null &&
+    findKeyUsageProblem(certificate, ["clientAuth"]) === null &&
+    tryOrNull(() => certificate.checkPrivateKey(createPrivateKey(key ?? ""))) === true;
   return {
     files,
     ...(cert && { certificate: cert }),
@@ -178,9 +182,7 @@ export function loadClientTls(files: TlsFiles, knownFile: string | null = null):
       rejectUnauthorized: true, // the default depends on NODE_TLS_REJECT_UNAUTHORIZED
       ...(ca && { ca }),
       ...(sendCertificate && cert && key && { cert, key }),
-      ...(certificate && {
-        checkServerIdentity: createServerIdentityCheck(certificate, files.cert, knownFile),
-      }),
+      checkServerIdentity: createServerIdentityCheck(certificate, files.cert, knownFile),
     },
   };
 }

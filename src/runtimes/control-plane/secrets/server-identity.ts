@@ -15,16 +15,17 @@ const MAX_KNOWN_CERTIFICATES = 10;
  * loaded. The check therefore accepts a certificate that matches the host, has the same owner as the loaded or
  * the current certificate, or is one of the cluster's earlier certificates.
  *
+ * @param loaded null if the file was missing or invalid
  * @param file the file from which `loaded` was read
  * @param knownFile the file that `rememberSuppliedCertificate` writes, or null if this process has none
  */
 export function createServerIdentityCheck(
-  loaded: X509Certificate,
+  loaded: X509Certificate | null,
   file: string,
   knownFile: string | null,
 ): ConnectionOptions["checkServerIdentity"] {
   return (host, peer) => {
-    const mismatch = loaded.raw.equals(peer.raw) ? undefined : checkServerIdentity(host, peer);
+    const mismatch = loaded?.raw.equals(peer.raw) ? undefined : checkServerIdentity(host, peer);
     if (mismatch === undefined) return undefined;
     const served = new X509Certificate(peer.raw);
     const isOwn = [loaded, readCertificate(file)].some((own) => own && hasSameCertificateOwner(own, served));
