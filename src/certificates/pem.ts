@@ -155,13 +155,16 @@ function getCommonName(name: string | undefined): string | null {
   return /(?:^|\n)CN=(.*)/.exec(name)?.[1] ?? name.replaceAll("\n", ", ");
 }
 
-/** Returns the required hosts that the certificate does not cover. */
+/** Returns the required hosts that the certificate does not cover. A wildcard covers one label of a name. */
 export function findHostsMissingFromCertificate(
-  { hosts }: CertificateInfo,
+  { hosts }: { hosts: readonly string[] },
   required: readonly string[],
 ): string[] {
   const covered = new Set(hosts.map(normalizeHost));
-  return required.filter((host) => !covered.has(normalizeHost(host)));
+  return required.filter((host) => {
+    const name = normalizeHost(host);
+    return !covered.has(name) && !covered.has(name.replace(/^[^.]+/, "*"));
+  });
 }
 
 /** Normalizes a host for comparison. `X509Certificate` reports IPv6 addresses in uncompressed form. */

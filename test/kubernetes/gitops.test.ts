@@ -1,13 +1,8 @@
 import { randomBytes } from "node:crypto";
 import { expect, it } from "vitest";
-import {
-  issueCertificate,
-  createCertificateAuthority,
-} from "../../src/certificates/certificate-authority.ts";
-import type { PemKeyPair } from "../../src/certificates/pem.ts";
 import { CONTAINER_TLS_FILES } from "../../src/config/container-view.ts";
-import { listAllNodes } from "../../src/config/topology.ts";
 import { listPasswordSecretKeys } from "../../src/render/kubernetes/object-helpers.ts";
+import { CERT_MANAGER_DEFAULTS, issueCertificateChain } from "../support/certificate-chain.ts";
 import { execForOutput, retryUntilResolved } from "../support/kubernetes-cluster.ts";
 import { useKubernetesCluster } from "../support/shared-kubernetes-cluster.ts";
 
@@ -30,18 +25,21 @@ const getValidityPeriod = (days: number) => ({
   notBefore: STARTED_AT - 60_000,
   notAfter: STARTED_AT + days * 86_400_000,
 });
-let ca: PemKeyPair;
+const issuer = await issueCertificateChain();
 
 function applySecret(name: string, stringData: Record<string, string | undefined>): Promise<void> {
   return cluster.apply(JSON.stringify({ apiVersion: "v1", kind: "Secret", metadata: { name }, stringData }));
 }
 
-/** Issues a certificate that is valid for `days` days, stores it in the TLS Secret, and returns it as PEM. */
-async function createTestCertificate(days: number): Promise<string> {
-  const hosts = ["localhost", "127.0.0.1", "cache-master", "cache-replicas", "cache-sentinel"];
-  const { cert, key } = await issueCertificate(ca, { name: "cache", hosts, ...getValidityPeriod(days) });
-  await applySecret("my-tls", { "ca.crt": ca.cert, "tls.crt": cert, "tls.key": key });
-  return cert.trim();
+/** Fills the TLS Secret as cert-manager does for the guide's Certificate, with a lifetime of `days` days. */
+async function createTestCertificate(days: number, ...extraHosts: string[]): Promise<void> {
+  const hosts = ["localhost", "cache-master", "cache-replicas", "cache-sentinel", ...extraHosts, "127.0.0.1"];
+  const { root, intermediate, leaf } = await issuer.renew({
+    ...CERT_MANAGER_DEFAULTS,
+    hosts,
+    ...getValidityPeriod(days),
+  });
+  await applySecret("my-tls", { "ca.crt": root, "tls.crt": leaf.cert + intermediate, "tls.key": leaf.key });
 }
 
 /** Returns the distinct expiry times (ms since the epoch) of the certificates that the nodes present. */
@@ -64,7 +62,6 @@ const cluster = useKubernetesCluster(async () => {
   await applySecret("my-users", { ...Object.fromEntries(passwords), shop: APP_PASSWORD });
   const { AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY } = BUCKET === null ? {} : process.env;
   await applySecret("bucket", { AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY });
-  ca = await createCertificateAuthority({ name: "an issuer", ...getValidityPeriod(365) });
   await createTestCertificate(90);
   manifest = await cluster.vedette("render");
   await cluster.apply(manifest);
@@ -94,21 +91,21 @@ it("runs the output of `render` with the existing passwords, and does not drift 
   expect(await cluster.kubectl("get", "secrets", "-o", "name")).not.toContain("cache-users");
 });
 
-it("reloads a renewed certificate from an externally managed Secret without changing the master", async () => {
+it("reloads a renewed certificate with another name and a shorter lifetime without changing the master", async () => {
   expect(await listServedExpiries()).toEqual([getValidityPeriod(90).notAfter]);
   const master = await cluster.getMaster();
-  const renewed = await createTestCertificate(120);
-  await cluster.refreshMountedSecrets();
-  for (const { id } of listAllNodes(cluster.topology)) {
-    const readMountedCert = () =>
-      cluster.kubectl("exec", `cache-${id}`, "--", "cat", CONTAINER_TLS_FILES.cert);
-    await retryUntilResolved(async () => expect(await readMountedCert()).toBe(renewed));
-  }
-  await cluster.kubectl("delete", "pod", "cache-supervisor-0"); // the supervisor checks at startup, then hourly
+  expect(await cluster.vedette("connect-info", "--client", "ioredis")).toContain(
+    'servername: "cache-master"',
+  );
+  await createTestCertificate(1, `cache-master.${cluster.namespace}`);
+  // The supervisor sees the renewal first, and must wait for the other pods.
+  await cluster.kubectl("annotate", "pod", "cache-supervisor-0", "refreshed=yes");
   await retryUntilResolved(async () => {
-    expect(await listServedExpiries()).toEqual([getValidityPeriod(120).notAfter]);
-    expect(await cluster.getMaster()).toBe(master);
-  });
+    expect(await listServedExpiries()).toEqual([getValidityPeriod(1).notAfter]);
+  }, 360_000);
+  await cluster.waitUntilHealthy();
+  expect(await cluster.getMaster()).toBe(master);
+  expect(await cluster.kubectl("logs", "cache-supervisor-0")).not.toContain("certificate-renewal failed");
 });
 
 it.runIf(BUCKET !== null)("restores a backup from S3 after the supervisor's volume is lost", async () => {

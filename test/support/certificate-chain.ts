@@ -1,4 +1,6 @@
 import { KeyObject, webcrypto } from "node:crypto";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
 import "reflect-metadata";
 import * as x509 from "@peculiar/x509";
 import type { PemKeyPair } from "../../src/certificates/pem.ts";
@@ -53,6 +55,17 @@ export interface CertificateChain {
 export async function issueCertificateChain(options: ChainOptions = {}): Promise<CertificateChain> {
   x509.cryptoProvider.set(webcrypto as unknown as Parameters<typeof x509.cryptoProvider.set>[0]);
   return issueLeaf(await issueCa("CN=Example Root", null, Date.now() + 3650 * DAY_MS), null, options);
+}
+
+/** The settings for the files that `writeCertificateFiles` writes. */
+export const SUPPLIED_CERTIFICATE_YAML =
+  "security: { auth: acl, tls: on, certificates: { ca: ca.crt, cert: redis.crt, key: redis.key } }";
+
+/** Writes a chain to a cluster's directory, with the intermediate CA in the certificate file. */
+export function writeCertificateFiles(dir: string, { root, intermediate, leaf }: CertificateChain): void {
+  writeFileSync(join(dir, "ca.crt"), root);
+  writeFileSync(join(dir, "redis.key"), leaf.key);
+  writeFileSync(join(dir, "redis.crt"), leaf.cert + intermediate);
 }
 
 function issueCa(subject: string, issuer: CertificateWithKeys | null, notAfter: number) {

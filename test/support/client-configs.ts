@@ -5,9 +5,9 @@ import {
   type ClientConnectionConfig,
 } from "../../src/features/connect/snippets/client-config.ts";
 
-export function createClientConfig(yaml: string): ClientConnectionConfig {
+export function createClientConfig(yaml: string, certificateHosts: string[] = []): ClientConnectionConfig {
   const { topology } = parseTopology(yaml, "/srv/shop/vedette.yaml", "vedette.yaml");
-  return buildClientConnectionConfig(topology, getInitialClientAddresses(topology));
+  return buildClientConnectionConfig(topology, getInitialClientAddresses(topology), certificateHosts);
 }
 
 export const SECURED_YAML = "security: { auth: acl, tls: on, clientCertificates: required }\nname: shop\n";

@@ -69,6 +69,9 @@ export function renderConnectInfo({ cluster, proxy }: ConnectInfo, colors: Color
         ]),
     ["TLS", tls === null ? "off" : `on, CA certificate: ${tls.ca}`],
     ...(caCommand === null ? [] : [["", caCommand]]),
+    ...(tls?.serverName === undefined
+      ? []
+      : [["TLS server name", `${tls.serverName} (verify it instead of the addresses)`]]),
     ...(tls?.client == null ? [] : [["certificate", `${tls.client.cert}, ${tls.client.key}`]]),
     ...(proxy === null ? [] : listProxyRows(proxy)),
   ];

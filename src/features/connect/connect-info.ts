@@ -44,8 +44,9 @@ interface ProxyAddresses {
  */
 export async function fetchConnectInfo(ctx: Context): Promise<ConnectInfo> {
   const report = await probeAdvertisedAddresses(ctx);
+  const addresses = resolveClientAddresses(ctx.topology, report);
   return {
-    cluster: buildClientConnectionConfig(ctx.topology, resolveClientAddresses(ctx.topology, report)),
+    cluster: buildClientConnectionConfig(ctx.topology, addresses, listSuppliedCertificateHosts(ctx)),
     reachableSentinels: report.sentinels.filter(({ error }) => error === null).length,
     unreachable: report.addresses
       .filter(
@@ -55,6 +56,11 @@ export async function fetchConnectInfo(ctx: Context): Promise<ConnectInfo> {
       .map(({ host, port }) => `${host}:${port}`),
     proxy: getProxyAddresses(ctx.topology),
   };
+}
+
+function listSuppliedCertificateHosts({ topology, runtime }: Context): string[] {
+  if (topology.security.tls?.providedFiles == null) return [];
+  return runtime.certificates.read()?.find(({ owner }) => owner !== "ca")?.hosts ?? [];
 }
 
 function getProxyAddresses(topology: Topology): ConnectInfo["proxy"] {

@@ -2,11 +2,19 @@ import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi, type TestContext } from "vitest";
+import { createCertificateAuthority } from "../../../src/certificates/certificate-authority.ts";
 import {
   buildClientConnectionConfig,
   getInitialClientAddresses,
 } from "../../../src/features/connect/snippets/client-config.ts";
 import { CLIENT_SNIPPETS } from "../../../src/features/connect/snippets/client-snippets.ts";
+import {
+  CERT_MANAGER_DEFAULTS,
+  issueCertificateChain,
+  SUPPLIED_CERTIFICATE_YAML,
+  writeCertificateFiles,
+  type CertificateChain,
+} from "../../support/certificate-chain.ts";
 import { runVedetteAsync } from "../../support/cli.ts";
 import {
   CLIENT_LIBRARIES,
@@ -75,6 +83,32 @@ describe("the client examples with a NAT mapping", () => {
     const client = await startExample(installDir, library, example, readClientEnv(getCluster()));
     await client.stop();
     expect(forwarder.connections).toBeGreaterThan(0);
+    expect(client.role, "the role of the node that serves replica reads").not.toBe("master");
+  });
+});
+
+describe("the client examples with a certificate that omits the nodes' addresses", () => {
+  const getCluster = useSharedCluster(async () => {
+    const first = await issueCertificateChain();
+    const unrelatedRoot = (await createCertificateAuthority({ name: "other", notBefore: 0, notAfter: 4e12 }))
+      .cert;
+    const writeFiles = (dir: string, chain: CertificateChain) =>
+      writeCertificateFiles(dir, { ...chain, root: unrelatedRoot + chain.root });
+    const yaml = `redis: { port: BASE, replicas: 1 }\n${SUPPLIED_CERTIFICATE_YAML}`;
+    const cluster = await LiveCluster.create(yaml, 10, "local", (dir) => writeFiles(dir, first));
+    await cluster.up();
+    await cluster.waitForConvergence();
+    writeFiles(cluster.dir, await first.renew({ ...CERT_MANAGER_DEFAULTS, hosts: ["cache-master"] }));
+    const { code, err } = await runVedetteAsync(cluster.dir, "certs", "renew");
+    expect(code, err).toBe(0);
+    return cluster;
+  });
+
+  it.for(CLIENT_LIBRARIES)("$name connects with the code from connect-info", async (library, context) => {
+    skipUnlessInstalled(library.name, context);
+    const { out } = await runVedetteAsync(getCluster().dir, "connect-info", "--client", library.name);
+    const client = await startExample(installDir, library, out, readClientEnv(getCluster()));
+    await client.stop();
     expect(client.role, "the role of the node that serves replica reads").not.toBe("master");
   });
 });

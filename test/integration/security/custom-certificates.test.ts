@@ -1,28 +1,27 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterAll, beforeAll, expect, it } from "vitest";
+import { afterAll, beforeAll, expect, it, onTestFinished } from "vitest";
+import { observeCluster } from "../../../src/engine/observe-cluster.ts";
+import { ConnectionPool } from "../../../src/redis/connection-pool.ts";
 import { waitForHealthSuccess, runVedetteInProcess } from "../../support/cli.ts";
-import { issueCertificateChain, type CertificateChain } from "../../support/certificate-chain.ts";
+import {
+  CERT_MANAGER_DEFAULTS,
+  issueCertificateChain,
+  SUPPLIED_CERTIFICATE_YAML,
+  writeCertificateFiles,
+  type ChainOptions,
+} from "../../support/certificate-chain.ts";
 import { LiveCluster } from "../../support/live-cluster.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
-
-const SECURITY =
-  "security: { auth: acl, tls: on, certificates: { ca: ca.crt, cert: redis.crt, key: redis.key } }";
 
 let cluster: LiveCluster;
 const run = (...args: string[]) => runVedetteInProcess(cluster.dir, ...args);
 
-function writeCertificates(dir: string, { root, intermediate, leaf }: CertificateChain): void {
-  writeFileSync(join(dir, "ca.crt"), root);
-  writeFileSync(join(dir, "redis.crt"), leaf.cert + intermediate);
-  writeFileSync(join(dir, "redis.key"), leaf.key);
-}
-
 const initialChain = await issueCertificateChain();
 
 beforeAll(async () => {
-  const yaml = `redis: { port: BASE, replicas: 1 }\n${SECURITY}`;
-  cluster = await LiveCluster.create(yaml, 10, "local", (dir) => writeCertificates(dir, initialChain));
+  const yaml = `redis: { port: BASE, replicas: 1 }\n${SUPPLIED_CERTIFICATE_YAML}`;
+  cluster = await LiveCluster.create(yaml, 10, "local", (dir) => writeCertificateFiles(dir, initialChain));
 });
 
 afterAll(async () => cluster?.destroy());
@@ -44,7 +43,7 @@ it("restarts with a renewed certificate that is server-only and lacks the nodes'
   expect(await run("up")).toMatchObject({ code: 0 });
   await waitForHealthSuccess(cluster.dir);
   for (let i = 0; i < 2; i++) {
-    writeCertificates(
+    writeCertificateFiles(
       cluster.dir,
       await initialChain.renew({ usages: ["server"], hosts: ["redis.example.com"] }),
     );
@@ -67,3 +66,72 @@ it("restarts with a renewed certificate that is server-only and lacks the nodes'
   expect(up.err).toContain("not valid for 127.0.0.1");
   await waitForHealthSuccess(cluster.dir);
 });
+
+/** Returns the distinct certificate findings of a command, as `SEVERITY CODE`. */
+async function listCertificateFindings(command: "status" | "doctor"): Promise<string[]> {
+  const { findings } = JSON.parse((await run(command, "--json")).out) as {
+    findings: { code: string; severity: string }[];
+  };
+  const own = findings.filter(({ code }) => code.startsWith("CERTIFICATE"));
+  return [...new Set(own.map(({ severity, code }) => `${severity} ${code}`))];
+}
+
+/** Replaces the files, and waits until the supervisor has loaded them. The master must stay visible meanwhile. */
+async function replaceCertificate(options: ChainOptions): Promise<void> {
+  writeCertificateFiles(cluster.dir, await initialChain.renew(options));
+  const isLoaded = async () => {
+    const { master, operation } = await observeCluster(LiveCluster.open(cluster.dir).ctx);
+    if (operation === null) expect(master).not.toBeNull();
+    return operation === null && / yes\b/.test((await run("certs", "show")).out);
+  };
+  await waitFor("the supervisor to load the certificate", isLoaded, {
+    timeoutMs: 120_000,
+    intervalMs: 1_000,
+  });
+}
+
+it(
+  "loads renewals with other names, keys, lifetimes and intermediate CAs, and reports their expiry",
+  { timeout: 480_000 },
+  async () => {
+    expect(await run("up")).toMatchObject({ code: 0 });
+    const intermediateExpiresAt = Math.floor(Date.now() / 1000) * 1000 + 3_600_000;
+    await replaceCertificate({ ...CERT_MANAGER_DEFAULTS, hosts: ["a.example"], intermediateExpiresAt });
+    expect(await listCertificateFindings("status")).toEqual(["error CERTIFICATE_EXPIRES"]);
+    expect(await listCertificateFindings("doctor")).toEqual(["error CERTIFICATE_EXPIRES"]);
+    const shown = await run("certs", "show", "--json");
+    expect(shown.code).toBe(1);
+    expect(shown.out).toContain(`"servedUntil": "${new Date(intermediateExpiresAt).toISOString()}"`);
+
+    // The console keeps its connections across a renewal.
+    const [pool, { ctx }] = [new ConnectionPool(), LiveCluster.open(cluster.dir)];
+    onTestFinished(() => pool.close());
+    const getPooledLeaf = async () => (await observeCluster(ctx, pool)).nodes[0]?.certificateChain?.[0]?.name;
+    expect(await getPooledLeaf()).toBe("a.example");
+    const validity = { notBefore: Date.now() - 30_000, notAfter: Date.now() + 86_400_000 };
+    await replaceCertificate({ subject: "", hosts: ["b.example"], key: "ecdsa sec1", ...validity });
+    await waitForHealthSuccess(cluster.dir);
+    expect((await run("certs", "show")).code).toBe(0);
+    await waitFor("the pool to see the renewal", async () => (await getPooledLeaf()) === "b.example", {
+      timeoutMs: 30_000,
+      intervalMs: 500,
+    });
+  },
+);
+
+it(
+  "reports a renewal that the supervisor cannot load, until certs renew succeeds",
+  { timeout: 240_000 },
+  async () => {
+    expect(await run("up")).toMatchObject({ code: 0 });
+    const next = await initialChain.renew();
+    writeCertificateFiles(cluster.dir, { ...next, leaf: { ...next.leaf, key: initialChain.leaf.key } });
+    const isReported = async () => (await run("status")).out.includes("the private key does not match");
+    await waitFor("the finding", isReported, { timeoutMs: 90_000, intervalMs: 1_000 });
+    expect(await listCertificateFindings("status")).toEqual(["warning CERTIFICATE_RENEWAL_FAILED"]);
+    writeCertificateFiles(cluster.dir, next);
+    const renewed = await run("certs", "renew");
+    expect(renewed.code, renewed.err).toBe(0);
+    expect(await listCertificateFindings("status")).toEqual([]);
+  },
+);

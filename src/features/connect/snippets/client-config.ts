@@ -1,5 +1,8 @@
 import { addKubernetesScope } from "../../../cluster/kubernetes-scope.ts";
-import type { Topology } from "../../../config/topology.ts";
+import { findHostsMissingFromCertificate } from "../../../certificates/pem.ts";
+import { isIpAddress } from "../../../config/names-and-addresses.ts";
+import { getKubernetesObjectName } from "../../../config/settings/kubernetes-settings.ts";
+import { listAllNodes, type Topology } from "../../../config/topology.ts";
 import {
   describeSecretSource,
   getSecretFilePath,
@@ -38,9 +41,16 @@ export interface ClientConnectionConfig {
   auth: ClientCredentials | null;
   /**
    * The TLS files, as absolute local paths. If `secret` is set, they are keys of that Kubernetes Secret. If
-   * `command` is set, that shell command downloads them to the working directory. Null for plaintext.
+   * `command` is set, that shell command downloads them to the working directory. If `serverName` is set, the
+   * client must verify that name instead of the server's address. Null for plaintext.
    */
-  tls: { ca: string; client: { cert: string; key: string } | null; secret?: string; command?: string } | null;
+  tls: {
+    ca: string;
+    client: { cert: string; key: string } | null;
+    secret?: string;
+    command?: string;
+    serverName?: string;
+  } | null;
   timeouts: ClientTimeouts;
 }
 
@@ -80,17 +90,21 @@ const PROMOTION_MS = 5_000;
 /**
  * Returns the connection settings for clients: the given addresses, plus credentials, TLS files and timeouts
  * from the topology.
+ *
+ * @param certificateHosts the names and addresses in the certificate that all nodes share, if there is one
  */
 export function buildClientConnectionConfig(
   topology: Topology,
   addresses: ClientAddresses,
+  certificateHosts: readonly string[] = [],
 ): ClientConnectionConfig {
+  const [tls, serverName] = [getClientTlsFiles(topology), selectServerName(topology, certificateHosts)];
   const { downAfterMs } = topology.sentinel;
   return {
     name: topology.name,
     ...addresses,
     auth: getClientCredentials(topology),
-    tls: getClientTlsFiles(topology),
+    tls: tls && { ...tls, ...(serverName !== null && { serverName }) },
     timeouts: {
       connectMs: CONNECT_TIMEOUT_MS,
       replyMs: Math.min(MAX_REPLY_TIMEOUT_MS, Math.max(CONNECT_TIMEOUT_MS, downAfterMs)),
@@ -154,6 +168,23 @@ function getClientCredentials(topology: Topology): ClientCredentials | null {
 function buildPasswordCommand(password: SecretSource): string | null {
   if (password.from === "environment") return null;
   return password.from === "command" ? password.command : `cat ${shellQuoteIfNeeded(password.path)}`;
+}
+
+/**
+ * Returns a DNS name from a shared certificate that omits an address at which clients reach a node, as is usual on
+ * Kubernetes. Returns null if clients can verify the addresses, or if the certificate has no DNS name.
+ */
+function selectServerName(topology: Topology, hosts: readonly string[]): string | null {
+  const addresses = listAllNodes(topology).flatMap(({ host, connectAddress }) => [host, connectAddress.host]);
+  if (findHostsMissingFromCertificate({ hosts }, addresses).length === 0) return null;
+  const service = getKubernetesObjectName(topology.name, "master");
+  const names = hosts.filter((host) => !isIpAddress(host)).map((host) => host.replace(/^\*/, service));
+  return (
+    names.find((name) => name.split(".")[0] === service) ??
+    names.find((name) => name !== "localhost") ??
+    names[0] ??
+    null
+  );
 }
 
 function getClientTlsFiles(topology: Topology): ClientConnectionConfig["tls"] {

@@ -47,6 +47,16 @@ describe("client connection settings", () => {
       expect(render(cluster), name).toContain("kubectl get secret cache-tls -o jsonpath='{.data.ca\\.crt}'");
   });
 
+  it.each([
+    [["localhost", "shop-sentinel", "shop-master", "10.0.0.1"], "shop-master"],
+    [["localhost", "redis.example.com"], "redis.example.com"],
+    [["*.data.svc"], "shop-master.data.svc"],
+    [["redis.example.com", "127.0.0.1"], undefined],
+    [["10.0.0.1"], undefined],
+  ])("selects the TLS server name for a certificate with %j: %s", (hosts, serverName) => {
+    expect(createClientConfig(SECURED_YAML, hosts).tls?.serverName).toBe(serverName);
+  });
+
   it("uses the configured password variable and names the password's source", () => {
     expect(
       createClientConfig("security: { auth: acl, passwordEnv: SHOP, application: { name: web } }").auth,

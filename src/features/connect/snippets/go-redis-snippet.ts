@@ -91,7 +91,8 @@ function renderAuthOptions({ username, variable }: NonNullable<ClientConnectionC
   ];
 }
 
-function renderTlsConfig({ ca, client }: NonNullable<ClientConnectionConfig["tls"]>): string {
+function renderTlsConfig({ ca, client, serverName }: NonNullable<ClientConnectionConfig["tls"]>): string {
+  const fields = `RootCAs: roots${serverName === undefined ? "" : `, ServerName: ${toStringLiteral(serverName)}`}`;
   const loadKeyPair =
     client === null
       ? ""
@@ -105,13 +106,13 @@ function renderTlsConfig({ ca, client }: NonNullable<ClientConnectionConfig["tls
     "\troots := x509.NewCertPool()",
     "\troots.AppendCertsFromPEM(pem)",
     client === null
-      ? "\treturn &tls.Config{RootCAs: roots}"
+      ? `\treturn &tls.Config{${fields}}`
       : [
           `\tpair, err := ${loadKeyPair}`,
           "\tif err != nil {",
           "\t\tpanic(err)",
           "\t}",
-          "\treturn &tls.Config{RootCAs: roots, Certificates: []tls.Certificate{pair}}",
+          `\treturn &tls.Config{${fields}, Certificates: []tls.Certificate{pair}}`,
         ],
     "}",
     "",

@@ -150,6 +150,7 @@ function renderTlsOptions({ tls }: ClientConnectionConfig): string | null {
   return joinSnippetLines(
     "const tls = {",
     files.map(([option, path]) => `  ${option}: readFileSync(${toStringLiteral(path)}),`),
+    tls.serverName === undefined ? null : `  servername: ${toStringLiteral(tls.serverName)},`,
     "};",
   );
 }

@@ -22,6 +22,9 @@ export function renderJedisSnippet(cluster: ClientConnectionConfig): string {
     "  /** Connection options for both Redis nodes and Sentinels. */",
     "  private static DefaultJedisClientConfig.Builder connection() {",
     tls === null ? null : TLS_PARAMETERS,
+    tls?.serverName === undefined
+      ? null
+      : `    names.setServerNames(List.of(new SNIHostName(${toStringLiteral(tls.serverName)})));`,
     "    return DefaultJedisClientConfig.builder()",
     renderAccessCalls(cluster),
     `        .connectionTimeoutMillis(${timeouts.connectMs})`,
@@ -60,6 +63,7 @@ function listImports({ tls, nat }: ClientConnectionConfig): string[] {
     ...(tls === null ? [] : [...files, ...keys]),
     ...(tls?.client == null ? [] : clientCertificate),
     ...(nat.length === 0 ? [] : ["java.util.Map"]),
+    ...(tls?.serverName === undefined ? [] : ["java.util.List", "javax.net.ssl.SNIHostName"]),
     "java.util.Set",
     "java.util.function.Supplier",
     ...(tls === null ? [] : ssl.map((each) => `javax.net.ssl.${each}`)),
@@ -130,7 +134,9 @@ function renderSslSocketFactory({ ca, client }: NonNullable<ClientConnectionConf
     try (InputStream pem = Files.newInputStream(Path.of(${toStringLiteral(ca)}))) {
       KeyStore trusted = KeyStore.getInstance(KeyStore.getDefaultType());
       trusted.load(null, null);
-      trusted.setCertificateEntry("redis", CertificateFactory.getInstance("X.509").generateCertificate(pem));
+      for (var ca : CertificateFactory.getInstance("X.509").generateCertificates(pem)) {
+        trusted.setCertificateEntry("ca-" + trusted.size(), ca);
+      }
       TrustManagerFactory trust = TrustManagerFactory.getInstance(TrustManagerFactory.getDefaultAlgorithm());
       trust.init(trusted);
       SSLContext tls = SSLContext.getInstance("TLS");

@@ -115,11 +115,13 @@ function listImports({ tls, nat }: ClientConnectionConfig): string[] {
   return flattenLines(
     tls === null ? null : "java.io.File",
     "java.time.Duration",
+    tls?.serverName === undefined ? null : "java.util.List",
     hasNat ? "java.util.Map" : null,
     "java.util.concurrent.CancellationException",
     "java.util.concurrent.CompletableFuture",
     "java.util.concurrent.CompletionException",
     "java.util.function.Function",
+    tls?.serverName === undefined ? null : ["javax.net.ssl.SNIHostName", "javax.net.ssl.SSLParameters"],
     "io.lettuce.core.*",
     "io.lettuce.core.api.StatefulRedisConnection",
     "io.lettuce.core.api.sync.RedisCommands",
@@ -143,11 +145,20 @@ function renderAuthCall({ username, variable }: ClientCredentials): string {
     : `.withAuthentication(${toStringLiteral(username)}, ${password})`;
 }
 
-function renderSslOptions({ ca, client }: NonNullable<ClientConnectionConfig["tls"]>): string[] {
+function renderSslOptions({ ca, client, serverName }: NonNullable<ClientConnectionConfig["tls"]>): string[] {
   return [
     "        .sslOptions(SslOptions.builder()",
     "            .jdkSslProvider()",
     `            .trustManager(new File(${toStringLiteral(ca)}))`,
+    ...(serverName === undefined
+      ? []
+      : [
+          "            .sslParameters(() -> {",
+          "              SSLParameters names = new SSLParameters();",
+          `              names.setServerNames(List.of(new SNIHostName(${toStringLiteral(serverName)})));`,
+          "              return names;",
+          "            })",
+        ]),
     ...(client === null
       ? []
       : [

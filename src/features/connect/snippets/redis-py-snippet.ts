@@ -61,6 +61,12 @@ function renderAccessOptions({ auth, tls }: ClientConnectionConfig): string[] {
     ...(auth?.username == null ? [] : [`    "username": ${toStringLiteral(auth.username)},`]),
     ...(auth === null ? [] : [`    "password": os.environ[${toStringLiteral(auth.variable)}],`]),
     ...(tls === null ? [] : ['    "ssl": True,', `    "ssl_ca_certs": ${toStringLiteral(tls.ca)},`]),
+    ...(tls?.serverName === undefined
+      ? []
+      : [
+          "    # The certificate omits the nodes' addresses, and redis-py cannot verify another name. It still verifies the CA.",
+          '    "ssl_check_hostname": False,',
+        ]),
     ...(tls?.client == null
       ? []
       : [

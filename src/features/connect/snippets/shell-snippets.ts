@@ -92,6 +92,9 @@ export function renderUrlSnippet(cluster: ClientConnectionConfig): string {
     auth === null
       ? null
       : "# Percent-encode the password if it contains characters other than letters and digits.",
+    tls?.serverName === undefined
+      ? null
+      : `# The certificate omits these addresses. Set the client's TLS server name to ${tls.serverName}.`,
     "# For clients that accept a Sentinel URL, such as Lettuce.",
     `REDIS_SENTINEL_URL="redis${tlsSuffix}-sentinel://${credentials}${sentinels.map(formatHostPort).join(",")}/0#${name}"`,
     ...(master === null
