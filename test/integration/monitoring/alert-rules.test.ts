@@ -466,6 +466,8 @@ describe("default alert rules (promtool)", () => {
     const expires = finding("CERTIFICATE_EXPIRES");
     expectFiring({ [expires]: "1x8 0x40" }, "90s", "VedetteCertificateExpires", [{ node: "a" }]);
     expectFiring({ [expires]: "1x8 0x40" }, "5m", "VedetteCertificateExpires", []);
+    const failed = finding("CERTIFICATE_RENEWAL_FAILED").replace(', node="a"', "");
+    expectFiring({ [failed]: "1x40" }, "90s", "VedetteCertificateExpires", [{}]);
     expectFiring({ [finding("NODE_DOWN")]: "1x40" }, "5m", "VedetteCertificateExpires", []);
   });
 

@@ -126,8 +126,10 @@ it(
     expect(await run("up")).toMatchObject({ code: 0 });
     const next = await initialChain.renew();
     writeCertificateFiles(cluster.dir, { ...next, leaf: { ...next.leaf, key: initialChain.leaf.key } });
-    const isReported = async () => (await run("status")).out.includes("the private key does not match");
-    await waitFor("the finding", isReported, { timeoutMs: 90_000, intervalMs: 1_000 });
+    const readStatus = async () => (await run("status", "--json")).out;
+    await expect
+      .poll(readStatus, { timeout: 90_000, interval: 1_000 })
+      .toContain("the private key does not match");
     expect(await listCertificateFindings("status")).toEqual(["warning CERTIFICATE_RENEWAL_FAILED"]);
     writeCertificateFiles(cluster.dir, next);
     const renewed = await run("certs", "renew");
