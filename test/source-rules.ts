@@ -111,7 +111,7 @@ export function checkLazyImports(source: ParsedSource): string[] {
 // Files that perform I/O or parse its replies, in directories that are otherwise pure.
 const IMPURE_FILES = [
   /^src\/config\/(load-topology|http-proxy-env)\.ts$/,
-  /^src\/cluster\/(batch-query|collect-snapshot|(redis|sentinel)-status)\.ts$/,
+  /^src\/cluster\/(batch-query|collect-snapshot|served-certificate|(redis|sentinel)-status)\.ts$/,
 ];
 
 /** Marks the decisions about promoting, demoting, restarting, killing and deleting, in any folder. */
@@ -119,6 +119,7 @@ const DECISION_FILES = /^src\/.*-(decision|policy)\.ts$/;
 
 const PURE_FILES = [
   DECISION_FILES,
+  /^src\/certificates\/(certificate-expiry|pem)\.ts$/,
   /^src\/(redis\/aof-format|state\/(backup-origin|failover-entries))\.ts$/,
   /^src\/features\/backup\/(backup-(manifest|source)|archive\/archive-chain|catalog\/future-timestamp)\.ts$/,
   /^src\/features\/lost-writes\/(failover-evidence|locate-divergence|offset-checkpoints|preserved-set-evidence)\.ts$/,
