@@ -51,6 +51,7 @@ saved_stop_file=$clean_stop_file.saved
 . "${0%/*}/lib/file-evidence.sh"
 . "${0%/*}/lib/kept-files.sh"
 . "${0%/*}/lib/rdb-start.sh"
+. "${0%/*}/lib/divergence.sh"
 . "${0%/*}/lib/start-fence.sh"
 . "${0%/*}/lib/start-redis.sh"
 . "${0%/*}/lib/start-sentinel.sh"

@@ -293,8 +293,9 @@ watch_files() {
   while sleep "$interval" && is_server_alive; do
     # A scan is expensive, and a server that has replied keeps its port.
     [ -n "$info" ] || { enable_listener_check; scan_listeners; }
-    info=$(query_self INFO server persistence replication </dev/null) interval=1
+    info=$(query_self INFO server persistence replication stats </dev/null) interval=1
     case $info in *aof_enabled:*) is_server_alive || return ;; *) info='' && continue ;; esac
+    withdraw_if_diverged
     observe_files "$1"
     record_history
     case $info in *master_link_status:up*) [ "$observed_state" != current ] || interval=3 ;; esac

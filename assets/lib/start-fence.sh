@@ -49,13 +49,15 @@ finish_start() {
   while is_server_alive; do
     read_own_state
     record_history # before the node can accept writes or be promoted
+    resync_if_diverged
     # Enable the AOF before the node becomes eligible for promotion, or at once if it has been promoted without a sync.
     case $state in 'slave up' | master) enable_aof ;; esac
     case $state in
       'slave up')
         # The node started as a replica, or was demoted while fenced. Restore both min-replicas and the priority.
-        if lift_fence "CONFIG SET replica-priority $PRIORITY"; then
-          log_message "in sync with the master; replica-priority set to $PRIORITY"
+        if has_diverged; then synced_priority=0; else synced_priority=$PRIORITY; fi
+        if lift_fence "CONFIG SET replica-priority $synced_priority"; then
+          log_message "in sync with the master; replica-priority set to $synced_priority"
           return
         fi
         ;;

@@ -114,7 +114,7 @@ export const BACKUP_COMMANDS = defineCommandGroup("Data", [
       ["--keep-expired", "also restore keys that have expired since the backup, without their TTL"],
       [
         "--force",
-        "restore a backup that fails verification, if its checksum matches; with --commit, skip the check of the restored data",
+        "restore a backup that fails verification, if its checksum matches, or an AOF with commands that fail; with --commit, skip the check of the restored data",
       ],
       ["--ignore-capacity", "restore even if the estimated memory or disk space is not available"],
       ["--into <file>", "restore into the cluster that this configuration file defines"],

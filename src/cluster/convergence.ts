@@ -2,6 +2,7 @@ import { findNodeByAddress, type NodeId, type Topology } from "../config/topolog
 import type { RedisStatus, SentinelStatus, Snapshot } from "./snapshot.ts";
 import { formatNodeOrAddress, isSameNode } from "./cluster-view.ts";
 import { describePromotionEviction } from "./eviction.ts";
+import { hasDiverged } from "./divergence.ts";
 
 /** A condition that keeps the cluster from being fully healthy. */
 export interface ConvergenceIssue {
@@ -117,14 +118,14 @@ function listDataNodeIssues(topology: Topology, status: RedisStatus, snapshot: S
     return [createIssue(status.node, `still replicates from ${source}`, source)];
   }
   const configuredPriority = topology.redis.nodes.find((node) => node.id === status.node)?.priority ?? 0;
-  return status.priority === 0 && configuredPriority > 0 && !wouldEvictKeys(snapshot, status)
+  return status.priority === 0 && configuredPriority > 0 && !staysIneligible(snapshot, status)
     ? [createIssue(status.node, "is not eligible for promotion yet")]
     : [];
 }
 
-/** Such a replica stays ineligible until an operator changes its settings, so waiting for it is pointless. */
-function wouldEvictKeys(snapshot: Snapshot, status: RedisStatus): boolean {
-  return describePromotionEviction(snapshot, status) !== null;
+/** Returns true for a replica that stays ineligible until an operator acts, so that waiting for it is pointless. */
+function staysIneligible(snapshot: Snapshot, status: RedisStatus): boolean {
+  return hasDiverged(status) || describePromotionEviction(snapshot, status) !== null;
 }
 
 function listSentinelIssues(
@@ -206,7 +207,7 @@ function listIneligibleReplicas(
   status: SentinelStatus,
   snapshot: Snapshot,
 ): ConvergenceIssue[] {
-  const expected = snapshot.nodes.filter((node) => node.state === "up" && !wouldEvictKeys(snapshot, node));
+  const expected = snapshot.nodes.filter((node) => node.state === "up" && !staysIneligible(snapshot, node));
   const up = new Set(expected.map(({ node }) => node));
   return topology.redis.nodes
     .filter((node) => node.id !== snapshot.master?.node && !node.hidden && up.has(node.id))

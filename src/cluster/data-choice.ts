@@ -1,6 +1,7 @@
 import { formatUtcTime } from "../base/units.ts";
 import type { NodeId } from "../config/topology.ts";
 import type { RedisStatus, Snapshot } from "./snapshot.ts";
+import { hasDiverged } from "./divergence.ts";
 
 /**
  * Compares the nodes' data while the master cannot start and no replica has synced since its restart. Sentinel
@@ -29,8 +30,8 @@ export function needsDataChoice({ master, nodes }: Pick<Snapshot, "master" | "no
 /**
  * Returns the node that most likely has the newest data, or null if no replica has any. It is advice for an operator.
  *
- * Among the replicas whose files were written last, it prefers the highest offset, then the most keys, and then the latest
- * write. A waiting master wins only if its files are clearly newer than those of all replicas.
+ * Among the replicas whose files were written last, it prefers one that has not diverged, then the highest offset, the most
+ * keys, and the latest write. A waiting master wins only if its files are clearly newer than those of all replicas.
  */
 export function suggestNewestNode({ master, nodes }: Pick<Snapshot, "master" | "nodes">): NodeId | null {
   const replicas = nodes.filter((each) => each.state === "up" && (countKeys(each) ?? 0) > 0);
@@ -42,6 +43,7 @@ export function suggestNewestNode({ master, nodes }: Pick<Snapshot, "master" | "
     .filter(({ lastWriteAt }) => (lastWriteAt ?? latest) >= latest - LAST_WRITE_TOLERANCE_MS)
     .toSorted(
       (a, b) =>
+        Number(hasDiverged(a)) - Number(hasDiverged(b)) ||
         (b.offset ?? 0) - (a.offset ?? 0) ||
         (countKeys(b) ?? 0) - (countKeys(a) ?? 0) ||
         (b.lastWriteAt ?? 0) - (a.lastWriteAt ?? 0),

@@ -16,6 +16,7 @@ import { isFlaggedUnreachable } from "./sentinel-entries.ts";
 import type { RedisStatus, SentinelStatus, Snapshot } from "./snapshot.ts";
 import { isOlderRelease } from "./version-compatibility.ts";
 import { describePromotionEviction, PROMOTION_EVICTION_HINT } from "./eviction.ts";
+import { checkNotDiverged, hasDiverged } from "./divergence.ts";
 
 /**
  * Maximum replication lag of a switchover target, in bytes. Writes stay paused while the target catches up.
@@ -44,6 +45,7 @@ export function checkSwitchoverTarget(view: SnapshotWithTopology, id: NodeId): O
     return { reason: `${id} is already the master`, next: advise`run ${vedette`status`}` };
   return (
     checkConfiguredPriority(config) ??
+    checkNotDiverged(status) ??
     checkPromotionKeepsKeys(view, status) ??
     checkReplicaState(status) ??
     checkReplicationSource(view, status) ??
@@ -196,7 +198,7 @@ export type SentinelReplicaChoiceQuality =
   | "draining"
   /**
    * The Sentinel's last poll (up to 10 s old) would make it promote a replica that has less data than
-   * another, or one whose priority is now 0.
+   * another, or one that has diverged or whose priority is now 0.
    */
   | "stale";
 
@@ -212,9 +214,11 @@ export function evaluateSentinelReplicaChoice(
   snapshot: Snapshot,
 ): SentinelReplicaChoiceQuality {
   const choice = predictSentinelReplicaChoice(topology, sentinel);
-  if (snapshot.nodes.some(({ node, priority }) => node === choice && priority === 0)) return "stale";
+  if (snapshot.nodes.some((each) => each.node === choice && (each.priority === 0 || hasDiverged(each))))
+    return "stale";
   const promotable = snapshot.nodes.filter(
-    (node) => node.state === "up" && node.role === "replica" && (node.priority ?? 0) > 0,
+    (node) =>
+      node.state === "up" && node.role === "replica" && (node.priority ?? 0) > 0 && !hasDiverged(node),
   );
   const bestPriority = Math.min(...promotable.map((node) => node.priority ?? Infinity));
   const contenders = promotable.filter((node) => node.priority === bestPriority);

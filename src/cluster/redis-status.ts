@@ -57,6 +57,7 @@ export function buildRedisStatus(node: RedisNode, process: NodeProcess, reply: N
     replId2: replication.replId2,
     lagBytes: null,
     lagSeconds: replication.lastIoSeconds ?? replication.linkDownSeconds,
+    rejectedCommands: stats.rejectedCommands,
     priority: parseConfigNumber(priority) ?? replication.priority,
     fenced: isMaster && toWrite !== null && toWrite >= START_FENCE_MIN_REPLICAS,
     connectedReplicas: isMaster ? countOnlineReplicas(replication) : null,

@@ -195,6 +195,8 @@ export interface RedisStatus extends ServerStatus {
    */
   lagBytes: number | null;
   lagSeconds: number | null;
+  /** The number of commands from a master or from the AOF that have failed since the start. Null or absent if unknown. */
+  rejectedCommands?: number | null;
   /** The effective `replica-priority`. */
   priority: number | null;
   /** True while safe start blocks writes on this master. */

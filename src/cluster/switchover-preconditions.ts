@@ -23,6 +23,7 @@ import {
 import { checkAdoptedMasterUp, checkInterruptedAdoption, isExternalMaster } from "./external-master.ts";
 import { getForcedFailoverCommand } from "./checks/foreign-server-checks.ts";
 import type { OperationRefusal, SnapshotWithTopology } from "./cluster-view.ts";
+import { checkNotDiverged } from "./divergence.ts";
 
 /**
  * Lists the preconditions for a switchover, in the order in which they are checked.
@@ -143,7 +144,9 @@ function checkAnyReplicaEligible(view: SnapshotWithTopology): OperationRefusal |
 }
 
 function checkAnyReplicaKeepsKeys(view: SnapshotWithTopology): OperationRefusal | null {
-  const refusals = listConnectedReplicas(view).map((replica) => checkPromotionKeepsKeys(view, replica));
+  const refusals = listConnectedReplicas(view).map(
+    (replica) => checkNotDiverged(replica) ?? checkPromotionKeepsKeys(view, replica),
+  );
   return refusals.includes(null) ? null : (refusals[0] ?? null);
 }
 

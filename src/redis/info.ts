@@ -165,8 +165,8 @@ export function getClientsInfo(info: ParsedInfo) {
 }
 
 /**
- * Returns the command rate and the counts of evicted keys, tracked keys and full resyncs from the `stats`
- * section of `INFO`.
+ * Returns the command rate and the counts of evicted keys, tracked keys, full resyncs and rejected commands from the
+ * `stats` section of `INFO`.
  */
 export function getStatsInfo(info: ParsedInfo) {
   const field = createFieldReader(info, "stats");
@@ -175,6 +175,8 @@ export function getStatsInfo(info: ParsedInfo) {
     evictedKeys: field.count("evicted_keys"),
     trackedKeys: field.count("tracking_total_keys"),
     fullResyncs: field.count("sync_full"),
+    /** The commands from a master or from the AOF that have failed since the start. */
+    rejectedCommands: field.count("unexpected_error_replies"),
   };
 }
 

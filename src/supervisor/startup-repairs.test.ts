@@ -213,3 +213,14 @@ describe("a replica that would evict keys as master", () => {
     ).toEqual([]);
   });
 });
+
+it.each([
+  [100, [["replica-priority", "0"]]],
+  [0, []],
+])("keeps a diverged replica ineligible if it has priority %i", (priority, expected) => {
+  const { topology, snapshot } = createClusterBuilder()
+    .master("m")
+    .replica("r", { rejectedCommands: 1, priority })
+    .sentinels(3);
+  expect(findSafeStartConfigReverts(topology, snapshot).map(({ settings }) => settings)).toEqual(expected);
+});

@@ -3,10 +3,11 @@ import { getSentinelMajority, type NodeId, type RedisNode, type Topology } from 
 import type { RestartHolds } from "../runtimes/interface/node-host.ts";
 import { describePromotionEviction, estimatePromotionEviction } from "../cluster/eviction.ts";
 import { isConnectedReplica } from "../cluster/cluster-view.ts";
+import { hasDiverged } from "../cluster/divergence.ts";
 
 /**
  * A repair that reverts temporary settings that safe start left on a node, or that keeps a replica from being
- * promoted (`planEvictionGuard`).
+ * promoted (`planPromotionGuard`).
  *
  * The start script's helper normally reverts them, and the supervisor does so if that helper died. Both set
  * the same values, so running both is harmless.
@@ -66,7 +67,7 @@ export function findSafeStartConfigReverts(
     if (node === undefined || status.state !== "up" || heldNodes.includes(node.id)) return [];
     return status.role === "master"
       ? planFenceRepair(topology, node, status, snapshot)
-      : [...planEvictionGuard(status, snapshot), ...planPriorityRepair(node, status, snapshot)];
+      : [...planPromotionGuard(status, snapshot), ...planPriorityRepair(node, status, snapshot)];
   });
 }
 
@@ -128,13 +129,16 @@ function planFenceRepair(
 }
 
 /**
- * Makes a replica ineligible while it would evict keys as master. The priority is the only way to influence a
+ * Makes a replica ineligible while it has diverged or would evict keys as master. The priority is the only way to influence a
  * failover that Sentinel starts itself. `planPriorityRepair` restores it.
  */
-function planEvictionGuard(status: RedisStatus, snapshot: Snapshot): SafeStartConfigRevert[] {
-  if (status.priority === 0 || describePromotionEviction(snapshot, status) === null) return [];
+function planPromotionGuard(status: RedisStatus, snapshot: Snapshot): SafeStartConfigRevert[] {
+  const isUnfit = hasDiverged(status) || describePromotionEviction(snapshot, status) !== null;
+  if (status.priority === 0 || !isUnfit) return [];
   // The reason identifies the repair across observations, so it must not contain a size.
-  const reason = "as master, it would evict keys that the current master keeps";
+  const reason = hasDiverged(status)
+    ? "it has rejected a replicated command"
+    : "as master, it would evict keys that the current master keeps";
   const settings = ["replica-priority", "0"];
   return [{ node: status.node, settings, reason, delayMs: 0, generation: `${status.runId}` }];
 }
@@ -147,7 +151,7 @@ function planPriorityRepair(
   if (!isConnectedReplica(status) || status.priority !== 0 || node.priority === 0) return [];
   // A replica that started from its RDB has its AOF disabled (assets/lib/rdb-start.sh).
   const aof = node.appendOnly && status.persistence?.aofEnabled === false ? ["appendonly", "yes"] : [];
-  const keepsKeys = estimatePromotionEviction(snapshot, status) === 0;
+  const keepsKeys = !hasDiverged(status) && estimatePromotionEviction(snapshot, status) === 0;
   const settings = keepsKeys
     ? [...aof, "replica-priority", String(node.priority), ...getMinReplicasSettings(node)]
     : aof;

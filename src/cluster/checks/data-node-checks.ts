@@ -15,6 +15,7 @@ import { getDirectiveValue } from "../../config/topology.ts";
 import { checkNodeAvailability } from "./availability-checks.ts";
 import { describePromotionEviction, PROMOTION_EVICTION_HINT } from "../eviction.ts";
 import { getWrongMasterAdvice } from "../preconditions.ts";
+import { checkNotDiverged, describeRejectedCommands } from "../divergence.ts";
 
 /** The replication lag above which a replica is reported, because promoting it would lose too much data. */
 const LAG_LIMIT = { bytes: 10e6, seconds: 10 };
@@ -31,12 +32,31 @@ export function checkDataNodes(view: SnapshotWithTopology): Finding[] {
   return view.snapshot.nodes.flatMap((node) => {
     const liveFindings =
       node.state === "up"
-        ? [checkReplica(view, node), checkTrackingTable(node) ?? checkMemoryUsage(view, node)]
+        ? [
+            checkRejectedCommands(node) ?? checkReplica(view, node),
+            checkTrackingTable(node) ?? checkMemoryUsage(view, node),
+          ]
         : [];
     const persistence = [checkLastSave(node), checkAofEnabled(view, node) ?? checkAofWrites(node)];
     return [checkNodeAvailability(view, node), ...liveFindings, ...persistence].filter(
       (each) => each !== null,
     );
+  });
+}
+
+/** Reports a replica that has diverged, and a master that has rejected commands as a replica or while it loaded its AOF. */
+function checkRejectedCommands(status: RedisStatus): Finding | null {
+  const { node, rejectedCommands } = status;
+  if (!rejectedCommands) return null;
+  const refusal = checkNotDiverged(status);
+  if (refusal !== null)
+    return createFinding("COMMANDS_REJECTED", "error", node, {
+      message: `${refusal.reason}; it cannot be promoted or backed up`,
+      action: refusal.next,
+    });
+  return createFinding("COMMANDS_REJECTED", "warning", node, {
+    message: `${describeRejectedCommands(node, rejectedCommands)} before it became master, so it may lack writes that its replicas have`,
+    action: advise`find the commands with ${vedette`logs ${node}`}; to keep this node's data, run ${vedette`reinit NODE`} for each replica, then ${vedette`connect ${node} -- CONFIG RESETSTAT`}`,
   });
 }
 

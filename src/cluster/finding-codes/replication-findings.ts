@@ -190,6 +190,17 @@ export const REPLICATION_FINDINGS = {
       "A node is loading its data set and cannot serve requests yet. The finding is an error for the master.",
     action: "Follow the progress with `vedette status --watch`.",
   },
+  COMMANDS_REJECTED: {
+    rank: 305,
+    reportedBy: "status",
+    group: "node",
+    severities: ["error", "warning"],
+    risk: "the node may lack writes, although its replication offset is current",
+    meaning:
+      "A command from the node's master or from its AOF has failed (`unexpected_error_replies` in `INFO`). Typical causes are a lower `databases` setting, a renamed command, a missing module and an older server version. Such a replica gets `replica-priority 0` and is not backed up. On a master, the finding is a warning.",
+    action:
+      "Run `vedette logs NODE` to see the command, correct the cause, and run `vedette reinit NODE`. To keep the data of a master, run `vedette reinit` for each replica, and then `CONFIG RESETSTAT` on the master.",
+  },
   REPLICA_WRONG_MASTER: {
     rank: 310,
     reportedBy: "status",

@@ -1,5 +1,5 @@
 import type { RedisConnection } from "../../redis/connection.ts";
-import { parseInfo, getServerInfo, type ParsedInfo } from "../../redis/info.ts";
+import { parseInfo, getServerInfo, getStatsInfo, type ParsedInfo } from "../../redis/info.ts";
 import { EXTERNAL_MASTER_RECORD, type ReplicationErrorCounters } from "../../state/state-records.ts";
 import type { Context } from "../context.ts";
 
@@ -12,10 +12,10 @@ import type { Context } from "../context.ts";
  */
 export function parseReplicationErrorCounters(info: ParsedInfo): ReplicationErrorCounters | null {
   const { runId } = getServerInfo(info);
-  const rejected = info.get("stats")?.get("unexpected_error_replies") ?? "";
+  const rejected = getStatsInfo(info).rejectedCommands;
   const marker = /^calls=(\d+)/.exec(info.get("commandstats")?.get("cmdstat_lolwut") ?? "")?.[1] ?? "0";
-  if (runId === null || !/^\d+$/.test(rejected)) return null;
-  return { runId, rejected: Number(rejected), markerCalls: Number(marker) };
+  if (runId === null || rejected === null) return null;
+  return { runId, rejected, markerCalls: Number(marker) };
 }
 
 /**

@@ -11,6 +11,7 @@ import { SETTLE_TIMEOUT_MS } from "../../engine/common-steps.ts";
 import type { Lease } from "../../state/cluster-store.ts";
 import { connectWithClusterCredentials } from "./external-master.ts";
 import { formatHostPort } from "./adoption-preconditions.ts";
+import { hasDiverged } from "../../cluster/divergence.ts";
 
 /**
  * The number of full resyncs per node after which the initial sync fails. Each one can fork the source and
@@ -49,7 +50,7 @@ export async function restoreNodePriorities(ctx: Context, lease: Lease): Promise
   );
   for (const { id, priority } of ctx.topology.redis.nodes) {
     const status = snapshot.nodes.find(({ node }) => node === id);
-    if (priority > 0 && status?.priority === 0 && isInSync(status))
+    if (priority > 0 && status?.priority === 0 && isInSync(status) && !hasDiverged(status))
       await setNodeConfig(ctx, id, [["replica-priority", String(priority)]]);
   }
 }

@@ -42,6 +42,11 @@ it.each<[string, (Partial<RedisStatus> | null)[], object]>([
     ],
     { node: "n1", preserved: ["n0"] },
   ],
+  [
+    "an older node over a diverged one",
+    [synced(1), { ...synced(2), rejectedCommands: 1 }],
+    { node: "n0", preserved: ["n1"] },
+  ],
   ["a node that is already master", [synced(9), { ...restarted(1), role: "master" }], { node: "n1" }],
   [
     "no node while a stopped one may be newer",

@@ -4,6 +4,7 @@ import type { RedisStatus, Snapshot } from "../../cluster/snapshot.ts";
 import type { NodeId, Topology } from "../../config/topology.ts";
 import type { Step } from "../../engine/steps.ts";
 import { planMasterReassignment } from "./plan-adopt.ts";
+import { checkNoReplicaDiverged, hasDiverged } from "../../cluster/divergence.ts";
 
 /** The node that replaces an adopted master that stopped before the switchover. */
 export interface Takeover {
@@ -18,12 +19,12 @@ export interface Takeover {
  *
  * A node with a priority above 0 has been in sync since it started. Offsets are comparable only within one replication
  * ID, which a restart from the AOF discards. If they cannot be compared, the node with the most keys is chosen.
- * The later write breaks a tie.
+ * The later write breaks a tie. A node that has diverged is never chosen.
  */
 export function selectTakeover(topology: Topology, { nodes }: Snapshot): Takeover | OperationRefusal {
   const isPromotable = ({ node }: RedisStatus) =>
     topology.redis.nodes.some(({ id, priority }) => id === node && priority > 0);
-  const running = nodes.filter(({ state }) => state === "up");
+  const running = nodes.filter((each) => each.state === "up" && !hasDiverged(each));
   // An interrupted commit or failover has already promoted such a node, and clients may have written to it.
   const masters = running.filter(({ role }) => role === "master");
   if (masters.length > 1)
@@ -44,6 +45,12 @@ export function selectTakeover(topology: Topology, { nodes }: Snapshot): Takeove
   const [best] = candidates.toSorted(
     (a, b) => rank(b) - rank(a) || (areComparable ? 0 : (b.lastWriteAt ?? 0) - (a.lastWriteAt ?? 0)),
   );
+  const divergence = checkNoReplicaDiverged({ nodes });
+  if (best === undefined && divergence !== null)
+    return {
+      reason: divergence.reason,
+      next: advise`start the old server again and run ${vedette`adopt --rollback`}; if its data is lost, run ${vedette`down`}, then ${vedette`up --force-master NODE`} with the node whose data you want to keep, then retry`,
+    };
   if (best === undefined || (synced.length === 0 && missing.length > 0))
     return {
       reason: `no running node is known to be in sync, and ${formatList(missing)} may have newer data`,

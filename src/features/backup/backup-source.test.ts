@@ -35,6 +35,15 @@ describe("backup source selection", () => {
     expect(chooseBackupSourceNode(snapshot)?.node).toBe("redis-master");
   });
 
+  it("never chooses a replica that has rejected a replicated command", () => {
+    const { snapshot } = createClusterBuilder()
+      .master("m")
+      .replica("r", { rejectedCommands: 1 })
+      .sentinels(3);
+    expect(chooseBackupSourceNode(snapshot)?.node).toBe("m");
+    expect(getRequestedBackupSourceNode(snapshot, "r")).toBeNull();
+  });
+
   it("prefers a replica with unknown lag to the master", () => {
     const fixture = createClusterBuilder()
       .master("redis-master")

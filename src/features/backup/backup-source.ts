@@ -1,6 +1,7 @@
 import type { RedisStatus, Snapshot } from "../../cluster/snapshot.ts";
 import type { NodeId } from "../../config/topology.ts";
 import { isConnectedReplica } from "../../cluster/cluster-view.ts";
+import { hasDiverged } from "../../cluster/divergence.ts";
 
 /** The node from which a backup is taken, and the reason for choosing it. */
 export interface BackupSourceNode {
@@ -27,7 +28,10 @@ export function chooseBackupSourceNode(snapshot: Snapshot): BackupSourceNode | n
     return toBackupSource(snapshot, best, `the replica with the least lag (${describeLag(best.lagBytes)})`);
   const master = usable.find((node) => node.node === snapshot.master?.node && node.role === "master");
   if (master === undefined) return null;
-  return toBackupSource(snapshot, master, "the master, because no replica is connected");
+  const reason = snapshot.nodes.some(hasDiverged)
+    ? "no connected replica has its data"
+    : "no replica is connected";
+  return toBackupSource(snapshot, master, `the master, because ${reason}`);
 }
 
 /**
@@ -53,9 +57,9 @@ export function chooseIsolatedSourceNode(snapshot: Snapshot, id: NodeId | null):
   return toBackupSource(snapshot, best, reason);
 }
 
-/** A node's files can be read only through the agent of its host. */
+/** Excludes a replica that has diverged, and a node whose files cannot be read through the agent of its host. */
 function listUsableNodes({ nodes }: Snapshot): RedisStatus[] {
-  return nodes.filter(({ state, isProcessUnknown }) => state === "up" && isProcessUnknown !== true);
+  return nodes.filter((node) => node.state === "up" && node.isProcessUnknown !== true && !hasDiverged(node));
 }
 
 function isCutOffFromMaster({ unreachableHosts, nodes, master }: Snapshot): boolean {
@@ -69,7 +73,7 @@ function isCutOffFromMaster({ unreachableHosts, nodes, master }: Snapshot): bool
  */
 export function getRequestedBackupSourceNode(snapshot: Snapshot, id: NodeId): BackupSourceNode | null {
   const node = snapshot.nodes.find((each) => each.node === id);
-  if (node?.state !== "up" || node.role === null) return null;
+  if (node?.state !== "up" || node.role === null || hasDiverged(node)) return null;
   if (node.role === "replica" && node.link !== "up") return null;
   return toBackupSource(snapshot, node, "requested with --from");
 }

@@ -27,6 +27,7 @@ import {
   chooseIsolatedSourceNode,
 } from "./backup-source.ts";
 import type { BackupStore } from "./store/backup-store.ts";
+import { checkNoReplicaDiverged } from "../../cluster/divergence.ts";
 
 /**
  * The maximum number of snapshot attempts. Another save may replace the RDB file before it is read, and on a
@@ -85,6 +86,11 @@ function resolveSourceNode(ctx: Context, snapshot: ClusterSnapshot, request: Bac
   if (from !== null) requireNode(ctx.topology, from);
   const node = source === null ? null : requireNode(ctx.topology, source.node);
   if (source !== null && node?.kind === "redis") return { node, source };
+  const divergence = checkNoReplicaDiverged({
+    nodes: snapshot.nodes.filter((each) => (from ?? each.node) === each.node),
+  });
+  if (divergence !== null)
+    throw new VedetteError(`${action}: ${divergence.reason}`, { next: divergence.next });
   const reason =
     from === null
       ? "no master or connected replica is available"

@@ -8,6 +8,7 @@ import {
   parseInfo,
   getReplicationInfo,
   getServerInfo,
+  getStatsInfo,
   getPersistenceInfo,
   type ParsedInfo,
 } from "../../redis/info.ts";
@@ -16,6 +17,7 @@ import { withNodeConnection, type Context } from "../../engine/context.ts";
 import { pickRandomKeys, parseKeySample, buildKeyDigestCommand } from "./verification/key-digest.ts";
 import { sumKeyCounts, type ExpectedContents, type KeyCounts, type SampledKey } from "./backup-manifest.ts";
 import { pollIndefinitely } from "../../base/clock.ts";
+import { refuseDivergedReplica } from "../../cluster/divergence.ts";
 
 /** How long to wait for a reply from the source node, in ms. The save itself has no time limit. */
 const REPLY_TIMEOUT_MS = 15_000;
@@ -134,7 +136,7 @@ async function chooseSamples(ctx: Context, redis: RedisConnection): Promise<Map<
  * running.
  */
 async function tryStartSave(
-  { ctx, action, signal }: BackgroundSaveRequest,
+  { ctx, node, action, signal }: BackgroundSaveRequest,
   redis: RedisConnection,
   sampled: Map<number, string[]>,
 ): Promise<Omit<RdbSnapshotMetadata, "file" | "databases"> | null> {
@@ -170,6 +172,12 @@ async function tryStartSave(
     return found === null ? [] : [found];
   });
   const info = parseInfo(String(text));
+  // The verification compares the file only with this node, so it cannot detect that the node has diverged.
+  const rejectedCount = getStatsInfo(info).rejectedCommands ?? 0;
+  if (rejectedCount > 0 && getReplicationInfo(info).role === "replica") {
+    const { reason, next } = refuseDivergedReplica(node.id, rejectedCount);
+    throw new VedetteError(`${action}: ${reason}`, { next });
+  }
   return {
     expected: {
       ...parseKeyCounts(info),

@@ -36,6 +36,14 @@ describe("updateReplicationPositions", () => {
       .master("m")
       .replica("redis-slave-1", { persistence: { ...HEALTHY, ...fields } });
 
+  it("forgets the position of a replica that has rejected a replicated command", () => {
+    const { snapshot } = createClusterBuilder()
+      .master("m")
+      .replica("redis-slave-1", { rejectedCommands: 1 })
+      .sentinels(3);
+    expect(Object.keys(updateReplicationPositions(topology, before, snapshot, {}).nodes)).toEqual(["m"]);
+  });
+
   it("records the master's AOF position, so that a later supervisor can find its last writes", () => {
     const { snapshot } = buildDefaultCluster();
     const appended = { bytes: 7, baseBytes: 5 };

@@ -14,6 +14,7 @@ import {
   type Topology,
 } from "../../config/topology.ts";
 import { estimatePromotionEviction } from "../../cluster/eviction.ts";
+import { hasDiverged } from "../../cluster/divergence.ts";
 
 /** How much older than the last write a position may be (ms). The supervisor records positions at least every 2 s. */
 const MAX_POSITION_AGE_MS = 5_000;
@@ -23,7 +24,8 @@ const MAX_POSITION_AGE_MS = 5_000;
  *
  * Updates only a confirmed master and replicas whose link is up. A restarted node that has not synced reports
  * offset 1 regardless of its data, and must not overwrite its earlier position. Neither must a replica
- * whose AOF is outdated, because a crash would take it back to that position.
+ * whose AOF is outdated, because a crash would take it back to that position. A replica that has diverged has no
+ * position, because its offset does not describe its data.
  */
 export function updateReplicationPositions(
   topology: Topology,
@@ -33,7 +35,8 @@ export function updateReplicationPositions(
 ): ReplicationPositions {
   const nodes: Record<NodeId, ReplicationPosition> = { ...previous?.nodes };
   for (const status of snapshot.nodes) {
-    if (status.role === "replica" && hasOutdatedAof(topology, status)) continue;
+    if (hasDiverged(status)) delete nodes[status.node];
+    if (hasDiverged(status) || (status.role === "replica" && hasOutdatedAof(topology, status))) continue;
     const position = getPosition(status, snapshot, dataIds[status.node] ?? null);
     if (position !== null) nodes[status.node] = position;
   }
@@ -228,7 +231,7 @@ function hasRecordedData(id: NodeId, records: ClusterOnDiskState, positions: Rep
   return record !== undefined && record.hasData && dataId !== null && record.dataId === dataId;
 }
 
-/** Excludes a replica that may have priority 0 because it would evict keys. */
+/** Excludes a replica that may have priority 0 because it has diverged or would evict keys. */
 function isWaitingReplica(snapshot: Snapshot, id: NodeId): boolean {
   return snapshot.nodes.some(
     (node) =>
@@ -236,6 +239,7 @@ function isWaitingReplica(snapshot: Snapshot, id: NodeId): boolean {
       node.state === "up" &&
       node.role === "replica" &&
       node.priority === 0 &&
+      !hasDiverged(node) &&
       estimatePromotionEviction(snapshot, node) === 0,
   );
 }

@@ -122,9 +122,10 @@ async function waitForReplicaFlush(ctx: Context, before: Snapshot): Promise<Flus
   const targetOffset = after.nodes.find((node) => node.node === after.master?.node)?.offset ?? Infinity;
   const done = new Set<NodeId>();
   const recordProgress = (snapshot: Snapshot) => {
-    for (const { node, state, keys, offset } of snapshot.nodes) {
+    for (const { node, state, keys, offset, rejectedCommands } of snapshot.nodes) {
       if (state !== "up") continue;
-      if (Object.keys(keys ?? { unknown: 0 }).length === 0 || (offset ?? -1) >= targetOffset) done.add(node);
+      const hasCaughtUp = (offset ?? -1) >= targetOffset && !rejectedCommands;
+      if (Object.keys(keys ?? { unknown: 0 }).length === 0 || hasCaughtUp) done.add(node);
     }
   };
   recordProgress(after);

@@ -32,6 +32,7 @@ import {
 import { assertClusterCanRestart, bringClusterUp, listRunningNodes } from "./up.ts";
 import { createImpactConfirmationPrompt, type Proposal, type Operation } from "../../engine/operation.ts";
 import { SETTLE_TIMEOUT_MS } from "../../engine/common-steps.ts";
+import { checkNoReplicaDiverged } from "../../cluster/divergence.ts";
 
 export interface RestartRequest {
   /** The node to restart, or null for the entire cluster. */
@@ -136,7 +137,9 @@ export async function assertReadyForRollingRestart(
     const refused = getRefusal(observed);
     return refused === null ? listConvergenceIssues(topology, observed) : [refused.reason];
   };
-  await observeCluster(ctx); // This observation tolerates slow Sentinels on a busy host; those in the wait below do not.
+  // This observation tolerates slow Sentinels on a busy host; those in the wait below do not.
+  const divergence = checkNoReplicaDiverged(await observeCluster(ctx));
+  if (divergence !== null) throw createRefusalError(`${activity}: ${divergence.reason}`, divergence.next);
   const { snapshot, missing } = await awaitCluster(ctx, {
     missing: listUnmetConditions,
     shouldGiveUp: needsIntervention,
@@ -176,6 +179,10 @@ async function proposeNodeRestart(ctx: Context, id: NodeId): Promise<Proposal<Re
   // Fail now, so that the master is not moved for a restart that cannot succeed.
   await assertNodeCanRestart(ctx, id);
   const snapshot = await observeCluster(await loadContextForRunningNodes(ctx));
+  // The node's own watcher may not have recorded the divergence yet, and the restart resets the counter.
+  const divergence = checkNoReplicaDiverged({ nodes: snapshot.nodes.filter(({ node }) => node === id) });
+  if (divergence !== null && findReachableMaster(snapshot) !== undefined)
+    throw createRefusalError(`restarting ${id}: ${divergence.reason}`, divergence.next);
   const plan: RestartPlan = {
     strategy: "rolling",
     order: [id],

@@ -18,6 +18,7 @@ import { prepareSwitchover, switchover } from "../failover/switchover/switchover
 import { recordProgress } from "../history/operation-progress.ts";
 import { queryInfo } from "../../redis/connection.ts";
 import { SETTLE_TIMEOUT_MS } from "../../engine/common-steps.ts";
+import { checkNoReplicaDiverged } from "../../cluster/divergence.ts";
 
 interface RollingRestartOptions {
   /**
@@ -255,5 +256,8 @@ export async function waitUntilRedundant(
   });
   signal.throwIfAborted();
   if (missing.length > 0) throw new VedetteError(`${activity}: ${missing[0]}`);
+  const divergence = checkNoReplicaDiverged(snapshot);
+  if (divergence !== null)
+    throw new VedetteError(`${activity}: ${divergence.reason}`, { next: divergence.next });
   return snapshot;
 }

@@ -52,6 +52,7 @@ import {
   type AofArchiveState,
   type ReplacedAofChain,
 } from "../../../state/state-records.ts";
+import { checkNotDiverged } from "../../../cluster/divergence.ts";
 
 export interface AofArchiveRunResult {
   cluster: string;
@@ -185,6 +186,10 @@ async function runArchivePass(
       replaced: { id: active.id, node: node.id, position, neededUntil: next.chain.from, reason },
     };
   };
+  // The new part of a diverged replica's AOF is not archived.
+  const status = snapshot.nodes.find((each) => each.node === node.id);
+  const divergence = status === undefined ? null : checkNotDiverged(status);
+  if (divergence !== null) return closeAndRestartChain(job, active, divergence.reason);
   if (switchReason !== null && !isNodeUp(job, node.id)) return switchNode(switchReason);
   const outcome = await continueChain(job, node, active, position);
   if ("endReason" in outcome) return closeAndRestartChain(job, active, outcome.endReason);

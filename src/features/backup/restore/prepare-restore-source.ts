@@ -8,7 +8,7 @@ import { advise, joinAdvice, vedette } from "../../../base/remedy.ts";
 import { detectInstalledServerBuild } from "../../../engine/installed-server.ts";
 import { runRdbCheck } from "../../../engine/run-rdb-check.ts";
 import { queryInfo } from "../../../redis/connection.ts";
-import { getMemoryInfo } from "../../../redis/info.ts";
+import { getStatsInfo, getMemoryInfo } from "../../../redis/info.ts";
 import { encodeRespCommand } from "../../../redis/replication-stream.ts";
 import { parseTimestamp } from "../../../terminal/time-options.ts";
 import {
@@ -383,7 +383,7 @@ async function unpackRdbFile(
 
 /** Loads an AOF directory on a scratch server and saves the data as an RDB. */
 async function convertAofToRdb(
-  { ctx, action, signal, dir }: RestoreSourceRequest,
+  { ctx, action, signal, dir, force }: RestoreSourceRequest,
   path: string,
   rdb: string,
 ): Promise<void> {
@@ -411,7 +411,14 @@ async function convertAofToRdb(
       ...selectAofCommandRenames(nodes[0].directives, LOADER_COMMANDS),
     ],
   };
-  await withScratchServer(ctx, scratchOptions, (redis) =>
-    redis.callWithTimeout(SCRATCH_SAVE_TIMEOUT_MS, "SAVE"),
-  );
+  await withScratchServer(ctx, scratchOptions, async (redis) => {
+    // Redis skips a command that fails, such as one with an option of a newer version.
+    const { rejectedCommands } = getStatsInfo(await queryInfo(redis, "stats"));
+    if (rejectedCommands && !force)
+      throw new VedetteError(
+        `${scratchOptions.action}: the cluster's server has rejected ${rejectedCommands} of the commands in the AOF, so the data would be incomplete`,
+        { next: "restore it with the server version that wrote it, or add --force to restore the rest" },
+      );
+    await redis.callWithTimeout(SCRATCH_SAVE_TIMEOUT_MS, "SAVE");
+  });
 }

@@ -33,8 +33,9 @@ export function findPreviousMaster(
 export function listCurrentNodes(snapshot: Snapshot): NodeId[] {
   const master = findReachableMaster(snapshot);
   if (master?.role !== "master") return [];
-  const isInSync = ({ state, link, replId, persistence }: RedisStatus) =>
+  const isInSync = ({ state, link, replId, persistence, rejectedCommands }: RedisStatus) =>
     state === "up" &&
+    !rejectedCommands &&
     link === "up" &&
     replId === master.replId &&
     persistence?.lastAofWriteOk === true &&

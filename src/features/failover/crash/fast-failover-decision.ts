@@ -5,6 +5,7 @@ import type { RedisStatus, SentinelStatus, Snapshot } from "../../../cluster/sna
 import { isFlaggedUnreachable, listPromotableForeignReplicas } from "../../../cluster/sentinel-entries.ts";
 import { isSameNode } from "../../../cluster/cluster-view.ts";
 import { findNodeByAddress, type NodeId, type Topology } from "../../../config/topology.ts";
+import { hasDiverged } from "../../../cluster/divergence.ts";
 
 /**
  * The circumstances of a master process's exit, from which the supervisor decides whether to force an
@@ -135,8 +136,8 @@ function hasPolledCandidate(topology: Topology, { replicas }: SentinelStatus, sn
     .some((node) => polled.some((entry) => isSameNode(topology, entry, node)));
 }
 
-function isPromotable({ state, role, priority }: RedisStatus): boolean {
-  return state === "up" && role === "replica" && (priority ?? 0) > 0;
+function isPromotable(node: RedisStatus): boolean {
+  return node.state === "up" && node.role === "replica" && (node.priority ?? 0) > 0 && !hasDiverged(node);
 }
 
 /**

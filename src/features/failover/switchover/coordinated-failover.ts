@@ -13,7 +13,13 @@ import {
   type PromotedFailover,
 } from "../promotion/request-failover.ts";
 import { connectNode, queryNode, requireNode, type Context } from "../../../engine/context.ts";
-import { getClientsInfo, getReplicationInfo, parseInfo, type ReplicationInfo } from "../../../redis/info.ts";
+import {
+  getClientsInfo,
+  getReplicationInfo,
+  getStatsInfo,
+  parseInfo,
+  type ReplicationInfo,
+} from "../../../redis/info.ts";
 import { RedisError } from "../../../redis/redis-error.ts";
 import { listPromotionCandidates } from "../../history/promotion-choice.ts";
 import type { CoordinationIdentities } from "./coordination-check.ts";
@@ -53,7 +59,7 @@ export async function runCoordinatedFailover(
   try {
     const { demoted, pausedAt, caughtUpAt } = await waitForRoleSwap(ctx, state, minReplicas);
     const promotedAt = ctx.clock.monotonic();
-    const { promoted, promotionOffset } = await confirmPromotion(ctx, from, demoted);
+    const { promoted, promotionOffset, hasAppliedAll } = await confirmPromotion(ctx, from, demoted);
     const epoch = accepted.epochListener.epoch();
     if (epoch === null) throw new VedetteError(`${leader} started a failover but did not publish its epoch`);
     const failover = { ...accepted, promoted, epoch, promotedAfterMs: accepted.getElapsedMs() };
@@ -71,7 +77,7 @@ export async function runCoordinatedFailover(
       pausedMs: getDurationMs(pausedAt, resumedAt),
       offset: promotionOffset,
       demotionOffset,
-      lost: demotionOffset === promotionOffset ? 0 : null,
+      lost: hasAppliedAll && demotionOffset === promotionOffset ? 0 : null,
       durationsMs: {
         caughtUp: getDurationMs(pausedAt, caughtUpAt),
         requested: 0,
@@ -161,17 +167,22 @@ async function abortRoleSwap({ connection }: MoveMasterState, minReplicas: strin
   await connection.call("CLIENT", "UNPAUSE");
 }
 
-/** Returns the node that the old master now replicates from, and the offset at which that node became master. */
+/**
+ * Returns the node that the old master now replicates from, the offset at which that node became master, and whether it
+ * has applied every command up to that offset.
+ */
 async function confirmPromotion(
   ctx: Context,
   from: string,
   { masterHost, masterPort }: ReplicationInfo,
-): Promise<{ promoted: RedisNode; promotionOffset: number }> {
+): Promise<{ promoted: RedisNode; promotionOffset: number; hasAppliedAll: boolean }> {
   const node = findNodeByAddress(ctx.topology, masterHost ?? "", masterPort ?? 0);
   if (node?.kind === "redis") {
-    const { role, previousHistoryEnd } = await queryReplication(ctx, node.id);
+    const info = parseInfo(String(await queryWithReconnect(ctx, node.id, "INFO", "replication", "stats")));
+    const { role, previousHistoryEnd } = getReplicationInfo(info);
+    const hasAppliedAll = getStatsInfo(info).rejectedCommands === 0;
     if (role === "master" && previousHistoryEnd !== null)
-      return { promoted: node, promotionOffset: previousHistoryEnd };
+      return { promoted: node, promotionOffset: previousHistoryEnd, hasAppliedAll };
   }
   throw new VedetteError(
     `confirming the promotion: ${from} replicates from ${masterHost}:${masterPort}, which is not a promoted node of this cluster`,

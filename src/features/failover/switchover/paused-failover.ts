@@ -4,7 +4,13 @@ import { VedetteError } from "../../../base/errors.ts";
 import { advise, vedette } from "../../../base/remedy.ts";
 import { queryInfo, type RedisConnection } from "../../../redis/connection.ts";
 import { RedisError } from "../../../redis/redis-error.ts";
-import { parseInfo, getPersistenceInfo, getReplicationInfo, getServerInfo } from "../../../redis/info.ts";
+import {
+  parseInfo,
+  getPersistenceInfo,
+  getReplicationInfo,
+  getServerInfo,
+  getStatsInfo,
+} from "../../../redis/info.ts";
 import type { NodeId, RedisNode } from "../../../config/topology.ts";
 import { listPromotionCandidates } from "../../history/promotion-choice.ts";
 import { queryNode, withNodeConnection, type Context } from "../../../engine/context.ts";
@@ -28,6 +34,7 @@ import type { StepOf } from "../../../engine/steps.ts";
 import { tryPreserveAof } from "../../../engine/preserve-aof.ts";
 import { isBeingFailedOver } from "../../../cluster/cluster-view.ts";
 import { observeCluster } from "../../../engine/observe-cluster.ts";
+import { refuseDivergedReplica } from "../../../cluster/divergence.ts";
 
 /**
  * How long to wait for the proxy to switch to the new master. It covers several of the proxy's health checks.
@@ -135,8 +142,8 @@ async function enterPaused(
 /**
  * Phase 2, caught up: the candidate has every write that the old master acknowledged.
  *
- * Fails if the candidate is unreachable or still behind after 40% of the pause. A failure or the death of
- * this process has the same effect as in phase 1.
+ * Fails if the candidate is unreachable, has rejected a command, or is still behind after 40% of the pause. A failure or
+ * the death of this process has the same effect as in phase 1.
  *
  * @returns the time since the pause began, in ms
  */
@@ -147,9 +154,11 @@ async function enterCaughtUp(
 ): Promise<number> {
   const { offset } = pause.position;
   const timeoutMs = Math.floor(pauseMs * 0.4);
+  let rejectedCount = 0;
   const hasCaughtUp = async (redis: RedisConnection) => {
-    const info = String(await redis.callWithTimeout(timeoutMs, "INFO", "replication"));
-    const { replicaOffset, linkUp } = getReplicationInfo(parseInfo(info));
+    const info = parseInfo(String(await redis.callWithTimeout(timeoutMs, "INFO", "replication", "stats")));
+    const { replicaOffset, linkUp } = getReplicationInfo(info);
+    rejectedCount = getStatsInfo(info).rejectedCommands ?? 0;
     return linkUp === true && replicaOffset !== null && replicaOffset >= offset;
   };
   const reached = await withNodeConnection(
@@ -158,6 +167,10 @@ async function enterCaughtUp(
     (redis) => pollUntil(() => hasCaughtUp(redis), { timeoutMs, intervalMs: 1, clock: ctx.clock }),
     timeoutMs,
   ).catch(() => null); // an unreachable candidate counts as not caught up
+  if (rejectedCount > 0) {
+    const { reason, next } = refuseDivergedReplica(to.id, rejectedCount);
+    throw new VedetteError(`waiting for ${to.id} to catch up: ${reason}`, { next });
+  }
   if (reached !== null) return pause.getElapsedMs();
   throw new VedetteError(
     `waiting for ${to.id} to catch up: the replica did not reach the master's replication offset ${offset} within ${timeoutMs} ms`,

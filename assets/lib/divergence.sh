@@ -1,0 +1,41 @@
+# Keeps a replica that has rejected a replicated command from being promoted. Such a replica advances its offset anyway,
+# and only increments `unexpected_error_replies` (afterErrorReply in the Redis source). A restart resets that counter, and
+# a partial resync would then keep the wrong data, so `diverged_file` records it next to the data.
+# src/cluster/divergence.ts has the same rule.
+#
+# Reads: info, state, DATA_DIR
+# Sets:  state
+
+diverged_file=${DATA_DIR:-}/vedette-diverged
+
+# has_diverged: succeeds if `info` is the INFO of a replica that has rejected a replicated command.
+has_diverged() {
+  case $info in *role:slave*) ;; *) return 1 ;; esac
+  case $info in *unexpected_error_replies:[1-9]*) ;; *) return 1 ;; esac
+}
+
+# withdraw_if_diverged: sets replica-priority 0 on a replica that has diverged, and creates `diverged_file`.
+withdraw_if_diverged() {
+  has_diverged || return 0
+  case $info in *slave_priority:0*) ;; *) send_to_self 'CONFIG SET replica-priority 0' >/dev/null ;; esac
+  [ ! -e "$diverged_file" ] || return 0
+  log_message 'has rejected a replicated command, and is not eligible for promotion'
+  write_file "$diverged_file" '' && sync_directories
+}
+
+# resync_if_diverged: forces a full resync of a replica that has started with `diverged_file`, and deletes that file once the
+# node is in sync again or is the master. Call read_own_state first. `state` is not "slave up" until then.
+resync_if_diverged() {
+  [ -e "$diverged_file" ] || return 0
+  case $state:${is_resync_forced:-} in
+    master:* | 'slave up:yes') remove_files "$diverged_file" ;;
+    slave*:)
+      state=slave
+      own_master=$(printf '%s\n' "$info" | awk '/^master_(host|port):/ { sub(/^[a-z_]*:/, ""); sub(/\r$/, ""); printf " %s", $0 }')
+      # The node gets a replication ID that its master does not know. In a transaction, no client sees it as a master.
+      [ "$(send_to_self MULTI 'CONFIG SET replica-priority 0' 'REPLICAOF NO ONE' "REPLICAOF$own_master" EXEC | grep -cx OK)" -eq 4 ] || return 0
+      is_resync_forced=yes
+      log_message 'requests a full resync, because it had rejected a replicated command before this start'
+      ;;
+  esac
+}
