@@ -149,6 +149,24 @@ describe("on a cluster with ACL users", () => {
   });
 });
 
+it("adopt refuses a source that could send commands that the nodes reject, until they have its settings", async () => {
+  const cluster = await startCluster(TWO_NODES + ONE_SENTINEL_YAML + NO_AUTH_YAML);
+  const source = await startSource(["--databases", "64", "--rename-command", "SADD", "Hidden-Add"]);
+  const { err } = await expectRefusedAdoption(cluster, source);
+  expect(err).toContain("the source can replicate SADD, which");
+  expect(err).toContain("--accept commands,databases");
+
+  const file = join(cluster.dir, "vedette.yaml");
+  const config = 'config: { databases: "64", rename-command: SADD Hidden-Add }';
+  writeFileSync(file, readFileSync(file, "utf8").replace("replicas: 1", `replicas: 1, ${config}`));
+  for (const args of [["restart"], ["adopt", source.name]]) {
+    const result = await runVedetteInProcess(cluster.dir, ...args, "--yes");
+    expect(result.code, result.err).toBe(0);
+  }
+  await source.call("hidden-add", "set", "member");
+  await waitForText(() => cluster.call("redis-master", "SMEMBERS", "set"), "member");
+});
+
 /**
  * Installs a `redis-server` that reports a compatible version but writes an RDB header that no server
  * accepts. Returns its path.

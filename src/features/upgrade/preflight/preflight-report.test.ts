@@ -17,6 +17,9 @@ const SETTINGS = {
   "min-replicas-to-write": "1",
   "notify-keyspace-events": "xE",
   timeout: "0",
+  databases: "64",
+  "proto-max-bulk-len": "2000",
+  "client-query-buffer-limit": "2000",
 };
 
 function createServer(overrides: Partial<PreflightServerProfile> = {}): PreflightServerProfile {
@@ -56,6 +59,10 @@ describe("settings", () => {
     [{ "maxmemory-policy": "allkeys-lru" }, ["maxmemory-policy"]],
     [{ "maxmemory-policy": "allkeys-lru", maxmemory: "0" }, []],
     [{ "maxmemory-policy": "volatile-ttl" }, []],
+    [{ databases: "16" }, ["databases"]],
+    [{ databases: "100", "proto-max-bulk-len": "10000" }, []],
+    [{ "proto-max-bulk-len": "999" }, ["proto-max-bulk-len"]],
+    [{ "client-query-buffer-limit": "999" }, ["client-query-buffer-limit"]],
     [{ maxmemory: "999" }, ["maxmemory"]],
     [{ maxmemory: "999", "maxmemory-policy": "noeviction" }, []],
     [{ appendonly: "no", save: "" }, ["appendonly", "save"]],
@@ -145,5 +152,37 @@ describe("releases", () => {
     const report = buildReport(createServer(), createServer({ version }), { kind });
     expect(report.rollback.possible).toBe(possible);
     expect(listPreflightWarnings(report)).toHaveLength(possible === "yes" ? 0 : 1);
+  });
+});
+
+it("blocks an older version of a module", () => {
+  const withModule = (version: number) =>
+    createServer({ modules: ["json"], moduleVersions: new Map([["json", version]]) });
+  expect(listBlockers(withModule(2), withModule(1))).toEqual(["module:json"]);
+  expect(listBlockers(withModule(2), withModule(3))).toEqual([]);
+});
+
+describe("commands", () => {
+  const withCommands = (names: Record<string, string | null>) =>
+    createServer({
+      commands: new Map(
+        Object.entries(names).map(([name, sentAs]) => [name, { sentAs, isReplicated: name !== "keys" }]),
+      ),
+    });
+
+  it.each([
+    [{ set: "set" }, {}, ["commands"]],
+    [{ set: "set" }, { set: "put" }, ["commands"]],
+    [{ set: null }, { set: "set" }, ["commands"]],
+    [{ set: null }, { set: null }, ["commands"]],
+    [{ set: "put" }, { set: "put" }, []],
+    [{ keys: null }, { set: "set" }, []],
+  ])("a source with %j and a target with %j have the blockers %j", (source, target, expected) => {
+    expect(listBlockers(withCommands(source), withCommands(target))).toEqual(expected);
+  });
+
+  it("blocks if either side's commands are unknown", () => {
+    expect(listBlockers(createServer({ commands: null }), withCommands({}))).toEqual(["commands"]);
+    expect(listBlockers(withCommands({}), createServer({ commands: null }))).toEqual(["commands"]);
   });
 });

@@ -17,6 +17,8 @@ import {
   type Release,
 } from "../../../cluster/version-compatibility.ts";
 import { ACL_USERS } from "../../../config/acl-users.ts";
+import type { CommandName } from "../../../redis/command-table.ts";
+import { formatList } from "../../../cluster/cluster-view.ts";
 
 /**
  * The release, settings, modules and users of one side of a migration. A field is null if it could not be
@@ -25,6 +27,9 @@ import { ACL_USERS } from "../../../config/acl-users.ts";
 export interface PreflightServerProfile extends Release {
   settings: ServerSettings | null;
   modules: string[] | null;
+  moduleVersions?: ReadonlyMap<string, number>;
+  /** By original name. Read only for an adoption, because an upgrade does not change `rename-command`. */
+  commands?: ReadonlyMap<string, CommandName> | null;
   users: AclUser[] | null;
 }
 
@@ -82,6 +87,7 @@ export function buildPreflightReport(migration: Migration): PreflightReport {
   const blockers = [
     findReleaseBlocker(kind, source, target),
     ...findModuleBlockers(source, targets),
+    findCommandBlocker(source, targets),
     ...(settings ?? []).map(findSettingBlocker),
     ...(kind === "adopt" ? (users ?? []) : []).map(findUserBlocker),
   ].filter((blocker) => blocker !== null);
@@ -140,14 +146,47 @@ function findModuleBlockers(
   source: PreflightServerProfile,
   targets: readonly PreflightServerProfile[],
 ): PreflightBlocker[] {
-  // Valkey lists its scripting engine as a module. It stores no data.
-  const isMissing = (name: string) =>
-    name !== "lua" && targets.some(({ modules }) => modules?.includes(name) === false);
-  return (source.modules ?? []).filter(isMissing).map((name) => ({
-    accept: `module:${name}`,
-    reason: `the target does not have the module ${name} and cannot load its keys`,
-    fix: advise`load the module with ${setting("redis.config.loadmodule")} in ${CONFIG_FILE}`,
-  }));
+  const describeProblem = (name: string) => {
+    if (targets.some(({ modules }) => modules?.includes(name) === false))
+      return `the target does not have the module ${name} and cannot load its keys`;
+    const version = source.moduleVersions?.get(name) ?? 0;
+    return targets.some(({ moduleVersions }) => (moduleVersions?.get(name) ?? version) < version)
+      ? `the target has a version of the module ${name} before ${version}, which may reject its keys or commands`
+      : null;
+  };
+  const fix = advise`load the source's module with ${setting("redis.config.loadmodule")} in ${CONFIG_FILE}`;
+  return (source.modules ?? []).flatMap((name) => {
+    // Valkey lists its scripting engine as a module. It stores no data.
+    const reason = name === "lua" ? null : describeProblem(name);
+    return reason === null ? [] : [{ accept: `module:${name}`, reason, fix }];
+  });
+}
+
+/** Returns a blocker unless every target accepts each command that the source can replicate, under the same name. */
+function findCommandBlocker(
+  { commands }: PreflightServerProfile,
+  targets: readonly PreflightServerProfile[],
+): PreflightBlocker | null {
+  if (commands === undefined) return null;
+  if (commands === null || targets.some((target) => target.commands === null))
+    return {
+      accept: "commands",
+      reason: `it is unknown whether the target accepts every replicated command, because COMMAND failed on the ${commands === null ? "source" : "target"}`,
+      fix: "allow COMMAND on that server",
+    };
+  const rejected = [...commands]
+    .filter(
+      ([name, { sentAs, isReplicated }]) =>
+        isReplicated &&
+        (sentAs === null || targets.some((target) => target.commands?.get(name)?.sentAs !== sentAs)),
+    )
+    .map(([name]) => name.toUpperCase());
+  if (rejected.length === 0) return null;
+  return {
+    accept: "commands",
+    reason: `the source can replicate ${formatList(rejected.toSorted())}, which the target lacks or knows by another name, so those writes would be lost`,
+    fix: advise`use the source's server version, and its rename-command lines in ${setting("redis.config.rename-command")} in ${CONFIG_FILE}, then run ${vedette`restart`}`,
+  };
 }
 
 function findSettingBlocker({ name, source, target, risk }: SettingDifference): PreflightBlocker | null {
@@ -155,7 +194,7 @@ function findSettingBlocker({ name, source, target, risk }: SettingDifference): 
   return {
     accept: name,
     reason: `${name} changes from "${source}" to "${target}": ${risk}`,
-    fix: advise`set ${name}: "${source}" under ${setting("redis.config")} in ${CONFIG_FILE}, then run ${APPLY_CONFIG}`,
+    fix: advise`set ${name}: "${source}" under ${setting("redis.config")} in ${CONFIG_FILE}, then run ${name === "databases" ? vedette`restart` : APPLY_CONFIG}`,
   };
 }
 
@@ -223,7 +262,7 @@ export interface SettingDifference {
   name: string;
   source: string;
   target: string;
-  /** How the target's value can lose data or events; null if it cannot. */
+  /** How the target's value can lose data or events, or reject writes; null if it cannot. */
   risk: string | null;
 }
 
@@ -303,6 +342,18 @@ function describeRisk(name: string, source: ServerSettings, target: ServerSettin
       return riskIf(after === "" && !hasAof(target), "no data is saved to disk");
     case "min-replicas-to-write":
       return riskIf(Number(after) < Number(before), "writes are accepted with fewer replicas");
+    case "databases":
+      // The databases may be empty now. A replica that rejects SELECT runs the next commands in its previous database.
+      return riskIf(
+        Number(after) < Number(before),
+        "writes to the missing databases would change or erase another database",
+      );
+    case "proto-max-bulk-len":
+    case "client-query-buffer-limit":
+      return riskIf(
+        Number(after) < Number(before),
+        "large values that clients can write now would be rejected",
+      );
     case "notify-keyspace-events":
       return riskIf(
         losesNotifications(before, after),

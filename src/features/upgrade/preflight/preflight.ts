@@ -24,6 +24,7 @@ import {
   parseEnabledAclUsers,
   type ConnectedClient,
 } from "./preflight-report.ts";
+import { readCommandNames } from "../../../redis/command-table.ts";
 
 const TARGET_START_TIMEOUT_MS = 30_000;
 
@@ -37,6 +38,14 @@ export async function preflightAdoption(
   redis: RedisConnection,
   accepted: readonly string[],
 ): Promise<PreflightReport> {
+  const aliases = ctx.topology.redis.nodes[0].directives
+    .filter(({ name }) => name === "rename-command")
+    .flatMap(({ args: [, to = ""] }) => (to === "" ? [] : [to.toLowerCase()]));
+  const readCommands = (server: RedisConnection) => readCommandNames(server, aliases).catch(() => null);
+  const inspectNode = async (node: RedisConnection) => ({
+    ...(await inspectServer(node)),
+    commands: await readCommands(node),
+  });
   const { source, clients } = await inspectSource(redis).catch((cause: unknown) => {
     throw new VedetteError(
       `inspecting ${redis.host}:${redis.port}: ${describeError(cause)}; nothing was changed`,
@@ -50,7 +59,7 @@ export async function preflightAdoption(
   const running = snapshot.nodes.filter(({ state }) => state === "up");
   const [first, ...others] = await Promise.all(
     running.map(({ node }) =>
-      withNodeConnection(ctx, node, inspectServer, stretchTimeout(SLOW_QUERY_TIMEOUT_MS)),
+      withNodeConnection(ctx, node, inspectNode, stretchTimeout(SLOW_QUERY_TIMEOUT_MS)),
     ),
   );
   if (first === undefined)
@@ -61,7 +70,14 @@ export async function preflightAdoption(
   const baseline = await readReplicationErrorBaseline(redis);
   const lacksErrorCounters = baseline === null || baseline.markerCalls === 0;
   const targets = [first, ...others] as const;
-  return buildPreflightReport({ kind: "adopt", source, clients, targets, accepted, lacksErrorCounters });
+  return buildPreflightReport({
+    kind: "adopt",
+    source: { ...source, commands: await readCommands(redis) },
+    clients,
+    targets,
+    accepted,
+    lacksErrorCounters,
+  });
 }
 
 /**
@@ -134,13 +150,16 @@ async function inspectServer(redis: RedisConnection): Promise<PreflightServerPro
   const { product, version } = getServerInfo(await queryInfo(redis, "server"));
   const settings = parseKeyValueReply(await redis.call("CONFIG", "GET", "*"));
   // Hardened servers often disable MODULE; INFO lists the same modules.
-  const modules = String(await redis.call("INFO", "modules")).matchAll(/^module:name=([^,\r\n]+)/gm);
+  const modules = [
+    ...String(await redis.call("INFO", "modules")).matchAll(/^module:name=([^,\r\n]+)(?:,ver=(\d+))?/gm),
+  ];
   const users = (await redis.call("ACL", "LIST")) as unknown[];
   return {
     product,
     version,
     settings: new Map([...settings].filter(([name]) => PREFLIGHT_COMPARED_SETTINGS.includes(name))),
-    modules: [...modules].map(([, name = ""]) => name),
+    modules: modules.map(([, name = ""]) => name),
+    moduleVersions: new Map(modules.map(([, name = "", number = "0"]) => [name, Number(number)])),
     users: parseEnabledAclUsers(users.map(String)),
   };
 }
