@@ -29,7 +29,7 @@ it("warns about a master that has rejected commands", () => {
     .master("m", { rejectedCommands: 1 })
     .replica("r")
     .sentinels(3);
-  expect(evaluateFindings(topology, snapshot)).toMatchObject([
+  expect(evaluateFindings(topology, snapshot).filter(({ node }) => node === "m")).toMatchObject([
     { code: "COMMANDS_REJECTED", severity: "warning" },
   ]);
 });

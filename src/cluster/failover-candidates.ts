@@ -1,4 +1,4 @@
-import { advise, START_PROCESSES, vedette } from "../base/remedy.ts";
+import { advise, APPLY_CONFIG, CONFIG_FILE, START_PROCESSES, vedette } from "../base/remedy.ts";
 import { formatBytes } from "../base/units.ts";
 import { findNodeByAddress, type NodeId, type RedisNode, type Topology } from "../config/topology.ts";
 import {
@@ -47,6 +47,7 @@ export function checkSwitchoverTarget(view: SnapshotWithTopology, id: NodeId): O
     checkConfiguredPriority(config) ??
     checkNotDiverged(status) ??
     checkPromotionKeepsKeys(view, status) ??
+    checkAdoptedDataFits(view, status) ??
     checkReplicaState(status) ??
     checkReplicationSource(view, status) ??
     checkEligibleForSentinels(view, status)
@@ -73,6 +74,19 @@ export function checkPromotionKeepsKeys(
 ): OperationRefusal | null {
   const reason = describePromotionEviction(snapshot, status);
   return reason === null ? null : { reason, next: PROMOTION_EVICTION_HINT };
+}
+
+/** Refuses a replica that would reject writes as master, because an adopted server's data has grown since the preflight. */
+function checkAdoptedDataFits(
+  { snapshot }: SnapshotWithTopology,
+  { node, memoryBytes, maxMemoryBytes, evictionPolicy }: RedisStatus,
+): OperationRefusal | null {
+  if (snapshot.master?.node !== null || evictionPolicy !== "noeviction") return null;
+  if (memoryBytes === null || !maxMemoryBytes || memoryBytes < maxMemoryBytes) return null;
+  return {
+    reason: `${node} uses ${formatBytes(memoryBytes)} but has maxmemory ${formatBytes(maxMemoryBytes)}, so as master it would reject writes`,
+    next: advise`raise maxmemory in ${CONFIG_FILE}, then run ${APPLY_CONFIG}`,
+  };
 }
 
 function checkReplicaState(status: RedisStatus): OperationRefusal | null {

@@ -143,6 +143,8 @@ export function getMemoryInfo(info: ParsedInfo) {
   const field = createFieldReader(info, "memory");
   return {
     usedBytes: field.count("used_memory"),
+    /** The part of `usedBytes` that the replication backlog takes now. */
+    backlogBytes: field.count("mem_replication_backlog"),
     rssBytes: field.count("used_memory_rss"),
     /** `maxmemory`; 0 means no limit. */
     maxBytes: field.count("maxmemory"),

@@ -15,6 +15,7 @@ export interface ExternalMasterStatus {
   /** The number of Sentinels that monitor the server. */
   sentinelCount: number;
   keys: Record<string, number>;
+  /** The server's memory usage without its replication backlog. */
   bytes: number | null;
 }
 

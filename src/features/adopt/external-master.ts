@@ -109,11 +109,12 @@ export async function inspectExternalMaster(
 ): Promise<Omit<ExternalMasterStatus, "monitoredAs" | "sentinelCount">> {
   const info = await queryInfo(redis, "everything");
   const { masterHost, masterPort } = getReplicationInfo(info);
+  const { usedBytes, backlogBytes } = getMemoryInfo(info);
   return {
     isCluster: info.get("cluster")?.get("cluster_enabled") === "1",
     replicaOf: masterHost === null || masterPort === null ? null : { host: masterHost, port: masterPort },
     keys: getKeyspaceInfo(info),
-    bytes: getMemoryInfo(info).usedBytes,
+    bytes: usedBytes === null ? null : usedBytes - (backlogBytes ?? 0),
   };
 }
 

@@ -167,6 +167,40 @@ it("adopt refuses a source that could send commands that the nodes reject, until
   await waitForText(() => cluster.call("redis-master", "SMEMBERS", "set"), "member");
 });
 
+it("adopt needs room for the backlog, and the switchover is refused once the data has outgrown the nodes", async () => {
+  const redis =
+    "redis: { port: BASE, replicas: 1, config: { maxmemory: 64mb, maxmemory-policy: noeviction } }\n";
+  const cluster = await startCluster(redis + ONE_SENTINEL_YAML + NO_AUTH_YAML);
+  const source = await startSource(["--maxmemory-policy", "noeviction"]);
+  const run = (...args: string[]) => runVedetteInProcess(cluster.dir, ...args);
+  const fill = (megabytes: number) =>
+    source.call(
+      "EVAL",
+      "for i = 1, ARGV[1] do redis.call('SETRANGE', i, 0, string.rep('x', 1e6)) end",
+      "0",
+      `${megabytes}`,
+    );
+  await fill(52);
+  expect((await expectRefusedAdoption(cluster, source)).err).toContain("lower repl-backlog-size");
+
+  await source.call("FLUSHALL");
+  expect(await run("adopt", source.name, "--yes")).toMatchObject({ code: 0 });
+  await fill(70);
+  await waitForText(() => cluster.call("redis-master", "DBSIZE"), "70");
+  await waitForText(() => cluster.call("redis-slave-1", "DBSIZE"), "70");
+  expect(await run("switchover", "--yes")).toMatchObject({
+    code: 1,
+    err: expect.stringContaining("would reject writes"),
+  });
+
+  const file = join(cluster.dir, "vedette.yaml");
+  writeFileSync(file, readFileSync(file, "utf8").replace("64mb", "256mb"));
+  for (const command of ["up", "switchover"]) {
+    const result = await run(command, "--yes");
+    expect(result.code, result.err).toBe(0);
+  }
+});
+
 /**
  * Installs a `redis-server` that reports a compatible version but writes an RDB header that no server
  * accepts. Returns its path.

@@ -14,8 +14,8 @@ import {
  * Throws if a data set does not fit the configured databases, `maxmemory`, the host's memory or the disks, or
  * if a disk cannot be measured.
  *
- * @param override for a command that has `--ignore-capacity`. That flag applies only to memory and disk
- *   space, which are estimates.
+ * @param override for a command that has `--ignore-capacity`. That flag applies only to free memory, disk
+ *   space and the overhead of replication, which are estimates.
  */
 export async function assertDataSetFits(
   { topology, runtime, report }: Context,

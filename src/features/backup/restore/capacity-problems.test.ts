@@ -2,6 +2,7 @@ import { expect, it } from "vitest";
 import { createClusterBuilder } from "../../../../test/support/cluster-builder.ts";
 import { getRequiredDatabaseCount } from "./load-settings.ts";
 import { findCapacityProblems } from "./capacity-problems.ts";
+import { parseTopology } from "../../../config/load-topology.ts";
 
 const GB = 1_000_000_000;
 const size = { memoryBytes: 2 * GB, rdbBytes: GB, databases: 16 };
@@ -66,4 +67,31 @@ it("reports keys in a database that a node does not have, which would make it ex
   expect(findProblems({ db0: 1, db20: 1 })).toEqual([
     "the data has keys in db20, but the highest database on a is db15 (set redis.config.databases to at least 21)",
   ]);
+});
+
+it.each([
+  ["maxmemory-policy: noeviction", 55, true],
+  ["maxmemory-policy: noeviction", 47, true],
+  ["maxmemory-policy: noeviction", 45, false],
+  ["maxmemory-policy: noeviction, repl-backlog-size: 1mb", 55, false],
+  ["maxmemory-policy: allkeys-lru", 55, true],
+  ["maxmemory-policy: allkeys-lru", 48, false],
+])(
+  "with maxmemory 64mb and %s, the backlog makes %i MiB of data too large: %s",
+  (config, megabytes, isTooLarge) => {
+    const yaml = `redis: { config: { maxmemory: 64mb, ${config} } }`;
+    const { nodes } = parseTopology(yaml, "/srv/vedette.yaml", "vedette.yaml").topology.redis;
+    const host = { memory: { bytes: GB, cgroup: null }, diskSpace: new Map() };
+    expect(findCapacityProblems(nodes, host, { ...size, memoryBytes: megabytes * 2 ** 20 })).toEqual(
+      isTooLarge ? [expect.stringContaining("repl-backlog-size")] : [],
+    );
+  },
+);
+
+it("includes each node's backlog in the memory that the host needs", () => {
+  const yaml = "redis: { replicas: 1, config: { maxmemory: 0, repl-backlog-size: 1g } }";
+  const { nodes } = parseTopology(yaml, "/srv/vedette.yaml", "vedette.yaml").topology.redis;
+  expect(
+    findCapacityProblems(nodes, { memory: { bytes: 6 * GB, cgroup: null }, diskSpace: new Map() }, size),
+  ).toEqual(["2 nodes need 6.4 GB of memory for this data, but 6 GB are free"]);
 });

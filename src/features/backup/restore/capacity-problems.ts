@@ -2,8 +2,10 @@ import prettyBytes from "pretty-bytes";
 import { formatList } from "../../../cluster/cluster-view.ts";
 import { describeFreeMemory, type FreeMemory } from "../../../base/free-memory.ts";
 import type { DataDiskUsage } from "../../../runtimes/interface/node-data.ts";
-import { getMaxMemory, type NodeId, type RedisNode } from "../../../config/topology.ts";
+import { getDirectiveValue, getMaxMemory, type NodeId, type RedisNode } from "../../../config/topology.ts";
 import { getDatabaseCount } from "./load-settings.ts";
+import { parseSize } from "../../../base/units.ts";
+import { getMemorySettings } from "../../../cluster/eviction.ts";
 
 /**
  * Memory needed per node, as a multiple of the loaded data size. The margin covers copy-on-write during saves
@@ -15,6 +17,8 @@ const MEMORY_FACTOR = 1.1;
  * rewrite. The old files are kept.
  */
 const DISK_FACTOR = 2;
+/** Memory for the connections of the replicas, the Sentinels and the supervisor, and for their statistics (bytes). */
+const CONNECTION_BYTES = 2 * 2 ** 20;
 
 /** The resources that a data set requires on the server that loads it. */
 export interface DataSetSize {
@@ -43,6 +47,7 @@ export function findCapacityProblems(
 ): string[] {
   return [
     ...findConfigLimitProblems(nodes, size),
+    ...checkMemoryOverhead(nodes, size),
     ...checkHostMemory(nodes, host, size),
     ...checkDiskSpace(host, size),
   ];
@@ -80,14 +85,41 @@ function checkMaxMemory(nodes: readonly RedisNode[], { memoryBytes }: DataSetSiz
   ];
 }
 
+/**
+ * Reports the nodes on which the data fits `maxmemory` only until the replication backlog has filled. They would then
+ * reject writes or evict keys.
+ */
+function checkMemoryOverhead(nodes: readonly RedisNode[], { memoryBytes }: DataSetSize): string[] {
+  // Without the margin, a full cache can restore its own backup.
+  const getOverhead = (node: RedisNode) =>
+    getBacklogBytes(node) + (getMemorySettings(node).evictionPolicy === "noeviction" ? CONNECTION_BYTES : 0);
+  const affected = nodes.filter(
+    (node) =>
+      memoryBytes <= getMaxMemory(node) &&
+      getMaxMemory(node) > 0 &&
+      memoryBytes + getOverhead(node) > getMaxMemory(node),
+  );
+  const [first] = affected;
+  if (first === undefined) return [];
+  const names = formatList(affected.map(({ id }) => id));
+  return [
+    `the data needs ${prettyBytes(memoryBytes)} of memory and replication needs ${prettyBytes(getOverhead(first))} more, but maxmemory on ${names} is ${prettyBytes(getMaxMemory(first))} (raise it, or lower repl-backlog-size)`,
+  ];
+}
+
+function getBacklogBytes(node: RedisNode): number {
+  return parseSize(getDirectiveValue(node, "repl-backlog-size") ?? "0") ?? 0;
+}
+
 /** Checks that each entry in `hosts` has enough memory for its node, or else that this host has enough for all. */
 function checkHostMemory(
-  { length }: readonly RedisNode[],
+  nodes: readonly RedisNode[],
   { memory }: HostCapacity,
   { memoryBytes }: DataSetSize,
 ): string[] {
+  const { length } = nodes;
+  const perNode = memoryBytes * MEMORY_FACTOR + Math.max(...nodes.map(getBacklogBytes));
   if ("byHost" in memory) {
-    const perNode = memoryBytes * MEMORY_FACTOR;
     return [...memory.byHost]
       .filter(([, free]) => free.bytes < perNode)
       .map(
@@ -95,7 +127,7 @@ function checkHostMemory(
           `host ${name} needs ${prettyBytes(perNode)} of memory for this data, but ${describeFreeMemory(free)}`,
       );
   }
-  const needed = memoryBytes * length * MEMORY_FACTOR;
+  const needed = perNode * length;
   if (needed <= memory.bytes) return [];
   return [
     `${length} nodes need ${prettyBytes(needed)} of memory for this data, but ${describeFreeMemory(memory)}`,
