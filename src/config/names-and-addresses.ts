@@ -96,6 +96,15 @@ export function getLocalConnectHost(bindEntry: string): string {
   return address.includes(":") ? "::1" : "127.0.0.1";
 }
 
+/**
+ * Returns the bind address that other hosts are most likely to reach: the first one that is neither loopback nor a wildcard,
+ * or else a wildcard. Returns null if there are only loopback addresses.
+ */
+export function findExposedAddress(bind: readonly string[]): string | null {
+  const exposed = bind.map(parseBindEntry).filter((address) => !isLoopback(address));
+  return exposed.find((address) => !isWildcardAddress(address)) ?? exposed[0] ?? null;
+}
+
 /** Formats an address as `host:port`, with brackets around an IPv6 host. */
 export function formatHostPort({ host, port }: { host: string; port: number }): string {
   return `${host.includes(":") ? `[${host}]` : host}:${port}`;

@@ -172,7 +172,7 @@ describe("addresses", () => {
     const text = "security: { passwordFile: p }\nbind: [10.0.0.1, 127.0.0.1]\n";
     expect(getRedisNode(load(text), "redis-master")).toMatchObject({
       host: "10.0.0.1",
-      announceOrigin: null,
+      announceOrigin: { from: "derived" },
     });
     expect(getRedisNode(load(`${text}announce: db.example\n`), "redis-master")).toMatchObject({
       host: "db.example",
@@ -183,6 +183,23 @@ describe("addresses", () => {
       bind: ["localhost", "-::1"],
       host: "127.0.0.1",
     });
+  });
+
+  it.each([
+    ["bind: [127.0.0.1, 10.0.0.1]", "10.0.0.1"],
+    ['bind: "localhost -::1 -10.0.0.1 10.0.0.2"', "10.0.0.1"],
+    ['bind: ["::1", "fd00::1"]', "fd00::1"],
+    ["bind: 10.0.0.1", "10.0.0.1"],
+    ["runtime: docker\nbind: [127.0.0.1, 10.0.0.1]", "10.0.0.1"],
+  ])("with %j, every node announces %s", (text, host) => {
+    for (const node of listAllNodes(load(`security: { passwordFile: p }\n${text}\n`)))
+      expect(node).toMatchObject({ host, announceOrigin: { from: "derived" } });
+  });
+
+  it("requires announce if other hosts can connect only through a wildcard address", () => {
+    expect(() => load('security: { passwordFile: p }\nbind: [127.0.0.1, "::"]\n')).toThrow(
+      "bind: is a wildcard address",
+    );
   });
 
   it("makes all nodes announce their address if addresses differ or peers would see another source address", () => {

@@ -39,6 +39,7 @@ import {
   parseBindEntry,
   splitBindEntries,
   normalizeHost,
+  findExposedAddress,
   isWildcardAddress,
   listPodNodeIds,
   listRedisNodeIds,
@@ -346,7 +347,12 @@ class TopologyResolver {
     const port =
       node.port === undefined ? defaultPort : this.#values.resolve(`${key}.port`, node.port, defaultPort);
     const firstBind = parseBindEntry(bind[0] ?? "");
-    const host = normalizeHost(announce ?? this.#getAssignedHost(id, kind, index) ?? firstBind);
+    const exposed = findExposedAddress(bind);
+    // Other hosts reach a container only at its published address.
+    const published = bridged && exposed !== null && !isWildcardAddress(exposed) ? exposed : null;
+    const host = normalizeHost(
+      announce ?? published ?? this.#getAssignedHost(id, kind, index) ?? exposed ?? firstBind,
+    );
     return {
       ...(clusterHost && { hostName: clusterHost.name }),
       bind,

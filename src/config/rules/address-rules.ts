@@ -135,7 +135,9 @@ export function checkWildcardAddresses(
   if (problems.hasError("announce") || topology.hosts.length > 0) return; // see `checkHostAddresses`
   for (const node of listAllNodes(topology)) {
     if (!isWildcardAddress(node.host) || problems.hasError(getNodeSettingKey(node, "announce"))) continue;
-    const key = getSourceKey(getNodeSettingKey(node, node.announceOrigin ? "announce" : "bind"));
+    const key = getSourceKey(
+      getNodeSettingKey(node, node.announceOrigin?.from === "file" ? "announce" : "bind"),
+    );
     oncePerKey.error(key, "is a wildcard address, which other nodes and clients cannot connect to", {
       found: node.host,
       hint: "set announce to an address of this host",
@@ -145,7 +147,7 @@ export function checkWildcardAddresses(
 
 /**
  * Reports an error if a node announces a non-loopback IP address but binds only loopback. Gives advice if it
- * announces loopback while other nodes do not.
+ * announces loopback while other nodes do not, or while it also listens on another address.
  */
 export function checkAnnouncedAddresses(
   topology: Topology,
@@ -163,7 +165,7 @@ export function checkAnnouncedAddresses(
         found: node.host,
         hint: "add the address to bind",
       });
-    } else if (isLoopback(node.host) && hasNonLoopbackNode) {
+    } else if (isLoopback(node.host) && (hasNonLoopbackNode || !onlyLoopback)) {
       const text = `${node.id} announces the loopback address ${node.host}, which other hosts cannot use to reach it`;
       oncePerKey.info(key, text, { hint: "announce an address that every client can reach" });
     }

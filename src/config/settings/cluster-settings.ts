@@ -134,7 +134,7 @@ const KEYS = {
   bind: defineAddressListKey("127.0.0.1", "The addresses that every node listens on"),
   announce: defineNullableKey(
     hostSchema,
-    "The address that other nodes, Sentinels and clients use to reach the nodes; default: the first address in bind",
+    "The address that other nodes, Sentinels and clients use to reach the nodes; default: the first address in bind that is not loopback, or else the loopback or container address",
   ),
   security: SECURITY_SECTION,
   supervisor: defineSection(

@@ -9,20 +9,14 @@ import type { SettingOrigin } from "../value-resolver.ts";
 /**
  * Makes every node announce its address if its peers could otherwise see a different one.
  *
- * When nodes use different addresses on one host, the kernel picks the source address of their connections,
- * and a master lists its replicas by that address.
+ * A master lists its replicas by the source address of their connections, and Sentinels announce theirs. The kernel picks
+ * that address by the route to the peer, so it is certain only between nodes at 127.0.0.1.
  */
 export function enableAnnounceIfNeeded(topology: Topology): void {
   const nodes = listAllNodes(topology);
-  const hosts = [...new Set(nodes.map((node) => node.host))];
-  // A connection to any 127.x.x.x address has the source address 127.0.0.1.
-  const reason =
-    hosts.length > 1
-      ? "nodes have different addresses"
-      : hosts.some((host) => host.startsWith("127.") && host !== "127.0.0.1")
-        ? "outgoing connections would have the source address 127.0.0.1"
-        : null;
-  if (reason !== null) for (const node of nodes) node.announceOrigin ??= { from: "derived", reason };
+  if (nodes.every(({ host }) => host === "127.0.0.1")) return;
+  const reason = "outgoing connections may have another source address";
+  for (const node of nodes) node.announceOrigin ??= { from: "derived", reason };
 }
 
 /**

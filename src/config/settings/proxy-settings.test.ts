@@ -48,6 +48,12 @@ describe("proxy settings", () => {
     );
   });
 
+  it("gives clients the network address if the proxy also listens on loopback", () => {
+    expect(getProxyUrl("proxy: { bind: [127.0.0.1, 10.0.0.5] }\nsecurity: { auth: acl }")).toBe(
+      "redis://10.0.0.5:6400",
+    );
+  });
+
   it("returns a URL that is reachable from this host", () => {
     expect(getProxyUrl("proxy: on")).toBe("redis://127.0.0.1:6400");
     expect(getProxyUrl("proxy: on\nsecurity: { tls: on }")).toBe("rediss://127.0.0.1:6400");

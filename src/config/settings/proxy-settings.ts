@@ -6,7 +6,13 @@ import {
   definePortOrOffKey,
   type ConfigKeyValuePair,
 } from "../config-keys.ts";
-import { getLocalConnectHost, isIpv4, isLoopback, parseBindEntry } from "../names-and-addresses.ts";
+import {
+  findExposedAddress,
+  getLocalConnectHost,
+  isIpv4,
+  isLoopback,
+  parseBindEntry,
+} from "../names-and-addresses.ts";
 import {
   defineSection,
   withOnRowInConfigShow,
@@ -102,7 +108,7 @@ export function getProxyClientHost(topology: WithProxySettings, hostName = topol
   const bind = listProxyBindAddresses(topology, hostName);
   const address = topology.hosts.find(({ name }) => name === hostName)?.address;
   return address === undefined || bind.every((entry) => isLoopback(parseBindEntry(entry)))
-    ? getProxyHost({ bind })
+    ? getLocalConnectHost(findExposedAddress(bind) ?? getProxyHost({ bind }))
     : address;
 }
 

@@ -1,4 +1,5 @@
 import { appendFileSync, chmodSync, existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { networkInterfaces } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
 import { pollUntil } from "../../../src/base/clock.ts";
@@ -200,6 +201,27 @@ it("adopt needs room for the backlog, and the switchover is refused once the dat
     expect(result.code, result.err).toBe(0);
   }
 });
+
+const lanAddress = Object.values(networkInterfaces())
+  .flat()
+  .find((each) => each?.family === "IPv4" && !each.internal)?.address;
+
+it.skipIf(lanAddress === undefined)(
+  "the nodes announce their network address to an adopted server on another interface",
+  async () => {
+    const cluster = await startCluster(
+      `${TWO_NODES}bind: [127.0.0.1, ${lanAddress}]\nsecurity: { auth: acl }\n`,
+    );
+    const source = await startSource();
+    for (const args of [["adopt", source.name], ["switchover"]]) {
+      const result = await runVedetteInProcess(cluster.dir, ...args, "--yes");
+      expect(result.code, result.err).toBe(0);
+    }
+    const { sentinels } = await cluster.waitForConvergence();
+    const hosts = sentinels.flatMap(({ master, peers }) => [master?.host, ...peers.map(({ host }) => host)]);
+    expect(new Set(hosts)).toEqual(new Set([lanAddress]));
+  },
+);
 
 /**
  * Installs a `redis-server` that reports a compatible version but writes an RDB header that no server
