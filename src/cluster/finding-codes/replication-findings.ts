@@ -199,7 +199,7 @@ export const REPLICATION_FINDINGS = {
     meaning:
       "A command from the node's master or from its AOF has failed (`unexpected_error_replies` in `INFO`). Typical causes are a lower `databases` setting, a renamed command, a missing module and an older server version. Such a replica gets `replica-priority 0` and is not backed up. On a master, the finding is a warning.",
     action:
-      "Run `vedette logs NODE` to see the command, correct the cause, and run `vedette reinit NODE`. To keep the data of a master, run `vedette reinit` for each replica, and then `CONFIG RESETSTAT` on the master.",
+      "Run `vedette logs NODE` to see the command, correct the cause, and run `vedette reinit NODE`. To keep the data of a master, run `vedette reinit NODE` for each replica, and then `CONFIG RESETSTAT` on the master.",
   },
   REPLICA_WRONG_MASTER: {
     rank: 310,
