@@ -17,6 +17,12 @@ import {
 } from "./propagation-decision.ts";
 
 /**
+ * Duration of the write pause during an election, in ms. An election normally takes one or two Sentinel ticks, but a
+ * split vote is abandoned only after 10 s (`sentinelFailoverWaitStart`), so this pause ends by itself.
+ */
+const ELECTION_PAUSE_MS = 750;
+
+/**
  * Pauses the writes of an unresponsive master before Sentinel chooses its successor; see `decideEarlyPause`. The
  * split-brain guard takes over after the promotion.
  *
@@ -46,8 +52,9 @@ export class EarlyWritePause {
     if (attempt === null || node?.kind !== "redis") return;
     const others = [...this.progress].flatMap(([id, each]) => (id !== sentinel && each.attempt) || []);
     const decision = decideEarlyPause(event, attempt, others);
-    if (decision.action === "pause") void this.pause(node.id, sentinel, attempt, decision.durationMs);
-    if (decision.action === "release") void this.release(node.id, sentinel);
+    if (decision === "pause for the election") void this.pause(node.id, sentinel, attempt, ELECTION_PAUSE_MS);
+    if (decision === "pause for the promotion") void this.pause(node.id, sentinel, attempt, WRITE_PAUSE_MS);
+    if (decision === "release") void this.release(node.id, sentinel);
   }
 
   /**
