@@ -63,8 +63,11 @@ it("confirms no write on a stalled master that resumes while its successor is be
 
 it("ends the pause if Sentinel aborts the failover", async () => {
   const listReplicas = (cluster: LiveCluster) => cluster.listDataNodeIds().slice(1);
-  const { cluster, resumeAfter } = await stallMaster("", listReplicas);
+  const { cluster, client, resumeAfter } = await stallMaster("", listReplicas);
+  let isDisconnected = false;
+  client.onClose(() => (isDisconnected = true));
   await resumeAfter("-failover-abort-no-good-slave", "ending its write pause");
+  await expect.poll(() => isDisconnected).toBe(true);
   const redis = await connectNode(cluster.ctx, cluster.topology.redis.nodes[0], WRITE_PAUSE_MS / 2);
   onTestFinished(() => redis.close());
   expect(await redis.call("SET", "after", "1")).toBe("OK");
