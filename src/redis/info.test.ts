@@ -90,6 +90,7 @@ describe("parseInfo", () => {
       maxBytes: 0,
       policy: "allkeys-lru",
       scriptBytes: null,
+      backlogBytes: null,
     });
     expect(getPersistenceInfo(info)).toMatchObject({
       loading: false,
