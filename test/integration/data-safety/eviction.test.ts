@@ -68,9 +68,9 @@ it("applies a file that evicts keys only with `up --accept eviction`", async () 
 
 it("leaves noeviction and lowers the durability only with consent, although the data fits", async () => {
   const { cluster, run, edit } = await startFilledCluster("durability: confirmed");
-  const expectRefusals = async (risks: string) => {
-    for (const command of ["up", "restart"])
-      expect(await run(command, "--yes"), command).toMatchObject({
+  const expectRefusals = async (risks: string, ...others: string[]) => {
+    for (const command of ["up", "restart", ...others])
+      expect(await run(...command.split(" "), "--yes"), command).toMatchObject({
         code: 2,
         err: expect.stringContaining(`up --accept ${risks}\``),
       });
@@ -81,7 +81,7 @@ it("leaves noeviction and lowers the durability only with consent, although the 
   await expectRefusals("durability");
   edit("durability: fenced", "");
   edit("noeviction", "allkeys-lru");
-  await expectRefusals("eviction,durability");
+  await expectRefusals("eviction,durability", "doctor --fix");
   expect((await run("up", "--accept", "eviction")).code).toBe(2);
   expect(await readSetting("maxmemory-policy")).toContain("noeviction");
   expect(await readSetting("min-replicas-to-write")).toContain("1");

@@ -10,6 +10,7 @@ import { runSteps } from "../../../engine/step-runner.ts";
 import { describeStep } from "../../../engine/steps.ts";
 import type { Operation } from "../../../engine/operation.ts";
 import { pollLastValue } from "../../../base/clock.ts";
+import { assertNoConfigRisks } from "../../lifecycle/eviction-check.ts";
 import { securityExecutors } from "../../security/security-executors.ts";
 
 /** Collects detailed diagnostics and returns all problems found. Does not change the cluster. */
@@ -41,6 +42,9 @@ export const doctorFixOperation: Operation<null, DoctorReport & { remedies: Doct
   propose: async (ctx) => {
     const report = await createDoctorReport(ctx);
     const remedies = listDoctorFixes(report.diagnoses);
+    // These fixes take their values from vedette.yaml, which may have an edit that `up` has refused.
+    if (remedies.some((remedy) => remedy.do === "set-config"))
+      await assertNoConfigRisks(ctx, `fixing cluster ${ctx.topology.name}`);
     const question = remedies.length === 0 ? null : ({ text: "Apply these fixes?", answer: "yes" } as const);
     return { plan: { ...report, remedies }, question };
   },
