@@ -92,6 +92,17 @@ it("leaves noeviction and lowers the durability only with consent, although the 
   expect((await run("up")).code).toBe(0);
 });
 
+it("restarts a crashed node with its fence if the supervisor has read a declined edit", async () => {
+  const { cluster, edit } = await startFilledCluster("durability: confirmed");
+  edit("durability: confirmed", "");
+  // A certificate renewal or a password rotation restarts the supervisor like this.
+  await cluster.runtime.supervisor.stop(5_000);
+  await LiveCluster.open(cluster.dir).runtime.supervisor.start();
+  await cluster.kill("redis-slave-1");
+  await cluster.waitForConvergence();
+  expect(await cluster.call("redis-slave-1", "CONFIG", "GET", "min-replicas-to-write")).toContain("1");
+});
+
 it("promotes no replica that would evict keys, even if Sentinel prefers it", async () => {
   const { cluster, run, countKeys } = await startFilledCluster();
   const small = "redis-slave-1";

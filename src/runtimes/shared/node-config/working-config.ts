@@ -75,7 +75,9 @@ export function deferAofChange(copy: WorkingConfig, template: string): string {
  * supervisor's `vedette.yaml` may have an edit that the operator has declined, or lack one that is already applied.
  */
 export function needsCheckBeforeApply(changes: readonly ConfChange[]): boolean {
-  return affectsDataLoading(changes) || changes.some(({ name }) => EVICTION_SETTINGS.has(name));
+  const needsConsent = ({ name }: ConfChange) =>
+    EVICTION_SETTINGS.has(name) || name.startsWith("min-replicas-");
+  return affectsDataLoading(changes) || changes.some(needsConsent);
 }
 
 /**
