@@ -114,6 +114,18 @@ describe("drill checks", () => {
       ["lostWrites"],
     ],
     [
+      "confirmed writes made after the backup and lost in a restore",
+      "restore",
+      { promoted: [], ...withLostWrites(5), ...withWrites({ lost: 5, confirmedBy: 2 }) },
+      [],
+    ],
+    [
+      "a confirmed write made before the backup and lost in a restore",
+      "restore",
+      { promoted: [], ...withLostWrites(5), ...withWrites({ lost: 5, lostOnDisk: 1, confirmedBy: 2 }) },
+      ["lostWrites"],
+    ],
+    [
       "writes that could not be read back",
       "partition",
       withWrites({ lost: null, lostOnDisk: null }),

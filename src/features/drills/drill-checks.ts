@@ -97,10 +97,10 @@ function checkLostWrites(
       ok: false,
     };
   const measured = `${lost} of ${acknowledged}`;
-  // Writes that a majority has confirmed must survive every scenario.
-  if (confirmedBy > 0)
-    return { ...check, expected: "none, because replicas confirmed every write", measured, ok: lost === 0 };
   const mode = expects.lostWrites;
+  // Writes that a majority has confirmed must survive every scenario, except the deletion of all replicas' data.
+  if (confirmedBy > 0 && mode.check !== "backed up")
+    return { ...check, expected: "none, because replicas confirmed every write", measured, ok: lost === 0 };
   if (typeof mode.check === "string") {
     const counted = mode.check === "replicated" ? lostReplicated : lostOnDisk;
     const qualifier = mode.check === "replicated" ? "had time to replicate" : `were ${mode.check}`;

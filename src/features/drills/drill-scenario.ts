@@ -100,7 +100,8 @@ export interface DrillExpectations {
   /** How to check the longest time without an acknowledged write. */
   writeGap: DrillThresholdEnforcement;
   /**
-   * How to check for lost acknowledged writes. The loss of a confirmed write always fails the drill.
+   * How to check for lost acknowledged writes. The loss of a confirmed write fails the drill, except with
+   * `backed up`.
    *
    * - `backed up`: counts only writes that were acknowledged before the backup
    * - `on disk`: counts only writes that the node had time to persist
