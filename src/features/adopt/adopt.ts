@@ -236,7 +236,12 @@ async function assertAdoptable(
   await assertDataSetFits(
     ctx,
     snapshot,
-    { memoryBytes: bytes, rdbBytes: bytes, databases: highestDatabase + 1 },
+    {
+      memoryBytes: bytes,
+      rdbBytes: bytes,
+      databases: highestDatabase + 1,
+      sourceDatabases: inspection.databaseCount,
+    },
     activity,
   );
   // An interrupted adoption has passed this check, and a refusal now could leave the Sentinels stopped.

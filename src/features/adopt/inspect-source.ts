@@ -16,6 +16,7 @@ import {
 import { formatHostPort, type ExternalMasterStatus } from "./adoption-preconditions.ts";
 import {
   connectToExternalServer,
+  getConfigValue,
   inspectExternalMaster,
   type ExternalMasterCredentials,
 } from "./external-master.ts";
@@ -86,6 +87,8 @@ export type SourceInspection = ExternalMasterStatus & {
   replicas: Address[];
   /** The number of subscribers of the hello channel that did not identify themselves. */
   silentCount: number;
+  /** The `databases` setting, or 0 if the server does not report it. */
+  databaseCount: number;
 };
 
 /**
@@ -125,6 +128,7 @@ async function readSourceState(
   namedSentinels: readonly Address[],
 ): Promise<SourceInspection> {
   const status = await inspectExternalMaster(redis);
+  const databases = await getConfigValue(redis, "databases");
   const managedNodes = listAllNodes(ctx.topology);
   const isManaged = ({ host, port }: Address) =>
     managedNodes.some((node) => node.port === port && node.host === host);
@@ -134,6 +138,7 @@ async function readSourceState(
   const trusted = sentinels.filter((each) => hasAddress(namedSentinels, each));
   return {
     ...status,
+    databaseCount: Number(databases),
     sentinels,
     replicas,
     silentCount,

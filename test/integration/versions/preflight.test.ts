@@ -156,6 +156,9 @@ it("adopt refuses a source that could send commands that the nodes reject, until
   const { err } = await expectRefusedAdoption(cluster, source);
   expect(err).toContain("the source can replicate SADD, which");
   expect(err).toContain("--accept commands,databases");
+  const setInHighDatabase = "redis.call('SELECT', 40); return redis.call('SET', 'key', 'value')";
+  await source.call("EVAL", setInHighDatabase, "0");
+  expect((await expectRefusedAdoption(cluster, source)).err).toContain("databases to at least 64");
 
   const file = join(cluster.dir, "vedette.yaml");
   const config = 'config: { databases: "64", rename-command: SADD Hidden-Add }';

@@ -27,6 +27,8 @@ export interface DataSetSize {
   rdbBytes: number;
   /** Number of databases needed: the highest index that has a key, plus one. */
   databases: number;
+  /** The `databases` setting of a source that still takes writes, which an adoption must match. */
+  sourceDatabases?: number;
 }
 
 export interface HostCapacity {
@@ -62,13 +64,16 @@ export function findConfigLimitProblems(nodes: readonly RedisNode[], size: DataS
  * Reports the nodes that have too few databases. A server exits when it loads a key for a database that it
  * does not have.
  */
-function checkDatabaseCount(nodes: readonly RedisNode[], { databases }: DataSetSize): string[] {
+function checkDatabaseCount(
+  nodes: readonly RedisNode[],
+  { databases, sourceDatabases = 0 }: DataSetSize,
+): string[] {
   const affected = nodes.filter((node) => getDatabaseCount(node) < databases);
   const [first] = affected;
   if (first === undefined) return [];
   const names = formatList(affected.map(({ id }) => id));
   return [
-    `the data has keys in db${databases - 1}, but the highest database on ${names} is db${getDatabaseCount(first) - 1} (set redis.config.databases to at least ${databases})`,
+    `the data has keys in db${databases - 1}, but the highest database on ${names} is db${getDatabaseCount(first) - 1} (set redis.config.databases to at least ${Math.max(databases, sourceDatabases)})`,
   ];
 }
 
