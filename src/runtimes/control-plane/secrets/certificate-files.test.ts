@@ -126,7 +126,11 @@ describe("user certificates", () => {
       "not valid for a.example.com, where clients reach redis-master",
     );
     writeStateDirMarker(topology, getStatePaths(topology));
-    expect(await collectStartWarnings(topology)).toContain("not valid for a.example.com");
+    expect((await collectStartWarnings(topology)).split("\n")).toEqual([
+      expect.stringMatching(
+        /^warning: .*not valid for a\.example\.com, where clients reach redis-master, redis-slave-1 and redis-sentinel-1,/,
+      ),
+    ]);
   });
 
   it.each(["rsa pkcs1", "rsa pkcs8", "ecdsa sec1", "ecdsa pkcs8"] as const)(

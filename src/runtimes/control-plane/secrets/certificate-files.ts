@@ -26,6 +26,7 @@ import {
   listConsoleCertificateNames,
   listProxyCertificateNames,
 } from "../../../config/certificate-names.ts";
+import { formatList } from "../../../cluster/cluster-view.ts";
 import { CONSOLE_ID, isConsoleOnLoopback } from "../../../config/settings/console-settings.ts";
 import { PROXY_ID } from "../../../config/settings/proxy-settings.ts";
 import {
@@ -269,7 +270,7 @@ export async function assertUserCertificatesValid(
     const location = tls === null ? file : describeTlsFileLocation(tls, file);
     if (blocksStart) throw new UsageError(`${action}: ${location}: ${reason}`, { next });
     onWarning(
-      `${location}: ${reason}, so clients that verify hostnames will reject it; ${formatAdvice(next)}`,
+      `warning: ${location}: ${reason}, so clients that verify hostnames will reject it; ${formatAdvice(next)}`,
     );
   }
 }
@@ -289,15 +290,19 @@ function findMissingHostNames(
   const certificate = new X509Certificate(text).toLegacyObject();
   const marker = readStateDirMarker(getStatePaths(topology));
   const previousNodes = marker?.tls?.cert === cert ? marker.nodes : [];
-  return listAllNodes(topology).flatMap(({ id, host, connectAddress }) => {
+  const uncovered = listAllNodes(topology).flatMap(({ id, host, connectAddress }) => {
     const missing = [...new Set([host, connectAddress.host])].filter(
       (name) => checkServerIdentity(name, certificate) !== undefined,
     );
-    if (missing.length === 0) return [];
+    const isNew = !previousNodes.some((node) => node.id === id && node.host === host);
+    return missing.length === 0 ? [] : [{ id, names: missing.join(" and "), isNew }];
+  });
+  return [...new Set(uncovered.map(({ names }) => names))].map((names) => {
+    const nodes = uncovered.filter((node) => node.names === names);
     return {
-      reason: `the certificate is not valid for ${missing.join(" and ")}, where clients reach ${id}`,
+      reason: `the certificate is not valid for ${names}, where clients reach ${formatList(nodes.map(({ id }) => id))}`,
       next: advise`issue a certificate that covers all node names and addresses, or remove ${setting("security.certificates")}`,
-      blocksStart: !previousNodes.some((node) => node.id === id && node.host === host),
+      blocksStart: nodes.some(({ isNew }) => isNew),
     };
   });
 }
