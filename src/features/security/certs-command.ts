@@ -86,7 +86,7 @@ function renderCertificates(
   const rows = reports.map((report) => {
     const timeLeft = formatTimeLeft(report.notAfter - now);
     return [
-      report.owner,
+      tls?.providedFiles != null && report.owner !== "ca" ? "all nodes" : report.owner,
       formatUtcTime(report.notAfter),
       isExpiring(report, now) ? colors.red(timeLeft) : timeLeft,
       formatServedState(report),

@@ -111,7 +111,7 @@ it(
     const validity = { notBefore: Date.now() - 30_000, notAfter: Date.now() + 86_400_000 };
     await replaceCertificate({ subject: "", hosts: ["b.example"], key: "ecdsa sec1", ...validity });
     await waitForHealthSuccess(cluster.dir);
-    expect((await run("certs", "show")).code).toBe(0);
+    expect(await run("certs", "show")).toMatchObject({ code: 0, out: expect.stringMatching(/^all nodes /m) });
     await waitFor("the pool to see the renewal", async () => (await getPooledLeaf()) === "b.example", {
       timeoutMs: 30_000,
       intervalMs: 500,
