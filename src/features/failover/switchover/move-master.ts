@@ -89,7 +89,8 @@ export async function moveMaster(ctx: Context, step: MoveMasterStep): Promise<vo
     if (isExternalMaster(snapshot, snapshot.master)) await renewReplicationErrorBaseline(ctx, connection);
     await suspendMinReplicas(ctx, to);
     // Suspend replication PINGs: one that the promoted replica never received would force a full resync.
-    if (proxies.length > 0)
+    // A coordinated failover suspends them itself (`replicationCron`).
+    if (coordination === null)
       await setSwitchoverSetting(ctx, step.from, PING_PERIOD_DIRECTIVE, SWITCHOVER_PING_PERIOD_SECONDS);
     const state = { ...step, leader, connection, connectToMaster, to, snapshot, proxies };
     const moveAndConfirm = async (pooledCtx: Context) => {
