@@ -1,5 +1,6 @@
 import { listAllNodes, type NodeId, type Topology } from "../config/topology.ts";
-import { formatRelease, type Release } from "./version-compatibility.ts";
+import { canLoadRdb, formatRelease, type Release } from "./version-compatibility.ts";
+import { findReachableMaster } from "./cluster-view.ts";
 import type { Snapshot } from "./snapshot.ts";
 
 /** The product, version and build ID that a server reports. */
@@ -43,6 +44,25 @@ export function findNodesOnOtherBuild(
       ? []
       : [{ node: id, product, version, build }];
   });
+}
+
+/** Returns true if the server that `replica` runs is known to load what `master` sends in a full resync. */
+export function canResyncFrom({ nodes }: Snapshot, replica: NodeId, master: NodeId): boolean {
+  const [reader, writer] = [replica, master].map((id) => nodes.find(({ node }) => node === id));
+  return reader !== undefined && writer !== undefined && canLoadRdb(reader, writer) === true;
+}
+
+/**
+ * Returns the replicas that have lost their link to a newer master, and may be unable to load its data. Only a restart
+ * with the newer server is certain to reconnect them, and it costs no redundancy.
+ */
+export function findStrandedReplicas(snapshot: Snapshot): NodeId[] {
+  const master = findReachableMaster(snapshot);
+  if (master?.role !== "master") return [];
+  return snapshot.nodes
+    .filter(({ state, role, link }) => state === "up" && role === "replica" && link !== "up")
+    .map(({ node }) => node)
+    .filter((node) => !canResyncFrom(snapshot, node, master.node));
 }
 
 /**

@@ -1,3 +1,4 @@
+import { findStrandedReplicas } from "../../cluster/server-build.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import type { NodeId, Topology } from "../../config/topology.ts";
 import { listReplicaDowntimeRisks } from "./plan-reinit.ts";
@@ -39,11 +40,14 @@ export function planRollingRestart(
  * Returns the restart order: the Sentinels, then the replicas, then the master.
  *
  * Restarting data nodes requires healthy Sentinels. Replicas are ordered by descending lag, so that the best
- * failover candidate stays available the longest.
+ * failover candidate stays available the longest. Stranded replicas come before all others, because the cluster is not
+ * healthy until they have restarted.
  */
-export function computeRestartOrder({ sentinels, nodes, master }: Snapshot): NodeId[] {
+export function computeRestartOrder(snapshot: Snapshot): NodeId[] {
+  const { sentinels, nodes, master } = snapshot;
   const replicas = nodes.filter(({ node }) => node !== master?.node);
   const behindFirst = replicas.toSorted((a, b) => (a.offset ?? 0) - (b.offset ?? 0));
   const masterNodes = nodes.filter(({ node }) => node === master?.node);
-  return [...sentinels, ...behindFirst, ...masterNodes].map(({ node }) => node);
+  const order = [...sentinels, ...behindFirst, ...masterNodes].map(({ node }) => node);
+  return [...new Set([...findStrandedReplicas(snapshot), ...order])];
 }

@@ -1,6 +1,12 @@
 import { pollUntil } from "../../base/clock.ts";
 import { getSwitchoverReadyTimeoutMs } from "../../cluster/switchover-preconditions.ts";
-import { listConvergenceIssues, listNodeConvergenceIssues } from "../../cluster/convergence.ts";
+import { findStrandedReplicas } from "../../cluster/server-build.ts";
+import {
+  findConvergenceIssues,
+  isIssueAbout,
+  listConvergenceIssues,
+  listNodeConvergenceIssues,
+} from "../../cluster/convergence.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import { describeError, VedetteError } from "../../base/errors.ts";
 import type { Advice } from "../../base/remedy.ts";
@@ -53,9 +59,9 @@ export async function performRollingRestart(
   try {
     if (pending.size > 0) await record();
     for (;;) {
-      let snapshot = await waitUntilRedundant(ctx, activity, signal);
+      let snapshot = await waitUntilRedundant(ctx, activity, signal, pending);
       if (pending.size > 0 && (await waitForDataOnDisk(ctx, restarted.at(-1), signal)))
-        snapshot = await waitUntilRedundant(ctx, activity, signal);
+        snapshot = await waitUntilRedundant(ctx, activity, signal, pending);
       const next = computeRestartOrder(snapshot).find((id) => pending.has(id));
       if (next === undefined) {
         await record();
@@ -178,7 +184,12 @@ export async function switchOverBeforeRestart(
   to: NodeId | null = null,
 ): Promise<void> {
   await waitForAofRewrites(ctx, signal);
-  const request = { to, reason: `planned restart of ${from}`, by: "vedette restart" };
+  const request = {
+    to,
+    reason: `planned restart of ${from}`,
+    by: "vedette restart",
+    restartsOldMaster: true,
+  };
   const runSwitchover = () => switchover(ctx, request, signal);
   // The switchover can still be refused after the precheck passed, because a Sentinel distrusts a replica
   // while it is reconnecting to it.
@@ -242,14 +253,22 @@ export async function waitForAofRewrites(ctx: Context, signal: AbortSignal): Pro
 /**
  * Waits until the cluster could survive the loss of any node, and returns the snapshot. Throws if it does not
  * get there in time.
+ * @param pending the nodes that the caller will restart. Stranded replicas among them are not awaited.
  */
 export async function waitUntilRedundant(
   ctx: Context,
   activity: string,
   signal: AbortSignal,
+  pending: ReadonlySet<NodeId> = new Set(),
 ): Promise<Snapshot> {
+  const listIssues = (observed: Snapshot) => {
+    const stranded = findStrandedReplicas(observed).filter((id) => pending.has(id));
+    return findConvergenceIssues(ctx.topology, observed)
+      .filter((issue) => !isIssueAbout(issue, stranded))
+      .map(({ message }) => message);
+  };
   const { snapshot, missing } = await awaitCluster(ctx, {
-    missing: (observed) => listConvergenceIssues(ctx.topology, observed),
+    missing: listIssues,
     stallTimeoutMs: SETTLE_TIMEOUT_MS,
     signal,
     reportProgress: true,

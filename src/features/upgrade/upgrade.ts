@@ -1,5 +1,6 @@
 import {
   findNodesOnOtherBuild,
+  findStrandedReplicas,
   type ServerBuild,
   type InstalledServerBuild,
 } from "../../cluster/server-build.ts";
@@ -190,11 +191,15 @@ async function proposeUpgrade(ctx: Context, { accept = [] }: UpgradeRequest): Pr
   const failing = findFailingNodes(snapshot);
   const rebuilt = await findNodesWithTooNewDataFormat(ctx, findReplicasAheadOfMaster(snapshot, to));
   const restartFirst = [...failing, ...rebuilt];
-  if (restartFirst.length > 0) await assertClusterCanRestart(ctx, rebuilt);
+  const stranded = findStrandedReplicas(snapshot);
+  const outdated = findNodesOnOtherBuild(topology, snapshot, to, buildsByHost);
+  const startsWithRepair = restartFirst.length > 0 || outdated.some(({ node }) => stranded.includes(node));
+  if (startsWithRepair) await assertClusterCanRestart(ctx, rebuilt);
   // Observe again, because a node that did not reply at first may also run another version. If nodes must be
   // restarted or rebuilt first, each later restart waits for a healthy cluster itself.
-  const current =
-    restartFirst.length > 0 ? snapshot : await assertReadyForRollingRestart(ctx, describeActivity(topology));
+  const current = startsWithRepair
+    ? snapshot
+    : await assertReadyForRollingRestart(ctx, describeActivity(topology));
   const from = findNodesOnOtherBuild(topology, current, to, buildsByHost).filter(
     ({ node }) => !failing.includes(node),
   );

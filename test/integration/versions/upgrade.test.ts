@@ -1,5 +1,7 @@
+import { execFileSync } from "node:child_process";
 import { once } from "node:events";
 import {
+  appendFileSync,
   cpSync,
   existsSync,
   mkdirSync,
@@ -12,6 +14,7 @@ import {
 import { dirname, join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
 import { pollUntil } from "../../../src/base/clock.ts";
+import { requireNode } from "../../../src/engine/context.ts";
 import { upgradeOperation } from "../../../src/features/upgrade/upgrade.ts";
 import { requireBinary } from "../../../src/runtimes/control-plane/processes/binaries.ts";
 import { freezeForFirstObservation } from "../../support/transient-hang.ts";
@@ -257,6 +260,56 @@ describe.each(CURRENT_SERVERS)("upgrade to $name", (server) => {
     const running = (await ownCluster.observe()).nodes.map(({ version }) => version);
     expect(new Set(running)).toEqual(new Set([JSON.parse(upgraded.out).to.version]));
     expect(await writer.findLostWrites(true)).toEqual([]);
+  });
+
+  /** Gives the first master a history of its own, so that it needs a full resync from its successor. */
+  function forceFullResync({ topology }: LiveCluster, successor: string): void {
+    const [oldMaster, newMaster] = ["redis-master", successor].map((id) => requireNode(topology, id));
+    execFileSync("redis-cli", ["-p", String(oldMaster!.port)], {
+      input: `REPLICAOF NO ONE\nREPLICAOF ${newMaster!.host} ${newMaster!.port}\n`,
+    });
+  }
+
+  it("restarts an old master that needs a full resync from the new version", async () => {
+    const ownCluster = await LiveCluster.createAndStart("redis: { port: BASE, replicas: 2 }\n");
+    onTestFinished(() => ownCluster.destroy());
+    await ownCluster.waitForConvergence();
+    await ownCluster.writeReplicated("stays", "1");
+    appendFileSync(join(ownCluster.dir, "vedette.yaml"), `binaries: ${newBinDir}\n`);
+    let successor: string | undefined;
+    const report = (message: string) => {
+      const promoted = /^(\S+) is now master$/.exec(message)?.[1];
+      if (promoted !== undefined) forceFullResync(ownCluster, (successor = promoted));
+    };
+    const ctx = { ...LiveCluster.open(ownCluster.dir).ctx, report };
+    const request = { isRollback: false };
+    const { plan } = await upgradeOperation.propose(ctx, request, true);
+    await upgradeOperation.run(ctx, request, plan, new AbortController().signal);
+    const { master, nodes } = await ownCluster.waitForConvergence();
+    expect(master?.node).toBe(successor);
+    expect(new Set(nodes.map(({ version }) => version))).toEqual(new Set([plan.to.version]));
+    expect(await ownCluster.call("redis-master", "GET", "stays")).toBe("1");
+  });
+
+  it("resumes although a replica has failed to load the data of the upgraded master", async () => {
+    const ownCluster = await LiveCluster.createAndStart("redis: { port: BASE, replicas: 2 }\n");
+    onTestFinished(() => ownCluster.destroy());
+    await ownCluster.waitForConvergence();
+    await ownCluster.writeReplicated("stays", "1");
+    appendFileSync(join(ownCluster.dir, "vedette.yaml"), `binaries: ${newBinDir}\n`);
+    const run = async (...args: string[]) => {
+      const { code, err } = await runVedetteInProcess(ownCluster.dir, ...args, "--yes");
+      expect(code, err).toBe(0);
+    };
+    await run("restart", "redis-slave-1");
+    await ownCluster.waitForConvergence();
+    await run("switchover", "--to", "redis-slave-1");
+    forceFullResync(ownCluster, "redis-slave-1");
+    await ownCluster.waitFor("the failed resync", ({ nodes }) => nodes[0]?.logErrors.link !== undefined);
+    await run("upgrade");
+    const { nodes, sentinels } = await ownCluster.waitForConvergence();
+    expect(new Set([...nodes, ...sentinels].map(({ version }) => version)).size).toBe(1);
+    expect(await ownCluster.call("redis-master", "GET", "stays")).toBe("1");
   });
 
   it("rolls back a partial upgrade even though the old server cannot read the new data", async () => {

@@ -36,6 +36,19 @@ describe("switchover plan", () => {
     expect(planSwitchover(topology, snapshot, null)?.to).toBe("redis-slave-2");
   });
 
+  it.each([
+    ["8.8.0", true, ["redis-master"]],
+    ["8.8.0", false, undefined],
+    ["7.0.16", true, undefined],
+  ])("from 7.0 to %s, with a restart to follow: %s, does not wait for %j", (version, restarts, except) => {
+    const { topology, snapshot } = createClusterBuilder()
+      .master("redis-master", { version: "7.0.15" })
+      .replica("redis-slave-1", { version })
+      .sentinels(3);
+    const steps = planSwitchover(topology, snapshot, null, restarts)?.steps ?? [];
+    expect(steps.filter((step) => step.do === "await").map((step) => step.except)).toEqual([except]);
+  });
+
   it("returns null without a master or without a candidate", () => {
     const withoutMaster = buildDefaultCluster().reportedMaster(null);
     expect(planSwitchover(withoutMaster.topology, withoutMaster.snapshot, null)).toBeNull();

@@ -5,6 +5,7 @@ import {
   createSnapshotWithTopology,
   listUnavailableNodes,
 } from "../../../cluster/cluster-view.ts";
+import { canResyncFrom } from "../../../cluster/server-build.ts";
 import { findNodeByAddress, type NodeId, type Topology } from "../../../config/topology.ts";
 import type { Step } from "../../../engine/steps.ts";
 import { SETTLE_TIMEOUT_MS } from "../../../engine/common-steps.ts";
@@ -31,11 +32,14 @@ const MAX_WRITE_PAUSE_MS = 5_000;
  * The write pause is limited to half of `down-after`. Sentinel's hello `PUBLISH` is a write and shares a
  * connection with its `PING`, so a longer pause makes the master appear down. In measurements, that caused an
  * automatic failover in 3 of 3 runs.
+ *
+ * @param restartsOldMaster true if the caller restarts the old master next
  */
 export function planSwitchover(
   topology: Topology,
   snapshot: Snapshot,
   requested: NodeId | null,
+  restartsOldMaster = false,
 ): SwitchoverPlan | null {
   const from = getReportedMasterIdOrAddress(snapshot);
   const to = requested ?? selectSwitchoverTarget(createSnapshotWithTopology(topology, snapshot));
@@ -44,6 +48,8 @@ export function planSwitchover(
   const nodes = topology.redis.nodes.map((node) => node.id);
   // The switchover starts no server, so it must not wait for one that is already unavailable.
   const except = listUnavailableNodes(snapshot);
+  // If the old master needs a full resync, it may be unable to complete one before that restart.
+  if (restartsOldMaster && !canResyncFrom(snapshot, from, to)) except.push(from);
   return {
     from,
     to,

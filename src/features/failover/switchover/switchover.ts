@@ -44,6 +44,8 @@ export interface SwitchoverRequest {
   by?: string;
   /** The master and config epoch that the user confirmed. The switchover is refused if either has changed. */
   expect?: { master: NodeId; epoch: number | null };
+  /** True if the caller restarts the old master next. */
+  restartsOldMaster?: boolean;
 }
 
 export interface SwitchoverResult extends MasterMoveMeasurements {
@@ -59,6 +61,7 @@ export interface SwitchoverResult extends MasterMoveMeasurements {
 /** Options for checking whether a switchover is allowed. */
 interface SwitchoverCheckOptions {
   expect?: SwitchoverRequest["expect"];
+  restartsOldMaster?: SwitchoverRequest["restartsOldMaster"];
   /** True if the caller holds the lease, so that the running operation is its own. */
   holdsLease?: boolean;
   /**
@@ -74,7 +77,7 @@ interface SwitchoverCheckOptions {
 export async function prepareSwitchover(
   ctx: Context,
   to: NodeId | null,
-  { expect, holdsLease = false, isDryRun = false }: SwitchoverCheckOptions = {},
+  { expect, restartsOldMaster, holdsLease = false, isDryRun = false }: SwitchoverCheckOptions = {},
 ): Promise<SwitchoverPlan> {
   const activity = `switching over ${ctx.topology.name}`;
   const observed = await observeCluster(ctx);
@@ -88,7 +91,7 @@ export async function prepareSwitchover(
       advise`run ${vedette`status`} to check the current master, then retry`,
     );
   }
-  const plan = planSwitchover(ctx.topology, snapshot, to);
+  const plan = planSwitchover(ctx.topology, snapshot, to, restartsOldMaster);
   if (plan === null)
     throw new VedetteError(`${activity}: no replica is available to become master; nothing was changed`, {
       code: "REFUSED",
@@ -160,7 +163,8 @@ export async function switchoverUnderHeldLease(
 ): Promise<SwitchoverResult> {
   const ctx = await trustExternalMasterOsUser(baseCtx);
   await concludeInterruptedSwitchover(ctx);
-  const plan = await prepareSwitchover(ctx, request.to, { expect: request.expect, holdsLease: true });
+  const { expect, restartsOldMaster } = request;
+  const plan = await prepareSwitchover(ctx, request.to, { expect, restartsOldMaster, holdsLease: true });
   const startedAt = ctx.clock.monotonic();
   await ctx.runtime.store.write(SWITCHOVER_RECORD, createSwitchoverRecord(ctx, plan, request.reason));
   try {
