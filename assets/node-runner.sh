@@ -39,7 +39,6 @@ secret_file=$node_dir/secret
 . "${0%/*}/lib/redis-cli.sh"
 . "${0%/*}/lib/sentinels.sh"
 . "${0%/*}/lib/file-evidence.sh"
-. "${0%/*}/lib/kept-files.sh"
 . "${0%/*}/lib/run-server.sh"
 . "${0%/*}/lib/fence-probes.sh"
 . "${0%/*}/lib/isolation-fence.sh"

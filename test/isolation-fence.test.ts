@@ -34,7 +34,6 @@ const STUBS = `
   ensure_probe() { :; }
   read_clock_ms() { :; }
   log_to_server() { :; }
-  preserve_isolated_aof() { echo "$now_ms preserve"; }
   start_confirmation() { confirmation=running; echo "$now_ms ask"; }
   send_to_self() {
     case $1 in
@@ -147,7 +146,7 @@ describe("the decision to fence", () => {
       { ...UNREACHABLE, sentinels: [ok, silent, "waiting"] },
     ],
   ])("fences a master that is in contact with %s", (_, scenario) => {
-    expect(listActions(scenario).slice(0, 5)).toEqual(["fence", "preserve", "disconnect", "fence", "fence"]);
+    expect(listActions(scenario).slice(0, 4)).toEqual(["fence", "disconnect", "fence", "fence"]);
   });
 
   it.each<[string, Scenario]>([
@@ -212,14 +211,7 @@ describe("lifting the fence", () => {
 
   it("waits until the Sentinels confirm the master", () => {
     const lines = { 1500: "unconfirmed", 3000: "confirmed" };
-    expect(listActions({ ...HEALED, lines })).toEqual([
-      "fence",
-      "preserve",
-      "disconnect",
-      "ask",
-      "ask",
-      "lift",
-    ]);
+    expect(listActions({ ...HEALED, lines })).toEqual(["fence", "disconnect", "ask", "ask", "lift"]);
   });
 
   it("tries again if the server does not confirm the command", () => {
@@ -233,14 +225,13 @@ describe("lifting the fence", () => {
     const setup = "confirmation=running";
     expect(listActions({ ...HEALED, lines: { 1500: "confirmed" }, setup })).toEqual([
       "fence",
-      "preserve",
       "disconnect",
       "ask",
     ]);
   });
 
   it("lifts it when the node is demoted", () => {
-    expect(listActions({ ...ALONE, lines: { 900: "slave host 1 connect -1 self" } })[3]).toBe("lift");
+    expect(listActions({ ...ALONE, lines: { 900: "slave host 1 connect -1 self" } })[2]).toBe("lift");
   });
 
   it("leaves the fence of safe start or a switchover to its owner", () => {

@@ -3,7 +3,6 @@ import { once } from "node:events";
 import {
   chmodSync,
   existsSync,
-  linkSync,
   mkdirSync,
   mkdtempSync,
   readdirSync,
@@ -494,7 +493,7 @@ describe("role selection at startup", () => {
   it("queries no peer when it has stopped cleanly and recognizes the Sentinels", async () => {
     writeNodeFile("redis-master", "clean-stop", "");
     setSentinelViews(SELF, SELF, SELF);
-    expect(await startNode("redis-master")).toBe(FENCED_MASTER_ARGS);
+    expect(await startNode("redis-master")).toBe(`${FENCED_MASTER_ARGS} --aof-load-truncated no`);
     const queriedFile = join(stubDataDir, "looked");
     const peers = existsSync(queriedFile) ? readFileSync(queriedFile, "utf8").split("\n") : [];
     expect(peers.filter((port) => port !== "" && Number(port) !== MASTER_PORT)).toEqual([]);
@@ -891,7 +890,7 @@ describe("a node without an append-only file", () => {
     stopCleanly();
     setSentinelViews(...Array.from({ length: 3 }, () => ({ ...OTHER, epoch: 1 })));
     expect(await startNode("redis-master")).toBe(REPLICA_ARGS);
-    expect(existsSync(join(getNode("redis-master").dataDir, "held/unclean-stop/1/dump.rdb"))).toBe(true);
+    expect(existsSync(join(getNode("redis-master").dataDir, "held/current/rdb/dump.rdb"))).toBe(true);
   });
 
   it("restarts as master after a stop that saved its data, and removes the markers", async () => {
@@ -980,14 +979,11 @@ describe("a node without an append-only file", () => {
         );
       });
 
-      it("marks the preserved AOF as outdated after a failover, although its RDB file is current", async () => {
+      it("labels the held AOF as outdated after a failover, although its RDB file is current", async () => {
         stopCleanly();
         setSentinelViews(...Array.from({ length: 3 }, () => ({ ...OTHER, epoch: 1 })));
         expect(await startNode("redis-master")).toContain(REPLICA_ARGS);
-        expect(readdirSync(getDataPath("held/lost-writes"))).toEqual([
-          "1.appendonly.aof.1.incr.aof",
-          "1.outdated",
-        ]);
+        expect(readFileSync(getDataPath("held/current/aof.label"), "utf8")).toContain(" master outdated");
       });
     },
   );
@@ -1094,84 +1090,33 @@ describe("evidence that the AOF is current", () => {
     expect(await startNode(NODE)).toBe(FENCED_MASTER_ARGS);
   });
 
-  it("counts the AOF as outdated from a start as a replica, and keeps the files of the unclean stop", async () => {
+  it("counts the AOF as outdated from a start as a replica, and keeps its temporary file in a safety copy", async () => {
     writeLastSeen(NODE, { base: 2, bootId: "earlier" });
-    writeTempAof();
+    writeFileSync(getDataPath("appendonlydir/temp-appendonly.aof.incr"), "last writes");
     setSentinelViews(...Array.from({ length: 3 }, () => ({ ...OTHER, epoch: 1 })));
     expect(await startNode(NODE)).toBe(REPLICA_ARGS);
     expect(readState()).toBe("outdated 2 unsynced\n");
-    expect(readdirSync(getDataPath("held/lost-writes"))).toContain("1.outdated");
-    expect(readdirSync(getDataPath("held/unclean-stop/1"))).toEqual([
+    const [copy = "", label = ""] = readdirSync(getDataPath("held/copies"));
+    expect(readdirSync(getDataPath(`held/copies/${copy}`))).toEqual([
       "appendonly.aof.1.incr.aof",
       "appendonly.aof.manifest",
-      "description",
       "temp-appendonly.aof.incr",
     ]);
-    expect(readFileSync(getDataPath("held/unclean-stop/1/description"), "utf8")).toMatch(
-      /^outdated power-cut 0 - yes - - 4 appendonly.aof.1.incr.aof\ndata$/,
-    );
+    expect(readFileSync(getDataPath(`held/copies/${label}`), "utf8")).toContain(" master outdated\n");
   });
 
-  it("marks the preserved AOF as complete after a failover if it was current", async () => {
+  it("labels the held AOF as complete after a failover if it was current", async () => {
     setSentinelViews(...Array.from({ length: 3 }, () => ({ ...OTHER, epoch: 1 })));
     expect(await startNode(NODE)).toBe(REPLICA_ARGS);
-    expect(readdirSync(getDataPath("held/lost-writes"))).toContain("1.exited");
-  });
-
-  it("does not replace a set that has the only link to a temporary AOF", async () => {
-    const getKeptPath = (name: string) => getDataPath(`held/unclean-stop/${name}`);
-    mkdirSync(getKeptPath("1"), { recursive: true });
-    linkSync(getDataPath("appendonlydir/appendonly.aof.manifest"), getKeptPath("1/appendonly.aof.manifest"));
-    for (const name of ["description", "temp-appendonly.aof.incr"])
-      writeFileSync(getKeptPath(`1/${name}`), "earlier");
-    expect(await startNode(NODE)).toBe(FENCED_MASTER_ARGS);
-    expect(readdirSync(getKeptPath("1"))).toContain("temp-appendonly.aof.incr");
-    expect(readdirSync(getKeptPath("2"))).toContain("description");
+    expect(readFileSync(getDataPath("held/current/aof.label"), "utf8")).toContain(" master exited");
   });
 
   describe("before a full resync", () => {
     const [OWN_ID, OTHER_ID] = ["a".repeat(40), "b".repeat(40)];
-    const getKeptPath = (name: string) => getDataPath(`held/unclean-stop/${name}`);
-    const writeKeptFile = (name: string, text: string) => {
-      mkdirSync(resolve(getKeptPath(name), ".."), { recursive: true });
-      writeFileSync(getKeptPath(name), text);
-    };
     const setMasterId = (id: string) => setInfoReply("redis-slave-1", ["role:master", `master_replid:${id}`]);
     beforeEach(() => {
       setSentinelViews(...Array.from({ length: 3 }, () => ({ ...OTHER, epoch: 1 })));
-      writeKeptFile("history", `9 start\n9 master ${OWN_ID} 0 -1\n`);
-    });
-
-    it.each([
-      ["a promotion", `replica ${OWN_ID} redis-slave-1`, false],
-      ["another master", `replica ${OWN_ID} redis-slave-2`, true],
-      ["a restart with another master", `replica ${OWN_ID} redis-slave-2\n9 start`, true],
-      ["a demotion", `master ${OWN_ID} 0 -1`, true],
-    ])(
-      "does not trust its last replication ID after %s that it has not recorded",
-      async (_, line, isReplica) => {
-        writeKeptFile("history", `9 start\n9 ${line}\n`);
-        if (isReplica) {
-          writeRedisConf(NODE, OTHER.masterPort);
-          writeNodeFile(NODE, "clean-stop", "");
-        }
-        setMasterId(OWN_ID);
-        expect(await startNode(NODE)).toBe(REPLICA_ARGS);
-        expect(readFileSync(getKeptPath("1/description"), "utf8")).not.toContain(OWN_ID);
-        expect(readFileSync(getKeptPath("history"), "utf8")).toContain("0 gap\n1 start\n");
-      },
-    );
-
-    it.each([
-      ["keeps a third set if the master has another history", OTHER_ID, true],
-      ["keeps no third set if its master is still running", OWN_ID, false],
-    ])("%s, and never replaces a set", async (_, masterId, isKept) => {
-      setMasterId(masterId);
-      const earlierFiles = ["1/description", "2/dump.rdb"];
-      for (const name of earlierFiles) writeKeptFile(name, "earlier");
-      expect(await startNode(NODE)).toBe(REPLICA_ARGS);
-      for (const name of earlierFiles) expect(readFileSync(getKeptPath(name), "utf8")).toBe("earlier");
-      expect(existsSync(getKeptPath("3/appendonly.aof.1.incr.aof"))).toBe(isKept);
+      writeLastSeen(NODE, { base: 2, replId: OWN_ID });
     });
 
     it.each([
@@ -1179,23 +1124,8 @@ describe("evidence that the AOF is current", () => {
       ["waits if the reported master has another history", OTHER_ID, "already seen epoch 2"],
     ])("after a promotion that the Sentinels have not recorded, %s", async (_, masterId, expected) => {
       writeNodeFile(NODE, "started", "1 replica 127.0.0.1 6380\n");
-      writeKeptFile("history", `9 start\n9 replica ${OWN_ID} redis-slave-1\n`);
       setMasterId(masterId);
       expect(await startNode(NODE)).toContain(expected);
-    });
-
-    it.each([
-      ["keeps no second set of the same files", 1000, false],
-      ["keeps a second set if it has appended to the same files", 1001, true],
-    ])("%s", async (_, writtenAt, isKept) => {
-      const incr = "appendonly.aof.1.incr.aof";
-      writeKeptFile("1/description", "earlier");
-      linkSync(getDataPath(`appendonlydir/${incr}`), getKeptPath(`1/${incr}`));
-      utimesSync(getKeptPath("1/description"), 1000, 1000);
-      utimesSync(getKeptPath(`1/${incr}`), writtenAt, writtenAt);
-      expect(await startNode(NODE)).toBe(REPLICA_ARGS);
-      expect(readFileSync(getKeptPath("1/description"), "utf8")).toBe("earlier");
-      expect(existsSync(getKeptPath("2"))).toBe(isKept);
     });
 
     it.each([
@@ -1208,52 +1138,12 @@ describe("evidence that the AOF is current", () => {
       ["starts", "its master is still running", OWN_ID, REPLICA_ARGS],
     ])("%s if it cannot keep its files, and %s", async (_, __, masterId, expected) => {
       setMasterId(masterId);
+      writeRedisConf(NODE, OTHER.masterPort);
       writeStub("ln", '#!/bin/sh\ncase $* in */held/*) exit 1 ;; esac\nexec /bin/ln "$@"\n');
       expect(await startNode(NODE)).toContain(expected);
     });
 
-    it.each([
-      ["keeps its files", "is down", "", true],
-      ["keeps its files", "has restarted", `master_replid:${OTHER_ID}`, true],
-      ["keeps no files", "is still running", `master_replid:${OWN_ID}`, false],
-      ["keeps its files", "was replaced, and it has no RDB file", `master_replid2:${OWN_ID}`, true],
-    ])("%s after a clean stop as a replica if its master %s", async (_, __, field, isKept) => {
-      writeKeptFile("history", `9 start\n9 replica ${OWN_ID} redis-slave-1\n`);
-      writeRedisConf(NODE, OTHER.masterPort);
-      writeNodeFile(NODE, "clean-stop", "");
-      if (field !== "") setInfoReply("redis-slave-1", ["role:master", field]);
-      expect(await startNode(NODE)).toBe(REPLICA_ARGS);
-      expect(existsSync(getKeptPath("1"))).toBe(isKept);
-    });
-
-    it.each([
-      ["keeps no files", 501, false],
-      ["keeps its files", 500, true],
-      ["keeps its files", -1, true],
-    ])("%s if it stopped at offset 500, and a new master began at %i", async (_, firstOffset, isKept) => {
-      writeRedisConf(NODE, OTHER.masterPort);
-      writeNodeFile(NODE, "clean-stop", "");
-      writeFileSync(getDataPath("appendonlydir/appendonly.aof.2.base.rdb"), "REDIS0010");
-      const rdb = `REDIS0010\xfa\x07repl-id(${OWN_ID}\xfa\x0brepl-offset\x03500\xfe`;
-      writeFileSync(getDataPath("dump.rdb"), rdb, "latin1");
-      setInfoReply("redis-slave-1", [
-        "role:master",
-        `master_replid2:${OWN_ID}`,
-        `second_repl_offset:${firstOffset}`,
-      ]);
-      expect(await startNode(NODE)).toContain(REPLICA_ARGS);
-      expect(existsSync(getKeptPath("1"))).toBe(isKept);
-      if (isKept) expect(readFileSync(getKeptPath("1/description"), "utf8")).toContain(`${OWN_ID} 500 `);
-    });
-
-    it("counts a file outside the manifest as kept, but not as loaded", async () => {
-      writeFileSync(getDataPath("appendonlydir/appendonly.aof.2.incr.aof"), "orphaned");
-      expect(await startNode(NODE)).toBe(REPLICA_ARGS);
-      expect(readFileSync(getKeptPath("1/description"), "utf8")).toContain("aof.2.incr.aof");
-      expect(readFileSync(getKeptPath("start.1"), "utf8")).toContain("aof.1.incr.aof");
-    });
-
-    it.each(["ln", "sync"])(
+    it.each(["ln", "mkdir"])(
       "waits if it was replaced after a clean stop, and %s fails for its AOF",
       async (tool) => {
         writeNodeFile(NODE, "clean-stop", "");
@@ -1272,42 +1162,11 @@ describe("evidence that the AOF is current", () => {
       expect(readState()).toBe("outdated 2 unsynced\n");
     });
 
-    it("does not reuse the number of a deleted set", async () => {
-      writeKeptFile("set.9", "");
-      expect(await startNode(NODE)).toBe(REPLICA_ARGS);
-      expect(readdirSync(getKeptPath("")).filter((name) => /^(set\.)?\d+$/.test(name))).toEqual([
-        "10",
-        "set.10",
-      ]);
-    });
-
     it("keeps an RDB file that is its only data, although it does not load it", async () => {
       rmSync(getDataPath("appendonlydir"), { recursive: true });
       writeFileSync(getDataPath("dump.rdb"), "data");
       expect(await startNode(NODE)).toBe(REPLICA_ARGS);
-      expect(readdirSync(getKeptPath("1"))).toEqual(["description", "dump.rdb"]);
-    });
-
-    it("records its last history with the set, and then its start and each new history", async () => {
-      const info = [
-        "aof_enabled:1",
-        "role:master",
-        `master_replid:${OTHER_ID}`,
-        "master_replid2:0",
-        "second_repl_offset:-1",
-      ];
-      writeFileSync(join(stubDataDir, `${MASTER_PORT}.watched`), `${info.join("\r\n")}\r\n`);
-      expect(await startNode(NODE)).toBe(REPLICA_ARGS);
-      expect(readFileSync(getKeptPath("1/description"), "utf8")).toContain(` ${OWN_ID} `);
-      await expect
-        .poll(() => readFileSync(getKeptPath("history"), "utf8"), { timeout: 20_000 })
-        .toBe(`9 start\n9 master ${OWN_ID} 0 -1\n1 start\n1 master ${OTHER_ID} 0 -1\n`);
-    });
-
-    it("erases its history if it cannot record a start", async () => {
-      mkdirSync(getKeptPath("start.1.at"));
-      expect(await startNode(NODE)).toBe(REPLICA_ARGS);
-      expect(readFileSync(getKeptPath("history"), "utf8")).toBe("");
+      expect(readdirSync(getDataPath("held/current/rdb"))).toEqual(["dump.rdb"]);
     });
   });
 
@@ -1443,8 +1302,8 @@ describe("a master whose host lost power", () => {
   const setReplica = (id: string, priority: number) =>
     setInfoReply(id, ["loading:0", "role:slave", `slave_priority:${priority}`, "db0:keys=1,expires=0"]);
   const listMarkers = () => {
-    const held = join(getNode("redis-master").dataDir, "held/lost-writes");
-    return existsSync(held) ? readdirSync(held).filter((name) => name.includes("power-cut")) : [];
+    const held = join(getNode("redis-master").dataDir, "held/power-cuts");
+    return existsSync(held) ? readdirSync(held) : [];
   };
 
   beforeEach(() => {
@@ -1467,14 +1326,16 @@ describe("a master whose host lost power", () => {
   it("starts as master and records the power cut if the replicas restarted too", async () => {
     for (const id of ["redis-slave-1", "redis-slave-2"]) setReplica(id, 0);
     expect(await startNode("redis-master", ON_HOSTS)).toBe(FENCED_MASTER_ARGS);
-    expect(listMarkers()).toEqual(["power-cut.earlier-boot"]);
+    expect(listMarkers()).toEqual(["earlier-boot"]);
     expect(readFileSync(join(paths.redis("redis-master"), "boot-id"), "utf8")).not.toContain("earlier-boot");
   });
 
   it.each(["", "yes"])("records the power cut when it rejoins as a replica (IN_POD=%s)", async (IN_POD) => {
     setSentinelViews(...Array.from({ length: 3 }, () => ({ ...OTHER, epoch: 1 })));
     expect(await startNode("redis-master", { ...ON_HOSTS, IN_POD })).toBe(REPLICA_ARGS);
-    expect(listMarkers()).toEqual(["1.power-cut"]);
+    expect(listMarkers()).toEqual([]);
+    const label = join(getNode("redis-master").dataDir, "held/current/aof.label");
+    expect(readFileSync(label, "utf8")).toContain(" master power-cut");
   });
 
   it.each([
@@ -1482,7 +1343,7 @@ describe("a master whose host lost power", () => {
     ["it syncs every write", "redis.conf.rendered", "appendonly yes\nappendfsync always\n"],
   ])("starts as master and records nothing if %s", async (_, file, text) => {
     writeNodeFile("redis-master", file, text);
-    expect(await startNode("redis-master", ON_HOSTS)).toBe(FENCED_MASTER_ARGS);
+    expect(await startNode("redis-master", ON_HOSTS)).toContain(FENCED_MASTER_ARGS);
     expect(listMarkers()).toEqual([]);
   });
 });

@@ -122,7 +122,7 @@ const PURE_FILES = [
   /^src\/certificates\/(certificate-expiry|pem)\.ts$/,
   /^src\/(redis\/aof-format|state\/(backup-origin|failover-entries))\.ts$/,
   /^src\/features\/backup\/(backup-(manifest|source)|archive\/archive-chain|catalog\/future-timestamp)\.ts$/,
-  /^src\/features\/lost-writes\/(failover-evidence|locate-divergence|offset-checkpoints|preserved-set-evidence)\.ts$/,
+  /^src\/features\/lost-writes\/(failover-evidence|locate-divergence|offset-checkpoints)\.ts$/,
   /^src\/(config|render|cluster)\//,
   /^src\/base\/(free-memory|node-options|paths|remedy|shell-quote|time-window|typo-suggestions|units)\.ts$/,
   /^src\/runtimes\/(interface\/node-records|hosts\/cluster-state)\.ts$/,
@@ -136,8 +136,7 @@ const PURE_FILES = [
   /^src\/features\/diagnostics\/doctor\/(relative-time|setting-drift)\.ts$/,
   /^src\/features\/drills\/(drill-(metrics|results|scenarios?)|failover-timings|benchmark\/benchmark-plan)\.ts$/,
   /^src\/features\/hosts\/(deployment-revision|distribution-units)\.ts$/,
-  /^src\/features\/lifecycle\/(initial-master|start-preconditions|systemd-unit|kept-files\/compare-files)\.ts$/,
-  /^src\/features\/lifecycle\/kept-files\/history-origins\.ts$/,
+  /^src\/features\/lifecycle\/(initial-master|start-preconditions|systemd-unit)\.ts$/,
   /^src\/features\/upgrade\/preflight\/preflight-(report|settings|users)\.ts$/,
 ];
 

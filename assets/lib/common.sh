@@ -1,6 +1,6 @@
-# Logging, file operations, the AOF files and the restart hold.
+# Logging, file operations and the restart hold.
 #
-# Reads: node_dir, NODE, DATA_DIR, AOF_DIR, AOF_FILE, HOLD_FILE, WAIT_FILE
+# Reads: node_dir, NODE, HOLD_FILE, WAIT_FILE
 # Sets:  nl (a newline), starting_file, rdb_start_file, hold_reason
 
 nl='
@@ -71,71 +71,6 @@ write_file() { stage_file "$@" && mv -f "$1.tmp.$$" "$1"; }
 # remove_files FILE...: deletes the files. Starts rm only for files that exist.
 remove_files() {
   for old_file; do [ ! -e "$old_file" ] || rm -f "$old_file"; done
-}
-
-# has_files DIR: succeeds if DIR contains an entry that is not hidden.
-has_files() {
-  for dir_entry in "$1"/*; do [ ! -e "$dir_entry" ] || return 0; done
-  return 1
-}
-
-# sync_held_dir DIR: makes the links in a directory below `held/` survive a power cut, even if the directory is new.
-# Fails if that is not certain.
-sync_held_dir() { sync "$1" "${1%/*}" "$DATA_DIR/held" "$DATA_DIR"; }
-
-# has_every_increment SET DIR [SUFFIX]: succeeds if DIR has incremental AOF files, and each is hard-linked to a path that starts with
-# SET. Every rewrite and full resync opens a new incremental file (openNewIncrAofForAppend in the Redis source).
-# The exception is a resync during a first rewrite, which reuses the temporary file.
-# With SUFFIX, it checks only the files whose names end with it.
-has_every_increment() {
-  for increment in "$2"/*.incr*"${3:-}"; do
-    # shellcheck disable=SC3013 # dash and BusyBox support -ef
-    for set_file in "$1"*; do if [ "$increment" -ef "$set_file" ]; then continue 2; fi; done
-    return 1
-  done
-}
-
-# has_complete_set PREFIX: succeeds if `held/lost-writes` has a manifest with that prefix.
-has_complete_set() { [ -e "$DATA_DIR/held/lost-writes/$1.$AOF_FILE.manifest" ]; }
-
-# choose_unknown_prefix: sets `set_prefix` to `unknown-TIME`, which no file in `held/lost-writes` has yet.
-choose_unknown_prefix() {
-  set_time=$(date +%s)
-  while set -- "$DATA_DIR/held/lost-writes/unknown-$set_time".* && [ -e "$1" ]; do set_time=$((set_time + 1)); done
-  set_prefix=unknown-$set_time
-}
-
-# can_extend_set PREFIX DIR: succeeds if the AOF files in DIR can join the set with that prefix in `held/lost-writes`. They
-# may replace only its manifest, and may add incremental files only to an incomplete set.
-can_extend_set() {
-  for file in "$2"/*; do
-    case $file in *.manifest) continue ;; esac
-    set_file=$DATA_DIR/held/lost-writes/$1.${file##*/}
-    # shellcheck disable=SC3013 # dash and BusyBox support -ef
-    [ ! -e "$set_file" ] || [ "$file" -ef "$set_file" ] || return 1
-  done
-  ! has_complete_set "$1" || has_every_increment "$DATA_DIR/held/lost-writes/$1." "$2"
-}
-
-# choose_set_prefix DIR EPOCH: sets `set_prefix`, the prefix in `held/lost-writes` for the AOF files in DIR. It is EPOCH,
-# unless that is -1 (unknown) or names a set of other files. An aborted failover or an outdated Sentinel can give a node
-# the same epoch before and after a resync.
-choose_set_prefix() {
-  set_prefix=$2
-  [ "$2" -ge 0 ] && can_extend_set "$2" "$1" || choose_unknown_prefix
-}
-
-# link_aof_files DIR PREFIX: hard-links the node's AOF files into DIR, with PREFIX before each name, so that they survive
-# a full resync. Fails if any file cannot be linked. The manifest sorts after the files that it lists, so it is linked
-# last. It marks the set as complete, so it is skipped after a failure.
-link_aof_files() {
-  link_status=0
-  for file in "$DATA_DIR/$AOF_DIR"/*; do
-    case $link_status$file in 1*.manifest) continue ;; esac
-    # The supervisor may create the same link concurrently, so a separate rm and ln could fail.
-    [ ! -f "$file" ] || { (umask 077 && mkdir -p "$1") && ln -f "$file" "$1/$2${file##*/}"; } || link_status=1
-  done
-  return "$link_status"
 }
 
 # Exists from a start from the RDB file (rdb-start.sh) until the server has rewritten its AOF.

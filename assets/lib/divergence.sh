@@ -31,9 +31,9 @@ resync_if_diverged() {
     master:* | 'slave up:yes') remove_files "$diverged_file" ;;
     slave*:)
       state=slave
-      own_master=$(printf '%s\n' "$info" | awk '/^master_(host|port):/ { sub(/^[a-z_]*:/, ""); sub(/\r$/, ""); printf " %s", $0 }')
+      parse_info
       # The node gets a replication ID that its master does not know. In a transaction, no client sees it as a master.
-      [ "$(send_to_self MULTI 'CONFIG SET replica-priority 0' 'REPLICAOF NO ONE' "REPLICAOF$own_master" EXEC | grep -cx OK)" -eq 4 ] || return 0
+      [ "$(send_to_self MULTI 'CONFIG SET replica-priority 0' 'REPLICAOF NO ONE' "REPLICAOF $own_master" EXEC | grep -cx OK)" -eq 4 ] || return 0
       is_resync_forced=yes
       log_message 'requests a full resync, because it had rejected a replicated command before this start'
       ;;

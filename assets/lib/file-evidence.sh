@@ -44,9 +44,10 @@ will_save_on_sigterm() {
 
 # read_manifest: sets `aof_base` to the sequence number of the AOF's base file, which every completed rewrite increases
 # (0 without one), and `aof_incr` to the path of the incremental file that Redis appends to (empty without one). Sets
-# `aof_parts` to the files that Redis loads, such as "2.base 3.incr".
+# `aof_parts` to the files that Redis loads, such as "2.base 3.incr". `aof_files` has their names, and `aof_manifest` their
+# lines in the manifest, each followed by a newline.
 read_manifest() {
-  aof_base=0 aof_incr='' aof_parts=''
+  aof_base=0 aof_incr='' aof_parts='' aof_files='' aof_manifest=''
   [ -r "$DATA_DIR/$AOF_DIR/$AOF_FILE.manifest" ] || return 0
   while read -r manifest_line; do
     sequence=${manifest_line##* seq }
@@ -55,7 +56,10 @@ read_manifest() {
     case $manifest_line in
       *' type b'*) aof_base=$sequence aof_parts="$aof_parts $sequence.base" ;;
       *' type i'*) aof_incr=$DATA_DIR/$AOF_DIR/$AOF_FILE.$sequence.incr.aof aof_parts="$aof_parts $sequence.incr" ;;
+      *) continue ;;
     esac
+    aof_name=${manifest_line#file } && aof_name=${aof_name%% seq *} && aof_name=${aof_name#\"}
+    aof_files=$aof_files${aof_name%\"}$nl aof_manifest=$aof_manifest$manifest_line$nl
   done <"$DATA_DIR/$AOF_DIR/$AOF_FILE.manifest"
 }
 
@@ -172,6 +176,7 @@ has_current_files() {
 # record_aof_state STATE "BASE [unsynced]": saves the state of the AOF durably, unless it is unchanged. If that fails, as on a full
 # disk, it deletes the record, because no evidence is safer than wrong evidence.
 record_aof_state() {
+  recorded_line=''
   if read -r recorded_line 2>/dev/null <"$aof_state_file" && [ "$recorded_line" = "$1 $2" ]; then return 0; fi
   { stage_file "$aof_state_file" "$1 $2" && commit_files "$aof_state_file"; } 2>/dev/null || rm -f "$aof_state_file" "$aof_state_file.tmp.$$"
 }
@@ -204,15 +209,30 @@ reset_evidence() {
   record_observation 0
 }
 
-# parse_info: sets `aof_size`, `server_time` (Unix seconds) and `own_repl_id` from `info`.
+# parse_info: sets `aof_size`, `server_time` (Unix seconds), `own_repl_id`, `previous_repl_id`, `own_offset`, `own_master`
+# ("HOST PORT") and `own_keys` (those without a TTL) from `info`. Sets `active_role` to "master", to "replica" for a
+# replica in sync, or to an empty string.
 parse_info() {
-  aof_size=0 server_time=0 own_repl_id=-
+  aof_size=0 server_time=0 own_repl_id=- previous_repl_id='' own_offset=0 own_master='' own_keys=0 active_role=''
+  case $info in
+    *"${nl}loading:1"* | *master_sync_in_progress:1*) ;;
+    *role:master*) active_role=master ;;
+    *master_link_status:up*) active_role=replica ;;
+  esac
   for field in $info; do
     field=${field%?} # the carriage return
     case $field in
       aof_current_size:*) aof_size=${field#*:} ;;
       server_time_usec:*) field=${field#*:} && server_time=${field%??????} ;;
       master_replid:*) own_repl_id=${field#*:} ;;
+      master_replid2:*) previous_repl_id=${field#*:} ;;
+      master_repl_offset:*) own_offset=${field#*:} ;;
+      master_host:* | master_port:*) own_master="$own_master${own_master:+ }${field#*:}" ;;
+      db[0-9]*:keys=*,expires=*)
+        key_count=${field#*keys=} volatile_count=${field#*,expires=}
+        key_count=${key_count%%,*} volatile_count=${volatile_count%%,*}
+        if is_number "$key_count" && is_number "$volatile_count"; then own_keys=$((own_keys + key_count - volatile_count)); fi
+        ;;
     esac
   done
 }
@@ -285,19 +305,26 @@ observe_files() {
   record_observation "$observed_bytes"
 }
 
-# watch_files ROLE: runs observe_files until the server exits: every 3 s on a replica in sync, and otherwise every second. A
-# server that does not reply keeps its evidence. ROLE is that of exec_redis. Runs in the background.
-watch_files() {
+# run_observer ROLE: runs watch_files until the server exits, and restarts it if it dies. Runs in the background.
+run_observer() {
   trap '' HUP
+  while (watch_files "$1"); is_server_alive; do sleep 0.2; done
+}
+
+# watch_files ROLE: observes the server's files until it exits: every 3 s on a replica in sync, and otherwise every second. A
+# server that does not reply keeps its evidence. ROLE is that of exec_redis.
+watch_files() {
   info='' interval=1
   while sleep "$interval" && is_server_alive; do
+    check_held_files
     # A scan is expensive, and a server that has replied keeps its port.
     [ -n "$info" ] || { enable_listener_check; scan_listeners; }
-    info=$(query_self INFO server persistence replication stats </dev/null) interval=1
+    info=$(query_self INFO server persistence replication stats keyspace </dev/null) interval=1
     case $info in *aof_enabled:*) is_server_alive || return ;; *) info='' && continue ;; esac
     withdraw_if_diverged
     observe_files "$1"
-    record_history
+    update_held_files aof
+    update_held_files rdb
     case $info in *master_link_status:up*) [ "$observed_state" != current ] || interval=3 ;; esac
   done
 }

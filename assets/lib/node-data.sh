@@ -1,8 +1,8 @@
-# A Redis node's files: the records of its last start, the state of its data, and the preservation of its AOF.
+# A Redis node's files: the records of its last start, and the state of its data.
 #
 # Reads: node_dir, clean_stop_file, CONF, FORCE_FILE, DATA_DIR, AOF_DIR, AOF_FILE, RDB_FILE, MAJORITY,
 #        SEPARATE_HOSTS, IN_POD, boot_id, saved_stop_file, installed_file, starting_file, and the results of poll_sentinels
-# Sets:  APPEND_ONLY, ignored_rdb_reason, is_aof_preserved
+# Sets:  APPEND_ONLY, ignored_rdb_reason
 
 # read_configured_master: prints the "HOST PORT" of the last `replicaof` line in CONF. The output is empty if the node
 # is configured as a master.
@@ -18,7 +18,7 @@ record_start() {
   if [ "$1" = replica ]; then line="replicaof $2"; else line=''; fi
   # cat reports a failed write. The status of the group would hide it, and a truncated configuration would replace the complete one.
   # shellcheck disable=SC2086 # sentinel_ids is a list of words
-  [ -r "$CONF" ] && record_power_cut &&
+  [ -r "$CONF" ] && { [ "$1" = replica ] || record_power_cut; } &&
     { grep -v -e '^replicaof ' -e '^slaveof ' "$CONF"; [ -z "$line" ] || printf '%s\n' "$line"; } | cat >"$CONF.tmp.$$" &&
     stage_file "$node_dir/started" "$3 $1 $2" &&
     stage_file "$node_dir/sentinels" $sentinel_ids &&
@@ -94,14 +94,6 @@ has_lost_volatile_data() {
   awk '$1 == "save" { is_off = $2 == "\"\"" } $1 == "shutdown-on-sigterm" && /[ "]save/ { saves = 1 } END { exit !is_off || saves }' "$CONF"
 }
 
-# set_aside_stale_rdb: moves a leftover RDB file to `held/stale.rdb`, because loading it would bring back deleted keys and old
-# values. A server that failed to start has not changed the data in its file. Fails if the file cannot be moved.
-set_aside_stale_rdb() {
-  [ -f "$DATA_DIR/$RDB_FILE" ] && [ ! -e "$starting_file" ] && has_lost_volatile_data || return 0
-  mkdir -p "$DATA_DIR/held" && mv -f "$DATA_DIR/$RDB_FILE" "$DATA_DIR/held/stale.rdb" || return 1
-  log_message "starts empty, because persistence is disabled and it did not save when it stopped; moved the older $RDB_FILE to held/stale.rdb"
-}
-
 # has_only_ignored_rdb: succeeds if the node's only data is an RDB file that Redis will ignore because the AOF is
 # enabled. Sets `ignored_rdb_reason` to a message that explains this.
 has_only_ignored_rdb() {
@@ -128,12 +120,11 @@ lost_unsynced_writes() {
 # in the Redis source), so a crash of the process alone can lose them too.
 may_lack_last_writes() { [ ! -e "$clean_stop_file" ] && [ ! -e "$installed_file" ] && ! syncs_every_write; }
 
-# record_power_cut: leaves a marker for `vedette lost-writes` if this node was master when it lost its unsynced writes.
-# Fails if the marker cannot be written. After a failover, the marker of preserve_aof is enough.
+# record_power_cut: leaves a marker for `vedette lost-writes` if this node was master when it lost its unsynced writes,
+# and no failover has replaced it. Fails if the marker cannot be written.
 record_power_cut() {
   lost_unsynced_writes && [ -z "$(read_configured_master)" ] || return 0
-  [ ! -e "$DATA_DIR/held/lost-writes/${epoch:-}.power-cut" ] || return 0
-  power_cut_file=$DATA_DIR/held/lost-writes/power-cut.$last_boot_id
+  power_cut_file=$DATA_DIR/held/power-cuts/$last_boot_id
   mkdir -p "${power_cut_file%/*}" && true >"$power_cut_file" && sync "$power_cut_file"
 }
 
@@ -144,24 +135,4 @@ assign_data_id() {
     read -r name 2>/dev/null </proc/sys/kernel/random/uuid || name=$(date +%s)-$$
     stage_file "$DATA_DIR/vedette-data-id" "$name" && commit_files "$DATA_DIR/vedette-data-id"
   fi
-}
-
-# preserve_aof: hard-links the AOF files of a former master into `held/lost-writes` before it starts as a replica. The
-# full resync replaces these files, and the new master may lack their last writes. `vedette lost-writes` reads the
-# links. Their names start with the config epoch, to separate them from the files of earlier failovers. A marker says
-# how the process ended, and proves that the files contain nothing that the node received as a replica afterward.
-preserve_aof() {
-  [ -z "$(read_configured_master)" ] && has_files "$DATA_DIR/$AOF_DIR" || return 0
-  process_end=outdated
-  if lost_unsynced_writes; then
-    process_end=power-cut
-  elif loads_aof && is_aof_configured && has_current_files; then # a current RDB file says nothing about the AOF
-    process_end=exited
-  fi
-  # A start that must wait repeats this call, and would otherwise add a set each time.
-  [ "${set_epoch:-}" = "$epoch" ] || choose_set_prefix "$DATA_DIR/$AOF_DIR" "$epoch"
-  set_epoch=$epoch
-  { link_aof_files "$DATA_DIR/held/lost-writes" "$set_prefix." && true >"$DATA_DIR/held/lost-writes/$set_prefix.$process_end"; } &&
-    sync_held_dir "$DATA_DIR/held/lost-writes" && is_aof_preserved=yes ||
-    log_message "cannot preserve the AOF files: vedette lost-writes may not find the writes that were not replicated to $reported_master"
 }

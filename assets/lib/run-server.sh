@@ -1,6 +1,6 @@
 # Runs and stops the server in a pod, and checks whether it has started and is ready.
 #
-# Reads: node_dir, KIND, PID_FILE, WAIT_FILE, DATA_DIR, IN_POD, owner_pid, preserved_dir, starting_file
+# Reads: node_dir, KIND, PID_FILE, WAIT_FILE, DATA_DIR, IN_POD, owner_pid, starting_file
 # Sets:  leaving_file
 
 stopped_file=$node_dir/stopped
@@ -17,16 +17,11 @@ is_started() {
 }
 
 # check_ready: succeeds if the node is a master, or a replica in sync that has rewritten its AOF after a start from the
-# RDB file. On a replica, it also publishes the AOF files from an earlier isolation.
+# RDB file.
 check_ready() {
   case $(query_self INFO replication) in
     *role:master*) ;;
-    *master_link_status:up*)
-      record_demotion
-      [ ! -d "$preserved_dir" ] || publish_preserved_aof
-      [ ! -e "$rdb_start_file" ] || is_aof_complete
-      ;;
-    *role:slave*) record_demotion; return 1 ;;
+    *master_link_status:up*) [ ! -e "$rdb_start_file" ] || is_aof_complete ;;
     *) return 1 ;;
   esac
 }

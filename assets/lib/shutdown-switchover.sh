@@ -240,36 +240,6 @@ await_announcement() {
   done
 }
 
-# preserve_unreplicated_aof: hard-links the AOF files into `held/lost-writes`, unless the supervisor has done so. The resync
-# that follows the demotion would delete the writes that the successor lacks.
-preserve_unreplicated_aof() {
-  has_files "$DATA_DIR/$AOF_DIR" || return 0
-  # The files get the successor's epoch, which the Sentinels may not report yet.
-  held_epoch=${epoch:-$(
-    poll_sentinels_within 1 >/dev/null
-    if [ "${reported_master:-}" = "$ADDRESS" ]; then echo $((epoch + 1)); else echo "$epoch"; fi
-  )}
-  choose_set_prefix "$DATA_DIR/$AOF_DIR" "$held_epoch"
-  has_complete_set "$set_prefix" || lacks_only_resync_files "$held_epoch" ||
-    link_aof_files "$DATA_DIR/held/lost-writes" "$set_prefix." ||
-    log_to_server 'cannot preserve the AOF files: the writes that the new master lacks will be lost'
-  # A stalled disk must not outlast the write pause. It makes `sync` unkillable, so only the wait has a timeout.
-  (exec 2>/dev/null 4>&- && { sync_held_dir "$DATA_DIR/held/lost-writes" && echo synced; } &) |
-    ${timeout_command:+"$timeout_command" 2} grep -q synced 4>&- ||
-    log_to_server 'cannot sync the preserved AOF files: a power cut may remove them'
-}
-
-# lacks_only_resync_files PREFIX: succeeds if the set is complete, and a later resync created all incremental files that it lacks.
-# The numbered files from before a full resync remain until a rewrite succeeds (restartAOFAfterSYNC in the Redis source).
-lacks_only_resync_files() {
-  has_complete_set "$1" || return 1
-  required_fields=master_link_status:up
-  has_every_increment "$DATA_DIR/held/lost-writes/$1." "$DATA_DIR/$AOF_DIR" .aof ||
-    required_fields="$required_fields aof_rewrite_in_progress:0 aof_rewrite_scheduled:0 aof_last_bgrewrite_status:ok"
-  resync_info=$(query_self INFO)
-  for required_field in $required_fields; do case $resync_info in *"$required_field"*) ;; *) return 1 ;; esac; done
-}
-
 # demote_self "HOST PORT": makes this node a replica of that address and disconnects the paused clients. Their pending
 # writes have not run, and they reconnect to the new master immediately.
 # Ends the pause only if ROLE confirms the demotion: the supervisor or a Sentinel may kill this connection, and
@@ -304,11 +274,9 @@ record_final_offset() {
 # online replica. If the failover fails, logs that and returns.
 switch_over() {
   if ! should_switch_over; then
-    [ -z "${SEPARATE_HOSTS:-}" ] || { await_pending_failover; info=$(query_self INFO replication); }
-    record_final_history
+    [ -z "${SEPARATE_HOSTS:-}" ] || await_pending_failover
     return 0
   fi
-  record_final_history
   parse_replicas "$info"
   [ "$replica_count" -gt 0 ] || return 0 # no replica to promote
   probe_sentinels
@@ -337,8 +305,6 @@ switch_over() {
     log_to_server 'shutting down without a switchover: the Sentinels did not promote another node in time'
     return
   fi
-  case $role_queries in *"connect $successor$nl"*) ;; *) lagging_count=1 ;; esac # its offset was not checked
-  [ "$lagging_count" -eq 0 ] || preserve_unreplicated_aof
   [ -z "$propagate" ] || propagate_decision # this already demotes the node
   demote_self "$successor"
   record_final_offset "$info"

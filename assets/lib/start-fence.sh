@@ -19,7 +19,7 @@ read_own_state() {
 $(query_self INFO)"
   case $info in
     *"
-loading:0"*) remove_files "$starting_file" ;;
+loading:0"*) remove_files "$starting_file"; finish_load ;;
     "${nl}BUSY"*) remove_files "$starting_file"; return ;;
     *) return ;;
   esac
@@ -48,7 +48,6 @@ finish_start() {
   sleep 0.1 # give the server time to start
   while is_server_alive; do
     read_own_state
-    record_history # before the node can accept writes or be promoted
     resync_if_diverged
     # Enable the AOF before the node becomes eligible for promotion, or at once if it has been promoted without a sync.
     case $state in 'slave up' | master) enable_aof ;; esac
@@ -104,7 +103,6 @@ finish_forced_start() {
   poll_count=0
   while is_server_alive; do
     read_own_state
-    record_history
     case $state in
       master) rewrite_truncated_aof && lift_fence && return ;;
       slave*) finish_start; return ;;

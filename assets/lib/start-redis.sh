@@ -3,7 +3,7 @@
 # Reads: node_dir, secret_file, clean_stop_file, saved_stop_file, NODE, ADDRESS, REDIS_NODES, SENTINEL_COUNT, MAJORITY,
 #        REDIS_SERVER, CONF, WAIT_FILE, FORCE_FILE, PRIORITY, FENCE, MIN_REPLICAS, MIN_REPLICAS_MAX_LAG, RESTART_GRACE,
 #        EXTERNAL_MASTER, TRUST_CONFIGURED_MASTER, IN_POD, EPHEMERAL_STORAGE, hold_reason, ignored_rdb_reason, loss_reason,
-#        QUORUM, APPEND_ONLY, aof_options, kept_dir, and the results of poll_sentinels and file-evidence.sh
+#        QUORUM, APPEND_ONLY, aof_options, held_dir, and the results of poll_sentinels and file-evidence.sh
 # Sets:  server_pid and server_identity, for finish_start
 
 # State of wait_with_reason.
@@ -119,9 +119,17 @@ is_master_removed() {
   is_trusted_master "$reported_master" && [ -z "$(query_server $reported_master PING </dev/null)" ]
 }
 
+# has_same_history "HOST PORT": succeeds if that server is the master that this node was last seen replicating from, and has
+# kept running since.
+has_same_history() {
+  read_last_seen && is_trusted_master "$1" || return 1
+  # shellcheck disable=SC2086 # a host and a port
+  case $(query_server $1 INFO </dev/null) in *role:master*"master_replid:$seen_repl_id"*) ;; *) return 1 ;; esac
+}
+
 # is_master_unchanged: succeeds if the reported master has kept that role since this node last replicated from it. Another role
 # in CONF then stems from a failover that Sentinel aborted, because this node died as it was promoted.
-is_master_unchanged() { is_trusted_master "$reported_master" && has_same_history "$reported_master"; }
+is_master_unchanged() { has_same_history "$reported_master"; }
 
 # is_last_resort_master: succeeds if all Sentinels at the highest epoch report this node as master, and no other Redis
 # node replies. The node may then start without a majority: Sentinels exchange their configuration through the Redis
@@ -211,7 +219,7 @@ can_start_as_master() {
   [ -z "$reason" ]
 }
 
-# exec_redis ROLE "HOST PORT" EPOCH ARGS...: records the start, runs finish_start and watch_files in the background, and
+# exec_redis ROLE "HOST PORT" EPOCH ARGS...: records the start, runs finish_start and run_observer in the background, and
 # replaces this shell with the server. ARGS are additional server options. Returns only if the start cannot be recorded,
 # and exits if that happens after the records of the last stop are gone.
 # Sets `server_pid` and `server_identity` for the background processes.
@@ -219,37 +227,37 @@ exec_redis() {
   role=$1 master_address=$2 start_epoch=$3
   shift 3
   [ -d "$DATA_DIR" ] || mkdir -p "$DATA_DIR"
+  # A master continues with its files, and its observer tries again.
+  [ "$role" = replica ] || hold_files_for_start || log_message "cannot hold its files in $held_dir"
   # The first sync finds a failing disk while the records of the last stop still exist.
-  { sync_directories && choose_data_file "$role" && record_start "$role" "$master_address" "$start_epoch"; } ||
+  { sync_directories && choose_data_file "$role" && choose_load_options "$role" && record_start "$role" "$master_address" "$start_epoch"; } ||
     { wait_after_record_failure; return; }
-  # A master continues with its files, and needs the set only if it is demoted before the Sentinels confirm it.
-  [ "$role" = replica ] || [ -e "$clean_stop_file" ] || keep_files || log_message "cannot keep its files in $kept_dir"
-  record_loaded_files
+  label_rdb_start
   assign_data_id
   reset_evidence "$role"
   remove_files "$WAIT_FILE" "$FORCE_FILE" "$saved_stop_file" "$clean_stop_file" "$node_dir/bootstrap"
+  remove_temporary_files
   sync_directories || { wait_after_record_failure; exit 1; }
   mark_starting
   read_identity $$
   server_pid=$$ server_identity=$identity
   # Fork twice. The server would never reap a direct child, which would remain a zombie.
   (
-    watch_files "$role" &
+    run_observer "$role" &
     {
       if [ "$role" = forced ]; then finish_forced_start; else finish_start; fi
       finish_rdb_start
     } &
   )
-  # shellcheck disable=SC2086 # an option with a value
-  exec "$REDIS_SERVER" "$CONF" "$@" $aof_options
+  # shellcheck disable=SC2086 # options with a value each
+  exec "$REDIS_SERVER" "$CONF" "$@" $aof_options $load_options
 }
 
 # start_as_replica "HOST PORT" MESSAGE: protects the node's files from the full resync, logs MESSAGE, and starts the node as a
 # replica of that address. Returns only if the node must wait.
 start_as_replica() {
-  preserve_aof
-  if ! prepare_for_resync "$1"; then
-    wait_with_reason "it may have writes that the master lacks, and cannot keep its files in $kept_dir through a full resync; free up disk space or make that directory writable, or run vedette reinit $NODE to discard the files"
+  if ! hold_files_for_start && ! { [ "$1" = "$(read_configured_master)" ] && has_same_history "$1"; }; then
+    wait_with_reason "it may have writes that the master lacks, and cannot keep its files in $held_dir through a full resync; free up disk space or make that directory writable, or run vedette reinit $NODE to discard the files"
     return
   fi
   log_event starting "$2"
@@ -271,7 +279,6 @@ start_redis() {
     wait_with_reason "its AOF ends with null bytes, and a repaired copy cannot be written to $DATA_DIR/$AOF_DIR: is the disk full?"
   done
   prefer_newer_rdb
-  read_last_stop
   while :; do
     recover_from_rdb_start || { wait_after_record_failure; continue; }
     if [ -e "$FORCE_FILE" ] && has_only_ignored_rdb; then

@@ -76,7 +76,7 @@ The `vedette.yaml` that all pods read, and the values that are derived from it.
 
 {{/*
 The volume size that `maxmemory` calls for, for the `component` redis or supervisor. A data node needs 3 times its data for
-the RDB file and an AOF that doubles between rewrites, 3 times for kept files, and twice for a restore or a rewrite. The
+the RDB file and an AOF that doubles between rewrites, 3 times for a safety copy, and twice for a restore or a rewrite. The
 supervisor also stores logs and lost writes. Unlimited memory counts as 1gb.
 */}}
 {{- define "vedette.derivedVolumeSize" -}}

@@ -43,9 +43,9 @@ clean_stop_file=${CLEAN_STOP_FILE:-$node_dir/clean-stop}
 saved_stop_file=$clean_stop_file.saved
 
 # --- assets/lib/common.sh ---
-# Logging, file operations, the AOF files and the restart hold.
+# Logging, file operations and the restart hold.
 #
-# Reads: node_dir, NODE, DATA_DIR, AOF_DIR, AOF_FILE, HOLD_FILE, WAIT_FILE
+# Reads: node_dir, NODE, HOLD_FILE, WAIT_FILE
 # Sets:  nl (a newline), starting_file, rdb_start_file, hold_reason
 
 nl='
@@ -116,71 +116,6 @@ write_file() { stage_file "$@" && mv -f "$1.tmp.$$" "$1"; }
 # remove_files FILE...: deletes the files. Starts rm only for files that exist.
 remove_files() {
   for old_file; do [ ! -e "$old_file" ] || rm -f "$old_file"; done
-}
-
-# has_files DIR: succeeds if DIR contains an entry that is not hidden.
-has_files() {
-  for dir_entry in "$1"/*; do [ ! -e "$dir_entry" ] || return 0; done
-  return 1
-}
-
-# sync_held_dir DIR: makes the links in a directory below `held/` survive a power cut, even if the directory is new.
-# Fails if that is not certain.
-sync_held_dir() { sync "$1" "${1%/*}" "$DATA_DIR/held" "$DATA_DIR"; }
-
-# has_every_increment SET DIR [SUFFIX]: succeeds if DIR has incremental AOF files, and each is hard-linked to a path that starts with
-# SET. Every rewrite and full resync opens a new incremental file (openNewIncrAofForAppend in the Redis source).
-# The exception is a resync during a first rewrite, which reuses the temporary file.
-# With SUFFIX, it checks only the files whose names end with it.
-has_every_increment() {
-  for increment in "$2"/*.incr*"${3:-}"; do
-    # shellcheck disable=SC3013 # dash and BusyBox support -ef
-    for set_file in "$1"*; do if [ "$increment" -ef "$set_file" ]; then continue 2; fi; done
-    return 1
-  done
-}
-
-# has_complete_set PREFIX: succeeds if `held/lost-writes` has a manifest with that prefix.
-has_complete_set() { [ -e "$DATA_DIR/held/lost-writes/$1.$AOF_FILE.manifest" ]; }
-
-# choose_unknown_prefix: sets `set_prefix` to `unknown-TIME`, which no file in `held/lost-writes` has yet.
-choose_unknown_prefix() {
-  set_time=$(date +%s)
-  while set -- "$DATA_DIR/held/lost-writes/unknown-$set_time".* && [ -e "$1" ]; do set_time=$((set_time + 1)); done
-  set_prefix=unknown-$set_time
-}
-
-# can_extend_set PREFIX DIR: succeeds if the AOF files in DIR can join the set with that prefix in `held/lost-writes`. They
-# may replace only its manifest, and may add incremental files only to an incomplete set.
-can_extend_set() {
-  for file in "$2"/*; do
-    case $file in *.manifest) continue ;; esac
-    set_file=$DATA_DIR/held/lost-writes/$1.${file##*/}
-    # shellcheck disable=SC3013 # dash and BusyBox support -ef
-    [ ! -e "$set_file" ] || [ "$file" -ef "$set_file" ] || return 1
-  done
-  ! has_complete_set "$1" || has_every_increment "$DATA_DIR/held/lost-writes/$1." "$2"
-}
-
-# choose_set_prefix DIR EPOCH: sets `set_prefix`, the prefix in `held/lost-writes` for the AOF files in DIR. It is EPOCH,
-# unless that is -1 (unknown) or names a set of other files. An aborted failover or an outdated Sentinel can give a node
-# the same epoch before and after a resync.
-choose_set_prefix() {
-  set_prefix=$2
-  [ "$2" -ge 0 ] && can_extend_set "$2" "$1" || choose_unknown_prefix
-}
-
-# link_aof_files DIR PREFIX: hard-links the node's AOF files into DIR, with PREFIX before each name, so that they survive
-# a full resync. Fails if any file cannot be linked. The manifest sorts after the files that it lists, so it is linked
-# last. It marks the set as complete, so it is skipped after a failure.
-link_aof_files() {
-  link_status=0
-  for file in "$DATA_DIR/$AOF_DIR"/*; do
-    case $link_status$file in 1*.manifest) continue ;; esac
-    # The supervisor may create the same link concurrently, so a separate rm and ln could fail.
-    [ ! -f "$file" ] || { (umask 077 && mkdir -p "$1") && ln -f "$file" "$1/$2${file##*/}"; } || link_status=1
-  done
-  return "$link_status"
 }
 
 # Exists from a start from the RDB file (rdb-start.sh) until the server has rewritten its AOF.
@@ -768,11 +703,11 @@ rebuild_config() {
 }
 
 # --- assets/lib/node-data.sh ---
-# A Redis node's files: the records of its last start, the state of its data, and the preservation of its AOF.
+# A Redis node's files: the records of its last start, and the state of its data.
 #
 # Reads: node_dir, clean_stop_file, CONF, FORCE_FILE, DATA_DIR, AOF_DIR, AOF_FILE, RDB_FILE, MAJORITY,
 #        SEPARATE_HOSTS, IN_POD, boot_id, saved_stop_file, installed_file, starting_file, and the results of poll_sentinels
-# Sets:  APPEND_ONLY, ignored_rdb_reason, is_aof_preserved
+# Sets:  APPEND_ONLY, ignored_rdb_reason
 
 # read_configured_master: prints the "HOST PORT" of the last `replicaof` line in CONF. The output is empty if the node
 # is configured as a master.
@@ -788,7 +723,7 @@ record_start() {
   if [ "$1" = replica ]; then line="replicaof $2"; else line=''; fi
   # cat reports a failed write. The status of the group would hide it, and a truncated configuration would replace the complete one.
   # shellcheck disable=SC2086 # sentinel_ids is a list of words
-  [ -r "$CONF" ] && record_power_cut &&
+  [ -r "$CONF" ] && { [ "$1" = replica ] || record_power_cut; } &&
     { grep -v -e '^replicaof ' -e '^slaveof ' "$CONF"; [ -z "$line" ] || printf '%s\n' "$line"; } | cat >"$CONF.tmp.$$" &&
     stage_file "$node_dir/started" "$3 $1 $2" &&
     stage_file "$node_dir/sentinels" $sentinel_ids &&
@@ -864,14 +799,6 @@ has_lost_volatile_data() {
   awk '$1 == "save" { is_off = $2 == "\"\"" } $1 == "shutdown-on-sigterm" && /[ "]save/ { saves = 1 } END { exit !is_off || saves }' "$CONF"
 }
 
-# set_aside_stale_rdb: moves a leftover RDB file to `held/stale.rdb`, because loading it would bring back deleted keys and old
-# values. A server that failed to start has not changed the data in its file. Fails if the file cannot be moved.
-set_aside_stale_rdb() {
-  [ -f "$DATA_DIR/$RDB_FILE" ] && [ ! -e "$starting_file" ] && has_lost_volatile_data || return 0
-  mkdir -p "$DATA_DIR/held" && mv -f "$DATA_DIR/$RDB_FILE" "$DATA_DIR/held/stale.rdb" || return 1
-  log_message "starts empty, because persistence is disabled and it did not save when it stopped; moved the older $RDB_FILE to held/stale.rdb"
-}
-
 # has_only_ignored_rdb: succeeds if the node's only data is an RDB file that Redis will ignore because the AOF is
 # enabled. Sets `ignored_rdb_reason` to a message that explains this.
 has_only_ignored_rdb() {
@@ -898,12 +825,11 @@ lost_unsynced_writes() {
 # in the Redis source), so a crash of the process alone can lose them too.
 may_lack_last_writes() { [ ! -e "$clean_stop_file" ] && [ ! -e "$installed_file" ] && ! syncs_every_write; }
 
-# record_power_cut: leaves a marker for `vedette lost-writes` if this node was master when it lost its unsynced writes.
-# Fails if the marker cannot be written. After a failover, the marker of preserve_aof is enough.
+# record_power_cut: leaves a marker for `vedette lost-writes` if this node was master when it lost its unsynced writes,
+# and no failover has replaced it. Fails if the marker cannot be written.
 record_power_cut() {
   lost_unsynced_writes && [ -z "$(read_configured_master)" ] || return 0
-  [ ! -e "$DATA_DIR/held/lost-writes/${epoch:-}.power-cut" ] || return 0
-  power_cut_file=$DATA_DIR/held/lost-writes/power-cut.$last_boot_id
+  power_cut_file=$DATA_DIR/held/power-cuts/$last_boot_id
   mkdir -p "${power_cut_file%/*}" && true >"$power_cut_file" && sync "$power_cut_file"
 }
 
@@ -914,26 +840,6 @@ assign_data_id() {
     read -r name 2>/dev/null </proc/sys/kernel/random/uuid || name=$(date +%s)-$$
     stage_file "$DATA_DIR/vedette-data-id" "$name" && commit_files "$DATA_DIR/vedette-data-id"
   fi
-}
-
-# preserve_aof: hard-links the AOF files of a former master into `held/lost-writes` before it starts as a replica. The
-# full resync replaces these files, and the new master may lack their last writes. `vedette lost-writes` reads the
-# links. Their names start with the config epoch, to separate them from the files of earlier failovers. A marker says
-# how the process ended, and proves that the files contain nothing that the node received as a replica afterward.
-preserve_aof() {
-  [ -z "$(read_configured_master)" ] && has_files "$DATA_DIR/$AOF_DIR" || return 0
-  process_end=outdated
-  if lost_unsynced_writes; then
-    process_end=power-cut
-  elif loads_aof && is_aof_configured && has_current_files; then # a current RDB file says nothing about the AOF
-    process_end=exited
-  fi
-  # A start that must wait repeats this call, and would otherwise add a set each time.
-  [ "${set_epoch:-}" = "$epoch" ] || choose_set_prefix "$DATA_DIR/$AOF_DIR" "$epoch"
-  set_epoch=$epoch
-  { link_aof_files "$DATA_DIR/held/lost-writes" "$set_prefix." && true >"$DATA_DIR/held/lost-writes/$set_prefix.$process_end"; } &&
-    sync_held_dir "$DATA_DIR/held/lost-writes" && is_aof_preserved=yes ||
-    log_message "cannot preserve the AOF files: vedette lost-writes may not find the writes that were not replicated to $reported_master"
 }
 
 # --- assets/lib/file-evidence.sh ---
@@ -983,9 +889,10 @@ will_save_on_sigterm() {
 
 # read_manifest: sets `aof_base` to the sequence number of the AOF's base file, which every completed rewrite increases
 # (0 without one), and `aof_incr` to the path of the incremental file that Redis appends to (empty without one). Sets
-# `aof_parts` to the files that Redis loads, such as "2.base 3.incr".
+# `aof_parts` to the files that Redis loads, such as "2.base 3.incr". `aof_files` has their names, and `aof_manifest` their
+# lines in the manifest, each followed by a newline.
 read_manifest() {
-  aof_base=0 aof_incr='' aof_parts=''
+  aof_base=0 aof_incr='' aof_parts='' aof_files='' aof_manifest=''
   [ -r "$DATA_DIR/$AOF_DIR/$AOF_FILE.manifest" ] || return 0
   while read -r manifest_line; do
     sequence=${manifest_line##* seq }
@@ -994,7 +901,10 @@ read_manifest() {
     case $manifest_line in
       *' type b'*) aof_base=$sequence aof_parts="$aof_parts $sequence.base" ;;
       *' type i'*) aof_incr=$DATA_DIR/$AOF_DIR/$AOF_FILE.$sequence.incr.aof aof_parts="$aof_parts $sequence.incr" ;;
+      *) continue ;;
     esac
+    aof_name=${manifest_line#file } && aof_name=${aof_name%% seq *} && aof_name=${aof_name#\"}
+    aof_files=$aof_files${aof_name%\"}$nl aof_manifest=$aof_manifest$manifest_line$nl
   done <"$DATA_DIR/$AOF_DIR/$AOF_FILE.manifest"
 }
 
@@ -1111,6 +1021,7 @@ has_current_files() {
 # record_aof_state STATE "BASE [unsynced]": saves the state of the AOF durably, unless it is unchanged. If that fails, as on a full
 # disk, it deletes the record, because no evidence is safer than wrong evidence.
 record_aof_state() {
+  recorded_line=''
   if read -r recorded_line 2>/dev/null <"$aof_state_file" && [ "$recorded_line" = "$1 $2" ]; then return 0; fi
   { stage_file "$aof_state_file" "$1 $2" && commit_files "$aof_state_file"; } 2>/dev/null || rm -f "$aof_state_file" "$aof_state_file.tmp.$$"
 }
@@ -1143,15 +1054,30 @@ reset_evidence() {
   record_observation 0
 }
 
-# parse_info: sets `aof_size`, `server_time` (Unix seconds) and `own_repl_id` from `info`.
+# parse_info: sets `aof_size`, `server_time` (Unix seconds), `own_repl_id`, `previous_repl_id`, `own_offset`, `own_master`
+# ("HOST PORT") and `own_keys` (those without a TTL) from `info`. Sets `active_role` to "master", to "replica" for a
+# replica in sync, or to an empty string.
 parse_info() {
-  aof_size=0 server_time=0 own_repl_id=-
+  aof_size=0 server_time=0 own_repl_id=- previous_repl_id='' own_offset=0 own_master='' own_keys=0 active_role=''
+  case $info in
+    *"${nl}loading:1"* | *master_sync_in_progress:1*) ;;
+    *role:master*) active_role=master ;;
+    *master_link_status:up*) active_role=replica ;;
+  esac
   for field in $info; do
     field=${field%?} # the carriage return
     case $field in
       aof_current_size:*) aof_size=${field#*:} ;;
       server_time_usec:*) field=${field#*:} && server_time=${field%??????} ;;
       master_replid:*) own_repl_id=${field#*:} ;;
+      master_replid2:*) previous_repl_id=${field#*:} ;;
+      master_repl_offset:*) own_offset=${field#*:} ;;
+      master_host:* | master_port:*) own_master="$own_master${own_master:+ }${field#*:}" ;;
+      db[0-9]*:keys=*,expires=*)
+        key_count=${field#*keys=} volatile_count=${field#*,expires=}
+        key_count=${key_count%%,*} volatile_count=${volatile_count%%,*}
+        if is_number "$key_count" && is_number "$volatile_count"; then own_keys=$((own_keys + key_count - volatile_count)); fi
+        ;;
     esac
   done
 }
@@ -1224,41 +1150,39 @@ observe_files() {
   record_observation "$observed_bytes"
 }
 
-# watch_files ROLE: runs observe_files until the server exits: every 3 s on a replica in sync, and otherwise every second. A
-# server that does not reply keeps its evidence. ROLE is that of exec_redis. Runs in the background.
-watch_files() {
+# run_observer ROLE: runs watch_files until the server exits, and restarts it if it dies. Runs in the background.
+run_observer() {
   trap '' HUP
+  while (watch_files "$1"); is_server_alive; do sleep 0.2; done
+}
+
+# watch_files ROLE: observes the server's files until it exits: every 3 s on a replica in sync, and otherwise every second. A
+# server that does not reply keeps its evidence. ROLE is that of exec_redis.
+watch_files() {
   info='' interval=1
   while sleep "$interval" && is_server_alive; do
+    check_held_files
     # A scan is expensive, and a server that has replied keeps its port.
     [ -n "$info" ] || { enable_listener_check; scan_listeners; }
-    info=$(query_self INFO server persistence replication stats </dev/null) interval=1
+    info=$(query_self INFO server persistence replication stats keyspace </dev/null) interval=1
     case $info in *aof_enabled:*) is_server_alive || return ;; *) info='' && continue ;; esac
     withdraw_if_diverged
     observe_files "$1"
-    record_history
+    update_held_files aof
+    update_held_files rdb
     case $info in *master_link_status:up*) [ "$observed_state" != current ] || interval=3 ;; esac
   done
 }
 
-# --- assets/lib/kept-files.sh ---
-# Protects files that may have the last copy of a write: removes null bytes from the end of the AOF, and keeps the files through
-# the next full resync. Also records where the node's data came from. The supervisor deletes kept files only if these
-# records lead from the current master back to them (src/features/lifecycle/kept-files/), so a lost record deletes nothing.
+# --- assets/lib/damaged-files.sh ---
+# Tells what a crash can leave in a node's files from damage. Repairs the former, and keeps a master from loading the latter.
 #
-# Reads: clean_stop_file, boot_id, is_aof_preserved, DATA_DIR, APPEND_ONLY, AOF_DIR, AOF_FILE, RDB_FILE, REDIS_NODES, and the
-#        results of file-evidence.sh
-# Sets:  kept_dir, last_stop, has_history_gap
+# Reads: clean_stop_file, starting_file, CONF, DATA_DIR, APPEND_ONLY, and the results of file-evidence.sh
+# Sets:  load_options
 
-# Contains:
-#   N/          a set of kept files, with their `description`
-#   set.N       announces that set to the supervisor, which can list only files. It outlasts the set, to reserve the number.
-#   start.N     the description of the files that the node loaded at one of its last nine starts
-#   start.N.at  has the time of that start as its modification time, at the resolution of the times that it is compared with
-#   history     one line for each start, and for each replication ID that the node has had since; see record_history.
-#               The line "0 gap" stands for IDs that the node may not have recorded.
-kept_dir=${DATA_DIR:-}/held/unclean-stop
-history_file=$kept_dir/history
+# Exists from a start after a clean stop until the server has loaded its AOF, so that it outlasts a failed attempt.
+intact_aof_file=${DATA_DIR:-}/vedette-aof-intact
+load_options=''
 
 # measure_without_null_tail FILE: prints the size that FILE has without its trailing null bytes.
 measure_without_null_tail() {
@@ -1279,249 +1203,295 @@ measure_without_null_tail() {
 # remove_null_tail: removes the null bytes that a power cut can leave at the end of the AOF, where the file system had
 # extended the file but not yet written the data. Redis would refuse to load the file. No complete command ends with a
 # null byte, and Redis itself drops an incomplete last command (aof-load-truncated).
-# The original file stays in `held/null-tail.aof`, until the next repair. Fails if the repair cannot be written.
+# Fails if the repair cannot be written.
 remove_null_tail() {
   [ "$APPEND_ONLY" = yes ] || return 0
   read_manifest
   [ -s "$aof_incr" ] || return 0
   case $(tail -c 1 "$aof_incr" | od -An -tu1) in *[1-9]* | '') return 0 ;; esac
-  repaired_bytes=$(measure_without_null_tail "$aof_incr") && mkdir -p "$DATA_DIR/held" &&
-    ln -f "$aof_incr" "$DATA_DIR/held/null-tail.aof" && sync "$DATA_DIR/held" || return 1
+  repaired_bytes=$(measure_without_null_tail "$aof_incr") || return 1
   head -c "$repaired_bytes" "$aof_incr" >"$aof_incr.tmp.$$" && [ "$(($(wc -c <"$aof_incr.tmp.$$")))" -eq "$repaired_bytes" ] &&
     touch -r "$aof_incr" "$aof_incr.tmp.$$" && commit_files "$aof_incr" || { rm -f "$aof_incr.tmp.$$"; return 1; }
-  log_message "removed null bytes from the end of ${aof_incr##*/}; the original file is $DATA_DIR/held/null-tail.aof"
+  log_message "removed null bytes from the end of ${aof_incr##*/}"
 }
 
-# read_history: sets `start_number` to the number of the node's last start (0 without one), and `history_id` to the last
-# replication ID that it had as a master or as a replica in sync ("-" if that is unknown). Sets `recorded_role` to "master"
-# or "replica MASTER", the role in which it had that ID, or to an empty string.
-read_history() {
-  start_number=0 history_id=- recorded_role=''
-  [ -r "$history_file" ] || return 0
-  while read -r line_number line_kind line_id line_rest; do
-    case $line_number in [1-9]) start_number=$line_number ;; esac
-    [ "${#line_id}" -ne 40 ] || history_id=$line_id
-    case $line_kind in
-      master) recorded_role=master ;;
-      replica) recorded_role="replica $line_rest" ;;
-      gap) recorded_role='' history_id=- ;;
-    esac
-  done <"$history_file"
+# choose_load_options ROLE: sets `load_options`, so that a master refuses an AOF that seems to end within a command although it
+# was closed cleanly. One wrong digit in a length has that effect, and Redis would cut off everything after it
+# (loadSingleAppendOnlyFile in the Redis source). A replica may do so, because it takes the master's data anyway.
+# After an unfinished rewrite, an earlier file may still end with the MULTI of a crash; see is_appending_to_truncated_aof.
+# Fails if `intact_aof_file` cannot be written.
+choose_load_options() {
+  load_options=''
+  loads_aof && ! grep -qi '^aof-load-truncated "\{0,1\}no' "$CONF" || return 0
+  if [ -e "$clean_stop_file" ] && [ ! -e "$starting_file" ] && has_current_files; then
+    case $aof_parts in *incr*incr*) ;; *) true 2>/dev/null >"$intact_aof_file" || return 1 ;; esac
+  fi
+  [ "$1" = replica ] || [ ! -e "$intact_aof_file" ] || load_options='--aof-load-truncated no'
 }
 
-# erase_history: empties the history after a failed write, because a gap could hide a start from older files. This also
-# works on a full disk.
-erase_history() { true 2>/dev/null >"$history_file"; }
-
-# find_node_name "HOST PORT": sets `node_name` to the node at that address, or to the address if it has none. Unlike the
-# address, the name outlasts a change of ports.
-find_node_name() {
-  node_name=$REDIS_NODES$nl
-  case $node_name in
-    *" $1$nl"*) node_name=${node_name%%" $1$nl"*} && node_name=${node_name##*"$nl"} ;;
-    *) node_name=$1 ;;
-  esac
+# finish_load: reverts choose_load_options. Call it once the server has loaded its data, and before it accepts writes.
+finish_load() {
+  [ -z "$load_options" ] || [ "$(query_self CONFIG SET aof-load-truncated yes </dev/null)" != OK ] || load_options=''
+  [ ! -e "$intact_aof_file" ] || { rm -f "$intact_aof_file" && sync_directories; }
 }
 
-# record_history: appends the replication ID in `info`, the server's reply to INFO, to the history if it has changed:
-#   START_NUMBER replica ID MASTER
-#   START_NUMBER master ID PREVIOUS_ID FIRST_OFFSET
-# PREVIOUS_ID and FIRST_OFFSET are master_replid2 and second_repl_offset.
-record_history() {
-  case $info in
-    *"${nl}loading:1"* | *master_sync_in_progress:1*) return 0 ;;
-    *role:master*) history_role=master ;;
-    *master_link_status:up*) history_role=replica ;;
-    *) return 0 ;;
-  esac
-  history_id='' previous_id='' first_offset='' followed_master=''
-  for field in $info; do
-    field=${field%?} # the carriage return
-    case $field in
-      master_host:* | master_port:*) followed_master="$followed_master ${field#*:}" ;;
-      master_replid:*) history_id=${field#*:} ;;
-      master_replid2:*) previous_id=${field#*:} ;;
-      second_repl_offset:*) first_offset=${field#*:} ;;
-    esac
+# remove_temporary_files: deletes what an interrupted save, rewrite or resync has left, which Redis never does. Call it after
+# the last has_current_files of a start, which reads them as evidence.
+remove_temporary_files() { remove_files "$DATA_DIR"/temp-[0-9]*.rdb "$DATA_DIR"/temp-rewriteaof-*.aof; }
+
+# --- assets/lib/safety-copies.sh ---
+# Safety copies. A node always holds hard links to its current files, labeled with their replication ID. When Redis replaces
+# the files, the links are released if the server still has that ID, and otherwise become a safety copy.
+# See docs/decisions/safety-copies.md. src/engine/safety-copies.ts reads the copies, and the supervisor expires them.
+#
+# Below DATA_DIR/held:
+#   current/aof/, current/rdb/  the links. The RDB file is held only while the AOF does not have the data.
+#   current/KIND.label          "REPLICATION_ID OFFSET KEYS ROLE END". KEYS counts those without a TTL. END is "running" while
+#                               the process continues that history, and otherwise "exited", "outdated" or "power-cut".
+#   copies/TIME/                a safety copy, named after the Unix time in seconds
+#   copies/TIME.label           its label, and a second line from estimate_loss
+#   copies/TIME.dropped         the label of a copy that limit_copies has deleted
+#
+# Reads: DATA_DIR, AOF_FILE, RDB_FILE, APPEND_ONLY, aof_options, info, and the results of file-evidence.sh
+# Sets:  held_dir
+
+held_dir=${DATA_DIR:-}/held/current
+copies_dir=${DATA_DIR:-}/held/copies
+max_copies=3
+
+# read_label KIND: sets `label_id`, `label_offset`, `label_keys`, `label_role` and `label_end`. Without held files, or if the
+# label is missing or damaged, the ID is "-", which no server continues.
+read_label() {
+  [ -d "$held_dir/$1" ] && read -r label_id label_offset label_keys label_role label_end 2>/dev/null <"$held_dir/$1.label" && [ -n "$label_end" ] &&
+    is_number "$label_offset" && is_number "$label_keys" || label_id=- label_offset=0 label_keys=0 label_role=replica label_end=running
+}
+
+# write_label KIND: saves the results of read_label. Overwrites the file in place, which needs no subprocess and no free space.
+write_label() {
+  { printf '%-100s\n' "$label_id $label_offset $label_keys $label_role $label_end" 1<>"$held_dir/$1.label"; } 2>/dev/null
+}
+
+# is_replaced KIND: succeeds if the held files are no longer those of the server. Call read_manifest first.
+is_replaced() {
+  if [ "$1" = aof ]; then first_file=$DATA_DIR/$AOF_DIR/${aof_files%%"$nl"*}; else first_file=$DATA_DIR/$RDB_FILE; fi
+  # shellcheck disable=SC3013 # dash and BusyBox support -ef
+  [ -d "$held_dir/$1" ] && ! [ "$first_file" -ef "$held_dir/$1/${first_file##*/}" ]
+}
+
+# hold_files KIND: links the files that are not held yet. Does nothing if the node has no such files. Fails if a link cannot
+# be made. Call read_manifest first, and only unless is_replaced.
+hold_files() {
+  if [ "$1" = rdb ]; then
+    [ -d "$held_dir/rdb" ] || [ ! -s "$DATA_DIR/$RDB_FILE" ] ||
+      { mkdir -p "$held_dir/rdb" && ln "$DATA_DIR/$RDB_FILE" "$held_dir/rdb/" || { rmdir "$held_dir/rdb"; false; }; }
+    return
+  fi
+  if [ -z "$aof_files" ] || { [ -d "$held_dir/aof" ] && [ "$aof_manifest" = "${held_manifest:-}" ]; }; then return 0; fi
+  mkdir -p "$held_dir/aof" || return 1
+  unlinked_files=$aof_files
+  while [ -n "$unlinked_files" ]; do
+    aof_name=${unlinked_files%%"$nl"*} unlinked_files=${unlinked_files#*"$nl"}
+    aof_path=$DATA_DIR/$AOF_DIR/$aof_name
+    # shellcheck disable=SC3013 # dash and BusyBox support -ef
+    [ ! -e "$aof_path" ] || [ "$aof_path" -ef "$held_dir/aof/$aof_name" ] || ln -f "$aof_path" "$held_dir/aof/" || return 1
   done
-  find_node_name "${followed_master# }"
-  history_line="$start_number $history_role $history_id${node_name:+ $node_name}"
-  [ -n "$history_id" ] && [ "$history_line" != "${last_history_line:-}" ] || return 0
-  last_history_line=$history_line
-  [ "$history_role" = replica ] || history_line="$history_line $previous_id $first_offset"
-  printf '%s\n' "$history_line" 2>/dev/null >>"$history_file" || { last_history_line='' && erase_history; return; }
-  ({ sync "$history_file" 2>/dev/null || erase_history; } &) # a busy disk must not delay the end of the fence
+  # The server may have changed its own manifest in the meantime.
+  [ "$(cat "$held_dir/aof/$AOF_FILE.manifest" 2>/dev/null)" = "${aof_manifest%"$nl"}" ] ||
+    write_file "$held_dir/aof/$AOF_FILE.manifest" "${aof_manifest%"$nl"}" || return 1
+  held_manifest=$aof_manifest
 }
 
-# record_final_history: runs record_history from a shutdown hook, because watch_files may not observe the server again.
-record_final_history() {
-  read_history
-  case $info in *"master_replid:$history_id"*) ;; *) record_history ;; esac
+# hold_unlisted_files: links the parts of the AOF that the manifest omits, as after a crash in a rewrite, or if the manifest is lost.
+hold_unlisted_files() {
+  for aof_path in "$DATA_DIR/$AOF_DIR/$AOF_FILE".[0-9]*; do
+    [ ! -s "$aof_path" ] || [ -e "$held_dir/aof/${aof_path##*/}" ] || { mkdir -p "$held_dir/aof" && ln "$aof_path" "$held_dir/aof/"; } || return 1
+  done
 }
 
-# find_newest_files loaded|all: sets `newest_file` to the last file that the node wrote among those that it loads. `all` includes
-# the AOF files of an unfinished rewrite. Sets `last_incr` to the last incremental AOF file with content, or to an empty string.
-find_newest_files() {
-  newest_file=$DATA_DIR/$RDB_FILE last_incr=''
-  if loads_aof; then
-    newest_file=''
-    read_manifest
-    # shellcheck disable=SC3013 # dash and BusyBox support -nt
-    for file in "$DATA_DIR/$AOF_DIR/$AOF_FILE".*.base.* "$DATA_DIR/$AOF_DIR/$AOF_FILE".*.incr.aof; do
-      [ -s "$file" ] && { [ "$1" = all ] || ! is_orphaned_aof "$file"; } || continue
-      if [ -z "$newest_file" ] || ! [ "$newest_file" -nt "$file" ]; then newest_file=$file; fi
-      case $file in *.incr.aof) if [ -z "$last_incr" ] || ! [ "$last_incr" -nt "$file" ]; then last_incr=$file; fi ;; esac
-    done
-  fi
-  if [ "$1" = all ] && [ -s "$temp_aof_file" ]; then newest_file=$temp_aof_file; fi
-}
-
-# read_last_stop: sets `last_stop` to how the node's last run ended: "crash", "power-cut", "clean-master" or "clean-replica".
-# Sets `has_history_gap` if the node was promoted or given another master after its last record, so that its files may belong
-# to an unrecorded history. Sentinel rewrites CONF in the same transaction (sentinelSendSlaveOf in the Redis source).
-# Call it before record_start changes the role in CONF.
-read_last_stop() {
-  last_master=$(read_configured_master)
-  find_node_name "$last_master"
-  read_history
-  case $recorded_role:$last_master in
-    :* | master: | "replica $node_name:"?*) has_history_gap='' ;;
-    *) has_history_gap=yes ;;
-  esac
-  last_stop=crash
-  if [ -e "$clean_stop_file" ]; then
-    if [ -z "$last_master" ]; then last_stop=clean-master; else last_stop=clean-replica; fi
-  elif [ -e "$last_seen_file" ]; then
-    read -r last_boot_id _ <"$last_seen_file" # a power cut may have left the file empty
-    [ "$last_boot_id" = "$boot_id" ] || last_stop=power-cut
-  fi
-}
-
-# describe_files FILE [ENDS_AT_RDB]: writes the description of the node's files that the supervisor compares. The first line is
-# "EVIDENCE LAST_STOP ACTIVE_AT HISTORY_ID PRESERVED RDB_REPLICATION_ID RDB_OFFSET INCR_BYTES NAME", with "-" for a value that does
-# not apply. NAME is the last incremental file, or the RDB file. The last 64 KiB of the AOF follow. The modification time is
-# that of `newest_file`. Unless ENDS_AT_RDB is empty, the position in the RDB file also describes an AOF.
-# Call read_history and find_newest_files first.
-describe_files() {
-  evidence=outdated
-  if has_current_files; then evidence=current; fi
-  rdb_repl_id=- rdb_offset=- incr_bytes=- preserved=no described_name=$RDB_FILE
-  if loads_aof; then described_name=${last_incr##*/} preserved=${is_aof_preserved:-no}; fi
-  [ -z "$last_incr" ] || incr_bytes=$(($(wc -c <"$last_incr")))
-  if [ "$newest_file" = "$DATA_DIR/$RDB_FILE" ] || [ -n "${2:-}" ]; then read_rdb_position; fi
-  [ -z "$has_history_gap" ] || history_id=-
-  read_last_seen
-  {
-    printf '%s\n' "$evidence $last_stop $seen_active_at $history_id $preserved $rdb_repl_id $rdb_offset $incr_bytes ${described_name:--}" &&
-      { [ -z "$last_incr" ] || tail -c 65536 "$last_incr"; }
-  } >"$1.tmp.$$" &&
-    if [ -s "$newest_file" ]; then touch -r "$newest_file" "$1.tmp.$$"; else touch -t 197001020000 "$1.tmp.$$"; fi &&
-    mv -f "$1.tmp.$$" "$1" || { rm -f "$1.tmp.$$"; return 1; }
-}
-
-# record_loaded_files: adds this start to the history, and describes the files that the server is about to load. A failure
-# does not prevent the start; the other nodes then keep their files. Sets `start_number` for record_history.
-record_loaded_files() {
-  read_history
-  find_newest_files loaded
-  start_number=$((start_number % 9 + 1))
-  start_description=$kept_dir/start.$start_number
-  { [ -d "$kept_dir" ] || mkdir -p "$kept_dir"; } && remove_files "$start_description" && [ ! -e "$start_description" ] &&
-    { tail -n 200 "$history_file" 2>/dev/null; [ -z "$has_history_gap" ] || echo "0 gap"; echo "$start_number start"; } |
-    replace_file "$history_file" &&
-    echo >"$start_description.at" && describe_files "$start_description" && return
-  remove_files "$history_file.tmp.$$"
-  erase_history
-  log_message "cannot record this start in $kept_dir: is the disk full, or is the directory not writable?"
-}
-
-# has_keys_on_disk: succeeds unless the node's files are known to contain no key. Call find_newest_files first.
-has_keys_on_disk() {
-  if [ -n "$last_incr" ] || [ -s "$temp_aof_file" ]; then return 0; fi
-  [ -s "$newest_file" ] && read_rdb_position "$newest_file" && [ "$rdb_content" != empty ]
-}
-
-# is_already_kept: succeeds if a set has the node's files, and the node has not written to them since. Call
-# find_newest_files first.
-is_already_kept() {
-  for kept_set in "$kept_dir"/[1-9]*; do
-    # shellcheck disable=SC3013 # dash and BusyBox support -ef and -nt
-    if [ "$newest_file" -ef "$kept_set/${newest_file##*/}" ] && ! [ "$newest_file" -nt "$kept_set/description" ]; then return 0; fi
+# has_held_data KIND: succeeds unless the held files are known to contain no key.
+has_held_data() {
+  for held_file in "$held_dir/$1"/*; do
+    case $held_file in *.manifest) continue ;; esac
+    [ -s "$held_file" ] || continue
+    read_rdb_position "$held_file"
+    [ "$rdb_content" = empty ] && [ "$rdb_time" != - ] || return 0
   done
   return 1
 }
 
-# choose_set_number: sets `set_number` to a number that no set has had, so that a delayed deletion cannot remove a later set.
-choose_set_number() {
-  set_number=1
-  for marker in "$kept_dir"/set.[1-9]* "$kept_dir"/[1-9]*; do
-    marker=${marker##*[/.]}
-    if is_number "$marker" && [ "$marker" -ge "$set_number" ]; then set_number=$((marker + 1)); fi
+# estimate_loss MASTER_INFO: prints "IS_AHEAD MISSING_KEYS", which compares the label with the master that has replaced the
+# held files. A running node that the master's backlog covers needs a full resync only if it is ahead
+# (masterTryPartialResynchronization in the Redis source), so that also counts if the label is a few seconds old.
+estimate_loss() {
+  printf '%s\n' "$1" | awk -F '[:=,]' -v id="$label_id" -v offset="$label_offset" -v keys="$label_keys" -v end="$label_end" '
+    { sub(/\r$/, ""); field[$1] = $2 "" }
+    $1 ~ /^db[0-9]+$/ { master_keys += $3 - $5 }
+    END {
+      if (field["master_replid2"] == id "") {
+        is_covered = end == "running" && offset + 1 >= field["repl_backlog_first_byte_offset"] + 0
+        is_ahead = is_covered || offset + 0 >= field["second_repl_offset"] + 0
+      } else if (field["loading"] == "0" && field["master_replid"] != id "" && keys + 0 > master_keys) missing = keys - master_keys
+      printf "%s %.0f\n", is_ahead ? "yes" : "no", missing
+    }'
+}
+
+# keep_safety_copy KIND MASTER_INFO: turns the held files into a safety copy. MASTER_INFO is empty if no master is known. After
+# a failure, the files stay held. Call read_label first.
+keep_safety_copy() {
+  # Even the empty AOF of a master shows `vedette lost-writes` that nothing was lost.
+  [ "$1 $label_role" = 'aof master' ] || has_held_data "$1" || { rm -rf "${held_dir:?}/$1"; return; }
+  copy_time=$(date +%s)
+  while [ -e "$copies_dir/$copy_time.label" ] || [ -e "$copies_dir/$copy_time.dropped" ]; do copy_time=$((copy_time + 1)); done
+  new_copy=$copies_dir/$copy_time
+  mkdir -p "$copies_dir" &&
+    stage_file "$new_copy.label" "$label_id $label_offset $label_keys $label_role $label_end" "$(estimate_loss "$2")" &&
+    commit_files "$new_copy.label" && mv "$held_dir/$1" "$new_copy" ||
+    { rm -f "$new_copy.label" "$new_copy.label.tmp.$$"; return 1; }
+  sync "$new_copy"/* "$new_copy" "$copies_dir" "$held_dir" "$DATA_DIR/held" 2>/dev/null
+  log_message "keeps its previous files as a safety copy in $new_copy"
+  limit_copies
+}
+
+# has_room_for_resync: succeeds unless the disk is known to have less free space than twice the size of `new_copy`. A full
+# resync writes an RDB file and a new AOF.
+has_room_for_resync() {
+  { du -sk "$new_copy" && df -Pk "$new_copy"; } 2>/dev/null | awk 'NR == 1 { size = $1 } NR == 3 && $4 < 2 * size { exit 1 }'
+}
+
+# limit_copies: deletes copies while there are more than `max_copies`, or the disk is too full. Never deletes `new_copy`. Takes
+# the copy with the least sign of a loss, and among those the latest, so that a crash loop keeps the data from before the loop.
+limit_copies() {
+  while set -- "$copies_dir"/*.label && [ $# -gt 1 ] && { [ $# -gt "$max_copies" ] || ! has_room_for_resync; }; do
+    lowest_rank=2
+    for copy_label; do
+      [ "$copy_label" != "$new_copy.label" ] || continue
+      case $(cat "$copy_label") in
+        *" replica "*"${nl}no 0") copy_rank=0 ;;
+        *"${nl}no 0") copy_rank=1 ;;
+        *) copy_rank=2 ;;
+      esac
+      [ "$copy_rank" -gt "$lowest_rank" ] || lowest_rank=$copy_rank dropped_copy=${copy_label%.label}
+    done
+    log_message "deletes the safety copy $dropped_copy early, to limit their disk space"
+    rm -rf "$dropped_copy" && mv "$dropped_copy.label" "$dropped_copy.dropped" || break
+  done
+  return 0
+}
+
+# close_labels: records in the labels how the last process ended, so that the next one does not count as their continuation.
+# The role in CONF can be newer than the last observation.
+close_labels() {
+  for kind in aof rdb; do
+    read_label "$kind"
+    [ -d "$held_dir/$kind" ] && [ "$label_end" = running ] || continue
+    if [ -z "$(read_configured_master)" ]; then label_role=master; else label_role=replica; fi
+    label_end=outdated
+    if lost_unsynced_writes; then
+      label_end=power-cut
+    elif { [ "$kind" = rdb ] || { loads_aof && is_aof_configured; }; } && has_current_files; then
+      label_end=exited
+    fi
+    write_label "$kind"
   done
 }
 
-# keep_files: hard-links the node's files into a new set. An existing set is never changed, because it may be the last copy
-# of some writes. Fails if the set cannot be written. Runs in a subshell.
-keep_files() (
-  [ ! -e "$installed_file" ] || exit 0
-  # A full resync also replaces an RDB file that the server does not load.
-  # shellcheck disable=SC2030,SC2034 # for loads_aof, in this subshell only
-  if has_only_ignored_rdb; then prefers_rdb=yes; fi
-  read_history
-  find_newest_files all
-  has_keys_on_disk && ! is_already_kept || exit 0
-  choose_set_number
-  ends_at_rdb=''
-  if [ "$last_stop" = clean-replica ] && has_current_rdb; then ends_at_rdb=yes; fi
-  new_set=$kept_dir/incomplete
-  rm -rf "$new_set" && mkdir -p "$new_set" &&
-    { [ "$APPEND_ONLY" != yes ] || link_aof_files "$new_set" ''; } && { loads_aof || ln "$DATA_DIR/$RDB_FILE" "$new_set/"; } &&
-    describe_files "$new_set/description" "$ends_at_rdb" && true >"$kept_dir/set.$set_number" && sync "$new_set/description" "$new_set" &&
-    mv "$new_set" "$kept_dir/$set_number" && sync "$kept_dir" "$DATA_DIR/held" || { rm -rf "$new_set"; exit 1; }
-  for marker in "$kept_dir"/set.*; do [ -e "$kept_dir/${marker##*.}" ] || rm -f "$marker"; done
-)
-
-# has_same_history "HOST PORT": succeeds if that server is the master that this node last replicated from, and has kept
-# running since. It then has every write in this node's files. Sets `master_info` to its reply to INFO.
-has_same_history() {
-  read_history
-  # shellcheck disable=SC2086 # a host and a port
-  master_info=$(query_server $1 INFO </dev/null)
-  case $master_info in *role:master*"master_replid:$history_id"*) ;; *) return 1 ;; esac
+# hold_files_for_start: holds the files that the server is about to load or replace. Fails if it cannot. Call it
+# before record_start changes CONF.
+hold_files_for_start() {
+  read_manifest
+  held_manifest=''
+  close_labels
+  for kind in aof rdb; do
+    read_label "$kind"
+    if is_replaced "$kind"; then
+      # The last process replaced them after its last observation. Only an RDB file shows that it continued their history.
+      read_rdb_position
+      if [ "$kind $rdb_repl_id" = "rdb $label_id" ] && [ "$label_id" != - ]; then rm -rf "${held_dir:?}/rdb"; else keep_safety_copy "$kind" ''; fi || return 1
+    fi
+  done
+  [ "$APPEND_ONLY" != yes ] || { hold_files aof && hold_unlisted_files; } || return 1
+  newest_kind=aof
+  if ! loads_aof || has_only_ignored_rdb; then newest_kind=rdb && hold_files rdb || return 1; fi
+  close_labels
+  # The server was rebuilding its AOF. This file has its last writes, and no start loads it.
+  if [ -s "$temp_aof_file" ]; then
+    read_label "$newest_kind"
+    mkdir -p "$held_dir/$newest_kind" && ln -f "$temp_aof_file" "$held_dir/$newest_kind/" &&
+      keep_safety_copy "$newest_kind" '' && remove_files "$temp_aof_file" && hold_files "$newest_kind" || return 1
+  fi
 }
 
-# has_only_writes_of "HOST PORT": succeeds if all writes in the node's files are known to come from that running master.
-has_only_writes_of() { has_same_history "$1" && [ -z "$has_history_gap" ]; }
-
-# has_master_passed_rdb: succeeds if the master in `master_info` has all writes of the RDB file. Redis allows a partial resync by
-# the same rule (masterTryPartialResynchronization).
-has_master_passed_rdb() {
+# label_rdb_start: lets a server that starts from its RDB file continue the history of the held files. It takes over the
+# replication ID of an RDB file, but not that of an AOF (loadDataFromDisk in the Redis source). Call choose_data_file first.
+label_rdb_start() {
+  if ! loads_aof; then kind=rdb; elif [ -n "$aof_options" ]; then kind=aof; else return 0; fi
   read_rdb_position
-  first_offset=${master_info##*second_repl_offset:}
-  case $master_info in
-    *role:master*"master_replid:$rdb_repl_id"*) ;;
-    *role:master*"master_replid2:$rdb_repl_id"*) [ "$rdb_offset" -lt "${first_offset%%[!0-9]*}" ] 2>/dev/null ;;
-    *) return 1 ;;
-  esac
+  read_label "$kind"
+  if is_number "$rdb_offset"; then label_id=$rdb_repl_id label_offset=$rdb_offset label_end=running && write_label "$kind"; fi
 }
 
-# prepare_for_resync "HOST PORT": succeeds if a full resync from that master cannot destroy the last copy of a write.
-# From the third set on, it asks the master first, so that a crash loop without a supervisor does not fill the disk.
-prepare_for_resync() {
-  case $last_stop in
-    clean-master)
-      # It may have been isolated when it stopped. Only a preserved AOF already has its unreplicated writes.
-      if loads_aof && [ "${is_aof_preserved:-}" = yes ]; then return 0; fi
-      ;;
-    clean-replica)
-      # Its master may have crashed before writing everything to disk, or a replica with fewer writes may have replaced it.
-      if has_only_writes_of "$1"; then return 0; fi
-      if has_current_rdb && has_master_passed_rdb; then return 0; fi
-      ;;
-  esac
-  set -- "$1" "$kept_dir"/[1-9]*
-  if [ $# -gt 2 ] && has_only_writes_of "$1"; then return 0; fi
-  keep_files || has_only_writes_of "$1"
+# set_aside_stale_rdb: turns a leftover RDB file into a safety copy, because loading it would bring back deleted keys and old
+# values. A server that failed to start has not changed the data in its file. Fails if the file cannot be kept.
+set_aside_stale_rdb() {
+  [ -f "$DATA_DIR/$RDB_FILE" ] && [ ! -e "$starting_file" ] && has_lost_volatile_data || return 0
+  close_labels
+  read_label rdb
+  { ! is_replaced rdb || keep_safety_copy rdb ''; } && hold_files rdb && keep_safety_copy rdb '' && rm -f "$DATA_DIR/$RDB_FILE" || return 1
+  log_message "starts empty, because persistence is disabled and it did not save when it stopped; its $RDB_FILE is older"
+}
+
+# check_held_files: links new parts of the AOF, and lists the replaced files in `replaced_kinds`. Call it before each query
+# of the server: it needs no reply, and only a later reply describes the data that has replaced the files.
+check_held_files() {
+  read_manifest
+  replaced_kinds=''
+  if is_replaced aof; then replaced_kinds=aof; else hold_files aof 2>/dev/null; fi
+  if is_replaced rdb; then replaced_kinds="$replaced_kinds rdb"; fi
+}
+
+# has_continued: succeeds if the running server continues the history in the label. A promotion or a partial resync keeps the
+# previous ID as master_replid2, and a full resync clears it (readSyncBulkPayload in the Redis source).
+has_continued() { [ "$label_end" = running ] && { [ "$label_id" = "$own_repl_id" ] || [ "$label_id" = "$previous_repl_id" ]; }; }
+
+# is_writing_to KIND: succeeds if the held files are still those that the server persists its data in. No resync has then
+# happened, although the ID may have changed, as it does when a master starts or gains its first replica.
+is_writing_to() {
+  if [ "$1" = aof ]; then [ "$observed_state" = current ]; else [ "$active_role" = master ]; fi && ! is_replaced "$1"
+}
+
+# is_superseded KIND: succeeds if check_held_files found the files replaced. A current AOF also replaces the RDB file.
+is_superseded() { case $replaced_kinds in *"$1"*) ;; *) [ "$1 $observed_state" = 'rdb current' ] ;; esac; }
+
+# follow_server: sets the results of read_label to the server's position at the last observation.
+follow_server() { label_id=$own_repl_id label_offset=$own_offset label_keys=$own_keys label_role=$active_role label_end=running; }
+
+# query_own_master: prints the INFO of the master whose data this node has, which may be the node itself.
+query_own_master() {
+  [ "$active_role" = replica ] || { printf '%s\n' "$info"; return; }
+  scan_listeners
+  # shellcheck disable=SC2086 # a host and a port
+  ! is_trusted_master "$own_master" || query_server $own_master INFO </dev/null
+}
+
+# update_held_files KIND: applies the rule to the last observation. Call check_held_files and observe_files first.
+update_held_files() {
+  read_label "$1"
+  if [ -z "$active_role" ]; then
+    # A full resync changes the ID only when it succeeds, so nothing is decided before that. The estimates can improve.
+    [ -d "$held_dir/$1" ] || return 0
+    case $info in *"${nl}loading:1"*) ;; *) [ "$own_keys" -le "$label_keys" ] || label_keys=$own_keys ;; esac
+    [ "$label_end $label_id" != "running $own_repl_id" ] || label_offset=$own_offset
+    write_label "$1"
+    return 0
+  fi
+  if [ ! -d "$held_dir/$1" ] || has_continued || is_writing_to "$1"; then follow_server; fi
+  if [ -d "$held_dir/$1" ] && is_superseded "$1"; then
+    if has_continued; then rm -rf "${held_dir:?}/$1"; else keep_safety_copy "$1" "$(query_own_master)"; fi 2>/dev/null || return 0
+    # The new AOF may itself be from before the resync.
+    if [ "$1" = rdb ] || [ "$observed_state" = current ]; then follow_server; fi
+  fi
+  case $1:$info in aof:* | *aof_enabled:0*) is_replaced "$1" || hold_files "$1" 2>/dev/null ;; esac
+  [ ! -d "$held_dir/$1" ] || write_label "$1"
 }
 
 # --- assets/lib/rdb-start.sh ---
@@ -1673,9 +1643,9 @@ resync_if_diverged() {
     master:* | 'slave up:yes') remove_files "$diverged_file" ;;
     slave*:)
       state=slave
-      own_master=$(printf '%s\n' "$info" | awk '/^master_(host|port):/ { sub(/^[a-z_]*:/, ""); sub(/\r$/, ""); printf " %s", $0 }')
+      parse_info
       # The node gets a replication ID that its master does not know. In a transaction, no client sees it as a master.
-      [ "$(send_to_self MULTI 'CONFIG SET replica-priority 0' 'REPLICAOF NO ONE' "REPLICAOF$own_master" EXEC | grep -cx OK)" -eq 4 ] || return 0
+      [ "$(send_to_self MULTI 'CONFIG SET replica-priority 0' 'REPLICAOF NO ONE' "REPLICAOF $own_master" EXEC | grep -cx OK)" -eq 4 ] || return 0
       is_resync_forced=yes
       log_message 'requests a full resync, because it had rejected a replicated command before this start'
       ;;
@@ -1704,7 +1674,7 @@ read_own_state() {
 $(query_self INFO)"
   case $info in
     *"
-loading:0"*) remove_files "$starting_file" ;;
+loading:0"*) remove_files "$starting_file"; finish_load ;;
     "${nl}BUSY"*) remove_files "$starting_file"; return ;;
     *) return ;;
   esac
@@ -1733,7 +1703,6 @@ finish_start() {
   sleep 0.1 # give the server time to start
   while is_server_alive; do
     read_own_state
-    record_history # before the node can accept writes or be promoted
     resync_if_diverged
     # Enable the AOF before the node becomes eligible for promotion, or at once if it has been promoted without a sync.
     case $state in 'slave up' | master) enable_aof ;; esac
@@ -1789,7 +1758,6 @@ finish_forced_start() {
   poll_count=0
   while is_server_alive; do
     read_own_state
-    record_history
     case $state in
       master) rewrite_truncated_aof && lift_fence && return ;;
       slave*) finish_start; return ;;
@@ -1805,7 +1773,7 @@ finish_forced_start() {
 # Reads: node_dir, secret_file, clean_stop_file, saved_stop_file, NODE, ADDRESS, REDIS_NODES, SENTINEL_COUNT, MAJORITY,
 #        REDIS_SERVER, CONF, WAIT_FILE, FORCE_FILE, PRIORITY, FENCE, MIN_REPLICAS, MIN_REPLICAS_MAX_LAG, RESTART_GRACE,
 #        EXTERNAL_MASTER, TRUST_CONFIGURED_MASTER, IN_POD, EPHEMERAL_STORAGE, hold_reason, ignored_rdb_reason, loss_reason,
-#        QUORUM, APPEND_ONLY, aof_options, kept_dir, and the results of poll_sentinels and file-evidence.sh
+#        QUORUM, APPEND_ONLY, aof_options, held_dir, and the results of poll_sentinels and file-evidence.sh
 # Sets:  server_pid and server_identity, for finish_start
 
 # State of wait_with_reason.
@@ -1921,9 +1889,17 @@ is_master_removed() {
   is_trusted_master "$reported_master" && [ -z "$(query_server $reported_master PING </dev/null)" ]
 }
 
+# has_same_history "HOST PORT": succeeds if that server is the master that this node was last seen replicating from, and has
+# kept running since.
+has_same_history() {
+  read_last_seen && is_trusted_master "$1" || return 1
+  # shellcheck disable=SC2086 # a host and a port
+  case $(query_server $1 INFO </dev/null) in *role:master*"master_replid:$seen_repl_id"*) ;; *) return 1 ;; esac
+}
+
 # is_master_unchanged: succeeds if the reported master has kept that role since this node last replicated from it. Another role
 # in CONF then stems from a failover that Sentinel aborted, because this node died as it was promoted.
-is_master_unchanged() { is_trusted_master "$reported_master" && has_same_history "$reported_master"; }
+is_master_unchanged() { has_same_history "$reported_master"; }
 
 # is_last_resort_master: succeeds if all Sentinels at the highest epoch report this node as master, and no other Redis
 # node replies. The node may then start without a majority: Sentinels exchange their configuration through the Redis
@@ -2013,7 +1989,7 @@ can_start_as_master() {
   [ -z "$reason" ]
 }
 
-# exec_redis ROLE "HOST PORT" EPOCH ARGS...: records the start, runs finish_start and watch_files in the background, and
+# exec_redis ROLE "HOST PORT" EPOCH ARGS...: records the start, runs finish_start and run_observer in the background, and
 # replaces this shell with the server. ARGS are additional server options. Returns only if the start cannot be recorded,
 # and exits if that happens after the records of the last stop are gone.
 # Sets `server_pid` and `server_identity` for the background processes.
@@ -2021,37 +1997,37 @@ exec_redis() {
   role=$1 master_address=$2 start_epoch=$3
   shift 3
   [ -d "$DATA_DIR" ] || mkdir -p "$DATA_DIR"
+  # A master continues with its files, and its observer tries again.
+  [ "$role" = replica ] || hold_files_for_start || log_message "cannot hold its files in $held_dir"
   # The first sync finds a failing disk while the records of the last stop still exist.
-  { sync_directories && choose_data_file "$role" && record_start "$role" "$master_address" "$start_epoch"; } ||
+  { sync_directories && choose_data_file "$role" && choose_load_options "$role" && record_start "$role" "$master_address" "$start_epoch"; } ||
     { wait_after_record_failure; return; }
-  # A master continues with its files, and needs the set only if it is demoted before the Sentinels confirm it.
-  [ "$role" = replica ] || [ -e "$clean_stop_file" ] || keep_files || log_message "cannot keep its files in $kept_dir"
-  record_loaded_files
+  label_rdb_start
   assign_data_id
   reset_evidence "$role"
   remove_files "$WAIT_FILE" "$FORCE_FILE" "$saved_stop_file" "$clean_stop_file" "$node_dir/bootstrap"
+  remove_temporary_files
   sync_directories || { wait_after_record_failure; exit 1; }
   mark_starting
   read_identity $$
   server_pid=$$ server_identity=$identity
   # Fork twice. The server would never reap a direct child, which would remain a zombie.
   (
-    watch_files "$role" &
+    run_observer "$role" &
     {
       if [ "$role" = forced ]; then finish_forced_start; else finish_start; fi
       finish_rdb_start
     } &
   )
-  # shellcheck disable=SC2086 # an option with a value
-  exec "$REDIS_SERVER" "$CONF" "$@" $aof_options
+  # shellcheck disable=SC2086 # options with a value each
+  exec "$REDIS_SERVER" "$CONF" "$@" $aof_options $load_options
 }
 
 # start_as_replica "HOST PORT" MESSAGE: protects the node's files from the full resync, logs MESSAGE, and starts the node as a
 # replica of that address. Returns only if the node must wait.
 start_as_replica() {
-  preserve_aof
-  if ! prepare_for_resync "$1"; then
-    wait_with_reason "it may have writes that the master lacks, and cannot keep its files in $kept_dir through a full resync; free up disk space or make that directory writable, or run vedette reinit $NODE to discard the files"
+  if ! hold_files_for_start && ! { [ "$1" = "$(read_configured_master)" ] && has_same_history "$1"; }; then
+    wait_with_reason "it may have writes that the master lacks, and cannot keep its files in $held_dir through a full resync; free up disk space or make that directory writable, or run vedette reinit $NODE to discard the files"
     return
   fi
   log_event starting "$2"
@@ -2073,7 +2049,6 @@ start_redis() {
     wait_with_reason "its AOF ends with null bytes, and a repaired copy cannot be written to $DATA_DIR/$AOF_DIR: is the disk full?"
   done
   prefer_newer_rdb
-  read_last_stop
   while :; do
     recover_from_rdb_start || { wait_after_record_failure; continue; }
     if [ -e "$FORCE_FILE" ] && has_only_ignored_rdb; then

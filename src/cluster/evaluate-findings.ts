@@ -30,7 +30,7 @@ import {
   checkUnreachableHosts,
   isCausedByUnreachableHost,
 } from "./checks/host-checks.ts";
-import { checkKeptFiles } from "./checks/kept-files-checks.ts";
+import { checkSafetyCopies } from "./checks/safety-copy-checks.ts";
 import { checkLostWrites } from "./checks/lost-writes-checks.ts";
 import { checkMaster, isCausedByAdoptedMaster } from "./checks/master-checks.ts";
 import { checkDataNodes } from "./checks/data-node-checks.ts";
@@ -102,7 +102,7 @@ function runChecks(topology: Topology, snapshot: Snapshot): Finding[] {
     ...checkCertificateExpiry(view),
     checkCertificateRenewal(view),
     ...checkDataNodes(view),
-    ...checkKeptFiles(view),
+    ...checkSafetyCopies(view),
     ...checkRecentCrashLoops(view),
     ...checkClientCounts(view),
     ...checkForeignReplicas(view),
@@ -129,7 +129,7 @@ function runChecks(topology: Topology, snapshot: Snapshot): Finding[] {
 
 /** Runs the checks that protect data and do not depend on the nodes' addresses. */
 function checkRecordedState(view: SnapshotWithTopology): Finding[] {
-  return [checkCertificateExpiry, checkKeptFiles, checkBackups, checkLostWrites].flatMap((check) =>
+  return [checkCertificateExpiry, checkSafetyCopies, checkBackups, checkLostWrites].flatMap((check) =>
     check(view),
   );
 }

@@ -2,6 +2,7 @@ import type { Advice } from "../base/remedy.ts";
 import type { ZonedTime } from "../base/units.ts";
 import type { AclUser } from "../config/acl-users.ts";
 import type { NodeId } from "../config/topology.ts";
+import type { AssessedSafetyCopy } from "./safety-copy.ts";
 import type { AvailabilityHeartbeat } from "./recorded-availability.ts";
 
 /** The state of a scheduled task and the outcome of its last run. Times are wall clock ms. */
@@ -112,9 +113,6 @@ export interface UnknownLossStatus {
   from: NodeId | null;
   to: NodeId | null;
   reason: string;
-  /** The sets of preserved files. They are deleted `lostWrites.keep` after `updatedAt` (wall clock ms). */
-  files: readonly unknown[];
-  updatedAt: number;
 }
 
 /** The most recent time that the supervisor detected one kind of overload. */
@@ -193,23 +191,6 @@ export interface ExternalMasterStatus {
   sentinels?: { host: string; port: number }[];
 }
 
-/** Files that a node has kept after an unclean stop, and that may have writes which a later master lacked. */
-export interface KeptFiles {
-  node: NodeId;
-  /** Their directory, relative to the node's data directory. */
-  dir: string;
-  /** The name of the RDB file in `dir`, or null if it contains an AOF. */
-  rdbFile: string | null;
-  /** When the node last wrote to them (Unix ms). */
-  lastWriteAt: number;
-  /** Whether they have such writes. */
-  verdict: "newer" | "unknown";
-  /** The node that became master with older data. Null unless the verdict is `newer`. */
-  master: NodeId | null;
-  /** True while an uncommitted restore has moved them aside. A rollback brings them back. */
-  isSetAside: boolean;
-}
-
 /** The recorded state of maintenance work on the cluster, such as backups, restores and adoptions. */
 export interface RecordedOperationsAndIncidents {
   /**
@@ -252,8 +233,8 @@ export interface RecordedOperationsAndIncidents {
   drill?: ScheduledTaskStatus | null;
   /** Null or absent before AOF archiving has run for the first time. */
   archive?: AofArchiveStatus | null;
-  /** Null or absent unless a node has kept files that may be newer than the master's data. */
-  keptFiles?: KeptFiles[] | null;
+  /** Null or absent if no node is known to have a safety copy. */
+  safetyCopies?: AssessedSafetyCopy[] | null;
   /** Null or absent if no alert delivery is known to have failed. */
   alertDeliveryFailures?: AlertDeliveryFailures | null;
   /**

@@ -4,7 +4,7 @@ import type { ClusterStore } from "../state/cluster-store.ts";
 import { appendEpochs, type FailoverEntry } from "../state/failover-entries.ts";
 import { isConnectedReplica } from "../cluster/cluster-view.ts";
 
-/** Returns true if a node follows the current master or is that master, so that its preserved files are final. */
+/** Returns true if a node follows the current master or is that master. */
 export function hasRejoined({ nodes, master }: Snapshot, id: string): boolean {
   const status = nodes.find(({ node }) => node === id);
   return (

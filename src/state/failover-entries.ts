@@ -22,8 +22,6 @@ const Divergence = z.object({
       lastBytes: z.number(),
     })
     .nullable(),
-  /** True once a supervisor has watched the old master's process rejoin with a full resync. */
-  didFullResync: z.boolean(),
 });
 
 export type Divergence = z.infer<typeof Divergence>;
@@ -47,17 +45,14 @@ export const FailoverEntry = z.object({
   reason: z.string(),
   /**
    * - `pending`: the old master has not been checked yet.
-   * - `open`: the answer is unknown, or files are preserved, and the operator has not closed the entry.
+   * - `open`: the answer is unknown or incomplete, and the operator has not closed the entry.
    * - `assigned`: not a failover. A restore or an adoption set this epoch.
    */
   state: z.enum(["pending", "open", "closed", "assigned"]),
-  /** The sets of files in `held/lost-writes` that are preserved for this entry, with their file count at the last check. */
-  files: z.array(z.object({ node: z.string(), prefix: z.string(), count: z.number() })),
-  /**
-   * The fingerprints of the preserved files that were read for the answer. An answer that needed no files gets an empty list
-   * after the old master has rejoined. Until then, `isCoveredByAnswer` accepts the files of that master's demotion.
-   */
-  coveredFiles: z.array(z.string()).optional(),
+  /** The ID of the safety copy that has the old master's files, as of the last check. */
+  safetyCopy: z.string().nullable(),
+  /** For a master's restart after a power cut, the ID of the boot that the power cut ended. */
+  bootId: z.string().optional(),
 });
 
 export type FailoverEntry = z.infer<typeof FailoverEntry>;
@@ -79,7 +74,7 @@ export function createFailoverEntry(name: string, at: number, fields: Partial<Fa
     answer: "unknown",
     reason: "it has not been checked yet; the old master must first rejoin as a replica",
     state: "pending",
-    files: [],
+    safetyCopy: null,
     ...fields,
   };
 }
@@ -132,25 +127,21 @@ export function mergeFailoverLogs(
 
 function isSameFailover(a: FailoverEntry, b: FailoverEntry): boolean {
   if (a.epoch !== null || b.epoch !== null) return a.epoch === b.epoch;
-  const isShared = ({ node, prefix }: FailoverEntry["files"][number]) =>
-    b.files.some((each) => each.node === node && each.prefix === prefix);
-  return a.id === b.id || a.files.some(isShared);
+  return a.id === b.id || (a.bootId !== undefined && a.bootId === b.bootId && a.from === b.from);
 }
 
 function hasMoreEvidence(entry: FailoverEntry, other: FailoverEntry): boolean {
-  // Most important first. An open entry outranks a closed one, because it protects its files.
-  const listEvidence = ({ answer, state, divergence, from, to, coveredFiles }: FailoverEntry) => [
+  // Most important first. An open entry outranks a closed one, because it may need a review.
+  const listEvidence = ({ answer, state, divergence, from, to }: FailoverEntry) => [
     answer === "lost",
     state === "assigned",
     answer === "none",
     divergence !== null,
     divergence?.aof != null,
-    divergence?.didFullResync === true,
     state === "open",
     state === "closed",
     from !== null,
     to !== null,
-    coveredFiles !== undefined,
   ];
   const otherEvidence = listEvidence(other);
   return listEvidence(entry).find((has, index) => has !== otherEvidence[index]) ?? false;

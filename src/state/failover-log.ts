@@ -1,5 +1,5 @@
 import * as z from "zod";
-import type { ClusterStore, StateRecord, StoredBlob } from "./cluster-store.ts";
+import type { ClusterStore, StateRecord } from "./cluster-store.ts";
 import {
   FailoverEntry,
   createFailoverEntry,
@@ -68,9 +68,4 @@ export async function recordAssignedEpoch(
     const earlier = master === null ? log : appendEpochs(log, { epoch: epoch - 1, master: null }, now);
     return [...earlier, createFailoverEntry(`epoch-${epoch}`, now, { epoch, to: master, state: "assigned" })];
   });
-}
-
-/** Returns the blob with the last writes of an old master without a usable AOF, as read from its replication backlog. */
-export function getSavedReplicationStreamBlob(store: ClusterStore, { id }: { id: string }): StoredBlob {
-  return store.getBlob(`lost-writes/${id}.stream`);
 }

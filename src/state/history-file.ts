@@ -41,6 +41,7 @@ export interface HistoryEvent {
     | "failover"
     | "lost-writes"
     | "lost-writes-unknown"
+    | "safety-copy-deleted"
     | "writes-stopped"
     | "writes-resumed"
     | "discovery-lost"

@@ -3,7 +3,6 @@ import { ACL_USERS } from "../config/acl-users.ts";
 import type {
   FindingDismissal,
   KeyCountBaseline,
-  KeptFiles,
   OverloadEvent,
   ScheduledTaskStatus,
   ChangedService,
@@ -13,6 +12,7 @@ import type {
   SwitchoverSchedule,
 } from "../cluster/maintenance-status.ts";
 import type { AvailabilityHeartbeat } from "../cluster/recorded-availability.ts";
+import { AssessedSafetyCopy } from "../cluster/safety-copy.ts";
 import type { StateRecord } from "./cluster-store.ts";
 import { ImportedBackupOrigin } from "./backup-origin.ts";
 
@@ -351,30 +351,12 @@ export const KEY_COUNT_BASELINE_RECORD: StateRecord<KeyCountBaseline> = {
   merge: (preferred, other) => (preferred.drop === null && other.drop !== null ? other : preferred),
 };
 
-/** The kept files that the supervisor cannot delete, because they may be newer than the master's data. */
-export const KEPT_FILES_RECORD: StateRecord<KeptFiles[]> = {
-  name: "run/kept-files",
+/** The safety copies on the nodes' disks, as the supervisor last listed them. */
+export const SAFETY_COPIES_RECORD: StateRecord<AssessedSafetyCopy[]> = {
+  name: "run/safety-copies",
   scope: "host",
-  schema: z.array(
-    z.object({
-      node: z.string(),
-      dir: z.string().regex(/^held\/unclean-stop\/\d+$/),
-      rdbFile: z.string().nullable(),
-      lastWriteAt: z.number(),
-      verdict: z.enum(["newer", "unknown"]),
-      master: z.string().nullable(),
-      isSetAside: z.boolean(),
-    }),
-  ),
-  merge: mergeKeptFiles,
+  schema: z.array(AssessedSafetyCopy),
 };
-
-/** Keeps every set of files, with the verdict that protects it best. The evidence for a verdict can be lost later. */
-function mergeKeptFiles(preferred: KeptFiles[], other: KeptFiles[]): KeptFiles[] {
-  const getRank = ({ verdict }: KeptFiles) => ["unknown", "newer"].indexOf(verdict);
-  const ranked = [...other, ...preferred].toSorted((a, b) => getRank(a) - getRank(b));
-  return [...new Map(ranked.map((set) => [`${set.node} ${set.dir} ${set.lastWriteAt}`, set])).values()];
-}
 
 /** The Alertmanager notification channels that the supervisor has observed failing. */
 export const FAILED_ALERT_DELIVERIES_RECORD: StateRecord<AlertDeliveryFailures> = {

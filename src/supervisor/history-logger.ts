@@ -14,6 +14,7 @@ const EVENT_LEVELS: Partial<Record<HistoryEvent["kind"], LogLevel>> = {
   failover: "warn",
   "lost-writes": "warn",
   "lost-writes-unknown": "warn",
+  "safety-copy-deleted": "warn",
   "node-unresponsive": "warn",
   "protection-lost": "warn",
   "switchover-dropped": "warn",

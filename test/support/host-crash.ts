@@ -5,6 +5,7 @@ import { evaluateFindings } from "../../src/cluster/evaluate-findings.ts";
 import type { Finding } from "../../src/cluster/finding.ts";
 import type { NodeId } from "../../src/config/topology.ts";
 import { requireNode } from "../../src/engine/context.ts";
+import { listSafetyCopies, type StoredSafetyCopy } from "../../src/engine/safety-copies.ts";
 import { stopNode } from "../../src/features/lifecycle/node-operations.ts";
 import { runVedetteInProcess } from "./cli.ts";
 import { LiveCluster } from "./live-cluster.ts";
@@ -26,6 +27,7 @@ export async function crashWithOlderMaster(cluster: LiveCluster): Promise<void> 
   await stopNode(cluster.ctx, OTHER_REPLICA, false);
   await writeKeys(cluster, "last", 100, 1);
   await cluster.call(REPLICA, "SAVE");
+  await waitForObservation(cluster, REPLICA);
   await crashHost(cluster);
   if (existsSync(join(getDataDir(cluster, MASTER), "appendonlydir"))) removeLastWrites(cluster);
 }
@@ -38,17 +40,6 @@ export function removeLastWrites(cluster: LiveCluster): void {
   writeFileSync(file, aof.slice(0, aof.lastIndexOf("*", aof.indexOf("last:1\r"))), "latin1");
   utimesSync(file, writtenAt, writtenAt);
   rmSync(join(cluster.runtime.paths.redis(MASTER), "last-seen"), { force: true });
-}
-
-/** Waits for the supervisor's decision about the files of REPLICA, and expects that it keeps and reports them. */
-export async function expectUnverifiedSet(cluster: LiveCluster): Promise<void> {
-  const dir = join(getDataDir(cluster, REPLICA), "held/unclean-stop/1");
-  const isReported = ({ code, node }: Finding) => code === "KEPT_FILES_UNVERIFIED" && node === REPLICA;
-  await cluster.waitFor(
-    "the files are reported or deleted",
-    (each) => !existsSync(dir) || evaluateFindings(cluster.topology, each).some(isReported),
-  );
-  expect(listKeptSets(cluster)).toContain(dir);
 }
 
 /** Writes `count` keys, and waits until the replicas have them. */
@@ -135,11 +126,18 @@ export async function runOrFail(cluster: LiveCluster, ...args: string[]): Promis
   expect(code, out + err).toBe(0);
 }
 
-export function listKeptSets(cluster: LiveCluster): string[] {
-  return cluster
-    .listDataNodeIds()
-    .flatMap((id) => ["1", "2", "3"].map((set) => join(getDataDir(cluster, id), "held/unclean-stop", set)))
-    .filter((dir) => existsSync(dir));
+export async function listCopies(cluster: LiveCluster): Promise<StoredSafetyCopy[]> {
+  return (
+    await Promise.all(cluster.listDataNodeIds().map((id) => listSafetyCopies(cluster.runtime.data, id)))
+  ).flat();
+}
+
+/** Waits until a node has a safety copy with files, and returns the latest one. */
+export async function waitForCopy(cluster: LiveCluster, id: NodeId): Promise<StoredSafetyCopy> {
+  const findCopy = async () =>
+    (await listSafetyCopies(cluster.runtime.data, id)).findLast(({ files }) => files.length > 0);
+  await expect.poll(findCopy, { timeout: 45_000 }).toBeDefined();
+  return (await findCopy()) as StoredSafetyCopy;
 }
 
 export function findIncrFile(cluster: LiveCluster, id: NodeId): string {

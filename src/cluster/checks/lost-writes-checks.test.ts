@@ -15,11 +15,3 @@ it("states when saved writes are deleted", () => {
   const lost = { id: "1", node: "a", to: "b", cause: "", advice: "", at: DAY_MS, ...amount };
   expect(getMessage({ lostWrites: [lost] })).toContain(`until ${formatUtcTime(31 * DAY_MS)}`);
 });
-
-it("states when the first preserved files of an unknown answer are deleted", () => {
-  const createLoss = (day: number, files: unknown[]) =>
-    ({ id: `${day}`, epoch: day, from: "a", to: "b", reason: "", updatedAt: day * DAY_MS, files }) as const;
-  const unknownLosses = [createLoss(1, []), createLoss(2, [{}]), createLoss(3, [{}])];
-  expect(getMessage({ unknownLosses })).toContain(`deleted from ${formatUtcTime(32 * DAY_MS)}`);
-  expect(getMessage({ unknownLosses: [createLoss(1, [])] })).not.toContain("deleted");
-});

@@ -41,7 +41,7 @@ export function checkLostWrites({
   return [
     ...lostWrites.map((lost) => createLostWritesFinding(lost, keepMs)),
     ...unreadableLostWrites.map(createUnreadableLostWritesFinding),
-    ...unknownLosses.slice(-1).map((last) => createUnknownLossFinding(last, unknownLosses, keepMs)),
+    ...unknownLosses.slice(-1).map((last) => createUnknownLossFinding(last, unknownLosses)),
   ];
 }
 
@@ -52,19 +52,12 @@ function createLostWritesFinding(lost: LostWritesStatus, keepMs: number): Findin
   });
 }
 
-function createUnknownLossFinding(
-  last: UnknownLossStatus,
-  all: readonly UnknownLossStatus[],
-  keepMs: number,
-): Finding {
+function createUnknownLossFinding(last: UnknownLossStatus, all: readonly UnknownLossStatus[]): Finding {
   const earlierCount = all.length - 1;
-  const times = all.filter(({ files }) => files.length > 0).map(({ updatedAt }) => updatedAt + keepMs);
-  const deletion =
-    times.length === 0 ? "" : `; preserved files will be deleted from ${formatUtcTime(Math.min(...times))}`;
   const earlier =
     earlierCount === 0 ? "" : `; the same is unknown for ${pluralize(earlierCount, "earlier failover")}`;
   return createFinding("LOST_WRITES_UNKNOWN", "info", null, {
-    message: `it is unknown whether ${describeFailover(last)} lost writes: ${last.reason}${earlier}${deletion}`,
+    message: `it is unknown whether ${describeFailover(last)} lost writes: ${last.reason}${earlier}`,
     action: advise`run ${vedette`lost-writes`} to list the entries and the commands that close them`,
   });
 }

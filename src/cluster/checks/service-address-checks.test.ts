@@ -30,8 +30,8 @@ it("still reports newer data while a Service has changed", () => {
   const findings = evaluateFindings(topology, {
     ...snapshot,
     changedServices: [{ node, usedAddress: host, address: null }],
-    keptFiles: [
-      { node, dir: "held", rdbFile: null, lastWriteAt: 1, verdict: "newer", master: node, isSetAside: false },
+    safetyCopies: [
+      { id: "", node, createdAt: 0, expiresAt: 0, format: "aof", bytes: 0, label: null, evidence: "offset" },
     ],
   });
   expect(findings.map(({ code }) => code)).toContain("NEWER_DATA_KEPT");

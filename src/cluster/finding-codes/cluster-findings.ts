@@ -48,7 +48,7 @@ export const CLUSTER_FINDINGS = {
     severities: ["error"],
     risk: "new connections to the node fail, and the Sentinels may not notice it",
     meaning:
-      "On Kubernetes, a node's own Service was deleted or recreated, and running pods still use its former address. Only certificates, kept files, backups, restores and lost writes are still checked, because the other checks identify nodes by their addresses.",
+      "On Kubernetes, a node's own Service was deleted or recreated, and running pods still use its former address. Only certificates, safety copies, backups, restores and lost writes are still checked, because the other checks identify nodes by their addresses.",
     action:
       "Recreate a missing Service, then delete all of the cluster's pods at once. With ephemeral storage, that erases the data.",
   },

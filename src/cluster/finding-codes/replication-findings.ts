@@ -131,11 +131,11 @@ export const REPLICATION_FINDINGS = {
     reportedBy: "status",
     group: "failover",
     severities: ["info"],
-    risk: "acknowledged writes may be missing, and any preserved files use disk space",
+    risk: "acknowledged writes may be missing",
     meaning:
-      "Vedette could prove neither that a failover lost writes nor that it lost none, for example because no supervisor observed it. Any files of the old master are preserved until you close the entry, but no longer than `lostWrites.keep`.",
+      "Vedette could prove neither that a failover lost writes nor that it lost none, for example because no supervisor observed it. The old master may have a safety copy of its previous data.",
     action:
-      "Run `vedette lost-writes` to list the entries. Add an entry's ID and `--delete` to close it. If it has preserved files, `--export FILE` exports their writes first.",
+      "Run `vedette lost-writes` to list the entries, with the commands that compare a safety copy with the cluster. Add an entry's ID and `--delete` to close it.",
   },
   NODE_CRASH_LOOP: {
     rank: 260,

@@ -76,23 +76,12 @@ export const RESOURCE_FINDINGS = {
     rank: 410,
     reportedBy: "status",
     group: "persistence",
-    severities: ["error"],
-    risk: "the cluster serves older data, and restoring the kept files discards every write from now on",
+    severities: ["warning", "info"],
+    risk: "acknowledged writes may be missing, and their last copy expires",
     meaning:
-      "After an unclean stop, a node became master with older data than another node had on disk. The other node has resynchronized, but has kept its previous files.",
+      "A full resync has replaced a node's data, and offsets or key counts suggest that the node had writes that the master lacks. Its previous files are a safety copy. The finding is informational if the only sign is that the node was a master, and no recorded failover explains the copy.",
     action:
-      "Restore the kept files or delete them; the finding prints both commands. A restore replaces all writes that the cluster has accepted since.",
-  },
-  KEPT_FILES_UNVERIFIED: {
-    rank: 416,
-    reportedBy: "status",
-    group: "persistence",
-    severities: ["info"],
-    risk: "acknowledged writes may be missing, and the kept files use disk space",
-    meaning:
-      "A node has kept its files after an unclean stop or a restart or change of its master, and the supervisor cannot prove that the master has all their writes. This is common after a power cut of all nodes during writes, which can lose the last seconds. It also happens if a node that has been master since then is down, was removed or has lost its disk.",
-    action:
-      "Start any data node that is down. If the finding stays, delete the files if you accept that loss. Otherwise load a copy into a separate `redis-server`, and compare it with the master. The finding prints the commands that restore and delete them.",
+      "Compare the copy with the cluster, and restore the keys that you need. Then delete the copy. The finding prints the commands.",
   },
   AOF_OFF: {
     rank: 420,

@@ -153,7 +153,11 @@ const KEYS = {
   lostWrites: defineSection(
     {
       maxBytes: defineSizeKey("maxSize", "1gb", "The maximum size of the writes saved from one failover"),
-      keepMs: defineDurationKey("keep", "30d", "How long saved writes and preserved files are kept"),
+      keepMs: defineDurationKey(
+        "keep",
+        "30d",
+        "How long saved writes are kept, and safety copies that may have writes which the cluster lacks",
+      ),
     },
     "Retention of writes that were lost in a failover and saved for `vedette lost-writes`",
   ),

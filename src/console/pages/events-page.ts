@@ -51,6 +51,7 @@ const KIND_BADGES: Record<HistoryEvent["kind"], [tone: BadgeTone, label: string]
   "switchover-failed": ["bad", "Switchover failed"],
   "lost-writes": ["bad", "Lost writes"],
   "lost-writes-unknown": ["warn", "Write loss unknown"],
+  "safety-copy-deleted": ["warn", "Safety copy deleted"],
   "writes-stopped": ["bad", "Writes failing"],
   "writes-resumed": ["good", "Writes resumed"],
   "discovery-lost": ["bad", "Discovery lost"],

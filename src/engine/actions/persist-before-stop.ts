@@ -1,4 +1,3 @@
-import { waitForRecordedHistory } from "./node-history.ts";
 import { pollUntil } from "../../base/clock.ts";
 import { describeError, VedetteError } from "../../base/errors.ts";
 import { advise, vedette } from "../../base/remedy.ts";
@@ -31,8 +30,6 @@ export async function persistBeforeStop(ctx: Context, id: NodeId): Promise<void>
   if (process?.state !== "running" && process?.state !== "unknown") return; // stopped or waiting to start, so it has no data in memory
   const loadsAof = await ctx.runtime.effectiveConfig.startsFromAof(id);
   const running = await loadContextForRunningNodes(ctx);
-  // Wait first. Meanwhile, the AOF may be disabled, and a demotion closes all connections.
-  await waitForRecordedHistory(running, id);
   await withNodeConnection(running, id, async (redis) => {
     const info = await queryPersistenceInfo(redis);
     if (info.loading === true) return; // it has not accepted any writes yet

@@ -3,18 +3,13 @@ import type { Snapshot } from "../../cluster/snapshot.ts";
 import { describeError, VedetteError } from "../../base/errors.ts";
 import { advise, vedette } from "../../base/remedy.ts";
 import type { ClusterNode, RedisNode } from "../../config/topology.ts";
-import { queryNode, withNodeConnection, type Context } from "../../engine/context.ts";
+import { withNodeConnection, type Context } from "../../engine/context.ts";
 import { observeCluster } from "../../engine/observe-cluster.ts";
 import {
-  WRITE_PAUSE_MS,
-  PRESERVATION_TIMEOUT_MS,
   assertNoErrorReply,
   buildDemotionCommands,
   FrozenMasterDemoter,
 } from "../failover/promotion/pending-demotion.ts";
-import { queryInfo } from "../../redis/connection.ts";
-import { getReplicationInfo } from "../../redis/info.ts";
-import { tryPreserveAof } from "../../engine/preserve-aof.ts";
 import { isBeingFailedOver } from "../../cluster/cluster-view.ts";
 
 /**
@@ -73,40 +68,13 @@ async function queueWritePause(demotion: FrozenMasterDemoter): Promise<void> {
   queued?.applied.catch(() => {});
 }
 
-/** Pauses writes on a replaced master and leaves its demotion to a running supervisor, which first preserves its last writes. */
-async function waitForSupervisorDemotion(ctx: Context, oldMaster: RedisNode): Promise<void> {
-  let isPaused = false;
-  const isReplica = () =>
-    withNodeConnection(ctx, oldMaster, async (redis) => {
-      if (getReplicationInfo(await queryInfo(redis, "replication")).role !== "master") return true;
-      if (!isPaused) await redis.call("CLIENT", "PAUSE", WRITE_PAUSE_MS, "WRITE");
-      isPaused = true;
-      return false;
-    }).catch(() => false); // the supervisor's commands close this connection
-  await pollUntil(isReplica, { timeoutMs: PRESERVATION_TIMEOUT_MS, clock: ctx.clock });
-}
-
 /**
  * Makes the old master a replica if the Sentinels have chosen another master. Reports a failure instead of
  * throwing.
  */
 export async function demoteIfReplaced(ctx: Context, oldMaster: RedisNode): Promise<void> {
-  let snapshot = await waitForMasterDecision(ctx, oldMaster);
+  const snapshot = await waitForMasterDecision(ctx, oldMaster);
   if (snapshot !== null && !isReplaced(snapshot, oldMaster)) return;
-  if (snapshot?.supervisor.running) {
-    await waitForSupervisorDemotion(ctx, oldMaster);
-    snapshot = await waitForMasterDecision(ctx, oldMaster);
-  }
-  if (
-    isReplaced(snapshot, oldMaster) &&
-    snapshot?.nodes.some(({ node, role }) => node === oldMaster.id && role !== "replica")
-  ) {
-    // If the pause fails, the demotion reports the reason.
-    await queryNode(ctx, oldMaster, "CLIENT", "PAUSE", WRITE_PAUSE_MS, "WRITE").catch(() => {});
-    await tryPreserveAof(ctx, oldMaster.id, snapshot);
-    // Preserving the AOF can take seconds, in which the Sentinels may promote this node again.
-    snapshot = await waitForMasterDecision(ctx, oldMaster);
-  }
   const currentMaster = snapshot?.master;
   if (currentMaster == null)
     return ctx.report(`did not demote ${oldMaster.id}: the Sentinels did not agree on a master in time`);

@@ -24,7 +24,7 @@ it("retries a demotion after an error that is not from Redis, and logs that erro
     report: (line: string) => lines.push(line),
   } as unknown as Context;
   const demoted = await new Promise((resolve) => {
-    const events = { onMasterReplaced: () => null, onDemoted: resolve };
+    const events = { onMasterReplaced: () => {}, onDemoted: resolve };
     const guard = new SplitBrainGuard(ctx, { master: "redis-master", epoch: 0 }, events);
     guard.enforceDecision({ master: "redis-slave-1", epoch: 1 }, null);
   });
@@ -39,7 +39,7 @@ it("reads the failover log at each observation until that succeeds", async () =>
   const store = createMemoryStore();
   const read = vi.spyOn(store, "read").mockRejectedValueOnce(new Error("input/output error"));
   const ctx = { topology, runtime: { store }, report: () => {} } as unknown as Context;
-  const guard = new SplitBrainGuard(ctx, null, { onMasterReplaced: () => null, onDemoted: () => {} });
+  const guard = new SplitBrainGuard(ctx, null, { onMasterReplaced: () => {}, onDemoted: () => {} });
   for (let i = 0; i < 3; i += 1) {
     guard.onSnapshot({ ...snapshot, nodes: [] });
     await setImmediate();
@@ -61,7 +61,7 @@ describe("a demotion that a network partition has delayed", () => {
     const withdraw = vi.spyOn(prototype, "withdraw");
     onTestFinished(() => void vi.restoreAllMocks());
     const ctx = { topology: { ...topology, runtime }, clock: systemClock, report: () => {} };
-    const events = { onMasterReplaced: () => null, onDemoted: () => {} };
+    const events = { onMasterReplaced: () => {}, onDemoted: () => {} };
     const guard = new SplitBrainGuard(ctx as unknown as Context, null, events);
     guard.enforceDecision({ master: "redis-master", epoch: 0 }, null);
     guard.enforceDecision({ master: "redis-slave-1", epoch: 1 }, null);
@@ -90,67 +90,51 @@ describe("a demotion that a network partition has delayed", () => {
   });
 });
 
-describe("a replaced master whose last writes are not preserved yet", () => {
+describe("a replaced master whose first demotion has failed", () => {
   async function startDemotion() {
     const { prototype } = FrozenMasterDemoter;
-    const pauseWrites = vi.spyOn(prototype, "pauseWrites").mockResolvedValue({ applied: Promise.resolve() });
-    const demote = vi.spyOn(prototype, "demote").mockResolvedValue({ applied: Promise.resolve() });
+    vi.spyOn(prototype, "prepare").mockResolvedValue();
+    const demote = vi
+      .spyOn(prototype, "demote")
+      .mockRejectedValueOnce(new Error("closed"))
+      .mockResolvedValue({ applied: Promise.resolve() });
     onTestFinished(() => void vi.restoreAllMocks());
-    const end = { preservation: () => {}, timeout: () => {} };
-    const clock = { sleep: () => new Promise<void>((resolve) => (end.timeout = resolve)) };
-    const preserveWrites = () => new Promise<void>((resolve) => (end.preservation = resolve));
-    const events = {
-      onMasterReplaced: (node: string) => (node === "redis-master" ? preserveWrites : null),
-      onDemoted: () => {},
-    };
+    let endDelay = () => {};
+    const clock = { sleep: () => new Promise<void>((resolve) => (endDelay = resolve)) };
     const { topology } = parseTopology("redis: { replicas: 1 }", "/srv/vedette.yaml", "vedette.yaml");
     const ctx = { topology, clock, report: () => {} } as unknown as Context;
+    const events = { onMasterReplaced: () => {}, onDemoted: () => {} };
     const guard = new SplitBrainGuard(ctx, { master: "redis-master", epoch: 0 }, events);
     guard.enforceDecision({ master: "redis-slave-1", epoch: 1 }, null);
     await setImmediate();
-    const listTargets = () => demote.mock.calls.map(([{ port }]) => port);
-    return { guard, pauseWrites, listTargets, end };
+    /** Ends the delay before the retry, and returns the new masters of the later demotions. */
+    const retry = async () => {
+      endDelay();
+      await setImmediate();
+      return demote.mock.calls.slice(1).map(([{ port }]) => port);
+    };
+    return { guard, retry };
   }
 
-  it.each(["preservation", "timeout"] as const)(
-    "is paused at once, and demoted after the %s",
-    async (event) => {
-      const { pauseWrites, listTargets, end } = await startDemotion();
-      expect(pauseWrites).toHaveBeenCalledOnce();
-      expect(listTargets()).toEqual([]);
-      end[event]();
-      await setImmediate();
-      expect(listTargets()).toEqual([6380]);
-    },
-  );
-
   it("is only unpaused if another process has demoted it meanwhile", async () => {
-    const { guard, listTargets, end } = await startDemotion();
-    vi.spyOn(FrozenMasterDemoter.prototype, "prepare").mockResolvedValue();
+    const { guard, retry } = await startDemotion();
     const endWritePause = vi.spyOn(FrozenMasterDemoter.prototype, "endWritePause").mockResolvedValue();
     const { snapshot } = createClusterBuilder().master("redis-slave-1").replica("redis-master").sentinels(3);
     guard.onSnapshot({ ...snapshot, sentinels: [] });
-    end.preservation();
-    await setImmediate();
-    expect(listTargets()).toEqual([]);
+    expect(await retry()).toEqual([]);
     expect(endWritePause).toHaveBeenCalledOnce();
   });
 
   it("is still demoted if it has fenced itself", async () => {
-    const { guard, listTargets, end } = await startDemotion();
-    vi.spyOn(FrozenMasterDemoter.prototype, "prepare").mockResolvedValue();
+    const { guard, retry } = await startDemotion();
     const { snapshot } = createClusterBuilder().master("redis-master", { fenced: true }).sentinels(3);
     guard.onSnapshot({ ...snapshot, sentinels: [] });
-    end.preservation();
-    await setImmediate();
-    expect(listTargets()).toEqual([6380]);
+    expect(await retry()).toEqual([6380]);
   });
 
   it("is not demoted if the Sentinels have promoted it meanwhile", async () => {
-    const { guard, listTargets, end } = await startDemotion();
+    const { guard, retry } = await startDemotion();
     guard.enforceDecision({ master: "redis-master", epoch: 2 }, null);
-    end.preservation();
-    await setImmediate();
-    expect(listTargets()).toEqual([6379]);
+    expect(await retry()).toEqual([6379]);
   });
 });

@@ -1,11 +1,7 @@
 import { describeError } from "../../base/errors.ts";
 import type { RunningOperationStatus, Snapshot } from "../../cluster/snapshot.ts";
 import { QUERY_TIMEOUT_MS, type ObservingContext } from "../../engine/context.ts";
-import {
-  getRetryDelayMs,
-  PRESERVATION_TIMEOUT_MS,
-  FrozenMasterDemoter,
-} from "./promotion/pending-demotion.ts";
+import { getRetryDelayMs, FrozenMasterDemoter } from "./promotion/pending-demotion.ts";
 import { RedisError } from "../../redis/redis-error.ts";
 import { getSentinelMajority, type NodeId, type SentinelNode, type Topology } from "../../config/topology.ts";
 import {
@@ -26,19 +22,9 @@ import { ErrorDeduplicator } from "../../engine/supervisor-task.ts";
 import { RUNTIME_TRAITS } from "../../config/runtime-traits.ts";
 import { readFailoverLog } from "../../state/failover-log.ts";
 
-/**
- * Preserves the last writes of a replaced master, which its resync would erase.
- * @param paused resolves once the node accepts no writes, which takes as long as it stays frozen
- */
-export type PreserveWrites = (paused: Promise<void>) => Promise<void>;
-
 export interface SplitBrainGuardEvents {
-  /**
-   * Called before a running master that was replaced is demoted.
-   *
-   * @returns a function that each attempt at the demotion waits for, or null if nothing can be preserved
-   */
-  onMasterReplaced(node: NodeId, epoch: number): PreserveWrites | null;
+  /** Called before a running master that was replaced is demoted. */
+  onMasterReplaced(node: NodeId, epoch: number): void;
   /**
    * Called when a replaced master has resumed or become reachable again, and now replicates from the new
    * master.
@@ -51,8 +37,7 @@ export interface SplitBrainGuardEvents {
  *
  * With Sentinel alone, a master that resumes from a freeze or becomes reachable again stays master for four
  * publish periods plus one INFO period (about 10 s), and connected clients lose all writes in that time. The
- * guard therefore sends a write pause in advance, so that the node reads it before anything else. The demotion follows
- * once the node's last writes are preserved.
+ * guard therefore sends the demotion in advance, so that the node reads it before anything else.
  */
 export class SplitBrainGuard {
   /** The open connection to each data node. */
@@ -162,21 +147,14 @@ export class SplitBrainGuard {
     if (decision === null || demotion === undefined || this.demoting.get(id)?.epoch === decision.epoch)
       return;
     this.demoting.set(id, decision);
-    const preserveWrites = this.events.onMasterReplaced(id, decision.epoch);
+    this.events.onMasterReplaced(id, decision.epoch);
     const isReplaced = () => listReplacedMasters(this.state).includes(id);
     const isStillNeeded = () => !this.closed && this.demoting.get(id) === decision && isReplaced();
-    let isPaused = false;
+    let isDemoted = false;
     while (isStillNeeded()) {
       try {
-        if (preserveWrites !== null) {
-          const { applied } = await demotion.pauseWrites();
-          isPaused = true;
-          this.reportDemotion(id, decision);
-          await this.waitForPreservation(id, applied, preserveWrites);
-          if (!isStillNeeded()) break;
-        }
         await this.demote(id, decision);
-        isPaused = false;
+        isDemoted = true;
         if (!isStillNeeded()) break;
         this.state = markMasterDemoted(this.state, id);
         this.events.onDemoted(id, decision);
@@ -189,8 +167,9 @@ export class SplitBrainGuard {
       }
     }
     if (this.demoting.get(id) === decision) this.demoting.delete(id);
-    // Another process has demoted the node. On the decided master, a switchover may rely on the pause.
-    if (isPaused && !isReplaced() && this.state.latestDecision?.master !== id) await demotion.endWritePause();
+    // Another process has demoted the node, which the early pause would now keep from replicating. On the decided master, a switchover may rely on the pause.
+    if (!isDemoted && !isReplaced() && this.state.latestDecision?.master !== id)
+      await demotion.endWritePause();
   }
 
   /** Makes one attempt to demote a node. Resolves once it replicates from the decided master. */
@@ -209,21 +188,6 @@ export class SplitBrainGuard {
         { level: "warn", node: id, epoch },
       );
     this.sentEpochs.set(id, epoch);
-  }
-
-  /** Waits until a node's last writes are preserved, or its write pause is about to expire. */
-  private async waitForPreservation(
-    id: NodeId,
-    paused: Promise<void>,
-    preserveWrites: PreserveWrites,
-  ): Promise<void> {
-    const finished = new AbortController();
-    const isPreserved = await Promise.race([
-      preserveWrites(paused).then(() => true),
-      paused.then(() => this.ctx.clock.sleep(PRESERVATION_TIMEOUT_MS, finished.signal)).then(() => false),
-    ]).finally(() => finished.abort());
-    if (!isPreserved)
-      this.errors.reportOnce(`${id}: its last writes were not preserved in time; demoting it anyway`);
   }
 }
 

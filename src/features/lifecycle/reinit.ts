@@ -26,14 +26,14 @@ import {
   type Operation,
 } from "../../engine/operation.ts";
 import { assertNoConfigRisks } from "./eviction-check.ts";
-import { listKeptFilesLosses } from "./kept-files/kept-files-loss.ts";
+import { listSafetyCopyLosses } from "./safety-copies/safety-copy-loss.ts";
 
 export interface ReinitPlan {
   steps: Step[];
   diskSpace: DataDiskUsage;
   /** The impact on the cluster while the replica is rebuilt, one sentence each. */
   costs: string[];
-  /** The kept files that are deleted with the old data; see `listKeptFilesLosses`. */
+  /** The safety copies that are deleted with the old data; see `listSafetyCopyLosses`. */
   losses: string[];
 }
 
@@ -93,10 +93,16 @@ async function prepareReinit(ctx: Context, request: ReinitRequest, snapshot: Sna
   const node = requireNode(ctx.topology, request.node);
   await assertHostsAvailable(ctx, activity, [request.node]);
   assertOperationAllowed(ctx, snapshot, { operation: "reinit", node: request.node }, activity);
-  if (snapshot.keptFiles?.some((kept) => kept.node === request.node && kept.verdict === "newer"))
-    throw new VedetteError(`${activity}: it has kept files that are newer than the master's data`, {
-      next: advise`run ${vedette`status`}, and restore or delete those files first`,
-    });
+  const unreviewed = snapshot.safetyCopies?.find(
+    ({ node: id, evidence }) => id === request.node && evidence !== null,
+  );
+  if (unreviewed !== undefined)
+    throw new VedetteError(
+      `${activity}: its safety copy ${unreviewed.id} may have writes that the cluster lacks`,
+      {
+        next: advise`run ${vedette`status`}, and restore or delete that copy first`,
+      },
+    );
   await assertNoConfigRisks(ctx, activity, [request.node]);
   const [processes, records] = await Promise.all([
     ctx.runtime.nodes.inspect(),
@@ -117,7 +123,7 @@ async function prepareReinit(ctx: Context, request: ReinitRequest, snapshot: Sna
     steps: planReinit(request, ctx.clock.now(), node.kind === "redis" && node.appendOnly),
     diskSpace,
     costs,
-    losses: await listKeptFilesLosses(ctx.runtime.data, request.node, [null, ...earlierStamps]),
+    losses: await listSafetyCopyLosses(ctx.runtime.data, request.node, [null, ...earlierStamps]),
   };
 }
 

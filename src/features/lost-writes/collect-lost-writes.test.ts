@@ -1,3 +1,4 @@
+import { Readable } from "node:stream";
 import { expect, it } from "vitest";
 import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
 import { createMemoryStore } from "../../../test/support/memory-store.ts";
@@ -5,37 +6,38 @@ import type { Context } from "../../engine/context.ts";
 import { createFailoverEntry, type FailoverEntry } from "../../state/failover-entries.ts";
 import { updateFailoverLog } from "../../state/failover-log.ts";
 import { findDueWork } from "./collect-lost-writes.ts";
-import { EVIDENCE_WAIT_MS, LOSSLESS_SWITCHOVER } from "./failover-evidence.ts";
+import { EVIDENCE_WAIT_MS } from "./failover-evidence.ts";
 
 const NODE = "redis-slave-1";
+const [OLD_ID, NEW_ID] = ["a".repeat(40), "b".repeat(40)];
 
-/** Runs `findDueWork` before and after `file` is preserved, and returns the names of the entries that are then due. */
-async function listDueEntries(entry: FailoverEntry, file: string, now: number) {
+/** Runs `findDueWork` twice for a node with these power cut markers and this label, and returns the due entries. */
+async function listDueEntries(log: FailoverEntry[], heldId: string, bootIds: string[] = []) {
   const { topology, snapshot } = buildDefaultCluster();
+  for (const status of snapshot.nodes) status.replId = NEW_ID;
   const store = createMemoryStore();
-  await updateFailoverLog(store, () => [entry]);
-  const files: object[] = [];
-  const data = { list: async (node: string) => (node === NODE ? files : []) };
-  const ctx = { topology, runtime: { store, data }, clock: { now: () => now } } as unknown as Context;
+  await updateFailoverLog(store, () => log);
+  const data = {
+    list: async (node: string, dir: string) =>
+      node === NODE && dir === "held/power-cuts" ? bootIds.map((name) => ({ name })) : [],
+    read: async () => Readable.from([`${heldId} 1 1 replica running\n`]),
+    unpinFiles: async () => {},
+  };
+  const ctx = {
+    topology,
+    runtime: { store, data },
+    clock: { now: () => EVIDENCE_WAIT_MS },
+  } as unknown as Context;
   await findDueWork(ctx, snapshot);
-  files.push({ name: file, bytes: 1, modifiedAtMs: 0 });
   return (await findDueWork(ctx, snapshot))?.due.map((each) => each.entry.id.replace(/^[\d-]+/, ""));
 }
 
-it.each([
-  [EVIDENCE_WAIT_MS - 1, "epoch-1"],
-  [EVIDENCE_WAIT_MS, "incident-1"],
-])("assigns files that arrive %i ms after a switchover's answer to %s", async (now, name) => {
-  const entry = createFailoverEntry("epoch-1", 0, {
-    epoch: 1,
-    from: NODE,
-    to: "redis-master",
-    ...LOSSLESS_SWITCHOVER,
-  });
-  expect(await listDueEntries(entry, "1.a.incr.aof", now)).toEqual([name]);
+it("waits for the safety copy until the old master holds the files of its resync", async () => {
+  const log = [createFailoverEntry("epoch-1", 0, { epoch: 1, from: NODE, to: "redis-master" })];
+  expect(await listDueEntries(log, OLD_ID)).toEqual([]);
+  expect(await listDueEntries(log, NEW_ID)).toEqual(["epoch-1"]);
 });
 
-it("does not repeat the number of an incident after the log has dropped old entries", async () => {
-  const entry = createFailoverEntry("incident-9", 0, { epoch: 1, state: "closed" });
-  expect(await listDueEntries(entry, "unknown-1.a.incr.aof", 0)).toEqual(["incident-10"]);
+it("gives each power cut one entry, even if its marker is read again", async () => {
+  expect(await listDueEntries([], NEW_ID, ["boot-a", "../b"])).toEqual(["incident-boota", "incident-b"]);
 });

@@ -1,10 +1,7 @@
 import { expect, it } from "vitest";
-import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
-import { createStoreWithUnreachableBlobs } from "../../../test/support/memory-store.ts";
-import type { Context } from "../../engine/context.ts";
 import type { LostWrites } from "../../state/lost-writes-store.ts";
 import type { Colors } from "../../terminal/colors.ts";
-import { openPreservedFiles, renderEntries } from "./lost-writes-command.ts";
+import { renderEntries } from "./lost-writes-command.ts";
 import { createFailoverEntry, type FailoverEntry } from "../../state/failover-entries.ts";
 
 const ID = "entry-id";
@@ -14,17 +11,12 @@ const LOST = { answer: "lost", state: "closed", reason: CAUSE } as const;
 function render(fields: Partial<FailoverEntry>, list: Partial<Parameters<typeof renderEntries>[0]> = {}) {
   const failovers = [createFailoverEntry("", 0, { id: ID, epoch: 1, ...fields })];
   const colors = { bold: (text: string) => text } as Colors;
-  return renderEntries(
-    { failovers, listings: [], unreadable: [], exportableIds: [], ...list },
-    false,
-    colors,
-  );
+  return renderEntries({ failovers, listings: [], unreadable: [], ...list }, false, colors);
 }
 
-it("offers an export only for an entry with preserved writes", () => {
-  expect(render({ state: "open" })).not.toContain("--export");
-  expect(render({ state: "open" })).toContain(`${ID} --delete`);
-  expect(render({ state: "open" }, { exportableIds: [ID] })).toContain(`${ID} --export`);
+it("offers to compare the safety copy of an open entry", () => {
+  expect(render({ state: "open" })).toMatch(/backup list.*entry-id --delete/s);
+  expect(render({ state: "open", safetyCopy: "copy-id" })).toContain("restore copy-id --keys '*' --dry-run");
 });
 
 it("marks an entry as closed once its writes are replayed or deleted", () => {
@@ -38,16 +30,4 @@ it("prints a failover with saved writes once", () => {
   const text = render(LOST, { listings: [{ entry, commands: [] }] });
   expect(text).toContain(`${ID}: writes lost\n`);
   expect([text.split(ID).length - 1, text.split(CAUSE).length - 1]).toEqual([1, 1]);
-});
-
-it("warns that the preserved writes may be incomplete while a host is unreachable", async () => {
-  const data = { list: async () => [{ name: "1.temp-a.incr", bytes: 1, modifiedAtMs: 0 }] };
-  const ctx = {
-    topology: buildDefaultCluster().topology,
-    runtime: { data, store: createStoreWithUnreachableBlobs() },
-  } as unknown as Context;
-  const entry = createFailoverEntry("", 0, { files: [{ node: "redis-master", prefix: "1.", count: 1 }] });
-  const lines: string[] = [];
-  expect(await openPreservedFiles({ log: (line) => void lines.push(line) }, ctx, entry)).toHaveLength(1);
-  expect(lines).toEqual([expect.stringContaining("an unreachable host may have more writes")]);
 });

@@ -4,7 +4,7 @@ import { writeStreamToFile } from "../../base/stream-to-file.ts";
 import { syncToDisk } from "../../base/disk-sync.ts";
 import { describeError, UsageError, VedetteError } from "../../base/errors.ts";
 import { formatAdvice } from "../../base/program-name.ts";
-import { advise, vedette } from "../../base/remedy.ts";
+import { advise, vedette, type Advice } from "../../base/remedy.ts";
 import { pluralize } from "../../base/units.ts";
 import {
   createUnreadableLostWritesFinding,
@@ -21,8 +21,7 @@ import {
   type RedisCommandTable,
   isDataWrite,
 } from "../../redis/command-table.ts";
-import { BlobUnreachableError, ignoreUnreachableBlob, type ClusterStore } from "../../state/cluster-store.ts";
-import { getSavedReplicationStreamBlob, readFailoverLog } from "../../state/failover-log.ts";
+import { readFailoverLog } from "../../state/failover-log.ts";
 import { scanLostWrites, type LostWrites, type LostWritesStoreScan } from "../../state/lost-writes-store.ts";
 import type { Colors } from "../../terminal/colors.ts";
 import type { Invocation } from "../../terminal/command.ts";
@@ -30,10 +29,8 @@ import { printJson, type Io } from "../../terminal/io.ts";
 import { openContext, openPasswordOptionalContext } from "../../terminal/open-context.ts";
 import { runOperationInCli } from "../../terminal/run-operation.ts";
 import { renderTable } from "../../terminal/table.ts";
-import { collectLostWrites, listSetsOfEntry } from "./collect-lost-writes.ts";
+import { collectLostWrites } from "./collect-lost-writes.ts";
 import { parseKeyId } from "./key-states.ts";
-import { PRESERVED_DIR, readPreservedFile } from "./preserved-files.ts";
-import { compareIncrementNames, listIncrements } from "./preserved-set-evidence.ts";
 import {
   countReplayedWrites,
   deleteLostWritesOperation,
@@ -42,7 +39,6 @@ import {
   type LostWritesReplayResult,
 } from "./replay-lost-writes.ts";
 import {
-  parseWriteCommands,
   toLostWritesJson,
   readLostWriteCommands,
   type LostWritesListing,
@@ -101,14 +97,11 @@ async function runSelectedAction(
   const open = failovers.filter(
     ({ id, state }) => state === "open" && !unreadable.some((each) => each.id === id),
   );
-  // The files of an unknown answer also contain replicated writes, so they are never mixed with lost ones.
   const unknown = args[0] === undefined ? undefined : failovers.find(({ answer }) => answer === "unknown");
-  if (options.apply && unknown !== undefined)
+  if ((options.apply || options.export !== undefined) && unknown !== undefined)
     throw new VedetteError(
-      `replaying ${unknown.id}: it is unknown whether writes were lost: ${unknown.reason}`,
-      {
-        next: advise`run ${vedette`lost-writes ${unknown.id}`} to see whether files were preserved`,
-      },
+      `${options.apply ? "replaying" : "exporting"} ${unknown.id}: it is unknown whether writes were lost: ${unknown.reason}`,
+      { next: adviseComparison(unknown) },
     );
   if (options.apply)
     return runOperationInCli(
@@ -127,27 +120,20 @@ async function runSelectedAction(
   if (options.delete) {
     const ids = [...new Set([...savedIds, ...open.map(({ id }) => id)])];
     const count = entries.reduce((sum, { commands }) => sum + commands, 0);
-    const hasFiles =
-      savedIds.length > entries.length || (await listExportableIds(ctx.runtime.store, open)).length > 0;
-    const request = { ids, count, hasFiles };
+    const hasUnreadable = savedIds.length > entries.length;
+    const request = { ids, count, hasUnreadable };
     return runOperationInCli(invocation, ctx, deleteLostWritesOperation, request, {
       result: ({ deleted }) =>
         deleted.length === 0 ? "nothing was deleted" : describeClosing(request, true),
     });
   }
   if (options.export !== undefined) {
-    const sources =
-      unknown === undefined
-        ? savedIds.map((id) => readLostWriteCommands(ctx.runtime.store, { id }, Infinity))
-        : await openPreservedFiles(io, ctx, unknown);
+    const sources = savedIds.map((id) => readLostWriteCommands(ctx.runtime.store, { id }, Infinity));
     if (sources.length === 0)
       throw new UsageError(`cannot write ${options.export}: there are no saved writes to export`, {
-        next:
-          unknown?.state === "open"
-            ? advise`no files were preserved; run ${vedette`lost-writes ${unknown.id} --delete`} to close the entry`
-            : advise`run ${vedette`lost-writes`}, which shows the export command for each entry with preserved files`,
+        next: advise`run ${vedette`lost-writes`} to list the entries`,
       });
-    return exportWrites(io, ctx, sources, resolve(options.export), unknown === undefined);
+    return exportWrites(io, ctx, sources, resolve(options.export));
   }
   const commandTable = entries.length === 0 ? null : await fetchCommandTable(ctx).catch(() => null);
   const limit = args[0] === undefined && !options.json ? PREVIEW_COUNT : Infinity;
@@ -159,27 +145,19 @@ async function runSelectedAction(
     printJson(io, { ...toLostWritesJson(ctx.topology.name, failovers, listings, values), unreadable });
   else if (failovers.length + listings.length === 0 && unreadable.length === 0)
     io.out("no failover is recorded");
-  else {
-    const exportableIds = await listExportableIds(ctx.runtime.store, open);
-    io.out(renderEntries({ failovers, listings, unreadable, exportableIds }, values, io.colors));
-  }
+  else io.out(renderEntries({ failovers, listings, unreadable }, values, io.colors));
   return 0;
 }
 
-/** Returns the IDs of the entries with a preserved AOF or backlog. The marker of a power cut holds no writes. */
-async function listExportableIds(store: ClusterStore, entries: readonly FailoverEntry[]): Promise<string[]> {
-  const ids: string[] = [];
-  for (const entry of entries)
-    if (
-      entry.files.some(({ prefix }) => !prefix.startsWith("power-cut")) ||
-      (await getSavedReplicationStreamBlob(store, entry).exists().catch(ignoreUnreachableBlob))
-    )
-      ids.push(entry.id);
-  return ids;
+/** Returns the advice for a failover whose lost writes cannot all be listed. */
+function adviseComparison({ safetyCopy }: FailoverEntry): Advice {
+  return safetyCopy === null
+    ? advise`run ${vedette`backup list`} to see whether the old master has a safety copy`
+    : advise`run ${vedette`restore ${safetyCopy} --keys ${"*"} --dry-run`} to compare the old master's safety copy with the cluster`;
 }
 
 /**
- * Collects lost writes from the files that nodes have saved since the last collection. Returns false if that
+ * Collects lost writes from the safety copies that have appeared since the last collection. Returns false if that
  * fails; previously collected writes can still be shown.
  */
 async function tryCollectLostWrites(io: Io, ctx: Context): Promise<boolean> {
@@ -257,50 +235,11 @@ async function readEntryForDisplay(
   return { entry, commands };
 }
 
-/**
- * Opens what was preserved for a failover that may have lost writes: the incremental AOF files, oldest first, and then
- * the saved replication stream.
- *
- * @throws {BlobUnreachableError} if there is no AOF file, and an unreachable host may have the stream
- */
-export async function openPreservedFiles(
-  io: Pick<Io, "log">,
-  ctx: Context,
-  entry: FailoverEntry,
-): Promise<AsyncIterable<LostWriteCommand>[]> {
-  async function* parse(name: string, open: () => AsyncIterable<Buffer> | Promise<AsyncIterable<Buffer>>) {
-    const damagedAt = yield* parseWriteCommands(await open(), Infinity);
-    if (damagedAt !== null) io.log(`${name} is damaged after byte ${damagedAt}; omitted the rest of it`);
-  }
-  const files = (await listSetsOfEntry(ctx, entry)).flatMap((set) =>
-    listIncrements(set)
-      .toSorted((a, b) => compareIncrementNames(a.name, b.name))
-      .map(
-        ({ name, bytes, modifiedAtMs }) =>
-          [`${set.node} ${name} ${bytes} ${modifiedAtMs}`, { set, name }] as const,
-      ),
-  );
-  // Export each file once, even if it has several hard links. Its name alone does not identify it.
-  const sources = [...new Map(files).values()].map(({ set, name }) =>
-    parse(`${name} of ${set.node}`, () => readPreservedFile(ctx, set, name)),
-  );
-  const stream = getSavedReplicationStreamBlob(ctx.runtime.store, entry);
-  const hasStream = await stream.exists().catch((error: unknown) => {
-    if (sources.length === 0 || !(error instanceof BlobUnreachableError)) throw error;
-    io.log(
-      `an unreachable host may have more writes of ${entry.id}; export the entry when all hosts are back, before you close it`,
-    );
-    return false;
-  });
-  return hasStream ? [...sources, parse("the saved backlog", () => stream.read())] : sources;
-}
-
 async function exportWrites(
   io: Io,
   ctx: Context,
   sources: AsyncIterable<LostWriteCommand>[],
   file: string,
-  areLost: boolean,
 ): Promise<number> {
   if (existsSync(file))
     throw new UsageError(`writing ${file}: the file already exists`, {
@@ -315,9 +254,7 @@ async function exportWrites(
   await writeStreamToFile(encodeSources(), file, { flags: "wx", flush: true });
   await syncToDisk(dirname(file));
   io.out(
-    areLost
-      ? `exported the lost writes to ${file} in RESP format; to replay all of them, run \`redis-cli --pipe < ${file}\``
-      : `exported the writes in the preserved files to ${file} in RESP format; the cluster may have all of them, so do not replay them there`,
+    `exported the lost writes to ${file} in RESP format; to replay all of them, run \`redis-cli --pipe < ${file}\``,
   );
   if (omitted.size === 0) return 0;
   io.log(
@@ -335,32 +272,25 @@ const ANSWER_LABELS = { none: "none lost", lost: "writes lost", unknown: "unknow
 
 interface EntryList extends Pick<Selection, "failovers" | "unreadable"> {
   listings: readonly LostWritesListing[];
-  exportableIds: readonly string[];
 }
 
 /** Renders one block for each failover. Older entries are shown only until they are closed. */
 export function renderEntries(
-  { failovers, listings, unreadable, exportableIds }: EntryList,
+  { failovers, listings, unreadable }: EntryList,
   showValues: boolean,
   colors: Colors,
 ): string {
   const blocks = failovers.flatMap((entry, index) => {
-    const { id, answer, reason, state, files } = entry;
+    const { id, answer, reason, state } = entry;
     const saved = listings.find((each) => each.entry.id === id);
     const isClosed = state === "closed" && saved === undefined && !unreadable.some((each) => each.id === id);
     if (isClosed && index < failovers.length - PREVIEW_COUNT) return [];
-    const nodes = [...new Set(files.map(({ node }) => node))].join(", ");
-
-    const canExport = answer === "unknown" && exportableIds.includes(id);
     const lines = [
       `${colors.bold(id)}: ${ANSWER_LABELS[answer]}${isClosed && answer !== "none" ? " (closed)" : ""}`,
       ...(saved === undefined
         ? [`${describeFailover(entry)}: ${reason}`]
         : renderSavedWrites(saved, showValues)),
-      ...(nodes === "" ? [] : [`files are preserved in ${PRESERVED_DIR} in the data directory of ${nodes}`]),
-      ...(canExport
-        ? [`run ${formatAdvice(vedette`lost-writes ${id} --export FILE`)} to export the preserved writes`]
-        : []),
+      ...(state === "open" && entry.epoch !== null ? [formatAdvice(adviseComparison(entry))] : []),
       ...(state === "open"
         ? [`run ${formatAdvice(vedette`lost-writes ${id} --delete`)} to close the entry`]
         : []),

@@ -24,7 +24,7 @@ export async function fetchDivergence(
   const info = await fetchReplicationInfo(ctx, master);
   const offset = getNumericReplicationField(info, "second_repl_offset") - 1;
   if (getReplicationInfo(info).replId2 !== replId || offset < 0) return null;
-  return { replId, runId, offset, db: null, aof: null, didFullResync: false };
+  return { replId, runId, offset, db: null, aof: null };
 }
 
 /**

@@ -106,25 +106,25 @@ async function processInOrder(
   return results;
 }
 
-/** The entries that `--delete` closes, the number of their saved writes, and whether they have preserved files. */
+/** The entries that `--delete` closes, the number of their saved writes, and whether one of them is unreadable. */
 interface DeleteRequest {
   ids: string[];
   count: number;
-  hasFiles: boolean;
+  hasUnreadable: boolean;
 }
 
 /** Describes `--delete` as a question, or as a result if `isDone`. */
-export function describeClosing({ ids, count, hasFiles }: DeleteRequest, isDone: boolean): string {
+export function describeClosing({ ids, count, hasUnreadable }: DeleteRequest, isDone: boolean): string {
   const entries = ids.length === 1 ? "1 entry" : `${ids.length} entries`;
   const data = [
     ...(count === 0 ? [] : [pluralize(count, "saved write")]),
-    ...(hasFiles ? ["the preserved files"] : []),
+    ...(hasUnreadable ? ["the writes of an unreadable entry"] : []),
   ].join(" and ");
   if (isDone) return data === "" ? `closed ${entries}` : `closed ${entries}, and deleted ${data}`;
   return data === "" ? `Close ${entries}?` : `Close ${entries}, and permanently delete ${data}?`;
 }
 
-/** Closes the given entries, and permanently deletes their saved writes and preserved files. */
+/** Closes the given entries, and permanently deletes their saved writes. */
 export const deleteLostWritesOperation: Operation<
   DeleteRequest,
   { count: number },

@@ -2,6 +2,7 @@ import { describeError } from "../../base/errors.ts";
 import { advise, setting } from "../../base/remedy.ts";
 import { formatDuration, formatSeconds } from "../../base/units.ts";
 import { formatLostWriteAmount } from "../../cluster/checks/lost-writes-checks.ts";
+import type { SafetyCopyLabel } from "../../cluster/safety-copy.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import type { ClusterNode, NodeId } from "../../config/topology.ts";
 import { requireNode, withNodeConnection, type Context } from "../../engine/context.ts";
@@ -19,7 +20,6 @@ import {
 import { fetchKeyStates, findKeysWrittenSince } from "./key-states.ts";
 import { isDataCommand } from "./locate-divergence.ts";
 import { selectBacklogSourceNode } from "./record-divergence.ts";
-import type { ProcessEnd } from "./preserved-set-evidence.ts";
 import { filterCompleteCommands } from "./stored-commands.ts";
 import { findKeysIfReplayable, isDrillWrite } from "./written-keys.ts";
 import type { Divergence, FailoverEntry } from "../../state/failover-entries.ts";
@@ -46,14 +46,17 @@ export type ObservedFailover = FailoverEntry & {
   isContinued: boolean;
 };
 
-/** The answer for a failover. The state is `open` if its files must stay preserved. */
+/** The answer for a failover. The state is `open` if it is unknown or incomplete. */
 export type Verdict = Pick<FailoverEntry, "answer" | "reason" | "state">;
 
-/** The reason for an `outdated` marker. */
+type ProcessEnd = SafetyCopyLabel["end"];
+
+/** The reason for a safety copy that is labeled `outdated`. */
 export const OUTDATED_AOF_REASON =
   "the old master's AOF is outdated, because it was being rebuilt, disabled or failing when the node stopped";
 
 const INCOMPLETE_AOF_REASONS: Record<ProcessEnd, string | null> = {
+  running: null,
   exited: null,
   outdated: OUTDATED_AOF_REASON,
   "power-cut": "the old master's host lost power or crashed, possibly before its last writes were on disk",
@@ -64,14 +67,14 @@ const INCOMPLETE_AOF_REASONS: Record<ProcessEnd, string | null> = {
  * current master.
  *
  * @param tail the old master's commands after that point, and `END_OF_WRITES` if none is missing
- * @param processEnd how the old master's process ended, if it did
+ * @param processEnd how the old master's process ended
  */
 export async function saveUnreplicatedWrites(
   ctx: Context,
   snapshot: Snapshot,
   failover: ObservedFailover,
   tail: AsyncIterable<Buffer>,
-  processEnd: ProcessEnd | undefined,
+  processEnd: ProcessEnd,
 ): Promise<Verdict> {
   const { store } = ctx.runtime;
   const master = requireNode(ctx.topology, snapshot.master?.node ?? failover.to);
@@ -82,7 +85,7 @@ export async function saveUnreplicatedWrites(
     QUERY_TIMEOUT_MS,
   );
   const keys = new Set<string>();
-  const found = { commands: 0, hasEnd: false, lacksDatabase: false };
+  const found = { commands: 0, hasEnd: false };
   const scan = new AofScanner({
     maxArgBytes: MAX_KEY_BYTES,
     onCommand: ({ db, argv }) => {
@@ -94,8 +97,7 @@ export async function saveUnreplicatedWrites(
       )
         return;
       found.commands += 1;
-      if (db === null) found.lacksDatabase = true;
-      else if (keys.size < MAX_TRACKED_KEYS)
+      if (db !== null && keys.size < MAX_TRACKED_KEYS)
         for (const id of findKeysIfReplayable(table, { db, argv }) ?? []) keys.add(id);
     },
   });
@@ -109,15 +111,11 @@ export async function saveUnreplicatedWrites(
   }
   await getLostCommandsBlob(store, failover).write(filterCompleteCommands(readWithinLimit(), scan));
   const incompleteReason =
-    INCOMPLETE_AOF_REASONS[processEnd ?? "exited"] ??
-    (found.hasEnd
-      ? null
-      : "the old master's last writes are damaged, were not read in time, or exceed lostWrites.maxSize");
-  const doubt = found.lacksDatabase
-    ? "the database of the old master's last writes is unknown"
-    : failover.isContinued
-      ? null
-      : "another failover followed, and its master may have the writes that this one lacked";
+    INCOMPLETE_AOF_REASONS[processEnd] ??
+    (found.hasEnd ? null : "the old master's last writes are damaged, or exceed lostWrites.maxSize");
+  const doubt = failover.isContinued
+    ? null
+    : "another failover followed, and its master may have the writes that this one lacked";
   if (found.commands === 0 || doubt !== null) {
     await deleteLostWritesEntry(store, failover);
     const reason = found.commands === 0 ? incompleteReason : doubt;
@@ -195,14 +193,14 @@ async function diagnoseReplacement(
   ctx: Context,
   node: NodeId,
   since: number,
-  processEnd: string | undefined,
+  processEnd: ProcessEnd,
 ): Promise<Pick<LostWrites, "cause" | "advice">> {
   const { durability, sentinel } = ctx.topology;
   const advice =
     durability === "confirmed"
       ? "clients that wait for replica acknowledgment were notified that these writes were not replicated"
       : advise`set ${setting("durability", "confirmed")} so that clients can detect unreplicated writes`;
-  if (processEnd !== undefined) return { cause: "the master's process exited", advice };
+  if (processEnd !== "running") return { cause: "the master's process exited", advice };
   const [slowlog] = await withNodeConnection(
     ctx,
     node,

@@ -180,7 +180,7 @@ export function toLostWritesJson(
   return {
     schema: 1,
     cluster,
-    failovers: failovers.map(({ id, at, epoch, from, to, answer, reason, files }) => ({
+    failovers: failovers.map(({ id, at, epoch, from, to, answer, reason, safetyCopy }) => ({
       id,
       at: toIso(at),
       epoch,
@@ -188,7 +188,7 @@ export function toLostWritesJson(
       to,
       answer,
       reason,
-      filesKeptOn: [...new Set(files.map(({ node }) => node))],
+      safetyCopy,
     })),
     lostWrites: listings.map(({ entry: { schema: _stored, ...entry }, commands }) => ({
       ...entry,

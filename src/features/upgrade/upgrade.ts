@@ -25,7 +25,7 @@ import { listPreflightWarnings, type PreflightReport } from "./preflight/preflig
 import { assertPreflightPassed } from "./preflight/preflight-refusal.ts";
 import { preflightUpgrade } from "./preflight/preflight.ts";
 import { findNodesWithTooNewDataFormat } from "../lifecycle/data-compatibility.ts";
-import { listKeptFilesLosses } from "../lifecycle/kept-files/kept-files-loss.ts";
+import { listSafetyCopyLosses } from "../lifecycle/safety-copies/safety-copy-loss.ts";
 import { reinitReplica } from "../lifecycle/reinit.ts";
 import { assertReadyForRollingRestart, type RestartResult } from "../lifecycle/restart.ts";
 import { planRollingRestart, type RestartPlan } from "../lifecycle/plan-restart.ts";
@@ -49,7 +49,7 @@ export interface UpgradePlan extends Pick<RestartPlan, "order" | "switchoverFrom
    * the master.
    */
   rebuilt: NodeId[];
-  /** The kept files that those rebuilds delete; see `listKeptFilesLosses`. */
+  /** The safety copies that those rebuilds delete; see `listSafetyCopyLosses`. */
   losses: string[];
   /** The preflight report, or null if there is nothing to do. */
   preflight: PreflightReport | null;
@@ -211,7 +211,7 @@ async function proposeUpgrade(ctx: Context, { accept = [] }: UpgradeRequest): Pr
   );
   const costs = [...restartCosts, ...rebuildCosts, ...(await listWarnings(ctx, preflight))];
   const losses = (
-    await Promise.all(rebuilt.map((node) => listKeptFilesLosses(ctx.runtime.data, node, [null])))
+    await Promise.all(rebuilt.map((node) => listSafetyCopyLosses(ctx.runtime.data, node, [null])))
   ).flat();
   const question = createImpactConfirmationPrompt(
     [...costs, ...losses],

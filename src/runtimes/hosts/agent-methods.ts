@@ -66,7 +66,6 @@ const REQUIRED_LOCKS: {
     readConfig: "none",
     // Each task has its own hard links.
     pinFile: "none",
-    pinAofFiles: "none",
     unpinFiles: "none",
     setAside: "operation",
     linkAside: "operation",

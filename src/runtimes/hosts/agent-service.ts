@@ -29,7 +29,6 @@ import { UnitLauncher } from "./unit-launcher.ts";
 import { copyServerTlsFiles, writeStartFiles } from "../local/start-files.ts";
 import { affectsDataLoading } from "../shared/node-data/orphaned-data.ts";
 import { readServerVersion } from "../local/local-binaries.ts";
-import { createSingleAofPinner } from "./hosts-data.ts";
 import { limitObservation } from "./server-agent.ts";
 
 const SUPERVISOR_ID = "supervisor";
@@ -107,7 +106,6 @@ export function createAgentService(
             throw createUnsafeNameError(`installing data on ${id}`, content.from);
         await servers.data.install(id, files);
       },
-      pinAofFiles: createSingleAofPinner(servers.data),
     },
     auxServices: {
       inspect: async () =>

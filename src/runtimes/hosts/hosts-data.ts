@@ -26,7 +26,6 @@ export function createHostsDataFileManager(getHost: (id: NodeId) => HostAgent): 
       ),
     read: async (id, path, start, end) => getData(id).read(id, path, start, end),
     pinFile: async (id, task, path) => getData(id).pinFile(id, task, path),
-    pinAofFiles: async (id, task, dir, prefix) => getData(id).pinAofFiles(id, task, dir, prefix),
     unpinFiles: async (id, task, names) => getData(id).unpinFiles(id, task, names),
     readConfig: async (node) => getData(node.id).readConfig(node),
 
@@ -76,16 +75,4 @@ export function listBackupHosts(
     };
   });
   return hosts.toSorted((a, b) => Number(b.name === localHost) - Number(a.name === localHost));
-}
-
-/** Returns a `pinAofFiles` for an agent that runs one call at a time. Every supervisor hard-links the files of a replaced master. */
-export function createSingleAofPinner(
-  data: Pick<NodeDataFileManager, "pinAofFiles">,
-): NodeDataFileManager["pinAofFiles"] {
-  let previous: Promise<unknown> = Promise.resolve();
-  return (id, task, dir, prefix) => {
-    const pinning = previous.then(() => data.pinAofFiles(id, task, dir, prefix));
-    previous = pinning.catch(() => {});
-    return pinning;
-  };
 }

@@ -123,7 +123,6 @@ const REPLIES: ReplySchemas = {
       .transform((files) => files.filter(({ name }) => isPlainFileName(name))),
     read: STREAM,
     pinFile: NOTHING,
-    pinAofFiles: FLAG,
     unpinFiles: NOTHING,
     readConfig: TEXT.nullable(),
     install: NOTHING,

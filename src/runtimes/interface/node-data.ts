@@ -71,15 +71,6 @@ export interface NodeDataFileManager {
    * still reflects later appends. Does nothing if the link exists.
    */
   pinFile(node: NodeId, task: HardLinkOwnerTask, path: string): Promise<void>;
-  /**
-   * Hard-links the manifest of an AOF directory, and all files that it lists, into the node's `held/WORK`
-   * directory. Adds `prefix` to their names. Keeps a complete earlier set with that prefix, because a late caller
-   * would replace it with the files of a full resync.
-   *
-   * @returns false if it kept an earlier set that lacks one of the current incremental files, or if a link would
-   *   replace other data
-   */
-  pinAofFiles(node: NodeId, task: HardLinkOwnerTask, dir: string, prefix: string): Promise<boolean>;
   /** Removes the given hard links or subdirectories of a task, or all of them if `names` is null. */
   unpinFiles(node: NodeId, task: HardLinkOwnerTask, names: readonly string[] | null): Promise<void>;
   /**
@@ -91,8 +82,8 @@ export interface NodeDataFileManager {
   install(node: NodeId, files: readonly FileToInstall[]): Promise<void>;
 }
 
-/** The tasks that pin a node's files with hard links. Each task has its own directory. */
-export type HardLinkOwnerTask = "archive" | "backup" | "lost-writes" | "unclean-stop";
+/** The tasks that keep hard links or markers below a node's `held/`. Each task has its own directory. */
+export type HardLinkOwnerTask = "archive" | "backup" | "copies" | "power-cuts";
 
 /** Returns the directory of a task's hard links, relative to the data directory. */
 export function getTaskHardLinkDir(task: HardLinkOwnerTask): string {

@@ -9,7 +9,7 @@ import {
   constants,
   existsSync,
 } from "node:fs";
-import { copyFile, link, mkdir, open, readdir, rm, writeFile, readFile, stat } from "node:fs/promises";
+import { copyFile, link, mkdir, open, readdir, rm, writeFile, stat } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import { Readable } from "node:stream";
 import { isDeepStrictEqual } from "node:util";
@@ -32,14 +32,14 @@ import {
 } from "../interface/node-data.ts";
 import { findLiveProcess } from "./pid-files.ts";
 
-/** A server does not rewrite its AOF this many times in quick succession. */
-const MAX_PIN_ATTEMPTS = 5;
-
 /** The data directory of each node. A topology has this shape. */
 export interface DataLayout {
   redis: { nodes: readonly NodeDataDir[] };
 }
 type NodeDataDir = Pick<RedisNode, "id" | "dataDir">;
+
+/** The second hard links that a node holds to its current files (assets/lib/safety-copies.sh). */
+const HELD_FILES_PREFIX = "held/current/";
 
 /** Access to node data in local directories. */
 export class LocalNodeDataFileManager implements NodeDataFileManager {
@@ -56,7 +56,9 @@ export class LocalNodeDataFileManager implements NodeDataFileManager {
     return {
       disk: String(statSync(node.dataDir).dev),
       freeBytes: bavail * bsize,
-      bytes: listDataTree(node.dataDir).reduce((sum, [, bytes]) => sum + bytes, 0),
+      bytes: listDataTree(node.dataDir)
+        .filter(([path]) => !path.startsWith(HELD_FILES_PREFIX))
+        .reduce((sum, [, bytes]) => sum + bytes, 0),
       asideLocations: names.filter((name) => isAsideDirName(name)).map((name) => join(node.dataDir, name)),
     };
   }
@@ -99,6 +101,7 @@ export class LocalNodeDataFileManager implements NodeDataFileManager {
       throw new VedetteError(`restoring the previous data of ${id}: ${from} does not exist`);
     await this.deleteCurrent(id);
     for (const [path] of listDataTree(from)) {
+      if (path.startsWith(HELD_FILES_PREFIX)) continue; // the node holds the new files at its next start
       const [source, target] = [join(from, path), join(dataDir, path)];
       await mkdir(dirname(target), { recursive: true, mode: 0o700 });
       // The server appends to its AOF, which would change the set-aside data through a hard link.
@@ -158,47 +161,6 @@ export class LocalNodeDataFileManager implements NodeDataFileManager {
     await link(join(dataDir, path), join(dir, basename(path))).catch(
       fallbackOnErrorCode("EEXIST", undefined),
     );
-  }
-
-  async pinAofFiles(id: NodeId, task: HardLinkOwnerTask, from: string, prefix: string): Promise<boolean> {
-    const { dataDir } = this.requireRedisNode(id);
-    const dir = join(dataDir, getTaskHardLinkDir(task));
-    const isManifest = (name: string) => name.endsWith(".manifest");
-    const listNames = () => readdir(join(dataDir, from)).catch(fallbackOnErrorCode<string[]>("ENOENT", []));
-    const readTextOrNull = (path: string) =>
-      readFile(path, "utf8").catch(fallbackOnErrorCode("ENOENT", null));
-    /** Returns false if the link would replace other data. */
-    const linkFile = async (name: string) => {
-      // Replacing a correct link would hide it from other callers for a moment.
-      const linked = await readInode(join(dir, prefix + name));
-      const source = await readInode(join(dataDir, from, name));
-      if (source === null || source === linked) return true;
-      if (linked !== null && !isManifest(name)) return false;
-      if (linked !== null) await rm(join(dir, prefix + name), { force: true });
-      await link(join(dataDir, from, name), join(dir, prefix + name))
-        .catch(fallbackOnErrorCode("ENOENT", undefined)) // deleted concurrently
-        .catch(fallbackOnErrorCode("EEXIST", undefined)); // the start script has just created the same link
-      return true;
-    };
-    await mkdir(dir, { recursive: true, mode: 0o700 });
-    const isPinned = (await readdir(dir)).some((name) => name.startsWith(prefix) && isManifest(name));
-    const maxAttempts = isPinned ? 0 : MAX_PIN_ATTEMPTS;
-    let hasConflict = false;
-    for (let tries = 0; tries < maxAttempts; tries++) {
-      const manifest = (await listNames()).find(isManifest);
-      const before = manifest === undefined ? null : await readTextOrNull(join(dataDir, from, manifest));
-      for (const name of await listNames()) if (!isManifest(name)) hasConflict ||= !(await linkFile(name));
-      if (manifest === undefined || hasConflict) break;
-      // Link the manifest last, because readers take it as a sign that the other files are complete.
-      await linkFile(manifest);
-      // If the manifest changed meanwhile, it lists files that were not linked, so try again.
-      if (before !== null && (await readTextOrNull(join(dir, prefix + manifest))) === before) break;
-    }
-    // After a resync, these links are the only copy.
-    for (const each of [dir, dirname(dir), dataDir]) await syncToDisk(each);
-    if (!isPinned) return !hasConflict;
-    const linked = await listIncrementInodes(dir, prefix);
-    return (await listIncrementInodes(join(dataDir, from), "")).every((inode) => linked.includes(inode));
   }
 
   async unpinFiles(id: NodeId, task: HardLinkOwnerTask, names: readonly string[] | null): Promise<void> {
@@ -362,17 +324,4 @@ export function listOwnedDirs(topology: Topology, paths: StatePaths): string[] {
     (dir) =>
       existsSync(dir) && !isInsideDir(dir, paths.root) && describeForeignDataDirOwner(dir, paths) === null,
   );
-}
-
-/** Lists the inodes of the incremental AOF files in `dir` whose names start with `prefix`. */
-async function listIncrementInodes(dir: string, prefix: string): Promise<bigint[]> {
-  const names = await readdir(dir).catch(fallbackOnErrorCode<string[]>("ENOENT", []));
-  const increments = names.filter((name) => name.startsWith(prefix) && name.includes(".incr"));
-  const inodes = await Promise.all(increments.map((name) => readInode(join(dir, name))));
-  return inodes.filter((inode) => inode !== null);
-}
-
-/** Returns the inode of a file, or null if it does not exist. */
-function readInode(path: string): Promise<bigint | null> {
-  return stat(path, { bigint: true }).then(({ ino }) => ino, fallbackOnErrorCode("ENOENT", null));
 }

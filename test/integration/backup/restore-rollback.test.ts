@@ -11,7 +11,7 @@ import { RESTORE_RECORD } from "../../../src/state/restore-record.ts";
 import { readAllTypes, writeAllTypes, type CommandClient } from "../../support/all-types.ts";
 import { runVedetteInProcess } from "../../support/cli.ts";
 import { overrideRuntimePart } from "../../support/fake-runtime.ts";
-import { writeKeptSet } from "../../support/kept-sets.ts";
+import { writeSafetyCopy } from "../../support/safety-copies.ts";
 import { LiveCluster, ONE_SENTINEL_YAML } from "../../support/live-cluster.ts";
 
 const [MASTER, FIRST, SECOND] = ["redis-master", "redis-slave-1", "redis-slave-2"];
@@ -108,11 +108,11 @@ describe("restore and rollback", () => {
   });
 });
 
-it("deletes kept files in a commit only after a confirmation that names them", async () => {
+it("deletes safety copies in a commit only after a confirmation that names them", async () => {
   const { cluster, run, getDataDir, listNodesWithAsideData } = await createCluster();
-  writeKeptSet(getDataDir(FIRST), "1");
+  writeSafetyCopy(getDataDir(FIRST));
   await run("restore", "latest", "--yes");
-  const loss = /redis-slave-1 kept after an unclean stop \(aside-\d+\/held\/unclean-stop\/1 in/;
+  const loss = /deletes the safety copies of redis-slave-1/;
   expect(await run("restore", "--commit", "--dry-run")).toMatch(loss);
   const { plan } = await commitRestoreOperation.propose(cluster.ctx, { force: false }, false);
   await expect(
@@ -124,16 +124,16 @@ it("deletes kept files in a commit only after a confirmation that names them", a
 });
 
 describe("rollback with missing or outdated copies", () => {
-  it("deletes kept files only after a confirmation that names them", async () => {
+  it("deletes safety copies only after a confirmation that names them", async () => {
     const { cluster, run, getDataDir, listAsideDirs } = await createCluster();
-    const [incompleteSet, intactSet] = [FIRST, SECOND].map((node) => writeKeptSet(getDataDir(node), "1"));
+    const [incompleteSet, intactSet] = [FIRST, SECOND].map((node) => writeSafetyCopy(getDataDir(node)));
     await run("restore", "latest", "--yes");
     rmSync(join(listAsideDirs(FIRST)[0] ?? "", "appendonlydir"), { recursive: true });
-    writeKeptSet(getDataDir(MASTER), "2");
+    writeSafetyCopy(getDataDir(MASTER), 1);
     const output = await run("restore", "--rollback", "--dry-run");
-    expect(output).toMatch(/redis-slave-1 kept after an unclean stop \(aside-\d+\/held\/unclean-stop\/1 in/);
-    expect(output).toContain(`${MASTER} kept after an unclean stop (held/unclean-stop/2 in`);
-    expect(output).not.toContain(`${SECOND} kept`);
+    expect(output).toMatch(/deletes the safety copies of redis-slave-1/);
+    expect(output).toContain(`deletes the safety copies of ${MASTER}`);
+    expect(output).not.toContain(`safety copies of ${SECOND}`);
     const { plan } = await rollBackRestoreOperation.propose(cluster.ctx, { node: null }, false);
     await expect(
       rollBackRestoreOperation.run(cluster.ctx, { node: null }, { ...plan, losses: [] }, neverAborted),

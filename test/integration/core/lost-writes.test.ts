@@ -149,10 +149,7 @@ describe("lost writes with the AOF enabled", () => {
     await waitForAofFlush(oldMaster);
     await getCluster().runtime.control.injectFault(oldMaster, "kill");
     await getCluster().waitForNewMaster(oldMaster);
-    expect(await waitForAnswer(oldMaster)).toMatchObject({ answer: "none", files: [] });
-    const isReleased = async () =>
-      (await getCluster().runtime.data.list(oldMaster, "held/lost-writes")).length === 0;
-    expect(await pollUntil(isReleased, { timeoutMs: 20_000 })).toBe(true);
+    expect(await waitForAnswer(oldMaster)).toMatchObject({ answer: "none" });
     await getCluster().waitForConvergence();
   });
 
@@ -235,7 +232,7 @@ describe("lost writes with the AOF enabled", () => {
     const entry = await waitForAnswer(master);
     // The new master has the write, and a replay would count it twice.
     expect(await readLostWrites(getCluster().runtime.store)).toEqual([]);
-    expect(entry).toMatchObject({ answer: "unknown", files: [{ node: master }] });
+    expect(entry).toMatchObject({ answer: "unknown", safetyCopy: expect.stringContaining(master) });
     expect(await readKey("copied")).toBe("1");
     expect((await run("lost-writes", "--delete", "--yes")).code).toBe(0);
   });
@@ -359,57 +356,11 @@ it("collects and reapplies lost writes with a state store that is not file-based
 describe("lost writes with the AOF disabled", () => {
   useLostWritesCluster("redis: { port: BASE, replicas: 2, config: { appendonly: no } }\n");
 
-  it("reads the unreplicated writes of a hung master from its memory before it becomes a replica", async () => {
-    await getCluster().waitForConvergence();
-    const oldMaster = await getCluster().getMaster();
-    await withNodeConnection(getCluster().ctx, requireNode(getCluster().topology, oldMaster), (redis) =>
-      redis.callPipelined([
-        ["SELECT", 3],
-        ["SET", "elsewhere", "1"],
-      ]),
-    );
-    await writeUnreplicated(["SET", "alone", "a value"], ["INCR", "counter"]);
-    await getCluster().runtime.control.injectFault(oldMaster, "hang");
-    const { master } = await getCluster().waitForNewMaster(oldMaster);
-    await getCluster().runtime.control.injectFault(oldMaster, "continue");
-    expect(await waitForLostWrites(oldMaster)).toMatchObject({
-      commands: 2,
-      incompleteReason: null,
-      to: master?.node,
-    });
-    expect((await run("lost-writes", "--apply", "--yes")).code).toBe(0);
-    expect([await readKey("alone"), await readKey("counter")]).toEqual(["a value", "1"]);
-  });
-
-  it("collects or rejects every write that a hung master receives when it resumes", async () => {
-    const oldMaster = await writeUnreplicated(["SET", "alone", "1"]);
-    const { ctx, runtime } = getCluster();
-    const client = await connect({
-      ...getConnectTarget(requireNode(getCluster().topology, oldMaster)),
-      ...ctx.access,
-      timeoutMs: 60_000,
-    });
-    await runtime.control.injectFault(oldMaster, "hang");
-    await getCluster().waitForNewMaster(oldMaster);
-    let acceptedCount = 0;
-    const writeLoop = (async () => {
-      for (;;) acceptedCount = Number(await client.call("INCR", "awake"));
-    })();
-    await runtime.control.injectFault(oldMaster, "continue");
-    await expect(writeLoop).rejects.toThrow();
-    client.close();
-    expect(await waitForLostWrites(oldMaster)).toMatchObject({
-      commands: 1 + acceptedCount,
-      incompleteReason: null,
-    });
-    expect((await run("lost-writes", "--delete", "--yes")).code).toBe(0);
-  });
-
   it("answers unknown for a killed master, whose last writes were only in memory", async () => {
     const oldMaster = await writeUnreplicated(["SET", "alone", "1"]);
     await getCluster().runtime.control.injectFault(oldMaster, "kill");
     await getCluster().waitForNewMaster(oldMaster);
-    expect(await waitForAnswer(oldMaster)).toMatchObject({ answer: "unknown", files: [] });
+    expect(await waitForAnswer(oldMaster)).toMatchObject({ answer: "unknown" });
     const { findings } = JSON.parse((await run("status", "--json")).out);
     expect(findings).toContainEqual(
       expect.objectContaining({ code: "LOST_WRITES_UNKNOWN", severity: "info" }),

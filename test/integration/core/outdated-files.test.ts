@@ -1,5 +1,4 @@
-import { execSync } from "node:child_process";
-import { appendFileSync, cpSync, readFileSync, rmSync } from "node:fs";
+import { appendFileSync, cpSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, it } from "vitest";
 import { startNode } from "../../../src/features/lifecycle/node-operations.ts";
@@ -14,7 +13,7 @@ import {
   findIncrFile,
   addStartSetting,
   getDataDir,
-  listKeptSets,
+  waitForCopy,
   recoverAsAdvised,
   runOrFail,
   startCluster,
@@ -42,7 +41,7 @@ describe("a host crash", () => {
     await expectKeysEverywhere(cluster, 4200);
   });
 
-  it("recovers without a command, twice, and deletes the kept files", async () => {
+  it("recovers without a command, twice, and reports nothing", async () => {
     const cluster = await startCluster("", true);
     await cluster.call(MASTER, "BGREWRITEAOF");
     for (const round of [1, 2]) {
@@ -52,8 +51,11 @@ describe("a host crash", () => {
       await cluster.up({ supervisor: true });
       expect(await cluster.getMaster()).toBe(MASTER);
       await expectKeysEverywhere(cluster, 100 + round * 100);
-      await cluster.waitFor("no files are kept", () => listKeptSets(cluster).length === 0);
-      expect((await cluster.observe()).keptFiles).toBeNull();
+      const { safetyCopies } = await cluster.waitFor(
+        "the replica's copy is recorded",
+        (each) => each.safetyCopies?.filter(({ node }) => node === REPLICA).length === round,
+      );
+      expect(safetyCopies?.filter(({ evidence }) => evidence !== null)).toEqual([]);
     }
   });
 
@@ -126,18 +128,15 @@ describe("a host crash", () => {
         .toContain("aof_enabled:1");
   });
 
-  it("removes null bytes from the end of the AOF, and keeps the original file", async () => {
+  it("removes null bytes from the end of the AOF", async () => {
     const cluster = await startCluster();
     await crashHost(cluster);
-    const originals = [MASTER, REPLICA].map((id, index) => {
+    for (const [index, id] of [MASTER, REPLICA].entries()) {
       const file = join(getDataDir(cluster, id), "appendonlydir", findIncrFile(cluster, id));
       appendFileSync(file, Buffer.alloc(index === 0 ? 12 : 100_000));
-      return { id, content: readFileSync(file) };
-    });
+    }
     await cluster.up();
     await expectKeysEverywhere(cluster, 100);
-    for (const { id, content } of originals)
-      expect(readFileSync(join(getDataDir(cluster, id), "held/null-tail.aof")).equals(content)).toBe(true);
   });
 
   it("reports and restores the replicas' files if a master with older data has erased them", async () => {
@@ -146,16 +145,14 @@ describe("a host crash", () => {
     await cluster.up({ supervisor: true });
     await expectKeysEverywhere(cluster, 100);
     const finding = await waitForFinding(cluster, ({ code }) => code === "NEWER_DATA_KEPT");
-    expect(finding).toMatchObject({ node: REPLICA, severity: "error" });
-    const [, path = ""] = /vedette restore (\S+);/.exec(finding.action) ?? [];
+    expect(finding).toMatchObject({ node: REPLICA, message: expect.stringContaining("had 100 more keys") });
+    const copy = await waitForCopy(cluster, REPLICA);
     const reinit = await runVedetteInProcess(cluster.dir, "reinit", REPLICA, "--yes");
-    expect(reinit.err).toContain("it has kept files that are newer");
-    await runOrFail(cluster, "restore", path, "--yes");
+    expect(reinit.err).toContain(`${copy.id} may have writes that the cluster lacks`);
+    await runOrFail(cluster, "restore", join(getDataDir(cluster, REPLICA), copy.dir), "--yes");
     await expectKeysEverywhere(cluster, 200);
-    await cluster.waitFor("the finding has ended", (each) => each.keptFiles?.[0]?.isSetAside === true);
+    await cluster.waitFor("the finding has ended", ({ safetyCopies }) => safetyCopies === null);
     await runOrFail(cluster, "restore", "--rollback", "--yes");
     await waitForFinding(cluster, ({ code }) => code === "NEWER_DATA_KEPT");
-    execSync(finding.action.replace(/.* to discard them, run /, ""));
-    await cluster.waitFor("the finding has ended", ({ keptFiles }) => keptFiles === null);
   });
 });

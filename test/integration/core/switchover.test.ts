@@ -160,9 +160,6 @@ describe("switchover", () => {
       neverAborted,
     );
     expect(result).toMatchObject({ promoted: "redis-slave-2", lost: null });
-    expect(await cluster.runtime.data.list("redis-master", "held/lost-writes")).toContainEqual(
-      expect.objectContaining({ name: "1.appendonly.aof.manifest" }),
-    );
   });
 
   it("promotes an eligible replica when no target is given, and records one event even with a supervisor running", async () => {

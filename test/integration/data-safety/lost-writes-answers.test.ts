@@ -1,14 +1,15 @@
-import { mkdirSync, readFileSync, utimesSync, writeFileSync } from "node:fs";
-import { dirname, join } from "node:path";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
 import { pollUntil } from "../../../src/base/clock.ts";
 import type { NodeId } from "../../../src/config/topology.ts";
-import { encodeRespCommand } from "../../../src/redis/replication-stream.ts";
+import { listSafetyCopies } from "../../../src/engine/safety-copies.ts";
+import { getDataDir } from "../../support/host-crash.ts";
 import { runVedetteInProcess } from "../../support/cli.ts";
 import { LiveCluster, ONE_SENTINEL_YAML } from "../../support/live-cluster.ts";
 
 interface Listing {
-  failovers: { id: string; answer: string; reason: string; from: string | null; filesKeptOn: string[] }[];
+  failovers: { id: string; answer: string; reason: string; from: string | null }[];
   lostWrites: { id: string; commands: number; writes: { keys: string[] }[] }[];
 }
 
@@ -32,13 +33,13 @@ async function waitForCheckpoint(): Promise<void> {
 }
 
 /** Writes a key that only the master has, and returns the master. */
-async function writeUnreplicated(key: string, db = 0): Promise<NodeId> {
+async function writeUnreplicated(key: string): Promise<NodeId> {
   await cluster.waitForConvergence();
   const master = await cluster.getMaster();
   // Nothing listens on port 1.
   for (const id of cluster.listDataNodeIds())
     if (id !== master) await cluster.call(id, "REPLICAOF", "127.0.0.1", "1");
-  await cluster.call(master, "EVAL", `redis.call('SELECT', ${db}) redis.call('SET', KEYS[1], 1)`, "1", key);
+  await cluster.call(master, "EVAL", "redis.call('SET', KEYS[1], 1)", "1", key);
   const isFlushed = async () =>
     /^aof_buffer_length:0/m.test(String(await cluster.call(master, "INFO", "persistence")));
   expect(await pollUntil(isFlushed, { timeoutMs: 10_000, intervalMs: 5 })).toBe(true);
@@ -64,61 +65,32 @@ async function waitForAnswers(count: number): Promise<Listing> {
   return list();
 }
 
-async function exportEntry(id: string): Promise<string> {
-  const file = join(cluster.dir, `${id}.resp`);
-  expect(await run("lost-writes", id, "--export", file)).toMatchObject({ code: 0 });
-  return readFileSync(file, "latin1");
+/** Waits until a safety copy of the node contains the key. */
+async function expectInCopy(id: NodeId, key: string): Promise<void> {
+  const readCopies = async () =>
+    (await listSafetyCopies(cluster.runtime.data, id))
+      .flatMap(({ dir, files }) =>
+        files.map(({ name }) => readFileSync(join(getDataDir(cluster, id), dir, name), "latin1")),
+      )
+      .join();
+  await expect.poll(readCopies, { timeout: 30_000 }).toContain(key);
 }
 
-/** Creates an incremental AOF file that sets `key`, dated 1970, in the data directory of the first master. */
-function writeOldIncrement(path: string, key: string): void {
-  const file = join(cluster.topology.redis.nodes[0].dataDir, path);
-  mkdirSync(dirname(file), { recursive: true });
-  writeFileSync(file, encodeRespCommand(["SET", key, "1"]));
-  utimesSync(file, 1, 1);
-}
-
-it("keeps a preserved file that was not read for the answer", async () => {
-  await startCluster("", true);
-  await waitForCheckpoint();
-  writeOldIncrement("appendonlydir/appendonly.aof.0.incr.aof", "unread-key");
-  const master = await cluster.getMaster();
-  await cluster.runtime.control.injectFault(master, "kill");
-  await cluster.waitForNewMaster(master);
-  await cluster.waitForConvergence();
-  const { failovers } = await waitForAnswers(2);
-  expect(failovers.map(({ answer }) => answer)).toEqual(["none", "unknown"]);
-  expect(await exportEntry(failovers[1]?.id ?? "")).toContain("unread-key");
-});
-
-it("exports both of two preserved files that have the same name", async () => {
-  await startCluster("", false);
-  writeOldIncrement("held/lost-writes/0.appendonly.aof.1.incr.aof", "old-key");
-  await loseInUnobservedCrash("new-key");
-  const { failovers } = await list();
-  expect(await exportEntry(failovers[0]?.id ?? "")).toMatch(/old-key.*new-key/s);
-});
-
-it("answers for each failover without a supervisor, and preserves files until their entry is closed", async () => {
+it("answers for each failover without a supervisor, and keeps the safety copies when the entries are closed", async () => {
   await startCluster(`redis: { port: BASE, replicas: 1 }\n`, false);
   const first = await loseInUnobservedCrash("first-key");
   const second = await loseInUnobservedCrash("second-key");
   expect((await run("switchover", "--yes")).code).toBe(0);
   await cluster.waitForConvergence();
   expect(await listFindingCodes()).toContain("LOST_WRITES_UNKNOWN");
-  const { failovers, lostWrites } = await list();
+  const { failovers, lostWrites } = await waitForAnswers(3);
   expect(lostWrites).toEqual([]);
   expect(failovers.map(({ answer }) => answer)).toEqual(["unknown", "unknown", "none"]);
-  expect(failovers.flatMap(({ filesKeptOn }) => filesKeptOn).toSorted()).toEqual([first, second].toSorted());
-  expect(await listFindingCodes()).toContain("LOST_WRITES_UNKNOWN");
   expect(await listFindingCodes()).not.toContain("WRITES_DROPPED");
-  const findId = (node: NodeId) => failovers.find(({ filesKeptOn }) => filesKeptOn.includes(node))?.id ?? "";
-  expect((await run("lost-writes", findId(first), "--apply", "--yes")).code).toBe(1);
-  expect(await exportEntry(findId(first))).toContain("first-key");
-  expect((await run("lost-writes", findId(first), "--delete", "--yes")).code).toBe(0);
-  expect(await cluster.runtime.data.list(first, "held/lost-writes")).toEqual([]);
-  expect(await exportEntry(findId(second))).toContain("second-key");
+  expect((await run("lost-writes", failovers[0]?.id ?? "", "--apply", "--yes")).code).toBe(1);
   expect((await run("lost-writes", "--delete", "--yes")).code).toBe(0);
+  await expectInCopy(first, "first-key");
+  await expectInCopy(second, "second-key");
   expect(await listFindingCodes()).not.toContain("LOST_WRITES_UNKNOWN");
   expect((await run("report")).out).toContain("unknown for 2 failovers");
 });
@@ -147,33 +119,10 @@ it.each(["switchover", "crash"])(
     await cluster.up({ supervisor: true });
     await cluster.waitForConvergence();
     expect(await cluster.call(node, "EXISTS", "late-key")).toBe(0);
-    const { failovers } = await list();
-    expect(failovers.map(({ answer }) => answer)).toEqual(["none", "unknown"]);
-    expect(await exportEntry(failovers[1]?.id ?? "")).toContain("late-key");
+    await expectInCopy(node, "late-key");
+    await expect.poll(listFindingCodes, { timeout: 30_000 }).toContain("NEWER_DATA_KEPT");
   },
 );
-
-it("saves the writes of a master that is replaced during its first AOF rewrite", async () => {
-  await startCluster("", true);
-  const master = await cluster.getMaster();
-  await cluster.waitForConvergence();
-  await cluster.call(master, "SET", "slow-key", "1");
-  await cluster.call(master, "CONFIG", "SET", "rdb-key-save-delay", "600000000", "appendonly", "no");
-  await cluster.call(master, "CONFIG", "SET", "appendonly", "yes");
-  // Make later saves fast again. The AOF rewrite stays slow, because its child process has the old setting.
-  await cluster.call(master, "CONFIG", "SET", "rdb-key-save-delay", "0");
-  await waitForCheckpoint();
-  // The backlog names a database only when it changes, and the answer is unknown without it.
-  await writeUnreplicated("last-key", 1);
-  expect(await cluster.call(master, "INFO", "persistence")).toContain("aof_rewrite_in_progress:1");
-  await cluster.call(cluster.listSentinelIds()[0] ?? "", "SENTINEL", "FAILOVER", cluster.topology.name);
-  await cluster.waitForNewMaster(master);
-  await cluster.waitForConvergence();
-  const { failovers } = await waitForAnswers(2);
-  expect(await exportEntry(failovers[0]?.id ?? "")).toContain("last-key");
-  // The writes came from the backlog. The unread AOF files are kept, and listed as a second entry.
-  expect(failovers.map(({ answer }) => answer)).toEqual(["lost", "unknown"]);
-});
 
 it("keeps an earlier entry's writes when the same master loses more unobserved", async () => {
   await startCluster("", true);
@@ -189,14 +138,14 @@ it("keeps an earlier entry's writes when the same master loses more unobserved",
   expect((await run("switchover", "--to", master, "--yes")).code).toBe(0);
   await waitForCheckpoint();
   await cluster.runtime.supervisor.stop(10_000);
-  await loseInUnobservedCrash("second-key");
-  await loseInUnobservedCrash("third-key");
+  const second = await loseInUnobservedCrash("second-key");
+  const third = await loseInUnobservedCrash("third-key");
   await cluster.up({ supervisor: true });
   const { failovers, lostWrites } = await waitForAnswers(4);
   expect(lostWrites).toMatchObject([{ commands: 1, writes: [{ keys: ["first-key"] }] }]);
   expect(failovers.map(({ answer }) => answer)).toEqual(["lost", "none", "unknown", "unknown"]);
-  expect(await exportEntry(failovers[2]?.id ?? "")).toContain("second-key");
-  expect(await exportEntry(failovers[3]?.id ?? "")).toContain("third-key");
+  await expectInCopy(second, "second-key");
+  await expectInCopy(third, "third-key");
 });
 
 it("answers unknown if a Sentinel replaced a running master while the supervisor was stopped", async () => {
@@ -216,6 +165,7 @@ it("answers unknown if a Sentinel replaced a running master while the supervisor
   await expect
     .poll(list, { timeout: 30_000 })
     .toMatchObject({ failovers: [{ answer: "unknown", from: master }], lostWrites: [] });
+  await expectInCopy(master, "alone");
 });
 
 it("counts only writes that are missing when the master and then its successor crash", async () => {

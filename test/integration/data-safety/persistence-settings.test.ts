@@ -1,4 +1,4 @@
-import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, it } from "vitest";
 import { waitForCompleteAof } from "../../../src/engine/actions/persist-before-stop.ts";
@@ -6,8 +6,7 @@ import { reconfigureNodes } from "../../../src/engine/actions/reconfigure.ts";
 import {
   crashHost,
   expectKeysEverywhere,
-  getDataDir,
-  listKeptSets,
+  listCopies,
   MASTER,
   REPLICA,
   runOrFail,
@@ -59,6 +58,5 @@ it("starts empty after a host crash without persistence, although a rolling rest
   await crashHost(cluster);
   await runOrFail(cluster, "up");
   await expectKeysEverywhere(cluster, 0);
-  expect(existsSync(join(getDataDir(cluster, MASTER), "held/stale.rdb"))).toBe(true);
-  expect(listKeptSets(cluster)).toEqual([]);
+  expect(await listCopies(cluster)).toContainEqual(expect.objectContaining({ node: MASTER, format: "rdb" }));
 });

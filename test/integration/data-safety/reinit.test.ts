@@ -5,7 +5,7 @@ import type { Diagnosis } from "../../../src/features/diagnostics/doctor/diagnos
 import { reinitReplica, reinitOperation } from "../../../src/features/lifecycle/reinit.ts";
 import { runVedetteSync, runVedetteInProcess } from "../../support/cli.ts";
 import { LiveCluster, ONE_SENTINEL_YAML } from "../../support/live-cluster.ts";
-import { writeKeptSet } from "../../support/kept-sets.ts";
+import { writeSafetyCopy } from "../../support/safety-copies.ts";
 import { overrideRuntimePart } from "../../support/fake-runtime.ts";
 
 let cluster: LiveCluster;
@@ -83,12 +83,12 @@ describe("reinit", () => {
     expect(await getDataId()).toBe(before);
   });
 
-  it("deletes kept files only after a confirmation that names them", async () => {
+  it("deletes safety copies only after a confirmation that names them", async () => {
     cluster = await LiveCluster.createAndStart(ONE_SENTINEL_YAML);
     const request = { node: NODE, keepOldData: false };
     const { plan } = await reinitOperation.propose(cluster.ctx, request, true);
-    const sets = [writeKeptSet(getDataDir(), "1"), writeKeptSet(join(getDataDir(), "aside-7"), "2")];
-    const loss = `${NODE} kept after an unclean stop (held/unclean-stop/1 and aside-7/held/unclean-stop/2 in`;
+    const sets = [writeSafetyCopy(getDataDir()), writeSafetyCopy(join(getDataDir(), "aside-7"), 1)];
+    const loss = `-copy-${NODE} and `;
     await expect(
       reinitOperation.run(cluster.ctx, request, plan, new AbortController().signal),
     ).rejects.toThrow(loss);

@@ -1,6 +1,6 @@
 import { execFile, spawn } from "node:child_process";
 import { once } from "node:events";
-import { existsSync, openSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, openSync, readFileSync, writeFileSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { promisify } from "node:util";
 import { afterEach, expect, it, onTestFinished } from "vitest";
@@ -68,17 +68,6 @@ it("switches over before the master shuts down, without losing acknowledged writ
   await writer.stop();
   expect(await cluster.getMaster()).not.toBe(from);
   expect(await writer.findLostWrites(true)).toEqual([]);
-});
-
-it("records a replication ID at shutdown that the node has not recorded yet", async () => {
-  const { node, replId } = (await cluster.observe()).nodes.find(({ role }) => role === "replica")!;
-  const file = `${cluster.topology.redis.nodes.find(({ id }) => id === node)!.dataDir}/held/unclean-stop/history`;
-  // Only the last line counts, because a restarted node records the same ID again.
-  const readLastLine = () => readFileSync(file, "utf8").split("\n").at(-2);
-  await expect.poll(readLastLine, { timeout: 20_000 }).toContain(replId);
-  writeFileSync(file, "1 start\n");
-  await runPodScript(node, "switchover");
-  expect(readLastLine()).toContain(`replica ${replId} ${await cluster.getMaster()}`);
 });
 
 const getRole = (node: NodeId) =>
@@ -203,10 +192,8 @@ it("waits for a lagging replica before it requests the failover", async () => {
   expect(await isDemoted()).toBe(true);
 });
 
-it("preserves the AOF if a replica still lags at the demotion", async () => {
+it("switches over although a replica still lags", async () => {
   const from = await cluster.getMaster();
-  const { data } = cluster.runtime;
-  await data.unpinFiles(from, "lost-writes", null);
   // Otherwise the Sentinels replace the paused master while the hook waits for the replica.
   const setDownAfter = async (ms: number) => {
     for (const id of cluster.listSentinelIds())
@@ -227,8 +214,7 @@ it("preserves the AOF if a replica still lags at the demotion", async () => {
   await expect
     .poll(() => cluster.call(slow, "CONFIG", "SET", "replica-priority", "100"), { timeout: 20_000 })
     .toBe("OK");
-  const names = (await data.list(from, "held/lost-writes")).map(({ name }) => name);
-  expect(names).toContainEqual(expect.stringMatching(/^[1-9]\d*\.appendonly\.aof\.manifest$/));
+  expect(await getRole(from)).toBe("slave");
 });
 
 it("waits for a running switchover, so that two failovers are never requested at once", async () => {
@@ -410,29 +396,6 @@ it("fences an isolated master, and lifts the fence if it is still the master aft
   expect(await pollUntil(isRefused, { timeoutMs }), "a fence while the replicas reply").toBeNull();
   const resumeReplicas = await hangNodes(...cluster.listDataNodeIds().filter((node) => node !== master));
   await expect.poll(tryWrite, wait).toContain("NOREPLICAS");
-  const heldAofDir = `${cluster.runtime.paths.redis(master)}/data/held/cut-off`;
-  // The files are kept in case the master was failed over.
-  await expect.poll(() => existsSync(`${heldAofDir}/appendonly.aof.manifest`), wait).toBe(true);
   await Promise.all([resumeSentinels(), resumeReplicas()]);
   await expect.poll(tryWrite, wait).toBe("OK");
-  await expect.poll(() => existsSync(heldAofDir), wait).toBe(false);
-});
-
-it("keeps the AOF of an isolated master that is demoted and then promoted again", async () => {
-  const master = await cluster.getMaster();
-  const heldDir = `${cluster.runtime.paths.redis(master)}/data/held`;
-  const wait = { timeout: 30_000, interval: 200 };
-  await startGuard(master);
-  await hangNodes(
-    ...cluster.listSentinelIds(),
-    ...cluster.listDataNodeIds().filter((node) => node !== master),
-  );
-  await expect.poll(() => existsSync(`${heldDir}/cut-off/appendonly.aof.manifest`), wait).toBe(true);
-  await cluster.call(master, "REPLICAOF", "127.0.0.1", "1");
-  const readFence = () => cluster.call(master, "CONFIG", "GET", "min-replicas-to-write");
-  await expect.poll(readFence, wait).toContain("0"); // the guard has seen the demotion
-  await cluster.call(master, "REPLICAOF", "NO", "ONE");
-  await expect
-    .poll(() => readdirSync(`${heldDir}/lost-writes`).join(" "), wait)
-    .toMatch(/unknown-\d+\.appendonly\.aof\.manifest/);
 });

@@ -6,8 +6,6 @@ import { listConvergenceIssues } from "../../../src/cluster/convergence.ts";
 import type { Snapshot } from "../../../src/cluster/snapshot.ts";
 import { getBackupDir } from "../../../src/config/topology.ts";
 import { queryNode, requireNode, withNodeConnection } from "../../../src/engine/context.ts";
-import { hasFinishedResync } from "../../../src/engine/preserve-aof.ts";
-import { LostWritesRecorder } from "../../../src/features/lost-writes/lost-writes-recorder.ts";
 import { observeCluster } from "../../../src/engine/observe-cluster.ts";
 import type { RedisConnection } from "../../../src/redis/connection.ts";
 import { getSupervisorLock } from "../../../src/runtimes/control-plane/supervisor/supervisor-process.ts";
@@ -149,45 +147,32 @@ it("reports the unreplicated writes of a crashed master once, and replays them o
     expect(await readLostWrites(store)).toMatchObject([{ node, commands: 3 }]);
     expect((await readFailoverLog(store)).filter(({ from }) => from === node)).toHaveLength(1);
   }
-  // A supervisor that learns of the failover late must not preserve the files of the full resync.
-  const { epoch } = await waitForConvergence();
-  await waitFor("the AOF is rewritten", () =>
-    hasFinishedResync(
-      ctx,
-      ctx.topology.redis.nodes.find(({ id }) => id === node)!,
-    ),
-  );
-  await new LostWritesRecorder(ctx, null).onMasterReplaced(node, epoch!)!(Promise.resolve());
-  await runOn(host, "lost-writes");
-  expect(await ctx.runtime.data.list(node, "held/lost-writes")).toEqual([]);
+  await waitForConvergence();
   expect(await runOn(host, "lost-writes", "--apply", "--yes")).toContain("3 writes replayed");
   expect(await runOn(otherHosts[0]!, "lost-writes", "--apply", "--yes")).toContain("no writes were replayed");
   expect(await queryNode(ctx, (await getMaster()).node, "GET", "lost")).toBe("3");
   expect(await readLostWrites(ctx.runtime.store)).toEqual([]);
 });
 
-it("reports no lost writes from files that are preserved after a switchover at shutdown and a restart", async () => {
+it("reports no lost writes after a switchover at shutdown and a restart", async () => {
   await setOrder("before");
-  const { node, host, otherHosts } = await getMaster();
+  const { host, otherHosts } = await getMaster();
   await hosts.shutDown(host);
   await hosts.boot(host);
   const { epoch } = await waitForConvergence();
   await setOrder("after");
-  const { store, data } = hosts.openContext(otherHosts[0]!).runtime;
+  const { store } = hosts.openContext(otherHosts[0]!).runtime;
   const findEntry = async () => (await readFailoverLog(store)).find((each) => each.epoch === epoch);
   await waitFor("the failover is recorded", async () => (await findEntry())?.divergence != null);
-  // A supervisor that starts late pins the replica's files, and can no longer observe the partial resync.
+  // A supervisor that starts late can no longer observe the partial resync.
   await updateFailoverLog(store, (log) =>
     log.map((each) =>
-      each.epoch === epoch
-        ? { ...each, answer: "unknown", state: "pending", updatedAt: 0, coveredFiles: undefined }
-        : each,
+      each.epoch === epoch ? { ...each, answer: "unknown", state: "pending", updatedAt: 0 } : each,
     ),
   );
-  await data.pinAofFiles(node, "lost-writes", "appendonlydir", `${epoch}.`);
-  await waitFor("the files are released", async () => {
+  await waitFor("the failover is checked", async () => {
     await hosts.run(host, "lost-writes");
-    return (await data.list(node, "held/lost-writes")).length === 0;
+    return (await findEntry())?.state !== "pending";
   });
   expect(await findEntry()).toMatchObject({ answer: "none" });
 });

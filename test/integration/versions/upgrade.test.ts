@@ -19,7 +19,7 @@ import { upgradeOperation } from "../../../src/features/upgrade/upgrade.ts";
 import { requireBinary } from "../../../src/runtimes/control-plane/processes/binaries.ts";
 import { freezeForFirstObservation } from "../../support/transient-hang.ts";
 import { runVedetteInProcess, spawnVedette } from "../../support/cli.ts";
-import { writeKeptSet } from "../../support/kept-sets.ts";
+import { writeSafetyCopy } from "../../support/safety-copies.ts";
 import { LiveCluster } from "../../support/live-cluster.ts";
 import { installFakeNextVersion } from "../../support/fake-next-version.ts";
 import { CURRENT_SERVERS } from "../../support/current-servers.ts";
@@ -349,11 +349,9 @@ describe.each(CURRENT_SERVERS)("upgrade to $name", (server) => {
       return JSON.parse(result.out).rebuilt?.[0] as string | undefined;
     };
     expect(await pollUntil(getPlannedRebuild, { timeoutMs: 30_000 })).toBe(upgradedReplica);
-    writeKeptSet(join(ownCluster.topology.stateDir, "redis", upgradedReplica, "data"), "1");
+    writeSafetyCopy(join(ownCluster.topology.stateDir, "redis", upgradedReplica, "data"));
     const dryRun = await runVedetteInProcess(ownCluster.dir, "upgrade", "--rollback", "--dry-run", "--json");
-    const naming = expect.stringContaining(
-      `${upgradedReplica} kept after an unclean stop (held/unclean-stop/1`,
-    );
+    const naming = expect.stringContaining(`deletes the safety copies of ${upgradedReplica}`);
     expect(JSON.parse(dryRun.out)).toMatchObject({ output: naming, question: { text: naming } });
     const rollback = await runVedetteInProcess(ownCluster.dir, "upgrade", "--rollback", "--yes");
     expect(rollback.code, rollback.err).toBe(0);

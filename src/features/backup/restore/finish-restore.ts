@@ -29,7 +29,7 @@ import {
   createImpactConfirmationPrompt,
   type Operation,
 } from "../../../engine/operation.ts";
-import { listKeptFilesLosses } from "../../lifecycle/kept-files/kept-files-loss.ts";
+import { listSafetyCopyLosses } from "../../lifecycle/safety-copies/safety-copy-loss.ts";
 import {
   getDataNodeOrFirst,
   appendRestoreHistory,
@@ -46,7 +46,7 @@ interface RestoreOutcome {
   state: "committed" | "rolled-back";
 }
 
-/** `losses` names the kept files among the old data; see `listKeptFilesLosses`. */
+/** `losses` names the safety copies among the old data; see `listSafetyCopyLosses`. */
 type CommitPlan = RestoreRecord & { losses: string[] };
 
 /**
@@ -78,7 +78,7 @@ export const commitRestoreOperation: Operation<{ force: boolean }, CommitPlan, R
 };
 
 async function listCommitLosses({ topology, runtime }: Context, { stamp }: RestoreRecord): Promise<string[]> {
-  const losses = topology.redis.nodes.map(({ id }) => listKeptFilesLosses(runtime.data, id, [stamp]));
+  const losses = topology.redis.nodes.map(({ id }) => listSafetyCopyLosses(runtime.data, id, [stamp]));
   return (await Promise.all(losses)).flat();
 }
 
@@ -97,7 +97,7 @@ async function assertCommitAllowed(ctx: Context, record: RestoreRecord, force: b
 
 /**
  * `rollbackSource` is null if the previous data is already in place, so that the cluster only has to start. `losses` names
- * the kept files that the rollback deletes.
+ * the safety copies that the rollback deletes.
  */
 export type RollbackPlan = RestoreRecord & { rollbackSource: RollbackSource | null; losses: string[] };
 
@@ -132,7 +132,7 @@ export const rollBackRestoreOperation: Operation<{ node: NodeId | null }, Rollba
 };
 
 /**
- * Names the kept files among the data that a rollback replaces, and among the set-aside data that it does not copy back
+ * Names the safety copies among the data that a rollback replaces, and among the set-aside data that it does not copy back
  * because it is incomplete.
  */
 async function listRollbackLosses(
@@ -149,7 +149,7 @@ async function listRollbackLosses(
     // In the `aside` phase, the files in place are part of the previous data.
     const losesCurrentData = source !== null && !(isIntact && phase === "aside");
     const stamps = [...(losesCurrentData ? [null] : []), ...(isIntact ? [] : [stamp])];
-    return listKeptFilesLosses(ctx.runtime.data, id, stamps);
+    return listSafetyCopyLosses(ctx.runtime.data, id, stamps);
   });
   return (await Promise.all(losses)).flat();
 }

@@ -330,7 +330,7 @@ function renderRestorePlan(
   return lines.join("\n") + (withSteps ? renderPlanSteps(`restore ${sourceName}`, steps, colors) : "");
 }
 
-/** Renders which copy a rollback loads, unless the previous data is already in place, and the kept files that it deletes. */
+/** Renders which copy a rollback loads, unless the previous data is already in place, and the safety copies that it deletes. */
 function renderRollbackPlan({ rollbackSource: source, losses }: RollbackPlan, colors: Colors): string {
   const lossLines = losses.map((loss) => colors.yellow(loss));
   if (source === null) return lossLines.join("\n");

@@ -18,9 +18,6 @@ export const DEMOTION_CLIENT_NAME = "vedette-pending-demotion";
 /** Duration of the write pause on a replaced master, in ms. It expires by itself if the process that set it exits. */
 export const WRITE_PAUSE_MS = 10_000;
 
-/** How long a paused master may wait for its last writes to be preserved, in ms. The demotion must precede the end of the pause. */
-export const PRESERVATION_TIMEOUT_MS = WRITE_PAUSE_MS - 2_000;
-
 /** Retry delays for a pause or a demotion, in ms: after a connection error, and after a BUSY reply during a script. */
 const RETRY_DELAY_MS = 50;
 const BUSY_RETRY_DELAY_MS = 5;
@@ -80,7 +77,6 @@ export function assertNoErrorReply(replies: readonly unknown[]): void {
  */
 export class FrozenMasterDemoter {
   private connection: RedisConnection | null = null;
-  private isPaused = false;
 
   constructor(
     private readonly ctx: ObservingContext,
@@ -102,13 +98,13 @@ export class FrozenMasterDemoter {
   }
 
   /**
-   * Sends the commands that make the node a replica of `master`. If called several times, the last call wins.
+   * Sends the commands that make the node a replica of `master`, and end any write pause. If called several times, the last call wins.
    * @returns `applied`, which resolves when the node has executed them, however late. It rejects with a
    *   `RedisError` if the node refuses (`BUSY`) or the connection closes.
    * @throws {RedisError} if the node cannot be reached
    */
   async demote(master: Address): Promise<{ applied: Promise<void> }> {
-    return this.send(buildDemotionCommands(master, this.isPaused));
+    return this.send(buildDemotionCommands(master, true));
   }
 
   /**
@@ -117,7 +113,6 @@ export class FrozenMasterDemoter {
    * @throws {RedisError} if the node cannot be reached
    */
   async pauseWrites(durationMs = WRITE_PAUSE_MS): Promise<{ applied: Promise<void> }> {
-    this.isPaused = true;
     return this.send(buildPauseCommands(durationMs));
   }
 

@@ -26,7 +26,6 @@ import {
 import { getReportedMasterIdOrAddress } from "../../../cluster/cluster-view.ts";
 import { restoreChangedSettings } from "./restore-settings.ts";
 import { evaluateSwitchover, isSwitchoverRecent } from "./switchover-decision.ts";
-import { tryPreserveAof } from "../../../engine/preserve-aof.ts";
 
 /** The outcome of concluding a switchover: rolled back or finished. */
 export type SwitchoverOutcome = "undone" | "finished";
@@ -193,8 +192,7 @@ async function demoteOldMaster(
   const mayHaveClients = isCoordinated && isSwitchoverRecent(ctx.topology, record, snapshot.observedAt);
   if (status.role !== "master" && !mayHaveClients) return true;
   if (status.role === "master") {
-    await tryPreserveAof(ctx, from, snapshot);
-    // Preserving the AOF can take seconds, in which the Sentinels may begin to promote this node again.
+    // Since the snapshot, the Sentinels may have begun to promote this node again.
     const decision = evaluateSwitchover(record, await observeCluster(ctx));
     if (decision.do !== "finish" || decision.master !== master) return false;
   }

@@ -31,7 +31,6 @@ import {
   type MasterMoveMeasurements,
 } from "./switchover-record.ts";
 import type { StepOf } from "../../../engine/steps.ts";
-import { tryPreserveAof } from "../../../engine/preserve-aof.ts";
 import { isBeingFailedOver } from "../../../cluster/cluster-view.ts";
 import { observeCluster } from "../../../engine/observe-cluster.ts";
 import { refuseDivergedReplica } from "../../../cluster/divergence.ts";
@@ -265,13 +264,12 @@ async function enterDemoted(
 /** Demotes the old master once the proxy, if any, has switched. Returns its final write position. */
 async function demoteOldMaster(
   ctx: Context,
-  { from, to, connection, connectToMaster, proxies, snapshot }: MoveMasterState,
+  { from, to, connection, connectToMaster, proxies }: MoveMasterState,
   request: FailoverRequest,
   { promoted: newMaster, epoch }: PromotedFailover,
 ): Promise<WritePosition> {
   // Only the candidate is known to have every write.
   if (newMaster.id !== to.id) {
-    await tryPreserveAof(ctx, from, { ...snapshot, epoch });
     const current = await observeCluster(ctx);
     if (current.epoch === null || current.epoch > epoch || isBeingFailedOver(current, newMaster.id))
       throw new VedetteError(`demoting ${from}: the Sentinels no longer confirm ${newMaster.id} as master`, {

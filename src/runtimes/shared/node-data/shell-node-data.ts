@@ -128,20 +128,6 @@ export function createContainerShellDataMethods(
       await text(await access.getShell(id)(`hard-linking ${path}`, script, paths));
     },
 
-    async pinAofFiles(id: NodeId, task: HardLinkOwnerTask, from: string, prefix: string): Promise<boolean> {
-      const paths = [
-        `${CONTAINER_DATA_DIR}/${from}`,
-        `${CONTAINER_DATA_DIR}/${getTaskHardLinkDir(task)}`,
-        prefix,
-      ];
-      const output = await access.getShell(id)(
-        `hard-linking the files in ${from}`,
-        PIN_AOF_FILES_SCRIPT,
-        paths,
-      );
-      return (await text(output)) === "";
-    },
-
     async unpinFiles(id: NodeId, task: HardLinkOwnerTask, names: readonly string[] | null): Promise<void> {
       const dir = `${CONTAINER_DATA_DIR}/${getTaskHardLinkDir(task)}`;
       const paths = names === null ? [dir] : names.map((name) => `${dir}/${name}`);
@@ -223,13 +209,13 @@ ${SYNC_VOLUME_COMMAND}
 
 const DELETE_CURRENT_SCRIPT = buildDataLoop('rm -rf "$file" || exit 1');
 
-/** Copies the AOF instead of linking it, because the server appends to it. */
+/** Copies the AOF instead of linking it, because the server appends to it. The node holds the new files at its next start. */
 const RESTORE_ASIDE_SCRIPT = `
 umask 077
 cd "/data/aside-$1" && files=$(find . -type f) || exit 1
 ${DELETE_CURRENT_SCRIPT}
 printf '%s\\n' "$files" | while IFS= read -r file; do
-  [ -n "$file" ] || continue
+  case $file in '' | ./held/current/*) continue ;; esac
   mkdir -p "/data/\${file%/*}" || exit 1
   case $file in *.rdb | ./held/*) ln "$file" "/data/$file" 2>/dev/null && continue ;; esac
   cp "$file" "/data/$file" || exit 1
@@ -245,31 +231,3 @@ done
 `;
 
 const LIST_DATA_SCRIPT = buildDataLoop('echo "$file"');
-
-/**
- * Hard-links the files of an AOF directory. The manifest is linked last, because readers take it as a sign
- * that the other files are complete. If the manifest changed meanwhile, it lists files that were not linked,
- * so the script tries again. If it keeps an earlier set, it prints the incremental files that the set lacks. It also
- * prints a file whose link would replace other data, and stops there.
- */
-const PIN_AOF_FILES_SCRIPT = `
-mkdir -p -m 700 "$2"
-tries='1 2 3 4 5'
-for f in "$2/$3"*.manifest; do [ ! -e "$f" ] || tries=; done
-second() { ln -f "$1" "$2/$3\${1##*/}" || [ ! -e "$1" ]; }
-for try in $tries; do
-  was=$(cat "$1"/*.manifest 2>/dev/null)
-  for f in "$1"/*; do
-    case $f in *.manifest) continue ;; esac
-    link=$2/$3\${f##*/}
-    if [ -e "$link" ] && [ ! "$f" -ef "$link" ] && [ -e "$f" ]; then echo "$f"; break 2; fi
-    second "$f" "$2" "$3" || exit 1
-  done
-  for f in "$1"/*.manifest; do [ ! -e "$f" ] || second "$f" "$2" "$3" || exit 1; done
-  [ "$was" != "$(cat "$2/$3"*.manifest 2>/dev/null)" ] || break
-done
-[ -n "$tries" ] || for f in "$1"/*.incr*; do
-  for link in "$2/$3"*; do if [ "$f" -ef "$link" ]; then continue 2; fi; done
-  [ ! -e "$f" ] || echo "$f"
-done
-sync "$2" "$2/.." "$2/../.."`;

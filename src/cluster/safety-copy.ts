@@ -1,0 +1,105 @@
+import * as z from "zod";
+import { DAY_MS } from "../base/units.ts";
+
+/** What a node last observed about its files. The figures can be up to 3 s older than the files. */
+const SafetyCopyLabel = z.object({
+  /** The replication history of the files, or null if it is unknown, and their position in it. */
+  replId: z.string().nullable(),
+  offset: z.number(),
+  /** The number of keys without a TTL. */
+  keys: z.number(),
+  /** The role in which the node last wrote to the files. */
+  role: z.enum(["master", "replica"]),
+  /** How the process that wrote them ended. After `outdated` or `power-cut`, they may lack its last writes. */
+  end: z.enum(["running", "exited", "outdated", "power-cut"]),
+  /** True if the offsets showed that the node had received more than the master that replaced its data. */
+  isAhead: z.boolean(),
+  /** How many fewer keys without a TTL that master had. Only counted if the offsets could not be compared. */
+  missingKeys: z.number(),
+});
+
+export type SafetyCopyLabel = z.infer<typeof SafetyCopyLabel>;
+
+/** The files that a node had before Redis replaced them with another replication history. */
+export const SafetyCopy = z.object({
+  /** For example `20250102-030405-copy-redis-master`. */
+  id: z.string(),
+  node: z.string(),
+  /** When the files were replaced (Unix ms, in whole seconds). */
+  createdAt: z.number(),
+  format: z.enum(["aof", "rdb"]),
+  bytes: z.number(),
+  /** Null if it is damaged. */
+  label: SafetyCopyLabel.nullable(),
+});
+
+export type SafetyCopy = z.infer<typeof SafetyCopy>;
+
+/** A safety copy as the supervisor last assessed it. */
+export const AssessedSafetyCopy = SafetyCopy.extend({
+  /** Unix ms. */
+  expiresAt: z.number(),
+  /** Why it needs a review, unless `vedette lost-writes` has the answer. */
+  evidence: z.enum(["offset", "key-count", "unexplained-master"]).nullable(),
+});
+
+export type AssessedSafetyCopy = z.infer<typeof AssessedSafetyCopy>;
+
+/** The part of an entry in the failover log that concerns safety copies. */
+export interface FailoverOutcome {
+  from: string | null;
+  to: string | null;
+  divergence: { replId: string } | null;
+  answer: "none" | "lost" | "unknown";
+  state: "pending" | "open" | "closed" | "assigned";
+}
+
+/** How long a safety copy stays if nothing suggests that it has writes that the cluster lacks, in ms. */
+export const SAFETY_COPY_KEEP_MS = 3 * DAY_MS;
+
+/** Applications delete keys all the time, so a finding needs this many missing keys, and this share of all keys. */
+const REPORTED_DEFICIT = { keys: 10, share: 0.01 };
+
+/**
+ * Returns the failover that replaced the master that wrote this copy. The label still has the previous replication ID if that
+ * master failed within seconds of its own promotion.
+ */
+export function findFailoverOfCopy<T extends FailoverOutcome>(
+  { node, label }: SafetyCopy,
+  failovers: readonly T[],
+): T | undefined {
+  if (label?.role !== "master") return undefined;
+  const index = failovers.findLastIndex(({ divergence }) => divergence?.replId === label.replId);
+  const candidate = failovers[index]?.to === node ? failovers[index + 1] : failovers[index];
+  return candidate?.from === node ? candidate : undefined;
+}
+
+/**
+ * Applies the retention rule. A copy expires after three days. Any sign that it has writes that the cluster lacks extends
+ * that to `extendedKeepMs`, and nothing shortens it.
+ */
+export function assessSafetyCopy(
+  copy: SafetyCopy,
+  failovers: readonly FailoverOutcome[],
+  extendedKeepMs: number,
+): AssessedSafetyCopy {
+  const { id, node, createdAt, format, bytes, label } = copy;
+  const failover = findFailoverOfCopy(copy, failovers);
+  const isUnexplained = failover === undefined && format === "aof" && label?.role === "master";
+  const hasSign = label === null || label.isAhead || label.missingKeys > 0 || isUnexplained;
+  const isExtended = failover === undefined ? hasSign : failover.answer !== "none";
+  const keepMs = Math.max(SAFETY_COPY_KEEP_MS, isExtended ? extendedKeepMs : 0);
+  const isLeftToLostWrites =
+    failover !== undefined && (failover.answer !== "unknown" || failover.state !== "open");
+  const evidence = isLeftToLostWrites
+    ? null
+    : (findEvidence(label) ?? (isUnexplained ? "unexplained-master" : null));
+  return { id, node, createdAt, format, bytes, label, expiresAt: createdAt + keepMs, evidence };
+}
+
+function findEvidence(label: SafetyCopyLabel | null): "offset" | "key-count" | null {
+  if (label === null) return null;
+  if (label.isAhead) return "offset";
+  const threshold = Math.max(REPORTED_DEFICIT.keys, label.keys * REPORTED_DEFICIT.share);
+  return label.missingKeys >= threshold ? "key-count" : null;
+}

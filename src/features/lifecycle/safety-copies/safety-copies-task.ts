@@ -1,0 +1,80 @@
+import { isDeepStrictEqual } from "node:util";
+import { assessSafetyCopy, type AssessedSafetyCopy } from "../../../cluster/safety-copy.ts";
+import type { Snapshot } from "../../../cluster/snapshot.ts";
+import type { NodeId } from "../../../config/topology.ts";
+import { appendHistory, type Context } from "../../../engine/context.ts";
+import {
+  deleteSafetyCopy,
+  forgetDroppedCopy,
+  listDroppedCopies,
+  listSafetyCopies,
+} from "../../../engine/safety-copies.ts";
+import type { SupervisorTask } from "../../../engine/supervisor-task.ts";
+import { readFailoverLog } from "../../../state/failover-log.ts";
+import { SAFETY_COPIES_RECORD } from "../../../state/state-records.ts";
+
+/** How long after a change in replication to look for new copies, in ms. It covers the wait for a lost-writes answer. */
+const SETTLE_MS = 30_000;
+/** How often to list the copies during that time, and otherwise, in ms. Listing runs commands in each container. */
+const INTERVAL_MS = { active: 3_000, idle: 10 * 60_000 };
+
+/**
+ * A supervisor task that deletes expired safety copies, and records the others for `checkSafetyCopies`. The record decides
+ * nothing, so it may be missing or outdated.
+ */
+export class SafetyCopiesTask implements SupervisorTask {
+  readonly name = "safety-copies";
+  readonly timeoutMs = 120_000;
+  private replication = { key: "", changedAt: 0 };
+  private listedAt = -Infinity;
+
+  constructor(private readonly ctx: Context) {}
+
+  async run(snapshot: Snapshot): Promise<void> {
+    const { nodes, operation, observedAt, safetyCopies, unknownLosses } = snapshot;
+    if (operation !== null) return;
+    const states = nodes.map(({ runId, replId, link, persistence }) => [
+      runId,
+      replId,
+      link,
+      persistence?.firstAofPending,
+    ]);
+    const key = JSON.stringify([states, unknownLosses?.length]);
+    if (key !== this.replication.key) this.replication = { key, changedAt: observedAt };
+    const isActive = this.listedAt < this.replication.changedAt + SETTLE_MS;
+    if (Math.abs(observedAt - this.listedAt) < INTERVAL_MS[isActive ? "active" : "idle"]) return;
+    const recorded = safetyCopies ?? [];
+    const copies: AssessedSafetyCopy[] = [];
+    const errors: unknown[] = [];
+    for (const { node, state } of nodes) {
+      const found =
+        state === "up"
+          ? await this.reviewNode(node, observedAt).catch((error: unknown) => void errors.push(error))
+          : null;
+      copies.push(...(found ?? recorded.filter((each) => each.node === node)));
+    }
+    if (!isDeepStrictEqual(copies, recorded))
+      await this.ctx.runtime.store.write(SAFETY_COPIES_RECORD, copies.length === 0 ? null : copies);
+    this.listedAt = observedAt;
+    if (errors.length > 0) throw errors[0];
+  }
+
+  /** Deletes the expired copies of a node, and returns the others. Records each deletion that may have lost writes. */
+  private async reviewNode(node: NodeId, now: number): Promise<AssessedSafetyCopy[]> {
+    const { runtime, topology } = this.ctx;
+    const record = (cause: string) =>
+      appendHistory(this.ctx, { kind: "safety-copy-deleted", node, cause, by: "supervisor" });
+    for (const dropped of await listDroppedCopies(runtime.data, node)) {
+      await record(`the node deleted ${dropped.id} early, to limit the disk space of its safety copies`);
+      await forgetDroppedCopy(runtime.data, dropped);
+    }
+    const stored = await listSafetyCopies(runtime.data, node);
+    const failovers = stored.length === 0 ? [] : await readFailoverLog(runtime.store);
+    const copies = stored.map((copy) => assessSafetyCopy(copy, failovers, topology.lostWrites.keepMs));
+    for (const copy of copies.filter(({ expiresAt }) => expiresAt <= now)) {
+      if (copy.evidence !== null) await record(`${copy.id} has expired without a review`);
+      await deleteSafetyCopy(runtime, copy);
+    }
+    return copies.filter(({ expiresAt }) => expiresAt > now);
+  }
+}

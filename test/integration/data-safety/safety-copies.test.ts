@@ -1,0 +1,196 @@
+import { execFileSync } from "node:child_process";
+import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { describe, expect, it } from "vitest";
+import { assessSafetyCopy, SAFETY_COPY_KEEP_MS } from "../../../src/cluster/safety-copy.ts";
+import { requireNode } from "../../../src/engine/context.ts";
+import { readFailoverLog } from "../../../src/state/failover-log.ts";
+import {
+  MASTER,
+  OTHER_REPLICA,
+  RDB_ONLY_YAML,
+  REPLICA,
+  crashHost,
+  expectKeysEverywhere,
+  findIncrFile,
+  getDataDir,
+  listCopies,
+  waitForCopy,
+  removeLastWrites,
+  runOrFail,
+  startCluster,
+  waitForFinding,
+  waitForObservation,
+  writeKeys,
+} from "../../support/host-crash.ts";
+import { runVedetteInProcess } from "../../support/cli.ts";
+import { LiveCluster } from "../../support/live-cluster.ts";
+
+// The longer scenarios of core/outdated-files.test.ts.
+
+describe("a host crash", () => {
+  it("keeps all keys if `up` has just disabled the AOF, or is still enabling it", async () => {
+    let cluster = await startCluster(
+      "redis: { port: BASE, replicas: 2, config: { appendonly: 'yes' } }\n",
+      true,
+    );
+    const file = join(cluster.dir, "vedette.yaml");
+    for (const [from, to] of [
+      ["'yes'", "'no'"],
+      ["'no'", "'yes'"],
+    ] as const) {
+      if (to === "'yes'")
+        for (const id of cluster.listDataNodeIds()) {
+          await cluster.call(id, "SAVE");
+          rmSync(join(getDataDir(cluster, id), "appendonlydir"), { recursive: true });
+          await cluster.call(id, "CONFIG", "SET", "rdb-key-save-delay", "1000000");
+        }
+      writeFileSync(file, readFileSync(file, "utf8").replace(from, to));
+      await runOrFail(cluster, "up", "--yes");
+      await crashHost(cluster);
+      cluster = LiveCluster.open(cluster.dir);
+      await cluster.up({ supervisor: true });
+      await expectKeysEverywhere(cluster, 100);
+    }
+    cluster.disconnect();
+  });
+
+  it("keeps no copy without keys", async () => {
+    const cluster = await startCluster(RDB_ONLY_YAML);
+    await crashHost(cluster);
+    await cluster.up();
+    await waitForObservation(cluster, REPLICA);
+    expect(await listCopies(cluster)).toEqual([]);
+  });
+
+  it("reports and restores the files of replicas that stopped cleanly after the master had crashed", async () => {
+    const cluster = await startCluster();
+    await writeKeys(cluster, "last", 100);
+    await waitForObservation(cluster, REPLICA);
+    for (const id of [...cluster.listSentinelIds(), MASTER]) await cluster.kill(id);
+    await runOrFail(cluster, "down", "--yes");
+    removeLastWrites(cluster);
+    await cluster.up({ supervisor: true });
+    await expectKeysEverywhere(cluster, 100);
+    await waitForFinding(cluster, ({ code, node }) => code === "NEWER_DATA_KEPT" && node === REPLICA);
+    await runOrFail(
+      cluster,
+      "restore",
+      join(getDataDir(cluster, REPLICA), (await waitForCopy(cluster, REPLICA)).dir),
+      "--yes",
+    );
+    await expectKeysEverywhere(cluster, 200);
+  });
+});
+
+describe("a node", () => {
+  it("keeps writes that only it had while it was a running replica, without a supervisor", async () => {
+    const cluster = await startCluster();
+    await cluster.call(OTHER_REPLICA, "CONFIG", "SET", "replica-priority", "0");
+    await cluster.waitFor("the Sentinels know the priority", ({ sentinels }) =>
+      sentinels.every(({ replicas }) => replicas.some(({ priority }) => priority === 0)),
+    );
+    // Nothing listens on port 1.
+    await cluster.call(REPLICA, "REPLICAOF", "127.0.0.1", "1");
+    await writeKeys(cluster, "last", 200, 1);
+    await waitForObservation(cluster, OTHER_REPLICA);
+    await cluster.kill(MASTER);
+    rmSync(getDataDir(cluster, MASTER), { recursive: true });
+    await cluster.waitForNewMaster(MASTER);
+    const copy = await waitForCopy(cluster, OTHER_REPLICA);
+    expect(copy.label).toMatchObject({ role: "replica", isAhead: true });
+    await cluster.up({ supervisor: true });
+    await expectKeysEverywhere(cluster, 100);
+    expect(await waitForFinding(cluster, ({ code }) => code === "NEWER_DATA_KEPT")).toMatchObject({
+      node: OTHER_REPLICA,
+    });
+    await runOrFail(cluster, "restore", join(getDataDir(cluster, OTHER_REPLICA), copy.dir), "--yes");
+    await expectKeysEverywhere(cluster, 300);
+  });
+
+  it("keeps the writes of a running master that is demoted, although its observer was killed", async () => {
+    const cluster = await startCluster();
+    const pid = (await cluster.runtime.nodes.inspect()).find(({ node }) => node === MASTER)?.pid;
+    // The observer is the youngest shell in the server's process group.
+    execFileSync("pkill", ["-KILL", "-n", "-g", String(pid), "-f", "node-start"]);
+    await cluster.call(MASTER, "BGREWRITEAOF");
+    await expect.poll(() => findIncrFile(cluster, MASTER)).toContain(".2.");
+    await waitForObservation(cluster, MASTER);
+    await cluster.call(REPLICA, "REPLICAOF", "NO", "ONE");
+    await cluster.call(MASTER, "SET", "last-write", "1");
+    await cluster.call(MASTER, "REPLICAOF", "127.0.0.1", String(requireNode(cluster.topology, REPLICA).port));
+    const { dir } = await waitForCopy(cluster, MASTER);
+    expect(
+      readFileSync(join(getDataDir(cluster, MASTER), dir, "appendonly.aof.2.incr.aof"), "latin1"),
+    ).toContain("last-write");
+  });
+
+  it("does not start as master from an AOF that was damaged after a clean stop", async () => {
+    const cluster = await startCluster();
+    await cluster.call(MASTER, "SET", "large", "x".repeat(100_000));
+    await writeKeys(cluster, "last", 900);
+    await runOrFail(cluster, "down", "--yes");
+    const file = join(getDataDir(cluster, MASTER), "appendonlydir", findIncrFile(cluster, MASTER));
+    const damaged = readFileSync(file, "latin1").replace("$100000", "$900000");
+    writeFileSync(file, damaged, "latin1");
+    await cluster.start(...cluster.listSentinelIds(), REPLICA, OTHER_REPLICA);
+    // The second attempt no longer has the record of the clean stop.
+    for (const _ of [1, 2]) {
+      await cluster.start(MASTER);
+      await cluster.waitFor("the master has failed", ({ nodes }) => nodes[0]?.state === "down");
+      expect(readFileSync(file, "latin1")).toBe(damaged);
+    }
+    const advice = `vedette up --force-master ${REPLICA}`;
+    await waitForFinding(cluster, ({ code, action }) => code === "MASTER_DOWN" && action === advice);
+    // This reports the old master as down if that node fails once more before the promotion.
+    await runVedetteInProcess(cluster.dir, ...advice.split(" ").slice(1), "--yes");
+    await cluster.waitForNewMaster(MASTER);
+    await runOrFail(cluster, "up");
+    await expectKeysEverywhere(cluster, 1001);
+  });
+
+  it("removes the temporary files of a save and a rewrite that a crash has interrupted", async () => {
+    const cluster = await startCluster();
+    const listTemporaryFiles = () =>
+      [MASTER, REPLICA].flatMap((id) =>
+        readdirSync(getDataDir(cluster, id)).filter((name) => name.startsWith("temp-")),
+      );
+    for (const [id, command] of Object.entries({ [MASTER]: "BGSAVE", [REPLICA]: "BGREWRITEAOF" })) {
+      await waitForObservation(cluster, id);
+      await cluster.call(id, "CONFIG", "SET", "rdb-key-save-delay", "10000000");
+      await cluster.call(id, command);
+    }
+    await expect.poll(listTemporaryFiles).toHaveLength(2);
+    await crashHost(cluster);
+    await cluster.up();
+    await expectKeysEverywhere(cluster, 100);
+    await expect.poll(listTemporaryFiles, { timeout: 20_000 }).toEqual([]);
+  });
+});
+
+describe.each([
+  ["an AOF", ""],
+  ["only RDB files", RDB_ONLY_YAML],
+])("planned work with %s", (persistence, yaml) => {
+  it("leaves no copy after a rewrite, a save and a switchover, and nothing to review after restarts", async () => {
+    const cluster = await startCluster(yaml, true);
+    const waitForObservations = () =>
+      Promise.all(cluster.listDataNodeIds().map((id) => waitForObservation(cluster, id)));
+    await waitForObservations();
+    await runOrFail(cluster, "switchover", "--yes");
+    for (const id of cluster.listDataNodeIds())
+      await cluster.call(id, persistence === "an AOF" ? "BGREWRITEAOF" : "SAVE");
+    await waitForObservations();
+    expect(await listCopies(cluster)).toEqual([]);
+    for (const args of [[], ["--all-at-once"]]) {
+      await runOrFail(cluster, "restart", ...args, "--yes");
+      await waitForObservations();
+    }
+    const log = await readFailoverLog(cluster.runtime.store);
+    for (const copy of await listCopies(cluster))
+      expect(assessSafetyCopy(copy, log, Infinity)).toMatchObject({
+        evidence: null,
+        expiresAt: copy.createdAt + SAFETY_COPY_KEEP_MS,
+      });
+  });
+});
