@@ -34,7 +34,8 @@ import {
   type RollbackPlan,
 } from "./finish-restore.ts";
 import { resolveLatestBackup } from "./latest-backup.ts";
-import { prepareRestoreSource, SCRATCH_DATABASE_COUNT } from "./prepare-restore-source.ts";
+import { SCRATCH_DATABASE_COUNT } from "./fetch-restore-rdb.ts";
+import { prepareRestoreSource } from "./prepare-restore-source.ts";
 import type { RestoreSource } from "./restore-source.ts";
 import {
   assertNoPendingRestore,

@@ -1,14 +1,23 @@
+import type { BackupManifest } from "../backup-manifest.ts";
 import type { DataSetSize } from "./capacity-problems.ts";
 import type { BackupRepository } from "../catalog/backup-catalog.ts";
 import type { BackupDownloadOptions } from "../archive/rebuild-aof.ts";
 
-/** The data for a restore, as a local RDB file that has been verified to load. */
-export interface FetchedRestoreData {
+/** The data for a restore, as a local RDB file that has not been loaded yet. */
+export interface FetchedRdb {
   /** The backup ID, the point in time, or the absolute path of a file. */
   source: string;
   /** The location of the backup store that the data came from, or null for a file. */
   storeLocation: string | null;
   rdb: string;
+  /** The manifest of a backup, with its expected contents. Null for any other source. */
+  manifest: BackupManifest | null;
+  /** The line to report if the file has no keys. */
+  warningIfEmpty?: string;
+}
+
+/** The data for a restore, as a local RDB file that has been verified to load. */
+export interface FetchedRestoreData extends Pick<FetchedRdb, "source" | "storeLocation" | "rdb"> {
   /** The key count of each database after the RDB is loaded. */
   keys: Record<string, number>;
   /** Number of keys with a TTL in each database. They may have expired by the time the restore is checked. */
