@@ -15,6 +15,7 @@ import { SocketConnector, type ConnectionTarget } from "./socket-connector.ts";
 import { assertTrustedSocketOwner } from "./socket-owner.ts";
 
 export type RedisArgument = string | number | Buffer;
+export type RedisCommand = readonly [string, ...RedisArgument[]];
 
 export interface ConnectOptions extends ConnectionTarget {
   /** The password to send with `AUTH`, to both Sentinels and data nodes. */
@@ -61,7 +62,9 @@ export interface RedisConnection {
    * Sends the commands in one pipeline. An error reply is returned as a value at its command's index. Rejects
    * only if the connection is lost or the batch times out.
    */
-  callPipelined(commands: (readonly [string, ...RedisArgument[]])[], timeoutMs?: number): Promise<unknown[]>;
+  callPipelined(commands: RedisCommand[], timeoutMs?: number): Promise<unknown[]>;
+  /** Like `callPipelined`, but returns strings as buffers, for key names and values that need not be UTF-8. */
+  callPipelinedBinary(commands: RedisCommand[], timeoutMs: number): Promise<unknown[]>;
   /**
    * Subscribes to a channel and resolves when the server confirms. After that, the connection accepts only
    * subscribe and unsubscribe commands.
@@ -223,17 +226,30 @@ class IoredisConnection implements RedisConnection {
     );
   }
 
-  async callPipelined(
-    commands: (readonly [string, ...RedisArgument[]])[],
-    timeoutMs: number = this.timeoutMs,
+  callPipelined(commands: RedisCommand[], timeoutMs: number = this.timeoutMs): Promise<unknown[]> {
+    return this.sendPipeline("call", commands, timeoutMs);
+  }
+
+  callPipelinedBinary(commands: RedisCommand[], timeoutMs: number): Promise<unknown[]> {
+    return this.sendPipeline("callBuffer", commands, timeoutMs);
+  }
+
+  private async sendPipeline(
+    method: "call" | "callBuffer",
+    commands: RedisCommand[],
+    timeoutMs: number,
   ): Promise<unknown[]> {
     const [first] = commands;
     if (first === undefined) return [];
-    if (commands.length === 1)
-      return [await this.callWithTimeout(timeoutMs, ...first).catch(requireReplyError)];
-    const pipeline = this.redis.pipeline();
-    for (const [command, ...args] of commands) pipeline.call(command, ...args);
     const [name, ...rest] = first;
+    if (commands.length === 1) {
+      const reply = this.redis[method](name, ...rest);
+      return [
+        await this.awaitWithTimeout(timeoutMs, formatCommandName(name, rest), reply).catch(requireReplyError),
+      ];
+    }
+    const pipeline = this.redis.pipeline();
+    for (const [command, ...args] of commands) pipeline[method](command, ...args);
     const action = `${formatCommandName(name, rest)} and ${commands.length - 1} more commands on`;
     const results = (await this.awaitWithTimeout(timeoutMs, action, pipeline.exec())) ?? [];
     const replies = results.map(([error, value], index) => {

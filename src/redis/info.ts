@@ -145,6 +145,8 @@ export function getMemoryInfo(info: ParsedInfo) {
     usedBytes: field.count("used_memory"),
     /** The part of `usedBytes` that the replication backlog takes now. */
     backlogBytes: field.count("mem_replication_backlog"),
+    /** The part of `usedBytes` that does not count toward `maxmemory`: the AOF buffer and the replicas' buffers. */
+    uncountedBytes: field.count("mem_not_counted_for_evict"),
     rssBytes: field.count("used_memory_rss"),
     /** `maxmemory`; 0 means no limit. */
     maxBytes: field.count("maxmemory"),
