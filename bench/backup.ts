@@ -3,6 +3,7 @@ import { readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { parseBackupManifest, type BackupManifest } from "../src/features/backup/backup-manifest.ts";
+import { withConnection } from "../src/redis/connection.ts";
 import { resolvePackageFile } from "../src/runtimes/control-plane/package-files.ts";
 import { createMeasurement, type Measurement } from "./measurement.ts";
 import { measureLatencies, computeP99 } from "./latencies.ts";
@@ -37,6 +38,7 @@ export async function benchBackup(bench: BenchContext): Promise<Measurement[]> {
     ...summarizeCosts(runs, small),
     ...(await measureClientLatency(bench, cluster)),
   ];
+  measurements.push(await measureKeyRestore(bench, cluster));
   measurements.push(...(await measureRestore(bench, cluster, runs)));
   await cluster.destroy();
   return measurements;
@@ -204,6 +206,39 @@ async function measureClientLatency(bench: BenchContext, cluster: ManagedCluster
       baseline: { label: "redis-cli --rdb", samples: duringCopy },
     }),
   ];
+}
+
+const RESTORED_KEY_COUNT = 10_000;
+
+/** Measures a restore of selected keys against `backup verify`, which fetches and loads the same backup. */
+async function measureKeyRestore(bench: BenchContext, cluster: ManagedCluster): Promise<Measurement> {
+  const runForEachKey = (command: string) =>
+    withConnection({ host: "127.0.0.1", port: cluster.masterPort, timeoutMs: 60_000 }, (redis) =>
+      redis.call(
+        "EVAL",
+        `for i = 1, ${RESTORED_KEY_COUNT} do local key = 'selected:' .. i ${command} end`,
+        0,
+      ),
+    );
+  await runForEachKey("redis.call('SET', key, string.rep(redis.sha1hex(key), 25))");
+  await cluster.waitForRecovery([], "settled", 60_000);
+  const { id } = (await createBackup(cluster, "gzip")).manifest;
+  const [loadMs, restoreMs]: [number[], number[]] = [[], []];
+  for (let run = 0; run < bench.runs; run++) {
+    await runForEachKey("redis.call('DEL', key)");
+    const startedAt = performance.now();
+    await cluster.runCommand("backup", "verify", id);
+    const loadedAt = performance.now();
+    const output = await cluster.runCommand("restore", id, "--keys", "selected:*", "--yes", "--json");
+    loadMs.push(loadedAt - startedAt);
+    restoreMs.push(performance.now() - loadedAt);
+    if ((JSON.parse(output) as { created: number }).created !== RESTORED_KEY_COUNT)
+      throw new Error(`the key restore did not copy ${RESTORED_KEY_COUNT} keys: ${output}`);
+  }
+  return createMeasurement("backup", "restore of 10,000 selected keys", "ms", restoreMs, {
+    baseline: { label: "loading the backup", samples: loadMs },
+    targets: [{ field: "ratio", bound: "most", value: 1.3 }],
+  });
 }
 
 /** Measures a restore of the latest backup: the total time and the time without a master, per GB of RDB. */

@@ -96,11 +96,16 @@ export const BACKUP_COMMANDS = defineCommandGroup("Data", [
   },
   {
     usage: "restore [id]",
-    summary: "replace all data with a backup or any RDB file; the old data is kept until --commit",
+    summary: "replace all data with a backup or any RDB file, or copy some of its keys (--keys)",
     argument: "backup ID, `latest`, or the path of an RDB file",
     common: true,
     options: [
-      ["--commit", "delete the old data; a rollback is then no longer possible"],
+      [
+        "--keys <pattern>",
+        "copy the missing keys that match this glob-style pattern into the running cluster",
+      ],
+      ["--overwrite", "with --keys, also replace the keys that have another value or TTL"],
+      ["--commit", "delete the old data, which a full restore keeps; a rollback is then no longer possible"],
       ["--rollback", "undo the restore and return to the old data"],
       ["--resume", "continue an interrupted restore"],
       [

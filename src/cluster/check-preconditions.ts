@@ -43,6 +43,7 @@ export type OperationToCheck =
   | { operation: "isolatedBackup" }
   | { operation: "flushAll" }
   | { operation: "benchmark" }
+  | { operation: "restoreKeys" }
   | { operation: "stopNode"; node: NodeId }
   /**
    * A switchover. `to` is null to select the best replica. `lastMoveAt` is the time of the last master
@@ -76,6 +77,15 @@ function getPreconditions(intent: OperationToCheck): Precondition[] {
     : OPERATION_PRECONDITIONS[intent.operation];
 }
 
+/** The preconditions of an operation that writes to the master. */
+const WRITE_PRECONDITIONS = [
+  checkNoOtherOperation,
+  checkReportedMasterUp,
+  checkSingleMaster,
+  checkMasterWritable,
+  checkNoFailoverInProgress,
+];
+
 /** The preconditions of each operation, in order. The first one that fails is reported. */
 const OPERATION_PRECONDITIONS: Record<
   Exclude<OperationToCheck, { node: NodeId } | { to: NodeId | null }>["operation"],
@@ -102,20 +112,9 @@ const OPERATION_PRECONDITIONS: Record<
   // A backup uses a replica if there is one, so it is also allowed during a failover.
   backup: [checkNoOtherOperation, checkBackupSourceExists],
   isolatedBackup: [checkNoOtherOperation],
-  flushAll: [
-    checkNoOtherOperation,
-    checkReportedMasterUp,
-    checkSingleMaster,
-    checkMasterWritable,
-    checkNoFailoverInProgress,
-  ],
-  benchmark: [
-    checkNoOtherOperation,
-    checkReportedMasterUp,
-    checkSingleMaster,
-    checkMasterWritable,
-    checkNoFailoverInProgress,
-  ],
+  flushAll: WRITE_PRECONDITIONS,
+  benchmark: WRITE_PRECONDITIONS,
+  restoreKeys: WRITE_PRECONDITIONS,
   pause: [
     checkNoOtherOperation,
     checkSentinelsResponsive,

@@ -35,7 +35,11 @@ const CASES: Record<string, DryRunCase[]> = {
   adopt: [{ args: "127.0.0.1:CLOSED_PORT", refusal: /127\.0\.0\.1/ }],
   clean: [{ args: "" }],
   "service uninstall": [{ args: "" }],
-  restore: [{ args: "latest --store STORE" }, { args: "--rollback", refusal: /restore/ }],
+  restore: [
+    { args: "latest --store STORE" },
+    { args: "latest --store STORE --keys *", needsIdleCluster: true },
+    { args: "--rollback", refusal: /restore/ },
+  ],
   "certs renew": [{ args: "" }],
   "rotate password": [{ args: "" }],
   render: [{ args: "" }],

@@ -5,6 +5,8 @@ import { formatAdvice } from "../../../base/program-name.ts";
 import { advise, joinAdvice, vedette } from "../../../base/remedy.ts";
 import { formatBytes } from "../../../base/units.ts";
 import { withTaskLock, type Context } from "../../../engine/context.ts";
+import { observeCluster } from "../../../engine/observe-cluster.ts";
+import { assertHostsAvailable } from "../../../engine/preconditions.ts";
 import { withPrivateTempDir, withUnlockedTempDir } from "../../../runtimes/shared/node-data/work-dir.ts";
 import type { Colors } from "../../../terminal/colors.ts";
 import type { Invocation } from "../../../terminal/command.ts";
@@ -25,6 +27,9 @@ import { formatArchiveTime } from "../archive/archive-chain.ts";
 import { sumKeyCounts, formatTotalKeys } from "../backup-manifest.ts";
 import { includeHiddenBackup, type BackupRepository } from "../catalog/backup-catalog.ts";
 import { readAgeIdentities } from "../encoding/backup-encoding.ts";
+import { withKeySource } from "../key-restore/key-source.ts";
+import { renderKeyRestorePlan, renderKeyRestoreResult } from "../key-restore/render-key-restore.ts";
+import { requireKeyRestoreMaster, restoreKeysOperation } from "../key-restore/restore-keys.ts";
 import { openBackupContext } from "../open-backups.ts";
 import { withScratchServer } from "../verification/scratch-server.ts";
 import {
@@ -36,7 +41,7 @@ import {
 import { resolveLatestBackup } from "./latest-backup.ts";
 import { SCRATCH_DATABASE_COUNT } from "./fetch-restore-rdb.ts";
 import { prepareRestoreSource } from "./prepare-restore-source.ts";
-import type { RestoreSource } from "./restore-source.ts";
+import type { RestoreSource, RestoreSourceRequest } from "./restore-source.ts";
 import {
   assertNoPendingRestore,
   assertDataNode,
@@ -59,14 +64,16 @@ interface RestoreArgs {
 }
 
 /**
- * Implements `vedette restore` and its `--commit`, `--rollback`, `--resume` and `--inspect` modes. Returns 1 if
- * the cluster's data does not match the backup afterward.
+ * Implements `vedette restore` and its `--keys`, `--commit`, `--rollback`, `--resume` and `--inspect` modes. Returns 1
+ * if the cluster's data does not match the backup afterward.
  */
 export async function runRestoreCommand(invocation: Invocation): Promise<number> {
   const { io, args, options, passthroughArgs } = invocation;
   const [id] = args;
   assertSingleMode(options);
   const targetOptions = options.into === undefined ? options : { ...options, file: options.into };
+  if (options.keys !== undefined)
+    return restoreKeys(invocation, openContext(io, targetOptions), options.keys);
   // Check now: taking the lease would suggest --exclude-host, and fetching the backup may take an hour.
   if (options.inspect !== true) await assertAllHostsAvailable(io, targetOptions, "restoring");
   const ctx =
@@ -98,10 +105,6 @@ export async function runRestoreCommand(invocation: Invocation): Promise<number>
     );
   if (options.resume === true) return resumeRestore(invocation, ctx);
   const sourceName = resolveSourceName(id, options);
-  if (sourceName === undefined)
-    throw new UsageError("restoring: no backup was specified", {
-      next: advise`pass a backup ID (see ${vedette`backup list`}), \`latest\` for the newest verified backup, or the path of a dump.rdb`,
-    });
   const restoreArgs = {
     io,
     ctx,
@@ -137,17 +140,66 @@ const resultPresenter = {
   hasFailed: ({ problems }: RestoreResult) => problems.length > 0,
 };
 
-function assertSingleMode({ commit, rollback, resume, inspect }: CliOptions): void {
-  const modes = Object.entries({ commit, rollback, resume, inspect }).filter(([, isSet]) => isSet === true);
-  if (modes.length < 2) return;
-  throw new UsageError(`restoring: ${modes.map(([name]) => `--${name}`).join(" and ")} cannot be combined`);
+function assertSingleMode(options: CliOptions): void {
+  const { keys, commit, rollback, resume, inspect, node, ignoreCapacity, overwrite } = options;
+  const fullRestoreOptions = keys === undefined ? {} : { node, "ignore-capacity": ignoreCapacity };
+  const modes = Object.entries({ keys, commit, rollback, resume, inspect, ...fullRestoreOptions }).filter(
+    ([, value]) => value !== undefined,
+  );
+  if (modes.length > 1)
+    throw new UsageError(`restoring: ${modes.map(([name]) => `--${name}`).join(" and ")} cannot be combined`);
+  if (keys === "" || (keys === undefined && overwrite === true))
+    throw new UsageError(
+      `restoring: ${keys === "" ? "the pattern of --keys is empty" : "--overwrite requires --keys"}`,
+      {
+        next: "pass a pattern in quotes, such as --keys 'user:*'",
+      },
+    );
+}
+
+/** Implements `restore --keys`. Returns 1 if a selected key could not be copied. */
+async function restoreKeys(invocation: Invocation, ctx: Context, pattern: string): Promise<number> {
+  const { io, args, options } = invocation;
+  const sourceName = resolveSourceName(args[0], options);
+  const action = `restoring keys from ${sourceName}`;
+  // Check now, because loading the backup may take an hour.
+  if (options.dryRun !== true) await assertHostsAvailable(ctx, action, []);
+  requireKeyRestoreMaster(ctx, await observeCluster(ctx), action);
+  const signal = createInterruptAbortSignal(io, action);
+  return withSourceRequest({ io, ctx, sourceName, options, signal }, (request, progressBar) => {
+    const onProgress = (phase: string, done: number, total: number) => {
+      if (options.json !== true) progressBar.show({ phase, done, total, unit: "keys" });
+      if (total === 0) progressBar.clear();
+    };
+    const onLoad = () => onProgress("loading", 0, 0);
+    return withKeySource({ ...request, action }, onLoad, (source) => {
+      warnOfIgnoredProblems(io, source.ignoredProblems);
+      const overwrite = options.overwrite === true;
+      return runOperationInCli(
+        invocation,
+        ctx,
+        restoreKeysOperation,
+        { source, pattern, overwrite, action, signal, onProgress },
+        {
+          plan: renderKeyRestorePlan,
+          result: renderKeyRestoreResult,
+          hasFailed: ({ stopped, failed }) => stopped !== null || failed > 0,
+        },
+      );
+    });
+  });
 }
 
 /**
  * Returns the backup ID or the point in time to restore, in the format that the restore's state record uses.
  */
-function resolveSourceName(id: string | undefined, { toTime }: CliOptions): string | undefined {
-  if (toTime === undefined) return id;
+function resolveSourceName(id: string | undefined, { toTime }: CliOptions): string {
+  if (toTime === undefined) {
+    if (id !== undefined) return id;
+    throw new UsageError("restoring: no backup was specified", {
+      next: advise`pass a backup ID (see ${vedette`backup list`}), \`latest\` for the newest verified backup, or the path of a dump.rdb`,
+    });
+  }
   const activity = `reading --to-time ${toTime}`;
   if (id !== undefined)
     throw new UsageError(
@@ -161,13 +213,31 @@ function resolveSourceName(id: string | undefined, { toTime }: CliOptions): stri
   return formatArchiveTime(time);
 }
 
-/**
- * Fetches and verifies the backup in a temporary directory, then calls `use` with it. Holds the backup
- * lock, except in a dry run.
- */
-async function withRestoreSource(
+/** Fetches and verifies the backup, then calls `use` with it. */
+function withRestoreSource(
   restoreArgs: RestoreArgs,
   use: (source: RestoreSource) => Promise<number>,
+): Promise<number> {
+  return withSourceRequest(restoreArgs, async (request, progressBar) => {
+    const source = await prepareRestoreSource(request);
+    progressBar.clear();
+    warnOfIgnoredProblems(restoreArgs.io, source.ignoredProblems ?? []);
+    request.signal.throwIfAborted();
+    return use(source);
+  });
+}
+
+function warnOfIgnoredProblems(io: Io, problems: readonly string[]): void {
+  for (const problem of problems) io.log(`warning: ${problem} (ignored because of --force)`);
+}
+
+/**
+ * Calls `use` with a request that fetches the backup to a temporary directory. Holds the backup lock, except in a dry
+ * run.
+ */
+async function withSourceRequest(
+  restoreArgs: RestoreArgs,
+  use: (request: RestoreSourceRequest, progressBar: ProgressBar) => Promise<number>,
 ): Promise<number> {
   const { io, ctx, sourceName, options, signal } = restoreArgs;
   const activity = `restoring ${sourceName}`;
@@ -194,19 +264,7 @@ async function withRestoreSource(
       force: options.force === true,
       cwd: process.cwd(),
     };
-    const source = await prepareRestoreSource({
-      ctx,
-      ...sourceOptions,
-      dir,
-      action: activity,
-      signal,
-      onBytes,
-    });
-    progressBar.clear();
-    for (const problem of source.ignoredProblems ?? [])
-      io.log(`warning: ${problem} (ignored because of --force)`);
-    signal.throwIfAborted();
-    return use(source);
+    return use({ ctx, ...sourceOptions, dir, action: activity, signal, onBytes }, progressBar);
   };
   const running =
     options.dryRun === true

@@ -89,7 +89,8 @@ export function assertFreeMemory({ runtime }: Context, action: string, bytes: nu
   );
 }
 
-async function compareWithExpected(
+/** Compares the data in a scratch server with the contents of its source. Changes the selected database. */
+export async function compareWithExpected(
   ctx: Context,
   redis: RedisConnection,
   { expected, full }: VerifyRdbRequest,

@@ -1,0 +1,200 @@
+import { createRefusalError } from "../../../base/errors.ts";
+import { advise, APPLY_CONFIG, CONFIG_FILE, setting } from "../../../base/remedy.ts";
+import type { RedisCommand, RedisConnection } from "../../../redis/connection.ts";
+import { RedisError } from "../../../redis/redis-error.ts";
+import { sumKeyCounts } from "../backup-manifest.ts";
+import { compareValues, type ValueComparison } from "./compare-values.ts";
+import {
+  BATCH_BYTES,
+  BATCH_KEYS,
+  describeMasterKeys,
+  describeSourceKeys,
+  formatKeyName,
+  groupBySize,
+  MAX_KEY_BYTES,
+  readMasterMemory,
+  sendBatchOrThrow,
+  type StoredKey,
+} from "./key-batches.ts";
+import type { KeySource } from "./key-source.ts";
+import { getUsableBytes } from "./memory-policy.ts";
+
+/** How a key of the source compares with the master's key: its value, and its expiry time. */
+export type KeyState = "missing" | ValueComparison;
+
+export const KEY_STATES = ["missing", "different", "equal", "unknown"] as const satisfies KeyState[];
+
+/** The matching keys of a source, compared with the master. */
+export interface KeyComparison extends Record<KeyState, number> {
+  /** The counts of each database that has matching keys, by names such as `db0`. */
+  databases: Record<string, Record<KeyState, number>>;
+  /** The first keys of each state except `equal`. */
+  examples: { db: number; key: string; state: KeyState }[];
+  /** The memory of the keys to copy, and of the largest one, in bytes. */
+  bytes: number;
+  largestKeyBytes: number;
+  /** The keys of the source that have expired. A server hides their names, so they may not match the pattern. */
+  expiredInSource: number;
+}
+
+export interface KeySelection {
+  /** A glob-style pattern, as in `SCAN MATCH`. */
+  pattern: string;
+  /** Whether keys that are `different` or `unknown` are copied too. */
+  overwrite: boolean;
+}
+
+/** What the copy does with a key. Only a key that existed during the comparison is ever replaced. */
+export const COPY_MODES = ["create", "replace"] as const;
+export type CopyMode = (typeof COPY_MODES)[number];
+
+/** Returns the name of the list in `KeySource.workDb` that holds the keys to copy. There can be millions. */
+export function getCopyListName(db: number, mode: CopyMode): string {
+  return `${mode}:${db}`;
+}
+
+export interface KeyJob extends KeySelection {
+  source: KeySource;
+  action: string;
+  signal: AbortSignal;
+  onProgress: (done: number, total: number) => void;
+}
+
+const EXAMPLES_PER_STATE = 5;
+const SCAN_COUNT = 2_000;
+/** The replies of an ordinary client are as large, so a full master is still compared. */
+const MIN_READ_BYTES = 64 * 1024;
+
+/** Compares the source's matching keys with the master, and lists those to copy in the scratch server. Only reads from the master. */
+export async function compareKeys(job: KeyJob, master: RedisConnection): Promise<KeyComparison> {
+  const { scratch, counts } = job.source;
+  const comparison: KeyComparison = {
+    ...createEmptyCounts(),
+    databases: {},
+    examples: [],
+    bytes: 0,
+    largestKeyBytes: 0,
+    expiredInSource: 0,
+  };
+  let done = 0;
+  for (const [name, size] of Object.entries(counts.keys)) {
+    const db = Number(name.slice(2));
+    await scratch.call("SELECT", db);
+    const onScan = (scanned: number) =>
+      job.onProgress(done + Math.min(scanned, size), sumKeyCounts(counts.keys));
+    for await (const names of scanMatchingKeys(job, onScan)) {
+      await selectMasterDatabase(job, master, db);
+      const keys = await describeSourceKeys(scratch, names);
+      await recordStates(job, comparison, db, await compareBatch(job.source, master, db, keys));
+    }
+    if ((counts.expires[name] ?? 0) > 0)
+      comparison.expiredInSource += Math.max(0, size - (await countVisibleKeys(job)));
+    done += size;
+  }
+  return comparison;
+}
+
+function createEmptyCounts(): Record<KeyState, number> {
+  return { missing: 0, different: 0, equal: 0, unknown: 0 };
+}
+
+/** Yields batches of the selected database's matching keys. `SCAN` repeats no key, because that database never shrinks. */
+async function* scanMatchingKeys(
+  { source, pattern, signal }: KeyJob,
+  onScan: (scanned: number) => void,
+): AsyncGenerator<Buffer[]> {
+  const pending: Buffer[] = [];
+  let [cursor, scanned] = ["0", 0];
+  do {
+    signal.throwIfAborted();
+    const [reply] = await sendBatchOrThrow(source.scratch, [
+      ["SCAN", cursor, "MATCH", pattern, "COUNT", SCAN_COUNT],
+    ]);
+    const [next, names] = reply as [Buffer, Buffer[]];
+    cursor = next.toString();
+    pending.push(...names);
+    while (pending.length >= (cursor === "0" ? 1 : BATCH_KEYS)) yield pending.splice(0, BATCH_KEYS);
+    onScan((scanned += SCAN_COUNT));
+  } while (cursor !== "0");
+}
+
+/** Counts the unexpired keys of the selected database, without transferring their names. */
+async function countVisibleKeys({ source, signal }: KeyJob): Promise<number> {
+  const script = `local found = redis.call('SCAN', ARGV[1], 'COUNT', ${SCAN_COUNT}) return {found[1], #found[2]}`;
+  let [cursor, total] = ["0", 0];
+  do {
+    signal.throwIfAborted();
+    const [reply] = await sendBatchOrThrow(source.scratch, [["EVAL", script, 0, cursor]]);
+    const [next, count] = reply as [Buffer, number];
+    [cursor, total] = [next.toString(), total + count];
+  } while (cursor !== "0");
+  return total;
+}
+
+async function selectMasterDatabase({ action }: KeyJob, master: RedisConnection, db: number): Promise<void> {
+  await master.call("SELECT", db).catch((error: unknown) => {
+    if (!(error instanceof RedisError && error.reply === "ERR")) throw error;
+    throw createRefusalError(
+      `${action}: matching keys are in database ${db}, which the master does not have (${error.message})`,
+      advise`set ${setting("redis.config.databases")} to at least ${db + 1} in ${CONFIG_FILE} and run ${APPLY_CONFIG}, or use a pattern that excludes those keys`,
+    );
+  });
+}
+
+async function compareBatch(
+  source: KeySource,
+  master: RedisConnection,
+  db: number,
+  keys: readonly StoredKey[],
+): Promise<Map<StoredKey, KeyState>> {
+  const current = await describeMasterKeys(
+    master,
+    keys.map(({ name }) => name),
+  );
+  // A reply counts toward maxmemory until it is sent, so reading a large value could evict keys.
+  const readableBytes = Math.max(MIN_READ_BYTES, getUsableBytes(await readMasterMemory(master)) / 2);
+  const states = new Map<StoredKey, KeyState>();
+  const comparable = keys.flatMap((key, i) => {
+    const other = current[i] ?? null;
+    states.set(key, other === null ? "missing" : other.expiresAt === key.expiresAt ? "unknown" : "different");
+    const memoryBytes = Math.max(key.memoryBytes, other?.memoryBytes ?? 0);
+    const isReadable = memoryBytes <= Math.min(readableBytes, MAX_KEY_BYTES);
+    return states.get(key) === "unknown" && isReadable ? [{ key, memoryBytes }] : [];
+  });
+  for (const group of groupBySize(comparable, Math.min(readableBytes, BATCH_BYTES))) {
+    const results = await compareValues(
+      source,
+      master,
+      db,
+      group.map(({ key }) => key.name),
+    );
+    for (const [i, { key }] of group.entries()) states.set(key, results[i] ?? "unknown");
+  }
+  return states;
+}
+
+async function recordStates(
+  { source: { scratch, workDb }, overwrite }: KeyJob,
+  comparison: KeyComparison,
+  db: number,
+  states: ReadonlyMap<StoredKey, KeyState>,
+): Promise<void> {
+  const lists: Record<CopyMode, Buffer[]> = { create: [], replace: [] };
+  for (const [{ name, memoryBytes }, state] of states) {
+    comparison[state] += 1;
+    (comparison.databases[`db${db}`] ??= createEmptyCounts())[state] += 1;
+    if (state === "equal") continue;
+    if (comparison[state] <= EXAMPLES_PER_STATE)
+      comparison.examples.push({ db, key: formatKeyName(name), state });
+    if (state !== "missing" && !overwrite) continue;
+    comparison.bytes += memoryBytes;
+    comparison.largestKeyBytes = Math.max(comparison.largestKeyBytes, memoryBytes);
+    lists[state === "missing" ? "create" : "replace"].push(name);
+  }
+  const appends = COPY_MODES.filter((mode) => lists[mode].length > 0).map((mode): RedisCommand => [
+    "RPUSH",
+    getCopyListName(db, mode),
+    ...lists[mode],
+  ]);
+  await sendBatchOrThrow(scratch, [["SELECT", workDb], ...appends, ["SELECT", db]]);
+}

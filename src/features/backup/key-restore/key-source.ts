@@ -1,0 +1,108 @@
+import { describeError, VedetteError } from "../../../base/errors.ts";
+import { advise, vedette } from "../../../base/remedy.ts";
+import type { Release } from "../../../cluster/version-compatibility.ts";
+import { queryInfo, type RedisConnection } from "../../../redis/connection.ts";
+import { getServerInfo } from "../../../redis/info.ts";
+import { sumKeyCounts, type BackupManifest, type KeyCounts } from "../backup-manifest.ts";
+import { parseKeyCounts } from "../rdb-snapshot.ts";
+import { fetchRestoreRdb, SCRATCH_DATABASE_COUNT } from "../restore/fetch-restore-rdb.ts";
+import { prepareRestoreSource } from "../restore/prepare-restore-source.ts";
+import type { FetchedRdb, RestoreSourceRequest } from "../restore/restore-source.ts";
+import { throwWithFormat } from "../restore/unsupported-formats.ts";
+import { InsufficientMemoryError, withScratchServer } from "../verification/scratch-server.ts";
+import { assertFreeMemory, compareWithExpected } from "../verification/verify-rdb.ts";
+
+/** The data of a restore source in a running scratch server. */
+export interface KeySource {
+  /** The backup ID, the point in time, or the absolute path of a file. */
+  name: string;
+  scratch: RedisConnection;
+  /** The scratch server's release, which determines the format of its `DUMP` payloads. */
+  release: Release;
+  counts: KeyCounts;
+  /** An empty, writable database of the scratch server, for the lists of keys to copy and the values to compare. */
+  workDb: number;
+  /** The failed checks that `force` has overridden. */
+  ignoredProblems: string[];
+}
+
+/**
+ * Fetches a restore source, loads it into a scratch server and calls `use`. A backup is verified in that same server,
+ * so that it is loaded only once, unless its expired keys must be kept.
+ */
+export async function withKeySource<T>(
+  request: RestoreSourceRequest,
+  onLoad: () => void,
+  use: (source: KeySource) => Promise<T>,
+): Promise<T> {
+  const { ctx, action, signal } = request;
+  const {
+    source: name,
+    rdb,
+    manifest,
+    warningIfEmpty,
+    memoryBytes,
+    problems,
+  } = await fetchKeySource(request);
+  const workDb = Math.max(SCRATCH_DATABASE_COUNT, manifest?.databases ?? 0);
+  const step = `${action}: loading the data into a temporary server`;
+  let isLoaded = false;
+  try {
+    assertFreeMemory(ctx, step, memoryBytes);
+    onLoad();
+    return await withScratchServer(
+      ctx,
+      { rdb, databases: workDb + 1, action: step, signal },
+      async (scratch) => {
+        isLoaded = true;
+        const info = await queryInfo(scratch);
+        const counts = parseKeyCounts(info);
+        if (warningIfEmpty !== undefined && sumKeyCounts(counts.keys) === 0)
+          ctx.report(warningIfEmpty, { level: "warn" });
+        const ignoredProblems =
+          manifest === null ? problems : await verifyLoadedBackup(request, manifest, scratch);
+        await scratch.call("CONFIG", "SET", "replica-read-only", "no");
+        return use({ name, scratch, release: getServerInfo(info), counts, workDb, ignoredProblems });
+      },
+    );
+  } catch (error) {
+    if (isLoaded) throw error;
+    if (!(error instanceof InsufficientMemoryError)) return throwWithFormat(action, rdb, error);
+    throw new VedetteError(describeError(error), {
+      cause: error,
+      next: "free up memory for a second copy of the data where this command runs, or restore all keys by omitting --keys",
+    });
+  }
+}
+
+/** `memoryBytes` is 0 for a file whose size in memory is not known yet. */
+async function fetchKeySource(
+  request: RestoreSourceRequest,
+): Promise<FetchedRdb & { memoryBytes: number; problems: string[] }> {
+  if (!request.keepExpired) {
+    const fetched = await fetchRestoreRdb(request);
+    return { ...fetched, memoryBytes: fetched.manifest?.memoryBytes ?? 0, problems: [] };
+  }
+  const { source, storeLocation, rdb, size, ignoredProblems } = await prepareRestoreSource(request);
+  return {
+    source,
+    storeLocation,
+    rdb,
+    manifest: null,
+    memoryBytes: size.memoryBytes,
+    problems: ignoredProblems ?? [],
+  };
+}
+
+/** Compares a loaded backup with its manifest. Returns the problems that `force` has overridden, or throws. */
+async function verifyLoadedBackup(
+  { ctx, action, force }: RestoreSourceRequest,
+  { id, expected, memoryBytes }: BackupManifest,
+  scratch: RedisConnection,
+): Promise<string[]> {
+  const { problems } = await compareWithExpected(ctx, scratch, { expected, memoryBytes, full: null });
+  if (problems.length === 0 || force) return problems;
+  throw new VedetteError(`${action}: ${id} failed verification: ${problems.join("; ")}`, {
+    next: advise`choose another backup (${vedette`backup list`}), or add --force to copy its keys anyway (its checksum matches)`,
+  });
+}

@@ -1,0 +1,109 @@
+import prettyMs from "pretty-ms";
+import { formatAdvice } from "../../../base/program-name.ts";
+import { advise, APPLY_CONFIG, CONFIG_FILE, setting, vedette, type Advice } from "../../../base/remedy.ts";
+import { formatBytes, pluralize } from "../../../base/units.ts";
+import type { Colors } from "../../../terminal/colors.ts";
+import { KEY_STATES, type KeyState } from "./compare-keys.ts";
+import type { KeyCopyOutcome } from "./copy-keys.ts";
+import { MAX_KEY_BYTES } from "./key-batches.ts";
+import { countKeysToCopy, type KeyRestorePlan, type KeyRestoreResult } from "./restore-keys.ts";
+
+/** From this size (bytes), clients notice how long the master takes to restore one key. */
+const BLOCKING_KEY_BYTES = 10 * 1024 * 1024;
+
+/** Renders how the matching keys compare with the master, what happens to each kind, and any warnings. */
+export function renderKeyRestorePlan(plan: KeyRestorePlan, colors: Colors): string {
+  const { source, pattern, master, overwrite, databases } = plan;
+  const matched = KEY_STATES.reduce((sum, state) => sum + plan[state], 0);
+  const ifExists = overwrite
+    ? colors.yellow("will be overwritten")
+    : "will be kept; --overwrite replaces them";
+  const effects: Record<KeyState, string> = {
+    missing: "will be copied",
+    different: ifExists,
+    equal: "",
+    unknown: `cannot be compared, and ${ifExists}`,
+  };
+  const indent = " ".repeat(String(matched).length + 5);
+  const renderState = (state: KeyState) => {
+    const line = `  ${String(plan[state]).padStart(String(matched).length)} ${state}`;
+    const examples = plan.examples
+      .filter((each) => each.state === state)
+      .map(({ db, key }) => `${indent}db${db} ${key}`);
+    if (examples.length === 0) return state === "unknown" ? [] : [line];
+    return [
+      `${line}: ${effects[state]}`,
+      ...examples,
+      ...(plan[state] > examples.length ? [`${indent}...`] : []),
+    ];
+  };
+  const headline = `${colors.bold(source)} has ${pluralize(matched, "key")} matching ${pattern}`;
+  return [
+    ...(matched === 0
+      ? [`${headline}.`]
+      : [
+          `${headline}, in ${Object.keys(databases).join(", ")}. Compared with ${master}:`,
+          ...KEY_STATES.flatMap(renderState),
+        ]),
+    ...listWarnings(plan).map((warning) => colors.yellow(warning)),
+    ...(countKeysToCopy(plan) === 0
+      ? []
+      : [`The keys to copy take ${formatBytes(plan.bytes)}. The cluster keeps running.`]),
+    "",
+  ].join("\n");
+}
+
+function listWarnings({
+  expiredInSource,
+  bytes,
+  usableBytes,
+  largestKeyBytes,
+  master,
+}: KeyRestorePlan): string[] {
+  return [
+    expiredInSource > 0 &&
+      `Not counted: ${pluralize(expiredInSource, "key")} of the source, matching or not, whose TTL has passed. Pass --keep-expired to restore expired keys without a TTL.`,
+    usableBytes !== null &&
+      bytes > usableBytes &&
+      `${master} has room for only ${formatBytes(usableBytes)}. The copy will stop before it reaches maxmemory.`,
+    largestKeyBytes > MAX_KEY_BYTES && `Keys of more than ${formatBytes(MAX_KEY_BYTES)} will not be copied.`,
+    largestKeyBytes > BLOCKING_KEY_BYTES &&
+      `The largest key takes ${formatBytes(largestKeyBytes)}. A large key blocks ${master} for up to 1 s per 100 MB.`,
+  ].filter((warning) => warning !== false);
+}
+
+const STOP_ADVICE: Record<NonNullable<KeyCopyOutcome["stopped"]>["cause"], Advice> = {
+  memory: advise`raise ${setting("redis.config.maxmemory")} in ${CONFIG_FILE} and run ${APPLY_CONFIG}, or delete other keys; then run the command again`,
+  failover: advise`run the command again when ${vedette`status`} shows a master`,
+  interrupted: "run the command again",
+  error: advise`fix the cause (see ${vedette`status`}), then run the command again`,
+};
+
+/** Renders what a key restore has copied, and why it left out any other keys. */
+export function renderKeyRestoreResult(result: KeyRestoreResult, colors: Colors): string {
+  const { source, master, created, overwritten, failed, failures, stopped, durationMs } = result;
+  const headline = `copied ${pluralize(created + overwritten, "key")} from ${source} to ${master} in ${prettyMs(durationMs)}`;
+  const details: [count: number, text: string][] = [
+    [overwritten, "overwritten"],
+    [result.equal, "already equal"],
+    [result.kept, "kept with their current value; --overwrite replaces them"],
+    [result.createdByClients, "created by clients in the meantime, and kept"],
+    [result.expired, "expired in the meantime"],
+    [result.remaining, "not copied yet"],
+    [failed, "failed:"],
+  ];
+  return [
+    stopped === null && failed === 0 ? colors.green(headline) : colors.red(`incomplete: ${headline}`),
+    ...details.filter(([count]) => count > 0).map(([count, text]) => `  ${count} ${text}`),
+    ...failures.map(({ db, key, reason }) => `    db${db} ${key}: ${reason}`),
+    ...(failed > failures.length ? ["    ..."] : []),
+    ...(failed > 0 ? ["to read the keys that failed, replace --keys with --inspect"] : []),
+    ...(stopped === null
+      ? []
+      : [
+          colors.red(`stopped: ${stopped.message}`),
+          `to copy the remaining keys, ${formatAdvice(STOP_ADVICE[stopped.cause])}`,
+        ]),
+    "",
+  ].join("\n");
+}

@@ -1,0 +1,168 @@
+import { stretchTimeout } from "../../../base/cpu-starvation.ts";
+import { createRefusalError } from "../../../base/errors.ts";
+import { advise, vedette } from "../../../base/remedy.ts";
+import { pluralize } from "../../../base/units.ts";
+import { isBeingFailedOver } from "../../../cluster/cluster-view.ts";
+import type { Snapshot } from "../../../cluster/snapshot.ts";
+import { canLoadRdb, formatRelease, type Release } from "../../../cluster/version-compatibility.ts";
+import type { NodeId } from "../../../config/topology.ts";
+import { appendHistory, withLease, withNodeConnection, type Context } from "../../../engine/context.ts";
+import { observeCluster } from "../../../engine/observe-cluster.ts";
+import type { Operation } from "../../../engine/operation.ts";
+import {
+  assertOperationAllowed,
+  requireMajorityMasterNode,
+  withoutOwnOperation,
+} from "../../../engine/preconditions.ts";
+import { compareKeys, type KeyComparison, type KeyJob, type KeySelection } from "./compare-keys.ts";
+import { copyKeys, createEmptyOutcome, type KeyCopyOutcome } from "./copy-keys.ts";
+import { BATCH_TIMEOUT_MS, readMasterMemory } from "./key-batches.ts";
+import { getUsableBytes } from "./memory-policy.ts";
+
+export interface KeyRestoreRequest extends Omit<KeyJob, "onProgress"> {
+  /** `total` is 0 when the phase ends. */
+  onProgress: (phase: "comparing" | "copying", done: number, total: number) => void;
+}
+
+export interface KeyRestorePlan extends KeySelection, KeyComparison {
+  /** The backup ID, the point in time, or the path of the file. */
+  source: string;
+  master: NodeId;
+  /** The memory that the copy may use on the master, in bytes; null without `maxmemory`. */
+  usableBytes: number | null;
+}
+
+export interface KeyRestoreResult
+  extends Pick<KeyRestorePlan, "source" | "pattern" | "master" | "equal">, KeyCopyOutcome {
+  /** Keys that are different or could not be compared, and that were left unchanged without `overwrite`. */
+  kept: number;
+  durationMs: number;
+}
+
+/**
+ * Copies the matching keys of a source to the running master. The copy only creates keys, unless the request says
+ * `overwrite`. It records no state: a second run finds the copied keys equal, and continues with the others.
+ */
+export const restoreKeysOperation: Operation<KeyRestoreRequest, KeyRestorePlan, KeyRestoreResult> = {
+  propose: async (ctx, request) => {
+    const plan = await planKeyRestore(ctx, request);
+    const [total, replaced] = [countKeysToCopy(plan), countKeysToCopy(plan) - plan.missing];
+    const warning =
+      replaced === 0 ? "" : ` The current values of ${pluralize(replaced, "key")} will be lost.`;
+    const text = `Copy ${pluralize(total, "key")} into ${ctx.topology.name}?${warning}`;
+    return { plan, question: total === 0 ? null : { text, answer: "yes" } };
+  },
+  run: async (ctx, request, plan) => {
+    const startedAt = ctx.clock.monotonic();
+    const outcome =
+      countKeysToCopy(plan) === 0
+        ? createEmptyOutcome(0)
+        : await withLease(
+            ctx,
+            "restore --keys",
+            "change",
+            () => copyPlannedKeys(ctx, request, plan),
+            request.signal,
+          );
+    const { source, pattern, master, equal, different, unknown, overwrite } = plan;
+    const durationMs = Math.round(ctx.clock.monotonic() - startedAt);
+    return {
+      source,
+      pattern,
+      master,
+      equal,
+      kept: overwrite ? 0 : different + unknown,
+      ...outcome,
+      durationMs,
+    };
+  },
+};
+
+/** Returns the number of keys that a plan copies. */
+export function countKeysToCopy({ missing, different, unknown, overwrite }: KeyRestorePlan): number {
+  return missing + (overwrite ? different + unknown : 0);
+}
+
+/** Returns the master, or throws if the cluster cannot accept keys now. */
+export function requireKeyRestoreMaster(ctx: Context, snapshot: Snapshot, action: string): NodeId {
+  assertOperationAllowed(ctx, snapshot, { operation: "restoreKeys" }, action);
+  return requireMajorityMasterNode(ctx, snapshot, action).id;
+}
+
+/**
+ * Throws if a node cannot load the payloads of the scratch server, as during an upgrade. `RESTORE` is replicated
+ * unchanged, so an older replica would reject it, and silently lack the keys.
+ */
+export function assertNodesLoadPayloads(
+  { nodes }: Pick<Snapshot, "nodes">,
+  writer: Release,
+  action: string,
+): void {
+  const older = nodes.find((node) => node.version !== null && canLoadRdb(node, writer) === false);
+  if (older === undefined) return;
+  throw createRefusalError(
+    `${action}: ${older.node} runs ${formatRelease(older)}, which cannot load values from the installed ${formatRelease(writer)}; nothing was changed`,
+    advise`run ${vedette`upgrade`} so that every node runs the installed version, then retry`,
+  );
+}
+
+async function planKeyRestore(ctx: Context, request: KeyRestoreRequest): Promise<KeyRestorePlan> {
+  const { source, pattern, overwrite, action } = request;
+  const snapshot = await observeCluster(ctx);
+  const master = requireKeyRestoreMaster(ctx, snapshot, action);
+  assertNodesLoadPayloads(snapshot, source.release, action);
+  const onProgress = (done: number, total: number) => request.onProgress("comparing", done, total);
+  return withNodeConnection(
+    ctx,
+    master,
+    async (redis) => {
+      const comparison = await compareKeys({ ...request, onProgress }, redis).finally(() => onProgress(0, 0));
+      const usable = getUsableBytes(await readMasterMemory(redis));
+      const usableBytes = usable === Infinity ? null : usable;
+      return { source: source.name, pattern, overwrite, master, ...comparison, usableBytes };
+    },
+    stretchTimeout(BATCH_TIMEOUT_MS),
+  );
+}
+
+async function copyPlannedKeys(
+  ctx: Context,
+  request: KeyRestoreRequest,
+  plan: KeyRestorePlan,
+): Promise<KeyCopyOutcome> {
+  const { action, source } = request;
+  const before = withoutOwnOperation(await observeCluster(ctx));
+  const master = requireKeyRestoreMaster(ctx, before, action);
+  if (master !== plan.master)
+    throw createRefusalError(
+      `${action}: the keys were compared with ${plan.master}, but ${master} is now the master; nothing was changed`,
+      "run the command again",
+    );
+  assertNodesLoadPayloads(before, source.release, action);
+  const onProgress = (done: number, total: number) => request.onProgress("copying", done, total);
+  const databases = Object.keys(plan.databases).map((name) => Number(name.slice(2)));
+  const copied = await withNodeConnection(
+    ctx,
+    master,
+    (redis) => copyKeys({ ...request, onProgress }, redis, databases, countKeysToCopy(plan)),
+    stretchTimeout(BATCH_TIMEOUT_MS),
+  );
+  onProgress(0, 0);
+  const outcome = { ...copied, stopped: (await detectFailover(ctx, master)) ?? copied.stopped };
+  const cause = `restore --keys ${plan.pattern} from ${plan.source}: ${outcome.created} created, ${outcome.overwritten} overwritten`;
+  const ok = outcome.stopped === null && outcome.failed === 0;
+  await appendHistory(ctx, { kind: "operation", ok, cause, by: "vedette restore" });
+  return outcome;
+}
+
+/** A replaced master accepts writes until it is demoted, so only the Sentinels can tell that the copied keys will stay. */
+async function detectFailover(ctx: Context, master: NodeId): Promise<KeyCopyOutcome["stopped"]> {
+  const after = await observeCluster(ctx).catch(() => null);
+  const isSameMaster = after?.master?.node === master;
+  const isUp = after?.nodes.some(({ node, role }) => node === master && role === "master") === true;
+  if (isSameMaster && isUp && !isBeingFailedOver(after, master)) return null;
+  return {
+    cause: "failover",
+    message: `${master} is no longer confirmed as the master, so the last keys that it accepted may be lost`,
+  };
+}
