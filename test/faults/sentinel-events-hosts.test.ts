@@ -35,7 +35,8 @@ const FAULTS: Record<string, (host: string, others: string[]) => ReturnType<Inte
 function createTrial([name, fault]: [string, (typeof FAULTS)[string]], { seed, server }: RunOptions): Trial {
   return {
     id: `${name} on hosts: WAIT for a majority [${server?.name ?? "packaged Redis"}, seed ${seed}]`,
-    async run({ log, artifactDir }) {
+    async run(context) {
+      const { log, artifactDir } = context;
       const variant = { hostCount: 3, durability: "confirmed", persistence: "aof-always" } as const;
       const cluster = new HostsUnderTest(variant, server);
       const interrupt: Interruption = (master) => {
@@ -47,7 +48,7 @@ function createTrial([name, fault]: [string, (typeof FAULTS)[string]], { seed, s
       };
       try {
         await cluster.create();
-        const checker = await Checker.create(cluster, log, createSeededRandom(seed));
+        const checker = await Checker.create(cluster, context, createSeededRandom(seed));
         const replicas = cluster.confirmingReplicas;
         return await runEventRounds({ cluster, checker, interrupt, replicas, log });
       } finally {

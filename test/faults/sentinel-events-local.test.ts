@@ -16,11 +16,12 @@ const VARIANTS = [
 function createTrial(variant: (typeof VARIANTS)[number], { seed, server }: RunOptions): Trial {
   return {
     id: `stall-server: WAIT for ${variant.name} [${server?.name ?? "default server"}, seed ${seed}]`,
-    async run({ log, artifactDir }) {
+    async run(context) {
+      const { log, artifactDir } = context;
       const cluster = await LocalCluster.create(CLUSTER_YAML + (server?.yaml ?? ""));
       try {
         await cluster.start();
-        const checker = await Checker.create(cluster, log, createSeededRandom(seed));
+        const checker = await Checker.create(cluster, context, createSeededRandom(seed));
         if (!variant.hasSupervisor) await cluster.killSupervisor();
         const { replicas } = variant;
         return await runEventRounds({

@@ -11,6 +11,7 @@ import {
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { getSelectedServer, type CurrentServer } from "../support/current-servers.ts";
+import { formatAnswerCounts, type CheckedAnswer } from "./checker/loss-report.ts";
 import { RULES, type Violation } from "./checker/write-rules.ts";
 
 // Runs the trials of any mode, and records their results. CONTRIBUTING.md documents the variables.
@@ -18,6 +19,8 @@ import { RULES, type Violation } from "./checker/write-rules.ts";
 export interface TrialContext {
   /** Adds a line to the trial's timeline. */
   log: (line: string) => void;
+  /** Adds Vedette's answer about lost writes to the statistics of the run. Null if there are none. */
+  recordAnswer: ((answer: CheckedAnswer) => void) | null;
   /** The directory for the cluster's logs. It is deleted unless the trial fails. */
   artifactDir: string;
 }
@@ -33,6 +36,8 @@ export interface TrialResult {
   id: string;
   outcome: "passed" | "failed" | "not reached";
   violations: Violation[];
+  /** One for each check, such as a round of overlapping faults. */
+  answers: CheckedAnswer[];
   seconds: number;
   /** The directory with the timeline and the logs of a failed trial. */
   artifactDir?: string;
@@ -129,7 +134,7 @@ export async function runTrials(trials: readonly Trial[], options: RunOptions): 
     violations.some(({ rule }) => options.stopAtRules.includes(rule));
   const work = async () => {
     while (pending.length > 0 && Date.now() < deadline && !results.some(isReasonToStop)) {
-      const result = await runTrial(pending.shift()!, resultsDir);
+      const result = await runTrial(pending.shift()!, resultsDir, true);
       results.push(result);
       appendFileSync(file, `${JSON.stringify(result)}\n`);
       printLine(`[${results.length}/${total}] ${formatResult(result)}`);
@@ -139,27 +144,37 @@ export async function runTrials(trials: readonly Trial[], options: RunOptions): 
   printLine(
     `${list("passed").length} passed, ${list("failed").length} failed, ${list("not reached").length} not reached, ${pending.length} not run`,
   );
+  for (const line of formatAnswerCounts(results.flatMap(({ answers }) => answers))) printLine(line);
   return list("failed");
 }
 
-/** Runs one trial. If it fails, its timeline and logs stay in a new directory in `resultsDir`. */
-export async function runTrial(trial: Trial, resultsDir: string): Promise<TrialResult> {
+/**
+ * Runs one trial. If it fails, its timeline and logs stay in a new directory in `resultsDir`.
+ * @param shouldRecordAnswers asks Vedette about lost writes even if none is lost, which takes two more commands
+ */
+export async function runTrial(
+  trial: Trial,
+  resultsDir: string,
+  shouldRecordAnswers = false,
+): Promise<TrialResult> {
   const { id } = trial;
   const artifactDir = mkdtempSync(join(resultsDir, "trial-"));
   const timeline = join(artifactDir, "timeline.txt");
   writeFileSync(timeline, `${id}\n`);
   const log = (line: string) => appendFileSync(timeline, `${new Date().toISOString()} ${line}\n`);
   const startedAt = Date.now();
-  const answer = await trial
-    .run({ log, artifactDir })
+  const answers: CheckedAnswer[] = [];
+  const recordAnswer = shouldRecordAnswers ? (answer: CheckedAnswer) => void answers.push(answer) : null;
+  const verdict = await trial
+    .run({ log, artifactDir, recordAnswer })
     .catch((error: Error): Violation[] => [{ rule: "harness", detail: error.stack ?? String(error) }]);
   const seconds = Math.round((Date.now() - startedAt) / 1000);
-  if (answer === "not reached" || answer.length === 0) {
+  if (verdict === "not reached" || verdict.length === 0) {
     rmSync(artifactDir, { recursive: true, force: true });
-    return { id, outcome: answer === "not reached" ? answer : "passed", violations: [], seconds };
+    return { id, outcome: verdict === "not reached" ? verdict : "passed", violations: [], answers, seconds };
   }
-  for (const { rule, detail } of answer) log(`VIOLATION ${rule}: ${detail}`);
-  return { id, outcome: "failed", violations: answer, seconds, artifactDir };
+  for (const { rule, detail } of verdict) log(`VIOLATION ${rule}: ${detail}`);
+  return { id, outcome: "failed", violations: verdict, answers, seconds, artifactDir };
 }
 
 /** Returns the results of all runs that have used a directory, oldest first. */

@@ -1,31 +1,41 @@
+import { setTimeout as delay } from "node:timers/promises";
 import { pollLastValue } from "../../../src/base/clock.ts";
+import type { TrialContext } from "../trial-results.ts";
 import { findMaster, type ClusterUnderTest } from "./cluster-under-test.ts";
+import { DiskHistory, type DiskPeriod } from "./disk-history.ts";
 import {
   listChangedSettings,
   listDataDifferences,
+  listRewrites,
   listRoleProblems,
   readData,
   readSettings,
   type Settings,
 } from "./inspect-servers.ts";
+import { getLossReport, type LossReport, type LostWritesOutput } from "./loss-report.ts";
 import { Operator } from "./operator.ts";
 import { RecordingClients } from "./recording-clients.ts";
-import { checkWrites, type Exposure, type Violation, type WriteEvidence } from "./write-rules.ts";
+import {
+  checkWrites,
+  listLostWrites,
+  type Exposure,
+  type Violation,
+  type WriteEvidence,
+} from "./write-rules.ts";
 
 /** How long the supervisor may take to restore a setting or to report a loss after `status` is healthy. */
 const SETTLE_OPTIONS = { timeoutMs: 45_000, intervalMs: 500, maxIntervalMs: 4_000 };
-
-interface LostWritesOutput {
-  failovers: { answer: string; at: string; reason: string }[];
-  lostWrites: { id: string; commands: number; incompleteReason: string | null }[];
-}
+/** The pause between two searches of a disk is ten times as long as a search, within these limits. */
+const SAMPLE_PAUSE_MS = { min: 250, max: 1_500 };
 
 /**
  * Checks one trial; docs/concepts/fault-testing.md lists the rules. A trial has these phases:
  *
  * 1. `Checker.create`, on a healthy cluster without recorded writes or loss reports, and `clients.start`.
- * 2. The faults. Each calls `allowLoss` if the durability page allows one, and then `recordDisks`.
+ * 2. The faults. Each calls `allowLoss` if the durability page allows one, and `allowErasure` if it erases data itself.
+ *    `sampleDisks` follows them.
  * 3. `operator.recover`, and `check` if that has succeeded.
+ * 4. `stop`, in any case.
  */
 export class Checker {
   readonly clients: RecordingClients;
@@ -33,25 +43,35 @@ export class Checker {
   /** The labels of the data sets whose deletion the operator has confirmed. */
   readonly discardedDataSets = new Set<string>();
   private readonly exposures: Exposure[] = [];
+  private readonly diskHistory = new DiskHistory();
   private readonly createdAt = Date.now();
-  private keysOnDisk = new Set<string>();
+  private isStopped = false;
 
   private constructor(
     private readonly cluster: ClusterUnderTest,
     private readonly baseline: Settings,
-    log: (line: string) => void,
+    private readonly context: TrialContext,
     random: () => number,
   ) {
     this.clients = new RecordingClients(cluster);
-    this.operator = new Operator(cluster, log, random);
+    this.operator = new Operator(cluster, context.log, random);
   }
 
+  /** Creates a checker, which samples the disks until `stop`. */
   static async create(
     cluster: ClusterUnderTest,
-    log: (line: string) => void,
+    context: TrialContext,
     random: () => number,
   ): Promise<Checker> {
-    return new Checker(cluster, await readSettings(cluster), log, random);
+    const checker = new Checker(cluster, await readSettings(cluster), context, random);
+    for (const disk of cluster.disks) void checker.sampleUntilStopped(disk);
+    return checker;
+  }
+
+  /** Stops the clients and the sampling of the disks. */
+  async stop(): Promise<void> {
+    this.isStopped = true;
+    await this.clients.stop();
   }
 
   /** Allows the loss of the writes in a period. Vedette must still report it. */
@@ -59,9 +79,14 @@ export class Checker {
     this.exposures.push(exposure);
   }
 
-  /** Records the writes that are on the disks now, which must still exist at the end. Replaces the previous record. */
-  async recordDisks(): Promise<void> {
-    this.keysOnDisk = new Set(await this.cluster.listKeysOnDisk());
+  /** Allows writes to disappear from a disk during a fault. Every other write that was on a disk must exist at the end. */
+  allowErasure(period: DiskPeriod): void {
+    this.diskHistory.addErasure(period);
+  }
+
+  /** Samples the disks now. Call it after a fault, because a resync can erase a copy before the next periodic sample. */
+  async sampleDisks(): Promise<void> {
+    await Promise.all(this.cluster.disks.map((disk) => this.sampleDisk(disk)));
   }
 
   /** Stops the clients, and returns the violated rules. Call it once `status` is healthy. */
@@ -80,10 +105,26 @@ export class Checker {
     return [...(await this.checkData()), ...availability, ...finalState];
   }
 
+  private async sampleDisk(disk: string): Promise<void> {
+    const from = Date.now();
+    const keys = await this.cluster.searchDisk(disk);
+    this.diskHistory.addSample({ disk, from, to: Date.now() }, keys);
+  }
+
+  private async sampleUntilStopped(disk: string): Promise<void> {
+    while (!this.isStopped) {
+      const startedAt = Date.now();
+      await this.sampleDisk(disk).catch(() => {}); // a fault has stopped the host
+      const pauseMs = 10 * (Date.now() - startedAt);
+      await delay(Math.min(Math.max(pauseMs, SAMPLE_PAUSE_MS.min), SAMPLE_PAUSE_MS.max));
+    }
+  }
+
   private async listFinalStateProblems(): Promise<string[]> {
     const roleProblems = await listRoleProblems(this.cluster);
     if (roleProblems.length > 0) return roleProblems;
     return [
+      ...(await listRewrites(this.cluster)),
       ...(await listDataDifferences(this.cluster)),
       ...(await listChangedSettings(this.cluster, this.baseline)),
       ...(await this.cluster.listLeftovers()),
@@ -91,32 +132,42 @@ export class Checker {
   }
 
   private async checkData(): Promise<Violation[]> {
-    if (checkWrites(await this.collectEvidence(0)).length === 0) return [];
-    const violations = await pollLastValue(
-      async () => checkWrites(await this.collectEvidence(await this.countReportedLosses())),
-      (last) => last.length !== 1 || last[0]!.rule !== "unreported-loss",
+    const { log, recordAnswer } = this.context;
+    if (recordAnswer === null && checkWrites(await this.collectEvidence(new Set())).length === 0) return [];
+    const { answer, entryIds, evidence, violations } = await pollLastValue(
+      async () => {
+        const report = await this.readLossReport();
+        const evidence = await this.collectEvidence(report.keys);
+        return { ...report, evidence, violations: checkWrites(evidence) };
+      },
+      (last) => last.violations.length !== 1 || last.violations[0]!.rule !== "unreported-loss",
       { ...SETTLE_OPTIONS, intervalMs: 4_000 },
     );
-    if (violations.length > 0) return violations;
-    // A replay is the only way in which Vedette itself could apply a write twice.
-    for (const { id } of (await this.readLostWrites()).lostWrites)
-      await this.operator.run(["lost-writes", id, "--apply"]);
-    return checkWrites(await this.collectEvidence(Infinity));
+    const lostCount = listLostWrites(evidence).length;
+    log(`${lostCount} of ${evidence.writes.length} writes are lost; the answer is "${answer}"`);
+    recordAnswer?.({ answer, hasLostWrites: lostCount > 0 });
+    if (violations.length > 0 || lostCount === 0) return violations;
+    // A replay is the only way in which Vedette itself could apply a write twice, or over a newer one.
+    for (const id of entryIds) await this.operator.run(["lost-writes", id, "--apply"]);
+    return checkWrites(await this.collectEvidence("any"));
   }
 
-  private async collectEvidence(reportedCount: number): Promise<WriteEvidence> {
-    const master = await findMaster(this.cluster);
+  private async collectEvidence(reportedKeys: LossReport["keys"]): Promise<WriteEvidence> {
+    const { cluster } = this;
+    const master = await findMaster(cluster);
     if (master === null) throw new Error("reading the final data: no Sentinel reports a master");
     return {
-      ...(await readData(this.cluster, master)),
+      ...(await readData(cluster, master)),
       writes: this.clients.writes,
       exposures: this.exposures.map((each) =>
-        this.hasForcedMaster() ? { ...each, keepsConfirmed: false } : each,
+        this.hasForcedMaster() ? { ...each, safeReplicas: Infinity } : each,
       ),
-      keysOnDiskBefore: this.keysOnDisk,
-      keysOnDiskAfter: new Set(await this.cluster.listKeysOnDisk()),
+      keysOnDiskBefore: this.diskHistory.listSurvivingKeys(),
+      keysOnDiskAfter: new Set(
+        (await Promise.all(cluster.disks.map((disk) => cluster.searchDisk(disk)))).flat(),
+      ),
       discardedDataSets: this.discardedDataSets,
-      reportedCount,
+      reportedKeys,
     };
   }
 
@@ -126,23 +177,18 @@ export class Checker {
     );
   }
 
-  private async countReportedLosses(): Promise<number> {
-    if (this.hasForcedMaster()) return Infinity; // its confirmation names the loss
-    const { failovers, lostWrites } = await this.readLostWrites();
-    // An unchecked failover is "unknown" too, but its final answer could be a false "none".
-    const answered = failovers.filter(
-      ({ at, reason }) => Date.parse(at) >= this.createdAt && !reason.includes("not been checked"),
-    );
-    const isUnknown =
-      answered.some(({ answer }) => answer === "unknown") ||
-      lostWrites.some(({ incompleteReason }) => incompleteReason !== null) ||
-      (await this.operator.readFindings()).some(
-        ({ code }) => code === "NEWER_DATA_KEPT" || code === "KEPT_FILES_UNVERIFIED",
-      );
-    return isUnknown ? Infinity : lostWrites.reduce((sum, { commands }) => sum + commands, 0);
-  }
-
-  private async readLostWrites(): Promise<LostWritesOutput> {
-    return JSON.parse((await this.operator.run(["lost-writes", "--json"])).out) as LostWritesOutput;
+  private async readLossReport(): Promise<LossReport & { entryIds: string[] }> {
+    const [{ out }, findings] = await Promise.all([
+      this.operator.run(["lost-writes", "--json"]),
+      this.operator.readFindings(),
+    ]);
+    const output = JSON.parse(out) as LostWritesOutput;
+    const report = getLossReport({
+      ...output,
+      findings,
+      hasForcedMaster: this.hasForcedMaster(),
+      since: this.createdAt,
+    });
+    return { ...report, entryIds: output.lostWrites.map(({ id }) => id) };
   }
 }

@@ -21,16 +21,18 @@ export interface ClusterUnderTest {
   readonly name: string;
   readonly dataNodes: readonly Server[];
   readonly sentinels: readonly Server[];
-  /** The number of replicas that `WAIT` must report for a write to count as confirmed. */
+  /** The lowest number of replicas for which a client waits. */
   readonly confirmingReplicas: number;
+  /** The names of the disks that can be searched separately. */
+  readonly disks: readonly string[];
   /** Returns the current credentials of a user, which a password rotation changes. */
   getCredentials(user: "application" | "operator"): Credentials;
   /** Runs a Vedette command where the operator would, and returns its result even if it fails. */
   run(args: readonly string[]): Promise<CliResult>;
   /** Runs another program's command from a remedy. `host` is the host that the remedy names, if any. */
   runShell(line: string, host: string | null): Promise<CliResult>;
-  /** Returns the matches of `WRITE_KEY_PATTERN` in all RDB files, AOF files and saved lost writes, but not in backups. */
-  listKeysOnDisk(): Promise<string[]>;
+  /** Returns the receipts of the writes on a disk; see `disk-search.ts`. Throws if its host is not running. */
+  searchDisk(disk: string): Promise<string[]>;
   /** Describes each lock and marker file that only a running operation may have. */
   listLeftovers(): Promise<string[]>;
 }

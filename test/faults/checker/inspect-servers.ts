@@ -1,6 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
 import type { Redis } from "ioredis";
 import { queryMaster, withServer, type ClusterUnderTest, type Server } from "./cluster-under-test.ts";
+import { MODEL_KEY_PATTERNS } from "./data-model.ts";
 import { DATA_SET_KEY } from "./recording-clients.ts";
 
 /** The settings of all servers, by `SERVER NAME`. */
@@ -8,8 +9,8 @@ export type Settings = Map<string, string>;
 
 export interface NodeData {
   dataSet: string | null;
-  /** The value of each recorded write. */
-  values: Map<string, number>;
+  /** The value of each key that the clients have written. */
+  values: Map<string, string>;
   /** The number of all keys. */
   keyCount: number;
 }
@@ -56,6 +57,14 @@ export async function listRoleProblems(cluster: ClusterUnderTest): Promise<strin
   return (await Promise.all(problems)).flat();
 }
 
+/** Describes the nodes that are about to replace their AOF, which can still have the data from before a resync. */
+export async function listRewrites(cluster: ClusterUnderTest): Promise<string[]> {
+  const infos = await Promise.all(cluster.dataNodes.map((node) => queryInfo(cluster, node)));
+  return cluster.dataNodes
+    .filter((_, index) => /^aof_rewrite_(in_progress|scheduled):1/m.test(infos[index]!))
+    .map(({ id }) => `${id} is still rewriting its AOF`);
+}
+
 /** Reads the settings of every node and Sentinel. Throws if one does not answer. */
 export async function readSettings(cluster: ClusterUnderTest): Promise<Settings> {
   const read = async (server: Server, query: (redis: Redis) => Promise<[string, string][]>) =>
@@ -92,11 +101,11 @@ export async function listChangedSettings(cluster: ClusterUnderTest, baseline: S
 /** Reads the recorded writes that a node holds. Throws if it does not answer. */
 export function readData(cluster: ClusterUnderTest, node: Server): Promise<NodeData> {
   return withServer(cluster, node, async (redis) => {
-    const keys = await redis.keys("write:*");
+    const keys = (await Promise.all(MODEL_KEY_PATTERNS.map((pattern) => redis.keys(pattern)))).flat();
     const values = keys.length === 0 ? [] : await redis.mget(keys);
     return {
       dataSet: await redis.get(DATA_SET_KEY),
-      values: new Map(keys.map((key, index) => [key, Number(values[index])])),
+      values: new Map(keys.map((key, index) => [key, String(values[index])])),
       keyCount: await redis.dbsize(),
     };
   });

@@ -4,6 +4,7 @@ import { renderAdvice, type Remedy } from "../../../src/base/remedy.ts";
 import type { CliResult } from "../../support/cli.ts";
 import { findMaster, withServer, type ClusterUnderTest } from "./cluster-under-test.ts";
 import { listRoleProblems } from "./inspect-servers.ts";
+import { LOSS_FINDINGS } from "./loss-report.ts";
 import { listProcedures, type AdvisedCommand, type AdvisedProcedure } from "./read-advice.ts";
 import type { Violation } from "./write-rules.ts";
 
@@ -19,9 +20,6 @@ export interface PrintedFinding {
 export interface CommandRecord extends CliResult {
   args: readonly string[];
 }
-
-/** These findings report a loss. They stay after the recovery, and their remedies would delete the evidence. */
-const LOSS_REPORTS = ["WRITES_DROPPED", "NEWER_DATA_KEPT"];
 
 /** Sentinel resolves these findings after about 10 s, and would disconnect a remedy that a person could not have typed yet. */
 const SELF_RESOLVING = ["TWO_MASTERS", "STALE_MASTER"];
@@ -91,7 +89,7 @@ export class Operator {
       const hasRoles = async () => (await listRoleProblems(this.cluster)).length === 0;
       if (!isDown) await pollUntil(hasRoles, { timeoutMs: 4_000, intervalMs: 500 });
       const open = (await this.readFindings())
-        .filter(({ severity, code }) => severity !== "info" && !LOSS_REPORTS.includes(code))
+        .filter(({ severity, code }) => severity !== "info" && !LOSS_FINDINGS.includes(code))
         .map(({ code, message, remedy }) => ({ code, message, advice: renderAdvice(remedy) }));
       const summary = open
         .map(({ code, message, advice }) => `\n  ${code}: ${message} -> ${advice}`)
@@ -153,7 +151,7 @@ export class Operator {
     return this.run(args.map((word) => (word === "NODE" ? node : word)));
   }
 
-  /** The clients only add keys, so this running node has the newest data. */
+  /** No write lowers the number of keys, so this running node has the newest data. */
   private async findNodeWithMostKeys(): Promise<string> {
     const { dataNodes } = this.cluster;
     const counts = await Promise.all(

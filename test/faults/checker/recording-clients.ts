@@ -2,13 +2,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import type { Redis } from "ioredis";
 import { waitFor } from "../../support/wait-timeout.ts";
 import { findMaster, openConnection, type ClusterUnderTest, type Server } from "./cluster-under-test.ts";
-import { isAcknowledged, type Write } from "./write-rules.ts";
-
-/**
- * Matches the key of a recorded write, also with `grep -E`. Redis compresses no string of up to 20 bytes
- * (`rdbSaveRawString`), so a search of the raw files finds these keys in every format.
- */
-export const WRITE_KEY_PATTERN = "write:[0-9]+;";
+import { isAcknowledged, listCommands, type Write } from "./data-model.ts";
 
 /** The key that holds the label of the data set. A restore replaces it together with the data. */
 export const DATA_SET_KEY = "data-set";
@@ -110,11 +104,12 @@ export class RecordingClients {
   }
 
   private async writeUntilStopped(server: Server, shouldConfirm: boolean): Promise<void> {
-    const confirmation = { replicas: this.cluster.confirmingReplicas, timeoutMs: WAIT_TIMEOUT_MS };
     const redis = await this.connect(server);
     try {
-      while (!this.isStopping) {
-        await this.write(redis, server, shouldConfirm ? confirmation : null);
+      for (let turn = 0; !this.isStopping; turn++) {
+        // The durability page promises more for a write that all replicas have confirmed.
+        const replicas = turn % 2 === 0 ? this.cluster.confirmingReplicas : this.cluster.dataNodes.length - 1;
+        await this.write(redis, server, shouldConfirm ? { replicas, timeoutMs: WAIT_TIMEOUT_MS } : null);
         await delay(WRITE_INTERVAL_MS);
       }
     } finally {
@@ -123,19 +118,31 @@ export class RecordingClients {
   }
 
   private async write(redis: Redis, { id }: Server, confirmation: Confirmation | null): Promise<void> {
-    const [key, sentAt] = [`write:${this.writes.length};`, Date.now()];
-    const write: Write = { key, outcome: "unknown", server: id, sentAt, endedAt: sentAt, dataSet: null };
+    const [number, sentAt] = [this.writes.length, Date.now()];
+    const write: Write = {
+      number,
+      outcome: "unknown",
+      replicas: 0,
+      server: id,
+      sentAt,
+      endedAt: sentAt,
+      dataSet: null,
+    };
     this.writes.push(write);
-    const [label, increment] = await Promise.allSettled([redis.get(DATA_SET_KEY), redis.incr(key)]);
+    const replies = await Promise.allSettled([
+      redis.get(DATA_SET_KEY),
+      ...listCommands(write).map((command) => redis.call(...command)),
+    ]);
     write.endedAt = Date.now();
-    if (increment.status === "rejected") {
-      if ((increment.reason as Error).name === "ReplyError") write.outcome = "rejected";
-      throw increment.reason;
+    const [label, last] = [replies[0], replies.at(-1)!];
+    if (last.status === "rejected") {
+      if ((last.reason as Error).name === "ReplyError") write.outcome = "rejected";
+      // The error of `EXEC` does not say why a queued command was rejected.
+      throw replies.slice(1).find((reply) => reply.status === "rejected")!.reason;
     }
     if (label.status === "rejected") throw label.reason;
     Object.assign(write, { outcome: "acknowledged", dataSet: label.value });
-    if (confirmation === null) return;
-    const { replicas, timeoutMs } = confirmation;
-    if ((await redis.wait(replicas, timeoutMs)) >= replicas) write.outcome = "confirmed";
+    if (confirmation !== null)
+      write.replicas = await redis.wait(confirmation.replicas, confirmation.timeoutMs);
   }
 }

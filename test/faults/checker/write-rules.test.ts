@@ -1,21 +1,31 @@
 import { expect, it } from "vitest";
-import { checkWrites, type Write, type WriteEvidence } from "./write-rules.ts";
+import type { Write } from "./data-model.ts";
+import { checkWrites, type WriteEvidence } from "./write-rules.ts";
 
 const KEY = "write:0;";
-const CRASH = { exposures: [{ from: 0, to: 10, keepsConfirmed: true }], reportedCount: 1 };
+const CRASH = { exposures: [{ from: 0, to: 10, safeReplicas: 2 }], reportedKeys: new Set([KEY]) };
 const ON_DISK = { keysOnDiskBefore: new Set([KEY]) };
 const RESTORED = { dataSet: "restored", ...ON_DISK };
-const applied = (count: number) => ({ values: new Map([[KEY, count]]) });
+const applied = (count: number) => ({ values: new Map([[KEY, String(count)]]) });
 
 it.each<[string, Partial<Write>, Partial<WriteEvidence>, string[]]>([
   ["a write that is present", {}, applied(1), []],
   ["a loss without a fault", {}, {}, ["lost-write", "unreported-loss"]],
   ["a reported loss during a fault", {}, CRASH, []],
-  ["an unreported loss during a fault", {}, { ...CRASH, reportedCount: 0 }, ["unreported-loss"]],
+  ["an unreported loss during a fault", {}, { ...CRASH, reportedKeys: new Set() }, ["unreported-loss"]],
+  ["the report of another write", {}, { ...CRASH, reportedKeys: new Set(["write:1;"]) }, ["unreported-loss"]],
+  ["a loss that Vedette cannot list", {}, { ...CRASH, reportedKeys: "any" }, []],
   ["a reported loss after the fault", { sentAt: 11, endedAt: 12 }, CRASH, ["lost-write"]],
-  ["the reported loss of a confirmed write", { outcome: "confirmed" }, CRASH, ["lost-write"]],
+  ["the reported loss of a confirmed write", { replicas: 2 }, CRASH, ["lost-write"]],
+  ["the reported loss of a write that too few replicas confirmed", { replicas: 1 }, CRASH, []],
   ["a missing write without a reply", { outcome: "unknown" }, {}, []],
   ["a write that was applied twice", {}, applied(2), ["unexpected-write"]],
+  [
+    "a receipt without its transaction",
+    { number: 1 },
+    { values: new Map([["write:1;", "1"]]) },
+    ["wrong-value"],
+  ],
   ["a rejected write that was applied", { outcome: "rejected" }, applied(1), ["unexpected-write"]],
   ["a reported loss whose file is gone", {}, { ...CRASH, ...ON_DISK }, ["destroyed-copy"]],
   ["a reported loss whose file is kept", {}, { ...CRASH, ...ON_DISK, keysOnDiskAfter: new Set([KEY]) }, []],
@@ -35,7 +45,16 @@ it.each<[string, Partial<Write>, Partial<WriteEvidence>, string[]]>([
 ])("checks %s", (_, write, evidence, rules) => {
   const violations = checkWrites({
     writes: [
-      { key: KEY, outcome: "acknowledged", server: "a", sentAt: 5, endedAt: 6, dataSet: null, ...write },
+      {
+        number: 0,
+        outcome: "acknowledged",
+        replicas: 0,
+        server: "a",
+        sentAt: 5,
+        endedAt: 6,
+        dataSet: null,
+        ...write,
+      },
     ],
     exposures: [],
     dataSet: null,
@@ -43,7 +62,7 @@ it.each<[string, Partial<Write>, Partial<WriteEvidence>, string[]]>([
     keysOnDiskBefore: new Set(),
     keysOnDiskAfter: new Set(),
     discardedDataSets: new Set(),
-    reportedCount: 0,
+    reportedKeys: new Set(),
     ...evidence,
   });
   expect(violations.map(({ rule }) => rule)).toEqual(rules);

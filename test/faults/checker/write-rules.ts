@@ -1,9 +1,12 @@
+import { getReceipt, isAcknowledged, listWrongKeys, type Write } from "./data-model.ts";
+
 // The checker's verdict on the data. It restates docs/concepts/durability.md as a pure function.
 
 export const RULES = [
   "lost-write",
   "unreported-loss",
   "unexpected-write",
+  "wrong-value",
   "destroyed-copy",
   "final-state",
   "false-success",
@@ -17,25 +20,12 @@ export interface Violation {
   detail: string;
 }
 
-/** One `INCR` of a key that no other write uses. Clients never retry it, so its value is the number of executions. */
-export interface Write {
-  key: string;
-  /** `unknown` means that no reply arrived, and `confirmed` that `WAIT` reported enough replicas. */
-  outcome: "rejected" | "unknown" | "acknowledged" | "confirmed";
-  /** The server that received the write. */
-  server: string;
-  /** When the client sent the write, and when it learned the outcome (Unix ms). */
-  sentAt: number;
-  endedAt: number;
-  /** The label of the data set that received the write. Without a label, the write belongs to every data set. */
-  dataSet: string | null;
-}
-
 /** A period (Unix ms) whose writes a fault may lose, according to the durability page. */
 export interface Exposure {
   from: number;
   to: number;
-  keepsConfirmed: boolean;
+  /** A write must survive anyway if this many replicas have confirmed it. `Infinity` if no number is enough. */
+  safeReplicas: number;
 }
 
 export interface WriteEvidence {
@@ -43,39 +33,42 @@ export interface WriteEvidence {
   exposures: readonly Exposure[];
   /** The label and the values of the final master's data. */
   dataSet: string | null;
-  values: ReadonlyMap<string, number>;
-  /** The keys that were on a surviving disk after a fault, and those that are on a disk at the end. */
+  values: ReadonlyMap<string, string>;
+  /** The receipts that have been on a disk and that no fault has erased, and those that are on a disk at the end. */
   keysOnDiskBefore: ReadonlySet<string>;
   keysOnDiskAfter: ReadonlySet<string>;
   /** The data sets whose deletion the operator has confirmed. */
   discardedDataSets: ReadonlySet<string>;
-  /** The number of writes that Vedette reports as lost. `Infinity` if it reports an unknown number. */
-  reportedCount: number;
+  /** The keys of the writes that Vedette reports as lost, or "any" if it reports a loss that it cannot list. */
+  reportedKeys: ReadonlySet<string> | "any";
 }
 
-/** Returns true if the client received `OK` for the write. */
-export function isAcknowledged({ outcome }: Write): boolean {
-  return outcome === "acknowledged" || outcome === "confirmed";
+/** Returns the acknowledged writes that belong to the final data set, and are missing from it. */
+export function listLostWrites({ writes, values, dataSet }: WriteEvidence): Write[] {
+  return writes.filter(
+    (write) => isAcknowledged(write) && !values.has(getReceipt(write)) && isInDataSet(write, dataSet),
+  );
 }
 
 /** Returns one violation for each rule that the final data breaks. */
 export function checkWrites(evidence: WriteEvidence): Violation[] {
-  const { writes, values, exposures, reportedCount } = evidence;
-  const isInFinalDataSet = ({ dataSet }: Write) => dataSet === null || dataSet === evidence.dataSet;
-  const missing = writes.filter((write) => isAcknowledged(write) && !values.has(write.key));
-  const lost = missing.filter(isInFinalDataSet);
-  const destroyed = missing.filter(
-    ({ key, dataSet }) =>
-      evidence.keysOnDiskBefore.has(key) &&
-      !evidence.keysOnDiskAfter.has(key) &&
-      !(dataSet !== null && dataSet !== evidence.dataSet && evidence.discardedDataSets.has(dataSet)),
-  );
-  const present = writes.filter(({ key }) => values.has(key));
+  const { writes, values, dataSet, exposures, reportedKeys } = evidence;
+  const lost = listLostWrites(evidence);
+  const present = writes.filter((write) => values.has(getReceipt(write)));
+  const isReported = (write: Write) => reportedKeys === "any" || reportedKeys.has(getReceipt(write));
   const groups: [Violation["rule"], string, Write[]][] = [
     ["lost-write", "must be kept, and are missing", lost.filter((write) => isPromised(write, exposures))],
-    ["unreported-loss", `are lost, and ${reportedCount} reported`, lost.length > reportedCount ? lost : []],
-    ["destroyed-copy", "were on a disk, and no longer exist", destroyed],
-    ["unexpected-write", "were applied twice", present.filter(({ key }) => values.get(key) !== 1)],
+    ["unreported-loss", "are lost, and not reported", lost.filter((write) => !isReported(write))],
+    [
+      "destroyed-copy",
+      "were on a disk, and no longer exist",
+      writes.filter((write) => isDestroyed(write, evidence)),
+    ],
+    [
+      "unexpected-write",
+      "were applied twice",
+      present.filter((write) => values.get(getReceipt(write)) !== "1"),
+    ],
     [
       "unexpected-write",
       "were rejected, and applied",
@@ -84,23 +77,40 @@ export function checkWrites(evidence: WriteEvidence): Violation[] {
     [
       "unexpected-write",
       "belong to a replaced data set",
-      present.filter((write) => !isInFinalDataSet(write)),
+      present.filter((write) => !isInDataSet(write, dataSet)),
     ],
   ];
-  return groups
+  const violations = groups
     .filter(([, , group]) => group.length > 0)
     .map(([rule, problem, group]) => ({
       rule,
       detail: `${group.length} writes ${problem}: ${describeWrite(group[0]!)} to ${describeWrite(group.at(-1)!)}`,
     }));
+  const wrongKeys = listWrongKeys(writes, values);
+  if (wrongKeys.length > 0)
+    violations.push({ rule: "wrong-value", detail: `${wrongKeys.length} keys are wrong: ${wrongKeys[0]}` });
+  return violations;
 }
 
-function isPromised({ sentAt, endedAt, outcome }: Write, exposures: readonly Exposure[]): boolean {
+function isInDataSet(write: Write, dataSet: string | null): boolean {
+  return write.dataSet === null || write.dataSet === dataSet;
+}
+
+function isPromised({ sentAt, endedAt, replicas }: Write, exposures: readonly Exposure[]): boolean {
   return exposures
     .filter(({ from, to }) => endedAt >= from && sentAt <= to)
-    .every(({ keepsConfirmed }) => keepsConfirmed && outcome === "confirmed");
+    .every(({ safeReplicas }) => replicas >= safeReplicas);
 }
 
-function describeWrite({ key, outcome, server, endedAt }: Write): string {
-  return `${key} (${outcome} by ${server} at ${new Date(endedAt).toISOString().slice(11, -1)})`;
+function isDestroyed(write: Write, evidence: WriteEvidence): boolean {
+  const key = getReceipt(write);
+  const exists = evidence.values.has(key) || evidence.keysOnDiskAfter.has(key);
+  const isDiscarded = !isInDataSet(write, evidence.dataSet) && evidence.discardedDataSets.has(write.dataSet!);
+  return isAcknowledged(write) && evidence.keysOnDiskBefore.has(key) && !exists && !isDiscarded;
+}
+
+function describeWrite(write: Write): string {
+  const { outcome, server, replicas, endedAt } = write;
+  const confirmation = replicas === 0 ? "" : `, WAIT ${replicas}`;
+  return `${getReceipt(write)} (${outcome} by ${server} at ${new Date(endedAt).toISOString().slice(11, -1)}${confirmation})`;
 }

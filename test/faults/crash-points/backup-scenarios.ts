@@ -3,6 +3,7 @@ import { join } from "node:path";
 import { gunzipSync } from "node:zlib";
 import { renderAdvice } from "../../../src/base/remedy.ts";
 import { findMaster, withServer } from "../checker/cluster-under-test.ts";
+import { getReceipt } from "../checker/data-model.ts";
 import { readData } from "../checker/inspect-servers.ts";
 import { listProcedures } from "../checker/read-advice.ts";
 import { DATA_SET_KEY } from "../checker/recording-clients.ts";
@@ -72,7 +73,9 @@ async function listFalseBackupClaims(stage: Stage, minCount: number): Promise<st
     .map(({ id, target }) => join(target, `${id}.rdb.gz`));
   const isComplete = (file: string) => {
     const rdb = existsSync(file) ? gunzipSync(readFileSync(file)) : Buffer.alloc(0);
-    return stage.checker.clients.writes.slice(0, INITIAL_KEYS).every(({ key }) => rdb.includes(key));
+    return stage.checker.clients.writes
+      .slice(0, INITIAL_KEYS)
+      .every((write) => rdb.includes(getReceipt(write)));
   };
   return [
     ...(files.length < minCount ? [`${files.length} backups are verified instead of ${minCount}`] : []),

@@ -36,22 +36,22 @@ export function createCrashTrial(settings: CrashTrialSettings): Trial {
   const id = `${scenario.name}: ${event} [${server?.name ?? "default server"}, seed ${seed}]`;
   return {
     id,
-    async run({ log, artifactDir }) {
+    async run(context) {
       const yaml = CLUSTER_YAML + (server?.yaml ?? "") + ((await scenario.getYaml?.()) ?? "");
       const cluster = await (scenario.isOnHosts ? LoopbackCluster : LocalCluster).create(yaml);
-      const cleanups = [() => cluster.destroy(artifactDir)];
+      const cleanups = [() => cluster.destroy(context.artifactDir)];
       try {
         await cluster.start();
         const random = createSeededRandom(hashText(id));
-        const checker = await Checker.create(cluster, log, random);
-        cleanups.push(() => checker.clients.stop());
+        const checker = await Checker.create(cluster, context, random);
+        cleanups.push(() => checker.stop());
         const stage: Stage = {
           cluster,
           checker,
           random,
           onCleanup: (cleanUp) => void cleanups.push(cleanUp),
         };
-        return await runOperation(stage, settings, log);
+        return await runOperation(stage, settings, context.log);
       } finally {
         await Promise.all(cleanups.map((cleanUp) => cleanUp()));
       }
@@ -79,9 +79,9 @@ async function runOperation(
     log(`FAULT ${crash.fault}`);
     await FAULTS[crash.fault]({ ...stage, command, log });
     wasKilled = command.killed;
-    await checker.recordDisks();
+    await checker.sampleDisks();
   };
-  await checker.recordDisks();
+  await checker.sampleDisks();
   const result = await checker.operator.run(operation.args, (args) =>
     cluster.runWithHook(args, crash?.point ?? null, handlePoint),
   );

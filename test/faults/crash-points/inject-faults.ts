@@ -3,6 +3,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { LOCK_TTL_MS } from "../../../src/runtimes/hosts/agent-locks.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
 import { findMaster, withServer, type Server } from "../checker/cluster-under-test.ts";
+import { LOCAL_DISK } from "./process-cluster.ts";
 import type { Scenario, Stage } from "./scenario.ts";
 
 /** The age of the writes that a crashed master may not have written to its AOF or sent to a replica. */
@@ -31,7 +32,9 @@ export const FAULTS = {
     const [from, openFiles] = [Date.now() - UNSAFE_WRITE_AGE_MS, cluster.listOpenAofFiles()];
     command.kill("SIGKILL");
     await cluster.crashHost();
-    checker.allowLoss({ from, to: Date.now(), keepsConfirmed: false });
+    // A confirmed write survives the crash of one of several hosts, but not that of all nodes.
+    const safeReplicas = cluster.topology.runtime === "hosts" ? cluster.confirmingReplicas : Infinity;
+    checker.allowLoss({ from, to: Date.now(), safeReplicas });
     if (random() >= 0.5) {
       log("appending null bytes to the open AOF files");
       cluster.padAofFiles(openFiles);
@@ -70,9 +73,11 @@ async function failNode(
   index: number,
   how: "loseDisk" | "killNode",
 ): Promise<void> {
-  const from = Date.now() - UNSAFE_WRITE_AGE_MS;
+  const from = Date.now();
   await cluster[how](cluster.dataNodes[index]!);
-  checker.allowLoss({ from, to: Date.now(), keepsConfirmed: true });
+  const to = Date.now();
+  checker.allowLoss({ from: from - UNSAFE_WRITE_AGE_MS, to, safeReplicas: cluster.confirmingReplicas });
+  if (how === "loseDisk") checker.allowErasure({ disk: LOCAL_DISK, from, to });
 }
 
 /** Lists the faults for a crash point, the severe ones first. `turn` varies their order from one point to the next. */

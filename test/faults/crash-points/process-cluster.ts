@@ -24,19 +24,21 @@ import { getStatePaths } from "../../../src/state/state-paths.ts";
 import type { CliResult } from "../../support/cli.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
 import type { ClusterUnderTest, Credentials, Server } from "../checker/cluster-under-test.ts";
-import { WRITE_KEY_PATTERN } from "../checker/recording-clients.ts";
+import { searchLocalFiles } from "../checker/disk-search.ts";
 import type { HookSettings } from "./effect-names.ts";
 
 const CLI_PATH = resolve("dist/vedette.js");
 /** A command that runs for longer is killed, and fails its trial. */
 const COMMAND_TIMEOUT_MS = 600_000;
-const DATA_FILE = /\.(rdb|aof|incr)$/;
+/** The files of all nodes are searched together, as one disk. */
+export const LOCAL_DISK = "local";
 
 let hookCode: string | undefined;
 
 /** A cluster whose processes and files are all on this machine. A node's directory stands for that node's disk. */
 export abstract class ProcessCluster implements ClusterUnderTest {
   readonly confirmingReplicas = 2;
+  readonly disks = [LOCAL_DISK];
   /** Servers outside the cluster that a command may change, such as an adopted one. */
   readonly otherServers: Server[] = [];
   /** The words before each command, which can limit its resources and those of the processes that it starts. */
@@ -122,12 +124,11 @@ export abstract class ProcessCluster implements ClusterUnderTest {
     return result;
   }
 
-  async listKeysOnDisk(): Promise<string[]> {
-    const pattern = new RegExp(WRITE_KEY_PATTERN, "g");
-    return this.topologies
-      .flatMap(({ stateDir }) => listFiles(stateDir))
-      .filter((file) => DATA_FILE.test(file))
-      .flatMap((file) => ignoreMissing(() => readFileSync(file, "latin1").match(pattern)) ?? []);
+  async searchDisk(): Promise<string[]> {
+    const searches = this.topologies.map((topology) =>
+      searchLocalFiles({ stateDir: topology.stateDir, serverRoot: getStatePaths(topology).serverRoot }),
+    );
+    return (await Promise.all(searches)).flat();
   }
 
   async listLeftovers(): Promise<string[]> {

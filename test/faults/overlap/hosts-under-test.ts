@@ -10,13 +10,15 @@ import { HostsCluster } from "../../support/hosts-cluster.ts";
 import {
   ALL_HOSTS,
   controlHost,
+  isHostBusy,
+  requireSuccess,
   restoreHosts,
   runOnHost,
   runScriptOnHost,
   spawnOnHost,
 } from "../../support/test-hosts.ts";
 import type { ClusterUnderTest, Credentials, Server } from "../checker/cluster-under-test.ts";
-import { WRITE_KEY_PATTERN } from "../checker/recording-clients.ts";
+import { formatCopyDeletion, searchRemoteFiles } from "../checker/disk-search.ts";
 import { countDataNodes, type ClusterVariant } from "./schedule.ts";
 
 const NAME = "test";
@@ -26,6 +28,7 @@ export const STATE_DIR = `/var/lib/vedette/${NAME}`;
 export const SERVER_DIR = `${STATE_DIR}.servers`;
 /** The size of the replication backlog. A replica that misses more needs a full resync. */
 export const BACKLOG_BYTES = 256 * 1024;
+const CLUSTER_DIRS = { stateDir: STATE_DIR, serverRoot: SERVER_DIR };
 const SERVER_INSTALL_DIR = "/opt/test-server";
 
 const PERSISTENCE_SETTINGS = {
@@ -52,6 +55,10 @@ export class HostsUnderTest implements ClusterUnderTest {
   ) {
     this.hosts = ALL_HOSTS.slice(0, variant.hostCount);
     this.confirmingReplicas = Math.floor(countDataNodes(variant) / 2);
+  }
+
+  get disks(): readonly string[] {
+    return this.hosts;
   }
 
   /** Removes what an aborted trial has left, and runs `vedette up`. */
@@ -116,11 +123,15 @@ export class HostsUnderTest implements ClusterUnderTest {
     return runOnHost(host, "sh", "-c", line);
   }
 
-  listKeysOnDisk(): Promise<string[]> {
-    return this.collectLines(
-      `find ${SERVER_DIR}/redis ${STATE_DIR}/lost-writes -type f \\( -name '*.rdb' -o -name '*.aof*' -o -path '*/lost-writes/*' \\) \\
-        ! -name 'temp-*.rdb' ! -name 'temp-rewriteaof-*' -exec grep -aohE '${WRITE_KEY_PATTERN}' {} + | sort -u`,
-    );
+  async searchDisk(host: string): Promise<string[]> {
+    if (isHostBusy(host)) throw new Error(`searching the disk of ${host}: a fault is starting or ending`);
+    return searchRemoteFiles(CLUSTER_DIRS, (script) => runScriptOnHost(host, script));
+  }
+
+  /** Closes the reports of lost writes, and deletes the copies of data that the nodes have set aside. */
+  async deleteLossReports(): Promise<void> {
+    requireSuccess("deleting lost writes", await this.run(["lost-writes", "--delete", "--yes"]));
+    await this.collectLines(formatCopyDeletion(CLUSTER_DIRS));
   }
 
   listLeftovers(): Promise<string[]> {
@@ -148,7 +159,7 @@ export class HostsUnderTest implements ClusterUnderTest {
   }
 
   /** Runs a script on all hosts, and returns the lines that it prints. */
-  async collectLines(script: string): Promise<string[]> {
+  private async collectLines(script: string): Promise<string[]> {
     const outputs = await Promise.all(this.hosts.map((host) => runScriptOnHost(host, `set +e; ${script}`)));
     return outputs.flatMap((output) => output.split("\n")).filter(Boolean);
   }

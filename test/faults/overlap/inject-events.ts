@@ -6,9 +6,10 @@ import type { Operator } from "../checker/operator.ts";
 import { BACKLOG_BYTES, SERVER_DIR, STATE_DIR, type HostsUnderTest } from "./hosts-under-test.ts";
 import { OPERATION_KINDS, type EventKind, type ScheduledEvent } from "./schedule.ts";
 
-/** An event that has run, with its actual start time (Unix ms). */
+/** An event that has run, with its actual times (Unix ms). */
 export interface InjectedEvent extends ScheduledEvent {
   startedAt: number;
+  endedAt: number;
 }
 
 /** Runs the events of one round. Each event also ends its fault, but repairs nothing. */
@@ -43,7 +44,7 @@ export class EventInjector {
     this.log(`event ${event.kind} starts (${host})`);
     await this.listActions(host, peer, () => delay(event.durationMs))[event.kind]();
     this.log(`event ${event.kind} ends (${host})`);
-    return { ...event, startedAt };
+    return { ...event, startedAt, endedAt: Date.now() };
   }
 
   private async waitForNewLock(): Promise<void> {

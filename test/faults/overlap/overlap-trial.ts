@@ -4,15 +4,15 @@ import { setTimeout as delay } from "node:timers/promises";
 import { pollUntil } from "../../../src/base/clock.ts";
 import type { CurrentServer } from "../../support/current-servers.ts";
 import { createSeededRandom } from "../../support/seeded-random.ts";
-import { requireSuccess } from "../../support/test-hosts.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
 import { Checker } from "../checker/checker.ts";
 import { findMaster, withServer, type Server } from "../checker/cluster-under-test.ts";
+import { getReceipt, isAcknowledged, type Write } from "../checker/data-model.ts";
 import { listRoleProblems, readData } from "../checker/inspect-servers.ts";
-import { isAcknowledged, type Violation, type Write } from "../checker/write-rules.ts";
+import type { Violation } from "../checker/write-rules.ts";
 import { printLine, type Trial, type TrialContext } from "../trial-results.ts";
-import { getAllowedLoss } from "./allowed-loss.ts";
-import { HostsUnderTest, SERVER_DIR, STATE_DIR } from "./hosts-under-test.ts";
+import { getAllowedLoss, listErasures } from "./allowed-loss.ts";
+import { HostsUnderTest } from "./hosts-under-test.ts";
 import { EventInjector } from "./inject-events.ts";
 import { checkOperationClaims, readOperationTraces } from "./operation-claims.ts";
 import { createSchedule, type ScheduledEvent } from "./schedule.ts";
@@ -28,7 +28,8 @@ const SELF_RECOVERY_MS = 30_000;
 export function createOverlapTrial(seed: number, server: CurrentServer | null): Trial {
   const { variant, rounds } = createSchedule(seed);
   const { hostCount, durability, persistence } = variant;
-  const run = async ({ log, artifactDir }: TrialContext) => {
+  const run = async (context: TrialContext) => {
+    const { log, artifactDir } = context;
     log(`to replay this trial, set FAULTS_SEED=${seed} FAULTS_ONLY='seed ${seed},' and the same TEST_SERVER`);
     const cluster = new HostsUnderTest(variant, server);
     const random = createSeededRandom(seed);
@@ -41,14 +42,14 @@ export function createOverlapTrial(seed: number, server: CurrentServer | null): 
         printLine(`  seed ${seed}, round ${index + 1}: ${events.map(({ kind }) => kind).join(" + ")}`);
         log(`round ${index + 1}: ${JSON.stringify(events)}`);
         if (index > 0) await closeLossReports(cluster, writes);
-        const checker = await Checker.create(cluster, log, random);
+        const checker = await Checker.create(cluster, context, random);
         for (const write of writes) checker.clients.writes.push(write);
         writes = checker.clients.writes;
         try {
           const violations = await runRound(cluster, checker, events, log);
           if (violations.length > 0) return violations;
         } finally {
-          await checker.clients.stop();
+          await checker.stop();
         }
       }
       return [];
@@ -84,7 +85,8 @@ async function runRound(
   const hosts = [masterHost, ...cluster.hosts.filter((host) => host !== masterHost)];
   log(`the master is on ${masterHost}`);
   const injected = await new EventInjector(cluster, hosts, checker.operator, log).run(events);
-  await checker.recordDisks();
+  for (const erasure of listErasures(injected, hosts)) checker.allowErasure(erasure);
+  await checker.sampleDisks();
 
   const hasRoles = async () => (await listRoleProblems(cluster)).length === 0;
   if (events.every(({ kind }) => kind !== "wipe-host"))
@@ -125,14 +127,8 @@ async function persistAllNodes(cluster: HostsUnderTest): Promise<void> {
  * that it has lost as unknown.
  */
 async function closeLossReports(cluster: HostsUnderTest, writes: readonly Write[]): Promise<void> {
-  const reports = await cluster.collectLines(
-    `find ${STATE_DIR} -type f -path '*lost-writes[+/][0-9]*'; true`,
-  );
-  if (reports.length > 0)
-    requireSuccess("deleting lost writes", await cluster.run(["lost-writes", "--delete", "--yes"]));
-  await cluster.collectLines(
-    `rm -rf ${SERVER_DIR}/redis/*/data/held/unclean-stop/[1-9]*; sync -f ${SERVER_DIR}`,
-  );
+  await cluster.deleteLossReports();
   const { values } = await readData(cluster, await requireMaster(cluster));
-  for (const write of writes) if (isAcknowledged(write) && !values.has(write.key)) write.outcome = "unknown";
+  for (const write of writes)
+    if (isAcknowledged(write) && !values.has(getReceipt(write))) write.outcome = "unknown";
 }

@@ -5,9 +5,10 @@ import { createSeededRandom } from "../../support/seeded-random.ts";
 import { requireSuccess } from "../../support/test-hosts.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
 import { Checker } from "../checker/checker.ts";
+import { isAcknowledged } from "../checker/data-model.ts";
 import { listRoleProblems, queryInfoField } from "../checker/inspect-servers.ts";
 import type { PrintedFinding } from "../checker/operator.ts";
-import { isAcknowledged, type Violation } from "../checker/write-rules.ts";
+import type { Violation } from "../checker/write-rules.ts";
 import { FAULTS } from "../crash-points/inject-faults.ts";
 import { LocalCluster } from "../crash-points/local-cluster.ts";
 import { runCommand, startLoad, type Scenario, type Stage } from "../crash-points/scenario.ts";
@@ -59,18 +60,18 @@ export const OVERLOAD_SCENARIOS = [
 export function createOverloadTrial(scenario: Scenario, server: CurrentServer | null): Trial {
   return {
     id: `overload: ${scenario.name} [${server?.name ?? "default server"}]`,
-    async run({ log, artifactDir }) {
+    async run(context) {
       const quota = new CpuQuota();
       const cluster = await LocalCluster.create(
         CLUSTER_YAML + (server?.yaml ?? "") + ((await scenario.getYaml?.()) ?? ""),
       );
       cluster.commandPrefix = quota.commandPrefix;
-      const cleanups = [() => cluster.destroy(artifactDir)];
+      const cleanups = [() => cluster.destroy(context.artifactDir)];
       try {
-        log(requireSuccess("vedette up", await cluster.run(["up"])));
+        context.log(requireSuccess("vedette up", await cluster.run(["up"])));
         const random = createSeededRandom(1);
-        const checker = await Checker.create(cluster, log, random);
-        cleanups.push(() => checker.clients.stop());
+        const checker = await Checker.create(cluster, context, random);
+        cleanups.push(() => checker.stop());
         const onCleanup = (cleanUp: () => Promise<void>) => void cleanups.push(cleanUp);
         return await runStarved({ cluster, checker, random, onCleanup }, scenario, quota);
       } finally {
@@ -90,7 +91,7 @@ async function runStarved(stage: Stage, scenario: Scenario, quota: CpuQuota): Pr
     );
   const firstRuns = await queryReplicaRuns();
   const operation = await scenario.prepare(stage);
-  await checker.recordDisks();
+  await checker.sampleDisks();
   await runCommand(stage, ...operation.args);
   const result = checker.operator.commands.at(-1)!;
   const claims = await listFalseStatusClaims(stage);

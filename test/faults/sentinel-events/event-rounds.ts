@@ -40,8 +40,8 @@ export interface EventRoundsOptions {
 
 /** Interrupts the master once for each of Sentinel's events, until that event. Returns the violated rules. */
 export async function runEventRounds(options: EventRoundsOptions): Promise<Violation[]> {
-  const { checker } = options;
-  checker.allowLoss({ from: Date.now(), to: Infinity, keepsConfirmed: true });
+  const { checker, replicas } = options;
+  checker.allowLoss({ from: Date.now(), to: Infinity, safeReplicas: replicas });
   try {
     for (const event of SENTINEL_EVENTS) await runRound(options, event);
     const recovery = await checker.operator.recover();
@@ -49,7 +49,7 @@ export async function runEventRounds(options: EventRoundsOptions): Promise<Viola
     checker.clients.start();
     return await checker.check();
   } finally {
-    await checker.clients.stop();
+    await checker.stop();
   }
 }
 
@@ -59,7 +59,7 @@ async function runRound(options: EventRoundsOptions, event: string): Promise<voi
   if (master === null) throw new Error("no Sentinel reports a master");
   const first = checker.clients.writes.length;
   const countConfirmed = () =>
-    checker.clients.writes.slice(first).filter(({ outcome }) => outcome === "confirmed").length;
+    checker.clients.writes.slice(first).filter((write) => write.replicas >= replicas).length;
   for (let count = 0; count < CLIENT_COUNT; count++) checker.clients.startPatientClient(master, replicas);
   await waitFor("confirmed writes", async () => countConfirmed() > 10 * CLIENT_COUNT, WAIT_OPTIONS);
 
