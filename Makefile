@@ -118,7 +118,7 @@ test-hosts: | ready-build ## Development: Run the tests on disposable Linux host
 	@$(with_hosts) $(vitest) --project hosts $(ARGS)
 test-faults: needs = haproxy
 test-faults: | ready-test ## Development: Run the fault harness for hours (ARGS=crash-points for one mode; see CONTRIBUTING.md)
-	@$(if $(filter crash-points overload sentinel-events-local,$(ARGS)),,$(with_hosts)) $(vitest) --project faults $(ARGS)
+	@$(if $(filter crash-points last-copy overload sentinel-events-local,$(ARGS)),,$(with_hosts)) $(vitest) --project faults $(ARGS)
 soak: needs = chromium docker procps strace
 soak: | ready-test ## Development: Run the long versions of the integration tests, which needs root
 	@$(vitest) --project soak $(ARGS)

@@ -98,6 +98,12 @@ jobs:
         FAULTS_OPERATIONS=${{ matrix.server && 'switchover,restore,restore-commit,restore-rollback' || '' }}
         FAULTS_SHARD=${{ matrix.shard }}/4 FAULTS_MINUTES=120 FAULTS_RESULTS=/tmp/results
 
+  last-copy:
+    uses: ./.github/workflows/run.yml
+    with:
+      results: last-copy
+      command: make test-faults ARGS=last-copy FAULTS_RESULTS=/tmp/results
+
   # The CPU quota needs the same privileges as the hosts.
   overload:
     uses: ./.github/workflows/run.yml
