@@ -1105,6 +1105,16 @@ describe("evidence that the AOF is current", () => {
     expect(readFileSync(getDataPath(`held/copies/${label}`), "utf8")).toContain(" master outdated\n");
   });
 
+  it("refuses a truncated AOF after a clean stop, until the server has loaded it", async () => {
+    writeNodeFile(NODE, "clean-stop", "");
+    expect(await startNode(NODE)).toBe(`${FENCED_MASTER_ARGS} --aof-load-truncated no`);
+    const isMarked = () => existsSync(getDataPath("vedette-aof-intact"));
+    expect(isMarked()).toBe(true);
+    setInfoReply(NODE, ["loading:0", "role:master"]);
+    await expect.poll(isMarked, { timeout: 20_000 }).toBe(false);
+    expect(readFileSync(join(stubDataDir, "asked"), "utf8")).toContain("CONFIG SET aof-load-truncated yes");
+  });
+
   it("labels the held AOF as complete after a failover if it was current", async () => {
     setSentinelViews(...Array.from({ length: 3 }, () => ({ ...OTHER, epoch: 1 })));
     expect(await startNode(NODE)).toBe(REPLICA_ARGS);

@@ -139,17 +139,17 @@ limit_copies() {
 # close_labels: records in the labels how the last process ended, so that the next one does not count as their continuation.
 # The role in CONF can be newer than the last observation.
 close_labels() {
-  for kind in aof rdb; do
-    read_label "$kind"
-    [ -d "$held_dir/$kind" ] && [ "$label_end" = running ] || continue
+  for held_kind in aof rdb; do
+    read_label "$held_kind"
+    [ -d "$held_dir/$held_kind" ] && [ "$label_end" = running ] || continue
     if [ -z "$(read_configured_master)" ]; then label_role=master; else label_role=replica; fi
     label_end=outdated
     if lost_unsynced_writes; then
       label_end=power-cut
-    elif { [ "$kind" = rdb ] || { loads_aof && is_aof_configured; }; } && has_current_files; then
+    elif { [ "$held_kind" = rdb ] || { loads_aof && is_aof_configured; }; } && has_current_files; then
       label_end=exited
     fi
-    write_label "$kind"
+    write_label "$held_kind"
   done
 }
 
@@ -159,12 +159,12 @@ hold_files_for_start() {
   read_manifest
   held_manifest=''
   close_labels
-  for kind in aof rdb; do
-    read_label "$kind"
-    if is_replaced "$kind"; then
+  for held_kind in aof rdb; do
+    read_label "$held_kind"
+    if is_replaced "$held_kind"; then
       # The last process replaced them after its last observation. Only an RDB file shows that it continued their history.
       read_rdb_position
-      if [ "$kind $rdb_repl_id" = "rdb $label_id" ] && [ "$label_id" != - ]; then rm -rf "${held_dir:?}/rdb"; else keep_safety_copy "$kind" ''; fi || return 1
+      if [ "$held_kind $rdb_repl_id" = "rdb $label_id" ] && [ "$label_id" != - ]; then rm -rf "${held_dir:?}/rdb"; else keep_safety_copy "$held_kind" ''; fi || return 1
     fi
   done
   [ "$APPEND_ONLY" != yes ] || { hold_files aof && hold_unlisted_files; } || return 1
@@ -185,11 +185,11 @@ hold_files_for_start() {
 # label_rdb_start: lets a server that starts from its RDB file continue the history of the held files. It takes over the
 # replication ID of an RDB file, but not that of an AOF (loadDataFromDisk in the Redis source). Call choose_data_file first.
 label_rdb_start() {
-  if ! loads_aof; then kind=rdb; elif [ -n "$aof_options" ]; then kind=aof; else return 0; fi
-  read_label "$kind"
-  [ "$kind" = rdb ] || [ "$label_end" = exited ] || return 0 # an outdated AOF may be from another history
+  if ! loads_aof; then held_kind=rdb; elif [ -n "$aof_options" ]; then held_kind=aof; else return 0; fi
+  read_label "$held_kind"
+  [ "$held_kind" = rdb ] || [ "$label_end" = exited ] || return 0 # an outdated AOF may be from another history
   read_rdb_position
-  if is_number "$rdb_offset"; then label_id=$rdb_repl_id label_offset=$rdb_offset label_end=running && write_label "$kind"; fi
+  if is_number "$rdb_offset"; then label_id=$rdb_repl_id label_offset=$rdb_offset label_end=running && write_label "$held_kind"; fi
 }
 
 # set_aside_stale_rdb: turns a leftover RDB file into a safety copy, because loading it would bring back deleted keys and old

@@ -63,12 +63,6 @@ export interface StateRecord<T> {
 /** No reachable host has a blob, and an unreachable or excluded host may have it. */
 export class BlobUnreachableError extends VedetteError {}
 
-/** A rejection handler that returns false for a `BlobUnreachableError`, and rethrows any other error. */
-export function ignoreUnreachableBlob(error: unknown): false {
-  if (error instanceof BlobUnreachableError) return false;
-  throw error;
-}
-
 /**
  * Binary data that is too large for a state record and may contain user data, such as the writes lost in a
  * failover. On plain hosts, `exists`, `read` and `delete` can throw a `BlobUnreachableError`.

@@ -31,11 +31,11 @@ export interface CheckedAnswer {
   hasLostWrites: boolean;
 }
 
-/** These findings report a copy with writes that the cluster lacks. An informational one means "unknown". */
-const COPY_FINDINGS = ["NEWER_DATA_KEPT", "KEPT_FILES_UNVERIFIED"];
+/** Reports a safety copy with writes that the cluster lacks. If it is informational, it means "unknown". */
+const COPY_FINDING = "NEWER_DATA_KEPT";
 
 /** These findings report a loss. They stay after the recovery, and their remedies would delete the evidence. */
-export const LOSS_FINDINGS = ["WRITES_DROPPED", ...COPY_FINDINGS];
+export const LOSS_FINDINGS = ["WRITES_DROPPED", COPY_FINDING];
 
 /** Returns which losses Vedette has reported. */
 export function getLossReport(evidence: LossEvidence): LossReport {
@@ -44,7 +44,7 @@ export function getLossReport(evidence: LossEvidence): LossReport {
   // An unchecked failover is "unknown" too, but its final answer could be a false "none".
   const uncheckedCount = open.filter(({ reason }) => reason.includes("not been checked")).length;
   const unlisted = findings
-    .filter(({ code }) => COPY_FINDINGS.includes(code))
+    .filter(({ code }) => code === COPY_FINDING)
     .map(({ severity }): Answer => (severity === "info" ? "unknown" : "lost"));
   if (open.length > uncheckedCount) unlisted.push("unknown");
   if (hasForcedMaster || lostWrites.some(({ incompleteReason }) => incompleteReason !== null))
