@@ -140,6 +140,14 @@ describe("a running node with an AOF", () => {
     expect(await listWrites()).toEqual(["writes 1", "writes 2"]);
   });
 
+  it("holds the files of a rewrite that it first sees without a master", async () => {
+    rewriteAof(2);
+    observe(`role:slave master_link_status:down master_replid:${OLD}`);
+    rewriteAof(3);
+    observe(asReplica(NEW));
+    expect(await listWrites()).toEqual(["writes 1", "writes 2"]);
+  });
+
   it("holds the file of a rewrite that starts while the server does not reply", async () => {
     writeFile("appendonlydir/appendonly.aof.2.incr.aof", "last writes");
     appendFileSync(
@@ -248,7 +256,7 @@ describe("a node without an AOF", () => {
   it.each([
     ["a save", [asMaster(OLD)], 0],
     ["a full resync", [`${asReplica(OLD)} loading:1`, asReplica(NEW)], 1],
-    ["a full resync that first fails", [`role:slave master_replid:${OLD}`, asReplica(NEW)], 1],
+    ["a full resync that fails", [`role:slave master_replid:${OLD}`], 1],
   ])("after %s", async (_, replies, count) => {
     saveRdb(NEW);
     for (const reply of replies) observe(`aof_enabled:0 ${reply}`);

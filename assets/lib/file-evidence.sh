@@ -325,6 +325,6 @@ watch_files() {
     observe_files "$1"
     update_held_files aof
     update_held_files rdb
-    case $info in *master_link_status:up*) [ "$observed_state" != current ] || interval=3 ;; esac
+    case $info in *master_link_status:up*) [ "$observed_state" != current ] || is_replaced aof || interval=3 ;; esac
   done
 }

@@ -241,17 +241,21 @@ query_own_master() {
   ! is_trusted_master "$own_master" || query_server $own_master INFO </dev/null
 }
 
+# update_without_master KIND: the part of update_held_files for a replica that is not in sync. Its ID proves nothing, because a
+# full resync changes that only when it succeeds, so no files are released. New ones must still be held before the resync.
+update_without_master() {
+  case $info in *"${nl}loading:1"*) return 0 ;; esac
+  [ -d "$held_dir/$1" ] || return 0
+  [ "$own_keys" -le "$label_keys" ] || label_keys=$own_keys
+  [ "$label_end $label_id" != "running $own_repl_id" ] || label_offset=$own_offset
+  if is_superseded "$1"; then { keep_safety_copy "$1" '' && hold_files "$1"; } 2>/dev/null; fi
+  write_label "$1"
+}
+
 # update_held_files KIND: applies the rule to the last observation. Call check_held_files and observe_files first.
 update_held_files() {
   read_label "$1"
-  if [ -z "$active_role" ]; then
-    # A full resync changes the ID only when it succeeds, so nothing is decided before that. The estimates can improve.
-    [ -d "$held_dir/$1" ] || return 0
-    case $info in *"${nl}loading:1"*) ;; *) [ "$own_keys" -le "$label_keys" ] || label_keys=$own_keys ;; esac
-    [ "$label_end $label_id" != "running $own_repl_id" ] || label_offset=$own_offset
-    write_label "$1"
-    return 0
-  fi
+  [ -n "$active_role" ] || { update_without_master "$1"; return; }
   if [ ! -d "$held_dir/$1" ] || has_continued || is_writing_to "$1" || has_started_from_held_files; then follow_server; fi
   if [ -d "$held_dir/$1" ] && is_superseded "$1"; then
     if has_continued; then rm -rf "${held_dir:?}/$1"; else keep_safety_copy "$1" "$(query_own_master)"; fi 2>/dev/null || return 0
