@@ -31,9 +31,12 @@ export const BACKUP_COMMANDS = defineCommandGroup("Data", [
   },
   {
     usage: "backup list",
-    summary: "list backups with their size, age and verification status",
+    summary: "list backups and safety copies with their size, age and state",
     options: [
-      ["--skip-hidden", "do not search a versioned bucket for backups behind delete markers"],
+      [
+        "--skip-hidden",
+        "do not search a versioned bucket for backups behind delete markers, or the nodes for safety copies",
+      ],
       STORE_OPTION,
       JSON_OPTION,
     ],
@@ -50,7 +53,7 @@ export const BACKUP_COMMANDS = defineCommandGroup("Data", [
   {
     usage: "backup show <id>",
     summary: "show the source and contents of a backup (`latest`: the newest verified one)",
-    argument: "backup ID, or `latest`",
+    argument: "ID of a backup or safety copy, or `latest`",
     options: [STORE_OPTION, JSON_OPTION],
     runs: IN_CLUSTER_WITH_BACKUPS,
     load: async () => (await import("../features/backup/backup-catalog-commands.ts")).runBackupShowCommand,
@@ -58,8 +61,14 @@ export const BACKUP_COMMANDS = defineCommandGroup("Data", [
   {
     usage: "backup verify [ids...]",
     summary: "load backups into a temporary server and compare them with their source",
-    argument: "backup IDs, or `latest`; required unless --all is given",
-    options: [["--all", "verify all backups"], FULL_OPTION, IDENTITY_OPTION, STORE_OPTION, JSON_OPTION],
+    argument: "IDs of backups or safety copies, or `latest`; required unless --all is given",
+    options: [
+      ["--all", "verify all backups, but no safety copies"],
+      FULL_OPTION,
+      IDENTITY_OPTION,
+      STORE_OPTION,
+      JSON_OPTION,
+    ],
     runs: IN_CLUSTER_WITH_BACKUPS,
     load: async () => (await import("../features/backup/backup-command.ts")).runBackupVerifyCommand,
   },
@@ -72,8 +81,8 @@ export const BACKUP_COMMANDS = defineCommandGroup("Data", [
   },
   {
     usage: "backup delete <ids...>",
-    summary: "delete backups, except the last verified one",
-    argument: "IDs of the backups to delete",
+    summary: "delete backups or safety copies, except the last verified backup",
+    argument: "IDs of the backups or safety copies to delete",
     options: [["--force", "allow deleting the last verified backup"], STORE_OPTION, JSON_OPTION],
     runs: IN_CLUSTER_WITH_BACKUPS,
     load: async () => (await import("../features/backup/backup-catalog-commands.ts")).runBackupDeleteCommand,
@@ -97,7 +106,7 @@ export const BACKUP_COMMANDS = defineCommandGroup("Data", [
   {
     usage: "restore [id]",
     summary: "replace all data with a backup or any RDB file, or copy some of its keys (--keys)",
-    argument: "backup ID, `latest`, or the path of an RDB file",
+    argument: "ID of a backup or safety copy, `latest`, or the path of an RDB file",
     common: true,
     options: [
       [
@@ -119,7 +128,7 @@ export const BACKUP_COMMANDS = defineCommandGroup("Data", [
       ["--keep-expired", "also restore keys that have expired since the backup, without their TTL"],
       [
         "--force",
-        "restore a backup that fails verification, if its checksum matches, or an AOF with commands that fail; with --commit, skip the check of the restored data",
+        "restore a backup that fails verification, if its checksum matches, a damaged or incomplete safety copy, or an AOF with commands that fail; with --commit, skip the check of the restored data",
       ],
       ["--ignore-capacity", "restore even if the estimated memory or disk space is not available"],
       ["--into <file>", "restore into the cluster that this configuration file defines"],

@@ -228,6 +228,9 @@ describe("Docker runtime", () => {
     expect(
       runVedetteSync(cluster.dir, "restore", "latest", "--inspect", "--", "GET", "kept").out.trim(),
     ).toBe("1");
+    await runSuccessfully("restore", "latest", "--keys", "kept", "--overwrite", "--yes");
+    expect(await readTestKey()).toBe("1");
+    await cluster.writeReplicated("kept", "2");
     await runSuccessfully("restore", "latest", "--yes");
     expect(await readTestKey()).toBe("1");
     await runSuccessfully("restore", "--rollback", "--yes");

@@ -91,6 +91,31 @@ describe.runIf(CAN_INJECT_FAULTS)("backups, lost writes and secrets", () => {
     expect(await queryMaster(cluster, "GET", "isolated")).toBe("2");
   });
 
+  it("copies keys from the safety copy of another host's node, and deletes the copy", async () => {
+    type Copy = { id: string; node: string };
+    const listCopies = async () =>
+      (
+        JSON.parse(await cluster.vedetteOn(cluster.firstHost, "backup", "list", "--json")) as {
+          safetyCopies: Copy[];
+        }
+      ).safetyCopies;
+    const { id: node, hostName = "", dataDir } = cluster.topology.redis.nodes.at(-1)!;
+    const copyDir = `${dataDir}/held/copies/${Math.floor(Date.now() / 1000) + 60}`;
+    await queryMaster(cluster, "SET", "copied key", "value");
+    await createBackup(cluster.firstHost);
+    await runScriptOnHost(
+      hostName,
+      `mkdir -p ${copyDir} && zcat $(ls ${getBackupDir(cluster.topology)}/*.rdb.gz | tail -1) >${copyDir}/dump.rdb &&
+        printf '%s\\n' '- 0 0 replica exited' 'no 0' >${copyDir}.label && chown -R --reference ${dataDir} ${dataDir}/held/copies`,
+    );
+    await queryMaster(cluster, "DEL", "copied key");
+    const { id } = (await listCopies()).find((copy) => copy.node === node)!;
+    await cluster.vedette("restore", id, "--keys", "copied *", "--yes");
+    expect(await queryMaster(cluster, "GET", "copied key")).toBe("value");
+    await cluster.vedette("backup", "delete", id, "--yes");
+    expect((await listCopies()).map((copy) => copy.id)).not.toContain(id);
+  });
+
   it("starts no node on a host that loses power during a restore, and resumes on another host", async () => {
     const [first = "", second = ""] = cluster.hosts;
     await queryMaster(cluster, "SET", "order", "backed-up");

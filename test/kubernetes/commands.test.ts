@@ -138,6 +138,9 @@ it("refuses to restart while a node is stopped, and restarts the master without 
 it("restores a backup", async () => {
   await runOnMaster("SET", "kept", "before");
   await cluster.vedette("backup");
+  await runOnMaster("DEL", "kept");
+  await cluster.vedette("restore", "latest", "--keys", "kep*", "--yes");
+  expect(await runOnMaster("GET", "kept")).toBe("before");
   await runOnMaster("SET", "kept", "after");
   await cluster.vedette("restore", "latest", "--yes");
   await cluster.vedette("restore", "--commit", "--yes");

@@ -1,5 +1,6 @@
+import { UsageError } from "../../base/errors.ts";
 import { formatAdvice } from "../../base/program-name.ts";
-import { vedette } from "../../base/remedy.ts";
+import { advise, vedette } from "../../base/remedy.ts";
 import { readAofChainCatalog, getAofChainOwnershipFields as keptOfChain } from "./archive/chain-store.ts";
 import { importBackupsOperation } from "./catalog/import-backups.ts";
 import { readBackupCatalog, findBackup, includeHiddenBackup } from "./catalog/backup-catalog.ts";
@@ -23,12 +24,19 @@ import {
   renderForeignBackupsSection,
   renderForeignBackupsTable,
 } from "./render-backups.ts";
+import { findSafetyCopy, isSafetyCopyId, readSafetyCopyCatalog } from "./safety-copies/copy-catalog.ts";
+import {
+  renderSafetyCopiesSection,
+  renderSafetyCopy,
+  renderSafetyCopyTable,
+  toSafetyCopyJson,
+} from "./safety-copies/render-copies.ts";
 import { pluralize } from "../../base/units.ts";
 import { pruneBackupsOperation, toRetentionJson } from "./catalog/prune-backups.ts";
 
 /**
- * Implements `vedette backup list`: lists this cluster's backups and archive, and those of other clusters in
- * the same store.
+ * Implements `vedette backup list`: lists this cluster's backups, archive and safety copies, and the backups of other
+ * clusters in the same store.
  */
 export async function runBackupListCommand({ io, options }: Invocation): Promise<number> {
   const { ctx, owner, ...opened } = await openBackupContext(io, options);
@@ -44,6 +52,8 @@ export async function runBackupListCommand({ io, options }: Invocation): Promise
     ...others.map(getBackupOwnershipFields),
     ...archiveCatalog.others.map(keptOfChain),
   ]);
+  // The supervisor and the console poll with --skip-hidden, and listing copies runs commands in each container.
+  const safetyCopies = options.skipHidden === true ? null : await readSafetyCopyCatalog(ctx);
   if (options.json)
     printJson(io, {
       ...toBackupListJson(visibleBackups, store.location),
@@ -54,6 +64,8 @@ export async function runBackupListCommand({ io, options }: Invocation): Promise
       others: toForeignBackupsJson(foreignBackups),
       otherArchives: toArchiveJson(owner, archiveCatalog.others),
       unreadable: [...unreadable, ...archiveCatalog.unreadable],
+      safetyCopies: safetyCopies?.copies.map(toSafetyCopyJson) ?? null,
+      unreadableNodes: safetyCopies?.unknown ?? null,
     });
   else {
     const now = ctx.clock.now();
@@ -69,7 +81,8 @@ export async function runBackupListCommand({ io, options }: Invocation): Promise
         renderRestorableTimeRanges(owner, chains) +
         renderRestorableTimeRanges(owner, hiddenChains, "behind delete markers") +
         renderForeignBackupsSection(foreignBackups, now) +
-        renderRestorableTimeRanges(owner, archiveCatalog.others, "in the archives of other clusters"),
+        renderRestorableTimeRanges(owner, archiveCatalog.others, "in the archives of other clusters") +
+        (safetyCopies === null ? "" : renderSafetyCopiesSection(safetyCopies, now, io.colors)),
     );
     if (hiddenBackups.length > 0)
       io.log(
@@ -81,9 +94,15 @@ export async function runBackupListCommand({ io, options }: Invocation): Promise
   return 0;
 }
 
-/** Implements `vedette backup show`: prints the manifest of one backup. */
+/** Implements `vedette backup show`: prints the manifest of a backup, or describes a safety copy. */
 export async function runBackupShowCommand({ io, args: [id = ""], options }: Invocation): Promise<number> {
   const { ctx, store, owner } = await openBackupContext(io, options);
+  if (isSafetyCopyId(id)) {
+    const copy = await findSafetyCopy(ctx, id, `showing ${id}`);
+    if (options.json) printJson(io, { schema: 1, cluster: ctx.topology.name, ...toSafetyCopyJson(copy) });
+    else io.out(renderSafetyCopy(copy, ctx.clock.now(), io.colors));
+    return 0;
+  }
   const manifest = await findBackup(
     await includeHiddenBackup({ store, owner }, id, ctx.report),
     id,
@@ -120,7 +139,7 @@ export async function runBackupPruneCommand(invocation: Invocation): Promise<num
 }
 
 /**
- * Implements `vedette backup delete`: deletes the named backups. Deleting the last good backup requires
+ * Implements `vedette backup delete`: deletes the named backups and safety copies. Deleting the last good backup requires
  * `--force`.
  */
 export async function runBackupDeleteCommand(invocation: Invocation): Promise<number> {
@@ -128,9 +147,15 @@ export async function runBackupDeleteCommand(invocation: Invocation): Promise<nu
   const { ctx, store, owner } = await openBackupContext(io, options);
   const request = { store, owner, ids: args, force: options.force === true };
   return runOperationInCli(invocation, ctx, deleteBackupsOperation, request, {
-    plan: ({ toDelete }, colors) => renderBackupTable(toDelete, store.location, ctx.clock.now(), colors),
-    result: ({ deleted, hidden }) =>
-      `deleted ${deleted.map(({ id }) => id).join(", ") || "nothing"}${renderHiddenBackupsNotice(hidden)}`,
+    plan: ({ toDelete, copies }, colors) =>
+      [
+        toDelete.length > 0 && renderBackupTable(toDelete, store.location, ctx.clock.now(), colors),
+        renderSafetyCopyTable(copies, ctx.clock.now(), colors),
+      ]
+        .filter(Boolean)
+        .join("\n\n"),
+    result: ({ deleted, hidden, copies }) =>
+      `deleted ${[...deleted, ...copies].map(({ id }) => id).join(", ") || "nothing"}${renderHiddenBackupsNotice(hidden)}`,
     afterResult: assertBackupsDeleted,
   });
 }
@@ -141,6 +166,11 @@ export async function runBackupDeleteCommand(invocation: Invocation): Promise<nu
  */
 export async function runBackupReleaseCommand(invocation: Invocation): Promise<number> {
   const { io, args: ids, options } = invocation;
+  const copyId = ids.find(isSafetyCopyId);
+  if (copyId !== undefined)
+    throw new UsageError(`releasing ${copyId}: a safety copy is not pinned, and expires by itself`, {
+      next: advise`run ${vedette`backup delete ${copyId}`} to delete it now`,
+    });
   const { ctx, store, owner } = await openBackupContext(io, options);
   const request = { store, owner, ids };
   return runOperationInCli(invocation, ctx, unpinBackupsOperation, request, {

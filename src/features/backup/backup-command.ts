@@ -18,6 +18,9 @@ import { createBackup } from "./create-backup.ts";
 import { readAgeIdentities } from "./encoding/backup-encoding.ts";
 import { openLowPriorityBackupContext } from "./open-backups.ts";
 import { renderBackupResult, toDisplayPath, renderBackupTable } from "./render-backups.ts";
+import { findSafetyCopies, isSafetyCopyId } from "./safety-copies/copy-catalog.ts";
+import { renderSafetyCopyTable, toSafetyCopyJson } from "./safety-copies/render-copies.ts";
+import { verifySafetyCopy, type VerifiedCopy } from "./safety-copies/verify-copy.ts";
 import { triggerScheduledBackup, recordScheduledBackupSuccess } from "./scheduled-backup.ts";
 import { verifyBackups } from "./verify-backups.ts";
 
@@ -83,7 +86,7 @@ export async function runBackupCommand(invocation: Invocation): Promise<number> 
   }
 }
 
-/** Implements `vedette backup verify`. Returns 1 if any backup fails verification or is unreadable. */
+/** Implements `vedette backup verify`. Returns 1 if any backup or safety copy fails verification or is unreadable. */
 export async function runBackupVerifyCommand({ io, args, options }: Invocation): Promise<number> {
   if (args.length === 0 && options.all !== true)
     throw new UsageError("verifying backups: no backup was specified", {
@@ -94,13 +97,32 @@ export async function runBackupVerifyCommand({ io, args, options }: Invocation):
   const backups: BackupManifest[] = [];
   const catalog = options.all === true ? await readBackupCatalog(store, owner) : null;
   if (catalog !== null) backups.push(...catalog.backups);
-  else for (const id of args) backups.push(await findBackup({ store, owner }, id, `verifying ${id}`));
+  else
+    for (const id of args.filter((each) => !isSafetyCopyId(each)))
+      backups.push(await findBackup({ store, owner }, id, `verifying ${id}`));
+  const namedCopies = await findSafetyCopies(ctx, args, "verifying safety copies");
   const identities = readAgeIdentities(topology, options.identity ?? null);
   const request = { store, backups, identities, full: options.full === true };
-  const verified = await verifyBackups(ctx, request, createInterruptAbortSignal(io, "verifying backups"));
+  const signal = createInterruptAbortSignal(io, "verifying backups");
+  const verified = await verifyBackups(ctx, request, signal);
+  const copies: VerifiedCopy[] = [];
+  for (const copy of namedCopies) copies.push(await verifySafetyCopy(ctx, { store, owner }, copy, signal));
   const unreadable = catalog?.unreadable ?? [];
+  const hasBackupTable = copies.length === 0 || verified.length + unreadable.length > 0;
+  const tables = [
+    hasBackupTable && renderBackupTable(verified, store.location, ctx.clock.now(), io.colors, unreadable),
+    renderSafetyCopyTable(copies, ctx.clock.now(), io.colors),
+  ];
+  const safetyCopies = copies.map(toSafetyCopyJson);
   if (options.json)
-    printJson(io, { ...toBackupListJson(verified, store.location), cluster: topology.name, unreadable });
-  else io.out(renderBackupTable(verified, store.location, ctx.clock.now(), io.colors, unreadable));
-  return verified.every(hasPassedVerification) && unreadable.length === 0 ? 0 : 1;
+    printJson(io, {
+      ...toBackupListJson(verified, store.location),
+      cluster: topology.name,
+      unreadable,
+      safetyCopies,
+    });
+  else io.out(tables.filter(Boolean).join("\n\n"));
+  const isOk =
+    verified.every(hasPassedVerification) && safetyCopies.every(({ state }) => state === "verified");
+  return isOk && unreadable.length === 0 ? 0 : 1;
 }

@@ -1,12 +1,15 @@
 import { describeError, VedetteError } from "../../../base/errors.ts";
 import { appendHistory, type Context } from "../../../engine/context.ts";
 import type { Operation } from "../../../engine/operation.ts";
+import { deleteSafetyCopy } from "../../../engine/safety-copies.ts";
 import {
   toBackupListJson,
   hasPassedVerification,
   serializeManifest,
   type BackupManifest,
 } from "../backup-manifest.ts";
+import { findSafetyCopies, isSafetyCopyId, type CatalogedCopy } from "../safety-copies/copy-catalog.ts";
+import { toSafetyCopyJson } from "../safety-copies/render-copies.ts";
 import { isStoreUnreachableError } from "../store/s3/s3-errors.ts";
 import type { BackupStore, BackupFileDeleteOutcome } from "../store/backup-store.ts";
 import { readBackupCatalog, selectBackupsToModify, type BackupRepository } from "./backup-catalog.ts";
@@ -19,31 +22,49 @@ interface DeleteBackupsRequest extends BackupRepository {
   force: boolean;
 }
 
-/** Implements `vedette backup delete`: deletes the given backups after confirmation. */
+/** Implements `vedette backup delete`: deletes the given backups and safety copies after confirmation. */
 export const deleteBackupsOperation: Operation<
   DeleteBackupsRequest,
-  { toDelete: BackupManifest[] },
-  BackupDeletionResult & { location: string }
+  { toDelete: BackupManifest[]; copies: CatalogedCopy[] },
+  BackupDeletionResult & { location: string; copies: CatalogedCopy[] }
 > = {
   propose: async (ctx, { store, owner, ids, force }) => {
-    const catalog = await readBackupCatalog(store, owner);
-    const toDelete = selectBackupsToModify({ store, owner }, catalog, ids, "deleting backups");
-    if (!force) assertVerifiedBackupRemains(ctx, catalog.backups, toDelete);
-    const text = `Delete ${toDelete.length} backup(s) from ${store.location}?`;
-    return { plan: { toDelete }, question: { text, answer: "yes" } };
+    const copies = await findSafetyCopies(ctx, ids, "deleting safety copies");
+    const backupIds = ids.filter((id) => !isSafetyCopyId(id));
+    let toDelete: BackupManifest[] = [];
+    // Safety copies can be deleted while the store is unreachable.
+    if (backupIds.length > 0) {
+      const catalog = await readBackupCatalog(store, owner);
+      toDelete = selectBackupsToModify({ store, owner }, catalog, backupIds, "deleting backups");
+      if (!force) assertVerifiedBackupRemains(ctx, catalog.backups, toDelete);
+    }
+    const items = [
+      ...(toDelete.length === 0 ? [] : [`${toDelete.length} backup(s) from ${store.location}`]),
+      ...copies.map(({ id }) => `the safety copy ${id}`),
+    ];
+    return {
+      plan: { toDelete, copies },
+      question: { text: `Delete ${items.join(" and ")}?`, answer: "yes" },
+    };
   },
-  run: async (ctx, { store, owner, force }, { toDelete }) => {
+  run: async (ctx, { store, owner, force }, { toDelete, copies }) => {
     if (!force) await recheckVerifiedBackupRemains(ctx, { store, owner }, toDelete);
     const result = await deleteBackups(ctx, store, toDelete);
     await clearKeyCountBaseline(
       ctx,
       [...result.deleted, ...result.hidden].map(({ id }) => id),
     );
-    return { ...result, location: store.location };
+    for (const copy of copies) {
+      await deleteSafetyCopy(ctx.runtime, copy);
+      const cause = `safety copy ${copy.id} deleted`;
+      await appendHistory(ctx, { kind: "operation", ok: true, node: copy.node, cause, by: "vedette backup" });
+    }
+    return { ...result, location: store.location, copies };
   },
-  toJson: ({ deleted, hidden, location }) => ({
+  toJson: ({ deleted, hidden, location, copies }) => ({
     ...toBackupListJson(deleted, location),
     hidden: toBackupListJson(hidden, location).backups,
+    safetyCopies: copies.map(toSafetyCopyJson),
   }),
 };
 

@@ -7,14 +7,14 @@ import { sumKeyCounts, type BackupManifest, type KeyCounts } from "../backup-man
 import { parseKeyCounts } from "../rdb-snapshot.ts";
 import { fetchRestoreRdb, SCRATCH_DATABASE_COUNT } from "../restore/fetch-restore-rdb.ts";
 import { prepareRestoreSource } from "../restore/prepare-restore-source.ts";
-import type { FetchedRdb, RestoreSourceRequest } from "../restore/restore-source.ts";
+import { listSourceWarnings, type FetchedRdb, type RestoreSourceRequest } from "../restore/restore-source.ts";
 import { throwWithFormat } from "../restore/unsupported-formats.ts";
 import { InsufficientMemoryError, withScratchServer } from "../verification/scratch-server.ts";
 import { assertFreeMemory, compareWithExpected } from "../verification/verify-rdb.ts";
 
 /** The data of a restore source in a running scratch server. */
 export interface KeySource {
-  /** The backup ID, the point in time, or the absolute path of a file. */
+  /** The ID of a backup or safety copy, the point in time, or the absolute path of a file. */
   name: string;
   scratch: RedisConnection;
   /** The scratch server's release, which determines the format of its `DUMP` payloads. */
@@ -22,8 +22,8 @@ export interface KeySource {
   counts: KeyCounts;
   /** An empty, writable database of the scratch server, for the lists of keys to copy and the values to compare. */
   workDb: number;
-  /** The failed checks that `force` has overridden. */
-  ignoredProblems: string[];
+  /** What the data lacks, and the failed checks that `force` has overridden. */
+  warnings: string[];
 }
 
 /**
@@ -36,14 +36,8 @@ export async function withKeySource<T>(
   use: (source: KeySource) => Promise<T>,
 ): Promise<T> {
   const { ctx, action, signal } = request;
-  const {
-    source: name,
-    rdb,
-    manifest,
-    warningIfEmpty,
-    memoryBytes,
-    problems,
-  } = await fetchKeySource(request);
+  const fetched = await fetchKeySource(request);
+  const { source: name, rdb, manifest, warningIfEmpty, memoryBytes } = fetched;
   const workDb = Math.max(SCRATCH_DATABASE_COUNT, manifest?.databases ?? 0);
   const step = `${action}: loading the data into a temporary server`;
   let isLoaded = false;
@@ -60,9 +54,10 @@ export async function withKeySource<T>(
         if (warningIfEmpty !== undefined && sumKeyCounts(counts.keys) === 0)
           ctx.report(warningIfEmpty, { level: "warn" });
         const ignoredProblems =
-          manifest === null ? problems : await verifyLoadedBackup(request, manifest, scratch);
+          manifest === null ? fetched.ignoredProblems : await verifyLoadedBackup(request, manifest, scratch);
         await scratch.call("CONFIG", "SET", "replica-read-only", "no");
-        return use({ name, scratch, release: getServerInfo(info), counts, workDb, ignoredProblems });
+        const warnings = listSourceWarnings({ ...fetched, ignoredProblems });
+        return use({ name, scratch, release: getServerInfo(info), counts, workDb, warnings });
       },
     );
   } catch (error) {
@@ -78,20 +73,17 @@ export async function withKeySource<T>(
 /** `memoryBytes` is 0 for a file whose size in memory is not known yet. */
 async function fetchKeySource(
   request: RestoreSourceRequest,
-): Promise<FetchedRdb & { memoryBytes: number; problems: string[] }> {
+): Promise<FetchedRdb & { memoryBytes: number; ignoredProblems: string[] | null }> {
   if (!request.keepExpired) {
     const fetched = await fetchRestoreRdb(request);
-    return { ...fetched, memoryBytes: fetched.manifest?.memoryBytes ?? 0, problems: [] };
+    return {
+      ...fetched,
+      memoryBytes: fetched.manifest?.memoryBytes ?? 0,
+      ignoredProblems: fetched.damage ?? null,
+    };
   }
-  const { source, storeLocation, rdb, size, ignoredProblems } = await prepareRestoreSource(request);
-  return {
-    source,
-    storeLocation,
-    rdb,
-    manifest: null,
-    memoryBytes: size.memoryBytes,
-    problems: ignoredProblems ?? [],
-  };
+  const prepared = await prepareRestoreSource(request);
+  return { ...prepared, manifest: null, memoryBytes: prepared.size.memoryBytes };
 }
 
 /** Compares a loaded backup with its manifest. Returns the problems that `force` has overridden, or throws. */

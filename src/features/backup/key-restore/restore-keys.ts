@@ -25,15 +25,16 @@ export interface KeyRestoreRequest extends Omit<KeyJob, "onProgress"> {
 }
 
 export interface KeyRestorePlan extends KeySelection, KeyComparison {
-  /** The backup ID, the point in time, or the path of the file. */
+  /** The ID of a backup or safety copy, the point in time, or the path of the file. */
   source: string;
+  warnings: string[];
   master: NodeId;
   /** The memory that the copy may use on the master, in bytes; null without `maxmemory`. */
   usableBytes: number | null;
 }
 
 export interface KeyRestoreResult
-  extends Pick<KeyRestorePlan, "source" | "pattern" | "master" | "equal">, KeyCopyOutcome {
+  extends Pick<KeyRestorePlan, "source" | "warnings" | "pattern" | "master" | "equal">, KeyCopyOutcome {
   /** Keys that are different or could not be compared, and that were left unchanged without `overwrite`. */
   kept: number;
   durationMs: number;
@@ -64,10 +65,11 @@ export const restoreKeysOperation: Operation<KeyRestoreRequest, KeyRestorePlan, 
             () => copyPlannedKeys(ctx, request, plan),
             request.signal,
           );
-    const { source, pattern, master, equal, different, unknown, overwrite } = plan;
+    const { source, warnings, pattern, master, equal, different, unknown, overwrite } = plan;
     const durationMs = Math.round(ctx.clock.monotonic() - startedAt);
     return {
       source,
+      warnings,
       pattern,
       master,
       equal,
@@ -119,7 +121,15 @@ async function planKeyRestore(ctx: Context, request: KeyRestoreRequest): Promise
       const comparison = await compareKeys({ ...request, onProgress }, redis).finally(() => onProgress(0, 0));
       const usable = getUsableBytes(await readMasterMemory(redis));
       const usableBytes = usable === Infinity ? null : usable;
-      return { source: source.name, pattern, overwrite, master, ...comparison, usableBytes };
+      return {
+        source: source.name,
+        warnings: source.warnings,
+        pattern,
+        overwrite,
+        master,
+        ...comparison,
+        usableBytes,
+      };
     },
     stretchTimeout(BATCH_TIMEOUT_MS),
   );

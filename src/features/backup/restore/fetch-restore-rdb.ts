@@ -21,9 +21,11 @@ import { formatOriginName, selectRestoreCandidates } from "../catalog/backup-own
 import { decodeBackupStream } from "../encoding/backup-encoding.ts";
 import { STREAM_CHUNK_BYTES, ChecksumStream, pipeWithCleanup } from "../encoding/checksum-stream.ts";
 import { getUsableLocalBytes } from "../free-space.ts";
+import { isSafetyCopyId } from "../safety-copies/copy-catalog.ts";
+import { DamagedCopyError, fetchSafetyCopy } from "../safety-copies/fetch-copy.ts";
 import { tryIncludeHiddenBackups, type BackupStore } from "../store/backup-store.ts";
 import { fetchRdb } from "../verification/fetch-rdb.ts";
-import { withScratchServer } from "../verification/scratch-server.ts";
+import { DataLoadRejectedError, withScratchServer } from "../verification/scratch-server.ts";
 import { selectSharedDataLoadingSettings, selectAofCommandRenames } from "./load-settings.ts";
 import { isRestorePath, type FetchedRdb, type RestoreSourceRequest } from "./restore-source.ts";
 import { formatLocalHostSuffix } from "../../../config/topology.ts";
@@ -42,6 +44,7 @@ export const SCRATCH_SAVE_TIMEOUT_MS = 24 * 3_600_000;
 export async function fetchRestoreRdb(request: RestoreSourceRequest): Promise<FetchedRdb> {
   const time = parseRestoreTime(request.source);
   if (time !== null) return fetchFromArchive(request, time);
+  if (isSafetyCopyId(request.source)) return fetchFromSafetyCopy(request);
   if (!isRestorePath(request.source)) return fetchFromBackup(request);
   const path = resolve(request.cwd, request.source);
   return { source: path, storeLocation: null, rdb: await convertToRdb(request, path), manifest: null };
@@ -64,6 +67,18 @@ async function fetchFromBackup(request: RestoreSourceRequest): Promise<FetchedRd
   const onBytes = (done: number) => request.onBytes(done, manifest.bytes);
   await fetchRdb({ store, manifest, identities, action, signal, onBytes }, rdb);
   return { source: manifest.id, storeLocation: store.location, rdb, manifest };
+}
+
+async function fetchFromSafetyCopy(request: RestoreSourceRequest): Promise<FetchedRdb> {
+  const { source, action, dir } = request;
+  const { path, ...findings } = await fetchSafetyCopy(request);
+  const rdb = join(dir, "dump.rdb");
+  if (path !== rdb) await convertAofToRdb(request, path, rdb);
+  else
+    await assertRdbHeader(action, rdb).catch(() => {
+      throw new DamagedCopyError(action, ["its data file is not an RDB file"], false);
+    });
+  return { source, storeLocation: null, rdb, manifest: null, ...findings };
 }
 
 /** Rebuilds the cluster's data at a point in time (Unix ms) from the AOF archive. */
@@ -222,7 +237,7 @@ async function convertAofToRdb(
     // Redis skips a command that fails, such as one with an option of a newer version.
     const { rejectedCommands } = getStatsInfo(await queryInfo(redis, "stats"));
     if (rejectedCommands && !force)
-      throw new VedetteError(
+      throw new DataLoadRejectedError(
         `${scratchOptions.action}: the cluster's server has rejected ${rejectedCommands} of the commands in the AOF, so the data would be incomplete`,
         { next: "restore it with the server version that wrote it, or add --force to restore the rest" },
       );

@@ -29,11 +29,11 @@ import { SINGLE_FILE_AOF_ADVICE, throwWithFormat } from "./unsupported-formats.t
  * them. With `keepExpired`, they are kept without a TTL.
  */
 export async function prepareRestoreSource(request: RestoreSourceRequest): Promise<RestoreSource> {
-  const { manifest, warningIfEmpty, ...file } = await fetchRestoreRdb(request);
+  const { manifest, warningIfEmpty, damage = [], ...file } = await fetchRestoreRdb(request);
   const contents = await (manifest === null
     ? measureRdb(request, file.rdb)
     : measureBackup(request, manifest, file.rdb));
-  const data = { ...file, ...contents };
+  const data = { ...file, ...contents, ...(damage.length > 0 && { ignoredProblems: damage }) };
   if (warningIfEmpty !== undefined && sumKeyCounts(data.keys) === 0)
     request.ctx.report(warningIfEmpty, { level: "warn" });
   const { version: serverVersion } = await detectInstalledServerBuild(request.ctx, request.action);
@@ -43,7 +43,7 @@ export async function prepareRestoreSource(request: RestoreSourceRequest): Promi
   return { ...data, ...updatedCounts, serverVersion, expired: expiredCount };
 }
 
-type RdbContents = Omit<FetchedRestoreData, "source" | "storeLocation" | "rdb">;
+type RdbContents = Omit<FetchedRestoreData, "source" | "storeLocation" | "rdb" | "warnings">;
 
 /**
  * Loads a backup, and compares it with what its source held.

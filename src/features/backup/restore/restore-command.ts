@@ -41,7 +41,8 @@ import {
 import { resolveLatestBackup } from "./latest-backup.ts";
 import { SCRATCH_DATABASE_COUNT } from "./fetch-restore-rdb.ts";
 import { prepareRestoreSource } from "./prepare-restore-source.ts";
-import type { RestoreSource, RestoreSourceRequest } from "./restore-source.ts";
+import { listSourceWarnings, type RestoreSource, type RestoreSourceRequest } from "./restore-source.ts";
+import { resolveSourceForResume } from "./resumable-source.ts";
 import {
   assertNoPendingRestore,
   assertDataNode,
@@ -173,7 +174,7 @@ async function restoreKeys(invocation: Invocation, ctx: Context, pattern: string
     };
     const onLoad = () => onProgress("loading", 0, 0);
     return withKeySource({ ...request, action }, onLoad, (source) => {
-      warnOfIgnoredProblems(io, source.ignoredProblems);
+      printWarnings(io, source.warnings);
       const overwrite = options.overwrite === true;
       return runOperationInCli(
         invocation,
@@ -221,14 +222,14 @@ function withRestoreSource(
   return withSourceRequest(restoreArgs, async (request, progressBar) => {
     const source = await prepareRestoreSource(request);
     progressBar.clear();
-    warnOfIgnoredProblems(restoreArgs.io, source.ignoredProblems ?? []);
+    printWarnings(restoreArgs.io, listSourceWarnings(source));
     request.signal.throwIfAborted();
     return use(source);
   });
 }
 
-function warnOfIgnoredProblems(io: Io, problems: readonly string[]): void {
-  for (const problem of problems) io.log(`warning: ${problem} (ignored because of --force)`);
+function printWarnings(io: Io, warnings: readonly string[]): void {
+  for (const warning of warnings) io.log(`warning: ${warning}`);
 }
 
 /**
@@ -262,6 +263,8 @@ async function withSourceRequest(
       identities,
       keepExpired,
       force: options.force === true,
+      acceptsIncomplete: options.inspect === true || options.keys !== undefined,
+      sourceCtx,
       cwd: process.cwd(),
     };
     return use({ ctx, ...sourceOptions, dir, action: activity, signal, onBytes }, progressBar);
@@ -329,7 +332,11 @@ async function resumeRestore(invocation: Invocation, ctx: Context): Promise<numb
     force,
     ...(storeLocation !== null && options.store === undefined && { store: storeLocation }),
   };
-  return withRestoreSource({ io, ctx, sourceName, options: sourceOptions, signal }, continueRestore);
+  const resumable = resolveSourceForResume(ctx.topology, sourceName);
+  return withRestoreSource(
+    { io, ctx, sourceName: resumable, options: sourceOptions, signal },
+    continueRestore,
+  );
 }
 
 /**
