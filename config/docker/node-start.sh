@@ -1170,7 +1170,7 @@ watch_files() {
     observe_files "$1"
     update_held_files aof
     update_held_files rdb
-    case $info in *master_link_status:up*) [ "$observed_state" != current ] || interval=3 ;; esac
+    case $info in *master_link_status:up*) [ "$observed_state" != current ] || is_replaced aof || interval=3 ;; esac
   done
 }
 
@@ -1381,17 +1381,17 @@ limit_copies() {
 # close_labels: records in the labels how the last process ended, so that the next one does not count as their continuation.
 # The role in CONF can be newer than the last observation.
 close_labels() {
-  for kind in aof rdb; do
-    read_label "$kind"
-    [ -d "$held_dir/$kind" ] && [ "$label_end" = running ] || continue
+  for held_kind in aof rdb; do
+    read_label "$held_kind"
+    [ -d "$held_dir/$held_kind" ] && [ "$label_end" = running ] || continue
     if [ -z "$(read_configured_master)" ]; then label_role=master; else label_role=replica; fi
     label_end=outdated
     if lost_unsynced_writes; then
       label_end=power-cut
-    elif { [ "$kind" = rdb ] || { loads_aof && is_aof_configured; }; } && has_current_files; then
+    elif { [ "$held_kind" = rdb ] || { loads_aof && is_aof_configured; }; } && has_current_files; then
       label_end=exited
     fi
-    write_label "$kind"
+    write_label "$held_kind"
   done
 }
 
@@ -1401,33 +1401,37 @@ hold_files_for_start() {
   read_manifest
   held_manifest=''
   close_labels
-  for kind in aof rdb; do
-    read_label "$kind"
-    if is_replaced "$kind"; then
+  for held_kind in aof rdb; do
+    read_label "$held_kind"
+    if is_replaced "$held_kind"; then
       # The last process replaced them after its last observation. Only an RDB file shows that it continued their history.
       read_rdb_position
-      if [ "$kind $rdb_repl_id" = "rdb $label_id" ] && [ "$label_id" != - ]; then rm -rf "${held_dir:?}/rdb"; else keep_safety_copy "$kind" ''; fi || return 1
+      if [ "$held_kind $rdb_repl_id" = "rdb $label_id" ] && [ "$label_id" != - ]; then rm -rf "${held_dir:?}/rdb"; else keep_safety_copy "$held_kind" ''; fi || return 1
     fi
   done
   [ "$APPEND_ONLY" != yes ] || { hold_files aof && hold_unlisted_files; } || return 1
   newest_kind=aof
   if ! loads_aof || has_only_ignored_rdb; then newest_kind=rdb && hold_files rdb || return 1; fi
   close_labels
-  # The server was rebuilding its AOF. This file has its last writes, and no start loads it.
-  if [ -s "$temp_aof_file" ]; then
-    read_label "$newest_kind"
-    mkdir -p "$held_dir/$newest_kind" && ln -f "$temp_aof_file" "$held_dir/$newest_kind/" &&
-      keep_safety_copy "$newest_kind" '' && remove_files "$temp_aof_file" && hold_files "$newest_kind" || return 1
-  fi
+  # The server was rebuilding its AOF. This file has its last writes, and reset_evidence deletes it.
+  [ -s "$temp_aof_file" ] || return 0
+  for copied_file in "$copies_dir"/*/"${temp_aof_file##*/}"; do
+    # shellcheck disable=SC3013 # dash and BusyBox support -ef
+    if [ "$copied_file" -ef "$temp_aof_file" ]; then return 0; fi # an earlier attempt to start
+  done
+  read_label "$newest_kind"
+  mkdir -p "$held_dir/$newest_kind" && ln -f "$temp_aof_file" "$held_dir/$newest_kind/" &&
+    keep_safety_copy "$newest_kind" '' && hold_files "$newest_kind"
 }
 
 # label_rdb_start: lets a server that starts from its RDB file continue the history of the held files. It takes over the
 # replication ID of an RDB file, but not that of an AOF (loadDataFromDisk in the Redis source). Call choose_data_file first.
 label_rdb_start() {
-  if ! loads_aof; then kind=rdb; elif [ -n "$aof_options" ]; then kind=aof; else return 0; fi
+  if ! loads_aof; then held_kind=rdb; elif [ -n "$aof_options" ]; then held_kind=aof; else return 0; fi
+  read_label "$held_kind"
+  [ "$held_kind" = rdb ] || [ "$label_end" = exited ] || return 0 # an outdated AOF may be from another history
   read_rdb_position
-  read_label "$kind"
-  if is_number "$rdb_offset"; then label_id=$rdb_repl_id label_offset=$rdb_offset label_end=running && write_label "$kind"; fi
+  if is_number "$rdb_offset"; then label_id=$rdb_repl_id label_offset=$rdb_offset label_end=running && write_label "$held_kind"; fi
 }
 
 # set_aside_stale_rdb: turns a leftover RDB file into a safety copy, because loading it would bring back deleted keys and old
@@ -1459,6 +1463,12 @@ is_writing_to() {
   if [ "$1" = aof ]; then [ "$observed_state" = current ]; else [ "$active_role" = master ]; fi && ! is_replaced "$1"
 }
 
+# has_started_from_held_files: succeeds if the server is a master that has never been a replica, and so has loaded the held files.
+# It may rewrite them before its first observation; see rewrite_truncated_aof. It loads an RDB file instead of an outdated AOF.
+has_started_from_held_files() {
+  case $active_role:$label_end:$previous_repl_id in master:outdated:* | master:*:*[!0]*) return 1 ;; master:*) ;; *) return 1 ;; esac
+}
+
 # is_superseded KIND: succeeds if check_held_files found the files replaced. A current AOF also replaces the RDB file.
 is_superseded() { case $replaced_kinds in *"$1"*) ;; *) [ "$1 $observed_state" = 'rdb current' ] ;; esac; }
 
@@ -1473,18 +1483,22 @@ query_own_master() {
   ! is_trusted_master "$own_master" || query_server $own_master INFO </dev/null
 }
 
+# update_without_master KIND: the part of update_held_files for a replica that is not in sync. Its ID proves nothing, because a
+# full resync changes that only when it succeeds, so no files are released. New ones must still be held before the resync.
+update_without_master() {
+  case $info in *"${nl}loading:1"*) return 0 ;; esac
+  [ -d "$held_dir/$1" ] || return 0
+  [ "$own_keys" -le "$label_keys" ] || label_keys=$own_keys
+  [ "$label_end $label_id" != "running $own_repl_id" ] || label_offset=$own_offset
+  if is_superseded "$1"; then { keep_safety_copy "$1" '' && hold_files "$1"; } 2>/dev/null; fi
+  write_label "$1"
+}
+
 # update_held_files KIND: applies the rule to the last observation. Call check_held_files and observe_files first.
 update_held_files() {
   read_label "$1"
-  if [ -z "$active_role" ]; then
-    # A full resync changes the ID only when it succeeds, so nothing is decided before that. The estimates can improve.
-    [ -d "$held_dir/$1" ] || return 0
-    case $info in *"${nl}loading:1"*) ;; *) [ "$own_keys" -le "$label_keys" ] || label_keys=$own_keys ;; esac
-    [ "$label_end $label_id" != "running $own_repl_id" ] || label_offset=$own_offset
-    write_label "$1"
-    return 0
-  fi
-  if [ ! -d "$held_dir/$1" ] || has_continued || is_writing_to "$1"; then follow_server; fi
+  [ -n "$active_role" ] || { update_without_master "$1"; return; }
+  if [ ! -d "$held_dir/$1" ] || has_continued || is_writing_to "$1" || has_started_from_held_files; then follow_server; fi
   if [ -d "$held_dir/$1" ] && is_superseded "$1"; then
     if has_continued; then rm -rf "${held_dir:?}/$1"; else keep_safety_copy "$1" "$(query_own_master)"; fi 2>/dev/null || return 0
     # The new AOF may itself be from before the resync.

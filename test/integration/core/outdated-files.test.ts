@@ -149,10 +149,14 @@ describe("a host crash", () => {
     const copy = await waitForCopy(cluster, REPLICA);
     const reinit = await runVedetteInProcess(cluster.dir, "reinit", REPLICA, "--yes");
     expect(reinit.err).toContain(`${copy.id} may have writes that the cluster lacks`);
-    await runOrFail(cluster, "restore", join(getDataDir(cluster, REPLICA), copy.dir), "--yes");
+    await runOrFail(cluster, "restore", copy.id, "--yes");
     await expectKeysEverywhere(cluster, 200);
     await cluster.waitFor("the finding has ended", ({ safetyCopies }) => safetyCopies === null);
     await runOrFail(cluster, "restore", "--rollback", "--yes");
     await waitForFinding(cluster, ({ code }) => code === "NEWER_DATA_KEPT");
+    await runOrFail(cluster, "backup", "delete", copy.id, "--yes");
+    await cluster.waitFor("the copy is no longer recorded", ({ safetyCopies }) =>
+      (safetyCopies ?? []).every(({ id }) => id !== copy.id),
+    );
   });
 });

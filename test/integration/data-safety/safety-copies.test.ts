@@ -73,12 +73,7 @@ describe("a host crash", () => {
     await cluster.up({ supervisor: true });
     await expectKeysEverywhere(cluster, 100);
     await waitForFinding(cluster, ({ code, node }) => code === "NEWER_DATA_KEPT" && node === REPLICA);
-    await runOrFail(
-      cluster,
-      "restore",
-      join(getDataDir(cluster, REPLICA), (await waitForCopy(cluster, REPLICA)).dir),
-      "--yes",
-    );
+    await runOrFail(cluster, "restore", (await waitForCopy(cluster, REPLICA)).id, "--yes");
     await expectKeysEverywhere(cluster, 200);
   });
 });
@@ -104,7 +99,7 @@ describe("a node", () => {
     expect(await waitForFinding(cluster, ({ code }) => code === "NEWER_DATA_KEPT")).toMatchObject({
       node: OTHER_REPLICA,
     });
-    await runOrFail(cluster, "restore", join(getDataDir(cluster, OTHER_REPLICA), copy.dir), "--yes");
+    await runOrFail(cluster, "restore", copy.id, "--keys", "*", "--yes");
     await expectKeysEverywhere(cluster, 300);
   });
 

@@ -15,8 +15,8 @@ import { SAFETY_COPIES_RECORD } from "../../../state/state-records.ts";
 
 /** How long after a change in replication to look for new copies, in ms. It covers the wait for a lost-writes answer. */
 const SETTLE_MS = 30_000;
-/** How often to list the copies during that time, and otherwise, in ms. Listing runs commands in each container. */
-const INTERVAL_MS = { active: 3_000, idle: 10 * 60_000 };
+/** How often to list the copies during that time, while one is reported, and otherwise, in ms. Listing runs commands in each container. */
+const INTERVAL_MS = { active: 3_000, reported: 30_000, idle: 10 * 60_000 };
 
 /**
  * A supervisor task that deletes expired safety copies, and records the others for `checkSafetyCopies`. The record decides
@@ -42,8 +42,13 @@ export class SafetyCopiesTask implements SupervisorTask {
     const key = JSON.stringify([states, unknownLosses?.length]);
     if (key !== this.replication.key) this.replication = { key, changedAt: observedAt };
     const isActive = this.listedAt < this.replication.changedAt + SETTLE_MS;
-    if (Math.abs(observedAt - this.listedAt) < INTERVAL_MS[isActive ? "active" : "idle"]) return;
     const recorded = safetyCopies ?? [];
+    const pace = isActive
+      ? "active"
+      : recorded.some(({ evidence }) => evidence !== null)
+        ? "reported"
+        : "idle";
+    if (Math.abs(observedAt - this.listedAt) < INTERVAL_MS[pace]) return;
     const copies: AssessedSafetyCopy[] = [];
     const errors: unknown[] = [];
     for (const { node, state } of nodes) {
