@@ -40,8 +40,6 @@ export function getStatePaths(topology: StateLocation) {
     replacedBinaries: join(launchDir, "replaced"),
     /** The files that a workstation sends to a command on a plain host, or receives from it. */
     transfers: { files: join(root, "transfers", "files"), secrets: join(root, "transfers", "secrets") },
-    /** The data of the safety copy that an unfinished restore installs. */
-    restoreSource: join(root, "restore-source.rdb"),
     positions: join(run, "positions.json"),
     pause: join(run, "pause.json"),
     /** Exists while a password rotation is in progress; see state/rotation-record.ts. */

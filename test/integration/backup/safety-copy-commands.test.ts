@@ -13,7 +13,6 @@ import { pollUntil } from "../../../src/base/clock.ts";
 import { readSafetyCopyCatalog } from "../../../src/features/backup/safety-copies/copy-catalog.ts";
 import { renderSafetyCopiesSection } from "../../../src/features/backup/safety-copies/render-copies.ts";
 import { LocalNodeDataFileManager } from "../../../src/runtimes/local/local-data.ts";
-import { getStatePaths } from "../../../src/state/state-paths.ts";
 import { NO_COLORS } from "../../../src/terminal/colors.ts";
 import { runVedetteInProcess } from "../../support/cli.ts";
 import { LiveCluster, ONE_SENTINEL_YAML } from "../../support/live-cluster.ts";
@@ -176,7 +175,7 @@ it("lists the copies of a node whose files cannot be read as unknown", async () 
   );
 });
 
-it("resumes a restore of all data after the safety copy was set aside, and returns the copy in a rollback", async () => {
+it("returns the safety copy in the rollback of an interrupted restore, so that it can be repeated", async () => {
   const { cluster } = getFixture();
   const { id, dir } = await resetCopy();
   const install = vi
@@ -189,12 +188,12 @@ it("resumes a restore of all data after the safety copy was set aside, and retur
   install.mockRestore();
   expect(existsSync(dir)).toBe(false);
   expect(await run("restore", "--resume")).toMatchObject({
-    code: 0,
-    out: expect.stringContaining(`restored ${id}`),
+    code: 1,
+    err: expect.stringContaining("restore --rollback"),
   });
-  cluster.disconnect();
-  expect(await countKeys()).toBe(3);
-  expect(existsSync(getStatePaths(cluster.topology).restoreSource)).toBe(false);
   expect((await run("restore", "--rollback", "--yes")).code).toBe(0);
   expect((await runForCopies("list")).copies.map((copy) => copy.id)).toContain(id);
+  expect((await run("restore", id, "--yes")).code).toBe(0);
+  cluster.disconnect();
+  expect(await countKeys()).toBe(3);
 });

@@ -39,7 +39,6 @@ import {
   RESUME_OR_ROLL_BACK_HINT,
   withRestoreLease,
 } from "./restore.ts";
-import { discardSourceForResume } from "./resumable-source.ts";
 import { KEY_COUNT_BASELINE_RECORD } from "../../../state/state-records.ts";
 
 interface RestoreOutcome {
@@ -73,7 +72,6 @@ export const commitRestoreOperation: Operation<{ force: boolean }, CommitPlan, R
       await assertCommitAllowed(ctx, record, force); // the data may have been lost during the prompt
       assertImpactsConfirmed("the commit", await listCommitLosses(ctx, record), losses);
       await deletePreRestoreData(ctx, record);
-      await discardSourceForResume(ctx.topology);
     });
     return { source: record.source, state: "committed" };
   },
@@ -214,7 +212,6 @@ async function rollBackRestore(
   // If no file was moved, this is an ordinary start, and `vedette up` must be able to take over.
   if (previousData === null) await store.write(RESTORE_RECORD, null);
   const record = source === null ? pending : await copyPreviousDataBack(ctx, lease, pending, source);
-  await discardSourceForResume(ctx.topology);
   await startRestoredCluster(ctx, lease, record);
   if (previousData !== null) await finishRollback(ctx, record, previousData);
   const ms = Math.round(ctx.clock.monotonic() - startedAt);

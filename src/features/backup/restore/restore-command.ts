@@ -1,6 +1,6 @@
 import { dirname } from "node:path";
 import prettyMs from "pretty-ms";
-import { UsageError } from "../../../base/errors.ts";
+import { createRefusalError, UsageError } from "../../../base/errors.ts";
 import { formatAdvice } from "../../../base/program-name.ts";
 import { advise, joinAdvice, vedette } from "../../../base/remedy.ts";
 import { formatBytes } from "../../../base/units.ts";
@@ -42,7 +42,7 @@ import { resolveLatestBackup } from "./latest-backup.ts";
 import { SCRATCH_DATABASE_COUNT } from "./fetch-restore-rdb.ts";
 import { prepareRestoreSource } from "./prepare-restore-source.ts";
 import { listSourceWarnings, type RestoreSource, type RestoreSourceRequest } from "./restore-source.ts";
-import { resolveSourceForResume } from "./resumable-source.ts";
+import { isSafetyCopyId } from "../safety-copies/copy-catalog.ts";
 import {
   assertNoPendingRestore,
   assertDataNode,
@@ -325,6 +325,11 @@ async function resumeRestore(invocation: Invocation, ctx: Context): Promise<numb
       presenter,
     );
   if (!needsRestoreSource(record)) return continueRestore(null);
+  if (isSafetyCopyId(sourceName))
+    throw createRefusalError(
+      `resuming the restore of ${sourceName}: the restore sets that safety copy aside with the node's other data`,
+      advise`run ${vedette`restore --rollback`}, which returns the copy; then repeat the restore`,
+    );
   const force = options.force === true || record.force === true;
   const sourceOptions = {
     ...options,
@@ -332,11 +337,7 @@ async function resumeRestore(invocation: Invocation, ctx: Context): Promise<numb
     force,
     ...(storeLocation !== null && options.store === undefined && { store: storeLocation }),
   };
-  const resumable = resolveSourceForResume(ctx.topology, sourceName);
-  return withRestoreSource(
-    { io, ctx, sourceName: resumable, options: sourceOptions, signal },
-    continueRestore,
-  );
+  return withRestoreSource({ io, ctx, sourceName, options: sourceOptions, signal }, continueRestore);
 }
 
 /**

@@ -34,7 +34,6 @@ import { getStartupSteps } from "../../lifecycle/up.ts";
 import type { Operation } from "../../../engine/operation.ts";
 import { assertDataSetFits } from "./assert-capacity.ts";
 import type { RestoreSource } from "./restore-source.ts";
-import { discardSourceForResume, keepSourceForResume } from "./resumable-source.ts";
 import { KEY_COUNT_BASELINE_RECORD } from "../../../state/state-records.ts";
 import { queryInfo } from "../../../redis/connection.ts";
 import { findReachableMaster } from "../../../cluster/cluster-view.ts";
@@ -92,7 +91,6 @@ export const restoreOperation: Operation<
   run: (ctx, { source }, { record: confirmed }, signal) =>
     withLease(ctx, `restore ${confirmed.source}`, "restore", async (lease) => {
       await assertNoPendingRestore(ctx, `restoring ${confirmed.source}`);
-      await keepSourceForResume(ctx.topology, source);
       return executeRestore(ctx, lease, { record: confirmed, source, signal });
     }),
 };
@@ -292,7 +290,6 @@ export async function executeRestore(ctx: Context, lease: Lease, job: RestoreJob
   const node = getDataNodeOrFirst(ctx, record.master);
   try {
     record = await installRestoredData(ctx, lease, job);
-    await discardSourceForResume(ctx.topology);
     await startRestoredCluster(ctx, lease, record, job.signal);
   } catch (error) {
     throw withRecoveryHint(error);
