@@ -29,8 +29,8 @@ import {
   renderSafetyCopiesSection,
   renderSafetyCopy,
   renderSafetyCopyTable,
-  toSafetyCopyJson,
 } from "./safety-copies/render-copies.ts";
+import { toSafetyCopyJson } from "./safety-copies/copy-state.ts";
 import { pluralize } from "../../base/units.ts";
 import { pruneBackupsOperation, toRetentionJson } from "./catalog/prune-backups.ts";
 

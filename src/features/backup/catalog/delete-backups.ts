@@ -9,7 +9,7 @@ import {
   type BackupManifest,
 } from "../backup-manifest.ts";
 import { findSafetyCopies, isSafetyCopyId, type CatalogedCopy } from "../safety-copies/copy-catalog.ts";
-import { toSafetyCopyJson } from "../safety-copies/render-copies.ts";
+import { toSafetyCopyJson } from "../safety-copies/copy-state.ts";
 import { isStoreUnreachableError } from "../store/s3/s3-errors.ts";
 import type { BackupStore, BackupFileDeleteOutcome } from "../store/backup-store.ts";
 import { readBackupCatalog, selectBackupsToModify, type BackupRepository } from "./backup-catalog.ts";
