@@ -11,6 +11,10 @@ export const REDIS_COMMANDS_BY_FEATURE: readonly { feature: string; commands: re
     commands: ["EVAL x 0", "RANDOMKEY", "MEMORY USAGE k"],
   },
   { feature: "vedette backup archive", commands: ["BGREWRITEAOF"] },
+  {
+    feature: "vedette restore --keys",
+    commands: ["EXISTS k", "MEMORY USAGE k", "PEXPIRETIME k", "DUMP k", "RESTORE k 0 v"],
+  },
   { feature: "vedette flush-all", commands: ["FLUSHALL"] },
   { feature: "vedette lost-writes", commands: ["COMMAND", "WATCH k", "MEMORY USAGE k", "EVAL x 0"] },
   { feature: "vedette slowlog", commands: ["SLOWLOG GET", "LATENCY LATEST"] },
