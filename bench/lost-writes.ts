@@ -20,8 +20,7 @@ interface FailoverRun {
 }
 
 /**
- * Measures how a large data set affects the time to save an old master's unreplicated writes before it
- * becomes a replica.
+ * Measures how a large data set affects a failover, and the time until a resumed old master is a replica.
  */
 export async function benchLostWrites(bench: BenchContext): Promise<Measurement[]> {
   const large = await ManagedCluster.create(bench.cleanup, { maxmemory: "3gb" });

@@ -1,4 +1,3 @@
-import { Readable } from "node:stream";
 import { expect, it } from "vitest";
 import { createClusterBuilder } from "../../../test/support/cluster-builder.ts";
 import { FakeRedis } from "../../../test/support/fake-redis.ts";
@@ -31,8 +30,6 @@ interface FakeNodeOptions {
   role?: "master" | "slave";
   link?: "up" | "down";
   freeBytes?: number;
-  /** The `INFO persistence` fields once the node has recorded its replication ID. */
-  whenRecorded?: object;
 }
 
 /**
@@ -51,7 +48,6 @@ async function getSentCommands(
     role = "slave",
     link = "down",
     freeBytes = 2000,
-    whenRecorded = persistence,
   }: FakeNodeOptions = {},
 ): Promise<string[]> {
   const commands: string[] = [];
@@ -63,21 +59,16 @@ async function getSentCommands(
     if (args.join(" ") === "GET shutdown-on-sigterm") return ["shutdown-on-sigterm", onSigterm];
     const lines = Object.entries(infoFields).map(([name, value]) => `${name}:${value}\r\n`);
     if (args[0] === "persistence" && later !== undefined) infoFields = later;
-    const otherSections = `# Memory\r\nused_memory:1000\r\n# Replication\r\nrole:${role}\r\nmaster_replid:new\r\nmaster_link_status:${link}\r\n`;
+    const otherSections = `# Memory\r\nused_memory:1000\r\n# Replication\r\nrole:${role}\r\nmaster_link_status:${link}\r\n`;
     return command === "INFO" ? `# Persistence\r\n${lines.join("")}${otherSections}` : "OK";
   });
   try {
     const { topology } = createClusterBuilder().master("redis-master").sentinels(1);
     const [node] = topology.redis.nodes;
-    const histories = ["1 start\n", "1 start\n1 master new 0 -1\n"];
-    const read = async () => {
-      if (histories.length === 1) infoFields = whenRecorded;
-      return Readable.from(histories.splice(0, 1));
-    };
     const runtime = {
       nodes: { inspect: async () => [{ node: node.id, state }] },
       processMonitor: null,
-      data: { read, getDiskUsage: async () => ({ freeBytes }) },
+      data: { getDiskUsage: async () => ({ freeBytes }) },
       effectiveConfig: {
         startsFromAof: async () => loads === "appendonly",
         // The running node's address differs from the one in the topology.
@@ -121,13 +112,6 @@ it("re-enables a disabled AOF before the stop, and throws if the rewrite fails",
   const rewriteFailed = { ...COMPLETE_AOF, aof_last_bgrewrite_status: "err" };
   await expect(getSentCommands(off, { after: rewriteFailed })).rejects.toThrow(
     /redis-master so that it does not restart with stale data/,
-  );
-});
-
-it("waits until a master has recorded its replication ID, and checks its AOF only then", async () => {
-  const whenRecorded = { ...COMPLETE_AOF, aof_enabled: 0 };
-  expect(await getSentCommands(COMPLETE_AOF, { role: "master", whenRecorded })).toContain(
-    "CONFIG SET appendonly yes",
   );
 });
 

@@ -11,7 +11,7 @@ const DATA_FILES = [
   "redis/a/data/dump.rdb",
   "redis/a/data/appendonlydir/appendonly.aof.1.incr.aof",
   "redis/a/data/appendonlydir/temp-appendonly.aof.incr",
-  "redis/a/data/held/copies/7.appendonly.aof.2.base.rdb",
+  "redis/a/data/held/copies/7/appendonly.aof.2.base.rdb",
   "lost-writes/3.aof",
 ];
 const OTHER_FILES = [

@@ -43,12 +43,6 @@ export async function searchRemoteFiles(
   return selectReceipts(output.split("\n"));
 }
 
-/** Returns a script that deletes the copies that the nodes have set aside, but not their current files. */
-export function formatCopyDeletion({ serverRoot }: ClusterDirs): string {
-  const held = `${serverRoot}/redis/*/data/held`;
-  return `rm -rf ${held}/unclean-stop/[1-9]* ${held}/copies/*; sync -f ${serverRoot}`;
-}
-
 /** Omits a transaction that a power cut has left incomplete, because Redis does not load it. */
 function selectReceipts(tokens: readonly string[]): string[] {
   return tokens.filter(

@@ -18,7 +18,7 @@ import {
   spawnOnHost,
 } from "../../support/test-hosts.ts";
 import type { ClusterUnderTest, Credentials, Server } from "../checker/cluster-under-test.ts";
-import { formatCopyDeletion, searchRemoteFiles } from "../checker/disk-search.ts";
+import { searchRemoteFiles } from "../checker/disk-search.ts";
 import { countDataNodes, type ClusterVariant } from "./schedule.ts";
 
 const NAME = "test";
@@ -128,10 +128,16 @@ export class HostsUnderTest implements ClusterUnderTest {
     return searchRemoteFiles(CLUSTER_DIRS, (script) => runScriptOnHost(host, script));
   }
 
-  /** Closes the reports of lost writes, and deletes the copies of data that the nodes have set aside. */
+  /** Closes the reports of lost writes, and deletes the safety copies. */
   async deleteLossReports(): Promise<void> {
     requireSuccess("deleting lost writes", await this.run(["lost-writes", "--delete", "--yes"]));
-    await this.collectLines(formatCopyDeletion(CLUSTER_DIRS));
+    const listing = await this.run(["backup", "list", "--json"]);
+    requireSuccess("listing safety copies", listing);
+    const ids = (JSON.parse(listing.out) as { safetyCopies: { id: string }[] }).safetyCopies.map(
+      ({ id }) => id,
+    );
+    if (ids.length > 0)
+      requireSuccess("deleting safety copies", await this.run(["backup", "delete", ...ids, "--yes"]));
   }
 
   listLeftovers(): Promise<string[]> {
