@@ -148,6 +148,13 @@ describe("a running node with an AOF", () => {
     expect(await listWrites()).toEqual(["writes 1", "writes 2"]);
   });
 
+  it("keeps its files if a failed resync empties it, and it is then promoted", async () => {
+    observe(`role:slave master_link_status:down aof_enabled:0 master_replid:${OLD}`);
+    rewriteAof(2, "");
+    observe(`role:master master_replid:${NEW} master_replid2:${OLD}`);
+    expect(await listWrites()).toEqual(["writes 1"]);
+  });
+
   it("holds the file of a rewrite that starts while the server does not reply", async () => {
     writeFile("appendonlydir/appendonly.aof.2.incr.aof", "last writes");
     appendFileSync(

@@ -247,6 +247,8 @@ update_without_master() {
   case $info in *"${nl}loading:1"*) return 0 ;; esac
   [ -d "$held_dir/$1" ] || return 0
   [ "$own_keys" -le "$label_keys" ] || label_keys=$own_keys
+  # A resync that fails to load empties the server, which keeps its ID. A promotion would rewrite the AOF from that empty state.
+  if [ "$label_end $own_keys" = 'running 0' ] && [ "$label_keys" -gt 0 ]; then label_end=outdated; fi
   [ "$label_end $label_id" != "running $own_repl_id" ] || label_offset=$own_offset
   if is_superseded "$1"; then { keep_safety_copy "$1" '' && hold_files "$1"; } 2>/dev/null; fi
   write_label "$1"
