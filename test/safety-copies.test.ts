@@ -254,6 +254,23 @@ describe("a node that restarts", () => {
   });
 });
 
+describe("a demoted master that stops", () => {
+  it.each([
+    ["after a partial resync", () => {}, ["replica"]],
+    ["during a full resync", () => writeFile("vedette-aof-state", "outdated 1\n"), ["master"]],
+    ["just after a full resync", () => rewriteAof(2), ["master", "replica"]],
+  ])("%s labels only its own writes as a master's", async (_, resync, roles) => {
+    rewriteAof(1);
+    observe(asMaster(OLD));
+    writeFile("redis.conf", "appendonly yes\nreplicaof host 1\n");
+    resync();
+    start();
+    rewriteAof(3);
+    observe(asReplica(NEW));
+    expect((await listSafetyCopies(data, node.id)).map(({ label }) => label?.role)).toEqual(roles);
+  });
+});
+
 describe("a node without an AOF", () => {
   beforeEach(() => {
     saveRdb(OLD);

@@ -137,17 +137,22 @@ limit_copies() {
 }
 
 # close_labels: records in the labels how the last process ended, so that the next one does not count as their continuation.
-# The role in CONF can be newer than the last observation.
+# The role in CONF can be newer than the last observation, but does not apply to files that a demoted master had stopped writing to.
+# Call read_manifest first.
 close_labels() {
   for held_kind in aof rdb; do
     read_label "$held_kind"
     [ -d "$held_dir/$held_kind" ] && [ "$label_end" = running ] || continue
-    if [ -z "$(read_configured_master)" ]; then label_role=master; else label_role=replica; fi
     label_end=outdated
     if lost_unsynced_writes; then
       label_end=power-cut
     elif { [ "$held_kind" = rdb ] || { loads_aof && is_aof_configured; }; } && has_current_files; then
       label_end=exited
+    fi
+    if [ -z "$(read_configured_master)" ]; then
+      label_role=master
+    elif [ "$label_end" != outdated ] && ! is_replaced "$held_kind"; then
+      label_role=replica
     fi
     write_label "$held_kind"
   done
@@ -165,6 +170,7 @@ hold_files_for_start() {
       # The last process replaced them after its last observation. Only an RDB file shows that it continued their history.
       read_rdb_position
       if [ "$held_kind $rdb_repl_id" = "rdb $label_id" ] && [ "$label_id" != - ]; then rm -rf "${held_dir:?}/rdb"; else keep_safety_copy "$held_kind" ''; fi || return 1
+      label_end=running && write_label "$held_kind" # close_labels must assess the new files too
     fi
   done
   [ "$APPEND_ONLY" != yes ] || { hold_files aof && hold_unlisted_files; } || return 1
@@ -196,6 +202,7 @@ label_rdb_start() {
 # values. A server that failed to start has not changed the data in its file. Fails if the file cannot be kept.
 set_aside_stale_rdb() {
   [ -f "$DATA_DIR/$RDB_FILE" ] && [ ! -e "$starting_file" ] && has_lost_volatile_data || return 0
+  read_manifest
   close_labels
   read_label rdb
   { ! is_replaced rdb || keep_safety_copy rdb ''; } && hold_files rdb && keep_safety_copy rdb '' && rm -f "$DATA_DIR/$RDB_FILE" || return 1
