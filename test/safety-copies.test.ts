@@ -318,6 +318,19 @@ describe("in a crash loop", () => {
     expect(await listDroppedCopies(data, node.id)).toHaveLength(2);
   });
 
+  it.each([
+    ["a replica that was ahead", "replica running\nyes 0"],
+    ["a replica with many more keys", "replica exited\nno 50"],
+    ["a master", "master exited\nno 0"],
+  ])("keeps the copy of %s instead of older ones with a few more keys", async (_, label) => {
+    for (const [index, end] of ["replica exited\nno 1", "replica exited\nno 49", label].entries()) {
+      writeFile(`held/copies/${index + 1}.label`, `${OLD} 100 5000 ${end}\n`);
+      writeFile(`held/copies/${index + 1}/appendonly.aof.1.incr.aof`, `copy ${index + 1}`);
+    }
+    loop(1);
+    expect(await listWrites()).toEqual(["copy 1", "copy 3", "writes 1"]);
+  });
+
   it("keeps only the latest copy on a full disk", async () => {
     loop(2, 0, "df() { echo header; echo disk 100 100 0; }");
     expect(await listWrites()).toEqual(["writes 2"]);

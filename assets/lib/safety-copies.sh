@@ -116,18 +116,26 @@ has_room_for_resync() {
   { du -sk "$new_copy" && df -Pk "$new_copy"; } 2>/dev/null | awk 'NR == 1 { size = $1 } NR == 3 && $4 < 2 * size { exit 1 }'
 }
 
+# rank_copy LABEL_FILE: prints how likely the copy is to have lost writes, from 0 to 3. Applications delete keys all the time, so
+# a few more keys count least; the threshold is REPORTED_DEFICIT in src/cluster/safety-copy.ts. A damaged label ranks highest.
+rank_copy() {
+  awk 'NR == 1 { keys = $3; role = $4 } NR == 2 { is_ahead = $1; missing = $2 }
+    END {
+      if (is_ahead != "no" || (missing >= 10 && missing * 100 >= keys)) print 3
+      else if (role != "replica") print 2
+      else if (missing > 0) print 1
+      else print 0
+    }' "$1" 2>/dev/null || echo 3
+}
+
 # limit_copies: deletes copies while there are more than `max_copies`, or the disk is too full. Never deletes `new_copy`. Takes
 # the copy with the least sign of a loss, and among those the latest, so that a crash loop keeps the data from before the loop.
 limit_copies() {
   while set -- "$copies_dir"/*.label && [ $# -gt 1 ] && { [ $# -gt "$max_copies" ] || ! has_room_for_resync; }; do
-    lowest_rank=2
+    lowest_rank=3
     for copy_label; do
       [ "$copy_label" != "$new_copy.label" ] || continue
-      case $(cat "$copy_label") in
-        *" replica "*"${nl}no 0") copy_rank=0 ;;
-        *"${nl}no 0") copy_rank=1 ;;
-        *) copy_rank=2 ;;
-      esac
+      copy_rank=$(rank_copy "$copy_label")
       [ "$copy_rank" -gt "$lowest_rank" ] || lowest_rank=$copy_rank dropped_copy=${copy_label%.label}
     done
     log_message "deletes the safety copy $dropped_copy early, to limit their disk space"
