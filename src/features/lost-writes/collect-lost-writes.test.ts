@@ -11,16 +11,19 @@ import { EVIDENCE_WAIT_MS } from "./failover-evidence.ts";
 const NODE = "redis-slave-1";
 const [OLD_ID, NEW_ID] = ["a".repeat(40), "b".repeat(40)];
 
-/** Runs `findDueWork` twice for a node with these power cut markers and this label, and returns the due entries. */
-async function listDueEntries(log: FailoverEntry[], heldId: string, bootIds: string[] = []) {
+/** Runs `findDueWork` twice for a node with this label and these files, and returns the due entries. */
+async function listDueEntries(log: FailoverEntry[], heldId: string, files: Record<string, string[]> = {}) {
   const { topology, snapshot } = buildDefaultCluster();
   for (const status of snapshot.nodes) status.replId = NEW_ID;
   const store = createMemoryStore();
   await updateFailoverLog(store, () => log);
   const data = {
     list: async (node: string, dir: string) =>
-      node === NODE && dir === "held/power-cuts" ? bootIds.map((name) => ({ name })) : [],
-    read: async () => Readable.from([`${heldId} 1 1 replica running\n`]),
+      node === NODE ? (files[dir] ?? []).map((name) => ({ name })) : [],
+    read: async (_: string, path: string) =>
+      Readable.from([
+        path.startsWith("held/copies/") ? `${OLD_ID} 1 1 master exited\n` : `${heldId} 1 1 replica running\n`,
+      ]),
     unpinFiles: async () => {},
   };
   const ctx = {
@@ -38,6 +41,16 @@ it("waits for the safety copy until the old master holds the files of its resync
   expect(await listDueEntries(log, NEW_ID)).toEqual(["epoch-1"]);
 });
 
+it("does not answer from a copy that precedes the old master's last rewrite", async () => {
+  const aof = { bytes: 1, baseBytes: 1, observedAt: 0, commands: 0, digest: "", lastBytes: 1 };
+  const divergence = { replId: OLD_ID, runId: null, offset: 1, db: 0, aof };
+  const log = [createFailoverEntry("epoch-1", 0, { epoch: 1, from: NODE, to: "redis-master", divergence })];
+  const files = { "held/copies": ["1.label"], "held/copies/1": ["appendonly.aof.manifest"] };
+  expect(await listDueEntries(log, OLD_ID, files)).toEqual([]);
+  expect(await listDueEntries(log, NEW_ID, files)).toEqual(["epoch-1"]);
+});
+
 it("gives each power cut one entry, even if its marker is read again", async () => {
-  expect(await listDueEntries([], NEW_ID, ["boot-a", "../b"])).toEqual(["incident-boota", "incident-b"]);
+  const files = { "held/power-cuts": ["boot-a", "../b"] };
+  expect(await listDueEntries([], NEW_ID, files)).toEqual(["incident-boota", "incident-b"]);
 });

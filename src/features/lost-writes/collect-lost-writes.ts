@@ -104,16 +104,16 @@ async function findDueCheck(
     return epoch === null || isOverdue ? [{ entry, copy: undefined }] : [];
   const { id, appendOnly } = oldMaster;
   if (!hasRejoined(snapshot, id)) return [];
-  // The copy appears only once the node has rewritten its AOF after the resync. Read the label first, so as not to miss it.
+  // The last copy appears only once the node has rewritten its AOF after the resync. An earlier one may lack the last writes.
   const replId = snapshot.nodes.find(({ node }) => node === id)?.replId ?? null;
-  const isSettled = !appendOnly || (await holdsFilesOf(runtime.data, id, replId));
+  if (appendOnly && !(await holdsFilesOf(runtime.data, id, replId))) return [];
   const copies = (await listSafetyCopies(runtime.data, id)).filter(
     (each) => findFailoverOfCopy(each, log) === entry,
   );
   const copy = copies.findLast(({ format }) => format === "aof") ?? copies.at(-1);
   const hasAllEvidence =
     divergence !== null && (!appendOnly || (divergence.aof !== null && copy !== undefined));
-  return hasAllEvidence || (isSettled && isOverdue) ? [{ entry, copy }] : [];
+  return hasAllEvidence || isOverdue ? [{ entry, copy }] : [];
 }
 
 /** Checks a pending entry, and records the answer. */
