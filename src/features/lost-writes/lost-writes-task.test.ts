@@ -7,7 +7,7 @@ import { readFailoverLog, updateFailoverLog } from "../../state/failover-log.ts"
 import { EVIDENCE_WAIT_MS } from "./failover-evidence.ts";
 import { LostWritesExtractionTask } from "./lost-writes-task.ts";
 
-it("checks an unobserved failover after the wait for evidence, retries a missed run, and then rests", async () => {
+it("checks an unobserved failover after the wait for evidence, retries a missed run, and rests until an AOF rewrite ends", async () => {
   const { topology, snapshot } = buildDefaultCluster();
   const sentinels = snapshot.sentinels.map((each) => ({ ...each, epoch: 1 }));
   const store = createMemoryStore();
@@ -37,4 +37,14 @@ it("checks an unobserved failover after the wait for evidence, retries a missed 
   const callsBefore = listCalls;
   await observeAfter(60_000);
   expect(listCalls).toBe(callsBefore);
+
+  // The old master's safety copy appears when its AOF rewrite ends, which can be minutes after its resync.
+  const persistence = snapshot.nodes[1]!.persistence!;
+  persistence.firstAofPending = true;
+  await observeAfter(1);
+  await observeAfter(60_000);
+  const callsDuringRewrite = listCalls;
+  persistence.firstAofPending = false;
+  await observeAfter(1);
+  expect(listCalls).toBeGreaterThan(callsDuringRewrite);
 });

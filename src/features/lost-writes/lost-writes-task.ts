@@ -34,7 +34,8 @@ export class LostWritesExtractionTask implements SupervisorTask {
   async run(snapshot: Snapshot): Promise<void> {
     const { observedAt: now, epoch, master, nodes, operation } = snapshot;
     if (now < this.retryAt) return;
-    const states = nodes.map(({ role, link, runId }) => [role, link, runId]);
+    // The old master's safety copy appears when the AOF rewrite after its resync ends.
+    const states = nodes.map((each) => [each.role, each.link, each.runId, each.persistence?.firstAofPending]);
     const roles = JSON.stringify([epoch, master?.node, operation?.kind, states]);
     if (roles !== this.roles) [this.roles, this.activeUntil] = [roles, now + SETTLE_MS];
     // The last run starts after `activeUntil`, however long a busy host delays it.
