@@ -1358,18 +1358,26 @@ has_room_for_resync() {
   { du -sk "$new_copy" && df -Pk "$new_copy"; } 2>/dev/null | awk 'NR == 1 { size = $1 } NR == 3 && $4 < 2 * size { exit 1 }'
 }
 
+# rank_copy LABEL_FILE: prints how likely the copy is to have lost writes, from 0 to 3. Applications delete keys all the time, so
+# a few more keys count least; the threshold is REPORTED_DEFICIT in src/cluster/safety-copy.ts. A damaged label ranks highest.
+rank_copy() {
+  awk 'NR == 1 { keys = $3; role = $4 } NR == 2 { is_ahead = $1; missing = $2 }
+    END {
+      if (is_ahead != "no" || (missing >= 10 && missing * 100 >= keys)) print 3
+      else if (role != "replica") print 2
+      else if (missing > 0) print 1
+      else print 0
+    }' "$1" 2>/dev/null || echo 3
+}
+
 # limit_copies: deletes copies while there are more than `max_copies`, or the disk is too full. Never deletes `new_copy`. Takes
 # the copy with the least sign of a loss, and among those the latest, so that a crash loop keeps the data from before the loop.
 limit_copies() {
   while set -- "$copies_dir"/*.label && [ $# -gt 1 ] && { [ $# -gt "$max_copies" ] || ! has_room_for_resync; }; do
-    lowest_rank=2
+    lowest_rank=3
     for copy_label; do
       [ "$copy_label" != "$new_copy.label" ] || continue
-      case $(cat "$copy_label") in
-        *" replica "*"${nl}no 0") copy_rank=0 ;;
-        *"${nl}no 0") copy_rank=1 ;;
-        *) copy_rank=2 ;;
-      esac
+      copy_rank=$(rank_copy "$copy_label")
       [ "$copy_rank" -gt "$lowest_rank" ] || lowest_rank=$copy_rank dropped_copy=${copy_label%.label}
     done
     log_message "deletes the safety copy $dropped_copy early, to limit their disk space"
@@ -1379,17 +1387,22 @@ limit_copies() {
 }
 
 # close_labels: records in the labels how the last process ended, so that the next one does not count as their continuation.
-# The role in CONF can be newer than the last observation.
+# The role in CONF can be newer than the last observation, but does not apply to files that a demoted master had stopped writing to.
+# Call read_manifest first.
 close_labels() {
   for held_kind in aof rdb; do
     read_label "$held_kind"
     [ -d "$held_dir/$held_kind" ] && [ "$label_end" = running ] || continue
-    if [ -z "$(read_configured_master)" ]; then label_role=master; else label_role=replica; fi
     label_end=outdated
     if lost_unsynced_writes; then
       label_end=power-cut
     elif { [ "$held_kind" = rdb ] || { loads_aof && is_aof_configured; }; } && has_current_files; then
       label_end=exited
+    fi
+    if [ -z "$(read_configured_master)" ]; then
+      label_role=master
+    elif [ "$label_end" != outdated ] && ! is_replaced "$held_kind"; then
+      label_role=replica
     fi
     write_label "$held_kind"
   done
@@ -1407,6 +1420,7 @@ hold_files_for_start() {
       # The last process replaced them after its last observation. Only an RDB file shows that it continued their history.
       read_rdb_position
       if [ "$held_kind $rdb_repl_id" = "rdb $label_id" ] && [ "$label_id" != - ]; then rm -rf "${held_dir:?}/rdb"; else keep_safety_copy "$held_kind" ''; fi || return 1
+      label_end=running && write_label "$held_kind" # close_labels must assess the new files too
     fi
   done
   [ "$APPEND_ONLY" != yes ] || { hold_files aof && hold_unlisted_files; } || return 1
@@ -1438,6 +1452,7 @@ label_rdb_start() {
 # values. A server that failed to start has not changed the data in its file. Fails if the file cannot be kept.
 set_aside_stale_rdb() {
   [ -f "$DATA_DIR/$RDB_FILE" ] && [ ! -e "$starting_file" ] && has_lost_volatile_data || return 0
+  read_manifest
   close_labels
   read_label rdb
   { ! is_replaced rdb || keep_safety_copy rdb ''; } && hold_files rdb && keep_safety_copy rdb '' && rm -f "$DATA_DIR/$RDB_FILE" || return 1
@@ -1489,6 +1504,8 @@ update_without_master() {
   case $info in *"${nl}loading:1"*) return 0 ;; esac
   [ -d "$held_dir/$1" ] || return 0
   [ "$own_keys" -le "$label_keys" ] || label_keys=$own_keys
+  # A resync that fails to load empties the server, which keeps its ID. A promotion would rewrite the AOF from that empty state.
+  if [ "$label_end $own_keys" = 'running 0' ] && [ "$label_keys" -gt 0 ]; then label_end=outdated; fi
   [ "$label_end $label_id" != "running $own_repl_id" ] || label_offset=$own_offset
   if is_superseded "$1"; then { keep_safety_copy "$1" '' && hold_files "$1"; } 2>/dev/null; fi
   write_label "$1"
