@@ -128,11 +128,9 @@ describe("a node", () => {
     const file = join(getDataDir(cluster, MASTER), "appendonlydir", findIncrFile(cluster, MASTER));
     const damaged = readFileSync(file, "latin1").replace("$100000", "$900000");
     writeFileSync(file, damaged, "latin1");
-    await cluster.start(...cluster.listSentinelIds(), REPLICA, OTHER_REPLICA);
     // The second attempt no longer has the record of the clean stop.
     for (const _ of [1, 2]) {
-      await cluster.start(MASTER);
-      await cluster.waitFor("the master has failed", ({ nodes }) => nodes[0]?.state === "down");
+      expect(await runVedetteInProcess(cluster.dir, "up", "--no-supervisor")).toMatchObject({ code: 1 });
       expect(readFileSync(file, "latin1")).toBe(damaged);
     }
     const advice = `vedette up --force-master ${REPLICA}`;
