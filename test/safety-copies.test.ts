@@ -335,4 +335,10 @@ describe("in a crash loop", () => {
     loop(2, 0, "df() { echo header; echo disk 100 100 0; }");
     expect(await listWrites()).toEqual(["writes 2"]);
   });
+
+  it("does not replace a copy that has lost writes with an ordinary one on a full disk", async () => {
+    loop(2, 1, "df() { echo header; echo disk 100 100 0; }");
+    expect(await listWrites()).toEqual(["writes 1"]);
+    expect(await listDroppedCopies(data, node.id)).toHaveLength(1);
+  });
 });

@@ -128,8 +128,9 @@ rank_copy() {
     }' "$1" 2>/dev/null || echo 3
 }
 
-# limit_copies: deletes copies while there are more than `max_copies`, or the disk is too full. Never deletes `new_copy`. Takes
-# the copy with the least sign of a loss, and among those the latest, so that a crash loop keeps the data from before the loop.
+# limit_copies: deletes copies while there are more than `max_copies`, or the disk is too full. Takes the copy with the least
+# sign of a loss, and among those the latest, so that a crash loop keeps the data from before the loop. `new_copy` goes only if
+# it is a replica's ordinary copy, and all others probably have lost writes.
 limit_copies() {
   while set -- "$copies_dir"/*.label && [ $# -gt 1 ] && { [ $# -gt "$max_copies" ] || ! has_room_for_resync; }; do
     lowest_rank=3
@@ -138,6 +139,7 @@ limit_copies() {
       copy_rank=$(rank_copy "$copy_label")
       [ "$copy_rank" -gt "$lowest_rank" ] || lowest_rank=$copy_rank dropped_copy=${copy_label%.label}
     done
+    case $lowest_rank$(rank_copy "$new_copy.label") in 3[01]) dropped_copy=$new_copy ;; esac
     log_message "deletes the safety copy $dropped_copy early, to limit their disk space"
     rm -rf "$dropped_copy" && mv "$dropped_copy.label" "$dropped_copy.dropped" || break
   done
