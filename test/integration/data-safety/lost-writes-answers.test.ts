@@ -148,7 +148,7 @@ it("keeps an earlier entry's writes when the same master loses more unobserved",
   await expectInCopy(third, "third-key");
 });
 
-it("answers unknown if a Sentinel replaced a running master while the supervisor was stopped", async () => {
+it("lists the lost writes if a Sentinel replaced a running master while the supervisor was stopped", async () => {
   await startCluster("", true);
   await waitForCheckpoint();
   await cluster.runtime.supervisor.stop(10_000);
@@ -158,13 +158,12 @@ it("answers unknown if a Sentinel replaced a running master while the supervisor
   await cluster.waitForConvergence();
   await cluster.up({ supervisor: true });
   // Only the supervisor runs the check here.
-  const isReported = async () => (await listFindingCodes()).includes("LOST_WRITES_UNKNOWN");
+  const isReported = async () => (await listFindingCodes()).includes("WRITES_DROPPED");
   expect(await pollUntil(isReported, { timeoutMs: 45_000, intervalMs: 1_000 })).toBe(true);
-  expect(await list()).toMatchObject({ failovers: [{ answer: "unknown" }], lostWrites: [] });
-  // The supervisor logs the failover first, and adds the old master a moment later.
-  await expect
-    .poll(list, { timeout: 30_000 })
-    .toMatchObject({ failovers: [{ answer: "unknown", from: master }], lostWrites: [] });
+  expect(await list()).toMatchObject({
+    failovers: [{ answer: "lost", from: master }],
+    lostWrites: [{ commands: 1, writes: [{ keys: ["alone"] }] }],
+  });
   await expectInCopy(master, "alone");
 });
 
