@@ -387,25 +387,25 @@ groups:
           runbook_url: http://127.0.0.1:9092/user/runbooks/RedisNodeRestarted.md
       - alert: VedetteWritesDropped
         expr: |-
-          max by (cluster, node) (vedette_findings{job="vedette", code="WRITES_DROPPED"}) > 0
+          max by (cluster, id, node, amount) (vedette_incident{job="vedette", kind="lost-writes"}) > 0
           or on (cluster) (NaN * group without (alertname, alertstate) (ALERTS{alertname="VedetteWritesDropped", alertstate="firing"})
             and on (cluster) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster) (vedette_node_desired_up{job="vedette"}))
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.cluster }}: a failover dropped writes that {{ $labels.node }} had acknowledged"
-          description: The old master accepted writes that never reached the new master. Run `vedette lost-writes` to list and replay them.
+          summary: "{{ $labels.cluster }} lost writes that {{ $labels.node }} had{{ with $labels.amount }}: {{ . }}{{ end }}"
+          description: The node had writes that its master or successor never received. Run `vedette history --incidents` for the command that recovers them. The alert fires until you acknowledge the incident.
           runbook_url: http://127.0.0.1:9092/user/runbooks/VedetteWritesDropped.md
       - alert: VedetteKeyCountDrop
         expr: |-
-          max by (cluster) (vedette_findings{job="vedette", severity="warning", code="KEY_COUNT_DROP"}) > 0
+          max by (cluster, id, amount) (vedette_incident{job="vedette", kind="mass-deletion"}) > 0
           or on (cluster) (NaN * group without (alertname, alertstate) (ALERTS{alertname="VedetteKeyCountDrop", alertstate="firing"})
             and on (cluster) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster) (vedette_node_desired_up{job="vedette"}))
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.cluster }}: the key count has dropped sharply since the last backup"
-          description: Most keys were deleted before they expired. Likely causes are a `FLUSHALL`, a script, or an application that connected to the wrong server. The backup that contains the keys is pinned until an operator releases it. Run `vedette status` to see its name.
+          summary: "{{ $labels.cluster }}: {{ $labels.amount }} disappeared since the last backup"
+          description: Most keys of a database were deleted before they expired. Likely causes are a `FLUSHALL`, a script, or an application that connected to the wrong server. Run `vedette history --incidents` for the command that recovers them. The backup that has the keys is pinned until you acknowledge the incident.
           runbook_url: http://127.0.0.1:9092/user/runbooks/VedetteKeyCountDrop.md
       - alert: VedetteBackupFailed
         expr: |-

@@ -319,11 +319,11 @@ describe("in a crash loop", () => {
   });
 
   it.each([
-    ["a replica that was ahead", "replica running\nyes 0"],
-    ["a replica with many more keys", "replica exited\nno 50"],
-    ["a master", "master exited\nno 0"],
+    ["a replica that was ahead", "replica running\nyes 0 0"],
+    ["a replica with many more keys", "replica exited\nno 50 0"],
+    ["a master", "master exited\nno 0 0"],
   ])("keeps the copy of %s instead of older ones with a few more keys", async (_, label) => {
-    for (const [index, end] of ["replica exited\nno 1", "replica exited\nno 49", label].entries()) {
+    for (const [index, end] of ["replica exited\nno 1 0", "replica exited\nno 49 0", label].entries()) {
       writeFile(`held/copies/${index + 1}.label`, `${OLD} 100 5000 ${end}\n`);
       writeFile(`held/copies/${index + 1}/appendonly.aof.1.incr.aof`, `copy ${index + 1}`);
     }

@@ -77,7 +77,7 @@ has_held_data() {
   return 1
 }
 
-# estimate_loss MASTER_INFO: prints "IS_AHEAD MISSING_KEYS", which compares the label with the master that has replaced the
+# estimate_loss MASTER_INFO: prints "IS_AHEAD MISSING_KEYS AHEAD_BYTES", which compares the label with the master that has replaced the
 # held files. A running node that the master's backlog covers needs a full resync only if it is ahead
 # (masterTryPartialResynchronization in the Redis source), so that also counts if the label is a few seconds old.
 estimate_loss() {
@@ -87,9 +87,10 @@ estimate_loss() {
     END {
       if (field["master_replid2"] == id "") {
         is_covered = end == "running" && offset + 1 >= field["repl_backlog_first_byte_offset"] + 0
-        is_ahead = is_covered || offset + 0 >= field["second_repl_offset"] + 0
+        if (offset + 0 >= field["second_repl_offset"] + 0) bytes = offset + 1 - field["second_repl_offset"]
+        is_ahead = is_covered || bytes > 0
       } else if (field["loading"] == "0" && field["master_replid"] != id "" && keys + 0 > master_keys) missing = keys - master_keys
-      printf "%s %.0f\n", is_ahead ? "yes" : "no", missing
+      printf "%s %.0f %.0f\n", is_ahead ? "yes" : "no", missing, bytes
     }'
 }
 

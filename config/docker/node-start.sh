@@ -733,7 +733,8 @@ record_start() {
 # record_boot: saves the host's boot ID for lost_unsynced_writes. Call it last before the server starts, because it
 # erases the evidence of a power cut.
 record_boot() {
-  [ -z "${SEPARATE_HOSTS:-}" ] || { stage_file "$node_dir/boot-id" "$boot_id" && commit_files "$node_dir/boot-id"; }
+  { read -r last_boot_id <"$node_dir/boot-id"; } 2>/dev/null && [ "$last_boot_id" = "$boot_id" ] ||
+    { stage_file "$node_dir/boot-id" "$boot_id" && commit_files "$node_dir/boot-id"; }
 }
 
 # sync_directories: makes renames and deletions durable before the server starts. A force or clean-stop file that
@@ -813,11 +814,14 @@ syncs_every_write() {
 }
 
 # lost_unsynced_writes: succeeds if the node's host has booted again without a clean stop of the node, as after a power
-# cut, and the node's last writes may not have been on disk. Only nodes with SEPARATE_HOSTS record their boot ID.
+# cut, and the node's last writes may not have been on disk.
+# On a single host, an orderly shutdown may stop the server without Vedette. The server then saves after its last write.
 lost_unsynced_writes() {
   [ -e "$node_dir/boot-id" ] && [ ! -e "$clean_stop_file" ] || return 1
   read -r last_boot_id <"$node_dir/boot-id"
-  [ "$last_boot_id" != "$boot_id" ] && ! syncs_every_write
+  [ "$last_boot_id" != "$boot_id" ] && ! syncs_every_write || return 1
+  # shellcheck disable=SC3013 # dash and BusyBox support -nt
+  [ -n "${SEPARATE_HOSTS:-}" ] || ! { read_manifest && [ -e "$aof_incr" ] && [ "$DATA_DIR/$RDB_FILE" -nt "$aof_incr" ]; }
 }
 
 # may_lack_last_writes: succeeds if even current files may lack the node's last acknowledged writes. With
@@ -1319,7 +1323,7 @@ has_held_data() {
   return 1
 }
 
-# estimate_loss MASTER_INFO: prints "IS_AHEAD MISSING_KEYS", which compares the label with the master that has replaced the
+# estimate_loss MASTER_INFO: prints "IS_AHEAD MISSING_KEYS AHEAD_BYTES", which compares the label with the master that has replaced the
 # held files. A running node that the master's backlog covers needs a full resync only if it is ahead
 # (masterTryPartialResynchronization in the Redis source), so that also counts if the label is a few seconds old.
 estimate_loss() {
@@ -1329,9 +1333,10 @@ estimate_loss() {
     END {
       if (field["master_replid2"] == id "") {
         is_covered = end == "running" && offset + 1 >= field["repl_backlog_first_byte_offset"] + 0
-        is_ahead = is_covered || offset + 0 >= field["second_repl_offset"] + 0
+        if (offset + 0 >= field["second_repl_offset"] + 0) bytes = offset + 1 - field["second_repl_offset"]
+        is_ahead = is_covered || bytes > 0
       } else if (field["loading"] == "0" && field["master_replid"] != id "" && keys + 0 > master_keys) missing = keys - master_keys
-      printf "%s %.0f\n", is_ahead ? "yes" : "no", missing
+      printf "%s %.0f %.0f\n", is_ahead ? "yes" : "no", missing, bytes
     }'
 }
 
@@ -1806,7 +1811,7 @@ finish_forced_start() {
 # Reads: node_dir, secret_file, clean_stop_file, saved_stop_file, NODE, ADDRESS, REDIS_NODES, SENTINEL_COUNT, MAJORITY,
 #        REDIS_SERVER, CONF, WAIT_FILE, FORCE_FILE, PRIORITY, FENCE, MIN_REPLICAS, MIN_REPLICAS_MAX_LAG, RESTART_GRACE,
 #        EXTERNAL_MASTER, TRUST_CONFIGURED_MASTER, IN_POD, EPHEMERAL_STORAGE, hold_reason, ignored_rdb_reason, loss_reason,
-#        QUORUM, APPEND_ONLY, aof_options, held_dir, and the results of poll_sentinels and file-evidence.sh
+#        QUORUM, APPEND_ONLY, SEPARATE_HOSTS, aof_options, held_dir, and the results of poll_sentinels and file-evidence.sh
 # Sets:  server_pid and server_identity, for finish_start
 
 # State of wait_with_reason.
@@ -2007,11 +2012,11 @@ can_start_as_master() {
     reason="$loss_reason, so $newer_peer may have newer writes"
   elif [ "$evidence" = outdated ] && [ "$peer_replies" -lt "$peer_count" ]; then
     reason="$loss_reason, and only $peer_replies of $peer_count other nodes are up to show whether they have newer writes"
-  elif [ -n "$promotable_peer" ] && lost_unsynced_writes; then
+  elif [ -n "${SEPARATE_HOSTS:-}" ] && [ -n "$promotable_peer" ] && lost_unsynced_writes; then
     reason="its host lost power or crashed, so $promotable_peer may have newer writes"
   elif [ -n "$promotable_peer" ] && may_lack_last_writes && can_sentinels_fail_over; then
     reason="it did not shut down cleanly, so $promotable_peer may have newer writes"
-  elif lost_unsynced_writes && [ "$votes" -ge "$MAJORITY" ] && ! has_node_majority; then
+  elif [ -n "${SEPARATE_HOSTS:-}" ] && lost_unsynced_writes && [ "$votes" -ge "$MAJORITY" ] && ! has_node_majority; then
     # While the Sentinels disagree, the other nodes wait for this one; see is_last_resort_master.
     reason="its host lost power or crashed, and only $peer_replies of $peer_count other nodes are up to show whether they have newer writes"
   elif has_suspect_sentinels && ! has_node_majority; then

@@ -186,7 +186,7 @@ function createKubernetesTasks(ctx: ObservingContext, runtime: KubernetesRuntime
 function createMaintenanceTasks(ctx: Context, runtime: SupervisableRuntime): SupervisorTask[] {
   const { topology, report } = ctx;
   return [
-    new KeyCountDropMonitor(runtime),
+    new KeyCountDropMonitor({ topology, runtime }),
     new SafetyCopiesTask(ctx),
     new AlertDeliveryFailureMonitor(topology, runtime, report),
     ...listScheduledJobs(topology).map((job) => new ScheduledJobLauncher(job, topology, runtime, report)),

@@ -88,14 +88,6 @@ export const BACKUP_COMMANDS = defineCommandGroup("Data", [
     load: async () => (await import("../features/backup/backup-catalog-commands.ts")).runBackupDeleteCommand,
   },
   {
-    usage: "backup release <ids...>",
-    summary: "allow pruning of backups that were pinned after a large drop in key count",
-    argument: "IDs of the pinned backups",
-    options: [STORE_OPTION, JSON_OPTION],
-    runs: IN_CLUSTER_WITH_BACKUPS,
-    load: async () => (await import("../features/backup/backup-catalog-commands.ts")).runBackupReleaseCommand,
-  },
-  {
     usage: "backup import <name>",
     summary: "import the backups of a lost cluster (use the name that `backup list` shows)",
     argument: "name of the other cluster's backups in `backup list`",

@@ -274,7 +274,6 @@ const DATA_COMMANDS = defineCommandGroup("Data", [
       ["--values", "show values as well as keys"],
       ["--export <file>", "export the writes in RESP format, for redis-cli --pipe"],
       ["--apply", "show and then replay the writes whose keys have not changed since"],
-      ["--delete", "close the entries and delete their saved writes"],
       JSON_OPTION,
     ],
     runs: IN_CLUSTER,

@@ -45,6 +45,20 @@ export const MONITORING_COMMANDS = defineCommandGroup("Monitoring", [
     load: async () => (await import("../features/diagnostics/doctor/doctor-command.ts")).runDoctorCommand,
   },
   {
+    usage: "acknowledge [ids...]",
+    summary: "mark incidents as reviewed, which ends their alerts",
+    argument: "IDs of the incidents, as `history --incidents` shows them",
+    options: [
+      ["--all", "acknowledge every open incident"],
+      ["--reason <text>", "note to record for other operators; required"],
+      ["--delete", "also delete the saved writes and safety copies of these incidents"],
+      JSON_OPTION,
+    ],
+    runs: IN_CLUSTER,
+    load: async () =>
+      (await import("../features/diagnostics/incidents/acknowledge-command.ts")).runAcknowledgeCommand,
+  },
+  {
     usage: "dismiss <code>",
     summary: "suppress an informational finding in status and doctor",
     argument: "finding code, such as ONE_HOST",
@@ -103,6 +117,7 @@ export const MONITORING_COMMANDS = defineCommandGroup("Monitoring", [
     summary: "show past failovers, restarts and operations, with their times and causes",
     options: [
       ["--failovers", "show only failovers and switchovers, with timelines and why each replica was chosen"],
+      ["--incidents", "show only the incidents that await review, with the commands that examine them"],
       ["--events", "list the individual Sentinel and node events in time order"],
       ["-F, --follow", "stream new events until Ctrl-C (implies --events)"],
       ["--since <time>", "show entries since a duration ago (2h, 3d) or a time (2026-11-23T09:30)"],

@@ -30,8 +30,6 @@ import {
   checkUnreachableHosts,
   isCausedByUnreachableHost,
 } from "./checks/host-checks.ts";
-import { checkSafetyCopies } from "./checks/safety-copy-checks.ts";
-import { checkLostWrites } from "./checks/lost-writes-checks.ts";
 import { checkMaster, isCausedByAdoptedMaster } from "./checks/master-checks.ts";
 import { checkDataNodes } from "./checks/data-node-checks.ts";
 import {
@@ -43,7 +41,6 @@ import { replaceStarvedFindings } from "./checks/starvation-checks.ts";
 import { canBeRunning } from "./host-status.ts";
 import { adaptActions } from "./adapt-remedy.ts";
 import type { Snapshot } from "./snapshot.ts";
-import { checkSwitchoverSchedule } from "./switchover-schedule.ts";
 import { formatList, createSnapshotWithTopology, type SnapshotWithTopology } from "./cluster-view.ts";
 import type { FindingCode } from "./finding-codes/finding-table.ts";
 import type { Severity } from "./finding-codes/finding-definition.ts";
@@ -102,7 +99,6 @@ function runChecks(topology: Topology, snapshot: Snapshot): Finding[] {
     ...checkCertificateExpiry(view),
     checkCertificateRenewal(view),
     ...checkDataNodes(view),
-    ...checkSafetyCopies(view),
     ...checkRecentCrashLoops(view),
     ...checkClientCounts(view),
     ...checkForeignReplicas(view),
@@ -113,8 +109,6 @@ function runChecks(topology: Topology, snapshot: Snapshot): Finding[] {
     ...checkAuxServices(view),
     checkAlertDelivery(view),
     ...checkBackups(view),
-    ...checkLostWrites(view),
-    checkSwitchoverSchedule(view),
     restore,
     checkUnfinishedPasswordRotation(view),
     checkPasswordSecret(view),
@@ -129,9 +123,7 @@ function runChecks(topology: Topology, snapshot: Snapshot): Finding[] {
 
 /** Runs the checks that protect data and do not depend on the nodes' addresses. */
 function checkRecordedState(view: SnapshotWithTopology): Finding[] {
-  return [checkCertificateExpiry, checkSafetyCopies, checkBackups, checkLostWrites].flatMap((check) =>
-    check(view),
-  );
+  return [...checkCertificateExpiry(view), ...checkBackups(view)];
 }
 
 /**

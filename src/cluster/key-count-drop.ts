@@ -11,6 +11,8 @@ export const KEY_DROP_MIN_KEYS = 10;
 export interface KeyCountDrop {
   expected: number;
   actual: number;
+  /** The affected databases, by names such as `db0`. */
+  databases: string[];
 }
 
 /**
@@ -19,22 +21,28 @@ export interface KeyCountDrop {
  *
  * @param keys the current key count per database, from `INFO keyspace`
  * @param now wall clock time in ms
+ * @param cacheDatabases the numbers of the databases that are flushed routinely
  */
 export function detectKeyCountDrop(
   baseline: KeyCountBaseline,
   keys: Record<string, number>,
   now: number,
+  cacheDatabases: readonly number[] = [],
 ): KeyCountDrop | null {
-  const counts = Object.keys(baseline.keys).map((db) => ({
-    expected: estimateRemainingKeys(baseline, db, now),
-    actual: keys[db] ?? 0,
-  }));
+  const isWatched = (db: string) => !cacheDatabases.includes(Number(db.slice(2)));
+  const counts = Object.keys(baseline.keys)
+    .filter(isWatched)
+    .map((db) => ({
+      databases: [db],
+      expected: estimateRemainingKeys(baseline, db, now),
+      actual: keys[db] ?? 0,
+    }));
   const dropped = counts.filter(
     (count) => count.expected >= KEY_DROP_MIN_KEYS && count.actual < count.expected / 2,
   );
   if (dropped.length > 0) return sumCounts(dropped);
   const total = sumCounts(counts);
-  const isEmpty = Object.values(keys).every((count) => count === 0);
+  const isEmpty = Object.entries(keys).every(([db, count]) => count === 0 || !isWatched(db));
   return isEmpty && total.expected > 0 ? total : null;
 }
 
@@ -56,28 +64,24 @@ function estimateRemainingKeys(
 }
 
 function sumCounts(counts: readonly KeyCountDrop[]): KeyCountDrop {
-  return counts.reduce(
-    (total, count) => ({ expected: total.expected + count.expected, actual: total.actual + count.actual }),
-    {
-      expected: 0,
-      actual: 0,
-    },
-  );
+  return {
+    expected: counts.reduce((sum, { expected }) => sum + expected, 0),
+    actual: counts.reduce((sum, { actual }) => sum + actual, 0),
+    databases: counts.flatMap(({ databases }) => databases),
+  };
 }
 
 /**
  * Returns the drop in the master's key count since the baseline backup. Returns null if there is none, it is
  * too small to report, or the master is not up.
  */
-export function detectMasterKeyCountDrop({
-  keyBaseline,
-  master,
-  nodes,
-  observedAt,
-}: Snapshot): KeyCountDrop | null {
+export function detectMasterKeyCountDrop(
+  { keyBaseline, master, nodes, observedAt }: Snapshot,
+  cacheDatabases: readonly number[],
+): KeyCountDrop | null {
   const status = nodes.find(({ node }) => node === master?.node);
   if (!keyBaseline || status?.state !== "up" || status.keys === null) return null;
-  const drop = detectKeyCountDrop(keyBaseline, status.keys, observedAt);
+  const drop = detectKeyCountDrop(keyBaseline, status.keys, observedAt, cacheDatabases);
   return drop !== null && drop.expected >= KEY_DROP_MIN_KEYS ? drop : null;
 }
 

@@ -1,7 +1,7 @@
-import type { Advice } from "../base/remedy.ts";
 import type { ZonedTime } from "../base/units.ts";
 import type { AclUser } from "../config/acl-users.ts";
 import type { NodeId } from "../config/topology.ts";
+import type { Incident } from "./incident.ts";
 import type { AssessedSafetyCopy } from "./safety-copy.ts";
 import type { AvailabilityHeartbeat } from "./recorded-availability.ts";
 
@@ -48,8 +48,6 @@ export interface AofArchiveStatus {
   restorableUntil: number | null;
   /** The error of the last archiving attempt, or null if it succeeded. */
   error: string | null;
-  /** The time ranges between two chains that cannot be restored, earliest first. */
-  gaps: { from: number; until: number }[];
 }
 
 /** The key counts at the time of a backup, used as the baseline for detecting a key-count drop. */
@@ -84,35 +82,6 @@ export interface UncommittedRestoreStatus {
   isRollingBack?: boolean;
   /** True once a commit or a rollback has started to delete the set-aside data, which rules out a rollback. */
   isDeleting?: boolean;
-}
-
-/** Writes that were lost in a failover and have been neither replayed nor discarded. */
-export interface LostWritesStatus {
-  id: string;
-  /** `node` is the old master, which had the only copy of the writes; `to` is the new master. */
-  node: NodeId;
-  to: NodeId;
-  /** When the writes were saved (wall clock ms). `lostWrites.keep` counts from then. */
-  at: number;
-  commands: number;
-  /** Why more writes may be lost than `commands`, or null if the count is exact. */
-  incompleteReason: string | null;
-  bytes: number;
-  cause: string;
-  advice: Advice;
-}
-
-/** A lost-writes record that is corrupt or unreadable, with the reason. */
-export type UnreadableLostWrites = { id: string; reason: string };
-
-/** A failover for which neither a loss nor its absence could be proven. See `FailoverEntry`. */
-export interface UnknownLossStatus {
-  /** Null until the failover is checked. */
-  id: string | null;
-  epoch: number | null;
-  from: NodeId | null;
-  to: NodeId | null;
-  reason: string;
 }
 
 /** The most recent time that the supervisor detected one kind of overload. */
@@ -218,11 +187,8 @@ export interface RecordedOperationsAndIncidents {
   overloads?: OverloadEvent[] | null;
   /** Null or absent if no adoption is in progress. */
   externalMaster?: ExternalMasterStatus | null;
-  /** Absent if there are no unresolved lost writes. */
-  lostWrites?: LostWritesStatus[];
-  unreadableLostWrites?: UnreadableLostWrites[];
-  /** Oldest first. Excludes the failovers whose check is imminent, and those that the operator has closed. */
-  unknownLosses?: UnknownLossStatus[];
+  /** The recent incidents, including the acknowledged ones. Null or absent if there are none. */
+  incidents?: Incident[] | null;
   /** Null or absent unless a switchover is scheduled, or the last scheduled one was dropped or failed. */
   switchoverSchedule?: SwitchoverSchedule | null;
   /** The state of scheduled backups. Null or absent before the first one. */

@@ -9,6 +9,7 @@ const LABEL: SafetyCopyLabel = {
   role: "replica",
   end: "exited",
   isAhead: false,
+  aheadBytes: 0,
   missingKeys: 0,
 };
 const FAILOVER: FailoverOutcome = {

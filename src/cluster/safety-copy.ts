@@ -14,6 +14,8 @@ const SafetyCopyLabel = z.object({
   end: z.enum(["running", "exited", "outdated", "power-cut"]),
   /** True if the offsets showed that the node had received more than the master that replaced its data. */
   isAhead: z.boolean(),
+  /** By how many bytes, at least. It is 0 if only the need for a full resync showed it. */
+  aheadBytes: z.number(),
   /** How many fewer keys without a TTL that master had. Only counted if the offsets could not be compared. */
   missingKeys: z.number(),
 });
@@ -57,7 +59,7 @@ export interface FailoverOutcome {
 /** How long a safety copy stays if nothing suggests that it has writes that the cluster lacks, in ms. */
 export const SAFETY_COPY_KEEP_MS = 3 * DAY_MS;
 
-/** Applications delete keys all the time, so a finding needs this many missing keys, and this share of all keys. */
+/** Applications delete keys all the time, so an incident needs this many missing keys, and this share of all keys. */
 const REPORTED_DEFICIT = { keys: 10, share: 0.01 };
 
 /**

@@ -15,6 +15,7 @@ import type {
 } from "./snapshot.ts";
 import { findRedisNodeIdAt } from "./cluster-view.ts";
 import { toSwitchoverScheduleJson, type SwitchoverScheduleJson } from "./switchover-schedule.ts";
+import { listOpenIncidents, toIncidentJson, type IncidentJson } from "./incident.ts";
 
 /**
  * The output of `vedette status --json`. Within one `schema` version, fields may be added but are never
@@ -46,6 +47,8 @@ export interface StatusJson {
   /** The auxiliary services, in startup order. */
   monitoring: { name: string; kind: AuxServiceKind; state: "up" | "down" | "missing"; url: string }[];
   findings: Finding[];
+  /** The incidents that nobody has acknowledged, oldest first. */
+  incidents: IncidentJson[];
 }
 
 /** An address and the node that it belongs to. `node` is null if the address is not in the topology. */
@@ -152,6 +155,7 @@ export function toStatusJson(
       action,
       remedy,
     })),
+    incidents: listOpenIncidents(snapshot).map((incident) => toIncidentJson(topology, incident)),
   };
 }
 

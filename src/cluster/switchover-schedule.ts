@@ -1,8 +1,6 @@
-import { advise, vedette } from "../base/remedy.ts";
 import { formatDuration, formatZonedTime } from "../base/units.ts";
 import type { NodeId } from "../config/topology.ts";
-import { getReportedMasterIdOrAddress, type SnapshotWithTopology } from "./cluster-view.ts";
-import { createFinding, type Finding } from "./finding.ts";
+import { getReportedMasterIdOrAddress } from "./cluster-view.ts";
 import type { SwitchoverSchedule } from "./maintenance-status.ts";
 import type { Snapshot } from "./snapshot.ts";
 
@@ -45,7 +43,7 @@ export function isScheduleActive({ state }: SwitchoverSchedule): boolean {
 
 /**
  * Describes the active schedule for `status` and the console. Returns null if there is none; a dropped or failed
- * one is a finding.
+ * one is an incident.
  */
 export function describeActiveSchedule({
   switchoverSchedule: schedule,
@@ -81,23 +79,6 @@ function describeMasterChange({ from, epoch }: SwitchoverSchedule, snapshot: Sna
   if (master !== from) return `the master changed from ${from} to ${master} after it was scheduled`;
   if (snapshot.epoch === epoch) return null;
   return `a failover, switchover or restore took place after it was scheduled (config epoch ${epoch ?? "-"}, now ${snapshot.epoch ?? "-"})`;
-}
-
-/**
- * Reports a scheduled switchover that was dropped or failed. It is a warning only until the master changes, because
- * the operator may expect the old master to be free for maintenance.
- */
-export function checkSwitchoverSchedule({ snapshot }: SnapshotWithTopology): Finding | null {
-  const { switchoverSchedule: schedule } = snapshot;
-  if (!schedule || isScheduleActive(schedule)) return null;
-  const hasMoved = describeMasterChange(schedule, snapshot) !== null;
-  const isSameMaster = getReportedMasterIdOrAddress(snapshot) === schedule.from;
-  return createFinding("SCHEDULED_SWITCHOVER_FAILED", hasMoved ? "info" : "warning", null, {
-    message: describeScheduleFailure(schedule) + (isSameMaster ? `; ${schedule.from} is the master` : ""),
-    action: hasMoved
-      ? advise`check the current master, then run ${vedette`switchover --cancel`} to clear this finding`
-      : advise`fix the cause and run ${vedette`switchover`}, now or with --at; or run ${vedette`switchover --cancel`} to clear this finding`,
-  });
 }
 
 /** Says that a scheduled switchover was dropped or failed, and why. */

@@ -5,6 +5,7 @@ import type { StatusJson } from "../cluster/status-json.ts";
 import { FINDING_CODES } from "../cluster/finding-codes/finding-table.ts";
 import { WRITE_FAILURE_CAUSES } from "../cluster/availability.ts";
 import { AUX_SERVICE_KINDS } from "../config/aux-services.ts";
+import { INCIDENT_KINDS } from "../cluster/incident.ts";
 
 const stringSchema = z.string();
 const nullableNumberSchema = z.number().nullable();
@@ -79,6 +80,14 @@ const findingSchema = z.strictObject({
   ),
 });
 
+const incidentSchema = findingSchema.pick({ node: true, message: true, action: true, remedy: true }).extend({
+  id: stringSchema,
+  kind: z.enum(INCIDENT_KINDS),
+  time: timestampSchema,
+  amount: stringSchema.nullable(),
+  safetyCopy: stringSchema.nullable(),
+});
+
 const switchoverScheduleSchema = z.strictObject({
   at: timestampSchema,
   from: stringSchema,
@@ -131,6 +140,7 @@ export const statusResponseSchema = z.strictObject({
   scheduledSwitchover: switchoverScheduleSchema.nullable(),
   monitoring: z.array(auxServiceSchema),
   findings: z.array(findingSchema),
+  incidents: z.array(incidentSchema),
 }) satisfies z.ZodType<StatusJson>;
 
 const PLAIN_TEXT_CONTENT = { "text/plain": { schema: { type: "string" } } };

@@ -17,9 +17,7 @@ import { describeMissingMaster } from "../cluster/cluster-view.ts";
 import { describeError, VedetteError } from "../base/errors.ts";
 import { advise, vedette } from "../base/remedy.ts";
 import type { ConnectionPool } from "../redis/connection-pool.ts";
-import { listUnknownLosses } from "./unknown-losses.ts";
-import { readFailoverLog } from "../state/failover-log.ts";
-import { scanLostWrites } from "../state/lost-writes-store.ts";
+import { INCIDENTS_RECORD } from "../state/incident-record.ts";
 import {
   APPLICATION_OVERLOAD_RECORD,
   AOF_ARCHIVE_POSITION_RECORD,
@@ -223,19 +221,16 @@ async function observeOnce(
   // A report waits for a lost host's agent and servers at the same time. An observation that leads to an action
   // reads the facts first, so that the replies are never older than the process states and the lease.
   const canOverlap = ctx.idleTimeoutMs !== undefined && RUNTIME_TRAITS[ctx.topology.runtime].hasHostAgents;
-  const collect = async () =>
-    collectSnapshot(
-      ctx.topology,
-      canOverlap ? facts : await facts,
-      createObserveOptions({ ...ctx, ...(pool && { pool }) }, timeoutMs),
-    );
-  const [snapshot, log] = await Promise.all([collect(), readFailoverLog(ctx.runtime.store)]);
-  return { ...snapshot, unknownLosses: await listUnknownLosses(ctx.runtime.store, log, snapshot) };
+  return collectSnapshot(
+    ctx.topology,
+    canOverlap ? facts : await facts,
+    createObserveOptions({ ...ctx, ...(pool && { pool }) }, timeoutMs),
+  );
 }
 
 async function collectRuntimeFacts(ctx: ObservingContext): Promise<ProcessAndStoredState> {
   const { runtime } = ctx;
-  const { dropped, ...facts } = await awaitAllProperties({
+  return awaitAllProperties({
     processes: runtime.nodes.inspect(),
     auxServices: inspectAuxServices(runtime.auxServices),
     supervisor: runtime.supervisor.getStatus(),
@@ -251,7 +246,7 @@ async function collectRuntimeFacts(ctx: ObservingContext): Promise<ProcessAndSto
     changedServices: runtime.store.read(CHANGED_SERVICES_RECORD),
     overloads: runtime.store.read(APPLICATION_OVERLOAD_RECORD),
     externalMaster: runtime.store.read(EXTERNAL_MASTER_RECORD),
-    dropped: scanLostWrites(runtime.store),
+    incidents: runtime.store.read(INCIDENTS_RECORD),
     switchoverSchedule: runtime.store.read(SWITCHOVER_SCHEDULE_RECORD),
     backup: runtime.store.read(getScheduledRunRecord("backup")),
     prune: runtime.store.read(getScheduledRunRecord("prune")),
@@ -263,7 +258,6 @@ async function collectRuntimeFacts(ctx: ObservingContext): Promise<ProcessAndSto
     dismissed: runtime.store.read(DISMISSED_FINDINGS_RECORD),
     availabilityHeartbeat: runtime.store.read(AVAILABILITY_HEARTBEAT_RECORD),
   });
-  return { ...facts, lostWrites: dropped.entries, unreadableLostWrites: dropped.unreadable };
 }
 
 async function readActivePause({ runtime, clock }: ObservingContext): Promise<FailoverPauseStatus | null> {

@@ -8,6 +8,7 @@ import {
 } from "../runtimes/interface/node-data.ts";
 import type { Runtime } from "../runtimes/runtime.ts";
 import { SAFETY_COPIES_RECORD } from "../state/state-records.ts";
+import { formatIdTime } from "../cluster/incident.ts";
 
 // assets/lib/safety-copies.sh writes these files, and describes them. They are untrusted input.
 const COPIES_DIR = getTaskHardLinkDir("copies");
@@ -15,7 +16,7 @@ const HELD_AOF_DIR = "held/current/aof";
 const NAME_PATTERN = "[1-9][0-9]{0,10}";
 const MAX_LABEL_BYTES = 512;
 const LABEL_PATTERN =
-  /^([0-9a-f]{40}|-) (\d{1,16}) (\d{1,16}) (master|replica) (running|exited|outdated|power-cut) *\n(?:(yes|no) (\d{1,16})\n)?$/;
+  /^([0-9a-f]{40}|-) (\d{1,16}) (\d{1,16}) (master|replica) (running|exited|outdated|power-cut) *\n(?:(yes|no) (\d{1,16}) (\d{1,16})\n)?$/;
 
 type DataReader = Pick<NodeDataFileManager, "list" | "read">;
 
@@ -27,7 +28,8 @@ export interface StoredSafetyCopy extends SafetyCopy {
 
 /** Parses the label of a node's held files, or of a safety copy. Returns null if it is damaged. */
 export function parseSafetyCopyLabel(content: string): SafetyCopyLabel | null {
-  const [, replId, offset, keys, role, end, isAhead, missingKeys] = LABEL_PATTERN.exec(content) ?? [];
+  const [, replId, offset, keys, role, end, isAhead, missingKeys, aheadBytes] =
+    LABEL_PATTERN.exec(content) ?? [];
   if (replId === undefined) return null;
   return {
     replId: replId === "-" ? null : replId,
@@ -36,6 +38,7 @@ export function parseSafetyCopyLabel(content: string): SafetyCopyLabel | null {
     role: role === "master" ? "master" : "replica",
     end: (["running", "exited", "power-cut"] as const).find((each) => each === end) ?? "outdated",
     isAhead: isAhead === "yes",
+    aheadBytes: Number(aheadBytes ?? 0),
     missingKeys: Number(missingKeys ?? 0),
   };
 }
@@ -103,8 +106,7 @@ type CopyIdentity = Pick<SafetyCopy, "id" | "node" | "createdAt">;
 
 function identifyCopy(node: NodeId, name: string): CopyIdentity {
   const createdAt = Number(name) * 1000;
-  const time = new Date(createdAt).toISOString().slice(0, 19).replaceAll(/[-:]/g, "").replace("T", "-");
-  return { id: `${time}-copy-${node}`, node, createdAt };
+  return { id: `${formatIdTime(createdAt)}-copy-${node}`, node, createdAt };
 }
 
 async function listCopyNames(data: DataReader, node: NodeId, suffix: string): Promise<string[]> {

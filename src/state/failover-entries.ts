@@ -1,4 +1,5 @@
 import * as z from "zod";
+import { formatIdTime } from "../cluster/incident.ts";
 
 /** The point at which the replication histories of an old master and its direct successor diverge. */
 const Divergence = z.object({
@@ -29,7 +30,7 @@ export type Divergence = z.infer<typeof Divergence>;
 /** Whether one failover lost writes. The answer is `unknown` until another one is proven. Times are in Unix ms. */
 export const FailoverEntry = z.object({
   id: z.string().regex(/^[\w-]+$/),
-  /** The config epoch. Null for an incident without a failover, such as a master's restart after a power cut. */
+  /** The config epoch. Null for a master's restart after a power cut. */
   epoch: z.number().nullable(),
   /** The old and the new master, or null if unknown. */
   from: z.string().nullable(),
@@ -38,14 +39,14 @@ export const FailoverEntry = z.object({
   at: z.number(),
   updatedAt: z.number(),
   divergence: Divergence.nullable(),
-  /** True if the failover happened while the supervisor was not observing the cluster. */
-  isUnobserved: z.boolean().optional(),
+  /** How far the old master's offset was seen beyond the divergence point, in bytes. */
+  aheadBytes: z.number().optional(),
   answer: z.enum(["none", "lost", "unknown"]),
   /** The evidence for the answer, or the evidence that is missing. */
   reason: z.string(),
   /**
    * - `pending`: the old master has not been checked yet.
-   * - `open`: the answer is unknown or incomplete, and the operator has not closed the entry.
+   * - `open`: the answer is unknown or incomplete, and nobody has acknowledged its incident.
    * - `assigned`: not a failover. A restore or an adoption set this epoch.
    */
   state: z.enum(["pending", "open", "closed", "assigned"]),
@@ -62,9 +63,8 @@ const MAX_APPENDED_ENTRIES = 50;
 
 /** Creates a pending entry. Its ID is the UTC time and `name`, such as `20250102-030405-epoch-3`. */
 export function createFailoverEntry(name: string, at: number, fields: Partial<FailoverEntry>): FailoverEntry {
-  const time = new Date(at).toISOString().slice(0, 19).replaceAll(/[-:]/g, "").replace("T", "-");
   return {
-    id: `${time}-${name}`,
+    id: `${formatIdTime(at)}-${name}`,
     epoch: null,
     from: null,
     to: null,
@@ -132,7 +132,7 @@ function isSameFailover(a: FailoverEntry, b: FailoverEntry): boolean {
 
 function hasMoreEvidence(entry: FailoverEntry, other: FailoverEntry): boolean {
   // Most important first. An open entry outranks a closed one, because it may need a review.
-  const listEvidence = ({ answer, state, divergence, from, to }: FailoverEntry) => [
+  const listEvidence = ({ answer, state, divergence, from, to, aheadBytes = 0 }: FailoverEntry) => [
     answer === "lost",
     state === "assigned",
     answer === "none",
@@ -140,6 +140,7 @@ function hasMoreEvidence(entry: FailoverEntry, other: FailoverEntry): boolean {
     divergence?.aof != null,
     state === "open",
     state === "closed",
+    aheadBytes > 0,
     from !== null,
     to !== null,
   ];

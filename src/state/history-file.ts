@@ -42,6 +42,8 @@ export interface HistoryEvent {
     | "lost-writes"
     | "lost-writes-unknown"
     | "safety-copy-deleted"
+    | "archive-gap"
+    | "acknowledged"
     | "writes-stopped"
     | "writes-resumed"
     | "discovery-lost"
@@ -71,6 +73,8 @@ export interface HistoryEvent {
   epoch?: number | null;
   /** The reason for the event, as a sentence. It is only for display: code reads the other fields. */
   cause?: string;
+  /** The ID of the incident that this event announces or acknowledges. */
+  incident?: string;
   /** For an operation or a drill, whether it succeeded. */
   ok?: boolean;
   /** For an operation, its name, such as `up`. */

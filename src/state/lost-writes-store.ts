@@ -1,5 +1,4 @@
 import * as z from "zod";
-import type { UnreadableLostWrites } from "../cluster/maintenance-status.ts";
 import { describeError } from "../base/errors.ts";
 import { REMOTE_REMEDY_SCHEMA, sanitizeRemoteText } from "../base/remedy-schema.ts";
 import { advise, vedette } from "../base/remedy.ts";
@@ -48,7 +47,10 @@ const getEntryRecord = ({ id }: LostWritesRef): StateRecord<LostWrites> => ({
   name: `${LOST_WRITES_FOLDER}/${id}`,
   scope: "host",
   schema: lostWritesSchema,
-  critical: { description: "the writes that were lost in a failover", next: advise`run ${vedette`status`}` },
+  critical: {
+    description: "the writes that were lost in a failover",
+    next: advise`run ${vedette`lost-writes`}`,
+  },
 });
 const getKeyDigestsRecord = ({ id }: LostWritesRef): StateRecord<KeyDigests> => ({
   name: `${LOST_WRITES_FOLDER}/${id}.keys`,
@@ -59,12 +61,12 @@ const getKeyDigestsRecord = ({ id }: LostWritesRef): StateRecord<KeyDigests> => 
 export interface LostWritesStoreScan {
   /** The readable entries, oldest first. */
   entries: LostWrites[];
-  unreadable: UnreadableLostWrites[];
+  /** The entries whose record is corrupt or unreadable. */
+  unreadable: { id: string; reason: string }[];
 }
 
 /**
- * Reads all lost-writes entries. Reports corrupt or unreadable ones instead of throwing, because every
- * observation calls this function.
+ * Reads all lost-writes entries. Reports corrupt or unreadable ones instead of throwing.
  */
 export async function scanLostWrites(store: ClusterStore): Promise<LostWritesStoreScan> {
   const { entries, unreadable }: LostWritesStoreScan = { entries: [], unreadable: [] };

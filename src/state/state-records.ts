@@ -287,7 +287,6 @@ const archiveStateSchema = z.object({
   position: archivePositionSchema.nullable(),
   /** Earlier chains that end once their node has provided the writes up to the start of the next chain. */
   replacedChains: z.array(replacedChainSchema).default([]),
-  gaps: z.array(z.object({ from: z.number(), until: z.number() })).default([]),
 });
 export type AofArchiveState = z.infer<typeof archiveStateSchema>;
 

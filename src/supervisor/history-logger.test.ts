@@ -75,7 +75,7 @@ it.each<[Partial<HistoryEvent>, string]>([
   [{ kind: "node-down", cause: "killed by SIGKILL" }, "warn"],
   [{ kind: "node-down", onRequest: true }, "info"],
   [{ kind: "failover", onRequest: true }, "info"],
-  [{ kind: "flush" }, "warn"],
+  [{ kind: "flush", incident: "dump-1-deletion" }, "warn"],
   [{ kind: "flush", by: "vedette flush-all" }, "info"],
   [{ kind: "operation", ok: true }, "info"],
   [{ kind: "operation", ok: false }, "warn"],

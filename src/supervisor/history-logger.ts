@@ -15,6 +15,7 @@ const EVENT_LEVELS: Partial<Record<HistoryEvent["kind"], LogLevel>> = {
   "lost-writes": "warn",
   "lost-writes-unknown": "warn",
   "safety-copy-deleted": "warn",
+  "archive-gap": "warn",
   "node-unresponsive": "warn",
   "protection-lost": "warn",
   "switchover-dropped": "warn",
@@ -86,9 +87,9 @@ function getEventKey({ time, kind, node }: HistoryEvent): string {
   return `${time} ${kind} ${node}`;
 }
 
-function getEventLevel({ kind, by, ok, onRequest }: HistoryEvent): LogLevel {
-  // The supervisor records a flush only if it did not come from a Vedette command.
-  if (kind === "flush" && by === "supervisor") return "warn";
+function getEventLevel({ kind, incident, ok, onRequest }: HistoryEvent): LogLevel {
+  // A flush by a Vedette command is no incident.
+  if (kind === "flush" && incident !== undefined) return "warn";
   if (kind === "operation" && ok === false) return "warn";
   return onRequest === true ? "info" : (EVENT_LEVELS[kind] ?? "info");
 }

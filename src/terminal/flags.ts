@@ -50,6 +50,7 @@ export const FLAGS = [
   "--from-file <file>",
   "--from-secret",
   "--ignore-capacity",
+  "--incidents",
   "--inspect",
   "--into <file>",
   "--keep-expired",

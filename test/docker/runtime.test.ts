@@ -176,11 +176,7 @@ describe("Docker runtime", () => {
       // Retry: on a busy host, a late reply from a node can cause a finding for one observation.
       const tryCommand = async () => {
         const result = await runVedetteInProcess(cluster.dir, ...args);
-        if (result.code === 0) return result;
-        // Writes lost in the crashes of earlier tests also cause a finding, and the supervisor may collect
-        // them only now.
-        await runSuccessfully("lost-writes", "--delete", "--yes");
-        return null;
+        return result.code === 0 ? result : null;
       };
       const outcome =
         (await pollUntil(tryCommand, { timeoutMs: 20_000 })) ??

@@ -155,8 +155,7 @@ it("removes the master's node and applies a changed setting without losing write
   expect(lost).toBe(0);
   expect(cluster.lostWriteCounts.slice(reportsBefore)).toEqual([]);
   expect(longestGapMs).toBeLessThan(cluster.topology.sentinel.downAfterMs);
-  // The Sentinels have forgotten the node. The proof that its switchover lost nothing is on its removed volume.
-  const status = await cluster.vedette("status");
-  expect(status.replace(/^info +LOST_WRITES_UNKNOWN.*(?:\n {2,}.*)*/m, "")).not.toContain("redis-2");
+  // The Sentinels have forgotten the node.
+  expect(await cluster.vedette("status")).not.toContain("redis-2");
   expect(await runOnMaster("CONFIG", "GET", "maxmemory")).toContain(String(300 * 1024 ** 2));
 });

@@ -232,6 +232,7 @@ class ClusterBuilder {
         pointInTime: false,
         archiveIntervalMs: 60_000,
         archiveRetentionMs: 604_800_000,
+        cacheDatabases: [],
       },
       redis: { nodes: [first, ...others] },
       sentinel: {

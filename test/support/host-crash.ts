@@ -9,6 +9,8 @@ import { listSafetyCopies, type StoredSafetyCopy } from "../../src/engine/safety
 import { stopNode } from "../../src/features/lifecycle/node-operations.ts";
 import { runVedetteInProcess } from "./cli.ts";
 import { LiveCluster } from "./live-cluster.ts";
+import { listOpenIncidents, type Incident } from "../../src/cluster/incident.ts";
+import type { Snapshot } from "../../src/cluster/snapshot.ts";
 
 export const [MASTER, REPLICA, OTHER_REPLICA] = ["redis-master", "redis-slave-1", "redis-slave-2"];
 export const RDB_ONLY_YAML = "redis: { port: BASE, replicas: 2, config: { appendonly: 'no' } }\n";
@@ -114,6 +116,13 @@ export async function waitForFinding(
     evaluateFindings(cluster.topology, each).some(matches),
   );
   return evaluateFindings(cluster.topology, snapshot).find(matches) as Finding;
+}
+
+/** Waits for an open incident that reports the writes of a node as lost. */
+export async function waitForLoss(cluster: LiveCluster, id: NodeId): Promise<Incident> {
+  const find = (snapshot: Snapshot) =>
+    listOpenIncidents(snapshot).find(({ kind, node }) => kind === "lost-writes" && node === id);
+  return find(await cluster.waitFor("the incident", (each) => find(each) !== undefined)) as Incident;
 }
 
 export async function expectKeysEverywhere(cluster: LiveCluster, count: number): Promise<void> {

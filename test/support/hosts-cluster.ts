@@ -116,9 +116,10 @@ export class HostsCluster {
   async waitUntilHealthy(timeoutMs = 120_000): Promise<void> {
     const observer = this.firstHost;
     const isHealthy = async () => {
-      const { code, out } = await this.runOn(observer, "health");
-      if (code !== 0 && out.includes("WRITES_DROPPED")) await this.collectLostWrites();
-      return code === 0;
+      if ((await this.runOn(observer, "health")).code !== 0) return false;
+      const { out } = await this.runOn(observer, "history", "--incidents");
+      if (out.includes("lost-writes")) await this.collectLostWrites();
+      return true;
     };
     if (await pollUntil(isHealthy, { timeoutMs, intervalMs: 500 })) return;
     const { out, err } = await this.runOn(observer, "status");
@@ -158,7 +159,15 @@ export class HostsCluster {
         .map(({ id, reason }) => ({ id, commands: null, cause: reason })),
     ];
     for (const report of reports.filter(({ id }) => !this.lostWrites.some((each) => each.id === id))) {
-      const { code } = await this.runOn(observer, "lost-writes", report.id, "--delete", "--yes");
+      const { code } = await this.runOn(
+        observer,
+        "acknowledge",
+        report.id,
+        "--reason",
+        "test",
+        "--delete",
+        "--yes",
+      );
       if (code === 0) this.lostWrites.push(report);
     }
   }

@@ -251,16 +251,13 @@ export class KubernetesCluster {
     );
   }
 
-  /**
-   * Records and discards the captured lost writes, which keep the cluster unhealthy until an operator handles
-   * them.
-   */
+  /** Records and discards the saved lost writes, so that each test sees only its own. */
   private async discardLostWrites(): Promise<void> {
     const report = JSON.parse(await this.vedette("lost-writes", "--json")) as {
       lostWrites: LostWrites[];
     };
     for (const { id, commands } of report.lostWrites) {
-      await this.vedette("lost-writes", id, "--delete", "--yes");
+      await this.vedette("acknowledge", id, "--reason", "test", "--delete", "--yes");
       this.lostWriteCounts.push(commands);
     }
   }

@@ -8,6 +8,6 @@ export function writeSafetyCopy(dataDir: string, index = 0): string {
   const dir = join(dataDir, "held/copies", String(TIME - index));
   mkdirSync(dir, { recursive: true });
   writeFileSync(join(dir, "dump.rdb"), "data");
-  writeFileSync(`${dir}.label`, "- 0 0 replica exited\nno 0\n");
+  writeFileSync(`${dir}.label`, "- 0 0 replica exited\nno 0 0\n");
   return dir;
 }

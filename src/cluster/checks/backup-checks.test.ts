@@ -11,7 +11,7 @@ const withBackup = (change: Partial<typeof topology.backup>) => ({
 const archiving = withBackup({ pointInTime: true, archiveIntervalMs: 60_000 });
 const listBackupFindings = (change: Partial<Snapshot>, config = topology) =>
   evaluateFindings(config, { ...snapshot, ...change })
-    .filter(({ code }) => /BACKUP|PRUNE|ARCHIVE|DRILL|KEY_COUNT/.test(code))
+    .filter(({ code }) => /BACKUP|PRUNE|ARCHIVE|DRILL/.test(code))
     .map(({ code, message }) => `${code}: ${message}`);
 
 it("reports failed scheduled backups, pruning and drills only while a schedule is configured", () => {
@@ -29,42 +29,6 @@ it("reports failed scheduled backups, pruning and drills only while a schedule i
   ]);
 });
 
-it("reports a key-count drop immediately and names the backup that has the keys", () => {
-  const { observedAt } = snapshot;
-  const baseline = {
-    id: "dump-1",
-    location: topology.backup.dir,
-    time: observedAt,
-    keys: { db0: 1000 },
-    expires: {},
-    sampledExpiryTimes: [],
-    drop: null,
-  };
-  const withKeys = (keys: Record<string, number>) => ({
-    nodes: snapshot.nodes.map((node) => ({ ...node, keys })),
-  });
-  expect(listBackupFindings({ keyBaseline: baseline, ...withKeys({ db0: 500 }) })).toEqual([]);
-  expect(listBackupFindings({ keyBaseline: baseline, ...withKeys({}) })).toEqual([
-    expect.stringMatching(
-      /^KEY_COUNT_DROP: most keys are missing: expected 1000 based on backup dump-1 .*, found 0$/,
-    ),
-  ]);
-  expect(listBackupFindings({ keyBaseline: { ...baseline, id: null, keys: {} }, ...withKeys({}) })).toEqual(
-    [],
-  );
-  const inOtherStore = { ...snapshot, keyBaseline: { ...baseline, location: "s3://other" }, ...withKeys({}) };
-  expect(
-    evaluateFindings(topology, inOtherStore).find(({ code }) => code === "KEY_COUNT_DROP")?.action,
-  ).toContain("vedette restore dump-1 --store s3://other to recover");
-  const drop = { time: observedAt, keys: 0 };
-  expect(listBackupFindings({ keyBaseline: { ...baseline, drop }, ...withKeys({ db0: 1000 }) })).toEqual([
-    expect.stringMatching(
-      /^KEY_COUNT_DROP: most keys in backup dump-1 .* were missing at .*; the key count has since recovered$/,
-    ),
-  ]);
-  expect(listBackupFindings({ keyBaseline: { ...baseline, keys: { db0: 9 } }, ...withKeys({}) })).toEqual([]);
-});
-
 describe("the AOF archive check", () => {
   const { observedAt } = snapshot;
   const createArchiveStatus = (agoMs: number | null, error: string | null = null) => ({
@@ -72,20 +36,6 @@ describe("the AOF archive check", () => {
     at: observedAt,
     restorableUntil: agoMs === null ? null : observedAt - agoMs,
     error,
-    gaps: [],
-  });
-
-  it("reports a gap until it leaves the retention period, and a long one as a warning", () => {
-    const findSeverity = (lengthMs: number, endedAgoMs: number) => {
-      const until = observedAt - endedAgoMs;
-      const archive = { ...createArchiveStatus(0), gaps: [{ from: until - lengthMs, until }] };
-      const findings = evaluateFindings(archiving, { ...snapshot, archive });
-      return findings.find(({ code }) => code === "ARCHIVE_GAP")?.severity;
-    };
-    const { archiveRetentionMs } = archiving.backup;
-    expect(findSeverity(5_000, 0)).toBe("info");
-    expect(findSeverity(76_000, archiveRetentionMs - 1)).toBe("warning");
-    expect(findSeverity(76_000, archiveRetentionMs)).toBeUndefined();
   });
 
   it("reports an archive that is more than three intervals behind, with the reason", () => {

@@ -24,15 +24,14 @@ it("reports failed discovery when the Sentinels announce the address of a delete
   ]);
 });
 
-it("still reports newer data while a Service has changed", () => {
+it("still reports a failed backup while a Service has changed", () => {
   const { topology, snapshot } = buildDefaultCluster();
   const [{ id: node, host }] = topology.redis.nodes;
-  const findings = evaluateFindings(topology, {
+  const nightly = { ...topology, backup: { ...topology.backup, schedule: "0 2 * * *" } };
+  const findings = evaluateFindings(nightly, {
     ...snapshot,
     changedServices: [{ node, usedAddress: host, address: null }],
-    safetyCopies: [
-      { id: "", node, createdAt: 0, expiresAt: 0, format: "aof", bytes: 0, label: null, evidence: "offset" },
-    ],
+    backup: { lastDueAt: 0, at: 0, running: false, attempts: 1, error: "the disk is full" },
   });
-  expect(findings.map(({ code }) => code)).toContain("NEWER_DATA_KEPT");
+  expect(findings.map(({ code }) => code)).toContain("BACKUP_FAILED");
 });

@@ -23,17 +23,6 @@ export const BACKUP_FINDINGS = {
     action:
       "Check the restored data. Then run `vedette restore --commit` to delete the old data, or `vedette restore --rollback` to return to it.",
   },
-  KEY_COUNT_DROP: {
-    rank: 720,
-    reportedBy: "status",
-    group: "backups",
-    severities: ["warning", "info"],
-    risk: "keys deleted by mistake stay missing, and restoring them discards all writes since the backup",
-    meaning:
-      "More than half of the keys that a database had in the last backup are missing, not counting expired keys. That backup is pinned, so it is not pruned. The finding is informational once the key count has recovered.",
-    action:
-      "Run `vedette restore ID` to recover the keys, which discards all writes since that backup. If the keys were deleted on purpose, run `vedette backup release ID`.",
-  },
   BACKUP_FAILED: {
     rank: 730,
     reportedBy: "status",
@@ -63,17 +52,6 @@ export const BACKUP_FINDINGS = {
     meaning:
       "The AOF archive is behind by more than three times `backup.archiveInterval` and more than 15 seconds. Point-in-time recovery cannot restore the most recent writes.",
     action: "Run `vedette backup archive` to retry and see the error.",
-  },
-  ARCHIVE_GAP: {
-    rank: 760,
-    reportedBy: "status",
-    group: "backups",
-    severities: ["warning", "info"],
-    risk: "point-in-time recovery cannot restore a time inside the gap",
-    meaning:
-      "The AOF archive does not cover a time range within `backup.archiveRetention`, for example because the archived node restarted or was behind its master, or the cluster was stopped. The finding is a warning if a gap exceeds `backup.archiveInterval` by more than 15 seconds.",
-    action:
-      "Run `vedette backup list` to see the time ranges that can be restored. The finding clears when the gap leaves the retention period, or when a node that did not respond proves to have missed no writes.",
   },
   DRILL_FAILED: {
     rank: 770,

@@ -48,7 +48,7 @@ export const CLUSTER_FINDINGS = {
     severities: ["error"],
     risk: "new connections to the node fail, and the Sentinels may not notice it",
     meaning:
-      "On Kubernetes, a node's own Service was deleted or recreated, and running pods still use its former address. Only certificates, safety copies, backups, restores and lost writes are still checked, because the other checks identify nodes by their addresses.",
+      "On Kubernetes, a node's own Service was deleted or recreated, and running pods still use its former address. Only certificates, backups and restores are still checked, because the other checks identify nodes by their addresses.",
     action:
       "Recreate a missing Service, then delete all of the cluster's pods at once. With ephemeral storage, that erases the data.",
   },
@@ -90,17 +90,6 @@ export const CLUSTER_FINDINGS = {
     meaning:
       "An operator has paused automatic failover and restarts. The pause expires at the time in the message.",
     action: "Run `vedette resume` when the maintenance is complete.",
-  },
-  SCHEDULED_SWITCHOVER_FAILED: {
-    rank: 780,
-    reportedBy: "status",
-    group: "cluster",
-    severities: ["info", "warning"],
-    risk: "planned maintenance may stop a node that is still the master",
-    meaning:
-      "A switchover that was scheduled with `vedette switchover --at TIME` was dropped or failed, and is not repeated. The finding is a warning until the master changes.",
-    action:
-      "Check which node is master before you start any maintenance. Fix the cause in the message, then switch over or schedule again. Run `vedette switchover --cancel` to clear the finding.",
   },
   ADOPTING: {
     rank: 210,

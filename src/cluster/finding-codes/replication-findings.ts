@@ -115,28 +115,6 @@ export const REPLICATION_FINDINGS = {
     meaning: "A Sentinel is running a failover. Writes fail until it completes.",
     action: "Follow it with `vedette status --watch`.",
   },
-  WRITES_DROPPED: {
-    rank: 390,
-    reportedBy: "status",
-    group: "failover",
-    severities: ["warning"],
-    risk: "writes that were acknowledged to clients are missing from the data",
-    meaning:
-      "A failover lost writes that the old master had acknowledged but not replicated. Vedette has saved them. The finding stays until you replay or delete them, or until Vedette deletes them after `lostWrites.keep`.",
-    action:
-      "Run `vedette lost-writes` to show the writes. Add `--apply` to replay those whose keys have not changed since, or `--delete` to discard them.",
-  },
-  LOST_WRITES_UNKNOWN: {
-    rank: 400,
-    reportedBy: "status",
-    group: "failover",
-    severities: ["info"],
-    risk: "acknowledged writes may be missing",
-    meaning:
-      "Vedette could prove neither that a failover lost writes nor that it lost none, for example because no supervisor observed it. The old master may have a safety copy of its previous data.",
-    action:
-      "Run `vedette lost-writes` to list the entries, with the commands that compare a safety copy with the cluster. Add an entry's ID and `--delete` to close it.",
-  },
   NODE_CRASH_LOOP: {
     rank: 260,
     reportedBy: "status",

@@ -72,17 +72,6 @@ export const RESOURCE_FINDINGS = {
       "The last RDB snapshot of a node failed. The node may reject writes until a snapshot succeeds (`stop-writes-on-bgsave-error`).",
     action: "Free up disk space or memory, then run `vedette connect NODE -- BGSAVE`.",
   },
-  NEWER_DATA_KEPT: {
-    rank: 410,
-    reportedBy: "status",
-    group: "persistence",
-    severities: ["warning", "info"],
-    risk: "acknowledged writes may be missing, and their last copy expires",
-    meaning:
-      "A full resync has replaced a node's data, and offsets or key counts suggest that the node had writes that the master lacks. Its previous files are a safety copy. The finding is informational if the only sign is that the node was a master, and no recorded failover explains the copy.",
-    action:
-      "Compare the copy with the cluster, and restore the keys that you need. Then delete the copy. The finding prints the commands.",
-  },
   AOF_OFF: {
     rank: 420,
     reportedBy: "status",

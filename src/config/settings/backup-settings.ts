@@ -136,6 +136,18 @@ const BACKUP_KEYS = {
     },
     "Retention policy: keep the newest backup of each of the last N hours, days, weeks and months",
   ),
+  cacheDatabases: definePlainValueKey<number[]>(
+    () =>
+      z.array(
+        z
+          .int(zodRequirementError("be a database number"))
+          .min(0, zodRequirementError("be a database number")),
+        zodRequirementError("be a list of database numbers"),
+      ),
+    [],
+    "The databases that are flushed routinely; deleting their keys is no incident, and pins no backup",
+    (given) => given.join(", ") || "none",
+  ),
   schedule: cronKey("When the supervisor creates a backup", "0 2 * * *"),
   drill: cronKey("When the supervisor tests a restore in a sandbox", "0 3 1 * *"),
   timeZone: defineOptionalKey(

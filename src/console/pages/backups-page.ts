@@ -4,7 +4,6 @@ import { renderRemedy } from "../remedy-html.ts";
 import { advise, CONFIG_FILE, setting, vedette } from "../../base/remedy.ts";
 import type { Topology } from "../../config/topology.ts";
 import { formatBytes, pluralize } from "../../base/units.ts";
-import { describeFailover, describeLostWrites } from "../../cluster/checks/lost-writes-checks.ts";
 import { FINDINGS } from "../../cluster/finding-codes/finding-table.ts";
 import type { BackupList } from "../../features/backup/catalog/backup-coverage.ts";
 import { findLastRestoreDrillTime } from "../../features/diagnostics/doctor/last-verified.ts";
@@ -117,10 +116,8 @@ function renderBackupNotes(topology: Topology, { newestVerified, unreadable }: B
 const formatAge = ({ snapshot }: ConsolePageModel, time: number) =>
   `${formatRoughDuration(snapshot.observedAt - time)} ago`;
 
-/** Renders the overview's card on backups, the last restore drill, and writes that a failover has lost. */
+/** Renders the overview's card on backups and the last restore drill. */
 export function renderDataSafetyCard({ topology, view }: PageInput): Html {
-  const { lostWrites = [], unreadableLostWrites = [], unknownLosses = [] } = view.snapshot;
-  const lostWriteRecordCount = lostWrites.length + unreadableLostWrites.length;
   const restoreVerifiedAt = findLastRestoreDrillTime(view.history);
   const newestVerified = getLoadedValue(view.backups)?.newestVerified;
   const backupText =
@@ -137,12 +134,8 @@ export function renderDataSafetyCard({ topology, view }: PageInput): Html {
     <div class="tiles">
       ${renderTile(backupText, "last verified backup", newestVerified === null ? " bad" : "")}
       ${renderTile(restoreVerifiedAt === null ? "never" : formatAge(view, restoreVerifiedAt), "last successful restore drill")}
-      ${renderTile([unknownLosses.length === 0 ? "none" : "unknown", "once"][lostWriteRecordCount] ?? `${lostWriteRecordCount} times`, "writes lost in a failover and not yet replayed", lostWriteRecordCount > 0 ? " bad" : "")}
     </div>
     ${renderLoaded("the list of backups", view.backups, (list) => renderBackupNotes(topology, list))}
     ${restoreVerifiedAt === null ? html`<p class="soft">No restore drill has passed yet. Run ${renderRemedy(vedette`drill restore --sandbox`)} to test a restore on a copy of the cluster.</p>` : null}
-    ${lostWrites.map((lost) => html`<p class="note">${describeLostWrites(lost)}: ${renderRemedy(vedette`lost-writes ${lost.id}`)}</p>`)}
-    ${unreadableLostWrites.map(({ id }) => html`<p class="note">A record of lost writes cannot be read. Run ${renderRemedy(vedette`lost-writes ${id}`)} for details.</p>`)}
-    ${unknownLosses.slice(-3).map((each) => html`<p class="soft">It is unknown whether ${describeFailover(each)} lost writes: ${renderRemedy(vedette`lost-writes ${each.id ?? []}`)}</p>`)}
   </section>`;
 }

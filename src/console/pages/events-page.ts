@@ -52,6 +52,8 @@ const KIND_BADGES: Record<HistoryEvent["kind"], [tone: BadgeTone, label: string]
   "lost-writes": ["bad", "Lost writes"],
   "lost-writes-unknown": ["warn", "Write loss unknown"],
   "safety-copy-deleted": ["warn", "Safety copy deleted"],
+  "archive-gap": ["warn", "Archive gap"],
+  acknowledged: ["neutral", "Incident acknowledged"],
   "writes-stopped": ["bad", "Writes failing"],
   "writes-resumed": ["good", "Writes resumed"],
   "discovery-lost": ["bad", "Discovery lost"],

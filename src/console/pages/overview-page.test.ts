@@ -145,32 +145,14 @@ it("shows the backup status, or the error if backups cannot be listed", async ()
   expect(await renderOverview()).toContain("Loading the list of backups");
 });
 
-it("counts lost-write records that cannot be read and shows the command to inspect them", async () => {
+it("counts the open incidents in one line", async () => {
   const { snapshot } = buildDefaultCluster();
-  const lostWritesUnread = [{ id: "20260101-000000-redis-master", reason: "damaged" }];
-  const text = await renderOverview(buildDefaultCluster(), {
-    snapshot: { ...snapshot, unreadableLostWrites: lostWritesUnread },
-  });
-  expect(text).toMatch(/tile bad">\s*<b[^>]*>once<.*writes lost in a failover/s);
-  expect(text).toContain("cannot be read. Run <code>vedette lost-writes 20260101-000000-redis-master</code>");
-});
-
-it("shows an unknown answer neither as a loss nor as none", async () => {
-  const { snapshot } = buildDefaultCluster();
-  const unknownLosses = [
-    {
-      id: "20260101-000000-epoch-1",
-      epoch: 1,
-      from: "a",
-      to: "b",
-      reason: "unobserved",
-      files: [],
-      updatedAt: 0,
-    },
-  ];
-  const text = await renderOverview(buildDefaultCluster(), { snapshot: { ...snapshot, unknownLosses } });
-  expect(text).toMatch(/class="tile">\s*<b[^>]*>unknown<\/b>\s*<[^>]*>writes lost in a failover/);
-  expect(text).toContain("vedette lost-writes 20260101-000000-epoch-1");
+  const lost = { id: "a", kind: "lost-writes", time: 0, node: null, message: "" } as const;
+  const incidents = [lost, { ...lost, id: "b", acknowledgment: { by: "", at: 0, reason: "" } }];
+  expect(await renderOverview(buildDefaultCluster(), { snapshot: { ...snapshot, incidents } })).toContain(
+    "1 incident awaits review, with data loss. Run <code>vedette history --incidents</code>",
+  );
+  expect(await renderOverview()).not.toContain("review");
 });
 
 it("renders a self-contained monthly report and states when a month has no data", async () => {

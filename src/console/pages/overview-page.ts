@@ -15,13 +15,14 @@ import { getRolesAndOutages, renderTimeline } from "../timeline.ts";
 import { renderDataSafetyCard } from "./backups-page.ts";
 import { parseTimeRange, renderCard, renderRangeLinks, type PageInput } from "./components.ts";
 import { renderAdviceCard, renderProblemsCard } from "./findings.ts";
+import { listOpenIncidents, summarizeIncidents } from "../../cluster/incident.ts";
 
 /** Renders the overview: what needs action, the topology, the recent history, clients and data safety. */
 export function renderOverviewPage(input: PageInput): Html {
   const { view, params } = input;
   const range = parseTimeRange(params, "1h");
-  return html`${renderProblemsCard(input, view.findings)} ${renderScheduleCard(view)}
-    ${renderCard("topology", "Topology", renderPicture(input, true))}
+  return html`${renderProblemsCard(input, view.findings)} ${renderIncidentsCard(view)}
+    ${renderScheduleCard(view)} ${renderCard("topology", "Topology", renderPicture(input, true))}
     <section class="card" id="timeline">
       <div class="heading">
         <h2>${range.label}</h2>
@@ -36,6 +37,14 @@ export function renderOverviewPage(input: PageInput): Html {
 /** Renders the page for a wall display, which is readable from a distance. */
 export function renderWallPage(input: PageInput): Html {
   return html`${renderPicture(input, false)} ${renderBrand(input.topology.name)}`;
+}
+
+/** Renders the line that counts the open incidents, if there are any. */
+function renderIncidentsCard({ snapshot }: ConsolePageModel): Html | null {
+  const open = listOpenIncidents(snapshot);
+  if (open.length === 0) return null;
+  const line = html`<p>${summarizeIncidents(open)}. Run ${renderRemedy(vedette`history --incidents`)}.</p>`;
+  return renderCard("incidents", "Incidents", line);
 }
 
 /** Renders the scheduled switchover, if there is one. */

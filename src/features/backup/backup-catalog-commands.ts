@@ -1,11 +1,9 @@
-import { UsageError } from "../../base/errors.ts";
 import { formatAdvice } from "../../base/program-name.ts";
-import { advise, vedette } from "../../base/remedy.ts";
+import { vedette } from "../../base/remedy.ts";
 import { readAofChainCatalog, getAofChainOwnershipFields as keptOfChain } from "./archive/chain-store.ts";
 import { importBackupsOperation } from "./catalog/import-backups.ts";
 import { readBackupCatalog, findBackup, includeHiddenBackup } from "./catalog/backup-catalog.ts";
 import { assertBackupsDeleted, deleteBackupsOperation } from "./catalog/delete-backups.ts";
-import { unpinBackupsOperation } from "./catalog/key-drop-pinning.ts";
 import { groupBackupsByOriginCluster, toForeignBackupsJson } from "./catalog/backup-ownership.ts";
 import { listPrunableBackups, evaluateRetention } from "./catalog/retention-policy.ts";
 import { getBackupOwnershipFields, toBackupListJson } from "./backup-manifest.ts";
@@ -157,25 +155,6 @@ export async function runBackupDeleteCommand(invocation: Invocation): Promise<nu
     result: ({ deleted, hidden, copies }) =>
       `deleted ${[...deleted, ...copies].map(({ id }) => id).join(", ") || "nothing"}${renderHiddenBackupsNotice(hidden)}`,
     afterResult: assertBackupsDeleted,
-  });
-}
-
-/**
- * Implements `vedette backup release`: allows pruning of backups that were pinned after a large drop in the
- * key count.
- */
-export async function runBackupReleaseCommand(invocation: Invocation): Promise<number> {
-  const { io, args: ids, options } = invocation;
-  const copyId = ids.find(isSafetyCopyId);
-  if (copyId !== undefined)
-    throw new UsageError(`releasing ${copyId}: a safety copy is not pinned, and expires by itself`, {
-      next: advise`run ${vedette`backup delete ${copyId}`} to delete it now`,
-    });
-  const { ctx, store, owner } = await openBackupContext(io, options);
-  const request = { store, owner, ids };
-  return runOperationInCli(invocation, ctx, unpinBackupsOperation, request, {
-    result: ({ released }) =>
-      `released ${released.join(", ")}: the normal retention policy now applies; run ${formatAdvice(vedette`backup prune`)} to see what it would delete`,
   });
 }
 

@@ -38,7 +38,7 @@ import { executeDrill, type RawDrillResults } from "./execute-drill.ts";
 import { requireHealthyCluster } from "./drill-step-runner.ts";
 import { hasPassedDrillChecks, evaluateDrillChecks } from "./drill-checks.ts";
 import { getMaxPersistenceDelayMs } from "./drill-workload.ts";
-import { formatLostWriteAmount } from "../../cluster/checks/lost-writes-checks.ts";
+import { formatLostWriteAmount } from "../lost-writes/describe-losses.ts";
 import { readFailoverLog } from "../../state/failover-log.ts";
 import { readLostWrites } from "../../state/lost-writes-store.ts";
 import type { NodeId } from "../../config/topology.ts";

@@ -6,7 +6,7 @@ import { AVAILABILITY_HEARTBEAT_RECORD } from "../../state/state-records.ts";
 import type { Colors } from "../../terminal/colors.ts";
 import type { Invocation } from "../../terminal/command.ts";
 import { warnAboutForeignNodes } from "../../terminal/foreign-node-warning.ts";
-import { createStopAbortSignal } from "../../terminal/io.ts";
+import { createStopAbortSignal, printJson } from "../../terminal/io.ts";
 import { openPasswordOptionalContext } from "../../terminal/open-context.ts";
 import { renderTable, wrapText, TERMINAL_WIDTH } from "../../terminal/table.ts";
 import { escapeControlChars, formatPreciseTimestamp } from "../../terminal/text-format.ts";
@@ -34,6 +34,9 @@ import { createEventFormatter, createEventNoiseFilter } from "./render-events.ts
 import { fetchSentinelVoterIds } from "./sentinel-subscription.ts";
 import { warnAboutUnreachableHosts } from "./unreachable-host-logs.ts";
 import { describeAvailabilityTotals, sumAvailability } from "./write-gaps.ts";
+import { listOpenIncidents, toIncidentJson } from "../../cluster/incident.ts";
+import { INCIDENTS_RECORD } from "../../state/incident-record.ts";
+import { renderOpenIncidents } from "../../terminal/render-incidents.ts";
 
 /**
  * Implements `vedette history`: prints past failovers, restarts and operations, or the individual events with
@@ -41,6 +44,7 @@ import { describeAvailabilityTotals, sumAvailability } from "./write-gaps.ts";
  */
 export async function runHistoryCommand(invocation: Invocation): Promise<number> {
   const { io, options } = invocation;
+  if (options.incidents === true) return runIncidentsCommand(invocation);
   if (options.events === true || options.follow === true) {
     if (options.failovers === true)
       throw new UsageError("--failovers cannot be combined with --events or --follow");
@@ -71,6 +75,20 @@ export async function runHistoryCommand(invocation: Invocation): Promise<number>
   if (options.json) io.out(formatHistoryJson(ctx.topology.name, entries, periods));
   else if (options.failovers) io.out(renderFailoverHistory(extractFailovers(entries), io.colors));
   else io.out(renderHistoryTable(entries, io.colors) + renderAvailabilityTotals(periods));
+  return 0;
+}
+
+/** Implements `vedette history --incidents`: prints the incidents that await review, however old they are. */
+async function runIncidentsCommand({ io, options }: Invocation): Promise<number> {
+  if ((options.failovers ?? options.events ?? options.follow ?? options.since ?? options.lines) !== undefined)
+    throw new UsageError("--incidents can be combined only with --json");
+  const ctx = openPasswordOptionalContext(io, options);
+  const { topology, runtime } = ctx;
+  const open = listOpenIncidents({ incidents: await runtime.store.read(INCIDENTS_RECORD) });
+  await warnAboutUnreachableHosts(ctx, (line) => io.log(line));
+  const incidents = open.map((incident) => toIncidentJson(topology, incident));
+  if (options.json) printJson(io, { schema: 1, cluster: topology.name, incidents });
+  else io.out(renderOpenIncidents(topology, open, io.colors));
   return 0;
 }
 

@@ -48,7 +48,7 @@ export function formatHistoryJson(
 
 /** Converts an event from `history.jsonl` to its JSON output form, in which every key is always present. */
 export function toHistoryEventJson(event: HistoryEvent): { by: string } & Record<string, unknown> {
-  const { time, kind, node, from, to, epoch, cause, remaining, durationsMs, by } = event;
+  const { time, kind, node, from, to, epoch, cause, incident, remaining, durationsMs, by } = event;
   return {
     time: new Date(time).toISOString(),
     kind,
@@ -57,6 +57,7 @@ export function toHistoryEventJson(event: HistoryEvent): { by: string } & Record
     to: to ?? null,
     epoch: epoch ?? null,
     cause: cause ?? null,
+    incident: incident ?? null,
     remaining: remaining ?? [],
     durationsMs: durationsMs ?? {},
     by,
@@ -123,7 +124,7 @@ function formatFailoverRow({
 }
 
 function formatEventRow(event: HistoryEvent): HistoryRow {
-  const { kind, node, from, to, epoch, cause, remaining = [], durationsMs, by } = event;
+  const { kind, node, from, to, epoch, cause, incident, remaining = [], durationsMs, by } = event;
   const times = Object.entries(durationsMs ?? {}).map(([label, ms]) => `${label} ${Math.round(ms)} ms`);
   return {
     kind,
@@ -131,6 +132,7 @@ function formatEventRow(event: HistoryEvent): HistoryRow {
     epoch: epoch === undefined || epoch === null ? "" : String(epoch),
     details: joinNonEmpty([
       kind === "node-up" ? "running again" : (cause?.split("\n")[0] ?? ""),
+      incident === undefined ? "" : `incident ${incident}`,
       remaining.length === 0 ? "" : `remaining: ${remaining.join(", ")}`,
       times.join(", "),
       by === "supervisor" ? "" : `by ${by}`,

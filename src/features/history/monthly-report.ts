@@ -81,11 +81,16 @@ export function buildMonthlyAvailabilityReport(
       verified: backups.filter(({ isVerified }) => isVerified).length,
       failed: monthEvents.filter(({ kind }) => kind === "backup-failed").length,
     },
-    // An entry for replayed writes has no epoch, and is not counted.
-    lostWrites: monthEvents.filter(({ kind, epoch }) => kind === "lost-writes" && epoch !== undefined).length,
+    lostWrites: countLosses(monthEvents),
     unknownLosses: countUnknownLosses(monthEvents),
     roles: new Map([...timelines].map(([node, roles]) => [node, clipPeriods(roles, span)])),
   };
+}
+
+/** Counts each config epoch once, because several nodes can lose the same writes. An entry for a replay has no epoch. */
+function countLosses(events: readonly HistoryEvent[]): number {
+  const losses = events.filter(({ kind, epoch }) => kind === "lost-writes" && epoch !== undefined);
+  return new Set(losses.map(({ epoch }) => epoch)).size;
 }
 
 /** Counts each failover once. New evidence repeats its check, which can also prove a loss. */

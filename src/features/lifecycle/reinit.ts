@@ -100,7 +100,7 @@ async function prepareReinit(ctx: Context, request: ReinitRequest, snapshot: Sna
     throw new VedetteError(
       `${activity}: its safety copy ${unreviewed.id} may have writes that the cluster lacks`,
       {
-        next: advise`run ${vedette`status`}, and restore or delete that copy first`,
+        next: advise`run ${vedette`restore ${unreviewed.id} --keys ${"*"} --dry-run`} to compare it with the cluster, and then ${vedette`backup delete ${unreviewed.id}`}`,
       },
     );
   await assertNoConfigRisks(ctx, activity, [request.node]);

@@ -52,5 +52,5 @@ it("does not answer from a copy that precedes the old master's last rewrite", as
 
 it("gives each power cut one entry, even if its marker is read again", async () => {
   const files = { "held/power-cuts": ["boot-a", "../b"] };
-  expect(await listDueEntries([], NEW_ID, files)).toEqual(["incident-boota", "incident-b"]);
+  expect(await listDueEntries([], NEW_ID, files)).toEqual(["power-cut-boota", "power-cut-b"]);
 });

@@ -1,17 +1,18 @@
 import { VedetteError } from "../../base/errors.ts";
-import { describeFailover } from "../../cluster/checks/lost-writes-checks.ts";
+import { isConnectedReplica } from "../../cluster/cluster-view.ts";
 import { findFailoverOfCopy } from "../../cluster/safety-copy.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
-import { withTaskLock, appendHistory, type Context } from "../../engine/context.ts";
+import { withTaskLock, type Context } from "../../engine/context.ts";
 import { observeCluster } from "../../engine/observe-cluster.ts";
 import { holdsFilesOf, listSafetyCopies, type StoredSafetyCopy } from "../../engine/safety-copies.ts";
 import { getTaskHardLinkDir } from "../../runtimes/interface/node-data.ts";
-import { hasRejoined } from "../../engine/unknown-losses.ts";
+import { recordIncident } from "../../state/incident-record.ts";
 import { readFailoverLog, updateFailoverEntry, updateFailoverLog } from "../../state/failover-log.ts";
 import { deleteLostWritesEntry, readLostWrites } from "../../state/lost-writes-store.ts";
 import { getSentinelMajorityMaster } from "../failover/stale-master-decision.ts";
 import { SWITCHOVER_RECORD } from "../failover/switchover/switchover-record.ts";
 import { checkFailover } from "./check-failover.ts";
+import { toFailoverIncident } from "./describe-losses.ts";
 import { addResyncEvidence, EVIDENCE_WAIT_MS } from "./failover-evidence.ts";
 import { appendEpochs, createFailoverEntry, type FailoverEntry } from "../../state/failover-entries.ts";
 
@@ -71,6 +72,15 @@ export async function findDueWork(ctx: Context, snapshot: Snapshot): Promise<Due
   return { due, expired: [...new Set(expired.map(({ id }) => id))] };
 }
 
+/** Returns true if a node follows the current master or is that master. */
+function hasRejoined({ nodes, master }: Snapshot, id: string): boolean {
+  const status = nodes.find(({ node }) => node === id);
+  return (
+    status?.state === "up" &&
+    (isConnectedReplica(status) || (status.role === "master" && id === master?.node))
+  );
+}
+
 /** Gives an entry to each marker that `record_power_cut` in assets/lib/node-data.sh has left, and removes the marker. */
 async function recordPowerCuts({ runtime, clock }: Context, snapshot: Snapshot): Promise<void> {
   for (const { node } of snapshot.nodes.filter((each) => hasRejoined(snapshot, each.node)))
@@ -80,7 +90,7 @@ async function recordPowerCuts({ runtime, clock }: Context, snapshot: Snapshot):
           ? log
           : [
               ...log,
-              createFailoverEntry(`incident-${bootId.replaceAll(/\W/g, "").slice(0, 8)}`, clock.now(), {
+              createFailoverEntry(`power-cut-${bootId.replaceAll(/\W/g, "").slice(0, 8)}`, clock.now(), {
                 from: node,
                 bootId,
               }),
@@ -116,7 +126,7 @@ async function findDueCheck(
   return hasAllEvidence || isOverdue ? [{ entry, copy }] : [];
 }
 
-/** Checks a pending entry, and records the answer. */
+/** Checks a pending entry, and records the answer and any incident. */
 async function processEntry(
   ctx: Context,
   snapshot: Snapshot,
@@ -127,13 +137,14 @@ async function processEntry(
   const { store } = ctx.runtime;
   const verdict = await checkFailover(ctx, snapshot, await readFailoverLog(store), before, copy);
   const fields = { ...verdict, safetyCopy: copy?.id ?? null, updatedAt: ctx.clock.now() };
+  const aheadBytes = Math.max(before.aheadBytes ?? 0, copy?.label?.aheadBytes ?? 0);
+  const saved = (await readLostWrites(store)).find(({ id }) => id === before.id);
+  const incident = toFailoverIncident({ ...before, ...fields, aheadBytes }, saved);
+  if (incident !== null) {
+    const kind = incident.kind === "lost-writes" ? "lost-writes" : "lost-writes-unknown";
+    await recordIncident(store, incident, { kind, epoch: before.epoch, by });
+  }
   await updateFailoverEntry(store, before.id, fields);
-  const entry = { ...before, ...fields };
-  const { answer, from, epoch, reason } = entry;
-  if (answer === "none") return;
-  const kind = answer === "lost" ? "lost-writes" : "lost-writes-unknown";
-  const cause = `${describeFailover(entry)}: ${reason}`;
-  await appendHistory(ctx, { kind, ...(from !== null && { node: from }), epoch, cause, by });
 }
 
 /**
@@ -141,7 +152,7 @@ async function processEntry(
  *
  * @throws if a host with those writes is unreachable; the entry then stays open
  */
-export async function discardEntryData(ctx: Context, id: string): Promise<void> {
+async function discardEntryData(ctx: Context, id: string): Promise<void> {
   const { store } = ctx.runtime;
   const entry = (await readFailoverLog(store)).find((each) => each.id === id);
   if (entry?.answer !== "unknown") await deleteLostWritesEntry(store, { id });

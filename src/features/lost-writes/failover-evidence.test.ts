@@ -2,7 +2,7 @@ import { describe, expect, it } from "vitest";
 import { createMemoryStore } from "../../../test/support/memory-store.ts";
 import type { RedisStatus } from "../../cluster/snapshot.ts";
 import { readFailoverLog, recordAssignedEpoch } from "../../state/failover-log.ts";
-import { addMasterChange, addResyncEvidence, addUnobservedFailovers } from "./failover-evidence.ts";
+import { addMasterChange, addResyncEvidence } from "./failover-evidence.ts";
 import {
   appendEpochs,
   createFailoverEntry,
@@ -13,6 +13,7 @@ import {
 const DIVERGENCE = {
   replId: "old",
   runId: "run",
+  offset: 100,
   aof: { observedAt: 50 },
 } as Divergence;
 const createEntry = (
@@ -62,7 +63,11 @@ it.each<[string, Partial<RedisStatus>, string]>([
   expect(addResyncEvidence(log, { nodes: [status], observedAt: 60 })[0]?.answer).toBe(expected);
 });
 
-it("marks the failovers that happened before the supervisor's first observation", () => {
-  const log = addUnobservedFailovers([], { epoch: 2, master: "a" }, 0);
-  expect(log.map(({ isUnobserved }) => isUnobserved)).toEqual([true, true]);
+it.each([
+  ["its old history", "old", 500],
+  ["the history of its resync", "new", undefined],
+])("notes how far the old master is ahead in %s", (_, replId, aheadBytes) => {
+  const status = { node: "a", replId, offset: DIVERGENCE.offset + 500 } as RedisStatus;
+  const log = [createEntry(1, "a", "b", { divergence: DIVERGENCE })];
+  expect(addResyncEvidence(log, { nodes: [status], observedAt: 60 })[0]?.aheadBytes).toBe(aheadBytes);
 });

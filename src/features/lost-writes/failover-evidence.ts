@@ -54,24 +54,7 @@ export function addMasterChange(
 }
 
 /**
- * Adds the failovers up to `current` after a gap in the supervisor's observations, and marks those without evidence.
- *
- * @param now Unix time in ms
- */
-export function addUnobservedFailovers(
-  log: readonly FailoverEntry[],
-  current: SentinelMajorityMaster,
-  now: number,
-): FailoverEntry[] {
-  return appendEpochs(log, current, now).map((each) =>
-    each.state === "pending" && each.divergence === null && (each.epoch ?? Infinity) <= current.epoch
-      ? { ...each, isUnobserved: true }
-      : each,
-  );
-}
-
-/**
- * Adds what a snapshot proves about how old masters rejoined. After a partial resync, a node keeps its old
+ * Adds what a snapshot proves about how far old masters were ahead, and how they rejoined. After a partial resync, a node keeps its old
  * replication ID as its secondary ID, and a full resync clears it (slaveTryPartialResynchronization and
  * readSyncBulkPayload in the Redis source).
  */
@@ -83,6 +66,8 @@ export function addResyncEvidence(
     const { divergence } = entry;
     const status = nodes.find(({ node }) => node === entry.from);
     if (entry.state !== "pending" || divergence === null) return entry;
+    const aheadBytes = status?.replId === divergence.replId ? (status.offset ?? 0) - divergence.offset : 0;
+    if (aheadBytes > (entry.aheadBytes ?? 0)) return { ...entry, aheadBytes };
     // A restarted process may have loaded an old RDB file, so its resync says nothing about its last writes.
     if (status?.link !== "up" || !status.replId2 || status.runId !== divergence.runId) return entry;
     if (status.replId2 !== divergence.replId) return entry;

@@ -15,7 +15,7 @@ function render(fields: Partial<FailoverEntry>, list: Partial<Parameters<typeof 
 }
 
 it("offers to compare the safety copy of an open entry", () => {
-  expect(render({ state: "open" })).toMatch(/backup list.*entry-id --delete/s);
+  expect(render({ state: "open" })).toContain("backup list");
   expect(render({ state: "open", safetyCopy: "copy-id" })).toContain("restore copy-id --keys '*' --dry-run");
 });
 

@@ -6,11 +6,6 @@ import { describeError, UsageError, VedetteError } from "../../base/errors.ts";
 import { formatAdvice } from "../../base/program-name.ts";
 import { advise, vedette, type Advice } from "../../base/remedy.ts";
 import { pluralize } from "../../base/units.ts";
-import {
-  createUnreadableLostWritesFinding,
-  describeFailover,
-  describeLostWrites,
-} from "../../cluster/checks/lost-writes-checks.ts";
 import { isStartedBySupervisor } from "../../engine/cli-subprocess.ts";
 import { withNodeConnection, type Context } from "../../engine/context.ts";
 import { getCommandName } from "../../redis/aof-format.ts";
@@ -30,11 +25,10 @@ import { openContext, openPasswordOptionalContext } from "../../terminal/open-co
 import { runOperationInCli } from "../../terminal/run-operation.ts";
 import { renderTable } from "../../terminal/table.ts";
 import { collectLostWrites } from "./collect-lost-writes.ts";
+import { describeFailover, describeLostWrites } from "./describe-losses.ts";
 import { parseKeyId } from "./key-states.ts";
 import {
   countReplayedWrites,
-  deleteLostWritesOperation,
-  describeClosing,
   replayLostWritesOperation,
   type LostWritesReplayResult,
 } from "./replay-lost-writes.ts";
@@ -54,23 +48,25 @@ const PREVIEW_COUNT = 20;
 const MAX_SHOWN_ARG_BYTES = 200;
 
 /**
- * Implements `vedette lost-writes`: lists, exports, reapplies or deletes the writes that failovers dropped.
+ * Implements `vedette lost-writes`: lists, exports or reapplies the writes that failovers dropped.
  */
 export async function runLostWritesCommand(invocation: Invocation): Promise<number> {
   const { io, args, options } = invocation;
-  if ([options.apply, options.delete, options.export].filter(Boolean).length > 1)
-    throw new UsageError("only one of --apply, --delete and --export can be used at a time");
+  if (options.apply && options.export !== undefined)
+    throw new UsageError("only one of --apply and --export can be used at a time");
   const ctx = options.apply ? openContext(io, options) : openPasswordOptionalContext(io, options);
   const [id] = args;
   const isComplete = await tryCollectLostWrites(io, ctx);
   // The supervisor only needs the writes collected. Skip the listing, which could read gigabytes.
   if (isStartedBySupervisor()) return isComplete ? 0 : 1;
   const selection = await selectEntries(ctx, id);
-  const problems = selection.unreadable.map(createUnreadableLostWritesFinding);
-  // Exporting and deleting need no record. The user must name the entry, because it may be only temporarily unreadable.
+  const problems = selection.unreadable.map((each) => ({
+    message: `a failover lost writes, and they cannot be shown or replayed: ${each.reason}`,
+    remedy: advise`make that file readable; if it is corrupt, run ${vedette`lost-writes ${each.id} --export FILE`} to save the writes, and then ${vedette`acknowledge ${each.id} --reason TEXT --delete`}`,
+  }));
+  // Exporting needs no record. The user must name the entry, because it may be only temporarily unreadable.
   if (id !== undefined && problems[0] !== undefined) {
-    if (options.delete || options.export !== undefined)
-      return runSelectedAction(invocation, ctx, selection, [id]);
+    if (options.export !== undefined) return runSelectedAction(invocation, ctx, selection, [id]);
     throw new VedetteError(problems[0].message, { next: problems[0].remedy });
   }
   for (const { message, remedy } of problems) io.log(`${message}; ${formatAdvice(remedy)}`);
@@ -80,13 +76,13 @@ export async function runLostWritesCommand(invocation: Invocation): Promise<numb
     selection,
     selection.entries.map((entry) => entry.id),
   );
-  const isList = !options.apply && !options.delete && options.export === undefined;
+  const isList = !options.apply && options.export === undefined;
   return problems.length > 0 || (isList && !isComplete) ? 1 : code;
 }
 
 type Selection = LostWritesStoreScan & { failovers: FailoverEntry[] };
 
-/** @param savedIds the entries whose saved writes are exported or deleted */
+/** @param savedIds the entries whose saved writes are exported */
 async function runSelectedAction(
   invocation: Invocation,
   ctx: Context,
@@ -94,9 +90,6 @@ async function runSelectedAction(
   savedIds: string[],
 ): Promise<number> {
   const { io, args, options } = invocation;
-  const open = failovers.filter(
-    ({ id, state }) => state === "open" && !unreadable.some((each) => each.id === id),
-  );
   const unknown = args[0] === undefined ? undefined : failovers.find(({ answer }) => answer === "unknown");
   if ((options.apply || options.export !== undefined) && unknown !== undefined)
     throw new VedetteError(
@@ -114,19 +107,9 @@ async function runSelectedAction(
         result: ({ results }) =>
           countReplayedWrites(results) === 0
             ? "no writes were replayed"
-            : renderLostWritesReplayReport(results, true),
+            : `${renderLostWritesReplayReport(results, true)}\n${formatAdvice(advise`to end the alert, run ${vedette`acknowledge ${results.map(([{ id }]) => id)} --reason TEXT`}`)}`,
       },
     );
-  if (options.delete) {
-    const ids = [...new Set([...savedIds, ...open.map(({ id }) => id)])];
-    const count = entries.reduce((sum, { commands }) => sum + commands, 0);
-    const hasUnreadable = savedIds.length > entries.length;
-    const request = { ids, count, hasUnreadable };
-    return runOperationInCli(invocation, ctx, deleteLostWritesOperation, request, {
-      result: ({ deleted }) =>
-        deleted.length === 0 ? "nothing was deleted" : describeClosing(request, true),
-    });
-  }
   if (options.export !== undefined) {
     const sources = savedIds.map((id) => readLostWriteCommands(ctx.runtime.store, { id }, Infinity));
     if (sources.length === 0)
@@ -291,9 +274,6 @@ export function renderEntries(
         ? [`${describeFailover(entry)}: ${reason}`]
         : renderSavedWrites(saved, showValues)),
       ...(state === "open" && entry.epoch !== null ? [formatAdvice(adviseComparison(entry))] : []),
-      ...(state === "open"
-        ? [`run ${formatAdvice(vedette`lost-writes ${id} --delete`)} to close the entry`]
-        : []),
     ];
     return [lines.join("\n  ")];
   });
@@ -306,7 +286,7 @@ export function renderEntries(
     );
   if (listings.length > 0)
     blocks.push(
-      `run ${formatAdvice(vedette`lost-writes --apply`)} to replay the writes whose keys are unchanged since the failover,\nor ${formatAdvice(vedette`lost-writes --delete`)} to delete the saved writes`,
+      `run ${formatAdvice(vedette`lost-writes --apply`)} to replay the writes whose keys are unchanged since the failover`,
     );
   return blocks.join("\n\n");
 }

@@ -10,7 +10,6 @@ import { SWITCHOVER_RECORD, type SwitchoverRecord } from "../failover/switchover
 import {
   addMasterChange,
   addResyncEvidence,
-  addUnobservedFailovers,
   EVIDENCE_WAIT_MS,
   type MasterChange,
   LOSSLESS_SWITCHOVER,
@@ -46,8 +45,6 @@ export class LostWritesRecorder {
   private change: (MasterChange & { checkpoints: OffsetCheckpointLog; at: number }) | null = null;
   /** The config epochs in which a master was replaced, including those between two observations. */
   private readonly announcedEpochs = new Set<number>();
-  /** The master at the first observation after a gap, until the failovers in that gap are logged. */
-  private afterGap: SentinelMajorityMaster | null = null;
   /** When a master was last observed (Unix ms). */
   private lastObservedAt = -Infinity;
   private readonly errors = new ErrorDeduplicator((reason) =>
@@ -72,7 +69,6 @@ export class LostWritesRecorder {
     const at = snapshot.observedAt;
     const isWatched = at - this.lastObservedAt <= MAX_OBSERVATION_GAP_MS;
     this.lastObservedAt = at;
-    if (!isWatched && this.isLocalNode(after.master)) this.afterGap = after;
     const { decision: before, checkpoints } = this;
     if (before !== null && after.epoch > before.epoch) {
       const announcedEpochs = isWatched ? this.announcedEpochs : null;
@@ -91,12 +87,8 @@ export class LostWritesRecorder {
 
   /** Records the last change of master. Each observation retries until the evidence is complete or overdue. */
   private async recordMasterChange(snapshot: Snapshot): Promise<void> {
-    const { afterGap, change, ctx } = this;
+    const { change, ctx } = this;
     const { store } = ctx.runtime;
-    if (afterGap !== null) {
-      await updateFailoverLog(store, (log) => addUnobservedFailovers(log, afterGap, snapshot.observedAt));
-      this.afterGap = null;
-    }
     if (change === null) return;
     const { before, after, checkpoints } = change;
     const save = (evidence: Partial<FailoverEntry>) =>
@@ -116,8 +108,10 @@ export class LostWritesRecorder {
               return null;
             })
           : null;
+      const aheadBytes = (checkpoints.checkpoints.at(-1)?.offset ?? 0) - divergence.offset;
       await save({
         divergence: { ...divergence, ...shared },
+        ...(aheadBytes > 0 && { aheadBytes }),
         ...(outcome === "lossless" && LOSSLESS_SWITCHOVER),
       });
       isComplete ||= outcome === "lossless" || shared !== null;

@@ -9,7 +9,6 @@ import type { NodeId } from "../../config/topology.ts";
 import { withLease, withNodeConnection, appendHistory, type Context } from "../../engine/context.ts";
 import { requireMaster } from "../../engine/observe-cluster.ts";
 import type { Operation } from "../../engine/operation.ts";
-import { discardEntryData } from "./collect-lost-writes.ts";
 import {
   buildKeyStateCommand,
   isKeyUnchanged,
@@ -23,7 +22,6 @@ import {
   groupIntoReplayUnits,
   type ReplayUnit,
 } from "./stored-commands.ts";
-import { pluralize } from "../../base/units.ts";
 
 /**
  * Limits on one replay batch, which blocks the server while it runs: the number of writes or transactions,
@@ -105,40 +103,6 @@ async function processInOrder(
   for (const entry of entries) results.push([entry, await work(entry)]);
   return results;
 }
-
-/** The entries that `--delete` closes, the number of their saved writes, and whether one of them is unreadable. */
-interface DeleteRequest {
-  ids: string[];
-  count: number;
-  hasUnreadable: boolean;
-}
-
-/** Describes `--delete` as a question, or as a result if `isDone`. */
-export function describeClosing({ ids, count, hasUnreadable }: DeleteRequest, isDone: boolean): string {
-  const entries = ids.length === 1 ? "1 entry" : `${ids.length} entries`;
-  const data = [
-    ...(count === 0 ? [] : [pluralize(count, "saved write")]),
-    ...(hasUnreadable ? ["the writes of an unreadable entry"] : []),
-  ].join(" and ");
-  if (isDone) return data === "" ? `closed ${entries}` : `closed ${entries}, and deleted ${data}`;
-  return data === "" ? `Close ${entries}?` : `Close ${entries}, and permanently delete ${data}?`;
-}
-
-/** Closes the given entries, and permanently deletes their saved writes. */
-export const deleteLostWritesOperation: Operation<
-  DeleteRequest,
-  { count: number },
-  { deleted: string[]; count: number }
-> = {
-  propose: async (_, request) => ({
-    plan: { count: request.count },
-    question: request.ids.length === 0 ? null : { text: describeClosing(request, false), answer: "yes" },
-  }),
-  run: async (ctx, { ids, count }) => {
-    for (const id of ids) await discardEntryData(ctx, id);
-    return { deleted: ids, count };
-  },
-};
 
 /** Returns what `replayEntry` would do, without writing anything. */
 async function previewReplay(

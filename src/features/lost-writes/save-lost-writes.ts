@@ -1,7 +1,6 @@
 import { describeError } from "../../base/errors.ts";
 import { advise, setting } from "../../base/remedy.ts";
 import { formatDuration, formatSeconds } from "../../base/units.ts";
-import { formatLostWriteAmount } from "../../cluster/checks/lost-writes-checks.ts";
 import type { SafetyCopyLabel } from "../../cluster/safety-copy.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import type { ClusterNode, NodeId } from "../../config/topology.ts";
@@ -17,6 +16,7 @@ import {
   type KeyDigests,
   type LostWrites,
 } from "../../state/lost-writes-store.ts";
+import { formatLostWriteAmount } from "./describe-losses.ts";
 import { fetchKeyStates, findKeysWrittenSince } from "./key-states.ts";
 import { isDataCommand } from "./locate-divergence.ts";
 import { selectBacklogSourceNode } from "./record-divergence.ts";

@@ -49,6 +49,6 @@ it("throws if the writes were deleted after they were listed", async () => {
   const commands = readLostWriteCommands(createMemoryStore(), { id: "20260101-000000-a" }, 10);
   await expect(commands.next()).rejects.toMatchObject({
     message: expect.stringContaining("the saved writes no longer exist"),
-    next: expect.stringContaining("vedette lost-writes 20260101-000000-a --delete"),
+    next: expect.stringContaining("vedette acknowledge 20260101-000000-a --reason TEXT --delete"),
   });
 });

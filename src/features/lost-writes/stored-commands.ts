@@ -39,12 +39,12 @@ export async function* readLostWriteCommands(
   const blob = getLostCommandsBlob(store, { id });
   if (!(await blob.exists()))
     throw new VedetteError(`reading the lost writes ${id}: the saved writes no longer exist`, {
-      next: advise`if ${vedette`status`} still reports them, run ${vedette`lost-writes ${id} --delete`}`,
+      next: advise`if ${vedette`lost-writes`} still lists them, run ${vedette`acknowledge ${id} --reason TEXT --delete`}`,
     });
   const damagedAt = yield* parseWriteCommands(blob.read(), maxArgBytes);
   if (damagedAt !== null)
     throw new VedetteError(`reading the lost writes ${id}: the file is corrupt after byte ${damagedAt}`, {
-      next: advise`run ${vedette`lost-writes ${id} --export FILE`} to export the writes before that byte, or use --delete to delete all of them`,
+      next: advise`run ${vedette`lost-writes ${id} --export FILE`} to export the writes before that byte, or ${vedette`acknowledge ${id} --reason TEXT --delete`} to delete all of them`,
     });
 }
 

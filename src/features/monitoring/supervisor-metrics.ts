@@ -8,6 +8,7 @@ import { getDesiredRunStates } from "../../cluster/cluster-view.ts";
 import type { HistoryEvent } from "../../state/history-file.ts";
 import type { NewestBackup } from "../backup/catalog/backup-coverage.ts";
 import type { NodeId } from "../../config/topology.ts";
+import { listOpenIncidents } from "../../cluster/incident.ts";
 
 /** Histogram buckets in seconds, from a fast failover to several Sentinel attempts. */
 const FAILOVER_BUCKETS = [0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30, 60];
@@ -44,6 +45,11 @@ export class SupervisorMetrics {
     "findings",
     "Number of current findings, as reported by vedette status",
     ["code", "severity", "node"],
+  );
+  private readonly incidents = this.leadGauge(
+    "incident",
+    "1 for each incident that nobody has acknowledged",
+    ["id", "kind", "node", "amount"],
   );
   private readonly available = this.leadGauge(
     "available",
@@ -194,6 +200,9 @@ export class SupervisorMetrics {
   recordSnapshot(snapshot: Snapshot, findings: readonly Finding[]): void {
     this.findings.reset();
     for (const { code, severity, node } of findings) this.findings.inc({ code, severity, node: node ?? "" });
+    this.incidents.reset();
+    for (const { id, kind, node, amount = "" } of listOpenIncidents(snapshot))
+      this.incidents.set({ id, kind, node: node ?? "", amount }, 1);
     this.master.reset();
     if (snapshot.master?.node) this.master.set({ node: snapshot.master.node }, 1);
     if (snapshot.epoch !== null) this.epoch.set(snapshot.epoch);

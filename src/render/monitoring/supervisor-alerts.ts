@@ -14,17 +14,18 @@ const buildNoBackupExpr = (maxAge: string) =>
 /** The alert templates that are based on the supervisor's metrics. */
 export const VEDETTE_ALERTS: Record<Extract<AlertName, `Vedette${string}`>, AlertTemplate> = {
   VedetteWritesDropped: {
-    expr: () => 'max by (cluster, node) (vedette_findings{job="vedette", code="WRITES_DROPPED"}) > 0',
-    summary: "{{ $labels.cluster }}: a failover dropped writes that {{ $labels.node }} had acknowledged",
+    expr: () =>
+      'max by (cluster, id, node, amount) (vedette_incident{job="vedette", kind="lost-writes"}) > 0',
+    summary:
+      "{{ $labels.cluster }} lost writes that {{ $labels.node }} had{{ with $labels.amount }}: {{ . }}{{ end }}",
     description:
-      "The old master accepted writes that never reached the new master. Run `vedette lost-writes` to list and replay them.",
+      "The node had writes that its master or successor never received. Run `vedette history --incidents` for the command that recovers them. The alert fires until you acknowledge the incident.",
   },
   VedetteKeyCountDrop: {
-    expr: () =>
-      'max by (cluster) (vedette_findings{job="vedette", severity="warning", code="KEY_COUNT_DROP"}) > 0',
-    summary: "{{ $labels.cluster }}: the key count has dropped sharply since the last backup",
+    expr: () => 'max by (cluster, id, amount) (vedette_incident{job="vedette", kind="mass-deletion"}) > 0',
+    summary: "{{ $labels.cluster }}: {{ $labels.amount }} disappeared since the last backup",
     description:
-      "Most keys were deleted before they expired. Likely causes are a `FLUSHALL`, a script, or an application that connected to the wrong server. The backup that contains the keys is pinned until an operator releases it. Run `vedette status` to see its name.",
+      "Most keys of a database were deleted before they expired. Likely causes are a `FLUSHALL`, a script, or an application that connected to the wrong server. Run `vedette history --incidents` for the command that recovers them. The backup that has the keys is pinned until you acknowledge the incident.",
   },
   VedetteBackupFailed: {
     expr: () =>

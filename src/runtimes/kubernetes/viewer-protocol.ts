@@ -23,6 +23,7 @@ const VIEWER_OPTIONS = [
   "wait",
   "section",
   "failovers",
+  "incidents",
   "events",
   "follow",
   "since",

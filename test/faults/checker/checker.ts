@@ -12,7 +12,7 @@ import {
   readSettings,
   type Settings,
 } from "./inspect-servers.ts";
-import { getLossReport, type LossReport, type LostWritesOutput } from "./loss-report.ts";
+import { getLossReport, type LossEvidence, type LossReport, type LostWritesOutput } from "./loss-report.ts";
 import { Operator } from "./operator.ts";
 import { RecordingClients } from "./recording-clients.ts";
 import {
@@ -178,14 +178,13 @@ export class Checker {
   }
 
   private async readLossReport(): Promise<LossReport & { entryIds: string[] }> {
-    const [{ out }, findings] = await Promise.all([
-      this.operator.run(["lost-writes", "--json"]),
-      this.operator.readFindings(),
-    ]);
+    // This command also checks the failovers, and so records their incidents.
+    const { out } = await this.operator.run(["lost-writes", "--json"]);
+    const history = await this.operator.run(["history", "--incidents", "--json"]);
     const output = JSON.parse(out) as LostWritesOutput;
     const report = getLossReport({
       ...output,
-      findings,
+      incidents: (JSON.parse(history.out) as Pick<LossEvidence, "incidents">).incidents,
       hasForcedMaster: this.hasForcedMaster(),
       since: this.createdAt,
     });

@@ -1,21 +1,28 @@
 import { expect, it } from "vitest";
 import { formatAnswerCounts, getLossReport, type LossEvidence, type LossReport } from "./loss-report.ts";
 
-const UNKNOWN = { answer: "unknown", at: new Date(2_000).toISOString(), reason: "the disk is lost" };
+const UNKNOWN = { id: "2", answer: "unknown", at: new Date(2_000).toISOString(), reason: "the disk is lost" };
 const LISTED = { id: "1", incompleteReason: null, writes: [{ keys: ["a"] }, { keys: ["b"] }] };
 const NO_KEYS = new Set<string>();
-const withFinding = (code: string, severity: string) => ({ findings: [{ code, severity }] });
+const withIncident = (kind: string, id = "2") => ({ incidents: [{ id, kind }] });
+const POSSIBLE = { failovers: [UNKNOWN], ...withIncident("possible-loss") };
 
 it.each<[string, Partial<LossEvidence>, LossReport["answer"], LossReport["keys"]]>([
   ["a failover without a loss", { failovers: [{ ...UNKNOWN, answer: "none" }] }, "none", NO_KEYS],
-  ["an unrelated finding", withFinding("NO_BACKUP", "warning"), "none", NO_KEYS],
-  ["listed writes", { lostWrites: [LISTED] }, "lost", new Set(["a", "b"])],
+  ["an unrelated incident", withIncident("archive-gap"), "none", NO_KEYS],
+  [
+    "listed writes",
+    { lostWrites: [LISTED], ...withIncident("lost-writes", "1") },
+    "lost",
+    new Set(["a", "b"]),
+  ],
   ["an incomplete list", { lostWrites: [{ ...LISTED, incompleteReason: "power cut" }] }, "lost", "any"],
   ["a forced master", { hasForcedMaster: true }, "lost", "any"],
-  ["an unknown answer next to a list", { failovers: [UNKNOWN], lostWrites: [LISTED] }, "unknown", "any"],
-  ["an unknown answer from an earlier round", { failovers: [UNKNOWN], since: 3_000 }, "none", NO_KEYS],
-  ["a copy that may have lost writes", withFinding("NEWER_DATA_KEPT", "info"), "unknown", "any"],
-  ["a copy that has lost writes", withFinding("NEWER_DATA_KEPT", "warning"), "lost", "any"],
+  ["an unknown answer next to a list", { ...POSSIBLE, lostWrites: [LISTED] }, "unknown", "any"],
+  ["an unknown answer from an earlier round", { ...POSSIBLE, since: 3_000 }, "none", NO_KEYS],
+  ["a copy that may have lost writes", withIncident("possible-loss"), "unknown", "any"],
+  ["a copy that has lost writes", withIncident("lost-writes"), "lost", "any"],
+  ["an unknown answer without an incident", { failovers: [UNKNOWN] }, "none", NO_KEYS],
   [
     "an unchecked failover",
     { failovers: [{ ...UNKNOWN, reason: "it has not been checked yet" }] },
@@ -23,7 +30,7 @@ it.each<[string, Partial<LossEvidence>, LossReport["answer"], LossReport["keys"]
     NO_KEYS,
   ],
 ])("interprets %s", (_, evidence, answer, keys) => {
-  const silence = { failovers: [], lostWrites: [], findings: [], hasForcedMaster: false, since: 1_000 };
+  const silence = { failovers: [], lostWrites: [], incidents: [], hasForcedMaster: false, since: 1_000 };
   expect(getLossReport({ ...silence, ...evidence })).toEqual({ answer, keys });
 });
 

@@ -1,14 +1,14 @@
-// Interprets what Vedette says about lost writes. Only this module knows the outputs and findings that say it.
+// Interprets what Vedette says about lost writes. Only this module knows the outputs that say it.
 
 /** The output of `vedette lost-writes --json`. */
 export interface LostWritesOutput {
-  failovers: { answer: string; at: string; reason: string }[];
+  failovers: { id: string; answer: string; at: string; reason: string }[];
   lostWrites: { id: string; incompleteReason: string | null; writes: { keys: string[] }[] }[];
 }
 
 export interface LossEvidence extends LostWritesOutput {
-  /** The findings of `vedette status`. */
-  findings: readonly { code: string; severity: string }[];
+  /** The output of `vedette history --incidents --json`. */
+  incidents: readonly { id: string; kind: string }[];
   /** The confirmation of a forced master names the loss. */
   hasForcedMaster: boolean;
   /** The start of the trial or round (Unix ms). Earlier failovers do not count. */
@@ -31,22 +31,23 @@ export interface CheckedAnswer {
   hasLostWrites: boolean;
 }
 
-/** Reports a safety copy with writes that the cluster lacks. If it is informational, it means "unknown". */
-const COPY_FINDING = "NEWER_DATA_KEPT";
-
-/** These findings report a loss. They stay after the recovery, and their remedies would delete the evidence. */
-export const LOSS_FINDINGS = ["WRITES_DROPPED", COPY_FINDING];
+const INCIDENT_ANSWERS: Record<string, Answer> = {
+  "lost-writes": "lost",
+  "possible-loss": "unknown",
+  "power-cut": "unknown",
+};
 
 /** Returns which losses Vedette has reported. */
 export function getLossReport(evidence: LossEvidence): LossReport {
-  const { failovers, lostWrites, findings, hasForcedMaster, since } = evidence;
-  const open = failovers.filter(({ at, answer }) => Date.parse(at) >= since && answer === "unknown");
-  // An unchecked failover is "unknown" too, but its final answer could be a false "none".
-  const uncheckedCount = open.filter(({ reason }) => reason.includes("not been checked")).length;
-  const unlisted = findings
-    .filter(({ code }) => code === COPY_FINDING)
-    .map(({ severity }): Answer => (severity === "info" ? "unknown" : "lost"));
-  if (open.length > uncheckedCount) unlisted.push("unknown");
+  const { failovers, lostWrites, incidents, hasForcedMaster, since } = evidence;
+  const isEarlier = ({ at }: { at: string }) => Date.parse(at) < since;
+  // An unchecked failover has no incident yet, and its final answer could be a false "none".
+  const uncheckedCount = failovers.filter(
+    (each) => !isEarlier(each) && each.reason.includes("not been checked"),
+  ).length;
+  const unlisted = incidents
+    .filter(({ id }) => ![...lostWrites, ...failovers.filter(isEarlier)].some((each) => each.id === id))
+    .flatMap(({ kind }) => INCIDENT_ANSWERS[kind] ?? []);
   if (hasForcedMaster || lostWrites.some(({ incompleteReason }) => incompleteReason !== null))
     unlisted.push("lost");
   if (unlisted.length > 0) return { answer: unlisted.includes("unknown") ? "unknown" : "lost", keys: "any" };

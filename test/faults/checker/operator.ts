@@ -4,7 +4,6 @@ import { renderAdvice, type Remedy } from "../../../src/base/remedy.ts";
 import type { CliResult } from "../../support/cli.ts";
 import { findMaster, withServer, type ClusterUnderTest } from "./cluster-under-test.ts";
 import { listRoleProblems } from "./inspect-servers.ts";
-import { LOSS_FINDINGS } from "./loss-report.ts";
 import { listProcedures, type AdvisedCommand, type AdvisedProcedure } from "./read-advice.ts";
 import type { Violation } from "./write-rules.ts";
 
@@ -89,7 +88,7 @@ export class Operator {
       const hasRoles = async () => (await listRoleProblems(this.cluster)).length === 0;
       if (!isDown) await pollUntil(hasRoles, { timeoutMs: 4_000, intervalMs: 500 });
       const open = (await this.readFindings())
-        .filter(({ severity, code }) => severity !== "info" && !LOSS_FINDINGS.includes(code))
+        .filter(({ severity }) => severity !== "info")
         .map(({ code, message, remedy }) => ({ code, message, advice: renderAdvice(remedy) }));
       const summary = open
         .map(({ code, message, advice }) => `\n  ${code}: ${message} -> ${advice}`)

@@ -128,9 +128,10 @@ export class HostsUnderTest implements ClusterUnderTest {
     return searchRemoteFiles(CLUSTER_DIRS, (script) => runScriptOnHost(host, script));
   }
 
-  /** Closes the reports of lost writes, and deletes the safety copies. */
+  /** Acknowledges the incidents, and deletes the saved writes and the safety copies. */
   async deleteLossReports(): Promise<void> {
-    requireSuccess("deleting lost writes", await this.run(["lost-writes", "--delete", "--yes"]));
+    const acknowledge = ["acknowledge", "--all", "--reason", "test", "--delete", "--yes"];
+    requireSuccess("acknowledging the incidents", await this.run(acknowledge));
     const listing = await this.run(["backup", "list", "--json"]);
     requireSuccess("listing safety copies", listing);
     const ids = (JSON.parse(listing.out) as { safetyCopies: { id: string }[] }).safetyCopies.map(

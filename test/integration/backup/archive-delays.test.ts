@@ -54,9 +54,7 @@ describe("point-in-time recovery while the archived replica is behind", () => {
 
   async function countGaps(): Promise<number> {
     const { out } = await runVedetteInProcess(cluster.dir, "backup", "list", "--json");
-    const gaps = (JSON.parse(out) as { archive: { spans: unknown[] } }).archive.spans.length - 1;
-    expect((await cluster.observe()).archive?.gaps).toHaveLength(gaps);
-    return gaps;
+    return (JSON.parse(out) as { archive: { spans: unknown[] } }).archive.spans.length - 1;
   }
 
   /** Each of these starts a fault, and returns the function that ends it. */

@@ -152,7 +152,7 @@ it("lists a copy with a missing file as damaged, and finds a corrupt base file b
 
 it("warns of an incomplete copy, and refuses to replace all data with it", async () => {
   const { id, dir } = await resetCopy();
-  writeFileSync(`${dir}.label`, "- 0 0 replica power-cut\nno 0\n");
+  writeFileSync(`${dir}.label`, "- 0 0 replica power-cut\nno 0 0\n");
   expect((await runForCopies("list")).copies).toMatchObject([{ state: "incomplete" }]);
   expect(await run("restore", id, "--yes")).toMatchObject({
     code: 1,

@@ -650,7 +650,7 @@ describe("backup commands", () => {
     }
   });
 
-  it("pins the last backup before a FLUSHALL until it is released, and refuses an ambiguous `latest`", async () => {
+  it("pins the last backup before a FLUSHALL until that incident is acknowledged, and refuses an ambiguous `latest`", async () => {
     const { master } = await cluster.observe();
     const script = "for i=1,50 do redis.call('SET','many:'..i,i) end";
     await cluster.call(master?.node ?? "", "EVAL", script, "0");
@@ -661,13 +661,16 @@ describe("backup commands", () => {
       return (JSON.parse(created.out) as BackupManifest).id;
     };
     const fullId = await createBackup();
-    expect((await run("status")).out).not.toContain("KEY_COUNT_DROP");
+    const listIncidents = async () => (await run("history", "--incidents")).out;
+    expect(await listIncidents()).not.toContain(fullId);
     await cluster.call(master?.node ?? "", "FLUSHALL");
-    expect((await run("status")).out).toMatch(new RegExp(`KEY_COUNT_DROP.*${fullId}`, "s"));
     await cluster.waitFor("every replica has caught up", ({ nodes }) =>
       nodes.every(({ role, lagBytes }) => role === "master" || lagBytes === 0),
     );
     const emptyId = await createBackup();
+    expect(await listIncidents()).toMatch(
+      new RegExp(`mass-deletion.*database 0.*restore ${fullId} --keys`, "s"),
+    );
     expect((await run("restore", "latest", "--yes")).err).toMatch(
       new RegExp(
         `the choice of backup is ambiguous: the newest verified backup, ${emptyId}, has 0 keys, but ${fullId}.*vedette restore ${fullId}`,
@@ -701,8 +704,10 @@ describe("backup commands", () => {
       expect((await run("backup", "prune", "--apply", "--yes")).out).toContain(
         "pinned (key count later dropped to 0)",
       );
-      expect((await run("backup", "release", fullId)).code).toBe(0);
-      expect((await run("status")).out).not.toContain("KEY_COUNT_DROP");
+      const acknowledge = ["acknowledge", `${fullId}-deletion`, "--reason", "intended"];
+      expect((await run(...acknowledge)).code).toBe(2);
+      expect((await run(...acknowledge, "--yes")).code).toBe(0);
+      expect(await listIncidents()).not.toContain(fullId);
       expect((await run("backup", "prune", "--apply", "--yes")).code).toBe(0);
       expect(listBackupFiles()).toEqual([`${emptyId}.json`, `${emptyId}.rdb.gz`]);
     } finally {

@@ -20,6 +20,7 @@ import { createMemoryStore } from "../../support/memory-store.ts";
 import { useSharedCluster } from "../../support/shared-cluster.ts";
 import { runTasks } from "../../support/supervisor-tasks.ts";
 import { waitForSupervisorObservation } from "../../support/supervisor-observation.ts";
+import { listOpenIncidents } from "../../../src/cluster/incident.ts";
 
 let getCluster: () => LiveCluster;
 
@@ -107,10 +108,10 @@ describe("lost writes with the AOF enabled", () => {
     await getCluster().runtime.control.injectFault(oldMaster, "kill");
     await getCluster().waitForNewMaster(oldMaster);
     const { id } = await waitForLostWrites(oldMaster);
-    const status = JSON.parse((await run("status", "--json")).out);
-    expect(status.findings).toContainEqual(
-      expect.objectContaining({ code: "WRITES_DROPPED", node: oldMaster }),
-    );
+    expect(JSON.parse((await run("status", "--json")).out).incidents).toMatchObject([
+      { id, kind: "lost-writes", node: oldMaster, amount: expect.stringMatching(/^4 writes/) },
+    ]);
+    expect((await run("history", "--incidents")).out).toContain(`vedette lost-writes ${id}`);
     const list = await run("lost-writes", id);
     expect(list.out).toMatch(
       /4 writes [^]*cause: the master's process exited[^]*SET +alone\n[^]*MSET +shared beside\n/,
@@ -138,8 +139,19 @@ describe("lost writes with the AOF enabled", () => {
     expect((await run("lost-writes", "--apply", "--yes")).err).toContain(
       "0 writes can be replayed, 1 skipped",
     );
-    expect((await run("lost-writes", "--delete", "--yes")).code).toBe(0);
-    expect((await run("status")).code).toBe(0);
+    expect(await run("status")).toMatchObject({
+      code: 0,
+      out: expect.stringContaining("1 incident awaits review, with data loss"),
+    });
+    const acknowledge = (...flags: string[]) => run("acknowledge", id, "--reason", "replayed", ...flags);
+    expect((await acknowledge()).code).toBe(0);
+    expect((await run("status")).out).not.toContain("incident");
+    expect((await acknowledge("--delete")).code).toBe(2);
+    expect(await readLostWrites(getCluster().runtime.store)).toHaveLength(1);
+    expect((await acknowledge("--delete", "--yes")).out).toMatch(
+      /deleted the saved writes.*deleted the safety copy/s,
+    );
+    expect(await readLostWrites(getCluster().runtime.store)).toEqual([]);
   });
 
   it("answers that none were lost when a master crashes with every write replicated", async () => {
@@ -150,7 +162,7 @@ describe("lost writes with the AOF enabled", () => {
     await getCluster().runtime.control.injectFault(oldMaster, "kill");
     await getCluster().waitForNewMaster(oldMaster);
     expect(await waitForAnswer(oldMaster)).toMatchObject({ answer: "none" });
-    await getCluster().waitForConvergence();
+    expect(listOpenIncidents(await getCluster().waitForConvergence())).toEqual([]);
   });
 
   it("reports a corrupt record, exports its writes, and deletes it only by ID", async () => {
@@ -164,16 +176,10 @@ describe("lost writes with the AOF enabled", () => {
     expect(JSON.parse((await run("lost-writes", "--json")).out).unreadable).toMatchObject([
       { id, reason: mentionsRecord },
     ]);
-    expect(await run("lost-writes", "--delete", "--yes")).toMatchObject({ code: 1, err: mentionsRecord });
+    await run("acknowledge", "--all", "--reason", "test", "--delete", "--yes");
     expect(await run("lost-writes", id, "--apply", "--yes")).toMatchObject({ code: 1, err: mentionsRecord });
     writeFileSync(join(dir, `${id}.json`), '{ "schema": 1 }');
     expect((await run("lost-writes")).err).toMatch(/: id is invalid \([^{}]+\); make that file readable/);
-    const readFindings = async () => JSON.parse((await run("status", "--json")).out).findings;
-    const finding = expect.objectContaining({
-      code: "WRITES_DROPPED",
-      message: mentionsRecord,
-    });
-    expect(await readFindings()).toContainEqual(finding);
 
     // The supervisor collects lost writes with this command, so an error here would make every collection
     // appear to fail.
@@ -183,8 +189,7 @@ describe("lost writes with the AOF enabled", () => {
     const file = join(getCluster().dir, "saved.aof");
     expect((await run("lost-writes", id, "--export", file)).code).toBe(0);
     expect(readFileSync(file, "latin1")).toContain("INCR");
-    expect((await run("lost-writes", id, "--delete", "--yes")).code).toBe(0);
-    expect(await readFindings()).not.toContainEqual(finding);
+    expect((await run("acknowledge", id, "--reason", "test", "--delete", "--yes")).code).toBe(0);
     expect(existsSync(join(dir, `${id}.aof`))).toBe(false);
   });
 
@@ -234,7 +239,7 @@ describe("lost writes with the AOF enabled", () => {
     expect(await readLostWrites(getCluster().runtime.store)).toEqual([]);
     expect(entry).toMatchObject({ answer: "unknown", safetyCopy: expect.stringContaining(master) });
     expect(await readKey("copied")).toBe("1");
-    expect((await run("lost-writes", "--delete", "--yes")).code).toBe(0);
+    expect((await run("acknowledge", "--all", "--reason", "test", "--delete", "--yes")).code).toBe(0);
   });
 
   it("collects a write that finishes after its master was failed over", async () => {
@@ -356,15 +361,16 @@ it("collects and reapplies lost writes with a state store that is not file-based
 describe("lost writes with the AOF disabled", () => {
   useLostWritesCluster("redis: { port: BASE, replicas: 2, config: { appendonly: no } }\n");
 
-  it("answers unknown for a killed master, whose last writes were only in memory", async () => {
-    const oldMaster = await writeUnreplicated(["SET", "alone", "1"]);
+  it("reports the loss of a killed master by its offset, although its last writes were only in memory", async () => {
+    const oldMaster = await writeUnreplicated(["SET", "alone", "x".repeat(10_000)]);
+    const writtenAt = Date.now();
+    const readObservedAt = async () => (await getCluster().runtime.nodeRecords.read()).positions?.at;
+    await expect.poll(readObservedAt, { timeout: 30_000 }).toBeGreaterThan(writtenAt + 2_000);
     await getCluster().runtime.control.injectFault(oldMaster, "kill");
     await getCluster().waitForNewMaster(oldMaster);
     expect(await waitForAnswer(oldMaster)).toMatchObject({ answer: "unknown" });
-    const { findings } = JSON.parse((await run("status", "--json")).out);
-    expect(findings).toContainEqual(
-      expect.objectContaining({ code: "LOST_WRITES_UNKNOWN", severity: "info" }),
-    );
-    expect(findings).not.toContainEqual(expect.objectContaining({ code: "WRITES_DROPPED" }));
+    expect(JSON.parse((await run("status", "--json")).out).incidents).toMatchObject([
+      { kind: "lost-writes", node: oldMaster, amount: expect.stringMatching(/^at least 1\d[\d.]* kB$/) },
+    ]);
   });
 });

@@ -17,7 +17,7 @@ import {
   recoverAsAdvised,
   runOrFail,
   startCluster,
-  waitForFinding,
+  waitForLoss,
   waitForObservation,
   waitForPositions,
   writeKeys,
@@ -144,17 +144,22 @@ describe("a host crash", () => {
     await crashWithOlderMaster(cluster);
     await cluster.up({ supervisor: true });
     await expectKeysEverywhere(cluster, 100);
-    const finding = await waitForFinding(cluster, ({ code }) => code === "NEWER_DATA_KEPT");
-    expect(finding).toMatchObject({ node: REPLICA, message: expect.stringContaining("had 100 more keys") });
+    const incident = await waitForLoss(cluster, REPLICA);
+    expect(incident).toMatchObject({
+      amount: "100 keys",
+      message: expect.stringContaining("had 100 more keys"),
+    });
     const copy = await waitForCopy(cluster, REPLICA);
     const reinit = await runVedetteInProcess(cluster.dir, "reinit", REPLICA, "--yes");
     expect(reinit.err).toContain(`${copy.id} may have writes that the cluster lacks`);
     await runOrFail(cluster, "restore", copy.id, "--yes");
     await expectKeysEverywhere(cluster, 200);
-    await cluster.waitFor("the finding has ended", ({ safetyCopies }) => safetyCopies === null);
+    await cluster.waitFor("the copy is set aside", ({ safetyCopies }) => safetyCopies === null);
     await runOrFail(cluster, "restore", "--rollback", "--yes");
-    await waitForFinding(cluster, ({ code }) => code === "NEWER_DATA_KEPT");
-    await runOrFail(cluster, "backup", "delete", copy.id, "--yes");
+    await cluster.waitFor("the copy is back", ({ safetyCopies }) =>
+      (safetyCopies ?? []).some(({ id }) => id === copy.id),
+    );
+    await runOrFail(cluster, "acknowledge", incident.id, "--reason", "not needed", "--delete", "--yes");
     await cluster.waitFor("the copy is no longer recorded", ({ safetyCopies }) =>
       (safetyCopies ?? []).every(({ id }) => id !== copy.id),
     );

@@ -5,6 +5,7 @@ import { describe, expect, it } from "vitest";
 import { assessSafetyCopy, SAFETY_COPY_KEEP_MS } from "../../../src/cluster/safety-copy.ts";
 import { requireNode } from "../../../src/engine/context.ts";
 import { readFailoverLog } from "../../../src/state/failover-log.ts";
+import { getStatePaths } from "../../../src/state/state-paths.ts";
 import {
   MASTER,
   OTHER_REPLICA,
@@ -20,6 +21,7 @@ import {
   runOrFail,
   startCluster,
   waitForFinding,
+  waitForLoss,
   waitForObservation,
   writeKeys,
 } from "../../support/host-crash.ts";
@@ -55,6 +57,16 @@ describe("a host crash", () => {
     cluster.disconnect();
   });
 
+  it("is an incident if the host has rebooted, and the cluster is healthy", async () => {
+    const cluster = await startCluster();
+    await crashHost(cluster);
+    writeFileSync(join(getStatePaths(cluster.topology).redis(MASTER), "boot-id"), "earlier-boot\n");
+    await cluster.up({ supervisor: true });
+    const { incidents } = await cluster.waitFor("the incident", (each) => Boolean(each.incidents));
+    expect(incidents).toMatchObject([{ kind: "power-cut", node: MASTER }]);
+    await runOrFail(cluster, "health", "--wait", "30s");
+  });
+
   it("keeps no copy without keys", async () => {
     const cluster = await startCluster(RDB_ONLY_YAML);
     await crashHost(cluster);
@@ -72,7 +84,7 @@ describe("a host crash", () => {
     removeLastWrites(cluster);
     await cluster.up({ supervisor: true });
     await expectKeysEverywhere(cluster, 100);
-    await waitForFinding(cluster, ({ code, node }) => code === "NEWER_DATA_KEPT" && node === REPLICA);
+    await waitForLoss(cluster, REPLICA);
     await runOrFail(cluster, "restore", (await waitForCopy(cluster, REPLICA)).id, "--yes");
     await expectKeysEverywhere(cluster, 200);
   });
@@ -96,8 +108,9 @@ describe("a node", () => {
     expect(copy.label).toMatchObject({ role: "replica", isAhead: true });
     await cluster.up({ supervisor: true });
     await expectKeysEverywhere(cluster, 100);
-    expect(await waitForFinding(cluster, ({ code }) => code === "NEWER_DATA_KEPT")).toMatchObject({
-      node: OTHER_REPLICA,
+    expect(await waitForLoss(cluster, OTHER_REPLICA)).toMatchObject({
+      safetyCopy: copy.id,
+      amount: expect.stringMatching(/^at least .* kB$/),
     });
     await runOrFail(cluster, "restore", copy.id, "--keys", "*", "--yes");
     await expectKeysEverywhere(cluster, 300);
@@ -185,5 +198,6 @@ describe.each([
         evidence: null,
         expiresAt: copy.createdAt + SAFETY_COPY_KEEP_MS,
       });
+    expect((await cluster.observe()).incidents).toBeNull();
   });
 });

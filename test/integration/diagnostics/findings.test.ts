@@ -217,14 +217,12 @@ describe("master findings", () => {
     await harness.waitForBaseline();
   });
 
-  it("reports NODE_DOWN and LOST_WRITES_UNKNOWN after a failover without a supervisor", async () => {
+  it("reports NODE_DOWN, and nothing once it is back, after a failover without a supervisor", async () => {
     const oldMaster = await cluster.getMaster();
     await cluster.kill(oldMaster);
     await cluster.waitForNewMaster(oldMaster);
     await harness.waitForFinding(`NODE_DOWN ${oldMaster}`);
     await runUp();
-    await harness.waitForFinding("LOST_WRITES_UNKNOWN", /no supervisor is running/);
-    await runCommand("lost-writes", "--delete", "--yes");
     await harness.waitForBaseline();
   });
 });

@@ -44,11 +44,10 @@ it("runs a scheduled switchover once although the supervisor is killed, and drop
   expect((await run("status")).out).toContain("switchover from redis-master to the best replica at");
   await restartSupervisorLate(3_600_000);
   await waitForState((state) => state !== "pending");
-  expect(await run("status")).toMatchObject({
-    code: 1,
-    out: expect.stringContaining("SCHEDULED_SWITCHOVER_FAILED"),
-  });
-  expect((await run("switchover", "--cancel")).out).toContain("cleared the dropped switchover");
+  await expect
+    .poll(async () => (await run("history", "--incidents")).out, { timeout: 10_000 })
+    .toMatch(/missed-switchover.*was\s+dropped/s);
+  expect((await run("health", "--wait", "30s")).code).toBe(0);
 
   const writer = new TrackingWriter(cluster, "w:").start();
   onTestFinished(() => writer.stop());

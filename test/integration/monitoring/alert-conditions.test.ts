@@ -6,7 +6,7 @@ import { issueCertificate } from "../../../src/certificates/certificate-authorit
 import { pollUntil } from "../../../src/base/clock.ts";
 import { stopNode } from "../../../src/features/lifecycle/node-operations.ts";
 import { withNodeConnection } from "../../../src/engine/context.ts";
-import { saveLostWrites } from "../../../src/state/lost-writes-store.ts";
+import { recordIncident } from "../../../src/state/incident-record.ts";
 import type { AlertName } from "../../../src/config/settings/alert-defaults.ts";
 import type { NodeId, RedisNode } from "../../../src/config/topology.ts";
 import { runVedetteInProcess } from "../../support/cli.ts";
@@ -303,47 +303,37 @@ describe("alerts triggered by real conditions", () => {
     );
   });
 
-  it("fires VedetteWritesDropped when lost writes are recorded", async () => {
-    const { id } = await getMaster();
-    const at = Date.now();
-    const clearLostWrites = async () =>
-      expect(await runVedetteInProcess(cluster.dir, "lost-writes", "--delete", "--yes")).toMatchObject({
-        code: 0,
-      });
-    await clearLostWrites(); // failovers in other tests may have lost writes
-    // Uses a synthetic record. `lost-writes.test.ts` covers how real records are created.
-    const dropped = {
-      at,
-      from: at,
-      until: at,
-      epoch: 1,
-      node: id,
-      to: id,
-      commands: 1,
-      bytes: 1,
-    };
-    const details = {
-      incompleteReason: null,
-      cause: "the master's process exited",
-      advice: "a test",
+  const acknowledgeAll = async () =>
+    expect(
+      await runVedetteInProcess(cluster.dir, "acknowledge", "--all", "--reason", "test", "--yes"),
+    ).toMatchObject({ code: 0 });
+
+  it("fires VedetteWritesDropped until the incident is acknowledged", async () => {
+    await acknowledgeAll(); // failovers in other tests may have lost writes
+    // Uses a synthetic incident. `lost-writes.test.ts` covers how real ones are recorded.
+    const incident = {
+      id: "a",
+      time: Date.now(),
+      node: (await getMaster()).id,
+      message: "",
+      amount: "1 write",
     };
     await verifyAlertCycle(
       ["VedetteWritesDropped"],
-      async () =>
-        saveLostWrites(cluster.runtime.store, {
-          schema: 1,
-          id: "20260101-000000-a",
-          ...dropped,
-          ...details,
-        }),
-      clearLostWrites,
+      () =>
+        recordIncident(
+          cluster.runtime.store,
+          { ...incident, kind: "lost-writes" },
+          { kind: "lost-writes", by: "test" },
+        ),
+      acknowledgeAll,
     );
   });
 
   it("fires VedetteKeyCountDrop when the key count drops", async () => {
     const keyCountRecord = {
       id: "dump-1",
-      location: "",
+      location: cluster.topology.backup.dir,
       time: Date.now(),
       keys: { db7: 1000 },
       expires: {},
@@ -353,7 +343,7 @@ describe("alerts triggered by real conditions", () => {
     await verifyAlertCycle(
       ["VedetteKeyCountDrop"],
       () => cluster.runtime.store.write(KEY_COUNT_BASELINE_RECORD, keyCountRecord),
-      () => cluster.runtime.store.write(KEY_COUNT_BASELINE_RECORD, { ...keyCountRecord, keys: {} }),
+      acknowledgeAll,
     );
   });
 

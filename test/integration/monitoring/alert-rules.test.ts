@@ -443,7 +443,7 @@ describe("default alert rules (promtool)", () => {
     const series = {
       'up{job="vedette"}': "1x7 0x39 1x10",
       'vedette_node_desired_up{job="vedette", node="a"}': "1x7 stale _x39 1x10",
-      'vedette_findings{job="vedette", code="WRITES_DROPPED", node="a"}': "1x7 stale",
+      'vedette_incident{job="vedette", kind="lost-writes", node="a"}': "1x7 stale",
     };
     expectFiring(series, "11m", "VedetteWritesDropped", [{ node: "a" }]);
     expectFiring(series, "13m", "VedetteWritesDropped", []);
@@ -471,11 +471,15 @@ describe("default alert rules (promtool)", () => {
     expectFiring({ [finding("NODE_DOWN")]: "1x40" }, "5m", "VedetteCertificateExpires", []);
   });
 
-  it("reports writes lost in a failover until the finding is cleared", () => {
-    const dropped =
-      'vedette_findings{job="vedette", instance="supervisor", severity="warning", code="WRITES_DROPPED", node="a"}';
-    expectFiring({ [dropped]: "1x4 0x40" }, "30s", "VedetteWritesDropped", [{ node: "a" }]);
-    expectFiring({ [dropped]: "1x4 0x40" }, "3m", "VedetteWritesDropped", []);
+  it("reports an incident with data loss until it is acknowledged, and no other incident", () => {
+    const incident = (kind: string) =>
+      `vedette_incident{job="vedette", id="1", kind="${kind}", node="a", amount="2 kB"}`;
+    const [lost, labels] = [{ [incident("lost-writes")]: "1x4 stale" }, { id: "1", amount: "2 kB" }];
+    expectFiring(lost, "30s", "VedetteWritesDropped", [{ ...labels, node: "a" }]);
+    expectFiring(lost, "3m", "VedetteWritesDropped", []);
+    expectFiring({ [incident("possible-loss")]: "1x40" }, "30s", "VedetteWritesDropped", []);
+    expectFiring({ [incident("mass-deletion")]: "1x40" }, "30s", "VedetteKeyCountDrop", [labels]);
+    expectFiring(lost, "30s", "VedetteKeyCountDrop", []);
   });
 
   it("reports the supervisor's error findings by code and node, and selected warnings", () => {
@@ -483,13 +487,6 @@ describe("default alert rules (promtool)", () => {
       'vedette_findings{job="vedette", instance="supervisor", severity="warning", code="BACKUP_FAILED"}';
     expectFiring({ [backup]: "1x40" }, "4m", "VedetteBackupFailed", [{}]);
     expectFiring({ [backup]: "0x40" }, "4m", "VedetteBackupFailed", []);
-    expectFiring(
-      { [backup.replace("BACKUP_FAILED", "KEY_COUNT_DROP")]: "0x3 1x40" },
-      "1m",
-      "VedetteKeyCountDrop",
-      [{}],
-    );
-    expectFiring({ [backup]: "1x40" }, "4m", "VedetteKeyCountDrop", []);
     expectFiring({ [backup]: "1x40" }, "4m", "VedetteAlertsUndelivered", []);
     const undelivered = backup.replace("BACKUP_FAILED", "ALERTS_UNDELIVERED");
     expectFiring({ [undelivered]: "0x3 1x40" }, "1m", "VedetteAlertsUndelivered", [{}]);

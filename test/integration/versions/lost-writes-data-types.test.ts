@@ -24,7 +24,7 @@ describe.each(CURRENT_SERVERS)("lost writes on $name", (server) => {
   beforeEach(async () => {
     cluster = getCluster();
     await cluster.waitForConvergence();
-    await runLostWrites("--delete");
+    await runVedetteInProcess(cluster.dir, "acknowledge", "--all", "--reason", "test", "--delete", "--yes");
   });
 
   /** Runs `write` on a master without replicas, fails over, and waits until the supervisor has collected the lost writes. */

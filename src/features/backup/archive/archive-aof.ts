@@ -53,6 +53,8 @@ import {
   type ReplacedAofChain,
 } from "../../../state/state-records.ts";
 import { checkNotDiverged } from "../../../cluster/divergence.ts";
+import { recordIncident } from "../../../state/incident-record.ts";
+import { listGapIncidents } from "./gap-policy.ts";
 
 export interface AofArchiveRunResult {
   cluster: string;
@@ -82,7 +84,6 @@ const EMPTY_STATE: AofArchiveState = {
   chain: null,
   position: null,
   replacedChains: [],
-  gaps: [],
 };
 
 /**
@@ -127,8 +128,15 @@ export async function archiveAof(
         newChainReason !== null ||
         pass.hasNewWindow === true ||
         waiting.length < record.replacedChains.length;
-      const gaps = hasChainChanged ? await cleanUpArchive(job, [chain, ...replacedChains]) : record.gaps;
-      await runtime.store.write(AOF_ARCHIVE_POSITION_RECORD, { ...state, at: clock.now(), gaps });
+      if (hasChainChanged) {
+        const gaps = await cleanUpArchive(job, [chain, ...replacedChains]);
+        for (const incident of listGapIncidents(topology.backup, gaps, replacedChains, clock.now()))
+          await recordIncident(runtime.store, incident, {
+            kind: "archive-gap",
+            by: "vedette backup archive",
+          });
+      }
+      await runtime.store.write(AOF_ARCHIVE_POSITION_RECORD, { ...state, at: clock.now() });
       const [cluster, bytes] = [topology.name, getAofChainBytes(chain)];
       return {
         cluster,
@@ -385,7 +393,7 @@ function toNewChainResult(chain: ArchiveChain, reason: string, { position }: Aof
 async function cleanUpArchive(
   { ctx, store, origin }: AofArchiveRunContext,
   openChains: readonly { id: string; node: string }[],
-): Promise<AofArchiveState["gaps"]> {
+): Promise<RecoveryWindow[]> {
   const { topology, runtime, clock } = ctx;
   const { own } = await readAofChainCatalog(store, await loadBackupOwnerIdentity(ctx));
   // No run closes a chain whose position record was lost, so it would never expire.

@@ -6,6 +6,9 @@ import {
   type BackupManifest,
   type SampledKey,
 } from "../backup-manifest.ts";
+import { pluralize } from "../../../base/units.ts";
+import { formatList } from "../../../cluster/cluster-view.ts";
+import type { Incident } from "../../../cluster/incident.ts";
 
 /** Returns the key counts of a backup in `location` as the baseline for detecting a drop. */
 export function toKeyBaseline({ id, time, expected }: BackupManifest, location: string): KeyCountBaseline {
@@ -38,13 +41,22 @@ function findExpiryTime({ expiresAt, fieldTtls }: SampledKey): number | null {
  * Returns the key-count drop from an earlier backup to a later one, or null if the count is similar or
  * higher.
  */
-export function findKeyDropBetween(before: BackupManifest, after: BackupManifest): KeyCountDrop | null {
-  return detectKeyCountDrop(toKeyBaseline(before, ""), after.expected.keys, Date.parse(after.time));
+export function findKeyDropBetween(
+  before: BackupManifest,
+  after: BackupManifest,
+  cacheDatabases: readonly number[] = [],
+): KeyCountDrop | null {
+  return detectKeyCountDrop(
+    toKeyBaseline(before, ""),
+    after.expected.keys,
+    Date.parse(after.time),
+    cacheDatabases,
+  );
 }
 
 /**
- * Returns true if the backup is pinned: the key count dropped sharply after it, and no operator has released
- * it.
+ * Returns true if the backup is pinned: the key count dropped sharply after it, and nobody has acknowledged
+ * that incident.
  */
 export function isPinnedByKeyDrop({ fall, released }: BackupManifest): boolean {
   return fall !== null && !released;
@@ -68,8 +80,28 @@ export function findBackupBeforeKeyDrop(
 export function chooseKeyBaseline(
   baseline: KeyCountBaseline | null,
   created: KeyCountBaseline,
+  cacheDatabases: readonly number[],
 ): KeyCountBaseline {
-  return baseline !== null && detectKeyCountDrop(baseline, created.keys, created.time) !== null
+  return baseline !== null &&
+    detectKeyCountDrop(baseline, created.keys, created.time, cacheDatabases) !== null
     ? baseline
     : created;
+}
+
+/** Returns the incident for a drop since a backup. The supervisor and the next backup arrive at the same ID. */
+export function toDeletionIncident(
+  backup: { id: string; location: string },
+  { expected, actual, databases }: KeyCountDrop,
+  time: number,
+): Incident {
+  const names = `${databases.length === 1 ? "database" : "databases"} ${formatList(databases.map((db) => db.slice(2)))}`;
+  return {
+    id: `${backup.id}-deletion`,
+    kind: "mass-deletion",
+    time,
+    node: null,
+    message: `most keys in ${names} were deleted: ${actual} remained of the ${expected} that backup ${backup.id} suggests`,
+    amount: `${pluralize(expected - actual, "key")} in ${names}`,
+    backup,
+  };
 }

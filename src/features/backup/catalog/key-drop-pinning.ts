@@ -1,9 +1,6 @@
-import { createEmptyKeyCountBaseline } from "../../../cluster/key-count-drop.ts";
+import { createEmptyKeyCountBaseline, KEY_DROP_MIN_KEYS } from "../../../cluster/key-count-drop.ts";
 import { describeError } from "../../../base/errors.ts";
-import { formatAdvice } from "../../../base/program-name.ts";
-import { vedette } from "../../../base/remedy.ts";
 import type { Context } from "../../../engine/context.ts";
-import type { Operation } from "../../../engine/operation.ts";
 import {
   getBackupOwnershipFields,
   hasFailedVerification,
@@ -13,10 +10,17 @@ import {
   type BackupManifest,
 } from "../backup-manifest.ts";
 import type { BackupStore } from "../store/backup-store.ts";
-import { readBackupCatalog, selectBackupsToModify, type BackupRepository } from "./backup-catalog.ts";
+import { readBackupCatalog } from "./backup-catalog.ts";
 import { loadBackupOwnerIdentity } from "./backup-ownership.ts";
 import { KEY_COUNT_BASELINE_RECORD } from "../../../state/state-records.ts";
-import { toKeyBaseline, findKeyDropBetween, chooseKeyBaseline } from "./key-drop-decision.ts";
+import {
+  toKeyBaseline,
+  findKeyDropBetween,
+  chooseKeyBaseline,
+  toDeletionIncident,
+} from "./key-drop-decision.ts";
+import { recordIncident } from "../../../state/incident-record.ts";
+import { openBackupStore } from "../store/open-store.ts";
 
 /**
  * Compares a new backup with the previous ones, and pins those after which the key count dropped sharply.
@@ -30,6 +34,7 @@ export async function pinBackupsOnKeyDrop(
   // The key count of an isolated source may be outdated.
   if (hasFailedVerification(created) || created.source.isIsolated) return;
   try {
+    const { cacheDatabases } = ctx.topology.backup;
     const owner = await loadBackupOwnerIdentity(ctx);
     const { backups } = await readBackupCatalog(store, owner);
     const earlier = backups.filter(
@@ -39,7 +44,7 @@ export async function pinBackupsOnKeyDrop(
     const last = earlier[0] === undefined ? null : toKeyBaseline(earlier[0], store.location);
     await ctx.runtime.store.write(
       KEY_COUNT_BASELINE_RECORD,
-      chooseKeyBaseline(baseline ?? last, toKeyBaseline(created, store.location)),
+      chooseKeyBaseline(baseline ?? last, toKeyBaseline(created, store.location), cacheDatabases),
     );
     // A drop that was recorded earlier counts even if new keys have since restored the total.
     const beforeRecordedDrop =
@@ -56,12 +61,17 @@ export async function pinBackupsOnKeyDrop(
         candidates.find(hasPassedVerification),
       ]),
     )) {
-      if (
-        before === undefined ||
-        before === beforeRecordedDrop ||
-        findKeyDropBetween(before, created) === null
-      )
-        continue;
+      if (before === undefined || before === beforeRecordedDrop || before.released) continue;
+      const drop = findKeyDropBetween(before, created, cacheDatabases);
+      if (drop === null) continue;
+      if (before.fall === null && drop.expected >= KEY_DROP_MIN_KEYS) {
+        const incident = toDeletionIncident(
+          { id: before.id, location: store.location },
+          drop,
+          ctx.clock.now(),
+        );
+        await recordIncident(ctx.runtime.store, incident, { kind: "flush", by: "vedette backup" });
+      }
       await pinBackup(ctx, store, before, {
         time: Date.parse(created.time),
         keys: sumKeyCounts(created.expected.keys),
@@ -84,7 +94,7 @@ async function pinBackup(
   const pinned: BackupManifest = { ...backup, fall: { time: new Date(time).toISOString(), keys } };
   await store.replace(`${id}.json`, serializeManifest(pinned));
   ctx.report(
-    `the key count has dropped sharply since ${id} (${sumKeyCounts(expected.keys)} keys); that backup is pinned and will not be pruned until you run ${formatAdvice(vedette`backup release ${id}`)}`,
+    `the key count has dropped sharply since ${id} (${sumKeyCounts(expected.keys)} keys); that backup is pinned, so it is not pruned`,
   );
 }
 
@@ -101,31 +111,19 @@ export async function clearKeyCountBaseline(
     await runtime.store.write(KEY_COUNT_BASELINE_RECORD, createEmptyKeyCountBaseline(clock.now()));
 }
 
-/**
- * Implements `vedette backup release`: unpins backups after the operator confirms that the keys were deleted
- * on purpose.
- */
-export const unpinBackupsOperation: Operation<
-  BackupRepository & { ids: readonly string[] },
-  { toRelease: BackupManifest[] },
-  { released: readonly string[] }
-> = {
-  propose: async (ctx, { store, owner, ids }) => {
-    const catalog = await readBackupCatalog(store, owner);
-    // The key baseline may refer to a backup that has already been deleted.
-    const baselineId = (await ctx.runtime.store.read(KEY_COUNT_BASELINE_RECORD))?.id;
-    const idsToSelect = ids.filter(
-      (id) => id !== baselineId || catalog.backups.some((backup) => backup.id === id),
-    );
-    const toRelease = selectBackupsToModify({ store, owner }, catalog, idsToSelect, "releasing backups");
-    return { plan: { toRelease }, question: null };
-  },
-  run: async (ctx, { store, ids }, { toRelease }) => {
-    await unpinBackups(store, toRelease);
-    await clearKeyCountBaseline(ctx, ids);
-    return { released: ids };
-  },
-};
+/** Returns the backup before an acknowledged mass deletion to the retention policy. The backup may no longer exist. */
+export async function unpinBackup(
+  ctx: Context,
+  { id, location }: { id: string; location: string },
+): Promise<void> {
+  const store = await openBackupStore(ctx, location, process.cwd(), ctx.report);
+  const { backups } = await readBackupCatalog(store, await loadBackupOwnerIdentity(ctx));
+  await unpinBackups(
+    store,
+    backups.filter((backup) => backup.id === id),
+  );
+  await clearKeyCountBaseline(ctx, [id]);
+}
 
 /** Marks backups as released, so that retention prunes them like any other. */
 export async function unpinBackups(store: BackupStore, backups: readonly BackupManifest[]): Promise<void> {

@@ -9,6 +9,7 @@ const LABEL: SafetyCopyLabel = {
   role: "replica",
   end: "exited",
   isAhead: false,
+  aheadBytes: 0,
   missingKeys: 0,
 };
 const [BASE, FIRST, SECOND] = ["a.aof.2.base.rdb", "a.aof.9.incr.aof", "a.aof.10.incr.aof"] as const;

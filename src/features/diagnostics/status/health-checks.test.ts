@@ -6,7 +6,6 @@ import {
   createUnreachableStatus,
   buildDefaultCluster,
 } from "../../../../test/support/cluster-builder.ts";
-import { createScheduleFixture } from "../../../../test/support/switchover-schedule.ts";
 import { FINDING_CODES } from "../../../cluster/finding-codes/finding-table.ts";
 import { isHealthy, type Finding } from "../../../cluster/finding.ts";
 import { evaluateFindings } from "../../../cluster/evaluate-findings.ts";
@@ -41,13 +40,6 @@ describe("health checks", () => {
       );
     });
     expect(unreported).toEqual([]);
-  });
-
-  it("fails only the cluster check if a scheduled switchover was dropped", () => {
-    const { topology, snapshot: healthy, availability } = buildDefaultCluster();
-    const snapshot = { ...healthy, switchoverSchedule: createScheduleFixture({ state: "dropped" }) };
-    const checks = buildHealthChecks(topology, snapshot, evaluateFindings(topology, snapshot), availability);
-    expect(checks.filter(({ ok }) => !ok).map(({ check }) => check)).toEqual(["cluster"]);
   });
 
   it("passes one check per component on a healthy cluster", () => {

@@ -26,10 +26,12 @@ import {
 } from "../../../cluster/availability.ts";
 import { RUNTIME_TRAITS } from "../../../config/runtime-traits.ts";
 import type { FindingCode } from "../../../cluster/finding-codes/finding-table.ts";
+import { listOpenIncidents } from "../../../cluster/incident.ts";
+import { renderIncidentCount } from "../../../terminal/render-incidents.ts";
 
 /**
- * Renders `vedette status`: the availability answers, each node's current role, the Sentinels' views and the
- * findings. Designed for one screen of 100 columns.
+ * Renders `vedette status`: the availability answers, each node's current role, the Sentinels' views, the
+ * findings and the number of open incidents. Designed for one screen of 100 columns.
  */
 export function renderClusterStatus(
   topology: Topology,
@@ -39,6 +41,7 @@ export function renderClusterStatus(
   colors: Colors,
 ): string {
   const isClusterDown = findings.some(({ code }) => code === "NOT_STARTED" || code === "ALL_DOWN");
+  const incidents = listOpenIncidents(snapshot);
   return [
     ...renderAvailability(snapshot, availability, colors),
     ...(describeIsolation(snapshot) === null
@@ -62,8 +65,9 @@ export function renderClusterStatus(
     "",
     ...renderFindingLines(findings, colors),
     ...(findings.length === 0 && canAllClientsWrite(availability.writes)
-      ? [colors.green("no problems found")]
+      ? [colors.green(incidents.length === 0 ? "no problems found" : "no current problems")]
       : []),
+    ...renderIncidentCount(incidents, colors),
     "",
   ].join("\n");
 }

@@ -4,12 +4,12 @@ import { createFakeLease } from "../../../../test/support/fake-lease.ts";
 import { createFakeRuntime } from "../../../../test/support/fake-runtime.ts";
 import { createMemoryStore } from "../../../../test/support/memory-store.ts";
 import { createScheduleFixture, SCHEDULED_TIME } from "../../../../test/support/switchover-schedule.ts";
-import { evaluateFindings } from "../../../cluster/evaluate-findings.ts";
 import type { SwitchoverSchedule } from "../../../cluster/maintenance-status.ts";
 import type { Snapshot } from "../../../cluster/snapshot.ts";
 import { SWITCHOVER_GRACE_MS } from "../../../cluster/switchover-schedule.ts";
 import { createContext } from "../../../engine/context.ts";
 import { NO_SECRETS } from "../../../runtimes/interface/credentials.ts";
+import { INCIDENTS_RECORD } from "../../../state/incident-record.ts";
 import { SWITCHOVER_SCHEDULE_RECORD } from "../../../state/state-records.ts";
 import type { SwitchoverPlan } from "./plan-switchover.ts";
 import { runSwitchoverIfDue, ScheduledSwitchoverLauncher } from "./run-scheduled-switchover.ts";
@@ -62,7 +62,7 @@ function setUp(overrides: Partial<SwitchoverSchedule> = {}) {
     });
   const listEvents = async () => (await store.readHistory()).map(({ kind, cause }) => `${kind}: ${cause}`);
   const cancel = () => cancelSchedule(ctx, "vedette switchover");
-  return { state, read, commands, supervise, requests, runIfDue, listEvents, cancel };
+  return { state, store, read, commands, supervise, requests, runIfDue, listEvents, cancel };
 }
 
 describe("the supervisor", () => {
@@ -119,12 +119,12 @@ describe("the supervisor", () => {
     expect(await read()).toMatchObject({ state: "dropped", error: expect.stringContaining(reason) });
   });
 
-  it("drops the schedule with a warning if a restore raises the config epoch and keeps the master", async () => {
-    const { supervise, read } = setUp();
+  it("records an incident if a restore raises the config epoch and keeps the master", async () => {
+    const { supervise, store } = setUp();
     await supervise(-60_000, { epoch: 99 });
-    expect(
-      evaluateFindings(topology, { ...healthy, epoch: 99, switchoverSchedule: await read() }),
-    ).toContainEqual(expect.objectContaining({ code: "SCHEDULED_SWITCHOVER_FAILED", severity: "warning" }));
+    expect(await store.read(INCIDENTS_RECORD)).toMatchObject([
+      { kind: "missed-switchover", message: expect.stringContaining("was dropped") },
+    ]);
   });
 
   it("neither starts nor drops the switchover while the master is unknown", async () => {

@@ -4,6 +4,8 @@ import type { SwitchoverSchedule } from "../../../cluster/maintenance-status.ts"
 import { describeScheduleFailure, formatSwitchoverSchedule } from "../../../cluster/switchover-schedule.ts";
 import { withRecordLease, appendHistory, type Context } from "../../../engine/context.ts";
 import { SWITCHOVER_SCHEDULE_RECORD } from "../../../state/state-records.ts";
+import { formatIdTime } from "../../../cluster/incident.ts";
+import { recordIncident } from "../../../state/incident-record.ts";
 
 // The transitions of a scheduled switchover. Commands and the supervisors of several hosts race for them, so each is
 // one atomic update, on plain hosts under the lease. A schedule that has started never returns to `pending`, which is
@@ -29,7 +31,7 @@ export async function replaceSchedule(
   return isReplaced;
 }
 
-/** Marks a pending schedule as dropped, or a running one as failed, and records the reason in the history. */
+/** Marks a pending schedule as dropped, or a running one as failed, and records an incident. */
 export async function abandonSchedule(
   ctx: Context,
   schedule: SwitchoverSchedule,
@@ -38,11 +40,13 @@ export async function abandonSchedule(
   const state = schedule.state === "pending" ? "dropped" : "failed";
   const abandoned: SwitchoverSchedule = { ...schedule, state, error };
   if (!(await replaceSchedule(ctx, schedule, abandoned))) return;
-  await appendHistory(ctx, {
-    kind: `switchover-${state}`,
-    cause: describeScheduleFailure(abandoned),
-    by: "supervisor",
-  });
+  const time = ctx.clock.now();
+  const incident = { id: `${formatIdTime(time)}-switchover`, time, node: null };
+  await recordIncident(
+    ctx.runtime.store,
+    { ...incident, kind: "missed-switchover", message: describeScheduleFailure(abandoned) },
+    { kind: `switchover-${state}`, by: "supervisor" },
+  );
 }
 
 /** Runs a transition outside an operation. Skips it while another process holds the lease; the supervisor retries. */

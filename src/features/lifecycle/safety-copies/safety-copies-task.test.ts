@@ -5,23 +5,28 @@ import { expect, it, onTestFinished } from "vitest";
 import { buildDefaultCluster } from "../../../../test/support/cluster-builder.ts";
 import { createMemoryStore } from "../../../../test/support/memory-store.ts";
 import { DAY_MS } from "../../../base/units.ts";
-import { evaluateFindings } from "../../../cluster/evaluate-findings.ts";
 import type { Context } from "../../../engine/context.ts";
 import { LocalNodeDataFileManager } from "../../../runtimes/local/local-data.ts";
+import { createFailoverEntry } from "../../../state/failover-entries.ts";
+import { updateFailoverLog } from "../../../state/failover-log.ts";
+import { INCIDENTS_RECORD } from "../../../state/incident-record.ts";
 import { getStatePaths } from "../../../state/state-paths.ts";
 import { SAFETY_COPIES_RECORD } from "../../../state/state-records.ts";
 import { SafetyCopiesTask } from "./safety-copies-task.ts";
 
 /** Creates a node with a routine copy `1`, a copy `2` that was ahead, and the note about a dropped copy `3`. */
-function setUp() {
+function setUp(aheadRole = "replica") {
   const dir = mkdtempSync(join(tmpdir(), "vedette-copies-"));
   onTestFinished(() => rmSync(dir, { recursive: true }));
   const { topology, snapshot } = buildDefaultCluster();
   for (const node of topology.redis.nodes) node.dataDir = join(dir, node.id);
   const copies = join(dir, "redis-master/held/copies");
-  for (const [name, estimate] of Object.entries({ 1: "no", 2: "yes" })) {
+  for (const [name, estimate] of Object.entries({
+    1: "replica exited\nno 0 0",
+    2: `${aheadRole} exited\nyes 0 2000`,
+  })) {
     mkdirSync(join(copies, name), { recursive: true });
-    writeFileSync(join(copies, `${name}.label`), `- 0 0 replica exited\n${estimate} 0\n`);
+    writeFileSync(join(copies, `${name}.label`), `- 0 0 ${estimate}\n`);
   }
   writeFileSync(join(copies, "3.dropped"), "");
   const store = createMemoryStore();
@@ -33,12 +38,10 @@ function setUp() {
   } as unknown as Context);
   const runOnDay = async (day: number, nodes = snapshot.nodes) => {
     const safetyCopies = await store.read(SAFETY_COPIES_RECORD);
-    await task.run({ ...snapshot, nodes, safetyCopies, observedAt: day * DAY_MS });
-    const findings = evaluateFindings(topology, {
-      ...snapshot,
-      safetyCopies: await store.read(SAFETY_COPIES_RECORD),
-    });
-    return [readdirSync(copies).join(" "), findings.filter(({ code }) => code === "NEWER_DATA_KEPT").length];
+    const incidents = await store.read(INCIDENTS_RECORD);
+    await task.run({ ...snapshot, nodes, safetyCopies, incidents, observedAt: day * DAY_MS });
+    const recorded = (await store.read(SAFETY_COPIES_RECORD)) ?? [];
+    return [readdirSync(copies).join(" "), recorded.filter(({ evidence }) => evidence !== null).length];
   };
   return { store, snapshot, runOnDay };
 }
@@ -51,11 +54,30 @@ it("expires copies by age, and records each deletion that may have lost writes",
   expect(await runOnDay(31)).toEqual(["", 0]);
   expect((await store.readHistory()).map(({ cause }) => cause)).toEqual([
     expect.stringContaining("deleted 19700101-000003-copy-redis-master early"),
-    "19700101-000002-copy-redis-master has expired without a review",
+    expect.stringContaining("redis-master was at least 2 kB ahead of the master"),
+    "19700101-000002-copy-redis-master has expired",
   ]);
 });
 
-it("keeps reporting the copies of a node that is down", async () => {
+it.each([true, false])(
+  "records one incident for the copy of an unobserved failover (logged first: %s)",
+  async (isLogged) => {
+    const { store, runOnDay } = setUp("master");
+    const entry = createFailoverEntry("epoch-1", 0, { epoch: 1, from: "redis-master" });
+    if (!isLogged) await runOnDay(1);
+    await updateFailoverLog(store, () => [entry]);
+    await runOnDay(2);
+    expect(await store.read(INCIDENTS_RECORD)).toMatchObject([
+      {
+        id: isLogged ? entry.id : "19700101-000002-copy-redis-master",
+        kind: "lost-writes",
+        amount: "at least 2 kB",
+      },
+    ]);
+  },
+);
+
+it("keeps the record of the copies of a node that is down", async () => {
   const { snapshot, runOnDay } = setUp();
   await runOnDay(1);
   const down = snapshot.nodes.map((each) => ({ ...each, state: "down" as const }));

@@ -12,15 +12,17 @@ import {
 import type { SupervisorTask } from "../../../engine/supervisor-task.ts";
 import { readFailoverLog } from "../../../state/failover-log.ts";
 import { SAFETY_COPIES_RECORD } from "../../../state/state-records.ts";
+import { recordIncident } from "../../../state/incident-record.ts";
+import { toCopyIncident } from "./copy-incident.ts";
 
 /** How long after a change in replication to look for new copies, in ms. It covers the wait for a lost-writes answer. */
 const SETTLE_MS = 30_000;
-/** How often to list the copies during that time, while one is reported, and otherwise, in ms. Listing runs commands in each container. */
-const INTERVAL_MS = { active: 3_000, reported: 30_000, idle: 10 * 60_000 };
+/** How often to list the copies during that time, and otherwise, in ms. Listing runs commands in each container. */
+const INTERVAL_MS = { active: 3_000, idle: 10 * 60_000 };
 
 /**
- * A supervisor task that deletes expired safety copies, and records the others for `checkSafetyCopies`. The record decides
- * nothing, so it may be missing or outdated.
+ * A supervisor task that deletes expired safety copies, and records an incident for each one that needs a review. Its record
+ * of the copies permits no deletion, so it may be missing or outdated.
  */
 export class SafetyCopiesTask implements SupervisorTask {
   readonly name = "safety-copies";
@@ -31,7 +33,7 @@ export class SafetyCopiesTask implements SupervisorTask {
   constructor(private readonly ctx: Context) {}
 
   async run(snapshot: Snapshot): Promise<void> {
-    const { nodes, operation, observedAt, safetyCopies, unknownLosses } = snapshot;
+    const { nodes, operation, observedAt, safetyCopies, incidents } = snapshot;
     if (operation !== null) return;
     const states = nodes.map(({ runId, replId, link, persistence }) => [
       runId,
@@ -39,22 +41,18 @@ export class SafetyCopiesTask implements SupervisorTask {
       link,
       persistence?.firstAofPending,
     ]);
-    const key = JSON.stringify([states, unknownLosses?.length]);
+    const key = JSON.stringify([states, incidents?.length]);
     if (key !== this.replication.key) this.replication = { key, changedAt: observedAt };
     const isActive = this.listedAt < this.replication.changedAt + SETTLE_MS;
     const recorded = safetyCopies ?? [];
-    const pace = isActive
-      ? "active"
-      : recorded.some(({ evidence }) => evidence !== null)
-        ? "reported"
-        : "idle";
+    const pace = isActive ? "active" : "idle";
     if (Math.abs(observedAt - this.listedAt) < INTERVAL_MS[pace]) return;
     const copies: AssessedSafetyCopy[] = [];
     const errors: unknown[] = [];
     for (const { node, state } of nodes) {
       const found =
         state === "up"
-          ? await this.reviewNode(node, observedAt).catch((error: unknown) => void errors.push(error))
+          ? await this.reviewNode(node, snapshot).catch((error: unknown) => void errors.push(error))
           : null;
       copies.push(...(found ?? recorded.filter((each) => each.node === node)));
     }
@@ -65,7 +63,8 @@ export class SafetyCopiesTask implements SupervisorTask {
   }
 
   /** Deletes the expired copies of a node, and returns the others. Records each deletion that may have lost writes. */
-  private async reviewNode(node: NodeId, now: number): Promise<AssessedSafetyCopy[]> {
+  private async reviewNode(node: NodeId, snapshot: Snapshot): Promise<AssessedSafetyCopy[]> {
+    const { observedAt: now, epoch, incidents } = snapshot;
     const { runtime, topology } = this.ctx;
     const record = (cause: string) =>
       appendHistory(this.ctx, { kind: "safety-copy-deleted", node, cause, by: "supervisor" });
@@ -76,8 +75,16 @@ export class SafetyCopiesTask implements SupervisorTask {
     const stored = await listSafetyCopies(runtime.data, node);
     const failovers = stored.length === 0 ? [] : await readFailoverLog(runtime.store);
     const copies = stored.map((copy) => assessSafetyCopy(copy, failovers, topology.lostWrites.keepMs));
+    for (const copy of copies) {
+      const incident = toCopyIncident(copy, failovers);
+      // The copy's incident keeps its ID when a failover entry appears or closes.
+      const id = incidents?.find(({ safetyCopy }) => safetyCopy === copy.id)?.id ?? incident?.id;
+      if (incident === null || id === undefined) continue;
+      const kind = incident.kind === "lost-writes" ? "lost-writes" : "lost-writes-unknown";
+      await recordIncident(runtime.store, { ...incident, id }, { kind, epoch, by: "supervisor" });
+    }
     for (const copy of copies.filter(({ expiresAt }) => expiresAt <= now)) {
-      if (copy.evidence !== null) await record(`${copy.id} has expired without a review`);
+      if (copy.evidence !== null) await record(`${copy.id} has expired`);
       await deleteSafetyCopy(runtime, copy);
     }
     return copies.filter(({ expiresAt }) => expiresAt > now);

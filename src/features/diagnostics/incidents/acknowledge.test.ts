@@ -1,0 +1,55 @@
+import { expect, it } from "vitest";
+import { buildDefaultCluster } from "../../../../test/support/cluster-builder.ts";
+import { createMemoryStore } from "../../../../test/support/memory-store.ts";
+import { listOpenIncidents, type Incident } from "../../../cluster/incident.ts";
+import type { Context } from "../../../engine/context.ts";
+import { INCIDENTS_RECORD, recordIncident } from "../../../state/incident-record.ts";
+import { acknowledgeOperation } from "./acknowledge.ts";
+
+const POSSIBLE: Incident = { id: "a", kind: "possible-loss", time: 0, node: null, message: "unknown" };
+
+async function setUp() {
+  const store = createMemoryStore();
+  const { topology } = buildDefaultCluster();
+  const ctx = { topology, runtime: { store }, clock: { now: () => 1 } } as unknown as Context;
+  const record = (incident: Incident) => recordIncident(store, incident, { kind: "lost-writes", by: "test" });
+  await record(POSSIBLE);
+  const acknowledge = async (ids: string[] | null, whileAsking = async () => {}) => {
+    const request = { ids, reason: "checked", by: "ann", deletesData: false };
+    const { plan } = await acknowledgeOperation.propose(ctx, request, false);
+    await whileAsking();
+    return acknowledgeOperation.run(ctx, request, plan, new AbortController().signal);
+  };
+  const listOpen = async () => listOpenIncidents({ incidents: await store.read(INCIDENTS_RECORD) });
+  return { store, record, acknowledge, listOpen };
+}
+
+it("closes an incident for good, and leaves one announcement and the note in the history", async () => {
+  const { store, record, acknowledge, listOpen } = await setUp();
+  await record({ ...POSSIBLE });
+  await acknowledge(["a"]);
+  await record({ ...POSSIBLE });
+  expect(await listOpen()).toEqual([]);
+  expect(await store.readHistory()).toMatchObject([
+    { incident: "a", cause: "unknown" },
+    { incident: "a", kind: "acknowledged", cause: "ann: checked" },
+  ]);
+});
+
+it("leaves open what the operator has not seen", async () => {
+  const { record, acknowledge, listOpen } = await setUp();
+  await acknowledge(null, async () => {
+    await record({ ...POSSIBLE, kind: "lost-writes" });
+    await record({ ...POSSIBLE, id: "b" });
+  });
+  expect(await listOpen()).toHaveLength(2);
+});
+
+it.each([
+  ["b", "no incident has that ID; open: a"],
+  ["node_down", "NODE_DOWN: that is a finding"],
+])("refuses %s, and changes nothing", async (id, message) => {
+  const { acknowledge, listOpen } = await setUp();
+  await expect(acknowledge(["a", id])).rejects.toThrow(message);
+  expect(await listOpen()).toHaveLength(1);
+});

@@ -1,0 +1,142 @@
+import { UsageError } from "../../../base/errors.ts";
+import { advise, vedette } from "../../../base/remedy.ts";
+import { formatList } from "../../../cluster/cluster-view.ts";
+import { isFindingCode } from "../../../cluster/finding-codes/finding-table.ts";
+import { listOpenIncidents, type Incident } from "../../../cluster/incident.ts";
+import type { SafetyCopy } from "../../../cluster/safety-copy.ts";
+import { appendHistory, type Context } from "../../../engine/context.ts";
+import type { Operation } from "../../../engine/operation.ts";
+import { deleteSafetyCopy, listSafetyCopies } from "../../../engine/safety-copies.ts";
+import type { ClusterStore } from "../../../state/cluster-store.ts";
+import { readFailoverLog, updateFailoverEntry } from "../../../state/failover-log.ts";
+import { INCIDENTS_RECORD } from "../../../state/incident-record.ts";
+import { deleteLostWritesEntry, scanLostWrites } from "../../../state/lost-writes-store.ts";
+import { unpinBackup } from "../../backup/catalog/key-drop-pinning.ts";
+
+export interface AcknowledgeRequest {
+  /** Null selects all open incidents. */
+  ids: readonly string[] | null;
+  reason: string;
+  by: string;
+  /** Whether to also delete the saved writes and the safety copies of the incidents. */
+  deletesData: boolean;
+}
+
+interface AcknowledgePlan {
+  incidents: Incident[];
+  /** The IDs of the saved writes to delete. */
+  savedWrites: string[];
+  copies: SafetyCopy[];
+}
+
+/** Lists of IDs. */
+export interface AcknowledgeResult {
+  acknowledged: string[];
+  deletedWrites: string[];
+  deletedSafetyCopies: string[];
+  unpinnedBackups: string[];
+}
+
+/**
+ * Marks incidents as reviewed. Their data stays until it expires, unless the request deletes it. The backup before a mass
+ * deletion returns to the retention policy, so that needs a confirmation too.
+ */
+export const acknowledgeOperation: Operation<AcknowledgeRequest, AcknowledgePlan, AcknowledgeResult> = {
+  propose: async (ctx, { ids, deletesData }) => {
+    const { store } = ctx.runtime;
+    const stored = deletesData ? await listSavedWriteIds(store) : [];
+    // Saved writes can outlive their incident.
+    const incidents = selectIncidents((await store.read(INCIDENTS_RECORD)) ?? [], ids, stored);
+    const selected = ids ?? incidents.map(({ id }) => id);
+    const savedWrites = stored.filter((id) => selected.includes(id));
+    const copies = deletesData ? await listIncidentCopies(ctx, incidents) : [];
+    const deletions = [
+      ...savedWrites.map((id) => `the saved writes of ${id}`),
+      ...copies.map(({ id }) => `the safety copy ${id}`),
+    ];
+    const backups = listPinnedBackups(incidents).map(({ id }) => id);
+    const effects = [
+      ...(deletions.length === 0 ? [] : [`This permanently deletes ${formatList(deletions)}.`]),
+      ...(backups.length === 0 ? [] : [`The retention policy may then delete ${formatList(backups)}.`]),
+    ];
+    const text = [...effects, "Acknowledge?"].join(" ");
+    return {
+      plan: { incidents, savedWrites, copies },
+      question: effects.length === 0 ? null : { text, answer: "yes" },
+    };
+  },
+  run: async (ctx, { reason, by }, { incidents, savedWrites, copies }) => {
+    const { store } = ctx.runtime;
+    // An incident stays open if any of these steps fails.
+    for (const id of savedWrites) await deleteLostWritesEntry(store, { id });
+    for (const copy of copies) await deleteSafetyCopy(ctx.runtime, copy);
+    const backups = listPinnedBackups(incidents);
+    for (const backup of backups) await unpinBackup(ctx, backup);
+    for (const { id, state } of await readFailoverLog(store))
+      if (state === "open" && incidents.some((each) => each.id === id))
+        await updateFailoverEntry(store, id, { state: "closed" });
+    const acknowledgment = { by, at: ctx.clock.now(), reason };
+    // An incident that has since gained evidence of a loss needs another review.
+    const isSelected = ({ id, kind }: Incident) =>
+      incidents.some((each) => each.id === id && each.kind === kind);
+    await store.update(
+      INCIDENTS_RECORD,
+      (all) => all?.map((each) => (isSelected(each) ? { ...each, acknowledgment } : each)) ?? null,
+    );
+    for (const { id, safetyCopy } of incidents) {
+      const hasDeleted = savedWrites.includes(id) || copies.some((each) => each.id === safetyCopy);
+      const cause = `${by}: ${reason}${hasDeleted ? "; its data was deleted" : ""}`;
+      await appendHistory(ctx, { kind: "acknowledged", incident: id, cause, by: "vedette acknowledge" });
+    }
+    return {
+      acknowledged: incidents.map(({ id }) => id),
+      deletedWrites: savedWrites,
+      deletedSafetyCopies: copies.map(({ id }) => id),
+      unpinnedBackups: backups.map(({ id }) => id),
+    };
+  },
+};
+
+/** An acknowledged incident can be named again, to delete its data. */
+function selectIncidents(
+  incidents: Incident[],
+  ids: readonly string[] | null,
+  otherIds: string[],
+): Incident[] {
+  const open = listOpenIncidents({ incidents });
+  if (ids === null) return open;
+  const unknown = ids.filter((id) => !otherIds.includes(id) && !incidents.some((each) => each.id === id));
+  if (unknown.length === 0) return incidents.filter(({ id }) => ids.includes(id));
+  const code = unknown.map((id) => id.toUpperCase()).find(isFindingCode);
+  if (code !== undefined)
+    throw new UsageError(`acknowledging ${code}: that is a finding, which lasts as long as its cause`, {
+      next: advise`run ${vedette`status`} for the fix; if the finding is informational, ${vedette`dismiss ${code} --reason TEXT`} hides it`,
+    });
+  const known = open.length === 0 ? "none is open" : `open: ${open.map(({ id }) => id).join(", ")}`;
+  throw new UsageError(`acknowledging ${formatList(unknown)}: no incident has that ID; ${known}`, {
+    next: advise`run ${vedette`history --incidents`} to see the open incidents`,
+  });
+}
+
+function listPinnedBackups(incidents: Incident[]): NonNullable<Incident["backup"]>[] {
+  return listOpenIncidents({ incidents }).flatMap(({ backup }) => backup ?? []);
+}
+
+async function listSavedWriteIds(store: ClusterStore): Promise<string[]> {
+  const { entries, unreadable } = await scanLostWrites(store);
+  return [...entries, ...unreadable].map(({ id }) => id);
+}
+
+/** Returns the safety copies of the incidents that still exist. Throws if a node's files cannot be listed. */
+async function listIncidentCopies(
+  { runtime, topology }: Context,
+  incidents: readonly Incident[],
+): Promise<SafetyCopy[]> {
+  const copies: SafetyCopy[] = [];
+  for (const { id: node } of topology.redis.nodes) {
+    const ids = incidents.flatMap((each) => (each.node === node ? (each.safetyCopy ?? []) : []));
+    if (ids.length > 0)
+      copies.push(...(await listSafetyCopies(runtime.data, node)).filter(({ id }) => ids.includes(id)));
+  }
+  return copies;
+}
