@@ -1340,6 +1340,19 @@ describe("a master whose host lost power", () => {
     expect(readFileSync(join(paths.redis("redis-master"), "boot-id"), "utf8")).not.toContain("earlier-boot");
   });
 
+  it.each([
+    ["records the power cut", -10, ["earlier-boot"]],
+    ["takes a save after the last write for an orderly shutdown", 10, []],
+  ])("on a single host, %s", async (_, savedAfterSeconds, markers) => {
+    for (const id of ["redis-slave-1", "redis-slave-2"]) setReplica(id, 0);
+    const { dataDir } = getNode("redis-master");
+    const savedAt = Date.now() / 1000 + savedAfterSeconds;
+    writeFileSync(join(dataDir, "dump.rdb"), "");
+    utimesSync(join(dataDir, "dump.rdb"), savedAt, savedAt);
+    expect(await startNode("redis-master")).toBe(FENCED_MASTER_ARGS);
+    expect(listMarkers()).toEqual(markers);
+  });
+
   it.each(["", "yes"])("records the power cut when it rejoins as a replica (IN_POD=%s)", async (IN_POD) => {
     setSentinelViews(...Array.from({ length: 3 }, () => ({ ...OTHER, epoch: 1 })));
     expect(await startNode("redis-master", { ...ON_HOSTS, IN_POD })).toBe(REPLICA_ARGS);

@@ -28,7 +28,8 @@ record_start() {
 # record_boot: saves the host's boot ID for lost_unsynced_writes. Call it last before the server starts, because it
 # erases the evidence of a power cut.
 record_boot() {
-  [ -z "${SEPARATE_HOSTS:-}" ] || { stage_file "$node_dir/boot-id" "$boot_id" && commit_files "$node_dir/boot-id"; }
+  { read -r last_boot_id <"$node_dir/boot-id"; } 2>/dev/null && [ "$last_boot_id" = "$boot_id" ] ||
+    { stage_file "$node_dir/boot-id" "$boot_id" && commit_files "$node_dir/boot-id"; }
 }
 
 # sync_directories: makes renames and deletions durable before the server starts. A force or clean-stop file that
@@ -108,11 +109,14 @@ syncs_every_write() {
 }
 
 # lost_unsynced_writes: succeeds if the node's host has booted again without a clean stop of the node, as after a power
-# cut, and the node's last writes may not have been on disk. Only nodes with SEPARATE_HOSTS record their boot ID.
+# cut, and the node's last writes may not have been on disk.
+# On a single host, an orderly shutdown may stop the server without Vedette. The server then saves after its last write.
 lost_unsynced_writes() {
   [ -e "$node_dir/boot-id" ] && [ ! -e "$clean_stop_file" ] || return 1
   read -r last_boot_id <"$node_dir/boot-id"
-  [ "$last_boot_id" != "$boot_id" ] && ! syncs_every_write
+  [ "$last_boot_id" != "$boot_id" ] && ! syncs_every_write || return 1
+  # shellcheck disable=SC3013 # dash and BusyBox support -nt
+  [ -n "${SEPARATE_HOSTS:-}" ] || ! { read_manifest && [ -e "$aof_incr" ] && [ "$DATA_DIR/$RDB_FILE" -nt "$aof_incr" ]; }
 }
 
 # may_lack_last_writes: succeeds if even current files may lack the node's last acknowledged writes. With

@@ -3,7 +3,7 @@
 # Reads: node_dir, secret_file, clean_stop_file, saved_stop_file, NODE, ADDRESS, REDIS_NODES, SENTINEL_COUNT, MAJORITY,
 #        REDIS_SERVER, CONF, WAIT_FILE, FORCE_FILE, PRIORITY, FENCE, MIN_REPLICAS, MIN_REPLICAS_MAX_LAG, RESTART_GRACE,
 #        EXTERNAL_MASTER, TRUST_CONFIGURED_MASTER, IN_POD, EPHEMERAL_STORAGE, hold_reason, ignored_rdb_reason, loss_reason,
-#        QUORUM, APPEND_ONLY, aof_options, held_dir, and the results of poll_sentinels and file-evidence.sh
+#        QUORUM, APPEND_ONLY, SEPARATE_HOSTS, aof_options, held_dir, and the results of poll_sentinels and file-evidence.sh
 # Sets:  server_pid and server_identity, for finish_start
 
 # State of wait_with_reason.
@@ -204,11 +204,11 @@ can_start_as_master() {
     reason="$loss_reason, so $newer_peer may have newer writes"
   elif [ "$evidence" = outdated ] && [ "$peer_replies" -lt "$peer_count" ]; then
     reason="$loss_reason, and only $peer_replies of $peer_count other nodes are up to show whether they have newer writes"
-  elif [ -n "$promotable_peer" ] && lost_unsynced_writes; then
+  elif [ -n "${SEPARATE_HOSTS:-}" ] && [ -n "$promotable_peer" ] && lost_unsynced_writes; then
     reason="its host lost power or crashed, so $promotable_peer may have newer writes"
   elif [ -n "$promotable_peer" ] && may_lack_last_writes && can_sentinels_fail_over; then
     reason="it did not shut down cleanly, so $promotable_peer may have newer writes"
-  elif lost_unsynced_writes && [ "$votes" -ge "$MAJORITY" ] && ! has_node_majority; then
+  elif [ -n "${SEPARATE_HOSTS:-}" ] && lost_unsynced_writes && [ "$votes" -ge "$MAJORITY" ] && ! has_node_majority; then
     # While the Sentinels disagree, the other nodes wait for this one; see is_last_resort_master.
     reason="its host lost power or crashed, and only $peer_replies of $peer_count other nodes are up to show whether they have newer writes"
   elif has_suspect_sentinels && ! has_node_majority; then
