@@ -71,6 +71,7 @@ export function buildRedisStatus(node: RedisNode, process: NodeProcess, reply: N
     maxClients: clients.max,
     opsPerSecond: stats.opsPerSecond,
     evictedKeys: stats.evictedKeys,
+    fullResyncs: stats.fullResyncs,
     trackedKeys: stats.trackedKeys,
     keys: getKeyspaceInfo(info),
     progress: getProgress(getPersistenceInfo(info), replication),

@@ -225,6 +225,8 @@ export interface RedisStatus extends ServerStatus {
   evictionPolicy: string | null;
   opsPerSecond: number | null;
   evictedKeys: number | null;
+  /** The number of full resyncs that this process has begun to serve. Null or absent if it is unknown. */
+  fullResyncs?: number | null;
   /** The number of keys in the `CLIENT TRACKING` table. Null or absent if unknown. */
   trackedKeys?: number | null;
   /** The key count per database, keyed by name such as `db0`. */

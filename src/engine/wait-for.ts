@@ -33,7 +33,7 @@ export async function waitForCondition(
   const startedAt = ctx.clock.monotonic();
   const findIssues = (current: Snapshot) =>
     listUnmetConditions(ctx, condition, current).filter((issue) => !isIssueAbout(issue, except));
-  const { snapshot, missing } = await awaitCluster(ctx, {
+  const { snapshot, missing, isResyncLooping } = await awaitCluster(ctx, {
     missing: (current) => findIssues(current).map(({ message }) => message),
     stallTimeoutMs,
     shouldGiveUp: (current) => isWaitFutile(current, findIssues(current)),
@@ -42,6 +42,7 @@ export async function waitForCondition(
       condition === "settled" ? summarizeConvergenceWait(ctx.topology, current) : null,
   });
   if (missing.length === 0) return;
+  if (isResyncLooping) throw createResyncLoopError(`cluster ${ctx.topology.name}`, missing);
   const seconds = Math.round((ctx.clock.monotonic() - startedAt) / 1000);
   const stallText =
     !isWaitFutile(snapshot, findIssues(snapshot)) && seconds > stallTimeoutMs / 1000
@@ -56,6 +57,12 @@ export async function waitForCondition(
       next: remediations.length > 0 ? joinAdvice(remediations, "\n  ") : DEFAULT_HINT,
     },
   );
+}
+
+function createResyncLoopError(subject: string, [loop]: readonly string[]): VedetteError {
+  return new VedetteError(`waiting for ${subject}: ${loop}`, {
+    next: advise`run ${vedette`doctor`} to confirm the cause and see the fix`,
+  });
 }
 
 function listUnmetConditions(
@@ -184,12 +191,13 @@ function hasExited({ pid, logErrors }: RedisStatus | SentinelStatus): boolean {
 export async function waitForReplicaSync(ctx: Context, id: NodeId, stallTimeoutMs: number): Promise<void> {
   const node = requireNode(ctx.topology, id);
   const priority = node.kind === "redis" ? node.priority : 0;
-  const { missing } = await awaitCluster(ctx, {
+  const { missing, isResyncLooping } = await awaitCluster(ctx, {
     missing: (snapshot) => [findSyncBlocker(ctx, snapshot, id, priority)].filter((line) => line !== null),
     stallTimeoutMs,
     reportProgress: true,
   });
   if (missing.length === 0) return;
+  if (isResyncLooping) throw createResyncLoopError(id, missing);
   throw new VedetteError(`waiting for ${id}: ${missing[0]}; no progress for ${stallTimeoutMs / 1000} s`, {
     next: advise`run ${vedette`logs ${id}`}`,
   });

@@ -12,12 +12,8 @@ import type { Lease } from "../../state/cluster-store.ts";
 import { connectWithClusterCredentials } from "./external-master.ts";
 import { formatHostPort } from "./adoption-preconditions.ts";
 import { hasDiverged } from "../../cluster/divergence.ts";
+import { MAX_FULL_RESYNCS_PER_NODE } from "../../cluster/resync-loop.ts";
 
-/**
- * The number of full resyncs per node after which the initial sync fails. Each one can fork the source and
- * transfers all its data.
- */
-const MAX_FULL_RESYNCS_PER_NODE = 3;
 const POLL_INTERVAL_MS = 500;
 
 /**

@@ -1,6 +1,7 @@
 import { existsSync, readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, describe, expect, it } from "vitest";
+import { pollUntil } from "../../../src/base/clock.ts";
 import type { Diagnosis } from "../../../src/features/diagnostics/doctor/diagnosis.ts";
 import { reinitReplica, reinitOperation } from "../../../src/features/lifecycle/reinit.ts";
 import { runVedetteSync, runVedetteInProcess } from "../../support/cli.ts";
@@ -32,6 +33,31 @@ async function startDivergedCluster() {
 }
 
 describe("reinit", () => {
+  it("stops after a few attempts if every resync overruns the output buffer", async () => {
+    await startDivergedCluster();
+    const master = await cluster.getMaster();
+    const settings = {
+      "client-output-buffer-limit": "replica 64kb 0 0",
+      "repl-backlog-size": "16kb",
+      "rdb-key-save-delay": "1000000",
+    };
+    await cluster.call(master, "CONFIG", "SET", ...Object.entries(settings).flat());
+    let isDone = false;
+    const overflow = async () => {
+      if (String(await cluster.call(master, "INFO", "everything")).includes("rdb_bgsave_in_progress:1"))
+        await cluster.call(master, "SET", "much", "x".repeat(2 ** 20));
+      return isDone;
+    };
+    const writing = pollUntil(overflow, { timeoutMs: 120_000, intervalMs: 100 });
+    const { code, err } = await runVedetteInProcess(cluster.dir, "reinit", NODE, "--yes");
+    isDone = true;
+    await writing;
+    expect([code, err]).toEqual([
+      1,
+      expect.stringMatching(/keeps starting over.*client-output-buffer-limit/),
+    ]);
+  });
+
   it("replaces a replica's data with the master's and restores its priority", async () => {
     await startDivergedCluster();
     const before = await getDataId();
