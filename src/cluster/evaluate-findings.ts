@@ -2,6 +2,7 @@ import { advise, CONFIG_FILE, START_PROCESSES, toSuggestedAction, vedette } from
 import type { Topology } from "../config/topology.ts";
 import { createFinding, compareBySeriousness, type Finding } from "./finding.ts";
 import {
+  checkAllUnreachable,
   checkAnonymousAccess,
   checkClusterWideAuthFailure,
   checkPasswordSecret,
@@ -87,7 +88,8 @@ function runChecks(topology: Topology, snapshot: Snapshot): Finding[] {
     checkHostIsolated(view) ??
     checkAllNodesDown(view) ??
     checkClusterWideAuthFailure(view) ??
-    checkAllCertificatesExpired(view);
+    checkAllCertificatesExpired(view) ??
+    checkAllUnreachable(view);
   if (clusterWide !== null) return [...checkForeignListeners(view), clusterWide];
   const all = [
     ...checkForeignListeners(view),

@@ -2,6 +2,37 @@ import { expect, it } from "vitest";
 import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
 import { evaluateFindings } from "../evaluate-findings.ts";
 import type { PasswordSecretChanges } from "../maintenance-status.ts";
+import type { QueryFailure } from "../snapshot.ts";
+
+/** Returns the findings if the first `count` of the seven servers run, but their queries fail. */
+function evaluateFailures(queryFailure: QueryFailure, count: number) {
+  const { topology, snapshot } = buildDefaultCluster();
+  const failure = { queryFailure, reason: "the reason" };
+  const nodes = snapshot.nodes.map((node) => ({ ...node, ...failure, state: "unreachable" as const }));
+  const sentinels = snapshot.sentinels.map((each, i) =>
+    i + nodes.length < count ? { ...each, ...failure, up: false } : each,
+  );
+  const quorum = { ok: false, needed: 2, reachable: 0 };
+  return evaluateFindings(topology, { ...snapshot, master: null, quorum, nodes, sentinels });
+}
+
+it.each(["timeout", "inconclusive", "network"] as const)(
+  "suspects the observer if every query ends with %s",
+  (failure) => {
+    expect(evaluateFailures(failure, 7)).toMatchObject([
+      {
+        code: "ALL_UNREACHABLE",
+        message: expect.stringContaining("the reason"),
+        action: expect.not.stringContaining("restart"),
+      },
+    ]);
+  },
+);
+
+it("does not suspect the observer if one server answers, or all refuse connections", () => {
+  const findings = [...evaluateFailures("timeout", 6), ...evaluateFailures("rejected", 7)];
+  expect(findings.map(({ code }) => code)).not.toContain("ALL_UNREACHABLE");
+});
 
 it("reports a single finding when all nodes and Sentinels reject the password", () => {
   const { topology, snapshot } = buildDefaultCluster();

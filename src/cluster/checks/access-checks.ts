@@ -50,6 +50,27 @@ export function checkClusterWideAuthFailure(view: SnapshotWithTopology): Finding
 }
 
 /**
+ * Returns one finding if no running server answers, which points to the observer's side. It replaces the other checks,
+ * which would advise restarting each server. A refused connection does not count, because servers that start together
+ * all refuse at first.
+ */
+export function checkAllUnreachable(view: SnapshotWithTopology): Finding | null {
+  const running = listRunningServers(view);
+  const [first] = running;
+  const isSilent = running.every(
+    ({ queryFailure }) => queryFailure !== undefined && queryFailure !== "rejected",
+  );
+  const { nodes, sentinels } = view.snapshot;
+  // If half of the servers are down, that is the larger problem.
+  if (first === undefined || running.length * 2 <= nodes.length + sentinels.length || !isSilent) return null;
+  return createFinding("ALL_UNREACHABLE", "error", null, {
+    message: `none of the ${running.length} running nodes and Sentinels answers Vedette, so the cause is probably not in them; ${first.node}: ${first.reason ?? "no reply"}`,
+    action:
+      "check whether applications still work, and then the host's load, the network and the certificates",
+  });
+}
+
+/**
  * Returns the advice for a node that runs with a different password than the configured one.
  *
  * If all nodes do, they must restart together: a single node with the new password could not replicate with

@@ -37,6 +37,7 @@ function isCausedByTimeouts(snapshot: Snapshot, { code, node }: Finding): boolea
     ({ condition, servers }) => condition === "agent-down" || servers.some(isSlow),
   );
   const answers: Partial<Record<FindingCode, boolean>> = {
+    ALL_UNREACHABLE: [...nodes, ...sentinels].some(isSlow),
     MASTER_DOWN: isServerSlow,
     NODE_UNREACHABLE: isServerSlow,
     SENTINEL_DOWN: isServerSlow,

@@ -20,6 +20,17 @@ export const CLUSTER_FINDINGS = {
       "The cluster should be running, but all of its processes are down. The host rebooted, or the processes were killed.",
     action: "Run `vedette up`. To start the cluster at boot, run `vedette service install`.",
   },
+  ALL_UNREACHABLE: {
+    rank: 67,
+    reportedBy: "status",
+    group: "cluster",
+    severities: ["error"],
+    risk: "the servers may be healthy, and Vedette cannot tell",
+    meaning:
+      "The nodes and Sentinels are running, but none of them answers Vedette. Servers rarely fail all at once, so the cause is probably the host, the network or the certificates that Vedette uses. All other checks are skipped.",
+    action:
+      "Check whether your applications still work. Then check the host's load, its firewall and the error in the message. Do not restart the servers for this finding.",
+  },
   FOREIGN_LISTENER: {
     rank: 10,
     reportedBy: "status",

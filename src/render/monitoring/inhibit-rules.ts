@@ -67,6 +67,7 @@ export const INHIBIT_RULES: readonly InhibitRule[] = [
       ...QUORUM_FINDINGS,
       ...DISK_FINDINGS,
       "ALL_DOWN",
+      "ALL_UNREACHABLE",
       "NOT_STARTED",
       "MASTER_IS_REPLICA",
       "MASTER_FENCED",

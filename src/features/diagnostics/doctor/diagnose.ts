@@ -66,6 +66,7 @@ const BLOCKING_CODES: ReadonlySet<string> = new Set([
   "RESTORE_UNFINISHED",
   "NOT_STARTED",
   "ALL_DOWN",
+  "ALL_UNREACHABLE",
   "HOST_OVERLOADED",
   "HOST_ISOLATED",
   "NODE_AUTH",

@@ -345,6 +345,7 @@ function renderReplicaTable(topology: Topology, { replicas }: SentinelStatus, co
 const SENTINEL_RELATED_CODES: readonly FindingCode[] = [
   "NOT_STARTED",
   "ALL_DOWN",
+  "ALL_UNREACHABLE",
   "HOST_OVERLOADED",
   "HOST_ISOLATED",
   "HOST_UNREACHABLE",
