@@ -1347,6 +1347,11 @@ describe("a master whose host lost power", () => {
     for (const id of ["redis-slave-1", "redis-slave-2"]) setReplica(id, 0);
     const { dataDir } = getNode("redis-master");
     const savedAt = Date.now() / 1000 + savedAfterSeconds;
+    writeFileSync(
+      join(dataDir, "appendonlydir/appendonly.aof.manifest"),
+      "file appendonly.aof.1.incr.aof seq 1 type i\n",
+    );
+    writeFileSync(join(dataDir, "appendonlydir/appendonly.aof.1.incr.aof"), "data");
     writeFileSync(join(dataDir, "dump.rdb"), "");
     utimesSync(join(dataDir, "dump.rdb"), savedAt, savedAt);
     expect(await startNode("redis-master")).toBe(FENCED_MASTER_ARGS);
