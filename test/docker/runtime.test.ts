@@ -16,6 +16,8 @@ import { logIn, withConsole } from "../support/console-attacks.ts";
 import { LiveCluster, LONG_DOWN_AFTER_YAML, reserveTestPorts } from "../support/live-cluster.ts";
 import { useSharedCluster } from "../support/shared-cluster.ts";
 import { TrackingWriter } from "../support/tracking-writer.ts";
+import { listOpenIncidents } from "../../src/cluster/incident.ts";
+import { listSafetyCopies } from "../../src/engine/safety-copies.ts";
 
 describe("Docker runtime", () => {
   const dockerEnv = setUpDockerEngine();
@@ -159,8 +161,16 @@ describe("Docker runtime", () => {
         commands: 1,
         incompleteReason: null,
       });
-      await runSuccessfully("lost-writes", "--apply", "--yes");
+      const findIncident = async () =>
+        listOpenIncidents(await cluster.observe()).find(({ node }) => node === oldMaster);
+      const { id = "", safetyCopy = "" } = (await pollUntil(findIncident, { timeoutMs: 30_000 })) ?? {};
+      if (fault === "kill") await runSuccessfully("lost-writes", "--apply", "--yes");
+      else await runSuccessfully("restore", safetyCopy, "--keys", fault, "--yes");
       expect(await cluster.call(await cluster.getMaster(), "GET", fault)).toBe("alone");
+      await runSuccessfully("acknowledge", id, "--reason", "recovered", "--delete", "--yes");
+      expect(await listSafetyCopies(cluster.runtime.data, oldMaster)).not.toContainEqual(
+        expect.objectContaining({ id: safetyCopy }),
+      );
     }
   });
 

@@ -106,7 +106,7 @@ describe.runIf(CAN_INJECT_FAULTS)("backups, lost writes and secrets", () => {
     await runScriptOnHost(
       hostName,
       `mkdir -p ${copyDir} && zcat $(ls ${getBackupDir(cluster.topology)}/*.rdb.gz | tail -1) >${copyDir}/dump.rdb &&
-        printf '%s\\n' '- 0 0 replica exited' 'no 0' >${copyDir}.label && chown -R --reference ${dataDir} ${dataDir}/held/copies`,
+        printf '%s\\n' '- 0 0 replica exited' 'no 0 0' >${copyDir}.label && chown -R --reference ${dataDir} ${dataDir}/held/copies`,
     );
     await queryMaster(cluster, "DEL", "copied key");
     const { id } = (await listCopies()).find((copy) => copy.node === node)!;

@@ -1,6 +1,7 @@
 import { readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
+import { pollUntil } from "../../src/base/clock.ts";
 import { runVedetteSync } from "../support/cli.ts";
 import { retryUntilResolved, execForOutput } from "../support/kubernetes-cluster.ts";
 import { StandaloneServer } from "../support/standalone-server.ts";
@@ -99,6 +100,28 @@ it("rebuilds a replica with reinit", async () => {
   await cluster.vedette("reinit", replica, "--yes");
   await cluster.waitUntilHealthy();
   expect(await cluster.vedette("connect", replica, "--", "GET", "copied")).toBe("again");
+});
+
+it("restores a key from the safety copy of a crashed replica, and deletes the copy", async () => {
+  const replica = (await cluster.getMaster()) === "redis-1" ? "redis-0" : "redis-1";
+  const listCopyIds = async () => {
+    const output = JSON.parse(await cluster.vedette("backup", "list", "--json")) as {
+      safetyCopies: { id: string; node: string }[];
+    };
+    return output.safetyCopies.flatMap(({ id, node }) => (node === replica ? id : []));
+  };
+  const earlier = await listCopyIds();
+  await cluster.vedette("connect", replica, "--", "CONFIG", "SET", "replica-read-only", "no");
+  await cluster.vedette("connect", replica, "--", "SET", "stray", "value");
+  await cluster.vedette("stop", replica, "--force", "--yes");
+  await cluster.vedette("start", replica);
+  await cluster.waitUntilHealthy();
+  const findCopy = async () => (await listCopyIds()).find((id) => !earlier.includes(id));
+  const id = (await pollUntil(findCopy, { timeoutMs: 60_000, intervalMs: 1_000 })) ?? "";
+  await cluster.vedette("restore", id, "--keys", "stray", "--yes");
+  expect(await runOnMaster("GET", "stray")).toBe("value");
+  await cluster.vedette("backup", "delete", id, "--yes");
+  expect(await listCopyIds()).toEqual(earlier);
 });
 
 it("restarts a frozen supervisor", async () => {
