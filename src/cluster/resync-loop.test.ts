@@ -6,7 +6,7 @@ const { snapshot } = buildDefaultCluster();
 
 /** Returns the verdict after the master has reported each count, while the first `syncing` replicas are out of sync. */
 function observe(counts: number[], syncing: number, runIds = counts.map(() => "run")) {
-  const detector = new ResyncLoopDetector();
+  const detector = new ResyncLoopDetector((id) => id === "redis-slave-1");
   const verdicts = counts.map((fullResyncs, round) => {
     const nodes = snapshot.nodes.map((node, i) =>
       i === 0
@@ -23,6 +23,10 @@ it("gives each replica three attempts", () => {
   expect(observe([10, 14], 1)).toMatch(
     /redis-slave-1 keeps starting over \(4 attempts\).*client-output-buffer-limit/,
   );
+});
+
+it("names only the awaited replica", () => {
+  expect(observe([0, 50], 3)).toMatch(/of redis-slave-1 keeps/);
 });
 
 it("does not compare the counters of two processes", () => {

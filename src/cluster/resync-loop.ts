@@ -9,6 +9,9 @@ export class ResyncLoopDetector {
   /** The master's counter when the wait began, and the replicas that have been out of sync since. */
   private start: { runId: string | null; fullResyncs: number; replicas: Set<string> } | null = null;
 
+  /** @param isAwaited selects the replicas whose loop should end the wait */
+  constructor(private readonly isAwaited: (id: string) => boolean) {}
+
   /** Records an observation, and describes the loop if there is one. */
   observe({ nodes, master }: Snapshot): string | null {
     const { runId = null, fullResyncs = null } = nodes.find(({ node }) => node === master?.node) ?? {};
@@ -16,7 +19,9 @@ export class ResyncLoopDetector {
     if (this.start?.runId !== runId) this.start = { runId, fullResyncs, replicas: new Set() };
     for (const { node, link } of nodes)
       if (node !== master?.node && link !== "up") this.start.replicas.add(node);
-    const syncing = nodes.filter(({ role, link }) => role === "replica" && link !== "up");
+    const syncing = nodes.filter(
+      ({ node, role, link }) => role === "replica" && link !== "up" && this.isAwaited(node),
+    );
     const attempts = fullResyncs - this.start.fullResyncs;
     if (syncing.length === 0 || attempts <= MAX_FULL_RESYNCS_PER_NODE * this.start.replicas.size) return null;
     return `the full resync of ${formatList(syncing.map(({ node }) => node))} keeps starting over (${attempts} attempts), usually because the writes during the transfer exceed client-output-buffer-limit`;

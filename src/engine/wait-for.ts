@@ -6,6 +6,7 @@ import {
   isIssueAbout,
   type ConvergenceIssue,
 } from "../cluster/convergence.ts";
+import { ResyncLoopDetector } from "../cluster/resync-loop.ts";
 import type { RedisStatus, Snapshot, SentinelStatus } from "../cluster/snapshot.ts";
 import { isDataLoadFailure } from "../cluster/failure-cause.ts";
 import { VedetteError } from "../base/errors.ts";
@@ -33,16 +34,18 @@ export async function waitForCondition(
   const startedAt = ctx.clock.monotonic();
   const findIssues = (current: Snapshot) =>
     listUnmetConditions(ctx, condition, current).filter((issue) => !isIssueAbout(issue, except));
-  const { snapshot, missing, isResyncLooping } = await awaitCluster(ctx, {
+  const resyncs = new ResyncLoopDetector((id) => !except.includes(id));
+  const { snapshot, missing } = await awaitCluster(ctx, {
     missing: (current) => findIssues(current).map(({ message }) => message),
     stallTimeoutMs,
-    shouldGiveUp: (current) => isWaitFutile(current, findIssues(current)),
+    shouldGiveUp: (current) =>
+      isWaitFutile(current, findIssues(current)) || resyncs.observe(current) !== null,
     reportProgress: true,
     summarize: (current) =>
       condition === "settled" ? summarizeConvergenceWait(ctx.topology, current) : null,
   });
   if (missing.length === 0) return;
-  if (isResyncLooping) throw createResyncLoopError(`cluster ${ctx.topology.name}`, missing);
+  assertNoResyncLoop(`cluster ${ctx.topology.name}`, resyncs.observe(snapshot));
   const seconds = Math.round((ctx.clock.monotonic() - startedAt) / 1000);
   const stallText =
     !isWaitFutile(snapshot, findIssues(snapshot)) && seconds > stallTimeoutMs / 1000
@@ -59,8 +62,9 @@ export async function waitForCondition(
   );
 }
 
-function createResyncLoopError(subject: string, [loop]: readonly string[]): VedetteError {
-  return new VedetteError(`waiting for ${subject}: ${loop}`, {
+function assertNoResyncLoop(subject: string, loop: string | null): void {
+  if (loop === null) return;
+  throw new VedetteError(`waiting for ${subject}: ${loop}`, {
     next: advise`run ${vedette`doctor`} to confirm the cause and see the fix`,
   });
 }
@@ -191,13 +195,15 @@ function hasExited({ pid, logErrors }: RedisStatus | SentinelStatus): boolean {
 export async function waitForReplicaSync(ctx: Context, id: NodeId, stallTimeoutMs: number): Promise<void> {
   const node = requireNode(ctx.topology, id);
   const priority = node.kind === "redis" ? node.priority : 0;
-  const { missing, isResyncLooping } = await awaitCluster(ctx, {
+  const resyncs = new ResyncLoopDetector((each) => each === id);
+  const { snapshot: last, missing } = await awaitCluster(ctx, {
+    shouldGiveUp: (snapshot) => resyncs.observe(snapshot) !== null,
     missing: (snapshot) => [findSyncBlocker(ctx, snapshot, id, priority)].filter((line) => line !== null),
     stallTimeoutMs,
     reportProgress: true,
   });
   if (missing.length === 0) return;
-  if (isResyncLooping) throw createResyncLoopError(id, missing);
+  assertNoResyncLoop(id, resyncs.observe(last));
   throw new VedetteError(`waiting for ${id}: ${missing[0]}; no progress for ${stallTimeoutMs / 1000} s`, {
     next: advise`run ${vedette`logs ${id}`}`,
   });

@@ -1,5 +1,4 @@
 import { NodeProgressStallTracker, listLoadSyncSaveProgress } from "../../cluster/node-progress.ts";
-import { ResyncLoopDetector } from "../../cluster/resync-loop.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import { ConnectionPool } from "../../redis/connection-pool.ts";
 import type { Context } from "../context.ts";
@@ -36,27 +35,24 @@ export interface AwaitClusterOptions {
 
 /**
  * Waits until all conditions are met or there has been no progress for too long. Returns the last snapshot
- * and its unmet conditions. A resync that keeps starting over also ends the wait, and is then the first condition.
+ * and its unmet conditions.
  */
 export async function awaitCluster(
   ctx: Context,
   options: AwaitClusterOptions,
-): Promise<{ snapshot: Snapshot; missing: string[]; isResyncLooping: boolean }> {
+): Promise<{ snapshot: Snapshot; missing: string[] }> {
   const { clock } = ctx;
   const { stallTimeoutMs, signal, shouldGiveUp, reportProgress = false, summarize } = options;
   const pool = ctx.pool ?? new ConnectionPool();
   const pace = new NodeProgressStallTracker();
   const reporter = reportProgress ? new WaitProgressReporter(ctx, pace) : null;
-  const resyncs = new ResyncLoopDetector();
   const observeOnce = async () => {
     const snapshot = await observeCluster(ctx, pool);
     const working = listLoadSyncSaveProgress(snapshot);
     pace.record(clock.monotonic(), working);
     const missing = options.missing(snapshot);
     reporter?.update(missing, working, summarize?.(snapshot) ?? null);
-    const loop = resyncs.observe(snapshot);
-    if (loop === null || missing.length === 0) return { snapshot, missing, isResyncLooping: false };
-    return { snapshot, missing: [loop, ...missing], isResyncLooping: true };
+    return { snapshot, missing };
   };
   const pollOptions = {
     timeoutMs: stallTimeoutMs,
@@ -70,8 +66,7 @@ export async function awaitCluster(
   try {
     return await pollLastValue(
       observeOnce,
-      ({ snapshot, missing, isResyncLooping }) =>
-        missing.length === 0 || isResyncLooping || shouldGiveUp?.(snapshot, missing) === true,
+      ({ snapshot, missing }) => missing.length === 0 || shouldGiveUp?.(snapshot, missing) === true,
       pollOptions,
     );
   } finally {

@@ -25,6 +25,7 @@ import { recordProgress } from "../history/operation-progress.ts";
 import { queryInfo } from "../../redis/connection.ts";
 import { SETTLE_TIMEOUT_MS } from "../../engine/common-steps.ts";
 import { checkNoReplicaDiverged } from "../../cluster/divergence.ts";
+import { ResyncLoopDetector } from "../../cluster/resync-loop.ts";
 
 interface RollingRestartOptions {
   /**
@@ -108,14 +109,16 @@ async function waitForRestartedReplica(
   signal: AbortSignal,
 ): Promise<void> {
   const listClusterIssues = (observed: Snapshot) => listConvergenceIssues(ctx.topology, observed);
+  const resyncs = new ResyncLoopDetector((each) => each === id);
   const { snapshot, missing } = await awaitCluster(ctx, {
     missing: (observed) => listNodeConvergenceIssues(ctx.topology, observed, id),
+    shouldGiveUp: (observed) => resyncs.observe(observed) !== null,
     stallTimeoutMs: SETTLE_TIMEOUT_MS,
     signal,
     reportProgress: true,
   });
   signal.throwIfAborted();
-  if (missing.length > 0) throw new VedetteError(`${activity}: ${missing[0]}`);
+  if (missing.length > 0) throw new VedetteError(`${activity}: ${resyncs.observe(snapshot) ?? missing[0]}`);
   if (listClusterIssues(snapshot).length === 0) return;
   // Hold the lease, or the supervisor would restore the period. It does so if this process dies.
   const refresh = async () => {
