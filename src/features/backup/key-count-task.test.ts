@@ -40,7 +40,7 @@ it("records a drop once, after two consecutive observations outside an operation
   expect(await observe({}, newer)).toHaveLength(1);
   for (let i = 0; i < 3; i += 1) await observe({});
   expect(await store.read(KEY_COUNT_BASELINE_RECORD)).toMatchObject({ drop: { time: 5_000, keys: 0 } });
-  expect(await store.readHistory()).toMatchObject([{ kind: "flush", incident: "dump-1-deletion" }]);
+  expect(await store.readHistory()).toMatchObject([{ kind: "flush", incident: "19700101-000005-deletion" }]);
 });
 
 it("names the flushed database, and a time before the flush", async () => {

@@ -37,6 +37,9 @@ import { useSharedCluster } from "../../support/shared-cluster.ts";
 import { TrackingWriter } from "../../support/tracking-writer.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
 import { pruneBackupsOperation } from "../../../src/features/backup/catalog/prune-backups.ts";
+import { listOpenIncidents } from "../../../src/cluster/incident.ts";
+import { INCIDENTS_RECORD } from "../../../src/state/incident-record.ts";
+import { KEY_COUNT_BASELINE_RECORD } from "../../../src/state/state-records.ts";
 
 const getCluster = useSharedCluster(() => LiveCluster.createAndStart(ONE_SENTINEL_YAML));
 let cluster: LiveCluster;
@@ -650,6 +653,30 @@ describe("backup commands", () => {
     }
   });
 
+  it("reports a repeated deletion after the keys were restored, but not `flush-all`", async () => {
+    await cluster.runtime.store.write(KEY_COUNT_BASELINE_RECORD, null);
+    await cluster.runtime.store.write(INCIDENTS_RECORD, null);
+    const master = await cluster.getMaster();
+    const listKinds = async () => listOpenIncidents(await cluster.observe()).map(({ kind }) => kind);
+    const backUp = async () => {
+      await cluster.waitFor("no replica lags", ({ nodes }) => nodes.every(({ lagBytes }) => !lagBytes));
+      return (JSON.parse((await run("backup", "--json")).out) as BackupManifest).id;
+    };
+    await cluster.call(master, "EVAL", "for i=1,50 do redis.call('SET','many:'..i,i) end", "0");
+    const id = await backUp();
+    for (const _ of [1, 2]) {
+      await cluster.call(master, "FLUSHALL");
+      await backUp();
+      expect(await listKinds()).toEqual(["mass-deletion"]);
+      expect((await run("restore", id, "--keys", "*", "--yes")).code).toBe(0);
+      expect((await run("acknowledge", "--all", "--reason", "restored", "--yes")).out).toContain(id);
+    }
+    await backUp();
+    expect((await run("flush-all", "--yes")).code).toBe(0);
+    await backUp();
+    expect(await listKinds()).toEqual([]);
+  });
+
   it("pins the last backup before a FLUSHALL until that incident is acknowledged, and refuses an ambiguous `latest`", async () => {
     const { master } = await cluster.observe();
     const script = "for i=1,50 do redis.call('SET','many:'..i,i) end";
@@ -704,7 +731,7 @@ describe("backup commands", () => {
       expect((await run("backup", "prune", "--apply", "--yes")).out).toContain(
         "pinned (key count later dropped to 0)",
       );
-      const acknowledge = ["acknowledge", `${fullId}-deletion`, "--reason", "intended"];
+      const acknowledge = ["acknowledge", "--all", "--reason", "intended"];
       expect((await run(...acknowledge)).code).toBe(2);
       expect((await run(...acknowledge, "--yes")).code).toBe(0);
       expect(await listIncidents()).not.toContain(fullId);

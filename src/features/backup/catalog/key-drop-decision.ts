@@ -8,7 +8,7 @@ import {
 } from "../backup-manifest.ts";
 import { pluralize } from "../../../base/units.ts";
 import { formatList } from "../../../cluster/cluster-view.ts";
-import type { Incident } from "../../../cluster/incident.ts";
+import { formatIdTime, type Incident } from "../../../cluster/incident.ts";
 
 /** Returns the key counts of a backup in `location` as the baseline for detecting a drop. */
 export function toKeyBaseline({ id, time, expected }: BackupManifest, location: string): KeyCountBaseline {
@@ -76,19 +76,7 @@ export function findBackupBeforeKeyDrop(
   return before !== undefined && findKeyDropBetween(before, newest) !== null ? before : null;
 }
 
-/** Returns the previous key baseline while most of its keys are still missing, otherwise the new one. */
-export function chooseKeyBaseline(
-  baseline: KeyCountBaseline | null,
-  created: KeyCountBaseline,
-  cacheDatabases: readonly number[],
-): KeyCountBaseline {
-  return baseline !== null &&
-    detectKeyCountDrop(baseline, created.keys, created.time, cacheDatabases) !== null
-    ? baseline
-    : created;
-}
-
-/** Returns the incident for a drop since a backup. The supervisor and the next backup arrive at the same ID. */
+/** Returns the incident for a drop since a backup. Record it when you set the baseline's `drop`. */
 export function toDeletionIncident(
   backup: { id: string; location: string },
   { expected, actual, databases }: KeyCountDrop,
@@ -96,7 +84,7 @@ export function toDeletionIncident(
 ): Incident {
   const names = `${databases.length === 1 ? "database" : "databases"} ${formatList(databases.map((db) => db.slice(2)))}`;
   return {
-    id: `${backup.id}-deletion`,
+    id: `${formatIdTime(time)}-deletion`,
     kind: "mass-deletion",
     time,
     node: null,

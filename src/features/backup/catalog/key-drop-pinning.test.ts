@@ -14,7 +14,7 @@ import { createContext, type Context } from "../../../engine/context.ts";
 import type { BackupManifest } from "../backup-manifest.ts";
 import { DirectoryBackupStore } from "../store/directory-store.ts";
 import { readBackupCatalog } from "./backup-catalog.ts";
-import { pinBackupsOnKeyDrop, clearKeyCountBaseline, unpinBackups } from "./key-drop-pinning.ts";
+import { pinBackupsOnKeyDrop, clearKeyCountBaseline } from "./key-drop-pinning.ts";
 import { loadBackupOwnerIdentity } from "./backup-ownership.ts";
 import { createMemoryStore } from "../../../../test/support/memory-store.ts";
 import { KEY_COUNT_BASELINE_RECORD } from "../../../state/state-records.ts";
@@ -118,8 +118,7 @@ it("pins a backup after a recorded drop, even if the count recovers before the n
 });
 
 it("does not pin a backup that was released before the next backup", async () => {
-  await addBackup(1, 1000);
-  await unpinBackups(store, await listBackups());
+  await addBackup(1, 1000, { released: true });
   await clearKeyCountBaseline(ctx, ["dump-1"]);
   expect(getBaseline()?.keys).toEqual({});
   await addBackup(2, 0);

@@ -1,5 +1,14 @@
-import { createEmptyKeyCountBaseline, KEY_DROP_MIN_KEYS } from "../../../cluster/key-count-drop.ts";
+import {
+  createEmptyKeyCountBaseline,
+  detectKeyCountDrop,
+  detectMasterKeyCountDrop,
+  KEY_DROP_MIN_KEYS,
+} from "../../../cluster/key-count-drop.ts";
+import type { KeyCountBaseline } from "../../../cluster/maintenance-status.ts";
 import { describeError } from "../../../base/errors.ts";
+import { formatAdvice } from "../../../base/program-name.ts";
+import { vedette } from "../../../base/remedy.ts";
+import { observeCluster } from "../../../engine/observe-cluster.ts";
 import type { Context } from "../../../engine/context.ts";
 import {
   getBackupOwnershipFields,
@@ -13,12 +22,7 @@ import type { BackupStore } from "../store/backup-store.ts";
 import { readBackupCatalog } from "./backup-catalog.ts";
 import { loadBackupOwnerIdentity } from "./backup-ownership.ts";
 import { KEY_COUNT_BASELINE_RECORD } from "../../../state/state-records.ts";
-import {
-  toKeyBaseline,
-  findKeyDropBetween,
-  chooseKeyBaseline,
-  toDeletionIncident,
-} from "./key-drop-decision.ts";
+import { toKeyBaseline, findKeyDropBetween, toDeletionIncident } from "./key-drop-decision.ts";
 import { recordIncident } from "../../../state/incident-record.ts";
 import { openBackupStore } from "../store/open-store.ts";
 
@@ -42,10 +46,7 @@ export async function pinBackupsOnKeyDrop(
     );
     const baseline = await ctx.runtime.store.read(KEY_COUNT_BASELINE_RECORD);
     const last = earlier[0] === undefined ? null : toKeyBaseline(earlier[0], store.location);
-    await ctx.runtime.store.write(
-      KEY_COUNT_BASELINE_RECORD,
-      chooseKeyBaseline(baseline ?? last, toKeyBaseline(created, store.location), cacheDatabases),
-    );
+    await updateKeyBaseline(ctx, baseline ?? last, toKeyBaseline(created, store.location));
     // A drop that was recorded earlier counts even if new keys have since restored the total.
     const beforeRecordedDrop =
       baseline?.drop == null ? undefined : earlier.find(({ id }) => id === baseline.id);
@@ -61,17 +62,12 @@ export async function pinBackupsOnKeyDrop(
         candidates.find(hasPassedVerification),
       ]),
     )) {
-      if (before === undefined || before === beforeRecordedDrop || before.released) continue;
-      const drop = findKeyDropBetween(before, created, cacheDatabases);
-      if (drop === null) continue;
-      if (before.fall === null && drop.expected >= KEY_DROP_MIN_KEYS) {
-        const incident = toDeletionIncident(
-          { id: before.id, location: store.location },
-          drop,
-          ctx.clock.now(),
-        );
-        await recordIncident(ctx.runtime.store, incident, { kind: "flush", by: "vedette backup" });
-      }
+      if (
+        before === undefined ||
+        before === beforeRecordedDrop ||
+        findKeyDropBetween(before, created, cacheDatabases) === null
+      )
+        continue;
       await pinBackup(ctx, store, before, {
         time: Date.parse(created.time),
         keys: sumKeyCounts(created.expected.keys),
@@ -80,6 +76,28 @@ export async function pinBackupsOnKeyDrop(
   } catch (error) {
     ctx.report(`could not compare ${created.id} with earlier backups: ${describeError(error)}`);
   }
+}
+
+/**
+ * Makes a new backup the baseline, unless most keys of the previous one are missing. That is an incident if no supervisor has
+ * noticed it. A command that deletes keys on purpose resets the baseline, so it causes none.
+ */
+async function updateKeyBaseline(
+  { topology, runtime, clock }: Context,
+  previous: KeyCountBaseline | null,
+  created: KeyCountBaseline,
+): Promise<void> {
+  const drop =
+    previous && detectKeyCountDrop(previous, created.keys, created.time, topology.backup.cacheDatabases);
+  if (previous?.id == null || drop === null || drop.expected < KEY_DROP_MIN_KEYS)
+    return runtime.store.write(KEY_COUNT_BASELINE_RECORD, created);
+  if (previous.drop !== null) return;
+  const incident = toDeletionIncident({ id: previous.id, location: previous.location }, drop, clock.now());
+  await recordIncident(runtime.store, incident, { kind: "flush", by: "vedette backup" });
+  await runtime.store.write(KEY_COUNT_BASELINE_RECORD, {
+    ...previous,
+    drop: { time: created.time, keys: drop.actual },
+  });
 }
 
 /** Pins a backup by recording the key-count drop in its manifest, unless it is already pinned or released. */
@@ -94,7 +112,7 @@ async function pinBackup(
   const pinned: BackupManifest = { ...backup, fall: { time: new Date(time).toISOString(), keys } };
   await store.replace(`${id}.json`, serializeManifest(pinned));
   ctx.report(
-    `the key count has dropped sharply since ${id} (${sumKeyCounts(expected.keys)} keys); that backup is pinned, so it is not pruned`,
+    `the key count has dropped sharply since ${id} (${sumKeyCounts(expected.keys)} keys); that backup is pinned until you acknowledge its incident, or run ${formatAdvice(vedette`backup delete ${id}`)}`,
   );
 }
 
@@ -111,22 +129,37 @@ export async function clearKeyCountBaseline(
     await runtime.store.write(KEY_COUNT_BASELINE_RECORD, createEmptyKeyCountBaseline(clock.now()));
 }
 
-/** Returns the backup before an acknowledged mass deletion to the retention policy. The backup may no longer exist. */
+/**
+ * Returns the backup before an acknowledged mass deletion to the retention policy. If the keys are back, it stays the baseline,
+ * so that another deletion is reported too.
+ *
+ * @returns false if the backup no longer exists, or its store cannot be changed; the latter is reported
+ */
 export async function unpinBackup(
   ctx: Context,
   { id, location }: { id: string; location: string },
-): Promise<void> {
-  const store = await openBackupStore(ctx, location, process.cwd(), ctx.report);
-  const { backups } = await readBackupCatalog(store, await loadBackupOwnerIdentity(ctx));
-  await unpinBackups(
-    store,
-    backups.filter((backup) => backup.id === id),
-  );
-  await clearKeyCountBaseline(ctx, [id]);
-}
-
-/** Marks backups as released, so that retention prunes them like any other. */
-export async function unpinBackups(store: BackupStore, backups: readonly BackupManifest[]): Promise<void> {
-  for (const backup of backups)
-    await store.replace(`${backup.id}.json`, serializeManifest({ ...backup, released: true }));
+): Promise<boolean> {
+  const snapshot = await observeCluster(ctx);
+  const isMissing =
+    snapshot.keyBaseline?.id === id &&
+    detectMasterKeyCountDrop(snapshot, ctx.topology.backup.cacheDatabases) !== null;
+  if (isMissing) await clearKeyCountBaseline(ctx, [id]);
+  else
+    await ctx.runtime.store.update(KEY_COUNT_BASELINE_RECORD, (baseline) =>
+      baseline?.id === id ? { ...baseline, drop: null } : baseline,
+    );
+  try {
+    const store = await openBackupStore(ctx, location, process.cwd(), ctx.report);
+    const { backups } = await readBackupCatalog(store, await loadBackupOwnerIdentity(ctx));
+    const backup = backups.find((each) => each.id === id);
+    if (backup === undefined) return false;
+    await store.replace(
+      `${id}.json`,
+      serializeManifest({ ...backup, ...(isMissing ? { released: true } : { fall: null }) }),
+    );
+    return true;
+  } catch (error) {
+    ctx.report(`could not unpin ${id}, so it is not pruned: ${describeError(error)}`);
+    return false;
+  }
 }

@@ -54,7 +54,7 @@ export const acknowledgeOperation: Operation<AcknowledgeRequest, AcknowledgePlan
       ...savedWrites.map((id) => `the saved writes of ${id}`),
       ...copies.map(({ id }) => `the safety copy ${id}`),
     ];
-    const backups = listPinnedBackups(incidents).map(({ id }) => id);
+    const backups = listPinnedBackups(incidents).map(({ id, location }) => `${id} in ${location}`);
     const effects = [
       ...(deletions.length === 0 ? [] : [`This permanently deletes ${formatList(deletions)}.`]),
       ...(backups.length === 0 ? [] : [`The retention policy may then delete ${formatList(backups)}.`]),
@@ -70,8 +70,9 @@ export const acknowledgeOperation: Operation<AcknowledgeRequest, AcknowledgePlan
     // An incident stays open if any of these steps fails.
     for (const id of savedWrites) await deleteLostWritesEntry(store, { id });
     for (const copy of copies) await deleteSafetyCopy(ctx.runtime, copy);
-    const backups = listPinnedBackups(incidents);
-    for (const backup of backups) await unpinBackup(ctx, backup);
+    const unpinnedBackups: string[] = [];
+    for (const backup of listPinnedBackups(incidents))
+      if (await unpinBackup(ctx, backup)) unpinnedBackups.push(backup.id);
     for (const { id, state } of await readFailoverLog(store))
       if (state === "open" && incidents.some((each) => each.id === id))
         await updateFailoverEntry(store, id, { state: "closed" });
@@ -92,7 +93,7 @@ export const acknowledgeOperation: Operation<AcknowledgeRequest, AcknowledgePlan
       acknowledged: incidents.map(({ id }) => id),
       deletedWrites: savedWrites,
       deletedSafetyCopies: copies.map(({ id }) => id),
-      unpinnedBackups: backups.map(({ id }) => id),
+      unpinnedBackups,
     };
   },
 };
