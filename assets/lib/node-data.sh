@@ -116,7 +116,8 @@ lost_unsynced_writes() {
   read -r last_boot_id <"$node_dir/boot-id"
   [ "$last_boot_id" != "$boot_id" ] && ! syncs_every_write || return 1
   # shellcheck disable=SC3013 # dash and BusyBox support -nt
-  [ -n "${SEPARATE_HOSTS:-}" ] || ! { read_manifest && [ -e "$aof_incr" ] && [ "$DATA_DIR/$RDB_FILE" -nt "$aof_incr" ]; }
+  [ -n "${SEPARATE_HOSTS:-}" ] || { read_manifest && [ ! -e "$aof_incr" ]; } || [ ! -e "$DATA_DIR/$RDB_FILE" ] ||
+    [ "$aof_incr" -nt "$DATA_DIR/$RDB_FILE" ]
 }
 
 # may_lack_last_writes: succeeds if even current files may lack the node's last acknowledged writes. With

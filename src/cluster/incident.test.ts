@@ -28,12 +28,18 @@ describe("merging", () => {
     ]);
   });
 
-  it("drops acknowledged incidents first, and never a loss for lesser ones", () => {
+  it("drops neither a loss nor an acknowledgment for lesser incidents", () => {
     const many = Array.from({ length: 100 }, (_, i) => ({ ...POSSIBLE, id: `${i}`, time: i + 1 }));
     const ids = mergeIncidents([LOST, { ...LOST, id: "b", time: 500, acknowledgment }], many).map(
       ({ id }) => id,
     );
-    expect(ids).toEqual(["a", ...many.slice(1).map(({ id }) => id)]);
+    expect(ids).toEqual(["a", ...many.slice(1).map(({ id }) => id), "b"]);
+  });
+
+  it("adds a safety copy that appears later", () => {
+    expect(mergeIncidents([{ ...LOST, acknowledgment }], [{ ...POSSIBLE, safetyCopy: "copy" }])).toEqual([
+      { ...LOST, acknowledgment, safetyCopy: "copy" },
+    ]);
   });
 });
 
@@ -45,9 +51,10 @@ it.each([
   expect(summarizeIncidents(open)).toBe(text);
 });
 
-it("accepts neither control characters nor an option as an ID from another host", () => {
+it("accepts no control character, option or impossible time from another host", () => {
   expect(Incident.parse({ ...LOST, message: "a\u001b[2Jb" }).message).not.toContain("\u001b");
   expect(Incident.safeParse({ ...LOST, safetyCopy: "--force" }).success).toBe(false);
+  expect(Incident.safeParse({ ...LOST, time: 1e20 }).success).toBe(false);
 });
 
 describe("the advice", () => {

@@ -19,13 +19,14 @@ export const INCIDENT_KINDS = [
 // On plain hosts, another host may have written these values.
 const text = () => z.string().overwrite(sanitizeRemoteText);
 const identifier = () => z.string().regex(/^\w[\w.-]*$/);
+const timestamp = () => z.number().min(0).max(Date.UTC(9999, 0));
 
 /** Something that has happened, and that an operator should review once. It never affects health. Times are in Unix ms. */
 export const Incident = z.object({
   id: identifier(),
   kind: z.enum(INCIDENT_KINDS),
   /** When it was detected. */
-  time: z.number(),
+  time: timestamp(),
   node: identifier().nullable(),
   message: text(),
   /** How much data is known to be gone, such as `75 writes (4 kB)`. */
@@ -36,32 +37,40 @@ export const Incident = z.object({
   safetyCopy: identifier().optional(),
   /** For a mass deletion, the last backup that has the keys, and the last time at which the master had them. */
   backup: z.object({ id: identifier(), location: text() }).optional(),
-  intactAt: z.number().optional(),
-  acknowledgment: z.object({ by: text(), at: z.number(), reason: text() }).optional(),
+  intactAt: timestamp().optional(),
+  acknowledgment: z.object({ by: text(), at: timestamp(), reason: text() }).optional(),
 });
 
 export type Incident = z.infer<typeof Incident>;
 
-/** Keeps the record small enough for a ConfigMap. The history has the older incidents. */
-const MAX_INCIDENTS = 100;
+/** These limits keep the record small enough for a ConfigMap. The history has the older incidents. */
+const MAX_INCIDENTS = { open: 100, acknowledged: 50 };
 
 /**
  * Combines two lists of incidents, oldest first. If both have an ID, evidence of a loss outranks an acknowledgment, so that
- * it is reviewed again. Beyond `MAX_INCIDENTS`, acknowledged incidents are dropped first, and losses last.
+ * it is reviewed again. Beyond `MAX_INCIDENTS`, the oldest are dropped, and open losses last.
  */
 export function mergeIncidents(preferred: readonly Incident[], other: readonly Incident[]): Incident[] {
-  const rankVersion = ({ kind, acknowledgment }: Incident) =>
+  const rank = ({ kind, acknowledgment }: Incident) =>
     (kind === "lost-writes" ? 2 : 0) + (acknowledgment === undefined ? 0 : 1);
   const byId = new Map<string, Incident>();
   for (const incident of [...preferred, ...other]) {
-    const known = byId.get(incident.id);
-    if (known === undefined || rankVersion(incident) > rankVersion(known)) byId.set(incident.id, incident);
+    const known = byId.get(incident.id) ?? incident;
+    const [better, worse] = rank(incident) > rank(known) ? [incident, known] : [known, incident];
+    // The safety copy can appear after the failover was checked.
+    const safetyCopy = better.safetyCopy ?? worse.safetyCopy;
+    byId.set(incident.id, { ...better, ...(safetyCopy !== undefined && { safetyCopy }) });
   }
-  const rank = (each: Incident) => (each.acknowledgment === undefined ? 1 + Number(isDataLoss(each)) : 0);
-  return [...byId.values()]
-    .toSorted((a, b) => rank(a) - rank(b) || a.time - b.time)
-    .slice(-MAX_INCIDENTS)
-    .toSorted((a, b) => a.time - b.time);
+  const all = [...byId.values()].toSorted((a, b) => a.time - b.time);
+  const open = listOpenIncidents({ incidents: all }).toSorted(
+    (a, b) => Number(isDataLoss(a)) - Number(isDataLoss(b)),
+  );
+  const acknowledged = all.filter((each) => !open.includes(each));
+  const kept = new Set([
+    ...open.slice(-MAX_INCIDENTS.open),
+    ...acknowledged.slice(-MAX_INCIDENTS.acknowledged),
+  ]);
+  return all.filter((each) => kept.has(each));
 }
 
 /** Returns true if there is evidence that data is gone. Only these incidents raise an alert. */

@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from "node:util";
 import * as z from "zod";
 import { Incident, mergeIncidents } from "../cluster/incident.ts";
 import type { ClusterStore, StateRecord } from "./cluster-store.ts";
@@ -7,12 +8,15 @@ import type { HistoryEvent } from "./history-file.ts";
 export const INCIDENTS_RECORD: StateRecord<Incident[]> = {
   name: "incidents",
   scope: "host",
-  schema: z.array(Incident),
+  // One invalid entry must not hide the others.
+  schema: z
+    .array(z.unknown())
+    .transform((entries) => entries.flatMap((each) => Incident.safeParse(each).data ?? [])),
   merge: mergeIncidents,
 };
 
 /**
- * Records an incident, and announces it in the history. Does nothing if its ID is known, unless it brings the first evidence
+ * Records an incident, and announces it in the history. A known ID is announced again only for the first evidence
  * of a loss. Call it before you record that the work is done, so that a crash cannot lose the incident.
  */
 export async function recordIncident(
@@ -22,7 +26,10 @@ export async function recordIncident(
 ): Promise<void> {
   const { id, time, node, message } = incident;
   const add = (known: Incident[] | null) => mergeIncidents(known ?? [], [incident]);
-  if (!add(await store.read(INCIDENTS_RECORD)).includes(incident)) return;
+  const before = (await store.read(INCIDENTS_RECORD)) ?? [];
+  if (isDeepStrictEqual(add(before), before)) return;
   await store.update(INCIDENTS_RECORD, add);
+  const known = before.find((each) => each.id === id);
+  if (known !== undefined && (known.kind === "lost-writes" || incident.kind !== "lost-writes")) return;
   await store.appendEvent({ time, ...event, ...(node !== null && { node }), cause: message, incident: id });
 }

@@ -34,7 +34,7 @@ export async function checkFailover(
   const { epoch, from, to, divergence } = entry;
   if (epoch === null)
     return createUnknownVerdict(
-      "its host lost power or crashed while it was master, possibly before its last writes were on disk",
+      "its host lost power or rebooted without stopping the master, possibly before its last writes were on disk",
     );
   const switchover = (await store.readHistory()).findLast((event) => event.lossless && event.epoch === epoch);
   if (switchover !== undefined && (to === null || to === switchover.to))

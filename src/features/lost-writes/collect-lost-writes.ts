@@ -137,9 +137,8 @@ async function processEntry(
   const { store } = ctx.runtime;
   const verdict = await checkFailover(ctx, snapshot, await readFailoverLog(store), before, copy);
   const fields = { ...verdict, safetyCopy: copy?.id ?? null, updatedAt: ctx.clock.now() };
-  const aheadBytes = Math.max(before.aheadBytes ?? 0, copy?.label?.aheadBytes ?? 0);
   const saved = (await readLostWrites(store)).find(({ id }) => id === before.id);
-  const incident = toFailoverIncident({ ...before, ...fields, aheadBytes }, saved);
+  const incident = toFailoverIncident({ ...before, ...fields }, saved, copy?.label);
   if (incident !== null) {
     const kind = incident.kind === "lost-writes" ? "lost-writes" : "lost-writes-unknown";
     await recordIncident(store, incident, { kind, epoch: before.epoch, by });

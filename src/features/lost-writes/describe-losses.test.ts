@@ -16,6 +16,16 @@ it("reports only a possible loss without evidence", () => {
   expect([toIncident({})?.kind, toIncident({ epoch: null })?.kind]).toEqual(["possible-loss", "power-cut"]);
 });
 
+it("reports a loss if only the need for a full resync shows it", () => {
+  const entry = createFailoverEntry("", 0, { epoch: 1, from: "a" });
+  expect(toFailoverIncident(entry, undefined, { isAhead: true, aheadBytes: 0 })?.kind).toBe("lost-writes");
+});
+
+it("gives the epochs of one gap in the observations one ID", () => {
+  const [one, other] = [1, 2].map((epoch) => toIncident({ id: `epoch-${epoch}`, epoch, from: null })?.id);
+  expect([one, other]).toEqual(["19700101-000000-unobserved", "19700101-000000-unobserved"]);
+});
+
 it("reports nothing if the AOF shows that only the Sentinels' messages were ahead", () => {
   expect(toIncident({ answer: "none", aheadBytes: 300 })).toBeNull();
 });

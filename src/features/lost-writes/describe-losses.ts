@@ -1,6 +1,7 @@
 import prettyBytes from "pretty-bytes";
 import { pluralize } from "../../base/units.ts";
-import type { Incident } from "../../cluster/incident.ts";
+import { formatIdTime, type Incident } from "../../cluster/incident.ts";
+import type { SafetyCopyLabel } from "../../cluster/safety-copy.ts";
 import type { FailoverEntry } from "../../state/failover-entries.ts";
 import type { LostWrites } from "../../state/lost-writes-store.ts";
 
@@ -28,9 +29,14 @@ export function describeFailover({ epoch, from, to }: FailoverEntry): string {
  * Returns the incident for a checked failover, ranked by its evidence, or null if it lost nothing.
  *
  * @param saved the writes that the check has saved
+ * @param label the label of the old master's safety copy
  */
-export function toFailoverIncident(entry: FailoverEntry, saved: LostWrites | undefined): Incident | null {
-  const { id, epoch, from, answer, reason, safetyCopy, aheadBytes = 0, updatedAt } = entry;
+export function toFailoverIncident(
+  entry: FailoverEntry,
+  saved: LostWrites | undefined,
+  label: Pick<SafetyCopyLabel, "isAhead" | "aheadBytes"> | null = null,
+): Incident | null {
+  const { id, at, epoch, from, answer, reason, safetyCopy, updatedAt } = entry;
   if (answer === "none") return null;
   const common = { id, time: updatedAt, node: from, ...(safetyCopy !== null && { safetyCopy }) };
   if (saved !== undefined) {
@@ -38,10 +44,16 @@ export function toFailoverIncident(entry: FailoverEntry, saved: LostWrites | und
     const amount = formatLostWriteAmount(saved);
     return { ...common, kind: "lost-writes", message, amount, hasSavedWrites: true };
   }
-  if (aheadBytes > 0) {
-    const amount = `at least ${prettyBytes(aheadBytes)}`;
-    const message = `the old master was ${amount} ahead in ${describeFailover(entry)}; the lost writes cannot be listed: ${reason}`;
-    return { ...common, kind: "lost-writes", message, amount };
+  const aheadBytes = Math.max(entry.aheadBytes ?? 0, label?.aheadBytes ?? 0);
+  if (aheadBytes > 0 || label?.isAhead === true) {
+    const amount = aheadBytes > 0 ? `at least ${prettyBytes(aheadBytes)}` : undefined;
+    const message = `the old master was ${amount === undefined ? "" : `${amount} `}ahead in ${describeFailover(entry)}; the lost writes cannot be listed: ${reason}`;
+    return { ...common, kind: "lost-writes", message, ...(amount !== undefined && { amount }) };
+  }
+  // A gap in the observations, or a lost log, gives many such entries at one time. They are one incident.
+  if (from === null) {
+    const message = `no supervisor observed config epoch ${epoch} and any that followed it, so it is unknown whether those failovers lost writes`;
+    return { ...common, id: `${formatIdTime(at)}-unobserved`, kind: "possible-loss", message };
   }
   const message = `it is unknown whether ${describeFailover(entry)} lost writes: ${reason}`;
   return { ...common, kind: epoch === null ? "power-cut" : "possible-loss", message };

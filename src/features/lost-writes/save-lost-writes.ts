@@ -47,7 +47,7 @@ export type ObservedFailover = FailoverEntry & {
 };
 
 /** The answer for a failover. The state is `open` if it is unknown or incomplete. */
-export type Verdict = Pick<FailoverEntry, "answer" | "reason" | "state">;
+export type Verdict = Pick<FailoverEntry, "answer" | "reason" | "state" | "aheadBytes">;
 
 type ProcessEnd = SafetyCopyLabel["end"];
 
@@ -119,7 +119,9 @@ export async function saveUnreplicatedWrites(
   if (found.commands === 0 || doubt !== null) {
     await deleteLostWritesEntry(store, failover);
     const reason = found.commands === 0 ? incompleteReason : doubt;
-    if (reason !== null) return { answer: "unknown", reason, state: "open" };
+    // With that doubt, being ahead of the direct successor is no evidence either.
+    if (reason !== null)
+      return { answer: "unknown", reason, state: "open", ...(doubt !== null && { aheadBytes: 0 }) };
     return {
       answer: "none",
       reason: "the new master has every application write that the old master recorded",

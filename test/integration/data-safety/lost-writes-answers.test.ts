@@ -85,13 +85,13 @@ it("answers for each failover without a supervisor, and keeps the safety copies 
   const { failovers, lostWrites } = await waitForAnswers(3);
   expect(lostWrites).toEqual([]);
   expect(failovers.map(({ answer }) => answer)).toEqual(["unknown", "unknown", "none"]);
-  expect(await listIncidentKinds()).toHaveLength(2);
+  expect(await listIncidentKinds()).toEqual(["possible-loss"]);
   expect((await run("lost-writes", failovers[0]?.id ?? "", "--apply", "--yes")).code).toBe(1);
   expect((await run("acknowledge", "--all", "--reason", "test")).code).toBe(0);
   await expectInCopy(first, "first-key");
   await expectInCopy(second, "second-key");
   expect(await listIncidentKinds()).toEqual([]);
-  expect((await run("report")).out).toMatch(/(unknown for|in) [12] failover/);
+  expect((await run("report")).out).toContain("unknown for 1 failover");
 });
 
 it.each(["switchover", "crash"])(
