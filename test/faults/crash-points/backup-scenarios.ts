@@ -26,8 +26,7 @@ function createRestoreScenario(name: string, argument: string): Scenario {
         args: ["restore", argument],
         async complete() {
           if (argument !== "latest") await finishRestore(stage, argument);
-          // A restore also promises that it can be rolled back.
-          else if (stage.random() < 0.5) await finishRestore(stage, "--rollback");
+          else await checkRollback(stage);
           for (const { args } of checker.operator.commands) {
             if (args.includes("--commit")) checker.discardedDataSets.add("previous");
             if (args.includes("--rollback")) checker.discardedDataSets.add("restored");
@@ -37,6 +36,15 @@ function createRestoreScenario(name: string, argument: string): Scenario {
       };
     },
   };
+}
+
+/** A restore promises that it can be rolled back, and no fault erases every node's disk. Half of the trials do roll back. */
+async function checkRollback(stage: Stage): Promise<void> {
+  const findings = await stage.checker.operator.readFindings();
+  if (!findings.some(({ code }) => code === "RESTORE_NOT_COMMITTED")) return;
+  const { code, err } = await stage.cluster.run(["restore", "--rollback", "--dry-run"]);
+  if (code !== 0 && !err.includes("--rollback --node")) throw new Error(`no rollback is possible: ${err}`);
+  if (stage.random() < 0.5) await finishRestore(stage, "--rollback");
 }
 
 /** Commits or rolls back a pending restore if `status` still offers it, and otherwise runs what `status` offers. */
