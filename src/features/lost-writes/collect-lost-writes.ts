@@ -136,9 +136,10 @@ async function processEntry(
 ): Promise<void> {
   const { store } = ctx.runtime;
   const verdict = await checkFailover(ctx, snapshot, await readFailoverLog(store), before, copy);
-  const fields = { ...verdict, safetyCopy: copy?.id ?? null, updatedAt: ctx.clock.now() };
+  const aheadBytes = Math.max(verdict.aheadBytes ?? before.aheadBytes ?? 0, copy?.label?.aheadBytes ?? 0);
+  const fields = { ...verdict, aheadBytes, safetyCopy: copy?.id ?? null, updatedAt: ctx.clock.now() };
   const saved = (await readLostWrites(store)).find(({ id }) => id === before.id);
-  const incident = toFailoverIncident({ ...before, ...fields }, saved, copy?.label);
+  const incident = toFailoverIncident({ ...before, ...fields }, saved, copy?.label?.isAhead);
   if (incident !== null) {
     const kind = incident.kind === "lost-writes" ? "lost-writes" : "lost-writes-unknown";
     await recordIncident(store, incident, { kind, epoch: before.epoch, by });

@@ -18,7 +18,7 @@ it("reports only a possible loss without evidence", () => {
 
 it("reports a loss if only the need for a full resync shows it", () => {
   const entry = createFailoverEntry("", 0, { epoch: 1, from: "a" });
-  expect(toFailoverIncident(entry, undefined, { isAhead: true, aheadBytes: 0 })?.kind).toBe("lost-writes");
+  expect(toFailoverIncident(entry, undefined, true)?.kind).toBe("lost-writes");
 });
 
 it("gives the epochs of one gap in the observations one ID", () => {

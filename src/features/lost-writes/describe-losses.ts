@@ -1,7 +1,6 @@
 import prettyBytes from "pretty-bytes";
 import { pluralize } from "../../base/units.ts";
 import { formatIdTime, type Incident } from "../../cluster/incident.ts";
-import type { SafetyCopyLabel } from "../../cluster/safety-copy.ts";
 import type { FailoverEntry } from "../../state/failover-entries.ts";
 import type { LostWrites } from "../../state/lost-writes-store.ts";
 
@@ -29,14 +28,14 @@ export function describeFailover({ epoch, from, to }: FailoverEntry): string {
  * Returns the incident for a checked failover, ranked by its evidence, or null if it lost nothing.
  *
  * @param saved the writes that the check has saved
- * @param label the label of the old master's safety copy
+ * @param isAhead true if the old master's safety copy shows that, even without an amount
  */
 export function toFailoverIncident(
   entry: FailoverEntry,
   saved: LostWrites | undefined,
-  label: Pick<SafetyCopyLabel, "isAhead" | "aheadBytes"> | null = null,
+  isAhead = false,
 ): Incident | null {
-  const { id, at, epoch, from, answer, reason, safetyCopy, updatedAt } = entry;
+  const { id, at, epoch, from, answer, reason, safetyCopy, aheadBytes = 0, updatedAt } = entry;
   if (answer === "none") return null;
   const common = { id, time: updatedAt, node: from, ...(safetyCopy !== null && { safetyCopy }) };
   if (saved !== undefined) {
@@ -44,8 +43,7 @@ export function toFailoverIncident(
     const amount = formatLostWriteAmount(saved);
     return { ...common, kind: "lost-writes", message, amount, hasSavedWrites: true };
   }
-  const aheadBytes = Math.max(entry.aheadBytes ?? 0, label?.aheadBytes ?? 0);
-  if (aheadBytes > 0 || label?.isAhead === true) {
+  if (aheadBytes > 0 || isAhead) {
     const amount = aheadBytes > 0 ? `at least ${prettyBytes(aheadBytes)}` : undefined;
     const message = `the old master was ${amount === undefined ? "" : `${amount} `}ahead in ${describeFailover(entry)}; the lost writes cannot be listed: ${reason}`;
     return { ...common, kind: "lost-writes", message, ...(amount !== undefined && { amount }) };

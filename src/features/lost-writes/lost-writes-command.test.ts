@@ -19,6 +19,13 @@ it("offers to compare the safety copy of an open entry", () => {
   expect(render({ state: "open", safetyCopy: "copy-id" })).toContain("restore copy-id --keys '*' --dry-run");
 });
 
+it("says that writes were lost if the old master was ahead, although it cannot list them", () => {
+  expect(render({ state: "open", aheadBytes: 8_000_000 })).toContain(
+    "at least 8 MB ahead, so writes were lost",
+  );
+  expect(render({ state: "open" })).not.toContain("ahead");
+});
+
 it("marks an entry as closed once its writes are replayed or deleted", () => {
   expect(render(LOST)).toContain("writes lost (closed)");
   expect(render({ state: "closed" })).toContain("unknown (closed)");

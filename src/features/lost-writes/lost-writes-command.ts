@@ -1,5 +1,6 @@
 import { existsSync } from "node:fs";
 import { dirname, resolve } from "node:path";
+import prettyBytes from "pretty-bytes";
 import { writeStreamToFile } from "../../base/stream-to-file.ts";
 import { syncToDisk } from "../../base/disk-sync.ts";
 import { describeError, UsageError, VedetteError } from "../../base/errors.ts";
@@ -264,7 +265,7 @@ export function renderEntries(
   colors: Colors,
 ): string {
   const blocks = failovers.flatMap((entry, index) => {
-    const { id, answer, reason, state } = entry;
+    const { id, answer, reason, state, aheadBytes = 0 } = entry;
     const saved = listings.find((each) => each.entry.id === id);
     const isClosed = state === "closed" && saved === undefined && !unreadable.some((each) => each.id === id);
     if (isClosed && index < failovers.length - PREVIEW_COUNT) return [];
@@ -273,6 +274,9 @@ export function renderEntries(
       ...(saved === undefined
         ? [`${describeFailover(entry)}: ${reason}`]
         : renderSavedWrites(saved, showValues)),
+      ...(answer === "unknown" && aheadBytes > 0
+        ? [`the old master was at least ${prettyBytes(aheadBytes)} ahead, so writes were lost`]
+        : []),
       ...(state === "open" && entry.epoch !== null ? [formatAdvice(adviseComparison(entry))] : []),
     ];
     return [lines.join("\n  ")];
@@ -330,7 +334,10 @@ function renderLostWritesReplayReport(
   reports: readonly (readonly [LostWrites, LostWritesReplayResult])[],
   done: boolean,
 ): string {
-  if (reports.length === 0) return "no lost writes to replay";
+  if (reports.length === 0)
+    return formatAdvice(
+      advise`no writes are saved for a replay; ${vedette`history --incidents`} shows any other losses`,
+    );
   const lines = reports.flatMap(([{ id }, { replayed, skipped, changedKeys, unsupported }]) => [
     `${id}: ${pluralize(replayed, "write")} ${done ? "replayed" : "can be replayed"}${skipped > 0 ? `, ${skipped} skipped (still saved)` : ""}`,
     ...(changedKeys.length > 0

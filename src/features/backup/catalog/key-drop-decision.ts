@@ -88,7 +88,7 @@ export function toDeletionIncident(
     kind: "mass-deletion",
     time,
     node: null,
-    message: `most keys in ${names} were deleted: ${actual} remained of the ${expected} that backup ${backup.id} suggests`,
+    message: `most keys in ${names} were deleted: the count fell to ${actual}, and backup ${backup.id} has ${expected} that should still exist`,
     amount: `${pluralize(expected - actual, "key")} in ${names}`,
     backup,
   };

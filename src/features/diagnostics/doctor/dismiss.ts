@@ -29,7 +29,7 @@ export const dismissFindingOperation: Operation<DismissFindingRequest, object, D
     const activity = `dismissing ${code}`;
     if (!isFindingCode(code))
       throw new UsageError(`${activity}: unknown finding code`, {
-        next: advise`run ${vedette`doctor`} to see the finding codes (shown in uppercase)`,
+        next: advise`run ${vedette`doctor`} to see the finding codes (shown in uppercase); for an incident, run ${vedette`acknowledge ID --reason TEXT`}`,
       });
     if (reason === "")
       throw new UsageError(

@@ -56,7 +56,11 @@ export const acknowledgeOperation: Operation<AcknowledgeRequest, AcknowledgePlan
     ];
     const backups = listPinnedBackups(incidents).map(({ id, location }) => `${id} in ${location}`);
     const effects = [
-      ...(deletions.length === 0 ? [] : [`This permanently deletes ${formatList(deletions)}.`]),
+      ...(deletions.length === 0
+        ? []
+        : [
+            `This permanently deletes ${formatList(deletions)}, including any writes that you have not recovered.`,
+          ]),
       ...(backups.length === 0 ? [] : [`The retention policy may then delete ${formatList(backups)}.`]),
     ];
     const text = [...effects, "Acknowledge?"].join(" ");
