@@ -124,7 +124,7 @@ const PURE_FILES = [
   /^src\/features\/backup\/(backup-(manifest|source)|archive\/archive-chain|catalog\/future-timestamp)\.ts$/,
   /^src\/features\/lost-writes\/(failover-evidence|locate-divergence|offset-checkpoints)\.ts$/,
   /^src\/(config|render|cluster)\//,
-  /^src\/base\/(free-memory|node-options|paths|remedy|shell-quote|time-window|typo-suggestions|units)\.ts$/,
+  /^src\/base\/(free-memory|node-options|paths|remedy(-schema)?|shell-quote|time-window|typo-suggestions|units)\.ts$/,
   /^src\/runtimes\/(interface\/node-records|hosts\/cluster-state)\.ts$/,
   /^src\/runtimes\/shared\/node-config\/(access-settings|address-rewrite|auth-config|working-config)\.ts$/,
   /^src\/runtimes\/shared\/(node-data\/(data-format|orphaned-data)|logs\/(log-(errors|lines)|script-events))\.ts$/,
