@@ -20,6 +20,7 @@ import { WaitTimeoutError } from "./wait-timeout.ts";
 import type { SupervisableRuntime } from "../../src/runtimes/runtime.ts";
 import { inspectAuxServices } from "../../src/runtimes/interface/aux-service-host.ts";
 import { formatLogTail } from "../../src/runtimes/local/process-launcher.ts";
+import { holdsFilesOf } from "../../src/engine/safety-copies.ts";
 
 /** The security settings for live tests, from `TEST_SECURITY`, such as `{ auth: acl, tls: on }`. */
 const SECURITY_YAML = process.env["TEST_SECURITY"] ? `security: ${process.env["TEST_SECURITY"]}\n` : "";
@@ -304,6 +305,20 @@ export class LiveCluster {
   /** Kills the nodes with SIGKILL and waits until their processes have exited. */
   async kill(...nodes: NodeId[]): Promise<void> {
     await Promise.all(nodes.map((node) => this.runtime.control.stop(node, "kill", 5_000)));
+  }
+
+  /**
+   * Waits until a node with an AOF has labeled its files with its current replication ID, which takes up to a second. A master
+   * changes that ID when its first replica connects. If it is killed sooner, the answer for its failover is "unknown".
+   */
+  async waitForHeldFiles(id: NodeId): Promise<void> {
+    if (!this.topology.redis.nodes.some((node) => node.id === id && node.appendOnly)) return;
+    const isLabeled = async () => {
+      const { replId = null } = (await this.observe()).nodes.find(({ node }) => node === id) ?? {};
+      return holdsFilesOf(this.runtime.data, id, replId);
+    };
+    if ((await pollUntil(isLabeled, { timeoutMs: 60_000, ...POLL_OPTIONS })) === null)
+      throw new Error(`${id} has not labeled its files\n${this.collectLogs()}`);
   }
 
   async killAll(): Promise<void> {

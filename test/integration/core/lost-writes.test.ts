@@ -43,6 +43,7 @@ async function writeUnreplicated(...commands: string[][]): Promise<NodeId> {
     nodes.every(({ offset }) => (offset ?? -1) >= masterOffset),
   );
   const master = await getCluster().getMaster();
+  await getCluster().waitForHeldFiles(master);
   const replicas = getCluster()
     .listDataNodeIds()
     .filter((id) => id !== master);
@@ -337,19 +338,22 @@ it("collects and reapplies lost writes with a state store that is not file-based
   await runTasks(tracker.tasks, await dedicated.waitForConvergence());
   const oldMaster = await writeUnreplicated(["SET", "alone", "a value"]);
   await dedicated.kill(oldMaster);
-  await runTasks(tracker.tasks, await dedicated.waitForNewMaster(oldMaster));
-  expect(
-    await pollUntil(async () => (await readFailoverLog(store))[0]?.divergence, { timeoutMs: 30_000 }),
-  ).not.toBeNull();
+  // Like the supervisor, pass on each observation until the evidence is complete.
+  const recordDivergence = async () => {
+    await runTasks(tracker.tasks, await dedicated.waitForNewMaster(oldMaster));
+    return (await readFailoverLog(store))[0]?.divergence?.aof;
+  };
+  expect(await pollUntil(recordDivergence, { timeoutMs: 30_000, intervalMs: 200 })).not.toBeNull();
   await dedicated.start(oldMaster);
   // Advance the clock, so that the collection does not wait for other nodes to narrow down the divergence
   // point.
   const ctxLater = { ...ctx, clock: { ...ctx.clock, now: () => Date.now() + 60_000 } };
   const tryCollect = async () => {
     await collectLostWrites(ctxLater, "a test");
-    return (await readLostWrites(store))[0];
+    return (await readFailoverLog(store)).find(({ state }) => state !== "pending");
   };
-  expect(await pollUntil(tryCollect, { timeoutMs: 60_000, intervalMs: 200 })).toMatchObject({ commands: 1 });
+  const entry = await pollUntil(tryCollect, { timeoutMs: 60_000, intervalMs: 200 });
+  expect(await readLostWrites(store), JSON.stringify(entry)).toMatchObject([{ commands: 1 }]);
   expect(await readKey("alone")).toBeNull();
   const request = { entries: await readLostWrites(store) };
   const { plan } = await replayLostWritesOperation.propose(ctx, request, false);
