@@ -301,14 +301,19 @@ describe("a node without an AOF", () => {
 
 describe("in a crash loop", () => {
   /** Makes a copy in each round. The master of round `aheadIn` lacks keys. */
-  function loop(rounds: number, aheadIn = 0, code = ""): void {
+  function loop(
+    rounds: number,
+    aheadIn = 0,
+    code = "",
+    master = "loading:0 db0:keys=100000,expires=0",
+  ): void {
     rewriteAof(1);
     observe(asReplica(OLD));
     writeFile("redis.conf", "appendonly yes\nreplicaof host 1\n");
     for (let round = 1; round <= rounds; round += 1) {
       start();
       rewriteAof(round + 1);
-      observe(asReplica(OLD), round === aheadIn ? "loading:0" : "", code);
+      observe(asReplica(OLD), round === aheadIn ? "loading:0" : master, code);
     }
   }
 
@@ -340,5 +345,10 @@ describe("in a crash loop", () => {
     loop(2, 1, "df() { echo header; echo disk 100 100 0; }");
     expect(await listWrites()).toEqual(["writes 1"]);
     expect(await listDroppedCopies(data, node.id)).toHaveLength(1);
+  });
+
+  it("never deletes a new copy that it could not compare with a master", async () => {
+    loop(2, 1, "df() { echo header; echo disk 100 100 0; }", "");
+    expect(await listWrites()).toEqual(["writes 2"]);
   });
 });

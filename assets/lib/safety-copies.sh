@@ -78,8 +78,9 @@ has_held_data() {
 }
 
 # estimate_loss MASTER_INFO: prints "IS_AHEAD MISSING_KEYS AHEAD_BYTES", which compares the label with the master that has replaced the
-# held files. A running node that the master's backlog covers needs a full resync only if it is ahead
-# (masterTryPartialResynchronization in the Redis source), so that also counts if the label is a few seconds old.
+# held files. IS_AHEAD is "yes", "no", or "unknown" without a master that has loaded its data. A running node that the master's
+# backlog covers needs a full resync only if it is ahead (masterTryPartialResynchronization in the Redis source), so that also
+# counts if the label is a few seconds old.
 estimate_loss() {
   printf '%s\n' "$1" | awk -F '[:=,]' -v id="$label_id" -v offset="$label_offset" -v keys="$label_keys" -v end="$label_end" '
     { sub(/\r$/, ""); field[$1] = $2 "" }
@@ -90,7 +91,7 @@ estimate_loss() {
         if (offset + 0 >= field["second_repl_offset"] + 0) bytes = offset + 1 - field["second_repl_offset"]
         is_ahead = is_covered || bytes > 0
       } else if (field["loading"] == "0" && field["master_replid"] != id "" && keys + 0 > master_keys) missing = keys - master_keys
-      printf "%s %.0f %.0f\n", is_ahead ? "yes" : "no", missing, bytes
+      printf "%s %.0f %.0f\n", is_ahead ? "yes" : field["loading"] == "0" ? "no" : "unknown", missing, bytes
     }'
 }
 
@@ -118,12 +119,13 @@ has_room_for_resync() {
 }
 
 # rank_copy LABEL_FILE: prints how likely the copy is to have lost writes, from 0 to 3. Applications delete keys all the time, so
-# a few more keys count least; the threshold is REPORTED_DEFICIT in src/cluster/safety-copy.ts. A damaged label ranks highest.
+# a few more keys count least; the threshold is REPORTED_DEFICIT in src/cluster/safety-copy.ts. A damaged label ranks highest, and
+# a copy that no master was compared with may be the last one.
 rank_copy() {
   awk 'NR == 1 { keys = $3; role = $4 } NR == 2 { is_ahead = $1; missing = $2 }
     END {
-      if (is_ahead != "no" || (missing >= 10 && missing * 100 >= keys)) print 3
-      else if (role != "replica") print 2
+      if (is_ahead !~ /^(no|unknown)$/ || (missing >= 10 && missing * 100 >= keys)) print 3
+      else if (role != "replica" || is_ahead == "unknown") print 2
       else if (missing > 0) print 1
       else print 0
     }' "$1" 2>/dev/null || echo 3

@@ -16,7 +16,7 @@ const HELD_AOF_DIR = "held/current/aof";
 const NAME_PATTERN = "[1-9][0-9]{0,10}";
 const MAX_LABEL_BYTES = 512;
 const LABEL_PATTERN =
-  /^([0-9a-f]{40}|-) (\d{1,16}) (\d{1,16}) (master|replica) (running|exited|outdated|power-cut) *\n(?:(yes|no) (\d{1,16}) (\d{1,16})\n)?$/;
+  /^([0-9a-f]{40}|-) (\d{1,16}) (\d{1,16}) (master|replica) (running|exited|outdated|power-cut) *\n(?:(yes|no|unknown) (\d{1,16}) (\d{1,16})\n)?$/;
 
 type DataReader = Pick<NodeDataFileManager, "list" | "read">;
 
