@@ -49,13 +49,18 @@ const MAX_ARCHIVE_LAG_INTERVALS = 3;
  */
 function checkArchiveLag({
   topology,
-  snapshot: { archive, observedAt, operation },
+  snapshot: { archive, observedAt, operation, supervisor },
 }: SnapshotWithTopology): Finding | null {
   const { pointInTime, archiveIntervalMs } = topology.backup;
   if (!pointInTime || !archive || operation !== null) return null;
   const maxLagMs = Math.max(MAX_ARCHIVE_LAG_INTERVALS * archiveIntervalMs, MIN_ARCHIVE_LAG_LIMIT_MS);
   const lagMs = observedAt - (archive.restorableUntil ?? 0);
-  if (lagMs <= maxLagMs) return null;
+  // The archive of a cluster that was stopped needs a moment to catch up.
+  const isCatchingUp =
+    archive.restorableUntil !== null &&
+    supervisor.running &&
+    observedAt - (supervisor.startedAt ?? 0) <= maxLagMs;
+  if (lagMs <= maxLagMs || isCatchingUp) return null;
   const coverageText =
     archive.restorableUntil === null
       ? "has no recovery point yet"
@@ -70,7 +75,7 @@ function checkArchiveLag({
 function checkRestoreDrill({ topology, snapshot: { drill } }: SnapshotWithTopology): Finding | null {
   if (!drill?.error || topology.backup.drill === null) return null;
   return createFinding("DRILL_FAILED", "warning", null, {
-    message: `the restore drill at ${new Date(drill.at).toISOString()} failed: ${drill.error}`,
-    action: advise`run ${vedette`drill restore --sandbox`} to repeat the drill and see each step`,
+    message: `the last restore drill, at ${new Date(drill.at).toISOString()}, failed: ${drill.error}`,
+    action: advise`run ${vedette`drill restore --sandbox`} to repeat the drill and see each step; a success ends this finding`,
   });
 }

@@ -29,3 +29,27 @@ it("logs once when archiving starts to fail and once when it resumes, and reject
     "rejected: disk full",
   ]);
 });
+
+it("runs at once when a node stops or restarts, but not when it only times out", async () => {
+  const { topology, snapshot } = buildDefaultCluster();
+  const backup = { ...topology.backup, pointInTime: true, archiveIntervalMs: 60_000 };
+  const runtime = { paths: { logs: "/nowhere" } } as SupervisableRuntime;
+  let runCount = 0;
+  const runCommand = async () => ((runCount += 1), null);
+  const archiver = new PeriodicAofArchiver({ ...topology, backup }, runtime, () => {}, runCommand);
+  const changes = [
+    {},
+    {},
+    { state: "unreachable", runId: null },
+    {},
+    { state: "down", runId: null },
+    { runId: "new" },
+  ] as const;
+  const counts: number[] = [];
+  for (const change of changes) {
+    const nodes = snapshot.nodes.map((each, index) => (index === 1 ? { ...each, ...change } : each));
+    await archiver.run({ ...snapshot, nodes });
+    counts.push(runCount);
+  }
+  expect(counts).toEqual([1, 1, 1, 1, 2, 3]);
+});

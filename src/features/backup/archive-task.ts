@@ -7,8 +7,9 @@ import type { SupervisableRuntime } from "../../runtimes/runtime.ts";
 import type { Reporter } from "../../base/reporter.ts";
 
 /**
- * A supervisor task that runs `vedette backup archive` at the configured interval. The command runs in a
- * detached process, so it continues if the supervisor exits.
+ * A supervisor task that runs `vedette backup archive` at the configured interval, and whenever a node stops,
+ * starts or changes its role. A restart rewrites a replica's AOF, so the archive must move on before all nodes have
+ * restarted. The command runs in a detached process, so it continues if the supervisor exits.
  */
 export class PeriodicAofArchiver implements SupervisorTask {
   readonly name = "aof-archive";
@@ -16,6 +17,8 @@ export class PeriodicAofArchiver implements SupervisorTask {
   /** When the last run started, in ms since the Unix epoch. */
   private lastStartedAt = 0;
   private isFailing = false;
+  /** The master and each node's process and role, as they were last known. */
+  private readonly states = new Map<string, string>();
 
   constructor(
     private readonly topology: Topology,
@@ -24,11 +27,23 @@ export class PeriodicAofArchiver implements SupervisorTask {
     private readonly runCommand: typeof runDetachedCliCommand = runDetachedCliCommand,
   ) {}
 
-  async run({ observedAt, archive }: Snapshot): Promise<void> {
+  async run(snapshot: Snapshot): Promise<void> {
+    const { observedAt, archive } = snapshot;
     const { pointInTime, archiveIntervalMs } = this.topology.backup;
-    if (pointInTime ? observedAt - this.lastStartedAt < archiveIntervalMs : !archive) return;
+    const isDue = this.noteChanges(snapshot) || observedAt - this.lastStartedAt >= archiveIntervalMs;
+    if (pointInTime ? !isDue : !archive) return;
     this.lastStartedAt = observedAt;
     await (pointInTime ? this.archive() : this.disableArchive());
+  }
+
+  /** Returns true if the nodes have changed since the last call. A timeout is no change, because a new chain is expensive. */
+  private noteChanges({ master, nodes, operation }: Snapshot): boolean {
+    if (master === null || operation?.kind === "restore" || operation?.kind === "stop") return false;
+    const before = JSON.stringify([...this.states]);
+    this.states.set("", master.node ?? "");
+    for (const { node, state, runId, role } of nodes)
+      if (state === "up" || state === "down") this.states.set(node, `${runId} ${role}`);
+    return JSON.stringify([...this.states]) !== before;
   }
 
   private async archive(): Promise<void> {

@@ -20,10 +20,8 @@ export interface BackupSourceNode {
  * client. Returns null if neither is available.
  */
 export function chooseBackupSourceNode(snapshot: Snapshot): BackupSourceNode | null {
-  const getLag = ({ lagBytes }: RedisStatus) => lagBytes ?? Number.MAX_SAFE_INTEGER;
   const usable = listUsableNodes(snapshot);
-  const connected = usable.filter(isConnectedReplica);
-  const [best] = connected.toSorted((a, b) => getLag(a) - getLag(b));
+  const [best] = listConnectedReplicas(usable);
   if (best !== undefined)
     return toBackupSource(snapshot, best, `the replica with the least lag (${describeLag(best.lagBytes)})`);
   const master = usable.find((node) => node.node === snapshot.master?.node && node.role === "master");
@@ -32,6 +30,18 @@ export function chooseBackupSourceNode(snapshot: Snapshot): BackupSourceNode | n
     ? "no connected replica has its data"
     : "no replica is connected";
   return toBackupSource(snapshot, master, `the master, because ${reason}`);
+}
+
+/** Lists all nodes that `chooseBackupSourceNode` could choose, in its order of preference. */
+export function listBackupSourceNodes(snapshot: Snapshot): NodeId[] {
+  const usable = listUsableNodes(snapshot);
+  const master = usable.filter(({ node, role }) => node === snapshot.master?.node && role === "master");
+  return [...listConnectedReplicas(usable), ...master].map(({ node }) => node);
+}
+
+function listConnectedReplicas(nodes: readonly RedisStatus[]): RedisStatus[] {
+  const getLag = ({ lagBytes }: RedisStatus) => lagBytes ?? Number.MAX_SAFE_INTEGER;
+  return nodes.filter(isConnectedReplica).toSorted((a, b) => getLag(a) - getLag(b));
 }
 
 /**

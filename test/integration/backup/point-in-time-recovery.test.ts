@@ -2,7 +2,7 @@ import { existsSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSy
 import { join } from "node:path";
 import { generateIdentity, identityToRecipient } from "age-encryption";
 import { beforeEach, describe, expect, it, onTestFinished } from "vitest";
-import { pollUntil } from "../../../src/base/clock.ts";
+import { pollUntil, systemClock } from "../../../src/base/clock.ts";
 import { evaluateFindings } from "../../../src/cluster/evaluate-findings.ts";
 import { archiveAof } from "../../../src/features/backup/archive/archive-aof.ts";
 import {
@@ -20,6 +20,7 @@ import { overrideRuntimePart } from "../../support/fake-runtime.ts";
 import { useSharedCluster } from "../../support/shared-cluster.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
 import { AOF_ARCHIVE_POSITION_RECORD } from "../../../src/state/state-records.ts";
+import { INCIDENTS_RECORD } from "../../../src/state/incident-record.ts";
 
 const getUnixTime = () => Math.floor(Date.now() / 1000);
 const formatTime = (time: number) => `${new Date(time * 1000).toISOString().slice(0, 19)}Z`;
@@ -299,9 +300,13 @@ describe("AOF archive", () => {
   });
 
   /** Writes a key, and runs the archiver three seconds later, while the given nodes are frozen. */
-  async function archiveWhileFrozen(nodes: string[]): Promise<{ time: number; outcome: unknown }> {
+  async function archiveWhileFrozen(
+    nodes: string[],
+    prepare = async (): Promise<unknown> => null,
+  ): Promise<{ time: number; outcome: unknown }> {
     const time = await writeKeyAndGetTime("unarchived");
     for (let second = 0; second < 3; second++) await waitForNextSecond();
+    await prepare();
     for (const node of nodes) await cluster.runtime.control.injectFault(node, "hang");
     const outcome = await runArchiver().catch(String);
     for (const node of nodes) await cluster.runtime.control.injectFault(node, "continue");
@@ -319,7 +324,13 @@ describe("AOF archive", () => {
 
   it("archives from another node while its source does not respond, and then fills the gap", async () => {
     const { node } = await runArchiver();
-    const { time, outcome } = await archiveWhileFrozen([node]);
+    // The files of the other nodes then do not reach back to the end of the chain.
+    const rewriteOthers = async () => {
+      const master = await cluster.getMaster();
+      for (const id of cluster.listDataNodeIds()) if (id !== node && id !== master) await rewriteAof(id);
+      await rewriteAof(master);
+    };
+    const { time, outcome } = await archiveWhileFrozen([node], rewriteOthers);
     expect(outcome).toMatchObject({ newChainReason: `${node} is not responding` });
     const isOldChainClosed = async () => {
       await runArchiver();
@@ -398,6 +409,36 @@ describe("AOF archive", () => {
     expect(listKeysAt(two)).toEqual(["big", "one", "two"]);
   });
 
+  it("leaves no gap when its source, and then the whole cluster, restarts between two runs", async () => {
+    const { node } = await runArchiver();
+    const one = await writeKeyAndGetTime("one");
+    await cluster.kill(node);
+    const two = await cluster.call(await cluster.getMaster(), "SET", "two", "1").then(waitForNextSecond);
+    await cluster.start(node);
+    await cluster.waitForConvergence();
+    await archiveUpTo(two);
+    const three = await writeKeyAndGetTime("three");
+    expect(runVedetteSync(cluster.dir, "down").code).toBe(0);
+    const whileDown = await waitForNextSecond().then(waitForNextSecond);
+    await cluster.up();
+    await archiveUpTo(await writeKeyAndGetTime("four"));
+    expect(listRecoveryWindows(await listChains())).toHaveLength(1);
+    const all = ["one", "three", "two"];
+    expect([one, two, three, whileDown].map(listKeysAt)).toEqual([["one"], ["one", "two"], all, all]);
+  });
+
+  it("records an incident for a long gap", async () => {
+    const { node } = await runArchiver();
+    await rewriteAof(node);
+    await systemClock.sleep(18_000); // allow-sleep: only a gap of more than 15 s and one interval is an incident
+    await rewriteAof(node);
+    const backup = { ...cluster.topology.backup, archiveIntervalMs: 1_000 };
+    await archiveAof({ ...cluster.ctx, topology: { ...cluster.topology, backup } }, store, neverAborted);
+    expect((await cluster.observe()).incidents).toMatchObject([{ kind: "archive-gap" }]);
+    expect(runVedetteSync(cluster.dir, "acknowledge", "--all", "--reason", "test").code).toBe(0);
+    await cluster.runtime.store.write(INCIDENTS_RECORD, null);
+  });
+
   it("continues across a failover", async () => {
     const { node } = await runArchiver();
     const one = await writeKeyAndGetTime("one");
@@ -421,7 +462,6 @@ describe("AOF archive", () => {
     await setPriorityOfOthers("100");
     await cluster.start(master);
     await cluster.waitForConvergence();
-    // There is a gap between the end of the current chain and the base file of the next one.
     expect((await runArchiver()).node).not.toBe(await cluster.getMaster());
     const two = await writeKeyAndGetTime("two");
     await archiveUpTo(two);

@@ -77,6 +77,22 @@ export async function readAofStatus(
   return { runId, version, files, base, position };
 }
 
+/**
+ * Like `readAofStatus`, but returns null unless the node is appending to these files. It is not from a full resync until the
+ * end of the rewrite that follows, although the manifest still lists the old ones.
+ */
+export async function readSettledAofStatus(ctx: Context, location: AofLocation): Promise<AofStatus | null> {
+  const { node } = location;
+  const before = await readAofStatus(ctx, location);
+  const info = await withNodeConnection(ctx, node, (redis) => queryInfo(redis, "persistence"));
+  const { aofEnabled, aofRewriteInProgress, aofRewriteScheduled } = getPersistenceInfo(info);
+  if (before === null || !aofEnabled || aofRewriteInProgress || aofRewriteScheduled) return null;
+  const after = await readAofStatus(ctx, location);
+  if (after?.base.name !== before.base.name) return null;
+  const chain = { node: node.id, runId: before.runId };
+  return findReasonToCloseAofChain(chain, before.position, after) === null ? after : null;
+}
+
 async function readReplicationPosition(
   redis: RedisConnection,
 ): Promise<Pick<AofStatus, "runId" | "version" | "position">> {

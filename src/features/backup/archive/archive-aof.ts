@@ -1,5 +1,5 @@
 import { describeError, VedetteError } from "../../../base/errors.ts";
-import { advise, APPLY_CONFIG, CONFIG_FILE, setting, vedette } from "../../../base/remedy.ts";
+import { advise, APPLY_CONFIG, CONFIG_FILE, setting } from "../../../base/remedy.ts";
 import type { RedisNode } from "../../../config/topology.ts";
 import { getTaskHardLinkDir } from "../../../runtimes/interface/node-data.ts";
 import { loadBackupOwnerIdentity, getClusterBackupOrigin } from "../catalog/backup-ownership.ts";
@@ -10,7 +10,6 @@ import { withTaskLock, type Context } from "../../../engine/context.ts";
 import { observeCluster } from "../../../engine/observe-cluster.ts";
 import {
   createAofChainFromBase,
-  rewriteAofAndWait,
   extendAofChain,
   withRecordedDelays,
   type AofArchiveRunContext,
@@ -26,7 +25,6 @@ import {
 } from "./archive-chain.ts";
 import { getCurrentDelayMs } from "./delay-decision.ts";
 import {
-  getArchiveUploadOwner,
   readAofChainCatalog,
   deleteAofChain,
   readAofChainManifest,
@@ -55,6 +53,7 @@ import {
 import { checkNotDiverged } from "../../../cluster/divergence.ts";
 import { recordIncident } from "../../../state/incident-record.ts";
 import { listGapIncidents } from "./gap-policy.ts";
+import { startChain, type ChainStart } from "./start-chain.ts";
 
 export interface AofArchiveRunResult {
   cluster: string;
@@ -75,6 +74,9 @@ export interface AofArchiveRunResult {
 
 /** How long the archived node may be behind the master before another node takes over, in ms. */
 const MAX_SOURCE_DELAY_MS = 15_000;
+
+/** Without a record of the last run, the archive counts as continuous only if it ends at most this long ago, in ms. */
+const MAX_UNRECORDED_MS = 5 * 60_000;
 
 const EMPTY_STATE: AofArchiveState = {
   node: null,
@@ -179,7 +181,11 @@ async function runArchivePass(
   const { ctx, snapshot } = job;
   const active = record.chain === null ? null : await readActiveChain(job, record.chain);
   if (record.position === null || active === null || active.ended !== null)
-    return startFreshChain(job, "there is no active chain");
+    return startFreshChain(job, {
+      reason: "there is no active chain",
+      // Disabling the archive deletes the record, and the timestamps. Another host's record can also be out of reach.
+      archivingSince: record.chain === null ? snapshot.observedAt - MAX_UNRECORDED_MS : 0,
+    });
   const node = ctx.topology.redis.nodes.find(({ id }) => id === active.node);
   const switchReason =
     findReasonToSwitchArchiveNode(snapshot, active.node) ?? (await findLagReason(job, active.node));
@@ -187,23 +193,24 @@ async function runArchivePass(
     return closeAndRestartChain(job, active, `${active.node} is no longer part of the cluster`);
   const { position } = record;
   // The chain stays active if no other node can take over.
-  const switchNode = async (reason: string): Promise<ArchivePassResult> => {
-    const next = await startFreshChain(job, reason);
-    return {
-      ...next,
-      replaced: { id: active.id, node: node.id, position, neededUntil: next.chain.from, reason },
-    };
+  const switchNode = async (last: ArchiveChain, reason: string): Promise<ArchivePassResult> => {
+    const next = await startFreshChain(job, { reason, avoidedNode: node.id, archivingSince: 0 });
+    const neededUntil = next.chain.from;
+    if (neededUntil > last.until)
+      return { ...next, replaced: { id: active.id, node: node.id, position, neededUntil, reason } };
+    await closeChain(job, last, reason);
+    return next;
   };
   // The new part of a diverged replica's AOF is not archived.
   const status = snapshot.nodes.find((each) => each.node === node.id);
   const divergence = status === undefined ? null : checkNotDiverged(status);
   if (divergence !== null) return closeAndRestartChain(job, active, divergence.reason);
-  if (switchReason !== null && !isNodeUp(job, node.id)) return switchNode(switchReason);
+  if (switchReason !== null && !isNodeUp(job, node.id)) return switchNode(active, switchReason);
   const outcome = await continueChain(job, node, active, position);
   if ("endReason" in outcome) return closeAndRestartChain(job, active, outcome.endReason);
   const { chain: updated, aofStatus } = outcome;
   await updateAofChainManifest(job.store, updated);
-  if (switchReason !== null) return switchNode(switchReason);
+  if (switchReason !== null) return switchNode(updated, switchReason);
   if (isAofRewritten(active, aofStatus)) return rollOverChain(job, node, outcome);
   if (snapshot.observedAt - updated.from > MAX_AOF_CHAIN_DURATION_MS)
     await requestAofRewrite(ctx, node, job.action);
@@ -351,7 +358,7 @@ async function rollOverChain(
     "archive",
     linked.filter((name) => !aofStatus.files.increments.includes(name)),
   );
-  return toNewChainResult(next, reason, aofStatus);
+  return toNewChainResult(next, reason, aofStatus.position);
 }
 
 /** A delay is detected a few seconds after it begins, so it may reach back into the archived range. */
@@ -362,26 +369,19 @@ async function closeChain(job: AofArchiveRunContext, chain: ArchiveChain, reason
 
 async function closeAndRestartChain(job: AofArchiveRunContext, chain: ArchiveChain, reason: string) {
   await closeChain(job, chain, reason);
-  return startFreshChain(job, reason);
+  return startFreshChain(job, { reason, archivingSince: 0 });
 }
 
-async function startFreshChain(job: AofArchiveRunContext, reason: string): Promise<ArchivePassResult> {
-  const { ctx, action } = job;
-  const source = chooseBackupSourceNode(job.snapshot);
-  const node = ctx.topology.redis.nodes.find(({ id }) => id === source?.node);
-  if (source === null || node === undefined)
-    throw new VedetteError(`${action}: no master or connected replica is available`, {
-      next: advise`run ${vedette`status`}`,
-    });
-  await job.store.prepare(getArchiveUploadOwner({ cluster: ctx.topology.name, origin: job.origin }));
-  ctx.report(`starting a new archive chain because ${reason}; the source is ${node.id}, ${source.reason}`);
-  const location = await readAofLocation(ctx, node, action);
-  const aofStatus = await rewriteAofAndWait(job, location);
-  await ctx.runtime.data.unpinFiles(node.id, "archive", null);
-  return toNewChainResult(await createAofChainFromBase(job, location, aofStatus), reason, aofStatus);
+async function startFreshChain(job: AofArchiveRunContext, start: ChainStart): Promise<ArchivePassResult> {
+  const { chain, position } = await startChain(job, start);
+  return toNewChainResult(chain, start.reason, position);
 }
 
-function toNewChainResult(chain: ArchiveChain, reason: string, { position }: AofStatus): ArchivePassResult {
+function toNewChainResult(
+  chain: ArchiveChain,
+  reason: string,
+  position: AofArchivePosition,
+): ArchivePassResult {
   return { chain, addedBytes: getAofChainBytes(chain), newChainReason: reason, position };
 }
 

@@ -143,13 +143,14 @@ export function getAofChainBytes({ base, segments }: ArchiveChain): number {
 
 /**
  * Returns the chains that cover `time` (Unix time in ms). The chain with the most recent base comes first,
- * because it replays fastest.
+ * because it replays fastest. A chain that ends within that second comes last, because it may lack some of its writes.
  */
 export function findAofChainsCoveringTime(chains: readonly ArchiveChain[], time: number): ArchiveChain[] {
   const covering = chains.filter((chain) =>
     listChainWindows(chain).some(({ from, until }) => from <= time && time <= until),
   );
-  return covering.toSorted((a, b) => b.from - a.from);
+  const endsEarly = ({ until }: ArchiveChain) => Number(until < time + 1_000);
+  return covering.toSorted((a, b) => endsEarly(a) - endsEarly(b) || b.from - a.from);
 }
 
 /**

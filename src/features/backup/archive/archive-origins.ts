@@ -98,9 +98,14 @@ export function adviseOnArchiveTime(
   const candidates = namesakes.length > 0 ? namesakes : foreign;
   const predecessor = findAofChainsCoveringTime(candidates, time)[0] ?? candidates[0];
   const ranges = listLabeledWindows(owner, restorable).map(formatLabeledWindow);
+  const isActive = ({ ended }: ArchiveChain) => ended === null;
+  const isAfterLastRun = restorable.some(isActive) && restorable.every(({ until }) => until < time);
+  const archiveFirst = isAfterLastRun
+    ? advise`if the cluster is running, run ${vedette`backup archive`} to archive its latest writes, and retry; or `
+    : "";
   const ownAdvice =
     ranges.length > 0
-      ? advise`choose a time from ${ranges.join(", or from ")}`
+      ? advise`${archiveFirst}choose a time from ${ranges.join(", or from ")}`
       : advise`run ${vedette`backup list`} to choose a backup instead; set ${setting("backup.pointInTime", "true")} to start archiving`;
   if (predecessor === undefined) return ownAdvice;
   const name = formatOriginName(predecessor);

@@ -206,11 +206,16 @@ function hasAofGap(before: AofStatus, aofStatus: AofStatus, node: RedisNode): bo
   );
 }
 
-/** Creates and stores a new chain from the node's current AOF base and all commands that have followed it. */
+/**
+ * Creates and stores a new chain from the node's current AOF base and all commands that have followed it.
+ *
+ * @param notBefore the earliest time that the chain may restore (Unix time in ms)
+ */
 export async function createAofChainFromBase(
   job: AofArchiveRunContext,
   location: AofLocation,
   aofStatus: AofStatus,
+  notBefore = 0,
 ): Promise<ArchiveChain> {
   const { ctx, origin, snapshot, store } = job;
   const { node } = location;
@@ -223,9 +228,9 @@ export async function createAofChainFromBase(
     await data.fetch(node.id, `${location.dir}/${aofStatus.base.name}`, rdb);
     // Commands before the first annotation in the first incremental file belong to the base's second. Redis
     // annotates the first command of every second (aof.c, genAofTimestampAnnotationIfNeeded), and annotations
-    // were enabled before this base was started.
-    const baseCreatedAt = (await readBaseCreationTime(job, rdb)) ?? observedAt;
-    const id = await findFreeChainId(job, baseCreatedAt);
+    // were enabled before the chain's start.
+    const from = Math.max(notBefore, (await readBaseCreationTime(job, rdb)) ?? observedAt);
+    const id = await findFreeChainId(job, from);
     const head = {
       schema: 1,
       id,
@@ -242,8 +247,8 @@ export async function createAofChainFromBase(
       ...head,
       base: { aof: aofStatus.base.name, changedMs: aofStatus.base.modifiedAtMs, ...base },
       first: aofStatus.files.increments[0] ?? null,
-      from: baseCreatedAt,
-      until: baseCreatedAt,
+      from,
+      until: from,
       delays: [],
       unobserved: [],
       segments: [],
