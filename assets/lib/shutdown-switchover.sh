@@ -248,25 +248,37 @@ demote_self() {
   case $(send_to_self "REPLICAOF $1" 'CLIENT KILL TYPE normal' 'CONFIG REWRITE' ROLE) in *slave*) send_to_self 'CLIENT UNPAUSE' >/dev/null ;; esac
 }
 
-# record_final_offset INFO: creates the marker held/switchover/REPLICATION_ID.OFFSET for this node's last write as master.
-# INFO is its reply to INFO replication from before the demotion. src/features/lost-writes/check-failover.ts reads the
-# marker to avoid a false report of lost writes.
-# Only a demoted node has a final offset, because the write pause can expire. A partial resync moves the old ID to
-# master_replid2 (slaveTryPartialResynchronization in the Redis source). A full resync discards it, and leaves no marker.
-record_final_offset() {
-  old_repl_id=$(printf '%s\n' "$1" | sed -n 's/^master_replid:\([0-9a-f]*\).*/\1/p')
-  # Query twice, because the supervisor or a Sentinel may kill the connection; see demote_self.
-  final_offset=$(send_to_self 'INFO replication' 'INFO replication' | awk -F: -v id="$old_repl_id" '
+# read_shared_offset ROLE REPLICATION_ID: prints the last offset of that history from the replies to INFO replication on stdin, if
+# the server has ROLE. A promotion or a partial resync moves the ID to master_replid2 (slaveTryPartialResynchronization in the
+# Redis source). A full resync discards it.
+read_shared_offset() {
+  awk -F: -v role="$1" -v id="$2" '
     { sub(/\r$/, ""); field[$1] = $2 }
     END {
-      if (field["role"] != "slave") exit
+      if (field["role"] != role) exit
       if (field["master_replid"] == id) print field["master_repl_offset"]
       else if (field["master_replid2"] == id) printf "%.0f\n", field["second_repl_offset"] - 1
-    }')
-  [ -n "$final_offset" ] || return 0
+    }'
+}
+
+# has_successor_all_writes INFO: succeeds if `successor` was promoted with this node's last write. INFO is this node's reply to INFO
+# replication from before the demotion. Only a demoted node has a final offset, because the write pause can expire.
+has_successor_all_writes() {
+  old_repl_id=$(printf '%s\n' "$1" | sed -n 's/^master_replid:\([0-9a-f]*\).*/\1/p')
+  # Query twice, because the supervisor or a Sentinel may kill the connection; see demote_self.
+  final_offset=$(send_to_self 'INFO replication' 'INFO replication' | read_shared_offset slave "$old_repl_id")
+  case $REDIS_NODES$nl in *" $successor$nl"*) ;; *) return 1 ;; esac # never send the password to an unknown server
+  # shellcheck disable=SC2086 # a host and a port
+  promoted_offset=$(printf 'INFO replication\nINFO replication\n' | query_server $successor | read_shared_offset master "$old_repl_id")
+  [ -n "$final_offset" ] && [ -n "$promoted_offset" ] && [ "$final_offset" -le "$promoted_offset" ]
+}
+
+# record_lossless_switchover: creates the marker held/switchover/EPOCH, from which src/features/lost-writes/check-failover.ts
+# learns that the failover lost nothing. The supervisor cannot observe that if it is shutting down too. Call await_announcement first.
+record_lossless_switchover() {
   marker_dir=$DATA_DIR/held/switchover
   rm -rf "$marker_dir"
-  (umask 077 && mkdir -p "$marker_dir" && true >"$marker_dir/$old_repl_id.$final_offset")
+  (umask 077 && mkdir -p "$marker_dir" && true >"$marker_dir/$epoch")
 }
 
 # switch_over: moves the master role to a replica before the pod stops. Pauses writes, waits up to about 2 s for the
@@ -307,8 +319,9 @@ switch_over() {
   fi
   [ -z "$propagate" ] || propagate_decision # this already demotes the node
   demote_self "$successor"
-  record_final_offset "$info"
+  if has_successor_all_writes "$info"; then is_lossless=yes; else is_lossless=''; fi
   await_announcement || log_to_server "no majority of the Sentinels reports the new master yet"
+  [ -z "$is_lossless" ] || [ "$reported_master" != "$successor" ] || record_lossless_switchover
   log_to_server "switchover completed; the new master is $successor"
 }
 

@@ -71,7 +71,11 @@ describe("the advice", () => {
     [{ safetyCopy: "copy" }, topology, "run vedette restore copy --keys '*' --dry-run"],
     [deletion, topology, "run vedette restore dump-1 --keys '*' to"],
     [{ ...deletion, backup: { ...backup, location: "s3://b" } }, topology, "dump-1 --store s3://b --keys"],
-    [deletion, archiving, "run vedette restore --to-time 2026-01-02T03:04:04Z --keys '*' to"],
+    [
+      deletion,
+      archiving,
+      "run vedette backup archive, and then vedette restore --to-time 2026-01-02T03:04:04Z --keys '*' to",
+    ],
   ])("for %j names the way back", (fields, config, text) => {
     expect(toIncidentJson(config, { ...LOST, ...fields }).action).toContain(text);
   });

@@ -47,12 +47,14 @@ export type Incident = z.infer<typeof Incident>;
 const MAX_INCIDENTS = { open: 100, acknowledged: 50 };
 
 /**
- * Combines two lists of incidents, oldest first. If both have an ID, evidence of a loss outranks an acknowledgment, so that
- * it is reviewed again. Beyond `MAX_INCIDENTS`, the oldest are dropped, and open losses last.
+ * Combines two lists of incidents, oldest first. If both have an ID, evidence of a loss and saved writes outrank an
+ * acknowledgment, so that it is reviewed again. Beyond `MAX_INCIDENTS`, the oldest are dropped, and open losses last.
  */
 export function mergeIncidents(preferred: readonly Incident[], other: readonly Incident[]): Incident[] {
-  const rank = ({ kind, acknowledgment }: Incident) =>
-    (kind === "lost-writes" ? 2 : 0) + (acknowledgment === undefined ? 0 : 1);
+  const rank = ({ kind, hasSavedWrites, acknowledgment }: Incident) =>
+    (hasSavedWrites === true ? 4 : 0) +
+    (kind === "lost-writes" ? 2 : 0) +
+    (acknowledgment === undefined ? 0 : 1);
   const byId = new Map<string, Incident>();
   for (const incident of [...preferred, ...other]) {
     const known = byId.get(incident.id) ?? incident;
@@ -140,5 +142,5 @@ function adviseOnDeletion(topology: Topology, { backup, intactAt }: Incident): A
   if (!pointInTime || intactAt === undefined) return advise`run ${fromBackup} to copy the missing keys back`;
   // A restore includes the whole second that it names, and the deletion may have come later in the second of `intactAt`.
   const time = `${new Date(intactAt - 1000).toISOString().slice(0, 19)}Z`;
-  return advise`run ${vedette`restore --to-time ${time} --keys ${"*"}`} to copy the missing keys back; if they were deleted gradually, choose an earlier time, or run ${fromBackup}`;
+  return advise`run ${vedette`backup archive`}, and then ${vedette`restore --to-time ${time} --keys ${"*"}`} to copy the missing keys back; if they were deleted gradually, choose an earlier time, or run ${fromBackup}`;
 }

@@ -42,6 +42,10 @@ interface RuntimeTraits {
    * The deployment uninstalls a removed node before `up` plans, so only the Sentinels' entries show that it existed.
    */
   removesNodesBeforeUp: boolean;
+  /** The platform can remove the master before Vedette has moved its role. The node then switches over by itself. */
+  removesRunningMaster: boolean;
+  /** A master requests a failover when its host or pod shuts down. */
+  switchesOverAtShutdown: boolean;
 }
 
 /** The traits of each runtime. */
@@ -60,6 +64,8 @@ export const RUNTIME_TRAITS: Record<ClusterSettings["runtime"], Readonly<Runtime
     replicatesState: false,
     deploysOverSsh: false,
     removesNodesBeforeUp: false,
+    removesRunningMaster: false,
+    switchesOverAtShutdown: false,
   },
   docker: {
     usesImages: true,
@@ -75,6 +81,8 @@ export const RUNTIME_TRAITS: Record<ClusterSettings["runtime"], Readonly<Runtime
     replicatesState: false,
     deploysOverSsh: false,
     removesNodesBeforeUp: false,
+    removesRunningMaster: false,
+    switchesOverAtShutdown: false,
   },
   kubernetes: {
     usesImages: true,
@@ -90,6 +98,8 @@ export const RUNTIME_TRAITS: Record<ClusterSettings["runtime"], Readonly<Runtime
     replicatesState: false,
     deploysOverSsh: false,
     removesNodesBeforeUp: false,
+    removesRunningMaster: true,
+    switchesOverAtShutdown: true,
   },
   hosts: {
     usesImages: false,
@@ -105,5 +115,7 @@ export const RUNTIME_TRAITS: Record<ClusterSettings["runtime"], Readonly<Runtime
     replicatesState: true,
     deploysOverSsh: true,
     removesNodesBeforeUp: true,
+    removesRunningMaster: false,
+    switchesOverAtShutdown: true,
   },
 };

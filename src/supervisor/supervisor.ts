@@ -474,7 +474,11 @@ export class Supervisor {
   private recordEvent(event: Omit<HistoryEvent, "time" | "by">): void {
     // If the state directory was deleted, writing the history must not recreate it.
     if (!this.environment.holdsLock()) return;
-    const flag = getRequestedFailoverFlag(event, this.snapshot);
+    const flag = getRequestedFailoverFlag(
+      event,
+      this.snapshot,
+      this.failoverListener.shutdowns.isPlanned(event.epoch),
+    );
     const entry = { time: this.ctx.clock.now(), ...event, ...flag, by: "supervisor" };
     this.ctx.runtime.store.appendEvent(entry).catch((error: unknown) =>
       this.ctx.report(`could not append to the history: ${describeError(error)}`, {

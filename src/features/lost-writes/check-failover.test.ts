@@ -43,6 +43,8 @@ interface Scenario {
   divergence?: Partial<Divergence>;
   later?: FailoverEntry;
   maxBytes?: number;
+  entry?: Partial<FailoverEntry>;
+  runtime?: "kubernetes";
 }
 
 const createCopy = (end: SafetyCopyLabel["end"], files: StoredSafetyCopy["files"]) =>
@@ -73,7 +75,12 @@ async function check(scenario: Scenario): Promise<string> {
   );
   const nodes = topology.redis.nodes.map((node) => ({ ...node, connectAddress: server.address }));
   const ctx = {
-    topology: { ...topology, redis: { ...topology.redis, nodes }, lostWrites: { maxBytes } },
+    topology: {
+      ...topology,
+      runtime: scenario.runtime ?? "local",
+      redis: { ...topology.redis, nodes },
+      lostWrites: { maxBytes },
+    },
     runtime: { store, data },
     access: NO_CREDENTIALS,
     clock: { now: () => 10 },
@@ -85,6 +92,7 @@ async function check(scenario: Scenario): Promise<string> {
     from: OLD_MASTER,
     to: "redis-slave-2",
     divergence,
+    ...scenario.entry,
   });
   const log = later === undefined ? [entry] : [entry, later];
   const { answer, state } = await checkFailover(
@@ -108,13 +116,16 @@ it.each<[string, string, Scenario]>([
   ["lost open 1", "the host lost power", { end: "power-cut" }],
   ["none closed", "the AOF ends at the divergence point", { tail: "" }],
   ["none closed", "the AOF ends there, whatever a later failover did", { tail: "", later: UNOBSERVED }],
-  ["none closed", "the master switched over at shutdown", { shutdownMarker: "abc.100" }],
+  ["none closed", "the master switched over at shutdown", { shutdownMarker: "1" }],
   [
-    "lost closed 1",
-    "the switchover at shutdown promoted a node that was behind",
-    { shutdownMarker: "abc.101" },
+    "none closed",
+    "nobody observed that switchover",
+    { shutdownMarker: "1", entry: { from: null, divergence: null } },
   ],
-  ["lost closed 1", "the shutdown marker has another replication ID", { shutdownMarker: "def.100" }],
+  ["lost closed 1", "the shutdown marker has another epoch", { shutdownMarker: "11" }],
+  ["unknown open", "the old master was removed", { entry: { from: "gone" } }],
+  ["unknown closed", "Kubernetes removed it", { entry: { from: "gone" }, runtime: "kubernetes" }],
+  ["unknown open", "it was ahead then", { entry: { from: "gone", aheadBytes: 1 }, runtime: "kubernetes" }],
   ["unknown open", "the AOF ends there after a power cut", { tail: "", end: "power-cut" }],
   ["unknown open", "the node has no safety copy", { hasCopy: false }],
   ["unknown open", "the position in the AOF was not recorded", { divergence: { aof: null } }],
@@ -125,8 +136,12 @@ it.each<[string, string, Scenario]>([
 });
 
 it("names an outdated AOF as the reason, although no supervisor recorded the failover", async () => {
-  const ctx = { runtime: { store: createMemoryStore() } } as Context;
+  const { topology, snapshot } = buildDefaultCluster();
+  const ctx = {
+    topology,
+    runtime: { store: createMemoryStore(), data: { list: async () => [] } },
+  } as unknown as Context;
   const copy = createCopy("outdated", []);
-  const { reason } = await checkFailover(ctx, buildDefaultCluster().snapshot, [UNOBSERVED], UNOBSERVED, copy);
+  const { reason } = await checkFailover(ctx, snapshot, [UNOBSERVED], UNOBSERVED, copy);
   expect(reason).toContain("AOF is outdated");
 });

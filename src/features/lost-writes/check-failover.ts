@@ -14,6 +14,8 @@ import {
 } from "./save-lost-writes.ts";
 import { filterCompleteCommands } from "./stored-commands.ts";
 import type { FailoverEntry } from "../../state/failover-entries.ts";
+import { RUNTIME_TRAITS } from "../../config/runtime-traits.ts";
+import type { Topology } from "../../config/topology.ts";
 
 const createUnknownVerdict = (reason: string): Verdict => ({ answer: "unknown", reason, state: "open" });
 
@@ -39,24 +41,21 @@ export async function checkFailover(
   const switchover = (await store.readHistory()).findLast((event) => event.lossless && event.epoch === epoch);
   if (switchover !== undefined && (to === null || to === switchover.to))
     return { ...LOSSLESS_SWITCHOVER, from: switchover.from ?? from, to: switchover.to ?? to };
+  const switchedFrom = await findShutdownMarker(ctx, snapshot, entry);
+  if (switchedFrom !== null) return { ...LOSSLESS_SWITCHOVER, from: switchedFrom };
+  const oldMaster = ctx.topology.redis.nodes.find(({ id }) => id === from);
+  if (from !== null && oldMaster === undefined) return evaluateRemovedMaster(ctx.topology, entry);
   // No further evidence could complete an outdated AOF, so that is the more useful reason.
   const explainUnknown = (reason: string) =>
     createUnknownVerdict(copy?.label?.end === "outdated" ? OUTDATED_AOF_REASON : reason);
-  if (from === null || to === null || divergence === null)
+  if (oldMaster === undefined || to === null || divergence === null)
     return explainUnknown(
       "no supervisor recorded where the new master's history diverged from the old master's",
     );
-  const oldMaster = ctx.topology.redis.nodes.find(({ id }) => id === from);
-  if (oldMaster === undefined) return createUnknownVerdict("the old master is no longer part of the cluster");
-  // `record_final_offset` in assets/lib/shutdown-switchover.sh creates these markers.
-  for (const { name } of await ctx.runtime.data.list(from, "held/switchover")) {
-    const [, replId, offset] = /^(\w+)\.(\d+)$/.exec(name) ?? [];
-    if (replId === divergence.replId && Number(offset) <= divergence.offset) return LOSSLESS_SWITCHOVER;
-  }
   const isContinued = log.every(
     (each) => (each.epoch ?? 0) <= epoch || each.divergence !== null || each.answer === "none",
   );
-  const failover = { ...entry, epoch, from, to, divergence, isContinued };
+  const failover = { ...entry, epoch, from: oldMaster.id, to, divergence, isContinued };
   if (copy?.format !== "aof" || copy.label === null)
     return createUnknownVerdict(
       oldMaster.appendOnly
@@ -72,6 +71,29 @@ export async function checkFailover(
   if (!layout || !position)
     return explainUnknown("the old master's safety copy does not show where its replicated writes end");
   return saveUnreplicatedWrites(ctx, snapshot, failover, readAofTail(layout, position), copy.label.end);
+}
+
+/** Returns the node that `record_lossless_switchover` in assets/lib/shutdown-switchover.sh has marked with this epoch, or null. */
+async function findShutdownMarker(
+  { runtime }: Context,
+  { nodes }: Snapshot,
+  { epoch, from }: FailoverEntry,
+): Promise<string | null> {
+  for (const { node } of nodes.filter((each) => each.state === "up" && (from ?? each.node) === each.node))
+    if ((await runtime.data.list(node, "held/switchover")).some(({ name }) => name === String(epoch)))
+      return node;
+  return null;
+}
+
+/** A scale-down takes the marker away with the pod, and replaces the supervisor. It needs a review only if there is a sign of a loss. */
+function evaluateRemovedMaster({ runtime }: Topology, { aheadBytes = 0 }: FailoverEntry): Verdict {
+  const verdict = createUnknownVerdict("the old master is no longer part of the cluster");
+  if (!RUNTIME_TRAITS[runtime].removesRunningMaster || aheadBytes > 0) return verdict;
+  return {
+    ...verdict,
+    reason: "a scale-down removed the old master, whose pod switches over first",
+    state: "closed",
+  };
 }
 
 /** Yields the commands after a position. Drops a truncated last command, which Redis never acknowledged. */

@@ -7,6 +7,7 @@ import { createFailoverEntry, type FailoverEntry } from "../../state/failover-en
 import { updateFailoverLog } from "../../state/failover-log.ts";
 import { findDueWork } from "./collect-lost-writes.ts";
 import { EVIDENCE_WAIT_MS } from "./failover-evidence.ts";
+import { INCIDENTS_RECORD } from "../../state/incident-record.ts";
 
 const NODE = "redis-slave-1";
 const [OLD_ID, NEW_ID] = ["a".repeat(40), "b".repeat(40)];
@@ -53,4 +54,29 @@ it("does not answer from a copy that precedes the old master's last rewrite", as
 it("gives each power cut one entry, even if its marker is read again", async () => {
   const files = { "held/power-cuts": ["boot-a", "../b"] };
   expect(await listDueEntries([], NEW_ID, files)).toEqual(["power-cut-boota", "power-cut-b"]);
+});
+
+it.each([
+  [
+    "reports",
+    "was ahead and stays away",
+    500,
+    "unreachable",
+    [{ kind: "lost-writes", amount: "at least 500 B" }],
+  ],
+  ["does not report", "was not ahead", 0, "unreachable", []],
+  ["does not report", "is loading its files", 500, "loading", []],
+] as const)("%s an old master that %s", async (_, __, aheadBytes, state, expected) => {
+  const { topology, snapshot } = buildDefaultCluster();
+  for (const status of snapshot.nodes) if (status.node === NODE) status.state = state;
+  const store = createMemoryStore();
+  await updateFailoverLog(store, () => [
+    createFailoverEntry("epoch-1", 0, { epoch: 1, from: NODE, to: "redis-master", aheadBytes }),
+  ]);
+  const runtime = { store, data: { list: async () => [] } };
+  await findDueWork(
+    { topology, runtime, clock: { now: () => EVIDENCE_WAIT_MS } } as unknown as Context,
+    snapshot,
+  );
+  expect((await store.read(INCIDENTS_RECORD)) ?? []).toMatchObject(expected);
 });

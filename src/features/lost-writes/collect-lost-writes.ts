@@ -6,7 +6,7 @@ import { withTaskLock, type Context } from "../../engine/context.ts";
 import { observeCluster } from "../../engine/observe-cluster.ts";
 import { holdsFilesOf, listSafetyCopies, type StoredSafetyCopy } from "../../engine/safety-copies.ts";
 import { getTaskHardLinkDir } from "../../runtimes/interface/node-data.ts";
-import { recordIncident } from "../../state/incident-record.ts";
+import { recordIncident, withdrawIncident } from "../../state/incident-record.ts";
 import { readFailoverLog, updateFailoverEntry, updateFailoverLog } from "../../state/failover-log.ts";
 import { deleteLostWritesEntry, readLostWrites } from "../../state/lost-writes-store.ts";
 import { getSentinelMajorityMaster } from "../failover/stale-master-decision.ts";
@@ -63,6 +63,7 @@ export async function findDueWork(ctx: Context, snapshot: Snapshot): Promise<Due
     addResyncEvidence(appendEpochs(before, decision, now), snapshot),
   );
   const pending = log.filter(({ state }) => state === "pending");
+  for (const entry of pending) await reportAbsentMaster(ctx, snapshot, entry);
   const due = (await Promise.all(pending.map((entry) => findDueCheck(ctx, snapshot, log, entry)))).flat();
   const isExpired = (time: number) => time < now - topology.lostWrites.keepMs;
   const expired = [
@@ -70,6 +71,25 @@ export async function findDueWork(ctx: Context, snapshot: Snapshot): Promise<Due
     ...(await readLostWrites(runtime.store)).filter(({ at }) => isExpired(at)),
   ].filter(({ id }) => !due.some(({ entry }) => entry.id === id));
   return { due, expired: [...new Set(expired.map(({ id }) => id))] };
+}
+
+/** Reports an old master that was ahead and stays away, because its host may never return. The check adds the details. */
+async function reportAbsentMaster(
+  { runtime, clock }: Context,
+  snapshot: Snapshot,
+  entry: FailoverEntry,
+): Promise<void> {
+  const { at, epoch, from, aheadBytes = 0 } = entry;
+  const isAway = snapshot.nodes.some(
+    ({ node, state }) => node === from && (state === "down" || state === "unreachable"),
+  );
+  if (aheadBytes === 0 || !isAway || clock.now() - at < EVIDENCE_WAIT_MS) return;
+  const incident = toFailoverIncident(
+    { ...entry, reason: `${from} was still down when this was recorded` },
+    undefined,
+  );
+  if (incident !== null)
+    await recordIncident(runtime.store, incident, { kind: "lost-writes", epoch, by: "supervisor" });
 }
 
 /** Returns true if a node follows the current master or is that master. */
@@ -142,8 +162,17 @@ async function processEntry(
   const incident = toFailoverIncident({ ...before, ...fields }, saved, copy?.label?.isAhead);
   if (incident !== null) {
     const kind = incident.kind === "lost-writes" ? "lost-writes" : "lost-writes-unknown";
-    await recordIncident(store, incident, { kind, epoch: before.epoch, by });
-  }
+    const event = { kind, epoch: before.epoch, by } as const;
+    // Unobserved failovers share an incident, but the monthly report counts each one.
+    if (!(await recordIncident(store, incident, event)) && before.from === null)
+      await store.appendEvent({
+        ...event,
+        time: fields.updatedAt,
+        cause: fields.reason,
+        incident: incident.id,
+      });
+  } else if (fields.answer === "none")
+    await withdrawIncident(store, before.id, { by, at: fields.updatedAt, reason: fields.reason });
   await updateFailoverEntry(store, before.id, fields);
 }
 

@@ -25,7 +25,7 @@ export function describeFailover({ epoch, from, to }: FailoverEntry): string {
 }
 
 /**
- * Returns the incident for a checked failover, ranked by its evidence, or null if it lost nothing.
+ * Returns the incident for a checked failover, ranked by its evidence, or null if it needs no review.
  *
  * @param saved the writes that the check has saved
  * @param isAhead true if the old master's safety copy shows that, even without an amount
@@ -35,8 +35,8 @@ export function toFailoverIncident(
   saved: LostWrites | undefined,
   isAhead = false,
 ): Incident | null {
-  const { id, at, epoch, from, answer, reason, safetyCopy, aheadBytes = 0, updatedAt } = entry;
-  if (answer === "none") return null;
+  const { id, at, epoch, from, answer, reason, state, safetyCopy, aheadBytes = 0, updatedAt } = entry;
+  if (answer === "none" || (answer === "unknown" && state === "closed")) return null;
   const common = { id, time: updatedAt, node: from, ...(safetyCopy !== null && { safetyCopy }) };
   if (saved !== undefined) {
     const message = `${describeLostWrites(saved)}: ${saved.cause}`;

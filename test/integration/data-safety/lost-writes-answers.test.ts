@@ -91,7 +91,7 @@ it("answers for each failover without a supervisor, and keeps the safety copies 
   await expectInCopy(first, "first-key");
   await expectInCopy(second, "second-key");
   expect(await listIncidentKinds()).toEqual([]);
-  expect((await run("report")).out).toContain("unknown for 1 failover");
+  expect((await run("report")).out).toContain("unknown for 2 failovers");
 });
 
 it.each(["switchover", "crash"])(

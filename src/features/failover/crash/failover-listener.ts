@@ -6,6 +6,7 @@ import type { SentinelMajorityMaster } from "../stale-master-decision.ts";
 import { SplitBrainGuard, type SplitBrainGuardEvents } from "../split-brain-guard.ts";
 import { EarlyWritePause } from "./early-pause.ts";
 import { FailoverPropagator, type FailoverPropagatorEvents } from "./failover-propagator.ts";
+import { ShutdownSwitchovers } from "./shutdown-switchovers.ts";
 
 export interface FailoverListenerEvents extends FailoverPropagatorEvents, SplitBrainGuardEvents {
   /** Called when a Sentinel announces a new master (`+switch-master`). */
@@ -17,6 +18,7 @@ export interface FailoverListenerEvents extends FailoverPropagatorEvents, SplitB
  * other Sentinels, the replicas and the old master.
  */
 export class FailoverListener {
+  readonly shutdowns: ShutdownSwitchovers;
   private readonly subscriptions: readonly SentinelSubscription[];
   private readonly guard: SplitBrainGuard;
   private readonly earlyPause: EarlyWritePause;
@@ -28,6 +30,7 @@ export class FailoverListener {
   ) {
     this.guard = new SplitBrainGuard(ctx, recorded, events);
     this.earlyPause = new EarlyWritePause(ctx, this.guard);
+    this.shutdowns = new ShutdownSwitchovers(ctx, () => events.getLastSnapshot());
     const propagator = new FailoverPropagator(ctx, {
       ...events,
       onPropagating: (to, epoch) => {
@@ -37,6 +40,7 @@ export class FailoverListener {
     });
     const onEvent = (received: ReceivedSentinelEvent) => {
       this.earlyPause.onEvent(received);
+      void this.shutdowns.onEvent(received);
       if (received.event.kind === "switch-master") {
         void this.guard.onMasterAnnounced();
         events.onMasterAnnounced();
