@@ -90,6 +90,10 @@ print_system() {
   [ ! -d /run/systemd/system ] || echo 'tool systemd'
   for tool in apt-get bash flock ip setpriv ss tar; do ! has_command "$tool" || echo "tool $tool"; done
   ip -o address 2>/dev/null | awk '{ sub("/.*", "", $4); print "address", $4 }'
+  ! has_command unattended-upgrade || apt-config dump Unattended-Upgrade | awk -F '"' '
+    /::Automatic-Reboot "/ { is_on = tolower($2) ~ /^(true|yes|on|1)$/ }
+    /::Automatic-Reboot-Time "/ { time = $2 }
+    END { if (is_on) print "automatic-reboot", time == "" ? "now" : time }'
   for build in "$builds_dir"/*/node; do [ ! -s "$build" ] || echo "build $(basename "${build%/node}")"; done
   if release=$(command -v vedette) && release=$(readlink -f "$release") && [ -x "${release%/bin/*}/lib/vedette/node" ]; then
     release=${release%/bin/*}/lib/vedette

@@ -26,7 +26,8 @@ export const MONITORING_COMMANDS = defineCommandGroup("Monitoring", [
     summary: "run the health checks, one line each; exits with 0 or 1, for scripts",
     options: [
       ["--serving", "check only that the master accepts writes"],
-      ["--wait <duration>", "wait up to this long for the cluster to become healthy, such as 60s"],
+      ["--may-stop <name>", "check only that this host or node may go down now, as for a reboot"],
+      ["--wait <duration>", "wait up to this long for the checks to pass, such as 60s"],
       JSON_OPTION,
     ],
     runs: IN_CLUSTER_WITHOUT_STATE,

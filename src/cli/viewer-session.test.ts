@@ -45,4 +45,5 @@ it("forwards every option of the allowed commands, so that none is silently igno
   const options = Object.fromEntries(names.map((name) => [name, true]));
   expect(names).toContain("follow");
   expect(selectViewerOptions({ ...options, file: "vedette.yaml" })).toEqual(options);
+  expect(selectViewerOptions({ mayStop: "redis-0" })).toEqual({ "may-stop": "redis-0" });
 });

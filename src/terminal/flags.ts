@@ -5,6 +5,7 @@
 export const FLAGS = [
   // Global
   "-f, --file <file>", // the configuration file
+  "--may-stop <name>",
   "--runtime <name>",
   "--exclude-host <name>", // a host that an operation may ignore; repeatable
   "-y, --yes", // confirm without a prompt

@@ -54,6 +54,7 @@ import {
 } from "./confirm-command.ts";
 import { findPreviousDeployment, revertDeployment } from "./revert-deployment.ts";
 import type { WorkstationInvocation } from "../../terminal/command.ts";
+import { listAutomaticRebootWarnings } from "./automatic-reboots.ts";
 
 /** A command that deploys `vedette.yaml` before it runs on a host. */
 export interface DeployingCommand {
@@ -121,11 +122,12 @@ export async function runDeployingCommand(
   });
 }
 
-/** Lists the hosts and zones that the deployment makes critical. Omits those that already are. */
+/** Lists the hosts and zones that the deployment makes critical, unless they already are, and the hosts that reboot together. */
 function listRedundancyWarnings({ deployment, hosts }: Preflight): string[] {
   const deployed = findDeployedRevision(hosts).hosts[0]?.deployed;
   const known = deployed == null ? [] : listCriticalFailureDomains(deployed);
-  return listCriticalFailureDomains(deployment.topology).filter((text) => !known.includes(text));
+  const critical = listCriticalFailureDomains(deployment.topology).filter((text) => !known.includes(text));
+  return [...critical, ...listAutomaticRebootWarnings(hosts)];
 }
 
 function selectsBinaries({ options }: WorkstationInvocation): boolean {

@@ -31,6 +31,8 @@ export interface HostFacts {
   absentUnits: string[];
   /** The distribution's Redis and Sentinel units that start at boot, with their configured ports. */
   bootPorts: { unit: string; port: number }[];
+  /** When unattended-upgrades reboots the host, such as `02:00` or `now`. Null if it does not. */
+  automaticRebootTime: string | null;
   /** The names of the directories in /opt/vedette. */
   builds: string[];
   /** The Vedette that was installed from the .deb or the archive, with the path of its Node.js. */
@@ -127,6 +129,7 @@ export function parseHostFacts(output: string, sentAt: number, receivedAt: numbe
     usedUnits: listValues("used-unit"),
     absentUnits: listValues("absent-unit"),
     bootPorts: list("boot-port").map(([unit = "", port]) => ({ unit, port: Number(port) })),
+    automaticRebootTime: getValue("automatic-reboot"),
     builds: listValues("build"),
     release: release === undefined ? null : { version: release[0] ?? "", node: release.slice(1).join(" ") },
     redis: { installed: getValue("redis-installed"), offered: getValue("redis-offered") },

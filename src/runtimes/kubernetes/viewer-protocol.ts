@@ -20,6 +20,7 @@ const VIEWER_OPTIONS = [
   "debug",
   "watch",
   "serving",
+  "may-stop",
   "wait",
   "section",
   "failovers",
@@ -66,7 +67,9 @@ export function toViewerCommand(name: string | undefined): ViewerRequest["comman
 /** Selects the options that a request can carry. The others, such as `--file`, apply only on the workstation. */
 export function selectViewerOptions(options: object): ViewerRequest["options"] {
   return Object.fromEntries(
-    Object.entries(options).filter(([name]) => VIEWER_OPTIONS.some((option) => option === name)),
+    Object.entries(options)
+      .map(([name, value]) => [name.replaceAll(/[A-Z]/g, "-$&").toLowerCase(), value])
+      .filter(([name]) => VIEWER_OPTIONS.some((option) => option === name)),
   );
 }
 

@@ -9,6 +9,11 @@ import { createContextReloader } from "../../../terminal/open-context.ts";
 import { parseWaitOption } from "../../../terminal/options.ts";
 import { buildHealthChecks, buildWritesCheck, type HealthCheck } from "./health-checks.ts";
 import { probeAvailability, probeWriteAvailability } from "../../../engine/probe-availability.ts";
+import { UsageError } from "../../../base/errors.ts";
+import { listStopBlockers, mapStopTargets } from "../../../cluster/stop-blockers.ts";
+import { vedette } from "../../../base/remedy.ts";
+import { RUNTIME_TRAITS } from "../../../config/runtime-traits.ts";
+import { formatAdvice } from "../../../base/program-name.ts";
 
 const POLL_INTERVAL_MS = 500;
 
@@ -19,7 +24,16 @@ const POLL_INTERVAL_MS = 500;
 export async function runHealthCommand({ io, options }: Invocation): Promise<number> {
   const waitMs = parseWaitOption(options) ?? 0;
   const reloadContext = createContextReloader(io, options);
-  const check = async () => checkHealth(withIdleTimeout(await reloadContext()), options.serving === true);
+  const { serving, mayStop } = options;
+  if (serving === true && mayStop !== undefined)
+    throw new UsageError("--serving and --may-stop cannot be combined", { next: "use one of them" });
+  const check = async () => {
+    const ctx = withIdleTimeout(await reloadContext());
+    const checks = await (mayStop === undefined
+      ? checkHealth(ctx, serving === true)
+      : checkStop(ctx, mayStop));
+    return { cluster: ctx.topology.name, healthy: checks.every(({ ok }) => ok), checks };
+  };
   let health = await check();
   const hasBecomeHealthy = async () => health.healthy || (health = await check()).healthy;
   if (waitMs > 0) await pollUntil(hasBecomeHealthy, { timeoutMs: waitMs, intervalMs: POLL_INTERVAL_MS });
@@ -32,10 +46,10 @@ export async function runHealthCommand({ io, options }: Invocation): Promise<num
  * Observes the cluster and runs the health checks.
  * @param servingOnly check only that the master accepts writes
  */
-async function checkHealth(ctx: Context, servingOnly: boolean) {
+async function checkHealth(ctx: Context, servingOnly: boolean): Promise<HealthCheck[]> {
   const { topology } = ctx;
   const snapshot = await observeCluster(ctx);
-  const checks = servingOnly
+  return servingOnly
     ? [buildWritesCheck(await probeWriteAvailability(ctx, snapshot))]
     : buildHealthChecks(
         topology,
@@ -43,7 +57,34 @@ async function checkHealth(ctx: Context, servingOnly: boolean) {
         evaluateFindings(topology, snapshot),
         await probeAvailability(ctx, snapshot),
       );
-  return { cluster: topology.name, healthy: checks.every(({ ok }) => ok), checks };
+}
+
+/**
+ * Checks whether a host or node may go down now.
+ * @throws {UsageError} if the cluster has no host or node with that name
+ */
+async function checkStop(ctx: Context, name: string): Promise<HealthCheck[]> {
+  const snapshot = await observeCluster(ctx);
+  const targets = mapStopTargets(ctx.topology, snapshot);
+  const ids = targets.get(name);
+  if (ids === undefined)
+    throw new UsageError(
+      `checking whether ${name} may stop: the cluster has no host or node with that name`,
+      {
+        next: `use one of these names: ${[...targets.keys()].join(", ")}`,
+      },
+    );
+  const blockers = listStopBlockers(ctx.topology, snapshot, ids);
+  const master = snapshot.master?.node ?? "";
+  const handover = RUNTIME_TRAITS[ctx.topology.runtime].switchesOverAtShutdown
+    ? "it switches over when its host or pod shuts down"
+    : `run ${formatAdvice(vedette`switchover`)} first, or writes stop until the failover`;
+  const effect = ids.includes(master)
+    ? `a replica can replace the master ${master}; ${handover}`
+    : "the other nodes are in sync";
+  return blockers.length === 0
+    ? [{ check: "may-stop", ok: true, detail: `${name} may go down now: ${effect}` }]
+    : blockers.map((detail) => ({ check: "may-stop", ok: false, detail }));
 }
 
 /**
