@@ -53,11 +53,11 @@ tolerations:
 {{- end }}
 {{- end }}
 
-{{/* The affinity and spread constraints of a pod, which avoids the pods of the component `avoid` (default: its own). */}}
+{{/* The affinity and spread constraints of a pod, which avoids the other pods of its component. With `mayShareHost`, that is never required. */}}
 {{- define "vedette.podPlacement" -}}
 {{- $all := .root.Values }}
 {{- $affinity := .values.affinity | default $all.affinity | default dict }}
-{{- $avoided := include "vedette.selectorLabels" (dict "root" .root "component" (.avoid | default .component)) | fromYaml }}
+{{- $avoided := include "vedette.selectorLabels" (dict "root" .root "component" .component) | fromYaml }}
 {{- $byHost := dict "topologyKey" "kubernetes.io/hostname" "labelSelector" (dict "matchLabels" $avoided) }}
 {{- $byZone := dict "topologyKey" "topology.kubernetes.io/zone" "labelSelector" (dict "matchLabels" $avoided) -}}
 affinity:
@@ -66,7 +66,7 @@ affinity:
   {{- end }}
   {{- if not (hasKey $affinity "podAntiAffinity") }}
   podAntiAffinity:
-    {{- if and (eq $all.podAntiAffinity "hard") (not .avoid) }}
+    {{- if and (eq $all.podAntiAffinity "hard") (not .mayShareHost) }}
     requiredDuringSchedulingIgnoredDuringExecution:
       - {{ toJson $byHost }}
     {{- end }}

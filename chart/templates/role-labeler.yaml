@@ -1,16 +1,17 @@
 {{- /*
 The role labeler keeps the master Service up to date while the supervisor's Kubernetes node is lost. That node may also have
 run the master, and Kubernetes starts no new supervisor while the old one might still be running. The role labeler is
-stateless and makes no decisions, so two of its pods can safely run at the same time.
+stateless and makes no decisions, so several of its pods can safely run at the same time. Two pods avoid each other, because
+one could not avoid the supervisor: its volume can bring it to any Kubernetes node later.
 */}}
 {{- $values := merge (pick .Values.supervisor "podLabels" "podAnnotations" "nodeSelector" "tolerations") .Values.roleLabeler }}
-{{- $pod := dict "root" . "component" "role-labeler" "values" $values "avoid" "supervisor" }}
+{{- $pod := dict "root" . "component" "role-labeler" "values" $values "mayShareHost" true }}
 apiVersion: apps/v1
 kind: Deployment
 metadata:
   {{- include "vedette.metadata" (merge (dict "suffix" "role-labeler") $pod) | nindent 2 }}
 spec:
-  replicas: 1
+  replicas: 2
   # Keeps the previous pod during an update, which also replaces the supervisor and may move the master. The new pod takes
   # time to connect to the Sentinels, and does not know a master that a scale-down removes.
   minReadySeconds: 20

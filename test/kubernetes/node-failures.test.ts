@@ -40,7 +40,7 @@ describe.runIf(NODE_CONTROL_COMMAND !== undefined)("Kubernetes node failures", (
           async () => expect(await cluster.getMasterEndpoint()).toBe(await cluster.getPodIp(node)),
           30_000,
         );
-        expect(await cluster.kubectl("logs", "deployment/cache-role-labeler")).toMatch(
+        expect(await cluster.readLogs("role-labeler")).toMatch(
           /propagated the failover to the other nodes|already announced the promotion/,
         );
       },

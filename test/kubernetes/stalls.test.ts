@@ -29,15 +29,11 @@ function signalSupervisor(signal: "STOP" | "CONT"): Promise<string> {
 }
 
 it.each([
-  ["the supervisor runs on another Kubernetes node", "apart", "cache-supervisor-0"],
-  [
-    "the supervisor on its Kubernetes node stalls too",
-    "with the supervisor",
-    "deployment/cache-role-labeler",
-  ],
+  ["the supervisor runs on another Kubernetes node", "apart", "supervisor"],
+  ["the supervisor on its Kubernetes node stalls too", "with the supervisor", "role-labeler"],
 ] as const)(
   "loses no confirmed write when the master resumes during its successor's promotion, and %s",
-  async (_, placement, pausingPod) => {
+  async (_, placement, component) => {
     const { node: oldMaster } = await cluster.placeMaster(placement);
     await cluster.waitUntilHealthy();
     // This client keeps its connection through the stall.
@@ -56,6 +52,6 @@ it.each([
     await cluster.waitUntilHealthy();
     await writer.waitForWrites();
     expect((await writer.stopAndVerify()).confirmedLost).toBe(0);
-    expect(await cluster.kubectl("logs", pausingPod)).toContain(`${oldMaster}: pausing its writes`);
+    expect(await cluster.readLogs(component)).toContain(`${oldMaster}: pausing its writes`);
   },
 );

@@ -202,6 +202,18 @@ export class KubernetesCluster {
     return this.kubectl("get", object, "-o", `jsonpath={${path}}`);
   }
 
+  /** Returns the logs of those pods of a component whose Kubernetes node responds. */
+  async readLogs(component: string): Promise<string> {
+    const pods = await this.kubectl(
+      "get",
+      "pods",
+      `--selector=app.kubernetes.io/component=${component}`,
+      "--output=name",
+    );
+    const read = (pod: string) => this.kubectl("logs", pod, "--request-timeout=10s").catch(() => "");
+    return (await Promise.all(pods.trim().split("\n").map(read))).join("\n");
+  }
+
   getPodIp(node: string): Promise<string> {
     return this.getField(`pod/cache-${node}`, ".status.podIP");
   }
