@@ -267,6 +267,7 @@ groups:
       - alert: RedisReplicaLinkFlapping
         expr: |-
           increase(redis_replica_partial_resync_accepted{job="redis"}[15m]) > 2 * 3
+          unless on (cluster) resets(redis_uptime_in_seconds{job="redis"}[15m]) > 0
           or on (cluster, instance) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisReplicaLinkFlapping", alertstate="firing"})
             and on (cluster, instance) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster, instance) (redis_up == 1))
         labels:

@@ -154,7 +154,9 @@ export const REDIS_ALERTS: Record<Extract<AlertName, `Redis${string}`>, AlertTem
   },
   RedisReplicaLinkFlapping: {
     expr: ({ window, threshold, replicas }) =>
-      `increase(redis_replica_partial_resync_accepted{job="redis"}[${window(900)}]) > ${threshold} * ${replicas}`,
+      `increase(redis_replica_partial_resync_accepted{job="redis"}[${window(900)}]) > ${threshold} * ${replicas}\n` +
+      // A switchover and a rolling restart also cause partial resyncs.
+      `unless on (cluster) resets(redis_uptime_in_seconds{job="redis"}[${window(900)}]) > 0`,
     summary:
       "replicas of {{ $labels.instance }} ({{ $labels.cluster }}) repeatedly lose their replication link",
     description:

@@ -359,6 +359,8 @@ describe("default alert rules (promtool)", () => {
     const partial = 'redis_replica_partial_resync_accepted{job="redis", instance="a"}';
     expectFiring({ [partial]: "0x8 3x80" }, "10m", "RedisReplicaLinkFlapping", []);
     expectFiring({ [partial]: "0+1x80" }, "10m", "RedisReplicaLinkFlapping", [{ instance: "a" }]);
+    const restart = { 'redis_uptime_in_seconds{job="redis", instance="b"}': "900+15x8 0+15x80" };
+    expectFiring({ [partial]: "0+1x80", ...restart }, "10m", "RedisReplicaLinkFlapping", []);
   });
 
   it("reports low available memory on the host", () => {

@@ -157,7 +157,8 @@ function renderNodeTable(topology: Topology, snapshot: Snapshot, colors: Colors)
   const footnote = colors.dim(
     "Node names do not change on failover. The ROLE column shows the current role.",
   );
-  return [...renderTable(columns, rows), footnote];
+  const hasRoleInName = snapshot.nodes.some(({ node }) => /master|slave|replica/.test(node));
+  return [...renderTable(columns, rows), ...(hasRoleInName ? [footnote] : [])];
 }
 
 function formatRole(
