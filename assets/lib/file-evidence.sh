@@ -314,13 +314,16 @@ run_observer() {
 # watch_files ROLE: observes the server's files until it exits: every 3 s on a replica in sync, and otherwise every second. A
 # server that does not reply keeps its evidence. ROLE is that of exec_redis.
 watch_files() {
-  info='' interval=1
+  info='' interval=1 sections='server persistence replication stats keyspace'
   while sleep "$interval" && is_server_alive; do
     check_held_files
     # A scan is expensive, and a server that has replied keeps its port.
     [ -n "$info" ] || { enable_listener_check; scan_listeners; }
-    info=$(query_self INFO server persistence replication stats keyspace </dev/null) interval=1
+    interval=1
+    # shellcheck disable=SC2086 # one argument for each section
+    query_kept_info "$sections" || { is_server_alive || return; info=$(query_self INFO $sections </dev/null); }
     case $info in *aof_enabled:*) is_server_alive || return ;; *) info='' && continue ;; esac
+    [ "$kept_replies" -gt 0 ] || keep_connection
     withdraw_if_diverged
     observe_files "$1"
     update_held_files aof

@@ -110,12 +110,50 @@ query_server() {
     export REDISCLI_AUTH
     set -- --no-auth-warning "$@"
   fi
+  if [ -n "${prints_errors:-}" ]; then exec 2>&1; else exec 2>/dev/null; fi
   # Close descriptor 4, or BusyBox's `timeout` would keep the command pipe of connect_to_leader open.
-  exec ${timeout_command:+"$timeout_command" "$query_timeout"} "$REDIS_CLI" -h "$query_host" -p "$query_port" "$@" 2>/dev/null 4>&-
+  exec ${timeout_command:+"$timeout_command" "$query_timeout"} "$REDIS_CLI" -h "$query_host" -p "$query_port" "$@" 4>&-
 }
 
 # query_self [COMMAND...]: runs query_server against this node. Call it only in a subshell.
 query_self() { query_server "${LOCAL_HOST:-127.0.0.1}" "$PORT" "$@"; }
+
+# How many replies a kept connection serves. Its successor has the current password and certificate.
+KEPT_REPLIES=60
+kept_replies=0 # how many remain; 0 while there is no kept connection
+
+# keep_connection: starts a redis-cli that stays connected to this node for query_kept_info, because a process and a TLS handshake
+# cost several times as much as the query. Call it just after the server has replied, which shows that it owns its port. Does
+# nothing if the file system has no FIFOs. Uses descriptors 7 and 8; redis-cli exits when they are closed.
+keep_connection() {
+  fifo_dir=$node_dir/kept-connection
+  rm -rf "$fifo_dir"
+  { mkdir "$fifo_dir" && mkfifo "$fifo_dir/in" "$fifo_dir/out"; } 2>/dev/null || return 0
+  (timeout_command='' prints_errors=yes && query_self) <"$fifo_dir/in" >"$fifo_dir/out" &
+  exec 7<>"$fifo_dir/in" 8<"$fifo_dir/out" # 7 is read-write, to avoid SIGPIPE after redis-cli exits
+  rm -rf "$fifo_dir"
+  kept_replies=$KEPT_REPLIES carriage_return=$(printf '\r')
+}
+
+# query_kept_info SECTIONS: sets `info` to the reply to INFO on the kept connection, or fails. Closes that connection after any
+# error, because redis-cli would reconnect without the listener check. Waits for as long as the server hangs.
+query_kept_info() {
+  [ "$kept_replies" -gt 0 ] || return 1
+  kept_replies=$((kept_replies - 1)) reply_line=''
+  echo "INFO $1" >&7
+  IFS= read -r info <&8
+  case $info in '# '*)
+    # Each line of INFO ends with a carriage return, so the next reply or error marks its end.
+    echo 'ECHO end' >&7
+    while IFS= read -r reply_line <&8; do
+      case $reply_line in *"$carriage_return") info=$info$nl$reply_line ;; ?*) break ;; esac
+    done
+    ;;
+  esac
+  [ "$reply_line" = end ] || kept_replies=0
+  [ "$kept_replies" -gt 0 ] || exec 7>&- 8<&-
+  [ "$reply_line" = end ]
+}
 
 # send_to_self COMMAND...: sends each argument to this node as one command, using a single redis-cli, and prints the
 # replies. Use one CONFIG SET per setting: multiple settings require Redis 7.

@@ -1,6 +1,6 @@
 # Runs and stops the server in a pod, and checks whether it has started and is ready.
 #
-# Reads: node_dir, KIND, PID_FILE, WAIT_FILE, DATA_DIR, IN_POD, owner_pid, starting_file
+# Reads: node_dir, CONF, KIND, PID_FILE, WAIT_FILE, DATA_DIR, IN_POD, owner_pid, starting_file
 # Sets:  leaving_file
 
 stopped_file=$node_dir/stopped
@@ -8,6 +8,7 @@ failed_file=$node_dir/failed
 ready_file=$node_dir/ready
 leaving_file=$node_dir/leaving
 saved_stop_file=$node_dir/clean-stop.saved
+ARCHIVE_WAIT=20
 
 # is_started: succeeds if the server replies to PING, even with a LOADING, BUSY or MASTERDOWN error.
 is_started() {
@@ -17,9 +18,10 @@ is_started() {
 }
 
 # check_ready: succeeds if the node is a master, or a replica in sync that has rewritten its AOF after a start from the
-# RDB file.
+# RDB file. Sets `ready_info` to the server's reply.
 check_ready() {
-  case $(query_self INFO replication) in
+  ready_info=$(query_self INFO replication)
+  case $ready_info in
     *role:master*) ;;
     *master_link_status:up*) [ ! -e "$rdb_start_file" ] || is_aof_complete ;;
     *) return 1 ;;
@@ -92,7 +94,7 @@ run_server() {
     [ -z "$terminating" ] || exit 0
     sh "${0%/*}/node-start.sh" "$node_dir" &
     server_pid=$!
-    [ "$KIND" != redis ] || watch_server "$server_pid" &
+    [ "$KIND" != redis ] || [ -z "${IN_POD:-}" ] || watch_server "$server_pid" &
     [ "$KIND" != redis ] || guard_master "$server_pid" &
     # A signal interrupts `wait`, so repeat it until the server has exited.
     while wait "$server_pid"; exit_code=$?; kill -0 "$server_pid" 2>/dev/null; do :; done
@@ -108,16 +110,26 @@ run_server() {
   done
 }
 
-# watch_server PID: runs check_ready until the Redis process exits, and maintains the file `ready`. Checks a ready
-# node every 3 s, and otherwise every second. Runs in the background.
+# has_archive_moved_on: fails for the first ARCHIVE_WAIT calls on a replica with point-in-time recovery, which come a second apart.
+# Each restart replaces a replica's AOF, so the archive needs time to change its source before Kubernetes stops the next pod.
+has_archive_moved_on() {
+  case $ready_info in *role:master*) archive_wait=0 ;; esac
+  [ "$archive_wait" -gt 0 ] && grep -qi '^aof-timestamp-enabled "\{0,1\}yes' "$CONF" || return 0
+  archive_wait=$((archive_wait - 1))
+  return 1
+}
+
+# watch_server PID: runs check_ready until the Redis process exits, and maintains the file `ready` for Kubernetes.
+# Checks a ready node every 3 s, and otherwise every second. Runs in the background.
 watch_server() {
   rm -f "$ready_file"
+  archive_wait=$ARCHIVE_WAIT
   while kill -0 "$1" 2>/dev/null; do
     interval=1
     # `vedette up` rewrites the file when hosts are added or removed.
     # shellcheck source=/dev/null
     [ ! -s "$node_dir/start.env" ] || . "$node_dir/start.env"
-    if check_ready; then
+    if check_ready && { [ -e "$ready_file" ] || has_archive_moved_on; }; then
       [ -e "$ready_file" ] || true >"$ready_file"
       interval=3
     elif [ -e "$ready_file" ]; then

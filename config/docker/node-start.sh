@@ -319,12 +319,50 @@ query_server() {
     export REDISCLI_AUTH
     set -- --no-auth-warning "$@"
   fi
+  if [ -n "${prints_errors:-}" ]; then exec 2>&1; else exec 2>/dev/null; fi
   # Close descriptor 4, or BusyBox's `timeout` would keep the command pipe of connect_to_leader open.
-  exec ${timeout_command:+"$timeout_command" "$query_timeout"} "$REDIS_CLI" -h "$query_host" -p "$query_port" "$@" 2>/dev/null 4>&-
+  exec ${timeout_command:+"$timeout_command" "$query_timeout"} "$REDIS_CLI" -h "$query_host" -p "$query_port" "$@" 4>&-
 }
 
 # query_self [COMMAND...]: runs query_server against this node. Call it only in a subshell.
 query_self() { query_server "${LOCAL_HOST:-127.0.0.1}" "$PORT" "$@"; }
+
+# How many replies a kept connection serves. Its successor has the current password and certificate.
+KEPT_REPLIES=60
+kept_replies=0 # how many remain; 0 while there is no kept connection
+
+# keep_connection: starts a redis-cli that stays connected to this node for query_kept_info, because a process and a TLS handshake
+# cost several times as much as the query. Call it just after the server has replied, which shows that it owns its port. Does
+# nothing if the file system has no FIFOs. Uses descriptors 7 and 8; redis-cli exits when they are closed.
+keep_connection() {
+  fifo_dir=$node_dir/kept-connection
+  rm -rf "$fifo_dir"
+  { mkdir "$fifo_dir" && mkfifo "$fifo_dir/in" "$fifo_dir/out"; } 2>/dev/null || return 0
+  (timeout_command='' prints_errors=yes && query_self) <"$fifo_dir/in" >"$fifo_dir/out" &
+  exec 7<>"$fifo_dir/in" 8<"$fifo_dir/out" # 7 is read-write, to avoid SIGPIPE after redis-cli exits
+  rm -rf "$fifo_dir"
+  kept_replies=$KEPT_REPLIES carriage_return=$(printf '\r')
+}
+
+# query_kept_info SECTIONS: sets `info` to the reply to INFO on the kept connection, or fails. Closes that connection after any
+# error, because redis-cli would reconnect without the listener check. Waits for as long as the server hangs.
+query_kept_info() {
+  [ "$kept_replies" -gt 0 ] || return 1
+  kept_replies=$((kept_replies - 1)) reply_line=''
+  echo "INFO $1" >&7
+  IFS= read -r info <&8
+  case $info in '# '*)
+    # Each line of INFO ends with a carriage return, so the next reply or error marks its end.
+    echo 'ECHO end' >&7
+    while IFS= read -r reply_line <&8; do
+      case $reply_line in *"$carriage_return") info=$info$nl$reply_line ;; ?*) break ;; esac
+    done
+    ;;
+  esac
+  [ "$reply_line" = end ] || kept_replies=0
+  [ "$kept_replies" -gt 0 ] || exec 7>&- 8<&-
+  [ "$reply_line" = end ]
+}
 
 # send_to_self COMMAND...: sends each argument to this node as one command, using a single redis-cli, and prints the
 # replies. Use one CONFIG SET per setting: multiple settings require Redis 7.
@@ -1164,13 +1202,16 @@ run_observer() {
 # watch_files ROLE: observes the server's files until it exits: every 3 s on a replica in sync, and otherwise every second. A
 # server that does not reply keeps its evidence. ROLE is that of exec_redis.
 watch_files() {
-  info='' interval=1
+  info='' interval=1 sections='server persistence replication stats keyspace'
   while sleep "$interval" && is_server_alive; do
     check_held_files
     # A scan is expensive, and a server that has replied keeps its port.
     [ -n "$info" ] || { enable_listener_check; scan_listeners; }
-    info=$(query_self INFO server persistence replication stats keyspace </dev/null) interval=1
+    interval=1
+    # shellcheck disable=SC2086 # one argument for each section
+    query_kept_info "$sections" || { is_server_alive || return; info=$(query_self INFO $sections </dev/null); }
     case $info in *aof_enabled:*) is_server_alive || return ;; *) info='' && continue ;; esac
+    [ "$kept_replies" -gt 0 ] || keep_connection
     withdraw_if_diverged
     observe_files "$1"
     update_held_files aof
@@ -1325,8 +1366,9 @@ has_held_data() {
 }
 
 # estimate_loss MASTER_INFO: prints "IS_AHEAD MISSING_KEYS AHEAD_BYTES", which compares the label with the master that has replaced the
-# held files. A running node that the master's backlog covers needs a full resync only if it is ahead
-# (masterTryPartialResynchronization in the Redis source), so that also counts if the label is a few seconds old.
+# held files. IS_AHEAD is "yes", "no", or "unknown" without a master that has loaded its data. A running node that the master's
+# backlog covers needs a full resync only if it is ahead (masterTryPartialResynchronization in the Redis source), so that also
+# counts if the label is a few seconds old.
 estimate_loss() {
   printf '%s\n' "$1" | awk -F '[:=,]' -v id="$label_id" -v offset="$label_offset" -v keys="$label_keys" -v end="$label_end" '
     { sub(/\r$/, ""); field[$1] = $2 "" }
@@ -1337,7 +1379,7 @@ estimate_loss() {
         if (offset + 0 >= field["second_repl_offset"] + 0) bytes = offset + 1 - field["second_repl_offset"]
         is_ahead = is_covered || bytes > 0
       } else if (field["loading"] == "0" && field["master_replid"] != id "" && keys + 0 > master_keys) missing = keys - master_keys
-      printf "%s %.0f %.0f\n", is_ahead ? "yes" : "no", missing, bytes
+      printf "%s %.0f %.0f\n", is_ahead ? "yes" : field["loading"] == "0" ? "no" : "unknown", missing, bytes
     }'
 }
 
@@ -1365,12 +1407,13 @@ has_room_for_resync() {
 }
 
 # rank_copy LABEL_FILE: prints how likely the copy is to have lost writes, from 0 to 3. Applications delete keys all the time, so
-# a few more keys count least; the threshold is REPORTED_DEFICIT in src/cluster/safety-copy.ts. A damaged label ranks highest.
+# a few more keys count least; the threshold is REPORTED_DEFICIT in src/cluster/safety-copy.ts. A damaged label ranks highest, and
+# a copy that no master was compared with may be the last one.
 rank_copy() {
   awk 'NR == 1 { keys = $3; role = $4 } NR == 2 { is_ahead = $1; missing = $2 }
     END {
-      if (is_ahead != "no" || (missing >= 10 && missing * 100 >= keys)) print 3
-      else if (role != "replica") print 2
+      if (is_ahead !~ /^(no|unknown)$/ || (missing >= 10 && missing * 100 >= keys)) print 3
+      else if (role != "replica" || is_ahead == "unknown") print 2
       else if (missing > 0) print 1
       else print 0
     }' "$1" 2>/dev/null || echo 3

@@ -296,13 +296,17 @@ it("keeps running when the node is stopped intentionally, and exits when the nod
   const log = openSync(`${dir}/pod.log`, "w");
   const pod = spawn("sh", ["assets/node-runner.sh", dir, "serve"], { stdio: ["ignore", log, log] });
   const exited = once(pod, "exit");
-  const isReady = () => existsSync(`${dir}/ready`);
-  const waitUntilReady = () => pollUntil(async () => isReady(), { timeoutMs: 30_000, intervalMs: 100 });
+  const isReady = () =>
+    runPodScript(node, "ready").then(
+      () => true,
+      () => false,
+    );
+  const waitUntilReady = () => pollUntil(isReady, { timeoutMs: 30_000, intervalMs: 100 });
   expect(await waitUntilReady()).toBe(true);
   const { stdout } = await promisify(execFile)("sh", ["assets/node-runner.sh", dir, "stop", "TERM", "20"]);
   expect(stdout).toBe("exited\n");
   await runPodScript(node, "started"); // must pass, or Kubernetes would kill the pod
-  expect(await pollUntil(async () => !isReady(), { timeoutMs: 30_000, intervalMs: 100 })).toBe(true);
+  expect(await pollUntil(async () => !(await isReady()), { timeoutMs: 30_000, intervalMs: 100 })).toBe(true);
   expect(pod.exitCode).toBeNull();
   await rm(`${dir}/stopped`);
   expect(await waitUntilReady()).toBe(true);

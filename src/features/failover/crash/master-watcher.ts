@@ -4,7 +4,7 @@ import type { NodeProcess, Snapshot } from "../../../cluster/snapshot.ts";
 import { describeError } from "../../../base/errors.ts";
 import type { RecordedPromotionCandidate } from "../../../state/history-file.ts";
 import { listPromotionCandidates } from "../../history/promotion-choice.ts";
-import type { ObservingContext } from "../../../engine/context.ts";
+import { createObserveOptions, type ObservingContext } from "../../../engine/context.ts";
 import { observeServers } from "../../../engine/observe-cluster.ts";
 import { requestFailover, type RequestedFailoverResult } from "../promotion/request-failover.ts";
 import { forceSentinelToPollReplicas } from "../promotion/refresh-replica-info.ts";
@@ -17,6 +17,7 @@ import {
   type MasterProcessExit,
 } from "./fast-failover-decision.ts";
 import { inspectLocalNodes, type RestartHolds } from "../../../runtimes/interface/node-host.ts";
+import { queryMajorityDecision } from "../split-brain-guard.ts";
 
 /**
  * The result of reacting to a master's exit: the promotion, or the reason why the failover was left to
@@ -283,14 +284,14 @@ export class MasterProcessExitWatcher {
    * restart as master. Returns false after a timeout.
    */
   private async waitForAgreement(from: NodeId): Promise<boolean> {
-    const agreed = await pollUntil(
-      async () => ![null, undefined, from].includes((await observeServers(this.ctx)).master?.node),
-      {
-        timeoutMs: AGREEMENT_TIMEOUT_MS,
-        intervalMs: 20,
-        clock: this.ctx.clock,
-      },
-    );
+    // An observation would connect to the new master, which is busy with the TLS handshakes of its replicas and clients.
+    const queryMaster = async () =>
+      (await queryMajorityDecision(this.ctx.topology, createObserveOptions(this.ctx)))?.master;
+    const agreed = await pollUntil(async () => ![undefined, from].includes(await queryMaster()), {
+      timeoutMs: AGREEMENT_TIMEOUT_MS,
+      intervalMs: 20,
+      clock: this.ctx.clock,
+    });
     return agreed !== null;
   }
 }
