@@ -147,6 +147,17 @@ export function capReplicationBacklog(layer: DirectiveLayer): void {
   });
 }
 
+/**
+ * Keeps only the hourly default save point on a node with an AOF. The others would keep a large, busy node saving for much of the
+ * time, for a file that it does not load after a crash. One must remain, or Redis would not save when it stops, and a replica
+ * could not restart without a full resync.
+ */
+export function thinSavePoints(layer: DirectiveLayer): void {
+  const save = layer.get("save");
+  if (save?.origin.from === "default" && layer.get("appendonly")?.lines[0]?.[0]?.toLowerCase() === "yes")
+    layer.set("save", { ...save, lines: save.lines.slice(0, 1) });
+}
+
 const OUTPUT_LIMIT = "client-output-buffer-limit";
 
 /**

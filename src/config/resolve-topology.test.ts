@@ -125,12 +125,17 @@ redis:
     });
   });
 
+  it.each([
+    ["{}", ["3600 1"]],
+    ["{ appendonly: no }", ["3600 1", "300 100", "60 10000"]],
+    ["{ save: [900 1, 60 5] }", ["900 1", "60 5"]],
+  ])("gives a node with the settings %s the save points %j", (config, lines) => {
+    expect(getLines(getRedisNode(load(`redis: { config: ${config} }`), "redis-master"), "save")).toEqual(
+      lines,
+    );
+  });
+
   it("replaces all lines of a repeatable directive when it is overridden", () => {
-    expect(getLines(getRedisNode(load(""), "redis-master"), "save")).toEqual([
-      "3600 1",
-      "300 100",
-      "60 10000",
-    ]);
     const topology = load(
       'redis: { config: { save: [900 1] }, nodes: { redis-slave-1: { config: { save: "" } } } }',
     );

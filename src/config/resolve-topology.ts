@@ -12,6 +12,7 @@ import {
   hasReplicaAnnouncedOff,
   preventHiddenReplicaPromotion,
   capReplicationBacklog,
+  thinSavePoints,
   limitReplySize,
   listBuiltInRedisLayers,
   type DirectiveLayer,
@@ -253,6 +254,7 @@ class TopologyResolver {
         readDirectiveLayer("redis", `${key}.config`, node.config, this.#sources),
       ]);
       capReplicationBacklog(layer);
+      thinSavePoints(layer);
       limitReplySize(layer);
       const hidden = hasReplicaAnnouncedOff(layer);
       if (hidden) preventHiddenReplicaPromotion(layer, this.#sources.problems);

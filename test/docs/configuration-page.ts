@@ -55,7 +55,7 @@ function renderRedisDirectives(): string {
     );
   return joinBlocks(
     "## Default Redis directives",
-    "With three replicas, each data node starts with the following directives. `size`, `profile`, `redis.config` and `redis.nodes.NODE.config` override them, in this order. `durability` sets the `min-replicas-*` directives. Unless you set `repl-backlog-size`, Vedette limits it to a quarter of `maxmemory`.",
+    "With three replicas, each data node starts with the following directives. `size`, `profile`, `redis.config` and `redis.nodes.NODE.config` override them, in this order. `durability` sets the `min-replicas-*` directives. Unless you set `repl-backlog-size`, Vedette limits it to a quarter of `maxmemory`. A node with an AOF gets only the first `save` line.",
     formatDirectives(getDefaultRedisDirectives(3))
       .map((directive) => `- ${directive}`)
       .join("\n"),

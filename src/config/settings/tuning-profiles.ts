@@ -43,7 +43,6 @@ export const PROFILE_DIRECTIVES: Record<TuningProfileName, DirectiveSet> = {
   cache: {
     "maxmemory-policy": singleLine("allkeys-lru"),
     "lazyfree-lazy-eviction": singleLine("yes"),
-    "lazyfree-lazy-expire": singleLine("yes"),
   },
   /** For primary data: keys are never evicted, and a master without replicas rejects writes. */
   store: {
@@ -57,7 +56,6 @@ export const PROFILE_DIRECTIVES: Record<TuningProfileName, DirectiveSet> = {
    */
   "read-heavy": {
     "lazyfree-lazy-eviction": singleLine("yes"),
-    "lazyfree-lazy-server-del": singleLine("yes"),
   },
   /**
    * Rewrites the AOF less often and tolerates more replica lag. Keeps `appendfsync everysec`, because `no`
@@ -118,6 +116,11 @@ export function getDefaultRedisDirectives(replicas: number): DirectiveSet {
     // soon as a SET starts to arrive, and would evict keys to fit it. With this limit it disconnects the
     // client that uses the most memory instead.
     "maxmemory-clients": [["25%"]],
+    // Freeing a large key blocks the server for seconds, which can cause a failover. These are the defaults of Valkey 8.
+    "lazyfree-lazy-expire": [["yes"]],
+    "lazyfree-lazy-server-del": [["yes"]],
+    "lazyfree-lazy-user-del": [["yes"]],
+    "lazyfree-lazy-user-flush": [["yes"]],
     "repl-backlog-size": [["64mb"]],
     "repl-diskless-sync": [["yes"]],
     "repl-diskless-sync-delay": [["1"]],
