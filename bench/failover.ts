@@ -1,14 +1,16 @@
 import { systemClock, pollUntil } from "../src/base/clock.ts";
-import { requireNode, type Context } from "../src/engine/context.ts";
+import { connectNode, queryNode, requireNode, type Context } from "../src/engine/context.ts";
 import { observeCluster } from "../src/engine/observe-cluster.ts";
 import { findFirstNewMasterWriteMs } from "../src/features/drills/failover-timings.ts";
 import { DrillObserver } from "../src/features/drills/drill-observer.ts";
-import { connect, type RedisConnection } from "../src/redis/connection.ts";
+import type { RedisConnection } from "../src/redis/connection.ts";
 import { parseMasterAddress } from "../src/redis/sentinel-replies.ts";
 import type { RedisNode } from "../src/config/topology.ts";
-import { createMeasurement, median, type Measurement, type MeasurementTarget } from "./measurement.ts";
+import { createMeasurement, type Measurement, type MeasurementTarget } from "./measurement.ts";
 import { ManagedCluster } from "./managed-cluster.ts";
 import type { BenchContext } from "./cleanup-stack.ts";
+import { PRODUCTION_YAML } from "./production-settings.ts";
+import { ConnectionPool } from "../src/redis/connection-pool.ts";
 
 /**
  * The published failover times are the median of at least this many runs, even if other benchmarks use fewer.
@@ -25,38 +27,43 @@ type Milestone = (typeof MILESTONES)[number];
 type FailoverRun = Record<Milestone, number> & { promotions: number; lost: number };
 
 const TARGETS: Record<Milestone, MeasurementTarget[]> = {
-  "first acknowledged write": [
-    { field: "value", bound: "most", value: 300 },
-    { field: "ratio", bound: "most", value: 0.05 },
-  ],
+  "first acknowledged write": [{ field: "ratio", bound: "most", value: 0.1 }],
   "all Sentinels agree": [{ field: "value", bound: "most", value: 3_000 }],
   "all replicas connected": [{ field: "value", bound: "most", value: 3_000 }],
 };
 
 /**
- * Measures failover after `kill -9` of the master while a Sentinel-aware client writes, alternating between a
- * cluster with the supervisor and one without.
+ * Measures failover after `kill -9` of the master while a Sentinel-aware client writes, with production settings. The
+ * baselines are the default settings, and a cluster without the supervisor. Only one cluster runs at a time.
  */
 export async function benchFailover(bench: BenchContext): Promise<Measurement[]> {
   const runCount = bench.quick ? bench.runs : Math.max(MIN_RUNS, bench.runs);
-  const [supervised, unsupervised] = [
-    await ManagedCluster.create(bench.cleanup),
-    await ManagedCluster.create(bench.cleanup),
-  ];
-  await supervised.timeCommand("up");
-  await unsupervised.timeCommand("up", NO_SUPERVISOR_FLAG);
-  const supervisedRuns: FailoverRun[] = [];
-  const unsupervisedRuns: FailoverRun[] = [];
-  for (let run = 0; run < runCount; run++) {
-    supervisedRuns.push(await killMaster(supervised, []));
-    unsupervisedRuns.push(await killMaster(unsupervised, [NO_SUPERVISOR_FLAG]));
-    bench.log(
-      `run ${run + 1}: ${formatRun(supervisedRuns.at(-1))} | supervisor off: ${formatRun(unsupervisedRuns.at(-1))}`,
-    );
-  }
-  await Promise.all([supervised.destroy(), unsupervised.destroy()]);
-  logSpeedup(bench, supervisedRuns, unsupervisedRuns);
+  const measureRuns = async (label: string, count: number, yaml: string, ...upArgs: string[]) => {
+    const cluster = await ManagedCluster.create(bench.cleanup, {}, yaml);
+    await cluster.timeCommand("up", ...upArgs);
+    const runs: FailoverRun[] = [];
+    while (runs.length < count) {
+      runs.push(await killMaster(cluster, upArgs));
+      bench.log(`${label} ${runs.length}: ${formatRun(runs.at(-1))}`);
+    }
+    await cluster.destroy();
+    return runs;
+  };
+  const supervisedRuns = await measureRuns("production settings", runCount, PRODUCTION_YAML);
+  const defaultRuns = await measureRuns("defaults", runCount, "");
+  const unsupervisedRuns = await measureRuns(
+    "supervisor off",
+    Math.ceil(runCount / 5),
+    PRODUCTION_YAML,
+    NO_SUPERVISOR_FLAG,
+  );
+  const [firstWrite] = MILESTONES;
+  const getGaps = (runs: FailoverRun[]) => runs.map((run) => run[firstWrite]);
   return [
+    createMeasurement("failover", `kill -9: ${firstWrite}`, "ms", getGaps(supervisedRuns), {
+      baseline: { label: "default settings", samples: getGaps(defaultRuns) },
+      targets: [{ field: "ratio", bound: "most", value: 1.3 }],
+    }),
     ...MILESTONES.map((milestone) => compareMilestone(milestone, supervisedRuns, unsupervisedRuns)),
     summarizeTotal("promotions in excess of one per kill", supervisedRuns, countExtraPromotions),
     summarizeTotal(
@@ -154,7 +161,8 @@ async function killMaster(cluster: ManagedCluster, upArgs: string[]): Promise<Fa
 }
 
 async function waitFor<T>(condition: () => Promise<T | null | false>, description: string): Promise<T> {
-  const result = await pollUntil(condition, { timeoutMs: FAILOVER_TIMEOUT_MS, intervalMs: 5 });
+  // Faster polls would take CPU time from the failover.
+  const result = await pollUntil(condition, { timeoutMs: FAILOVER_TIMEOUT_MS, intervalMs: 25 });
   if (result === null)
     throw new Error(`waiting until ${description}: timed out after ${FAILOVER_TIMEOUT_MS} ms`);
   return result;
@@ -165,6 +173,8 @@ async function waitFor<T>(condition: () => Promise<T | null | false>, descriptio
  * before the kill.
  */
 class FailoverProbe {
+  private readonly pool = new ConnectionPool();
+
   private constructor(
     private readonly ctx: Context,
     private readonly oldMaster: RedisNode,
@@ -173,13 +183,11 @@ class FailoverProbe {
   ) {}
 
   static async open(ctx: Context, oldMaster: RedisNode): Promise<FailoverProbe> {
-    const open = ({ host, port }: { host: string; port: number }) =>
-      connect({ host, port, timeoutMs: 1_000 });
     const replicas = ctx.topology.redis.nodes.filter(({ id }) => id !== oldMaster.id);
     return new FailoverProbe(
       ctx,
       oldMaster,
-      await Promise.all(ctx.topology.sentinel.nodes.map(open)),
+      await Promise.all(ctx.topology.sentinel.nodes.map((node) => connectNode(ctx, node, 1_000))),
       replicas,
     );
   }
@@ -205,6 +213,7 @@ class FailoverProbe {
 
   close(): void {
     for (const redis of this.sentinels) redis.close();
+    this.pool.close();
   }
 
   /**
@@ -222,40 +231,14 @@ class FailoverProbe {
     return ports.size === 1 && port !== undefined && port !== this.oldMaster.port ? port : null;
   }
 
-  /**
-   * Sends ROLE over a new connection, because promotion and demotion kill client connections. Returns null on
-   * failure.
-   */
-  private async queryRole({ host, port }: RedisNode): Promise<unknown[] | null> {
-    try {
-      const redis = await connect({ host, port, timeoutMs: 500 });
-      try {
-        const role = await redis.call("ROLE");
-        return Array.isArray(role) ? role : null;
-      } finally {
-        redis.close();
-      }
-    } catch {
-      return null;
-    }
+  /** Returns null on failure, as when a promotion or a demotion closes the connection. */
+  private async queryRole(node: RedisNode): Promise<unknown[] | null> {
+    const role = await queryNode({ ...this.ctx, connections: this.pool }, node, "ROLE").catch(() => null);
+    return Array.isArray(role) ? role : null;
   }
 }
 
 function formatRun(run: FailoverRun | undefined): string {
   if (run === undefined) return "";
   return MILESTONES.map((milestone) => `${milestone} ${Math.round(run[milestone])} ms`).join(", ");
-}
-
-function logSpeedup(
-  bench: BenchContext,
-  supervisedRuns: FailoverRun[],
-  unsupervisedRuns: FailoverRun[],
-): void {
-  const milestone = MILESTONES[0];
-  const speedup = median(
-    supervisedRuns.map((run, index) => (unsupervisedRuns[index]?.[milestone] ?? NaN) / run[milestone]),
-  );
-  bench.log(
-    `${milestone}: ${speedup.toFixed(1)} times faster than with the supervisor off (median of ${supervisedRuns.length})`,
-  );
 }

@@ -17,6 +17,7 @@ import {
 } from "./hosts-targets.ts";
 import { createMeasurement, type Measurement, type MeasurementTarget } from "./measurement.ts";
 import { StockHostsCluster } from "./stock-hosts-cluster.ts";
+import { PRODUCTION_YAML } from "./production-settings.ts";
 
 // Failovers on the hosts of `make test-hosts`, next to the distribution's Redis and Sentinel with the same `downAfter`.
 
@@ -42,9 +43,11 @@ interface Contenders {
 /** Measures the write gap when the master's process is killed. */
 export function benchHostsCrash(bench: BenchContext): Promise<Measurement[]> {
   return measureEachSize(bench, "", async (contenders) => {
-    const measureCrash = (target: FaultTarget) => measureWriteGap(target, (host) => target.killRedis(host));
-    const stockGaps = await repeatOnStock(bench, contenders, measureCrash);
-    const gaps = await repeatOnVedette(bench, contenders, measureCrash);
+    const stockGaps = await repeatOnStock(bench, contenders, (target) =>
+      measureWriteGap(target, (host) => target.killRedis(host)),
+    );
+    const runs = await repeatOnVedette(bench, contenders, measureCrash);
+    const gaps = runs.map(({ gapMs }) => gapMs);
     const target = contenders.sizeMb === 0 ? atMost(350) : atMost(1, "ratio");
     return [
       createMeasurement(
@@ -57,8 +60,32 @@ export function benchHostsCrash(bench: BenchContext): Promise<Measurement[]> {
           targets: [target],
         },
       ),
+      createMeasurement(
+        "hosts-crash",
+        `from the announcement to the first write, ${contenders.sizeLabel}`,
+        "ms",
+        runs.map(({ gapMs, announcedMs }) => gapMs - announcedMs),
+        {
+          baseline: { label: "until the announcement", samples: runs.map(({ announcedMs }) => announcedMs) },
+          targets: [atMost(0.5, "ratio")],
+        },
+      ),
     ];
   });
+}
+
+/** Returns the write gap of a crash, and the part of it until a Sentinel announced the new master to the client, in ms. */
+async function measureCrash(target: FaultTarget): Promise<{ gapMs: number; announcedMs: number }> {
+  let announcedMs = NaN;
+  const gapMs = await measureWriteGap(target, async (host, writers) => {
+    const { master, writes } = writers;
+    await target.killRedis(host);
+    await writers.waitForFailover(master);
+    const index = writes.findIndex((write) => write.master !== master);
+    const { at = NaN, announcedAt = at } = writes[index] ?? {};
+    announcedMs = announcedAt - (writes[index - 1]?.at ?? NaN);
+  });
+  return { gapMs, announcedMs };
 }
 
 /** Measures the write gap of a switchover, with and without a slow agent on the host that takes no part in it. */
@@ -218,7 +245,7 @@ async function measureEachSize(
     cleanup.defer(() => cluster.destroy());
     cleanup.defer(() => restoreHosts().then(() => stock.destroy()));
     await cluster.create(
-      `${yaml}${sizeMb === 0 ? "" : `redis: { config: { maxmemory: ${2 * sizeMb + 256}mb } }`}`,
+      `${PRODUCTION_YAML}${yaml}${sizeMb === 0 ? "" : `redis: { config: { maxmemory: ${2 * sizeMb + 256}mb } }`}`,
     );
     const sizeLabel = sizeMb === 0 ? "empty" : `${sizeMb} MB`;
     measurements.push(...(await measure({ cluster, stock, sizeMb, sizeLabel })));

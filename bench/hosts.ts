@@ -12,6 +12,7 @@ import {
 } from "./hosts-targets.ts";
 import { createMeasurement, type Measurement } from "./measurement.ts";
 import { StockHostsCluster } from "./stock-hosts-cluster.ts";
+import { PRODUCTION_YAML } from "./production-settings.ts";
 
 /** The longest write gap in each fault, in ms. */
 interface WriteGaps {
@@ -34,7 +35,7 @@ export async function benchHosts(bench: BenchContext): Promise<Measurement[]> {
   const [cluster, stock] = [new HostsCluster(), new StockHostsCluster()];
   bench.cleanup.defer(() => cluster.destroy());
   bench.cleanup.defer(() => restoreHosts().then(() => stock.destroy()));
-  await cluster.create(); // installs the packages, which the time of `up` excludes
+  await cluster.create(PRODUCTION_YAML); // installs the packages, which the time of `up` excludes
   const runs: VedetteRun[] = [];
   const stockRuns: WriteGaps[] = [];
   for (let run = 0; run < bench.runs; run++) {

@@ -36,6 +36,8 @@ import { benchTls } from "./tls.ts";
 import { benchUpAndDown } from "./up.ts";
 import { benchStall } from "./stall.ts";
 import { benchStaleMasterWrites } from "./stale-master-writes.ts";
+import { benchHostsIdle, benchIdle } from "./idle.ts";
+import { benchLargeData } from "./large-data.ts";
 
 const BENCHMARKS: Record<string, (bench: BenchContext) => Promise<Measurement[]>> = {
   throughput: benchThroughput,
@@ -44,6 +46,7 @@ const BENCHMARKS: Record<string, (bench: BenchContext) => Promise<Measurement[]>
   status: benchCliStartup,
   "cli-cpu": benchCliCpuTime,
   supervisor: benchSupervisor,
+  idle: benchIdle,
   "supervisor-restart": benchSupervisorRestart,
   switchover: benchSwitchover,
   rolling: benchRollingOperations,
@@ -58,9 +61,11 @@ const BENCHMARKS: Record<string, (bench: BenchContext) => Promise<Measurement[]>
   console: benchConsole,
   backup: benchBackup,
   tls: benchTls,
+  "large-data": benchLargeData,
   scale: benchScale,
   kubernetes: benchKubernetes,
   hosts: benchHosts,
+  "hosts-idle": benchHostsIdle,
   "hosts-crash": benchHostsCrash,
   "hosts-switchover": benchHostsSwitchover,
   "hosts-loss": benchHostLoss,

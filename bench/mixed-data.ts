@@ -1,5 +1,6 @@
 import { connect } from "../src/redis/connection.ts";
 import { getMemoryInfo, parseInfo } from "../src/redis/info.ts";
+import { NO_CREDENTIALS } from "../src/redis/access.ts";
 
 /**
  * A Lua script that writes about a hundred keys of mixed types per call. The values are about 50%
@@ -28,8 +29,8 @@ for i = 1, 100 do
 end`;
 
 /** Writes mixed data to the master on this port until its used memory reaches `bytes`. */
-export async function fillWithMixedData(port: number, bytes: number): Promise<void> {
-  const redis = await connect({ host: "127.0.0.1", port, timeoutMs: 60_000 });
+export async function fillWithMixedData(port: number, bytes: number, access = NO_CREDENTIALS): Promise<void> {
+  const redis = await connect({ host: "127.0.0.1", port, ...access, timeoutMs: 60_000 });
   try {
     for (let batch = 0; ; batch += 1) {
       if (batch % 50 === 0) {

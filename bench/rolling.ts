@@ -9,6 +9,7 @@ import { fillWithMixedData } from "./mixed-data.ts";
 import type { BenchContext } from "./cleanup-stack.ts";
 import { StickyLoad } from "../test/support/sticky-load.ts";
 import { waitUntilServerIdle } from "./throughput.ts";
+import { PRODUCTION_YAML } from "./production-settings.ts";
 
 const CLIENT_COUNT = 4;
 const GIGABYTE = 2 ** 30;
@@ -20,14 +21,20 @@ interface OperationRun {
 }
 
 /**
- * Measures rolling operations while clients write. The baseline for each is a restart of all nodes at once.
+ * Measures rolling operations with production settings while clients write. The baseline for each is a restart of all nodes at once.
  */
 export async function benchRollingOperations(bench: BenchContext): Promise<Measurement[]> {
-  const cluster = await ManagedCluster.create(bench.cleanup, { maxmemory: "0" });
+  const adoptionRuns = await measureAdoption(bench);
+  const cluster = await ManagedCluster.create(bench.cleanup, { maxmemory: "0" }, PRODUCTION_YAML);
   await cluster.timeCommand("up");
   const emptyClusterRuns = await repeatRuns(bench, () => measureUnderLoad(bench, cluster, ["restart"]));
+  await fillWithMixedData(
+    await cluster.queryMasterPort(),
+    getDataBytes(bench),
+    cluster.createContext().access,
+  );
   const rollingRuns = {
-    "switchover from an adopted server": await measureAdoption(bench, cluster),
+    "switchover from an adopted server": adoptionRuns,
     "restart of all nodes": await repeatRuns(bench, () => measureUnderLoad(bench, cluster, ["restart"])),
     upgrade: await measureUpgrades(bench, cluster),
   };
@@ -85,15 +92,15 @@ async function repeatRuns(
   return results;
 }
 
-/**
- * Measures switchovers to and from an adopted server. Leaves the data in the cluster for the measurements
- * that follow.
- */
-async function measureAdoption(bench: BenchContext, cluster: ManagedCluster): Promise<OperationRun[]> {
+const getDataBytes = ({ quick }: BenchContext) => (quick ? GIGABYTE / 16 : GIGABYTE);
+
+/** Measures switchovers from an adopted server. That server has neither a password nor TLS, so the cluster has none. */
+async function measureAdoption(bench: BenchContext): Promise<OperationRun[]> {
+  const cluster = await ManagedCluster.create(bench.cleanup, { maxmemory: "0" });
+  await cluster.timeCommand("up");
   const externalMaster = await StandaloneServer.start(null, ["--maxmemory", "0"]);
   const stop = bench.cleanup.defer(() => externalMaster.stop());
-  await fillWithMixedData(externalMaster.port, bench.quick ? GIGABYTE / 16 : GIGABYTE);
-  await cluster.timeCommand("flush-all", "--yes");
+  await fillWithMixedData(externalMaster.port, getDataBytes(bench));
   const results = await repeatRuns(bench, async (run) => {
     await cluster.waitForRecovery([], "settled", 120_000);
     await cluster.timeCommand("adopt", run === 0 ? externalMaster.name : "--rollback", "--yes");
@@ -102,7 +109,7 @@ async function measureAdoption(bench: BenchContext, cluster: ManagedCluster): Pr
     return measureUnderLoad(bench, cluster, ["switchover"]);
   });
   await stop();
-  await cluster.timeCommand("adopt", "--commit");
+  await cluster.destroy();
   return results;
 }
 
@@ -123,7 +130,11 @@ async function measureUnderLoad(
   command: string[],
 ): Promise<OperationRun> {
   await cluster.waitForRecovery([], "settled", 120_000);
-  const load = new StickyLoad(cluster.topology, `${performance.now()}:`).start(CLIENT_COUNT);
+  const load = new StickyLoad(
+    cluster.topology,
+    `${performance.now()}:`,
+    cluster.createContext().access,
+  ).start(CLIENT_COUNT);
   const stopLoad = bench.cleanup.defer(() => load.stop());
   await load.waitForWrites();
   const startedAt = performance.now();

@@ -1,11 +1,12 @@
 import { systemClock, pollUntil } from "../src/base/clock.ts";
 import { listConvergenceIssues } from "../src/cluster/convergence.ts";
-import { connect } from "../src/redis/connection.ts";
+import { queryNode } from "../src/engine/context.ts";
 import { createMeasurement, type Measurement } from "./measurement.ts";
 import { StickyLoad } from "../test/support/sticky-load.ts";
 import { ManagedCluster } from "./managed-cluster.ts";
 import { getInstalledServer } from "./unmanaged-cluster.ts";
 import type { BenchContext } from "./cleanup-stack.ts";
+import { PRODUCTION_YAML } from "./production-settings.ts";
 
 const CLIENT_COUNT = 4;
 /**
@@ -27,7 +28,7 @@ interface SwitchoverRun {
 
 /**
  * Compares `vedette switchover` with a plain SENTINEL FAILOVER, as the Redis documentation describes it,
- * under write load. On Valkey 9 and later, also compares it with SENTINEL FAILOVER … COORDINATED.
+ * under write load and with production settings. On Valkey 9 and later, also compares it with SENTINEL FAILOVER … COORDINATED.
  */
 export async function benchSwitchover(bench: BenchContext): Promise<Measurement[]> {
   const switchoverRuns = await measureRuns(bench, "switchover", bench.runs, ["up"], runSwitchover);
@@ -112,12 +113,14 @@ async function measureRuns(
   upArgs: string[],
   moveMaster: (cluster: ManagedCluster) => Promise<number>,
 ): Promise<SwitchoverRun[]> {
-  const cluster = await ManagedCluster.create(bench.cleanup);
+  const cluster = await ManagedCluster.create(bench.cleanup, {}, PRODUCTION_YAML);
   await cluster.timeCommand(...upArgs);
   const runs: SwitchoverRun[] = [];
   for (let run = 0; run < count; run++) {
     await waitUntilStable(cluster);
-    const load = new StickyLoad(cluster.topology, `${run}:`).start(CLIENT_COUNT);
+    const load = new StickyLoad(cluster.topology, `${run}:`, cluster.createContext().access).start(
+      CLIENT_COUNT,
+    );
     const stopLoad = bench.cleanup.defer(() => load.stop());
     await load.waitForWrites();
     const connectedAt = performance.now();
@@ -170,10 +173,14 @@ async function runSwitchover(cluster: ManagedCluster): Promise<number> {
 async function runSentinelFailover(cluster: ManagedCluster, ...options: string[]): Promise<number> {
   const { topology } = cluster;
   const oldMaster = (await cluster.observe()).master?.node;
-  const [{ host, port }] = topology.sentinel.nodes;
-  const sentinel = await connect({ host, port, timeoutMs: 1_000 });
-  await sentinel.call("SENTINEL", "FAILOVER", topology.name, ...options);
-  sentinel.close();
+  await queryNode(
+    cluster.createContext(),
+    topology.sentinel.nodes[0],
+    "SENTINEL",
+    "FAILOVER",
+    topology.name,
+    ...options,
+  );
   const isComplete = async () => {
     const snapshot = await cluster.observe();
     return snapshot.master?.node !== oldMaster && listConvergenceIssues(topology, snapshot).length === 0;

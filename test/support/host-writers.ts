@@ -22,6 +22,8 @@ const RUN_NODE_SCRIPT = 'exec "$(find /opt/vedette -maxdepth 3 -type f -name nod
 /** An acknowledged write, and the host whose client made it. */
 export interface HostWrite extends AcknowledgedWrite {
   client: string;
+  /** When a Sentinel first announced this master to the client (Unix ms), if one has. */
+  announcedAt?: number;
 }
 
 /** The Sentinels that the clients use. */

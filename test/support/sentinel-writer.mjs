@@ -1,5 +1,5 @@
 // A Sentinel client that runs in a pod or on a host, and adds numbers to a set until its standard input closes. It
-// prints one JSON line per acknowledged write, `{ n, at, master, confirmed }`, so that the test knows the writes even
+// prints one JSON line per acknowledged write, `{ n, at, master, confirmed, announcedAt }`, so that the test knows the writes even
 // if the client's machine fails.
 //
 // Arguments: CLUSTER KEY REPLICAS SENTINEL... (each HOST:PORT). A write is confirmed when REPLICAS replicas have it.
@@ -24,6 +24,8 @@ const {
 const addressBySocket = new Map();
 /** The new master from the last `+switch-master` event. Cleared on the next connection attempt. */
 let announced = null;
+/** When the first Sentinel announced the last new master. */
+let announcement;
 /** The TLS context for each CA. Creating one for every attempt would take CPU time from the failover under test. */
 const contextByCa = new Map();
 
@@ -83,6 +85,7 @@ async function subscribe(sentinel) {
       new RegExp(`${cluster} (\\S+) (\\d+) (\\S+) (\\d+)`).exec(data) ?? [];
     if (to === undefined) return;
     announced = `${to}:${port}`;
+    if (announcement?.master !== announced) announcement = { master: announced, at: Date.now() };
     for (const [each, address] of addressBySocket) if (address === `${from}:${fromPort}`) each.destroy();
   });
   socket.write("SUBSCRIBE +switch-master\r\n");
@@ -110,6 +113,7 @@ for (let n = Number(FIRST_NUMBER); ; n++) {
     await connection.call(`SADD ${key} ${n}`);
     if (announced === connection.address) announced = null;
     const write = { n, at: Date.now(), master: connection.address, confirmed: false };
+    if (announcement?.master === write.master) write.announcedAt = announcement.at;
     try {
       const [acknowledged] = await connection.call(`WAIT ${replicas} ${WAIT_MS}`);
       write.confirmed = Number(acknowledged.slice(1)) >= Number(replicas);

@@ -1,0 +1,2 @@
+/** The settings with which people run a cluster that matters: ACL users, TLS, no eviction, and no writes without a replica. */
+export const PRODUCTION_YAML = "security: on\nprofile: store\ndurability: fenced\n";
