@@ -114,7 +114,8 @@ test-unit: | ready-test ## Development: Run only the unit and shell tests
 test-kubernetes: | ready-build ## Development: Run the Kubernetes tests in a dedicated namespace of the current kubectl context
 	@[ -n "$$TEST_KUBERNETES_IMAGE" ] || { echo 'TEST_KUBERNETES_IMAGE is not set. Run `docker build -t IMAGE .` and `docker push IMAGE`, then `make test-kubernetes TEST_KUBERNETES_IMAGE=IMAGE`.' >&2; exit 2; }
 	@$(vitest) --project kubernetes $(ARGS)
-test-hosts: | ready-build ## Development: Run the tests on disposable Linux hosts, which needs root, or on those in TEST_HOSTS
+test-hosts: needs = ansible
+test-hosts: | ready-test ## Development: Run the tests on disposable Linux hosts, which needs root, or on those in TEST_HOSTS
 	@$(with_hosts) $(vitest) --project hosts $(ARGS)
 test-faults: needs = haproxy
 test-faults: | ready-test ## Development: Run the fault harness for hours (ARGS=crash-points for one mode; see CONTRIBUTING.md)

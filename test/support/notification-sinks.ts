@@ -10,7 +10,7 @@ export interface NotificationSink {
 }
 
 /** Starts an HTTP server that records the body of every request. */
-export async function startWebhookSink(): Promise<NotificationSink> {
+export async function startWebhookSink(address = "127.0.0.1"): Promise<NotificationSink> {
   const received: string[] = [];
   const server = createHttpServer((request, response) => {
     let text = "";
@@ -20,20 +20,24 @@ export async function startWebhookSink(): Promise<NotificationSink> {
       response.end("ok");
     });
   });
-  return listenOnLoopback(server, received);
+  return startListening(server, received, address);
 }
 
 /** Starts a minimal SMTP server (RFC 5321, without TLS) that records every message. */
 export async function startSmtpSink(): Promise<NotificationSink> {
   const received: string[] = [];
-  return listenOnLoopback(
+  return startListening(
     createServer((socket) => handleSmtpSession(socket, received)),
     received,
   );
 }
 
-async function listenOnLoopback(server: Server, received: string[]): Promise<NotificationSink> {
-  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
+async function startListening(
+  server: Server,
+  received: string[],
+  address = "127.0.0.1",
+): Promise<NotificationSink> {
+  await new Promise<void>((resolve) => server.listen(0, address, resolve));
   return { port: (server.address() as AddressInfo).port, received, close: () => server.close() };
 }
 
