@@ -389,3 +389,11 @@ it.each([
     expectResults({ shell, typescript: savesOnSigterm(points, flags) }, { both });
   },
 );
+
+describe("the observer's kept connection", () => {
+  it("gives up on a redis-cli that prints nothing", () => {
+    const REDIS_CLI = writeTestFile("redis-cli", "#!/bin/sh\nexec sleep 100\n");
+    const code = `KEPT_SECONDS=1; keep_connection; query_kept_info server || echo "failed:$has_kept_connection"`;
+    expect(runShell(code, { REDIS_CLI })).toBe("failed:");
+  });
+});

@@ -323,7 +323,7 @@ watch_files() {
     # shellcheck disable=SC2086 # one argument for each section
     query_kept_info "$sections" || { is_server_alive || return; info=$(query_self INFO $sections </dev/null); }
     case $info in *aof_enabled:*) is_server_alive || return ;; *) info='' && continue ;; esac
-    [ "$kept_replies" -gt 0 ] || keep_connection
+    [ -n "$has_kept_connection" ] || keep_connection
     withdraw_if_diverged
     observe_files "$1"
     update_held_files aof

@@ -118,9 +118,10 @@ query_server() {
 # query_self [COMMAND...]: runs query_server against this node. Call it only in a subshell.
 query_self() { query_server "${LOCAL_HOST:-127.0.0.1}" "$PORT" "$@"; }
 
-# How many replies a kept connection serves. Its successor has the current password and certificate.
-KEPT_REPLIES=60
-kept_replies=0 # how many remain; 0 while there is no kept connection
+# How long a kept connection lasts, in seconds. That bounds a wait for its reply, and its successor has the current password and
+# certificate.
+KEPT_SECONDS=60
+has_kept_connection=''
 
 # keep_connection: starts a redis-cli that stays connected to this node for query_kept_info, because a process and a TLS handshake
 # cost several times as much as the query. Call it just after the server has replied, which shows that it owns its port. Does
@@ -129,17 +130,17 @@ keep_connection() {
   fifo_dir=$node_dir/kept-connection
   rm -rf "$fifo_dir"
   { mkdir "$fifo_dir" && mkfifo "$fifo_dir/in" "$fifo_dir/out"; } 2>/dev/null || return 0
-  (timeout_command='' prints_errors=yes && query_self) <"$fifo_dir/in" >"$fifo_dir/out" &
+  (query_timeout=$KEPT_SECONDS prints_errors=yes && query_self) <"$fifo_dir/in" >"$fifo_dir/out" &
   exec 7<>"$fifo_dir/in" 8<"$fifo_dir/out" # 7 is read-write, to avoid SIGPIPE after redis-cli exits
   rm -rf "$fifo_dir"
-  kept_replies=$KEPT_REPLIES carriage_return=$(printf '\r')
+  has_kept_connection=yes carriage_return=$(printf '\r')
 }
 
 # query_kept_info SECTIONS: sets `info` to the reply to INFO on the kept connection, or fails. Closes that connection after any
-# error, because redis-cli would reconnect without the listener check. Waits for as long as the server hangs.
+# error, because redis-cli would reconnect without the listener check.
 query_kept_info() {
-  [ "$kept_replies" -gt 0 ] || return 1
-  kept_replies=$((kept_replies - 1)) reply_line=''
+  [ -n "$has_kept_connection" ] || return 1
+  reply_line=''
   echo "INFO $1" >&7
   IFS= read -r info <&8
   case $info in '# '*)
@@ -150,9 +151,10 @@ query_kept_info() {
     done
     ;;
   esac
-  [ "$reply_line" = end ] || kept_replies=0
-  [ "$kept_replies" -gt 0 ] || exec 7>&- 8<&-
-  [ "$reply_line" = end ]
+  [ "$reply_line" != end ] || return 0
+  has_kept_connection=''
+  exec 7>&- 8<&-
+  return 1
 }
 
 # send_to_self COMMAND...: sends each argument to this node as one command, using a single redis-cli, and prints the
