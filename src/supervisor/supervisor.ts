@@ -47,6 +47,7 @@ import {
   getRequestedFailoverFlag,
   MasterChangeDetector,
 } from "../features/failover/master-change-detector.ts";
+import { hasPendingWork, listStartableServices } from "./pending-work.ts";
 import type { SupervisorTask } from "../engine/supervisor-task.ts";
 
 /** What the supervisor needs from its environment in addition to the `Runtime` interface. */
@@ -107,6 +108,8 @@ export class Supervisor {
   private lastPassAt: number;
   private lastObservedAt = -Infinity;
   private observeIntervalMs = OBSERVE_INTERVAL_MS;
+  /** While true, no pass runs between two observations. A node that exits closes its connection, which ends this. */
+  private isQuiet = false;
   private lastPids = "";
   private lastHousekeepingAt = -Infinity;
 
@@ -183,7 +186,7 @@ export class Supervisor {
 
   /** Starts the next pass early because a node's process changed. */
   onProcessChanged(): void {
-    this.passSleep.wake();
+    this.requestPass();
   }
 
   /**
@@ -198,7 +201,7 @@ export class Supervisor {
     if (node !== null && !isOnLocalHost(topology, node)) return;
     if (this.masterWatcher.isWatching(host, port))
       void this.checkMasterExit(() => this.masterWatcher.waitForMasterExit());
-    this.passSleep.wake();
+    this.requestPass();
   }
 
   /**
@@ -207,12 +210,19 @@ export class Supervisor {
    */
   private requestObservation(): void {
     this.lastObservedAt = -Infinity;
+    this.requestPass();
+  }
+
+  private requestPass(): void {
+    this.isQuiet = false;
     this.passSleep.wake();
   }
 
   private async runPass(): Promise<void> {
     const now = this.ctx.clock.monotonic();
     const tilted = this.isTilted();
+    const isObservationDue = tilted || now - this.lastObservedAt >= this.observeIntervalMs;
+    if (this.isQuiet && !isObservationDue) return void (this.lastPassAt = now);
     this.currentPass = { tilted };
     if (tilted)
       this.ctx.report(
@@ -224,21 +234,18 @@ export class Supervisor {
       const processes = await this.ctx.runtime.nodes.inspect();
       await this.checkMasterExit(async () => processes);
       const pids = processes.map((each) => each.pid).join();
-      if (tilted || pids !== this.lastPids || now - this.lastObservedAt >= this.observeIntervalMs)
-        await this.observeAndReconcile(processes, tilted);
+      if (isObservationDue || pids !== this.lastPids) await this.observeAndReconcile(processes, tilted);
       this.lastPids = pids;
       const canAct =
         (await reconcileFailoverPause(this.ctx, this.snapshot)) === null && !tilted && this.snapshot !== null;
       await this.nodeRestarter?.runPass(processes, this.snapshot, canAct);
-      const auxServices =
-        this.snapshot?.auxServices.filter((each) => (each.unavailableReason ?? each.portConflict) === null) ??
-        [];
-      await this.auxServiceRestarter?.runPass(auxServices, null, canAct);
+      await this.auxServiceRestarter?.runPass(listStartableServices(this.snapshot), null, canAct);
       if (now - this.lastHousekeepingAt >= HOUSEKEEPING_INTERVAL_MS) {
         this.lastHousekeepingAt = now;
         this.environment.rotateLogs();
       }
     } catch (error) {
+      this.isQuiet = false;
       // Keep supervising after errors such as a full disk.
       this.ctx.report(`supervision cycle failed: ${describeError(error)}`, { level: "error", err: error });
     }
@@ -297,6 +304,7 @@ export class Supervisor {
   private async observeAndReconcile(processes: readonly NodeProcess[], tilted: boolean): Promise<void> {
     const startedAt = this.ctx.clock.monotonic();
     this.lastObservedAt = startedAt;
+    this.isQuiet = true; // first, so that an event during the observation ends it
     const snapshot = await observeCluster(this.ctx);
     await this.masterExitChecks; // a failover in progress records its own result
     this.failoverListener.onSnapshot(snapshot);
@@ -307,10 +315,9 @@ export class Supervisor {
     this.taskRunner.onSnapshot(snapshot);
     this.runLeadTasks(snapshot, isLead);
     this.masterWatcher.onSnapshot(snapshot, processes);
-    this.observeIntervalMs =
-      listConvergenceIssues(this.ctx.topology, snapshot).length === 0
-        ? HEALTHY_OBSERVE_INTERVAL_MS
-        : OBSERVE_INTERVAL_MS;
+    const isHealthy = listConvergenceIssues(this.ctx.topology, snapshot).length === 0;
+    this.observeIntervalMs = isHealthy ? HEALTHY_OBSERVE_INTERVAL_MS : OBSERVE_INTERVAL_MS;
+    this.isQuiet &&= isHealthy && !tilted && !hasPendingWork(snapshot);
     await this.recordPositions(snapshot);
     const due = await this.findDueRepairs(snapshot, processes, startedAt, tilted);
     if (!tilted && snapshot.operation === null) await this.timing.restartIfClockSetBack(snapshot);
