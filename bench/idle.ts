@@ -42,13 +42,14 @@ export async function benchIdle(bench: BenchContext): Promise<Measurement[]> {
 export async function benchHostsIdle(bench: BenchContext): Promise<Measurement[]> {
   if (!canUseHosts(bench)) return [];
   const cluster = new HostsCluster();
-  const destroy = bench.cleanup.defer(() => cluster.destroy());
+  const cleanup = bench.cleanup.createChild();
+  cleanup.defer(() => cluster.destroy());
   await cluster.create(PRODUCTION_YAML);
   const script = formatTicksScript('grep -q /vedette- "$dir/cgroup"');
   const read = async () =>
     (await Promise.all(cluster.hosts.map((host) => runScriptOnHost(host, script)))).join("\n");
   const measurement = await measureIdleCpu(bench, "hosts-idle", "production settings", read);
-  await destroy();
+  await cleanup.dispose();
   return [measurement];
 }
 
