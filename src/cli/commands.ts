@@ -258,6 +258,7 @@ const CONNECTION_COMMANDS = defineCommandGroup("Connecting", [
         "--client <name>",
         "print code for ioredis, node-redis, redis-py, jedis, lettuce, go-redis, cli or url",
       ],
+      ["--user <name>", "print the settings for this user from redis.config.user"],
       JSON_OPTION,
     ],
     runs: IN_CLUSTER_WITHOUT_STATE,

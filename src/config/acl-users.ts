@@ -103,7 +103,7 @@ export const DEFAULT_APPLICATION_ACL: ApplicationAcl = {
 };
 
 /**
- * A pseudo-rule in `security.application.commands` that expands to the default command rules, so that a user
+ * A pseudo-rule in `security.application.commands` and `redis.config.user` that expands to the default command rules, so that a user
  * can add a command without repeating the others.
  */
 export const DEFAULT_COMMANDS_RULE = "+@default";
@@ -163,9 +163,7 @@ export function getSentinelAclRules(user: AclUser, context: AclContext): string[
     case "operator":
       return ["~*", "&*", "+@all"];
     case "application":
-      // Allow all channels, because ACLs compare subscription patterns literally and each client uses its
-      // own: `[-+]sdown` in node-redis, `*` in Lettuce.
-      return ["&*", "-@all", ...SENTINEL_CLIENT_COMMANDS.map((command) => `+${command}`)];
+      return SENTINEL_CLIENT_RULES;
     case "sentinel":
       return [
         "resetchannels",
@@ -292,6 +290,16 @@ const SENTINEL_CLIENT_COMMANDS = [
   "unsubscribe",
   "punsubscribe",
   ...SENTINEL_QUERY_COMMANDS,
+];
+
+/**
+ * An application's rules on a Sentinel. They allow all channels, because ACLs compare subscription patterns literally and each
+ * client uses its own: `[-+]sdown` in node-redis, `*` in Lettuce.
+ */
+export const SENTINEL_CLIENT_RULES = [
+  "&*",
+  "-@all",
+  ...SENTINEL_CLIENT_COMMANDS.map((command) => `+${command}`),
 ];
 
 const SENTINEL_PEER_COMMANDS = ["ping", "publish", "client|setname", "sentinel|is-master-down-by-addr"];

@@ -61,6 +61,7 @@ import { tryOrNull } from "../base/errors.ts";
 import type { RawConfig } from "./config-schema.ts";
 import { resolveSecretPaths } from "./settings/security-settings.ts";
 import { ROOT_SECTION, RUNTIME_KINDS, type ClusterSettings } from "./settings/cluster-settings.ts";
+import { addDiscoveryUsers, expandDefaultCommands } from "./additional-users.ts";
 import { getServerDir } from "./server-user.ts";
 
 /**
@@ -201,8 +202,7 @@ class TopologyResolver {
       proxy: settings.proxy,
       console: settings.console,
       monitoring: settings.monitoring,
-      redis: { nodes: this.#resolveRedisNodes() },
-      sentinel: this.#resolveSentinels(),
+      ...this.#resolveNodes(),
       security: CONVENTIONS[settings.runtime].resolveSecurity(security, this.#stateDir, settings),
       supervisor: settings.supervisor,
       logs: settings.logs,
@@ -236,6 +236,11 @@ class TopologyResolver {
     return ids.length === 0 ? null : ids;
   }
 
+  #resolveNodes(): Pick<Topology, "redis" | "sentinel"> {
+    const nodes = this.#resolveRedisNodes();
+    return { redis: { nodes }, sentinel: this.#resolveSentinels(nodes) };
+  }
+
   #resolveRedisNodes(): [RedisNode, ...RedisNode[]] {
     const { replicas, nodes: overrides } = this.#redis;
     const common = [
@@ -256,6 +261,7 @@ class TopologyResolver {
       capReplicationBacklog(layer);
       thinSavePoints(layer);
       limitReplySize(layer);
+      expandDefaultCommands(layer);
       const hidden = hasReplicaAnnouncedOff(layer);
       if (hidden) preventHiddenReplicaPromotion(layer, this.#sources.problems);
       return {
@@ -276,7 +282,7 @@ class TopologyResolver {
     return requireNonEmpty(nodes);
   }
 
-  #resolveSentinels(): Topology["sentinel"] {
+  #resolveSentinels(dataNodes: readonly RedisNode[]): Topology["sentinel"] {
     const { count, port: _port, quorum, config, nodes: overrides, ...timing } = this.#sentinel;
     const common = [
       createBuiltInDirectiveLayer(SENTINEL_DEFAULTS, { from: "default" }),
@@ -296,7 +302,7 @@ class TopologyResolver {
         kind: "sentinel",
         id,
         ...this.#resolveAddress("sentinel", id, index, node),
-        directives: toSentinelDirectives(layer, this.#settings.name),
+        directives: addDiscoveryUsers(toSentinelDirectives(layer, this.#settings.name), dataNodes),
       };
     });
     if (quorum === null)

@@ -2,6 +2,7 @@ import { spawnSync } from "node:child_process";
 import { cpSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { expect, it } from "vitest";
+import { formatPasswordHashRule } from "../../src/runtimes/shared/node-config/auth-config.ts";
 import { runVedetteSync, runVedetteWithEnv } from "../support/cli.ts";
 import { getTestChartValues, retryUntilResolved } from "../support/kubernetes-cluster.ts";
 import {
@@ -78,6 +79,23 @@ it("loses no writes during `helm upgrade` and `helm rollback`", async () => {
   expect(lost).toBe(0);
   expect(cluster.lostWriteCounts.slice(reportsBefore)).toEqual([]);
   expect(longestGapMs).toBeLessThan(cluster.topology.sentinel.downAfterMs);
+});
+
+it("adds a user to the Sentinels in an upgrade, and removes it in a rollback", async () => {
+  const login = ["env", "REDISCLI_AUTH=secret", "redis-cli", "--user", "billing", "-p", "26379"];
+  const askSentinel = (...command: string[]) =>
+    cluster.kubectl("exec", "cache-sentinel-0", "--", ...login, ...command).catch(String);
+  await deployRelease(
+    "upgrade",
+    `config.redis.config.user=billing on ${formatPasswordHashRule("secret")} ~billing:* +@default`,
+  );
+  await cluster.waitForRollout();
+  expect(await askSentinel("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "cache")).toContain("6379");
+  expect(await askSentinel("SENTINEL", "FAILOVER", "cache")).toContain("NOPERM");
+  expect(await cluster.vedetteInPod("connect-info", "--user", "billing")).toMatch(/user +billing/);
+  await cluster.helm("rollback", RELEASE);
+  await cluster.waitForRollout();
+  expect(await askSentinel("PING")).toContain("NOAUTH");
 });
 
 it("refuses an upgrade that changes the cluster name or the user ID", async () => {

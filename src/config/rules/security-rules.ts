@@ -1,5 +1,6 @@
 import { advise, setting } from "../../base/remedy.ts";
 import { DEFAULT_APPLICATION_ACL, DEFAULT_COMMANDS_RULE, ACL_USERS, getAclUserName } from "../acl-users.ts";
+import { listAdditionalUsers } from "../additional-users.ts";
 import { listConfiguredDirectives, type ValidationRule } from "./validation-rule.ts";
 
 /**
@@ -29,23 +30,33 @@ const MANAGED_TLS_DIRECTIVES = new Set([
 ]);
 
 /**
- * Gives advice if the application may publish to `__sentinel__:hello`, where a forged Sentinel hello message
+ * Gives advice if an application may publish to `__sentinel__:hello`, where a forged Sentinel hello message
  * can change the master.
  */
-export const checkHelloChannelAccess: ValidationRule = ({ security }, { problems, getSourceKey }) => {
+export const checkHelloChannelAccess: ValidationRule = ({ security, redis }, { problems, getSourceKey }) => {
   if (security.auth !== "acl") return;
-  const matchingPattern = security.application.channels.find((pattern) =>
-    matchesGlob(pattern, "__sentinel__:hello"),
-  );
-  if (matchingPattern === undefined) return;
-  problems.info(
-    getSourceKey("security.application.channels"),
-    "allows the application to change which node is master",
-    {
-      found: matchingPattern,
+  const checkPatterns = (key: string, subject: string, patterns: readonly string[]) => {
+    const found = patterns.find((pattern) => matchesGlob(pattern, "__sentinel__:hello"));
+    if (found === undefined) return;
+    problems.info(key, `allows ${subject} to change which node is master`, {
+      found,
       hint: "exclude the channel __sentinel__:hello, because Sentinels trust every message published there",
-    },
+    });
+  };
+  checkPatterns(
+    getSourceKey("security.application.channels"),
+    "the application",
+    security.application.channels,
   );
+  for (const {
+    args: [user, ...rules],
+    origin,
+  } of listAdditionalUsers(redis.nodes)) {
+    const patterns = rules.flatMap(
+      (rule) => /^\(?&(.+?)\)?$/.exec(rule.replace(/allchannels/i, "&*"))?.[1] ?? [],
+    );
+    if (origin.from === "file") checkPatterns(origin.key, `the user ${user}`, patterns);
+  }
 };
 
 /**

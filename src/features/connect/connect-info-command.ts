@@ -9,6 +9,7 @@ import { openPasswordOptionalContext } from "../../terminal/open-context.ts";
 import { renderTable } from "../../terminal/table.ts";
 import { APPLY_BY_RESTART_ADVICE } from "../../config/drift-advice.ts";
 import { toConnectInfoJson, fetchConnectInfo, type ConnectInfo } from "./connect-info.ts";
+import { getUserCredentials } from "./snippets/client-config.ts";
 import { CLIENT_SNIPPETS } from "./snippets/client-snippets.ts";
 import { formatCaFetchCommand, formatPasswordExport } from "./snippets/snippet-helpers.ts";
 
@@ -18,7 +19,9 @@ export async function runConnectInfoCommand({ io, options }: Invocation): Promis
   const ctx = openPasswordOptionalContext(io, options);
   // The hosts' copy of vedette.yaml has no `sshConfig`, so the workstation passes it for the download commands.
   const sshConfig = process.env["VEDETTE_SSH_CONFIG"] ?? ctx.topology.sshConfig;
+  const auth = options.user === undefined ? null : getUserCredentials(ctx.topology, options.user);
   const info = await fetchConnectInfo({ ...ctx, topology: { ...ctx.topology, sshConfig } });
+  if (auth !== null) info.cluster.auth = auth;
   if (options.json) {
     printJson(io, toConnectInfoJson(info, client));
     return 0;

@@ -1,3 +1,6 @@
+import { UsageError } from "../../../base/errors.ts";
+import { advise, setting } from "../../../base/remedy.ts";
+import { listAdditionalUsers } from "../../../config/additional-users.ts";
 import { addKubernetesScope } from "../../../cluster/kubernetes-scope.ts";
 import { findHostsMissingFromCertificate } from "../../../certificates/pem.ts";
 import { isIpAddress } from "../../../config/names-and-addresses.ts";
@@ -131,6 +134,28 @@ export function getInitialClientAddresses(topology: Topology): ClientAddresses {
         }))
       : [],
   };
+}
+
+/**
+ * Returns the credentials of the application's user or of one from `redis.config.user`. Vedette knows only the hash of the latter's password.
+ * @throws {UsageError} if there is no such user
+ */
+export function getUserCredentials(topology: Topology, username: string): ClientCredentials {
+  const application = getClientCredentials(topology);
+  if (application?.username === username) return application;
+  const additional = listAdditionalUsers(topology.redis.nodes).flatMap(({ args }) => args.slice(0, 1));
+  if (additional.includes(username))
+    return {
+      username,
+      variable: PASSWORD_VARIABLE,
+      source: "your own records; vedette.yaml has only its hash",
+      command: null,
+    };
+  const known = [application?.username ?? [], additional].flat();
+  const define = advise`define it in ${setting("redis.config.user")}`;
+  throw new UsageError(`reading --user ${username}: cluster ${topology.name} has no such application user`, {
+    next: known.length === 0 ? define : advise`${define}, or use one of: ${known.join(", ")}`,
+  });
 }
 
 function getClientCredentials(topology: Topology): ClientCredentials | null {

@@ -1,0 +1,42 @@
+import { DEFAULT_APPLICATION_ACL, DEFAULT_COMMANDS_RULE, SENTINEL_CLIENT_RULES } from "./acl-users.ts";
+import type { DirectiveLayer } from "./directive-layers.ts";
+import type { Directive, RedisNode } from "./topology.ts";
+
+// The ACL users from `redis.config.user`, typically one for each application.
+
+/** Matches the ACL rules that decide whether a client can authenticate as a user (`ACLSetUser` in acl.c). */
+const AUTHENTICATION_RULE = /^(?:on|off|nopass|resetpass|reset|[#!][\da-f]{64})$/i;
+
+/** Replaces `+@default` in the users of a data node with the application's default commands. */
+export function expandDefaultCommands(layer: DirectiveLayer): void {
+  const users = layer.get("user");
+  if (users === undefined) return;
+  const expand = (rule: string) =>
+    rule.toLowerCase() === DEFAULT_COMMANDS_RULE ? DEFAULT_APPLICATION_ACL.commands : [rule];
+  layer.set("user", { ...users, lines: users.lines.map((args) => args.flatMap(expand)) });
+}
+
+/** Returns the `user` directives of the data nodes. If nodes define the same name, the first one counts. */
+export function listAdditionalUsers(nodes: readonly RedisNode[]): Directive[] {
+  const users = nodes.flatMap(({ directives }) => directives).filter(({ name }) => name === "user");
+  return users.filter((user) => user === users.find(({ args }) => args[0] === user.args[0]));
+}
+
+/**
+ * Adds the data nodes' users to a Sentinel's directives, with the same passwords and only the permission to discover the master.
+ * Most clients send the same credentials to both. A user from `sentinel.config.user` keeps its own definition.
+ */
+export function addDiscoveryUsers(
+  directives: readonly Directive[],
+  nodes: readonly RedisNode[],
+): Directive[] {
+  const isDefined = (user = "") => directives.some(({ name, args }) => name === "user" && args[0] === user);
+  const added = listAdditionalUsers(nodes)
+    .filter(({ args }) => !isDefined(args[0]))
+    .map(({ args: [user = "", ...rules] }): Directive => ({
+      name: "user",
+      args: [user, ...rules.filter((rule) => AUTHENTICATION_RULE.test(rule)), ...SENTINEL_CLIENT_RULES],
+      origin: { from: "derived", reason: "redis.config.user" },
+    }));
+  return [...directives, ...added];
+}
