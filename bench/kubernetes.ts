@@ -1,3 +1,4 @@
+import { CERT_MANAGER_DEFAULTS, issueCertificateChain } from "../test/support/certificate-chain.ts";
 import {
   KubernetesCluster,
   NODE_CONTROL_COMMAND,
@@ -13,6 +14,7 @@ import {
 } from "../test/support/pod-writer.ts";
 import { createMeasurement, type Measurement } from "./measurement.ts";
 import type { BenchContext } from "./cleanup-stack.ts";
+import { PRODUCTION_VALUES, PRODUCTION_YAML } from "./production-settings.ts";
 
 const PATHS: readonly ClientPath[] = ["Sentinel", "master Service"];
 
@@ -79,7 +81,7 @@ interface KubernetesRun {
 }
 
 /**
- * Benchmarks the Helm chart on the Kubernetes cluster of the current kubectl context. Each run installs a new
+ * Benchmarks the Helm chart with production settings on the Kubernetes cluster of the current kubectl context. Each run installs a new
  * release, because the kubelet delays restarting a container that has crashed before.
  */
 export async function benchKubernetes(bench: BenchContext): Promise<Measurement[]> {
@@ -127,7 +129,8 @@ export async function benchKubernetes(bench: BenchContext): Promise<Measurement[
 async function measureRun(bench: BenchContext, scenarios: readonly Scenario[]): Promise<KubernetesRun> {
   const cluster = new KubernetesCluster();
   const destroy = bench.cleanup.defer(() => cluster.destroy());
-  await cluster.create();
+  await cluster.create(PRODUCTION_YAML);
+  await createTlsSecret(cluster);
   const run: KubernetesRun = { firstWriteMs: await measureInstall(cluster), reports: {} };
   bench.log(`first write: ${JSON.stringify(run.firstWriteMs)}`);
   for (const scenario of scenarios) {
@@ -140,10 +143,20 @@ async function measureRun(bench: BenchContext, scenarios: readonly Scenario[]): 
   return run;
 }
 
+async function createTlsSecret(cluster: KubernetesCluster): Promise<void> {
+  const { root, intermediate, leaf } = await issueCertificateChain({
+    ...CERT_MANAGER_DEFAULTS,
+    hosts: ["localhost", "cache-master", "cache-replicas", "cache-sentinel", "127.0.0.1"],
+  });
+  const stringData = { "ca.crt": root, "tls.crt": leaf.cert + intermediate, "tls.key": leaf.key };
+  const metadata = { name: PRODUCTION_VALUES.tls.existingSecret };
+  await cluster.apply(JSON.stringify({ apiVersion: "v1", kind: "Secret", metadata, stringData }));
+}
+
 /** Returns the time from the start of `helm install` to the first write through each path, in ms. */
 async function measureInstall(cluster: KubernetesCluster): Promise<Record<ClientPath, number>> {
   const startedAt = Date.now();
-  await cluster.deployChart("install");
+  await cluster.deployChart("install", PRODUCTION_VALUES);
   await createClientPods(cluster);
   const measurePath = async (path: ClientPath) => {
     const writer = await PodWriter.start(cluster, "!=", path);

@@ -1,2 +1,8 @@
 /** The settings with which people run a cluster that matters: ACL users, TLS, no eviction, and no writes without a replica. */
 export const PRODUCTION_YAML = "security: on\nprofile: store\ndurability: fenced\n";
+
+/** The same settings as values of the chart, which enables ACL users by default. */
+export const PRODUCTION_VALUES = {
+  tls: { existingSecret: "cache-tls" },
+  config: { profile: "store", durability: "fenced" },
+};
