@@ -171,7 +171,7 @@ export function computeReachedEpoch(startRecord: string | null, replicaOf: Addre
 
 /**
  * Returns the names of a node's data files. With `appendonly` on, Redis loads only the AOF, so a `dump.rdb`
- * next to it does not count as data (trap T1).
+ * next to it does not count as data.
  */
 function listDataFileNames(node: RedisNode, conf: string | null): string[] {
   const getSetting = (name: string, fallback: string) => getDirectiveValue(node, name) ?? fallback;
