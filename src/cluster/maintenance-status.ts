@@ -17,6 +17,8 @@ export interface ScheduledTaskStatus {
   attempts: number;
   /** The error of the last run, or null if it did not fail. */
   error: string | null;
+  /** Set by `vedette backup --scheduled` to request a run now. The start of that run removes it. */
+  isRequested?: true;
 }
 
 /** A switchover that was scheduled with `vedette switchover --at`. It is deleted when it succeeds. */

@@ -238,6 +238,7 @@ const scheduledRunSchema = z.object({
   running: z.boolean(),
   attempts: z.number(),
   error: z.string().nullable(),
+  isRequested: z.literal(true).exactOptional(),
 });
 
 /** Returns the state record with the outcome of a scheduled task's last run. */

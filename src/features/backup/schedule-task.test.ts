@@ -1,6 +1,7 @@
 import { expect, it, describe } from "vitest";
 import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
 import { createMemoryStore } from "../../../test/support/memory-store.ts";
+import type { ScheduledTaskStatus } from "../../cluster/maintenance-status.ts";
 import type { SupervisableRuntime } from "../../runtimes/runtime.ts";
 import type { ClusterStore } from "../../state/cluster-store.ts";
 import {
@@ -75,6 +76,19 @@ it("runs a backup once if the supervisors of two hosts find it due", async () =>
   expect([commands, records.get("run/backup")]).toEqual([[], startedElsewhere]);
 });
 
+it("keeps a request that arrives after the backup has recorded its success", async () => {
+  const { schedule, runtime, records } = setUpDueBackup("");
+  const update = runtime.store.update.bind(runtime.store);
+  runtime.store.update = (record, change) => {
+    const current = records.get("run/backup") as ScheduledTaskStatus;
+    if (current.running) records.set("run/backup", { ...current, running: false, isRequested: true });
+    return update(record, change);
+  };
+  await schedule.run(snapshot);
+  expect(records.get("run/backup")).toMatchObject({ running: false, isRequested: true });
+  expect(records.get("run/prune")).not.toHaveProperty("isRequested");
+});
+
 it("records a backup as successful even if pruning fails", async () => {
   const { records, commands } = await runDueBackup("prune");
   expect(commands).toEqual(["backup", "backup prune --apply --yes"]);
@@ -114,6 +128,16 @@ const nightly = (change: Partial<CronSchedule> = {}): CronSchedule => ({
   timeZone: "UTC",
   jitterMs: 60_000,
   ...change,
+});
+
+it("starts a requested run at once and only once, and keeps the next scheduled run", () => {
+  const due = parseTime("2026-03-10T02:00:00Z");
+  const exhausted = { lastDueAt: due, at: due, running: false, attempts: 4, error: "disk full" };
+  const started = planScheduledRun(nightly(), { ...exhausted, isRequested: true }, due + 1);
+  expect(started).toEqual({ lastDueAt: due, at: due + 1, running: true, attempts: 1, error: "disk full" });
+  const finished = { ...started!, running: false, error: null };
+  expect(planScheduledRun(nightly(), finished, due + 3_600_000)).toBeNull();
+  expect(planScheduledRun(nightly(), finished, parseTime("2026-03-11T02:01:00Z"))).not.toBeNull();
 });
 
 describe("a cron schedule", () => {

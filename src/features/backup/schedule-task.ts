@@ -106,11 +106,16 @@ export class ScheduledJobLauncher implements SupervisorTask {
       `${runtime.paths.logs}/${kind}.log`,
       ...JOB_COMMANDS[kind],
     ).catch(describeError);
-    // Another host may have started a later run since.
+    // Another host may have started a later run since, or a command may have requested one.
     await runtime.store.update(getScheduledRunRecord(kind), (current) =>
       kind !== "prune" && current !== null && current.at !== started.at
         ? current
-        : { ...started, running: false, error: failure },
+        : {
+            ...started,
+            running: false,
+            error: failure,
+            ...(current?.isRequested && { isRequested: current.isRequested }),
+          },
     );
     this.log(`the scheduled ${kind} ${failure === null ? "finished" : "failed"}`, {
       level: failure === null ? "info" : "error",
@@ -168,7 +173,7 @@ export function getScheduleJitterMs({ name, jitterMs }: CronSchedule, due: numbe
  * Returns the state record for a scheduled job that should start now, or null if none is due.
  *
  * Any number of missed runs results in one catch-up run. A failed or interrupted run is retried up to
- * `MAX_ATTEMPTS` attempts in total.
+ * `MAX_ATTEMPTS` attempts in total. A requested run starts without jitter, and also serves as the run that is due.
  */
 export function planScheduledRun(
   schedule: CronSchedule,
@@ -181,6 +186,7 @@ export function planScheduledRun(
     running: true,
     error: before.running ? "the run was interrupted" : before.error,
   };
+  if (before.isRequested) return { ...started, lastDueAt: due ?? before.lastDueAt, attempts: 1 };
   if (due !== null && due > before.lastDueAt)
     return now < due + getScheduleJitterMs(schedule, due)
       ? null

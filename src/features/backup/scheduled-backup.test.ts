@@ -23,7 +23,7 @@ it("recognizes a run that began with an observation from before the request", as
   for (const kind of ["backup", "prune"] as const) await store.write(getScheduledRunRecord(kind), previous);
 
   const result = triggerScheduledBackup(ctx, new AbortController().signal);
-  await expect.poll(() => store.read(record)).toMatchObject({ lastDueAt: 0 });
+  await expect.poll(() => store.read(record)).toEqual({ ...previous, isRequested: true });
   for (const kind of ["backup", "prune"] as const) await store.write(getScheduledRunRecord(kind), requested);
   expect(await result).toEqual(requested);
 });

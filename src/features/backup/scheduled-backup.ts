@@ -38,7 +38,7 @@ export async function triggerScheduledBackup(
 ): Promise<ScheduledTaskStatus> {
   const { clock, runtime, topology } = ctx;
   const action = `running the scheduled backup of ${topology.name}`;
-  const { schedule, jitterMs } = topology.backup;
+  const { schedule } = topology.backup;
   if (schedule === null)
     throw new UsageError(`${action}: backup.schedule is not set`, {
       next: advise`run ${vedette`backup`} for a single backup, or see docs/guides/backups.md to configure a schedule`,
@@ -58,22 +58,24 @@ export async function triggerScheduledBackup(
     throw new VedetteError(`${action}: the supervisor has not loaded the schedule yet`, {
       next: advise`run ${START_PROCESSES}`,
     });
-  if (!before.running) await runtime.store.write(record, { ...before, lastDueAt: 0, attempts: 0 });
+  // A run that is in progress, or has started since the read, serves this request too.
+  if (!before.running)
+    await runtime.store.update(record, (current) =>
+      current?.at === before.at ? { ...current, isRequested: true } : current,
+    );
   const readStartedRun = async () => {
     const current = await runtime.store.read(record);
     // A run has the time of the supervisor's last observation, which can precede this request.
     return current !== null && (before.running || current.at > before.at) ? current : null;
   };
   const options = { intervalMs: POLL_INTERVAL_MS, clock, signal };
-  if ((await pollUntil(readStartedRun, { ...options, timeoutMs: START_TIMEOUT_MS + jitterMs })) === null) {
+  if ((await pollUntil(readStartedRun, { ...options, timeoutMs: START_TIMEOUT_MS })) === null) {
     signal.throwIfAborted();
     throw new VedetteError(`${action}: the supervisor has not started the backup yet`, {
       next: advise`it starts after any running operation, backup or restore; if none is running, run ${vedette`logs supervisor`}`,
     });
   }
-  ctx.report(
-    "waiting for the supervisor to run the backup, which can start up to a minute from now; it continues if you interrupt this command",
-  );
+  ctx.report("waiting for the supervisor to finish the backup; it continues if you interrupt this command");
   const readFinishedRun = async () => {
     if (!(await runtime.supervisor.getStatus()).running)
       throw new VedetteError(
