@@ -3,7 +3,7 @@ import { IN_CLUSTER_WITH_BACKUPS, RESTORE_ROUTES } from "./command-routes.ts";
 
 const STORE_OPTION = [
   "--store <location>",
-  "use this backup location instead of the one in vedette.yaml: a directory or s3://bucket/folder",
+  "use this backup store instead of the one in vedette.yaml: a directory or s3://bucket/folder",
 ] as const;
 const IDENTITY_OPTION = [
   "--identity <file>",

@@ -46,7 +46,7 @@ export const IN_CLUSTER_WITHOUT_STATE: CommandRouting = {
   kubernetes: { kind: "cluster", load: async () => (await loadPodCommands()).forwardToAnyPod },
 };
 
-/** For a command whose `--store` names a backup location. */
+/** For a command whose `--store` names a backup store. */
 export const IN_CLUSTER_WITH_BACKUPS: CommandRouting = {
   hosts: { kind: "cluster", load: async () => (await loadHostsCommands()).forwardBackupCommandToHost },
   kubernetes: IN_POD,

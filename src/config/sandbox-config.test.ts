@@ -23,7 +23,7 @@ describe("sandbox configuration", () => {
     expect(copy.sentinel.downAfterMs).toBe(3_000);
   });
 
-  it("does not use the cluster's backup locations or schedule", () => {
+  it("does not use the cluster's backup stores or schedule", () => {
     const copy = loadSandbox(
       'backup: { dir: /srv/backups, s3: { url: "s3://my-backups/x" }, schedule: "0 2 * * *", pointInTime: true }\n',
     );

@@ -68,7 +68,7 @@ export const BACKUP_FINDINGS = {
     reportedBy: "doctor",
     severities: ["info", "warning"],
     risk: "data that is deleted by mistake cannot be recovered, because deletions are replicated",
-    meaning: "The cluster has no backup. The finding is a warning if the backup location cannot be accessed.",
+    meaning: "The cluster has no backup. The finding is a warning if the backup store cannot be accessed.",
     action: "Run `vedette backup`, and set `backup.schedule`. `vedette backup list` shows an access error.",
   },
   BACKUP_OLD: {

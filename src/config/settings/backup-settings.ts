@@ -61,7 +61,7 @@ const s3Section = defineSection(
   {
     url: defineRequiredKey(
       () => stringSchema("s3://bucket or s3://bucket/folder", (url) => parseS3Url(url) !== null),
-      "The backup location, as s3://bucket or s3://bucket/folder; replaces backup.dir",
+      "The backup store, as s3://bucket or s3://bucket/folder; replaces backup.dir",
     ),
     endpoint: defineNullableKey(
       () => stringSchema("an http:// or https:// URL", /^https?:\/\/\S+$/),

@@ -70,7 +70,7 @@ function countKeys({ keys }: RedisStatus): number {
  * Plans a takeover. Restarting the Sentinels also removes their entries for the old Sentinels, which would otherwise
  * keep them from reaching a majority. A node that is not running learns of the new master when it starts.
  *
- * @param stamp the current time (Unix ms), which names the preserved files
+ * @param stamp the current time (Unix ms), which names the set-aside data
  */
 export function planTakeover(
   topology: Topology,

@@ -11,7 +11,7 @@ import { runUpgradeToTargetCommand } from "./upgrade-target-command.ts";
 export const forwardToHost: WorkstationHandler = async (invocation, argv) =>
   runWithFileTransfers(invocation, argv, await selectTransferTarget(invocation));
 
-/** Like `forwardToHost`, but rejects a backup location on the workstation, which cannot be transferred. */
+/** Like `forwardToHost`, but rejects a backup store on the workstation, which cannot be transferred. */
 export const forwardBackupCommandToHost: WorkstationHandler = async (invocation, argv) => {
   const { store } = invocation.options;
   if (store !== undefined && !store.startsWith("/") && !store.includes("://"))
