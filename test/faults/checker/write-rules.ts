@@ -1,6 +1,6 @@
 import { getReceipt, isAcknowledged, listWrongKeys, type Write } from "./data-model.ts";
 
-// The checker's verdict on the data. It restates docs/concepts/durability.md as a pure function.
+// The checker's verdict on the data. It restates docs/concepts/guarantees.md as a pure function.
 
 export const RULES = [
   "lost-write",
@@ -20,7 +20,7 @@ export interface Violation {
   detail: string;
 }
 
-/** A period (Unix ms) whose writes a fault may lose, according to the durability page. */
+/** A period (Unix ms) whose writes a fault may lose, according to that page. */
 export interface Exposure {
   from: number;
   to: number;

@@ -18,7 +18,7 @@ const UNSYNCED_MS = 2_000;
 const FENCE_MS = 5_500;
 
 /**
- * Returns the writes that a round may lose according to docs/concepts/durability.md, or null if it may lose none.
+ * Returns the writes that a round may lose according to docs/concepts/guarantees.md, or null if it may lose none.
  * @param savedAt when every node last had all its data on disk (Unix ms)
  */
 export function getAllowedLoss(

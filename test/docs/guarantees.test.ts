@@ -1,0 +1,41 @@
+import { posix } from "node:path";
+import { marked, type Tokens } from "marked";
+import { expect, it } from "vitest";
+import { RULES } from "../faults/checker/write-rules.ts";
+import { readRepoFile, repoFiles } from "../repo-files.ts";
+
+const PAGE = "docs/concepts/guarantees.md";
+
+/** Returns the problems of a cell that must name tests as `[TITLE](FILE)`, or rules of the fault harness as code. */
+function checkEvidence(cell: string): string[] {
+  const tests = [...cell.matchAll(/\[([^\]]+)\]\(([^)]+)\)/g)];
+  const ruleList = /\bRules? ([^;]+)/.exec(cell)?.[1] ?? "";
+  const rules = [...ruleList.matchAll(/`([^`]+)`/g)].map(([, rule = ""]) => rule);
+  if (tests.length + rules.length === 0) return [`no test or rule in "${cell}"`];
+  return [
+    ...rules.filter((rule) => !RULES.some((each) => each === rule)).map((rule) => `no rule ${rule}`),
+    ...tests.flatMap(([, title = "", link = ""]) => {
+      const file = posix.join(posix.dirname(PAGE), link);
+      if (!file.endsWith(".test.ts") || !repoFiles.includes(file)) return [`no test file ${file}`];
+      return readRepoFile(file).includes(`"${title}"`) ? [] : [`no test "${title}" in ${file}`];
+    }),
+  ];
+}
+
+it("names an existing test or harness rule in every row of the guarantees", () => {
+  const tables = marked
+    .lexer(readRepoFile(PAGE))
+    .filter((token): token is Tokens.Table => token.type === "table")
+    .filter(({ header }) => header.some(({ text }) => text === "Can be lost"));
+  expect(tables.length).toBeGreaterThan(5);
+  expect(tables.flatMap(({ rows }) => rows.flatMap((row) => checkEvidence(row.at(-1)!.text)))).toEqual([]);
+});
+
+it.each([
+  ["Obvious", "no test or rule"],
+  ["Rules `lost-write` and `no-such`", "no rule no-such"],
+  ["[a title](../../test/no-such.test.ts)", "no test file"],
+  ["[promotes each node](../../test/integration/core/switchover.test.ts)", 'no test "promotes each node"'],
+])("rejects the evidence %s", (cell, problem) => {
+  expect(checkEvidence(cell)).toEqual([expect.stringContaining(problem)]);
+});
