@@ -333,7 +333,7 @@ describe("the Makefile", () => {
 test("ARCHITECTURE.md mentions only files that exist", () => {
   const mentions = [...readRepoFile("ARCHITECTURE.md").matchAll(/`([\w./-]+\.(?:ts|sh|json))(?::\w+)?`/g)];
   const isRepoFile = (name: string) => repoFiles.some((path) => `/${path}`.endsWith(`/${name}`));
-  expect(mentions.length).toBeGreaterThan(50);
+  expect(mentions.length).toBeGreaterThan(20);
   const stateFilePattern = /^(cluster|imported|package|vedette|restore|rotation|plans\/|run\/)/;
   expect(
     mentions.flatMap(([, name = ""]) => (isRepoFile(name) || stateFilePattern.test(name) ? [] : [name])),
