@@ -1,6 +1,6 @@
-// Rejects non-standard terms in code, so that names, comments and messages stay readable (see CONTRIBUTING.md).
+// Rejects non-standard and retired terms in code and documentation (see CONTRIBUTING.md and docs/concepts/glossary.md).
 //
-// Usage: node scripts/check-terms.mjs
+// Usage: node scripts/check-terms.mjs [FILE...]
 import { readdirSync, readFileSync, statSync } from "node:fs";
 import { join, relative } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -8,8 +8,13 @@ import { fileURLToPath } from "node:url";
 const self = fileURLToPath(import.meta.url);
 const root = join(self, "..", "..");
 
-const CHECKED_DIRS = ["src", "test", "bench", "scripts", "assets", "chart"];
-const CHECKED_FILES = ["Makefile", "Dockerfile", "vedette.yaml", "ARCHITECTURE.md", "CONTRIBUTING.md"];
+const CHECKED_DIRS = ["src", "test", "bench", "scripts", "assets", "chart", "docs"];
+const CHECKED_FILES = [
+  "Makefile",
+  "Dockerfile",
+  "vedette.yaml",
+  ...readdirSync(root).filter((name) => name.endsWith(".md")),
+];
 
 /** Each banned term, as a regular expression over lowercase words, and what to write instead. */
 const BANNED_TERMS = [
@@ -29,33 +34,49 @@ const BANNED_TERMS = [
   ["rehears\\w+|practis\\w+", "dry run or drill"],
   ["newborn", "bootstrap"],
   ["patience", "timeout"],
-].map(([terms, replacement]) => ({ pattern: new RegExp(`\\b(?:${terms})\\b`), replacement }));
+  ["(?:kept|preserved) (?:files|sets?|aof sets?)|saved backlogs?", "safety copy or set-aside data"],
+  ["(?:point in time|pitr) archives?", "AOF archive"],
+].map(compileTerm);
+
+/** Terms that are banned only in documents. Identifiers and file names may still contain them. */
+const BANNED_DOCUMENT_TERMS = [
+  ["backup (?:locations?|repositor(?:y|ies))", "backup store"],
+  ["outside replicas?", "foreign replica"],
+].map(compileTerm);
+
+/** Compiles a term so that it also matches if it continues on the next line. */
+function compileTerm([terms, replacement]) {
+  return { pattern: new RegExp(`\\b(?:${terms.replaceAll(" ", "(?: |\\n *)")})\\b`, "g"), replacement };
+}
 
 /** Splits camelCase, snake_case and kebab-case, so that identifiers are checked like prose. */
-function toLowercaseWords(line) {
-  return line.replaceAll(/(?<=[a-z])(?=[A-Z])|[_-]/g, " ").toLowerCase();
+function toLowercaseWords(text) {
+  return text.replaceAll(/(?<=[a-z])(?=[A-Z])|[_-]/g, " ").toLowerCase();
 }
 
 function findBannedTerms(file) {
-  return readFileSync(file, "utf8")
-    .split("\n")
-    .map(toLowercaseWords)
-    .flatMap((words, index) =>
-      BANNED_TERMS.flatMap(({ pattern, replacement }) => {
-        const term = pattern.exec(words)?.[0];
-        return term ? [`${relative(root, file)}:${index + 1}: replace "${term}" with ${replacement}`] : [];
-      }),
-    );
+  const words = toLowercaseWords(readFileSync(file, "utf8"));
+  const terms = file.endsWith(".md") ? [...BANNED_TERMS, ...BANNED_DOCUMENT_TERMS] : BANNED_TERMS;
+  return terms.flatMap(({ pattern, replacement }) =>
+    [...words.matchAll(pattern)].map(({ 0: term, index }) => {
+      const line = words.slice(0, index).split("\n").length;
+      return `${relative(root, file)}:${line}: replace "${term.replace(/\s+/g, " ")}" with ${replacement}`;
+    }),
+  );
 }
 
-const problems = [
-  ...CHECKED_DIRS.flatMap((dir) =>
-    readdirSync(join(root, dir), { recursive: true }).map((name) => join(dir, name)),
-  ),
-  ...CHECKED_FILES,
-]
-  .map((path) => join(root, path))
-  .filter((file) => file !== self && statSync(file).isFile())
-  .flatMap(findBannedTerms);
+function listCheckedFiles() {
+  return [
+    ...CHECKED_DIRS.flatMap((dir) =>
+      readdirSync(join(root, dir), { recursive: true }).map((name) => join(dir, name)),
+    ),
+    ...CHECKED_FILES,
+  ]
+    .map((path) => join(root, path))
+    .filter((file) => file !== self && !/\.(?:png|gif)$/.test(file) && statSync(file).isFile());
+}
+
+const namedFiles = process.argv.slice(2);
+const problems = (namedFiles.length > 0 ? namedFiles : listCheckedFiles()).flatMap(findBannedTerms);
 for (const problem of problems) console.error(problem);
 process.exitCode = problems.length === 0 ? 0 : 1;
