@@ -1,4 +1,4 @@
-import { Command, Help, Option } from "commander";
+import { Command, Help, InvalidArgumentError, Option } from "commander";
 import { getProgramName } from "../base/program-name.ts";
 import { COMMANDS } from "./commands.ts";
 import { runRoutedCommand } from "./route-command.ts";
@@ -109,7 +109,9 @@ function addCommand(
 ): void {
   const command = registerCommand(program, spec).exitOverride().helpOption("-h, --help", "show help");
   for (const argument of command.registeredArguments) argument.description = spec.argument ?? "";
-  for (const [flags, description] of spec.options ?? []) command.option(flags, description);
+  for (const [flags, description] of spec.options ?? [])
+    if (flags.startsWith("--may-stop ")) command.option(flags, description, rejectRepetition);
+    else command.option(flags, description);
   for (const flag of spec.hiddenFlags ?? []) command.addOption(new Option(flag).hideHelp());
   command.action(async () => {
     const options = command.optsWithGlobals<CliOptions>();
@@ -129,6 +131,12 @@ function registerCommand(program: Command, spec: CliCommandSpec): Command {
     program.commands.find((each) => each.name() === first) ??
     program.command(first).description(spec.summary).helpCommand(false);
   return parent.command([second, ...others].join(" ")).description(spec.summary);
+}
+
+/** By default, the last value wins. A safety check would then seem to approve the earlier ones too. */
+function rejectRepetition(value: string, previous: string | undefined): string {
+  if (previous !== undefined) throw new InvalidArgumentError("Check one host or node at a time.");
+  return value;
 }
 
 function isString(value: unknown): value is string {

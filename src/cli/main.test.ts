@@ -110,6 +110,7 @@ describe("exit codes", () => {
     [["start"], /specify a node: redis-master, redis-slave-1, /],
     [["config", "nonsense"], /unknown command 'nonsense'/],
     [["logs", "-n"], /argument missing/],
+    [["health", "--may-stop", "a", "--may-stop", "b"], /one host or node at a time/],
   ])("returns 2 and explains the problem on stderr for the invalid command line %j", async (argv, text) => {
     expect(await runCli(argv, io)).toBe(2);
     expect(stderr).toMatch(text);
