@@ -141,6 +141,8 @@ describe("switchover", () => {
 
   it("does not claim a lossless move if Sentinel promotes another replica than the candidate", async () => {
     await startTestCluster();
+    // Selects the standard method on Valkey 9 too. The coordinated one waits for whichever replica Sentinel selects.
+    await cluster.call("redis-master", "ACL", "SETUSER", "default", "-failover");
     const { store } = cluster.runtime;
     let isWithdrawn = false;
     const runtime = overrideRuntimePart(cluster.runtime, "store", {
