@@ -50,12 +50,15 @@ export function createMeasurement(
     value: median(samples),
     samples,
     baseline: baseline === undefined ? null : { ...baseline, value: median(baseline.samples) },
-    ratio:
-      baseline === undefined
-        ? null
-        : median(samples.map((sample, run) => sample / (baseline.samples[run] ?? NaN))),
+    ratio: baseline === undefined ? null : computeRatio(samples, baseline.samples),
     targets,
   };
+}
+
+/** Compares the samples in pairs, or their medians if the baseline has another number of runs. */
+function computeRatio(samples: readonly number[], baseline: readonly number[]): number {
+  if (samples.length !== baseline.length) return median(samples) / median(baseline);
+  return median(samples.map((sample, run) => sample / (baseline[run] ?? NaN)));
 }
 
 /** Returns whether the measurement meets all of its targets, or null if it has none. */
