@@ -31,7 +31,8 @@ import {
   type OperationRefusal,
   type SnapshotWithTopology,
 } from "./cluster-view.ts";
-import type { Snapshot } from "./snapshot.ts";
+import type { Address, Snapshot } from "./snapshot.ts";
+import { checkAdoptedMasterUp, isExternalMaster } from "./external-master.ts";
 
 export type OperationToCheck =
   | { operation: "testFailover" }
@@ -168,11 +169,19 @@ function getReinitPreconditions(id: NodeId): Precondition[] {
     (view) => checkNodeExists(view, id),
     (view) => checkIsReplica(view, id),
     checkNoPendingRestore,
-    checkReportedMasterUp,
+    (view) =>
+      isConnectedToAdoptedMaster(view, id) ? checkAdoptedMasterUp(view) : checkReportedMasterUp(view),
     checkSingleMaster,
     checkMasterWritable,
     checkNoFailoverInProgress,
   ];
+}
+
+/** A snapshot has no status of an adopted master, but the node's replication link shows that it runs. */
+function isConnectedToAdoptedMaster({ snapshot }: SnapshotWithTopology, id: NodeId): boolean {
+  const { link, replicaOf = null } = snapshot.nodes.find(({ node }) => node === id) ?? {};
+  const isAdopted = (address: Address | null) => address !== null && isExternalMaster(snapshot, address);
+  return link === "up" && isAdopted(replicaOf) && isAdopted(snapshot.master);
 }
 
 /**

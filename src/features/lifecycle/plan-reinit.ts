@@ -52,7 +52,9 @@ export function checkReinitDiskSpace(
   keepOldData: boolean,
 ): string | null {
   // Allow for the received RDB and the AOF created from it. Each is smaller than the master's data in memory.
-  const needed = 2 * (snapshot.nodes.find(({ node }) => node === snapshot.master?.node)?.memoryBytes ?? 0);
+  // An adopted master has no status, but its replicas have its data.
+  const sources = snapshot.nodes.filter(({ node }) => node === (snapshot.master?.node ?? node));
+  const needed = 2 * Math.max(0, ...sources.map(({ memoryBytes }) => memoryBytes ?? 0));
   const free = disk.freeBytes + (keepOldData ? 0 : disk.bytes);
   if (free >= needed) return null;
   return `a full resync may need ${prettyBytes(needed)} of disk space, but only ${prettyBytes(free)} is free`;
