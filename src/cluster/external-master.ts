@@ -1,6 +1,6 @@
 import { advise, vedette } from "../base/remedy.ts";
 import type { OperationRefusal } from "./cluster-view.ts";
-import type { Address, Snapshot } from "./snapshot.ts";
+import type { Address, RedisStatus, Snapshot } from "./snapshot.ts";
 import type { ExternalMasterStatus } from "./maintenance-status.ts";
 
 /**
@@ -12,6 +12,19 @@ export function isExternalMaster(
   { host, port }: Address,
 ): boolean {
   return externalMaster?.host === host && externalMaster.port === port;
+}
+
+/**
+ * Returns true for a replica of the adopted server that a full resync has left empty. A replica deletes its data before
+ * it loads the RDB, and then reports offset 1. If Valkey cannot load the RDB of Redis, that state lasts.
+ */
+export function isEmptiedByResync(
+  snapshot: Pick<Snapshot, "externalMaster">,
+  { role, link, replicaOf, offset, keys }: RedisStatus,
+): boolean {
+  if (role !== "replica" || link === "up" || replicaOf === null || !isExternalMaster(snapshot, replicaOf))
+    return false;
+  return (offset ?? 0) <= 1 && Object.values(keys ?? {}).every((count) => count === 0);
 }
 
 /**

@@ -4,6 +4,7 @@ import type { RestartHolds } from "../runtimes/interface/node-host.ts";
 import { describePromotionEviction, estimatePromotionEviction } from "../cluster/eviction.ts";
 import { isConnectedReplica } from "../cluster/cluster-view.ts";
 import { hasDiverged } from "../cluster/divergence.ts";
+import { isEmptiedByResync } from "../cluster/external-master.ts";
 
 /**
  * A repair that reverts temporary settings that safe start left on a node, or that keeps a replica from being
@@ -129,18 +130,22 @@ function planFenceRepair(
 }
 
 /**
- * Makes a replica ineligible while it has diverged or would evict keys as master. The priority is the only way to influence a
+ * Makes a replica ineligible while it has diverged, has been emptied or would evict keys as master. The priority is the only way to influence a
  * failover that Sentinel starts itself. `planPriorityRepair` restores it.
  */
 function planPromotionGuard(status: RedisStatus, snapshot: Snapshot): SafeStartConfigRevert[] {
-  const isUnfit = hasDiverged(status) || describePromotionEviction(snapshot, status) !== null;
-  if (status.priority === 0 || !isUnfit) return [];
-  // The reason identifies the repair across observations, so it must not contain a size.
-  const reason = hasDiverged(status)
-    ? "it has rejected a replicated command"
-    : "as master, it would evict keys that the current master keeps";
+  const reason = status.priority === 0 ? null : describeUnfitReplica(status, snapshot);
+  if (reason === null) return [];
   const settings = ["replica-priority", "0"];
   return [{ node: status.node, settings, reason, delayMs: 0, generation: `${status.runId}` }];
+}
+
+/** The text identifies the repair across observations, so it must not contain a size. */
+function describeUnfitReplica(status: RedisStatus, snapshot: Snapshot): string | null {
+  if (hasDiverged(status)) return "it has rejected a replicated command";
+  if (isEmptiedByResync(snapshot, status)) return "a full resync from the adopted server has left it empty";
+  if (describePromotionEviction(snapshot, status) === null) return null;
+  return "as master, it would evict keys that the current master keeps";
 }
 
 function planPriorityRepair(

@@ -5,7 +5,7 @@ import { evaluateFailover } from "../../cluster/availability.ts";
 import { checkPreconditions } from "../../cluster/check-preconditions.ts";
 import { getForcedFailoverCommand } from "../../cluster/checks/foreign-server-checks.ts";
 import { createSnapshotWithTopology, formatList, type OperationRefusal } from "../../cluster/cluster-view.ts";
-import { isAdoptedMasterDown, isExternalMaster } from "../../cluster/external-master.ts";
+import { isAdoptedMasterDown, isEmptiedByResync, isExternalMaster } from "../../cluster/external-master.ts";
 import { checkFailoverNotPaused } from "../../cluster/preconditions.ts";
 import type { Address, Snapshot } from "../../cluster/snapshot.ts";
 import { withLease, type Context } from "../../engine/context.ts";
@@ -133,6 +133,14 @@ async function assertCommitAllowed(
   if (!isExternalMaster(snapshot, master)) assertNone(await checkOldServerStopped(ctx, master, accepted));
   const takeover = selectTakeover(ctx.topology, await addLastWriteTimes(ctx, snapshot));
   if ("reason" in takeover) throw createCommitRefusal(externalMaster, takeover);
+  const isEmptied = snapshot.nodes.some(
+    (each) => each.node === takeover.node && isEmptiedByResync(snapshot, each),
+  );
+  if (isEmptied && !accepted.includes("incomplete-sync"))
+    assertNone({
+      reason: `${takeover.node} has no keys and is not in sync, so a full resync from the old server may have failed`,
+      next: advise`start the old server again; to continue with an empty cluster, add --accept incomplete-sync`,
+    });
   return { externalMaster, snapshot, takeover };
 }
 
