@@ -58,6 +58,21 @@ export function canLoadRdb(reader: Release, writer: Release): boolean | null {
 }
 
 /**
+ * Returns true if `reader` is Valkey 9 or later and `writer` is Redis 7.4 or later. With `rdb-version-check relaxed`, that
+ * Valkey loads such an RDB if it has only the types that both products share, and stops at any other type (rdb.c,
+ * `RDB_FOREIGN_TYPE_MIN`).
+ */
+export function canLoadRdbWhenRelaxed(reader: Release, writer: Release): boolean {
+  const isValkey9 = (compareFeatureVersions(reader, { product: "Valkey", version: "9.0" }) ?? -1) >= 0;
+  return isValkey9 && writer.product === "Redis" && canLoadRdb(reader, writer) === false;
+}
+
+/** Returns true for the header of an RDB of Redis 7.4 or later, such as `REDIS0012`. */
+export function isRedisOnlyRdbHeader(header: string): boolean {
+  return Number(/^REDIS(\d{4})/.exec(header)?.[1]) > LAST_SHARED_RDB_VERSION;
+}
+
+/**
  * Compares the feature versions (7.0 of 7.0.15) of two releases of one product.
  *
  * @returns a negative number if `one` is older, 0, or a positive number; null for different products or an unknown version

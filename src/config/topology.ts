@@ -281,3 +281,8 @@ export function isPersistenceDisabled(node: RedisNode): boolean {
   // Only the last line matters, because `save ""` clears all earlier save points.
   return !node.appendOnly && saves.at(-1)?.args.join("") === "";
 }
+
+/** Returns true if every data node has Valkey's `rdb-version-check relaxed`, with which it can load RDB files of Redis 7.4 or later. */
+export function hasRelaxedRdbCheck({ redis }: Topology): boolean {
+  return redis.nodes.every((node) => getDirectiveValue(node, "rdb-version-check") === "relaxed");
+}

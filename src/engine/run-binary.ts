@@ -14,7 +14,15 @@ const KILL_GRACE_PERIOD_MS = 2_000;
 const MAX_OUTPUT_CHARS = 32 * 1024 * 1024;
 
 /** A binary has run, and has failed or was killed. */
-export class BinaryFailedError extends VedetteError {}
+export class BinaryFailedError extends VedetteError {
+  /** The complete output. The message has only its last lines. */
+  readonly stdout: string;
+
+  constructor(message: string, stdout: string) {
+    super(message);
+    this.stdout = stdout;
+  }
+}
 
 export interface RunBinaryOptions {
   /** Terminates the process when aborted. */
@@ -76,7 +84,7 @@ export function requireSuccessfulExit(activity: string, path: string, result: Pr
   const { code, exitSignal, stdout } = result;
   if (code === 0) return stdout;
   const failure = exitSignal === null ? `exit code ${code}` : `killed by ${exitSignal}`;
-  throw new BinaryFailedError(`${activity}: ${basename(path)}: ${failure}${formatLastLines(result)}`);
+  throw new BinaryFailedError(`${activity}: ${basename(path)}: ${failure}${formatLastLines(result)}`, stdout);
 }
 
 function formatLastLines({ stdout, stderr }: { stdout: string; stderr: string }): string {

@@ -80,11 +80,13 @@ export async function* readReplicationBacklog(
   }
 }
 
-function buildAuthCommands({ username, password }: ConnectOptions): string[][] {
+/** Returns the `AUTH` command for a raw connection, or nothing without a password. */
+export function buildAuthCommands({ username, password }: ConnectOptions): string[][] {
   return password ? [["AUTH", ...(username ? [username] : []), password]] : [];
 }
 
-function openSocket({ host, port, via, tls }: ConnectOptions): Socket {
+/** Starts to open a raw connection to a server. */
+export function openSocket({ host, port, via, tls }: ConnectOptions): Socket {
   const target = via ?? { host, port };
   return tls ? connectTls({ ...target, ...tls }) : connectPlain(target);
 }

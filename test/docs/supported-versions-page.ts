@@ -43,6 +43,9 @@ combinations:
 | Redis 8.8.0 | 24 | 5.5 |
 | Valkey 9.1.0 | 24 | 5.5 |
 
+Valkey 9 or later can [adopt or restore the data of Redis 7.4 or later](../guides/migration.md#migrate-from-redis-74-or-later-to-valkey) if a trial
+load succeeds. The tests move data from Redis ${readBootstrapVersion("redis-server")} to Valkey ${readBootstrapVersion("valkey-server")}.
+
 For security fixes, run at least the following patch release of your release line. \`vedette doctor\` reports an older
 upstream build as [VERSION_OUTDATED](findings.md#version_outdated). Distribution packages may contain backported fixes.
 

@@ -69,6 +69,8 @@ import {
 } from "./external-master.ts";
 import { planExternalAclGrant, listUsersToGrant } from "./access-grants.ts";
 import { formatKeyCount, formatHostPort, checkAdoptionPreconditions } from "./adoption-preconditions.ts";
+import { runTrialLoad } from "./trial-load.ts";
+import type { TrialLoadResult } from "../upgrade/preflight/redis-to-valkey.ts";
 import { sumKeyCounts } from "../backup/backup-manifest.ts";
 import { promotionExecutors } from "../failover/promotion/promotion-executors.ts";
 
@@ -158,7 +160,9 @@ export const adoptOperation: Operation<AdoptRequest, AdoptPlan, AdoptResult> = {
 async function proposeCopy(ctx: Context, request: AdoptRequest): Promise<Proposal<AdoptPlan>> {
   const server = await resolveServerAddress(request.server ?? "");
   const snapshot = await observeCluster(ctx);
-  const inspection = await assertAdoptable(ctx, snapshot, server, request);
+  const inspection = await assertAdoptable(ctx, snapshot, server, request, (bytes) =>
+    runTrialLoad(ctx, server, request.login, bytes),
+  );
   const keys = sumKeyCounts(inspection.keys);
   const { name, security } = ctx.topology;
   const credentialsNotice =
@@ -190,6 +194,7 @@ async function assertAdoptable(
   snapshot: Snapshot,
   server: Address,
   request: AdoptRequest,
+  tryLoading: (memoryBytes: number) => Promise<TrialLoadResult>,
 ): Promise<SourceInspection & { preflight: PreflightReport | null }> {
   const activity = `adopting ${request.server}`;
   const recorded = await ctx.runtime.store.read(EXTERNAL_MASTER_RECORD);
@@ -248,7 +253,9 @@ async function assertAdoptable(
   if (recorded !== null) return { ...inspection, replicas, preflight: null };
   const redis = await connectToExternalServer(server, request.login);
   try {
-    const preflight = await preflightAdoption(ctx, snapshot, redis, request.accept ?? []);
+    const preflight = await preflightAdoption(ctx, snapshot, redis, request.accept ?? [], () =>
+      tryLoading(bytes),
+    );
     // A user that has the name of one of the cluster's users can be neither declared nor accepted, so that refusal comes first.
     await planExternalAclGrant(redis, formatHostPort(server), listUsersToGrant(ctx, "redis"));
     assertPreflightPassed(activity, preflight);
@@ -265,7 +272,10 @@ async function startAdoption(
 ): Promise<AdoptionStageResult> {
   const server = await resolveServerAddress(request.server ?? "");
   const snapshot = withoutOwnOperation(await observeCluster(ctx));
-  const { sentinels, replicas } = await assertAdoptable(ctx, snapshot, server, request);
+  // The plan has passed its trial load. If the data has changed since, the initial sync fails and is rolled back.
+  const { sentinels, replicas } = await assertAdoptable(ctx, snapshot, server, request, async () => ({
+    isLoaded: true,
+  }));
   const { store } = ctx.runtime;
   const recorded = await store.read(EXTERNAL_MASTER_RECORD);
   const redis = await connectToExternalServer(server, request.login);

@@ -2,9 +2,12 @@ import { createHash } from "node:crypto";
 import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { describeError } from "../../base/errors.ts";
+import { createRefusalError, describeError } from "../../base/errors.ts";
+import { advise, CONFIG_FILE, setting, vedette } from "../../base/remedy.ts";
+import { formatList } from "../../cluster/cluster-view.ts";
+import { isRedisOnlyRdbHeader } from "../../cluster/version-compatibility.ts";
 import type { ClusterOnDiskState } from "../../runtimes/interface/node-records.ts";
-import { getDirectiveValue, type NodeId } from "../../config/topology.ts";
+import { hasRelaxedRdbCheck, type NodeId } from "../../config/topology.ts";
 import type { Context } from "../../engine/context.ts";
 import {
   isUnsupportedDataFormat,
@@ -38,12 +41,33 @@ export async function assertServerCanLoadData(
   const formats = [...new Set(withData.flatMap(({ format }) => format?.rdbHeader ?? []))].toSorted();
   const inParts = withData.some(({ format }) => format?.isMultiPartAof === true);
   const cacheKey = createHash("sha256")
-    .update(JSON.stringify(["loads", sandbox.serverBuildId, formats, inParts, hasRelaxedRdbCheck(ctx)]))
+    .update(
+      JSON.stringify(["loads", sandbox.serverBuildId, formats, inParts, hasRelaxedRdbCheck(ctx.topology)]),
+    )
     .digest("hex");
   if (sandbox.readCache(cacheKey) !== null) return;
   const { reader, isConclusive } = await probeRdbSupport(ctx, formats);
   assertDataFormatSupported(ctx.topology, reader, withData);
   if (isConclusive) sandbox.writeCache(cacheKey, formats.join(" "));
+}
+
+/**
+ * Refuses to remove `rdb-version-check relaxed` while a node needs it for its next start. Valkey keeps an RDB that it has
+ * received from Redis as the base of its AOF, until the next rewrite.
+ */
+export async function assertRelaxedCheckKept(ctx: Context, { redis }: ClusterOnDiskState): Promise<void> {
+  const changed: NodeId[] = [];
+  for (const { node, format } of redis) {
+    if (!isRedisOnlyRdbHeader(format?.rdbHeader ?? "")) continue;
+    const changes = await ctx.runtime.config.getPendingChanges(node);
+    if (changes.some(({ name, from }) => name === "rdb-version-check" && from.length > 0)) changed.push(node);
+  }
+  const blocked = changed.length === 0 ? [] : await findNodesWithTooNewDataFormat(ctx, changed);
+  if (blocked.length === 0) return;
+  throw createRefusalError(
+    `changing rdb-version-check: ${formatList(blocked)} could not start again, because the files still have the RDB format of Redis`,
+    advise`set ${setting("redis.config.rdb-version-check", "relaxed")} in ${CONFIG_FILE} again; before you remove it, run ${vedette`connect NODE -- BGREWRITEAOF`} for each of these nodes (BGSAVE without an AOF)`,
+  );
 }
 
 /** Returns those of the given nodes whose data format is too new for the installed server. */
@@ -95,13 +119,9 @@ async function canReadRdbFormat(ctx: Context, dir: string, format: string): Prom
   try {
     const output = await runRdbCheck(ctx, `reading ${format}`, file);
     // valkey-check-rdb exits with 0 for a Redis format that the server only loads with this setting.
-    return hasRelaxedRdbCheck(ctx) || !output.includes("rdb-version-check relaxed");
+    return hasRelaxedRdbCheck(ctx.topology) || !output.includes("rdb-version-check relaxed");
   } catch (error) {
     // allow-text-match: the output of redis-check-rdb
     return /\[info\] \d+ keys read/.test(describeError(error)) ? false : null;
   }
-}
-
-function hasRelaxedRdbCheck({ topology }: Context): boolean {
-  return topology.redis.nodes.every((node) => getDirectiveValue(node, "rdb-version-check") === "relaxed");
 }

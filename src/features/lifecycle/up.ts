@@ -25,7 +25,7 @@ import {
 } from "./eviction-check.ts";
 import { listStartupImpacts } from "./lifecycle-impacts.ts";
 import { planUp } from "./plan-up.ts";
-import { assertServerCanLoadData } from "./data-compatibility.ts";
+import { assertRelaxedCheckKept, assertServerCanLoadData } from "./data-compatibility.ts";
 import { assertReceiversUsable } from "../configuration/dry-run/check-receivers.ts";
 import { assertConfigDryRunPasses } from "../configuration/dry-run/config-dry-run.ts";
 import { runSteps } from "../../engine/step-runner.ts";
@@ -82,6 +82,7 @@ export async function getStartupSteps(ctx: Context, options: UpOptions): Promise
   const stopped = processes.filter((each) => each.state === "stopped").map((each) => each.node);
   // check first, because another cluster's records say nothing about this cluster's master
   await assertNoResourceConflicts(ctx, stopped);
+  await assertRelaxedCheckKept(ctx, records);
   await assertServerCanLoadData(ctx, { records, processes }, stopped);
   return planUp(topology, {
     processes,

@@ -322,13 +322,13 @@ describe.each(CURRENT_SERVERS)("adoption into $name", (server) => {
 });
 
 it.each([
-  { from: REDIS_8, to: VALKEY_9 },
-  { from: VALKEY_9, to: REDIS_8 },
-])("adopt, upgrade and up refuse to move from $from.name to $to.name", async ({ from, to }) => {
+  { from: REDIS_8, to: VALKEY_9, adoptReason: "only with rdb-version-check relaxed" },
+  { from: VALKEY_9, to: REDIS_8, adoptReason: "cannot load the data of" },
+])("adopt, upgrade and up refuse to move from $from.name to $to.name", async ({ from, to, adoptReason }) => {
   const reason = /RDB version \d+\) cannot load the data of/;
   const target = await startCluster(TWO_NODES + ONE_SENTINEL_YAML + NO_AUTH_YAML + to.yaml);
   expect((await expectRefusedAdoption(target, await startSource([], getServerBinary(from)))).err).toMatch(
-    reason,
+    adoptReason,
   );
 
   const cluster = await startCluster(TWO_NODES + ONE_SENTINEL_YAML + NO_AUTH_YAML + from.yaml);

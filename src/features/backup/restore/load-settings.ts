@@ -10,6 +10,7 @@ const LOAD_SETTING_NAMES = new Set([
   "databases",
   "list-compress-depth",
   "loadmodule",
+  "rdb-version-check",
   "rdbchecksum",
   "sanitize-dump-payload",
 ]);

@@ -19,7 +19,7 @@ import { InsufficientMemoryError, withScratchServer } from "../verification/scra
 import { getRequiredDatabaseCount } from "./load-settings.ts";
 import type { FetchedRestoreData, RestoreSource, RestoreSourceRequest } from "./restore-source.ts";
 import { fetchRestoreRdb, SCRATCH_DATABASE_COUNT, SCRATCH_SAVE_TIMEOUT_MS } from "./fetch-restore-rdb.ts";
-import { SINGLE_FILE_AOF_ADVICE, throwWithFormat } from "./unsupported-formats.ts";
+import { listOneWayWarnings, SINGLE_FILE_AOF_ADVICE, throwWithFormat } from "./unsupported-formats.ts";
 
 /**
  * Fetches the data for a restore to a local RDB file and verifies that it loads. Throws, without changing the
@@ -36,11 +36,18 @@ export async function prepareRestoreSource(request: RestoreSourceRequest): Promi
   const data = { ...file, ...contents, ...(damage.length > 0 && { ignoredProblems: damage }) };
   if (warningIfEmpty !== undefined && sumKeyCounts(data.keys) === 0)
     request.ctx.report(warningIfEmpty, { level: "warn" });
-  const { version: serverVersion } = await detectInstalledServerBuild(request.ctx, request.action);
+  const server = await detectInstalledServerBuild(request.ctx, request.action);
+  const warnings = [...(data.warnings ?? []), ...(await listOneWayWarnings(data.rdb, server))];
   const expiredCount = await checkRdbIntegrity(request, data.rdb);
   const updatedCounts =
     expiredCount > 0 && request.keepExpired ? await persistExpiredKeys(request, data) : {};
-  return { ...data, ...updatedCounts, serverVersion, expired: expiredCount };
+  return {
+    ...data,
+    ...updatedCounts,
+    ...(warnings.length > 0 && { warnings }),
+    serverVersion: server.version,
+    expired: expiredCount,
+  };
 }
 
 type RdbContents = Omit<FetchedRestoreData, "source" | "storeLocation" | "rdb" | "warnings">;

@@ -1,6 +1,7 @@
 import { createReadStream } from "node:fs";
 import { text } from "node:stream/consumers";
 import { createRefusalError } from "../../../base/errors.ts";
+import { isRedisOnlyRdbHeader, type Release } from "../../../cluster/version-compatibility.ts";
 import { DataLoadRejectedError, OTHER_SERVER_ADVICE } from "../verification/scratch-server.ts";
 
 /** Redis 7 converts such a file in the same way (aofUpgradePrepare). A restore then runs only its data commands. */
@@ -33,6 +34,14 @@ export async function throwWithFormat(action: string, file: string, error: unkno
     cause: error,
     next: `unless it is damaged, ${OTHER_SERVER_ADVICE}`,
   });
+}
+
+/** Returns a warning if `server` is Valkey and the file is from Redis 7.4 or later, because the data cannot move back. */
+export async function listOneWayWarnings(file: string, server: Release): Promise<string[]> {
+  if (server.product !== "Valkey" || !isRedisOnlyRdbHeader(await readHeader(file))) return [];
+  return [
+    "Redis cannot load the files of Valkey 9 or later, so writes after this restore cannot move back to Redis; keep the source until you have tested your applications",
+  ];
 }
 
 function readHeader(file: string): Promise<string> {

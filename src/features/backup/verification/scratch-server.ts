@@ -1,11 +1,11 @@
 import { randomUUID } from "node:crypto";
-import { mkdtemp, rm, symlink, writeFile } from "node:fs/promises";
+import { mkdtemp, readdir, rm, symlink, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { basename, dirname, join } from "node:path";
 import { stretchTimeout } from "../../../base/cpu-starvation.ts";
 import { pollIndefinitely } from "../../../base/clock.ts";
 import { describeError, VedetteError } from "../../../base/errors.ts";
-import { advise, CONFIG_FILE, setting, vedette } from "../../../base/remedy.ts";
+import { advise, APPLY_CONFIG, CONFIG_FILE, setting, vedette } from "../../../base/remedy.ts";
 import type { ConfLine } from "../../../config/conf-parser.ts";
 import type { Context } from "../../../engine/context.ts";
 import {
@@ -28,6 +28,7 @@ import {
   type ScratchExit,
   type ScratchProcess,
 } from "./scratch-process.ts";
+import { describeForeignType, findUnloadableKey, parseUnloadableType } from "./unloadable-key.ts";
 
 const CONNECT_TIMEOUT_MS = 5_000;
 const QUOTED_LOG_LINES = 6;
@@ -117,7 +118,7 @@ export async function withScratchServer<T>(
       workspace === undefined
         ? spawnScratchProcess(binary, conf)
         : await startScratchProcessIn(workspace, binary, { conf, data, socket });
-    const redis = await waitUntilLoaded(server, socket, options);
+    const redis = await waitUntilLoaded(ctx, server, socket, options);
     try {
       const { usesImages } = RUNTIME_TRAITS[ctx.topology.runtime];
       const result = await work(redis, usesImages ? join(dir, SOCKET) : socket);
@@ -201,22 +202,34 @@ function renderScratchConfig(
 export const OTHER_SERVER_ADVICE =
   "restore it into a cluster that runs the product which wrote it, in the same or a newer version";
 
-/** Creates the error that explains why a scratch server exited before it had loaded its data. */
+/**
+ * Creates the error that explains why a scratch server exited before it had loaded its data.
+ * @param exampleKey a key of the type that it could not load (`findUnloadableKey`)
+ */
 export function createScratchExitError(
   action: string,
   { code, exitSignal, output, cause }: ScratchExit,
+  exampleKey: string | null = null,
 ): VedetteError {
   // `docker run` exits with 137 after SIGKILL.
   if (exitSignal === "SIGKILL" || code === 137)
     return new InsufficientMemoryError(
       `${action}: the temporary server was killed (SIGKILL), probably by the kernel's OOM killer`,
     );
-  const type = /no matching module(?: type)? '([^']+)'/.exec(output)?.[1];
-  if (type !== undefined)
-    return new IncompatibleSettingsError(
-      `${action}: the data requires a module (${type}) that the nodes do not load`,
+  const type = parseUnloadableType(output);
+  const example = exampleKey === null ? "" : `, for example the key ${exampleKey}`;
+  if (type !== null && "foreignType" in type)
+    return new DataLoadRejectedError(
+      `${action}: Valkey cannot load ${describeForeignType(type.foreignType)} from Redis${example}`,
       {
-        next: advise`add the module to ${setting("redis.config.loadmodule")} in ${CONFIG_FILE}, then retry`,
+        next: "delete or replace all keys of that type on the source, then retry; or keep this data on Redis",
+      },
+    );
+  if (type !== null)
+    return new IncompatibleSettingsError(
+      `${action}: the data requires a module (${type.moduleType}) that the nodes do not load${example}`,
+      {
+        next: advise`add the module to ${setting("redis.config.loadmodule")} in ${CONFIG_FILE}, or delete its data on the source; then retry`,
       },
     );
   if (/Can't load module from|FATAL CONFIG FILE ERROR/.test(output)) {
@@ -243,6 +256,14 @@ export function createScratchExitError(
       },
     );
   const version = /Can't handle RDB format version (\d+)/.exec(output)?.[1];
+  // Valkey reserves the RDB versions 12 to 79 for Redis.
+  if (Number(version) < 80 && Number(/Valkey version=(\d+)/.exec(output)?.[1]) >= 9)
+    return new DataLoadRejectedError(
+      `${action}: the data has RDB version ${version} of Redis, which Valkey loads only with rdb-version-check relaxed`,
+      {
+        next: advise`set ${setting("redis.config.rdb-version-check", "relaxed")} in ${CONFIG_FILE}, run ${APPLY_CONFIG}, then retry`,
+      },
+    );
   if (version !== undefined)
     return new DataLoadRejectedError(
       `${action}: the data has RDB version ${version}, which this cluster's server cannot read`,
@@ -270,14 +291,34 @@ function formatLastErrors(output: string): string {
     .join("");
 }
 
+/** Returns a key of the type that a scratch server has rejected, or null. A failed search must not hide that error. */
+async function findExampleKey(
+  ctx: Context,
+  { rdb, appendOnly, signal }: ScratchServerOptions,
+  { output }: ScratchExit,
+): Promise<string | null> {
+  const type = parseUnloadableType(output);
+  if (type === null) return null;
+  try {
+    if (appendOnly?.dir == null) return await findUnloadableKey(ctx, rdb, type, signal);
+    const aofDir = join(dirname(rdb), appendOnly.dir);
+    const base = (await readdir(aofDir)).find((name) => name.endsWith(".base.rdb"));
+    return base === undefined ? null : await findUnloadableKey(ctx, join(aofDir, base), type, signal);
+  } catch {
+    return null;
+  }
+}
+
 async function waitUntilLoaded(
+  ctx: Context,
   server: ScratchProcess,
   path: string,
-  { action, signal }: ScratchServerOptions,
+  options: ScratchServerOptions,
 ): Promise<RedisConnection> {
+  const { action, signal } = options;
   return pollIndefinitely({ intervalMs: 50, signal }, async () => {
     const exit = server.getExit();
-    if (exit !== null) throw createScratchExitError(action, exit);
+    if (exit !== null) throw createScratchExitError(action, exit, await findExampleKey(ctx, options, exit));
     const redis = await connect({
       host: "127.0.0.1",
       port: 0,

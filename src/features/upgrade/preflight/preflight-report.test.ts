@@ -49,6 +49,39 @@ function buildReport(
 const listBlockers = (...args: Parameters<typeof buildReport>) =>
   buildReport(...args).blockers.map(({ accept }) => accept);
 
+describe("from Redis 8 to Valkey 9", () => {
+  const listCommands = (...pairs: [name: string, sentAs: string][]) =>
+    new Map(pairs.map(([name, sentAs]) => [name, { sentAs, isReplicated: true }]));
+  const redis = createServer({
+    version: "8.8.0",
+    modules: ["vectorset"],
+    commands: listCommands(["set", "set"], ["arset", "arset"]),
+  });
+  const valkey = createServer({
+    product: "Valkey",
+    version: "9.1.0",
+    commands: listCommands(["set", "set"]),
+  });
+  const move = { isRelaxed: true, usedCommands: new Set(["set"]), trial: { isLoaded: true } } as const;
+
+  it.each([
+    ["a successful trial load", {}, []],
+    ["a strict version check", { isRelaxed: false, trial: null }, [null]],
+    ["a failed trial load", { trial: { isLoaded: false, reason: "a stream", fix: "delete it" } }, [null]],
+    ["a missing command in use", { usedCommands: new Set(["arset"]) }, ["commands"]],
+    ["unknown command statistics", { usedCommands: null }, ["commands"]],
+  ])("lists the blockers for %s", (_, changes, expected) => {
+    expect(listBlockers(redis, valkey, { move: { ...move, ...changes } })).toEqual(expected);
+  });
+
+  it("refuses a renamed command even if it is unused", () => {
+    const renamed = { ...valkey, commands: listCommands(["set", "hidden"]) };
+    expect(listBlockers(redis, renamed, { move: { ...move, usedCommands: new Set() } })).toEqual([
+      "commands",
+    ]);
+  });
+});
+
 describe("settings", () => {
   it("suggests the nested key, because vedette.yaml rejects a dotted one", () => {
     const [blocker] = buildReport(withSettings(), withSettings({ maxmemory: "999" })).blockers;

@@ -19,6 +19,7 @@ import {
 import { ACL_USERS } from "../../../config/acl-users.ts";
 import type { CommandName } from "../../../redis/command-table.ts";
 import { formatList } from "../../../cluster/cluster-view.ts";
+import { findMoveObstacle, type RedisToValkeyMove } from "./redis-to-valkey.ts";
 
 /**
  * The release, settings, modules and users of one side of a migration. A field is null if it could not be
@@ -44,6 +45,8 @@ export interface Migration {
   accepted: readonly string[];
   /** Adoption only: the source cannot show that it has applied every replicated write, which a rollback requires. */
   lacksErrorCounters?: boolean;
+  /** Set only for an adoption from Redis 7.4 or later into nodes that all run Valkey 9 or later. */
+  move?: RedisToValkeyMove;
 }
 
 /** A reason to refuse the migration. */
@@ -71,7 +74,7 @@ export interface PreflightReport {
 
 /** Compares the two sides of a migration and decides what blocks it. */
 export function buildPreflightReport(migration: Migration): PreflightReport {
-  const { kind, source, clients, targets, accepted } = migration;
+  const { kind, source, clients, targets, accepted, move } = migration;
   // Nodes can run different versions during an upgrade, so report the least compatible one.
   const target =
     targets.find((each) => findReleaseBlocker(kind, source, each) !== null) ??
@@ -84,17 +87,18 @@ export function buildPreflightReport(migration: Migration): PreflightReport {
   const settings = source.settings && targetSettings && compareSettings(source.settings, targetSettings);
   const users =
     source.users && targetUsers && compareSourceAndTargetAclUsers(source.users, clients, targetUsers);
+  const obstacle = move === undefined ? null : findMoveObstacle(move, source, target);
   const blockers = [
-    findReleaseBlocker(kind, source, target),
-    ...findModuleBlockers(source, targets),
-    findCommandBlocker(source, targets),
+    move === undefined ? findReleaseBlocker(kind, source, target) : obstacle && { accept: null, ...obstacle },
+    ...findModuleBlockers(migration),
+    findCommandBlocker(migration),
     ...(settings ?? []).map(findSettingBlocker),
     ...(kind === "adopt" ? (users ?? []) : []).map(findUserBlocker),
   ].filter((blocker) => blocker !== null);
   return {
     source: describeRelease(source),
     target: describeRelease(target),
-    rdbCompatible: canLoadRdb(target, source),
+    rdbCompatible: move === undefined ? canLoadRdb(target, source) : (move.trial?.isLoaded ?? null),
     settings,
     users,
     rollback: assessRollback(migration, target),
@@ -142,12 +146,10 @@ function findReleaseBlocker(
   return null;
 }
 
-function findModuleBlockers(
-  source: PreflightServerProfile,
-  targets: readonly PreflightServerProfile[],
-): PreflightBlocker[] {
+function findModuleBlockers({ source, targets, move }: Migration): PreflightBlocker[] {
   const describeProblem = (name: string) => {
-    if (targets.some(({ modules }) => modules?.includes(name) === false))
+    // Redis 8 always has modules. The trial load shows whether they hold data.
+    if (move === undefined && targets.some(({ modules }) => modules?.includes(name) === false))
       return `the target does not have the module ${name} and cannot load its keys`;
     const version = source.moduleVersions?.get(name) ?? 0;
     return targets.some(({ moduleVersions }) => (moduleVersions?.get(name) ?? version) < version)
@@ -162,11 +164,11 @@ function findModuleBlockers(
   });
 }
 
-/** Returns a blocker unless every target accepts each command that the source can replicate, under the same name. */
-function findCommandBlocker(
-  { commands }: PreflightServerProfile,
-  targets: readonly PreflightServerProfile[],
-): PreflightBlocker | null {
+/**
+ * Returns a blocker unless every target accepts each command that the source can replicate, under the same name. Valkey
+ * always lacks some commands of Redis, so in that move a missing command counts only if the source has run it.
+ */
+function findCommandBlocker({ source: { commands }, targets, move }: Migration): PreflightBlocker | null {
   if (commands === undefined) return null;
   if (commands === null || targets.some((target) => target.commands === null))
     return {
@@ -174,10 +176,13 @@ function findCommandBlocker(
       reason: `it is unknown whether the target accepts every replicated command, because COMMAND failed on the ${commands === null ? "source" : "target"}`,
       fix: "allow COMMAND on that server",
     };
+  const isUnused = (name: string) =>
+    move?.usedCommands?.has(name) === false && targets.every((target) => !target.commands?.has(name));
   const rejected = [...commands]
     .filter(
       ([name, { sentAs, isReplicated }]) =>
         isReplicated &&
+        !isUnused(name) &&
         (sentAs === null || targets.some((target) => target.commands?.get(name)?.sentAs !== sentAs)),
     )
     .map(([name]) => name.toUpperCase());
@@ -185,7 +190,9 @@ function findCommandBlocker(
   return {
     accept: "commands",
     reason: `the source can replicate ${formatList(rejected.toSorted())}, which the target lacks or knows by another name, so those writes would be lost`,
-    fix: advise`use the source's server version, and its rename-command lines in ${setting("redis.config.rename-command")} in ${CONFIG_FILE}, then run ${vedette`restart`}`,
+    fix: move?.usedCommands
+      ? "stop using these commands and run CONFIG RESETSTAT on the source, or rename commands identically on both sides"
+      : advise`use the source's server version, and its rename-command lines in ${setting("redis.config.rename-command")} in ${CONFIG_FILE}, then run ${vedette`restart`}`,
   };
 }
 
@@ -217,7 +224,7 @@ function findUserBlocker(user: AclUserMigrationCheck): PreflightBlocker | null {
 }
 
 function assessRollback(
-  { kind, source, lacksErrorCounters }: Migration,
+  { kind, source, lacksErrorCounters, move }: Migration,
   target: Release,
 ): PreflightReport["rollback"] {
   if (lacksErrorCounters === true)
@@ -229,6 +236,11 @@ function assessRollback(
   const [from, to] = [formatRelease(source), formatRelease(target)];
   if (compareFeatureVersions(source, target) === 0)
     return { possible: "yes", reason: "both sides run the same feature release" };
+  if (move !== undefined)
+    return {
+      possible: "uncertain",
+      reason: `it works only while ${from} stays connected as a replica and accepts every command; it cannot load the data of ${to}, so neither a full resync nor a backup can move the data back`,
+    };
   const canLoad = canLoadRdb(source, target);
   const commands = `${from} may reject commands that ${to} replicates, and would then be missing those writes`;
   if (canLoad === true) return { possible: "uncertain", reason: commands };

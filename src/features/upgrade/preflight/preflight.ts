@@ -2,13 +2,19 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { stretchTimeout } from "../../../base/cpu-starvation.ts";
-import type { Release } from "../../../cluster/version-compatibility.ts";
+import { canLoadRdbWhenRelaxed, type Release } from "../../../cluster/version-compatibility.ts";
 import type { Snapshot } from "../../../cluster/snapshot.ts";
 import { describeError, createRefusalError, VedetteError } from "../../../base/errors.ts";
 import { advise, vedette } from "../../../base/remedy.ts";
 import { queryInfo, type RedisConnection } from "../../../redis/connection.ts";
 import { getServerInfo } from "../../../redis/info.ts";
-import { getMaxMemory, getDirectiveValue, type NodeId, type RedisNode } from "../../../config/topology.ts";
+import {
+  getMaxMemory,
+  getDirectiveValue,
+  hasRelaxedRdbCheck,
+  type NodeId,
+  type RedisNode,
+} from "../../../config/topology.ts";
 import { FENCE_CLIENT_NAME } from "../../../config/settings/fence-timing.ts";
 import { PROXY_CLIENT_NAME } from "../../../config/settings/proxy-settings.ts";
 import { readReplicationErrorBaseline } from "../../../engine/actions/replication-errors.ts";
@@ -18,18 +24,21 @@ import { parseClientList, parseKeyValueReply } from "../../../engine/parse-diagn
 import { getDatabaseCount, selectDataLoadingSettings } from "../../backup/restore/load-settings.ts";
 import {
   buildPreflightReport,
+  type Migration,
   type PreflightReport,
   type PreflightServerProfile,
   PREFLIGHT_COMPARED_SETTINGS,
   parseEnabledAclUsers,
   type ConnectedClient,
 } from "./preflight-report.ts";
+import { parseUsedCommands, type TrialLoadResult } from "./redis-to-valkey.ts";
 import { readCommandNames } from "../../../redis/command-table.ts";
 
 const TARGET_START_TIMEOUT_MS = 30_000;
 
 /**
  * Compares the external master behind `redis` with the running nodes before an adoption. Changes nothing.
+ * @param runTrialLoad called if only the data can show whether the nodes load it, and nothing else blocks the adoption
  * @throws {VedetteError} if either side cannot be inspected
  */
 export async function preflightAdoption(
@@ -37,6 +46,7 @@ export async function preflightAdoption(
   snapshot: Snapshot,
   redis: RedisConnection,
   accepted: readonly string[],
+  runTrialLoad: () => Promise<TrialLoadResult>,
 ): Promise<PreflightReport> {
   const aliases = ctx.topology.redis.nodes[0].directives
     .filter(({ name }) => name === "rename-command")
@@ -45,6 +55,7 @@ export async function preflightAdoption(
   const inspectNode = async (node: RedisConnection) => ({
     ...(await inspectServer(node)),
     commands: await readCommands(node),
+    isRelaxed: String(await node.call("CONFIG", "GET", "rdb-version-check")).endsWith("relaxed"),
   });
   const { source, clients } = await inspectSource(redis).catch((cause: unknown) => {
     throw new VedetteError(
@@ -70,14 +81,26 @@ export async function preflightAdoption(
   const baseline = await readReplicationErrorBaseline(redis);
   const lacksErrorCounters = baseline === null || baseline.markerCalls === 0;
   const targets = [first, ...others] as const;
-  return buildPreflightReport({
+  const migration: Migration = {
     kind: "adopt",
     source: { ...source, commands: await readCommands(redis) },
     clients,
     targets,
     accepted,
     lacksErrorCounters,
-  });
+  };
+  if (!targets.every((target) => canLoadRdbWhenRelaxed(target, source)))
+    return buildPreflightReport(migration);
+  const move = {
+    isRelaxed: hasRelaxedRdbCheck(ctx.topology) && targets.every(({ isRelaxed }) => isRelaxed),
+    usedCommands: await redis.call("INFO", "commandstats").then(
+      (info) => parseUsedCommands(String(info)),
+      () => null,
+    ),
+  };
+  const untried = buildPreflightReport({ ...migration, move: { ...move, trial: null } });
+  if (untried.blockers.length > 0) return untried;
+  return buildPreflightReport({ ...migration, move: { ...move, trial: await runTrialLoad() } });
 }
 
 /**
