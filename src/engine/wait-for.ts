@@ -1,3 +1,4 @@
+import { isSameNode } from "../cluster/cluster-view.ts";
 import { evaluateFindings } from "../cluster/evaluate-findings.ts";
 import {
   summarizeConvergenceWait,
@@ -16,7 +17,7 @@ import { awaitCluster } from "./actions/await-cluster.ts";
 import { requireNode, type Context } from "./context.ts";
 import type { AwaitCondition } from "./steps.ts";
 import { pollUntil } from "../base/clock.ts";
-import { findNodeByAddress, type NodeId } from "../config/topology.ts";
+import type { NodeId } from "../config/topology.ts";
 import { observeCluster } from "./observe-cluster.ts";
 
 const DEFAULT_HINT = advise`run ${vedette`status`} for the cluster state, or ${vedette`logs NODE`} for the log of one node`;
@@ -218,11 +219,13 @@ function findSyncBlocker(
   const status = nodes.find((each) => each.node === id);
   if (status === undefined) return `${id} is not part of the cluster`;
   if (status.state !== "up") return `${id} is ${status.state}${status.reason ? `: ${status.reason}` : ""}`;
-  const upstream =
-    status.replicaOf === null
-      ? null
-      : findNodeByAddress(ctx.topology, status.replicaOf.host, status.replicaOf.port);
-  if (status.role !== "replica" || upstream?.id !== master?.node)
+  const { role, replicaOf } = status;
+  if (
+    role !== "replica" ||
+    replicaOf === null ||
+    master === null ||
+    !isSameNode(ctx.topology, replicaOf, master)
+  )
     return `${id} does not replicate from the master yet`;
   if (status.link === "sync") return `${id} is performing a full resync`;
   if (status.link !== "up") return `${id} is not connected to its master yet`;
