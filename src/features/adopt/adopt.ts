@@ -70,7 +70,7 @@ import {
 import { planExternalAclGrant, listUsersToGrant } from "./access-grants.ts";
 import { formatKeyCount, formatHostPort, checkAdoptionPreconditions } from "./adoption-preconditions.ts";
 import { runTrialLoad } from "./trial-load.ts";
-import type { TrialLoadResult } from "../upgrade/preflight/redis-to-valkey.ts";
+import type { TrialLoadResult } from "../upgrade/preflight/redis-to-valkey-decision.ts";
 import { sumKeyCounts } from "../backup/backup-manifest.ts";
 import { promotionExecutors } from "../failover/promotion/promotion-executors.ts";
 

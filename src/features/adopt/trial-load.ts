@@ -18,7 +18,7 @@ import {
   withScratchServer,
 } from "../backup/verification/scratch-server.ts";
 import { assertFreeMemory } from "../backup/verification/verify-rdb.ts";
-import type { TrialLoadResult } from "../upgrade/preflight/redis-to-valkey.ts";
+import type { TrialLoadResult } from "../upgrade/preflight/redis-to-valkey-decision.ts";
 import { formatHostPort } from "./adoption-preconditions.ts";
 import type { ExternalMasterCredentials } from "./external-master.ts";
 

@@ -126,7 +126,8 @@ it("adopts Redis 8 under writes without a loss, and rolls back to it", async () 
   await writer.waitForWrite();
   // These types cannot arrive in an RDB, but their commands replicate.
   await source.call("XADD", "events", "1-1", "field", "value");
-  await source.call("HSETEX", "session", "EX", "1000", "FIELDS", "1", "field", "value");
+  await source.call("HSET", "session", "field", "value");
+  await source.call("HEXPIRE", "session", "1000", "FIELDS", "1", "field");
   await runOk(cluster, "switchover", "--yes");
   await writer.waitForWrite();
   expect(await writer.findLostWrites(true)).toEqual([]);

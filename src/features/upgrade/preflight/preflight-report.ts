@@ -19,7 +19,7 @@ import {
 import { ACL_USERS } from "../../../config/acl-users.ts";
 import type { CommandName } from "../../../redis/command-table.ts";
 import { formatList } from "../../../cluster/cluster-view.ts";
-import { findMoveObstacle, type RedisToValkeyMove } from "./redis-to-valkey.ts";
+import { findMoveObstacle, type RedisToValkeyMove } from "./redis-to-valkey-decision.ts";
 
 /**
  * The release, settings, modules and users of one side of a migration. A field is null if it could not be

@@ -31,7 +31,7 @@ import {
   parseEnabledAclUsers,
   type ConnectedClient,
 } from "./preflight-report.ts";
-import { parseUsedCommands, type TrialLoadResult } from "./redis-to-valkey.ts";
+import { parseUsedCommands, type TrialLoadResult } from "./redis-to-valkey-decision.ts";
 import { readCommandNames } from "../../../redis/command-table.ts";
 
 const TARGET_START_TIMEOUT_MS = 30_000;
