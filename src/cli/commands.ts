@@ -299,6 +299,7 @@ const CONFIGURATION_COMMANDS = defineCommandGroup("Configuration", [
         "--security <mode>",
         "on: generate users, passwords and TLS certificates; off (default): for local access only",
       ],
+      ["--profile <name>", "cache (default): evict keys when memory is full; store: never evict keys"],
       ["--force", "overwrite an existing file"],
     ],
     runs: INIT_ROUTES,

@@ -38,6 +38,7 @@ function getOptionValues({ files, clients }: CompletionCandidates): Record<strin
     role: ["master", "replica"],
     section: INFO_SECTIONS.split(" "),
     tests: ["set", "get", "incr", "lpush", "rpush", "hset", "sadd", "ping"],
+    profile: ["cache", "store"],
     security: ["on", "off"],
     through: ["sentinels", "proxy"],
     client: clients,

@@ -109,6 +109,8 @@ export interface NodeDiagnostics {
   /** The slow log, newest first. */
   slowLog: SlowCommand[];
   bigKeys: { sampled: number; found: BigKey[] } | null;
+  /** The job queue frameworks whose keys were found. Null if this node was not searched. */
+  jobQueues: string[] | null;
   /** The node's ACL users, or null if they could not be read. */
   users: AclUserDiagnostics[] | null;
   /** The denied commands and failed logins from `ACL LOG`, newest first. */

@@ -40,6 +40,11 @@ export function hasEvictingPolicy({ evictionPolicy }: MemorySettings): boolean {
   return (evictionPolicy ?? NO_EVICTION) !== NO_EVICTION;
 }
 
+/** Returns true if a master with these settings evicts keys when its memory is full. */
+export function canEvictKeys(settings: MemorySettings): boolean {
+  return hasEvictingPolicy(settings) && (settings.maxMemoryBytes ?? 0) > 0;
+}
+
 /** Formats settings such as `maxmemory 256 MiB and allkeys-lru`. */
 export function formatMemorySettings({ maxMemoryBytes, evictionPolicy }: MemorySettings): string {
   return `maxmemory ${formatBytes(maxMemoryBytes ?? 0)} and ${evictionPolicy ?? NO_EVICTION}`;

@@ -6,6 +6,8 @@ interface TemplateOptions {
   schemaPath: string | null;
   naming: (typeof NAMING_SCHEMES)[number];
   isSecured: boolean;
+  /** True sets `profile: store`. A cache needs no key, because it is the default. */
+  isStore?: boolean;
   runtime?: RuntimeKind | undefined;
 }
 
@@ -15,7 +17,13 @@ interface TemplateOptions {
  * YAML forbids repeating a key, so the file sets as few keys as possible and a guide's snippet can be appended. Each
  * example is one line, so that it is valid when uncommented on its own.
  */
-export function renderConfigTemplate({ schemaPath, naming, isSecured, runtime }: TemplateOptions): string {
+export function renderConfigTemplate({
+  schemaPath,
+  naming,
+  isSecured,
+  isStore = false,
+  runtime,
+}: TemplateOptions): string {
   return `${renderHeader(schemaPath)}
 # The data nodes' names: redis-1, redis-2 (numbered), or redis-master, redis-slave-1 (roles). A node keeps its name
 # after a failover. Choose this before the first start.
@@ -26,7 +34,7 @@ ${NAME_EXAMPLE}
 # ACL users and TLS, with generated passwords and certificates. See docs/guides/security.md.
 ${isSecured ? SECURITY_SECTION : "# security: on"}
 
-${DATA_EXAMPLES}
+${renderDataSettings(isStore)}
 
 # The number of replicas, the first port, and any redis.conf directives.
 # redis: { replicas: 3, port: 6379, config: { appendfsync: everysec } }
@@ -44,7 +52,7 @@ ${runtime === undefined ? RUNTIME_EXAMPLE : `# Where the nodes run.\nruntime: ${
 }
 
 /** Returns the configuration file that `vedette init --runtime hosts` writes. */
-export function renderHostsConfigTemplate(schemaPath: string | null): string {
+export function renderHostsConfigTemplate(schemaPath: string | null, isStore = false): string {
   return `${renderHeader(schemaPath)}
 ${NAME_EXAMPLE}
 
@@ -57,7 +65,7 @@ hosts:
 # The SSH configuration file for reaching the hosts. By default, ssh reads ~/.ssh/config.
 # sshConfig: ssh_config
 
-${DATA_EXAMPLES}
+${renderDataSettings(isStore)}
 `;
 }
 
@@ -81,7 +89,9 @@ security:
   tls: on
   # clientCertificates: required`;
 
-const DATA_EXAMPLES = `# The maxmemory of each node: dev (256mb, the default), small (1gb), medium (4gb) or large (16gb).
+const renderDataSettings = (
+  isStore: boolean,
+) => `# The maxmemory of each node: dev (256mb, the default), small (1gb), medium (4gb) or large (16gb).
 # size: small
 # Never evict keys. By default, the cluster is a cache.
-# profile: store`;
+${isStore ? "" : "# "}profile: store`;

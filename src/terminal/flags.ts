@@ -66,6 +66,7 @@ export const FLAGS = [
   "--port <port>",
   "--print",
   "--production",
+  "--profile <name>",
   "--read-replicas",
   "--reboot",
   "--replicas <addresses>",

@@ -35,6 +35,7 @@ export function createNodeDiagnostics(
     rates: { seconds: 1, connections: 0, evicted: 0, readOnlyErrors: 0, writtenBytes: 14 },
     slowLog: [],
     bigKeys: { sampled: 10, found: [] },
+    jobQueues: null,
     users: null,
     aclDenials: [],
     misdirectedWriters: [],

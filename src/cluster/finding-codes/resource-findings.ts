@@ -33,6 +33,16 @@ export const RESOURCE_FINDINGS = {
     action:
       "Raise `redis.config.maxmemory` and run `vedette up`. If keys must never be evicted, set `profile: store`.",
   },
+  JOBS_EVICTABLE: {
+    rank: 1085,
+    reportedBy: "doctor",
+    severities: ["warning"],
+    risk: "jobs or their locks are deleted without an error when memory is full",
+    meaning:
+      "The cluster has keys of BullMQ, Sidekiq, Celery or RQ, and its `maxmemory-policy` evicts keys. The search knows only the default key prefixes, and can miss a small BullMQ queue among more than 100,000 keys.",
+    action:
+      "Set `profile: store`, remove any other `maxmemory-policy`, and run `vedette up`. Keep cache entries in a separate cluster.",
+  },
   EVICTION_ENABLED: {
     rank: 890,
     reportedBy: "status",

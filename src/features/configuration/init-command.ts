@@ -24,6 +24,13 @@ const SECURITY_CHOICES = {
   on: "clients with a password, over TLS; passwords and certificates are generated (security: on)",
 } as const;
 
+/** The same for each `--profile` value. */
+const PROFILE_CHOICES = {
+  cache: "a cache: evict the least recently used keys when memory is full",
+  store:
+    "a store, such as for job queues: never evict keys, and reject writes when memory is full (profile: store)",
+} as const;
+
 /** Whether a runtime needs its own template, because it requires a list of hosts. */
 const NEEDS_HOST_LIST: Record<RuntimeKind, boolean> = {
   local: false,
@@ -53,24 +60,25 @@ export async function runInitCommand({ io, options }: Invocation): Promise<numbe
   };
   const flag = displayPath === "vedette.yaml" ? [] : ["-f", displayPath];
   const runtime = options.runtime === undefined ? undefined : parseRuntimeKind(options.runtime);
-  if (runtime !== undefined && NEEDS_HOST_LIST[runtime]) {
-    if ((options.security ?? "on") !== "on")
-      throw new UsageError(
-        `reading --security ${options.security}: nodes on several hosts require authentication`,
-        {
-          next: "omit --security",
-        },
-      );
-    write(renderHostsConfigTemplate(getRelativeSchemaPath(directory)));
+  const needsHostList = runtime !== undefined && NEEDS_HOST_LIST[runtime];
+  if (needsHostList && (options.security ?? "on") !== "on")
+    throw new UsageError(
+      `reading --security ${options.security}: nodes on several hosts require authentication`,
+      { next: "omit --security" },
+    );
+  const security = needsHostList ? "on" : await resolveSecurityChoice(io, options);
+  const profile = security === null ? null : await resolveProfileChoice(io, options);
+  if (profile === null) {
+    io.log("nothing was written");
+    return 1;
+  }
+  const isStore = profile === "store";
+  if (needsHostList) {
+    write(renderHostsConfigTemplate(getRelativeSchemaPath(directory), isStore));
     io.out(
       `wrote ${displayPath}. Enter your hosts, then run ${formatAdvice(vedette`up --dry-run ${flag}`)} and ${formatAdvice(vedette`up ${flag}`)}`,
     );
     return 0;
-  }
-  const security = await resolveSecurityChoice(io, options);
-  if (security === null) {
-    io.log("nothing was written");
-    return 1;
   }
   const naming = hasClusterWithRoleNames(file) ? "roles" : "numbered";
   write(
@@ -78,6 +86,7 @@ export async function runInitCommand({ io, options }: Invocation): Promise<numbe
       schemaPath: getRelativeSchemaPath(directory),
       naming,
       isSecured: security === "on",
+      isStore,
       runtime,
     }),
   );
@@ -121,6 +130,20 @@ async function resolveSecurityChoice(io: Io, { security, yes }: CliOptions): Pro
   );
   if (answer === null) return null;
   return answer === SECURITY_CHOICES.on ? "on" : "off";
+}
+
+/** Returns the profile from `--profile`, a prompt, or the default. Returns null if the user cancels the prompt. */
+async function resolveProfileChoice(io: Io, { profile, yes }: CliOptions): Promise<"cache" | "store" | null> {
+  if (profile === "cache" || profile === "store") return profile;
+  if (profile !== undefined)
+    throw new UsageError(`reading --profile ${profile}: the value must be cache or store`, {
+      next: advise`set other profiles in ${CONFIG_FILE}; see docs/reference/configuration.md`,
+    });
+  if (!io.interactive || yes) return "cache";
+  const { promptChoice } = await import("../../terminal/prompts.ts");
+  const answer = await promptChoice("Is this cluster a cache or a store?", Object.values(PROFILE_CHOICES));
+  if (answer === null) return null;
+  return answer === PROFILE_CHOICES.store ? "store" : "cache";
 }
 
 /**

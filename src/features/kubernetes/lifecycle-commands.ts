@@ -18,6 +18,7 @@ import { assertSingleUpgradeTarget } from "../upgrade/upgrade-command.ts";
 import { printJson } from "../../terminal/io.ts";
 import { formatPreflight, reportPreflightRefusal } from "../upgrade/preflight/render-preflight.ts";
 import { runInSupervisorPod, createUnsupportedOnKubernetesError } from "./pod-exec.ts";
+import { describeEvictionSettings } from "../lifecycle/up-command.ts";
 import { getRiskConsent } from "../lifecycle/eviction-check.ts";
 import type { WorkstationInvocation } from "../../terminal/command.ts";
 
@@ -54,6 +55,7 @@ export async function runKubernetesUpCommand(invocation: WorkstationInvocation):
     afterResult: ({ healthy }) => void (isHealthy = healthy),
   });
   if (isHealthy === undefined) return code;
+  for (const line of describeEvictionSettings(topology)) io.log(line);
   const statusCode = await runInSupervisorPod(
     invocation,
     options.json === true ? ["status", "--json"] : ["status"],

@@ -1,5 +1,6 @@
 import { expect, it } from "vitest";
 import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
+import { parseTestTopology } from "../../../test/support/topology-text.ts";
 import type { Step } from "../../engine/steps.ts";
 import { renderUpSummary } from "./up-command.ts";
 import { NO_COLORS } from "../../terminal/colors.ts";
@@ -13,6 +14,19 @@ it("shows addresses and suggested commands after starting the cluster", () => {
   expect(renderSummary(startSteps)).toMatch(
     /mymaster is up after 1\.5 s\n[^]*master +redis-master +127[^]*\.\/vedette status/,
   );
+});
+
+it.each([
+  [
+    "name: shop",
+    ["  keys are evicted above 256 MiB (allkeys-lru); for job queues or primary data, set profile: store"],
+  ],
+  ["profile: store", []],
+  ["redis: { config: { maxmemory: 0 } }", []],
+])("says in one line whether a cluster with %s evicts keys", (yaml, expected) => {
+  const options = { steps: startSteps, ms: 0, colors: NO_COLORS, program: "vedette" };
+  const lines = renderUpSummary(parseTestTopology(yaml).topology, snapshot, options).split("\n");
+  expect(lines.filter((line) => line.includes("evict"))).toEqual(expected);
 });
 
 it("shows one line if the cluster was already running", () => {

@@ -1,5 +1,7 @@
 import { formatAdvice, getProgramName } from "../../base/program-name.ts";
-import { vedette } from "../../base/remedy.ts";
+import { advise, setting, vedette } from "../../base/remedy.ts";
+import { formatBytes } from "../../base/units.ts";
+import { canEvictKeys, getMemorySettings } from "../../cluster/eviction.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import { describeSecretSource, getTlsFiles } from "../../config/settings/security-settings.ts";
 import type { Topology } from "../../config/topology.ts";
@@ -107,6 +109,7 @@ export function renderUpSummary(
     ...(serviceUrls.length > 0 ? [...serviceUrls, ""] : []),
     `  state directory${replicatesState ? " on each host" : ""}: ${topology.stateDir}`,
     ...(deploysOverSsh ? renderHostsAccessSettings(topology) : renderAccessSettings(topology)),
+    ...describeEvictionSettings(topology).map((line) => `  ${line}`),
     "",
     formatSuggestion("status", "show the cluster status"),
     formatSuggestion("console", "open the live web console"),
@@ -129,6 +132,18 @@ function needsFullSummary({ redis }: Topology, steps: readonly Step[]): boolean 
 
 function isChangeStep({ do: kind }: Step): boolean {
   return ["start", "stop", "reconfigure", "reload-aux-service", "reset-sentinel"].includes(kind);
+}
+
+/** Returns one line if a node would evict keys as master, and otherwise none. */
+export function describeEvictionSettings({ redis }: Topology): string[] {
+  const settings = redis.nodes.map(getMemorySettings).find(canEvictKeys);
+  if (settings === undefined) return [];
+  const limit = formatBytes(settings.maxMemoryBytes ?? 0);
+  return [
+    formatAdvice(
+      advise`keys are evicted above ${limit} (${settings.evictionPolicy ?? ""}); for job queues or primary data, set ${setting("profile", "store")}`,
+    ),
+  ];
 }
 
 /** Describes the credentials and TLS files that clients need in order to connect. */

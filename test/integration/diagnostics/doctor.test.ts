@@ -10,7 +10,7 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
-import { beforeEach, describe, expect, it } from "vitest";
+import { beforeEach, describe, expect, it, onTestFinished } from "vitest";
 import type { Context } from "../../../src/engine/context.ts";
 import { restartNode } from "../../../src/features/lifecycle/node-operations.ts";
 import { connect, type RedisConnection } from "../../../src/redis/connection.ts";
@@ -37,6 +37,34 @@ beforeEach(async () => {
   cluster = getCluster();
   await cluster.waitForConvergence();
   harness = await DoctorHarness.create(cluster, ["SUPERVISOR_DOWN"]);
+});
+
+describe("vedette doctor on a cluster that evicts keys", () => {
+  const write = (script: string) =>
+    cluster.getMaster().then((master) => cluster.call(master, "EVAL", script, "0"));
+  const setPolicy = async (policy: string) => {
+    for (const node of cluster.listDataNodeIds())
+      await cluster.call(node, "CONFIG", "SET", "maxmemory-policy", policy);
+  };
+  const listCodes = async () => (await harness.listFindings()).map(({ code }) => code);
+
+  it("warns about job queues, but not about similar keys or with noeviction", async () => {
+    onTestFinished(async () => {
+      await setPolicy("allkeys-lru");
+      await cluster.call(await cluster.getMaster(), "FLUSHALL");
+    });
+    await write(
+      "redis.call('SADD', 'queues', 'a'); for i = 1, 3000 do redis.call('SET', 'bull:price:' .. i, 1) end",
+    );
+    expect(await listCodes()).not.toContain("JOBS_EVICTABLE");
+
+    await write(`redis.call('SADD', 'queues', 'default'); redis.call('LPUSH', 'queue:default', '{}')
+      redis.call('HSET', 'bull:mail:meta', 'version', 'bullmq:5'); redis.call('SADD', 'rq:queues', 'rq:queue:default')
+      redis.call('SELECT', 5); redis.call('SADD', '_kombu.binding.celery', 'celery')`);
+    await harness.waitForFinding("JOBS_EVICTABLE", /BullMQ, Celery, RQ and Sidekiq, but evicts keys/);
+    await setPolicy("noeviction");
+    expect(await listCodes()).not.toContain("JOBS_EVICTABLE");
+  });
 });
 
 describe("vedette doctor on a healthy cluster", () => {

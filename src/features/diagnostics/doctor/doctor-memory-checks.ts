@@ -1,6 +1,8 @@
 import { advise, APPLY_CONFIG, CONFIG_FILE, setting, vedette } from "../../../base/remedy.ts";
 import type { NodeId } from "../../../config/topology.ts";
 import { getConfiguredEvictionPolicy } from "../../../cluster/checks/data-node-checks.ts";
+import { formatList } from "../../../cluster/cluster-view.ts";
+import { canEvictKeys, formatMemorySettings } from "../../../cluster/eviction.ts";
 import { checkEachHost } from "./doctor-multi-host-checks.ts";
 import { isRecent } from "./relative-time.ts";
 import {
@@ -28,6 +30,7 @@ export function diagnoseMemory(ctx: DoctorContext): DoctorFinding[] {
     ...checkMissingMaxMemory(ctx),
     ...ctx.nodes.map(checkFragmentation),
     ...checkKeyEviction(ctx),
+    checkEvictableJobQueues(ctx),
     ...ctx.nodes.map((node) => checkEvictedClients(ctx, node)),
   ].filter((each) => each !== null);
 }
@@ -131,6 +134,18 @@ export function describeLargeBacklog({ nodes }: DoctorContext, id: NodeId | null
   const maxMemory = node?.status.maxMemoryBytes ?? 0;
   if (maxMemory === 0 || backlog <= LARGE_BACKLOG_SHARE * maxMemory) return "";
   return `; the replication backlog uses ${formatBytes(backlog)} of that memory, so lower repl-backlog-size to ${formatSize(Math.floor(maxMemory / 4))} or less`;
+}
+
+/** Any node counts, because a replica evicts keys once it is promoted. */
+function checkEvictableJobQueues({ nodes }: DoctorContext): DoctorFinding | null {
+  const frameworks = nodes.flatMap(({ diagnostics }) => diagnostics.jobQueues ?? []);
+  const evicting = nodes.find(({ status }) => canEvictKeys(status));
+  if (frameworks.length === 0 || evicting === undefined) return null;
+  return createDoctorFinding("JOBS_EVICTABLE", "warning", null, {
+    message: `the cluster has job queues of ${formatList(frameworks)}, but evicts keys when memory is full (${formatMemorySettings(evicting.status)})`,
+    action: advise`set ${setting("profile", "store")} in ${CONFIG_FILE}, remove any other maxmemory-policy there, then run ${APPLY_CONFIG}`,
+    evidence: { frameworks: frameworks.join(", "), policy: evicting.status.evictionPolicy },
+  });
 }
 
 function checkKeyEviction(ctx: DoctorContext): DoctorFinding[] {

@@ -24,6 +24,7 @@ import { openLogs } from "../../../history/cluster-logs.ts";
 import { findBigKeys } from "../../../monitoring/key-sample.ts";
 import { allowsAdminCommands, findExcessAclPermissions, type AclCategories } from "../acl-excess.ts";
 import { findClientsWritingToReplica } from "./client-activity.ts";
+import { findJobQueues } from "./job-queues.ts";
 
 /** Timeout for each request to the node, in ms. */
 const NODE_QUERY_TIMEOUT_MS = 5_000;
@@ -119,6 +120,7 @@ async function finishNodeDiagnostics(
     rates: measuredRates,
     slowLog: parseSlowCommands(slowlog),
     bigKeys: shouldSampleKeys ? await findBigKeys(redis, second.metrics) : null,
+    jobQueues: shouldSampleKeys ? await findJobQueues(redis).catch(() => null) : null,
     users: await collectAclUserDiagnostics(ctx, node, redis, aclList),
     aclDenials: parseAclLog(aclLog, ctx.clock.now()),
     misdirectedWriters: findClientsWritingToReplica(normalClients).map(({ client }) => client),

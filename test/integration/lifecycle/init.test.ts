@@ -1,0 +1,41 @@
+import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join, resolve } from "node:path";
+import { expect, it, onTestFinished } from "vitest";
+import { parse } from "yaml";
+import { runVedetteInProcess } from "../../support/cli.ts";
+import { openTerminal } from "../../support/terminal-session.ts";
+
+const [ENTER, DOWN, CTRL_C] = ["\r", "\u001B[B", "\u0003"];
+
+function createDir(): string {
+  const dir = mkdtempSync(join(tmpdir(), "vedette-init-"));
+  onTestFinished(() => rmSync(dir, { recursive: true }));
+  return dir;
+}
+
+const readProfile = (dir: string) =>
+  existsSync(join(dir, "vedette.yaml"))
+    ? (parse(readFileSync(join(dir, "vedette.yaml"), "utf8")).profile ?? "the default profile")
+    : "no file";
+
+it.each([
+  { args: "--security off", keys: ENTER, expected: "the default profile" },
+  { args: "--security off", keys: DOWN + ENTER, expected: "store" },
+  { args: "--runtime hosts", keys: DOWN + ENTER, expected: "store" },
+  { args: "--security off", keys: CTRL_C, expected: "no file" },
+])("init $args asks for cache or store, and writes $expected", async ({ args, keys, expected }) => {
+  const dir = createDir();
+  const terminal = openTerminal(`${resolve("vedette")} init ${args}`, dir);
+  await terminal.typeAfter("a cache or a store?", keys);
+  await terminal.readAll();
+  expect(readProfile(dir)).toBe(expected);
+});
+
+it("init takes the answer from --profile, and refuses another value", async () => {
+  const dir = createDir();
+  const refused = await runVedetteInProcess(dir, "init", "--profile", "queue");
+  expect(refused).toMatchObject({ code: 2, err: expect.stringContaining("cache or store") });
+  await runVedetteInProcess(dir, "init", "--profile", "store");
+  expect(readProfile(dir)).toBe("store");
+});
