@@ -114,11 +114,12 @@ it("adopts Redis 8 under writes without a loss, and rolls back to it", async () 
 
   // Clients of the old server write during the trial load and the initial sync.
   const direct = await source.connect();
-  let [count, isAdopted] = [0, false];
+  const adopted = new AbortController();
+  let count = 0;
   const counting = (async () => {
-    while (!isAdopted) count = Number(await direct.call("RPUSH", "direct", count));
+    while (!adopted.signal.aborted) count = Number(await direct.call("RPUSH", "direct", count));
   })();
-  await adopt("--accept", "user:default").finally(() => (isAdopted = true));
+  await adopt("--accept", "user:default").finally(() => adopted.abort());
   await counting.finally(() => direct.close());
 
   const writer = new TrackingWriter(cluster).start();

@@ -144,7 +144,7 @@ function checkEvictableJobQueues({ nodes }: DoctorContext): DoctorFinding | null
   return createDoctorFinding("JOBS_EVICTABLE", "warning", null, {
     message: `the cluster has job queues of ${formatList(frameworks)}, but evicts keys when memory is full (${formatMemorySettings(evicting.status)})`,
     action: advise`set ${setting("profile", "store")} in ${CONFIG_FILE}, remove any other maxmemory-policy there, then run ${APPLY_CONFIG}`,
-    evidence: { frameworks: frameworks.join(", "), policy: evicting.status.evictionPolicy },
+    evidence: { frameworks: frameworks.join(", ") },
   });
 }
 
