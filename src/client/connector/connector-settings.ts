@@ -22,7 +22,7 @@ export interface SentinelSettings {
    * the nodes.
    */
   natMap?: NatMap;
-  /** The reply timeout for a node or Sentinel, in ms. Defaults to 1000. */
+  /** The reply timeout for a node or Sentinel, in ms. Defaults to 3000. */
   timeoutMs?: number;
   /**
    * The interval at which the Sentinels are queried again until a majority confirms the master, in ms.
@@ -30,6 +30,9 @@ export interface SentinelSettings {
    */
   recheckMs?: number;
 }
+
+/** The default of `timeoutMs`. A client that is short of CPU time needs this long for a TLS handshake. */
+export const DEFAULT_TIMEOUT_MS = 3_000;
 
 export type NatMap =
   | Readonly<Record<string, { host: string; port: number }>>

@@ -11,6 +11,7 @@ import { addJitter } from "./backoff.ts";
 import {
   parseNodeConnectSettings,
   applyNatMap,
+  DEFAULT_TIMEOUT_MS,
   type NodeConnectSettings,
   type SentinelSettings,
 } from "./connector-settings.ts";
@@ -110,7 +111,7 @@ export class FailoverConnector extends AbstractConnector {
     const access = parseNodeConnectSettings(options);
     super(access.disconnectTimeoutMs);
     this.access = access;
-    this.timeoutMs = settings.timeoutMs ?? 1_000;
+    this.timeoutMs = settings.timeoutMs ?? DEFAULT_TIMEOUT_MS;
   }
 
   /**

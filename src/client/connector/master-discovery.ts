@@ -6,7 +6,7 @@ import {
   type SentinelMaster,
   type SentinelReplica,
 } from "../../redis/sentinel-replies.ts";
-import type { SentinelSettings } from "./connector-settings.ts";
+import { DEFAULT_TIMEOUT_MS, type SentinelSettings } from "./connector-settings.ts";
 import { systemClock } from "../../base/clock.ts";
 import { describeError } from "../../base/errors.ts";
 import { withConnection, type ConnectOptions } from "../../redis/connection.ts";
@@ -94,7 +94,7 @@ export interface SentinelQueryResults {
  * alive.
  */
 export function listSentinelConnectOptions(settings: SentinelSettings): ConnectOptions[] {
-  const { sentinelTls, sentinelUsername, sentinelPassword, timeoutMs = 1_000 } = settings;
+  const { sentinelTls, sentinelUsername, sentinelPassword, timeoutMs = DEFAULT_TIMEOUT_MS } = settings;
   return settings.sentinels.map(({ host, port = 26_379 }) => ({
     host,
     port,

@@ -106,6 +106,23 @@ describe("Sentinel connector", () => {
     await cluster.runtime.control.injectFault(master, "continue");
   });
 
+  it("moves a subscriber and a blocked reader to the new master when the master hangs", async () => {
+    const [subscriber, reader, key] = [createClient(), createClient(), randomUUID()];
+    const messages: string[] = [];
+    await subscriber.on("message", (_, message: string) => messages.push(message)).subscribe(key);
+    await reader.ping();
+    const item = reader.blpop(key, 0);
+    const master = await cluster.getMaster();
+    await cluster.runtime.control.injectFault(master, "hang");
+    await cluster.waitForNewMaster(master);
+    const sender = createClient();
+    await sender.rpush(key, "job");
+    const hasReceived = async () => (await sender.publish(key, "news")) > 0 && messages.length > 0;
+    expect(await pollUntil(hasReceived, { timeoutMs: 30_000 })).toBe(true);
+    expect(await item).toEqual([key, "job"]);
+    await cluster.runtime.control.injectFault(master, "continue");
+  });
+
   it("leaves a healthy master after a forced failover, without losing earlier writes", async () => {
     const master = await cluster.getMaster();
     const redis = createClient();
