@@ -1,11 +1,15 @@
 import type { Topology } from "../src/config/topology.ts";
 import {
+  buildClientConnectionConfig,
+  getInitialClientAddresses,
+} from "../src/features/connect/snippets/client-config.ts";
+import {
   installClientLibraries,
   WRITE_INTERVAL_MS,
-  type LibraryInstallation,
 } from "../test/support/client-examples/client-libraries.ts";
 import {
   CLIENT_FAULTS,
+  readClientEnv,
   runFailoverTrial,
   type ClientFault,
   type ClientOutcome,
@@ -39,12 +43,16 @@ export async function benchClientGuides(bench: BenchContext): Promise<Measuremen
   for (const fault of CLIENT_FAULTS) {
     const runs: TrialOutcomes[] = [];
     for (let run = 1; run <= bench.runs; run++) {
-      const outcomes = await measureFault(bench, installation, fault);
+      const outcomes = await withMinimalClient(bench, "", (cluster, baseline) =>
+        runFailoverTrial(cluster, installation, fault, baseline),
+      );
       runs.push(outcomes);
       bench.log(
         `${fault} ${run}: ${[...outcomes].map(([name, { gapMs }]) => `${name} ${Math.round(gapMs)} ms`).join(", ")}`,
       );
-      for (const [name, { hasRecovered, errors }] of outcomes) {
+      for (const [name, { hasRecovered, errors, stalledListeners }] of outcomes) {
+        for (const listener of stalledListeners)
+          bench.reportFailure(`the ${listener} of ${name} did not resume after a ${fault}`);
         if (errors.length > 0) bench.log(`  ${name}: ${errors.length} errors, such as: ${errors[0]}`);
         if (!hasRecovered) bench.reportFailure(`${name} did not resume writing after a ${fault}`);
       }
@@ -73,17 +81,19 @@ function summarizeRuns(name: string, fault: ClientFault, runs: readonly TrialOut
   ];
 }
 
-async function measureFault(
+/** Starts a cluster with the extra settings `yaml` and a minimal client, runs the trial, and removes both. */
+export async function withMinimalClient<T>(
   bench: BenchContext,
-  installation: LibraryInstallation,
-  fault: ClientFault,
-): Promise<TrialOutcomes> {
+  yaml: string,
+  runTrial: (cluster: TrialCluster, baseline: ExampleClient) => Promise<T>,
+): Promise<T> {
   const cleanup = bench.cleanup.createChild();
   try {
-    const cluster = await ManagedCluster.create(cleanup);
+    const cluster = await ManagedCluster.create(cleanup, {}, yaml);
     await cluster.runCommand("up");
     const baseline = ExampleClient.start("ioredis", renderMinimalClient(cluster.topology), {
       name: BASELINE,
+      env: readClientEnv(cluster.topology),
     });
     cleanup.defer(() => baseline.stop());
     await baseline.waitForWrites(5);
@@ -92,7 +102,7 @@ async function measureFault(
       runCommand: (...args) => cluster.runCommand(...args),
       injectFault: (node, kind) => cluster.injectFault(node, kind),
     };
-    return await runFailoverTrial(target, installation, fault, { baseline });
+    return await runTrial(target, baseline);
   } finally {
     await cleanup.dispose();
   }
@@ -102,12 +112,20 @@ async function measureFault(
  * Returns a client that polls every Sentinel, and moves as soon as one names a master that the client has not used
  * yet. It waits for no timeout, so its write gap is the duration of the failover.
  */
-function renderMinimalClient({ name, sentinel }: Topology): string {
-  return `import { setTimeout as sleep } from "node:timers/promises";
+function renderMinimalClient(topology: Topology): string {
+  const { name, sentinel } = topology;
+  const { auth, tls } = buildClientConnectionConfig(topology, getInitialClientAddresses(topology));
+  return `import { readFileSync } from "node:fs";
+import { setTimeout as sleep } from "node:timers/promises";
 import { Redis } from "ioredis";
 
+const access = {
+  username: ${JSON.stringify(auth?.username ?? undefined)},
+  password: process.env.REDIS_PASSWORD,
+  tls: ${tls === null ? "undefined" : `{ ca: readFileSync(${JSON.stringify(tls.ca)}) }`},
+};
 const open = (port) =>
-  new Redis(Number(port), "127.0.0.1", { enableReadyCheck: false, retryStrategy: () => 20 }).on("error", () => {});
+  new Redis(Number(port), "127.0.0.1", { ...access, enableReadyCheck: false, retryStrategy: () => 20 }).on("error", () => {});
 const seen = new Set();
 let master, next = 0;
 ${JSON.stringify(sentinel.nodes.map(({ port }) => port))}.map(open).forEach(async (sentinel) => {

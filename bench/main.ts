@@ -10,6 +10,7 @@ import { benchConsole } from "./console.ts";
 import { benchDurability } from "./durability.ts";
 import { benchClientGuides } from "./client-guides.ts";
 import { benchFailover } from "./failover.ts";
+import { benchFrameworks } from "./frameworks.ts";
 import { meetsTargets, type Measurement } from "./measurement.ts";
 import { benchKubernetes } from "./kubernetes.ts";
 import { benchHosts } from "./hosts.ts";
@@ -53,6 +54,7 @@ const BENCHMARKS: Record<string, (bench: BenchContext) => Promise<Measurement[]>
   failover: benchFailover,
   clients: benchClients,
   "client-guides": benchClientGuides,
+  frameworks: benchFrameworks,
   durability: benchDurability,
   stall: benchStall,
   "stale-master": benchStaleMasterWrites,

@@ -292,7 +292,9 @@ find_packages_for_need() {
         has_command "swift-$part-server" || packages="${packages:+$packages }swift-$part"
       done
       ;;
-    python3-redis | python3-celery) "$python" -c "import ${1#python3-}" 2>/dev/null || packages=$1 ;;
+    python3-redis) "$python" -c 'import redis' 2>/dev/null || packages=$1 ;;
+    python-frameworks) find_conda_package 'celery=5.6 rq=2.4 redis-py=6.4 python=3.12' celery ;;
+    sidekiq) has_command sidekiq || packages=ruby-sidekiq ;;
     procps) has_command ps || packages=procps ;;
     systemd) has_command systemd-analyze || packages=systemd ;;
     gcc) has_command cc || packages='gcc libc6-dev' ;;
@@ -306,7 +308,7 @@ find_packages_for_need() {
   esac
 }
 
-# find_conda_package PACKAGE=VERSION BINARY: sets `conda_prefix`, and `packages` unless the package is installed there.
+# find_conda_package "PACKAGE=VERSION..." BINARY: sets `conda_prefix`, and `packages` unless BINARY is installed there.
 # The prefix is in node_modules, which needs no root.
 find_conda_package() {
   conda_prefix=$PWD/node_modules/.cache/$2
@@ -322,7 +324,8 @@ install_need() {
     install_optional 'The checks' "$packages" 'Some checks cannot run.'
   elif has_command micromamba; then
     log_message "The checks need $packages. Installing from conda-forge with micromamba."
-    micromamba create -y -q -p "$conda_prefix" --override-channels -c conda-forge "$packages" >&2 ||
+    # shellcheck disable=SC2086 # a list of words
+    micromamba create -y -q -p "$conda_prefix" --override-channels -c conda-forge $packages >&2 ||
       log_message 'Some checks cannot run.'
   else
     log_message "The checks need $packages, which is not in Debian. Install micromamba, which gets it from conda-forge."

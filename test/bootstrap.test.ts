@@ -508,13 +508,13 @@ done`,
 
   test("prints the installation command for a missing Python module when not run as root", async () => {
     const host = await createFakeHost({ redis: true });
-    await host.stub("debians-python", 'case "$*" in *celery*) exit 1 ;; esac');
+    await host.stub("debians-python", "exit 1");
     await host.stub("apt-get");
     await host.stub("id", "echo 1000");
-    expect(host.run("test", "python3-redis", "python3-celery")).toEqual({
+    expect(host.run("test", "python3-redis")).toEqual({
       code: 0,
       output: expect.stringMatching(
-        /^[^\n]*sudo apt-get install -y --no-install-recommends python3-celery\n$/,
+        /^[^\n]*sudo apt-get install -y --no-install-recommends python3-redis\n$/,
       ),
     });
   });

@@ -6,6 +6,7 @@ import {
   buildClientConnectionConfig,
   getInitialClientAddresses,
 } from "../src/features/connect/snippets/client-config.ts";
+import { FRAMEWORK_RECIPES } from "../src/features/connect/recipes/framework-recipes.ts";
 import { loadTopology } from "../src/config/load-topology.ts";
 import { readGuideExamples } from "./support/client-guides.ts";
 import { formatMarkdown } from "./markdown.ts";
@@ -13,13 +14,14 @@ import { formatMarkdown } from "./markdown.ts";
 const FILE = "docs/guides/clients.md";
 const { topology } = loadTopology(null, "/srv/app");
 const cluster = buildClientConnectionConfig(topology, getInitialClientAddresses(topology));
+const EXAMPLES = CLIENT_SNIPPETS.filter((snippet) => !FRAMEWORK_RECIPES.some((recipe) => recipe === snippet));
 
 describe("docs/guides/clients.md", () => {
   const text = readFileSync(FILE, "utf8");
 
   it("contains each client's example as `vedette connect-info` prints it for the defaults", async () => {
     let filled = text;
-    for (const { name, language, render } of CLIENT_SNIPPETS) {
+    for (const { name, language, render } of EXAMPLES) {
       const sectionPattern = new RegExp(`<!-- ${name} -->[\\s\\S]*?<!-- end -->`);
       expect(filled).toMatch(sectionPattern);
       const block = `\`\`\`${language}\n${render(cluster)}\n\`\`\``;
@@ -30,7 +32,7 @@ describe("docs/guides/clients.md", () => {
 
   it("contains the examples verbatim, so that testing the document also tests the command", () => {
     const documented = readGuideExamples();
-    for (const { name, render } of CLIENT_SNIPPETS)
+    for (const { name, render } of EXAMPLES)
       expect([name, documented.get(name)]).toEqual([name, render(cluster)]);
   });
 
@@ -38,7 +40,9 @@ describe("docs/guides/clients.md", () => {
     const spec = COMMANDS.find(({ usage }) => usage === "connect-info");
     const clientsInHelp = spec?.options?.[0]?.[1].replace("print code for ", "").split(/, | or /);
     expect(clientsInHelp).toEqual(CLIENT_SNIPPETS.map(({ name }) => name));
-    const headings = [...text.matchAll(/^### (\S+)$/gm)].map(([, name]) => name);
+    const headings = [
+      ...`${text}${readFileSync("docs/guides/frameworks.md", "utf8")}`.matchAll(/^### (\S+)$/gm),
+    ].map(([, name]) => name?.toLowerCase());
     for (const { name } of CLIENT_SNIPPETS) expect(headings).toContain(name);
   });
 });

@@ -17,13 +17,6 @@ export function readGuideExamples(guide = "docs/guides/clients.md"): Map<string,
   return new Map([...blocks].map(([, name = "", code = ""]) => [name, code]));
 }
 
-/** Replaces the default master name and Sentinel ports in a guide's example with those of another cluster. */
-export function adaptExampleToCluster(code: string, name: string, sentinelPorts: readonly number[]): string {
-  return code
-    .replaceAll("mymaster", name)
-    .replaceAll(/\b263(?:79|80|81)\b/g, (port) => String(sentinelPorts[Number(port) - 26379]));
-}
-
 /**
  * Returns the code that turns a guide's example into a client that writes the keys `<prefix>0`, `<prefix>1`
  * and so on.

@@ -19,6 +19,10 @@ const PYTHON = "/usr/bin/python3";
 export class ExampleClient {
   /** The sequence numbers of the writes that the client reported as successful. */
   readonly acknowledged: number[] = [];
+  /** The sequence numbers of the jobs that the client has submitted. */
+  readonly submitted: number[] = [];
+  /** The values that the client's subscriber and blocked reader have received. */
+  readonly received = new Set<string>();
   /** The errors of the writes that failed. */
   readonly errors: string[] = [];
   /** The role of the node that the client reads from. */
@@ -124,6 +128,8 @@ export class ExampleClient {
   private handleLine(line: string): void {
     const [kind, value = "", ...reason] = line.split(" ");
     if (kind === "role") this.role = value;
+    if (kind === "sent") this.submitted.push(Number(value));
+    if (kind === "received") this.received.add(value);
     if (kind === "no") this.errors.push(reason.join(" "));
     if (kind !== "ok") return;
     const now = performance.now();

@@ -40,7 +40,7 @@ export async function runConnectInfoCommand({ io, options }: Invocation): Promis
 function requireClientGuide(name: string) {
   const client = CLIENT_SNIPPETS.find((each) => each.name === name);
   if (client !== undefined) return client;
-  throw new UsageError(`reading --client ${name}: unknown client`, {
+  throw new UsageError(`reading --client ${name}: unknown client or framework`, {
     next: `use one of: ${CLIENT_SNIPPETS.map((each) => each.name).join(", ")}`,
   });
 }

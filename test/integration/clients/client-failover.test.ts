@@ -1,4 +1,4 @@
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi, type TestContext } from "vitest";
@@ -25,9 +25,9 @@ import {
 import {
   CLIENT_FAULTS,
   runFailoverTrial,
-  type ClientFault,
-  type TrialCluster,
+  readClientEnv,
 } from "../../support/client-examples/failover-trial.ts";
+import { withTrialCluster } from "../../support/client-examples/live-trial.ts";
 import { LiveCluster, NO_AUTH_YAML } from "../../support/live-cluster.ts";
 import { RecordingProxy } from "../../support/recording-proxy.ts";
 import { useSharedCluster, useSharedFixture } from "../../support/shared-cluster.ts";
@@ -52,16 +52,20 @@ describe.each([
 ])("the client examples %s", (_, yaml) => {
   describe.each(CLIENT_FAULTS)("after a %s", (fault) => {
     const getOutcomes = useSharedFixture(
-      () => runTrial(yaml, fault),
+      () => withTrialCluster(yaml, (cluster) => runFailoverTrial(cluster, installation, fault)),
       async () => {},
     );
 
-    it.for(CLIENT_LIBRARIES)("$name writes to the new master", ({ name }, context) => {
+    it.for(CLIENT_LIBRARIES)("$name follows the new master", ({ name }, context) => {
       skipUnlessInstalled(name, context);
       const outcome = getOutcomes().get(name);
       // The other faults can lose writes, and a split vote can make them last longer than the examples retry.
       const guarantees = fault === "switchover" ? { errors: [], lost: 0 } : {};
-      expect(outcome, JSON.stringify(outcome)).toMatchObject({ hasRecovered: true, ...guarantees });
+      expect(outcome, JSON.stringify(outcome)).toMatchObject({
+        hasRecovered: true,
+        stalledListeners: [],
+        ...guarantees,
+      });
     });
   });
 });
@@ -80,7 +84,7 @@ describe("the client examples with a NAT mapping", () => {
       nat: [{ advertised: { host, port }, reachable: forwarder.address }],
     });
     const example = CLIENT_SNIPPETS.find(({ name }) => name === library.name)!.render(config);
-    const client = await startExample(installDir, library, example, readClientEnv(getCluster()));
+    const client = await startExample(installDir, library, example, readClientEnv(getCluster().topology));
     await client.stop();
     expect(forwarder.connections).toBeGreaterThan(0);
     expect(client.role, "the role of the node that serves replica reads").not.toBe("master");
@@ -107,7 +111,7 @@ describe("the client examples with a certificate that omits the nodes' addresses
   it.for(CLIENT_LIBRARIES)("$name connects with the code from connect-info", async (library, context) => {
     skipUnlessInstalled(library.name, context);
     const { out } = await runVedetteAsync(getCluster().dir, "connect-info", "--client", library.name);
-    const client = await startExample(installDir, library, out, readClientEnv(getCluster()));
+    const client = await startExample(installDir, library, out, readClientEnv(getCluster().topology));
     await client.stop();
     expect(client.role, "the role of the node that serves replica reads").not.toBe("master");
   });
@@ -115,27 +119,4 @@ describe("the client examples with a certificate that omits the nodes' addresses
 
 function skipUnlessInstalled(name: string, context: TestContext): void {
   context.skip(installation.skipped.has(name), installation.skipped.get(name));
-}
-
-function readClientEnv({ topology }: LiveCluster): Record<string, string> {
-  if (topology.security.auth === "off") return {};
-  return { REDIS_PASSWORD: readFileSync(join(topology.stateDir, "secrets", "app"), "utf8").trim() };
-}
-
-async function runTrial(yaml: string, fault: ClientFault) {
-  const cluster = await LiveCluster.createAndStart(yaml, { supervisor: true });
-  const target: TrialCluster = {
-    ctx: cluster.ctx,
-    injectFault: (node, kind) => cluster.runtime.control.injectFault(node, kind),
-    runCommand: async (...args) => {
-      const { code, out, err } = await runVedetteAsync(cluster.dir, ...args);
-      expect(code, err).toBe(0);
-      return out;
-    },
-  };
-  try {
-    return await runFailoverTrial(target, installation, fault, { env: readClientEnv(cluster) });
-  } finally {
-    await cluster.destroy();
-  }
 }

@@ -1,12 +1,13 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { expect, it } from "vitest";
+import { expect, it, onTestFinished } from "vitest";
 import { CLIENT_SNIPPETS } from "../../../src/features/connect/snippets/client-snippets.ts";
 import {
   buildClientConnectionConfig,
   getInitialClientAddresses,
 } from "../../../src/features/connect/snippets/client-config.ts";
 import { runVedetteInProcess } from "../../support/cli.ts";
+import { readClientEnv } from "../../support/client-examples/failover-trial.ts";
 import { RecordingProxy } from "../../support/recording-proxy.ts";
 import { ExampleClient } from "../../support/example-client.ts";
 import { renderGuideDriver, RUNNABLE_GUIDES, type RunnableGuide } from "../../support/client-guides.ts";
@@ -47,6 +48,11 @@ it("connects to a cluster with ACL users, TLS and client certificates using the 
     expect(connectInfo.out).not.toContain(password);
     const { clients, reachableSentinels } = JSON.parse(connectInfo.out) as ConnectInfoJson;
     expect(reachableSentinels).toBe(3);
+    const unknown = await runVedetteInProcess(cluster.dir, "connect-info", "--client", "resque");
+    expect([unknown.code, unknown.err]).toEqual([
+      2,
+      expect.stringContaining("bullmq, sidekiq, celery, rq, socket.io"),
+    ]);
     for (const guide of RUNNABLE_GUIDES) {
       const code = clients.find(({ name }) => name === guide)?.code ?? "";
       const script = `${code}\n${renderGuideDriver(guide, `${guide}:`, WRITE_INTERVAL_MS[guide])}`;
@@ -87,4 +93,18 @@ it("connects to a cluster with ACL users, TLS and client certificates using the 
     for (const forwarder of forwarders) forwarder.close();
     await cluster.destroy();
   }
+});
+
+/** Blocks the event loop in each of its turns, like a host on which the client rarely gets a CPU. */
+const STARVATION = "setInterval(() => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 300), 1);";
+
+it("writes over TLS with the ioredis example in a client that is short of CPU time", async () => {
+  const cluster = await LiveCluster.createAndStart("security: { auth: acl, tls: on }\n");
+  onTestFinished(() => cluster.destroy());
+  const { out } = await runVedetteInProcess(cluster.dir, "connect-info", "--client", "ioredis");
+  const script = `${STARVATION}\n${out}\n${renderGuideDriver("ioredis", "starved:", 100)}`;
+  const client = ExampleClient.start("ioredis", script, { env: readClientEnv(cluster.topology) });
+  onTestFinished(() => client.stop());
+  await client.waitForWrites(5);
+  expect(client.errors).toEqual([]);
 });

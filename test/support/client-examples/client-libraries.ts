@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { renderGuideDriver } from "../client-guides.ts";
 import { ExampleClient, type CommandLine } from "../example-client.ts";
 import { renderGoDriver, renderJavaDriver } from "./compiled-drivers.ts";
+import { LISTENER_DRIVERS } from "./listener-drivers.ts";
 
 /** The files to write to a directory, and a command to run there afterward. */
 interface BuildStep {
@@ -43,11 +44,13 @@ export const CLIENT_LIBRARIES: readonly ClientLibrary[] = [
     "jedis",
     "redis.clients:jedis:7.5.3",
     'Redis.withRetry(() -> Redis.REDIS.set(key, "1"))',
+    LISTENER_DRIVERS.jedis,
   ),
   defineMavenLibrary(
     "lettuce",
     "io.lettuce:lettuce-core:7.7.0.RELEASE",
     'Redis.withRetry(redis -> redis.set(key, "1"))',
+    LISTENER_DRIVERS.lettuce,
   ),
   {
     name: "cli",
@@ -109,7 +112,14 @@ export async function startExample(
   }
 }
 
-async function runBuildStep({ files = {}, command }: BuildStep, dir: string): Promise<void> {
+/** Returns the command that installs npm packages into the working directory. */
+export function formatNpmInstall(...packages: string[]): CommandLine {
+  const options = ["--prefix=.", "--ignore-scripts", "--no-audit", "--prefer-offline", "--fetch-retries=0"];
+  return ["npm", "install", ...options, ...packages];
+}
+
+/** Writes the step's files to `dir`, and runs its command there. */
+export async function runBuildStep({ files = {}, command }: BuildStep, dir: string): Promise<void> {
   mkdirSync(dir, { recursive: true });
   for (const [name, text] of Object.entries(files)) writeFileSync(join(dir, name), text);
   if (command === undefined) return;
@@ -130,20 +140,11 @@ function defineNpmLibrary(
   return {
     name,
     version,
-    install: {
-      command: [
-        "npm",
-        "install",
-        "--prefix=.",
-        "--ignore-scripts",
-        "--no-audit",
-        "--prefer-offline",
-        "--fetch-retries=0",
-        `${packageName}@${version}`,
-      ],
-    },
+    install: { command: formatNpmInstall(`${packageName}@${version}`) },
     build: (example) => ({
-      files: { "main.mjs": `${example}\n${renderGuideDriver(name, `${name}:`, WRITE_INTERVAL_MS)}` },
+      files: {
+        "main.mjs": `${example}\n${LISTENER_DRIVERS[name]}\n${renderGuideDriver(name, `${name}:`, WRITE_INTERVAL_MS)}`,
+      },
     }),
     run: [process.execPath, "main.mjs"],
   };
@@ -157,7 +158,9 @@ function defineRedisPy(version: string): ClientLibrary {
       command: ["python3", "-m", "pip", "install", "--retries=1", "--target=lib", `redis==${version}`],
     },
     build: (example) => ({
-      files: { "main.py": `${example}\n${renderGuideDriver("redis-py", "redis-py:", WRITE_INTERVAL_MS)}` },
+      files: {
+        "main.py": `${example}\n${LISTENER_DRIVERS["redis-py"]}\n${renderGuideDriver("redis-py", "redis-py:", WRITE_INTERVAL_MS)}`,
+      },
     }),
     run: ["env", "PYTHONPATH=../lib", "python3", "main.py"],
   };
@@ -181,7 +184,7 @@ function defineGoRedis(version: string): ClientLibrary {
   };
 }
 
-function defineMavenLibrary(name: string, coordinates: string, write: string): ClientLibrary {
+function defineMavenLibrary(name: string, coordinates: string, write: string, read: string): ClientLibrary {
   const [group = "", artifact = "", version = ""] = coordinates.split(":");
   const pom = `<project>
   <modelVersion>4.0.0</modelVersion>
@@ -199,7 +202,10 @@ function defineMavenLibrary(name: string, coordinates: string, write: string): C
       command: ["mvn", "--batch-mode", "--quiet", "--update-snapshots", goal, "-DoutputDirectory=lib"],
     },
     build: (example) => ({
-      files: { "Redis.java": example, "Main.java": renderJavaDriver(write, `${name}:`, WRITE_INTERVAL_MS) },
+      files: {
+        "Redis.java": example,
+        "Main.java": renderJavaDriver(write, read, `${name}:`, WRITE_INTERVAL_MS),
+      },
       command: [
         "javac",
         ...JVM_OPTIONS.map((option) => `-J${option}`),

@@ -3,14 +3,26 @@
 /** The number of threads that share one client. */
 const THREADS = 4;
 
-/** Returns a class `Main` that evaluates the Java expression `write` for one `key` after another. */
-export function renderJavaDriver(write: string, prefix: string, intervalMs: number): string {
+/**
+ * Returns a class `Main` that evaluates the Java expression `write` for one `key` after another. Two more threads
+ * subscribe and run the statement `read`.
+ */
+export function renderJavaDriver(write: string, read: string, prefix: string, intervalMs: number): string {
   return `import java.util.concurrent.atomic.AtomicLong;
 import java.util.concurrent.locks.LockSupport;
 
 public final class Main {
   public static void main(String[] args) throws Exception {
     Class.forName("Redis");
+    var listeners = java.util.concurrent.Executors.newCachedThreadPool();
+    listeners.submit(() -> {
+      Redis.subscribe("${prefix}channel", message -> System.out.println("received " + message));
+      return null;
+    });
+    listeners.submit(() -> {
+      while (!System.out.checkError()) { ${read} }
+      return null;
+    });
     AtomicLong next = new AtomicLong();
     for (int thread = 0; thread < ${THREADS}; thread++) new Thread(() -> {
       while (!System.out.checkError()) {
@@ -74,6 +86,21 @@ func main() {
     client.Close()
     client = master()
   }
+  go subscribe(ctx, client, "${prefix}channel", func(message *redis.Message) { fmt.Println("received", message.Payload) })
+  go func() {
+    for {
+      var item []string
+      err := withRetry(ctx, func() (err error) {
+        item, err = client.BLPop(ctx, time.Second, "${prefix}list").Result()
+        return err
+      })
+      if err == nil {
+        fmt.Println("received", item[1])
+      } else if err != redis.Nil {
+        fmt.Println("no", 0, err)
+      }
+    }
+  }()
   var next atomic.Int64
   for range ${THREADS} {
     go func() {

@@ -1,12 +1,15 @@
+import { randomUUID } from "node:crypto";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
 import { pollUntil } from "../../../src/base/clock.ts";
 import { listConvergenceIssues } from "../../../src/cluster/convergence.ts";
 import type { Snapshot } from "../../../src/cluster/snapshot.ts";
-import type { NodeId } from "../../../src/config/topology.ts";
+import type { NodeId, Topology } from "../../../src/config/topology.ts";
 import { withNodeConnection, type Context } from "../../../src/engine/context.ts";
 import { observeCluster } from "../../../src/engine/observe-cluster.ts";
 import type { ExampleClient } from "../example-client.ts";
 import { WaitTimeoutError } from "../wait-timeout.ts";
-import { startExample, type LibraryInstallation } from "./client-libraries.ts";
+import { CLIENT_LIBRARIES, startExample, type LibraryInstallation } from "./client-libraries.ts";
 
 export const CLIENT_FAULTS = [
   "switchover",
@@ -34,6 +37,8 @@ export interface ClientOutcome {
   errors: string[];
   /** The number of acknowledged writes that the new master lacks. */
   lost: number;
+  /** The listeners that received nothing from the new master. */
+  stalledListeners: string[];
   stderr: string;
 }
 
@@ -43,15 +48,14 @@ const STEADY_POLLS = 6;
 
 /**
  * Runs the output of `connect-info` for all installed libraries through one fault, at the same time.
- * @param options.env the variables that the examples need
- * @param options.baseline a running client to measure too; the caller stops it
+ * @param baseline a running client to measure too; the caller stops it
  * @returns the outcomes by client name
  */
 export async function runFailoverTrial(
   cluster: TrialCluster,
   { dir, libraries }: LibraryInstallation,
   fault: ClientFault,
-  { env = {}, baseline }: { env?: Record<string, string>; baseline?: ExampleClient } = {},
+  baseline?: ExampleClient,
 ): Promise<Map<string, ClientOutcome>> {
   const { clients: examples } = JSON.parse(await cluster.runCommand("connect-info", "--json")) as {
     clients: { name: string; code: string }[];
@@ -60,31 +64,77 @@ export async function runFailoverTrial(
   try {
     for (const library of libraries) {
       const example = examples.find(({ name }) => name === library.name)?.code ?? "";
-      clients.push(await startExample(dir, library, example, env));
+      clients.push(await startExample(dir, library, example, readClientEnv(cluster.ctx.topology)));
     }
-    return await measureFault(cluster, baseline === undefined ? clients : [baseline, ...clients], fault);
+    return await measureFault(cluster, clients, fault, baseline);
   } finally {
     await Promise.all(clients.map((client) => client.stop()));
   }
 }
 
-async function measureFault(
+/** Returns the environment variables that the examples need for this cluster. */
+export function readClientEnv({ security, stateDir }: Topology): Record<string, string> {
+  if (security.auth === "off") return {};
+  return { REDIS_PASSWORD: readFileSync(join(stateDir, "secrets", "app"), "utf8").trim() };
+}
+
+/** Waits for a healthy cluster, resets the clients' statistics, and causes the fault. Returns the new master. */
+export async function causeFailover(
   cluster: TrialCluster,
   clients: readonly ExampleClient[],
   fault: ClientFault,
-): Promise<Map<string, ClientOutcome>> {
+): Promise<NodeId> {
   const { ctx } = cluster;
-  const oldMaster = await waitForMaster(
-    ctx,
-    "a healthy cluster",
-    (snapshot) => listConvergenceIssues(ctx.topology, snapshot).length === 0,
-  );
+  const oldMaster = await waitForHealthyMaster(ctx);
   for (const client of clients) client.resetStats();
   if (fault === "frozen master and first Sentinel")
     await cluster.injectFault(ctx.topology.sentinel.nodes[0].id, "hang");
   if (fault === "switchover") await cluster.runCommand("switchover", "--yes");
   else await cluster.injectFault(oldMaster, fault === "crash" ? "kill" : "hang");
-  const master = await waitForMaster(ctx, "a new master", (snapshot) => snapshot.master?.node !== oldMaster);
+  return waitForMaster(ctx, "a new master", (snapshot) => snapshot.master?.node !== oldMaster);
+}
+
+function waitForHealthyMaster(ctx: Context): Promise<NodeId> {
+  const isHealthy = (snapshot: Snapshot) => listConvergenceIssues(ctx.topology, snapshot).length === 0;
+  return waitForMaster(ctx, "a healthy cluster", isHealthy);
+}
+
+/** Sends values to the client's subscriber and blocked reader, and returns those that receive none in time. */
+async function listStalledListeners(ctx: Context, master: NodeId, client: ExampleClient): Promise<string[]> {
+  if (!CLIENT_LIBRARIES.some(({ name }) => name === client.name && name !== "cli")) return [];
+  const token = randomUUID();
+  const listStalled = () =>
+    ["subscriber", "reader"].filter((each) => !client.received.has(`${each}-${token}`));
+  await pollUntil(async () => {
+    await withNodeConnection(
+      ctx,
+      master,
+      async (redis) => {
+        await redis.call("PUBLISH", `${client.name}:channel`, `subscriber-${token}`);
+        await redis.call("RPUSH", `${client.name}:list`, `reader-${token}`);
+      },
+      10_000,
+    );
+    return listStalled().length === 0;
+  }, WAIT_OPTIONS);
+  return listStalled();
+}
+
+async function measureFault(
+  cluster: TrialCluster,
+  examples: readonly ExampleClient[],
+  fault: ClientFault,
+  baseline?: ExampleClient,
+): Promise<Map<string, ClientOutcome>> {
+  const { ctx } = cluster;
+  const clients = baseline === undefined ? examples : [baseline, ...examples];
+  const oldMaster = await waitForHealthyMaster(ctx);
+  for (const client of examples) {
+    const stalled = await listStalledListeners(ctx, oldMaster, client);
+    if (stalled.length > 0)
+      throw new WaitTimeoutError(`the ${stalled.join(" and ")} did not start\n${client.formatStderr()}`);
+  }
+  const master = await causeFailover(cluster, clients, fault);
   const areWriting = await Promise.all(clients.map(waitForSteadyWrites));
   const outcomes = clients.map(async (client, index): Promise<[string, ClientOutcome]> => {
     const keys = client.acknowledged.map((number) => `${client.name}:${number}`);
@@ -95,7 +145,9 @@ async function measureFault(
     };
     const hasRecovered =
       areWriting[index] === true && (await countMissingKeys(ctx, master, keys.slice(-1))) === 0;
-    return [client.name, { ...stats, hasRecovered, lost: await countMissingKeys(ctx, master, keys) }];
+    const lost = await countMissingKeys(ctx, master, keys);
+    const stalledListeners = await listStalledListeners(ctx, master, client);
+    return [client.name, { ...stats, hasRecovered, lost, stalledListeners }];
   });
   return new Map(await Promise.all(outcomes));
 }
@@ -113,8 +165,8 @@ async function waitForMaster(
   return master;
 }
 
-/** Returns false on timeout. */
-async function waitForSteadyWrites({ acknowledged }: ExampleClient): Promise<boolean> {
+/** Waits until the client keeps making progress. Returns false on timeout. */
+export async function waitForSteadyWrites({ acknowledged }: ExampleClient): Promise<boolean> {
   let [count, polls] = [acknowledged.length, 0];
   const isSteady = async () => {
     if (acknowledged.length > count) polls++;

@@ -82,13 +82,15 @@ export interface ClientTimeouts {
 export type ClientAddresses = Pick<ClientConnectionConfig, "sentinels" | "master" | "nat">;
 
 const PASSWORD_VARIABLE = "REDIS_PASSWORD";
-const CONNECT_TIMEOUT_MS = 1_000;
+/** A client that is short of CPU time needs this long for a TLS handshake or a reply, in ms. */
+const CONNECT_TIMEOUT_MS = 3_000;
 /** The maximum reply timeout, in ms. It is long enough for a slow command on a busy server. */
-const MAX_REPLY_TIMEOUT_MS = 2_000;
+const MAX_REPLY_TIMEOUT_MS = 4_000;
 /**
- * The time from the Sentinels marking the master down until a new master accepts writes, with a margin (ms).
+ * The time from the Sentinels marking the master down until a client writes to the new one, in ms. It includes the
+ * timeouts of a last attempt on a frozen master and a frozen Sentinel.
  */
-const PROMOTION_MS = 5_000;
+const PROMOTION_MS = 10_000;
 
 /**
  * Returns the connection settings for clients: the given addresses, plus credentials, TLS files and timeouts

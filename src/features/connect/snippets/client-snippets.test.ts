@@ -80,17 +80,17 @@ describe("client connection settings", () => {
   });
 
   it("derives the reply and failover timeouts from the Sentinels' down-after", () => {
-    expect(createClientConfig("").timeouts).toEqual({ connectMs: 1_000, replyMs: 2_000, failoverMs: 10_000 });
+    expect(createClientConfig("").timeouts).toEqual({ connectMs: 3_000, replyMs: 4_000, failoverMs: 15_000 });
     expect(createClientConfig("failover: { detection: fast }").timeouts).toEqual({
-      connectMs: 1_000,
-      replyMs: 1_000,
-      failoverMs: 6_000,
+      connectMs: 3_000,
+      replyMs: 3_000,
+      failoverMs: 11_000,
     });
   });
 
   it("warns in every example that a retried command may run twice", () => {
     for (const { name, render } of CLIENT_SNIPPETS.filter(({ name }) => name !== "url"))
-      expect(render(createClientConfig("")), name).toContain("a command may run twice");
+      expect(render(createClientConfig("")), name).toMatch(/(command|job) may run twice|receive it twice/);
   });
 
   it("puts an IPv6 address in brackets in a URL", () => {

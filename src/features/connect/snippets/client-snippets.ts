@@ -1,4 +1,5 @@
 import type { ClientConnectionConfig } from "./client-config.ts";
+import { FRAMEWORK_RECIPES } from "../recipes/framework-recipes.ts";
 import { renderGoRedisSnippet } from "./go-redis-snippet.ts";
 import { renderIoredisSnippet, renderNodeRedisSnippet } from "./javascript-snippets.ts";
 import { renderJedisSnippet } from "./jedis-snippet.ts";
@@ -45,4 +46,5 @@ export const CLIENT_SNIPPETS: readonly ClientSnippet[] = [
   },
   { name: "cli", description: "redis-cli in a shell", language: "sh", render: renderRedisCliSnippet },
   { name: "url", description: "addresses as URLs", language: "sh", render: renderUrlSnippet },
+  ...FRAMEWORK_RECIPES,
 ];

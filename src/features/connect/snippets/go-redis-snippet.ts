@@ -50,23 +50,59 @@ export function renderGoRedisSnippet(cluster: ClientConnectionConfig): string {
     "}",
     "",
     renderRetryHelper(timeouts.failoverMs),
+    "",
+    renderSubscribeHelper(timeouts.replyMs),
   );
 }
 
 function renderRetryHelper(ms: number): string {
   return `// Retries during a failover, so a command may run twice:
 // withRetry(ctx, func() error { return client.Set(ctx, "order:1", "paid", 0).Err() })
+// Use it for blocking commands too, and block for 1 s at a time.
 func withRetry(ctx context.Context, command func() error) error {
 \tend := time.Now().Add(${formatGoDuration(ms)})
 \tfor {
 \t\terr := command()
 \t\tvar reply redis.Error
-\t\tanswered := err == nil || (errors.As(err, &reply) && !redis.IsReadOnlyError(err))
+\t\tmoved := redis.IsReadOnlyError(err) || redis.HasErrorPrefix(err, "UNBLOCKED")
+\t\tanswered := err == nil || (errors.As(err, &reply) && !moved)
 \t\tif answered || ctx.Err() != nil || time.Now().After(end) {
 \t\t\treturn err
 \t\t}
 \t\ttime.Sleep(100 * time.Millisecond)
 \t}
+}`;
+}
+
+function renderSubscribeHelper(replyMs: number): string {
+  return `// Passes each message to handle until ctx ends or Redis refuses, and subscribes again after a failover.
+func subscribe(ctx context.Context, client *redis.Client, channel string, handle func(*redis.Message)) error {
+\tfor ; ctx.Err() == nil; time.Sleep(100 * time.Millisecond) {
+\t\tvar reply redis.Error
+\t\tif err := receive(ctx, client.Subscribe(ctx, channel), handle); errors.As(err, &reply) {
+\t\t\treturn err
+\t\t}
+\t}
+\treturn ctx.Err()
+}
+
+// Only a missing reply to a PING reveals a frozen master, and PubSub.Channel does not wait for one.
+func receive(ctx context.Context, pubsub *redis.PubSub, handle func(*redis.Message)) error {
+\tdefer pubsub.Close()
+\tfor ctx.Err() == nil {
+\t\treceived, err := pubsub.ReceiveTimeout(ctx, time.Second)
+\t\tvar failure net.Error
+\t\tif errors.As(err, &failure) && failure.Timeout() && pubsub.Ping(ctx) == nil {
+\t\t\treceived, err = pubsub.ReceiveTimeout(ctx, ${formatGoDuration(replyMs)})
+\t\t}
+\t\tif err != nil {
+\t\t\treturn err
+\t\t}
+\t\tif message, ok := received.(*redis.Message); ok {
+\t\t\thandle(message)
+\t\t}
+\t}
+\treturn ctx.Err()
 }`;
 }
 

@@ -10,10 +10,48 @@ import type { Address, ClientConnectionConfig, ClientTimeouts } from "./client-c
 
 /** Renders JavaScript code that connects to the cluster through Sentinel with ioredis. */
 export function renderIoredisSnippet(cluster: ClientConnectionConfig): string {
+  return joinSnippetLines(
+    renderIoredisOptions(cluster, ['import { Redis } from "ioredis";'], "READONLY|UNBLOCKED"),
+    "",
+    IOREDIS_CONNECT,
+    "",
+    "// ioredis resends unanswered commands after it reconnects, so a command may run twice.",
+    "const redis = connect();",
+    "// Read-only client. Replicas may return stale data.",
+    'const replica = connect({ role: "slave" });',
+    "",
+    '// Give a blocking reader its own client, and block for 1 s at a time: await reader.blpop("jobs", 1)',
+    IOREDIS_SUBSCRIBER,
+  );
+}
+
+/** The function `connect`, which needs the `cluster` of `renderIoredisOptions`. */
+export const IOREDIS_CONNECT = `function connect(options) {
+  const client = new Redis({ ...cluster, ...options });
+  return client.on("error", (error) => console.error(\`redis: \${error.message}\`));
+}`;
+
+/** The function `connectSubscriber`, which needs `IOREDIS_CONNECT`. */
+export const IOREDIS_SUBSCRIBER = `// A subscriber sends no commands, so it needs a PING to detect a frozen master. ioredis then subscribes again.
+function connectSubscriber(options) {
+  const client = connect(options);
+  const timer = setInterval(() => client.status === "ready" && client.ping().catch(() => {}), 1000);
+  return client.on("end", () => clearInterval(timer));
+}`;
+
+/**
+ * Renders the imports and the ioredis options `cluster`.
+ * @param resentErrors a regular expression for the error codes after which ioredis reconnects and resends a command
+ */
+export function renderIoredisOptions(
+  cluster: ClientConnectionConfig,
+  imports: readonly string[],
+  resentErrors: string,
+): string {
   const { name, sentinels, timeouts } = cluster;
   return joinSnippetLines(
     cluster.tls === null ? null : 'import { readFileSync } from "node:fs";',
-    'import { Redis } from "ioredis";',
+    imports,
     "",
     renderPrerequisiteComment(cluster, "//"),
     renderTlsOptions(cluster),
@@ -32,16 +70,8 @@ export function renderIoredisSnippet(cluster: ClientConnectionConfig): string {
     `  commandTimeout: ${timeouts.failoverMs},`,
     "  retryStrategy: (times) => Math.min(times * 50, 1000),",
     "  // Returning 2 reconnects and resends the command to the new master.",
-    '  reconnectOnError: (error) => (error.message.startsWith("READONLY") ? 2 : false),',
+    `  reconnectOnError: (error) => (/^(${resentErrors})/.test(error.message) ? 2 : false),`,
     "};",
-    "",
-    "// ioredis resends unanswered commands after it reconnects, so a command may run twice.",
-    "const redis = new Redis(cluster);",
-    "// Read-only client. Replicas may return stale data.",
-    'const replica = new Redis({ ...cluster, role: "slave" });',
-    "for (const client of [redis, replica]) {",
-    '  client.on("error", (error) => console.error(`redis: ${error.message}`));',
-    "}",
   );
 }
 
@@ -73,7 +103,7 @@ export function renderNodeRedisSnippet(cluster: ClientConnectionConfig): string 
     "  const client = template.duplicate({",
     renderAuthOptions(cluster).map((line) => `  ${line}`),
     `    socket: { ...address, connectTimeout: ${timeouts.connectMs}, socketTimeout: ${timeouts.replyMs}, reconnectStrategy${cluster.tls === null ? "" : ", tls: true, ...tls"} },`,
-    `    pingInterval: ${timeouts.replyMs / 2},`,
+    "    pingInterval: 1000,",
     "    disableOfflineQueue: true,",
     "  });",
     '  return client.on("error", (error) => console.error(`redis: ${error.message}`));',
@@ -96,6 +126,8 @@ export function renderNodeRedisSnippet(cluster: ClientConnectionConfig): string 
 function renderNodeRedisHelpers({ replyMs, failoverMs }: ClientTimeouts): string {
   return `let master, connecting;
 const isReadOnly = (error) => error.message.startsWith("READONLY");
+const hasMoved = (error) =>
+  /^(READONLY|UNBLOCKED)/.test(error.message) || !(error instanceof ErrorReply || error instanceof TypeError);
 
 // Sends a command at most once: await call((redis) => redis.incr("orders"))
 async function call(command) {
@@ -121,16 +153,35 @@ async function withRetry(command) {
     try {
       return await call(command);
     } catch (error) {
-      const moved = isReadOnly(error) || !(error instanceof ErrorReply || error instanceof TypeError);
-      if (!moved || performance.now() > end) throw error;
+      if (!hasMoved(error) || performance.now() > end) throw error;
       await sleep(100);
+    }
+  }
+}
+
+// Calls start with a connection of its own, and again after each failover. Block for 1 s at a time.
+//   listen((redis) => redis.subscribe("news", console.log))
+//   listen(async (redis) => { while (true) console.log(await redis.blPop("jobs", 1)); })
+const listeners = new Set();
+async function listen(start) {
+  for (; sentinels[0].isOpen; await sleep(100)) {
+    let redis;
+    try {
+      listeners.add((redis = await connect()));
+      if (sentinels[0].isOpen) await start(redis);
+      while (redis.isReady && sentinels[0].isOpen) await sleep(100);
+    } catch (error) {
+      if (!hasMoved(error)) throw error;
+    } finally {
+      listeners.delete(redis);
+      if (redis?.isOpen) redis.destroy();
     }
   }
 }
 
 // Lets the process exit. Call it after the last command has finished.
 function close() {
-  for (const client of [master, ...sentinels]) if (client?.isOpen) client.destroy();
+  for (const client of [master, ...sentinels, ...listeners]) if (client?.isOpen) client.destroy();
 }`;
 }
 

@@ -35,11 +35,14 @@ export function renderJedisSnippet(cluster: ClientConnectionConfig): string {
     `      .masterName(${toStringLiteral(name)})`,
     "      .sentinels(Set.of(",
     `${sentinels.map((each) => `          ${renderHostAndPort(each)}`).join(",\n")}))`,
-    `      .clientConfig(connection()${mapper}.build())`,
+    "      // By default, subscribers and blocking commands wait for a frozen master forever.",
+    `      .clientConfig(connection().blockingSocketTimeoutMillis(${timeouts.replyMs})${mapper}.build())`,
     "      .sentinelClientConfig(connection().build())",
     "      .build();",
     "",
     renderRetryHelper(timeouts.failoverMs),
+    "",
+    SUBSCRIBE_HELPER,
     tls === null ? null : ["", renderSslSocketFactory(tls)],
     tls?.client == null ? null : ["", renderCertificateLoader(tls.client)],
     "}",
@@ -65,10 +68,14 @@ function listImports({ tls, nat }: ClientConnectionConfig): string[] {
     ...(nat.length === 0 ? [] : ["java.util.Map"]),
     ...(tls?.serverName === undefined ? [] : ["java.util.List", "javax.net.ssl.SNIHostName"]),
     "java.util.Set",
+    "java.util.Timer",
+    "java.util.TimerTask",
+    "java.util.function.Consumer",
     "java.util.function.Supplier",
     ...(tls === null ? [] : ssl.map((each) => `javax.net.ssl.${each}`)),
     "redis.clients.jedis.DefaultJedisClientConfig",
     "redis.clients.jedis.HostAndPort",
+    "redis.clients.jedis.JedisPubSub",
     "redis.clients.jedis.RedisSentinelClient",
     "redis.clients.jedis.exceptions.JedisDataException",
     "redis.clients.jedis.exceptions.JedisException",
@@ -113,7 +120,10 @@ function renderNatMap(nat: ClientConnectionConfig["nat"]): string[] {
 
 /** Renders a helper that retries a command during a failover, because Jedis does not retry by itself. */
 function renderRetryHelper(ms: number): string {
-  return `  /** Retries during a failover, so a command may run twice: withRetry(() -> REDIS.set("order:1", "paid")) */
+  return `  /**
+   * Retries during a failover, so a command may run twice: withRetry(() -> REDIS.set("order:1", "paid"))
+   * Block for 1 s at a time: withRetry(() -> REDIS.blpop(1, "jobs"))
+   */
   public static <T> T withRetry(Supplier<T> command) throws InterruptedException {
     long end = System.nanoTime() + ${ms} * 1_000_000L;
     while (true) {
@@ -121,13 +131,41 @@ function renderRetryHelper(ms: number): string {
         return command.get();
       } catch (JedisException error) {
         String reply = String.valueOf(error.getMessage());
-        boolean moved = reply.startsWith("READONLY") || !(error instanceof JedisDataException);
+        boolean moved = reply.matches("(READONLY|UNBLOCKED).*") || !(error instanceof JedisDataException);
         if (!moved || System.nanoTime() > end) throw error;
         Thread.sleep(100);
       }
     }
   }`;
 }
+
+const SUBSCRIBE_HELPER = `  /** Passes each message to the handler, and subscribes again after a failover. Blocks the thread. */
+  public static void subscribe(String channel, Consumer<String> handler) throws InterruptedException {
+    while (true) {
+      JedisPubSub listener = new JedisPubSub() {
+        @Override public void onMessage(String from, String message) { handler.accept(message); }
+      };
+      // The replies keep an idle subscription from timing out.
+      Timer pings = new Timer(true);
+      pings.schedule(new TimerTask() {
+        @Override public void run() {
+          try {
+            if (listener.isSubscribed()) listener.ping();
+          } catch (JedisException error) {
+            cancel();
+          }
+        }
+      }, 1000, 1000);
+      try {
+        REDIS.subscribe(listener, channel);
+      } catch (JedisException error) {
+        if (error instanceof JedisDataException) throw error;
+      } finally {
+        pings.cancel();
+      }
+      Thread.sleep(100);
+    }
+  }`;
 
 function renderSslSocketFactory({ ca, client }: NonNullable<ClientConnectionConfig["tls"]>): string {
   return `  private static SSLSocketFactory createSocketFactory() {

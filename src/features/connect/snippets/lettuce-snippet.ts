@@ -101,9 +101,45 @@ function renderCommandHelpers({ replyMs, failoverMs }: ClientTimeouts): string {
       try {
         return call(command);
       } catch (RedisException error) {
-        boolean moved = error instanceof RedisReadOnlyException || !(error instanceof RedisCommandExecutionException);
-        if (!moved || System.nanoTime() > end) throw error;
+        if (!hasMoved(error) || System.nanoTime() > end) throw error;
         Thread.sleep(100);
+      }
+    }
+  }
+
+  private static boolean hasMoved(RedisException error) {
+    return !(error instanceof RedisCommandExecutionException) || error.getMessage().matches("(READONLY|UNBLOCKED).*");
+  }
+
+  /** Repeats a read on a connection of its own. Block for 1 s at a time: read(redis -> handle(redis.blpop(1, "jobs"))) */
+  public static void read(Consumer<RedisCommands<String, String>> step) throws InterruptedException {
+    for (;; Thread.sleep(100)) {
+      try (var connection = CLIENT.connect(cluster())) {
+        connection.setTimeout(Duration.ofMillis(${replyMs}));
+        while (true) step.accept(connection.sync());
+      } catch (RedisException error) {
+        if (!hasMoved(error)) throw error;
+      } catch (CancellationException closed) {
+        // Connect again.
+      }
+    }
+  }
+
+  /** Passes each message to the handler, and subscribes again after a failover. Blocks the thread. */
+  public static void subscribe(String channel, Consumer<String> handler) throws InterruptedException {
+    for (;; Thread.sleep(100)) {
+      try (var connection = CLIENT.connectPubSub(cluster())) {
+        connection.setTimeout(Duration.ofMillis(${replyMs}));
+        connection.addListener(new RedisPubSubAdapter<String, String>() {
+          @Override public void message(String from, String message) { handler.accept(message); }
+        });
+        connection.sync().subscribe(channel);
+        // Only a missing reply reveals a frozen master.
+        for (;; Thread.sleep(1000)) connection.sync().ping();
+      } catch (RedisException error) {
+        if (!hasMoved(error)) throw error;
+      } catch (CancellationException closed) {
+        // Connect again.
       }
     }
   }`;
@@ -120,6 +156,7 @@ function listImports({ tls, nat }: ClientConnectionConfig): string[] {
     "java.util.concurrent.CancellationException",
     "java.util.concurrent.CompletableFuture",
     "java.util.concurrent.CompletionException",
+    "java.util.function.Consumer",
     "java.util.function.Function",
     tls?.serverName === undefined ? null : ["javax.net.ssl.SNIHostName", "javax.net.ssl.SSLParameters"],
     "io.lettuce.core.*",
@@ -127,6 +164,7 @@ function listImports({ tls, nat }: ClientConnectionConfig): string[] {
     "io.lettuce.core.api.sync.RedisCommands",
     "io.lettuce.core.codec.StringCodec",
     hasNat ? "io.lettuce.core.internal.HostAndPort" : null,
+    "io.lettuce.core.pubsub.RedisPubSubAdapter",
     hasNat ? resources.map((each) => `io.lettuce.core.resource.${each}`) : null,
   );
 }

@@ -5,21 +5,65 @@ import {
   toStringLiteral,
   formatAsSeconds,
 } from "./snippet-helpers.ts";
-import type { Address, ClientConnectionConfig } from "./client-config.ts";
+import type { Address, ClientConnectionConfig, ClientTimeouts } from "./client-config.ts";
 
 /** Renders Python code that connects to the cluster through Sentinel with redis-py. */
 export function renderRedisPySnippet(cluster: ClientConnectionConfig): string {
-  const { name, sentinels, timeouts, nat } = cluster;
-  const hasNat = nat.length > 0;
+  const { name, timeouts } = cluster;
   return joinSnippetLines(
     cluster.auth === null ? null : "import os",
     "import time",
     "",
     "import redis",
-    "from redis.backoff import NoBackoff",
-    "from redis.retry import Retry",
-    "from redis.sentinel import Sentinel",
+    REDIS_PY_IMPORTS,
     "",
+    renderRedisPySentinel(cluster),
+    `master = sentinel.master_for(${toStringLiteral(name)})`,
+    "# Read-only client. Replicas may return stale data.",
+    `replica = sentinel.slave_for(${toStringLiteral(name)})`,
+    `
+
+def with_retry(command):
+    """Retries during a failover, so a command may run twice: with_retry(lambda: master.set("order:1", "paid"))
+
+    Block for 1 s at a time: with_retry(lambda: master.blpop("jobs", 1))
+    """
+${renderRedisPyRetryLoop(timeouts, 'str(error).startswith("UNBLOCKED")')}
+
+
+def subscribe(*channels):
+    """Yields messages, and subscribes again after a failover: for message in subscribe("news"): ..."""
+    while True:
+        try:
+            with master.pubsub() as pubsub:
+                pubsub.subscribe(*channels)
+                while True:
+                    message = pubsub.get_message(timeout=1)
+                    if message is None:
+                        # Only a missing reply reveals a frozen master.
+                        pubsub.ping()
+                        message = pubsub.get_message(timeout=${formatAsSeconds(timeouts.replyMs)})
+                    if message is None:
+                        break
+                    if message["type"] == "message":
+                        yield message
+        except (redis.ConnectionError, redis.TimeoutError):
+            time.sleep(0.1)`,
+  );
+}
+
+/** The imports that `renderRedisPySentinel` needs, besides `os`. */
+export const REDIS_PY_IMPORTS = [
+  "from redis.backoff import NoBackoff",
+  "from redis.retry import Retry",
+  "from redis.sentinel import Sentinel",
+];
+
+/** Renders the variables `connection`, `sentinel_options` and `sentinel`. */
+export function renderRedisPySentinel(cluster: ClientConnectionConfig): string {
+  const { sentinels, timeouts, nat } = cluster;
+  const hasNat = nat.length > 0;
+  return joinSnippetLines(
     renderPrerequisiteComment(cluster, "#"),
     "# Connection options for both Redis nodes and Sentinels.",
     "connection = {",
@@ -27,29 +71,31 @@ export function renderRedisPySnippet(cluster: ClientConnectionConfig): string {
     `    "socket_timeout": ${formatAsSeconds(timeouts.replyMs)},`,
     renderAccessOptions(cluster),
     "}",
+    "# By default, recent versions retry a frozen Sentinel many times before they query the next one.",
+    `sentinel_options = {**connection, "socket_timeout": ${formatAsSeconds(timeouts.connectMs)}, "retry": Retry(NoBackoff(), 0)}`,
     hasNat ? renderNatSubclass(nat) : null,
     `sentinel = ${hasNat ? "NatSentinel" : "Sentinel"}(`,
     `    [${sentinels.map(renderAddressTuple).join(", ")}],`,
-    "    # By default, recent versions retry a frozen Sentinel many times before they query the next one.",
-    `    sentinel_kwargs={**connection, "socket_timeout": ${formatAsSeconds(timeouts.connectMs)}, "retry": Retry(NoBackoff(), 0)},`,
+    "    sentinel_kwargs=sentinel_options,",
     "    **connection,",
     ")",
-    `master = sentinel.master_for(${toStringLiteral(name)})`,
-    "# Read-only client. Replicas may return stale data.",
-    `replica = sentinel.slave_for(${toStringLiteral(name)})`,
-    "",
-    "",
-    "def with_retry(command):",
-    '    """Retries during a failover, so a command may run twice: with_retry(lambda: master.set("order:1", "paid"))"""',
-    `    end = time.monotonic() + ${formatAsSeconds(timeouts.failoverMs)}`,
-    "    while True:",
-    "        try:",
-    "            return command()",
-    "        except (redis.ConnectionError, redis.TimeoutError):",
-    "            if time.monotonic() > end:",
-    "                raise",
-    "            time.sleep(0.1)",
   );
+}
+
+/**
+ * Renders the body of `with_retry(command)`.
+ * @param isRetriedReply a Python condition on `error` that selects the error replies to retry
+ */
+export function renderRedisPyRetryLoop({ failoverMs }: ClientTimeouts, isRetriedReply: string): string {
+  return `    end = time.monotonic() + ${formatAsSeconds(failoverMs)}
+    while True:
+        try:
+            return command()
+        except redis.RedisError as error:
+            disconnected = isinstance(error, (redis.ConnectionError, redis.TimeoutError))
+            if not (disconnected or ${isRetriedReply}) or time.monotonic() > end:
+                raise
+            time.sleep(0.1)`;
 }
 
 function renderAddressTuple({ host, port }: Address): string {

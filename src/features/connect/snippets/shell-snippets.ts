@@ -13,7 +13,7 @@ export function renderRedisCliSnippet(cluster: ClientConnectionConfig): string {
   return joinSnippetLines(
     renderPrerequisiteComment(cluster, "#"),
     auth === null ? null : `export REDISCLI_AUTH="$${auth.variable}"`,
-    `cli() { timeout ${formatAsSeconds(timeouts.replyMs)} redis-cli ${[...listAccessArgs(cluster), '"$@"'].join(" ")}; }`,
+    `cli() { timeout ${formatAsSeconds(timeouts.connectMs)} redis-cli ${[...listAccessArgs(cluster), '"$@"'].join(" ")}; }`,
     "",
     "# Prints the master's HOST PORT, as reported by the first Sentinel that responds.",
     "master_address() {",

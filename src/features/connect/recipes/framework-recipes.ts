@@ -1,0 +1,121 @@
+import { DEFAULT_APPLICATION_ACL } from "../../../config/acl-users.ts";
+import type { ClientConnectionConfig } from "../snippets/client-config.ts";
+import { flattenLines, joinSnippetLines, toStringLiteral } from "../snippets/snippet-helpers.ts";
+import { renderBullmqCode, renderSocketIoCode } from "./javascript-recipes.ts";
+import { renderCeleryCode, renderRqCode } from "./python-recipes.ts";
+import { renderSidekiqCode } from "./sidekiq-recipe.ts";
+
+interface Framework {
+  name: string;
+  description: string;
+  language: "js" | "python" | "ruby";
+  /** True if the framework keeps jobs in keys, which Redis must not evict. */
+  storesJobs: boolean;
+  supportsNat: boolean;
+  /**
+   * The ACL patterns of all channels that the framework uses. Redis allows `PSUBSCRIBE` only for a pattern that is
+   * listed literally. None may match `__sentinel__:hello`.
+   */
+  channels: readonly string[];
+  /** True if the default channels are not enough, because the framework sends `PSUBSCRIBE`. */
+  subscribesToPatterns: boolean;
+  renderCode: (cluster: ClientConnectionConfig) => string;
+}
+
+const FRAMEWORKS: readonly Framework[] = [
+  {
+    name: "bullmq",
+    description: "Node.js, BullMQ 6 with ioredis",
+    language: "js",
+    storesJobs: true,
+    supportsNat: true,
+    channels: [],
+    subscribesToPatterns: false,
+    renderCode: renderBullmqCode,
+  },
+  {
+    name: "sidekiq",
+    description: "Ruby, Sidekiq 6 or 7",
+    language: "ruby",
+    storesJobs: true,
+    supportsNat: false,
+    channels: [],
+    subscribesToPatterns: false,
+    renderCode: renderSidekiqCode,
+  },
+  {
+    name: "celery",
+    description: "Python, Celery 5.6",
+    language: "python",
+    storesJobs: true,
+    supportsNat: false,
+    channels: ["/0.celery.pidbox", "/0.celeryev/worker.*", "/0.celeryev/*", "celery-task-meta-*"],
+    subscribesToPatterns: true,
+    renderCode: renderCeleryCode,
+  },
+  {
+    name: "rq",
+    description: "Python, RQ 2",
+    language: "python",
+    storesJobs: true,
+    supportsNat: true,
+    channels: ["rq:pubsub:*"],
+    subscribesToPatterns: false,
+    renderCode: renderRqCode,
+  },
+  {
+    name: "socket.io",
+    description: "Node.js, Socket.IO 4 with its Redis adapter",
+    language: "js",
+    storesJobs: false,
+    supportsNat: true,
+    channels: ["socket.io#/#*", "socket.io-request#*", "socket.io-response#*"],
+    subscribesToPatterns: true,
+    renderCode: renderSocketIoCode,
+  },
+];
+
+/** The code for each framework, below a comment that lists the cluster settings that it needs. */
+export const FRAMEWORK_RECIPES = FRAMEWORKS.map((framework) => ({
+  name: framework.name,
+  description: framework.description,
+  language: framework.language,
+  render: (cluster: ClientConnectionConfig) =>
+    joinSnippetLines(
+      listRequirements(framework, cluster).map(
+        (line) => `${framework.language === "js" ? "//" : "#"} ${line}`,
+      ),
+      "",
+      framework.renderCode(cluster),
+    ),
+}));
+
+function listRequirements(framework: Framework, { auth, tls, nat }: ClientConnectionConfig): string[] {
+  return flattenLines(
+    framework.storesJobs
+      ? "Eviction: needs maxmemory-policy noeviction, or Redis can delete jobs. Set `profile: store` in vedette.yaml."
+      : "Eviction: any maxmemory-policy works, because the adapter stores no keys.",
+    auth?.username == null ? null : listAclRequirements(framework, auth.username, tls !== null),
+    nat.length === 0 || framework.supportsNat
+      ? null
+      : "Network: this host cannot reach the addresses that the Sentinels announce, so run this code in the cluster's network.",
+  );
+}
+
+function listAclRequirements(
+  { channels, subscribesToPatterns }: Framework,
+  username: string,
+  hasTls: boolean,
+): string[] {
+  if (channels.length === 0) return [`ACL: user ${username} needs the default commands, and no channels.`];
+  const setting = [...DEFAULT_APPLICATION_ACL.channels, ...channels].map(toStringLiteral).join(", ");
+  return flattenLines(
+    `ACL: user ${username} needs the default commands, and ${channels.map((channel) => `&${channel}`).join(" ")}`,
+    subscribesToPatterns
+      ? [
+          "  The default channels are not enough. For the standard user, merge this into vedette.yaml and run `vedette up`:",
+          `  security: { auth: acl, ${hasTls ? "tls: on, " : ""}application: { channels: [${setting}] } }`,
+        ]
+      : "  The default channels include these.",
+  );
+}
