@@ -96,7 +96,7 @@ it("connects to a cluster with ACL users, TLS and client certificates using the 
 });
 
 /** Blocks the event loop in each of its turns, like a host on which the client rarely gets a CPU. */
-const STARVATION = "setInterval(() => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 300), 1);";
+const STARVATION = "setInterval(() => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 600), 1);";
 
 it("writes over TLS with the ioredis example in a client that is short of CPU time", async () => {
   const cluster = await LiveCluster.createAndStart("security: { auth: acl, tls: on }\n");
