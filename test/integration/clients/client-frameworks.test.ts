@@ -3,6 +3,7 @@ import { FRAMEWORK_DRIVERS } from "../../support/client-examples/framework-drive
 import {
   FRAMEWORK_FAULTS,
   installFrameworks,
+  listFrameworkUsers,
   renderFrameworkYaml,
   runFrameworkTrial,
 } from "../../support/client-examples/framework-trial.ts";
@@ -15,8 +16,11 @@ vi.setConfig({ hookTimeout: 600_000 });
 beforeAll(installFrameworks);
 
 describe.each(FRAMEWORK_FAULTS)("the framework recipes with ACL users and TLS after a %s", (fault) => {
+  // The other faults cover the standard user.
+  const users = `redis: { port: BASE, replicas: 2, config: { user: ${JSON.stringify(listFrameworkUsers())} } }\n`;
+  const yaml = renderFrameworkYaml() + (fault === "switchover" ? users : "");
   const getOutcomes = useSharedFixture(
-    () => withTrialCluster(renderFrameworkYaml(), (cluster) => runFrameworkTrial(cluster, fault)),
+    () => withTrialCluster(yaml, (cluster) => runFrameworkTrial(cluster, fault)),
     async () => {},
   );
 

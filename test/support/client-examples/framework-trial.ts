@@ -1,7 +1,9 @@
 import { mkdirSync, mkdtempSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { pollUntil } from "../../../src/base/clock.ts";
+import { listAdditionalUsers } from "../../../src/config/additional-users.ts";
 import { FRAMEWORK_RECIPES } from "../../../src/features/connect/recipes/framework-recipes.ts";
+import { formatPasswordHashRule } from "../../../src/runtimes/shared/node-config/auth-config.ts";
 import { createClientConfig } from "../client-configs.ts";
 import { ExampleClient, type CommandLine } from "../example-client.ts";
 import { formatNpmInstall, runBuildStep } from "./client-libraries.ts";
@@ -48,15 +50,26 @@ export async function installFrameworks(): Promise<void> {
   await runBuildStep({ command: formatNpmInstall(...SOCKET_IO_PACKAGES) }, INSTALL_DIR);
 }
 
+const OWN_USER_PASSWORD = "framework-password";
+
+/** Returns a `user` directive for each framework, with only the rules that its recipe prints. */
+export function listFrameworkUsers(): string[] {
+  const config = createClientConfig("security: on");
+  return FRAMEWORK_RECIPES.map(
+    ({ name, render }) =>
+      `${name} on ${formatPasswordHashRule(OWN_USER_PASSWORD)} ${/these rules: (.*)/.exec(render(config))?.[1]}`,
+  );
+}
+
 /** Returns the settings of a secured cluster whose application has only the channels that the recipes print. */
 export function renderFrameworkYaml(): string {
-  const recipes = FRAMEWORK_RECIPES.map(({ render }) => render(createClientConfig("security: on")));
-  const channels = recipes.flatMap((recipe) => /ACL: .*/.exec(recipe)?.[0].match(/(?<= &)\S+/g) ?? []);
+  const channels = listFrameworkUsers().flatMap((user) => user.match(/(?<= &)\S+/g) ?? []);
   return `profile: store\nsecurity: { auth: acl, tls: on, application: { channels: ${JSON.stringify(channels)} } }\n`;
 }
 
 /**
- * Runs the output of `connect-info` for all frameworks through one fault, at the same time.
+ * Runs the output of `connect-info` for all frameworks through one fault, at the same time. They connect as the users from
+ * `listFrameworkUsers` if the cluster has those.
  * @param baseline a running client whose statistics are reset just before the fault
  * @returns the outcomes by framework name
  */
@@ -65,12 +78,17 @@ export async function runFrameworkTrial(
   fault: FrameworkFault,
   baseline?: ExampleClient,
 ): Promise<Map<string, FrameworkOutcome>> {
-  const env = readClientEnv(cluster.ctx.topology);
+  const hasOwnUser = listAdditionalUsers(cluster.ctx.topology.redis.nodes).length > 0;
+  const env = {
+    ...readClientEnv(cluster.ctx.topology),
+    ...(hasOwnUser && { REDIS_PASSWORD: OWN_USER_PASSWORD }),
+  };
   const applications: Application[] = [];
   const listProcesses = () => applications.flatMap(({ worker, sender }) => [worker, sender]);
   try {
     for (const driver of FRAMEWORK_DRIVERS) {
-      const recipe = await cluster.runCommand("connect-info", "--client", driver.name);
+      const userArgs = hasOwnUser ? ["--user", driver.name] : [];
+      const recipe = await cluster.runCommand("connect-info", "--client", driver.name, ...userArgs);
       const start = (command: CommandLine) => startProcess(driver, recipe, command, env);
       const worker = start(driver.worker);
       applications.push({ driver, worker, sender: driver.sender === null ? worker : start(driver.sender) });

@@ -1,4 +1,4 @@
-import { DEFAULT_APPLICATION_ACL } from "../../../config/acl-users.ts";
+import { DEFAULT_APPLICATION_ACL, DEFAULT_COMMANDS_RULE } from "../../../config/acl-users.ts";
 import type { ClientConnectionConfig } from "../snippets/client-config.ts";
 import { flattenLines, joinSnippetLines, toStringLiteral } from "../snippets/snippet-helpers.ts";
 import { renderBullmqCode, renderSocketIoCode } from "./javascript-recipes.ts";
@@ -12,6 +12,8 @@ interface Framework {
   /** True if the framework keeps jobs in keys, which Redis must not evict. */
   storesJobs: boolean;
   supportsNat: boolean;
+  /** The ACL patterns of all keys that the framework uses with the recipe's queue names. */
+  keys: readonly string[];
   /**
    * The ACL patterns of all channels that the framework uses. Redis allows `PSUBSCRIBE` only for a pattern that is
    * listed literally. None may match `__sentinel__:hello`.
@@ -29,6 +31,7 @@ const FRAMEWORKS: readonly Framework[] = [
     language: "js",
     storesJobs: true,
     supportsNat: true,
+    keys: ["bull:orders:*"],
     channels: [],
     subscribesToPatterns: false,
     renderCode: renderBullmqCode,
@@ -39,6 +42,7 @@ const FRAMEWORKS: readonly Framework[] = [
     language: "ruby",
     storesJobs: true,
     supportsNat: false,
+    keys: ["*"], // it has no key prefix
     channels: [],
     subscribesToPatterns: false,
     renderCode: renderSidekiqCode,
@@ -49,6 +53,7 @@ const FRAMEWORKS: readonly Framework[] = [
     language: "python",
     storesJobs: true,
     supportsNat: false,
+    keys: ["celery*", "_kombu.binding.*", "unacked*", "*.reply.celery.pidbox*"],
     channels: ["/0.celery.pidbox", "/0.celeryev/worker.*", "/0.celeryev/*", "celery-task-meta-*"],
     subscribesToPatterns: true,
     renderCode: renderCeleryCode,
@@ -59,6 +64,7 @@ const FRAMEWORKS: readonly Framework[] = [
     language: "python",
     storesJobs: true,
     supportsNat: true,
+    keys: ["rq:*"],
     channels: ["rq:pubsub:*"],
     subscribesToPatterns: false,
     renderCode: renderRqCode,
@@ -69,6 +75,7 @@ const FRAMEWORKS: readonly Framework[] = [
     language: "js",
     storesJobs: false,
     supportsNat: true,
+    keys: [],
     channels: ["socket.io#/#*", "socket.io-request#*", "socket.io-response#*"],
     subscribesToPatterns: true,
     renderCode: renderSocketIoCode,
@@ -95,27 +102,27 @@ function listRequirements(framework: Framework, { auth, tls, nat }: ClientConnec
     framework.storesJobs
       ? "Eviction: needs maxmemory-policy noeviction, or Redis can delete jobs. Set `profile: store` in vedette.yaml."
       : "Eviction: any maxmemory-policy works, because the adapter stores no keys.",
-    auth?.username == null ? null : listAclRequirements(framework, auth.username, tls !== null),
+    auth?.username == null ? null : listAclRequirements(framework, tls !== null),
     nat.length === 0 || framework.supportsNat
       ? null
       : "Network: this host cannot reach the addresses that the Sentinels announce, so run this code in the cluster's network.",
   );
 }
 
-function listAclRequirements(
-  { channels, subscribesToPatterns }: Framework,
-  username: string,
-  hasTls: boolean,
-): string[] {
-  if (channels.length === 0) return [`ACL: user ${username} needs the default commands, and no channels.`];
+function listAclRequirements({ keys, channels, subscribesToPatterns }: Framework, hasTls: boolean): string[] {
+  const rules = [
+    ...keys.map((key) => `~${key}`),
+    ...channels.map((channel) => `&${channel}`),
+    DEFAULT_COMMANDS_RULE,
+  ];
   const setting = [...DEFAULT_APPLICATION_ACL.channels, ...channels].map(toStringLiteral).join(", ");
   return flattenLines(
-    `ACL: user ${username} needs the default commands, and ${channels.map((channel) => `&${channel}`).join(" ")}`,
+    `ACL: a user in redis.config.user needs these rules: ${rules.join(" ")}`,
     subscribesToPatterns
       ? [
-          "  The default channels are not enough. For the standard user, merge this into vedette.yaml and run `vedette up`:",
+          "  To connect as the standard user instead, merge this into vedette.yaml and run `vedette up`:",
           `  security: { auth: acl, ${hasTls ? "tls: on, " : ""}application: { channels: [${setting}] } }`,
         ]
-      : "  The default channels include these.",
+      : "  The standard user has them by default.",
   );
 }
