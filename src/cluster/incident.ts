@@ -142,5 +142,5 @@ function adviseOnDeletion(topology: Topology, { backup, intactAt }: Incident): A
   if (!pointInTime || intactAt === undefined) return advise`run ${fromBackup} to copy the missing keys back`;
   // A restore includes the whole second that it names, and the deletion may have come later in the second of `intactAt`.
   const time = `${new Date(intactAt - 1000).toISOString().slice(0, 19)}Z`;
-  return advise`run ${vedette`backup archive`}, and then ${vedette`restore --to-time ${time} --keys ${"*"}`} to copy the missing keys back; if they were deleted gradually, choose an earlier time, or run ${fromBackup}`;
+  return advise`run ${vedette`backup archive`}, and then ${vedette`restore --to-time ${time} --keys ${"*"}`} to copy the missing keys back; that time can be a few seconds early (see docs/runbooks/restore.md); if they were deleted gradually, choose an earlier time, or run ${fromBackup}`;
 }
