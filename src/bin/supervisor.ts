@@ -150,7 +150,7 @@ async function runSupervisor(args: string[], signal: AbortSignal): Promise<numbe
     );
     supervisor = activeSupervisor;
     if (runtime.nodes.watch !== null)
-      void watchRuntimeEvents(runtime.nodes.watch, signal, () => activeSupervisor.onProcessChanged(), log);
+      void watchRuntimeEvents(runtime.nodes.watch, signal, () => activeSupervisor.requestPass(), log);
     await activeSupervisor.run(signal);
   } finally {
     stopHeartbeat();

@@ -108,7 +108,7 @@ export class Supervisor {
   private lastPassAt: number;
   private lastObservedAt = -Infinity;
   private observeIntervalMs = OBSERVE_INTERVAL_MS;
-  /** While true, no pass runs between two observations. A node that exits closes its connection, which ends this. */
+  /** While true, the passes between two observations check only the master's process. A closed connection ends this. */
   private isQuiet = false;
   private lastPids = "";
   private lastHousekeepingAt = -Infinity;
@@ -184,11 +184,6 @@ export class Supervisor {
       this.recordEvent({ kind: "supervisor", cause: `stopped${formatLocalHostSuffix(this.ctx.topology)}` });
   }
 
-  /** Starts the next pass early because a node's process changed. */
-  onProcessChanged(): void {
-    this.requestPass();
-  }
-
   /**
    * Starts the next pass early because a pooled connection to a local node closed, and checks the master's process if
    * it was the master's connection. This is only a hint; the process status decides whether a node exited.
@@ -213,7 +208,8 @@ export class Supervisor {
     this.requestPass();
   }
 
-  private requestPass(): void {
+  /** Starts a complete pass now, for example because a node's process changed. */
+  requestPass(): void {
     this.isQuiet = false;
     this.passSleep.wake();
   }
@@ -222,7 +218,6 @@ export class Supervisor {
     const now = this.ctx.clock.monotonic();
     const tilted = this.isTilted();
     const isObservationDue = tilted || now - this.lastObservedAt >= this.observeIntervalMs;
-    if (this.isQuiet && !isObservationDue) return void (this.lastPassAt = now);
     this.currentPass = { tilted };
     if (tilted)
       this.ctx.report(
@@ -230,6 +225,8 @@ export class Supervisor {
         { level: "warn" },
       );
     try {
+      if (this.isQuiet && !isObservationDue)
+        return await this.checkMasterExit(() => this.masterWatcher.inspectLocalMaster());
       await this.masterExitChecks;
       const processes = await this.ctx.runtime.nodes.inspect();
       await this.checkMasterExit(async () => processes);
@@ -248,10 +245,11 @@ export class Supervisor {
       this.isQuiet = false;
       // Keep supervising after errors such as a full disk.
       this.ctx.report(`supervision cycle failed: ${describeError(error)}`, { level: "error", err: error });
+    } finally {
+      // Measure from the end of the pass, so that a slow pass is not mistaken for a suspension.
+      this.lastPassAt = this.ctx.clock.monotonic();
+      this.currentPass = null;
     }
-    // Measure from the end of the pass, so that a slow pass is not mistaken for a suspension.
-    this.lastPassAt = this.ctx.clock.monotonic();
-    this.currentPass = null;
   }
 
   private isTilted(): boolean {

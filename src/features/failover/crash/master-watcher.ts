@@ -10,7 +10,7 @@ import { requestFailover, type RequestedFailoverResult } from "../promotion/requ
 import { forceSentinelToPollReplicas } from "../promotion/refresh-replica-info.ts";
 import { RedisError } from "../../../redis/redis-error.ts";
 import type { Lease } from "../../../state/cluster-store.ts";
-import { findNodeByAddress, isOnLocalHost, type NodeId } from "../../../config/topology.ts";
+import { findNode, findNodeByAddress, isOnLocalHost, type NodeId } from "../../../config/topology.ts";
 import {
   decideFastFailover,
   type FastFailoverDecision,
@@ -119,6 +119,17 @@ export class MasterProcessExitWatcher {
   isWatching(host: string, port: number): boolean {
     const node = findNodeByAddress(this.ctx.topology, host, port);
     return node !== null && node.id === this.knownMaster?.master && isOnLocalHost(this.ctx.topology, node);
+  }
+
+  /**
+   * Returns this host's processes if the master is among them, and otherwise none. If the master is killed during a save, its
+   * child keeps the connections open, so only its process shows the exit.
+   */
+  async inspectLocalMaster(): Promise<NodeProcess[]> {
+    const node = findNode(this.ctx.topology, this.knownMaster?.master ?? "");
+    return node !== null && isOnLocalHost(this.ctx.topology, node)
+      ? inspectLocalNodes(this.ctx.runtime.nodes)
+      : [];
   }
 
   /**
