@@ -7,7 +7,8 @@ import { getForcedFailoverCommand } from "../../cluster/checks/foreign-server-ch
 import { createSnapshotWithTopology, formatList, type OperationRefusal } from "../../cluster/cluster-view.ts";
 import { isAdoptedMasterDown, isEmptiedByResync, isExternalMaster } from "../../cluster/external-master.ts";
 import { checkFailoverNotPaused } from "../../cluster/preconditions.ts";
-import type { Address, Snapshot } from "../../cluster/snapshot.ts";
+import { hasDiverged } from "../../cluster/divergence.ts";
+import type { Address, RedisStatus, Snapshot } from "../../cluster/snapshot.ts";
 import { withLease, type Context } from "../../engine/context.ts";
 import { addLastWriteTimes, observeCluster } from "../../engine/observe-cluster.ts";
 import { createImpactConfirmationPrompt, type Proposal } from "../../engine/operation.ts";
@@ -131,7 +132,7 @@ async function assertCommitAllowed(
     });
   // The Sentinels may have promoted an old replica before it stopped.
   if (!isExternalMaster(snapshot, master)) assertNone(await checkOldServerStopped(ctx, master, accepted));
-  const takeover = selectTakeover(ctx.topology, await addLastWriteTimes(ctx, snapshot));
+  const takeover = selectTakeover(ctx.topology, await addFileEvidence(ctx, snapshot));
   if ("reason" in takeover) throw createCommitRefusal(externalMaster, takeover);
   const isEmptied = snapshot.nodes.some(
     (each) => each.node === takeover.node && isEmptiedByResync(snapshot, each),
@@ -142,6 +143,19 @@ async function assertCommitAllowed(
       next: advise`start the old server again; to continue with an empty cluster, add --accept incomplete-sync`,
     });
   return { externalMaster, snapshot, takeover };
+}
+
+/**
+ * Adds the last write times, and the rejected commands from before a restart. A restart resets their count, so only the marker file
+ * of assets/lib/divergence.sh shows them.
+ */
+async function addFileEvidence(ctx: Context, snapshot: Snapshot): Promise<Snapshot> {
+  const addMarker = async (status: RedisStatus): Promise<RedisStatus> => {
+    if (status.state !== "up" || hasDiverged(status)) return status;
+    const files = await ctx.runtime.data.listFileSizes(status.node, null);
+    return "vedette-diverged" in files ? { ...status, rejectedCommands: 1 } : status;
+  };
+  return addLastWriteTimes(ctx, { ...snapshot, nodes: await Promise.all(snapshot.nodes.map(addMarker)) });
 }
 
 /**
@@ -208,7 +222,7 @@ async function takeOver(ctx: Context, lease: Lease): Promise<string> {
   // Select the node only after the Sentinels have stopped, because until then they may promote another one.
   await runSteps(ctx, "adopt --commit", lease, planSentinelStops(ctx.topology));
   const snapshot = await observeCluster(ctx);
-  const takeover = selectTakeover(ctx.topology, await addLastWriteTimes(ctx, snapshot));
+  const takeover = selectTakeover(ctx.topology, await addFileEvidence(ctx, snapshot));
   if ("reason" in takeover)
     throw new VedetteError(`promoting a node: ${takeover.reason}; the Sentinels are stopped`, {
       next: advise`run ${vedette`up`}, and ${takeover.next}`,
