@@ -41,6 +41,7 @@ it.each<[string, Partial<SafetyCopyLabel> | null, FailoverOutcome[], number, str
   ["a few more keys", { missingKeys: 49 }, [], 30, null],
   ["many more keys", { missingKeys: 50 }, [], 30, "key-count"],
   ["a master that no failover explains", MASTER, [{ ...FAILOVER, from: "c" }], 30, "unexplained-master"],
+  ["an empty master, as before an adoption", { ...MASTER, keys: 0 }, [], 30, null],
   ["a master that was ahead only by pings", { ...MASTER, isAhead: true }, [FAILOVER], 3, null],
   [
     "a master whose lost writes are saved",

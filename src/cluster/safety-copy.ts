@@ -62,6 +62,9 @@ export const SAFETY_COPY_KEEP_MS = 3 * DAY_MS;
 /** Applications delete keys all the time, so an incident needs this many missing keys, and this share of all keys. */
 const REPORTED_DEFICIT = { keys: 10, share: 0.01 };
 
+/** The most that the manifest and the RDB header of an AOF without writes occupy, in bytes. */
+const EMPTY_AOF_BYTES = 256;
+
 /**
  * Returns the failover that replaced the master that wrote this copy. The label still has the previous replication ID if that
  * master failed within seconds of its own promotion.
@@ -93,9 +96,11 @@ export function assessSafetyCopy(
   const keepMs = Math.max(SAFETY_COPY_KEEP_MS, isExtended ? extendedKeepMs : 0);
   const isLeftToLostWrites =
     failover !== undefined && (failover.answer !== "unknown" || failover.state !== "open");
+  // An adoption replaces the files of a new cluster's master without a failover.
+  const isEmpty = label?.keys === 0 && bytes <= EMPTY_AOF_BYTES;
   const evidence = isLeftToLostWrites
     ? null
-    : (findEvidence(label) ?? (isUnexplained ? "unexplained-master" : null));
+    : (findEvidence(label) ?? (isUnexplained && !isEmpty ? "unexplained-master" : null));
   return { id, node, createdAt, format, bytes, label, expiresAt: createdAt + keepMs, evidence };
 }
 

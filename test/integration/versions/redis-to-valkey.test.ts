@@ -255,13 +255,33 @@ it("refuses the switchover after Valkey has rejected a command, until the nodes 
   expect(await runRefused(cluster, "switchover", "--yes")).toContain("has rejected 1 replicated command");
   expect(await source.call("SET", "still", "master")).toBe("OK");
 
-  // `reinit` does not delete an unreviewed safety copy, and the first master has one of its empty data set.
-  for (const { id } of (await cluster.observe()).safetyCopies ?? [])
-    await runOk(cluster, "backup", "delete", id, "--yes");
+  // The copy of the first master's empty files is no incident, and does not block `reinit`.
+  const { safetyCopies } = await cluster
+    .waitFor("the supervisor has assessed that copy", (each) => (each.safetyCopies?.length ?? 0) > 0)
+    .then(() => cluster.observe());
+  expect(safetyCopies).toMatchObject([{ evidence: null }]);
   for (const node of cluster.listDataNodeIds()) await runOk(cluster, "reinit", node, "--yes");
   await cluster.waitForConvergence();
   await runOk(cluster, "switchover", "--yes");
   expect(await cluster.call(await cluster.getMaster(), "GET", "key")).toBe("value");
+});
+
+it("does not commit to a node that has rejected a command and then restarted", async () => {
+  const [cluster, source] = [await startValkey(), await startRedis()];
+  await source.call("SET", "before", "value");
+  await runOk(cluster, "adopt", source.name, "--yes");
+  await source.call("SET", "key", "value", "IFNE", "other");
+  const [node = ""] = cluster.listDataNodeIds();
+  const hasMarker = async () => "vedette-diverged" in (await cluster.runtime.data.listFileSizes(node, null));
+  await expect.poll(hasMarker).toBe(true);
+  await source.stop();
+  await cluster.kill(node);
+  await cluster.waitFor("the restart has reset the node's counter", ({ nodes }) =>
+    nodes.some((each) => each.node === node && each.state === "up" && each.rejectedCommands === 0),
+  );
+  expect(await runRefused(cluster, "adopt", "--commit", "--yes")).toContain(
+    "has rejected 1 replicated command",
+  );
 });
 
 it("promotes no node that a later full resync has left empty, and recovers once the key is deleted", async () => {
