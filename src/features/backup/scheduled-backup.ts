@@ -61,7 +61,7 @@ export async function triggerScheduledBackup(
   // A run that is in progress, or has started since the read, serves this request too.
   if (!before.running)
     await runtime.store.update(record, (current) =>
-      current?.at === before.at ? { ...current, isRequested: true } : current,
+      current?.at === before.at ? { ...current, isRequested: true as const } : current,
     );
   const readStartedRun = async () => {
     const current = await runtime.store.read(record);
