@@ -63,7 +63,7 @@ case $* in
           cat "$FAKE/$port.sentinel"
           ;;
         'SENTINEL '*) ;;
-        'INFO server'*) echo 'Error: Server closed the connection' ;; # the observer then starts a redis-cli for each query
+        'CLIENT SETNAME vedette-observer') echo 'Error: Server closed the connection' ;; # the observer then starts a redis-cli for each query
         'CONFIG '*) echo "$host $port $line" >>"$FAKE/asked"; [ -e "$FAKE/refuse-config" ] || echo OK ;;
         *) echo "$host $port $line" >>"$FAKE/asked" ;;
       esac

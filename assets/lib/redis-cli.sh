@@ -123,6 +123,9 @@ query_self() { query_server "${LOCAL_HOST:-127.0.0.1}" "$PORT" "$@"; }
 KEPT_SECONDS=60
 has_kept_connection=''
 
+# run_kept_client: replaces the shell with the redis-cli of keep_connection. Call it only in a subshell.
+run_kept_client() { query_timeout=$KEPT_SECONDS prints_errors=yes && query_self; }
+
 # keep_connection: starts a redis-cli that stays connected to this node for query_kept_info, because a process and a TLS handshake
 # cost several times as much as the query. Call it just after the server has replied, which shows that it owns its port. Does
 # nothing if the file system has no FIFOs. Uses descriptors 7 and 8; redis-cli exits when they are closed.
@@ -130,10 +133,20 @@ keep_connection() {
   fifo_dir=$node_dir/kept-connection
   rm -rf "$fifo_dir"
   { mkdir "$fifo_dir" && mkfifo "$fifo_dir/in" "$fifo_dir/out"; } 2>/dev/null || return 0
-  (query_timeout=$KEPT_SECONDS prints_errors=yes && query_self) <"$fifo_dir/in" >"$fifo_dir/out" &
+  run_kept_client <"$fifo_dir/in" >"$fifo_dir/out" &
   exec 7<>"$fifo_dir/in" 8<"$fifo_dir/out" # 7 is read-write, to avoid SIGPIPE after redis-cli exits
   rm -rf "$fifo_dir"
-  has_kept_connection=yes carriage_return=$(printf '\r')
+  has_kept_connection=yes carriage_return=$(printf '\r') reply_line=''
+  # The name tells a password rotation and an upgrade that this is not an application (see isInternalClientName).
+  echo 'CLIENT SETNAME vedette-observer' >&7
+  read -r reply_line <&8
+  [ "$reply_line" = OK ] || close_kept_connection
+}
+
+# close_kept_connection: makes the kept redis-cli exit.
+close_kept_connection() {
+  has_kept_connection=''
+  exec 7>&- 8<&-
 }
 
 # query_kept_info SECTIONS: sets `info` to the reply to INFO on the kept connection, or fails. Closes that connection after any
@@ -152,8 +165,7 @@ query_kept_info() {
     ;;
   esac
   [ "$reply_line" != end ] || return 0
-  has_kept_connection=''
-  exec 7>&- 8<&-
+  close_kept_connection
   return 1
 }
 

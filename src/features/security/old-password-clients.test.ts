@@ -30,6 +30,7 @@ it("lists the user's connections, except those of replicas, Sentinels and the pr
     formatClientLine({ addr: "10.0.0.8:2", age: "900" }),
     formatClientLine({ name: "vedette-proxy" }),
     formatClientLine({ name: "vedette-fence" }),
+    formatClientLine({ name: "vedette-observer" }),
     "",
   ].join("\n");
   expect(parseUserConnections("a", text, "app")).toEqual([

@@ -1,6 +1,5 @@
 import { listAllNodes, type NodeId } from "../../config/topology.ts";
-import { FENCE_CLIENT_NAME } from "../../config/settings/fence-timing.ts";
-import { PROXY_CLIENT_NAME } from "../../config/settings/proxy-settings.ts";
+import { isInternalClientName } from "../../config/client-names.ts";
 import type { AclUser } from "../../config/acl-users.ts";
 import { queryNode, type Context } from "../../engine/context.ts";
 import { resolveAclUserName } from "./password-steps.ts";
@@ -53,14 +52,14 @@ export function isConnectionPossiblyOlderThan(
 
 /**
  * Returns the connections of `user` in a `CLIENT LIST` reply. Omits those whose password Vedette updates
- * itself: replication links (flags S and M), Sentinels (sentinelSetClientName), the proxy and the isolation fence.
+ * itself: replication links (flags S and M), Sentinels (sentinelSetClientName), the proxy and the nodes' scripts.
  */
 export function parseUserConnections(node: NodeId, text: string, user: string): PreRotationConnection[] {
   return parseClientList(text).flatMap(
     ({ user: clientUser = "", flags = "", name = "", addr = "", age = "" }) => {
       if (clientUser !== user || /[SM]/.test(flags)) return [];
       if (/^sentinel-[0-9a-f]+-(cmd|pubsub)$/.test(name)) return [];
-      if (name === PROXY_CLIENT_NAME || name === FENCE_CLIENT_NAME) return [];
+      if (isInternalClientName(name)) return [];
       return [{ node, address: addr, name, ageSeconds: Number(age) }];
     },
   );

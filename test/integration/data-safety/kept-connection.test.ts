@@ -10,7 +10,9 @@ it("observes a node's files over one connection, which is replaced when it close
   onTestFinished(() => cluster.destroy());
   const findObserver = async () => {
     const clients = String(await cluster.call(MASTER, "CLIENT", "LIST", "TYPE", "normal"));
-    return /^id=(\d+) .* name= age=(?:[3-9]|\d\d+) idle=[01] .* cmd=echo /m.exec(clients)?.[1];
+    return /^id=(\d+) .* name=vedette-observer age=(?:[3-9]|\d\d+) idle=[01] .* cmd=echo /m.exec(
+      clients,
+    )?.[1];
   };
   const waitForLabel = async (keyCount: number) => {
     await cluster.call(MASTER, "SET", `key-${keyCount}`, "1");

@@ -15,8 +15,7 @@ import {
   type NodeId,
   type RedisNode,
 } from "../../../config/topology.ts";
-import { FENCE_CLIENT_NAME } from "../../../config/settings/fence-timing.ts";
-import { PROXY_CLIENT_NAME } from "../../../config/settings/proxy-settings.ts";
+import { isInternalClientName } from "../../../config/client-names.ts";
 import { readReplicationErrorBaseline } from "../../../engine/actions/replication-errors.ts";
 import { withScratchServer } from "../../backup/verification/scratch-server.ts";
 import { SLOW_QUERY_TIMEOUT_MS, withNodeConnection, type Context } from "../../../engine/context.ts";
@@ -196,7 +195,7 @@ async function listClients(redis: RedisConnection): Promise<ConnectedClient[]> {
   return parseClientList(await redis.call("CLIENT", "LIST")).flatMap(
     ({ id, flags = "", name = "", addr = "", user = "default" }) => {
       const isInternal = /[SM]/.test(flags) || /^sentinel-[0-9a-f]+-(?:cmd|pubsub)$/.test(name);
-      if (id === ownId || isInternal || name === PROXY_CLIENT_NAME || name === FENCE_CLIENT_NAME) return [];
+      if (id === ownId || isInternal || isInternalClientName(name)) return [];
       return [{ user, host: addr.replace(/:\d+$/, ""), name }];
     },
   );
