@@ -131,7 +131,7 @@ const PURE_FILES = [
   /^src\/engine\/common-steps\.ts$/,
   /^src\/features\/.*\/(plan-[^/]*|[^/]*-checks)\.ts$/,
   /^src\/features\/backup\/restore\/(capacity-problems|data-files|load-settings|rollback-source)\.ts$/,
-  /^src\/features\/connect\/snippets\//,
+  /^src\/features\/connect\/(?:snippets|recipes)\//,
   /^src\/features\/diagnostics\/doctor\/(acl-excess|diagnose|diagnosis|production-checklist)\.ts$/,
   /^src\/features\/diagnostics\/doctor\/(relative-time|setting-drift)\.ts$/,
   /^src\/features\/drills\/(drill-(metrics|results|scenarios?)|failover-timings|benchmark\/benchmark-plan)\.ts$/,

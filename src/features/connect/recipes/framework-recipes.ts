@@ -120,7 +120,7 @@ function listAclRequirements({ keys, channels, subscribesToPatterns }: Framework
     `ACL: a user in redis.config.user needs these rules: ${rules.join(" ")}`,
     subscribesToPatterns
       ? [
-          "  To connect as the standard user instead, merge this into vedette.yaml and run `vedette up`:",
+          "  To connect as the standard user instead, merge this into vedette.yaml and apply it:",
           `  security: { auth: acl, ${hasTls ? "tls: on, " : ""}application: { channels: [${setting}] } }`,
         ]
       : "  The standard user has them by default.",
