@@ -33,7 +33,7 @@ describe("vedette drill", () => {
   it("requires typing the cluster name on a production cluster, even with --yes", async () => {
     expect(await runDrillCli("production: true\n", "kill", "--yes")).toBe(2);
     expect(stderr).toMatch(
-      /mymaster is marked as production, and running drill kill will inject real failures\. Use `drill --sandbox` to run on a/,
+      /mymaster is marked as production, and running drill kill will inject real failures\. Use `drill SCENARIO --sandbox` to run on a/,
     );
     expect(stderr).toMatch(
       /run the command in an interactive terminal, because --yes is not accepted for this action; nothing was changed/,

@@ -105,7 +105,7 @@ function buildConfirmation(
   const subject = scenarios.length === 1 ? `drill ${scenarios[0]?.id ?? ""}` : `${scenarios.length} drills`;
   return production
     ? {
-        text: `${name} is marked as production, and running ${subject} will inject real failures. Use \`drill --sandbox\` to run on a temporary copy instead.`,
+        text: `${name} is marked as production, and running ${subject} will inject real failures. Use \`drill SCENARIO --sandbox\` to run on a temporary copy instead.`,
         answer: "name-interactive",
       }
     : { text: `Run ${subject} on ${name}? Clients will be affected.`, answer: "yes" };

@@ -16,7 +16,7 @@ const FOREIGN_TYPE_NAMES: Record<number, string> = {
   28: "an array",
 };
 
-/** Opcodes count down from 255, and no key follows them. */
+/** An RDB entry whose first byte is higher than this is metadata (an opcode), and has no key name. */
 const MAX_OBJECT_TYPE = 200;
 const MAX_SHOWN_KEY_CHARS = 200;
 
