@@ -1,6 +1,6 @@
 import { DEFAULT_APPLICATION_ACL, DEFAULT_COMMANDS_RULE, SENTINEL_CLIENT_RULES } from "./acl-users.ts";
 import type { DirectiveLayer } from "./directive-layers.ts";
-import type { Directive, RedisNode } from "./topology.ts";
+import type { ClusterNode, Directive, RedisNode } from "./topology.ts";
 
 // The ACL users from `redis.config.user`, typically one for each application.
 
@@ -16,8 +16,8 @@ export function expandDefaultCommands(layer: DirectiveLayer): void {
   layer.set("user", { ...users, lines: users.lines.map((args) => args.flatMap(expand)) });
 }
 
-/** Returns the `user` directives of the data nodes. If nodes define the same name, the first one counts. */
-export function listAdditionalUsers(nodes: readonly RedisNode[]): Directive[] {
+/** Returns the `user` directives of data nodes or Sentinels. If nodes define the same name, the first one counts. */
+export function listAdditionalUsers(nodes: readonly ClusterNode[]): Directive[] {
   const users = nodes.flatMap(({ directives }) => directives).filter(({ name }) => name === "user");
   return users.filter((user) => user === users.find(({ args }) => args[0] === user.args[0]));
 }

@@ -1,7 +1,6 @@
 import { VedetteError } from "../../base/errors.ts";
-import { buildAclUserReports, type AclUserReport } from "./acl-report.ts";
+import { buildAclUserReports, type AclUserReport, type CommandPermission } from "./acl-report.ts";
 import { APPLY_BY_RESTART_ADVICE } from "../../config/drift-advice.ts";
-import type { AclUser } from "../../config/acl-users.ts";
 import type { Invocation } from "../../terminal/command.ts";
 import { printJson } from "../../terminal/io.ts";
 import { openContext } from "../../terminal/open-context.ts";
@@ -22,13 +21,14 @@ export async function runAclCommand({ io, options }: Invocation): Promise<number
   return 0;
 }
 
-const USER_DESCRIPTIONS: Record<AclUser, string> = {
+const USER_DESCRIPTIONS: Record<AclUserReport["user"], string> = {
   operator: "the Vedette CLI and the supervisor",
   application: "your application",
   replication: "replicas, to connect to the master",
   sentinel: "Sentinels, to connect to data nodes and other Sentinels",
   exporter: "the exporters",
   backup: "backups, also with redis-cli --rdb",
+  additional: "your application (redis.config.user)",
 };
 
 /** Renders the ACL users, their permission matrix and their rules. */
@@ -65,7 +65,12 @@ function renderPermissionMatrix(users: readonly AclUserReport[]): string[] {
   const columns = ["COMMAND", ...users.map(({ name }) => name)];
   const rows = first.permissions.map(({ command }, index) => [
     command,
-    ...users.map(({ permissions }) => (permissions?.[index]?.allowed === true ? "yes" : "-")),
+    ...users.map(({ permissions }) => formatPermission(permissions?.[index])),
   ]);
   return renderTable(columns, rows);
+}
+
+function formatPermission(permission: CommandPermission | undefined): string {
+  if (permission === undefined) return "unknown";
+  return permission.allowed ? "yes" : "-";
 }

@@ -8,6 +8,8 @@ import {
   getAclUserName,
   type AclUser,
 } from "../../config/acl-users.ts";
+import { listAdditionalUsers } from "../../config/additional-users.ts";
+import type { Directive, Topology } from "../../config/topology.ts";
 import { requireNode, withNodeConnection, type Context } from "../../engine/context.ts";
 import { observeCluster } from "../../engine/observe-cluster.ts";
 import { getAclContext } from "../../config/server-user.ts";
@@ -20,13 +22,15 @@ export interface CommandPermission {
 }
 
 export interface AclUserReport {
-  user: AclUser;
+  /** The user's purpose; "additional" for a user from `redis.config.user`. */
+  user: AclUser | "additional";
   /** The ACL user name on the servers. */
   name: string;
+  /** The user's rules on the data nodes, without password hashes. */
   rules: string[];
   /** The user's rules on the Sentinels, or null if it needs no access to them. */
   sentinelRules: string[] | null;
-  /** The results of `ACL DRYRUN`, or null if no data node could be queried. */
+  /** The results of `ACL DRYRUN`, or null if no data node could be queried or the node lacks the user. */
   permissions: CommandPermission[] | null;
 }
 
@@ -66,40 +70,66 @@ export async function buildAclUserReports(ctx: Context): Promise<AclUserReport[]
         next: advise`set ${setting("security", "on")} in ${CONFIG_FILE}`,
       },
     );
-  const permissionsByUser = await probePermissions(ctx);
-  return ACL_USERS.map((user) => ({
-    user,
-    name: getAclUserName(user, security.application),
-    rules: getDataNodeAclRules(user, getAclContext(ctx.topology)),
-    sentinelRules: getSentinelAclRules(user, getAclContext(ctx.topology)),
-    permissions: permissionsByUser?.get(user) ?? null,
-  }));
+  const users = listConfiguredUsers(ctx.topology);
+  const permissionsByName = await probePermissions(
+    ctx,
+    users.map((user) => user.name),
+  );
+  return users.map((user) => ({ ...user, permissions: permissionsByName.get(user.name) ?? null }));
 }
 
-async function probePermissions(ctx: Context): Promise<Map<AclUser, CommandPermission[]> | null> {
+function listConfiguredUsers(topology: Topology): Omit<AclUserReport, "permissions">[] {
+  const context = getAclContext(topology);
+  const managed = ACL_USERS.map((user) => ({
+    user,
+    name: getAclUserName(user, context.application),
+    rules: getDataNodeAclRules(user, context),
+    sentinelRules: getSentinelAclRules(user, context),
+  }));
+  const sentinelUsers = listAdditionalUsers(topology.sentinel.nodes);
+  const additional = listAdditionalUsers(topology.redis.nodes).map((directive) => {
+    const [name = ""] = directive.args;
+    const onSentinels = sentinelUsers.find(({ args }) => args[0] === name);
+    return {
+      user: "additional" as const,
+      name,
+      rules: listRulesWithoutHashes(directive),
+      sentinelRules: onSentinels === undefined ? null : listRulesWithoutHashes(onSentinels),
+    };
+  });
+  return [...managed, ...additional];
+}
+
+/** Returns the rules of a `user` directive. A hash is omitted because it reveals a weak password. */
+function listRulesWithoutHashes({ args }: Directive): string[] {
+  return args.slice(1).filter((rule) => !/^[#!]/.test(rule));
+}
+
+/** Returns the permissions by user name. It omits the users for which no data node could answer. */
+async function probePermissions(
+  ctx: Context,
+  names: readonly string[],
+): Promise<Map<string, CommandPermission[]>> {
+  const byName = new Map<string, CommandPermission[]>();
   const { nodes } = await observeCluster(ctx);
   const first = nodes.find(({ state }) => state === "up");
-  if (first === undefined) return null;
-  const { application } = ctx.topology.security;
+  if (first === undefined) return byName;
   try {
-    return await withNodeConnection(ctx, requireNode(ctx.topology, first.node), async (redis) => {
-      const byUser = new Map<AclUser, CommandPermission[]>();
-      for (const user of ACL_USERS) {
-        const commands = ACL_PROBE_COMMANDS.map(
-          (argv) => ["ACL", "DRYRUN", getAclUserName(user, application), ...argv] as const,
+    await withNodeConnection(ctx, requireNode(ctx.topology, first.node), async (redis) => {
+      for (const name of names) {
+        const replies = await redis.callPipelined(
+          ACL_PROBE_COMMANDS.map((argv) => ["ACL", "DRYRUN", name, ...argv] as const),
         );
-        const replies = await redis.callPipelined(commands);
-        const replyError = replies.find((each) => each instanceof RedisError);
-        if (replyError !== undefined) throw replyError;
-        byUser.set(
-          user,
+        // The node lacks a new user until `vedette up` has run.
+        if (replies.some((each) => each instanceof RedisError)) continue;
+        byName.set(
+          name,
           ACL_PROBE_COMMANDS.map((argv, i) => ({ command: argv.join(" "), allowed: replies[i] === "OK" })),
         );
       }
-      return byUser;
     });
   } catch (error) {
-    if (error instanceof RedisError) return null;
-    throw error;
+    if (!(error instanceof RedisError)) throw error;
   }
+  return byName;
 }

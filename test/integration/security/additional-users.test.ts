@@ -4,6 +4,7 @@ import { Redis } from "ioredis";
 import { expect, it, onTestFinished } from "vitest";
 import { parseDocument } from "yaml";
 import { listAllNodes } from "../../../src/config/topology.ts";
+import type { AclUserReport } from "../../../src/features/security/acl-report.ts";
 import { formatPasswordHashRule } from "../../../src/runtimes/shared/node-config/auth-config.ts";
 import { tryNodeCommand } from "../../support/access-probes.ts";
 import { runVedetteAsync } from "../../support/cli.ts";
@@ -26,7 +27,18 @@ it("lets an additional user follow a failover, denies it everything else on the 
   const config = parseDocument(original);
   config.setIn(["redis", "config", "user"], [USER]);
   writeFileSync(file, String(config));
+  expect(await run("acl")).toMatch(/^GET key +yes .* unknown$/m);
   expect(await run("up", "--no-supervisor")).not.toContain("requires a restart");
+
+  const report = await run("acl", "--json");
+  expect(report).not.toContain(formatPasswordHashRule(PASSWORD).slice(1));
+  expect((JSON.parse(report) as { users: AclUserReport[] }).users.at(-1)).toMatchObject({
+    user: "additional",
+    name: "billing",
+    rules: expect.arrayContaining(["~billing:*", "+@string"]),
+    sentinelRules: expect.arrayContaining(["+sentinel|get-master-addr-by-name"]),
+    permissions: expect.arrayContaining([{ command: "PUBLISH __sentinel__:hello x", allowed: false }]),
+  });
 
   const { name, sentinel } = cluster.topology;
   const access = { ...cluster.ctx.access, username: "billing", password: PASSWORD };
