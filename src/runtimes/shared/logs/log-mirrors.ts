@@ -24,6 +24,13 @@ export const CONTAINER_LOG_LIMITS = { lines: 20_000, bytes: 3 * 1024 * 1024 };
 /** A mirror that has grown beyond this size starts again with the next lines. */
 const MAX_MIRROR_BYTES = 64 * 1024 * 1024;
 
+/** The directories to delete at exit. They share one listener, because a process can open many runtimes. */
+const createdDirs: string[] = [];
+
+function deleteCreatedDirs(): void {
+  for (const dir of createdDirs) rmSync(dir, { recursive: true, force: true });
+}
+
 /** A temporary directory for copies of logs. It is created on first use, and deleted when this process exits. */
 export class MirrorDirectory {
   private dir: string | null = null;
@@ -33,9 +40,9 @@ export class MirrorDirectory {
     if (!isPlainFileName(fileName))
       throw new VedetteError(`copying a log: ${JSON.stringify(fileName)} is not a valid file name`);
     if (this.dir === null) {
-      const dir = mkdtempSync(join(tmpdir(), "vedette-logs-"));
-      process.once("exit", () => rmSync(dir, { recursive: true, force: true }));
-      this.dir = dir;
+      this.dir = mkdtempSync(join(tmpdir(), "vedette-logs-"));
+      if (createdDirs.length === 0) process.once("exit", deleteCreatedDirs);
+      createdDirs.push(this.dir);
     }
     return join(this.dir, fileName);
   }
