@@ -239,7 +239,7 @@ function assessRollback(
   if (move !== undefined)
     return {
       possible: "uncertain",
-      reason: `it works only while ${from} stays connected as a replica and accepts every command; it cannot load the data of ${to}, so neither a full resync nor a backup can move the data back`,
+      reason: `it works only while ${from} stays connected as a replica and accepts every command; it may not load the data of ${to}, so do not rely on a full resync or a backup to move the data back`,
     };
   const canLoad = canLoadRdb(source, target);
   const commands = `${from} may reject commands that ${to} replicates, and would then be missing those writes`;
