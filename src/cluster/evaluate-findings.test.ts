@@ -73,7 +73,7 @@ describe("a healthy cluster", () => {
   });
 
   it("reports high memory usage only on a master that cannot evict keys", () => {
-    const full = { memoryBytes: 260_000_000 };
+    const full = { memoryBytes: 260_000_000, evictionPolicy: "allkeys-lru" };
     expect(listProblems(withMaster(full))).toEqual([]);
     const store = { ...full, evictionPolicy: "noeviction" };
     expect(listProblems(withMaster(store))).toEqual(["MEMORY_HIGH redis-master"]);
@@ -596,6 +596,16 @@ describe("cluster-wide findings", () => {
     expect(listProblems(buildDefaultCluster().supervisor({ running: false, pid: null }))).toEqual([
       "SUPERVISOR_DOWN",
     ]);
+  });
+
+  it.for([
+    { running: "allkeys-lru", configured: "noeviction", isReported: true },
+    { running: "noeviction", configured: "allkeys-lru", isReported: false },
+  ])("reports the eviction policy $running, not an unapplied edit", ({ running, configured, isReported }) => {
+    const builder = createClusterBuilder()
+      .master("a", { evictionPolicy: running }, { directives: { "maxmemory-policy": [configured] } })
+      .sentinels(3);
+    expect(getFindings(builder).some(({ code }) => code === "EVICTION_ENABLED")).toBe(isReported);
   });
 
   it("reports informational findings for a minimal cluster", () => {

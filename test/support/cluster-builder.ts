@@ -335,9 +335,10 @@ class ClusterBuilder {
       minReplicas: { toWrite: settings.minReplicas ?? 0, maxLag: 10 },
       appendOnly: settings.appendOnly ?? true,
     };
+    const evictionPolicy = settings.directives?.["maxmemory-policy"]?.[0] ?? "noeviction";
     this.redis.push({
       node,
-      status: { ...createHealthyStatus(id, host, port, this.redis.length), ...status },
+      status: { ...createHealthyStatus(id, host, port, this.redis.length), evictionPolicy, ...status },
     });
     return this;
   }
@@ -448,7 +449,7 @@ function createHealthyStatus(id: string, host: string, port: number, index: numb
     minReplicas: null,
     memoryBytes: 1_920_000,
     maxMemoryBytes: 268_435_456,
-    evictionPolicy: "allkeys-lru",
+    evictionPolicy: null,
     clients: 7,
     maxClients: 10_000,
     certificateChain: null,

@@ -190,7 +190,7 @@ function checkMemoryUsage(view: SnapshotWithTopology, status: RedisStatus): Find
   if (role !== "master" || memoryBytes === null || maxMemoryBytes === null || maxMemoryBytes === 0)
     return null;
   if (memoryBytes <= MEMORY_WARNING_FRACTION * maxMemoryBytes) return null;
-  const policy = status.evictionPolicy ?? getConfiguredEvictionPolicy(view, node);
+  const policy = getEvictionPolicy(view, node);
   const refusesWrites = isOutOfMemory(status, policy);
   const evictsKeys = !refusesWrites && policy.startsWith("allkeys-");
   const used = `${formatBytes(memoryBytes)} of ${formatBytes(maxMemoryBytes)} maxmemory`;
@@ -209,9 +209,10 @@ function checkMemoryUsage(view: SnapshotWithTopology, status: RedisStatus): Find
   });
 }
 
-/** Returns the node's configured `maxmemory-policy`, or the Redis default `noeviction`. */
-export function getConfiguredEvictionPolicy(view: SnapshotWithTopology, node: string): string {
+/** Returns the `maxmemory-policy` that a node runs with. If it did not answer, returns the one that it would start with. */
+export function getEvictionPolicy(view: SnapshotWithTopology, node: string): string {
   return (
+    view.snapshot.nodes.find((status) => status.node === node)?.evictionPolicy ??
     getDirectiveValue(findRedisNodeConfig(view, node) ?? { directives: [] }, "maxmemory-policy") ??
     "noeviction"
   );

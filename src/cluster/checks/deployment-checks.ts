@@ -6,7 +6,7 @@ import { getSentinelMajority, isPersistenceDisabled } from "../../config/topolog
 import { describeFailoverPause } from "../failover-pause.ts";
 import { formatList, type SnapshotWithTopology } from "../cluster-view.ts";
 import type { SupervisorStatus } from "../snapshot.ts";
-import { getConfiguredEvictionPolicy } from "./data-node-checks.ts";
+import { getEvictionPolicy } from "./data-node-checks.ts";
 import { getUnitStartHint } from "./remediation-hints.ts";
 
 /**
@@ -169,13 +169,13 @@ function checkReplicaCount({ topology }: SnapshotWithTopology): Finding | null {
 
 function checkAllKeysEviction(view: SnapshotWithTopology): Finding | null {
   const evicting = view.topology.redis.nodes.filter((node) =>
-    getConfiguredEvictionPolicy(view, node.id).startsWith("allkeys-"),
+    getEvictionPolicy(view, node.id).startsWith("allkeys-"),
   );
   const [first] = evicting;
   if (first === undefined) return null;
   const evicted = view.master?.evictedKeys ?? 0;
   return createFinding("EVICTION_ENABLED", "info", null, {
-    message: `maxmemory-policy ${getConfiguredEvictionPolicy(view, first.id)} can evict any key without an error when memory is full (${evicted} evicted so far)`,
+    message: `maxmemory-policy ${getEvictionPolicy(view, first.id)} can evict any key without an error when memory is full (${evicted} evicted so far)`,
     action: advise`no action is needed for a cache; if the data must not be lost, set ${setting("profile", "store")} in ${CONFIG_FILE}`,
   });
 }

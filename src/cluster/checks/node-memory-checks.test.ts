@@ -8,7 +8,8 @@ const FULL = { memoryBytes: 300e6, maxMemoryBytes: 256e6, evictionPolicy: "allke
 /** Applies a change to the node at `index` and returns its findings. Index 0 is the master. */
 function checkNode(index: number, change: Partial<RedisStatus>) {
   const { topology, snapshot } = buildDefaultCluster();
-  for (const each of snapshot.nodes) each.maxMemoryBytes = FULL.maxMemoryBytes;
+  const { maxMemoryBytes, evictionPolicy } = FULL;
+  for (const each of snapshot.nodes) Object.assign(each, { maxMemoryBytes, evictionPolicy });
   const { node } = Object.assign(snapshot.nodes[index]!, change);
   return evaluateFindings(topology, snapshot).filter((each) => each.node === node);
 }

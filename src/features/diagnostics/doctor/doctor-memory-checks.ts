@@ -1,6 +1,6 @@
 import { advise, APPLY_CONFIG, CONFIG_FILE, setting, vedette } from "../../../base/remedy.ts";
 import type { NodeId } from "../../../config/topology.ts";
-import { getConfiguredEvictionPolicy } from "../../../cluster/checks/data-node-checks.ts";
+import { getEvictionPolicy } from "../../../cluster/checks/data-node-checks.ts";
 import { formatList } from "../../../cluster/cluster-view.ts";
 import { canEvictKeys, formatMemorySettings } from "../../../cluster/eviction.ts";
 import { checkEachHost } from "./doctor-multi-host-checks.ts";
@@ -153,7 +153,7 @@ function checkKeyEviction(ctx: DoctorContext): DoctorFinding[] {
   return nodes
     .filter(({ status, diagnostics: { rates } }) => status.role === "master" && (rates?.evicted ?? 0) > 0)
     .map(({ id, status, diagnostics: { rates } }): DoctorFinding => {
-      const policy = getConfiguredEvictionPolicy(view, id);
+      const policy = getEvictionPolicy(view, id);
       const severity = policy.startsWith("allkeys-") ? "info" : "warning";
       return createDoctorFinding("KEYS_EVICTED", severity, id, {
         message: `${id} is evicting ${Math.ceil(rates?.evicted ?? 0)} keys per second to stay below maxmemory ${formatBytes(status.maxMemoryBytes ?? 0)} (${policy})${describeLargeBacklog(ctx, id)}`,
