@@ -124,7 +124,8 @@ it("adopts a standalone Redis", async () => {
   await cluster.vedette("flush-all", "--yes");
   await adoptStandalonePod();
   await cluster.kubectl("delete", "pod", "old");
-  await cluster.vedette("adopt", "--commit", "--yes");
+  // The address of a deleted pod does not refuse connections, so Vedette cannot tell that the server has stopped.
+  await cluster.vedette("adopt", "--commit", "--accept", "unreachable", "--yes");
 });
 
 // This test deletes the shared cluster, so it must stay the last one.
