@@ -43,6 +43,12 @@ it.each([
   },
 );
 
+it("suggests a schedule for the restore test only if there is none", () => {
+  const getAction = (yaml: string) => evaluateItem("restore-tested", yaml, () => ({}))?.action;
+  expect(getAction("name: shop")).toContain("backup.drill");
+  expect(getAction('backup: { schedule: "0 2 * * *", drill: "0 3 1 * *" }')).not.toContain("backup.drill");
+});
+
 it("passes host redundancy only if a data node and a Sentinel majority survive any host failure", () => {
   const evaluatePlacement = (hosts: string) =>
     evaluateItem("machines", "runtime: kubernetes\nredis: { replicas: 2 }", (ids) => ({

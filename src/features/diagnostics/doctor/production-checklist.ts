@@ -286,11 +286,12 @@ function checkFailoverTested({ lastTests, diagnostics }: ChecklistInputs): Check
   );
 }
 
-function checkRestoreTested({ lastTests, diagnostics }: ChecklistInputs): ChecklistResult {
+function checkRestoreTested({ topology, lastTests, diagnostics }: ChecklistInputs): ChecklistResult {
+  const schedule = advise`; to run it monthly, set ${setting("backup.drill", '"0 3 1 * *"')}`;
   return checkTestedRecently(
     lastTests.restore,
     diagnostics.collectedAt,
-    advise`run ${vedette`drill restore --sandbox`}; to run it monthly, set ${setting("backup.drill", '"0 3 1 * *"')}`,
+    advise`run ${vedette`drill restore --sandbox`}${topology.backup.drill === null ? schedule : ""}`,
   );
 }
 
