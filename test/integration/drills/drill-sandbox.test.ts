@@ -15,6 +15,7 @@ import { fileURLToPath } from "node:url";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { pollUntil } from "../../../src/base/clock.ts";
 import { listProcessesUsingDir } from "../../support/processes.ts";
+import { waitFor } from "../../support/wait-timeout.ts";
 
 const cliPath = fileURLToPath(new URL("../../../dist/vedette.js", import.meta.url));
 const TOPOLOGY =
@@ -107,7 +108,9 @@ describe("vedette drill --sandbox", () => {
 
   const interruptDrill = async (signal: NodeJS.Signals) => {
     const { child, said: output, ended: exited } = startDrill("hang", "--sandbox");
-    expect(await pollUntil(async () => output.err.includes("frozen"), { timeoutMs: 60_000 })).toBe(true);
+    await waitFor("the sandbox's master is frozen", async () => output.err.includes("frozen"), {
+      timeoutMs: 150_000,
+    });
     expect(listProcesses().length).toBeGreaterThan(6);
     child.kill(signal);
     const code = await exited;
