@@ -67,7 +67,11 @@ function renderPermissionMatrix(users: readonly AclUserReport[]): string[] {
     command,
     ...users.map(({ permissions }) => formatPermission(permissions?.[index])),
   ]);
-  return renderTable(columns, rows);
+  return [
+    ...renderTable(columns, rows),
+    "A running node checked these exact commands. A user may have access to other keys and channels,",
+    "and cannot authenticate while it is off. The users and rules are those of the configuration.",
+  ];
 }
 
 function formatPermission(permission: CommandPermission | undefined): string {

@@ -100,9 +100,12 @@ function listConfiguredUsers(topology: Topology): Omit<AclUserReport, "permissio
   return [...managed, ...additional];
 }
 
-/** Returns the rules of a `user` directive. A hash is omitted because it reveals a weak password. */
+/** Returns the rules of a `user` directive. A hash reveals a weak password, so it is hidden even in a malformed rule. */
 function listRulesWithoutHashes({ args }: Directive): string[] {
-  return args.slice(1).filter((rule) => !/^[#!]/.test(rule));
+  return args
+    .slice(1)
+    .filter((rule) => !/^[#!]/.test(rule))
+    .map((rule) => rule.replaceAll(/[\da-f]{64}/gi, "HASH"));
 }
 
 /** Returns the permissions by user name. It omits the users for which no data node could answer. */

@@ -25,6 +25,9 @@ it("lets an additional user follow a failover, denies it everything else on the 
   const file = join(cluster.dir, "vedette.yaml");
   const original = readFileSync(file, "utf8");
   const config = parseDocument(original);
+  config.setIn(["redis", "config", "user"], [USER.replace("on #", "on#")]);
+  writeFileSync(file, String(config));
+  expect(await run("acl")).toContain("user billing on#HASH ");
   config.setIn(["redis", "config", "user"], [USER]);
   writeFileSync(file, String(config));
   expect(await run("acl")).toMatch(/^GET key +yes .* unknown$/m);
