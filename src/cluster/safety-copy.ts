@@ -62,8 +62,11 @@ export const SAFETY_COPY_KEEP_MS = 3 * DAY_MS;
 /** Applications delete keys all the time, so an incident needs this many missing keys, and this share of all keys. */
 const REPORTED_DEFICIT = { keys: 10, share: 0.01 };
 
-/** The most that the manifest and the RDB header of an AOF without writes occupy, in bytes. */
-const EMPTY_AOF_BYTES = 256;
+/**
+ * The most that an AOF without writes occupies, in bytes. Its manifest and RDB header take 177 to 202, depending on the server,
+ * and the first write adds at least 40, including its SELECT.
+ */
+const EMPTY_AOF_BYTES = 210;
 
 /**
  * Returns the failover that replaced the master that wrote this copy. The label still has the previous replication ID if that
