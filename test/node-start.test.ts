@@ -993,14 +993,16 @@ describe("a node without an append-only file", () => {
     ["the same offset", HISTORY, 70_000, HISTORY, FENCED_MASTER_ARGS],
     ["a higher offset", HISTORY, 70_001, HISTORY, "waits"],
     ["an earlier history", EARLIER_HISTORY, 60_000, HISTORY, FENCED_MASTER_ARGS],
-    ["loaded an AOF", EARLIER_HISTORY, 0, HISTORY, "waits"],
-    ["a history that its own file lacks", EARLIER_HISTORY, 1, EARLIER_HISTORY, "waits"],
+    ["loaded an AOF", EARLIER_HISTORY, 1, HISTORY, "waits"],
+    ["a history that its own file lacks", EARLIER_HISTORY, 60_000, EARLIER_HISTORY, "waits"],
   ])(
     "compares RDB files after a crash of all nodes, if the others have %s",
     async (_, id, offset, lastId, expected) => {
       writeRdb();
       writeLastSeen("redis-master", { replId: lastId });
-      setAllPeers("db0:keys=1,expires=0", `master_replid:${id}`, `master_repl_offset:${offset}`);
+      // Redis 8 reports a master_repl_offset even after it has loaded an AOF.
+      const offsets = [`slave_repl_offset:${offset}`, `master_repl_offset:${offset === 1 ? 60_000 : offset}`];
+      setAllPeers("db0:keys=1,expires=0", `master_replid:${id}`, ...offsets);
       expect(await startNode("redis-master")).toContain(expected);
     },
   );

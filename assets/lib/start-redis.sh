@@ -28,16 +28,18 @@ wait_after_record_failure() { wait_with_reason "cannot write the start records t
 
 # query_peer NAME HOST PORT: prints "NAME KEY_COUNT ROLE REPLICA_PRIORITY OFFSET REPLICATION_ID" for another Redis node.
 # Prints nothing if that node is unreachable or still loading.
+# OFFSET is slave_repl_offset: 1 for a replica that loaded its AOF, and 0 for a master. master_repl_offset is no position after a
+# start, because Redis 8 estimates it from the size of the AOF (updateReplOffsetAndResetEndOffset in the Redis source).
 query_peer() {
   query_server "$2" "$3" INFO </dev/null | awk -F: -v name="$1" '
     { sub(/\r$/, "") }
     $1 == "loading" { loading = $2 }
     $1 == "role" { role = $2 }
     $1 == "slave_priority" { priority = $2 }
-    $1 == "master_repl_offset" { offset = $2 }
+    $1 == "slave_repl_offset" { offset = $2 }
     $1 == "master_replid" { id = $2 }
     $1 ~ /^db[0-9]+$/ { split($2, part, /[=,]/); keys += part[2] }
-    END { if (loading == "0") print name, keys + 0, role, priority + 0, offset, id }'
+    END { if (loading == "0") print name, keys + 0, role, priority + 0, (offset == "" ? 0 : offset), id }'
 }
 
 # query_all_peers: runs query_peer for all other Redis nodes in parallel.
@@ -52,10 +54,10 @@ NODES
 }
 
 # is_covered_by_rdb REPLICATION_ID OFFSET: succeeds if this node's RDB file has all the data of a node at that position.
-# A node with another ID has missed the history in which this node last ran. A node that loaded its AOF has offset 0, and
-# cannot be compared.
+# A node with another ID has missed the history in which this node last ran. Offsets 0 and 1 cannot be compared;
+# see query_peer.
 is_covered_by_rdb() {
-  [ "$rdb_repl_id" != - ] && is_number "$rdb_offset" && is_number "$2" && [ "$2" -gt 0 ] && [ "$2" -le "$rdb_offset" ] &&
+  [ "$rdb_repl_id" != - ] && is_number "$rdb_offset" && is_number "$2" && [ "$2" -gt 1 ] && [ "$2" -le "$rdb_offset" ] &&
     { [ "$1" = "$rdb_repl_id" ] || [ "$rdb_repl_id" = "$seen_repl_id" ]; }
 }
 

@@ -65,13 +65,18 @@ export async function writeKeys(
       .not.toMatch(/aof_buffer_length:[1-9]/);
 }
 
-/** Waits until the start script has observed the node in its current state. */
-export async function waitForObservation(cluster: LiveCluster, id: NodeId): Promise<void> {
+/** Waits until the start script has observed the node in its current state, and returns its record. */
+export async function waitForObservation(cluster: LiveCluster, id: NodeId): Promise<string> {
   const file = join(cluster.runtime.paths.redis(id), "last-seen");
+  let record = "";
   for (const _ of [1, 2]) {
     rmSync(file, { force: true });
-    await cluster.waitFor(`${id} was observed`, () => existsSync(file) && readFileSync(file, "utf8") !== "");
+    await cluster.waitFor(`${id} was observed`, () => {
+      record = existsSync(file) ? readFileSync(file, "utf8") : "";
+      return record !== "";
+    });
   }
+  return record;
 }
 
 export async function waitForPositions(cluster: LiveCluster, keyCount: number): Promise<void> {

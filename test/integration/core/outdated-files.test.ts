@@ -1,4 +1,4 @@
-import { appendFileSync, cpSync, rmSync } from "node:fs";
+import { appendFileSync, cpSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, it } from "vitest";
 import { startNode } from "../../../src/features/lifecycle/node-operations.ts";
@@ -30,12 +30,17 @@ describe("a host crash", () => {
     const cluster = await startCluster();
     await cluster.kill(REPLICA);
     await writeKeys(cluster, "missed", 4000, 1);
+    // A message advances the replication offset but not the AOF, from whose size Redis 8 estimates an offset at its start.
+    await cluster.call(MASTER, "PUBLISH", "channel", "x".repeat(100_000));
     const removeDelay = addStartSetting(cluster, REPLICA, "rdb-key-save-delay", "50000");
     await startNode(cluster.ctx, REPLICA, false);
     await cluster.waitForConvergence();
+    const beforePromotion = await waitForObservation(cluster, REPLICA);
     await runOrFail(cluster, "switchover", "--to", REPLICA, "--yes");
     await writeKeys(cluster, "last", 100);
     await crashHost(cluster);
+    // The worst case: the crash comes before the start script has observed the promotion.
+    writeFileSync(join(cluster.runtime.paths.redis(REPLICA), "last-seen"), beforePromotion);
     removeDelay();
     await recoverAsAdvised(cluster);
     await expectKeysEverywhere(cluster, 4200);
