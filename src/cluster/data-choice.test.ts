@@ -20,6 +20,12 @@ it.each<[string, masterWriteAt: number, Partial<RedisStatus>, string]>([
   ["the replica that wrote last, although it has fewer keys", 0, restarted(5, 90_000), "redis-slave-2"],
   ["the replica with more keys if both wrote at the same time", 0, restarted(5, 61_000), "redis-slave-1"],
   ["the replica that wrote last if both have as many keys", 0, restarted(10, 60_020), "redis-slave-2"],
+  [
+    "the replica with more keys if only the other has an offset",
+    0,
+    { ...restarted(5, 60_000), offset: 900 },
+    "redis-slave-1",
+  ],
   ["no empty replica", 0, restarted(0, 90_000), "redis-slave-1"],
   ["the master if the replicas stopped long before it", 90_000, restarted(5, 61_000), "redis-master"],
 ])("suggests %s", (_, lastWriteAt, second, expected) => {
@@ -29,6 +35,15 @@ it.each<[string, masterWriteAt: number, Partial<RedisStatus>, string]>([
     .replica("redis-slave-2", second)
     .sentinels(3);
   expect(findMasterDown(cluster)?.action).toBe(`vedette up --force-master ${expected}`);
+});
+
+it("suggests the replica with the highest offset if all have loaded an RDB file", () => {
+  const cluster = createClusterBuilder()
+    .master("redis-master", { ...WAITING, lastWriteAt: 0 })
+    .replica("redis-slave-1", { ...restarted(10, 60_000), offset: 800 })
+    .replica("redis-slave-2", { ...restarted(5, 60_000), offset: 900 })
+    .sentinels(3);
+  expect(findMasterDown(cluster)?.action).toBe("vedette up --force-master redis-slave-2");
 });
 
 it("shows what each node holds, and advises starting a stopped node before forcing a master", () => {

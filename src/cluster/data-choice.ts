@@ -31,7 +31,8 @@ export function needsDataChoice({ master, nodes }: Pick<Snapshot, "master" | "no
  * Returns the node that most likely has the newest data, or null if no replica has any. It is advice for an operator.
  *
  * Among the replicas whose files were written last, it prefers one that has not diverged, then the highest offset, the most
- * keys, and the latest write. A waiting master wins only if its files are clearly newer than those of all replicas.
+ * keys, and the latest write. Offsets count only if all of these replicas have one: a node that loaded its AOF reports 1.
+ * A waiting master wins only if its files are clearly newer than those of all replicas.
  */
 export function suggestNewestNode({ master, nodes }: Pick<Snapshot, "master" | "nodes">): NodeId | null {
   const replicas = nodes.filter((each) => each.state === "up" && (countKeys(each) ?? 0) > 0);
@@ -39,15 +40,17 @@ export function suggestNewestNode({ master, nodes }: Pick<Snapshot, "master" | "
   const waiting = nodes.find(({ node, state }) => node === master?.node && state === "waiting");
   if (Number.isFinite(latest) && (waiting?.lastWriteAt ?? 0) > latest + LAST_WRITE_TOLERANCE_MS)
     return waiting?.node ?? null;
-  const [newest] = replicas
-    .filter(({ lastWriteAt }) => (lastWriteAt ?? latest) >= latest - LAST_WRITE_TOLERANCE_MS)
-    .toSorted(
-      (a, b) =>
-        Number(hasDiverged(a)) - Number(hasDiverged(b)) ||
-        (b.offset ?? 0) - (a.offset ?? 0) ||
-        (countKeys(b) ?? 0) - (countKeys(a) ?? 0) ||
-        (b.lastWriteAt ?? 0) - (a.lastWriteAt ?? 0),
-    );
+  const recent = replicas.filter(
+    ({ lastWriteAt }) => (lastWriteAt ?? latest) >= latest - LAST_WRITE_TOLERANCE_MS,
+  );
+  const hasOffsets = recent.every(({ offset }) => (offset ?? 0) > 1);
+  const [newest] = recent.toSorted(
+    (a, b) =>
+      Number(hasDiverged(a)) - Number(hasDiverged(b)) ||
+      (hasOffsets ? (b.offset ?? 0) - (a.offset ?? 0) : 0) ||
+      (countKeys(b) ?? 0) - (countKeys(a) ?? 0) ||
+      (b.lastWriteAt ?? 0) - (a.lastWriteAt ?? 0),
+  );
   return newest?.node ?? null;
 }
 
