@@ -146,8 +146,12 @@ describe("a node", () => {
       expect(await runVedetteInProcess(cluster.dir, "up", "--no-supervisor")).toMatchObject({ code: 1 });
       expect(readFileSync(file, "latin1")).toBe(damaged);
     }
-    const advice = `vedette up --force-master ${REPLICA}`;
-    await waitForFinding(cluster, ({ code, action }) => code === "MASTER_DOWN" && action === advice);
+    // Both replicas have all keys, so the advice names the one that happened to write last.
+    const commands = [REPLICA, OTHER_REPLICA].map((id) => `vedette up --force-master ${id}`);
+    const { action: advice } = await waitForFinding(
+      cluster,
+      ({ code, action }) => code === "MASTER_DOWN" && commands.includes(action),
+    );
     // This reports the old master as down if that node fails once more before the promotion.
     await runVedetteInProcess(cluster.dir, ...advice.split(" ").slice(1), "--yes");
     await cluster.waitForNewMaster(MASTER);
