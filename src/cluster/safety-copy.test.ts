@@ -28,6 +28,7 @@ function assess(label: Partial<SafetyCopyLabel> | null, failovers: FailoverOutco
     createdAt: 0,
     format: "aof",
     bytes: 1,
+    isEmpty: label?.keys === 0,
     label: label && { ...LABEL, ...label },
   } as const;
   const { expiresAt, evidence } = assessSafetyCopy(copy, failovers, keepDays * DAY_MS);

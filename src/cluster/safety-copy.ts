@@ -63,12 +63,6 @@ export const SAFETY_COPY_KEEP_MS = 3 * DAY_MS;
 const REPORTED_DEFICIT = { keys: 10, share: 0.01 };
 
 /**
- * The most that an AOF without writes occupies, in bytes. Its manifest and RDB header take 177 to 202, depending on the server,
- * and the first write adds at least 40, including its SELECT.
- */
-const EMPTY_AOF_BYTES = 210;
-
-/**
  * Returns the failover that replaced the master that wrote this copy. The label still has the previous replication ID if that
  * master failed within seconds of its own promotion.
  */
@@ -87,11 +81,11 @@ export function findFailoverOfCopy<T extends FailoverOutcome>(
  * that to `extendedKeepMs`, and nothing shortens it.
  */
 export function assessSafetyCopy(
-  copy: SafetyCopy,
+  copy: SafetyCopy & { isEmpty: boolean },
   failovers: readonly FailoverOutcome[],
   extendedKeepMs: number,
 ): AssessedSafetyCopy {
-  const { id, node, createdAt, format, bytes, label } = copy;
+  const { id, node, createdAt, format, bytes, label, isEmpty } = copy;
   const failover = findFailoverOfCopy(copy, failovers);
   const isUnexplained = failover === undefined && format === "aof" && label?.role === "master";
   const hasSign = label === null || label.isAhead || label.missingKeys > 0 || isUnexplained;
@@ -99,8 +93,7 @@ export function assessSafetyCopy(
   const keepMs = Math.max(SAFETY_COPY_KEEP_MS, isExtended ? extendedKeepMs : 0);
   const isLeftToLostWrites =
     failover !== undefined && (failover.answer !== "unknown" || failover.state !== "open");
-  // An adoption replaces the files of a new cluster's master without a failover.
-  const isEmpty = label?.keys === 0 && bytes <= EMPTY_AOF_BYTES;
+  // An adoption replaces the empty files of a new cluster's master without a failover.
   const evidence = isLeftToLostWrites
     ? null
     : (findEvidence(label) ?? (isUnexplained && !isEmpty ? "unexplained-master" : null));

@@ -1,6 +1,7 @@
-import { text } from "node:stream/consumers";
+import { buffer, text } from "node:stream/consumers";
 import type { SafetyCopy, SafetyCopyLabel } from "../cluster/safety-copy.ts";
 import type { NodeId } from "../config/topology.ts";
+import { isEmptyRdb } from "../redis/rdb-keys.ts";
 import {
   getTaskHardLinkDir,
   type DataFile,
@@ -15,6 +16,7 @@ const COPIES_DIR = getTaskHardLinkDir("copies");
 const HELD_AOF_DIR = "held/current/aof";
 const NAME_PATTERN = "[1-9][0-9]{0,10}";
 const MAX_LABEL_BYTES = 512;
+const MAX_RDB_HEADER_BYTES = 512;
 const LABEL_PATTERN =
   /^([0-9a-f]{40}|-) (\d{1,16}) (\d{1,16}) (master|replica) (running|exited|outdated|power-cut) *\n(?:(yes|no|unknown) (\d{1,16}) (\d{1,16})\n)?$/;
 
@@ -24,6 +26,8 @@ type DataReader = Pick<NodeDataFileManager, "list" | "read">;
 export interface StoredSafetyCopy extends SafetyCopy {
   dir: string;
   files: DataFile[];
+  /** True if the node had no keys, and its files have neither a key nor a command. */
+  isEmpty: boolean;
 }
 
 /** Parses the label of a node's held files, or of a safety copy. Returns null if it is damaged. */
@@ -52,13 +56,15 @@ export async function listSafetyCopies(data: DataReader, node: NodeId): Promise<
   for (const name of await listCopyNames(data, node, "label")) {
     const dir = `${COPIES_DIR}/${name}`;
     const files = await data.list(node, dir);
+    const label = await readLabel(data, node, `${dir}.label`);
     copies.push({
       ...identifyCopy(node, name),
       format: files.some((each) => /\.(manifest|aof)$/.test(each.name)) ? "aof" : "rdb",
       bytes: files.reduce((sum, { bytes }) => sum + bytes, 0),
-      label: await readLabel(data, node, `${dir}.label`),
+      label,
       dir,
       files,
+      isEmpty: label?.keys === 0 && !(await hasData(data, node, dir, files)),
     });
   }
   return copies;
@@ -113,6 +119,20 @@ async function listCopyNames(data: DataReader, node: NodeId, suffix: string): Pr
   const pattern = new RegExp(`^${NAME_PATTERN}(?=\\.${suffix}$)`);
   const names = (await data.list(node, COPIES_DIR)).flatMap(({ name }) => pattern.exec(name) ?? []);
   return names.toSorted((a, b) => Number(a) - Number(b));
+}
+
+async function hasData(
+  data: DataReader,
+  node: NodeId,
+  dir: string,
+  files: readonly DataFile[],
+): Promise<boolean> {
+  for (const { name, bytes } of files) {
+    if (bytes === 0 || name.endsWith(".manifest")) continue;
+    if (!name.endsWith(".rdb") || bytes > MAX_RDB_HEADER_BYTES) return true;
+    if (!isEmptyRdb(await buffer(await data.read(node, `${dir}/${name}`, 0, bytes)))) return true;
+  }
+  return false;
 }
 
 async function readLabel(data: DataReader, node: NodeId, path: string): Promise<SafetyCopyLabel | null> {

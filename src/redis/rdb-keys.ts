@@ -1,8 +1,12 @@
-/** Reads single key names from RDB data, for error messages. Each entry of an RDB is a type byte, a key and a value. */
+/** Looks for single keys in RDB data, without loading it. Each entry of an RDB is a type byte, a key and a value. */
 
 /** `RDB_TYPE_MODULE_2`. Its value starts with the 64-bit ID of the module's type. */
 const MODULE_TYPE = 7;
 const MODULE_NAME_ALPHABET = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
+
+/** An RDB starts with its format, such as `REDIS0011`, and its auxiliary fields, which are pairs of strings. */
+const FORMAT_BYTES = 9;
+const OPCODE = { aux: 0xfa, eof: 0xff };
 
 /** Longer keys are not decoded. */
 export const MAX_KEY_BYTES = 4_096;
@@ -27,6 +31,14 @@ export function decodeRdbString(data: Buffer, start: number): { value: Buffer; e
   const bytes = data.subarray(plain.end, end);
   const value = isCompressed ? decompressLzf(bytes) : bytes;
   return end <= data.length && value.length === plain.length ? { value, end } : null;
+}
+
+/** Returns true if an RDB ends after its auxiliary fields (rdbSaveRio). `data` is the start of the file. */
+export function isEmptyRdb(data: Buffer): boolean {
+  const skipString = (start: number) => decodeRdbString(data, start)?.end ?? data.length;
+  let position = FORMAT_BYTES;
+  while (data[position] === OPCODE.aux) position = skipString(skipString(position + 1));
+  return data[position] === OPCODE.eof;
 }
 
 /** Decodes a length of 6 or 14 bits. */
