@@ -97,11 +97,14 @@ describe("a node", () => {
     await cluster.waitFor("the Sentinels know the priority", ({ sentinels }) =>
       sentinels.every(({ replicas }) => replicas.some(({ priority }) => priority === 0)),
     );
-    // Nothing listens on port 1.
-    await cluster.call(REPLICA, "REPLICAOF", "127.0.0.1", "1");
+    // Sentinel would correct a wrong master address after `failoverTimeout`, but it cannot correct a password.
+    const [, password = ""] = (await cluster.call(REPLICA, "CONFIG", "GET", "masterauth")) as string[];
+    await cluster.call(REPLICA, "CONFIG", "SET", "masterauth", "wrong");
+    await cluster.call(REPLICA, "CLIENT", "KILL", "TYPE", "master");
     await writeKeys(cluster, "last", 200, 1);
     await waitForObservation(cluster, OTHER_REPLICA);
     await cluster.kill(MASTER);
+    await cluster.call(REPLICA, "CONFIG", "SET", "masterauth", password);
     rmSync(getDataDir(cluster, MASTER), { recursive: true });
     await cluster.waitForNewMaster(MASTER);
     const copy = await waitForCopy(cluster, OTHER_REPLICA);
