@@ -258,6 +258,14 @@ function writeLastSeen(
   writeNodeFile(id, "last-seen", `${bootId} id ${base} ${bytes} ${servingAt} ${replId} 0\n`);
 }
 
+const [HISTORY, EARLIER_HISTORY] = ["a1".repeat(20), "b2".repeat(20)];
+
+/** Writes an RDB header that was saved at Unix time 1000, at offset 70,000 of HISTORY. */
+function writeRdb(): void {
+  const header = `REDIS0010\xfa\x09redis-ver\x057.0.1\xfa\x05ctime\xc1\xe8\x03\xfa\x07repl-id(${HISTORY}\xfa\x0brepl-offset\xc2\x70\x11\x01\0\xfe`;
+  writeFileSync(join(getNode("redis-master").dataDir, "dump.rdb"), header, "latin1");
+}
+
 function spawnScript(id: string, env: Record<string, string> = {}): ChildProcess {
   const binaries = { server: join(dir, "bin", "redis-server"), cli: join(dir, "bin", "redis-cli") };
   writeNodeFile(id, "start.env", renderStartEnv(topology, getNode(id), paths, binaries));
@@ -871,14 +879,6 @@ describe("a node without an append-only file", () => {
     expect(readRedisConf("redis-master")).toContain("replicaof 127.0.0.1 6380\n");
   });
 
-  const [HISTORY, EARLIER_HISTORY] = ["a1".repeat(20), "b2".repeat(20)];
-
-  /** Writes an RDB header that was saved at Unix time 1000, at offset 70,000 of HISTORY. */
-  function writeRdb(): void {
-    const header = `REDIS0010\xfa\x09redis-ver\x057.0.1\xfa\x05ctime\xc1\xe8\x03\xfa\x07repl-id(${HISTORY}\xfa\x0brepl-offset\xc2\x70\x11\x01\0\xfe`;
-    writeFileSync(join(getNode("redis-master").dataDir, "dump.rdb"), header, "latin1");
-  }
-
   /** Leaves the files of a clean stop, with an RDB file that is not older than the last observation by default. */
   function stopCleanly({ isSaved = true, servingAt = 1000 } = {}): void {
     writeRdb();
@@ -1066,6 +1066,20 @@ describe("evidence that the AOF is current", () => {
     prepare();
     expect(await startNode(NODE)).toMatch(/^waits: .*, so redis-slave-\d may have newer writes/);
   });
+
+  it.each([
+    ["its replication ID", HISTORY, FENCED_MASTER_ARGS],
+    ["another replication ID", EARLIER_HISTORY, "may have newer writes"],
+  ])(
+    "compares the RDB file that replaces an outdated AOF, if the others have %s",
+    async (_, id, expected) => {
+      writeState("outdated 2\n");
+      writeRdb();
+      writeLastSeen(NODE, { base: 2, replId: HISTORY });
+      setAllPeers("db0:keys=1,expires=0", `master_replid:${id}`, "slave_repl_offset:60000");
+      expect(await startNode(NODE)).toContain(expected);
+    },
+  );
 
   it("waits without evidence until every other node has replied", async () => {
     writeState("outdated 2\n");

@@ -1920,11 +1920,11 @@ NODES
 }
 
 # is_covered_by_rdb REPLICATION_ID OFFSET: succeeds if this node's RDB file has all the data of a node at that position.
-# A node with another ID has missed the history in which this node last ran. Offsets 0 and 1 cannot be compared;
-# see query_peer.
+# Offsets 0 and 1 are no position; see query_peer. Without an AOF, a node with another ID has missed the history in which this
+# node last ran. With one, another ID shows nothing, because every start from an AOF creates one.
 is_covered_by_rdb() {
   [ "$rdb_repl_id" != - ] && is_number "$rdb_offset" && is_number "$2" && [ "$2" -gt 1 ] && [ "$2" -le "$rdb_offset" ] &&
-    { [ "$1" = "$rdb_repl_id" ] || [ "$rdb_repl_id" = "$seen_repl_id" ]; }
+    { [ "$1" = "$rdb_repl_id" ] || { [ "$APPEND_ONLY" = no ] && [ "$rdb_repl_id" = "$seen_repl_id" ]; }; }
 }
 
 # poll_peers: queries the other Redis nodes. Sets:
