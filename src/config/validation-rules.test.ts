@@ -12,6 +12,13 @@ const INVALID_CONFIGS: [what: string, text: string, problems: string[]][] = [
       `vedette.yaml:3:16 kubernetes.persistence: is off, so deleting the data pods loses all data despite ${setting}`,
     ],
   ]),
+  ...["", ", nodes: { redis-master: { config: { repl-diskless-load: swapdb } } }"].map(
+    (nodes): (typeof INVALID_CONFIGS)[number] => [
+      `dual-channel replication with an AOF${nodes}`,
+      `redis: { config: { dual-channel-replication-enabled: yes }${nodes} }`,
+      ["vedette.yaml:1:54 redis.config.dual-channel-replication-enabled: can lose data"],
+    ],
+  ),
   ["a list", "- a", ["vedette.yaml must be a mapping of keys"]],
   ["broken YAML", "name: [a\n", ["vedette.yaml:2:1 invalid YAML"]],
   ["tabs", "redis:\n\tport: 1\n", ["vedette.yaml:2:1 invalid YAML"]],
@@ -461,7 +468,7 @@ describe("advice", () => {
 
   it.each([
     [
-      "redis: { config: { dual-channel-replication-enabled: yes } }",
+      "redis: { config: { dual-channel-replication-enabled: yes, repl-diskless-load: swapdb } }",
       "info redis.config.dual-channel-replication-enabled: makes every full resync fail on Valkey 9.1 while any hash field has a TTL",
     ],
     [

@@ -108,12 +108,13 @@ function checkRuntimeRules(topology: Topology, context: ValidationRuleContext): 
 }
 
 function createOncePerKeyReporter(problems: ConfigProblemCollector): ValidationRuleContext["oncePerKey"] {
-  const reported = new Set<string | null>();
+  // Advice about one node must not hide an error about another.
+  const reported = { error: new Set<string | null>(), info: new Set<string | null>() };
   const reportOnce =
     (level: "error" | "info"): ConfigProblemCollector["error"] =>
     (key, message, details) => {
-      if (!reported.has(key)) problems[level](key, message, details);
-      reported.add(key);
+      if (!reported[level].has(key)) problems[level](key, message, details);
+      reported[level].add(key);
     };
   return { error: reportOnce("error"), info: reportOnce("info") };
 }

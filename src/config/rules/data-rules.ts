@@ -2,7 +2,7 @@ import path from "node:path";
 import { advise, setting, vedette } from "../../base/remedy.ts";
 import { pluralize } from "../../base/units.ts";
 import { getMinReplicasToWrite } from "../settings/durability.ts";
-import type { RedisNode, Topology } from "../topology.ts";
+import { getDirectiveValue, type RedisNode, type Topology } from "../topology.ts";
 import {
   getNodeSettingKey,
   type ValidationRuleContext,
@@ -163,15 +163,29 @@ export function checkPointInTimePrerequisites(topology: Topology, { problems }: 
 }
 
 /**
- * Gives advice if dual-channel replication is enabled. Valkey 9.1 writes RDB version 11 for a dual-channel
- * sync, and that version cannot store hash field TTLs.
+ * Checks dual-channel replication, which has two defects in Valkey 9.1.0:
+ * - A replica that stores the received RDB reuses it as the base of its AOF, which then lacks the writes made during the sync.
+ *   After a diskless load, the replica rewrites its AOF instead.
+ * - The master writes RDB version 11, which cannot store hash field TTLs.
  */
 export function checkDualChannelReplication(topology: Topology, { oncePerKey }: ValidationRuleContext): void {
-  for (const { name, args, origin } of topology.redis.nodes.flatMap(({ directives }) => directives)) {
-    if (name !== "dual-channel-replication-enabled" || args[0] !== "yes" || origin.from !== "file") continue;
-    oncePerKey.info(origin.key, "makes every full resync fail on Valkey 9.1 while any hash field has a TTL", {
-      hint: "remove it if the application uses HEXPIRE or HSETEX",
-    });
+  const directive = "dual-channel-replication-enabled";
+  for (const node of topology.redis.nodes) {
+    const key = findConfigKeyForDirective(node, directive);
+    if (key === null || getDirectiveValue(node, directive)?.toLowerCase() !== "yes") continue;
+    const loadMode = getDirectiveValue(node, "repl-diskless-load")?.toLowerCase();
+    if (node.appendOnly && loadMode !== "swapdb" && loadMode !== "flush-before-load")
+      oncePerKey.error(
+        key,
+        "can lose data, because Valkey 9.1 omits the writes made during a full resync from the replica's AOF",
+        {
+          hint: "remove it, or add repl-diskless-load: swapdb, which needs memory for two copies of the data",
+        },
+      );
+    else
+      oncePerKey.info(key, "makes every full resync fail on Valkey 9.1 while any hash field has a TTL", {
+        hint: "remove it if the application uses HEXPIRE or HSETEX",
+      });
   }
 }
 

@@ -11,7 +11,7 @@ export type ValidationRule = (topology: Topology, report: ValidationRuleContext)
 export interface ValidationRuleContext {
   problems: ConfigProblemCollector;
   /**
-   * Reports only a rule's first problem for each key, because one key often applies the same setting to many
+   * Reports only a rule's first error and advice for each key, because one key often applies the same setting to many
    * nodes.
    */
   oncePerKey: Pick<ConfigProblemCollector, "error" | "info">;

@@ -13,7 +13,7 @@ import { runVedetteInProcess } from "../../support/cli.ts";
 import { CURRENT_SERVERS, REDIS_8, VALKEY_9 } from "../../support/current-servers.ts";
 import { LiveCluster, ONE_SENTINEL_YAML } from "../../support/live-cluster.ts";
 
-const DUAL_CHANNEL = "dual-channel-replication-enabled: yes";
+const DUAL_CHANNEL = "dual-channel-replication-enabled: yes, repl-diskless-load: swapdb";
 
 /** Returns the application permissions that `docs/guides/security.md` lists for arrays and vector sets. */
 function readDocumentedCommands(): string {
