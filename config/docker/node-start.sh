@@ -1937,6 +1937,7 @@ poll_peers() {
   peer_count=$(printf '%s\n' "$REDIS_NODES" | awk -v own="$NODE" '$1 != "" && $1 != own { n++ } END { print n + 0 }')
   peer_replies=0 peer_with_data='' newer_peer='' promotable_peer='' rdb_repl_id=-
   loads_aof || { read_rdb_position; read_last_seen; }
+  # Sort the replies, so that the reason for a wait names the same node each time, and is logged once.
   while read -r peer_name peer_keys peer_role peer_priority peer_offset peer_repl_id; do
     [ -n "$peer_name" ] || continue
     peer_replies=$((peer_replies + 1))
@@ -1945,7 +1946,7 @@ poll_peers() {
     is_covered_by_rdb "$peer_repl_id" "$peer_offset" || newer_peer=$peer_name
     [ "$peer_role" != slave ] || [ "$peer_priority" -eq 0 ] || promotable_peer=$peer_name
   done <<REPLIES
-$(query_all_peers)
+$(query_all_peers | sort)
 REPLIES
 }
 
