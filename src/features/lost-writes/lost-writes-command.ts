@@ -237,8 +237,9 @@ async function exportWrites(
   // The export must survive a power cut, because it is the only copy once the user closes the entry.
   await writeStreamToFile(encodeSources(), file, { flags: "wx", flush: true });
   await syncToDisk(dirname(file));
+  io.out(`exported the lost writes to ${file} in RESP format`);
   io.out(
-    `exported the lost writes to ${file} in RESP format; to replay all of them, run \`redis-cli --pipe < ${file}\``,
+    `to replay all of them, pipe that file into ${formatAdvice(vedette`connect-master -- --pipe`)}; this overwrites newer values of their keys`,
   );
   if (omitted.size === 0) return 0;
   io.log(
