@@ -21,6 +21,8 @@ const lostWritesSchema = z.object({
   until: z.number(),
   commands: z.number(),
   bytes: z.number(),
+  /** How many writes have been replayed. `commands` and `bytes` count only the remaining ones. */
+  replayed: z.number().optional(),
   /** Why more writes may be lost than were saved, or null if the count is exact. */
   incompleteReason: z.string().nullable(),
   /** Why the master was replaced (`cause`), and what would have prevented the loss (`advice`). */

@@ -13,7 +13,9 @@ export function formatLostWriteAmount({ commands, bytes, incompleteReason }: Los
  * Describes a loss of writes, for example `the failover to redis-slave-1 lost 1 write (80 B) from redis-master`.
  */
 export function describeLostWrites(lost: LostWrites): string {
-  return `the failover to ${lost.to} lost ${formatLostWriteAmount(lost)} from ${lost.node}`;
+  const { to, node, replayed = 0 } = lost;
+  const others = replayed > 0 ? `, in addition to ${pluralize(replayed, "write")} already replayed` : "";
+  return `the failover to ${to} lost ${formatLostWriteAmount(lost)} from ${node}${others}`;
 }
 
 /** Names a failover, for example `the failover from redis-master to redis-slave-1 (config epoch 1)`. */

@@ -160,7 +160,9 @@ export async function replaceLostWriteCommands(
     }
   }
   await getLostCommandsBlob(store, entry).write(chunks());
-  await (remaining.commands === 0 ? deleteLostWritesEntry(store, entry) : saveLostWrites(store, remaining));
+  if (remaining.commands === 0) return deleteLostWritesEntry(store, entry);
+  const replayed = (entry.replayed ?? 0) + entry.commands - remaining.commands;
+  await saveLostWrites(store, { ...remaining, replayed });
 }
 
 /** The lost-writes entry of one failover, with the commands selected for display. */
@@ -190,7 +192,7 @@ export function toLostWritesJson(
       reason,
       safetyCopy,
     })),
-    lostWrites: listings.map(({ entry: { schema: _stored, ...entry }, commands }) => ({
+    lostWrites: listings.map(({ entry: { schema: _stored, replayed: _replayed, ...entry }, commands }) => ({
       ...entry,
       advice: toSuggestedAction(entry.advice).action,
       at: toIso(entry.at),

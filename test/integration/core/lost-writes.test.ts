@@ -140,6 +140,7 @@ describe("lost writes with the AOF enabled", () => {
     expect((await run("lost-writes", "--apply", "--yes")).err).toContain(
       "0 writes can be replayed, 1 skipped",
     );
+    expect((await run("lost-writes")).out).toMatch(/lost 1 write .* 3 writes already replayed/);
     expect(await run("status")).toMatchObject({
       code: 0,
       out: expect.stringContaining("1 incident awaits review, with data loss"),
