@@ -7,7 +7,7 @@ import type { BackupOwnerIdentity } from "./catalog/backup-ownership.ts";
 import { formatBytes } from "../../base/units.ts";
 
 /**
- * Renders the result of `vedette backup archive`: the bytes added and the time range that can be restored.
+ * Renders the result of `vedette backup archive`: the bytes added and the time range of the active chain.
  */
 export function renderAofArchiveResult({
   chain,
@@ -20,7 +20,8 @@ export function renderAofArchiveResult({
     `archive ${chain} from ${node}: ${formatBytes(addedBytes)} added, ${formatBytes(bytes)} in total`,
     spans.length === 0
       ? `this chain cannot restore any time yet, because ${node} was behind its master`
-      : `${formatAdvice(vedette`restore --to-time TIME`)} can restore any time from ${spans.map(formatWindow).join(", or from ")}`,
+      : `this chain covers ${spans.map(formatWindow).join(" and ")}`,
+    `${formatAdvice(vedette`backup list`)} shows all times that ${formatAdvice(vedette`restore --to-time TIME`)} can restore`,
   ].join("\n");
 }
 

@@ -107,7 +107,7 @@ function checkLostWrites(
     return {
       ...check,
       expected: `${formatLimit(slo.lostWrites)} of the writes that ${qualifier}`,
-      measured: `${counted} (${measured} overall)`,
+      measured: `${counted}${counted === lost ? "" : ` that ${qualifier}`} (${measured} overall)`,
       ok: counted <= slo.lostWrites,
     };
   }

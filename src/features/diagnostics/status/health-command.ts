@@ -67,11 +67,14 @@ async function checkStop(ctx: Context, name: string): Promise<HealthCheck[]> {
   const snapshot = await observeCluster(ctx);
   const targets = mapStopTargets(ctx.topology, snapshot);
   const ids = targets.get(name);
+  const outage = RUNTIME_TRAITS[ctx.topology.runtime].spansHosts
+    ? ""
+    : "; all nodes share this host, so its reboot is an outage";
   if (ids === undefined)
     throw new UsageError(
       `checking whether ${name} may stop: the cluster has no host or node with that name`,
       {
-        next: `use one of these names: ${[...targets.keys()].join(", ")}`,
+        next: `use one of these names: ${[...targets.keys()].join(", ")}${outage}`,
       },
     );
   const blockers = listStopBlockers(ctx.topology, snapshot, ids);
