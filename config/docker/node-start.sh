@@ -2032,6 +2032,7 @@ can_sentinels_fail_over() {
 can_start_as_master() {
   reason='' reason_token=''
   if is_hold_active; then
+    reason_token=waiting:restart-hold
     reason="a restart hold prevents it from starting as master: $hold_reason"
     return 1
   fi
@@ -2070,6 +2071,7 @@ can_start_as_master() {
     fi
   elif [ "$evidence" = outdated ] && [ -n "$newer_peer" ]; then
     # The files may lack any number of writes, so even a node that has restarted too may have newer data.
+    reason_token=waiting:outdated-files
     reason="$loss_reason, so $newer_peer may have newer writes"
   elif [ "$evidence" = outdated ] && [ "$peer_replies" -lt "$peer_count" ]; then
     reason="$loss_reason, and only $peer_replies of $peer_count other nodes are up to show whether they have newer writes"

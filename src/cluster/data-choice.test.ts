@@ -46,6 +46,14 @@ it("suggests the replica with the highest offset if all have loaded an RDB file"
   expect(findMasterDown(cluster)?.action).toBe("vedette up --force-master redis-slave-2");
 });
 
+it("advises waiting instead of forcing a master while a restart hold delays it", () => {
+  const cluster = createClusterBuilder()
+    .master("redis-master", { ...WAITING, cause: "restart-hold", lastWriteAt: 61_000 })
+    .replica("redis-slave-1", restarted(10, 60_000))
+    .sentinels(3);
+  expect(findMasterDown(cluster)?.action).toBe("vedette status --watch; the hold expires by itself");
+});
+
 it("shows what each node holds, and advises starting a stopped node before forcing a master", () => {
   const cluster = createClusterBuilder()
     .master("redis-master", { ...WAITING, lastWriteAt: 0 })

@@ -2,6 +2,10 @@
 export type WaitCause =
   /** The node has no data, but the cluster has or may have some. */
   | "empty-data"
+  /** The node's files may be outdated, and a running node may have newer data. */
+  | "outdated-files"
+  /** A switchover, a crash failover or a drill keeps the node from starting as master for a limited time. */
+  | "restart-hold"
   /** The Sentinels reject the node's password. */
   | "password-rejected"
   /** The Sentinels report a master that a scale-down has removed. */

@@ -183,6 +183,7 @@ function checkDataChoice(view: SnapshotWithTopology): Finding | null {
   const { master, snapshot } = view;
   if (master === null || snapshot.pause !== null || !needsDataChoice(snapshot)) return null;
   if (master.state !== "waiting" && master.logErrors.exit?.cause !== "corrupt data") return null;
+  if (master.cause === "restart-hold") return null;
   const excluded = [...(snapshot.unreachableHosts?.keys() ?? [])].flatMap((host) => ["--exclude-host", host]);
   const newest = suggestNewestNode(snapshot);
   const force =

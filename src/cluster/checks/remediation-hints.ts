@@ -248,6 +248,7 @@ export function getSafeStartWaitHint(view: SnapshotWithTopology, { node, cause }
   if (quorum.reachable < quorum.needed)
     return advise`${getQuorumHint(view)}; the node continues starting automatically when the Sentinels respond`;
   if (cause === "master-removed") return REMOVED_MASTER_HINT;
+  if (cause === "restart-hold") return advise`${vedette`status --watch`}; the hold expires by itself`;
   // Forcing a master while one is up would create a second master. A failover gives the Sentinels an epoch
   // that every node trusts.
   if (cause === "password-rejected")

@@ -243,7 +243,7 @@ describe("selecting the freshest replica", () => {
     "replaces a master that waits with its files only by a replica that was in sync until the end (%i)",
     (at, expected) => {
       const cluster = createClusterBuilder()
-        .master("redis-master", { state: "waiting", role: null, lastWriteAt: 1 })
+        .master("redis-master", { state: "waiting", cause: "outdated-files", role: null, lastWriteAt: 1 })
         .replica("redis-slave-2", UNSYNCED)
         .sentinels(3, O_DOWN);
       const records = createRecords({ "redis-master": createPosition(120, { role: "master", at }) });
@@ -339,6 +339,16 @@ describe("deciding whether a freshest replica is needed", () => {
       ).sentinels(3, O_DOWN),
     ],
     [
+      "while a restart hold delays the master",
+      addReplicas(
+        createClusterBuilder().down("redis-master", { state: "waiting", cause: "restart-hold" }),
+      ).sentinels(3, O_DOWN),
+    ],
+    [
+      "while the master waits for an unknown reason",
+      addReplicas(createClusterBuilder().down("redis-master", { state: "waiting" })).sentinels(3, O_DOWN),
+    ],
+    [
       "while only a minority of the Sentinels reports the master down",
       addReplicas(createClusterBuilder().down("redis-master"))
         .sentinel("a", O_DOWN)
@@ -371,10 +381,9 @@ describe("deciding whether a freshest replica is needed", () => {
   });
 
   it("treats a master that waits to start because it lost its data as down", () => {
-    const built = addReplicas(createClusterBuilder().down("redis-master", { state: "waiting" })).sentinels(
-      3,
-      O_DOWN,
-    );
+    const built = addReplicas(
+      createClusterBuilder().down("redis-master", { state: "waiting", cause: "empty-data" }),
+    ).sentinels(3, O_DOWN);
     expect(selectFreshest(built)).toEqual(["redis-slave-2"]);
   });
 });

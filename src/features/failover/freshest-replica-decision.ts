@@ -128,12 +128,12 @@ export function findFreshestReplicas(
 }
 
 /**
- * Returns true if a node reports the position of the RDB file that it has loaded. That position counts only while the master
- * waits, because safe start has then compared it with the master's files.
+ * Returns true if a node reports the position of the RDB file that it has loaded. That position counts only after safe
+ * start has compared it with the master's files.
  */
 function hasExactPosition(snapshot: Snapshot, id: NodeId): boolean {
   const offset = snapshot.nodes.find(({ node }) => node === id)?.offset ?? 0;
-  return offset > 1 && getMasterState(snapshot) === "waiting";
+  return offset > 1 && hasRejectedMasterFiles(snapshot);
 }
 
 /** Returns the position that a node's files hold: that of its RDB file, or else the last one that was recorded. */
@@ -200,6 +200,8 @@ const HAS_CURRENT_POSITIONS: Record<RuntimeKind, boolean> = {
  * The master counts as down if a majority of the Sentinels flags it, or if it was also down in the snapshot
  * `before`, like a server that keeps exiting because it cannot read its data. The Sentinels' first failover
  * attempt must find a candidate, because the next one comes only after twice `failover-timeout`.
+ *
+ * A waiting master is replaced only if safe start has rejected its files. In any other wait, it may have the newest data.
  */
 export function needsFreshestReplica(
   topology: Topology,
@@ -209,12 +211,17 @@ export function needsFreshestReplica(
   if (!HAS_CURRENT_POSITIONS[topology.runtime]) return false;
   const promotable = snapshot.nodes.some((node) => node.role === "replica" && (node.priority ?? 0) > 0);
   const state = getMasterState(snapshot);
-  if (promotable || (state !== "down" && state !== "waiting")) return false;
+  if (promotable || (state !== "down" && !hasRejectedMasterFiles(snapshot))) return false;
   const isStillDown = state === "down" && before !== null && getMasterState(before) === "down";
   const reportingDown = snapshot.sentinels.filter(
     (each) => each.flags.includes("o_down") || each.flags.includes("s_down"),
   );
   return isStillDown || reportingDown.length >= getSentinelMajority(topology);
+}
+
+function hasRejectedMasterFiles({ master, nodes }: Snapshot): boolean {
+  const waiting = nodes.find(({ node, state }) => node === master?.node && state === "waiting");
+  return waiting?.cause === "empty-data" || waiting?.cause === "outdated-files";
 }
 
 function getMasterState({ master, nodes }: Snapshot): RedisStatus["state"] | null {

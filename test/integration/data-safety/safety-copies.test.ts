@@ -23,6 +23,7 @@ import {
   waitForFinding,
   waitForLoss,
   waitForObservation,
+  waitForPositions,
   writeKeys,
 } from "../../support/host-crash.ts";
 import { runVedetteInProcess } from "../../support/cli.ts";
@@ -65,6 +66,22 @@ describe("a host crash", () => {
     const { incidents } = await cluster.waitFor("the incident", (each) => Boolean(each.incidents));
     expect(incidents).toMatchObject([{ kind: "power-cut", node: MASTER }]);
     await runOrFail(cluster, "health", "--wait", "30s");
+  });
+
+  it("keeps all keys if a restart hold delays the master, and the replicas load older RDB files", async () => {
+    const cluster = await startCluster("", true);
+    const replicas = [REPLICA, OTHER_REPLICA];
+    await waitForPositions(cluster, 100);
+    await cluster.runtime.supervisor.stop(5_000);
+    for (const id of replicas) await cluster.call(id, "CONFIG", "SET", "appendonly", "no");
+    await Promise.all(replicas.map((id) => waitForObservation(cluster, id)));
+    for (const id of replicas) await cluster.call(id, "SAVE");
+    await writeKeys(cluster, "last", 100);
+    await crashHost(cluster);
+    // The hold outlasts the Sentinels' first two attempts to fail over.
+    await cluster.runtime.holds.set(MASTER, Date.now() + 25_000, "a switchover is in progress");
+    await cluster.up({ supervisor: true });
+    await expectKeysEverywhere(cluster, 200);
   });
 
   it("keeps no copy without keys", async () => {

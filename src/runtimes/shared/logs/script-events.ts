@@ -2,7 +2,13 @@ import type { WaitCause } from "../../../cluster/node-causes.ts";
 import type { NodeProcess } from "../../../cluster/snapshot.ts";
 import type { LogLine } from "./log-lines.ts";
 
-const WAIT_CAUSES = ["empty-data", "password-rejected", "master-removed"] as const satisfies WaitCause[];
+const WAIT_CAUSES = [
+  "empty-data",
+  "outdated-files",
+  "restart-hold",
+  "password-rejected",
+  "master-removed",
+] as const satisfies WaitCause[];
 
 /** The tokens that `log_event` in assets/lib/common.sh writes. The text after a token is only for display. */
 export const SCRIPT_EVENTS = [
