@@ -14,7 +14,7 @@ export interface AwaitClusterOptions {
   missing: (snapshot: Snapshot) => string[];
   /**
    * The maximum time without progress, in ms. Loading, syncing and saving may take any time as long as they
-   * advance.
+   * advance. A restart hold expires by itself, so it extends the wait, by this time at most.
    */
   stallTimeoutMs: number;
   /** Counts progress that the snapshots do not show. Each increase restarts the timeout. */
@@ -46,10 +46,14 @@ export async function awaitCluster(
   const pool = ctx.pool ?? new ConnectionPool();
   const pace = new NodeProgressStallTracker();
   const reporter = reportProgress ? new WaitProgressReporter(ctx, pace) : null;
+  const startedAt = clock.monotonic();
+  let heldForMs = 0;
   const observeOnce = async () => {
     const snapshot = await observeCluster(ctx, pool);
     const working = listLoadSyncSaveProgress(snapshot);
     pace.record(clock.monotonic(), working);
+    if (snapshot.nodes.some(({ cause }) => cause === "restart-hold"))
+      heldForMs = Math.min(stallTimeoutMs, clock.monotonic() - startedAt);
     const missing = options.missing(snapshot);
     reporter?.update(missing, working, summarize?.(snapshot) ?? null);
     return { snapshot, missing };
@@ -60,7 +64,7 @@ export async function awaitCluster(
     intervalMs: 100,
     maxIntervalMs: 300,
     clock,
-    progress: () => pace.advances + (options.progress?.() ?? 0),
+    progress: () => pace.advances + heldForMs + (options.progress?.() ?? 0),
     ...(signal && { signal }),
   };
   try {

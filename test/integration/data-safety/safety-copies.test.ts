@@ -78,8 +78,8 @@ describe("a host crash", () => {
     for (const id of replicas) await cluster.call(id, "SAVE");
     await writeKeys(cluster, "last", 100);
     await crashHost(cluster);
-    // The hold outlasts the Sentinels' first two attempts to fail over.
-    await cluster.runtime.holds.set(MASTER, Date.now() + 25_000, "a switchover is in progress");
+    // A switchover's hold outlasts several attempts to fail over, and is as long as the timeout of `up`.
+    await cluster.runtime.holds.set(MASTER, Date.now() + 60_000, "a switchover is in progress");
     await cluster.up({ supervisor: true });
     await expectKeysEverywhere(cluster, 200);
   });
