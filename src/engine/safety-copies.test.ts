@@ -11,7 +11,7 @@ it.each([
   ["one command", HEADER + END, "*2\r\n$4\r\nINCR\r\n$1\r\na\r\n", false],
   ["one key that its label does not count", `${HEADER}\xfe\0\0\x01a\x01b${END}`, "", false],
   ["an incomplete base file", HEADER.slice(0, -1), "", false],
-])("tells whether a copy is empty if it has %s", async (_, base, commands, isEmpty) => {
+])("detects whether a copy is empty if it has %s", async (_, base, commands, isEmpty) => {
   const contents: Record<string, string> = {
     "held/copies/1.label": "- 0 0 master running\n",
     "held/copies/1/appendonly.aof.manifest": "file appendonly.aof.1.base.rdb seq 1 type b\n",

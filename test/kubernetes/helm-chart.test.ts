@@ -124,7 +124,7 @@ it("adopts a standalone Redis", async () => {
   await cluster.vedette("flush-all", "--yes");
   await adoptStandalonePod();
   await cluster.kubectl("delete", "pod", "old");
-  // The address of a deleted pod does not refuse connections, so Vedette cannot tell that the server has stopped.
+  // The address of a deleted pod does not refuse connections, so Vedette cannot detect that the server has stopped.
   await cluster.vedette("adopt", "--commit", "--accept", "unreachable", "--yes");
 });
 
