@@ -19,8 +19,11 @@ const list = async () => JSON.parse((await run("lost-writes", "--json")).out) as
 const listIncidentKinds = async () =>
   (JSON.parse((await run("status", "--json")).out).incidents as { kind: string }[]).map(({ kind }) => kind);
 
+/** Sentinel starts no failover itself. An attempt during a slow start would skip an epoch, which adds an "unknown" answer. */
+const FORCED_FAILOVERS_YAML = ONE_SENTINEL_YAML.replace("downAfter: 5s", "downAfter: 60s");
+
 async function startCluster(yaml: string, supervisor: boolean): Promise<void> {
-  const started = await LiveCluster.createAndStart(ONE_SENTINEL_YAML + yaml, { supervisor });
+  const started = await LiveCluster.createAndStart(yaml, { supervisor });
   onTestFinished(() => started.destroy());
   cluster = started;
 }
@@ -77,7 +80,7 @@ async function expectInCopy(id: NodeId, key: string): Promise<void> {
 }
 
 it("answers for each failover without a supervisor, and keeps the safety copies when they are acknowledged", async () => {
-  await startCluster(`redis: { port: BASE, replicas: 1 }\n`, false);
+  await startCluster(`${FORCED_FAILOVERS_YAML}redis: { port: BASE, replicas: 1 }\n`, false);
   const first = await loseInUnobservedCrash("first-key");
   const second = await loseInUnobservedCrash("second-key");
   expect((await run("switchover", "--yes")).code).toBe(0);
@@ -97,7 +100,7 @@ it("answers for each failover without a supervisor, and keeps the safety copies 
 it.each(["switchover", "crash"])(
   "keeps the writes of a node that was master again in the epoch of its %s",
   async (cause) => {
-    await startCluster("", true);
+    await startCluster(ONE_SENTINEL_YAML, true);
     await waitForCheckpoint();
     const node = await cluster.getMaster();
     if (cause === "switchover") await run("switchover", "--yes");
@@ -124,7 +127,7 @@ it.each(["switchover", "crash"])(
 );
 
 it("keeps an earlier entry's writes when the same master loses more unobserved", async () => {
-  await startCluster("", true);
+  await startCluster(ONE_SENTINEL_YAML, true);
   await waitForCheckpoint();
   const master = await writeUnreplicated("first-key");
   await cluster.runtime.control.injectFault(master, "kill");
@@ -148,7 +151,7 @@ it("keeps an earlier entry's writes when the same master loses more unobserved",
 });
 
 it("lists the lost writes if a Sentinel replaced a running master while the supervisor was stopped", async () => {
-  await startCluster("", true);
+  await startCluster(FORCED_FAILOVERS_YAML, true);
   await waitForCheckpoint();
   await cluster.runtime.supervisor.stop(10_000);
   const master = await writeUnreplicated("alone");
@@ -167,7 +170,7 @@ it("lists the lost writes if a Sentinel replaced a running master while the supe
 });
 
 it("counts only writes that are missing when the master and then its successor crash", async () => {
-  await startCluster("", true);
+  await startCluster(ONE_SENTINEL_YAML, true);
   let [sequence, isWriting] = [0, true];
   const write = async () => cluster.call(await cluster.getMaster(), "SET", `key-${(sequence += 1)}`, "1");
   const writing = pollUntil(
