@@ -65,6 +65,9 @@ export const THREE_REPLICAS_YAML = "redis: { port: BASE, replicas: 3 }\n";
  */
 export const ONE_SENTINEL_YAML = `sentinel: { port: SENTINELS, count: 1, downAfter: 5s, failoverTimeout: 5s, ${FAST_PERIODS_YAML} }\n`;
 
+/** A single Sentinel that fails over only on request, even if a busy host or a test's script stalls the master. */
+export const FORCED_FAILOVERS_YAML = `sentinel: { port: SENTINELS, count: 1, downAfter: 60s, failoverTimeout: 5s, ${FAST_PERIODS_YAML} }\n`;
+
 /**
  * A long down-after, for tests that take a node down briefly and must not trigger a failover, even on a busy
  * host.

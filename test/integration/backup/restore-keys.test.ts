@@ -15,12 +15,12 @@ import { withUnlockedTempDir } from "../../../src/runtimes/shared/node-data/work
 import { readAllTypes, writeAllTypes } from "../../support/all-types.ts";
 import { runVedetteInProcess } from "../../support/cli.ts";
 import { isCommandField, readDocumentedFields } from "../../support/documented-fields.ts";
-import { LiveCluster, ONE_SENTINEL_YAML } from "../../support/live-cluster.ts";
+import { FORCED_FAILOVERS_YAML, LiveCluster } from "../../support/live-cluster.ts";
 import { useSharedCluster } from "../../support/shared-cluster.ts";
 
 const getCluster = useSharedCluster(() =>
   LiveCluster.createAndStart(
-    `redis: { port: BASE, replicas: 1 }\n${ONE_SENTINEL_YAML}backup: { pointInTime: true }\n`,
+    `redis: { port: BASE, replicas: 1 }\n${FORCED_FAILOVERS_YAML}backup: { pointInTime: true }\n`,
   ),
 );
 let redis: RedisConnection;

@@ -6,7 +6,7 @@ import type { NodeId } from "../../../src/config/topology.ts";
 import { listSafetyCopies } from "../../../src/engine/safety-copies.ts";
 import { getDataDir } from "../../support/host-crash.ts";
 import { runVedetteInProcess } from "../../support/cli.ts";
-import { LiveCluster, ONE_SENTINEL_YAML } from "../../support/live-cluster.ts";
+import { FORCED_FAILOVERS_YAML, LiveCluster, ONE_SENTINEL_YAML } from "../../support/live-cluster.ts";
 
 interface Listing {
   failovers: { id: string; answer: string; reason: string; from: string | null }[];
@@ -18,9 +18,6 @@ const run = (...args: string[]) => runVedetteInProcess(cluster.dir, ...args);
 const list = async () => JSON.parse((await run("lost-writes", "--json")).out) as Listing;
 const listIncidentKinds = async () =>
   (JSON.parse((await run("status", "--json")).out).incidents as { kind: string }[]).map(({ kind }) => kind);
-
-/** Sentinel starts no failover itself. An attempt during a slow start would skip an epoch, which adds an "unknown" answer. */
-const FORCED_FAILOVERS_YAML = ONE_SENTINEL_YAML.replace("downAfter: 5s", "downAfter: 60s");
 
 async function startCluster(yaml: string, supervisor: boolean): Promise<void> {
   const started = await LiveCluster.createAndStart(yaml, { supervisor });
@@ -151,6 +148,7 @@ it("keeps an earlier entry's writes when the same master loses more unobserved",
 });
 
 it("lists the lost writes if a Sentinel replaced a running master while the supervisor was stopped", async () => {
+  // A failover attempt during a slow start would skip an epoch, and the answer would be "unknown".
   await startCluster(FORCED_FAILOVERS_YAML, true);
   await waitForCheckpoint();
   await cluster.runtime.supervisor.stop(10_000);
