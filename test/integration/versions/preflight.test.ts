@@ -180,7 +180,7 @@ it("adopt needs room for the backlog, and the switchover is refused once the dat
   const fill = (megabytes: number) =>
     source.call(
       "EVAL",
-      "for i = 1, ARGV[1] do redis.call('SETRANGE', i, 0, string.rep('x', 1e6)) end",
+      "for i = 1, ARGV[1] do redis.call('SETRANGE', i, 999999, 'x') end",
       "0",
       `${megabytes}`,
     );
