@@ -653,6 +653,13 @@ describe("backup commands", () => {
     }
   });
 
+  /** An incident's ID is the second in which it was detected, so two deletions in one second are one incident. */
+  async function flushInNextSecond(master: string): Promise<void> {
+    const nextSecond = (Math.floor(Date.now() / 1000) + 1) * 1000;
+    await pollUntil(async () => Date.now() >= nextSecond, { timeoutMs: 5_000 });
+    await cluster.call(master, "FLUSHALL");
+  }
+
   it("reports a repeated deletion after the keys were restored, but not `flush-all`", async () => {
     await cluster.runtime.store.write(KEY_COUNT_BASELINE_RECORD, null);
     await cluster.runtime.store.write(INCIDENTS_RECORD, null);
@@ -665,7 +672,7 @@ describe("backup commands", () => {
     await cluster.call(master, "EVAL", "for i=1,50 do redis.call('SET','many:'..i,i) end", "0");
     const id = await backUp();
     for (const _ of [1, 2]) {
-      await cluster.call(master, "FLUSHALL");
+      await flushInNextSecond(master);
       await backUp();
       expect(await listKinds()).toEqual(["mass-deletion"]);
       expect((await run("restore", id, "--keys", "*", "--yes")).code).toBe(0);
@@ -690,7 +697,7 @@ describe("backup commands", () => {
     const fullId = await createBackup();
     const listIncidents = async () => (await run("history", "--incidents")).out;
     expect(await listIncidents()).not.toContain(fullId);
-    await cluster.call(master?.node ?? "", "FLUSHALL");
+    await flushInNextSecond(master?.node ?? "");
     await cluster.waitFor("every replica has caught up", ({ nodes }) =>
       nodes.every(({ role, lagBytes }) => role === "master" || lagBytes === 0),
     );
