@@ -27,6 +27,7 @@ noop_binary=/bin/true
 # start_server LOG_FILE: starts the server in the current directory. Returns 0 once it replies, or 1 if it exits or
 # never replies. Sets `unauthenticated_reply` to its reply to a PING without a password.
 start_server() {
+  local tries
   rm -f s pid exited
   # The inner shell writes its PID and becomes the server. The outer subshell creates `exited` when the server exits.
   # shellcheck disable=SC2016 # the inner shell expands these variables
@@ -53,6 +54,7 @@ start_server() {
 
 # stop_server SIGNAL: signals the server and waits for it to exit. Sends SIGKILL after about 5 s.
 stop_server() {
+  local tries
   read -r pid <./pid
   kill "-$1" "$pid" 2>/dev/null
   tries=0
@@ -88,6 +90,7 @@ open_port() {
 
 # await_sync: returns 0 once the replica has synced, and 1 at its third attempt or after about 15 seconds.
 await_sync() {
+  local polls
   polls=0
   until query_server INFO replication | grep -q master_link_status:up; do
     polls=$((polls + 1))
@@ -121,6 +124,7 @@ test_replication() (
 # replication. Writes the output of each step to a file in TEST_DIR.
 # Sets `mode`, `secret` and `user` for the functions above. Changes the directory, so call it in a subshell.
 test_config() {
+  local stop_signal script
   cd "$1" || return
   mode='' stop_signal=TERM secret='' user=''
   [ ! -s secret ] || read -r secret <./secret

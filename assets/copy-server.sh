@@ -17,6 +17,7 @@ mkdir "$dir/bin" "$dir/lib" "$dir/libexec"
 # copy_libraries FILE: copies the shared libraries of FILE to DIR/lib. Sets `loader` to the copy of its dynamic loader, or
 # to nothing if FILE is statically linked.
 copy_libraries() {
+  local name arrow path
   loader=
   ldd "$1" >"$dir/ldd.txt" 2>/dev/null || true # fails for a static binary
   while read -r name arrow path _; do

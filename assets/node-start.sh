@@ -25,8 +25,10 @@
 # shell builtins for small files, and batches commands into one redis-cli call.
 #
 # The functions are in assets/lib. The local and Docker runtimes install a copy of this script with those files inlined.
-# POSIX sh has no local variables, so every variable is global. "Sets" in a comment lists the results that other
-# functions read. Temporary variables are not listed: search all the files before you reuse a name.
+# A function declares its own variables with `local`, on a line without assignments: `local a=$(...)` hides the exit
+# status. Assign each before reading it, because dash keeps the outer value, whereas bash and BusyBox unset it.
+# All other variables are global, so search all the files before you reuse a name. "Sets" in a comment lists the results
+# that other functions read.
 set -u
 
 # Redis and Sentinel rewrite their configuration, which contains passwords, with mode 0644 minus the umask.
@@ -76,6 +78,7 @@ install_template() {
 
 # render_template: prints TEMPLATE, followed by USERS_FILE if it is set, or else by the password directives.
 render_template() {
+  local password
   cat "$TEMPLATE"
   if [ -n "${USERS_FILE:-}" ]; then
     cat "$USERS_FILE"

@@ -28,6 +28,7 @@ has_command() { command -v "$1" >/dev/null; }
 # as_user USER COMMAND...: runs a command without root's environment and without the host's lock. See
 # src/base/node-options.ts for NODE_OPTIONS.
 as_user() {
+  local user
   user=$1
   shift
   env -i "PATH=$PATH" LC_ALL=C 'NODE_OPTIONS=--inspect-port=[ff00::]:0' \
@@ -47,6 +48,7 @@ get_main_pid() { systemctl show --property MainPID --value "$1"; }
 #   delegate      the cluster user that owns a directory above that name, `both`, or nothing
 #   link_count    the number of links that were followed
 walk_path() {
+  local next owner
   cd /
   rest=$1/ here='' delegate='' link_count=0
   while [ -n "$rest" ]; do
@@ -75,12 +77,16 @@ walk_path() {
   walked=reached
 }
 
-is_empty_here() { entry=$(find . -mindepth 1 -maxdepth 1 ! -name lost+found -print -quit) && [ -z "$entry" ]; }
+is_empty_here() {
+  local entry
+  entry=$(find . -mindepth 1 -maxdepth 1 ! -name lost+found -print -quit) && [ -z "$entry" ]
+}
 die_at_link() { die "$1: $here/$name is a symbolic link that a user other than root could have created; inspect and delete it"; }
 
 # --- Facts ------------------------------------------------------------------------------------------------------------
 
 print_system() {
+  local tool build release
   echo "time $(date +%s%3N)"
   # shellcheck source=/dev/null
   (. /etc/os-release && echo "os ${ID:-unknown} ${VERSION_ID:-}") || true
@@ -114,6 +120,7 @@ print_listeners() {
 
 # print_cluster NAME: prints the deployed files and units of a cluster, and the resources of all clusters.
 print_cluster() {
+  local file pid
   # An empty configuration is a damaged one, not a sign of a new host.
   [ ! -f "/etc/vedette/$1/vedette.yaml" ] || echo "content vedette.yaml $(base64 -w0 "/etc/vedette/$1/vedette.yaml")"
   for file in this-host agent.key environment revision.json; do
@@ -148,6 +155,7 @@ print_directory() (
 
 # print_package PACKAGE COMMAND...: prints the package if one of its commands exists, unless dpkg was interrupted.
 print_package() {
+  local package command
   package=$1
   shift
   # shellcheck disable=SC2016 # dpkg-query expands the field
@@ -175,6 +183,7 @@ print_group() { ! getent group "$1" >/dev/null || echo "group $1"; }
 # print_redis DIRECTORY ENGINE: prints the version of the server in DIRECTORY or on PATH, or else the one that apt
 # offers. DIRECTORY may be empty. The engine `redis` also accepts an installed Valkey.
 print_redis() {
+  local server
   # `upgrade --rollback` may select the copy of a replaced server in the launch directory, which has no redis-cli.
   if (walk_path "${1:-/}/$2-server" && [ "$delegate" = vedette ]); then
     as_vedette "$1/$2-server" --version 2>/dev/null | sed -n 's/.* v=\([0-9.]*\).*/redis-installed \1/p'
@@ -192,6 +201,7 @@ print_redis() {
 # print_distribution_server ENGINE: prints the port of the distribution's ENGINE-server.service if it runs or starts at
 # boot, and whether it is unused. A server that requires a password counts as used.
 print_distribution_server() {
+  local port usage info
   port=$(awk '$1 == "port" { port = $2 } END { print port }' "/etc/$1/$1.conf" 2>/dev/null) || return 0
   usage=unused
   if systemctl --quiet is-active "$1-server.service"; then
@@ -211,6 +221,7 @@ print_resolved() { echo "resolved $1 $(getent ahosts "$1" | awk '!seen[$1]++ { p
 # print_blocked ADDRESS PORT: prints the port unless it accepts or refuses a connection. A refusal proves that packets
 # arrive, so nothing has to listen yet.
 print_blocked() {
+  local error
   # shellcheck disable=SC2016 # bash expands the arguments
   error=$(timeout 4 bash -c ': <"/dev/tcp/$1/$2"' bash "$1" "$2" 2>&1) && return
   case $error in *refused*) ;; *) echo "blocked $1 $2 $(echo "${error:-timeout}" | sed -n '1 { s/.*: //; p }')" ;; esac
@@ -226,6 +237,7 @@ lock_host() {
 }
 
 create_users() {
+  local new_user
   for new_user in vedette vedette-server; do
     ! id "$new_user" >/dev/null 2>&1 || continue
     useradd --system --user-group --home-dir /var/lib/vedette --no-create-home --shell /usr/sbin/nologin "$new_user"
@@ -240,6 +252,7 @@ mask_units() {
 }
 
 install_packages() {
+  local output
   export DEBIAN_FRONTEND=noninteractive NEEDRESTART_SUSPEND=1
   # Collect the output, so that a lost connection cannot kill dpkg with SIGPIPE.
   output=$({
@@ -301,6 +314,7 @@ create_directory() (
 
 # write_file PATH MODE OWNER: replaces a file atomically and durably with the Base64 text on stdin.
 write_file() {
+  local temporary
   mkdir -p "${1%/*}"
   temporary=${1%/*}/.${1##*/}.tmp
   rm -f "$temporary"
@@ -314,6 +328,7 @@ write_file() {
 
 # validate_config DIR BUILD: prints the result of `vedette validate --json` for a staged configuration, and deletes it.
 validate_config() {
+  local result
   result=$(as_vedette "$builds_dir/$2/node" "$builds_dir/$2/dist/vedette.js" validate --json -f "$1/vedette.yaml") || true
   rm -rf "$1"
   [ -n "$result" ] && echo "$result"
@@ -321,6 +336,7 @@ validate_config() {
 
 # start_units NAME UNIT...: loads the unit files, and starts the units that are not active. Never restarts a server.
 start_units() {
+  local target
   target=vedette@$1.target
   shift
   systemctl --quiet enable --no-reload "$target"
@@ -331,6 +347,7 @@ start_units() {
 
 # restart_idle_units UNIT...: restarts the units that still wait for a launch file, so that they get their new settings.
 restart_idle_units() {
+  local unit
   for unit in "$@"; do
     ! grep -qs 'systemd-unit\.sh' "/proc/$(get_main_pid "$unit")/cmdline" || systemctl restart "$unit"
   done
@@ -338,6 +355,7 @@ restart_idle_units() {
 
 # await_agent UNIT PORT: waits up to a minute until the agent listens.
 await_agent() {
+  local deadline
   deadline=$(($(date +%s) + 60))
   until ss -Hltnp "sport = :$2" | grep -q "pid=$(get_main_pid "$1"),"; do
     [ "$(date +%s)" -lt "$deadline" ] || die "$1 did not start: $(journalctl --unit "$1" --lines 5 --output cat)"
@@ -347,6 +365,7 @@ await_agent() {
 
 # remove_units UNIT...: stops units in order, and deletes them.
 remove_units() {
+  local unit
   systemctl stop "$@"
   for unit in "$@"; do rm -f "$unit_dir/$unit"; done
   sync "$unit_dir"
@@ -363,6 +382,7 @@ is_build_used() {
 }
 
 prune_builds() {
+  local build
   for build in "$builds_dir"/*; do
     [ -f "$build/dist/agent.js" ] || continue # keep the administrator's directories, such as `binaries`
     # Rename it first, so that a partly deleted build does not look installed.

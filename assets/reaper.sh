@@ -27,6 +27,7 @@ read_json_field() { sed -n "s/.*\"$1\": *\"\{0,1\}\([^\",]*\).*/\1/p" "$2"; }
 # kill_all: kills every process recorded in RUN_DIR, and fails if none was running. Kills the supervisor first, because
 # it would restart the nodes.
 kill_all() {
+  local kill_status lock_file file pid start
   kill_status=1
   for lock_file in "$run_dir"/locks/supervisor/*.json; do
     [ -f "$lock_file" ] || continue

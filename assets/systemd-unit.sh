@@ -23,6 +23,7 @@ log_file=$state_dir/log/$id.log
 
 # run_when_launched: waits for the launch file, and replaces this shell with its command. Never returns.
 run_when_launched() {
+  local wait_count launch
   mkdir -p "$state_dir/run"
   rm -f "$files.launched" "$files.halted"
   wait_count=0

@@ -40,6 +40,7 @@ read_clock() {
 # commit_files FILE...: renames each FILE.tmp.PID to FILE. Syncs the files first, because a power failure could
 # otherwise leave an empty file under the new name.
 commit_files() {
+  local staged
   (
     for staged; do
       shift
@@ -59,6 +60,7 @@ replace_file() {
 # stage_file FILE LINE...: writes the lines to FILE.tmp.PID. Fails if the result is empty, because some shells do not
 # report a full disk.
 stage_file() {
+  local staged
   staged=$1
   shift
   printf '%s\n' "$@" >"$staged.tmp.$$" && [ -s "$staged.tmp.$$" ]
@@ -70,6 +72,7 @@ write_file() { stage_file "$@" && mv -f "$1.tmp.$$" "$1"; }
 
 # remove_files FILE...: deletes the files. Starts rm only for files that exist.
 remove_files() {
+  local old_file
   for old_file; do [ ! -e "$old_file" ] || rm -f "$old_file"; done
 }
 
@@ -81,6 +84,7 @@ rdb_start_file=$node_dir/rdb-start
 # Sets `hold_reason`.
 # shellcheck disable=SC2034 # only node-start.sh reads hold_reason
 is_hold_active() {
+  local hold_until hold_remaining
   [ -s "$HOLD_FILE" ] || return 1
   hold_until=0
   read -r hold_until hold_reason <"$HOLD_FILE"

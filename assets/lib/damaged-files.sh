@@ -9,6 +9,7 @@ load_options=''
 
 # measure_without_null_tail FILE: prints the size that FILE has without its trailing null bytes.
 measure_without_null_tail() {
+  local tail_end tail_start data_bytes
   tail_end=$(($(wc -c <"$1")))
   while [ "$tail_end" -gt 0 ]; do
     tail_start=$((tail_end > 65536 ? tail_end - 65536 : 0))
@@ -28,6 +29,7 @@ measure_without_null_tail() {
 # null byte, and Redis itself drops an incomplete last command (aof-load-truncated).
 # Fails if the repair cannot be written.
 remove_null_tail() {
+  local repaired_bytes
   [ "$APPEND_ONLY" = yes ] || return 0
   read_manifest
   [ -s "$aof_incr" ] || return 0

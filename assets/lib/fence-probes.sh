@@ -15,6 +15,7 @@ down_after=0 sentinel_keys='' peer_keys=''
 # line that ends with KEY. Starting a redis-cli for each query would cost far more CPU time, and would be slow on a busy
 # host. Reconnects at most once per second. Runs in the background until SIGTERM.
 run_probe() {
+  local pause_pid
   timeout_command='' # update_probes replaces a connection that hangs
   sleep 1 &
   trap 'kill -KILL $!; exit' TERM
@@ -34,6 +35,7 @@ COMMANDS
 
 # stop_probes KEY...: stops those of the probes that are running.
 stop_probes() {
+  local stopped_key probe_pid
   for stopped_key; do
     eval "probe_pid=\${pid_$stopped_key:-} pid_$stopped_key='' target_$stopped_key=''"
     [ -z "$probe_pid" ] || { kill "$probe_pid" && wait "$probe_pid"; } 2>/dev/null
@@ -43,6 +45,7 @@ stop_probes() {
 # ensure_probe KEY HOST PORT COMMAND: starts the probe, which writes to descriptor 3. Restarts it if its settings have
 # changed, or after 3 s without a reply: TCP can take minutes to resume a connection after a partition.
 ensure_probe() {
+  local target started heard
   target='' started=0 heard=0
   eval "target=\${target_$1:-} started=\${started_$1:-0} heard=\${heard_$1:-0}"
   [ "$target" != "$2 $3 $probe_interval" ] || [ $((now_ms - (heard > started ? heard : started))) -ge 3000 ] || return 0
@@ -55,6 +58,7 @@ ensure_probe() {
 # `probe_interval`. A pod keeps its configuration until it is replaced, so only the Sentinels can report a new value in
 # time. Mirrors getFenceTiming in src/config/settings/fence-timing.ts.
 update_fence_timing() {
+  local lowest
   lowest=$FENCE_DOWN_AFTER
   for key in $sentinel_keys; do
     eval "value=\${down_after_$key:-$lowest}"
@@ -68,6 +72,7 @@ update_fence_timing() {
 
 # update_probes: makes the probes match the current settings.
 update_probes() {
+  local previous_keys
   update_fence_timing
   previous_keys="$sentinel_keys $peer_keys" sentinel_keys='' peer_keys=''
   ensure_probe self "${LOCAL_HOST:-127.0.0.1}" "$PORT" ROLE
@@ -92,6 +97,7 @@ update_probes() {
 # record_sentinel_reply KEY FIELD...: records a reply to SENTINEL MASTER. Sets `due_KEY` to the time at which half of
 # that Sentinel's down-after will have passed, unless this node answers its PING.
 record_sentinel_reply() {
+  local monitored flags waited last_reply reported field
   key=$1 monitored="${5:-} ${7:-}" flags='' waited='' last_reply='' reported=''
   shift
   field=''
@@ -141,6 +147,7 @@ record_reply() {
 # Sets `contact_count`, `waiting_count` (the Sentinels that reply but cannot reach this node), `replica_count` (the
 # replicas that reply) and `peer_count`.
 is_isolated() {
+  local heard due
   contact_count=0 waiting_count=0 replica_count=0 peer_count=0 heard=0 due=0
   for key in $sentinel_keys $peer_keys; do
     case $key in n*) peer_count=$((peer_count + 1)) ;; esac

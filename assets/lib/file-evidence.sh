@@ -47,6 +47,7 @@ will_save_on_sigterm() {
 # `aof_parts` to the files that Redis loads, such as "2.base 3.incr". `aof_files` has their names, and `aof_manifest` their
 # lines in the manifest, each followed by a newline.
 read_manifest() {
+  local manifest_line sequence aof_name
   aof_base=0 aof_incr='' aof_parts='' aof_files='' aof_manifest=''
   [ -r "$DATA_DIR/$AOF_DIR/$AOF_FILE.manifest" ] || return 0
   while read -r manifest_line; do
@@ -66,6 +67,7 @@ read_manifest() {
 # is_orphaned_aof FILE: succeeds if the manifest lists other files but not this one, which Redis therefore does not load. A crash
 # during a rewrite can leave such a file. Call read_manifest first.
 is_orphaned_aof() {
+  local aof_part
   for aof_part in $aof_parts; do case $1 in *."$aof_part".???) return 1 ;; esac; done
   [ -n "$aof_parts" ]
 }
@@ -100,6 +102,7 @@ FIELDS
 # read_last_seen: sets `seen_boot_id`, `seen_base`, `seen_bytes`, `seen_serving_at`, `seen_repl_id` and `seen_active_at` from
 # the last observation. Fails if that record is missing or damaged, or describes another data set.
 read_last_seen() {
+  local seen_data_id data_id
   read -r seen_boot_id seen_data_id seen_base seen_bytes seen_serving_at seen_repl_id seen_active_at 2>/dev/null <"$last_seen_file" &&
     read -r data_id 2>/dev/null <"$DATA_DIR/vedette-data-id" && [ "$seen_data_id" = "$data_id" ] &&
     is_number "$seen_base" && is_number "$seen_bytes" && is_number "$seen_serving_at" && is_number "$seen_active_at" && return 0
@@ -110,6 +113,7 @@ read_last_seen() {
 # is_aof_complete: succeeds if the server was appending to its AOF at the last observation, or has completed a rewrite
 # since. A rewrite with the AOF disabled leaves no incremental file. Sets the results of read_manifest.
 is_aof_complete() {
+  local recorded_base
   read_manifest
   [ ! -e "$temp_aof_file" ] && read -r recorded_state recorded_base recorded_flag 2>/dev/null <"$aof_state_file" &&
     is_number "$recorded_base" || return 1
@@ -122,6 +126,7 @@ is_aof_complete() {
 
 # measure_aof: sets `aof_bytes` to the total size of the AOF files that Redis loads. Call read_manifest first.
 measure_aof() {
+  local aof_part
   aof_bytes=0
   set --
   for aof_part in $aof_parts; do set -- "$@" "$DATA_DIR/$AOF_DIR/$AOF_FILE.$aof_part".???; done
@@ -143,6 +148,7 @@ has_aof_shrunk() {
 # has_unfinished_save: succeeds if a save began after the RDB file was written, and has left its temporary file (rdbSave in the
 # Redis source).
 has_unfinished_save() {
+  local temp_rdb
   for temp_rdb in "$DATA_DIR"/temp-*.rdb; do
     # shellcheck disable=SC3013 # dash and BusyBox support -nt
     if [ -e "$temp_rdb" ] && ! [ "$DATA_DIR/$RDB_FILE" -nt "$temp_rdb" ]; then return 0; fi
@@ -183,6 +189,7 @@ record_aof_state() {
 
 # record_observation AOF_BYTES: writes `last_seen_file`. Overwrites it in place, which needs no subprocess.
 record_observation() {
+  local data_id
   read -r data_id 2>/dev/null <"$DATA_DIR/vedette-data-id" || return 0
   { printf '%s\n' "$boot_id $data_id $aof_base $1 $serving_at $own_repl_id $active_at" >"$last_seen_file"; } 2>/dev/null
 }
@@ -213,6 +220,7 @@ reset_evidence() {
 # ("HOST PORT") and `own_keys` (those without a TTL) from `info`. Sets `active_role` to "master", to "replica" for a
 # replica in sync, or to an empty string.
 parse_info() {
+  local field key_count volatile_count
   aof_size=0 server_time=0 own_repl_id=- previous_repl_id='' own_offset=0 own_master='' own_keys=0 active_role=''
   case $info in
     *"${nl}loading:1"* | *master_sync_in_progress:1*) ;;
@@ -244,6 +252,7 @@ parse_info() {
 # opened a new file (rewriteAppendOnlyFileBackground), so later writes are safe even if that rewrite never completes.
 # Sets `size_info` to the server's reply to INFO.
 is_appending_to_truncated_aof() {
+  local reported_bytes
   # Measure the files first. A write in between then causes a needless rewrite, instead of hiding the difference.
   read_manifest
   measure_aof
@@ -256,6 +265,7 @@ is_appending_to_truncated_aof() {
 # rewrite_truncated_aof: requests an AOF rewrite if the server is appending to a truncated file. Fails until new writes are
 # safe, and does nothing afterward. Call it once the server has loaded its data.
 rewrite_truncated_aof() {
+  local rewrite_reply
   [ -z "${is_aof_safe:-}" ] || return 0
   if is_appending_to_truncated_aof; then
     case $size_info in *aof_enabled:*) ;; *) return 1 ;; esac
@@ -281,6 +291,7 @@ correct_aof_size() {
 # observe_files ROLE: updates both records from `info`, the server's reply to INFO. An ordinary rewrite leaves the AOF
 # complete, so it changes no evidence. Neither does a broken link, so that a promoted replica keeps its evidence.
 observe_files() {
+  local observed_bytes observed_base
   read_manifest
   parse_info
   observed_state='' observed_bytes=0
@@ -314,6 +325,7 @@ run_observer() {
 # watch_files ROLE: observes the server's files until it exits: every 3 s on a replica in sync, and otherwise every second. A
 # server that does not reply keeps its evidence. ROLE is that of exec_redis.
 watch_files() {
+  local interval sections
   info='' interval=1 sections='server persistence replication stats keyspace'
   while sleep "$interval" && is_server_alive; do
     check_held_files

@@ -40,6 +40,7 @@ guard_master() {
 # read_probes PID: handles the lines on stdin, which must be a pipe, until the process PID exits. The probes and
 # start_confirmation write to the same pipe. Runs in a subshell.
 read_probes() {
+  local line
   exec 3>/proc/self/fd/0
   trap 'stop_probes self $sentinel_keys $peer_keys' EXIT
   own_role='' owns_fence='' isolated_since='' fence_not_before=0 confirmation='' lift_not_before=0
@@ -99,6 +100,7 @@ check_isolation() {
 # Sets `owns_fence`, unless safe start or a switchover has already fenced the node: they have their own conditions for
 # lifting it.
 set_fence() {
+  local reply outcome
   reply=$(send_to_self 'CONFIG GET min-replicas-to-write' "CONFIG SET min-replicas-to-write $FENCE" 'CONFIG SET min-replicas-max-lag 10')
   # Count from the end of the command. If it is slow, each line that has queued up would otherwise repeat it.
   read_clock_ms
@@ -132,6 +134,7 @@ end_isolation() {
 # poll_sentinels_within SECONDS: runs poll_sentinels with a timeout of SECONDS. The queries run in parallel, because each
 # unreachable Sentinel takes the full timeout.
 poll_sentinels_within() {
+  local default_timeout
   default_timeout=$query_timeout query_timeout=$1 sentinel_hangs=yes
   poll_sentinels
   query_timeout=$default_timeout

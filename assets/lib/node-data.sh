@@ -15,6 +15,7 @@ read_configured_master() {
 # start compares against: "EPOCH ROLE HOST PORT" in `started`, and the Sentinel IDs in `sentinels`. See also record_boot.
 # Fails if a write fails. The server must not start then, because the old configuration may have a different role.
 record_start() {
+  local line
   if [ "$1" = replica ]; then line="replicaof $2"; else line=''; fi
   # cat reports a failed write. The status of the group would hide it, and a truncated configuration would replace the complete one.
   # shellcheck disable=SC2086 # sentinel_ids is a list of words
@@ -36,6 +37,7 @@ record_boot() {
 # reappeared after a power failure would apply to the next start. Fails on any error except EINVAL, which means that the
 # file system cannot sync directories at all. Redis ignores that error too (fsyncFileDir).
 sync_directories() {
+  local sync_errors
   sync_errors=$(LC_ALL=C sync "$node_dir" "$DATA_DIR" "${FORCE_FILE%/*}" "${clean_stop_file%/*}" 2>&1) ||
     ! printf '%s\n' "$sync_errors" | grep -qv 'Invalid argument$'
 }
@@ -43,6 +45,7 @@ sync_directories() {
 # has_known_sentinels: succeeds if a majority of the Sentinels have replied with an ID that this node recorded at its
 # last start. A Sentinel that has lost its state restarts with a new ID.
 has_known_sentinels() {
+  local known_count known_ids id
   [ -s "$node_dir/sentinels" ] || return 1
   known_count=0 known_ids=' '
   while read -r id; do known_ids="$known_ids$id "; done <"$node_dir/sentinels"
@@ -56,6 +59,7 @@ has_known_sentinels() {
 # epoch of the node's last start, plus 1 if the role or master in CONF has changed since, which indicates a failover.
 # Prints 0 if the node has never started, and nothing if the start record is empty or corrupt.
 read_min_epoch() {
+  local start_epoch role start_master
   [ -e "$node_dir/started" ] || { echo 0; return; }
   read -r start_epoch role start_master <"$node_dir/started" || return # fails without the final newline
   case $start_epoch in '' | *[!0-9]* | 0?*) return ;; esac
@@ -79,6 +83,7 @@ loads_aof() { [ "$APPEND_ONLY" = yes ] && [ -z "${prefers_rdb:-}" ]; }
 
 # has_data: succeeds if DATA_DIR contains data that Redis will load at startup.
 has_data() {
+  local file
   loads_aof || { [ -s "$DATA_DIR/$RDB_FILE" ]; return; }
   # With `appendonly yes`, Redis loads only the AOF and ignores the RDB file. The AOF is a single file before Redis 7, and
   # a directory since then. The temporary file of an unfinished first rewrite is not part of it.
@@ -128,6 +133,7 @@ may_lack_last_writes() { [ ! -e "$clean_stop_file" ] && [ ! -e "$installed_file"
 # record_power_cut: leaves a marker for `vedette lost-writes` if this node was master when it lost its unsynced writes,
 # and no failover has replaced it. Fails if the marker cannot be written.
 record_power_cut() {
+  local power_cut_file
   lost_unsynced_writes && [ -z "$(read_configured_master)" ] || return 0
   power_cut_file=$DATA_DIR/held/power-cuts/$last_boot_id
   mkdir -p "${power_cut_file%/*}" && true >"$power_cut_file" && sync "$power_cut_file"
@@ -136,6 +142,7 @@ record_power_cut() {
 # assign_data_id: writes a new ID to `vedette-data-id` if the node has no data or no ID. The ID keeps records about an
 # earlier data set from being applied to the node after a wipe.
 assign_data_id() {
+  local name
   if ! has_data || [ ! -s "$DATA_DIR/vedette-data-id" ]; then
     read -r name 2>/dev/null </proc/sys/kernel/random/uuid || name=$(date +%s)-$$
     stage_file "$DATA_DIR/vedette-data-id" "$name" && commit_files "$DATA_DIR/vedette-data-id"

@@ -15,6 +15,7 @@ WITHDRAWAL_TIMEOUT=15
 # list_promotable_replicas: prints the "HOST PORT" of each replica that at least one Sentinel could promote, according
 # to its last poll (sentinelSelectSlave in the Redis source).
 list_promotable_replicas() {
+  local sentinel_host sentinel_port
   while read -r sentinel_host sentinel_port; do
     [ -z "$sentinel_host" ] || {
       (query_timeout=1 && query_server "$sentinel_host" "$sentinel_port" SENTINEL REPLICAS "$MASTER_NAME" </dev/null) | awk '
@@ -31,6 +32,7 @@ SENTINELS
 # has_successor: succeeds if a failover that is requested now would promote a replica that is not terminating. Call
 # poll_sentinels first.
 has_successor() {
+  local promotable peer_address
   # A Sentinel that has just lost its state would lead the failover with an outdated config epoch.
   is_confirmed_master && [ "$latest_epoch_count" -eq "$reply_count" ] || return 1
   promotable=$nl$(list_promotable_replicas)$nl
@@ -56,6 +58,7 @@ can_be_promoted() {
 # A replica then waits until the Sentinels know that. If they have promoted it in the meantime, it continues as a master.
 # A master keeps serving until it has a successor, which may be a pod that is being replaced, and then switches over.
 leave_cluster() {
+  local leaving_since majority_seen_at is_withdrawn is_wait_logged waited
   # A single node has no replica to wait for, but a scale-up may have added one since this pod started.
   [ "$(printf '%s\n' "$REDIS_NODES" | grep -c .)" -gt 1 ] || { switch_over; return; }
   true >"$leaving_file"

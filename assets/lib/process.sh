@@ -10,6 +10,7 @@ read -r boot_id 2>/dev/null </proc/sys/kernel/random/boot_id || boot_id=none
 # the same PID. `identity` is empty if the process has exited. A zombie counts as exited, although `kill -0` still finds
 # it. Starts no subprocess on Linux.
 read_identity() {
+  local stat
   identity=''
   if [ -r "/proc/$1/stat" ]; then
     stat=''

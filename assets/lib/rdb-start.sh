@@ -15,6 +15,7 @@ read_rdb_header() { head -c "$2" "$1" 2>/dev/null | LC_ALL=C tr -cd 'A-Za-z0-9(-
 # has_current_rdb: succeeds if the RDB file can replace the AOF: it was written after the AOF, and in the format of the
 # AOF's base file. Vedette checks only the base file before it starts another server version.
 has_current_rdb() {
+  local rdb_format file
   rdb_format=$(read_rdb_header "$DATA_DIR/$RDB_FILE" 9)
   # Ignore the manifest, which Redis 8 updates after it has saved the RDB file.
   for file in "$DATA_DIR/$AOF_DIR"/*.rdb "$DATA_DIR/$AOF_DIR"/*.aof "$temp_aof_file"; do
@@ -28,6 +29,7 @@ has_current_rdb() {
 
 # is_rdb_in_master_history: succeeds if the RDB file has the current or the previous replication ID of `reported_master`.
 is_rdb_in_master_history() {
+  local rdb_header repl_id
   rdb_header=$(read_rdb_header "$DATA_DIR/$RDB_FILE" 512)
   # shellcheck disable=SC2086 # a host and a port
   for repl_id in $(query_server $reported_master INFO </dev/null | sed -n 's/^master_replid2\{0,1\}:\([0-9a-f]\{40\}\).*/\1/p'); do
@@ -47,6 +49,7 @@ can_start_from_rdb() {
 # resync or while the AOF was disabled. Redis would ignore that file, and overwrite it later. A replica that has just failed
 # to load its RDB file returns to its AOF. Call it before recover_from_rdb_start.
 prefer_newer_rdb() {
+  local file
   prefers_rdb=''
   [ "$APPEND_ONLY" = yes ] && [ -s "$DATA_DIR/$RDB_FILE" ] && [ ! -e "$installed_file" ] && ! is_aof_complete || return 0
   [ -e "$temp_aof_file" ] || [ "${recorded_state:-}" = outdated ] || return 0

@@ -201,6 +201,7 @@ print_rebuilt_config() {
 # rebuild_config: replaces CONF in one step, so that a crash leaves the state in either the old or the new file, and logs the
 # dropped lines. Fails like print_rebuilt_config, or if CONF cannot be written.
 rebuild_config() {
+  local rebuilt_config
   rebuilt_config=$nl$(print_rebuilt_config) || return
   printf '%s\n' "${rebuilt_config#*"$nl--$nl"}" | replace_file "$CONF" || { rm -f "$CONF.tmp.$$"; return 1; }
   printf '%s\n' "${rebuilt_config%%"$nl--$nl"*}" | while read -r dropped_line; do

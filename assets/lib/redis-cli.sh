@@ -67,6 +67,7 @@ is_local_name() {
 
 # is_trusted_listener HOST PORT: succeeds if the password may be sent to this address. Call scan_listeners first.
 is_trusted_listener() {
+  local wildcard listener
   [ -n "$trusted_uids" ] || return 0
   wildcard=0.0.0.0
   case $1 in
@@ -99,6 +100,7 @@ is_trusted_listener() {
 # in the environment.
 # Call this function only in a subshell: it replaces the shell with redis-cli.
 query_server() {
+  local query_host query_port
   [ -z "$scans_each_query" ] || scan_listeners
   is_trusted_listener "$1" "$2" || return 1
   query_host=$1 query_port=$2
@@ -130,6 +132,7 @@ run_kept_client() { query_timeout=$KEPT_SECONDS prints_errors=yes && query_self;
 # cost several times as much as the query. Call it just after the server has replied, which shows that it owns its port. Does
 # nothing if the file system has no FIFOs. Uses descriptors 7 and 8; redis-cli exits when they are closed.
 keep_connection() {
+  local fifo_dir reply_line
   fifo_dir=$node_dir/kept-connection
   rm -rf "$fifo_dir"
   { mkdir "$fifo_dir" && mkfifo "$fifo_dir/in" "$fifo_dir/out"; } 2>/dev/null || return 0
@@ -152,6 +155,7 @@ close_kept_connection() {
 # query_kept_info SECTIONS: sets `info` to the reply to INFO on the kept connection, or fails. Closes that connection after any
 # error, because redis-cli would reconnect without the listener check.
 query_kept_info() {
+  local reply_line
   [ -n "$has_kept_connection" ] || return 1
   reply_line=''
   echo "INFO $1" >&7

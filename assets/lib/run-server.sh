@@ -36,6 +36,7 @@ terminate_server() {
 
 # begin_termination: handles SIGTERM and SIGINT. Sets `terminating`, and `is_saving` if the server will save before it exits.
 begin_termination() {
+  local was_terminating
   was_terminating=$terminating terminating=yes
   [ -n "$server_pid" ] || return 0
   if [ -z "$was_terminating" ] && [ "$KIND" = redis ] && will_save_on_sigterm; then is_saving=yes; fi
@@ -52,6 +53,7 @@ should_retry_in_container() { [ -n "${IN_POD:-}" ] && [ -z "$terminating" ] && [
 # it. `vedette start` ends the wait by deleting the file `failed`.
 # Sets `retry_delay`.
 wait_before_retry() {
+  local token phase seconds_left
   [ "$2" -lt 600 ] || retry_delay=1
   rm -f "$ready_file"
   true >"$failed_file"
@@ -83,6 +85,7 @@ wait_while_stopped() {
 # stopped on request, or if it failed in a pod.
 # Sets `server_pid`.
 run_server() {
+  local started_at exit_code
   terminating='' is_saving='' server_pid='' retry_delay=1
   rm -f "$leaving_file"
   # These files outlive a container, and the next container assigns the same PIDs again.
@@ -122,6 +125,7 @@ has_archive_moved_on() {
 # watch_server PID: runs check_ready until the Redis process exits, and maintains the file `ready` for Kubernetes.
 # Checks a ready node every 3 s, and otherwise every second. Runs in the background.
 watch_server() {
+  local interval
   rm -f "$ready_file"
   archive_wait=$ARCHIVE_WAIT
   while kill -0 "$1" 2>/dev/null; do
@@ -144,6 +148,7 @@ watch_server() {
 # SECONDS restarts whenever a save makes progress.
 # Prints `not-running`, `exited` or `timeout`.
 stop_server() {
+  local ticks_left last_listing listing
   : >"$stopped_file"
   if ! is_owner_alive "$PID_FILE"; then
     echo not-running

@@ -31,6 +31,7 @@ write_label() {
 
 # is_replaced KIND: succeeds if the held files are no longer those of the server. Call read_manifest first.
 is_replaced() {
+  local first_file
   if [ "$1" = aof ]; then first_file=$DATA_DIR/$AOF_DIR/${aof_files%%"$nl"*}; else first_file=$DATA_DIR/$RDB_FILE; fi
   # shellcheck disable=SC3013 # dash and BusyBox support -ef
   [ -d "$held_dir/$1" ] && ! [ "$first_file" -ef "$held_dir/$1/${first_file##*/}" ]
@@ -39,6 +40,7 @@ is_replaced() {
 # hold_files KIND: links the files that are not held yet. Does nothing if the node has no such files. Fails if a link cannot
 # be made. Call read_manifest first, and only unless is_replaced.
 hold_files() {
+  local unlinked_files aof_name aof_path
   if [ "$1" = rdb ]; then
     [ -d "$held_dir/rdb" ] || [ ! -s "$DATA_DIR/$RDB_FILE" ] ||
       { mkdir -p "$held_dir/rdb" && ln "$DATA_DIR/$RDB_FILE" "$held_dir/rdb/" || { rmdir "$held_dir/rdb"; false; }; }
@@ -61,6 +63,7 @@ hold_files() {
 
 # hold_unlisted_files: links the parts of the AOF that the manifest omits, as after a crash in a rewrite, or if the manifest is lost.
 hold_unlisted_files() {
+  local aof_path
   for aof_path in "$DATA_DIR/$AOF_DIR/$AOF_FILE".[0-9]*; do
     [ ! -s "$aof_path" ] || [ -e "$held_dir/aof/${aof_path##*/}" ] || { mkdir -p "$held_dir/aof" && ln "$aof_path" "$held_dir/aof/"; } || return 1
   done
@@ -68,6 +71,7 @@ hold_unlisted_files() {
 
 # has_held_data KIND: succeeds unless the held files are known to contain no key.
 has_held_data() {
+  local held_file
   for held_file in "$held_dir/$1"/*; do
     case $held_file in *.manifest) continue ;; esac
     [ -s "$held_file" ] || continue
@@ -98,6 +102,7 @@ estimate_loss() {
 # keep_safety_copy KIND MASTER_INFO: turns the held files into a safety copy. MASTER_INFO is empty if no master is known. After
 # a failure, the files stay held. Call read_label first.
 keep_safety_copy() {
+  local copy_time
   # Even the empty AOF of a master shows `vedette lost-writes` that nothing was lost.
   [ "$1 $label_role" = 'aof master' ] || has_held_data "$1" || { rm -rf "${held_dir:?}/$1"; return; }
   copy_time=$(date +%s)
@@ -135,6 +140,7 @@ rank_copy() {
 # sign of a loss, and among those the latest, so that a crash loop keeps the data from before the loop. `new_copy` goes only if
 # it is a replica's ordinary copy, and all others probably have lost writes.
 limit_copies() {
+  local lowest_rank copy_label copy_rank
   while set -- "$copies_dir"/*.label && [ $# -gt 1 ] && { [ $# -gt "$max_copies" ] || ! has_room_for_resync; }; do
     lowest_rank=3
     for copy_label; do
@@ -153,6 +159,7 @@ limit_copies() {
 # The role in CONF can be newer than the last observation, but does not apply to files that a demoted master had stopped writing to.
 # Call read_manifest first.
 close_labels() {
+  local held_kind
   for held_kind in aof rdb; do
     read_label "$held_kind"
     [ -d "$held_dir/$held_kind" ] && [ "$label_end" = running ] || continue
@@ -174,6 +181,7 @@ close_labels() {
 # hold_files_for_start: holds the files that the server is about to load or replace. Fails if it cannot. Call it
 # before record_start changes CONF.
 hold_files_for_start() {
+  local held_kind newest_kind copied_file
   read_manifest
   held_manifest=''
   close_labels
@@ -204,6 +212,7 @@ hold_files_for_start() {
 # label_rdb_start: lets a server that starts from its RDB file continue the history of the held files. It takes over the
 # replication ID of an RDB file, but not that of an AOF (loadDataFromDisk in the Redis source). Call choose_data_file first.
 label_rdb_start() {
+  local held_kind
   if ! loads_aof; then held_kind=rdb; elif [ -n "$aof_options" ]; then held_kind=aof; else return 0; fi
   read_label "$held_kind"
   [ "$held_kind" = rdb ] || [ "$label_end" = exited ] || return 0 # an outdated AOF may be from another history

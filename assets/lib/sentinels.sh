@@ -17,6 +17,7 @@ SENTINEL MASTER $MASTER_NAME"
 # Starting a process costs more than the queries, and starting nodes poll five times per second.
 # Returns the exit code of `timeout` (124) if a Sentinel hangs or its host is down. Call it only in a subshell.
 query_sentinels_serially() {
+  local first_sentinel batch sentinel_host sentinel_port
   first_sentinel='' batch=''
   while read -r sentinel_host sentinel_port; do
     [ -n "$sentinel_host" ] && is_trusted_listener "$sentinel_host" "$sentinel_port" || continue
@@ -34,6 +35,7 @@ QUERIES
 # query_sentinels_in_parallel: prints the replies of all Sentinels, using one redis-cli for each, so that an
 # unresponsive Sentinel does not block the others.
 query_sentinels_in_parallel() {
+  local sentinel_host sentinel_port
   while read -r sentinel_host sentinel_port; do
     [ -z "$sentinel_host" ] || {
       reply=$(query_server "$sentinel_host" "$sentinel_port" <<QUERIES
@@ -74,6 +76,7 @@ read_field() {
 #   sentinel_hangs      yes from a timeout until all Sentinels reply again
 # shellcheck disable=SC2034 # node-runner.sh reads only some of the results
 poll_sentinels() {
+  local sdown_count reply_marker before reply_port reply_host reply_id promoted
   reply_count=0 epoch=-1 candidates='' latest_epoch_count=0 failover_pending=no failover_finishing=no sdown_count=0 master_down=no voter_count=0 has_replicas=no sentinel_ids=''
   scan_listeners
   if [ "$sentinel_hangs" = no ]; then
@@ -131,6 +134,7 @@ poll_sentinels() {
 # tally_votes: sets `reported_master` to the most frequent address in `candidates`, and `votes` to its count. In a tie
 # the previous result wins, so the result does not depend on the order of the replies.
 tally_votes() {
+  local before count uncounted
   votes=0 before=$reported_master reported_master='' remaining=$candidates
   while [ -n "$remaining" ]; do
     candidate=${remaining%%;*} remaining=${remaining#*;} count=0 uncounted=$candidates

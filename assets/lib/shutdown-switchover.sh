@@ -56,6 +56,7 @@ pause_writes() {
 # await_replicas_in_sync: pauses writes, and retries up to 40 times, 50 ms apart, until `lagging_count` is 0. Stops early
 # if this node no longer replies, and then leaves `lagging_count` above 0. Fails if this node has become a replica.
 await_replicas_in_sync() {
+  local current_info
   # The first timeout is short, because the list may include a pod that has just exited, and a connection to it hangs.
   # Two timeouts together must be shorter than that of connect_to_leader.
   pause_writes 1
@@ -74,6 +75,7 @@ await_replicas_in_sync() {
 # report the new master. A terminating Sentinel leads only if no other can, because it may exit during the write pause.
 # The timeout is only 1 s, because a Sentinel on the same Kubernetes node keeps running for just 3 s.
 probe_sentinels() {
+  local has_stable_leader sentinel_host sentinel_port probe sentinel_id is_terminating
   reachable_sentinels='' unreachable_sentinels='' reachable_count=0 leader='' has_stable_leader=''
   while read -r sentinel_host sentinel_port; do
     [ -n "$sentinel_host" ] || continue
@@ -101,6 +103,7 @@ SENTINELS
 # request_failover: sends SENTINEL FAILOVER to each Sentinel in turn, the reachable ones first. Succeeds as soon as one
 # starts a failover or reports one in progress.
 request_failover() {
+  local sentinel_host sentinel_port
   while read -r sentinel_host sentinel_port; do
     [ -n "$sentinel_host" ] || continue
     case $(query_server "$sentinel_host" "$sentinel_port" SENTINEL FAILOVER "$MASTER_NAME") in OK | *INPROG*) return 0 ;; esac
@@ -115,6 +118,7 @@ SENTINELS
 # forever.
 # Call it before pausing writes: on a Kubernetes node that is being drained, starting a process takes 0.05 to 0.2 s.
 connect_to_leader() {
+  local fifo_dir word
   fifo_dir=$node_dir/lines
   rm -rf "$fifo_dir"
   [ -n "$leader" ] && mkdir "$fifo_dir" && mkfifo "$fifo_dir/events" "$fifo_dir/in" "$fifo_dir/out" || return 1
@@ -139,6 +143,7 @@ list_replica_addresses() {
 # Sets `candidate` ("HOST PORT") and `epoch`. No Sentinel reply contains the new epoch before the switch, but
 # sentinelStartFailover in the Redis source emits `+new-epoch` immediately before `+try-failover`.
 await_promotion() {
+  local channel new_epoch word candidate_host candidate_port
   channel='' new_epoch='' epoch=''
   while read -r word _ candidate_host candidate_port _ <&3; do
     case $channel in
@@ -155,6 +160,7 @@ await_promotion() {
 # await_master_role: waits until `candidate` reports the master role. Keeps one extra ROLE command queued, because the
 # promotion closes the connection and one command may be lost.
 await_master_role() {
+  local word
   case $nl$replica_addresses$nl in *"$nl$candidate$nl"*) ;; *) return 1 ;; esac # never send the password to an unknown server
   printf '%s\n' "connect $candidate" ROLE ROLE >&4
   while read -r word <&5; do
@@ -166,6 +172,7 @@ await_master_role() {
 # print_for_each ADDRESSES EXCLUDED COMMAND: prints a redis-cli script that runs COMMAND at each address except
 # EXCLUDED. ADDRESSES has one "HOST PORT" per line.
 print_for_each() {
+  local target
   while read -r target; do
     [ -z "$target" ] || [ "$target" = "$2" ] || printf '%s\n' "connect $target" "$3"
   done <<ADDRESSES
@@ -176,6 +183,7 @@ ADDRESSES
 # print_propagation: prints the redis-cli script of propagate_decision. The replicas come before the Sentinels, because a
 # leader that receives its own decision from another Sentinel stops reconfiguring them.
 print_propagation() {
+  local hello
   hello="${leader% *},${leader#* },$leader_id,$epoch,$MASTER_NAME,${candidate% *},${candidate#* },$epoch"
   printf '%s\n' "connect ${LOCAL_HOST:-127.0.0.1} $PORT" "REPLICAOF $candidate" 'CLIENT KILL TYPE normal'
   print_for_each "$replica_addresses" "$candidate" "REPLICAOF $candidate"
@@ -264,6 +272,7 @@ read_shared_offset() {
 # has_successor_all_writes INFO: succeeds if `successor` was promoted with this node's last write. INFO is this node's reply to INFO
 # replication from before the demotion. Only a demoted node has a final offset, because the write pause can expire.
 has_successor_all_writes() {
+  local old_repl_id final_offset promoted_offset
   old_repl_id=$(printf '%s\n' "$1" | sed -n 's/^master_replid:\([0-9a-f]*\).*/\1/p')
   # Query twice, because the supervisor or a Sentinel may kill the connection; see demote_self.
   final_offset=$(send_to_self 'INFO replication' 'INFO replication' | read_shared_offset slave "$old_repl_id")
@@ -276,6 +285,7 @@ has_successor_all_writes() {
 # record_lossless_switchover: creates the marker held/switchover/EPOCH, from which src/features/lost-writes/check-failover.ts
 # learns that the failover lost nothing. The supervisor cannot observe that if it is shutting down too. Call await_announcement first.
 record_lossless_switchover() {
+  local marker_dir
   marker_dir=$DATA_DIR/held/switchover
   rm -rf "$marker_dir"
   (umask 077 && mkdir -p "$marker_dir" && true >"$marker_dir/$epoch")
@@ -285,6 +295,7 @@ record_lossless_switchover() {
 # replicas to catch up, requests a failover and demotes this node. Does nothing unless this node is a master with an
 # online replica. If the failover fails, logs that and returns.
 switch_over() {
+  local propagate reply is_lossless
   if ! should_switch_over; then
     [ -z "${SEPARATE_HOSTS:-}" ] || await_pending_failover
     return 0

@@ -42,6 +42,7 @@ master_link_status:up"*) state="$state up" ;;
 # the node a replica of the new one.
 # The supervisor makes the same changes, so the node recovers even if this process dies. Runs in a subshell.
 finish_start() {
+  local confirmations confirmed_since poll_count synced_priority can_persist polled_at stable_period
   trap '' HUP
   sentinel_hangs=no
   confirmations=0 confirmed_since=0 poll_count=0
@@ -99,6 +100,7 @@ finish_start() {
 # finish_forced_start: lifts the fence of a forced master as soon as its AOF can take writes, without asking the Sentinels.
 # Runs in a subshell.
 finish_forced_start() {
+  local poll_count
   trap '' HUP
   poll_count=0
   while is_server_alive; do

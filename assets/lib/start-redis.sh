@@ -12,6 +12,7 @@ last_reason='' wait_count=0
 # When REASON changes, logs it and writes it to WAIT_FILE for `vedette status`. TOKEN is that of log_event.
 # Sets `last_reason` and `wait_count`.
 wait_with_reason() {
+  local wait_token
   if [ "$1" != "$last_reason" ]; then
     last_reason=$1
     wait_token=${2:-waiting}
@@ -44,6 +45,7 @@ query_peer() {
 
 # query_all_peers: runs query_peer for all other Redis nodes in parallel.
 query_all_peers() {
+  local peer_name peer_host peer_port
   scan_listeners
   while read -r peer_name peer_host peer_port; do
     [ -z "$peer_name" ] || [ "$peer_name" = "$NODE" ] || query_peer "$peer_name" "$peer_host" "$peer_port" &
@@ -68,6 +70,7 @@ is_covered_by_rdb() {
 #   newer_peer       a node with keys that may be newer than this node's files, or empty
 #   promotable_peer  a replica with keys and a nonzero priority (it has synced since it started), or empty
 poll_peers() {
+  local peer_name peer_keys peer_role peer_priority peer_offset peer_repl_id
   peer_count=$(printf '%s\n' "$REDIS_NODES" | awk -v own="$NODE" '$1 != "" && $1 != own { n++ } END { print n + 0 }')
   peer_replies=0 peer_with_data='' newer_peer='' promotable_peer='' rdb_repl_id=-
   loads_aof || { read_rdb_position; read_last_seen; }
@@ -90,6 +93,7 @@ has_node_majority() { [ $(((peer_replies + 1) * 2)) -gt $((peer_count + 1)) ]; }
 # find_peer_with_data: succeeds if poll_peers found a node with data that this node may lack. Sets `data_peer_address`
 # to its "HOST PORT".
 find_peer_with_data() {
+  local data_peer_name
   data_peer_name=${peer_with_data%% *}
   data_peer_name=${data_peer_name:-$promotable_peer}
   data_peer_address=$(printf '%s\n' "$REDIS_NODES" | awk -v name="$data_peer_name" 'name != "" && $1 == name { print $2, $3 }')
@@ -164,6 +168,7 @@ can_sentinels_fail_over() {
 # role. Sets `reason` to the cause of a refusal, or to an empty string, and `reason_token` for wait_with_reason.
 # May also set the variables of poll_peers.
 can_start_as_master() {
+  local configured_master evidence
   reason='' reason_token=''
   if is_hold_active; then
     reason_token=waiting:restart-hold
@@ -229,6 +234,7 @@ can_start_as_master() {
 # and exits if that happens after the records of the last stop are gone.
 # Sets `server_pid` and `server_identity` for the background processes.
 exec_redis() {
+  local role master_address start_epoch
   role=$1 master_address=$2 start_epoch=$3
   shift 3
   [ -d "$DATA_DIR" ] || mkdir -p "$DATA_DIR"
@@ -273,6 +279,7 @@ start_as_replica() {
 # master. If FORCE_FILE exists (--force-master), starts it as master regardless of the Sentinels. Never
 # returns.
 start_redis() {
+  local restart_grace fence_options min_epoch
   remove_files "$WAIT_FILE"
   until rebuild_config; do wait_after_record_failure; done
   read_aof_setting

@@ -25,8 +25,10 @@
 # shell builtins for small files, and batches commands into one redis-cli call.
 #
 # The functions are in assets/lib. The local and Docker runtimes install a copy of this script with those files inlined.
-# POSIX sh has no local variables, so every variable is global. "Sets" in a comment lists the results that other
-# functions read. Temporary variables are not listed: search all the files before you reuse a name.
+# A function declares its own variables with `local`, on a line without assignments: `local a=$(...)` hides the exit
+# status. Assign each before reading it, because dash keeps the outer value, whereas bash and BusyBox unset it.
+# All other variables are global, so search all the files before you reuse a name. "Sets" in a comment lists the results
+# that other functions read.
 set -u
 
 # Redis and Sentinel rewrite their configuration, which contains passwords, with mode 0644 minus the umask.
@@ -85,6 +87,7 @@ read_clock() {
 # commit_files FILE...: renames each FILE.tmp.PID to FILE. Syncs the files first, because a power failure could
 # otherwise leave an empty file under the new name.
 commit_files() {
+  local staged
   (
     for staged; do
       shift
@@ -104,6 +107,7 @@ replace_file() {
 # stage_file FILE LINE...: writes the lines to FILE.tmp.PID. Fails if the result is empty, because some shells do not
 # report a full disk.
 stage_file() {
+  local staged
   staged=$1
   shift
   printf '%s\n' "$@" >"$staged.tmp.$$" && [ -s "$staged.tmp.$$" ]
@@ -115,6 +119,7 @@ write_file() { stage_file "$@" && mv -f "$1.tmp.$$" "$1"; }
 
 # remove_files FILE...: deletes the files. Starts rm only for files that exist.
 remove_files() {
+  local old_file
   for old_file; do [ ! -e "$old_file" ] || rm -f "$old_file"; done
 }
 
@@ -126,6 +131,7 @@ rdb_start_file=$node_dir/rdb-start
 # Sets `hold_reason`.
 # shellcheck disable=SC2034 # only node-start.sh reads hold_reason
 is_hold_active() {
+  local hold_until hold_remaining
   [ -s "$HOLD_FILE" ] || return 1
   hold_until=0
   read -r hold_until hold_reason <"$HOLD_FILE"
@@ -147,6 +153,7 @@ read -r boot_id 2>/dev/null </proc/sys/kernel/random/boot_id || boot_id=none
 # the same PID. `identity` is empty if the process has exited. A zombie counts as exited, although `kill -0` still finds
 # it. Starts no subprocess on Linux.
 read_identity() {
+  local stat
   identity=''
   if [ -r "/proc/$1/stat" ]; then
     stat=''
@@ -276,6 +283,7 @@ is_local_name() {
 
 # is_trusted_listener HOST PORT: succeeds if the password may be sent to this address. Call scan_listeners first.
 is_trusted_listener() {
+  local wildcard listener
   [ -n "$trusted_uids" ] || return 0
   wildcard=0.0.0.0
   case $1 in
@@ -308,6 +316,7 @@ is_trusted_listener() {
 # in the environment.
 # Call this function only in a subshell: it replaces the shell with redis-cli.
 query_server() {
+  local query_host query_port
   [ -z "$scans_each_query" ] || scan_listeners
   is_trusted_listener "$1" "$2" || return 1
   query_host=$1 query_port=$2
@@ -339,6 +348,7 @@ run_kept_client() { query_timeout=$KEPT_SECONDS prints_errors=yes && query_self;
 # cost several times as much as the query. Call it just after the server has replied, which shows that it owns its port. Does
 # nothing if the file system has no FIFOs. Uses descriptors 7 and 8; redis-cli exits when they are closed.
 keep_connection() {
+  local fifo_dir reply_line
   fifo_dir=$node_dir/kept-connection
   rm -rf "$fifo_dir"
   { mkdir "$fifo_dir" && mkfifo "$fifo_dir/in" "$fifo_dir/out"; } 2>/dev/null || return 0
@@ -361,6 +371,7 @@ close_kept_connection() {
 # query_kept_info SECTIONS: sets `info` to the reply to INFO on the kept connection, or fails. Closes that connection after any
 # error, because redis-cli would reconnect without the listener check.
 query_kept_info() {
+  local reply_line
   [ -n "$has_kept_connection" ] || return 1
   reply_line=''
   echo "INFO $1" >&7
@@ -410,6 +421,7 @@ SENTINEL MASTER $MASTER_NAME"
 # Starting a process costs more than the queries, and starting nodes poll five times per second.
 # Returns the exit code of `timeout` (124) if a Sentinel hangs or its host is down. Call it only in a subshell.
 query_sentinels_serially() {
+  local first_sentinel batch sentinel_host sentinel_port
   first_sentinel='' batch=''
   while read -r sentinel_host sentinel_port; do
     [ -n "$sentinel_host" ] && is_trusted_listener "$sentinel_host" "$sentinel_port" || continue
@@ -427,6 +439,7 @@ QUERIES
 # query_sentinels_in_parallel: prints the replies of all Sentinels, using one redis-cli for each, so that an
 # unresponsive Sentinel does not block the others.
 query_sentinels_in_parallel() {
+  local sentinel_host sentinel_port
   while read -r sentinel_host sentinel_port; do
     [ -z "$sentinel_host" ] || {
       reply=$(query_server "$sentinel_host" "$sentinel_port" <<QUERIES
@@ -467,6 +480,7 @@ read_field() {
 #   sentinel_hangs      yes from a timeout until all Sentinels reply again
 # shellcheck disable=SC2034 # node-runner.sh reads only some of the results
 poll_sentinels() {
+  local sdown_count reply_marker before reply_port reply_host reply_id promoted
   reply_count=0 epoch=-1 candidates='' latest_epoch_count=0 failover_pending=no failover_finishing=no sdown_count=0 master_down=no voter_count=0 has_replicas=no sentinel_ids=''
   scan_listeners
   if [ "$sentinel_hangs" = no ]; then
@@ -524,6 +538,7 @@ poll_sentinels() {
 # tally_votes: sets `reported_master` to the most frequent address in `candidates`, and `votes` to its count. In a tie
 # the previous result wins, so the result does not depend on the order of the replies.
 tally_votes() {
+  local before count uncounted
   votes=0 before=$reported_master reported_master='' remaining=$candidates
   while [ -n "$remaining" ]; do
     candidate=${remaining%%;*} remaining=${remaining#*;} count=0 uncounted=$candidates
@@ -747,6 +762,7 @@ print_rebuilt_config() {
 # rebuild_config: replaces CONF in one step, so that a crash leaves the state in either the old or the new file, and logs the
 # dropped lines. Fails like print_rebuilt_config, or if CONF cannot be written.
 rebuild_config() {
+  local rebuilt_config
   rebuilt_config=$nl$(print_rebuilt_config) || return
   printf '%s\n' "${rebuilt_config#*"$nl--$nl"}" | replace_file "$CONF" || { rm -f "$CONF.tmp.$$"; return 1; }
   printf '%s\n' "${rebuilt_config%%"$nl--$nl"*}" | while read -r dropped_line; do
@@ -772,6 +788,7 @@ read_configured_master() {
 # start compares against: "EPOCH ROLE HOST PORT" in `started`, and the Sentinel IDs in `sentinels`. See also record_boot.
 # Fails if a write fails. The server must not start then, because the old configuration may have a different role.
 record_start() {
+  local line
   if [ "$1" = replica ]; then line="replicaof $2"; else line=''; fi
   # cat reports a failed write. The status of the group would hide it, and a truncated configuration would replace the complete one.
   # shellcheck disable=SC2086 # sentinel_ids is a list of words
@@ -793,6 +810,7 @@ record_boot() {
 # reappeared after a power failure would apply to the next start. Fails on any error except EINVAL, which means that the
 # file system cannot sync directories at all. Redis ignores that error too (fsyncFileDir).
 sync_directories() {
+  local sync_errors
   sync_errors=$(LC_ALL=C sync "$node_dir" "$DATA_DIR" "${FORCE_FILE%/*}" "${clean_stop_file%/*}" 2>&1) ||
     ! printf '%s\n' "$sync_errors" | grep -qv 'Invalid argument$'
 }
@@ -800,6 +818,7 @@ sync_directories() {
 # has_known_sentinels: succeeds if a majority of the Sentinels have replied with an ID that this node recorded at its
 # last start. A Sentinel that has lost its state restarts with a new ID.
 has_known_sentinels() {
+  local known_count known_ids id
   [ -s "$node_dir/sentinels" ] || return 1
   known_count=0 known_ids=' '
   while read -r id; do known_ids="$known_ids$id "; done <"$node_dir/sentinels"
@@ -813,6 +832,7 @@ has_known_sentinels() {
 # epoch of the node's last start, plus 1 if the role or master in CONF has changed since, which indicates a failover.
 # Prints 0 if the node has never started, and nothing if the start record is empty or corrupt.
 read_min_epoch() {
+  local start_epoch role start_master
   [ -e "$node_dir/started" ] || { echo 0; return; }
   read -r start_epoch role start_master <"$node_dir/started" || return # fails without the final newline
   case $start_epoch in '' | *[!0-9]* | 0?*) return ;; esac
@@ -836,6 +856,7 @@ loads_aof() { [ "$APPEND_ONLY" = yes ] && [ -z "${prefers_rdb:-}" ]; }
 
 # has_data: succeeds if DATA_DIR contains data that Redis will load at startup.
 has_data() {
+  local file
   loads_aof || { [ -s "$DATA_DIR/$RDB_FILE" ]; return; }
   # With `appendonly yes`, Redis loads only the AOF and ignores the RDB file. The AOF is a single file before Redis 7, and
   # a directory since then. The temporary file of an unfinished first rewrite is not part of it.
@@ -885,6 +906,7 @@ may_lack_last_writes() { [ ! -e "$clean_stop_file" ] && [ ! -e "$installed_file"
 # record_power_cut: leaves a marker for `vedette lost-writes` if this node was master when it lost its unsynced writes,
 # and no failover has replaced it. Fails if the marker cannot be written.
 record_power_cut() {
+  local power_cut_file
   lost_unsynced_writes && [ -z "$(read_configured_master)" ] || return 0
   power_cut_file=$DATA_DIR/held/power-cuts/$last_boot_id
   mkdir -p "${power_cut_file%/*}" && true >"$power_cut_file" && sync "$power_cut_file"
@@ -893,6 +915,7 @@ record_power_cut() {
 # assign_data_id: writes a new ID to `vedette-data-id` if the node has no data or no ID. The ID keeps records about an
 # earlier data set from being applied to the node after a wipe.
 assign_data_id() {
+  local name
   if ! has_data || [ ! -s "$DATA_DIR/vedette-data-id" ]; then
     read -r name 2>/dev/null </proc/sys/kernel/random/uuid || name=$(date +%s)-$$
     stage_file "$DATA_DIR/vedette-data-id" "$name" && commit_files "$DATA_DIR/vedette-data-id"
@@ -949,6 +972,7 @@ will_save_on_sigterm() {
 # `aof_parts` to the files that Redis loads, such as "2.base 3.incr". `aof_files` has their names, and `aof_manifest` their
 # lines in the manifest, each followed by a newline.
 read_manifest() {
+  local manifest_line sequence aof_name
   aof_base=0 aof_incr='' aof_parts='' aof_files='' aof_manifest=''
   [ -r "$DATA_DIR/$AOF_DIR/$AOF_FILE.manifest" ] || return 0
   while read -r manifest_line; do
@@ -968,6 +992,7 @@ read_manifest() {
 # is_orphaned_aof FILE: succeeds if the manifest lists other files but not this one, which Redis therefore does not load. A crash
 # during a rewrite can leave such a file. Call read_manifest first.
 is_orphaned_aof() {
+  local aof_part
   for aof_part in $aof_parts; do case $1 in *."$aof_part".???) return 1 ;; esac; done
   [ -n "$aof_parts" ]
 }
@@ -1002,6 +1027,7 @@ FIELDS
 # read_last_seen: sets `seen_boot_id`, `seen_base`, `seen_bytes`, `seen_serving_at`, `seen_repl_id` and `seen_active_at` from
 # the last observation. Fails if that record is missing or damaged, or describes another data set.
 read_last_seen() {
+  local seen_data_id data_id
   read -r seen_boot_id seen_data_id seen_base seen_bytes seen_serving_at seen_repl_id seen_active_at 2>/dev/null <"$last_seen_file" &&
     read -r data_id 2>/dev/null <"$DATA_DIR/vedette-data-id" && [ "$seen_data_id" = "$data_id" ] &&
     is_number "$seen_base" && is_number "$seen_bytes" && is_number "$seen_serving_at" && is_number "$seen_active_at" && return 0
@@ -1012,6 +1038,7 @@ read_last_seen() {
 # is_aof_complete: succeeds if the server was appending to its AOF at the last observation, or has completed a rewrite
 # since. A rewrite with the AOF disabled leaves no incremental file. Sets the results of read_manifest.
 is_aof_complete() {
+  local recorded_base
   read_manifest
   [ ! -e "$temp_aof_file" ] && read -r recorded_state recorded_base recorded_flag 2>/dev/null <"$aof_state_file" &&
     is_number "$recorded_base" || return 1
@@ -1024,6 +1051,7 @@ is_aof_complete() {
 
 # measure_aof: sets `aof_bytes` to the total size of the AOF files that Redis loads. Call read_manifest first.
 measure_aof() {
+  local aof_part
   aof_bytes=0
   set --
   for aof_part in $aof_parts; do set -- "$@" "$DATA_DIR/$AOF_DIR/$AOF_FILE.$aof_part".???; done
@@ -1045,6 +1073,7 @@ has_aof_shrunk() {
 # has_unfinished_save: succeeds if a save began after the RDB file was written, and has left its temporary file (rdbSave in the
 # Redis source).
 has_unfinished_save() {
+  local temp_rdb
   for temp_rdb in "$DATA_DIR"/temp-*.rdb; do
     # shellcheck disable=SC3013 # dash and BusyBox support -nt
     if [ -e "$temp_rdb" ] && ! [ "$DATA_DIR/$RDB_FILE" -nt "$temp_rdb" ]; then return 0; fi
@@ -1085,6 +1114,7 @@ record_aof_state() {
 
 # record_observation AOF_BYTES: writes `last_seen_file`. Overwrites it in place, which needs no subprocess.
 record_observation() {
+  local data_id
   read -r data_id 2>/dev/null <"$DATA_DIR/vedette-data-id" || return 0
   { printf '%s\n' "$boot_id $data_id $aof_base $1 $serving_at $own_repl_id $active_at" >"$last_seen_file"; } 2>/dev/null
 }
@@ -1115,6 +1145,7 @@ reset_evidence() {
 # ("HOST PORT") and `own_keys` (those without a TTL) from `info`. Sets `active_role` to "master", to "replica" for a
 # replica in sync, or to an empty string.
 parse_info() {
+  local field key_count volatile_count
   aof_size=0 server_time=0 own_repl_id=- previous_repl_id='' own_offset=0 own_master='' own_keys=0 active_role=''
   case $info in
     *"${nl}loading:1"* | *master_sync_in_progress:1*) ;;
@@ -1146,6 +1177,7 @@ parse_info() {
 # opened a new file (rewriteAppendOnlyFileBackground), so later writes are safe even if that rewrite never completes.
 # Sets `size_info` to the server's reply to INFO.
 is_appending_to_truncated_aof() {
+  local reported_bytes
   # Measure the files first. A write in between then causes a needless rewrite, instead of hiding the difference.
   read_manifest
   measure_aof
@@ -1158,6 +1190,7 @@ is_appending_to_truncated_aof() {
 # rewrite_truncated_aof: requests an AOF rewrite if the server is appending to a truncated file. Fails until new writes are
 # safe, and does nothing afterward. Call it once the server has loaded its data.
 rewrite_truncated_aof() {
+  local rewrite_reply
   [ -z "${is_aof_safe:-}" ] || return 0
   if is_appending_to_truncated_aof; then
     case $size_info in *aof_enabled:*) ;; *) return 1 ;; esac
@@ -1183,6 +1216,7 @@ correct_aof_size() {
 # observe_files ROLE: updates both records from `info`, the server's reply to INFO. An ordinary rewrite leaves the AOF
 # complete, so it changes no evidence. Neither does a broken link, so that a promoted replica keeps its evidence.
 observe_files() {
+  local observed_bytes observed_base
   read_manifest
   parse_info
   observed_state='' observed_bytes=0
@@ -1216,6 +1250,7 @@ run_observer() {
 # watch_files ROLE: observes the server's files until it exits: every 3 s on a replica in sync, and otherwise every second. A
 # server that does not reply keeps its evidence. ROLE is that of exec_redis.
 watch_files() {
+  local interval sections
   info='' interval=1 sections='server persistence replication stats keyspace'
   while sleep "$interval" && is_server_alive; do
     check_held_files
@@ -1246,6 +1281,7 @@ load_options=''
 
 # measure_without_null_tail FILE: prints the size that FILE has without its trailing null bytes.
 measure_without_null_tail() {
+  local tail_end tail_start data_bytes
   tail_end=$(($(wc -c <"$1")))
   while [ "$tail_end" -gt 0 ]; do
     tail_start=$((tail_end > 65536 ? tail_end - 65536 : 0))
@@ -1265,6 +1301,7 @@ measure_without_null_tail() {
 # null byte, and Redis itself drops an incomplete last command (aof-load-truncated).
 # Fails if the repair cannot be written.
 remove_null_tail() {
+  local repaired_bytes
   [ "$APPEND_ONLY" = yes ] || return 0
   read_manifest
   [ -s "$aof_incr" ] || return 0
@@ -1333,6 +1370,7 @@ write_label() {
 
 # is_replaced KIND: succeeds if the held files are no longer those of the server. Call read_manifest first.
 is_replaced() {
+  local first_file
   if [ "$1" = aof ]; then first_file=$DATA_DIR/$AOF_DIR/${aof_files%%"$nl"*}; else first_file=$DATA_DIR/$RDB_FILE; fi
   # shellcheck disable=SC3013 # dash and BusyBox support -ef
   [ -d "$held_dir/$1" ] && ! [ "$first_file" -ef "$held_dir/$1/${first_file##*/}" ]
@@ -1341,6 +1379,7 @@ is_replaced() {
 # hold_files KIND: links the files that are not held yet. Does nothing if the node has no such files. Fails if a link cannot
 # be made. Call read_manifest first, and only unless is_replaced.
 hold_files() {
+  local unlinked_files aof_name aof_path
   if [ "$1" = rdb ]; then
     [ -d "$held_dir/rdb" ] || [ ! -s "$DATA_DIR/$RDB_FILE" ] ||
       { mkdir -p "$held_dir/rdb" && ln "$DATA_DIR/$RDB_FILE" "$held_dir/rdb/" || { rmdir "$held_dir/rdb"; false; }; }
@@ -1363,6 +1402,7 @@ hold_files() {
 
 # hold_unlisted_files: links the parts of the AOF that the manifest omits, as after a crash in a rewrite, or if the manifest is lost.
 hold_unlisted_files() {
+  local aof_path
   for aof_path in "$DATA_DIR/$AOF_DIR/$AOF_FILE".[0-9]*; do
     [ ! -s "$aof_path" ] || [ -e "$held_dir/aof/${aof_path##*/}" ] || { mkdir -p "$held_dir/aof" && ln "$aof_path" "$held_dir/aof/"; } || return 1
   done
@@ -1370,6 +1410,7 @@ hold_unlisted_files() {
 
 # has_held_data KIND: succeeds unless the held files are known to contain no key.
 has_held_data() {
+  local held_file
   for held_file in "$held_dir/$1"/*; do
     case $held_file in *.manifest) continue ;; esac
     [ -s "$held_file" ] || continue
@@ -1400,6 +1441,7 @@ estimate_loss() {
 # keep_safety_copy KIND MASTER_INFO: turns the held files into a safety copy. MASTER_INFO is empty if no master is known. After
 # a failure, the files stay held. Call read_label first.
 keep_safety_copy() {
+  local copy_time
   # Even the empty AOF of a master shows `vedette lost-writes` that nothing was lost.
   [ "$1 $label_role" = 'aof master' ] || has_held_data "$1" || { rm -rf "${held_dir:?}/$1"; return; }
   copy_time=$(date +%s)
@@ -1437,6 +1479,7 @@ rank_copy() {
 # sign of a loss, and among those the latest, so that a crash loop keeps the data from before the loop. `new_copy` goes only if
 # it is a replica's ordinary copy, and all others probably have lost writes.
 limit_copies() {
+  local lowest_rank copy_label copy_rank
   while set -- "$copies_dir"/*.label && [ $# -gt 1 ] && { [ $# -gt "$max_copies" ] || ! has_room_for_resync; }; do
     lowest_rank=3
     for copy_label; do
@@ -1455,6 +1498,7 @@ limit_copies() {
 # The role in CONF can be newer than the last observation, but does not apply to files that a demoted master had stopped writing to.
 # Call read_manifest first.
 close_labels() {
+  local held_kind
   for held_kind in aof rdb; do
     read_label "$held_kind"
     [ -d "$held_dir/$held_kind" ] && [ "$label_end" = running ] || continue
@@ -1476,6 +1520,7 @@ close_labels() {
 # hold_files_for_start: holds the files that the server is about to load or replace. Fails if it cannot. Call it
 # before record_start changes CONF.
 hold_files_for_start() {
+  local held_kind newest_kind copied_file
   read_manifest
   held_manifest=''
   close_labels
@@ -1506,6 +1551,7 @@ hold_files_for_start() {
 # label_rdb_start: lets a server that starts from its RDB file continue the history of the held files. It takes over the
 # replication ID of an RDB file, but not that of an AOF (loadDataFromDisk in the Redis source). Call choose_data_file first.
 label_rdb_start() {
+  local held_kind
   if ! loads_aof; then held_kind=rdb; elif [ -n "$aof_options" ]; then held_kind=aof; else return 0; fi
   read_label "$held_kind"
   [ "$held_kind" = rdb ] || [ "$label_end" = exited ] || return 0 # an outdated AOF may be from another history
@@ -1608,6 +1654,7 @@ read_rdb_header() { head -c "$2" "$1" 2>/dev/null | LC_ALL=C tr -cd 'A-Za-z0-9(-
 # has_current_rdb: succeeds if the RDB file can replace the AOF: it was written after the AOF, and in the format of the
 # AOF's base file. Vedette checks only the base file before it starts another server version.
 has_current_rdb() {
+  local rdb_format file
   rdb_format=$(read_rdb_header "$DATA_DIR/$RDB_FILE" 9)
   # Ignore the manifest, which Redis 8 updates after it has saved the RDB file.
   for file in "$DATA_DIR/$AOF_DIR"/*.rdb "$DATA_DIR/$AOF_DIR"/*.aof "$temp_aof_file"; do
@@ -1621,6 +1668,7 @@ has_current_rdb() {
 
 # is_rdb_in_master_history: succeeds if the RDB file has the current or the previous replication ID of `reported_master`.
 is_rdb_in_master_history() {
+  local rdb_header repl_id
   rdb_header=$(read_rdb_header "$DATA_DIR/$RDB_FILE" 512)
   # shellcheck disable=SC2086 # a host and a port
   for repl_id in $(query_server $reported_master INFO </dev/null | sed -n 's/^master_replid2\{0,1\}:\([0-9a-f]\{40\}\).*/\1/p'); do
@@ -1640,6 +1688,7 @@ can_start_from_rdb() {
 # resync or while the AOF was disabled. Redis would ignore that file, and overwrite it later. A replica that has just failed
 # to load its RDB file returns to its AOF. Call it before recover_from_rdb_start.
 prefer_newer_rdb() {
+  local file
   prefers_rdb=''
   [ "$APPEND_ONLY" = yes ] && [ -s "$DATA_DIR/$RDB_FILE" ] && [ ! -e "$installed_file" ] && ! is_aof_complete || return 0
   [ -e "$temp_aof_file" ] || [ "${recorded_state:-}" = outdated ] || return 0
@@ -1793,6 +1842,7 @@ master_link_status:up"*) state="$state up" ;;
 # the node a replica of the new one.
 # The supervisor makes the same changes, so the node recovers even if this process dies. Runs in a subshell.
 finish_start() {
+  local confirmations confirmed_since poll_count synced_priority can_persist polled_at stable_period
   trap '' HUP
   sentinel_hangs=no
   confirmations=0 confirmed_since=0 poll_count=0
@@ -1850,6 +1900,7 @@ finish_start() {
 # finish_forced_start: lifts the fence of a forced master as soon as its AOF can take writes, without asking the Sentinels.
 # Runs in a subshell.
 finish_forced_start() {
+  local poll_count
   trap '' HUP
   poll_count=0
   while is_server_alive; do
@@ -1878,6 +1929,7 @@ last_reason='' wait_count=0
 # When REASON changes, logs it and writes it to WAIT_FILE for `vedette status`. TOKEN is that of log_event.
 # Sets `last_reason` and `wait_count`.
 wait_with_reason() {
+  local wait_token
   if [ "$1" != "$last_reason" ]; then
     last_reason=$1
     wait_token=${2:-waiting}
@@ -1910,6 +1962,7 @@ query_peer() {
 
 # query_all_peers: runs query_peer for all other Redis nodes in parallel.
 query_all_peers() {
+  local peer_name peer_host peer_port
   scan_listeners
   while read -r peer_name peer_host peer_port; do
     [ -z "$peer_name" ] || [ "$peer_name" = "$NODE" ] || query_peer "$peer_name" "$peer_host" "$peer_port" &
@@ -1934,6 +1987,7 @@ is_covered_by_rdb() {
 #   newer_peer       a node with keys that may be newer than this node's files, or empty
 #   promotable_peer  a replica with keys and a nonzero priority (it has synced since it started), or empty
 poll_peers() {
+  local peer_name peer_keys peer_role peer_priority peer_offset peer_repl_id
   peer_count=$(printf '%s\n' "$REDIS_NODES" | awk -v own="$NODE" '$1 != "" && $1 != own { n++ } END { print n + 0 }')
   peer_replies=0 peer_with_data='' newer_peer='' promotable_peer='' rdb_repl_id=-
   loads_aof || { read_rdb_position; read_last_seen; }
@@ -1956,6 +2010,7 @@ has_node_majority() { [ $(((peer_replies + 1) * 2)) -gt $((peer_count + 1)) ]; }
 # find_peer_with_data: succeeds if poll_peers found a node with data that this node may lack. Sets `data_peer_address`
 # to its "HOST PORT".
 find_peer_with_data() {
+  local data_peer_name
   data_peer_name=${peer_with_data%% *}
   data_peer_name=${data_peer_name:-$promotable_peer}
   data_peer_address=$(printf '%s\n' "$REDIS_NODES" | awk -v name="$data_peer_name" 'name != "" && $1 == name { print $2, $3 }')
@@ -2030,6 +2085,7 @@ can_sentinels_fail_over() {
 # role. Sets `reason` to the cause of a refusal, or to an empty string, and `reason_token` for wait_with_reason.
 # May also set the variables of poll_peers.
 can_start_as_master() {
+  local configured_master evidence
   reason='' reason_token=''
   if is_hold_active; then
     reason_token=waiting:restart-hold
@@ -2095,6 +2151,7 @@ can_start_as_master() {
 # and exits if that happens after the records of the last stop are gone.
 # Sets `server_pid` and `server_identity` for the background processes.
 exec_redis() {
+  local role master_address start_epoch
   role=$1 master_address=$2 start_epoch=$3
   shift 3
   [ -d "$DATA_DIR" ] || mkdir -p "$DATA_DIR"
@@ -2139,6 +2196,7 @@ start_as_replica() {
 # master. If FORCE_FILE exists (--force-master), starts it as master regardless of the Sentinels. Never
 # returns.
 start_redis() {
+  local restart_grace fence_options min_epoch
   remove_files "$WAIT_FILE"
   until rebuild_config; do wait_after_record_failure; done
   read_aof_setting
@@ -2243,6 +2301,7 @@ install_template() {
 
 # render_template: prints TEMPLATE, followed by USERS_FILE if it is set, or else by the password directives.
 render_template() {
+  local password
   cat "$TEMPLATE"
   if [ -n "${USERS_FILE:-}" ]; then
     cat "$USERS_FILE"
