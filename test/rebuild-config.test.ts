@@ -84,6 +84,8 @@ sentinel known-sentinel shop ::1 26379 ${PEER_ID}
     ["sentinel auth-pass shop s3cret", "sentinel auth-pass (redacted)"],
     ['"requirepass" s3cret', String.raw`\x22requirepass\x22 (redacted)`],
     ["x \u001b[2J\ry\\ é", String.raw`x \x1b[2J\x0dy\x5c \xc3\xa9`],
+    [" \tx\vy \trequirepass\fs3cret ", expect.not.stringContaining("s3cret")],
+    ["  x \t y ", "x y"],
     ["x".repeat(300), `${"x".repeat(200)}...`],
   ])("logs %j without secrets or control characters", (line, logged) => {
     expect(rebuild("sentinel", RENDERED, `${WITH_STATE}${line}\n`)).toMatchObject({

@@ -686,8 +686,11 @@ function is_expected(count, directive, is_first, i) {
   return 1
 }
 # Returns the line in printable ASCII, without the arguments that may be secret.
-function describe_line(count, part, text, i, character, escaped) {
-  count = split(line, part, " ")
+function describe_line(count, part, text, i, character, escaped, trimmed) {
+  # With the default separator, BusyBox would also split at a carriage return, which the log must show.
+  trimmed = line
+  gsub("^[ \t\v\f]+|[ \t\v\f]+$", "", trimmed)
+  count = split(trimmed, part, "[ \t\v\f]+")
   for (i = 1; i <= count && length(text) < 200; i++) {
     text = text (i > 1 ? " " : "") part[i]
     if (i < count && (tolower(word[i]) ~ /pass|auth|secret|token|rename-command/ || (i == 2 && tolower(word[1]) ~ /^(user|loadmodule)$/))) {
