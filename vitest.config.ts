@@ -56,7 +56,7 @@ const processTestOptions = {
 };
 
 /** Returns the project that runs one area of `make test-all`. */
-function defineAreaProject([name, { include, exclude = [], workers, server }]: [string, TestArea]) {
+function defineAreaProject([name, { include, exclude = [], workers, server, setupFile }]: [string, TestArea]) {
   return {
     test: {
       ...processTestOptions,
@@ -69,6 +69,7 @@ function defineAreaProject([name, { include, exclude = [], workers, server }]: [
         env: { TEST_SERVER: server },
         setupFiles: [...processTestOptions.setupFiles, "test/support/select-server.ts"],
       }),
+      ...(setupFile !== undefined && { setupFiles: [...processTestOptions.setupFiles, setupFile] }),
     },
   };
 }

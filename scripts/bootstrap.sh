@@ -299,7 +299,7 @@ find_packages_for_need() {
     systemd) has_command systemd-analyze || packages=systemd ;;
     gcc) has_command cc || packages='gcc libc6-dev' ;;
     ansible) has_command ansible-playbook || packages=ansible-core ;;
-    chromium | haproxy | iptables | openssl | python3 | shellcheck | strace) has_command "$1" || packages=$1 ;;
+    busybox | chromium | haproxy | iptables | openssl | python3 | shellcheck | strace) has_command "$1" || packages=$1 ;;
     helm) has_command helm || find_conda_package kubernetes-helm=4.2 helm ;;
     actionlint) has_command actionlint || find_conda_package actionlint=1.7 actionlint ;;
     redis-8) find_conda_package redis-server=8.8 redis-server ;;

@@ -15,7 +15,7 @@ function listMatches(glob: string): string[] {
 
 it("runs every test file in exactly one area or separate suite", () => {
   const inAreas = Object.values(TEST_AREAS)
-    .filter(({ server }) => server === undefined)
+    .filter(({ server, setupFile }) => server === undefined && setupFile === undefined)
     .flatMap(({ include, exclude = [] }) => {
       const excluded = exclude.flatMap(listMatches);
       return include.flatMap(listMatches).filter((path) => !excluded.includes(path));

@@ -12,6 +12,8 @@ export interface TestArea {
   workers?: number;
   /** A value of `TEST_SERVER`. Such an area repeats files of other areas on that server. */
   server?: string;
+  /** A Vitest setup file that replaces programs other than the server. Such an area also repeats files of other areas. */
+  setupFile?: string;
 }
 
 export const TEST_AREAS: Record<string, TestArea> & { gate: TestArea } = areas;

@@ -39,6 +39,7 @@ jobs:
           - versions
           - redis-8
           - valkey-9
+          - busybox
           - docker
           - simulated-hosts
           - chart
