@@ -56,7 +56,10 @@ const processTestOptions = {
 };
 
 /** Returns the project that runs one area of `make test-all`. */
-function defineAreaProject([name, { include, exclude = [], workers, server, setupFile }]: [string, TestArea]) {
+function defineAreaProject([name, { include, exclude = [], workers, server, setupFile }]: [
+  string,
+  TestArea,
+]) {
   return {
     test: {
       ...processTestOptions,

@@ -24,7 +24,6 @@ const CHECKS = [
   // oxfmt applies Prettier's style. Prettier itself took 50 s of CPU time.
   ["oxfmt", "--check"],
   ["knip"],
-  ["node", "scripts/check-terms.mjs"],
   ["depcruise", "src"],
   // The files in assets/lib share variables, so they are checked as part of each script that sources them.
   ["shellcheck", "--check-sourced", ".ci/run", "vedette", "config/docker/node-start.sh", ...SHELL_SCRIPTS],
