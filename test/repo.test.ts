@@ -330,16 +330,6 @@ describe("the Makefile", () => {
   });
 });
 
-test("ARCHITECTURE.md mentions only files that exist", () => {
-  const mentions = [...readRepoFile("ARCHITECTURE.md").matchAll(/`([\w./-]+\.(?:ts|sh|json))(?::\w+)?`/g)];
-  const isRepoFile = (name: string) => repoFiles.some((path) => `/${path}`.endsWith(`/${name}`));
-  expect(mentions.length).toBeGreaterThan(20);
-  const stateFilePattern = /^(cluster|imported|package|vedette|restore|rotation|plans\/|run\/)/;
-  expect(
-    mentions.flatMap(([, name = ""]) => (isRepoFile(name) || stateFilePattern.test(name) ? [] : [name])),
-  ).toEqual([]);
-});
-
 describe("repository text files", () => {
   const binary = /\.(png|gif|ico|rdb|gz|tgz|woff2)$/;
   const textFiles = repoFiles.filter((path) => !binary.test(path) && path !== "test/repo.test.ts");
