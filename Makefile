@@ -98,9 +98,11 @@ release: | ready-build ## Development: Build the release artifacts into release/
 vitest = node_modules/.bin/vitest run
 with_hosts = $(if $(TEST_HOSTS),,scripts/test-hosts.sh run)
 
-.PHONY: build lint test test-all test-unit test-kubernetes test-hosts test-faults soak bench
+.PHONY: generate build lint test test-all test-unit test-kubernetes test-hosts test-faults soak bench
 build: | ready-build ## Development: Build dist/ with type declarations, even if it is up to date
 	@node scripts/build.mjs --force --types
+generate: | ready-build ## Development: Refresh the generated files: config/, the schemas, the reference pages and parts of the chart
+	@$(vitest) --project unit $$(grep -rl --include='*.test.ts' expectGeneratedFile src test) --update
 lint: | ready-lint ## Development: Check types, lint rules, formatting, dead code and shell scripts
 	@npm run --silent lint
 test: ## Development: Run lint, the unit tests and the tests of the core promises (ARGS is passed to Vitest)

@@ -10,6 +10,7 @@ import { FRAMEWORK_RECIPES } from "../src/features/connect/recipes/framework-rec
 import { loadTopology } from "../src/config/load-topology.ts";
 import { readGuideExamples } from "./support/client-guides.ts";
 import { formatMarkdown } from "./markdown.ts";
+import { expectGeneratedFile } from "./generated-file.ts";
 
 const FILE = "docs/guides/clients.md";
 const { topology } = loadTopology(null, "/srv/app");
@@ -27,7 +28,7 @@ describe("docs/guides/clients.md", () => {
       const block = `\`\`\`${language}\n${render(cluster)}\n\`\`\``;
       filled = filled.replace(sectionPattern, () => `<!-- ${name} -->\n\n${block}\n\n<!-- end -->`);
     }
-    await expect(await formatMarkdown(filled)).toMatchFileSnapshot(`../${FILE}`);
+    await expectGeneratedFile(FILE, await formatMarkdown(filled));
   });
 
   it("contains the examples verbatim, so that testing the document also tests the command", () => {

@@ -13,6 +13,7 @@ import { parseMarkdownPage } from "./markdown.ts";
 import { readRepoFile, repoFiles } from "./repo-files.ts";
 import { createSilentIo } from "./support/cli.ts";
 import { listTopologyProblems, parseTestTopology } from "./support/topology-text.ts";
+import { expectGeneratedFile } from "./generated-file.ts";
 
 const PLAIN = renderConfigTemplate({ schemaPath: null, naming: "numbered", isSecured: false });
 const SECURED = renderConfigTemplate({ schemaPath: null, naming: "numbered", isSecured: true });
@@ -93,7 +94,7 @@ it("keeps the default names in the checkout's own file, for `make connect-slave-
     naming: "roles",
     isSecured: false,
   });
-  await expect(text).toMatchFileSnapshot("../vedette.yaml");
+  await expectGeneratedFile("vedette.yaml", text);
 });
 
 it.each([

@@ -7,6 +7,7 @@ import {
   type SecurityModeName,
 } from "./support/threat-model.ts";
 import { formatMarkdown } from "./markdown.ts";
+import { expectGeneratedFile } from "./generated-file.ts";
 
 const FILE = "docs/concepts/threat-model.md";
 const TABLE_PATTERN = /<!-- threats -->[\s\S]*?<!-- end -->/;
@@ -23,5 +24,5 @@ it("docs/concepts/threat-model.md shows the tested access of each attacker in ea
   const text = readFileSync(FILE, "utf8");
   expect(text).toMatch(TABLE_PATTERN);
   const filled = text.replace(TABLE_PATTERN, () => `<!-- threats -->\n\n${table}\n\n<!-- end -->`);
-  await expect(await formatMarkdown(filled)).toMatchFileSnapshot(`../${FILE}`);
+  await expectGeneratedFile(FILE, await formatMarkdown(filled));
 });

@@ -1,4 +1,4 @@
-# Generated from src/render/monitoring. To regenerate: make test-unit ARGS="test/chart -u"
+# Generated from src/render/monitoring. To regenerate: make generate
 recordingRules:
   - record: redis:is_master
     expr: |-

@@ -6,6 +6,7 @@ import { renderNodeConfigFiles, renderMonitoringFiles } from "./local-config-fil
 import { parseRedisConf } from "../config/conf-parser.ts";
 import { listRedisConfLines, renderRedisConf } from "./redis/redis-conf.ts";
 import { renderSentinelConf, listSentinelConfLines } from "./redis/sentinel-conf.ts";
+import { expectGeneratedFile } from "../../test/generated-file.ts";
 
 const parseTestTopology = (text: string) =>
   parseTopology(text, "/srv/app/vedette.yaml", "vedette.yaml").topology;
@@ -19,14 +20,14 @@ describe("rendered default configuration", () => {
   const bundle = renderNodeConfigFiles(loadTopology(null, "/srv/app").topology);
 
   it("matches exactly the .conf files in config/", async () => {
-    for (const file of bundle) await expect(file.content).toMatchFileSnapshot(`${CONFIG_DIR}/${file.path}`);
+    for (const file of bundle) await expectGeneratedFile(`${CONFIG_DIR}/${file.path}`, file.content);
     const conf = readdirSync(CONFIG_DIR).filter((name) => name.endsWith(".conf"));
     expect(conf.toSorted()).toEqual(bundle.map((file) => file.path).toSorted());
   });
 
   it("matches the monitoring files in config/", async () => {
     const files = await renderMonitoringFiles(loadTopology(null, "/srv/app").topology);
-    for (const file of files) await expect(file.content).toMatchFileSnapshot(`${CONFIG_DIR}/${file.path}`);
+    for (const file of files) await expectGeneratedFile(`${CONFIG_DIR}/${file.path}`, file.content);
     expect(files.map(({ path }) => path)).toContain("prometheus.yml");
     expect(files.map(({ path }) => path)).toContain("rules.yml");
     expect(files.map(({ content }) => content).join("")).not.toContain("/srv");

@@ -48,7 +48,7 @@ export function renderAlertsFile(monitoring: MonitoringSettings): string {
       equal,
     })),
   };
-  const notice = '# Generated from src/render/monitoring. To regenerate: make test-unit ARGS="test/chart -u"';
+  const notice = "# Generated from src/render/monitoring. To regenerate: make generate";
   return `${notice}\n${stringify(content, { lineWidth: 0, aliasDuplicateObjects: false })}`;
 }
 

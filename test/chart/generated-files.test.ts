@@ -10,8 +10,9 @@ import { parseTestTopology } from "../support/topology-text.ts";
 import { renderAlertsFile } from "./alerts-file.ts";
 import { readChartValues } from "./values-file.ts";
 import { buildValuesSchema } from "./values-schema.ts";
+import { expectGeneratedFile } from "../generated-file.ts";
 
-/** The templates are maintained by hand. To regenerate the other files: make test-unit ARGS="test/chart -u" */
+/** The templates are maintained by hand. To regenerate the other files: make generate */
 
 const { topology } = parseTestTopology(
   "runtime: kubernetes\nmonitoring: on\nkubernetes: { vedetteImage: 'vedette:1' }",
@@ -24,7 +25,7 @@ it("has the same chart version and appVersion as package.json", () => {
 
 it("generates values.schema.json from values.yaml and the configuration schema", async () => {
   const text = `${JSON.stringify(buildValuesSchema(), null, 2)}\n`;
-  await expect(text).toMatchFileSnapshot("../../chart/values.schema.json");
+  await expectGeneratedFile("chart/values.schema.json", text);
 });
 
 it("generates the table in README.md from values.yaml", async () => {
@@ -34,20 +35,19 @@ it("generates the table in README.md from values.yaml", async () => {
   });
   const [introduction] = readRepoFile("chart/README.md").split(/(?<=-->\n)/);
   const text = `${introduction}\n${renderTable(["Value", "Default", "Description"], rows)}\n`;
-  await expect(text).toMatchFileSnapshot("../../chart/README.md");
+  await expectGeneratedFile("chart/README.md", text);
 });
 
 it("has the same alerts and dashboards as the other runtimes", async () => {
-  await expect(renderAlertsFile(topology.monitoring!)).toMatchFileSnapshot("../../chart/files/alerts.yaml");
+  await expectGeneratedFile("chart/files/alerts.yaml", renderAlertsFile(topology.monitoring!));
   for (const { file, json } of renderDashboards())
-    await expect(`${JSON.stringify(JSON.parse(json))}\n`).toMatchFileSnapshot(
-      `../../chart/files/dashboards/${file}`,
-    );
+    await expectGeneratedFile(`chart/files/dashboards/${file}`, `${JSON.stringify(JSON.parse(json))}\n`);
 });
 
 it("has the same RDB versions as the upgrade checks", async () => {
-  await expect(`${JSON.stringify(Object.fromEntries(RDB_VERSIONS))}\n`).toMatchFileSnapshot(
-    "../../chart/files/rdb-versions.json",
+  await expectGeneratedFile(
+    "chart/files/rdb-versions.json",
+    `${JSON.stringify(Object.fromEntries(RDB_VERSIONS))}\n`,
   );
 });
 

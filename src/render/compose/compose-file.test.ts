@@ -9,6 +9,7 @@ import { renderComposeFile, renderComposeOverride } from "./compose-file.ts";
 import { renderDockerFiles } from "./docker-config-files.ts";
 import { ENGINE_IMAGES } from "../../config/settings/default-images.ts";
 import { readStandaloneScript } from "../../runtimes/control-plane/package-files.ts";
+import { expectGeneratedFile } from "../../../test/generated-file.ts";
 
 interface Service {
   entrypoint?: string[];
@@ -67,7 +68,7 @@ describe("default Compose file", () => {
     const script = readStandaloneScript("node-start.sh");
     const parts = { script, passwordFile: null, dir: ".", supervisorHost: null };
     for (const { path, content } of await renderDockerFiles(topology, parts))
-      await expect(content).toMatchFileSnapshot(`../../../${path}`);
+      await expectGeneratedFile(path, content);
   });
 
   it("uses the default service names, ports and network", () => {
