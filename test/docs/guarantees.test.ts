@@ -6,18 +6,30 @@ import { readRepoFile, repoFiles } from "../repo-files.ts";
 
 const PAGE = "docs/concepts/guarantees.md";
 
-/** Returns the problems of a cell that must name tests as `[TITLE](FILE)`, or rules of the fault harness as code. */
+/** Returns whether a test file contains `title`. In a parameterized title, `%s` stands for another string of that file. */
+function hasTestTitle(source: string, title: string): boolean {
+  if (source.includes(`"${title}"`)) return true;
+  return [...source.matchAll(/"([^"\n]*)%s([^"\n]*)"/g)].some(
+    ([, prefix = "", suffix = ""]) =>
+      title.startsWith(prefix) &&
+      title.endsWith(suffix) &&
+      source.includes(`"${title.slice(prefix.length, title.length - suffix.length)}"`),
+  );
+}
+
+/** Returns the problems of a cell that must name tests as `[LABEL](FILE "TITLE")`, or rules of the fault harness as code. */
 function checkEvidence(cell: string): string[] {
-  const tests = [...cell.matchAll(/\[([^\]]+)\]\(([^)]+)\)/g)];
+  const tests = [...cell.matchAll(/\[[^\]]+\]\(([^ )]+)(?: "([^"]+)")?\)/g)];
   const ruleList = /\bRules? ([^;]+)/.exec(cell)?.[1] ?? "";
   const rules = [...ruleList.matchAll(/`([^`]+)`/g)].map(([, rule = ""]) => rule);
   if (tests.length + rules.length === 0) return [`no test or rule in "${cell}"`];
   return [
     ...rules.filter((rule) => !RULES.some((each) => each === rule)).map((rule) => `no rule ${rule}`),
-    ...tests.flatMap(([, title = "", link = ""]) => {
+    ...tests.flatMap(([, link = "", title]) => {
       const file = posix.join(posix.dirname(PAGE), link);
       if (!file.endsWith(".test.ts") || !repoFiles.includes(file)) return [`no test file ${file}`];
-      return readRepoFile(file).includes(`"${title}"`) ? [] : [`no test "${title}" in ${file}`];
+      if (title === undefined) return [`no test title in the link to ${file}`];
+      return hasTestTitle(readRepoFile(file), title) ? [] : [`no test "${title}" in ${file}`];
     }),
   ];
 }
@@ -35,7 +47,15 @@ it.each([
   ["Obvious", "no test or rule"],
   ["Rules `lost-write` and `no-such`", "no rule no-such"],
   ["[a title](../../test/no-such.test.ts)", "no test file"],
-  ["[promotes each node](../../test/integration/core/switchover.test.ts)", 'no test "promotes each node"'],
+  ["[switchover](../../test/integration/core/switchover.test.ts)", "no test title"],
+  [
+    '[switchover](../../test/integration/core/switchover.test.ts "promotes each node")',
+    'no test "promotes each node"',
+  ],
+  [
+    '[drill](../../test/integration/drills/drill.test.ts "produces the expected outcome for the no-such scenario")',
+    'no test "produces',
+  ],
 ])("rejects the evidence %s", (cell, problem) => {
   expect(checkEvidence(cell)).toEqual([expect.stringContaining(problem)]);
 });
