@@ -57,7 +57,10 @@ The `vedette.yaml` that all pods read, and the values that are derived from it.
 {{- end }}
 {{- end }}
 
-{{/* A hash of the settings that the servers read at startup. Other settings replace only the supervisor's pod. */}}
+{{/*
+A hash of the settings that the nodes read at startup. Other settings, such as `lostWrites`, replace only the supervisor and the
+role labeler, whose checksums cover the whole file.
+*/}}
 {{- define "vedette.serverConfigChecksum" -}}
 {{- $file := include "vedette.configFile" . | fromYaml }}
 {{- with $file.Error }}
