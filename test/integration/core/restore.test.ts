@@ -461,7 +461,8 @@ describe("restore with invalid input", () => {
     } finally {
       writeFileSync(stored, bytes);
     }
-    writeFileSync(join(cluster.dir, "garbage.rdb"), "REDIS0009garbage");
+    // A truncated string key. Valkey would report an unknown type as data from a newer Redis.
+    writeFileSync(join(cluster.dir, "garbage.rdb"), "REDIS0009\0garbage");
     await expectRefusal(/the server rejected the data/, "./garbage.rdb");
   });
 
