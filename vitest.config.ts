@@ -1,7 +1,6 @@
 import { defineConfig } from "vitest/config";
 import { BaseSequencer, type TestSpecification } from "vitest/node";
 import { QuietReporter } from "./test/support/quiet-reporter.ts";
-import { WAIT_TIMEOUT_PREFIX } from "./test/support/wait-timeout.ts";
 import { SEPARATE_SUITES, TEST_AREAS, type TestArea } from "./test/test-areas.ts";
 import { TEST_START_ORDER } from "./test/test-order.ts";
 
@@ -39,7 +38,7 @@ const execArgv = ["--no-memory-reducer", "--initial-old-space-size=512"];
 const expect = { poll: { timeout: 10_000 } };
 
 /**
- * Options for tests that run real processes on a busy host. A test is retried once after a wait timeout.
+ * Options for tests that run real processes on a busy host.
  * Four workers keep two cores busy; more only delay the servers until commands time out. Every wait is on a
  * condition, so timeouts can be generous.
  */
@@ -50,8 +49,6 @@ const processTestOptions = {
   maxWorkers: 4,
   testTimeout: 240_000,
   hookTimeout: 240_000,
-  retry: { count: 1, condition: new RegExp(`^${WAIT_TIMEOUT_PREFIX}`) },
-  setupFiles: ["test/support/retry-guard.ts"],
   sequence: { groupOrder: 1 },
 };
 
@@ -70,7 +67,7 @@ function defineAreaProject([name, { include, exclude = [], workers, server, setu
       ...(workers !== undefined && { maxWorkers: workers, sequence: { groupOrder: 10 - workers } }),
       ...(server !== undefined && {
         env: { TEST_SERVER: server },
-        setupFiles: [...processTestOptions.setupFiles, "test/support/select-server.ts"],
+        setupFiles: ["test/support/select-server.ts"],
       }),
       ...(setupFile !== undefined && { setupFiles: [...processTestOptions.setupFiles, setupFile] }),
     },
@@ -104,7 +101,6 @@ export default defineConfig({
           name: "kubernetes",
           include: [SEPARATE_SUITES.kubernetes],
           fileParallelism: false, // a test may stop a Kubernetes node that all files share
-          retry: 0,
           testTimeout: 600_000,
           hookTimeout: 600_000,
           sequence: { groupOrder: 4 },
@@ -117,7 +113,6 @@ export default defineConfig({
           name: "hosts",
           include: [SEPARATE_SUITES.hosts],
           fileParallelism: false, // all files share the hosts
-          retry: 0,
           testTimeout: 600_000,
           hookTimeout: 600_000,
           sequence: { groupOrder: 5 },

@@ -384,7 +384,7 @@ export class LiveCluster {
 
 /**
  * Creates the error for a wait that timed out. More than one master is a safety failure, so it yields a plain
- * error, which is not retried, instead of a `WaitTimeoutError`.
+ * error instead of a `WaitTimeoutError`.
  */
 function createWaitError(message: string, last: Snapshot | null): Error {
   const masters = last?.nodes.filter(({ role }) => role === "master") ?? [];

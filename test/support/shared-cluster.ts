@@ -5,8 +5,7 @@ import { LiveCluster, NO_AUTH_YAML, reserveTestPorts } from "./live-cluster.ts";
 
 /**
  * Registers an expensive fixture that all tests of a file or `describe` share. It is created before the first
- * test and destroyed after the last. A retried test gets a new fixture, because its first attempt may have
- * left a fault or data behind.
+ * test and destroyed after the last.
  * @returns a getter for the fixture, which throws if called before the first test starts
  */
 export function useSharedFixture<T>(
@@ -14,16 +13,14 @@ export function useSharedFixture<T>(
   destroy: (fixture: T) => Promise<unknown>,
 ): () => T {
   let fixture: { value: T } | null = null;
-  const discard = async () => {
+  beforeEach(async () => {
+    fixture ??= { value: await create() };
+  });
+  afterAll(async () => {
     const previous = fixture;
     fixture = null;
     if (previous !== null) await destroy(previous.value);
-  };
-  beforeEach(async ({ task }) => {
-    if (task.result?.retryCount) await discard();
-    fixture ??= { value: await create() };
   });
-  afterAll(discard);
   return () => {
     if (fixture === null) throw new Error("the shared fixture is available only while a test is running");
     return fixture.value;

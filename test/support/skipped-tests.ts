@@ -1,7 +1,7 @@
 import type { TestCase, Vitest } from "vitest/node";
 
 /**
- * Prints a line for each test of a finished run that was skipped or retried. Fails the run if no test ran, or if the gate
+ * Prints a line for each test of a finished run that was skipped. Fails the run if no test ran, or if the gate
  * skipped a test. Some tests of the gate need Linux, so on other systems their lines are enough.
  */
 export function checkSkippedTests({ state, logger }: Vitest): void {
@@ -14,7 +14,6 @@ export function checkSkippedTests({ state, logger }: Vitest): void {
     logger.error(message);
     process.exitCode = 1;
   };
-  for (const test of tests) if (test.diagnostic()?.retryCount) logger.log(`retried: ${formatTest(test)}`);
   for (const test of skipped) logger.log(`not run: ${formatTest(test)}`);
   if (skipped.length === tests.length) fail("No test ran.");
   else if (process.platform === "linux" && skipped.some(({ project }) => project.name === "gate"))

@@ -1,14 +1,13 @@
 import { pollUntil, type PollOptions } from "../../src/base/clock.ts";
 
-/** Starts the message of every `WaitTimeoutError`, because Vitest selects the errors to retry by message. */
+/** Starts the message of every `WaitTimeoutError`, so that the seeded-defects area can recognize one in Vitest's report. */
 export const WAIT_TIMEOUT_PREFIX = "wait timeout: ";
 
 /**
  * Thrown when a test times out waiting for something that a busy host can delay, such as a server start or a
  * failover.
  *
- * This is the only failure that Vitest retries (vitest.config.ts). Never throw it for a safety violation, such
- * as a lost write, a second master or a leaked secret.
+ * Never throw it for a safety violation, such as a lost write, a second master or a leaked secret.
  */
 export class WaitTimeoutError extends Error {
   override readonly name = "WaitTimeoutError";

@@ -275,7 +275,7 @@ async function writeLargeValues(count: number): Promise<void> {
 }
 
 describe("failed and concurrent backups", () => {
-  // Write the keys here, because a retried test starts with an empty cluster.
+  // Write the keys here, because a test that runs alone starts with an empty cluster.
   beforeEach(async () => {
     const entries = Array.from({ length: 100 }, (_, index) => [`text:${index}`, "x"]);
     await cluster.call(await cluster.getMaster(), "MSET", ...entries.flat());
