@@ -49,6 +49,7 @@ const processTestOptions = {
   maxWorkers: 4,
   testTimeout: 240_000,
   hookTimeout: 240_000,
+  setupFiles: ["test/support/process-test-setup.ts"],
   sequence: { groupOrder: 1 },
 };
 
@@ -67,7 +68,7 @@ function defineAreaProject([name, { include, exclude = [], workers, server, setu
       ...(workers !== undefined && { maxWorkers: workers, sequence: { groupOrder: 10 - workers } }),
       ...(server !== undefined && {
         env: { TEST_SERVER: server },
-        setupFiles: ["test/support/select-server.ts"],
+        setupFiles: [...processTestOptions.setupFiles, "test/support/select-server.ts"],
       }),
       ...(setupFile !== undefined && { setupFiles: [...processTestOptions.setupFiles, setupFile] }),
     },
@@ -135,6 +136,7 @@ export default defineConfig({
         test: {
           name: "soak",
           include: [SEPARATE_SUITES.soak],
+          setupFiles: processTestOptions.setupFiles,
           fileParallelism: false,
           testTimeout: 0,
           hookTimeout: 120_000,

@@ -2,6 +2,7 @@ import { expect, it, onTestFinished } from "vitest";
 import { MasterProcessExitWatcher } from "../../../src/features/failover/crash/master-watcher.ts";
 import { overrideRuntimePart } from "../../support/fake-runtime.ts";
 import { LiveCluster } from "../../support/live-cluster.ts";
+import { runAsSupervisor } from "../../support/cpu-watch.ts";
 
 it("keeps the old master's restart hold if the Sentinels do not agree in time", async () => {
   const cluster = await LiveCluster.createAndStart();
@@ -18,6 +19,7 @@ it("keeps the old master's restart hold if the Sentinels do not agree in time", 
   await cluster.runtime.supervisor.setDesiredState({ [master]: true });
   watcher.onSnapshot(await cluster.waitForConvergence(), await nodes.inspect());
   await cluster.kill(master);
-  expect(await watcher.handleMasterExit(await nodes.inspect(), false)).toHaveProperty("promotion");
+  const outcome = await runAsSupervisor(async () => watcher.handleMasterExit(await nodes.inspect(), false));
+  expect(outcome).toHaveProperty("promotion");
   expect(await holds.isHeld(master)).toBe(true);
 });
