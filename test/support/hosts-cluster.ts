@@ -17,6 +17,7 @@ import {
   SSH_CONFIG,
 } from "./test-hosts.ts";
 import { WaitTimeoutError } from "./wait-timeout.ts";
+import { copyClusterLogs } from "./kept-logs.ts";
 
 /** A test cluster on the hosts in `TEST_HOSTS`. This machine is its workstation. */
 export class HostsCluster {
@@ -41,6 +42,9 @@ export class HostsCluster {
   /** Repairs all faults, and deletes the cluster from the hosts. */
   async destroy(): Promise<void> {
     await restoreHosts(this.hosts);
+    const { out, err } = await this.run("logs", "-n", "2000");
+    writeFileSync(join(this.dir, "hosts.log"), out + err);
+    await copyClusterLogs(this.dir);
     await this.vedette("clean", "--yes");
     rmSync(this.dir, { recursive: true, force: true });
   }

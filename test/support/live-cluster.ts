@@ -1,6 +1,6 @@
 import { existsSync, mkdtempSync, readFileSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import { pollUntil } from "../../src/base/clock.ts";
 import { listConvergenceIssues } from "../../src/cluster/convergence.ts";
 import type { Snapshot } from "../../src/cluster/snapshot.ts";
@@ -21,6 +21,7 @@ import type { SupervisableRuntime } from "../../src/runtimes/runtime.ts";
 import { inspectAuxServices } from "../../src/runtimes/interface/aux-service-host.ts";
 import { formatLogTail } from "../../src/runtimes/local/process-launcher.ts";
 import { holdsFilesOf } from "../../src/engine/safety-copies.ts";
+import { copyClusterLogs } from "./kept-logs.ts";
 
 /** The security settings for live tests, from `TEST_SECURITY`, such as `{ auth: acl, tls: on }`. */
 const SECURITY_YAML = process.env["TEST_SECURITY"] ? `security: ${process.env["TEST_SECURITY"]}\n` : "";
@@ -367,6 +368,19 @@ export class LiveCluster {
     ].join("\n");
   }
 
+  /** Returns the log files that Docker keeps outside the cluster's directory, each with a name for its copy. */
+  private async listContainerLogs(): Promise<[name: string, file: string][]> {
+    if (this.runtime.isLocal) return [];
+    const logs = listAllNodes(this.topology).map(async ({ id }) =>
+      (await this.runtime.logs.listFiles(id)).map((file): [string, string] => [
+        join(id, basename(file)),
+        file,
+      ]),
+    );
+    return (await Promise.all(logs)).flat();
+  }
+
+  /** Stops everything that the cluster started, and deletes its files. If a test has failed, its logs are kept. */
   async destroy(): Promise<void> {
     this.pool.close();
     await this.runtime.supervisor.stop(5_000);
@@ -376,6 +390,7 @@ export class LiveCluster {
       ...(await this.runtime.control.listOrphanedNodes()),
     );
     await this.killAll();
+    await copyClusterLogs(this.dir, () => this.listContainerLogs());
     for (const resource of (await this.runtime.resources?.list()) ?? [])
       await this.runtime.resources?.delete(resource);
     await removeTree(this.dir);

@@ -21,6 +21,7 @@ import { runVedetteAsync, type CliResult } from "./cli.ts";
 import { reserveTestPorts } from "./live-cluster.ts";
 import { WaitTimeoutError } from "./wait-timeout.ts";
 import { listUnitScriptArgs } from "../../src/render/systemd/host-layout.ts";
+import { copyClusterLogs } from "./kept-logs.ts";
 
 const RESTART_DELAY_MS = 200;
 
@@ -183,6 +184,7 @@ export class LoopbackHosts {
 
   async destroy(): Promise<void> {
     await Promise.all(this.names.map((name) => this.kill(name)));
+    await copyClusterLogs(this.dir);
     await removeTree(this.dir);
   }
 

@@ -1,6 +1,7 @@
 import { join, relative } from "node:path";
 import { afterAll, expect } from "vitest";
 import { watchCpuAsCommand } from "./cpu-watch.ts";
+import { collectClusterLogs } from "./kept-logs.ts";
 
 // Vitest runs this file before each test file. In the gate, a worker also runs unit tests, which must not be affected.
 
@@ -13,4 +14,11 @@ const file = relative(join(import.meta.dirname, "../.."), expect.getState().test
 
 if (PROCESS_TESTS.test(file)) {
   if (file !== LIBRARY_TESTS) afterAll(watchCpuAsCommand());
+
+  // This hook is registered first, so it runs after the hooks that destroy the file's clusters.
+  const keepLogsOfFailures = collectClusterLogs();
+  // oxlint-disable-next-line no-empty-pattern -- Vitest requires a destructuring pattern here
+  afterAll(({}, suite) => {
+    for (const message of keepLogsOfFailures(suite)) console.error(message);
+  });
 }
