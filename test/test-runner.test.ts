@@ -4,6 +4,7 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { repoRoot } from "./repo-files.ts";
+import { LOCK_HELD_VARIABLE } from "./support/test-lock.ts";
 
 /** Creates a temporary directory with executable files, given as their content by relative path. */
 function createCheckout(files: Record<string, string>): string {
@@ -17,7 +18,7 @@ function createCheckout(files: Record<string, string>): string {
 }
 
 function runIn(cwd: string, program: string, args: string[]) {
-  const env = { PATH: process.env["PATH"], NO_COLOR: "1" };
+  const env = { PATH: process.env["PATH"], NO_COLOR: "1", [LOCK_HELD_VARIABLE]: "1" };
   const { status, stdout, stderr } = spawnSync(program, args, { cwd, env, encoding: "utf8" });
   return { status, output: stdout + stderr };
 }
