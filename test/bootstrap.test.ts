@@ -5,8 +5,8 @@ import { tmpdir } from "node:os";
 import { delimiter, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { afterEach, describe, expect, test } from "vitest";
-import { pollUntil } from "../src/base/clock.ts";
 import { TEST_AREAS } from "./test-areas.ts";
+import { waitFor } from "./support/wait-timeout.ts";
 
 // The script runs with an isolated PATH that contains a few basic tools and stubs that record their calls.
 // Nothing is installed, started or stopped on the real host.
@@ -272,7 +272,9 @@ describe("root on Debian without Redis", () => {
       detached: true,
     });
     const exited = new Promise<number | null>((resolve) => child.on("exit", resolve));
-    expect(await pollUntil(async () => existsSync(reached), { timeoutMs: 5_000 })).toBe(true);
+    await waitFor("the script to reach the point of the interruption", async () => existsSync(reached), {
+      timeoutMs: 5_000,
+    });
     expect(existsSync(host.policy)).toBe(true);
     // A terminal sends SIGINT to the entire foreground process group.
     process.kill(-child.pid!, "SIGINT");

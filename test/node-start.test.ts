@@ -15,7 +15,7 @@ import {
 import { endianness, tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { systemClock, pollUntil } from "../src/base/clock.ts";
+import { systemClock } from "../src/base/clock.ts";
 import { getBootId, getProcessIdentity } from "../src/state/process-identity.ts";
 import { removeTree } from "../src/state/state-files.ts";
 import { getStatePaths, type StatePaths } from "../src/state/state-paths.ts";
@@ -27,6 +27,7 @@ import { buildDefaultCluster } from "./support/cluster-builder.ts";
 import { parseWaitFile } from "../src/runtimes/shared/logs/script-events.ts";
 import { findExitError } from "../src/runtimes/shared/logs/log-errors.ts";
 import { parseLogLine } from "../src/runtimes/shared/logs/log-lines.ts";
+import { waitFor } from "./support/wait-timeout.ts";
 
 // Tests safe start with stub binaries: `redis-cli` replies from files, and `redis-server` records its
 // arguments and sleeps. The name of the test directory contains characters that need quoting in shells and
@@ -298,11 +299,10 @@ function readSentCommands(): string {
  */
 async function startNode(id: string, env: Record<string, string> = {}): Promise<string> {
   spawnScript(id, env);
-  const outcome = await pollUntil(async () => getLastStartArgs() ?? readWaitReason(id), {
+  return waitFor(`${id} to start or wait`, async () => getLastStartArgs() ?? readWaitReason(id), {
     timeoutMs: 10_000,
     intervalMs: 10,
   });
-  return outcome ?? "neither started nor waiting";
 }
 
 function getLastStartArgs(): string | null {
@@ -336,9 +336,12 @@ async function startSentinel(confText: string, renderedText: string): Promise<st
     env: { PATH: process.env["PATH"], FAKE: stubDataDir },
   });
   children.push(child);
-  expect(await pollUntil(async () => getLastStartArgs(), { timeoutMs: 10_000, intervalMs: 10 })).toBe(
-    "--sentinel",
-  );
+  expect(
+    await waitFor("the Sentinel to start", async () => getLastStartArgs(), {
+      timeoutMs: 10_000,
+      intervalMs: 10,
+    }),
+  ).toBe("--sentinel");
   return readFileSync(join(nodeDir, "sentinel.conf"), "utf8");
 }
 
@@ -358,7 +361,10 @@ describe("role selection at startup", () => {
     writeFileSync(join(stubDataDir, "tcp"), rows.join(""));
   };
   const waitForOutcome = (id: string) =>
-    pollUntil(async () => getLastStartArgs() ?? readWaitReason(id), { timeoutMs: 10_000, intervalMs: 10 });
+    waitFor(`${id} to start or wait`, async () => getLastStartArgs() ?? readWaitReason(id), {
+      timeoutMs: 10_000,
+      intervalMs: 10,
+    });
 
   it("does not send the password to a master outside the cluster, even if all Sentinels report it", async () => {
     const foreignMaster = { masterPort: 7777, epoch: 1 };
@@ -407,7 +413,10 @@ describe("role selection at startup", () => {
     expect(await waitForOutcome("redis-slave-1")).toMatch(/^waits: only 0 of 3 Sentinels are responding/);
     expect(wasSentinelQueried()).toBe(false);
     setListeners(ownUid, others);
-    await pollUntil(async () => getLastStartArgs(), { timeoutMs: 10_000, intervalMs: 10 });
+    await waitFor("the server to start", async () => getLastStartArgs(), {
+      timeoutMs: 10_000,
+      intervalMs: 10,
+    });
     expect(readFileSync(join(stubDataDir, "heard"), "utf8").split("\n")).not.toContain(String(first));
   });
 
@@ -417,10 +426,11 @@ describe("role selection at startup", () => {
       setSentinelViews(SELF, SELF, SELF);
       writeNodeFile("redis-slave-1", "secret", "password");
       const script = spawnScript("redis-slave-1", { KERNEL_NET: join(stubDataDir, "none") });
-      await pollUntil(async () => script.exitCode ?? getLastStartArgs(), {
-        timeoutMs: 10_000,
-        intervalMs: 10,
-      });
+      await waitFor(
+        "the script to exit or start the server",
+        async () => script.exitCode ?? getLastStartArgs(),
+        { timeoutMs: 10_000, intervalMs: 10 },
+      );
       expect(script.exitCode).toBe(1);
       expect(existsSync(join(stubDataDir, "heard"))).toBe(false);
     },
@@ -435,8 +445,10 @@ describe("role selection at startup", () => {
       const isStarting = () => existsSync(paths.starting("redis-master"));
       expect(isStarting()).toBe(true);
       writeFileSync(join(stubDataDir, "6379.info"), "# Persistence\r\nloading:0\r\nrole:master\r\n");
-      await pollUntil(async () => !isStarting(), { timeoutMs: 10_000, intervalMs: 10 });
-      expect(isStarting()).toBe(false);
+      await waitFor("the script to remove its start marker", async () => !isStarting(), {
+        timeoutMs: 10_000,
+        intervalMs: 10,
+      });
     },
   );
 
@@ -536,7 +548,10 @@ describe("role selection at startup", () => {
       "waits: only 2 of 5 Sentinels are responding; 3 are required to identify the master",
     );
     setSentinelViews(SELF, SELF, null, null, SELF);
-    await pollUntil(async () => getLastStartArgs(), { timeoutMs: 5_000 });
+    await waitFor("the server to start", async () => getLastStartArgs(), {
+      timeoutMs: 5_000,
+      describeState: () => readWaitReason("redis-master"),
+    });
     expect(getLastStartArgs()).toBe(FENCED_MASTER_ARGS);
   });
 });
@@ -706,9 +721,10 @@ describe("waiting at startup", () => {
     rmSync(second ?? "");
     writeFileSync(first ?? "", "");
     const before = countSentinelReplies();
-    expect(await pollUntil(async () => countSentinelReplies() > before + 9, { timeoutMs: 10_000 })).toBe(
-      true,
-    );
+    await waitFor("ten more replies from the Sentinels", async () => countSentinelReplies() > before + 9, {
+      timeoutMs: 10_000,
+      describeState: () => countSentinelReplies() - before,
+    });
     expect(readWaitReason("redis-master")).toBe(firstReason);
   });
 
@@ -716,7 +732,12 @@ describe("waiting at startup", () => {
     setSentinelViews(SELF);
     await startNode("redis-master");
     setSentinelViews(SELF, SELF);
-    expect(await pollUntil(async () => getLastStartArgs(), { timeoutMs: 5_000 })).toBe(FENCED_MASTER_ARGS);
+    expect(
+      await waitFor("the server to start", async () => getLastStartArgs(), {
+        timeoutMs: 5_000,
+        describeState: () => readWaitReason("redis-master"),
+      }),
+    ).toBe(FENCED_MASTER_ARGS);
     expect(readWaitReason("redis-master")).toBeNull();
   });
 
@@ -1576,9 +1597,11 @@ describe("state files after a power failure", () => {
     setSentinelViews(SELF, SELF, SELF);
     writeNodeFile("redis-master", file, "");
     const child = spawnScript("redis-master");
-    await pollUntil(async () => child.exitCode ?? getLastStartArgs() ?? readWaitReason("redis-master"), {
-      timeoutMs: 10_000,
-    });
+    await waitFor(
+      "the script to exit, wait or start the server",
+      async () => child.exitCode ?? getLastStartArgs() ?? readWaitReason("redis-master"),
+      { timeoutMs: 10_000 },
+    );
     expect([child.exitCode, listServerStarts()]).toEqual([1, []]);
   });
 
@@ -1642,7 +1665,10 @@ describe("state files after a power failure", () => {
 
 describe("in a container", () => {
   const waitForOutcome = (id: string) =>
-    pollUntil(async () => getLastStartArgs() ?? readWaitReason(id), { timeoutMs: 10_000, intervalMs: 10 });
+    waitFor(`${id} to start or wait`, async () => getLastStartArgs() ?? readWaitReason(id), {
+      timeoutMs: 10_000,
+      intervalMs: 10,
+    });
   const getTemplatePath = () => join(dir, "template.conf");
 
   it("gives the supervisor time to place a restart hold before it restarts as master", async () => {
@@ -1658,7 +1684,12 @@ describe("in a container", () => {
       /a restart hold prevents it from starting as master/,
     );
     rmSync(paths.hold("redis-master"));
-    expect(await pollUntil(async () => getLastStartArgs(), { timeoutMs: 5_000 })).toBe(FENCED_MASTER_ARGS);
+    expect(
+      await waitFor("the server to start", async () => getLastStartArgs(), {
+        timeoutMs: 5_000,
+        describeState: () => readWaitReason("redis-master"),
+      }),
+    ).toBe(FENCED_MASTER_ARGS);
   });
 
   it("stays fenced during a restart hold that was placed after the start", async () => {
@@ -1674,9 +1705,11 @@ describe("in a container", () => {
     await systemClock.sleep(2_000); // allow-sleep: verifies that no command is sent in this window
     expect(readSentCommands()).toBe("");
     rmSync(paths.hold("redis-master"));
-    expect(
-      await pollUntil(async () => readSentCommands().includes("min-replicas-to-write"), { timeoutMs: 8_000 }),
-    ).not.toBeNull();
+    await waitFor(
+      "the script to lift the fence",
+      async () => readSentCommands().includes("min-replicas-to-write"),
+      { timeoutMs: 8_000, describeState: readSentCommands },
+    );
   });
 
   it("creates its configuration from the template at first start, with the password and mode 0600", async () => {
@@ -1731,7 +1764,11 @@ describe("after the server has started", () => {
     expect(readSentCommands()).toBe("");
     setSentinelViews(SELF, down, SELF); // A single Sentinel that cannot reach the master cannot start a failover.
     const stableSince = performance.now();
-    await pollUntil(async () => readSentCommands().includes("min-replicas-to-write"), { timeoutMs: 8_000 });
+    await waitFor(
+      "the script to lift the fence",
+      async () => readSentCommands().includes("min-replicas-to-write"),
+      { timeoutMs: 8_000, describeState: readSentCommands },
+    );
     expect(performance.now() - stableSince).toBeGreaterThan(1_150);
     expect(readSentCommands()).toBe(
       "127.0.0.1 6379 CONFIG SET min-replicas-max-lag 10\n127.0.0.1 6379 CONFIG SET min-replicas-to-write 0\n",
@@ -1757,7 +1794,11 @@ describe("after the server has started", () => {
     const startedAt = performance.now();
     // The confirmation period begins only once the server replies.
     setInfoReply("redis-master", ["loading:0", "role:master"]);
-    await pollUntil(async () => readSentCommands().includes("min-replicas-to-write"), { timeoutMs: 20_000 });
+    await waitFor(
+      "the script to lift the fence",
+      async () => readSentCommands().includes("min-replicas-to-write"),
+      { timeoutMs: 20_000, describeState: readSentCommands },
+    );
     expect(performance.now() - startedAt).toBeGreaterThan(4_500);
   });
 
@@ -1767,7 +1808,11 @@ describe("after the server has started", () => {
     const view = { ...OTHER, epoch: 1 };
     setSentinelViews(view, view, null);
     setInfoReply("redis-master", ["loading:0", "role:master"]);
-    await pollUntil(async () => readSentCommands().includes("CONFIG REWRITE"), { timeoutMs: 8_000 });
+    await waitFor(
+      "the script to send CONFIG REWRITE",
+      async () => readSentCommands().includes("CONFIG REWRITE"),
+      { timeoutMs: 8_000, describeState: readSentCommands },
+    );
     expect(readSentCommands()).toMatch(
       /^127.0.0.1 6379 REPLICAOF 127.0.0.1 6380\n127.0.0.1 6379 CONFIG SET replica-priority 0\n/,
     );
@@ -1791,7 +1836,11 @@ describe("after the server has started", () => {
       expect(readSentCommands(), reply.join()).toBe("");
     }
     setInfoReply("redis-slave-1", synced);
-    await pollUntil(async () => readSentCommands().includes("replica-priority"), { timeoutMs: 8_000 });
+    await waitFor(
+      "the script to set replica-priority",
+      async () => readSentCommands().includes("replica-priority"),
+      { timeoutMs: 8_000, describeState: readSentCommands },
+    );
     expect(readSentCommands()).toContain("127.0.0.1 6380 CONFIG SET replica-priority 100\n");
   });
 
@@ -1821,11 +1870,12 @@ describe("PID file locking", () => {
   it.runIf(process.platform === "linux")("treats a zombie process as dead", async () => {
     const parent = spawn("sh", ["-c", "sleep 0 & exec sleep 60"], { detached: true });
     children.push(parent);
-    const zombie = await pollUntil(
+    const zombie = await waitFor(
+      "a zombie process",
       async () => listChildPids(parent.pid ?? 0).find((pid) => readProcStat(pid)[0] === "Z"),
       { timeoutMs: 5_000 },
     );
-    writeFileSync(paths.pid("redis-master"), `${zombie} ${readProcStat(zombie ?? 0)[19]} ${getBootId()}\n`);
+    writeFileSync(paths.pid("redis-master"), `${zombie} ${readProcStat(zombie)[19]} ${getBootId()}\n`);
     expect(await startNode("redis-master")).toBe(FENCED_MASTER_ARGS);
   });
 
@@ -1856,7 +1906,11 @@ describe("PID file locking", () => {
       const others = [spawnScript("redis-master"), spawnScript("redis-master"), spawnScript("redis-master")];
       const all = [slow, ...others];
       const countExited = () => all.filter((each) => each.exitCode !== null).length;
-      await pollUntil(async () => countExited() === 3 && listServerStarts().length > 0, { timeoutMs: 8_000 });
+      await waitFor(
+        "three processes to exit and the server to start",
+        async () => countExited() === 3 && listServerStarts().length > 0,
+        { timeoutMs: 8_000, describeState: () => ({ exited: countExited(), starts: listServerStarts() }) },
+      );
       expect(countExited()).toBe(3);
       expect(listServerStarts()).toHaveLength(1);
       const winner = all.find((each) => each.exitCode === null)?.pid;

@@ -4,7 +4,6 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "nod
 import { endianness, tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { afterEach, beforeEach, describe, expect, it, onTestFinished } from "vitest";
-import { pollUntil } from "../src/base/clock.ts";
 import type { SentinelStatus } from "../src/cluster/snapshot.ts";
 import { savesOnSigterm } from "../src/engine/actions/persist-before-stop.ts";
 import { getSentinelMajorityMaster } from "../src/features/failover/stale-master-decision.ts";
@@ -15,6 +14,7 @@ import { computeReachedEpoch, parseReplicaOf } from "../src/runtimes/interface/n
 import { getBootId, getProcessIdentity, isProcessAlive } from "../src/state/process-identity.ts";
 import { findSafeStartConfigReverts } from "../src/supervisor/startup-repairs.ts";
 import { buildDefaultCluster, createClusterBuilder } from "./support/cluster-builder.ts";
+import { waitFor } from "./support/wait-timeout.ts";
 
 // Some safety rules exist twice: in assets/lib, because a node must be safe without Node.js, and in TypeScript.
 // Each table here runs the same cases against both. A case with `differs` records an intended difference.
@@ -208,8 +208,11 @@ describe.skipIf(process.platform !== "linux")("process identity", () => {
     // `sleep` never reaps the child that it inherits.
     const started = await startProcess("sleep 60 & echo $!; exec sleep 60");
     const readStat = (pid?: number) => readFileSync(`/proc/${pid}/stat`, "utf8");
-    const waitForStat = async (pid: number | undefined, text: string) =>
-      expect(await pollUntil(async () => readStat(pid).includes(text), { timeoutMs: 10_000 })).toBe(true);
+    const waitForStat = (pid: number | undefined, text: string) =>
+      waitFor(`${text} in the status of process ${pid}`, async () => readStat(pid).includes(text), {
+        timeoutMs: 10_000,
+        describeState: () => readStat(pid),
+      });
     await waitForStat(started.child.pid, "(sleep)");
     process.kill(started.pid, "SIGKILL");
     await waitForStat(started.pid, ") Z ");

@@ -275,7 +275,7 @@ function evaluateNumericLiteral(node: ts.Node | undefined): number | null {
 }
 
 /**
- * Reports fixed sleeps of 100 ms or more. Wait for a condition with `pollUntil`, or use a named constant for
+ * Reports fixed sleeps of 100 ms or more. Wait for a condition with `pollUntil` (`waitFor` in tests), or use a named constant for
  * the duration. To exempt a sleep, add `// allow-sleep: reason why there is no condition` on the same line or
  * the line above.
  */

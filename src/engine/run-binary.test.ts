@@ -2,9 +2,9 @@ import { existsSync, mkdtempSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, it } from "vitest";
-import { pollUntil } from "../base/clock.ts";
 import { VedetteError } from "../base/errors.ts";
 import { runBinary } from "./run-binary.ts";
+import { waitFor } from "../../test/support/wait-timeout.ts";
 
 const runNodeScript = (script: string, options = {}) =>
   runBinary("trying", { path: process.execPath, args: ["-e"] }, [script], options);
@@ -42,7 +42,10 @@ it("kills a process that ignores SIGTERM when the signal aborts", async () => {
     signal: controller.signal,
   });
   const rejected = expect(running).rejects.toBe(reason);
-  expect(await pollUntil(async () => existsSync(readyFile), { timeoutMs: 10_000, intervalMs: 5 })).toBe(true);
+  await waitFor("the program to create its ready file", async () => existsSync(readyFile), {
+    timeoutMs: 10_000,
+    intervalMs: 5,
+  });
   const startedAt = performance.now();
   controller.abort(reason);
   await rejected;

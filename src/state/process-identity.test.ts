@@ -3,6 +3,7 @@ import { once } from "node:events";
 import { describe, expect, it } from "vitest";
 import { pollUntil } from "../base/clock.ts";
 import { getProcessIdentity, isProcessAlive, getOwnProcessIdentity } from "./process-identity.ts";
+import { waitFor } from "../../test/support/wait-timeout.ts";
 
 describe("process identity", () => {
   it("stays valid until the process exits", async () => {
@@ -31,7 +32,11 @@ describe("process identity", () => {
     ]);
     const getCommandName = () =>
       spawnSync("ps", ["-o", "comm=", "-p", String(child.pid)], { encoding: "utf8" }).stdout;
-    await pollUntil(async () => getCommandName().startsWith("x) R"), { timeoutMs: 5_000 });
+    await waitFor(
+      "the child process to change its command name",
+      async () => getCommandName().startsWith("x) R"),
+      { timeoutMs: 5_000, describeState: getCommandName },
+    );
     const identity = getProcessIdentity(child.pid ?? 0);
     spawnSync("rm", ["-f", `/tmp/x) R 1 ${child.pid}`]);
     child.kill("SIGKILL");
@@ -45,6 +50,7 @@ describe("process identity", () => {
     const parent = spawn("sh", ["-c", "sleep 0.3 & echo $!; exec sleep 60"]);
     const [line] = (await once(parent.stdout, "data")) as [Buffer];
     const zombie = Number(line.toString());
+    // allow-poll: the test must kill the parent before it asserts the result
     const dead = await pollUntil(async () => getProcessIdentity(zombie) === null, { timeoutMs: 5_000 });
     const state = spawnSync("ps", ["-o", "stat=", "-p", String(zombie)], { encoding: "utf8" }).stdout;
     parent.kill("SIGKILL");

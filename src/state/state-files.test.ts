@@ -4,7 +4,6 @@ import { existsSync, mkdirSync, mkdtempSync, readdirSync, statSync, writeFileSyn
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { beforeEach, describe, expect, it, onTestFinished } from "vitest";
-import { pollUntil } from "../base/clock.ts";
 import { VedetteError } from "../base/errors.ts";
 import {
   createFileExclusively,
@@ -16,6 +15,7 @@ import {
   replaceFile,
   replaceJson,
 } from "./state-files.ts";
+import { waitFor } from "../../test/support/wait-timeout.ts";
 
 let dir: string;
 beforeEach(() => {
@@ -101,7 +101,11 @@ describe("state files", () => {
     const script = 'n=0; while [ $n -lt 3000 ]; do : >"$0/$n"; n=$((n + 1)); done';
     const writer = spawn("sh", ["-c", script, busy], { stdio: "ignore" });
     const exited = once(writer, "exit");
-    await pollUntil(async () => readdirSync(busy).length > 20, { timeoutMs: 10_000, intervalMs: 1 });
+    await waitFor("more than 20 files in the directory", async () => readdirSync(busy).length > 20, {
+      timeoutMs: 10_000,
+      intervalMs: 1,
+      describeState: () => readdirSync(busy).length,
+    });
     await removeTree(busy);
     await exited;
     expect(existsSync(busy)).toBe(false);

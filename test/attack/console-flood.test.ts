@@ -1,5 +1,4 @@
 import { afterEach, expect, it } from "vitest";
-import { pollUntil } from "../../src/base/clock.ts";
 import { CONSOLE_ID } from "../../src/config/settings/console-settings.ts";
 import {
   closeRawClients,
@@ -11,6 +10,7 @@ import {
 import { reserveTestPorts, LiveCluster } from "../support/live-cluster.ts";
 import { useSharedCluster } from "../support/shared-cluster.ts";
 import { inspectAuxServices } from "../../src/runtimes/interface/aux-service-host.ts";
+import { waitFor } from "../support/wait-timeout.ts";
 
 // Authentication is off so that the attacker reaches every route. No supervisor runs, so a crashed console stays down.
 const shared = useSharedCluster(async () =>
@@ -42,20 +42,34 @@ it("shares one subscription per Sentinel among all event streams, and refuses st
   for (const { socket } of clients) socket.write(formatGetRequest("/api/events"));
   const countStatus = (code: number) =>
     clients.filter(({ received }) => received.startsWith(`HTTP/1.1 ${code}`)).length;
-  await pollUntil(async () => countStatus(200) + countStatus(503) === clients.length, POLL_OPTIONS);
+  await waitFor(
+    "a reply to every client",
+    async () => countStatus(200) + countStatus(503) === clients.length,
+    { ...POLL_OPTIONS, describeState: () => ({ accepted: countStatus(200), refused: countStatus(503) }) },
+  );
   expect([countStatus(200), countStatus(503)]).toEqual([64, 36]);
-  await pollUntil(async () => (await countSubscribers()) > before, POLL_OPTIONS);
+  await waitFor("the console to subscribe to the events", async () => (await countSubscribers()) > before, {
+    ...POLL_OPTIONS,
+    describeState: countSubscribers,
+  });
   await expectConsoleToServe();
   expect(await countSubscribers()).toBe(before + 1);
   closeRawClients(clients);
-  expect(await pollUntil(async () => (await countSubscribers()) === before, POLL_OPTIONS)).toBe(true);
+  await waitFor("the console to end its subscription", async () => (await countSubscribers()) === before, {
+    ...POLL_OPTIONS,
+    describeState: countSubscribers,
+  });
 });
 
 it("answers probes while an attacker holds 1,000 idle connections", async () => {
   await shared().waitForConvergence();
   clients = await connectRawClients(getConsolePort(), 1_000);
   await expectConsoleToServe();
-  expect(await pollUntil(async () => countOpenClients(clients) <= 256, POLL_OPTIONS)).toBe(true);
+  await waitFor(
+    "the console to close all but 256 connections",
+    async () => countOpenClients(clients) <= 256,
+    { ...POLL_OPTIONS, describeState: () => countOpenClients(clients) },
+  );
 });
 
 it.each([
@@ -66,6 +80,9 @@ it.each([
   await shared().waitForConvergence();
   clients = await connectRawClients(getConsolePort(), flood.connections);
   for (const { socket } of clients) socket.write(formatGetRequest(flood.path).repeat(1_400));
-  expect(await pollUntil(async () => countOpenClients(clients) === 0, POLL_OPTIONS)).toBe(true);
+  await waitFor("the console to close all connections", async () => countOpenClients(clients) === 0, {
+    ...POLL_OPTIONS,
+    describeState: () => countOpenClients(clients),
+  });
   await expectConsoleToServe();
 });

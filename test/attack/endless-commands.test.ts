@@ -1,5 +1,4 @@
 import { expect, it, onTestFinished } from "vitest";
-import { pollUntil } from "../../src/base/clock.ts";
 import type { OverloadEvent } from "../../src/cluster/maintenance-status.ts";
 import type { Snapshot } from "../../src/cluster/snapshot.ts";
 import { requireNode } from "../../src/engine/context.ts";
@@ -8,6 +7,7 @@ import { getConnectTarget } from "../../src/config/topology.ts";
 import { LiveCluster, SHORT_DOWN_AFTER_YAML } from "../support/live-cluster.ts";
 import { startCommandFlood } from "../support/command-flood.ts";
 import { useSharedCluster } from "../support/shared-cluster.ts";
+import { waitFor } from "../support/wait-timeout.ts";
 
 const shared = useSharedCluster(() =>
   LiveCluster.createAndStart(`${SHORT_DOWN_AFTER_YAML}security: { auth: acl }\n`, { supervisor: true }),
@@ -45,7 +45,10 @@ it("reports an application that blocks all nodes with slow commands, and recover
     return connection.call("SET", "shop:2", "two").finally(() => connection.close());
   };
   expect(
-    await pollUntil(() => writeAsApplication().catch(() => null), { timeoutMs: 120_000 }),
+    await waitFor("the application to write again", () => writeAsApplication().catch(() => null), {
+      timeoutMs: 120_000,
+      describeState: () => cluster.collectLogs(),
+    }),
     cluster.collectLogs(),
   ).toBe("OK");
 });

@@ -1,9 +1,9 @@
 import { connect, type Socket } from "node:net";
 import { it, onTestFinished } from "vitest";
-import { pollUntil } from "../../src/base/clock.ts";
 import { getConnectTarget } from "../../src/config/topology.ts";
 import { LiveCluster } from "../support/live-cluster.ts";
 import { useSharedCluster } from "../support/shared-cluster.ts";
+import { waitFor } from "../support/wait-timeout.ts";
 
 /**
  * A 7 MB channel name. The `SUBSCRIBE` reply repeats the name and must stay below the 8 MB output buffer
@@ -24,7 +24,11 @@ async function subscribe(socket: Socket, channel: string): Promise<void> {
   const before = socket.bytesRead;
   socket.write(`*2\r\n$9\r\nSUBSCRIBE\r\n$${channel.length}\r\n${channel}\r\n`);
   const isDone = async () => socket.closed || socket.bytesRead - before >= channel.length;
-  await pollUntil(isDone, { timeoutMs: 20_000, intervalMs: 5 });
+  await waitFor("the Sentinel to confirm the subscription or close the connection", isDone, {
+    timeoutMs: 20_000,
+    intervalMs: 5,
+    describeState: () => `${socket.bytesRead - before} bytes received`,
+  });
 }
 
 it("reports an application that fills a Sentinel's memory with channel names", async () => {

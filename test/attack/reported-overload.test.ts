@@ -1,11 +1,11 @@
 import { expect, it, onTestFinished } from "vitest";
-import { pollUntil } from "../../src/base/clock.ts";
 import { requirePrometheus } from "../../src/features/monitoring/prometheus-api.ts";
 import { connect } from "../../src/redis/connection.ts";
 import { getConnectTarget, type RedisNode } from "../../src/config/topology.ts";
 import { runVedetteInProcess } from "../support/cli.ts";
 import { SHORT_DOWN_AFTER_YAML, type LiveCluster } from "../support/live-cluster.ts";
 import { createMonitoredCluster } from "../support/monitored-cluster.ts";
+import { waitFor } from "../support/wait-timeout.ts";
 
 const YAML = `redis: { port: BASE, replicas: 2, config: { lua-time-limit: 1000 } }\n${SHORT_DOWN_AFTER_YAML}security: { auth: acl }\n`;
 
@@ -22,7 +22,11 @@ async function callAsApplication(cluster: LiveCluster, node: RedisNode, ...comma
 async function expectOverloadAlert(cluster: LiveCluster, node: string): Promise<void> {
   const query = `ALERTS{alertname="VedetteFindingError", alertstate="firing", code="APPLICATION_OVERLOAD", node="${node}"}`;
   const isFiring = async () => (await (await requirePrometheus(cluster.ctx)).query(query)).length > 0;
-  expect(await pollUntil(isFiring, { timeoutMs: 60_000, intervalMs: 200 }), cluster.collectLogs()).toBe(true);
+  await waitFor(`a result for ${query}`, isFiring, {
+    timeoutMs: 60_000,
+    intervalMs: 200,
+    describeState: () => cluster.collectLogs(),
+  });
 }
 
 it("by default, endless scripts and a large script cache raise a finding and an alert, and the application keeps its scripts", async () => {

@@ -5,13 +5,13 @@ import { connect as dialPath, type Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
-import { pollUntil } from "../../src/base/clock.ts";
 import { connect, type RedisConnection } from "../../src/redis/connection.ts";
 import { formatConfLine } from "../../src/render/redis/conf-syntax.ts";
 import { listSentinelConfLines } from "../../src/render/redis/sentinel-conf.ts";
 import { renderAuthLines } from "../../src/runtimes/shared/node-config/auth-config.ts";
 import { parseTopology } from "../../src/config/load-topology.ts";
 import { createUniformPasswords } from "../support/security-fixtures.ts";
+import { waitFor } from "../support/wait-timeout.ts";
 
 const SECRET = "a-secret";
 const { topology } = parseTopology("security: { auth: acl }", "vedette.yaml", tmpdir());
@@ -45,11 +45,11 @@ async function startStandaloneSentinel(): Promise<{ path: string; operator: Redi
     password: SECRET,
     timeoutMs: 5_000,
   };
-  const operator = await pollUntil(() => connect(connectOptions).catch(() => null), {
-    timeoutMs: 20_000,
-    intervalMs: 20,
-  });
-  if (operator === null) throw new Error("the Sentinel did not start");
+  const operator = await waitFor(
+    "the Sentinel to accept a connection",
+    () => connect(connectOptions).catch(() => null),
+    { timeoutMs: 20_000, intervalMs: 20 },
+  );
   return { path, operator };
 }
 
@@ -62,10 +62,12 @@ it("a Sentinel disconnects an application that tries to exhaust the host's memor
     socket.write(
       `AUTH ${topology.security.application.name} ${SECRET}\r\n*2\r\n$4\r\nPING\r\n$400000000\r\nx`,
     );
-  const allClosed = Promise.all(sockets.map((each) => once(each.resume(), "close")));
-  await expect(
-    Promise.race([allClosed, pollUntil(async () => null, { timeoutMs: 10_000 })]),
-  ).resolves.toHaveLength(4);
+  for (const socket of sockets) socket.resume();
+  const countClosed = () => sockets.filter(({ closed }) => closed).length;
+  await waitFor("the Sentinel to close all four connections", async () => countClosed() === 4, {
+    timeoutMs: 10_000,
+    describeState: countClosed,
+  });
   expect(await operator.call("PING")).toBe("PONG");
   operator.close();
 });

@@ -4,7 +4,6 @@ import { networkInterfaces, tmpdir } from "node:os";
 import { join } from "node:path";
 import { Redis } from "ioredis";
 import { beforeEach, describe, expect, it, onTestFinished, vi } from "vitest";
-import { pollUntil } from "../../src/base/clock.ts";
 import { probeAdvertisedAddresses } from "../../src/features/connect/advertised-addresses.ts";
 import { getDockerNetworkName } from "../../src/config/settings/docker-settings.ts";
 import { runVedetteSync, runVedetteAsGroup, runVedetteInProcess } from "../support/cli.ts";
@@ -16,6 +15,7 @@ import { StandaloneServer } from "../support/standalone-server.ts";
 import { tryNodeCommand } from "../support/access-probes.ts";
 import { useSharedCluster } from "../support/shared-cluster.ts";
 import { ENGINE_IMAGES } from "../../src/config/settings/default-images.ts";
+import { waitFor } from "../support/wait-timeout.ts";
 
 describe("container addresses", () => {
   const dockerEnv = setUpDockerEngine();
@@ -68,7 +68,10 @@ describe("container addresses", () => {
         // The Sentinel may still report the old master, in which case the write fails and is retried.
         const tryWrite = async () =>
           (await runInNetwork(`${CONNECT_TO_MASTER} set inside after`).catch(() => "")) === "OK";
-        expect(await pollUntil(tryWrite, { timeoutMs: 20_000, intervalMs: 200 })).not.toBeNull();
+        await waitFor("a write from inside the Docker network", tryWrite, {
+          timeoutMs: 20_000,
+          intervalMs: 200,
+        });
         expect(await client.mget("host", "inside")).toEqual(["after", "after"]);
         await cluster.waitForConvergence();
       } finally {

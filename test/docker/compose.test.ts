@@ -2,12 +2,12 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { beforeEach, describe, expect, it } from "vitest";
-import { pollUntil } from "../../src/base/clock.ts";
 import { runVedetteSync } from "../support/cli.ts";
 import { importSupervisorImage } from "../support/docker-image.ts";
 import { setUpDockerEngine, allocateTestSubnet } from "../support/docker-setup.ts";
 import { reserveTestPorts, LiveCluster } from "../support/live-cluster.ts";
 import { useSharedFixture } from "../support/shared-cluster.ts";
+import { waitFor } from "../support/wait-timeout.ts";
 
 // Tests the rendered Compose file the way a user with only Docker runs it, without the supervisor or Node.js.
 describe("standalone Compose file", () => {
@@ -122,7 +122,10 @@ monitoring: off
       const currentPid = await docker("inspect", "-f", "{{.State.Pid}}", getContainerName(master));
       return currentPid !== "0" && currentPid !== pid;
     };
-    expect(await pollUntil(hasRestarted, { timeoutMs: 20_000, intervalMs: 50 })).not.toBeNull();
+    await waitFor("Docker to restart the master's container", hasRestarted, {
+      timeoutMs: 20_000,
+      intervalMs: 50,
+    });
     await waitUntilSettled();
     expect(await hasKey("crashed")).toBe(true);
   });
@@ -154,7 +157,11 @@ monitoring: off
       /\[waiting\] only 0 of 3 Sentinels are responding/.test(
         await docker("logs", "--tail", "5", getContainerName(replica)),
       );
-    expect(await pollUntil(isWaitLogged, { timeoutMs: 20_000, intervalMs: 100 })).not.toBeNull();
+    await waitFor("the replica to log that it waits for the Sentinels", isWaitLogged, {
+      timeoutMs: 20_000,
+      intervalMs: 100,
+      describeState: () => docker("logs", "--tail", "5", getContainerName(replica)),
+    });
     await compose("start", ...cluster.listSentinelIds());
   });
 
@@ -164,19 +171,19 @@ monitoring: off
     const name = getContainerName("redis-supervisor");
     const readLog = async () => docker("logs", name);
     const waitForLog = (pattern: RegExp) =>
-      pollUntil(async () => pattern.test(await readLog()), { timeoutMs: 30_000, intervalMs: 100 });
-    expect(await waitForLog(/watch-only mode: .* fast failover is off/)).not.toBeNull();
-    expect(await waitForLog(/supervisor started/)).not.toBeNull();
+      waitFor(`${pattern} in the supervisor's log`, async () => pattern.test(await readLog()), {
+        timeoutMs: 30_000,
+        intervalMs: 100,
+        describeState: readLog,
+      });
+    await waitForLog(/watch-only mode: .* fast failover is off/);
+    await waitForLog(/supervisor started/);
     expect(await docker("inspect", "-f", "{{json .Mounts}}", name)).not.toContain("docker.sock");
     expect(await docker("exec", name, "id", "-u")).toBe("1000");
     const oldMaster = await cluster.getMaster();
     await docker("kill", getContainerName(oldMaster));
     const master = await waitForNewMaster(oldMaster);
-    expect(
-      await waitForLog(
-        new RegExp(`failover ${oldMaster} -> ${master} .*the Sentinels promoted a new master`),
-      ),
-    ).not.toBeNull();
+    await waitForLog(new RegExp(`failover ${oldMaster} -> ${master} .*the Sentinels promoted a new master`));
     const history = await docker("exec", name, "cat", `/state/${cluster.topology.name}/history.jsonl`);
     expect(history).toContain('"kind":"failover"');
     await docker("start", getContainerName(oldMaster));

@@ -8,11 +8,11 @@ import { join, resolve } from "node:path";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { getStatePaths } from "../../src/state/state-paths.ts";
 import { loadTopology } from "../../src/config/load-topology.ts";
-import { pollUntil } from "../../src/base/clock.ts";
 import { copyPackageTo, runVedetteSync, spawnVedette, type CliResult } from "../support/cli.ts";
 import { setUpDockerEngine, allocateTestSubnet } from "../support/docker-setup.ts";
 import { reserveTestPorts, LiveCluster } from "../support/live-cluster.ts";
 import { ENGINE_IMAGES } from "../../src/config/settings/default-images.ts";
+import { waitFor } from "../support/wait-timeout.ts";
 
 let dir: string;
 let port: number;
@@ -218,7 +218,11 @@ describe("with a Docker engine", () => {
     const running = spawnVedette(dir, "up");
     const hasStartedContainers = async () =>
       (await docker("ps", "-q", "--filter", `name=err${port}`)).split("\n").length >= 2;
-    expect(await pollUntil(hasStartedContainers, { timeoutMs: 60_000, intervalMs: 20 })).not.toBeNull();
+    await waitFor("two running containers", hasStartedContainers, {
+      timeoutMs: 60_000,
+      intervalMs: 20,
+      describeState: () => docker("ps", "--filter", `name=err${port}`),
+    });
     running.kill("SIGKILL");
     await once(running, "exit");
     const retry = runVedetteSync(dir, "up");

@@ -2,7 +2,7 @@ import { mkdtempSync, readFileSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { pollLastValue, pollUntil } from "../../src/base/clock.ts";
+import { pollLastValue } from "../../src/base/clock.ts";
 import { fetchClusterAlerts, requirePrometheus } from "../../src/features/monitoring/prometheus-api.ts";
 import { connect } from "../../src/redis/connection.ts";
 import { getRunbookUrl } from "../../src/render/monitoring/prometheus-config.ts";
@@ -12,6 +12,7 @@ import { importAuxServiceImages } from "../support/docker-image.ts";
 import { startDockerCluster, setUpDockerEngine, SMALL_CLUSTER_YAML } from "../support/docker-setup.ts";
 import { reserveTestPorts, type LiveCluster } from "../support/live-cluster.ts";
 import { inspectAuxServices } from "../../src/runtimes/interface/aux-service-host.ts";
+import { waitFor } from "../support/wait-timeout.ts";
 
 describe("monitoring and proxy in Docker", () => {
   const dockerEnv = setUpDockerEngine();
@@ -42,16 +43,16 @@ security: { passwordFile: ${passwordFile}, tls: on }
     // The targets are every data node and Sentinel, Prometheus itself, and the supervisor.
     const expected = listAllNodes(cluster.topology).length + 2;
     let downTargets: string[] = [];
-    const allUp = await pollUntil(
+    await waitFor(
+      `${expected} Prometheus targets that are up`,
       async () => {
         const targets = await api.query("up").catch(() => []);
         const down = targets.filter(({ value }) => value !== 1);
         downTargets = down.map(({ labels }) => `${labels["job"]} ${labels["instance"]}`);
         return targets.length === expected && down.length === 0 ? true : null;
       },
-      { timeoutMs: 30_000, intervalMs: 250 },
+      { timeoutMs: 30_000, intervalMs: 250, describeState: () => ({ downTargets }) },
     );
-    expect([allUp, downTargets]).toEqual([true, []]);
   });
 
   it("reports no auxiliary service as a dropped node or as having pending changes", async () => {
@@ -67,21 +68,21 @@ security: { passwordFile: ${passwordFile}, tls: on }
   it("fires the failover alert and then reports the new master", async () => {
     await cluster.waitForConvergence();
     await cluster.kill(await cluster.getMaster());
-    const fired = await pollUntil(
+    await waitFor(
+      "RedisFailoverHappened to fire",
       async () => {
         const alerts = await fetchClusterAlerts(cluster.ctx);
         return (
           alerts.some(({ name, state }) => name === "RedisFailoverHappened" && state === "firing") || null
         );
       },
-      { timeoutMs: 40_000, intervalMs: 250 },
+      { timeoutMs: 40_000, intervalMs: 250, describeState: () => fetchClusterAlerts(cluster.ctx) },
     );
-    expect(fired).toBe(true);
     // Alertmanager accepts notifications from Prometheus and rejects unauthenticated local requests.
     const api = await requirePrometheus(cluster.ctx);
     const isSent = async () =>
       (await api.query("prometheus_notifications_sent_total > 0")).length > 0 || null;
-    expect(await pollUntil(isSent, { timeoutMs: 20_000, intervalMs: 250 })).toBe(true);
+    await waitFor("Prometheus to send a notification", isSent, { timeoutMs: 20_000, intervalMs: 250 });
     expect(await api.query("prometheus_notifications_errors_total > 0")).toEqual([]);
     const { port = 0 } = cluster.topology.monitoring?.alertmanager ?? {};
     expect((await fetch(`http://127.0.0.1:${port}/api/v2/status`)).status).toBe(401);
@@ -109,10 +110,16 @@ security: { passwordFile: ${passwordFile}, tls: on }
     const isRoutedToRole = async (port: number | null | undefined, role: string) =>
       (await queryRole(port ?? 0).catch(() => null)) === role;
     const pollOptions = { timeoutMs: 30_000, intervalMs: 100 };
-    expect(await pollUntil(() => isRoutedToRole(topology.proxy?.writePort, "master"), pollOptions)).toBe(
-      true,
+    await waitFor(
+      "the proxy's write port to reach the master",
+      () => isRoutedToRole(topology.proxy?.writePort, "master"),
+      pollOptions,
     );
-    expect(await pollUntil(() => isRoutedToRole(topology.proxy?.readPort, "slave"), pollOptions)).toBe(true);
+    await waitFor(
+      "the proxy's read port to reach a replica",
+      () => isRoutedToRole(topology.proxy?.readPort, "slave"),
+      pollOptions,
+    );
   });
 
   it("provides the proxy's log file", async () => {

@@ -18,6 +18,7 @@ import { useSharedCluster } from "../support/shared-cluster.ts";
 import { TrackingWriter } from "../support/tracking-writer.ts";
 import { listOpenIncidents } from "../../src/cluster/incident.ts";
 import { listSafetyCopies } from "../../src/engine/safety-copies.ts";
+import { waitFor } from "../support/wait-timeout.ts";
 
 describe("Docker runtime", () => {
   const dockerEnv = setUpDockerEngine();
@@ -73,11 +74,15 @@ describe("Docker runtime", () => {
     it("fails the container health check when the server rejects clients", async () => {
       const getHealth = (node: string) => inspectContainer(node, "{{.State.Health.Status}}");
       const waitForHealth = (node: string, status: string) =>
-        pollUntil(async () => (await getHealth(node)) === status, { timeoutMs: 60_000, intervalMs: 200 });
-      expect(await waitForHealth("redis-slave-2", "healthy")).not.toBeNull();
+        waitFor(`the container of ${node} to be ${status}`, async () => (await getHealth(node)) === status, {
+          timeoutMs: 60_000,
+          intervalMs: 200,
+          describeState: () => getHealth(node),
+        });
+      await waitForHealth("redis-slave-2", "healthy");
       // Simulate a changed password: the server replies NOAUTH, but `redis-cli` still exits with 0.
       await cluster.call("redis-slave-2", "CONFIG", "SET", "requirepass", "another");
-      expect(await waitForHealth("redis-slave-2", "unhealthy")).not.toBeNull();
+      await waitForHealth("redis-slave-2", "unhealthy");
       await dockerEnv
         .engine()
         .docker(
@@ -157,13 +162,21 @@ describe("Docker runtime", () => {
       if (fault === "hang") await cluster.runtime.control.injectFault(oldMaster, "continue");
       const findLostWrites = async () =>
         (await readLostWrites(cluster.runtime.store)).find(({ node }) => node === oldMaster);
-      expect(await pollUntil(findLostWrites, { timeoutMs: 60_000 })).toMatchObject({
+      expect(
+        await waitFor(`the lost writes of ${oldMaster}`, findLostWrites, {
+          timeoutMs: 60_000,
+          describeState: () => readLostWrites(cluster.runtime.store),
+        }),
+      ).toMatchObject({
         commands: 1,
         incompleteReason: null,
       });
       const findIncident = async () =>
         listOpenIncidents(await cluster.observe()).find(({ node }) => node === oldMaster);
-      const { id = "", safetyCopy = "" } = (await pollUntil(findIncident, { timeoutMs: 30_000 })) ?? {};
+      const { id, safetyCopy = "" } = await waitFor(`an incident for ${oldMaster}`, findIncident, {
+        timeoutMs: 30_000,
+        describeState: async () => listOpenIncidents(await cluster.observe()),
+      });
       if (fault === "kill") await runSuccessfully("lost-writes", "--apply", "--yes");
       else await runSuccessfully("restore", safetyCopy, "--keys", fault, "--yes");
       expect(await cluster.call(await cluster.getMaster(), "GET", fault)).toBe("alone");
@@ -188,6 +201,7 @@ describe("Docker runtime", () => {
         const result = await runVedetteInProcess(cluster.dir, ...args);
         return result.code === 0 ? result : null;
       };
+      // allow-poll: after a timeout, one more run provides the output for the assertion
       const outcome =
         (await pollUntil(tryCommand, { timeoutMs: 20_000 })) ??
         (await runVedetteInProcess(cluster.dir, ...args));

@@ -3,7 +3,6 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
-import { pollUntil } from "../../src/base/clock.ts";
 import { buildCertificateReports } from "../../src/features/security/certificate-operations.ts";
 import { NO_CREDENTIALS } from "../../src/redis/access.ts";
 import { listAllNodes } from "../../src/config/topology.ts";
@@ -20,6 +19,7 @@ import { reserveTestPorts, LiveCluster, NO_AUTH_YAML } from "../support/live-clu
 import { tryNodeCommand, sendPlaintextProbe, listClusterSecrets } from "../support/access-probes.ts";
 import { ACCESS_LEVELS, THREAT_MATRIX } from "../support/threat-model.ts";
 import { ProxiedWriter, TrackingWriter } from "../support/tracking-writer.ts";
+import { waitFor } from "../support/wait-timeout.ts";
 
 const SECURITY =
   'security: { auth: acl, tls: on, clientCertificates: required, application: { keys: ["shop:*"] } }';
@@ -58,7 +58,10 @@ describe("Docker runtime with ACL users and TLS", () => {
         /NOAUTH/,
       );
       expect(await tryNodeCommand(node, cluster.ctx.access)).toBe("PONG");
-      expect(await pollUntil(() => isHealthy(node.id), { timeoutMs: 60_000, intervalMs: 200 })).toBe(true);
+      await waitFor(`the container of ${node.id} to be healthy`, () => isHealthy(node.id), {
+        timeoutMs: 60_000,
+        intervalMs: 200,
+      });
     }
   });
 
@@ -110,7 +113,10 @@ describe("Docker runtime with ACL users and TLS", () => {
       expect(await tryNodeCommand(node, { ...cluster.ctx.access, password: oldAccess.password })).toMatch(
         /WRONGPASS/,
       );
-      expect(await pollUntil(() => isHealthy(node.id), { timeoutMs: 60_000, intervalMs: 200 })).toBe(true);
+      await waitFor(`the container of ${node.id} to be healthy`, () => isHealthy(node.id), {
+        timeoutMs: 60_000,
+        intervalMs: 200,
+      });
     }
     for (const { owner, notAfter: end, servedUntil } of await buildCertificateReports(cluster.ctx))
       if (owner !== "ca" && owner !== "client") expect([owner, servedUntil]).toEqual([owner, end]);

@@ -43,6 +43,7 @@ it("confirms no write on a stalled master that resumes while its successor is be
     await waitFor("+selected-slave", async () => isSelected, { timeoutMs: 60_000, intervalMs: 10 });
     const log = join(cluster.runtime.paths.logs, "supervisor.log");
     const isPaused = async () => readFileSync(log, "utf8").includes("pausing its writes");
+    // allow-poll: the Sentinel must resume soon, even if the supervisor has not logged the pause yet
     await pollUntil(isPaused, { timeoutMs: 500, intervalMs: 10 });
   } finally {
     process.kill(pid, "SIGCONT");

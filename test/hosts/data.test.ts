@@ -3,7 +3,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished, vi } from "vitest";
-import { pollUntil, systemClock } from "../../src/base/clock.ts";
+import { systemClock } from "../../src/base/clock.ts";
 import { getBackupDir } from "../../src/config/topology.ts";
 import { LOCK_TTL_MS } from "../../src/runtimes/hosts/agent-locks.ts";
 import type { LostWrites } from "../../src/state/lost-writes-store.ts";
@@ -17,12 +17,10 @@ import {
   SPARE_HOST,
   spawnOnHost,
 } from "../support/test-hosts.ts";
-import { WaitTimeoutError } from "../support/wait-timeout.ts";
+import { waitFor } from "../support/wait-timeout.ts";
 
-async function waitFor<T>(description: string, check: () => Promise<T | false | null>): Promise<T> {
-  const result = await pollUntil(check, { timeoutMs: 180_000, intervalMs: 2_000 });
-  if (result === null) throw new WaitTimeoutError(description);
-  return result;
+function waitUntil<T>(description: string, check: () => Promise<T | false | null>): Promise<T> {
+  return waitFor(description, check, { timeoutMs: 180_000, intervalMs: 2_000 });
 }
 
 const queryMaster = (cluster: HostsCluster, ...command: string[]) =>
@@ -68,13 +66,13 @@ describe.runIf(CAN_INJECT_FAULTS)("backups, lost writes and secrets", () => {
     await controlHost("cut", isolated);
     expect([await send("INCR isolated"), await send("INCR isolated")]).toEqual(["1", "2"]);
     client.stdin.end();
-    await waitFor(
+    await waitUntil(
       "a failover",
       async () => (await cluster.getMasterHost(other).catch(() => isolated)) !== isolated,
     );
     await controlHost("heal", isolated);
 
-    const reports = await waitFor("a report", async () => {
+    const reports = await waitUntil("a report", async () => {
       const { out } = await cluster.runOn(isolated, "lost-writes", "--json");
       const { lostWrites = [] } = JSON.parse(out || "{}") as { lostWrites?: LostWrites[] };
       return lostWrites.length > 0 && lostWrites;
@@ -138,7 +136,10 @@ describe.runIf(CAN_INJECT_FAULTS)("backups, lost writes and secrets", () => {
     const replica = cluster.hosts.find((host) => host !== master)!;
     const before = await readPassword(master);
     await cutPowerDuring(replica, ["rotate", "password"], "rotation", "use");
-    await waitFor("the rotation", async () => (await cluster.runOn(master, "rotate", "--commit")).code === 0);
+    await waitUntil(
+      "the rotation",
+      async () => (await cluster.runOn(master, "rotate", "--commit")).code === 0,
+    );
     const after = new Set(await Promise.all(cluster.hosts.map(readPassword)));
     expect([after.size, after.has(before)]).toEqual([1, false]);
     await controlHost("reboot", master);
@@ -154,7 +155,10 @@ describe.runIf(CAN_INJECT_FAULTS)("backups, lost writes and secrets", () => {
     const lost = await cluster.getMasterHost();
     const other = cluster.hosts.find((host) => host !== lost)!;
     await controlHost("stop", lost);
-    await waitFor("a failover", async () => (await cluster.getMasterHost(other).catch(() => lost)) !== lost);
+    await waitUntil(
+      "a failover",
+      async () => (await cluster.getMasterHost(other).catch(() => lost)) !== lost,
+    );
     await cluster.vedetteOn(other, "connect-master", "--", "SET", "archived", "yes");
     await cluster.vedetteOn(other, "backup", "--scheduled");
     const time = new Date().toISOString().replace(/\.\d+Z$/, "Z");
@@ -171,7 +175,7 @@ describe.runIf(CAN_INJECT_FAULTS)("backups, lost writes and secrets", () => {
       );
       return code === 0 && out.trim();
     };
-    expect(await waitFor("the archive covers the write", inspect)).toBe("yes");
+    expect(await waitUntil("the archive covers the write", inspect)).toBe("yes");
     await controlHost("start", lost);
   });
 
@@ -224,7 +228,7 @@ describe.runIf(HAS_HOSTS && SPARE_HOST !== undefined)("adoption", () => {
 
   it("adopts a server with a replica and a Sentinel, rolls back, and then migrates", async () => {
     const address = await startOldDeployment();
-    await waitFor("the old replica", async () =>
+    await waitUntil("the old replica", async () =>
       (await queryOldServer("ROLE").catch(() => "")).includes("7001"),
     );
     await queryOldServer("SET order old");

@@ -1,6 +1,5 @@
 import { join } from "node:path";
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from "vitest";
-import { pollUntil } from "../../src/base/clock.ts";
 import type { StatusJson } from "../../src/cluster/status-json.ts";
 import { getHostUnitName } from "../../src/config/settings/host-settings.ts";
 import { getHostConfigPath, getHostTargetName } from "../../src/render/systemd/host-layout.ts";
@@ -14,6 +13,7 @@ import {
   runScriptOnHost,
 } from "../support/test-hosts.ts";
 import { unpackArchive } from "../support/unpack-archive.ts";
+import { waitFor } from "../support/wait-timeout.ts";
 
 describe.runIf(HAS_HOSTS)("diagnostics and drills", () => {
   const cluster = new HostsCluster();
@@ -46,7 +46,11 @@ describe.runIf(HAS_HOSTS)("diagnostics and drills", () => {
     const drill = cluster.runOn(other, "drill", "slow-replica", "--yes");
     const findLine = async () =>
       /^drill slow-replica in progress .*/m.exec((await cluster.runOn(observer, "status")).out)?.[0] ?? null;
-    const line = await pollUntil(findLine, { timeoutMs: 60_000, intervalMs: 1_000 });
+    const line = await waitFor("the status to show the drill", findLine, {
+      timeoutMs: 60_000,
+      intervalMs: 1_000,
+      describeState: () => cluster.runOn(observer, "status"),
+    });
     const { code, out, err } = await drill;
     expect(code, out + err).toBe(0);
     expect(line).toContain(`on host ${other})`);

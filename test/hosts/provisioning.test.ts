@@ -4,11 +4,10 @@ import { writeFileSync } from "node:fs";
 import { userInfo } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished, vi } from "vitest";
-import { pollUntil } from "../../src/base/clock.ts";
 import { resolvePackageFile } from "../../src/runtimes/control-plane/package-files.ts";
 import { HostsCluster, readProvisionedState } from "../support/hosts-cluster.ts";
 import { HAS_HOSTS, HOST_NAMES, runOnHost, runScriptOnHost, SSH_CONFIG } from "../support/test-hosts.ts";
-import { WaitTimeoutError } from "../support/wait-timeout.ts";
+import { waitFor } from "../support/wait-timeout.ts";
 
 const [FIRST = "", SECOND = "", THIRD = ""] = HOST_NAMES;
 const OTHER_PORTS = "redis: { port: 7000 }\nsentinel: { port: 27000 }\n";
@@ -195,8 +194,10 @@ describe.runIf(HAS_HOSTS)("provisioning", () => {
       );
       return results.every(({ code }) => code === 1);
     };
-    if (!(await pollUntil(isGone, { timeoutMs: 60_000, intervalMs: 500 })))
-      throw new WaitTimeoutError("`vedette logs --follow` is still running on a host");
+    await waitFor(`\`vedette logs --follow\` to exit on all hosts`, isGone, {
+      timeoutMs: 60_000,
+      intervalMs: 500,
+    });
   });
 
   it("creates, changes and deletes a second cluster without affecting the first", async () => {

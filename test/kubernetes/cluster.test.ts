@@ -1,13 +1,13 @@
 import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
 import { describe, expect, it } from "vitest";
-import { pollUntil } from "../../src/base/clock.ts";
 import type { Address } from "../../src/cluster/snapshot.ts";
 import { runVedetteSync, spawnVedette } from "../support/cli.ts";
 import { retryUntilResolved, execForOutput } from "../support/kubernetes-cluster.ts";
 import { reserveTestPorts } from "../support/live-cluster.ts";
 import { createClientPods, measureWritesDuring } from "../support/pod-writer.ts";
 import { useKubernetesCluster } from "../support/shared-kubernetes-cluster.ts";
+import { waitFor } from "../support/wait-timeout.ts";
 
 /**
  * Tests a cluster that `vedette up` has deployed with ACL users, TLS and monitoring. Changes nothing outside
@@ -127,7 +127,11 @@ describe("cluster on Kubernetes", () => {
     const before = await cluster.getMasterEndpoint();
     await cluster.kubectl("delete", "pod", "-l", "vedette.io/role=master");
     const hasMasterMoved = async () => !["", before].includes(await cluster.getMasterEndpoint());
-    expect(await pollUntil(hasMasterMoved, { timeoutMs: 60_000, intervalMs: 500 })).toBe(true);
+    await waitFor("the master Service to select another pod", hasMasterMoved, {
+      timeoutMs: 60_000,
+      intervalMs: 500,
+      describeState: () => cluster.getMasterEndpoint(),
+    });
     const next = await cluster.getMasterEndpoint();
     await cluster.kubectl("scale", "statefulset/cache-supervisor", "--replicas=1");
     await cluster.kubectl("rollout", "status", "statefulset/cache-supervisor", "--timeout=3m");
@@ -195,7 +199,7 @@ describe("cluster on Kubernetes", () => {
         () => false,
       );
     try {
-      expect(await pollUntil(isConsoleReachable, { timeoutMs: 60_000, intervalMs: 500 })).toBe(true);
+      await waitFor("the console to respond", isConsoleReachable, { timeoutMs: 60_000, intervalMs: 500 });
       for (const asset of ["style.css", "live.js", "charts.js"])
         expect((await fetch(`http://127.0.0.1:${port}/${asset}`)).status, asset).toBe(200);
     } finally {

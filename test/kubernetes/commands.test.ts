@@ -1,12 +1,12 @@
 import { readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
-import { pollUntil } from "../../src/base/clock.ts";
 import { runVedetteSync } from "../support/cli.ts";
 import { retryUntilResolved, execForOutput } from "../support/kubernetes-cluster.ts";
 import { StandaloneServer } from "../support/standalone-server.ts";
 import { createClientPods, measureWritesDuring } from "../support/pod-writer.ts";
 import { useKubernetesCluster } from "../support/shared-kubernetes-cluster.ts";
+import { waitFor } from "../support/wait-timeout.ts";
 
 /**
  * Tests the commands that an operator runs from a workstation against a cluster in the current kubectl
@@ -117,7 +117,11 @@ it("restores a key from the safety copy of a crashed replica, and deletes the co
   await cluster.vedette("start", replica);
   await cluster.waitUntilHealthy();
   const findCopy = async () => (await listCopyIds()).find((id) => !earlier.includes(id));
-  const id = (await pollUntil(findCopy, { timeoutMs: 60_000, intervalMs: 1_000 })) ?? "";
+  const id = await waitFor("a new safety copy", findCopy, {
+    timeoutMs: 60_000,
+    intervalMs: 1_000,
+    describeState: listCopyIds,
+  });
   await cluster.vedette("restore", id, "--keys", "stray", "--yes");
   expect(await runOnMaster("GET", "stray")).toBe("value");
   await cluster.vedette("backup", "delete", id, "--yes");

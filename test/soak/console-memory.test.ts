@@ -53,6 +53,7 @@ it(
           .every((size) => size > first * MAX_HEAP_GROWTH_FACTOR);
         return isLarger || rssBytes > MAX_CONSOLE_RSS_BYTES ? { taken: rssBytes, sizes } : null;
       };
+      // allow-poll: the test passes if the memory does not grow for the whole time window
       const grown = await pollUntil(detectMemoryGrowth, {
         timeoutMs: TEST_MINUTES * MINUTE_MS,
         intervalMs: MINUTE_MS,

@@ -3,13 +3,13 @@ import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Redis } from "ioredis";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { pollUntil } from "../../src/base/clock.ts";
 import { DockerEngine, findDockerBlocker } from "../support/docker-engine.ts";
 import { importRedisImage } from "../support/docker-image.ts";
 import { listEnginePids } from "../support/docker-orphans.ts";
 import { allocateTestSubnet } from "../support/docker-setup.ts";
 import { reserveTestPorts } from "../support/live-cluster.ts";
 import { ENGINE_IMAGES } from "../../src/config/settings/default-images.ts";
+import { waitFor } from "../support/wait-timeout.ts";
 
 const IMAGE = ENGINE_IMAGES.redis;
 
@@ -70,7 +70,9 @@ describe("Docker engine for tests", () => {
     const port = await reserveTestPorts(1);
     const engine = await startEngine();
     const bridge = await runRedis(engine, port);
-    expect(await pollUntil(() => tryPingAndSave(port), { timeoutMs: 20_000 })).toBe("OK");
+    expect(
+      await waitFor("the server to reply and save", () => tryPingAndSave(port), { timeoutMs: 20_000 }),
+    ).toBe("OK");
     expect(existsSync(bridge)).toBe(true);
     expect(listEnginePids(engine.dir).length).toBeGreaterThanOrEqual(4); // engine, containerd, shim, init
     await engine.stop();
@@ -81,7 +83,9 @@ describe("Docker engine for tests", () => {
     const port = await reserveTestPorts(1);
     const [owned, orphan] = [await startEngine(), await startEngine()];
     const bridge = await runRedis(orphan, port);
-    expect(await pollUntil(() => tryPingAndSave(port), { timeoutMs: 20_000 })).toBe("OK");
+    expect(
+      await waitFor("the server to reply and save", () => tryPingAndSave(port), { timeoutMs: 20_000 }),
+    ).toBe("OK");
     writeFileSync(join(orphan.dir, "owner"), `${spawnSync("true").pid} 1`);
 
     await startEngine();

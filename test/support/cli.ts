@@ -3,12 +3,11 @@ import { once } from "node:events";
 import { cpSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { text as readAll } from "node:stream/consumers";
-import { pollUntil } from "../../src/base/clock.ts";
 import { listProgramWords, PROGRAM_VARIABLE } from "../../src/base/program-name.ts";
 import type { Io } from "../../src/terminal/io.ts";
 import { runCli } from "../../src/cli/main.ts";
 import { NO_COLORS } from "../../src/terminal/colors.ts";
-import { WaitTimeoutError } from "./wait-timeout.ts";
+import { waitFor } from "./wait-timeout.ts";
 
 /** The exit code, stdout and stderr of a CLI run. */
 export interface CliResult {
@@ -48,8 +47,11 @@ export async function waitForHealthSuccess(cwd: string): Promise<void> {
     lastOutput = out + err;
     return code === 0;
   };
-  if (await pollUntil(isHealthy, { timeoutMs: 30_000, intervalMs: 500 })) return;
-  throw new WaitTimeoutError(`the cluster is not healthy:\n${lastOutput}`);
+  await waitFor(`\`vedette health\` to succeed`, isHealthy, {
+    timeoutMs: 30_000,
+    intervalMs: 500,
+    describeState: () => lastOutput,
+  });
 }
 
 /** Runs the built CLI with additional environment variables, such as a PATH that contains stub binaries. */

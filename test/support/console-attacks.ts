@@ -1,12 +1,12 @@
 import { once } from "node:events";
 import { expect } from "vitest";
-import { pollUntil } from "../../src/base/clock.ts";
 import { getConsolePassword } from "../../src/runtimes/control-plane/secrets/aux-service-secrets.ts";
 import { spawnVedette } from "./cli.ts";
 import { CONSOLE_PAGE_PATHS } from "./console-fixtures.ts";
 import { createAnonymousLogin, probeAccess, findLeakedLogins } from "./access-probe.ts";
 import { reserveTestPorts, type LiveCluster } from "./live-cluster.ts";
 import { ATTACKER_PRIVILEGES, type AttackerPrivilege } from "./threat-model.ts";
+import { waitFor } from "./wait-timeout.ts";
 
 const PAGES = [
   ...CONSOLE_PAGE_PATHS,
@@ -63,8 +63,10 @@ export async function withConsole<T>(
   let stderr = "";
   child.stderr?.setEncoding("utf8").on("data", (text: string) => (stderr += text));
   try {
-    const isReady = await pollUntil(async () => stderr.includes("Ctrl-C"), { timeoutMs: 30_000 });
-    expect(isReady, stderr).toBe(true);
+    await waitFor("the console to start", async () => stderr.includes("Ctrl-C"), {
+      timeoutMs: 30_000,
+      describeState: () => stderr,
+    });
     return await use({ url: `http://127.0.0.1:${port}`, link: /http\S+\/share\/\S+/.exec(stderr)?.[0] });
   } finally {
     child.kill("SIGKILL");

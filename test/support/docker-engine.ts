@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import { pollUntil } from "../../src/base/clock.ts";
 import { listEnginePids, killPids, recordEngineOwner, acquireOrphanedEngines } from "./docker-orphans.ts";
-import { WaitTimeoutError } from "./wait-timeout.ts";
+import { waitFor } from "./wait-timeout.ts";
 
 const REQUIRED_BINARIES = ["dockerd", "docker", "docker-compose", "containerd"];
 /** The address range that contains the subnets of all test clusters. */
@@ -63,6 +63,7 @@ export class DockerEngine {
    */
   private static async cleanUpOrphan(dir: string): Promise<void> {
     killPids(listEnginePids(dir));
+    // allow-poll: a best-effort cleanup, which continues with the processes that remain
     await pollUntil(async () => listEnginePids(dir).length === 0, { timeoutMs: STOP_TIMEOUT_MS });
     const engine = new DockerEngine(dir, respawnDaemon(dir));
     try {
@@ -74,10 +75,11 @@ export class DockerEngine {
   }
 
   private async waitUntilReady(): Promise<void> {
-    if (await pollUntil(() => this.isResponding(), { timeoutMs: START_TIMEOUT_MS, intervalMs: 50 })) return;
-    const logTail = readFileSync(join(this.dir, "log"), "utf8").split("\n").slice(-20).join("\n");
-    await this.stop();
-    throw new WaitTimeoutError(`dockerd did not start:\n${logTail}`);
+    await waitFor("dockerd to start", () => this.isResponding(), {
+      timeoutMs: START_TIMEOUT_MS,
+      intervalMs: 50,
+      describeState: () => readFileSync(join(this.dir, "log"), "utf8").split("\n").slice(-20).join("\n"),
+    });
   }
 
   get socket(): string {
@@ -134,13 +136,17 @@ export class DockerEngine {
     const pids = (await this.docker("inspect", "-f", "{{.State.Pid}}", ...ids)).split("\n").map(Number);
     this.signalAll("SIGKILL");
     killPids([...pids, ...listEnginePids(this.dir)]);
-    await pollUntil(async () => this.hasExited(), { timeoutMs: STOP_TIMEOUT_MS, intervalMs: 20 });
+    await waitFor("dockerd to exit", async () => this.hasExited(), {
+      timeoutMs: STOP_TIMEOUT_MS,
+      intervalMs: 20,
+    });
     this.process = respawnDaemon(this.dir);
     await this.waitUntilReady();
   }
 
   private async terminate(): Promise<void> {
     this.signalAll("SIGTERM");
+    // allow-poll: a daemon that does not stop in time is killed
     if (
       (await pollUntil(async () => this.hasExited(), { timeoutMs: STOP_TIMEOUT_MS, intervalMs: 50 })) === null
     )

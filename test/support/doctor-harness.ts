@@ -1,10 +1,9 @@
-import { pollUntil } from "../../src/base/clock.ts";
 import type { Diagnosis } from "../../src/features/diagnostics/doctor/diagnosis.ts";
 import type { Context } from "../../src/engine/context.ts";
 import type { DiagnosticsOptions } from "../../src/features/diagnostics/doctor/collect/collect-diagnostics.ts";
 import { collectDiagnoses, applyDoctorFixes } from "../../src/features/diagnostics/doctor/doctor.ts";
 import type { LiveCluster } from "./live-cluster.ts";
-import { WaitTimeoutError } from "./wait-timeout.ts";
+import { waitFor } from "./wait-timeout.ts";
 
 /** Codes of findings that depend on the test host rather than on the cluster. */
 const HOST_FINDING_CODES: ReadonlySet<string> = new Set(["OVERCOMMIT_OFF", "HUGE_PAGES", "OUTSIDE_SERVICE"]);
@@ -110,10 +109,11 @@ export class DoctorHarness {
       );
       return listSortedLabels(last).join(", ") === sorted && isAcceptable(last) ? last : null;
     };
-    const found = await pollUntil(pollFindings, { timeoutMs: FINDING_TIMEOUT_MS, intervalMs: 200 });
-    if (found !== null) return found;
-    const lines = last.map((diagnosis) => `  ${formatLabel(diagnosis)}: ${diagnosis.message}`);
-    throw new WaitTimeoutError(`expected ${sorted}, found\n${lines.join("\n")}`);
+    return waitFor(`exactly the findings [${sorted}]`, pollFindings, {
+      timeoutMs: FINDING_TIMEOUT_MS,
+      intervalMs: 200,
+      describeState: () => last.map((diagnosis) => `${formatLabel(diagnosis)}: ${diagnosis.message}`),
+    });
   }
 }
 

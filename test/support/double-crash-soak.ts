@@ -1,4 +1,3 @@
-import { pollUntil } from "../../src/base/clock.ts";
 import type { Snapshot } from "../../src/cluster/snapshot.ts";
 import type { ReceivedSentinelEvent } from "../../src/features/history/sentinel-subscription.ts";
 import { MasterAddressPoller } from "../../src/features/drills/drill-observer.ts";
@@ -8,6 +7,7 @@ import { WriteProber } from "./write-prober.ts";
 import { createSeededRandom } from "./seeded-random.ts";
 import { TrackingWriter } from "./tracking-writer.ts";
 import { watchSentinels } from "./watch-sentinels.ts";
+import { waitFor } from "./wait-timeout.ts";
 
 /** The outcome of one round in which the master and then its successor were killed. */
 export interface DoubleCrashResult {
@@ -96,8 +96,10 @@ async function crashTwice(
   try {
     if (frozenSentinel !== null) await cluster.runtime.control.injectFault(frozenSentinel, "hang");
     await cluster.runtime.control.injectFault(first, "kill");
-    const second = await pollUntil(findSuccessor, { timeoutMs: RECOVERY_TIMEOUT_MS, intervalMs: 5 });
-    if (typeof second !== "string") throw new Error(`no replica was promoted to replace ${first}`);
+    const second = await waitFor(`a replica to replace ${first}`, findSuccessor, {
+      timeoutMs: RECOVERY_TIMEOUT_MS,
+      intervalMs: 5,
+    });
     await cluster.ctx.clock.sleep(secondCrashDelayMs);
     const snapshot = await cluster.observe();
     const secondCrashAt = performance.now();

@@ -3,9 +3,8 @@ import { once } from "node:events";
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { createInterface } from "node:readline";
-import { pollUntil } from "../../src/base/clock.ts";
 import type { RunnableGuide } from "./client-guides.ts";
-import { WaitTimeoutError } from "./wait-timeout.ts";
+import { waitFor } from "./wait-timeout.ts";
 
 export type CommandLine = readonly [program: string, ...args: string[]];
 
@@ -96,15 +95,17 @@ export class ExampleClient {
   /** Waits until `count` more writes are acknowledged. Throws if the process exits or the timeout expires. */
   async waitForWrites(count: number, timeoutMs = 60_000): Promise<void> {
     const target = this.acknowledged.length + count;
-    const checkProgress = async () =>
-      this.acknowledged.length >= target ? true : this.hasExited() ? false : null;
-    const result = await pollUntil(checkProgress, { timeoutMs, intervalMs: 20 });
-    if (result === true) return;
-    const details = `errors: ${this.errors.slice(-5).join(", ")}\n${this.stderrTail}`;
-    if (result === false) throw new Error(`${this.name} has exited; ${details}`);
-    throw new WaitTimeoutError(
-      `${this.name} did not complete ${count} writes in ${timeoutMs} ms; ${details}`,
-    );
+    const describeState = () => `errors: ${this.errors.slice(-5).join(", ")}\n${this.stderrTail}`;
+    const hasProgressed = async () => {
+      if (this.acknowledged.length >= target) return true;
+      if (this.hasExited()) throw new Error(`${this.name} has exited; ${describeState()}`);
+      return false;
+    };
+    await waitFor(`${count} writes by ${this.name}`, hasProgressed, {
+      timeoutMs,
+      intervalMs: 20,
+      describeState,
+    });
   }
 
   /** Returns the end of the client's stderr, under a header with its name. */

@@ -5,21 +5,19 @@ import { connect as connectSocket, createServer, type AddressInfo, type Socket }
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { onTestFinished, vi } from "vitest";
-import { pollUntil } from "../../src/base/clock.ts";
 import type { Address } from "../../src/cluster/snapshot.ts";
 import { connect, withConnection } from "../../src/redis/connection.ts";
 import { removeTree } from "../../src/state/state-files.ts";
 import { runVedetteInProcess, type CliResult } from "./cli.ts";
 import { reserveTestPorts } from "./live-cluster.ts";
-import { WaitTimeoutError } from "./wait-timeout.ts";
+import { waitFor } from "./wait-timeout.ts";
 
 const HOST = "127.0.0.1";
 
 /** Waits until the text that `read` returns contains `expected`. Errors count as "not yet". */
 export async function waitForText(read: () => unknown, expected: string): Promise<void> {
   const hasText = async () => String(await Promise.resolve(read()).catch(() => "")).includes(expected);
-  if (await pollUntil(hasText, { timeoutMs: 30_000, intervalMs: 50 })) return;
-  throw new WaitTimeoutError(`timed out waiting for "${expected}"`);
+  await waitFor(`"${expected}"`, hasText, { timeoutMs: 30_000, intervalMs: 50, describeState: read });
 }
 
 /** Formats addresses for `--sentinels` and `--replicas`. */

@@ -3,10 +3,9 @@ import { once } from "node:events";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { pollUntil } from "../../src/base/clock.ts";
 import { connect, type ConnectOptions } from "../../src/redis/connection.ts";
 import { reserveTestPorts } from "./live-cluster.ts";
-import { WaitTimeoutError } from "./wait-timeout.ts";
+import { waitFor } from "./wait-timeout.ts";
 
 export const TLS_MASTER_NAME = "tlsmaster";
 export const TLS_CLUSTER_USER = { username: "app", password: "app-secret" };
@@ -83,8 +82,10 @@ export class ExternalTlsCluster {
     };
     const isDiscoveryComplete = async () =>
       (await Promise.all(this.sentinelPorts.map(hasDiscoveredAll))).every(Boolean);
-    if ((await pollUntil(isDiscoveryComplete, { timeoutMs: 30_000, intervalMs: 100 })) === null)
-      throw new WaitTimeoutError("the TLS cluster did not become healthy");
+    await waitFor("the Sentinels of the TLS cluster to discover all nodes", isDiscoveryComplete, {
+      timeoutMs: 30_000,
+      intervalMs: 100,
+    });
   }
 
   private issueCertificates(): void {

@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 import { resumeFrozenMaster } from "../../src/features/drills/revert-fault.ts";
-import { systemClock, pollUntil } from "../../src/base/clock.ts";
+import { systemClock } from "../../src/base/clock.ts";
 import { MasterAddressPoller } from "../../src/features/drills/drill-observer.ts";
 import type { ReceivedSentinelEvent } from "../../src/features/history/sentinel-subscription.ts";
 import { readHistoryFile } from "../../src/state/history-file.ts";
@@ -10,6 +10,7 @@ import { WriteProber } from "./write-prober.ts";
 import { createSeededRandom, shuffle } from "./seeded-random.ts";
 import { TrackingWriter } from "./tracking-writer.ts";
 import { watchSentinels } from "./watch-sentinels.ts";
+import { waitFor } from "./wait-timeout.ts";
 
 /**
  * The faults injected into the master process: kill it, freeze it, or freeze it and kill it shortly before or
@@ -185,8 +186,10 @@ class FailoverSoakRunner {
       const reported = this.masterPoller.getMajorityAddress();
       return reported !== null && reported.port !== oldMaster.port;
     };
-    if ((await pollUntil(hasNewMaster, { timeoutMs: RECOVERY_TIMEOUT_MS, intervalMs: 5 })) === null)
-      throw new Error(`no replica was promoted to replace ${oldMaster.id}`);
+    await waitFor(`a replica to replace ${oldMaster.id}`, hasNewMaster, {
+      timeoutMs: RECOVERY_TIMEOUT_MS,
+      intervalMs: 5,
+    });
   }
 
   private formatEvents(): string {

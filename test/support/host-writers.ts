@@ -99,6 +99,7 @@ export class HostWriters {
   async waitForWrites(matches = ({ confirmed }: HostWrite) => confirmed): Promise<void> {
     const startIndex = this.writes.length;
     const hasWrites = async () => this.writes.slice(startIndex).filter(matches).length >= 20;
+    // allow-poll: a timeout must stop the clients before it fails the test
     if (await pollUntil(hasWrites, { timeoutMs: 120_000 })) return;
     await this.stop();
     const lastWrite = JSON.stringify(this.writes.at(-1));

@@ -16,7 +16,7 @@ import {
   runScriptOnHost,
   SSH_CONFIG,
 } from "./test-hosts.ts";
-import { WaitTimeoutError } from "./wait-timeout.ts";
+import { waitFor } from "./wait-timeout.ts";
 import { copyClusterLogs } from "./kept-logs.ts";
 
 /** A test cluster on the hosts in `TEST_HOSTS`. This machine is its workstation. */
@@ -125,9 +125,11 @@ export class HostsCluster {
       if (out.includes("lost-writes")) await this.collectLostWrites();
       return true;
     };
-    if (await pollUntil(isHealthy, { timeoutMs, intervalMs: 500 })) return;
-    const { out, err } = await this.runOn(observer, "status");
-    throw new WaitTimeoutError(`the cluster is not healthy after ${timeoutMs} ms:\n${out}${err}`);
+    const describeState = async () => {
+      const { out, err } = await this.runOn(observer, "status");
+      return out + err;
+    };
+    await waitFor("the cluster to be healthy", isHealthy, { timeoutMs, intervalMs: 500, describeState });
   }
 
   /**
@@ -141,6 +143,7 @@ export class HostsCluster {
       this.lostWrites.slice(firstIndex).reduce((sum, { commands }) => sum + (commands ?? Infinity), 0) >=
       count;
     const poll = async () => isReported() || this.collectLostWrites().then(isReported);
+    // allow-poll: the caller asserts the result, with the cluster's details
     return (await pollUntil(poll, { timeoutMs: 60_000, intervalMs: 1_000 })) !== null;
   }
 

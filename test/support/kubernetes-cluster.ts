@@ -82,6 +82,7 @@ export async function retryUntilResolved(work: () => Promise<unknown>, timeoutMs
       () => true,
       () => false,
     );
+  // allow-poll: after a timeout, one more attempt throws its own error
   if ((await pollUntil(attempt, { timeoutMs, intervalMs: 1_000 })) === null) await work();
 }
 

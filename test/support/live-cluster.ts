@@ -16,7 +16,7 @@ import { removeTree } from "../../src/state/state-files.ts";
 import { ensureSecrets, readSecrets } from "../../src/runtimes/control-plane/secrets/cluster-secrets.ts";
 import { loadTopology } from "../../src/config/load-topology.ts";
 import { listAllNodes, type NodeId, type RuntimeKind, type Topology } from "../../src/config/topology.ts";
-import { WaitTimeoutError } from "./wait-timeout.ts";
+import { waitFor, WaitTimeoutError } from "./wait-timeout.ts";
 import type { SupervisableRuntime } from "../../src/runtimes/runtime.ts";
 import { inspectAuxServices } from "../../src/runtimes/interface/aux-service-host.ts";
 import { formatLogTail } from "../../src/runtimes/local/process-launcher.ts";
@@ -39,7 +39,7 @@ const CLUSTERS_DIR = process.env["TEST_CLUSTERS_IN"] ?? tmpdir();
 export const NO_AUTH_YAML = "security: { auth: off }\n";
 
 /** Polling intervals for waits. One observation costs about 10 ms of CPU time. */
-const POLL_OPTIONS = { intervalMs: 200, maxIntervalMs: 300 };
+const POLL_OPTIONS = { stretches: true, intervalMs: 200, maxIntervalMs: 300 };
 
 /**
  * Sentinel periods that are much shorter than the defaults, so that tests do not spend their time waiting for
@@ -201,10 +201,11 @@ export class LiveCluster {
     await this.kill(oldMaster);
     const requestFailover = () => this.call(leader, "SENTINEL", "FAILOVER", this.topology.name);
     const isAccepted = async () => (await requestFailover().catch(() => null)) === "OK";
-    if ((await pollUntil(isAccepted, { timeoutMs: 20_000, intervalMs: 100 })) === null)
-      throw new WaitTimeoutError(
-        `${leader} did not accept the request to fail over ${oldMaster}\n${this.collectLogs()}`,
-      );
+    await waitFor(`${leader} to accept the request to fail over ${oldMaster}`, isAccepted, {
+      timeoutMs: 20_000,
+      intervalMs: 100,
+      describeState: () => this.collectLogs(),
+    });
     return (await this.waitForNewMaster(oldMaster)).master?.node ?? "";
   }
 
@@ -258,6 +259,7 @@ export class LiveCluster {
   async waitForConvergence(timeoutMs = 60_000): Promise<Snapshot> {
     let issues: string[] = [];
     let last: Snapshot | null = null;
+    // allow-poll: the type of the error depends on the last snapshot
     const converged = await pollUntil(
       async () => {
         last = await this.observe();
@@ -284,6 +286,7 @@ export class LiveCluster {
     timeoutMs = 60_000,
   ): Promise<Snapshot> {
     let last: Snapshot | null = null;
+    // allow-poll: the type of the error depends on the last snapshot
     const matching = await pollUntil(
       async () => {
         last = await this.observe();
@@ -321,8 +324,11 @@ export class LiveCluster {
       const { replId = null } = (await this.observe()).nodes.find(({ node }) => node === id) ?? {};
       return holdsFilesOf(this.runtime.data, id, replId);
     };
-    if ((await pollUntil(isLabeled, { timeoutMs: 60_000, ...POLL_OPTIONS })) === null)
-      throw new Error(`${id} has not labeled its files\n${this.collectLogs()}`);
+    await waitFor(`${id} to label its files`, isLabeled, {
+      timeoutMs: 60_000,
+      ...POLL_OPTIONS,
+      describeState: () => this.collectLogs(),
+    });
   }
 
   async killAll(): Promise<void> {

@@ -5,7 +5,6 @@ import { mkdirSync, mkdtempSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parse, stringify } from "yaml";
-import { pollUntil } from "../../src/base/clock.ts";
 import { tryOrNull } from "../../src/base/errors.ts";
 import { listAuxServices } from "../../src/config/aux-services.ts";
 import { loadTopology } from "../../src/config/load-topology.ts";
@@ -19,7 +18,7 @@ import { createHostsRuntime } from "../../src/runtimes/hosts/hosts-runtime.ts";
 import { removeTree } from "../../src/state/state-files.ts";
 import { runVedetteAsync, type CliResult } from "./cli.ts";
 import { reserveTestPorts } from "./live-cluster.ts";
-import { WaitTimeoutError } from "./wait-timeout.ts";
+import { waitFor } from "./wait-timeout.ts";
 import { listUnitScriptArgs } from "../../src/render/systemd/host-layout.ts";
 import { copyClusterLogs } from "./kept-logs.ts";
 
@@ -139,8 +138,7 @@ export class LoopbackHosts {
     const group = new HostGroup(this.getTopology(name));
     const isReady = async () =>
       listHostValues(await group.observe((api) => api.nodes.inspect(), [group.local])).length > 0;
-    if (!(await pollUntil(isReady, { timeoutMs: 30_000, intervalMs: 100 })))
-      throw new WaitTimeoutError(`the agent of host ${name} did not start`);
+    await waitFor(`the agent of host ${name} to start`, isReady, { timeoutMs: 30_000, intervalMs: 100 });
   }
 
   /** Stops a host's units in order, like a shutdown. */

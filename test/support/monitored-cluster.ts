@@ -1,8 +1,7 @@
-import { expect } from "vitest";
-import { pollUntil } from "../../src/base/clock.ts";
 import { fetchClusterAlerts } from "../../src/features/monitoring/prometheus-api.ts";
 import type { AlertName } from "../../src/config/settings/alert-defaults.ts";
 import { reserveTestPorts, LiveCluster } from "./live-cluster.ts";
+import { waitFor } from "./wait-timeout.ts";
 
 const POLL_OPTIONS = { timeoutMs: 60_000, intervalMs: 200 };
 
@@ -42,12 +41,15 @@ export async function waitForAlertsToFire(
   sustainCondition: () => Promise<unknown> = async () => {},
 ): Promise<void> {
   let last: string[] = [];
-  const met = await pollUntil(async () => {
-    await sustainCondition();
-    last = await listFiringAlerts(cluster);
-    return names.every((name) => last.includes(name));
-  }, POLL_OPTIONS);
-  expect([names, met, last]).toEqual([names, true, last]);
+  await waitFor(
+    `${names.join(", ")} to fire`,
+    async () => {
+      await sustainCondition();
+      last = await listFiringAlerts(cluster);
+      return names.every((name) => last.includes(name));
+    },
+    { ...POLL_OPTIONS, describeState: () => ({ firing: last }) },
+  );
 }
 
 /** Waits until none of the named alerts is firing. */
@@ -56,9 +58,12 @@ export async function waitForAlertsToResolve(
   names: readonly AlertName[],
 ): Promise<void> {
   let last: string[] = [];
-  const met = await pollUntil(async () => {
-    last = (await listFiringAlerts(cluster)).filter((name) => names.some((each) => each === name));
-    return last.length === 0;
-  }, POLL_OPTIONS);
-  expect([met, last], met ? "" : cluster.collectLogs()).toEqual([true, []]);
+  await waitFor(
+    `${names.join(", ")} to be resolved`,
+    async () => {
+      last = (await listFiringAlerts(cluster)).filter((name) => names.some((each) => each === name));
+      return last.length === 0;
+    },
+    { ...POLL_OPTIONS, describeState: () => `firing: ${last.join(", ")}\n${cluster.collectLogs()}` },
+  );
 }

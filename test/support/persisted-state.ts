@@ -1,10 +1,9 @@
 // Waits for state that reaches the disk some time after a write is acknowledged. A test that kills every node must
 // wait for the state that it expects to survive.
 import { readFileSync } from "node:fs";
-import { expect } from "vitest";
-import { pollUntil } from "../../src/base/clock.ts";
 import type { NodeId } from "../../src/config/topology.ts";
 import type { LiveCluster } from "./live-cluster.ts";
+import { waitFor } from "./wait-timeout.ts";
 
 /**
  * Waits until the key is in the node's AOF. While an fsync is in progress, `everysec` buffers
@@ -25,7 +24,7 @@ export async function waitForKeyInAof(cluster: LiveCluster, node: NodeId, key: s
       return null; // A file was replaced after the manifest was read.
     }
   };
-  expect(await pollUntil(isKeyWritten, { timeoutMs: 10_000 })).not.toBeNull();
+  await waitFor("the key to be written to the AOF", isKeyWritten, { timeoutMs: 10_000 });
 }
 
 /**
@@ -39,8 +38,8 @@ export async function waitForRecordedPositions(cluster: LiveCluster, keyCount: n
     const { positions } = await cluster.runtime.nodeRecords.read();
     return cluster.listDataNodeIds().every((id) => positions?.nodes[id]?.keys === keyCount);
   };
-  expect(
-    await pollUntil(areAllPositionsRecorded, { timeoutMs: 30_000 }),
-    `the recorded positions of all nodes have a key count of ${keyCount}`,
-  ).toBe(true);
+  await waitFor(`the recorded positions of all nodes to have ${keyCount} keys`, areAllPositionsRecorded, {
+    timeoutMs: 30_000,
+    describeState: () => cluster.runtime.nodeRecords.read(),
+  });
 }

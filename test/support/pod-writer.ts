@@ -154,6 +154,7 @@ export class PodWriter {
     const startIndex = this.writes.length;
     const isCounted = ({ master, confirmed }: AcknowledgedWrite) =>
       onNewMaster ? master !== this.writes[0]?.master : confirmed;
+    // allow-poll: a timeout must stop the writer before it fails the test
     if (
       await pollUntil(async () => this.writes.slice(startIndex).filter(isCounted).length > 50, {
         timeoutMs: 120_000,

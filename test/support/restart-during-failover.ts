@@ -1,7 +1,7 @@
-import { pollUntil } from "../../src/base/clock.ts";
 import type { LiveCluster } from "./live-cluster.ts";
 import { WriteProber } from "./write-prober.ts";
 import { TrackingWriter } from "./tracking-writer.ts";
+import { waitFor } from "./wait-timeout.ts";
 
 /**
  * Kills the master while a client writes, and restarts it during the Sentinel failover. Repeats this `rounds`
@@ -26,8 +26,10 @@ async function runRound(cluster: LiveCluster, writer: TrackingWriter, round: num
   await cluster.waitForConvergence();
   // Wait for enough confirmed writes to detect a loss, even on a busy host.
   const targetCount = writer.confirmed.length + 11;
-  if (!(await pollUntil(async () => writer.confirmed.length >= targetCount, { timeoutMs: 30_000 })))
-    throw new Error(`${label}: writes are not confirmed`);
+  await waitFor(`confirmed writes (${label})`, async () => writer.confirmed.length >= targetCount, {
+    timeoutMs: 30_000,
+    describeState: () => `${writer.confirmed.length} of ${targetCount}`,
+  });
   const oldMaster = await cluster.getMaster();
   const prober = new WriteProber(cluster).start();
   try {

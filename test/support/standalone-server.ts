@@ -4,11 +4,10 @@ import { mkdtempSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { removeTree } from "../../src/state/state-files.ts";
-import { pollUntil } from "../../src/base/clock.ts";
 import type { ConnectionCredentials } from "../../src/redis/access.ts";
 import { connect, type RedisConnection } from "../../src/redis/connection.ts";
 import { reserveTestPorts } from "./live-cluster.ts";
-import { WaitTimeoutError } from "./wait-timeout.ts";
+import { waitFor } from "./wait-timeout.ts";
 
 /**
  * A standalone Redis server that belongs to no managed cluster. It represents a user's existing deployment.
@@ -39,8 +38,7 @@ export class StandaloneServer {
     });
     const server = new StandaloneServer(port, password, child, dir);
     const ping = () => server.call("PING").catch(() => null);
-    if ((await pollUntil(ping, { timeoutMs: 10_000, intervalMs: 20 })) !== "PONG")
-      throw new WaitTimeoutError("the old server did not start");
+    await waitFor("the old server to start", ping, { timeoutMs: 10_000, intervalMs: 20 });
     return server;
   }
 
@@ -93,8 +91,10 @@ export class StandaloneServer {
       ];
       return subscriberCount === ports.length;
     };
-    if ((await pollUntil(areAllSubscribed, { timeoutMs: 20_000, intervalMs: 50 })) === null)
-      throw new WaitTimeoutError("the old Sentinels are not monitoring the old server");
+    await waitFor("the old Sentinels to monitor the old server", areAllSubscribed, {
+      timeoutMs: 20_000,
+      intervalMs: 50,
+    });
     return ports.map((port) => ({ host: "127.0.0.1", port }));
   }
 

@@ -1,10 +1,10 @@
 import { setTimeout as delay } from "node:timers/promises";
-import { pollUntil } from "../../src/base/clock.ts";
 import type { Address } from "../../src/cluster/snapshot.ts";
 import { NO_CREDENTIALS, type ConnectionCredentials } from "../../src/redis/access.ts";
 import { connect, type RedisConnection } from "../../src/redis/connection.ts";
 import { parseMasterAddress } from "../../src/redis/sentinel-replies.ts";
 import type { Topology } from "../../src/config/topology.ts";
+import { waitFor } from "./wait-timeout.ts";
 
 /** The pause between two writes of one client, and between two failed attempts to connect, in ms. */
 const WRITE_INTERVAL_MS = 2;
@@ -52,8 +52,10 @@ export class StickyLoad {
   /** Waits until this many further writes have been acknowledged. Throws on timeout. */
   async waitForWrites(count = 500): Promise<void> {
     const goal = this.acknowledged.length + count;
-    if (!(await pollUntil(async () => this.acknowledged.length >= goal, { timeoutMs: WRITES_TIMEOUT_MS })))
-      throw new Error(`fewer than ${count} writes were acknowledged in ${WRITES_TIMEOUT_MS / 1000} s`);
+    await waitFor(`${count} acknowledged writes`, async () => this.acknowledged.length >= goal, {
+      timeoutMs: WRITES_TIMEOUT_MS,
+      describeState: () => `${goal - this.acknowledged.length} are missing`,
+    });
   }
 
   /** Returns the longest time without an acknowledged write since `from` (monotonic ms), in ms. */

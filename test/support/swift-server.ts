@@ -16,7 +16,7 @@ import { tmpdir, userInfo } from "node:os";
 import { join } from "node:path";
 import { pollUntil } from "../../src/base/clock.ts";
 import { reserveTestPorts } from "./live-cluster.ts";
-import { WaitTimeoutError } from "./wait-timeout.ts";
+import { waitFor, WaitTimeoutError } from "./wait-timeout.ts";
 
 // Runs OpenStack Swift with its S3 API for tests. It is the only S3 server that Debian packages.
 
@@ -66,6 +66,7 @@ export async function startSwift(): Promise<SwiftServer> {
     await Promise.all(children.map(stopProcess));
     rmSync(dir, { recursive: true, force: true });
   };
+  // allow-poll: a timeout must stop the servers before it fails the test
   if (!(await pollUntil(() => areAllServersHealthy(basePort), { timeoutMs: STARTUP_TIMEOUT_MS }))) {
     const logs = SERVERS.map((server) => `${server}: ${readFileSync(join(dir, `${server}.log`), "utf8")}`);
     await stop();
@@ -183,9 +184,10 @@ function spawnServer(dir: string, server: string): ChildProcess {
 async function stopProcess(child: ChildProcess): Promise<void> {
   const hasExited = async () => child.exitCode !== null || child.signalCode !== null;
   child.kill("SIGTERM");
+  // allow-poll: a process that does not stop in time is killed
   if (await pollUntil(hasExited, { timeoutMs: 10_000 })) return;
   child.kill("SIGKILL");
-  await pollUntil(hasExited, { timeoutMs: 10_000 });
+  await waitFor("the killed Swift process to exit", hasExited, { timeoutMs: 10_000 });
 }
 
 async function areAllServersHealthy(basePort: number): Promise<boolean> {

@@ -1,8 +1,7 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { onTestFinished } from "vitest";
-import { pollUntil } from "../../src/base/clock.ts";
-import { WaitTimeoutError } from "./wait-timeout.ts";
+import { waitFor } from "./wait-timeout.ts";
 
 /** A Perl program that types `INJECTED` and a newline into every terminal that it can reach. */
 export const TYPE_INTO_TERMINALS =
@@ -22,8 +21,11 @@ export function openTerminal(line: string, cwd: string) {
   return {
     /** Types keys once the terminal shows `text`. */
     async typeAfter(text: string, keys: string): Promise<void> {
-      if (!(await pollUntil(async () => output.includes(text), { timeoutMs: 60_000, intervalMs: 50 })))
-        throw new WaitTimeoutError(`the terminal does not show ${text}:\n${output}`);
+      await waitFor(`the terminal to show ${text}`, async () => output.includes(text), {
+        timeoutMs: 60_000,
+        intervalMs: 50,
+        describeState: () => output,
+      });
       child.stdin.write(keys);
     },
     /** Waits until the command line has finished, and returns all that the terminal has shown. */

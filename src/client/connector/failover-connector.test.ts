@@ -1,9 +1,9 @@
 import { Redis } from "ioredis";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { pollUntil } from "../../base/clock.ts";
 import { FakeRedis } from "../../../test/support/fake-redis.ts";
 import { sentinelConnector } from "./sentinel-connector.ts";
 import type { SentinelSettings } from "./connector-settings.ts";
+import { waitFor } from "../../../test/support/wait-timeout.ts";
 
 interface Address {
   host: string;
@@ -86,13 +86,19 @@ function createClient(overrides: Partial<SentinelSettings> = {}): Redis {
   return redis;
 }
 
-function waitUntilOnNode(index: number): Promise<boolean | null> {
-  return pollUntil(async () => (await redis.get("who")) === String(index), POLL_OPTIONS);
+function waitUntilOnNode(index: number): Promise<boolean> {
+  return waitFor(
+    `the client to read from node ${index}`,
+    async () => (await redis.get("who")) === String(index),
+    { ...POLL_OPTIONS, describeState: () => redis.get("who") },
+  );
 }
 
 async function publishPromotion(replica: Address): Promise<void> {
-  expect(await pollUntil(async () => sentinels.every((each) => each.subscriberCount > 0), POLL_OPTIONS)).toBe(
-    true,
+  await waitFor(
+    "a subscriber on every Sentinel",
+    async () => sentinels.every((each) => each.subscriberCount > 0),
+    { ...POLL_OPTIONS, describeState: () => sentinels.map((each) => each.subscriberCount) },
   );
   const message = `slave ${replica.host}:${replica.port} ${replica.host} ${replica.port} @ ${MASTER_NAME} ${addressA().host} ${addressA().port}`;
   sentinels[0]?.publish("+failover-state-wait-promotion", message);
@@ -110,9 +116,11 @@ describe("failover connector", () => {
     state.roles.set("0", "slave");
     createClient();
     const reply = redis.get("who");
-    expect(
-      await pollUntil(async () => sentinels.every((each) => each.subscriberCount > 0), POLL_OPTIONS),
-    ).toBe(true);
+    await waitFor(
+      "a subscriber on every Sentinel",
+      async () => sentinels.every((each) => each.subscriberCount > 0),
+      { ...POLL_OPTIONS, describeState: () => sentinels.map((each) => each.subscriberCount) },
+    );
     state.roles.set("1", "master");
     state.sentinelViews = state.sentinelViews.map(() => ({ master: addressB(), epoch: 2 }));
     expect(await reply).toBe("1");
@@ -126,7 +134,7 @@ describe("failover connector", () => {
     state.sentinelViews = state.sentinelViews.map(() => ({ master: addressB(), epoch: 2 }));
     state.roles.set("1", "master");
     await reply;
-    expect(await waitUntilOnNode(1)).toBe(true);
+    await waitUntilOnNode(1);
   });
 
   it("switches back when the Sentinels keep reporting the old master and it is still master", async () => {
@@ -138,7 +146,7 @@ describe("failover connector", () => {
     redis.on("connect", () => ports.push(redis.stream.remotePort));
     await publishPromotion(addressB());
     await expect.poll(() => ports).toContain(addressB().port);
-    expect(await waitUntilOnNode(0)).toBe(true);
+    await waitUntilOnNode(0);
   });
 
   it("stays on the promoted replica while the other Sentinels still report the old master", async () => {
@@ -147,7 +155,7 @@ describe("failover connector", () => {
     state.roles.set("1", "master");
     state.sentinelViews[0] = { master: addressA(), epoch: 1, promoting: addressB() };
     await publishPromotion(addressB());
-    expect(await waitUntilOnNode(1)).toBe(true);
+    await waitUntilOnNode(1);
     let closeCount = 0;
     redis.on("close", () => closeCount++);
     // allow-sleep: several rechecks must pass without a reconnect
@@ -160,7 +168,7 @@ describe("failover connector", () => {
     createClient();
     expect(await redis.get("who")).toBe("0");
     await publishPromotion(addressB());
-    expect(await waitUntilOnNode(0)).toBe(true);
+    await waitUntilOnNode(0);
   });
 
   it("translates node addresses with natMap", async () => {
@@ -177,15 +185,17 @@ describe("failover connector", () => {
     createClient();
     await Promise.all([...others, redis].map((each) => each.get("who")));
     const countListeners = () => sentinels.map((each) => each.subscriberCount);
-    expect(await pollUntil(async () => countListeners().every((count) => count > 0), POLL_OPTIONS)).toBe(
-      true,
+    await waitFor(
+      "every listener to be registered",
+      async () => countListeners().every((count) => count > 0),
+      { ...POLL_OPTIONS, describeState: countListeners },
     );
     expect(countListeners()).toEqual([1, 1, 1]);
     expect(masterQueryCount).toBeLessThan(others.length); // One shared query, plus possibly a periodic recheck.
     for (const other of others) other.disconnect();
     state.roles.set("1", "master");
     await publishPromotion(addressB());
-    expect(await waitUntilOnNode(1)).toBe(true);
+    await waitUntilOnNode(1);
   });
 
   it("polls for the new master instead of subscribing when the Sentinels are near maxclients", async () => {
@@ -194,28 +204,34 @@ describe("failover connector", () => {
     expect(await redis.get("who")).toBe("0");
     state.roles = new Map([["1", "master"]]);
     state.sentinelViews = state.sentinelViews.map(() => ({ master: addressB(), epoch: 2 }));
-    expect(await waitUntilOnNode(1)).toBe(true);
+    await waitUntilOnNode(1);
     expect(sentinels.map((each) => each.subscriberCount)).toEqual([0, 0, 0]);
     state.clients = 75;
-    expect(
-      await pollUntil(async () => sentinels.every((each) => each.subscriberCount === 1), POLL_OPTIONS),
-    ).toBe(true);
+    await waitFor(
+      "exactly one subscriber on every Sentinel",
+      async () => sentinels.every((each) => each.subscriberCount === 1),
+      { ...POLL_OPTIONS, describeState: () => sentinels.map((each) => each.subscriberCount) },
+    );
   });
 
   it("closes its subscriptions after disconnect() and after quit()", async () => {
     for (const method of ["disconnect", "quit"] as const) {
       createClient();
       await redis.get("who");
-      expect(
-        await pollUntil(async () => sentinels.every((each) => each.subscriberCount > 0), POLL_OPTIONS),
-      ).toBe(true);
+      await waitFor(
+        "a subscriber on every Sentinel",
+        async () => sentinels.every((each) => each.subscriberCount > 0),
+        { ...POLL_OPTIONS, describeState: () => sentinels.map((each) => each.subscriberCount) },
+      );
       const closed = new Promise((resolve) => redis.once("end", resolve));
       if (method === "disconnect") redis.disconnect();
       else await redis.quit();
       await closed;
-      expect(
-        await pollUntil(async () => sentinels.every((each) => each.subscriberCount === 0), POLL_OPTIONS),
-      ).toBe(true);
+      await waitFor(
+        "all subscriptions to end",
+        async () => sentinels.every((each) => each.subscriberCount === 0),
+        { ...POLL_OPTIONS, describeState: () => sentinels.map((each) => each.subscriberCount) },
+      );
     }
   });
 });

@@ -1,11 +1,12 @@
 import { once } from "node:events";
 import { createServer, type AddressInfo } from "node:net";
 import { expect, it, onTestFinished } from "vitest";
-import { systemClock, pollUntil, type Clock } from "../../base/clock.ts";
+import { systemClock, type Clock } from "../../base/clock.ts";
 import { NO_CREDENTIALS } from "../../redis/access.ts";
 import type { Context } from "../../engine/context.ts";
 import { DrillWorkload } from "./drill-workload.ts";
 import type { MasterDiscoveryStrategy } from "./drill-writer.ts";
+import { waitFor } from "../../../test/support/wait-timeout.ts";
 
 /**
  * Starts a workload without readers against a fake master that gives every command the same reply after `slowMs`.
@@ -46,15 +47,16 @@ it("stops increasing the timeout after warm-up, which would inflate the write ga
   await workload.warmUp(2, "a drill");
   master.slowMs = 1_500; // With a growing timeout, the fourth attempt would succeed.
   const limit = workload.listFailedWrites().length + 5 * workload.writerCount;
-  expect(await pollUntil(async () => workload.listFailedWrites().length > limit, { timeoutMs: 15_000 })).toBe(
-    true,
-  );
+  await waitFor(`more than ${limit} failed writes`, async () => workload.listFailedWrites().length > limit, {
+    timeoutMs: 15_000,
+    describeState: () => workload.listFailedWrites().length,
+  });
 });
 
 it("reports the error that prevented a client from writing", async () => {
   const fastClock = { ...systemClock, monotonic: () => 10 * systemClock.monotonic() };
   const workload = await startWorkload({ reply: "-NOPERM permission denied", slowMs: 0 }, fastClock);
-  await pollUntil(async () => workload.listFailedWrites().length > 0, { timeoutMs: 15_000 });
+  await waitFor("a failed write", async () => workload.listFailedWrites().length > 0, { timeoutMs: 15_000 });
   await expect(workload.warmUp(2, "a drill")).rejects.toThrow(
     /no write from a test client was acknowledged .*NOPERM.*nothing was changed/,
   );

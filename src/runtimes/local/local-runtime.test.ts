@@ -4,13 +4,13 @@ import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { NO_SECRETS } from "../interface/credentials.ts";
 import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
-import { pollUntil } from "../../base/clock.ts";
 import { tryOrNull } from "../../base/errors.ts";
 import { readText } from "../../state/state-files.ts";
 import type { Topology } from "../../config/topology.ts";
 import { createLocalRuntime } from "./local-runtime.ts";
 import type { SupervisableRuntime } from "../runtime.ts";
 import { formatLogTail } from "./process-launcher.ts";
+import { waitFor } from "../../../test/support/wait-timeout.ts";
 
 // These tests run real processes with stubs instead of Redis. No Sentinel replies, so a data node waits to
 // start.
@@ -56,7 +56,11 @@ async function getState(node: string): Promise<string | undefined> {
 }
 
 const waitForState = (node: string, expected: string) =>
-  pollUntil(async () => (await getState(node)) === expected, { timeoutMs: 10_000, intervalMs: 10 });
+  waitFor(`${node} to be ${expected}`, async () => (await getState(node)) === expected, {
+    timeoutMs: 10_000,
+    intervalMs: 10,
+    describeState: () => getState(node),
+  });
 
 const countStarts = (): number =>
   existsSync(join(dir, "starts")) ? readFileSync(join(dir, "starts"), "utf8").trim().split("\n").length : 0;
@@ -86,9 +90,11 @@ describe("start", () => {
     );
     if (outcome !== "") expect(outcome).toContain("exit code 3");
     await waitForState(SENTINEL, "stopped");
-    await pollUntil(async () => runtime.processMonitor!.getExitReason(SENTINEL, null) !== null, {
-      timeoutMs: 5_000,
-    });
+    await waitFor(
+      "the Sentinel's exit reason",
+      async () => runtime.processMonitor!.getExitReason(SENTINEL, null) !== null,
+      { timeoutMs: 5_000 },
+    );
     expect(runtime.processMonitor!.getExitReason(SENTINEL, null)).toBe("exit code 3");
     expect(formatLogTail(SENTINEL, runtime.paths)).toContain("bad directive");
   });
@@ -97,7 +103,10 @@ describe("start", () => {
 describe("forced start as master", () => {
   it("starts without any Sentinel and consumes the force file", async () => {
     await start(NODE, { force: true });
-    expect(await pollUntil(async () => countStarts() === 1, { timeoutMs: 10_000 })).toBe(true);
+    await waitFor("the server's first start", async () => countStarts() === 1, {
+      timeoutMs: 10_000,
+      describeState: countStarts,
+    });
     expect(existsSync(runtime.paths.force(NODE))).toBe(false);
   });
 
@@ -105,12 +114,18 @@ describe("forced start as master", () => {
     await start(NODE);
     await waitForState(NODE, "waiting");
     expect(await start(NODE, { force: true })).toMatchObject({ alreadyRunning: true });
-    expect(await pollUntil(async () => countStarts() === 1, { timeoutMs: 10_000 })).toBe(true);
+    await waitFor("the server's first start", async () => countStarts() === 1, {
+      timeoutMs: 10_000,
+      describeState: countStarts,
+    });
   });
 
   it("does not force a later start if the node was already running", async () => {
     await start(NODE, { force: true });
-    await pollUntil(async () => countStarts() === 1, { timeoutMs: 10_000 });
+    await waitFor("the server's first start", async () => countStarts() === 1, {
+      timeoutMs: 10_000,
+      describeState: countStarts,
+    });
     expect(await start(NODE, { force: true })).toMatchObject({ alreadyRunning: true });
     expect(existsSync(runtime.paths.force(NODE))).toBe(false);
     await runtime.control.stop(NODE, "kill", 5_000);
@@ -143,7 +158,9 @@ describe("stop", () => {
       `trap '' TERM; touch '${dir.replaceAll("'", `'\\''`)}/deaf'; while :; do sleep 1; done`,
     );
     await start(SENTINEL);
-    await pollUntil(async () => existsSync(join(dir, "deaf")), { timeoutMs: 5_000 });
+    await waitFor("the Sentinel to ignore SIGTERM", async () => existsSync(join(dir, "deaf")), {
+      timeoutMs: 5_000,
+    });
     expect(await runtime.control.stop(SENTINEL, "graceful", 300)).toMatchObject({ outcome: "killed" });
     expect(await getState(SENTINEL)).toBe("stopped");
   });
@@ -155,7 +172,7 @@ describe("stop", () => {
       writeStub("redis-server", 'sleep 60 & echo $! >"${0%/*}/helper"; exec sleep 60');
       await start(NODE, { force: true });
       const readHelperPid = async () => Number(readText(join(dir, "bin/helper"))) || null;
-      const pid = await pollUntil(readHelperPid, { timeoutMs: 10_000 });
+      const pid = await waitFor("the PID of the helper process", readHelperPid, { timeoutMs: 10_000 });
       const isHelperRunning = () =>
         /\(sleep\) [^Z]/.test(tryOrNull(() => readFileSync(`/proc/${pid}/stat`, "utf8")) ?? "");
       await expect.poll(isHelperRunning, { timeout: 5_000 }).toBe(true);
@@ -178,7 +195,9 @@ describe("stop", () => {
       `trap '' TERM; touch '${dir.replaceAll("'", `'\\''`)}/deaf'; while :; do sleep 1; done`,
     );
     await start(NODE, { force: true });
-    await pollUntil(async () => existsSync(join(dir, "deaf")), { timeoutMs: 5_000 });
+    await waitFor("the node to ignore SIGTERM", async () => existsSync(join(dir, "deaf")), {
+      timeoutMs: 5_000,
+    });
     await expect(runtime.control.stop(NODE, "graceful", 300)).rejects.toThrow(
       /killing it would lose unsaved data/,
     );
@@ -192,7 +211,10 @@ describe("stop", () => {
     await runtime.control.stop(NODE, "graceful", 5_000);
     expect(existsSync(cleanStopFile)).toBe(false);
     await start(NODE, { force: true });
-    await pollUntil(async () => countStarts() === 1, { timeoutMs: 10_000 });
+    await waitFor("the server's first start", async () => countStarts() === 1, {
+      timeoutMs: 10_000,
+      describeState: countStarts,
+    });
     await runtime.control.stop(NODE, "graceful", 5_000);
     expect(existsSync(cleanStopFile)).toBe(true);
   });

@@ -1,5 +1,4 @@
 import { beforeEach, describe, expect, it } from "vitest";
-import { pollUntil } from "../../../src/base/clock.ts";
 import { AOF_ARCHIVE_POSITION_RECORD } from "../../../src/state/state-records.ts";
 import { runVedetteInProcess, runVedetteSync } from "../../support/cli.ts";
 import { LiveCluster, ONE_SENTINEL_YAML } from "../../support/live-cluster.ts";
@@ -42,7 +41,11 @@ describe("point-in-time recovery while the archived replica is behind", () => {
       counts.set(getUnixTime(), count);
       return getUnixTime() >= end;
     };
-    await pollUntil(write, { timeoutMs: 60_000, intervalMs: 100 });
+    await waitFor(`${seconds} s of writes`, write, {
+      timeoutMs: 60_000,
+      intervalMs: 100,
+      describeState: () => counts,
+    });
     counts.delete(getUnixTime());
     return counts;
   }

@@ -1,5 +1,4 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
-import { pollUntil } from "../../../src/base/clock.ts";
 import type { BackupManifest } from "../../../src/features/backup/backup-manifest.ts";
 import { openS3Store } from "../../../src/features/backup/store/open-store.ts";
 import { runVedetteInProcess } from "../../support/cli.ts";
@@ -7,6 +6,7 @@ import { LiveCluster, ONE_SENTINEL_YAML } from "../../support/live-cluster.ts";
 import { TEST_BUCKET, createS3Settings, stubAwsCredentials } from "../../support/s3-fixtures.ts";
 import { useSharedFixture } from "../../support/shared-cluster.ts";
 import { SWIFT_PAGE_SIZE, startSwift, type SwiftServer } from "../../support/swift-server.ts";
+import { waitFor } from "../../support/wait-timeout.ts";
 
 beforeEach(stubAwsCredentials);
 afterEach(() => vi.unstubAllEnvs());
@@ -109,7 +109,11 @@ describe("backups in a bucket with versioning", () => {
     const time = Math.ceil(Date.now() / 1000) * 1000;
     const isArchived = async () =>
       Date.parse((JSON.parse(await run("backup", "archive", "--json")) as { until: string }).until) > time;
-    expect(await pollUntil(isArchived, { timeoutMs: 30_000, intervalMs: 500 })).toBe(true);
+    await waitFor("the archive to reach the last write", isArchived, {
+      timeoutMs: 30_000,
+      intervalMs: 500,
+      describeState: () => run("backup", "archive", "--json"),
+    });
     const toTime = ["--to-time", new Date(time).toISOString()];
     await deleteObjects(/\.aof/);
     await run("restore", ...toTime, "--dry-run");

@@ -2,7 +2,7 @@ import { existsSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSy
 import { join } from "node:path";
 import { generateIdentity, identityToRecipient } from "age-encryption";
 import { beforeEach, describe, expect, it, onTestFinished } from "vitest";
-import { pollUntil, systemClock } from "../../../src/base/clock.ts";
+import { systemClock } from "../../../src/base/clock.ts";
 import { evaluateFindings } from "../../../src/cluster/evaluate-findings.ts";
 import { archiveAof } from "../../../src/features/backup/archive/archive-aof.ts";
 import {
@@ -31,7 +31,7 @@ const formatTime = (time: number) => `${new Date(time * 1000).toISOString().slic
  */
 async function waitForNextSecond(): Promise<number> {
   const now = getUnixTime();
-  await pollUntil(async () => getUnixTime() > now, { timeoutMs: 3_000, intervalMs: 20 });
+  await waitFor("the next second", async () => getUnixTime() > now, { timeoutMs: 3_000, intervalMs: 20 });
   return now;
 }
 
@@ -53,7 +53,10 @@ describe("archiving by the supervisor", () => {
       ((await cluster.runtime.store.read(AOF_ARCHIVE_POSITION_RECORD))?.restorableUntil ?? 0) / 1000,
     );
   const waitUntilArchived = (time: number) =>
-    pollUntil(async () => (await getArchiveEnd()) >= time, { timeoutMs: 30_000 });
+    waitFor(`the archive to reach ${time}`, async () => (await getArchiveEnd()) >= time, {
+      timeoutMs: 30_000,
+      describeState: getArchiveEnd,
+    });
   const waitForFirstArchive = () =>
     waitFor("the first archive", async () => (await getArchiveEnd()) > 0, { timeoutMs: 30_000 });
   const listReplicatedKeys = async () => {
@@ -71,12 +74,12 @@ describe("archiving by the supervisor", () => {
     const master = await cluster.getMaster();
     // The archive starts at its first base file. Its timestamps are the times at which the replica received
     // each write.
-    expect(await waitUntilArchived(getUnixTime())).toBe(true);
+    await waitUntilArchived(getUnixTime());
     for (const name of ["a", "b", "c"]) await cluster.writeReplicated(name, name);
     const before = await waitForNextSecond();
     await cluster.call(master, "FLUSHALL");
     await cluster.call(master, "SET", "after", "1");
-    expect(await waitUntilArchived(await waitForNextSecond())).toBe(true);
+    await waitUntilArchived(await waitForNextSecond());
     const result = await run("restore", "--to-time", formatTime(before), "--yes", "--json");
     expect(result.code, result.err).toBe(0);
     expect(JSON.parse(result.out)).toMatchObject({ keys: { db0: 3 }, problems: [] });
@@ -84,10 +87,10 @@ describe("archiving by the supervisor", () => {
     expect((await run("restore", "--commit", "--yes")).code).toBe(0);
 
     // A restore ends the chain, and the time until the next base is a gap. Choose a time after the gap.
-    expect(await waitUntilArchived(getUnixTime() + 1)).toBe(true);
+    await waitUntilArchived(getUnixTime() + 1);
     await cluster.writeReplicated("later", "1");
     const now = await waitForNextSecond();
-    expect(await waitUntilArchived(now + 1)).toBe(true);
+    await waitUntilArchived(now + 1);
     const listed = await run("backup", "list");
     expect(listed.out).toMatch(/time ranges available to restore --to-time/);
     const preview = runVedetteSync(
@@ -182,7 +185,10 @@ describe("AOF archive", () => {
       readdirSync(join(getDataDir(node), "appendonlydir")).find((name) => name.includes(".base."));
     const oldBaseFile = findBaseFile();
     await cluster.call(node, "BGREWRITEAOF");
-    expect(await pollUntil(async () => findBaseFile() !== oldBaseFile, { timeoutMs: 20_000 })).toBe(true);
+    await waitFor("a new AOF base file", async () => findBaseFile() !== oldBaseFile, {
+      timeoutMs: 20_000,
+      describeState: findBaseFile,
+    });
   }
 
   /**
@@ -198,9 +204,10 @@ describe("AOF archive", () => {
   }
 
   async function archiveUpTo(time: number): Promise<void> {
-    expect(
-      await pollUntil(async () => (await runArchiver()).until >= time * 1000, { timeoutMs: 15_000 }),
-    ).toBe(true);
+    await waitFor(`the archive to reach ${time}`, async () => (await runArchiver()).until >= time * 1000, {
+      timeoutMs: 15_000,
+      describeState: runArchiver,
+    });
   }
 
   it("fails if the AOF rewrite is killed, and the next run waits for a slow rewrite", async () => {
@@ -386,9 +393,10 @@ describe("AOF archive", () => {
     } finally {
       await cluster.runtime.control.injectFault(node, "continue");
     }
-    expect(await pollUntil(async () => (await countFullResyncs()) > before, { timeoutMs: 20_000 })).toBe(
-      true,
-    );
+    await waitFor("a full resync", async () => (await countFullResyncs()) > before, {
+      timeoutMs: 20_000,
+      describeState: countFullResyncs,
+    });
     await cluster.waitForConvergence();
     await cluster.call(master, "CONFIG", "SET", "client-output-buffer-limit", limits[1] ?? "");
     const next = await runArchiver();
@@ -479,7 +487,10 @@ describe("AOF archive", () => {
     const pendingBackup = createBackup(cluster.ctx, { store, from: null, full: false }, neverAborted);
     const hasBackupStarted = async () =>
       existsSync(store.location) && readdirSync(store.location).some((name) => name.startsWith(".tmp-"));
-    expect(await pollUntil(hasBackupStarted, { timeoutMs: 10_000 })).toBe(true);
+    await waitFor("the backup's temporary file", hasBackupStarted, {
+      timeoutMs: 10_000,
+      describeState: () => readdirSync(store.location),
+    });
     const archiving = runArchiver();
     await setSaveDelay("0");
     expect((await pendingBackup).verified).toMatchObject({ ok: true, problems: [] });

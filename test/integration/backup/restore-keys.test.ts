@@ -1,5 +1,4 @@
 import { beforeEach, expect, it, onTestFinished } from "vitest";
-import { pollUntil } from "../../../src/base/clock.ts";
 import { connectNode, requireNode } from "../../../src/engine/context.ts";
 import { withKeySource } from "../../../src/features/backup/key-restore/key-source.ts";
 import {
@@ -17,6 +16,7 @@ import { runVedetteInProcess } from "../../support/cli.ts";
 import { isCommandField, readDocumentedFields } from "../../support/documented-fields.ts";
 import { FORCED_FAILOVERS_YAML, LiveCluster } from "../../support/live-cluster.ts";
 import { useSharedCluster } from "../../support/shared-cluster.ts";
+import { waitFor } from "../../support/wait-timeout.ts";
 
 const getCluster = useSharedCluster(() =>
   LiveCluster.createAndStart(
@@ -243,7 +243,10 @@ it("counts a value as equal in any encoding, and as different if only its TTL or
 it("restores a key that has expired since only with --keep-expired", async () => {
   await redis.call("SET", "expiring", "value", "PX", 4_000);
   const id = await backUp();
-  await pollUntil(async () => (await redis.call("EXISTS", "expiring")) === 0, { timeoutMs: 10_000 });
+  await waitFor("the key to expire", async () => (await redis.call("EXISTS", "expiring")) === 0, {
+    timeoutMs: 10_000,
+    describeState: () => redis.call("PTTL", "expiring"),
+  });
   expect(await restoreKeys(id, "--keys", "*", "--dry-run")).toMatchObject({ missing: 0, expiredInSource: 1 });
   expect(await restoreKeys(id, "--keys", "*", "--keep-expired")).toMatchObject({ code: 0, created: 1 });
   expect(await redis.call("PTTL", "expiring")).toBe(-1);
@@ -253,7 +256,9 @@ it("copies keys from a point in time", async () => {
   await run("backup", "archive");
   await redis.call("SET", "timed", "before");
   const time = Math.ceil(Date.now() / 1000) * 1000 + 1_000;
-  await pollUntil(async () => Date.now() > time + 1_100, { timeoutMs: 10_000 });
+  await waitFor("the second after the recovery time to pass", async () => Date.now() > time + 1_100, {
+    timeoutMs: 10_000,
+  });
   await redis.call("DEL", "timed");
   await redis.call("WAIT", 1, 10_000);
   const toTime = new Date(time).toISOString().replace(".000", "");
@@ -261,7 +266,11 @@ it("copies keys from a point in time", async () => {
     await run("backup", "archive");
     return (await run("restore", "--to-time", toTime, "--keys", "timed", "--yes")).code === 0;
   };
-  await pollUntil(isCovered, { timeoutMs: 20_000, intervalMs: 1_000 });
+  await waitFor(`a successful key restore to ${toTime}`, isCovered, {
+    timeoutMs: 20_000,
+    intervalMs: 1_000,
+    describeState: () => run("restore", "--to-time", toTime, "--keys", "timed", "--dry-run"),
+  });
   expect(await redis.call("GET", "timed")).toBe("before");
 });
 

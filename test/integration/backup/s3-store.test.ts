@@ -2,7 +2,7 @@ import { createHash, randomBytes } from "node:crypto";
 import { Readable } from "node:stream";
 import { buffer } from "node:stream/consumers";
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test, vi } from "vitest";
-import { systemClock, pollUntil, type Clock } from "../../../src/base/clock.ts";
+import { systemClock, type Clock } from "../../../src/base/clock.ts";
 import { describeError, VedetteError } from "../../../src/base/errors.ts";
 import { openS3Store } from "../../../src/features/backup/store/open-store.ts";
 import type { BackupStore } from "../../../src/features/backup/store/backup-store.ts";
@@ -15,6 +15,7 @@ import {
   stubAwsCredentials,
 } from "../../support/s3-fixtures.ts";
 import { SWIFT_PAGE_SIZE, startSwift, type SwiftServer } from "../../support/swift-server.ts";
+import { waitFor } from "../../support/wait-timeout.ts";
 
 const MIB = 1024 * 1024;
 const PART_BYTES = 5 * MIB;
@@ -129,9 +130,11 @@ describe("S3 store on a Swift bucket", () => {
   test("lists a file only after its upload is complete", async () => {
     let during: unknown;
     const content = createRandomStream(12, async () => {
-      await pollUntil(async () => (await swift.listIncompleteUploads(TEST_BUCKET)).length > 0, {
-        timeoutMs: 10_000,
-      });
+      await waitFor(
+        "the multipart upload to start",
+        async () => (await swift.listIncompleteUploads(TEST_BUCKET)).length > 0,
+        { timeoutMs: 10_000 },
+      );
       during = [await store.list(), await swift.listIncompleteUploads(TEST_BUCKET)];
     });
     expect(await store.create("dump.rdb", content, BACKUP_CREATE_OPTIONS)).toBe(true);
@@ -166,7 +169,7 @@ describe("S3 store on a Swift bucket", () => {
     upload.catch(() => {});
     const isReadyToAbort = async () =>
       mib < 10 ? isStalled : (await swift.listIncompleteUploads(TEST_BUCKET)).length > 0;
-    expect(await pollUntil(isReadyToAbort, { timeoutMs: 10_000, intervalMs: 5 })).toBe(true);
+    await waitFor("the upload to start", isReadyToAbort, { timeoutMs: 10_000, intervalMs: 5 });
     controller.abort(new Error("Ctrl-C"));
     await expect(upload).rejects.toThrow("Ctrl-C");
     expect(content.destroyed).toBe(true);
@@ -193,9 +196,11 @@ describe("S3 store on a Swift bucket", () => {
       },
     );
     hanging.catch(() => {});
-    await pollUntil(async () => (await swift.listIncompleteUploads(TEST_BUCKET)).length > 0, {
-      timeoutMs: 10_000,
-    });
+    await waitFor(
+      "the multipart upload to start",
+      async () => (await swift.listIncompleteUploads(TEST_BUCKET)).length > 0,
+      { timeoutMs: 10_000 },
+    );
     await store.prepare("shop");
     expect(await swift.listIncompleteUploads(TEST_BUCKET)).toEqual(["redis/shop/killed.rdb"]);
     const clock = { ...systemClock, now: () => Date.now() + 25 * 3_600_000 };

@@ -9,7 +9,6 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import { expect, it, vi } from "vitest";
-import { pollUntil } from "../../../src/base/clock.ts";
 import { readSafetyCopyCatalog } from "../../../src/features/backup/safety-copies/copy-catalog.ts";
 import { renderSafetyCopiesSection } from "../../../src/features/backup/safety-copies/render-copies.ts";
 import { LocalNodeDataFileManager } from "../../../src/runtimes/local/local-data.ts";
@@ -17,7 +16,7 @@ import { NO_COLORS } from "../../../src/terminal/colors.ts";
 import { runVedetteInProcess } from "../../support/cli.ts";
 import { LiveCluster, ONE_SENTINEL_YAML } from "../../support/live-cluster.ts";
 import { useSharedFixture } from "../../support/shared-cluster.ts";
-import { WaitTimeoutError } from "../../support/wait-timeout.ts";
+import { waitFor } from "../../support/wait-timeout.ts";
 
 const REPLICA = "redis-slave-1";
 const KEYS = ["key:1", "key:2", "key:3"];
@@ -29,18 +28,23 @@ const getFixture = useSharedFixture(
       `redis: { port: BASE, replicas: 1 }\n${ONE_SENTINEL_YAML}`,
     );
     const copiesDir = join(cluster.topology.redis.nodes[1]!.dataDir, "held/copies");
-    await waitFor(async () =>
-      /^aof_rewrite_in_progress:0/m.test(String(await cluster.call(REPLICA, "INFO", "persistence"))),
+    await waitFor(
+      "the replica to finish its AOF rewrite",
+      async () =>
+        /^aof_rewrite_in_progress:0/m.test(String(await cluster.call(REPLICA, "INFO", "persistence"))),
+      WAIT_OPTIONS,
     );
     for (const key of KEYS) await cluster.writeReplicated(key, `value of ${key}`);
     await cluster.kill(REPLICA);
     await cluster.start(REPLICA);
     const label = await waitFor(
+      "the replica to make a safety copy",
       async () =>
         existsSync(copiesDir) &&
         readdirSync(copiesDir).find(
           (name) => existsSync(join(copiesDir, name.replace(/\.label$/, ""))) && name.endsWith(".label"),
         ),
+      WAIT_OPTIONS,
     );
     const original = join(cluster.dir, "original");
     cpSync(copiesDir, original, { recursive: true });
@@ -49,11 +53,7 @@ const getFixture = useSharedFixture(
   ({ cluster }) => cluster.destroy(),
 );
 
-async function waitFor<T>(check: () => Promise<T | false | undefined>): Promise<T> {
-  const result = await pollUntil(async () => (await check()) || null, { timeoutMs: 30_000 });
-  if (result === null) throw new WaitTimeoutError("the replica made no safety copy");
-  return result;
-}
+const WAIT_OPTIONS = { timeoutMs: 30_000 };
 
 const run = (...args: string[]) => runVedetteInProcess(getFixture().cluster.dir, ...args);
 const callMaster = (command: string, ...args: string[]) =>

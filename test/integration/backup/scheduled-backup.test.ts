@@ -1,7 +1,6 @@
 import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { beforeEach, expect, it } from "vitest";
-import { pollUntil } from "../../../src/base/clock.ts";
 import { parseBackupManifest } from "../../../src/features/backup/backup-manifest.ts";
 import { readText } from "../../../src/state/state-files.ts";
 import { runVedetteInProcess } from "../../support/cli.ts";
@@ -52,16 +51,17 @@ it("catches up on a missed backup, and completes it even if the supervisor is ki
   await cluster.call(await cluster.getMaster(), "EVAL", script, "0");
   await cluster.runtime.store.write(getScheduledRunRecord("backup"), missedRunRecord);
   const hasBackupStarted = async () => existsSync(join(cluster.topology.stateDir, "work"));
-  expect(await pollUntil(hasBackupStarted, { timeoutMs: 20_000, intervalMs: 5 })).toBe(true);
+  await waitFor("the scheduled backup to start", hasBackupStarted, { timeoutMs: 20_000, intervalMs: 5 });
   await cluster.runtime.supervisor.kill();
-  expect(
-    await pollUntil(async () => existsSync(cluster.topology.backup.dir) && listBackupIds().length === 1, {
-      timeoutMs: 30_000,
-    }),
-  ).toBe(true);
-  expect(
-    await pollUntil(async () => (await readScheduleRecord())?.running === false, { timeoutMs: 10_000 }),
-  ).toBe(true);
+  await waitFor(
+    "exactly one backup",
+    async () => existsSync(cluster.topology.backup.dir) && listBackupIds().length === 1,
+    { timeoutMs: 30_000, describeState: listBackupIds },
+  );
+  await waitFor("the scheduled backup to end", async () => (await readScheduleRecord())?.running === false, {
+    timeoutMs: 10_000,
+    describeState: readScheduleRecord,
+  });
   expect(await readScheduleRecord()).toMatchObject({ error: null, attempts: 1 });
   for (const node of cluster.listDataNodeIds())
     await cluster.call(node, "CONFIG", "SET", "rdb-key-save-delay", "0");
@@ -108,5 +108,8 @@ it("prunes old backups according to the retention policy after a scheduled backu
   await cluster.runtime.store.write(getScheduledRunRecord("backup"), missedRunRecord);
   const isPruned = async () =>
     listBackupIds().length === 1 && !previousIds.includes(listBackupIds()[0] ?? "");
-  expect(await pollUntil(isPruned, { timeoutMs: 30_000 })).toBe(true);
+  await waitFor("a new backup to replace the previous ones", isPruned, {
+    timeoutMs: 30_000,
+    describeState: listBackupIds,
+  });
 });

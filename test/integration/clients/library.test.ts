@@ -17,9 +17,9 @@ import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { Redis } from "ioredis";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { pollUntil } from "../../../src/base/clock.ts";
 import { openCluster, startCluster, UsageError, type RunningCluster } from "../../../src/index.ts";
 import { readGuideExamples } from "../../support/client-guides.ts";
+import { waitFor } from "../../support/wait-timeout.ts";
 
 const root = fileURLToPath(new URL("../../..", import.meta.url));
 
@@ -221,7 +221,10 @@ describe("the installed package", () => {
       caller.kill("SIGKILL");
     }
     const isCleanedUp = async () => readdirSync(dir).length === 0;
-    expect(await pollUntil(isCleanedUp, { timeoutMs: 10_000 })).toBe(true);
+    await waitFor("the cluster's directory to be deleted", isCleanedUp, {
+      timeoutMs: 10_000,
+      describeState: () => readdirSync(dir),
+    });
     expect(pids.filter(readCommandLine)).toEqual([]);
     const supervisors = readdirSync("/proc").filter(
       (pid) => /supervisor\.js/.test(readCommandLine(pid)) && readCommandLine(pid).includes(dir),

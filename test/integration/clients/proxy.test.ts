@@ -21,6 +21,7 @@ import { runVedetteInProcess } from "../../support/cli.ts";
 import { LOW_MAXCLIENTS_YAML, reserveTestPorts, LiveCluster } from "../../support/live-cluster.ts";
 import { listClusterSecrets } from "../../support/access-probes.ts";
 import { inspectAuxServices } from "../../../src/runtimes/interface/aux-service-host.ts";
+import { waitFor } from "../../support/wait-timeout.ts";
 
 const POLL_OPTIONS = { timeoutMs: 30_000, intervalMs: 50 };
 
@@ -52,7 +53,10 @@ function setUpProxyCluster(security: string): void {
 }
 
 async function waitForProxyRouting(): Promise<void> {
-  expect(await pollUntil(() => isProxyRoutingToMaster(cluster.ctx), POLL_OPTIONS)).toBe(true);
+  await waitFor("the proxy to route to the master", () => isProxyRoutingToMaster(cluster.ctx), {
+    ...POLL_OPTIONS,
+    describeState: () => cluster.collectLogs(),
+  });
 }
 
 /**
@@ -80,10 +84,10 @@ async function getMasterPort(): Promise<number> {
   return cluster.topology.redis.nodes.find(({ id }) => id === masterId)?.port ?? 0;
 }
 
-async function waitForClose(redis: RedisConnection): Promise<boolean> {
+async function waitForClose(redis: RedisConnection): Promise<void> {
   let isClosed = false;
   redis.onClose(() => (isClosed = true));
-  return (await pollUntil(async () => isClosed, POLL_OPTIONS)) === true;
+  await waitFor("the proxy to close the connection", async () => isClosed, POLL_OPTIONS);
 }
 
 async function getProxyPid(): Promise<number> {
@@ -98,9 +102,11 @@ describe("proxy with ACL users and TLS", () => {
 
   it("routes the write port to the master and the read port to a replica", async () => {
     expect(await getBackendPort()).toBe(await getMasterPort());
-    expect(
-      await pollUntil(async () => (await getBackendPort(port + 1)) !== (await getMasterPort()), POLL_OPTIONS),
-    ).toBe(true);
+    await waitFor(
+      "the read port to reach a replica",
+      async () => (await getBackendPort(port + 1)) !== (await getMasterPort()),
+      { ...POLL_OPTIONS, describeState: () => getBackendPort(port + 1) },
+    );
     const redis = await connectTo();
     expect(await redis.call("SET", "through", "the proxy")).toBe("OK");
     redis.close();
@@ -134,7 +140,10 @@ describe("proxy with ACL users and TLS", () => {
     const { tls } = cluster.ctx.access;
     const tlsSocket = tlsConnect({ port, host: "127.0.0.1", ...tls, checkServerIdentity: () => undefined });
     tlsSocket.on("error", () => {});
-    expect(await pollUntil(async () => plainSocket.closed && tlsSocket.closed, POLL_OPTIONS)).toBe(true);
+    await waitFor("the proxy to close both connections", async () => plainSocket.closed && tlsSocket.closed, {
+      ...POLL_OPTIONS,
+      describeState: () => ({ plain: plainSocket.closed, tls: tlsSocket.closed }),
+    });
     // An authenticated client may stay idle indefinitely.
     expect(await idle.call("PING")).toBe("PONG");
     idle.close();
@@ -148,7 +157,11 @@ describe("proxy with ACL users and TLS", () => {
     const idleSockets = [redisPort, sentinel.port].flatMap((targetPort) =>
       Array.from({ length: 60 }, () => createConnection(targetPort, "127.0.0.1").on("error", () => {})),
     );
-    expect(await pollUntil(async () => idleSockets.every(({ closed }) => closed), POLL_OPTIONS)).toBe(true);
+    await waitFor(
+      "the proxy to close the idle connections",
+      async () => idleSockets.every(({ closed }) => closed),
+      { ...POLL_OPTIONS, describeState: () => idleSockets.map(({ closed }) => closed) },
+    );
     await cluster.call(masterId, "CONFIG", "SET", "maxclients", before);
     await waitForProxyRouting();
   });
@@ -197,11 +210,14 @@ describe("proxy with ACL users and TLS", () => {
       AbortSignal.timeout(30_000),
     );
     expect(moved.to).not.toBe(masterId);
-    expect(await waitForClose(idle)).toBe(true);
+    await waitForClose(idle);
     await waitForProxyRouting();
     expect(await getBackendPort()).not.toBe(await getMasterPort());
     const before = writeCount;
-    expect(await pollUntil(async () => writeCount > before + 100, POLL_OPTIONS)).toBe(true);
+    await waitFor("100 more writes", async () => writeCount > before + 100, {
+      ...POLL_OPTIONS,
+      describeState: () => writeCount - before,
+    });
     controller.abort();
     await clients;
     expect(errors.length).toBeGreaterThan(0);
@@ -213,7 +229,7 @@ describe("proxy with ACL users and TLS", () => {
     const pid = (await cluster.runtime.nodes.inspect()).find(({ node }) => node === masterId)?.pid ?? 0;
     process.kill(pid, "SIGSTOP");
     try {
-      expect(await waitForClose(idle)).toBe(true);
+      await waitForClose(idle);
       await waitForProxyRouting();
       expect(await getBackendPort()).not.toBe(await getMasterPort());
     } finally {
@@ -232,7 +248,10 @@ describe("operating the proxy", () => {
     expect(spawnSync("prlimit", ["--pid", String(supervisorPid), "--nofile=256:256"]).status).toBe(0);
     const before = await getProxyPid();
     process.kill(before, "SIGKILL");
-    await pollUntil(async () => ![0, before].includes(await getProxyPid()), POLL_OPTIONS);
+    await waitFor("the proxy to restart", async () => ![0, before].includes(await getProxyPid()), {
+      ...POLL_OPTIONS,
+      describeState: getProxyPid,
+    });
     await waitForProxyRouting();
     const connections: RedisConnection[] = [];
     const isLimitReached = async () => {
@@ -240,7 +259,11 @@ describe("operating the proxy", () => {
       if (redis !== null) connections.push(redis);
       return redis === null || connections.length > 130;
     };
-    await pollUntil(isLimitReached, { ...POLL_OPTIONS, intervalMs: 1 });
+    await waitFor("the proxy to refuse a connection", isLimitReached, {
+      ...POLL_OPTIONS,
+      intervalMs: 1,
+      describeState: () => `${connections.length} connections`,
+    });
     try {
       expect(connections.length).toBeGreaterThan(40);
       expect(connections.length).toBeLessThan(80);
@@ -269,14 +292,17 @@ describe("operating the proxy", () => {
         () => true,
         () => false,
       );
-    expect(await pollUntil(isAllowed, POLL_OPTIONS)).toBe(true); // the previous switchover may be too recent
+    await waitFor("a switchover to be allowed", isAllowed, {
+      ...POLL_OPTIONS,
+      describeState: () => prepareSwitchover(cluster.ctx, null),
+    }); // the previous switchover may be too recent
     const pendingSwitchover = switchover(cluster.ctx, request, AbortSignal.timeout(30_000));
     const others = cluster.listDataNodeIds().filter((id) => id !== masterId);
     const isReplicaPromoted = async () =>
       (await Promise.all(others.map((id) => cluster.call(id, "ROLE").catch(() => "")))).some((role) =>
         String(role).startsWith("master"),
       );
-    expect(await pollUntil(isReplicaPromoted, { ...POLL_OPTIONS, intervalMs: 1 })).toBe(true);
+    await waitFor("a replica to be promoted", isReplicaPromoted, { ...POLL_OPTIONS, intervalMs: 1 });
     // Kill the clients, as Sentinel does when it reconfigures a node (sentinelSendSlaveOf). This happens
     // before the proxy's next health checks.
     const tryKillClients = () =>
@@ -284,7 +310,10 @@ describe("operating the proxy", () => {
         () => true,
         () => false, // the switchover also closes client connections, including this one
       );
-    expect(await pollUntil(tryKillClients, { ...POLL_OPTIONS, intervalMs: 1 })).toBe(true);
+    await waitFor("the old master to close its client connections", tryKillClients, {
+      ...POLL_OPTIONS,
+      intervalMs: 1,
+    });
     expect((await pendingSwitchover).to).not.toBe(masterId);
     expect(await cluster.getMaster()).not.toBe(masterId);
   });
@@ -372,7 +401,11 @@ describe("operating the proxy", () => {
       redis.close();
       return pid > 0 && pid !== before && written.length >= 40;
     };
-    expect(await pollUntil(writeAndCheckDone, { ...POLL_OPTIONS, intervalMs: 10 })).toBe(true);
+    await waitFor("40 writes through the restarted proxy", writeAndCheckDone, {
+      ...POLL_OPTIONS,
+      intervalMs: 10,
+      describeState: () => `${written.length} writes`,
+    });
     return written;
   }
 });
@@ -387,12 +420,18 @@ it("routes to the new master after a switchover without waiting for the next hea
   const getRunId = async (id: string) =>
     (await cluster.waitForConvergence()).nodes.find(({ node }) => node === id)?.runId ?? "";
   await cluster.waitForConvergence();
-  expect(await pollUntil(() => isProxyRoutingToMaster(cluster.ctx), POLL_OPTIONS)).toBe(true);
+  await waitFor("the proxy to route to the master", () => isProxyRoutingToMaster(cluster.ctx), {
+    ...POLL_OPTIONS,
+    describeState: () => cluster.collectLogs(),
+  });
   // Make the proxy's first health check find no replica, which can happen when both start at the same time.
   await cluster.kill("redis-slave-1");
   await cluster.kill(PROXY_ID);
   await cluster.runtime.auxServices!.start(PROXY_ID);
-  expect(await pollUntil(() => isProxyRoutingToMaster(cluster.ctx), POLL_OPTIONS)).toBe(true);
+  await waitFor("the proxy to route to the master", () => isProxyRoutingToMaster(cluster.ctx), {
+    ...POLL_OPTIONS,
+    describeState: () => cluster.collectLogs(),
+  });
   await cluster.start("redis-slave-1");
   await cluster.waitForConvergence();
   for (const next of ["redis-slave-1", "redis-master"]) {
@@ -400,6 +439,7 @@ it("routes to the new master after a switchover without waiting for the next hea
     expect(moved.code, moved.err).toBe(0);
     // Retry, because a Sentinel may close the connection (sentinelSendSlaveOf). The first reply must come
     // from the new master.
+    // allow-poll: the limit must not stretch to the next health check, and the assertion fails on a timeout
     const first = await pollUntil(
       () => identifyProxyBackend(cluster.ctx, getProxyWriteAddress(cluster.ctx)!),
       { timeoutMs: 1_500 },

@@ -1,8 +1,8 @@
 import { Redis } from "ioredis";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { pollUntil } from "../../../src/base/clock.ts";
 import { sentinelConnector } from "../../../src/client/connector/sentinel-connector.ts";
 import { TLS_MASTER_NAME, ExternalTlsCluster, TLS_CLUSTER_USER } from "../../support/external-tls-cluster.ts";
+import { waitFor } from "../../support/wait-timeout.ts";
 
 describe("Sentinel connector with TLS and ACL users", () => {
   let cluster: ExternalTlsCluster;
@@ -60,6 +60,9 @@ describe("Sentinel connector with TLS and ACL users", () => {
     expect(await redis.set("k", 2)).toBe("OK");
     expect(cluster.ports).toContain(redis.stream.remotePort);
     expect(redis.stream.remotePort).not.toBe(oldPort);
-    expect(await pollUntil(async () => (await redis.get("k")) === "2", { timeoutMs: 5_000 })).toBe(true);
+    await waitFor("the client to read from the new master", async () => (await redis.get("k")) === "2", {
+      timeoutMs: 5_000,
+      describeState: () => redis.get("k"),
+    });
   });
 });

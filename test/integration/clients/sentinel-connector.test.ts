@@ -1,7 +1,6 @@
 import { randomUUID } from "node:crypto";
 import { Redis } from "ioredis";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { pollUntil } from "../../../src/base/clock.ts";
 import { confirmedWrites } from "../../../src/client/confirmed-writes.ts";
 import { createClientOptions } from "../../../src/client/connector/sentinel-connector.ts";
 import type { SentinelSettings } from "../../../src/client/connector/connector-settings.ts";
@@ -12,6 +11,7 @@ import {
   THREE_REPLICAS_YAML,
 } from "../../support/live-cluster.ts";
 import { useSharedCluster } from "../../support/shared-cluster.ts";
+import { waitFor } from "../../support/wait-timeout.ts";
 
 let cluster: LiveCluster;
 const clients: { disconnect(): void }[] = [];
@@ -46,7 +46,10 @@ async function getMasterPort(): Promise<number> {
  */
 async function expectConnectedToMaster(redis: Redis): Promise<void> {
   const isOnMaster = async () => getConnectedPort(redis) === (await getMasterPort());
-  expect(await pollUntil(isOnMaster, { timeoutMs: 10_000 })).toBe(true);
+  await waitFor("the client to connect to the master", isOnMaster, {
+    timeoutMs: 10_000,
+    describeState: () => `connected to port ${getConnectedPort(redis)}`,
+  });
 }
 
 /**
@@ -70,7 +73,11 @@ function startWriter(redis: Redis) {
     waitForWrites: async () => {
       const from = acknowledged.length;
       const hasProgressed = async () => acknowledged.length > from + 10;
-      expect(await pollUntil(hasProgressed, { timeoutMs: 30_000, intervalMs: 10 })).toBe(true);
+      await waitFor("10 more acknowledged writes", hasProgressed, {
+        timeoutMs: 30_000,
+        intervalMs: 10,
+        describeState: () => acknowledged.length - from,
+      });
     },
     stop: async () => {
       controller.abort();
@@ -118,7 +125,10 @@ describe("Sentinel connector", () => {
     const sender = createClient();
     await sender.rpush(key, "job");
     const hasReceived = async () => (await sender.publish(key, "news")) > 0 && messages.length > 0;
-    expect(await pollUntil(hasReceived, { timeoutMs: 30_000 })).toBe(true);
+    await waitFor("the subscriber to receive a message", hasReceived, {
+      timeoutMs: 30_000,
+      describeState: () => messages,
+    });
     expect(await item).toEqual([key, "job"]);
     await cluster.runtime.control.injectFault(master, "continue");
   });
@@ -181,7 +191,11 @@ describe("Sentinel connector on a dedicated cluster", () => {
       const port = await getMasterPort();
       return all.every((redis) => getConnectedPort(redis) === port);
     };
-    expect(await pollUntil(areAllOnMaster, { timeoutMs: 30_000, intervalMs: 200 })).toBe(true);
+    await waitFor("all clients to connect to the new master", areAllOnMaster, {
+      timeoutMs: 30_000,
+      intervalMs: 200,
+      describeState: () => all.map((redis) => getConnectedPort(redis)),
+    });
   });
 
   it("waits for a restarting master and then continues", async () => {
@@ -195,7 +209,7 @@ describe("Sentinel connector on a dedicated cluster", () => {
     await cluster.start("redis-master");
     // A restarted master replies `NOREPLICAS` until the Sentinels have confirmed it.
     const tryWrite = async () => redis.set("k", 2).catch(() => null);
-    expect(await pollUntil(tryWrite, { timeoutMs: 20_000 })).toBe("OK");
+    expect(await waitFor("a write to succeed", tryWrite, { timeoutMs: 20_000 })).toBe("OK");
     expect(await redis.get("k")).toBe("2");
   });
 });
@@ -218,9 +232,11 @@ describe("confirmed writes", () => {
       }
     })();
     const waitForWrites = async (count = ok.length) => {
-      expect(await pollUntil(async () => ok.length > count + 20, { timeoutMs: 30_000, intervalMs: 10 })).toBe(
-        true,
-      );
+      await waitFor("20 more confirmed writes", async () => ok.length > count + 20, {
+        timeoutMs: 30_000,
+        intervalMs: 10,
+        describeState: () => ok.length - count,
+      });
     };
     await waitForWrites();
     const master = await cluster.forceFailover();
@@ -229,13 +245,16 @@ describe("confirmed writes", () => {
     // lose.
     const [victim = ""] = cluster.listDataNodeIds().filter((id) => id !== master && id !== "redis-master");
     await cluster.kill(victim);
-    expect(
-      await pollUntil(async () => unknown.some((reason) => reason.startsWith("NOREPLICAS")), {
-        timeoutMs: 10_000,
-      }),
-    ).toBe(true);
+    await waitFor(
+      "a NOREPLICAS error",
+      async () => unknown.some((reason) => reason.startsWith("NOREPLICAS")),
+      { timeoutMs: 10_000, describeState: () => unknown.slice(-5) },
+    );
     const before = ok.length;
-    await pollUntil(async () => unknown.length > 50, { timeoutMs: 5_000 });
+    await waitFor("50 writes that are not confirmed", async () => unknown.length > 50, {
+      timeoutMs: 5_000,
+      describeState: () => unknown.length,
+    });
     expect(ok.length - before).toBeLessThanOrEqual(1);
     controller.abort();
     await loop;

@@ -1,6 +1,6 @@
 import type { Page } from "playwright-core";
 import { beforeEach, describe, expect, it, onTestFinished } from "vitest";
-import { pollUntil, systemClock } from "../../../src/base/clock.ts";
+import { systemClock } from "../../../src/base/clock.ts";
 import { deriveShareLinkToken, CliJobRunner } from "../../../src/console/console-dependencies.ts";
 import { JOB_DEFINITIONS } from "../../../src/console/jobs.ts";
 import { prepareSwitchover } from "../../../src/features/failover/switchover/switchover.ts";
@@ -15,6 +15,7 @@ import { expectAccessible, readHeading, useBrowserPage, waitForHeading } from ".
 import { runVedetteSync, runVedetteInProcess } from "../../support/cli.ts";
 import { useSharedConsole } from "../../support/shared-cluster.ts";
 import { TrackingWriter } from "../../support/tracking-writer.ts";
+import { waitFor } from "../../support/wait-timeout.ts";
 
 const POLL_OPTIONS = { timeoutMs: 20_000, intervalMs: 50 };
 
@@ -83,7 +84,7 @@ describe("console actions", () => {
       await expectPreview("disruptive");
       const hasCandidateChanged = async () =>
         (await prepareSwitchover(cluster.ctx, null, { isDryRun: true })).to !== confirmed;
-      expect(await pollUntil(hasCandidateChanged, POLL_OPTIONS)).toBe(true);
+      await waitFor("another replica to become the switchover candidate", hasCandidateChanged, POLL_OPTIONS);
       await confirmJob();
       await expectJobDone(/Acknowledged writes lost\s+None/);
       expect(await readFact("New master")).toBe(confirmed);
@@ -206,13 +207,17 @@ describe("console actions", () => {
     // Wait until the switchover has started. If the console died earlier, the supervisor would be busy
     // restarting it and the job would be refused.
     const hasStarted = async () => (await getCluster().runtime.store.getOperation())?.kind === "move-master";
-    expect(await pollUntil(hasStarted, { timeoutMs: 20_000, intervalMs: 10 })).toBe(true);
+    await waitFor("the switchover to start", hasStarted, {
+      timeoutMs: 20_000,
+      intervalMs: 10,
+      describeState: () => getCluster().runtime.store.getOperation(),
+    });
     process.kill(consolePid, "SIGKILL");
     await page.getByText("This page no longer updates").waitFor();
-    expect(
-      await pollUntil(async () => jobRunner.listRecent()[0]?.state === "done", POLL_OPTIONS),
-      jobRunner.listRecent()[0]?.log,
-    ).toBe(true);
+    await waitFor("the job to finish", async () => jobRunner.listRecent()[0]?.state === "done", {
+      ...POLL_OPTIONS,
+      describeState: () => jobRunner.listRecent()[0],
+    });
     expect((await getCluster().waitForConvergence()).master?.node).not.toBe(oldMaster);
     // The supervisor restarts the console, and the page reconnects.
     await waitForHeading(page, "Done");

@@ -7,6 +7,7 @@ import { readHeading, useBrowserPage, waitForHeading } from "../../support/brows
 import { withBackgroundLoad } from "../../support/background-load.ts";
 import { runVedetteSync, runVedetteInProcess } from "../../support/cli.ts";
 import { useSharedConsole } from "../../support/shared-cluster.ts";
+import { waitFor } from "../../support/wait-timeout.ts";
 
 // These tests read pages without a login. secured-cluster.test.ts and test/attack/ cover the console with authentication.
 const { getCluster, getConsoleUrl, inspectConsole } = useSharedConsole();
@@ -44,17 +45,26 @@ it("runs with the cluster, streams a failover, and serves health checks as HTTP 
   expect(await fetchStatusCode("/readiness")).toBe(200);
 
   const received = subscribe("/live/all", "/api/events");
-  expect(await pollUntil(async () => received.text.includes("Writes OK"), POLL_OPTIONS)).toBe(true);
+  await waitFor("the console to report working writes", async () => received.text.includes("Writes OK"), {
+    ...POLL_OPTIONS,
+    describeState: () => received.text.slice(-2_000),
+  });
   await getCluster().runtime.control.injectFault(oldMaster, "kill");
   const newMaster = (await getCluster().waitForNewMaster(oldMaster)).master?.node ?? "";
   const hasReportedFailover = async () =>
     received.text.includes(`master ${newMaster} since`) && received.text.includes('"event":"+switch-master"');
-  expect(await pollUntil(hasReportedFailover, POLL_OPTIONS), received.text.slice(-2_000)).toBe(true);
+  await waitFor("the console to report the failover", hasReportedFailover, {
+    ...POLL_OPTIONS,
+    describeState: () => received.text.slice(-2_000),
+  });
   await received.end();
   await getCluster().waitForConvergence();
   // The console's status may be up to a second old.
   for (const path of [`/primary/${newMaster}`, `/replica/${oldMaster}?lag=1mb`])
-    expect(await pollUntil(async () => (await fetchStatusCode(path)) === 200, POLL_OPTIONS), path).toBe(true);
+    await waitFor(`status 200 from ${path}`, async () => (await fetchStatusCode(path)) === 200, {
+      ...POLL_OPTIONS,
+      describeState: () => fetchStatusCode(path),
+    });
   expect(await fetchStatusCode(`/replica/${oldMaster}?lag=much`)).toBe(400);
 });
 
@@ -70,6 +80,7 @@ it("reports an unresponsive master immediately, and a write outage if it stays u
   await getCluster().waitForConvergence();
   await pauseFailoverDuringTest();
   const [master, received] = [await getCluster().getMaster(), subscribe("/live/all")];
+  // allow-poll: the test must resume the master before it asserts the result
   const waitForText = (text: string) => pollUntil(async () => received.text.includes(text), POLL_OPTIONS);
   expect(await waitForText("Writes OK")).toBe(true);
   await getCluster().runtime.control.injectFault(master, "hang");
@@ -94,35 +105,40 @@ async function ensureFailedOver(): Promise<void> {
 it("shows the history, client errors, backup status and node metrics", async () => {
   await ensureFailedOver();
   const waitForPage = (path: string, ...patterns: RegExp[]) =>
-    pollUntil(
+    waitFor(
+      `${patterns.join(" and ")} in ${path}`,
       async () => {
         const text = await (await fetch(`${getConsoleUrl()}${path}`)).text();
         return patterns.every((pattern) => pattern.test(text));
       },
-      { timeoutMs: 40_000, intervalMs: 500 },
+      {
+        timeoutMs: 40_000,
+        intervalMs: 500,
+        describeState: async () => (await fetch(`${getConsoleUrl()}${path}`)).text(),
+      },
     );
   const [replica] = (await getCluster().observe()).nodes.filter(({ role }) => role === "replica");
   await withBackgroundLoad(
     getCluster(),
     replica?.node ?? "",
     (redis) => redis.callPipelined([["SET", "a", "b"]]),
-    async () => expect(await waitForPage("/", /READONLY on/, /writes \(SET\) to/)).toBe(true),
+    () => waitForPage("/", /READONLY on/, /writes \(SET\) to/),
     50,
   );
-  expect(await waitForPage("/", /Clients could not write for/, /last verified backup/)).toBe(true);
-  expect(await waitForPage("/events", /rejoined as a replica/)).toBe(true);
-  expect(await waitForPage("/metrics", /Command latency<\/figcaption>\s*<metric-chart/)).toBe(true);
-  expect(await waitForPage("/nodes/redis-sentinel-1", /\+switch-master/)).toBe(true);
+  await waitForPage("/", /Clients could not write for/, /last verified backup/);
+  await waitForPage("/events", /rejoined as a replica/);
+  await waitForPage("/metrics", /Command latency<\/figcaption>\s*<metric-chart/);
+  await waitForPage("/nodes/redis-sentinel-1", /\+switch-master/);
   // The page samples a replica and caches the result for a minute.
   for (const key of ["cart:1", "cart:2", "cart:3"]) await getCluster().writeReplicated(key, "a");
-  expect(await waitForPage("/memory", /cart:\*/)).toBe(true);
-  expect(await waitForPage("/report", /\d % available/, /class="masthead"/)).toBe(true);
+  await waitForPage("/memory", /cart:\*/);
+  await waitForPage("/report", /\d % available/, /class="masthead"/);
   expect(await fetchStatusCode("/report?month=2026-13")).toBe(400);
   expect(await fetchStatusCode("/api/clusters")).toBe(404);
   for (const path of ["/api/clients", "/api/backups", "/api/metrics", "/api/memory"])
-    expect(await waitForPage(path, /^\{"schema":1,/), path).toBe(true);
-  expect(await waitForPage("/api/history", /"failovers": \[\s*\{/)).toBe(true);
-  expect(await waitForPage("/api/report", /"availability":0\.\d/)).toBe(true);
+    await waitForPage(path, /^\{"schema":1,/);
+  await waitForPage("/api/history", /"failovers": \[\s*\{/);
+  await waitForPage("/api/report", /"availability":0\.\d/);
 });
 
 it("shows a node's slow log and log without application data or secrets", async () => {
@@ -133,7 +149,11 @@ it("shows a node's slow log and log without application data or secrets", async 
     "redis.log(redis.LOG_WARNING, 'leaked ' .. ARGV[1]); redis.log(redis.LOG_WARNING, ARGV[2]) for i = 1, 5e6 do end";
   await getCluster().call(master, "EVAL", script, "0", password, "argv[1]: customer-record");
   const readPage = async () => (await fetch(`${getConsoleUrl()}/nodes/${master}`)).text();
-  expect(await pollUntil(async () => /<td>EVAL<.*leaked /s.test(await readPage()), POLL_OPTIONS)).toBe(true);
+  await waitFor(
+    "the page to list the slow script",
+    async () => /<td>EVAL<.*leaked /s.test(await readPage()),
+    { ...POLL_OPTIONS, describeState: readPage },
+  );
   const text = await readPage();
   expect(text).not.toContain(password);
   expect(text).not.toContain("customer-record");
@@ -143,16 +163,20 @@ it("records an outage when the master is running but does not accept writes", as
   await getCluster().waitForConvergence();
   await pauseFailoverDuringTest();
   const waitForHistoryEvent = (kind: string) =>
-    pollUntil(
+    waitFor(
+      `the history event ${kind}`,
       async () => (await getCluster().runtime.store.readHistory()).at(-1)?.kind === kind,
-      POLL_OPTIONS,
+      {
+        ...POLL_OPTIONS,
+        describeState: async () => (await getCluster().runtime.store.readHistory()).slice(-3),
+      },
     );
   const [master, startedAt] = [await getCluster().getMaster(), Date.now()];
   await getCluster().call(master, "CLIENT", "PAUSE", "60000", "WRITE");
-  expect(await waitForHistoryEvent("writes-stopped")).toBe(true);
+  await waitForHistoryEvent("writes-stopped");
   expect((await runVedetteInProcess(getCluster().dir, "status")).out).toMatch(/NO WRITES for \d/);
   await getCluster().call(master, "CLIENT", "UNPAUSE");
-  expect(await waitForHistoryEvent("writes-resumed")).toBe(true);
+  await waitForHistoryEvent("writes-resumed");
   const { out } = await runVedetteInProcess(getCluster().dir, "report", "--json");
   const { gaps } = JSON.parse(out) as { gaps: { from: string; reason: string }[] };
   const recentGaps = gaps.filter(({ from }) => Date.parse(from) >= startedAt);
@@ -232,5 +256,5 @@ it("suggests commands with the program name of the command that started it", asy
     expect((await runVedetteInProcess(getCluster().dir, command)).code).toBe(0);
   const suggestsLauncher = async () =>
     (await (await fetch(getConsoleUrl())).text()).includes("<code>./vedette ");
-  expect(await pollUntil(suggestsLauncher, POLL_OPTIONS)).toBe(true);
+  await waitFor("the console to suggest commands with the launcher", suggestsLauncher, POLL_OPTIONS);
 });

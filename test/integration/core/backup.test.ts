@@ -17,7 +17,6 @@ import { Readable } from "node:stream";
 import { gunzipSync, gzipSync } from "node:zlib";
 import { generateIdentity, identityToRecipient } from "age-encryption";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { pollUntil } from "../../../src/base/clock.ts";
 import { VedetteError } from "../../../src/base/errors.ts";
 import { createBackup as backupWith } from "../../../src/features/backup/create-backup.ts";
 import { deleteBackupsOperation } from "../../../src/features/backup/catalog/delete-backups.ts";
@@ -92,8 +91,9 @@ async function loadBackupKeyspace(file: string): Promise<Record<string, unknown>
   const exited = new Promise((resolve) => server.once("exit", resolve));
   try {
     const tryConnect = () => connect({ host: "127.0.0.1", port, timeoutMs: 5_000 }).catch(() => null);
-    const redis = await pollUntil(tryConnect, { timeoutMs: 10_000 });
-    if (redis === null) throw new Error("the scratch server did not start");
+    const redis = await waitFor("the scratch server to accept a connection", tryConnect, {
+      timeoutMs: 10_000,
+    });
     return await readKeyspace(redis).finally(() => redis.close());
   } finally {
     server.kill("SIGKILL");
@@ -260,7 +260,7 @@ async function isSaving(): Promise<boolean> {
 
 async function waitForSavesToFinish(): Promise<void> {
   await setKeySaveDelay(0);
-  expect(await pollUntil(async () => !(await isSaving()), { timeoutMs: 60_000, intervalMs: 200 })).toBe(true);
+  await waitFor("the save to end", async () => !(await isSaving()), { timeoutMs: 60_000, intervalMs: 200 });
 }
 
 const listWorkDirs = () => readdirSync(cluster.topology.stateDir).filter((name) => name === "work");
@@ -287,7 +287,7 @@ describe("failed and concurrent backups", () => {
     await setKeySaveDelay(10_000);
     const running = takeBackup(cluster.ctx, controller.signal);
     const rejection = expect(running).rejects.toThrow("enough");
-    expect(await pollUntil(isSaving, { timeoutMs: 10_000 })).not.toBeNull();
+    await waitFor("a save to start", isSaving, { timeoutMs: 10_000 });
     controller.abort(new VedetteError("enough"));
     await rejection;
     expect([listBackupFiles(), listWorkDirs()]).toEqual([[], []]);
@@ -329,7 +329,7 @@ describe("failed and concurrent backups", () => {
     await setKeySaveDelay(10_000);
     const running = takeBackup(cluster.ctx, neverAborted);
     const rejection = expect(running).rejects.toThrow(/the connection was closed|ECONNREFUSED/);
-    expect(await pollUntil(isSaving, { timeoutMs: 10_000 })).not.toBeNull();
+    await waitFor("a save to start", isSaving, { timeoutMs: 10_000 });
     await cluster.kill(...replicas);
     await rejection;
     await cluster.start(...replicas);
@@ -392,7 +392,7 @@ describe("failed and concurrent backups", () => {
   it("refuses a second backup while one is running", async () => {
     await setKeySaveDelay(10_000);
     const first = takeBackup(cluster.ctx, neverAborted);
-    expect(await pollUntil(isSaving, { timeoutMs: 10_000 })).not.toBeNull();
+    await waitFor("a save to start", isSaving, { timeoutMs: 10_000 });
     await setKeySaveDelay(0);
     await expect(takeBackup(cluster.ctx, neverAborted)).rejects.toThrow(
       /another backup task .* is in progress/,
@@ -405,7 +405,7 @@ describe("failed and concurrent backups", () => {
     await waitForSavesToFinish();
     await setKeySaveDelay(3_000);
     await callAllNodes("BGSAVE");
-    expect(await pollUntil(isSaving, { timeoutMs: 10_000 })).not.toBeNull();
+    await waitFor("a save to start", isSaving, { timeoutMs: 10_000 });
     await setKeySaveDelay(0);
     expect((await takeBackup(cluster.ctx, neverAborted)).verified?.ok).toBe(true);
   });
@@ -656,7 +656,7 @@ describe("backup commands", () => {
   /** An incident's ID is the second in which it was detected, so two deletions in one second are one incident. */
   async function flushInNextSecond(master: string): Promise<void> {
     const nextSecond = (Math.floor(Date.now() / 1000) + 1) * 1000;
-    await pollUntil(async () => Date.now() >= nextSecond, { timeoutMs: 5_000 });
+    await waitFor("the next second", async () => Date.now() >= nextSecond, { timeoutMs: 5_000 });
     await cluster.call(master, "FLUSHALL");
   }
 

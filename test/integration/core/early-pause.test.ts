@@ -1,7 +1,6 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
-import { pollUntil } from "../../../src/base/clock.ts";
 import type { NodeId } from "../../../src/config/topology.ts";
 import { connectNode } from "../../../src/engine/context.ts";
 import {
@@ -36,7 +35,11 @@ async function stallMaster(yaml: string, getOthersToStall: (cluster: LiveCluster
     resumeAfter: async (event: string, line: string) => {
       await waitFor(event, async () => events.has(event), { timeoutMs: 60_000, intervalMs: 10 });
       const isLogged = async () => readFileSync(log, "utf8").includes(line);
-      await pollUntil(isLogged, { timeoutMs: 5_000, intervalMs: 10 });
+      await waitFor(`"${line}" in the supervisor's log`, isLogged, {
+        timeoutMs: 5_000,
+        intervalMs: 10,
+        describeState: () => readFileSync(log, "utf8"),
+      });
       await cluster.runtime.control.injectFault(master, "continue");
     },
   };

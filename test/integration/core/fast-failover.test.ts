@@ -1,6 +1,5 @@
 import { rmSync } from "node:fs";
 import { afterEach, beforeEach, describe, expect, it, onTestFinished } from "vitest";
-import { pollUntil } from "../../../src/base/clock.ts";
 import type { Snapshot } from "../../../src/cluster/snapshot.ts";
 import { readHistoryFile } from "../../../src/state/history-file.ts";
 import { requestFailover } from "../../../src/features/failover/promotion/request-failover.ts";
@@ -15,6 +14,7 @@ import { WriteProber } from "../../support/write-prober.ts";
 import { useSharedCluster } from "../../support/shared-cluster.ts";
 import { TrackingWriter } from "../../support/tracking-writer.ts";
 import { waitForSupervisorObservation } from "../../support/supervisor-observation.ts";
+import { waitFor } from "../../support/wait-timeout.ts";
 
 let cluster: LiveCluster;
 
@@ -109,7 +109,10 @@ describe("fast failover when the master exits", () => {
     await cluster.up({ supervisor: true });
     const isWatchingMaster = async () =>
       (await cluster.runtime.nodeRecords.read()).positions?.master === master;
-    expect(await pollUntil(isWatchingMaster, { timeoutMs: 20_000 })).toBe(true);
+    await waitFor(`the supervisor to record ${master} as the master`, isWatchingMaster, {
+      timeoutMs: 20_000,
+      describeState: () => cluster.runtime.nodeRecords.read(),
+    });
     const startedAt = performance.now();
     await cluster.runtime.control.injectFault(master, "kill");
     await cluster.waitForNewMaster(master);

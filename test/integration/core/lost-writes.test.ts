@@ -1,7 +1,6 @@
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { beforeEach, describe, expect, it, onTestFinished, vi } from "vitest";
-import { pollUntil } from "../../../src/base/clock.ts";
 import type { Snapshot } from "../../../src/cluster/snapshot.ts";
 import { requireNode, withNodeConnection } from "../../../src/engine/context.ts";
 import { checkDroppedClientWrites } from "../../../src/features/drills/run-drill.ts";
@@ -21,6 +20,7 @@ import { useSharedCluster } from "../../support/shared-cluster.ts";
 import { runTasks } from "../../support/supervisor-tasks.ts";
 import { waitForSupervisorObservation } from "../../support/supervisor-observation.ts";
 import { listOpenIncidents } from "../../../src/cluster/incident.ts";
+import { waitFor } from "../../support/wait-timeout.ts";
 
 let getCluster: () => LiveCluster;
 
@@ -61,7 +61,11 @@ async function writeUnreplicated(...commands: string[][]): Promise<NodeId> {
 async function waitForAofFlush(node: NodeId): Promise<void> {
   const isFlushed = async () =>
     !/^aof_buffer_length:[1-9]/m.test(String(await getCluster().call(node, "INFO", "persistence")));
-  expect(await pollUntil(isFlushed, { timeoutMs: 10_000, intervalMs: 5 })).toBe(true);
+  await waitFor(`${node} to flush its AOF buffer`, isFlushed, {
+    timeoutMs: 10_000,
+    intervalMs: 5,
+    describeState: () => getCluster().call(node, "INFO", "persistence"),
+  });
 }
 
 const returnedEntryIds = new Set<string>();
@@ -71,11 +75,10 @@ async function waitForLostWrites(node: NodeId) {
     (await readLostWrites(getCluster().runtime.store)).findLast(
       (each) => each.node === node && !returnedEntryIds.has(each.id),
     );
-  const entry = await pollUntil(findNewEntry, { timeoutMs: 60_000 });
-  if (entry === null) {
-    const last = JSON.stringify((await readFailoverLog(getCluster().runtime.store)).at(-1));
-    throw new Error(`no lost writes were collected from ${node}: ${last}\n${getCluster().collectLogs()}`);
-  }
+  const entry = await waitFor(`the lost writes of ${node}`, findNewEntry, {
+    timeoutMs: 60_000,
+    describeState: async () => (await readFailoverLog(getCluster().runtime.store)).at(-1),
+  });
   returnedEntryIds.add(entry.id);
   // The collection saves the writes before it updates the failover log and releases its lock.
   const isCollecting = () => getCluster().runtime.store.isLocked("lost-writes");
@@ -89,7 +92,10 @@ async function waitForAnswer(node: NodeId) {
     const last = (await readFailoverLog(getCluster().runtime.store)).at(-1);
     return last?.from === node && last.state !== "pending" ? last : null;
   };
-  return pollUntil(findEntry, { timeoutMs: 60_000 });
+  return waitFor(`the failover from ${node} to be checked`, findEntry, {
+    timeoutMs: 60_000,
+    describeState: async () => (await readFailoverLog(getCluster().runtime.store)).at(-1),
+  });
 }
 
 const run = (...args: string[]) => runVedetteInProcess(getCluster().dir, ...args);
@@ -263,7 +269,7 @@ describe("lost writes with the AOF enabled", () => {
     await withNodeConnection(ctx, node, async (redis) => {
       // the connection may close first
       const finished = redis.callWithTimeout(60_000, "EVAL", slowScript, "1", "late").catch(() => {});
-      expect(await pollUntil(isBlocked, { timeoutMs: 10_000 })).toBe(true);
+      await waitFor("the script to block the master", isBlocked, { timeoutMs: 10_000 });
       // Suspend the running script, so that it also outlasts a slow election.
       await runtime.control.injectFault(oldMaster, "hang");
       await getCluster().waitForNewMaster(oldMaster);
@@ -344,7 +350,10 @@ it("collects and reapplies lost writes with a state store that is not file-based
     await runTasks(tracker.tasks, await dedicated.waitForNewMaster(oldMaster));
     return (await readFailoverLog(store))[0]?.divergence?.aof;
   };
-  expect(await pollUntil(recordDivergence, { timeoutMs: 30_000, intervalMs: 200 })).not.toBeNull();
+  await waitFor("the failover's divergence to be recorded", recordDivergence, {
+    timeoutMs: 30_000,
+    intervalMs: 200,
+  });
   await dedicated.start(oldMaster);
   // Advance the clock, so that the collection does not wait for other nodes to narrow down the divergence
   // point.
@@ -353,7 +362,10 @@ it("collects and reapplies lost writes with a state store that is not file-based
     await collectLostWrites(ctxLater, "a test");
     return (await readFailoverLog(store)).find(({ state }) => state !== "pending");
   };
-  const entry = await pollUntil(tryCollect, { timeoutMs: 60_000, intervalMs: 200 });
+  const entry = await waitFor("the lost writes to be collected", tryCollect, {
+    timeoutMs: 60_000,
+    intervalMs: 200,
+  });
   expect(await readLostWrites(store), JSON.stringify(entry)).toMatchObject([{ commands: 1 }]);
   expect(await readKey("alone")).toBeNull();
   const request = { entries: await readLostWrites(store) };

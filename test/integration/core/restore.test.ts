@@ -13,7 +13,6 @@ import {
 import { join } from "node:path";
 import { gunzipSync, gzipSync } from "node:zlib";
 import { beforeEach, describe, expect, it, onTestFinished } from "vitest";
-import { pollUntil } from "../../../src/base/clock.ts";
 import type { BackupManifest } from "../../../src/features/backup/backup-manifest.ts";
 import { withScratchServer } from "../../../src/features/backup/verification/scratch-server.ts";
 import { switchOverBeforeRestart } from "../../../src/features/lifecycle/rolling-restart.ts";
@@ -25,6 +24,7 @@ import { overrideRuntimePart } from "../../support/fake-runtime.ts";
 import { LiveCluster } from "../../support/live-cluster.ts";
 import { useSharedCluster } from "../../support/shared-cluster.ts";
 import { RESTORE_RECORD } from "../../../src/state/restore-record.ts";
+import { waitFor } from "../../support/wait-timeout.ts";
 
 const shared = useSharedCluster(() => LiveCluster.createAndStart("", { supervisor: true }));
 let cluster: LiveCluster;
@@ -338,7 +338,7 @@ describe("restore", () => {
     const socket = join(cluster.dir, "s");
     const server = spawn(path, [...args, "--port", "0", "--unixsocket", socket], { cwd: cluster.dir });
     const exited = once(server, "exit");
-    expect(await pollUntil(async () => existsSync(socket), { timeoutMs: 10_000 })).toBe(true);
+    await waitFor("the server's socket", async () => existsSync(socket), { timeoutMs: 10_000 });
     server.stdin.end(); // Stdin also closes when the parent process is killed.
     expect(await exited).toEqual([null, "SIGKILL"]);
   });
@@ -485,7 +485,11 @@ describe("interrupted restore", () => {
     const child = spawnVedette(cluster.dir, "restore", backupId, "--yes");
     const exited = once(child, "exit");
     const hasReachedPhase = async () => (await cluster.runtime.store.read(RESTORE_RECORD))?.phase === phase;
-    expect(await pollUntil(hasReachedPhase, { timeoutMs: 30_000, intervalMs: 2 })).toBe(true);
+    await waitFor(`the restore phase ${phase}`, hasReachedPhase, {
+      timeoutMs: 30_000,
+      intervalMs: 2,
+      describeState: () => cluster.runtime.store.read(RESTORE_RECORD),
+    });
     child.kill("SIGKILL");
     await exited;
   }
@@ -495,7 +499,7 @@ describe("interrupted restore", () => {
     expect(await run("up")).toMatchObject({ code: 1, err: expect.stringContaining("was interrupted") });
     const rollback = spawnVedette(cluster.dir, "restore", "--rollback", "--yes");
     const isOperationRunning = async () => (await cluster.runtime.store.getOperation()) !== null;
-    expect(await pollUntil(isOperationRunning, { timeoutMs: 30_000, intervalMs: 2 })).toBe(true);
+    await waitFor("the rollback to start", isOperationRunning, { timeoutMs: 30_000, intervalMs: 2 });
     const exited = once(rollback, "exit");
     rollback.kill("SIGKILL");
     await exited;

@@ -2,7 +2,6 @@ import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, describe, expect, it } from "vitest";
 import { VedetteError } from "../../../src/base/errors.ts";
-import { pollUntil } from "../../../src/base/clock.ts";
 import type { Snapshot } from "../../../src/cluster/snapshot.ts";
 import {
   LiveCluster,
@@ -17,6 +16,7 @@ import { runVedetteInProcess } from "../../support/cli.ts";
 import { useHealthySharedCluster } from "../../support/shared-cluster.ts";
 import { TrackingWriter } from "../../support/tracking-writer.ts";
 import { forcePromotion } from "../../../src/features/failover/promotion/force-promotion.ts";
+import { waitFor } from "../../support/wait-timeout.ts";
 
 /** With `appendfsync everysec`, a write may exist only in the memory of the processes that a test kills. */
 const FSYNC_ALWAYS_YAML = "redis: { port: BASE, replicas: 2, config: { appendfsync: always } }\n";
@@ -171,7 +171,10 @@ describe("master that restarts before the Sentinels mark it as down", () => {
     // The restart is well within `down-after-milliseconds`, so the node remains the master.
     await cluster.start(master);
     await cluster.waitForConvergence();
-    expect(await pollUntil(async () => prober.accepted.length > 0, { timeoutMs: 30_000 })).toBe(true);
+    await waitFor("the restarted master to accept a write", async () => prober.accepted.length > 0, {
+      timeoutMs: 30_000,
+      describeState: () => prober.refused,
+    });
     await prober.stop();
     const firstWriteAt = prober.accepted[0]?.at ?? 0;
     expect(prober.refused.get(master) ?? 0).toBeGreaterThan(10);
@@ -217,10 +220,10 @@ describe("safe start after data loss", () => {
         (sum, count) => sum + count,
         0,
       );
-    expect(
-      await pollUntil(async () => (await countAbortedFailovers()) >= 2, { timeoutMs: 60_000 }),
-      cluster.collectLogs(),
-    ).toBe(true);
+    await waitFor("two aborted failovers", async () => (await countAbortedFailovers()) >= 2, {
+      timeoutMs: 60_000,
+      describeState: () => cluster.collectLogs(),
+    });
     const snapshot = await cluster.observe();
     expect(snapshot.nodes.filter((each) => each.role === "master")).toEqual([]);
     expect(snapshot.master?.node).toBe("redis-master");
@@ -354,7 +357,13 @@ describe("safe start after a second fault", () => {
     // The state that remains if the start script dies before it lifts the fence.
     await cluster.call("redis-master", "CONFIG", "SET", "min-replicas-to-write", "1000");
     const acceptsWrites = () => cluster.call("redis-master", "SET", "key", "1").catch(() => null);
-    expect(await pollUntil(acceptsWrites, { timeoutMs: 60_000, intervalMs: 200 })).toBe("OK");
+    expect(
+      await waitFor("the supervisor to lift the fence", acceptsWrites, {
+        timeoutMs: 60_000,
+        intervalMs: 200,
+        describeState: () => cluster.collectLogs(),
+      }),
+    ).toBe("OK");
     // The script takes about 12 s in this case, including its query timeouts.
     expect(performance.now() - fencedAt).toBeGreaterThan(12_000);
   });

@@ -6,7 +6,6 @@ import {
   issueCertificate,
   createCertificateAuthority,
 } from "../../../src/certificates/certificate-authority.ts";
-import { pollUntil } from "../../../src/base/clock.ts";
 import { readText } from "../../../src/state/state-files.ts";
 import { buildCertificateReports } from "../../../src/features/security/certificate-operations.ts";
 import type { AclUserReport } from "../../../src/features/security/acl-report.ts";
@@ -20,6 +19,7 @@ import { waitForHealthSuccess, runVedetteInProcess } from "../../support/cli.ts"
 import { reserveTestPorts, LiveCluster, LONG_DOWN_AFTER_YAML } from "../../support/live-cluster.ts";
 import { tryNodeCommand, sendPlaintextProbe, listClusterSecrets } from "../../support/access-probes.ts";
 import { TrackingWriter } from "../../support/tracking-writer.ts";
+import { waitFor } from "../../support/wait-timeout.ts";
 
 const DAY_MS = 86_400_000;
 const now = Date.now();
@@ -155,7 +155,10 @@ describe("cluster with ACL users and TLS", () => {
       // memory is freed.
       const isMemoryFreed = async () =>
         /^used_memory:\d{1,7}\r$/m.test(await tryNodeCommand(master, getAccess(), ["INFO", "memory"]));
-      expect(await pollUntil(isMemoryFreed, { timeoutMs: 20_000 })).toBe(true);
+      await waitFor("the master to free the memory", isMemoryFreed, {
+        timeoutMs: 20_000,
+        describeState: () => tryNodeCommand(master, getAccess(), ["INFO", "memory"]),
+      });
     });
 
     // `acl-permissions.test.ts` checks the permissions of every command. This test also checks that these commands
@@ -352,14 +355,16 @@ describe("cluster with ACL users and TLS", () => {
       expect((await run("resume")).code).toBe(0);
       // The supervisor's open connections still show the previous certificate, so force it to reconnect.
       await cluster.call(replica, "CLIENT", "KILL", "TYPE", "normal", "SKIPME", "yes");
-      expect(
-        await pollUntil(async () => (await run("certs", "show")).code === 0, {
-          timeoutMs: 60_000,
-          intervalMs: 500,
-        }),
-      ).toBe(true);
+      await waitFor("the certificates to be renewed", async () => (await run("certs", "show")).code === 0, {
+        timeoutMs: 60_000,
+        intervalMs: 500,
+        describeState: () => run("certs", "show"),
+      });
       // Wait for the last step of the renewal, in which the supervisor also reloads the certificates.
-      await pollUntil(async () => (await cluster.observe()).operation === null, { timeoutMs: 60_000 });
+      await waitFor("the renewal to end", async () => (await cluster.observe()).operation === null, {
+        timeoutMs: 60_000,
+        describeState: async () => (await cluster.observe()).operation,
+      });
       await writer.waitForWrite();
       await writer.stop();
       expect(writer.failureCount).toBe(failures);

@@ -1,12 +1,12 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, it } from "vitest";
-import { pollUntil } from "../../../src/base/clock.ts";
 import { FixedAddressWriters } from "../../../src/features/drills/sticky-clients.ts";
 import type { NodeId } from "../../../src/config/topology.ts";
 import { readFailoverLog } from "../../../src/state/failover-log.ts";
 import { LiveCluster, SHORT_DOWN_AFTER_YAML } from "../../support/live-cluster.ts";
 import { useSharedCluster } from "../../support/shared-cluster.ts";
+import { waitFor } from "../../support/wait-timeout.ts";
 
 // The failovers run back to back on purpose: state left over from one must not help to demote the next frozen
 // master.
@@ -33,7 +33,10 @@ async function withStickyClients(
   let since = Infinity;
   try {
     const hasEnoughWrites = async () => clients.accepted.length > 10 * CLIENTS;
-    expect(await pollUntil(hasEnoughWrites, { timeoutMs: 20_000 })).toBe(true);
+    await waitFor("ten writes per client", hasEnoughWrites, {
+      timeoutMs: 20_000,
+      describeState: () => clients.accepted.length,
+    });
     await work(oldMaster, () => (since = performance.now()));
     await cluster().waitFor("the old master replicates from the new one", ({ nodes, master }) =>
       nodes.some(
@@ -55,7 +58,10 @@ async function waitForDemotionSent(oldMaster: NodeId, count = 1): Promise<void> 
   const expectedLine = `${oldMaster}: demoting it to a replica because ${master?.node} replaced it as master (config epoch ${epoch})`;
   const log = join(cluster().runtime.paths.logs, "supervisor.log");
   const isLogged = async () => readFileSync(log, "utf8").split(expectedLine).length > count;
-  expect(await pollUntil(isLogged, { timeoutMs: 30_000 }), expectedLine).toBe(true);
+  await waitFor(`"${expectedLine}" in the supervisor's log`, isLogged, {
+    timeoutMs: 30_000,
+    describeState: () => readFileSync(log, "utf8"),
+  });
 }
 
 it("accepts no new writes on a frozen master that resumes after it was replaced", async () => {
@@ -86,7 +92,10 @@ it("demotes a frozen old master even if the supervisor starts only after the fai
     const isRecorded = async () =>
       (await nodeRecords.read()).positions?.epoch === epoch &&
       (await readFailoverLog(store)).some(({ from, state }) => from === oldMaster && state === "pending");
-    expect(await pollUntil(isRecorded, { timeoutMs: 30_000 })).toBe(true);
+    await waitFor("the supervisor to record the failover", isRecorded, {
+      timeoutMs: 30_000,
+      describeState: () => readFailoverLog(store),
+    });
     await supervisor.kill();
     await supervisor.start();
     await waitForDemotionSent(oldMaster, 2);
@@ -114,7 +123,11 @@ it("demotes a healthy master immediately after a manual SENTINEL FAILOVER", asyn
       );
       return roles.some((role) => Array.isArray(role) && role[0] === "master");
     };
-    expect(await pollUntil(isReplicaPromoted, { timeoutMs: 20_000, intervalMs: 1 })).toBe(true);
+    await waitFor("a replica to be promoted", isReplicaPromoted, {
+      timeoutMs: 20_000,
+      intervalMs: 1,
+      describeState: () => cluster().collectLogs(),
+    });
     mark();
   });
   // With Sentinel alone, the old master would accept writes for 8 s or more, which is about 10,000 writes.

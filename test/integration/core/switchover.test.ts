@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { Redis } from "ioredis";
 import { afterEach, describe, expect, it } from "vitest";
-import { systemClock, pollUntil, type Clock } from "../../../src/base/clock.ts";
+import { systemClock, type Clock } from "../../../src/base/clock.ts";
 import { evaluateFindings } from "../../../src/cluster/evaluate-findings.ts";
 import { readHistoryFile } from "../../../src/state/history-file.ts";
 import { VedetteError } from "../../../src/base/errors.ts";
@@ -23,6 +23,7 @@ import { LiveCluster, ONE_SENTINEL_YAML, NO_AUTH_YAML } from "../../support/live
 import { WriteProber } from "../../support/write-prober.ts";
 import { TrackingWriter } from "../../support/tracking-writer.ts";
 import { overrideRuntimePart } from "../../support/fake-runtime.ts";
+import { waitFor } from "../../support/wait-timeout.ts";
 
 let cluster: LiveCluster;
 const writers: TrackingWriter[] = [];
@@ -101,7 +102,9 @@ async function waitForCooldown(): Promise<void> {
     ({ kind }) => kind === "switchover" || kind === "failover",
   );
   const cooldownEndsAt = (last?.time ?? 0) + 4 * cluster.topology.sentinel.periods.publish;
-  await pollUntil(async () => Date.now() > cooldownEndsAt, { timeoutMs: 20_000 });
+  await waitFor("the switchover cooldown to end", async () => Date.now() > cooldownEndsAt, {
+    timeoutMs: 20_000,
+  });
 }
 
 /** Returns the first unfinished step if `record` is an operation's journal. */
@@ -174,7 +177,10 @@ describe("switchover", () => {
     await cluster.waitForConvergence();
     const hasRecordedNewMaster = async () =>
       (await cluster.runtime.nodeRecords.read()).positions?.master === result.promoted;
-    expect(await pollUntil(hasRecordedNewMaster, { timeoutMs: 15_000 })).not.toBeNull();
+    await waitFor("the supervisor to record the new master", hasRecordedNewMaster, {
+      timeoutMs: 15_000,
+      describeState: () => cluster.runtime.nodeRecords.read(),
+    });
     const masterChanges = readHistoryFile(cluster.runtime.paths.history).filter(({ kind }) =>
       ["failover", "switchover"].includes(kind),
     );
@@ -205,7 +211,10 @@ describe("switchover", () => {
       /port=0,state=online,offset=0,lag=([3-9]|\d\d)/.test(
         String(await cluster.call(from, "INFO", "replication")),
       );
-    expect(await pollUntil(isLagging, { timeoutMs: 15_000 })).toBe(true);
+    await waitFor("the foreign replica to lag by 3 s", isLagging, {
+      timeoutMs: 15_000,
+      describeState: () => cluster.call(from, "INFO", "replication"),
+    });
     await cluster.waitFor("the Sentinels have discovered the foreign replica", ({ sentinels }) =>
       sentinels.every(({ replicas }) => replicas.some((each) => each.port === 0)),
     );
@@ -280,12 +289,15 @@ describe("failed switchover", () => {
     );
     // The candidate's settings can be restored only when it responds again. Writes must resume before that.
     const failed = expect(pending).rejects.toThrow(/redis-slave-1/);
-    expect(await pollUntil(async () => hung, { timeoutMs: 20_000 })).not.toBeNull();
+    await waitFor("the candidate to be frozen", async () => hung, { timeoutMs: 20_000 });
     // Writes are blocked once the fence is set, and resume when it is removed.
     const isFenceSet = async () => (await getSetting("redis-master", "min-replicas-to-write")) !== "0";
-    expect(await pollUntil(isFenceSet, { timeoutMs: 20_000, intervalMs: 5 })).toBe(true);
+    await waitFor("the switchover to fence the master", isFenceSet, { timeoutMs: 20_000, intervalMs: 5 });
     const isFenceRemoved = async () => (await getSetting("redis-master", "min-replicas-to-write")) === "0";
-    expect(await pollUntil(isFenceRemoved, { timeoutMs: 30_000 })).toBe(true);
+    await waitFor("the switchover to lift the fence", isFenceRemoved, {
+      timeoutMs: 30_000,
+      describeState: () => getSetting("redis-master", "min-replicas-to-write"),
+    });
     await writer?.waitForWrite();
     await cluster.runtime.control.injectFault("redis-slave-1", "continue");
     await failed;
@@ -330,7 +342,11 @@ describe("failed switchover", () => {
     const write: typeof store.write = async (record, value, options) => {
       await store.write(record, value, options);
       if (killCount === 0 && getNextStep(value) === "move-master")
-        await pollUntil(killSubscribers, { timeoutMs: 20_000, intervalMs: 5 });
+        await waitFor("a Sentinel to be disconnected twice", killSubscribers, {
+          timeoutMs: 20_000,
+          intervalMs: 5,
+          describeState: () => ({ killCount }),
+        });
     };
     const runtime = overrideRuntimePart(cluster.runtime, "store", { write });
     const result = await switchover({ ...cluster.ctx, runtime }, { to, reason: null }, neverAborted);
@@ -470,11 +486,13 @@ describe("failed switchover", () => {
     const controller = new AbortController();
     const pending = switchover(cluster.ctx, { to: "redis-slave-1", reason: null }, controller.signal);
     const rejected = expect(pending).rejects.toThrow(/enough; the switchover was rolled back/);
-    await pollUntil(
+    await waitFor(
+      "the switchover to change a setting",
       async () => ((await cluster.runtime.store.read(SWITCHOVER_RECORD))?.changed.length ?? 0) > 0,
       {
         timeoutMs: 10_000,
         intervalMs: 1,
+        describeState: () => cluster.runtime.store.read(SWITCHOVER_RECORD),
       },
     );
     controller.abort(new Error("enough"));

@@ -1,5 +1,4 @@
 import { beforeEach, expect, it } from "vitest";
-import { pollUntil } from "../../../src/base/clock.ts";
 import { listRedisCliReplicaHosts, listStaleSentinelEntries } from "../../../src/cluster/sentinel-entries.ts";
 import { AofScanner } from "../../../src/redis/aof-format.ts";
 import { scanBacklog } from "../../../src/features/lost-writes/record-divergence.ts";
@@ -9,6 +8,7 @@ import { LostWritesRecorder } from "../../../src/features/lost-writes/lost-write
 import { LiveCluster, ONE_SENTINEL_YAML } from "../../support/live-cluster.ts";
 import { useSharedCluster } from "../../support/shared-cluster.ts";
 import { runTasks } from "../../support/supervisor-tasks.ts";
+import { waitFor } from "../../support/wait-timeout.ts";
 
 const shared = useSharedCluster(() =>
   LiveCluster.createAndStart(`${ONE_SENTINEL_YAML}redis: { port: BASE, replicas: 1 }\n`),
@@ -44,7 +44,7 @@ it("leaves no extra replica in the Sentinel's list after reading the master's ba
     );
     return JSON.stringify(cache).includes("connected_slaves:2");
   };
-  expect(await pollUntil(sentinelSawReader, { timeoutMs: 20_000 })).toBe(true);
+  await waitFor("the Sentinel to see the backlog reader", sentinelSawReader, { timeoutMs: 20_000 });
   await cluster.call(node, "SET", "large", "x".repeat(100_000));
   await reading;
   const { sentinels } = await cluster.observe();
@@ -60,9 +60,11 @@ it("does not read the backlog after a lossless switchover", async () => {
   const snapshot = await cluster.waitForConvergence();
   const before = await countPartialResyncs();
   await runTasks(tracker.tasks, snapshot);
-  const recorded = await pollUntil(async () => (await readFailoverLog(cluster.runtime.store))[0], {
-    timeoutMs: 20_000,
-  });
+  const recorded = await waitFor(
+    "the failover to be recorded",
+    async () => (await readFailoverLog(cluster.runtime.store))[0],
+    { timeoutMs: 20_000 },
+  );
   expect(await countPartialResyncs()).toBe(before);
   expect(recorded).toMatchObject({ to: snapshot.master?.node, answer: "none" });
 });

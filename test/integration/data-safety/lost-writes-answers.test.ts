@@ -7,6 +7,7 @@ import { listSafetyCopies } from "../../../src/engine/safety-copies.ts";
 import { getDataDir } from "../../support/host-crash.ts";
 import { runVedetteInProcess } from "../../support/cli.ts";
 import { FORCED_FAILOVERS_YAML, LiveCluster, ONE_SENTINEL_YAML } from "../../support/live-cluster.ts";
+import { waitFor } from "../../support/wait-timeout.ts";
 
 interface Listing {
   failovers: { id: string; answer: string; reason: string; from: string | null }[];
@@ -29,7 +30,10 @@ async function startCluster(yaml: string, supervisor: boolean): Promise<void> {
 async function waitForCheckpoint(): Promise<void> {
   const { observedAt } = await cluster.waitForConvergence();
   const isRecorded = async () => ((await cluster.runtime.nodeRecords.read()).positions?.at ?? 0) > observedAt;
-  expect(await pollUntil(isRecorded, { timeoutMs: 30_000 })).toBe(true);
+  await waitFor("the supervisor to record new positions", isRecorded, {
+    timeoutMs: 30_000,
+    describeState: () => cluster.runtime.nodeRecords.read(),
+  });
 }
 
 /** Writes a key that only the master has, and returns the master. */
@@ -42,7 +46,11 @@ async function writeUnreplicated(key: string): Promise<NodeId> {
   await cluster.call(master, "EVAL", "redis.call('SET', KEYS[1], 1)", "1", key);
   const isFlushed = async () =>
     /^aof_buffer_length:0/m.test(String(await cluster.call(master, "INFO", "persistence")));
-  expect(await pollUntil(isFlushed, { timeoutMs: 10_000, intervalMs: 5 })).toBe(true);
+  await waitFor(`${master} to flush its AOF buffer`, isFlushed, {
+    timeoutMs: 10_000,
+    intervalMs: 5,
+    describeState: () => cluster.call(master, "INFO", "persistence"),
+  });
   return master;
 }
 
@@ -61,7 +69,11 @@ async function waitForAnswers(count: number): Promise<Listing> {
     const { failovers } = await list();
     return failovers.length >= count && failovers.every(({ reason }) => !reason.includes("not been checked"));
   };
-  await pollUntil(isChecked, { timeoutMs: 45_000, intervalMs: 500 });
+  await waitFor(`${count} checked failovers`, isChecked, {
+    timeoutMs: 45_000,
+    intervalMs: 500,
+    describeState: list,
+  });
   return list();
 }
 
@@ -129,9 +141,10 @@ it("keeps an earlier entry's writes when the same master loses more unobserved",
   const master = await writeUnreplicated("first-key");
   await cluster.runtime.control.injectFault(master, "kill");
   await cluster.waitForNewMaster(master);
-  await pollUntil(async () => (await list()).lostWrites.length > 0, {
+  await waitFor("the lost writes to be listed", async () => (await list()).lostWrites.length > 0, {
     timeoutMs: 45_000,
     intervalMs: 500,
+    describeState: list,
   });
   await cluster.waitForConvergence();
   expect((await run("switchover", "--to", master, "--yes")).code).toBe(0);
@@ -159,7 +172,11 @@ it("lists the lost writes if a Sentinel replaced a running master while the supe
   await cluster.up({ supervisor: true });
   // Only the supervisor runs the check here.
   const isReported = async () => (await listIncidentKinds()).includes("lost-writes");
-  expect(await pollUntil(isReported, { timeoutMs: 45_000, intervalMs: 1_000 })).toBe(true);
+  await waitFor("a lost-writes incident", isReported, {
+    timeoutMs: 45_000,
+    intervalMs: 1_000,
+    describeState: listIncidentKinds,
+  });
   expect(await list()).toMatchObject({
     failovers: [{ answer: "lost", from: master }],
     lostWrites: [{ commands: 1, writes: [{ keys: ["alone"] }] }],
@@ -171,6 +188,7 @@ it("counts only writes that are missing when the master and then its successor c
   await startCluster(ONE_SENTINEL_YAML, true);
   let [sequence, isWriting] = [0, true];
   const write = async () => cluster.call(await cluster.getMaster(), "SET", `key-${(sequence += 1)}`, "1");
+  // allow-poll: a background writer that runs until the test stops it
   const writing = pollUntil(
     async () =>
       write().then(

@@ -48,6 +48,7 @@ describe("reinit", () => {
         await cluster.call(master, "SET", "much", "x".repeat(2 ** 20));
       return isDone;
     };
+    // allow-poll: a background writer that runs until the command has ended
     const writing = pollUntil(overflow, { timeoutMs: 120_000, intervalMs: 100 });
     const { code, err } = await runVedetteInProcess(cluster.dir, "reinit", NODE, "--yes");
     isDone = true;

@@ -2,7 +2,6 @@ import { createHash } from "node:crypto";
 import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { beforeEach, describe, expect, it } from "vitest";
-import { pollUntil } from "../../../src/base/clock.ts";
 import { archiveAof } from "../../../src/features/backup/archive/archive-aof.ts";
 import { formatArchiveTime } from "../../../src/features/backup/archive/archive-chain.ts";
 import {
@@ -19,6 +18,7 @@ import { writeAllTypes } from "../../support/all-types.ts";
 import { runVedetteSync, runVedetteInProcess } from "../../support/cli.ts";
 import { LiveCluster, ONE_SENTINEL_YAML } from "../../support/live-cluster.ts";
 import { useSharedCluster } from "../../support/shared-cluster.ts";
+import { waitFor } from "../../support/wait-timeout.ts";
 
 /** Encodes commands, given as lines of space-separated arguments, in AOF format. */
 const toAof = (...lines: string[]) => Buffer.concat(lines.map((line) => encodeRespCommand(line.split(" "))));
@@ -152,7 +152,10 @@ describe("stored commands", () => {
     );
     const client = onMaster((redis) => redis.callWithTimeout(120_000, "BRPOPLPUSH", "trigger", "list", 0));
     const isBlocked = async () => /^blocked_clients:1/m.test(String(await call("INFO", "clients")));
-    expect(await pollUntil(isBlocked, { timeoutMs: 10_000 })).toBe(true);
+    await waitFor("the client to block", isBlocked, {
+      timeoutMs: 10_000,
+      describeState: () => call("INFO", "clients"),
+    });
     const { out } = await run("lost-writes", "--apply", "--yes");
     await client;
     expect(await call("LRANGE", "list", "0", "-1")).toEqual(["newer", "lost"]);
@@ -221,14 +224,18 @@ describe("stored commands", () => {
     await call("CONFIG", "SET", "aof-use-rdb-preamble", "no");
     await call("BGREWRITEAOF");
     const waitForPersistenceInfo = (pattern: RegExp) =>
-      pollUntil(async () => pattern.test(String(await call("INFO", "persistence"))), { timeoutMs: 20_000 });
-    expect(await waitForPersistenceInfo(/aof_rewrite_in_progress:0\s+aof_rewrite_scheduled:0/)).toBe(true);
+      waitFor(
+        `${pattern} in INFO persistence`,
+        async () => pattern.test(String(await call("INFO", "persistence"))),
+        { timeoutMs: 20_000, describeState: () => call("INFO", "persistence") },
+      );
+    await waitForPersistenceInfo(/aof_rewrite_in_progress:0\s+aof_rewrite_scheduled:0/);
     keys.push(...(await onMaster((redis) => writeAllTypes(redis, "one", "increment:"))));
     await call("PFCOUNT", "increment:hyperloglog");
     await call("SCRIPT", "LOAD", "return 1");
     await call("SCRIPT", "FLUSH");
     await call("EVAL", "return redis.call('SET', KEYS[1], 1)", "1", "scripted");
-    expect(await waitForPersistenceInfo(/aof_buffer_length:0/)).toBe(true);
+    await waitForPersistenceInfo(/aof_buffer_length:0/);
     const dir = join(cluster.dir, "copied");
     cpSync(join(cluster.topology.redis.nodes[0].dataDir, "appendonlydir"), dir, { recursive: true });
     expect(readFileSync(join(dir, "appendonly.aof.manifest"), "utf8")).toContain("base.aof");

@@ -1,7 +1,6 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, it, onTestFinished } from "vitest";
-import { pollUntil } from "../../../src/base/clock.ts";
 import type { NodeId } from "../../../src/config/topology.ts";
 import { waitForCompleteAof } from "../../../src/engine/actions/persist-before-stop.ts";
 import { startNode, stopNode } from "../../../src/features/lifecycle/node-operations.ts";
@@ -10,7 +9,7 @@ import { addStartSetting } from "../../support/host-crash.ts";
 import { LiveCluster } from "../../support/live-cluster.ts";
 import { useSharedCluster } from "../../support/shared-cluster.ts";
 import { TrackingWriter } from "../../support/tracking-writer.ts";
-import { WaitTimeoutError } from "../../support/wait-timeout.ts";
+import { waitFor } from "../../support/wait-timeout.ts";
 
 const KEY_COUNT = 100;
 
@@ -188,8 +187,10 @@ async function blockSync(cluster: LiveCluster, master: NodeId): Promise<() => Pr
 async function startAndLoad(cluster: LiveCluster, id: NodeId): Promise<void> {
   await startNode(cluster.ctx, id, false);
   const isLoaded = async () => (await cluster.call(id, "PING").catch(() => null)) === "PONG";
-  if ((await pollUntil(isLoaded, { timeoutMs: 30_000 })) === null)
-    throw new WaitTimeoutError(`${id} has not loaded its data\n${cluster.collectLogs()}`);
+  await waitFor(`${id} to load its data`, isLoaded, {
+    timeoutMs: 30_000,
+    describeState: () => cluster.collectLogs(),
+  });
 }
 
 /** Counts the full resyncs in the replicas' logs, because a restart resets the master's `sync_full`. */

@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { systemClock, pollLastValue, pollUntil } from "../../../src/base/clock.ts";
+import { systemClock, pollLastValue } from "../../../src/base/clock.ts";
 import { evaluateFindings } from "../../../src/cluster/evaluate-findings.ts";
 import { collectSnapshot } from "../../../src/cluster/collect-snapshot.ts";
 import type { ProcessAndStoredState, Snapshot } from "../../../src/cluster/snapshot.ts";
@@ -12,6 +12,7 @@ import { connect } from "../../../src/redis/connection.ts";
 import type { ClusterNode, Topology } from "../../../src/config/topology.ts";
 import { createClusterBuilder } from "../../support/cluster-builder.ts";
 import { reserveTestPorts } from "../../support/live-cluster.ts";
+import { waitFor } from "../../support/wait-timeout.ts";
 
 const HOST = "127.0.0.1";
 const BASE_PORT = await reserveTestPorts(10);
@@ -130,12 +131,10 @@ const getNodeStatus = (snapshot: Snapshot, id: string) => {
   return found;
 };
 
-async function waitFor(description: string, condition: () => Promise<unknown>): Promise<void> {
-  const met = await pollUntil(async () => Boolean(await condition().catch(() => false)), {
-    timeoutMs: 40_000,
-    intervalMs: 100,
-  });
-  if (met === null) throw new Error(`${description}: timed out after 40 s`);
+/** Treats an error as "not yet", because the servers may still be starting. */
+async function waitUntil(description: string, condition: () => Promise<unknown>): Promise<void> {
+  const isMet = async () => Boolean(await condition().catch(() => false));
+  await waitFor(description, isMet, { timeoutMs: 40_000, intervalMs: 100, describeState: condition });
 }
 
 afterAll(async () => {
@@ -152,12 +151,12 @@ describe("snapshot of a master, a replica and three Sentinels", () => {
   beforeAll(async () => {
     startRedis("redis-master", PORTS["redis-master"]);
     startRedis("redis-slave-1", PORTS["redis-slave-1"], "--replicaof", `${HOST} ${PORTS["redis-master"]}`);
-    await waitFor("the replication link is up", async () => {
+    await waitUntil("the replication link is up", async () => {
       const snapshot = await takeSnapshot(topology);
       return getNodeStatus(snapshot, "redis-slave-1").link === "up";
     });
     for (const index of [0, 1, 2]) startSentinel(index);
-    await waitFor(
+    await waitUntil(
       "the cluster is healthy",
       async () => listProblems(topology, await takeSnapshot(topology)).length === 0,
     );
@@ -242,7 +241,10 @@ describe("snapshot of a master, a replica and three Sentinels", () => {
     } finally {
       for (const child of hung) child?.kill("SIGCONT");
     }
-    await waitFor("recovery", async () => listProblems(topology, await takeSnapshot(topology)).length === 0);
+    await waitUntil(
+      "recovery",
+      async () => listProblems(topology, await takeSnapshot(topology)).length === 0,
+    );
   });
 
   it("reports a dead node as down without waiting for the timeout", async () => {
@@ -263,7 +265,7 @@ describe("snapshot of a single node", () => {
 
   it("distinguishes a missing or wrong password from a node that is down", async () => {
     startRedis("alone", PORTS.alone, "--requirepass", "right");
-    await waitFor(
+    await waitUntil(
       "start",
       async () => getNodeStatus(await takeSnapshot(topology, "right"), "alone").state === "up",
     );
@@ -281,7 +283,7 @@ describe("snapshot of a single node", () => {
 
   it("reports a node that is loading its data", async () => {
     startRedis("alone", PORTS.alone, "--enable-debug-command", "yes");
-    await waitFor("start", async () => getNodeStatus(await takeSnapshot(topology), "alone").state === "up");
+    await waitUntil("start", async () => getNodeStatus(await takeSnapshot(topology), "alone").state === "up");
     const connection = await connect({ host: HOST, port: PORTS.alone, timeoutMs: 5000 });
     await connection.call("DEBUG", "POPULATE", 20_000);
     await connection.call("SAVE");
@@ -296,7 +298,7 @@ describe("snapshot of a single node", () => {
       "--loading-process-events-interval-bytes",
       "1024",
     );
-    await waitFor(
+    await waitUntil(
       "loading",
       async () => getNodeStatus(await takeSnapshot(topology), "alone").state === "loading",
     );

@@ -5,13 +5,13 @@ import { createConnection } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { pollUntil } from "../../../src/base/clock.ts";
 import { restartNode } from "../../../src/features/lifecycle/node-operations.ts";
 import { withBackgroundLoad } from "../../support/background-load.ts";
 import { runVedetteInProcess } from "../../support/cli.ts";
 import { LiveCluster, ONE_SENTINEL_YAML } from "../../support/live-cluster.ts";
 import { isNonRoot } from "../../support/foreign-listener.ts";
 import { DoctorHarness } from "../../support/doctor-harness.ts";
+import { waitFor } from "../../support/wait-timeout.ts";
 
 // Covers problems caused by the configuration itself. The printed fix is a change to `vedette.yaml`, followed
 // by `vedette up`.
@@ -71,7 +71,8 @@ async function overflowReplicaBuffer(id: string): Promise<void> {
   const log = join(cluster.topology.stateDir, "log", `${id}.log`);
   const countOverflows = () => readFileSync(log, "utf8").split("overcoming of output buffer limits").length;
   const before = countOverflows();
-  const overflowed = await pollUntil(
+  await waitFor(
+    "a full resync to overflow the output buffer",
     async () => {
       const info = String(await cluster.call(id, "INFO", "everything"));
       // `wait_bgsave` also appears before the resync starts, when nothing is buffered for the replica yet.
@@ -80,10 +81,8 @@ async function overflowReplicaBuffer(id: string): Promise<void> {
         await cluster.call(id, "SET", "much", "x".repeat(2 ** 20));
       return countOverflows() > before ? true : null;
     },
-    { timeoutMs: 60_000, intervalMs: 50 },
+    { timeoutMs: 60_000, intervalMs: 50, describeState: () => cluster.collectLogs() },
   );
-  if (overflowed === null)
-    throw new Error(`no full resync overflowed the output buffer:\n${cluster.collectLogs()}`);
 }
 
 const KILOBYTE = "x".repeat(1024);
@@ -134,7 +133,11 @@ describe.skipIf(isNonRoot)("vedette doctor on a problematic configuration", () =
       const info = String(await cluster.call("redis-slave-1", "INFO", "persistence"));
       return info.includes("rdb_last_bgsave_status:ok");
     };
-    expect(await pollUntil(canSave, { timeoutMs: 20_000, intervalMs: 200 })).toBe(true);
+    await waitFor("a successful save", canSave, {
+      timeoutMs: 20_000,
+      intervalMs: 200,
+      describeState: () => cluster.call("redis-slave-1", "INFO", "persistence"),
+    });
     await harness.waitForBaseline();
   });
 
@@ -215,7 +218,11 @@ describe.skipIf(isNonRoot)("vedette doctor on a problematic configuration", () =
     const client = startOversizedRequest();
     const isAccepted = async () =>
       / tot-mem=1\d{8} /.test(String(await cluster.call(node.id, "CLIENT", "LIST"))) || null;
-    expect(await pollUntil(isAccepted, { timeoutMs: 10_000, intervalMs: 50 })).toBe(true);
+    await waitFor("a client with a buffer of 100 MB", isAccepted, {
+      timeoutMs: 10_000,
+      intervalMs: 50,
+      describeState: () => cluster.call(node.id, "CLIENT", "LIST"),
+    });
     client.destroy();
     await harness.waitForBaseline();
   });

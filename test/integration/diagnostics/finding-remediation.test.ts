@@ -4,7 +4,6 @@ import { connect, type Socket } from "node:net";
 import { join } from "node:path";
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from "vitest";
 import { renderAdvice } from "../../../src/base/remedy.ts";
-import { pollUntil } from "../../../src/base/clock.ts";
 import type { Finding } from "../../../src/cluster/finding.ts";
 import { evaluateFindings } from "../../../src/cluster/evaluate-findings.ts";
 import { requireNode } from "../../../src/engine/context.ts";
@@ -14,6 +13,7 @@ import { LiveCluster } from "../../support/live-cluster.ts";
 import { useSharedCluster } from "../../support/shared-cluster.ts";
 import { SETTLE_TIMEOUT_MS } from "../../../src/engine/common-steps.ts";
 import type { FindingCode } from "../../../src/cluster/finding-codes/finding-table.ts";
+import { waitFor } from "../../support/wait-timeout.ts";
 
 const SLOW_FAILOVER_CONFIG =
   "sentinel: { port: SENTINELS, downAfter: 20s, failoverTimeout: 10s, periods: { info: 500ms } }\n";
@@ -42,10 +42,11 @@ async function waitForFinding(
 ): Promise<Finding> {
   const findMatch = async () =>
     (await collectFindings(cluster)).find((each) => each.code === code && each.node === node) ?? null;
-  const finding = await pollUntil(findMatch, { timeoutMs: 40_000, intervalMs: 100 });
-  if (finding === null)
-    throw new Error(`no ${code}: ${JSON.stringify(await collectFindings(cluster), null, 1)}`);
-  return finding;
+  return waitFor(`the finding ${code}`, findMatch, {
+    timeoutMs: 40_000,
+    intervalMs: 100,
+    describeState: () => collectFindings(cluster),
+  });
 }
 
 /** Runs every command in the finding's recommended action, in order and as written. */
@@ -70,8 +71,11 @@ async function expectResolved(cluster: LiveCluster, code: FindingCode | null = n
       code === null ? each.severity !== "info" : each.code === code,
     );
   const isResolved = async () => (await listRemaining()).length === 0;
-  if (!(await pollUntil(isResolved, { timeoutMs: 40_000, intervalMs: 200 })))
-    expect(await listRemaining()).toEqual([]);
+  await waitFor("the finding to be resolved", isResolved, {
+    timeoutMs: 40_000,
+    intervalMs: 200,
+    describeState: listRemaining,
+  });
 }
 
 /**
@@ -197,11 +201,10 @@ describe("recommended actions of findings", () => {
       /^close unneeded client connections; to allow more, raise redis\.config\.maxclients/,
     );
     for (const client of clients) client.destroy();
-    await pollUntil(
+    await waitFor(
+      "CLIENT_LIMIT_REACHED to be resolved",
       async () => (await collectFindings(cluster)).every(({ code }) => code !== "CLIENT_LIMIT_REACHED"),
-      {
-        timeoutMs: 10_000,
-      },
+      { timeoutMs: 10_000, describeState: () => collectFindings(cluster) },
     );
     const file = join(cluster.dir, "vedette.yaml");
     writeFileSync(
@@ -257,7 +260,10 @@ describe("a single node without replicas", () => {
       const { code, err } = await runVedetteInProcess(cluster.dir, "start", "redis-master");
       return code === 1 ? err : null;
     };
-    const startError = await pollUntil(getStartError, { timeoutMs: 60_000, intervalMs: 500 });
+    const startError = await waitFor(`\`vedette start\` to report an error`, getStartError, {
+      timeoutMs: 60_000,
+      intervalMs: 500,
+    });
     expect(startError).toContain("the process exited during startup: Bad file format");
     expect(startError).toContain(renderAdvice(finding.remedy));
     await runRecommendedAction(cluster, finding).catch(async (error: unknown) => {

@@ -1,7 +1,6 @@
 import { once } from "node:events";
 import { createServer, type Server } from "node:net";
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from "vitest";
-import { pollUntil } from "../../../src/base/clock.ts";
 import type { Snapshot } from "../../../src/cluster/snapshot.ts";
 import { probeWriteAvailability } from "../../../src/engine/probe-availability.ts";
 import type { RedisNode } from "../../../src/config/topology.ts";
@@ -10,6 +9,7 @@ import { reserveTestPorts, LiveCluster, NO_AUTH_YAML } from "../../support/live-
 import { StandaloneServer } from "../../support/standalone-server.ts";
 import { DoctorHarness } from "../../support/doctor-harness.ts";
 import { inspectAuxServices } from "../../../src/runtimes/interface/aux-service-host.ts";
+import { waitFor } from "../../support/wait-timeout.ts";
 
 // Covers the findings that the remediation and `doctor` tests do not. Each test injects a fault, expects the
 // matching finding, and verifies that the recommended action resolves it.
@@ -43,9 +43,7 @@ async function occupyPort(port: number): Promise<Server> {
       () => null,
     );
   };
-  const server = await pollUntil(attempt, { timeoutMs: 10_000 });
-  if (server === null) throw new Error(`port ${port} is still in use`);
-  return server;
+  return waitFor(`port ${port} to be free`, attempt, { timeoutMs: 10_000 });
 }
 
 /** Runs `vedette up` without a supervisor. The tests expect the resulting `SUPERVISOR_DOWN` finding. */

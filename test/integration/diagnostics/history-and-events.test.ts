@@ -1,9 +1,9 @@
 import type { ChildProcess } from "node:child_process";
 import { afterEach, describe, expect, it } from "vitest";
-import { pollUntil } from "../../../src/base/clock.ts";
 import type { ReconstructedFailover } from "../../../src/features/history/failover-history.ts";
 import { runVedetteSync, spawnVedette } from "../../support/cli.ts";
 import { LiveCluster } from "../../support/live-cluster.ts";
+import { waitFor } from "../../support/wait-timeout.ts";
 
 let cluster: LiveCluster;
 const running: ChildProcess[] = [];
@@ -65,11 +65,10 @@ describe("vedette history", () => {
 
     await cluster.up({ supervisor: true });
     await cluster.waitForConvergence();
-    await pollUntil(
+    await waitFor(
+      "the supervisor to record the new master",
       async () => (await cluster.runtime.nodeRecords.read()).positions?.master === unsupervised.to,
-      {
-        timeoutMs: 10_000,
-      },
+      { timeoutMs: 10_000, describeState: () => cluster.runtime.nodeRecords.read() },
     );
     const supervised = await killMaster(false);
     const [, second, ...more] = readFailovers();
@@ -123,10 +122,13 @@ describe("vedette history --events", () => {
       for (const line of lines) events.push(JSON.parse(line));
     });
     const expectEvent = async (description: string, matches: (event: Record<string, unknown>) => boolean) => {
-      const found = await pollUntil(async () => events.find(matches), { timeoutMs: 20_000, intervalMs: 20 });
-      expect(found, `${description} in ${JSON.stringify(events)}`).not.toBeNull();
+      await waitFor(description, async () => events.find(matches), {
+        timeoutMs: 20_000,
+        intervalMs: 20,
+        describeState: () => events,
+      });
     };
-    await pollUntil(async () => events.length > 0, { timeoutMs: 20_000 });
+    await waitFor("the first event", async () => events.length > 0, { timeoutMs: 20_000 });
     expect(events, "the most recent past event").toHaveLength(1);
 
     await cluster.kill("redis-sentinel-2");

@@ -17,10 +17,10 @@ import { createInterface } from "node:readline";
 import type { Readable } from "node:stream";
 import { afterAll, afterEach, beforeEach, describe, expect, it } from "vitest";
 import type { StatusJson } from "../../../src/cluster/status-json.ts";
-import { pollUntil } from "../../../src/base/clock.ts";
 import { runVedetteSync, runVedetteInProcess, spawnVedette } from "../../support/cli.ts";
 import { LiveCluster, THREE_REPLICAS_YAML } from "../../support/live-cluster.ts";
 import { useSharedCluster } from "../../support/shared-cluster.ts";
+import { waitFor } from "../../support/wait-timeout.ts";
 
 const PASSWORD = "correct-horse-battery-staple";
 let cluster: LiveCluster;
@@ -84,15 +84,14 @@ class StreamingCommand {
   }
 
   async waitForLine(pattern: string | RegExp, timeoutMs = 10_000): Promise<string> {
-    const found = await pollUntil(
+    return waitFor(
+      `a line with ${pattern}`,
       async () =>
         this.lines.find((line) =>
           typeof pattern === "string" ? line.includes(pattern) : pattern.test(line),
         ),
-      { timeoutMs },
+      { timeoutMs, describeState: () => `${this.lines.join("\n")}\n${this.stderr}` },
     );
-    if (!found) throw new Error(`no line ${pattern} in:\n${this.lines.join("\n")}\n${this.stderr}`);
-    return found;
   }
 
   countLines(text: string): number {
@@ -244,7 +243,8 @@ describe("connect", () => {
 
   it("does not expose the password in any process's arguments", async () => {
     const blocked = new StreamingCommand("connect-master", "--", "BLPOP", "a-queue-for-this-test", "20");
-    const commandLines = await pollUntil(
+    const commandLines = await waitFor(
+      "redis-cli to start",
       async () => {
         const all = readdirSync("/proc")
           .filter((name) => /^\d+$/.test(name))
@@ -253,7 +253,6 @@ describe("connect", () => {
       },
       { timeoutMs: 10_000 },
     );
-    expect(commandLines).not.toBeNull();
     expect(commandLines?.filter((list) => list.includes(PASSWORD))).toEqual([]);
     await cluster.call(await cluster.getMaster(), "LPUSH", "a-queue-for-this-test", "done");
     await blocked.waitForLine("done");

@@ -13,12 +13,12 @@ import type { DrillRunResult } from "../../../src/features/drills/drill-results.
 import type { DrillSuiteResult } from "../../../src/features/drills/drill-suite.ts";
 import { runDrill } from "../../../src/features/drills/run-drill.ts";
 import { testReplication } from "../../../src/features/drills/test-replication.ts";
-import { pollUntil } from "../../../src/base/clock.ts";
 import { VedetteError } from "../../../src/base/errors.ts";
 import { runVedetteInProcess } from "../../support/cli.ts";
 import { requireDrillScenario } from "../../support/drill-helpers.ts";
 import { LiveCluster } from "../../support/live-cluster.ts";
 import { useSharedCluster } from "../../support/shared-cluster.ts";
+import { waitFor } from "../../support/wait-timeout.ts";
 
 /** All tests share one password-protected cluster, and each must leave it healthy. */
 const secretsDir = mkdtempSync(join(tmpdir(), "vedette-secret-"));
@@ -55,8 +55,10 @@ async function listKeysPerNode(): Promise<{ vedetteKeys: string[]; userKeyCount:
 async function expectOnlyUserKeys(userKeyCount: number): Promise<void> {
   const expected = cluster.listDataNodeIds().map(() => ({ vedetteKeys: [], userKeyCount }));
   const isExpected = async () => JSON.stringify(await listKeysPerNode()) === JSON.stringify(expected);
-  await pollUntil(isExpected, { timeoutMs: 5_000 });
-  expect(await listKeysPerNode()).toEqual(expected);
+  await waitFor("the expected keys on each node", isExpected, {
+    timeoutMs: 5_000,
+    describeState: async () => ({ expected, actual: await listKeysPerNode() }),
+  });
 }
 
 async function writeUserKeys(count: number): Promise<void> {
@@ -237,7 +239,10 @@ describe("benchmark", () => {
     const master = await cluster.getMaster();
     const hasWrittenKeys = async () =>
       ((await cluster.call(master, "KEYS", "vedette:bench:*")) as unknown[]).length > 500;
-    expect(await pollUntil(hasWrittenKeys, { timeoutMs: 10_000 })).not.toBeNull();
+    await waitFor("the benchmark to write 500 keys", hasWrittenKeys, {
+      timeoutMs: 10_000,
+      describeState: () => cluster.call(master, "DBSIZE"),
+    });
     const commandLines = getBenchmarkCommandLines();
     expect(commandLines).toContain("redis-benchmark");
     expect(commandLines).not.toContain(PASSWORD);

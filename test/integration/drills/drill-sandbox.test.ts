@@ -13,7 +13,6 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { pollUntil } from "../../../src/base/clock.ts";
 import { listProcessesUsingDir } from "../../support/processes.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
 
@@ -32,7 +31,10 @@ beforeEach(() => {
 afterEach(async () => {
   if (running !== null && running.exitCode === null && running.signalCode === null) running.kill("SIGKILL");
   running = null;
-  await pollUntil(async () => listProcesses().length === 0, { timeoutMs: 10_000 });
+  await waitFor("the sandbox's processes to exit", async () => listProcesses().length === 0, {
+    timeoutMs: 10_000,
+    describeState: listProcesses,
+  });
   rmSync(dir, { recursive: true, force: true });
 });
 
@@ -55,7 +57,10 @@ const listSandboxes = () => readdirSync(dir).filter((name) => name.startsWith("v
 
 async function expectNothingLeft(): Promise<void> {
   // The cleanup process keeps running briefly after it deletes the last file.
-  await pollUntil(async () => listProcesses().length === 0, { timeoutMs: 10_000 });
+  await waitFor("the sandbox's processes to exit", async () => listProcesses().length === 0, {
+    timeoutMs: 10_000,
+    describeState: listProcesses,
+  });
   expect(listSandboxes()).toEqual([]);
   expect(listProcesses()).toEqual([]);
   expect(readFileSync("/proc/mounts", "utf8")).not.toContain(dir);
@@ -114,7 +119,10 @@ describe("vedette drill --sandbox", () => {
     expect(listProcesses().length).toBeGreaterThan(6);
     child.kill(signal);
     const code = await exited;
-    expect(await pollUntil(async () => listSandboxes().length === 0, { timeoutMs: 20_000 })).toBe(true);
+    await waitFor("the sandbox to be deleted", async () => listSandboxes().length === 0, {
+      timeoutMs: 20_000,
+      describeState: listSandboxes,
+    });
     await expectNothingLeft();
     return code;
   };

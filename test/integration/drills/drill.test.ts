@@ -119,6 +119,7 @@ describe("drill cleanup and preconditions", () => {
       );
     const partition = new PartitionFault(cluster.ctx, master);
     await partition.inject();
+    // allow-poll: the test must end the partition before it asserts the result
     const hasReconnected = await pollUntil(async () => (await listBlockedClients()).length > 0, {
       timeoutMs: 10_000,
       intervalMs: 20,

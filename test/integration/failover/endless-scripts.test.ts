@@ -1,10 +1,10 @@
 import { expect, it } from "vitest";
-import { pollUntil } from "../../../src/base/clock.ts";
 import { connect } from "../../../src/redis/connection.ts";
 import { getConnectTarget, type RedisNode } from "../../../src/config/topology.ts";
 import { runVedetteInProcess } from "../../support/cli.ts";
 import { LiveCluster, SHORT_DOWN_AFTER_YAML } from "../../support/live-cluster.ts";
 import { useSharedCluster } from "../../support/shared-cluster.ts";
+import { waitFor } from "../../support/wait-timeout.ts";
 
 // A script occupies a full CPU until the node replies `BUSY`, which takes 5 s by default.
 const SHORT_SCRIPT_LIMIT = "redis: { port: BASE, replicas: 2, config: { lua-time-limit: 1000 } }\n";
@@ -32,9 +32,11 @@ it("reports repeated endless scripts as an overload, and leaves the application'
 
   await Promise.allSettled(nodes.map((node) => evalAsApplication(node, "while true do end")));
   const isReported = async () => (await readStatusJson()).includes("APPLICATION_OVERLOAD");
-  expect(await pollUntil(isReported, { timeoutMs: 60_000, intervalMs: 500 }), cluster.collectLogs()).toBe(
-    true,
-  );
+  await waitFor("the status to report APPLICATION_OVERLOAD", isReported, {
+    timeoutMs: 60_000,
+    intervalMs: 500,
+    describeState: () => cluster.collectLogs(),
+  });
   await cluster.waitForConvergence();
   for (const node of nodes) expect(await evalAsApplication(node, "return 1")).toBe(1);
 });

@@ -1,10 +1,10 @@
 import { afterEach, describe, expect, it } from "vitest";
-import { pollUntil } from "../../../src/base/clock.ts";
 import { readHistoryFile } from "../../../src/state/history-file.ts";
 import type { ReceivedSentinelEvent } from "../../../src/features/history/sentinel-subscription.ts";
 import { LiveCluster } from "../../support/live-cluster.ts";
 import { watchSentinels } from "../../support/watch-sentinels.ts";
 import { waitForSupervisorObservation } from "../../support/supervisor-observation.ts";
+import { waitFor } from "../../support/wait-timeout.ts";
 
 let cluster: LiveCluster;
 afterEach(() => cluster.destroy());
@@ -73,7 +73,9 @@ function findFirstPromotionEvent(events: ReceivedSentinelEvent[]): string | unde
 async function expectPropagatedFailover(mustBeFirst: boolean): Promise<boolean> {
   for (let attempt = 0; attempt < 4; attempt++) {
     await waitForSupervisorObservation(cluster);
-    expect(await pollUntil(isSupervisorSubscribed, { timeoutMs: 20_000 })).toBe(true);
+    await waitFor("the supervisor to subscribe to the Sentinels", isSupervisorSubscribed, {
+      timeoutMs: 20_000,
+    });
     const from = await cluster.getMaster();
     const earlierCount = listFailovers().length;
     const isFirst = findFirstPromotionEvent(await hangMaster()) === "+config-update-from";

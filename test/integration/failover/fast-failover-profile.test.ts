@@ -1,11 +1,11 @@
 import { readFileSync } from "node:fs";
 import { afterEach, describe, expect, it } from "vitest";
-import { pollUntil } from "../../../src/base/clock.ts";
 import { evaluateFindings } from "../../../src/cluster/evaluate-findings.ts";
 import { restartNode } from "../../../src/features/lifecycle/node-operations.ts";
 import type { NodeId } from "../../../src/config/topology.ts";
 import { MASTER_FAULTS, runFailoverSoak } from "../../support/failover-soak.ts";
 import { LiveCluster } from "../../support/live-cluster.ts";
+import { waitFor } from "../../support/wait-timeout.ts";
 
 let cluster: LiveCluster;
 
@@ -23,11 +23,11 @@ async function readSentinelTimings(): Promise<(string | undefined)[]> {
 }
 
 async function expectTimings(...expected: string[]): Promise<void> {
-  let last: (string | undefined)[] = [];
-  await pollUntil(async () => (last = await readSentinelTimings()).join() === expected.join(), {
+  const hasTimings = async () => (await readSentinelTimings()).join() === expected.join();
+  await waitFor(`the Sentinel timings ${expected.join(", ")}`, hasTimings, {
     timeoutMs: 10_000,
+    describeState: readSentinelTimings,
   });
-  expect(last).toEqual(expected);
 }
 
 async function listNodesWithTimingFinding(): Promise<(NodeId | null)[]> {
@@ -76,7 +76,10 @@ describe("the fast failover profile", () => {
       const sentinelLines = logLines.filter((line) => line.includes("redis-sentinel-2: "));
       return sentinelLines.map((line) => line.replace(/^.*redis-sentinel-2: /, "").slice(0, 15));
     };
-    expect(await pollUntil(async () => readLoggedSteps().length >= 3, { timeoutMs: 10_000 })).toBe(true);
+    await waitFor("three timing changes in the supervisor's log", async () => readLoggedSteps().length >= 3, {
+      timeoutMs: 10_000,
+      describeState: readLoggedSteps,
+    });
     expect(readLoggedSteps()).toEqual(["down-after set ", "timer periods s", "down-after set "]);
     const supervisorLog = readFileSync(`${cluster.runtime.paths.logs}/supervisor.log`, "utf8");
     expect(supervisorLog.match(/redis-sentinel-2: down-after set to 1/g)).toHaveLength(2);

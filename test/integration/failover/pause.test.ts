@@ -10,6 +10,7 @@ import { LiveCluster, SHORT_DOWN_AFTER_YAML, THREE_REPLICAS_YAML } from "../../s
 import { useHealthySharedCluster } from "../../support/shared-cluster.ts";
 import { FAILOVER_PAUSE_RECORD } from "../../../src/state/state-records.ts";
 import type { ClusterStore } from "../../../src/state/cluster-store.ts";
+import { waitFor } from "../../support/wait-timeout.ts";
 
 let cluster: LiveCluster;
 
@@ -207,7 +208,8 @@ describe("pause without a supervisor", () => {
         // Each round kills the command later, so it is interrupted at a different stage: after recording the
         // pause, or after updating some or all Sentinels.
         const recorded = { at: 0 };
-        await pollUntil(
+        await waitFor(
+          "the command to record the pause or exit",
           async () => {
             if (recorded.at === 0 && isPauseRecorded()) recorded.at = performance.now();
             return (
@@ -219,14 +221,15 @@ describe("pause without a supervisor", () => {
         cli.kill("SIGKILL");
         await exited;
         await cluster.waitFor("the pause has expired", (snapshot) => snapshot.pause === null);
+        // allow-poll: no timer ends the pause if the command was killed early, and the next step handles that
         await pollUntil(async () => !isPauseRecorded(), { timeoutMs: 3_000 });
         // If the command was killed before it started the timer, only the next command can end the pause.
         // Retry, because a late timer can block that command.
         const tryEndPause = async () =>
           !isPauseRecorded() || (await runVedetteInProcess(cluster.dir, "up", "--no-supervisor")).code === 0;
-        expect(await pollUntil(tryEndPause, { timeoutMs: 20_000 }), `killed ${killDelayMs} ms later`).toBe(
-          true,
-        );
+        await waitFor(`the end of a pause whose command was killed after ${killDelayMs} ms`, tryEndPause, {
+          timeoutMs: 20_000,
+        });
         await cluster.waitFor("down-after is restored", isResumed);
       }
     });

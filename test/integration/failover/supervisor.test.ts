@@ -23,6 +23,7 @@ import { freezeForFirstObservation } from "../../support/transient-hang.ts";
 import { LiveCluster, ONE_SENTINEL_YAML } from "../../support/live-cluster.ts";
 import { useHealthySharedCluster } from "../../support/shared-cluster.ts";
 import { TrackingWriter } from "../../support/tracking-writer.ts";
+import { waitFor } from "../../support/wait-timeout.ts";
 
 let cluster: LiveCluster;
 
@@ -39,31 +40,32 @@ function listHistoryLines(): string[] {
 /** Waits for a history entry. The supervisor records an event only in its next pass. */
 async function waitForHistoryLine(line: string): Promise<void> {
   const isRecorded = async () => listHistoryLines().includes(line);
-  expect(
-    await pollUntil(isRecorded, { timeoutMs: 20_000 }),
-    `${line} in ${listHistoryLines().join("; ")}`,
-  ).toBe(true);
+  await waitFor(`"${line}" in the history`, isRecorded, {
+    timeoutMs: 20_000,
+    describeState: listHistoryLines,
+  });
 }
 
 async function waitForRestart(node: string, previousPid: number | null | undefined): Promise<void> {
-  const restarted = await pollUntil(
+  await waitFor(
+    `${node} to be restarted`,
     async () => {
       const pid = (await getNodePids())[node];
       return pid !== null && pid !== previousPid;
     },
-    { timeoutMs: 20_000 },
+    { timeoutMs: 20_000, describeState: getNodePids },
   );
-  expect(restarted, `${node} was restarted`).toBe(true);
 }
 
 async function killSupervisor(): Promise<number> {
   const { pid } = await cluster.runtime.supervisor.getStatus();
   if (pid === null) throw new Error("the supervisor is not running");
   process.kill(pid, "SIGKILL");
-  await pollUntil(async () => !(await cluster.runtime.supervisor.getStatus()).running, {
-    timeoutMs: 5_000,
-    intervalMs: 10,
-  });
+  await waitFor(
+    "the supervisor to exit",
+    async () => !(await cluster.runtime.supervisor.getStatus()).running,
+    { timeoutMs: 5_000, intervalMs: 10, describeState: () => cluster.runtime.supervisor.getStatus() },
+  );
   return pid;
 }
 
@@ -153,10 +155,14 @@ describe("supervisor on a shared cluster", () => {
       // The test cannot read the blocked path either, so ignore errors from inspecting the nodes.
       const hasRestarted = async () =>
         ![null, undefined, before].includes((await getNodePids().catch(() => null))?.["redis-slave-2"]);
+      // allow-poll: a restart needs only some of these files, so both outcomes are valid
       await pollUntil(hasRestarted, { timeoutMs: 3_000 }); // a restart does not need all of these files
       rmSync(file, { recursive: true });
       if (stats !== undefined) renameSync(`${file}.away`, file);
-      expect(await pollUntil(hasRestarted, { timeoutMs: 20_000 }), `without ${file}`).toBe(true);
+      await waitFor(`a restart after ${file} was blocked`, hasRestarted, {
+        timeoutMs: 20_000,
+        describeState: () => cluster.collectLogs(),
+      });
       expect((await cluster.runtime.supervisor.getStatus()).pid, `without ${file}`).toBe(pid);
       await cluster.waitForConvergence();
     }
@@ -178,7 +184,10 @@ describe("supervisor on a shared cluster", () => {
     const lockDir = cluster.runtime.paths.lockDir("supervisor");
     const readHeartbeat = () => statSync(join(lockDir, readdirSync(lockDir).at(-1) ?? "")).mtimeMs;
     const first = readHeartbeat();
-    expect(await pollUntil(async () => readHeartbeat() > first, { timeoutMs: 20_000 })).toBe(true);
+    await waitFor("a new heartbeat", async () => readHeartbeat() > first, {
+      timeoutMs: 20_000,
+      describeState: readHeartbeat,
+    });
   });
 
   it("exits if the cluster already has a supervisor", async () => {
@@ -199,16 +208,16 @@ describe("supervisor on a shared cluster", () => {
     const { "redis-sentinel-1": pid } = await getNodePids();
     await cluster.runtime.control.injectFault("redis-sentinel-1", "kill");
     await waitForRestart("redis-sentinel-1", pid);
-    const reapplied = await pollUntil(
+    await waitFor(
+      "the supervisor to reapply the INFO period",
       async () => {
         const reply = (await cluster
           .call("redis-sentinel-1", "SENTINEL", "DEBUG")
           .catch(() => [])) as string[];
         return reply[reply.indexOf("INFO-PERIOD") + 1] === "500";
       },
-      { timeoutMs: 25_000 },
+      { timeoutMs: 25_000, describeState: () => cluster.call("redis-sentinel-1", "SENTINEL", "DEBUG") },
     );
-    expect(reapplied).toBe(true);
   });
 
   it("leaves the nodes running when it is killed, and adopts them after the next up", async () => {
@@ -313,12 +322,12 @@ describe("supervisor on a new cluster for each test", () => {
         return null;
       }
     };
-    expect(await pollUntil(tryDeleteStateDir, { timeoutMs: 5_000 })).toBe(true);
-    const exited = await pollUntil(
+    await waitFor("the state directory to be deleted", tryDeleteStateDir, { timeoutMs: 5_000 });
+    await waitFor(
+      "the supervisor to exit",
       async () => !existsSync(`/proc/${pid}`) || readFileSync(`/proc/${pid}/stat`, "utf8").includes(") Z"),
       { timeoutMs: 20_000 },
     );
-    expect(exited).toBe(true);
     expect(existsSync(cluster.topology.stateDir)).toBe(false);
     await bringClusterDown(cluster.ctx, false);
   });
@@ -328,17 +337,17 @@ describe("supervisor on a new cluster for each test", () => {
       supervisor: true,
     });
     const log = cluster.runtime.paths.log("redis-slave-1");
-    await pollUntil(async () => existsSync(`${log}.1`), { timeoutMs: 20_000 });
+    await waitFor("the log to be rotated", async () => existsSync(`${log}.1`), { timeoutMs: 20_000 });
     // The first rotation may happen during the server's startup, so the line can be in any file.
     const readAllLogs = async () =>
       (await cluster.runtime.logs.listFiles("redis-slave-1")).map((file) => readFileSync(file)).join("");
     await expect.poll(readAllLogs).toContain("Ready to accept connections");
     await cluster.call("redis-slave-1", "BGREWRITEAOF");
-    const written = await pollUntil(
+    await waitFor(
+      "the node to write to its new log",
       async () => existsSync(log) && readFileSync(log, "utf8").includes("rewriting"),
-      { timeoutMs: 10_000 },
+      { timeoutMs: 10_000, describeState: () => readFileSync(log, "utf8") },
     );
-    expect(written).toBe(true);
     expect((await cluster.runtime.logs.listFiles("redis-slave-1")).length).toBeGreaterThan(1);
   });
 });
@@ -362,14 +371,17 @@ describe("cluster started without a supervisor", () => {
       "the next observation uses a shorter timeout for the frozen node",
     ).toBeLessThan(1_000);
     await cluster.runtime.control.injectFault("redis-slave-2", "continue");
-    expect(
-      await pollUntil(async () => getFrozenNodeTimeout() === 1_000, { timeoutMs: 5_000, intervalMs: 5 }),
-    ).toBe(true);
+    await waitFor(
+      "the resumed node to get the normal timeout",
+      async () => getFrozenNodeTimeout() === 1_000,
+      { timeoutMs: 5_000, intervalMs: 5, describeState: getFrozenNodeTimeout },
+    );
     expect((await observeCluster({ ...cluster.ctx, pool })).nodes[2]?.state).toBe("up");
     await cluster.runtime.control.injectFault("redis-slave-1", "kill");
-    expect(await pollUntil(async () => closedPorts.length > 0, { timeoutMs: 5_000, intervalMs: 5 })).toBe(
-      true,
-    );
+    await waitFor("the pool to report the closed connection", async () => closedPorts.length > 0, {
+      timeoutMs: 5_000,
+      intervalMs: 5,
+    });
     expect(closedPorts).toEqual([replica?.port]);
     // Poll, because the kernel closes the sockets of a dead process one by one. While the listening socket is
     // still open, a new connection is reset instead of refused.
@@ -421,11 +433,15 @@ describe("cluster started without a supervisor", () => {
         (existsSync(log) ? readFileSync(log, "utf8") : "").match(/(first|second) rejection/g);
       const hasLoggedBothOrExited = async () =>
         listLoggedErrors()?.includes("second rejection") === true || supervisor.exitCode !== null;
-      expect(await pollUntil(hasLoggedBothOrExited, { timeoutMs: 20_000 })).toBe(true);
+      await waitFor("the supervisor to log both errors or exit", hasLoggedBothOrExited, {
+        timeoutMs: 20_000,
+        describeState: listLoggedErrors,
+      });
       expect(supervisor.exitCode).toBeNull();
       expect(listLoggedErrors()).toEqual(["first rejection", "second rejection"]);
     } finally {
       supervisor.kill("SIGTERM");
+      // allow-poll: an error in this cleanup would replace a failed assertion
       await pollUntil(async () => supervisor.exitCode !== null, { timeoutMs: 10_000 });
     }
   });
@@ -456,7 +472,8 @@ describe("cluster started without a supervisor", () => {
     await setSyncDelay(300); // postpones the full resync until the helper has been killed
     await cluster.start("redis-slave-1");
     const { "redis-slave-1": pid } = await getNodePids();
-    const killed = await pollUntil(
+    await waitFor(
+      "the start script's helper process",
       async () =>
         isRedisServer(pid ?? 0) &&
         findHelperPids("redis-slave-1", pid ?? 0)
@@ -464,7 +481,6 @@ describe("cluster started without a supervisor", () => {
           .includes(true),
       { timeoutMs: 20_000, intervalMs: 20 },
     );
-    expect(killed).toBe(true);
     await setSyncDelay(0);
     const synced = await cluster.waitFor("the replica is in sync", (now) => now.nodes[1]?.link === "up");
     expect(synced.nodes[1]?.priority).toBe(0);

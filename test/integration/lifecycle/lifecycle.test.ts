@@ -20,7 +20,6 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Readable } from "node:stream";
 import { afterEach, describe, expect, it } from "vitest";
-import { pollUntil } from "../../../src/base/clock.ts";
 import type { Finding } from "../../../src/cluster/finding.ts";
 import { withNodeConnection } from "../../../src/engine/context.ts";
 import { getProcessIdentity } from "../../../src/state/process-identity.ts";
@@ -37,6 +36,7 @@ import {
   NO_AUTH_YAML,
   ONE_SENTINEL_YAML,
 } from "../../support/live-cluster.ts";
+import { waitFor } from "../../support/wait-timeout.ts";
 
 /** A minimal cluster, for tests that do not depend on which node is the master. */
 const MINIMAL_CLUSTER = "redis: { port: BASE, replicas: 1 }\nsentinel: { port: SENTINELS, count: 1 }\n";
@@ -123,9 +123,10 @@ describe("vedette up and vedette down", () => {
     for (const nextCommand of ["up", "down"]) {
       const interrupted = spawnVedette(cluster.dir, "up");
       const exited = once(interrupted, "exit");
-      await pollUntil(async () => (await listRunningNodes()).length >= 4, {
+      await waitFor("four running nodes", async () => (await listRunningNodes()).length >= 4, {
         timeoutMs: 20_000,
         intervalMs: 2,
+        describeState: listRunningNodes,
       });
       interrupted.kill(nextCommand === "up" ? "SIGINT" : "SIGKILL");
       await exited;
@@ -257,7 +258,11 @@ it("retries the shutdown of a replica that is writing its AOF after a full resyn
     /aof_enabled:1[^]*aof_rewrite_in_progress:1/.test(
       String(await cluster.call(replica, "INFO", "persistence")),
     );
-  expect(await pollUntil(isRewritingAof, { timeoutMs: 20_000, intervalMs: 5 })).toBe(true);
+  await waitFor("the replica to rewrite its AOF", isRewritingAof, {
+    timeoutMs: 20_000,
+    intervalMs: 5,
+    describeState: () => cluster.call(replica, "INFO", "persistence"),
+  });
   expect(await cluster.runtime.control.stop(replica, "graceful", 20_000)).toMatchObject({
     outcome: "graceful",
   });

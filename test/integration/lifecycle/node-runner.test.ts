@@ -14,6 +14,7 @@ import type { LiveCluster } from "../../support/live-cluster.ts";
 import { useHealthySharedCluster } from "../../support/shared-cluster.ts";
 import { watchSentinels } from "../../support/watch-sentinels.ts";
 import { TrackingWriter } from "../../support/tracking-writer.ts";
+import { waitFor } from "../../support/wait-timeout.ts";
 
 /**
  * Tests `assets/node-runner.sh`, the script that Kubernetes runs in each pod, against local processes. Nodes start
@@ -81,7 +82,11 @@ it("accepts no write on the old master once a replica is promoted, without a sup
   const replicas = cluster.listDataNodeIds().filter((node) => node !== from);
   const switchover = runPodScript(from, "switchover");
   const isPromoted = async () => (await Promise.all(replicas.map(getRole))).includes("master");
-  expect(await pollUntil(isPromoted, { timeoutMs: 30_000, intervalMs: 1 })).toBe(true);
+  await waitFor("a replica to be promoted", isPromoted, {
+    timeoutMs: 30_000,
+    intervalMs: 1,
+    describeState: () => Promise.all(replicas.map(getRole)),
+  });
   // The write waits in the pause until the demotion closes its connection, or fails with READONLY afterward.
   expect(await cluster.call(from, "SET", "late", "write").catch(String)).not.toBe("OK");
   await switchover;
@@ -122,7 +127,9 @@ it("propagates the promotion to the other Sentinels and replicas before the lead
     const first = events.find((channel) => ["+config-update-from", "+promoted-slave"].includes(channel));
     return first === "+config-update-from" && reconfiguredCount === cluster.listDataNodeIds().length - 2;
   };
-  expect(await pollUntil(isScriptFirst, { timeoutMs: 60_000 })).toBe(true);
+  await waitFor("a switchover in which the script announces the new master first", isScriptFirst, {
+    timeoutMs: 60_000,
+  });
 });
 
 it("leaves propagation to the leader with failover.propagate: off", async () => {
@@ -301,15 +308,23 @@ it("keeps running when the node is stopped intentionally, and exits when the nod
       () => true,
       () => false,
     );
-  const waitUntilReady = () => pollUntil(isReady, { timeoutMs: 30_000, intervalMs: 100 });
-  expect(await waitUntilReady()).toBe(true);
+  const waitUntilReady = () =>
+    waitFor(`${node} to be ready`, isReady, {
+      timeoutMs: 30_000,
+      intervalMs: 100,
+      describeState: () => cluster.collectLogs(),
+    });
+  await waitUntilReady();
   const { stdout } = await promisify(execFile)("sh", ["assets/node-runner.sh", dir, "stop", "TERM", "20"]);
   expect(stdout).toBe("exited\n");
   await runPodScript(node, "started"); // must pass, or Kubernetes would kill the pod
-  expect(await pollUntil(async () => !(await isReady()), { timeoutMs: 30_000, intervalMs: 100 })).toBe(true);
+  await waitFor(`${node} to stop being ready`, async () => !(await isReady()), {
+    timeoutMs: 30_000,
+    intervalMs: 100,
+  });
   expect(pod.exitCode).toBeNull();
   await rm(`${dir}/stopped`);
-  expect(await waitUntilReady()).toBe(true);
+  await waitUntilReady();
   await cluster.runtime.control.injectFault(node, "kill");
   expect(await exited).toEqual([137, null]);
 });
@@ -327,10 +342,17 @@ it("keeps a pod's container alive while its server fails, and starts the server 
   const exited = once(pod, "exit");
   onTestFinished(() => void pod.kill());
   const hasBackedOff = async () => readFileSync(`${dir}/pod.log`, "utf8").includes("next attempt is in 4 s");
-  expect(await pollUntil(hasBackedOff, { timeoutMs: 30_000, intervalMs: 50 })).toBe(true);
+  await waitFor("a restart delay of 4 s", hasBackedOff, {
+    timeoutMs: 30_000,
+    intervalMs: 50,
+    describeState: () => readFileSync(`${dir}/pod.log`, "utf8"),
+  });
   await runPodScript(node, "started"); // must pass, or Kubernetes would kill the container
   writeFileSync(`${dir}/redis.conf.rendered`, conf);
-  expect(await pollUntil(async () => existsSync(`${dir}/ready`), { timeoutMs: 30_000 })).toBe(true);
+  await waitFor("the pod's ready file", async () => existsSync(`${dir}/ready`), {
+    timeoutMs: 30_000,
+    describeState: () => readFileSync(`${dir}/pod.log`, "utf8"),
+  });
   await cluster.runtime.control.injectFault(node, "kill");
   expect(await exited).toEqual([137, null]);
 });

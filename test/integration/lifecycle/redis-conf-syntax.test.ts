@@ -5,7 +5,6 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import * as fc from "fast-check";
 import { afterEach, describe, expect, it } from "vitest";
-import { pollUntil } from "../../../src/base/clock.ts";
 import { parseKeyValueReply } from "../../../src/engine/parse-diagnostics.ts";
 import { NO_CREDENTIALS } from "../../../src/redis/access.ts";
 import { connect } from "../../../src/redis/connection.ts";
@@ -16,6 +15,7 @@ import { renderSentinelConf } from "../../../src/render/redis/sentinel-conf.ts";
 import { parseTopology } from "../../../src/config/load-topology.ts";
 import { isPasswordSetting } from "../../../src/config/reserved-directives.ts";
 import { reserveTestPorts } from "../../support/live-cluster.ts";
+import { waitFor } from "../../support/wait-timeout.ts";
 
 /** Tests that a real `redis-server` parses the generated configuration as intended. */
 
@@ -46,11 +46,12 @@ function startServer(conf: string, name: string, ...options: string[]) {
 
 /** Waits for `text` in the server log. Fails with the log if the process exits first. */
 async function waitForLog(server: ReturnType<typeof startServer>, text: string): Promise<void> {
-  const settled = await pollUntil(async () => server.log.includes(text) || server.child.exitCode !== null, {
-    timeoutMs: 20_000,
-    intervalMs: 20,
-  });
-  expect(settled && server.log.includes(text), server.log).toBe(true);
+  await waitFor(
+    `"${text}" in the server's log`,
+    async () => server.log.includes(text) || server.child.exitCode !== null,
+    { timeoutMs: 20_000, intervalMs: 20, describeState: () => server.log },
+  );
+  expect(server.log).toContain(text);
 }
 
 /** Sends an inline command and returns the raw reply once it is at least `bytes` long. */

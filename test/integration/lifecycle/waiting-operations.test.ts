@@ -1,11 +1,11 @@
 import { appendFileSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, describe, expect, it } from "vitest";
-import { pollUntil } from "../../../src/base/clock.ts";
 import { reinitReplica } from "../../../src/features/lifecycle/reinit.ts";
 import { runVedetteInProcess } from "../../support/cli.ts";
 import { LiveCluster, ONE_SENTINEL_YAML } from "../../support/live-cluster.ts";
 import { waitForKeyInAof, waitForRecordedPositions } from "../../support/persisted-state.ts";
+import { waitFor } from "../../support/wait-timeout.ts";
 
 let cluster: LiveCluster;
 afterEach(() => cluster.destroy());
@@ -50,7 +50,10 @@ describe("supervisor while an operation is waiting", () => {
       const processes = await cluster.runtime.nodes.inspect();
       return killed.every((id) => processes.some(({ node, state }) => node === id && state === "running"));
     };
-    expect(await pollUntil(haveRestarted, { timeoutMs: 30_000 }), cluster.collectLogs()).toBe(true);
+    await waitFor("the killed nodes to be restarted", haveRestarted, {
+      timeoutMs: 30_000,
+      describeState: () => cluster.collectLogs(),
+    });
     expect(finished).toBe(false);
     await pendingReinit;
     await cluster.waitForConvergence();

@@ -3,7 +3,6 @@ import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { issueCertificate } from "../../../src/certificates/certificate-authority.ts";
-import { pollUntil } from "../../../src/base/clock.ts";
 import { stopNode } from "../../../src/features/lifecycle/node-operations.ts";
 import { withNodeConnection } from "../../../src/engine/context.ts";
 import { recordIncident } from "../../../src/state/incident-record.ts";
@@ -17,6 +16,7 @@ import {
   createMonitoredCluster,
 } from "../../support/monitored-cluster.ts";
 import { KEY_COUNT_BASELINE_RECORD, getScheduledRunRecord } from "../../../src/state/state-records.ts";
+import { waitFor } from "../../support/wait-timeout.ts";
 
 const DAY_MS = 86_400_000;
 
@@ -115,7 +115,10 @@ describe("alerts triggered by real conditions", () => {
       await call(id, "CLIENT", "KILL", "TYPE", "replica");
       const haveResynced = async () =>
         (await readInfoNumber(id, "sync_partial_ok")) >= before + cluster.listDataNodeIds().length - 1;
-      expect(await pollUntil(haveResynced, { timeoutMs: 20_000 })).toBe(true);
+      await waitFor("a partial resync of every replica", haveResynced, {
+        timeoutMs: 20_000,
+        describeState: () => readInfoNumber(id, "sync_partial_ok"),
+      });
     };
     await verifyAlertCycle(
       ["RedisReplicaLinkFlapping"],
@@ -144,7 +147,10 @@ describe("alerts triggered by real conditions", () => {
             await call(other, "REPLICAOF", host, String(port));
           }
           const haveResynced = async () => (await readInfoNumber(id, "sync_full")) >= before + others.length;
-          expect(await pollUntil(haveResynced, { timeoutMs: 20_000 })).toBe(true);
+          await waitFor("a full resync of every replica", haveResynced, {
+            timeoutMs: 20_000,
+            describeState: () => readInfoNumber(id, "sync_full"),
+          });
         }
       },
       async () => {}, // the replicas reconnect by themselves
@@ -170,7 +176,7 @@ describe("alerts triggered by real conditions", () => {
     const runBgsave = async () => {
       await call(id, "BGSAVE");
       const isFinished = async () => (await readInfoNumber(id, "rdb_bgsave_in_progress")) === 0;
-      expect(await pollUntil(isFinished, { timeoutMs: 10_000 })).toBe(true);
+      await waitFor("the save to end", isFinished, { timeoutMs: 10_000 });
     };
     await verifyAlertCycle(
       ["RedisPersistenceFailing"],
@@ -252,7 +258,10 @@ describe("alerts triggered by real conditions", () => {
       async () => {
         persistentClients = openClients(40);
         const countClients = () => readInfoNumber(id, "connected_clients");
-        expect(await pollUntil(async () => (await countClients()) >= 40, { timeoutMs: 10_000 })).toBe(true);
+        await waitFor("40 connected clients", async () => (await countClients()) >= 40, {
+          timeoutMs: 10_000,
+          describeState: countClients,
+        });
         await call(id, "CONFIG", "SET", "maxclients", String(Math.round((await countClients()) * 1.1)));
       },
       async () => {
@@ -264,7 +273,7 @@ describe("alerts triggered by real conditions", () => {
       async () => {
         const tooMany = openClients(20);
         const isAnyRejected = async () => tooMany.some(({ closed }) => closed);
-        expect(await pollUntil(isAnyRejected, { timeoutMs: 10_000, intervalMs: 5 })).toBe(true);
+        await waitFor("the node to reject a connection", isAnyRejected, { timeoutMs: 10_000, intervalMs: 5 });
         closeAll(tooMany);
       },
     );
@@ -372,7 +381,7 @@ describe("alerts triggered by real conditions", () => {
         renameSync(getTlsPath("ca.key.away"), getTlsPath("ca.key"));
         // Retry, because the supervisor may already be renewing the certificate now that the CA key is back.
         const tryRenew = async () => (await runVedetteInProcess(cluster.dir, "certs", "renew")).code === 0;
-        expect(await pollUntil(tryRenew, { timeoutMs: 60_000, intervalMs: 500 })).toBe(true);
+        await waitFor(`\`vedette certs renew\` to succeed`, tryRenew, { timeoutMs: 60_000, intervalMs: 500 });
       },
     );
   });
@@ -398,7 +407,10 @@ describe("alerts triggered by real conditions", () => {
         (await cluster.observe()).auxServices.every(
           ({ state, unavailableReason }) => state === "running" || unavailableReason !== null,
         );
-      expect(await pollUntil(areAuxServicesRunning, { timeoutMs: 60_000 })).toBe(true);
+      await waitFor("the auxiliary services to run", areAuxServicesRunning, {
+        timeoutMs: 60_000,
+        describeState: async () => (await cluster.observe()).auxServices,
+      });
       await cluster.runtime.supervisor.stop(10_000);
     }, 90_000);
 

@@ -2,7 +2,6 @@ import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it, vi } from "vitest";
-import { pollUntil } from "../../../src/base/clock.ts";
 import { evaluateFindings } from "../../../src/cluster/evaluate-findings.ts";
 import { awaitAuxServices } from "../../../src/engine/actions/aux-service-steps.ts";
 import { requirePrometheus } from "../../../src/features/monitoring/prometheus-api.ts";
@@ -10,6 +9,7 @@ import { runVedetteInProcess } from "../../support/cli.ts";
 import { LiveCluster } from "../../support/live-cluster.ts";
 import { startSmtpSink, startWebhookSink, type NotificationSink } from "../../support/notification-sinks.ts";
 import { waitForAlertsToFire, createMonitoredCluster } from "../../support/monitored-cluster.ts";
+import { waitFor } from "../../support/wait-timeout.ts";
 
 const TOKEN = "nobody-elses";
 
@@ -45,8 +45,10 @@ describe("alert delivery through Alertmanager", () => {
   async function expectDelivery(mailbox: NotificationSink, ...fragments: string[]): Promise<void> {
     const hasArrived = async () =>
       mailbox.received.some((text) => fragments.every((word) => text.includes(word)));
-    const arrived = await pollUntil(hasArrived, { timeoutMs: 30_000 });
-    expect(arrived, `${fragments.join(" ")} in\n${mailbox.received.join("\n\n")}`).toBe(true);
+    await waitFor(`a notification with ${fragments.join(", ")}`, hasArrived, {
+      timeoutMs: 30_000,
+      describeState: () => mailbox.received,
+    });
   }
 
   it("recognizes during up that Alertmanager is ready, although it requires a password", async () => {
@@ -64,11 +66,11 @@ describe("alert delivery through Alertmanager", () => {
     const fetchStatus = async (path: string, init: RequestInit = {}) =>
       (await fetch(`http://127.0.0.1:${port}${path}`, init)).status;
     const silence = { method: "POST", body: "{}", headers: { "content-type": "application/json" } };
-    expect(
-      await pollUntil(async () => (await fetchStatus("/api/v2/status").catch(() => 0)) > 0, {
-        timeoutMs: 20_000,
-      }),
-    ).toBe(true);
+    await waitFor(
+      "Alertmanager to respond",
+      async () => (await fetchStatus("/api/v2/status").catch(() => 0)) > 0,
+      { timeoutMs: 20_000 },
+    );
     for (const headers of [{}, createAuthHeader(""), createAuthHeader("vedette")]) {
       expect(await fetchStatus("/api/v2/status", { headers })).toBe(401);
       expect(
@@ -164,19 +166,25 @@ describe("a webhook whose hostname does not resolve", () => {
       1,
       expect.stringMatching(/^not delivered {2}the webhook at nowhere\.invalid: .*lookup nowhere\.invalid/),
     ]);
-    const finding = await pollUntil(findDeliveryFailure, { timeoutMs: 30_000 });
-    expect(finding?.message).toMatch(
+    const finding = await waitFor("the finding ALERTS_UNDELIVERED", findDeliveryFailure, {
+      timeoutMs: 30_000,
+    });
+    expect(finding.message).toMatch(
       /^alerts cannot be delivered to any receiver: the webhook at nowhere\.invalid: .*lookup/,
     );
     expect(finding?.message + result.out).not.toContain(TOKEN);
     await waitForAlertsToFire(cluster, ["VedetteAlertsUndelivered"]);
     await setWebhookUrl(`http://127.0.0.1:${hook.port}/`);
-    expect(await pollUntil(async () => (await findDeliveryFailure()) === null, { timeoutMs: 60_000 })).toBe(
-      true,
-    );
+    await waitFor("ALERTS_UNDELIVERED to be resolved", async () => (await findDeliveryFailure()) === null, {
+      timeoutMs: 60_000,
+      describeState: findDeliveryFailure,
+    });
     // The first successful delivery, which clears the finding, may be that of another alert.
     const hasArrived = async () => hook.received.join().includes("VedetteAlertsUndelivered");
-    expect(await pollUntil(hasArrived, { timeoutMs: 30_000 }), hook.received.join("\n")).toBe(true);
+    await waitFor("a notification of VedetteAlertsUndelivered", hasArrived, {
+      timeoutMs: 30_000,
+      describeState: () => hook.received,
+    });
   });
 
   it("delivers through the proxy in HTTP_PROXY", async () => {

@@ -80,7 +80,7 @@ describe("a monitored cluster", () => {
       await generateTraffic();
       return false;
     };
-    expect(await pollUntil(hasSamples, { timeoutMs: 60_000, intervalMs: 250 }), message).toBe(true);
+    await waitFor(`samples of ${message}`, hasSamples, { timeoutMs: 60_000, intervalMs: 250 });
   }
 
   async function ensureSwitchedOver(): Promise<void> {
@@ -112,14 +112,14 @@ describe("a monitored cluster", () => {
       "prometheus running",
     ]);
     const api = await requirePrometheus(cluster.ctx);
-    const up = await pollUntil(
+    await waitFor(
+      "eight Prometheus targets that are up",
       async () => {
         const targets = await api.query("up == 1");
         return targets.length === 8 ? targets : null;
       },
-      { timeoutMs: 20_000, intervalMs: 200 },
+      { timeoutMs: 20_000, intervalMs: 200, describeState: () => api.query("up") },
     );
-    expect(up).not.toBeNull();
   });
 
   it("lists every write command of the server in WRITE_COMMANDS", async () => {
@@ -146,12 +146,13 @@ describe("a monitored cluster", () => {
     await waitForNoAlerts();
     await switchover(cluster.ctx, { to: null, reason: "a test", by: "test" }, AbortSignal.timeout(30_000));
     const api = await requirePrometheus(cluster.ctx);
-    const counted = await pollUntil(
+    await waitFor(
+      "the switchover to be counted",
       async () => ((await api.query("vedette_switchovers_total"))[0]?.value ?? 0) >= 1,
-      { timeoutMs: 20_000, intervalMs: 200 },
+      { timeoutMs: 20_000, intervalMs: 200, describeState: () => api.query("vedette_switchovers_total") },
     );
-    expect(counted).toBe(true);
     const firedAlerts = new Set<string>();
+    // allow-poll: collects the alerts for the whole time window
     await pollUntil(
       async () => {
         for (const name of await listFiringAlerts(cluster)) firedAlerts.add(name);
@@ -277,14 +278,14 @@ describe("a monitored cluster", () => {
     });
     let pair: unknown[] = [];
     // Retry, because the scrape and the observation happen at different times.
-    const matched = await pollUntil(
+    await waitFor(
+      "the dashboard to agree with the status",
       async () => {
         pair = [await readDashboardValues(), await readStatusValues()];
         return isDeepStrictEqual(pair[0], pair[1]);
       },
-      { timeoutMs: 30_000, intervalMs: 100 },
+      { timeoutMs: 30_000, intervalMs: 100, describeState: () => pair },
     );
-    if (matched === null) expect(pair[0]).toEqual(pair[1]);
     // Client buffers change memory usage between the scrape and the observation.
     const measureMemoryDeviations = async () => {
       const memory = await readPanelByNode("Memory");
@@ -292,11 +293,11 @@ describe("a monitored cluster", () => {
       return nodes.map(({ node, memoryBytes }) => Math.abs((memory[node] ?? 0) / (memoryBytes ?? 0) - 1));
     };
     let maxDeviation = Infinity;
-    await pollUntil(async () => (maxDeviation = Math.max(...(await measureMemoryDeviations()))) < 0.05, {
-      timeoutMs: 30_000,
-      intervalMs: 100,
-    });
-    expect(maxDeviation).toBeLessThan(0.05);
+    await waitFor(
+      "the memory values to differ by less than 5%",
+      async () => (maxDeviation = Math.max(...(await measureMemoryDeviations()))) < 0.05,
+      { timeoutMs: 30_000, intervalMs: 100, describeState: () => ({ maxDeviation }) },
+    );
     const measureClientDeviation = async () => {
       const counted = await readPanelByNode("Connected clients");
       const { nodes } = await cluster.observe();
@@ -337,11 +338,11 @@ describe("a monitored cluster", () => {
     ]);
     await cluster.up({ supervisor: true });
     const fetchRules = async () => (await fetch(`${api.url}/api/v1/rules`)).text();
-    const reloaded = await pollUntil(async () => !(await fetchRules()).includes('"RedisEvicting"'), {
-      timeoutMs: 20_000,
-      intervalMs: 100,
-    });
-    expect(reloaded).toBe(true);
+    await waitFor(
+      "Prometheus to drop the rule RedisEvicting",
+      async () => !(await fetchRules()).includes('"RedisEvicting"'),
+      { timeoutMs: 20_000, intervalMs: 100 },
+    );
     expect(await fetchRules()).toContain('"RedisMemoryHigh"');
     const after = await inspectAuxServices(cluster.runtime.auxServices);
     expect(findPrometheusPid(after)).toBe(pid);
@@ -356,14 +357,14 @@ describe("a monitored cluster", () => {
     const before = await getPrometheusPid();
     if (before === null) throw new Error("Prometheus is not running");
     execFileSync("kill", ["-9", String(before)]);
-    const newPid = await pollUntil(
+    await waitFor(
+      "Prometheus to be restarted",
       async () => {
         const pid = await getPrometheusPid();
         return pid !== null && pid !== before ? pid : null;
       },
-      { timeoutMs: 20_000, intervalMs: 50 },
+      { timeoutMs: 20_000, intervalMs: 50, describeState: getPrometheusPid },
     );
-    expect(newPid).not.toBeNull();
     const isResponding = async () => {
       try {
         return (await (await requirePrometheus(cluster.ctx)).query("up")).length > 0;
@@ -371,7 +372,7 @@ describe("a monitored cluster", () => {
         return false;
       }
     };
-    expect(await pollUntil(isResponding, { timeoutMs: 20_000, intervalMs: 100 })).toBe(true);
+    await waitFor("Prometheus to answer a query", isResponding, { timeoutMs: 20_000, intervalMs: 100 });
   });
 
   it("fires only informational alerts when the master is stopped intentionally", async () => {
@@ -396,6 +397,7 @@ describe("a monitored cluster", () => {
     ];
     const pages = new Set<string>();
     // Watch for the longest `for` duration of these alerts, plus a few scrapes.
+    // allow-poll: collects the alerts for the whole time window
     await pollUntil(
       async () => {
         for (const name of await listFiringAlerts(cluster))
@@ -419,12 +421,12 @@ describe("a monitored cluster", () => {
       }
     };
     const pollOptions = { timeoutMs: 15_000, intervalMs: 100 };
-    expect(await pollUntil(reportsCurrentMaster, pollOptions)).toBe(true);
+    await waitFor("Prometheus to report the current master", reportsCurrentMaster, pollOptions);
     await cluster.runtime.supervisor.stop(10_000);
     await cluster.kill("redis-prometheus");
     await switchover(cluster.ctx, { to: null, reason: "a test", by: "test" }, AbortSignal.timeout(30_000));
     await cluster.up({ supervisor: true });
-    expect(await pollUntil(reportsCurrentMaster, pollOptions)).toBe(true);
+    await waitFor("the restarted Prometheus to report the current master", reportsCurrentMaster, pollOptions);
   });
 
   it("moves an unreadable Prometheus block aside, records that in the history, and starts Prometheus", async () => {
@@ -447,7 +449,10 @@ describe("a monitored cluster", () => {
       const api = await requirePrometheus(cluster.ctx).catch(() => null);
       return api !== null && (await api.query("up").catch(() => [])).length > 0;
     };
-    expect(await pollUntil(isServing, { timeoutMs: 30_000 }), cluster.collectLogs()).toBe(true);
+    await waitFor("Prometheus to serve again", isServing, {
+      timeoutMs: 30_000,
+      describeState: () => cluster.collectLogs(),
+    });
     expect(readdirSync(join(dir, "aside"))).toEqual([expect.stringContaining(block)]);
     const events = readHistoryFile(cluster.runtime.paths.history).filter(
       ({ node }) => node === "redis-prometheus",

@@ -4,7 +4,6 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, describe, expect, it } from "vitest";
-import { pollUntil } from "../../../src/base/clock.ts";
 import { connect, type RedisConnection } from "../../../src/redis/connection.ts";
 import { formatConfLine } from "../../../src/render/redis/conf-syntax.ts";
 import { renderAuthLines } from "../../../src/runtimes/shared/node-config/auth-config.ts";
@@ -18,6 +17,7 @@ import {
 import { EXPECTED_PERMISSIONS, type CommandPermissions } from "../../support/command-permissions.ts";
 import { createUniformPasswords } from "../../support/security-fixtures.ts";
 import { getAclContext } from "../../../src/config/server-user.ts";
+import { waitFor } from "../../support/wait-timeout.ts";
 
 /**
  * Checks every command of a real server for every ACL user, and compares the result with the reviewed
@@ -69,9 +69,10 @@ async function startServer(kind: CommandPermissions["serverKind"]): Promise<Redi
     tls: null,
   };
   const tryConnect = () => connect({ ...connectOptions, timeoutMs: 5_000 }).catch(() => null);
-  const connection = await pollUntil(tryConnect, { timeoutMs: 20_000, intervalMs: 20 });
-  if (connection === null) throw new Error("the server failed to start with these ACL users");
-  return connection;
+  return waitFor("the server to start with these ACL users", tryConnect, {
+    timeoutMs: 20_000,
+    intervalMs: 20,
+  });
 }
 
 /**

@@ -2,7 +2,6 @@ import { readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import type { Finding } from "../../../src/cluster/finding.ts";
-import { pollUntil } from "../../../src/base/clock.ts";
 import { connect } from "../../../src/redis/connection.ts";
 import { readText } from "../../../src/state/state-files.ts";
 import { getExporterId, requireAuxService, getAuxServiceUrl } from "../../../src/config/aux-services.ts";
@@ -13,6 +12,7 @@ import { runVedetteSync, runVedetteInProcess } from "../../support/cli.ts";
 import { isNonRoot, ForeignListener } from "../../support/foreign-listener.ts";
 import { FakeRedis } from "../../support/fake-redis.ts";
 import { reserveTestPorts, LiveCluster } from "../../support/live-cluster.ts";
+import { waitFor } from "../../support/wait-timeout.ts";
 
 describe("generated password", () => {
   let cluster: LiveCluster;
@@ -59,7 +59,11 @@ describe("generated password", () => {
     const get = async (path: string, query: Record<string, string> = {}) =>
       (await fetch(`${new URL(path, url).href}?${new URLSearchParams(query).toString()}`)).text();
     const isUp = async () => /^redis_up 1$/m.test(await get("metrics").catch(() => ""));
-    expect(await pollUntil(isUp, { timeoutMs: 20_000, intervalMs: 100 })).toBe(true);
+    await waitFor("the exporter to report redis_up 1", isUp, {
+      timeoutMs: 20_000,
+      intervalMs: 100,
+      describeState: () => get("metrics"),
+    });
 
     const receivedCommands: string[] = [];
     const foreignServer = await FakeRedis.start((command, args) => {

@@ -4,7 +4,6 @@ import { appendFileSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFil
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { afterEach, describe, expect, it } from "vitest";
-import { pollUntil } from "../../../src/base/clock.ts";
 import { PASSWORD_ROTATION_RECORD, type PasswordRotationRecord } from "../../../src/state/rotation-record.ts";
 import { connect } from "../../../src/redis/connection.ts";
 import type { ConnectionCredentials } from "../../../src/redis/access.ts";
@@ -14,6 +13,7 @@ import { waitForHealthSuccess, runVedetteSync, spawnVedette } from "../../suppor
 import { LiveCluster } from "../../support/live-cluster.ts";
 import { tryNodeCommand } from "../../support/access-probes.ts";
 import { TrackingWriter } from "../../support/tracking-writer.ts";
+import { waitFor } from "../../support/wait-timeout.ts";
 
 let cluster: LiveCluster;
 afterEach(async () => cluster?.destroy());
@@ -63,7 +63,11 @@ async function expectFinishAfterKill(phase: PasswordRotationRecord["phase"]): Pr
   const exited = once(child, "exit");
   const hasReachedPhaseOrExited = async () =>
     (await cluster.runtime.store.read(PASSWORD_ROTATION_RECORD))?.phase === phase || child.exitCode !== null;
-  expect(await pollUntil(hasReachedPhaseOrExited, { timeoutMs: 20_000, intervalMs: 1 })).toBe(true);
+  await waitFor(`the rotation to reach the phase ${phase} or exit`, hasReachedPhaseOrExited, {
+    timeoutMs: 20_000,
+    intervalMs: 1,
+    describeState: () => cluster.runtime.store.read(PASSWORD_ROTATION_RECORD),
+  });
   child.kill("SIGKILL");
   await exited;
   expect((await cluster.runtime.store.read(PASSWORD_ROTATION_RECORD))?.phase).toBe(phase);

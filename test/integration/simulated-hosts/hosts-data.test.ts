@@ -1,7 +1,6 @@
 import { cpSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, beforeEach, expect, it } from "vitest";
-import { pollUntil } from "../../../src/base/clock.ts";
 import { listConvergenceIssues } from "../../../src/cluster/convergence.ts";
 import type { Snapshot } from "../../../src/cluster/snapshot.ts";
 import { getBackupDir } from "../../../src/config/topology.ts";
@@ -13,7 +12,7 @@ import { readFailoverLog, updateFailoverLog } from "../../../src/state/failover-
 import { readLostWrites } from "../../../src/state/lost-writes-store.ts";
 import { getStatePaths } from "../../../src/state/state-paths.ts";
 import { LoopbackHosts } from "../../support/loopback-hosts.ts";
-import { WaitTimeoutError } from "../../support/wait-timeout.ts";
+import { waitFor } from "../../support/wait-timeout.ts";
 
 let hosts: LoopbackHosts;
 
@@ -31,16 +30,14 @@ async function runOn(host: string, ...args: string[]): Promise<string> {
   return out;
 }
 
-async function waitFor<T>(description: string, check: () => Promise<T | false | null>): Promise<T> {
-  const result = await pollUntil(check, { timeoutMs: 90_000, intervalMs: 500 });
-  if (result === null) throw new WaitTimeoutError(description);
-  return result;
+function waitUntil<T>(description: string, check: () => Promise<T | false | null>): Promise<T> {
+  return waitFor(description, check, { timeoutMs: 90_000, intervalMs: 500 });
 }
 
 const observe = () => observeCluster(hosts.openContext("a"));
 
 function waitForConvergence(): Promise<Snapshot> {
-  return waitFor("the cluster converges", async () => {
+  return waitUntil("the cluster converges", async () => {
     const snapshot = await observe();
     return listConvergenceIssues(hosts.getTopology("a"), snapshot).length === 0 && snapshot;
   });
@@ -135,12 +132,15 @@ it("reports the unreplicated writes of a crashed master once, and replays them o
   await queryNode(ctx, node, "CLIENT", "KILL", "TYPE", "replica");
   for (let i = 0; i < 3; i += 1) await queryNode(ctx, node, "INCR", "lost");
   await hosts.crash(node);
-  await waitFor(
+  await waitUntil(
     "the master is replaced",
     async () => ![node, undefined].includes((await observe()).master?.node ?? undefined),
   );
   await runOn(host, "start", node);
-  await waitFor("the writes are collected", async () => (await readLostWrites(ctx.runtime.store)).length > 0);
+  await waitUntil(
+    "the writes are collected",
+    async () => (await readLostWrites(ctx.runtime.store)).length > 0,
+  );
 
   for (const name of hosts.names) {
     const { store } = hosts.openContext(name).runtime;
@@ -163,14 +163,14 @@ it("reports no lost writes after a switchover at shutdown and a restart", async 
   await setOrder("after");
   const { store } = hosts.openContext(otherHosts[0]!).runtime;
   const findEntry = async () => (await readFailoverLog(store)).find((each) => each.epoch === epoch);
-  await waitFor("the failover is recorded", async () => (await findEntry())?.divergence != null);
+  await waitUntil("the failover is recorded", async () => (await findEntry())?.divergence != null);
   // A supervisor that starts late can no longer observe the partial resync.
   await updateFailoverLog(store, (log) =>
     log.map((each) =>
       each.epoch === epoch ? { ...each, answer: "unknown", state: "pending", updatedAt: 0 } : each,
     ),
   );
-  await waitFor("the failover is checked", async () => {
+  await waitUntil("the failover is checked", async () => {
     await hosts.run(host, "lost-writes");
     return (await findEntry())?.state !== "pending";
   });

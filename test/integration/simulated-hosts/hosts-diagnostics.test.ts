@@ -2,13 +2,12 @@ import { once } from "node:events";
 import { appendFileSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, beforeEach, expect, it, onTestFinished } from "vitest";
-import { pollUntil } from "../../../src/base/clock.ts";
 import type { StatusJson } from "../../../src/cluster/status-json.ts";
 import { getStatePaths } from "../../../src/state/state-paths.ts";
 import { spawnVedette, waitForHealthSuccess } from "../../support/cli.ts";
 import { LoopbackHosts } from "../../support/loopback-hosts.ts";
 import { unpackArchive } from "../../support/unpack-archive.ts";
-import { WaitTimeoutError } from "../../support/wait-timeout.ts";
+import { waitFor } from "../../support/wait-timeout.ts";
 
 let hosts: LoopbackHosts;
 
@@ -30,8 +29,7 @@ async function getStatus(): Promise<StatusJson> {
 }
 
 async function waitUntil(description: string, condition: () => Promise<boolean>): Promise<void> {
-  if (!(await pollUntil(condition, { timeoutMs: 60_000, intervalMs: 200 })))
-    throw new WaitTimeoutError(`waiting until ${description}`);
+  await waitFor(description, condition, { timeoutMs: 60_000, intervalMs: 200 });
 }
 
 it("lists the processes and logs of every host", async () => {

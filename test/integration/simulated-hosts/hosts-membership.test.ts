@@ -1,13 +1,12 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
-import { pollUntil } from "../../../src/base/clock.ts";
 import { listAllNodes } from "../../../src/config/topology.ts";
 import { queryNode } from "../../../src/engine/context.ts";
 import { observeCluster } from "../../../src/engine/observe-cluster.ts";
 import { getStatePaths } from "../../../src/state/state-paths.ts";
 import { LoopbackHosts } from "../../support/loopback-hosts.ts";
-import { WaitTimeoutError } from "../../support/wait-timeout.ts";
+import { waitFor } from "../../support/wait-timeout.ts";
 
 const A = { ssh: "a", address: "127.0.0.2" };
 const B = { ssh: "b", address: "127.0.0.3" };
@@ -117,8 +116,10 @@ it("runs or refuses each operation while a host is unreachable", async () => {
   expect(await queryNode(ctx, "redis-b", "GET", "key")).toBe("value");
   // durability: confirmed needs one of the two replicas. The master counts it once per second.
   const canWrite = () => queryNode(ctx, "redis-b", "SET", "other", "1").catch(() => null);
-  if (!(await pollUntil(canWrite, { timeoutMs: 15_000 })))
-    throw new WaitTimeoutError("the master rejects writes");
+  await waitFor("the master to accept a write", canWrite, {
+    timeoutMs: 15_000,
+    describeState: () => queryNode(ctx, "redis-b", "INFO", "replication"),
+  });
 
   await runOk(hosts, "a", "down", "--exclude-host", "c");
   for (const name of ["a", "b"]) await hosts.wipe(name);

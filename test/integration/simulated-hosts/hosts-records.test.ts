@@ -1,5 +1,4 @@
 import { afterEach, beforeEach, expect, it } from "vitest";
-import { pollUntil } from "../../../src/base/clock.ts";
 import type { Snapshot } from "../../../src/cluster/snapshot.ts";
 import { withNodeConnection } from "../../../src/engine/context.ts";
 import { observeCluster } from "../../../src/engine/observe-cluster.ts";
@@ -7,7 +6,7 @@ import type { BackupManifest } from "../../../src/features/backup/backup-manifes
 import type { RedisConnection } from "../../../src/redis/connection.ts";
 import { FAILOVER_PAUSE_RECORD, SWITCHOVER_SCHEDULE_RECORD } from "../../../src/state/state-records.ts";
 import { LoopbackHosts } from "../../support/loopback-hosts.ts";
-import { WaitTimeoutError } from "../../support/wait-timeout.ts";
+import { waitFor } from "../../support/wait-timeout.ts";
 
 let hosts: LoopbackHosts;
 
@@ -29,9 +28,8 @@ async function runOn(host: string, ...args: string[]): Promise<string> {
   return out;
 }
 
-async function waitFor(description: string, isDone: () => Promise<boolean>): Promise<void> {
-  if (!(await pollUntil(isDone, { timeoutMs: 60_000, intervalMs: 500 })))
-    throw new WaitTimeoutError(description);
+function waitUntil<T>(description: string, check: () => Promise<T | false | null>): Promise<T> {
+  return waitFor(description, check, { timeoutMs: 60_000, intervalMs: 500 });
 }
 
 const observeNode = async (host: string): Promise<Snapshot["nodes"][number] | undefined> =>
@@ -41,7 +39,7 @@ it("shows the status and the history, and takes a backup, on a surviving replica
   const earlier = JSON.parse(await runOn("a", "backup", "--json")) as BackupManifest;
   await runOn("a", "backup");
   await Promise.all([hosts.kill("a"), hosts.kill("b")]);
-  await waitFor("the link of redis-c is down", async () => (await observeNode("c"))?.link === "down");
+  await waitUntil("the link of redis-c is down", async () => (await observeNode("c"))?.link === "down");
 
   const status = JSON.parse((await hosts.run("c", "status", "--json")).out) as Pick<Snapshot, "nodes">;
   expect(status.nodes).toContainEqual(
@@ -72,7 +70,7 @@ it("lets the supervisor drop a scheduled switchover and end a pause, which every
     at: { time: 1, utcOffsetMinutes: 0 },
   }));
   await lease.release();
-  await waitFor(
+  await waitUntil(
     "the switchover is dropped",
     async () => (await store.read(SWITCHOVER_SCHEDULE_RECORD))?.state === "dropped",
   );
@@ -80,7 +78,7 @@ it("lets the supervisor drop a scheduled switchover and end a pause, which every
   expect(await store.read(SWITCHOVER_SCHEDULE_RECORD)).toBeNull();
 
   await runOn("b", "pause", "--for", "10s");
-  await waitFor("the pause ends", async () => (await store.read(FAILOVER_PAUSE_RECORD)) === null);
+  await waitUntil("the pause ends", async () => (await store.read(FAILOVER_PAUSE_RECORD)) === null);
   expect((await store.readHistory()).map(({ kind }) => kind)).toEqual(
     expect.arrayContaining(["switchover-scheduled", "switchover-dropped", "pause", "resume"]),
   );

@@ -1,5 +1,4 @@
 import { afterEach, beforeEach, expect, it, onTestFinished } from "vitest";
-import { pollUntil } from "../../../src/base/clock.ts";
 import { listConvergenceIssues } from "../../../src/cluster/convergence.ts";
 import { selectLeadHost } from "../../../src/cluster/lead-supervisor.ts";
 import type { Snapshot } from "../../../src/cluster/snapshot.ts";
@@ -15,7 +14,7 @@ import {
 } from "../../../src/runtimes/hosts/agent-transport.ts";
 import { getStatePaths } from "../../../src/state/state-paths.ts";
 import { LoopbackHosts } from "../../support/loopback-hosts.ts";
-import { waitFor as waitUntil, WaitTimeoutError } from "../../support/wait-timeout.ts";
+import { waitFor, WaitTimeoutError } from "../../support/wait-timeout.ts";
 
 let hosts: LoopbackHosts;
 
@@ -36,7 +35,7 @@ beforeEach(async () => {
 });
 afterEach(() => hosts.destroy());
 
-async function waitFor(
+async function waitForSnapshot(
   host: string,
   description: string,
   isDone: (snapshot: Snapshot) => boolean,
@@ -46,20 +45,22 @@ async function waitFor(
     const snapshot = await observeCluster(ctx);
     return isDone(snapshot) && snapshot;
   };
-  const snapshot = await pollUntil(observe, { timeoutMs: 60_000, intervalMs: 500 });
-  if (snapshot === null) throw new WaitTimeoutError(description);
-  return snapshot;
+  return waitFor(description, observe, {
+    timeoutMs: 60_000,
+    intervalMs: 500,
+    describeState: () => observeCluster(ctx),
+  });
 }
 
 const waitForConvergence = (host: string) =>
-  waitFor(
+  waitForSnapshot(
     host,
     "the cluster converges",
     (snapshot) => listConvergenceIssues(hosts.getTopology(host), snapshot).length === 0,
   );
 
 const waitForMasterOtherThan = (host: string, old: string) =>
-  waitFor(host, `${old} is replaced`, ({ master }) => master !== null && master.node !== old);
+  waitForSnapshot(host, `${old} is replaced`, ({ master }) => master !== null && master.node !== old);
 
 it("fails over after a crash, hands over at shutdown, and refuses operations while a host is down", async () => {
   const ctx = hosts.openContext("c");
@@ -90,7 +91,7 @@ it("keeps the master and its data while all agents and supervisors are dead, and
   await Promise.all(hosts.names.map((name) => hosts.kill(name, "agent", "supervisor")));
   const crashed = before.nodes.find(({ node }) => node === "redis-b")!;
   process.kill(crashed.pid!, "SIGKILL");
-  const after = await waitFor("a", "the replica is back in sync", ({ nodes }) =>
+  const after = await waitForSnapshot("a", "the replica is back in sync", ({ nodes }) =>
     nodes.some(({ node, runId, link }) => node === "redis-b" && runId !== crashed.runId && link === "up"),
   );
   expect(after.master).toEqual(before.master);
@@ -101,7 +102,7 @@ it("keeps a stopped node stopped across a reboot of its host", async () => {
   expect(await hosts.run("a", "stop", "redis-c", "--yes")).toMatchObject({ code: 0 });
   await hosts.shutDown("c");
   await hosts.boot("c");
-  const { nodes } = await waitFor("a", "the host's Sentinel is back", ({ sentinels }) =>
+  const { nodes } = await waitForSnapshot("a", "the host's Sentinel is back", ({ sentinels }) =>
     sentinels.every(({ up, uptimeSeconds }) => up && (uptimeSeconds ?? 0) >= 3),
   );
   expect(nodes.find(({ node }) => node === "redis-c")).toMatchObject({ state: "down", shouldRun: false });
@@ -128,7 +129,11 @@ it("rolls back an interrupted switchover while the host that ran it is lost", as
   await hosts.kill("c");
   await lease.release();
   const isUndone = async () => (await store.read(SWITCHOVER_RECORD))?.state === "undone";
-  expect(await pollUntil(isUndone, { timeoutMs: 60_000, intervalMs: 500 })).toBe(true);
+  await waitFor("the switchover to be rolled back", isUndone, {
+    timeoutMs: 60_000,
+    intervalMs: 500,
+    describeState: () => store.read(SWITCHOVER_RECORD),
+  });
   expect(await queryNode(ctx, "redis-b", "CONFIG", "GET", "replica-priority")).toEqual([
     "replica-priority",
     "100",
@@ -141,7 +146,7 @@ it("fails over after a crash while the calls to another host's agent never retur
   const ctx = hosts.openContext("a");
   const { topology } = ctx;
   const hasSeenMaster = async () => readRecordedPositions(getStatePaths(topology))?.master === "redis-a";
-  await waitUntil("the supervisor's first observation", hasSeenMaster, POLL_OPTIONS);
+  await waitFor("the supervisor's first observation", hasSeenMaster, POLL_OPTIONS);
   const { pid } = (await observeCluster(ctx)).nodes.find(({ node }) => node === "redis-a")!;
   await Promise.all([hosts.kill("b", "agent", "supervisor"), hosts.kill("c", "supervisor")]);
   // The server keeps saying that it is working on each call, so no timeout ends the wait.
@@ -157,7 +162,7 @@ it("fails over after a crash while the calls to another host's agent never retur
   });
   onTestFinished(() => stuckAgent.close().closeAllConnections());
   await listenOnBindEntry(stuckAgent, requireNode(topology, "redis-b").host, topology.agentPort);
-  await waitUntil("a call from the supervisor", async () => isMainLoopWaiting, POLL_OPTIONS);
+  await waitFor("a call from the supervisor", async () => isMainLoopWaiting, POLL_OPTIONS);
 
   process.kill(pid!, "SIGKILL");
   const getEpoch = async () =>
@@ -171,13 +176,13 @@ it("accepts writes and restores the settings if a host is lost during a switchov
   const readRecord = () => ctx.runtime.store.read(SWITCHOVER_RECORD);
   const command = hosts.run("a", "switchover", "--to", "redis-b", "--yes");
   const hasSelectedSentinel = async () => (await readRecord())?.requestedSentinel === "redis-sentinel-c";
-  await waitUntil("the switchover", hasSelectedSentinel, { ...POLL_OPTIONS, intervalMs: 1 });
+  await waitFor("the switchover", hasSelectedSentinel, { ...POLL_OPTIONS, intervalMs: 1 });
   await hosts.kill("c");
   const { code, out, err } = await command;
   expect(code, err).toBe(1);
   expect(err).toContain("host c");
 
-  await waitUntil("the conclusion", async () => (await readRecord())?.state !== "running", POLL_OPTIONS);
+  await waitFor("the conclusion", async () => (await readRecord())?.state !== "running", POLL_OPTIONS);
   const master = (await observeCluster(ctx)).master!.node!;
   expect((out + err).includes("redis-b is now master"), out + err).toBe(master === "redis-b");
   expect(await queryNode(ctx, master, "SET", "order", "2")).toBe("OK");

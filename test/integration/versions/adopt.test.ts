@@ -2,7 +2,6 @@ import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, expect, it, onTestFinished } from "vitest";
-import { pollUntil } from "../../../src/base/clock.ts";
 import { NO_CREDENTIALS } from "../../../src/redis/access.ts";
 import { connect } from "../../../src/redis/connection.ts";
 import type { Snapshot } from "../../../src/cluster/snapshot.ts";
@@ -183,7 +182,11 @@ it("adopts a server with its own Sentinels and passwords, redirects their client
   const { master } = await running.waitForConvergence();
   const reportsNewMaster = async () =>
     (await listReportedMasterPorts()).every((port) => port === master?.port);
-  expect(await pollUntil(reportsNewMaster, { timeoutMs: 20_000, intervalMs: 100 })).toBe(true);
+  await waitFor("all Sentinels to report the new master", reportsNewMaster, {
+    timeoutMs: 20_000,
+    intervalMs: 100,
+    describeState: listReportedMasterPorts,
+  });
   const listProblems = (snapshot: Snapshot) =>
     evaluateFindings(running.topology, snapshot).filter(
       ({ severity, code }) => severity !== "info" && code !== "ADOPTING",
@@ -195,7 +198,11 @@ it("adopts a server with its own Sentinels and passwords, redirects their client
   await runCommand("adopt", "--rollback");
   const reportsExternalMaster = async () =>
     (await listReportedMasterPorts()).every((port) => port === external?.port);
-  expect(await pollUntil(reportsExternalMaster, { timeoutMs: 20_000, intervalMs: 100 })).toBe(true);
+  await waitFor("all Sentinels to report the external master", reportsExternalMaster, {
+    timeoutMs: 20_000,
+    intervalMs: 100,
+    describeState: listReportedMasterPorts,
+  });
   for (const address of externalSentinels) {
     const others = (await query(address, "SENTINEL", "SENTINELS", name)) as unknown[];
     expect(others).toHaveLength(externalSentinels.length - 1);

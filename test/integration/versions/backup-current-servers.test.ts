@@ -1,7 +1,6 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { beforeEach, describe, expect, it, onTestFinished } from "vitest";
-import { pollUntil } from "../../../src/base/clock.ts";
 import { listRecoveryWindows } from "../../../src/features/backup/archive/archive-chain.ts";
 import { readAofChainCatalog } from "../../../src/features/backup/archive/chain-store.ts";
 import { loadBackupOwnerIdentity } from "../../../src/features/backup/catalog/backup-ownership.ts";
@@ -13,6 +12,7 @@ import { CURRENT_SERVERS, REDIS_8 } from "../../support/current-servers.ts";
 import { LiveCluster, ONE_SENTINEL_YAML } from "../../support/live-cluster.ts";
 import { listProcessesUsingDir } from "../../support/processes.ts";
 import { useSharedCluster } from "../../support/shared-cluster.ts";
+import { waitFor } from "../../support/wait-timeout.ts";
 
 const TOPOLOGY = `redis: { port: BASE, replicas: 1 }\n${ONE_SENTINEL_YAML}security: { auth: acl }\n`;
 /** A TTL (ms) that is long enough for a backup to start before it expires, even on a busy host. */
@@ -25,7 +25,7 @@ async function run(cluster: LiveCluster, ...args: string[]): Promise<string> {
 }
 
 async function waitUntilAfter(time: number): Promise<void> {
-  expect(await pollUntil(async () => Date.now() > time, { timeoutMs: 30_000 })).toBe(true);
+  await waitFor(`the time ${time} to pass`, async () => Date.now() > time, { timeoutMs: 30_000 });
 }
 
 for (const server of CURRENT_SERVERS)
@@ -70,7 +70,10 @@ for (const server of CURRENT_SERVERS)
       // The restore started the supervisor, whose first archive run outlives it and would block the next test's.
       const isArchiveIdle = async () =>
         !listProcessesUsingDir(cluster.dir).join().includes(" backup archive");
-      expect(await pollUntil(isArchiveIdle, { timeoutMs: 60_000 })).toBe(true);
+      await waitFor("the archiver to exit", isArchiveIdle, {
+        timeoutMs: 60_000,
+        describeState: () => listProcessesUsingDir(cluster.dir),
+      });
       await cluster.waitForConvergence();
     }
 
@@ -128,7 +131,10 @@ for (const server of CURRENT_SERVERS)
         );
         return listRecoveryWindows(own).some(({ until: end }) => end > time + 1_000);
       };
-      expect(await pollUntil(isArchived, { timeoutMs: 30_000, intervalMs: 500 })).toBe(true);
+      await waitFor("the archive to reach the last write", isArchived, {
+        timeoutMs: 30_000,
+        intervalMs: 500,
+      });
       await restore("--to-time", new Date(time).toISOString());
       await expectOnEveryNode(contents);
       expect(await master.call("HKEYS", "small")).toEqual(["persistent"]);
@@ -144,7 +150,10 @@ for (const server of CURRENT_SERVERS)
       await runOnStore("restore", "latest", "--dry-run");
       await runOnStore("backup", "verify", "latest", "--full");
 
-      await pollUntil(async () => (await master.call("DBSIZE")) === 3, { timeoutMs: 30_000 });
+      await waitFor("the master to have three keys", async () => (await master.call("DBSIZE")) === 3, {
+        timeoutMs: 30_000,
+        describeState: () => master.call("DBSIZE"),
+      });
       await backUp();
       const shown = JSON.parse(await runOnStore("backup", "show", first.id, "--json")) as BackupManifest;
       expect(shown.fall, "expiry is not a drop in the key count").toBeNull();

@@ -3,7 +3,6 @@ import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, describe, expect, it } from "vitest";
-import { pollUntil } from "../../../src/base/clock.ts";
 import type { NodeId } from "../../../src/config/topology.ts";
 import { requireNode } from "../../../src/engine/context.ts";
 import { concludeAbandonedSwitchover } from "../../../src/features/failover/switchover/conclude-switchover.ts";
@@ -15,6 +14,7 @@ import { VALKEY_9 } from "../../support/current-servers.ts";
 import { overrideRuntimePart } from "../../support/fake-runtime.ts";
 import { LiveCluster } from "../../support/live-cluster.ts";
 import { TrackingWriter } from "../../support/tracking-writer.ts";
+import { waitFor } from "../../support/wait-timeout.ts";
 
 /** A short hello period shortens the cooldown between two switchovers. */
 const SENTINEL_YAML =
@@ -64,7 +64,11 @@ async function killSwitchoverWhen(text: string): Promise<void> {
   const exited = once(command, "exit");
   const isReady = async () =>
     (await queryText(LEADER, "SENTINEL", "MASTER", cluster.topology.name)).includes(text);
-  expect(await pollUntil(isReady, { timeoutMs: 20_000, intervalMs: 1 })).toBe(true);
+  await waitFor(`"${text}" in the leader's view of the master`, isReady, {
+    timeoutMs: 20_000,
+    intervalMs: 1,
+    describeState: () => queryText(LEADER, "SENTINEL", "MASTER", cluster.topology.name),
+  });
   command.kill("SIGKILL");
   await exited;
 }
@@ -94,7 +98,11 @@ async function swapRolesWithoutSentinel(): Promise<void> {
 /** Starts the supervisor, and returns the state in which it leaves the interrupted switchover. */
 async function recoverWithSupervisor(): Promise<string | undefined> {
   await cluster.runtime.supervisor.start();
-  await pollUntil(async () => (await readRecord())?.state !== "running", { timeoutMs: 60_000 });
+  await waitFor(
+    "the supervisor to conclude the switchover",
+    async () => (await readRecord())?.state !== "running",
+    { timeoutMs: 60_000, describeState: readRecord },
+  );
   return (await readRecord())?.state;
 }
 
@@ -182,7 +190,7 @@ describe("coordinated switchover on Valkey 9", () => {
     ).rejects.toThrow(/did not take over from redis-master.*rolled back/);
     const wasUnpaused = async () =>
       (await queryText("redis-master", "INFO", "commandstats")).includes("cmdstat_client|unpause");
-    expect(await pollUntil(wasUnpaused, { timeoutMs: 30_000 })).toBe(true);
+    await waitFor("the write pause to be ended", wasUnpaused, { timeoutMs: 30_000 });
     expect(writesSinceRequest).toBe(0);
     // The leader still waits for the promotion, so Vedette ended the pause.
     expect(await queryText(LEADER, "SENTINEL", "MASTER", cluster.topology.name)).toContain(

@@ -1,5 +1,4 @@
 import { beforeEach, describe, expect, it } from "vitest";
-import { pollUntil } from "../../../src/base/clock.ts";
 import { withNodeConnection } from "../../../src/engine/context.ts";
 import type { RedisConnection } from "../../../src/redis/connection.ts";
 import { readLostWrites } from "../../../src/state/lost-writes-store.ts";
@@ -8,6 +7,7 @@ import { runVedetteInProcess } from "../../support/cli.ts";
 import { CURRENT_SERVERS } from "../../support/current-servers.ts";
 import { LiveCluster, SHORT_DOWN_AFTER_YAML } from "../../support/live-cluster.ts";
 import { useSharedCluster } from "../../support/shared-cluster.ts";
+import { waitFor } from "../../support/wait-timeout.ts";
 
 type RedisCallback<T> = (redis: RedisConnection) => Promise<T>;
 
@@ -39,13 +39,21 @@ describe.each(CURRENT_SERVERS)("lost writes on $name", (server) => {
     const result = await withNodeConnection(cluster.ctx, oldMaster, write, 20_000);
     const isFlushed = async () =>
       /^aof_buffer_length:0/m.test(String(await cluster.call(oldMaster, "INFO", "persistence")));
-    expect(await pollUntil(isFlushed, { timeoutMs: 10_000 })).toBe(true);
+    await waitFor(`${oldMaster} to flush its AOF buffer`, isFlushed, {
+      timeoutMs: 10_000,
+      describeState: () => cluster.call(oldMaster, "INFO", "persistence"),
+    });
     await cluster.runtime.control.injectFault(oldMaster, "hang");
     await cluster.waitForNewMaster(oldMaster);
     if (beforeCollection !== undefined) await withMaster(beforeCollection);
     await cluster.runtime.control.injectFault(oldMaster, "continue");
     const findEntry = async () => (await readLostWrites(cluster.runtime.store))[0];
-    expect(await pollUntil(findEntry, { timeoutMs: 60_000 })).toMatchObject({ incompleteReason: null });
+    expect(
+      await waitFor("the lost writes to be saved", findEntry, {
+        timeoutMs: 60_000,
+        describeState: () => cluster.collectLogs(),
+      }),
+    ).toMatchObject({ incompleteReason: null });
     await cluster.waitForConvergence();
     return result;
   }

@@ -24,6 +24,7 @@ import { LiveCluster } from "../../support/live-cluster.ts";
 import { installFakeNextVersion } from "../../support/fake-next-version.ts";
 import { CURRENT_SERVERS } from "../../support/current-servers.ts";
 import { TrackingWriter } from "../../support/tracking-writer.ts";
+import { waitFor } from "../../support/wait-timeout.ts";
 
 const PATH = process.env["PATH"] ?? "";
 let cluster: LiveCluster;
@@ -218,6 +219,7 @@ it("resumes after being killed during a Sentinel restart, a replica restart and 
     let stderr = "";
     upgrading.stderr?.on("data", (part) => (stderr += part));
     const shouldKill = async () => upgrading.exitCode !== null || isAtKillPoint();
+    // allow-poll: the test must kill the command before it asserts the result
     const reached = await pollUntil(shouldKill, { timeoutMs: 60_000, intervalMs: 2 });
     upgrading.kill("SIGKILL");
     expect(reached, stderr).toBe(true);
@@ -348,7 +350,9 @@ describe.each(CURRENT_SERVERS)("upgrade to $name", (server) => {
       );
       return JSON.parse(result.out).rebuilt?.[0] as string | undefined;
     };
-    expect(await pollUntil(getPlannedRebuild, { timeoutMs: 30_000 })).toBe(upgradedReplica);
+    expect(await waitFor("the rollback to plan a rebuild", getPlannedRebuild, { timeoutMs: 30_000 })).toBe(
+      upgradedReplica,
+    );
     writeSafetyCopy(join(ownCluster.topology.stateDir, "redis", upgradedReplica, "data"));
     const dryRun = await runVedetteInProcess(ownCluster.dir, "upgrade", "--rollback", "--dry-run", "--json");
     const naming = expect.stringContaining(`deletes the safety copies of ${upgradedReplica}`);

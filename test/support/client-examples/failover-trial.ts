@@ -8,7 +8,7 @@ import type { NodeId, Topology } from "../../../src/config/topology.ts";
 import { withNodeConnection, type Context } from "../../../src/engine/context.ts";
 import { observeCluster } from "../../../src/engine/observe-cluster.ts";
 import type { ExampleClient } from "../example-client.ts";
-import { WaitTimeoutError } from "../wait-timeout.ts";
+import { waitFor, WaitTimeoutError } from "../wait-timeout.ts";
 import { CLIENT_LIBRARIES, startExample, type LibraryInstallation } from "./client-libraries.ts";
 
 export const CLIENT_FAULTS = [
@@ -105,6 +105,7 @@ async function listStalledListeners(ctx: Context, master: NodeId, client: Exampl
   const token = randomUUID();
   const listStalled = () =>
     ["subscriber", "reader"].filter((each) => !client.received.has(`${each}-${token}`));
+  // allow-poll: the caller reports the listeners that are still stalled
   await pollUntil(async () => {
     await withNodeConnection(
       ctx,
@@ -157,12 +158,14 @@ async function waitForMaster(
   description: string,
   condition: (snapshot: Snapshot) => boolean,
 ): Promise<NodeId> {
-  const master = await pollUntil(async () => {
-    const snapshot = await observeCluster(ctx);
-    return condition(snapshot) ? (snapshot.master?.node ?? null) : null;
-  }, WAIT_OPTIONS);
-  if (master === null) throw new WaitTimeoutError(`timed out waiting for ${description}`);
-  return master;
+  return waitFor(
+    description,
+    async () => {
+      const snapshot = await observeCluster(ctx);
+      return condition(snapshot) ? (snapshot.master?.node ?? null) : null;
+    },
+    WAIT_OPTIONS,
+  );
 }
 
 /** Waits until the client keeps making progress. Returns false on timeout. */
@@ -173,6 +176,7 @@ export async function waitForSteadyWrites({ acknowledged }: ExampleClient): Prom
     count = acknowledged.length;
     return polls >= STEADY_POLLS;
   };
+  // allow-poll: the caller reports a client that does not recover
   return (await pollUntil(isSteady, WAIT_OPTIONS)) === true;
 }
 

@@ -126,11 +126,13 @@ async function measureRecovery({ driver, worker, sender }: Application): Promise
   const lastSubmitted = Math.max(...sender.submitted);
   // A worker first catches up with older jobs, and may have resumed only for those that it had fetched.
   const hasRunNewJob = async () => Math.max(...worker.acknowledged) > lastSubmitted + 1;
+  // allow-poll: the outcome reports a worker that does not recover
   const hasRecovered =
     (await pollUntil(hasRunNewJob, { timeoutMs: 40_000 })) === true && (await waitForSteadyWrites(worker));
   const newest = Math.max(...worker.acknowledged);
   const jobs = sender.submitted.filter((job) => job < newest);
   const countLost = () => jobs.filter((job) => !worker.acknowledged.includes(job)).length;
+  // allow-poll: the outcome reports the jobs that are still missing
   if (driver.storesJobs) await pollUntil(async () => countLost() === 0, { timeoutMs: REDELIVERY_TIMEOUT_MS });
   return {
     hasRecovered,
