@@ -7,6 +7,7 @@ import { checkNoCommandInText } from "./remedy-rule.ts";
 import { repoFiles, makeTargets, readRepoFile, repoRoot } from "./repo-files.ts";
 import {
   checkFileLength,
+  checkNoBarePoll,
   isPureFile,
   checkLazyImports,
   checkNoBarrel,
@@ -131,6 +132,13 @@ describe("source rules", () => {
       "src/engine/a.ts",
       "report(`${id} exited; run vedette logs ${id}`);",
     ],
+    ["an ignored poll", checkNoBarePoll, "test/a.ts", "await pollUntil(isUp, options);"],
+    [
+      "a poll in a bare assertion",
+      checkNoBarePoll,
+      "test/a.ts",
+      "expect(await pollUntil(isUp, options)).not.toBeNull();",
+    ],
     ["a mocked module", checkNoModuleMock, "test/a.test.ts", 'vi.mock("./b.ts", () => ({}));'],
     [
       "a timer used as a sleep",
@@ -177,6 +185,18 @@ describe("source rules", () => {
       "src/engine/a.ts",
       'append({ by: "vedette up", text: "stopped by vedette stop" });',
     ],
+    [
+      "a poll that must time out",
+      checkNoBarePoll,
+      "test/a.ts",
+      "expect(await pollUntil(isDown, options)).toBeNull();",
+    ],
+    [
+      "an explained poll",
+      checkNoBarePoll,
+      "test/a.ts",
+      "// allow-poll: a slow process is killed\nif (!(await pollUntil(hasExited, options))) kill();",
+    ],
     ["a polling interval", checkNoFixedSleep, "src/supervisor/a.ts", "await clock.sleep(50);"],
     [
       "an explained sleep",
@@ -218,6 +238,8 @@ describe("source files", () => {
     expect(productSources.flatMap(checkFileLength)).toEqual([]));
   test("waits on conditions instead of fixed sleeps", () =>
     expect(sources.flatMap(checkNoFixedSleep)).toEqual([]));
+  test("describes each wait in a test", () =>
+    expect(sources.filter(isTest).flatMap(checkNoBarePoll)).toEqual([]));
   test("writes output only through the sanitizing writers", () =>
     expect(productSources.flatMap(checkNoDirectOutput)).toEqual([]));
   test("leaves confirmation prompts to the operations", () =>

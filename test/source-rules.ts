@@ -468,3 +468,42 @@ export function checkNoModuleMock(source: ParsedSource): string[] {
   });
   return violations;
 }
+
+/** The tests of `pollUntil` itself, and the helper that wraps it. */
+const POLL_HELPER_FILES = /^(src\/base\/clock\.test|test\/support\/wait-timeout)\.ts$/;
+
+/** Temporary exemptions from `checkNoBarePoll`. Delete each entry when its files use `waitFor`. */
+const UNCONVERTED_POLL_FILES = [/^test\/faults\//, /^bench\//];
+
+/** Returns true for the call in `expect(await pollUntil(…)).toBeNull()`. */
+function isExpectedToTimeOut({ parent }: ts.CallExpression): boolean {
+  const assertion = parent.parent;
+  return (
+    ts.isAwaitExpression(parent) &&
+    ts.isCallExpression(assertion) &&
+    assertion.expression.getText() === "expect" &&
+    ts.isPropertyAccessExpression(assertion.parent) &&
+    assertion.parent.name.text === "toBeNull"
+  );
+}
+
+/**
+ * Reports `pollUntil` in a test, because its timeout explains nothing and is easy to ignore. Use `waitFor`. A test may
+ * assert that nothing happens with `expect(await pollUntil(…)).toBeNull()`. If a timeout is a valid outcome for another
+ * reason, add `// allow-poll: reason` above the statement.
+ */
+export function checkNoBarePoll(source: ParsedSource): string[] {
+  if ([POLL_HELPER_FILES, ...UNCONVERTED_POLL_FILES].some((pattern) => pattern.test(source.path))) return [];
+  const violations: string[] = [];
+  walk(source.tree, (node) => {
+    if (!ts.isCallExpression(node) || !ts.isIdentifier(node.expression)) return;
+    if (node.expression.text !== "pollUntil" || isExpectedToTimeOut(node)) return;
+    const statement =
+      ts.findAncestor(node, (each) => ts.isBlock(each.parent) || ts.isSourceFile(each.parent)) ?? node;
+    if (!hasAllowDirective("poll", source.text.slice(statement.getFullStart(), node.getStart())))
+      violations.push(
+        `${source.path}:${getLineNumber(source, node)}: pollUntil in a test: use waitFor, which explains a timeout`,
+      );
+  });
+  return violations;
+}
