@@ -7,11 +7,14 @@ import { DEMOTION_CLIENT_NAME } from "../../src/features/failover/promotion/pend
 import { setUpDockerEngine, startDockerCluster } from "../support/docker-setup.ts";
 import { waitFor } from "../support/wait-timeout.ts";
 import { watchSentinels } from "../support/watch-sentinels.ts";
+import { MEDIUM_DOWN_AFTER_YAML } from "../support/live-cluster.ts";
 
 const dockerEnv = setUpDockerEngine();
 
 it("confirms no write on a stalled master that resumes while its successor is being promoted", async () => {
-  const cluster = await startDockerCluster("durability: confirmed\nfailover: { propagate: off }\n");
+  const cluster = await startDockerCluster(
+    `${MEDIUM_DOWN_AFTER_YAML}durability: confirmed\nfailover: { propagate: off }\n`,
+  );
   onTestFinished(() => cluster.destroy());
   await cluster.waitForConvergence();
   const [master] = cluster.topology.redis.nodes;

@@ -1,7 +1,12 @@
 import { expect, it } from "vitest";
 import { DRILL_SCENARIOS } from "../../src/features/drills/drill-scenarios.ts";
 import { interruptDrillAtFault, expectDrillCleanedUp } from "../support/drill-helpers.ts";
-import { LiveCluster, SHORT_DOWN_AFTER_YAML, THREE_REPLICAS_YAML } from "../support/live-cluster.ts";
+import {
+  LiveCluster,
+  MEDIUM_DOWN_AFTER_YAML,
+  SHORT_DOWN_AFTER_YAML,
+  THREE_REPLICAS_YAML,
+} from "../support/live-cluster.ts";
 import { restartMasterDuringFailover } from "../support/restart-during-failover.ts";
 
 // Long versions of live tests that `make test-all` runs for only a few rounds.
@@ -10,7 +15,7 @@ it(
   "loses no confirmed write when the old master returns during a failover, 20 times",
   { timeout: 0 },
   async () => {
-    const cluster = await LiveCluster.createAndStart(THREE_REPLICAS_YAML);
+    const cluster = await LiveCluster.createAndStart(THREE_REPLICAS_YAML + MEDIUM_DOWN_AFTER_YAML);
     try {
       expect(await restartMasterDuringFailover(cluster, 20)).toBeGreaterThan(200);
     } finally {

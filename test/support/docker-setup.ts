@@ -85,4 +85,4 @@ export function startDockerCluster(yaml = ""): Promise<LiveCluster> {
 
 /** The smallest useful cluster: one master, one replica and one Sentinel. */
 export const SMALL_CLUSTER_YAML =
-  "redis: { port: BASE, replicas: 1 }\nsentinel: { port: SENTINELS, count: 1, periods: { info: 500ms, publish: 300ms } }\n";
+  "redis: { port: BASE, replicas: 1 }\nsentinel: { port: SENTINELS, count: 1, downAfter: 20s, periods: { info: 500ms, publish: 300ms } }\n";

@@ -48,6 +48,18 @@ const POLL_OPTIONS = { stretches: true, intervalMs: 200, maxIntervalMs: 300 };
 const FAST_PERIODS_YAML = "periods: { info: 500ms, publish: 500ms, tilt: 5s }";
 
 /**
+ * The default down-after of test clusters. It is far longer than a stall on a busy host, so a test does not race
+ * Sentinel's failure detection. A supervisor still replaces a crashed master at once.
+ */
+const DEFAULT_TIMERS_YAML = `downAfter: 20s, failoverTimeout: 5s, ${FAST_PERIODS_YAML}`;
+
+/**
+ * The product's down-after, for tests that wait for Sentinel to detect a failure, or for a timeout that is derived from
+ * down-after, and that also need a stable cluster before or after the fault.
+ */
+export const MEDIUM_DOWN_AFTER_YAML = `sentinel: { port: SENTINELS, downAfter: 5s, failoverTimeout: 5s, ${FAST_PERIODS_YAML} }\n`;
+
+/**
  * A short down-after, for tests in which Sentinel alone must detect a hung or dead master. Avoid it
  * elsewhere: on a busy host, Sentinel would mark healthy nodes as down. With this setting, either Sentinel or
  * the supervisor may start the failover after a crash (`MIN_TIME_TO_SDOWN_MS`).
@@ -64,18 +76,18 @@ export const THREE_REPLICAS_YAML = "redis: { port: BASE, replicas: 3 }\n";
  * A single Sentinel, for tests that do not depend on agreement between Sentinels. Three Sentinels account for
  * most of the cost of running and observing a cluster.
  */
-export const ONE_SENTINEL_YAML = `sentinel: { port: SENTINELS, count: 1, downAfter: 5s, failoverTimeout: 5s, ${FAST_PERIODS_YAML} }\n`;
+export const ONE_SENTINEL_YAML = `sentinel: { port: SENTINELS, count: 1, ${DEFAULT_TIMERS_YAML} }\n`;
 
 /** A single Sentinel that fails over only on request, even if a busy host or a test's script stalls the master. */
 export const FORCED_FAILOVERS_YAML = `sentinel: { port: SENTINELS, count: 1, downAfter: 60s, failoverTimeout: 5s, ${FAST_PERIODS_YAML} }\n`;
 
 /**
- * A long down-after, for tests that take a node down briefly and must not trigger a failover, even on a busy
- * host.
+ * The default down-after with a longer failover timeout, for tests whose assertions depend on these timers being
+ * long.
  */
 export const LONG_DOWN_AFTER_YAML = `sentinel: { port: SENTINELS, downAfter: 20s, failoverTimeout: 10s, ${FAST_PERIODS_YAML} }\n`;
 
-/** A low Sentinel `maxclients`, for tests that exhaust the Sentinels' connection slots. */
+/** A low Sentinel `maxclients`, for tests that exhaust the Sentinels' connection slots. Has the product's down-after. */
 export const LOW_MAXCLIENTS_YAML = `sentinel: { port: SENTINELS, downAfter: 5s, failoverTimeout: 5s, ${FAST_PERIODS_YAML}, config: { maxclients: 60 } }\n`;
 
 /**
@@ -110,7 +122,7 @@ export class LiveCluster {
     const redis = yaml.includes("redis:") ? "" : "redis: { port: BASE, replicas: 2 }\n";
     const sentinel = yaml.includes("sentinel:")
       ? ""
-      : `sentinel: { port: SENTINELS, downAfter: 5s, failoverTimeout: 5s, ${FAST_PERIODS_YAML} }\n`;
+      : `sentinel: { port: SENTINELS, ${DEFAULT_TIMERS_YAML} }\n`;
     const monitoring = yaml.includes("monitoring:") ? "" : "monitoring: off\n";
     const consoleYaml = yaml.includes("console:") ? "" : "console: off\n";
     const security = yaml.includes("security:") ? "" : SECURITY_YAML;

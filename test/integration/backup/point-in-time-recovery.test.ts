@@ -462,11 +462,7 @@ describe("AOF archive", () => {
         ({ replicas }) => replicas.filter((replica) => replica.priority === 0).length === others.length,
       ),
     );
-    await cluster.kill(master);
-    await cluster.waitFor(
-      "a failover",
-      (snapshot) => snapshot.master?.node !== master && snapshot.master !== null,
-    );
+    await cluster.forceFailover();
     await setPriorityOfOthers("100");
     await cluster.start(master);
     await cluster.waitForConvergence();

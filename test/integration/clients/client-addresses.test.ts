@@ -7,7 +7,7 @@ import { areEndpointsAvailable } from "../../../src/cluster/endpoint-availabilit
 import type { StatusJson } from "../../../src/cluster/status-json.ts";
 import { connectNode } from "../../../src/engine/context.ts";
 import { runVedetteAsync } from "../../support/cli.ts";
-import { LiveCluster, reserveTestPorts } from "../../support/live-cluster.ts";
+import { LiveCluster, MEDIUM_DOWN_AFTER_YAML, reserveTestPorts } from "../../support/live-cluster.ts";
 import { useSharedFixture } from "../../support/shared-cluster.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
 import { findDisagreements, listInterruptions, TOLERANCE_MS } from "../../support/write-claims.ts";
@@ -20,7 +20,7 @@ const getCluster = useSharedFixture(
     const port = await reserveTestPorts(3);
     const proxy = `proxy: { writePort: ${port}, readPort: ${port + 1}, checkInterval: 1s }`;
     const yaml = `security: { auth: off }\n${proxy}\nconsole: { port: ${port + 2} }\n`;
-    return LiveCluster.createAndStart(yaml, { supervisor: true });
+    return LiveCluster.createAndStart(MEDIUM_DOWN_AFTER_YAML + yaml, { supervisor: true });
   },
   (cluster) => cluster.destroy(),
 );

@@ -8,6 +8,7 @@ import {
   LOW_MAXCLIENTS_YAML,
   LiveCluster,
   LONG_DOWN_AFTER_YAML,
+  MEDIUM_DOWN_AFTER_YAML,
   THREE_REPLICAS_YAML,
 } from "../../support/live-cluster.ts";
 import { useSharedCluster } from "../../support/shared-cluster.ts";
@@ -89,7 +90,7 @@ function startWriter(redis: Redis) {
 }
 
 describe("Sentinel connector", () => {
-  const getCluster = useSharedCluster(() => LiveCluster.createAndStart());
+  const getCluster = useSharedCluster(() => LiveCluster.createAndStart(MEDIUM_DOWN_AFTER_YAML));
   beforeEach(async () => {
     cluster = getCluster();
     // Restart the nodes that the previous test killed. They rejoin as replicas.

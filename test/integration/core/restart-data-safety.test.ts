@@ -16,7 +16,8 @@ import {
 import { waitFor } from "../../support/wait-timeout.ts";
 
 /** A minimal cluster, for tests that do not depend on which node is the master. */
-const MINIMAL_CLUSTER = "redis: { port: BASE, replicas: 1 }\nsentinel: { port: SENTINELS, count: 1 }\n";
+const MINIMAL_CLUSTER =
+  "redis: { port: BASE, replicas: 1 }\nsentinel: { port: SENTINELS, count: 1, downAfter: 20s }\n";
 
 const MASTER = "redis-master";
 const NO_PERSISTENCE = 'config: { appendonly: no, save: "" }';

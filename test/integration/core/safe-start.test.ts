@@ -6,6 +6,7 @@ import type { Snapshot } from "../../../src/cluster/snapshot.ts";
 import {
   LiveCluster,
   LONG_DOWN_AFTER_YAML,
+  MEDIUM_DOWN_AFTER_YAML,
   SHORT_DOWN_AFTER_YAML,
   THREE_REPLICAS_YAML,
 } from "../../support/live-cluster.ts";
@@ -33,7 +34,10 @@ function wipeData(node: string): void {
 }
 
 describe("safe start around a failover", () => {
-  useHealthySharedCluster({ supervisor: false, yaml: FSYNC_ALWAYS_YAML }, (started) => (cluster = started));
+  useHealthySharedCluster(
+    { supervisor: false, yaml: FSYNC_ALWAYS_YAML + MEDIUM_DOWN_AFTER_YAML },
+    (started) => (cluster = started),
+  );
 
   // `make soak` runs this scenario 20 times.
   it("never has two writable masters or loses a confirmed write when the old master restarts during a failover (two rounds)", async () => {

@@ -38,7 +38,7 @@ const neverAborted = new AbortController().signal;
  * Uses a short Sentinel hello period, so that the cooldown between two switchovers is only about a second.
  */
 const FAST_HELLO_YAML =
-  "sentinel: { port: SENTINELS, downAfter: 5s, failoverTimeout: 5s, periods: { info: 500ms, publish: 300ms } }\n";
+  "sentinel: { port: SENTINELS, downAfter: 20s, failoverTimeout: 5s, periods: { info: 500ms, publish: 300ms } }\n";
 
 async function startTestCluster(): Promise<void> {
   cluster = await LiveCluster.createAndStart(FAST_HELLO_YAML);

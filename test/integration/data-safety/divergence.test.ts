@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
 import { encodeRespCommand } from "../../../src/redis/replication-stream.ts";
 import { runVedetteInProcess } from "../../support/cli.ts";
-import { LiveCluster } from "../../support/live-cluster.ts";
+import { LiveCluster, MEDIUM_DOWN_AFTER_YAML } from "../../support/live-cluster.ts";
 
 const BAD = "redis-slave-1";
 
@@ -11,7 +11,7 @@ const BAD = "redis-slave-1";
 async function startDivergedCluster(config = "") {
   const nodes = `nodes: { ${BAD}: { config: { replica-priority: 10 } } }`;
   const cluster = await LiveCluster.createAndStart(
-    `redis: { port: BASE, replicas: 2, config: { ${config} }, ${nodes} }\n`,
+    `redis: { port: BASE, replicas: 2, config: { ${config} }, ${nodes} }\n${MEDIUM_DOWN_AFTER_YAML}`,
   );
   onTestFinished(() => cluster.destroy());
   await cluster.waitForConvergence();

@@ -27,7 +27,7 @@ import {
   writeKeys,
 } from "../../support/host-crash.ts";
 import { runVedetteInProcess } from "../../support/cli.ts";
-import { LiveCluster } from "../../support/live-cluster.ts";
+import { LiveCluster, MEDIUM_DOWN_AFTER_YAML } from "../../support/live-cluster.ts";
 
 // The longer scenarios of core/outdated-files.test.ts.
 
@@ -109,7 +109,7 @@ describe("a host crash", () => {
 
 describe("a node", () => {
   it("keeps writes that only it had while it was a running replica, without a supervisor", async () => {
-    const cluster = await startCluster();
+    const cluster = await startCluster(MEDIUM_DOWN_AFTER_YAML);
     await cluster.call(OTHER_REPLICA, "CONFIG", "SET", "replica-priority", "0");
     await cluster.waitFor("the Sentinels know the priority", ({ sentinels }) =>
       sentinels.every(({ replicas }) => replicas.some(({ priority }) => priority === 0)),

@@ -217,8 +217,7 @@ describe("master findings", () => {
 
   it("reports NODE_DOWN, and nothing once it is back, after a failover without a supervisor", async () => {
     const oldMaster = await cluster.getMaster();
-    await cluster.kill(oldMaster);
-    await cluster.waitForNewMaster(oldMaster);
+    await cluster.forceFailover();
     await harness.waitForFinding(`NODE_DOWN ${oldMaster}`);
     await runUp();
     await harness.waitForBaseline();

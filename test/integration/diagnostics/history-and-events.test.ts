@@ -2,7 +2,7 @@ import type { ChildProcess } from "node:child_process";
 import { afterEach, describe, expect, it } from "vitest";
 import type { ReconstructedFailover } from "../../../src/features/history/failover-history.ts";
 import { runVedetteSync, spawnVedette } from "../../support/cli.ts";
-import { LiveCluster } from "../../support/live-cluster.ts";
+import { LiveCluster, MEDIUM_DOWN_AFTER_YAML } from "../../support/live-cluster.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
 
 let cluster: LiveCluster;
@@ -44,7 +44,7 @@ async function killMaster(shouldRestart: boolean): Promise<{ from: string; to: s
 
 describe("vedette history", () => {
   it("lists each failover once, regardless of its initiator and of how many sources recorded it", async () => {
-    cluster = await LiveCluster.createAndStart();
+    cluster = await LiveCluster.createAndStart(MEDIUM_DOWN_AFTER_YAML);
 
     const unsupervised = await killMaster(true);
     const [first, ...none] = readFailovers();

@@ -10,7 +10,7 @@ import { mountSmallTmpfs } from "../../../src/runtimes/local/temporary-cluster.t
 import { openBrowser } from "../../support/browser.ts";
 import { runVedetteAsync } from "../../support/cli.ts";
 import { runDrillScenario } from "../../support/drill-helpers.ts";
-import { LiveCluster, reserveTestPorts } from "../../support/live-cluster.ts";
+import { LiveCluster, MEDIUM_DOWN_AFTER_YAML, reserveTestPorts } from "../../support/live-cluster.ts";
 import { useSharedFixture } from "../../support/shared-cluster.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
 import {
@@ -38,7 +38,7 @@ const WAIT_OPTIONS = { timeoutMs: 60_000, intervalMs: 500 };
 const getFixture = useSharedFixture(
   async () => {
     const yaml = `security: { auth: off }\nconsole: { port: ${await reserveTestPorts(1)} }\n`;
-    const cluster = await LiveCluster.create(yaml);
+    const cluster = await LiveCluster.create(MEDIUM_DOWN_AFTER_YAML + yaml);
     const mounts = cluster.topology.redis.nodes
       .map(({ dataDir }) => dataDir)
       .filter((dir) => mountSmallTmpfs(dir, 64));

@@ -6,7 +6,12 @@ import { setDownAfter, reconcileSentinelTiming } from "../../../src/engine/actio
 import { readHistoryFile } from "../../../src/state/history-file.ts";
 import { pauseFailover, resumeFailover } from "../../../src/features/failover/pause/pause.ts";
 import { runVedetteSync, runVedetteInProcess, spawnVedette } from "../../support/cli.ts";
-import { LiveCluster, SHORT_DOWN_AFTER_YAML, THREE_REPLICAS_YAML } from "../../support/live-cluster.ts";
+import {
+  LiveCluster,
+  MEDIUM_DOWN_AFTER_YAML,
+  SHORT_DOWN_AFTER_YAML,
+  THREE_REPLICAS_YAML,
+} from "../../support/live-cluster.ts";
 import { useHealthySharedCluster } from "../../support/shared-cluster.ts";
 import { FAILOVER_PAUSE_RECORD } from "../../../src/state/state-records.ts";
 import type { ClusterStore } from "../../../src/state/cluster-store.ts";
@@ -92,7 +97,10 @@ describe("master failure during a pause", () => {
 });
 
 describe("pause without a supervisor", () => {
-  useHealthySharedCluster({ supervisor: false }, (started) => (cluster = started));
+  useHealthySharedCluster(
+    { supervisor: false, yaml: MEDIUM_DOWN_AFTER_YAML },
+    (started) => (cluster = started),
+  );
 
   it("appears in status and health, blocks test-failover, and can be extended", async () => {
     expect((await runVedetteInProcess(cluster.dir, "pause")).code).toBe(2);

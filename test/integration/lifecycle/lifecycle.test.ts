@@ -39,7 +39,8 @@ import {
 import { waitFor } from "../../support/wait-timeout.ts";
 
 /** A minimal cluster, for tests that do not depend on which node is the master. */
-const MINIMAL_CLUSTER = "redis: { port: BASE, replicas: 1 }\nsentinel: { port: SENTINELS, count: 1 }\n";
+const MINIMAL_CLUSTER =
+  "redis: { port: BASE, replicas: 1 }\nsentinel: { port: SENTINELS, count: 1, downAfter: 20s }\n";
 
 let cluster: LiveCluster;
 afterEach(() => cluster.destroy());
@@ -297,7 +298,7 @@ describe("configuration changes", () => {
       /^sentinel known-replica .*$/m.exec(readNodeConf("redis-sentinel-1"))?.[0] ?? "nothing";
     editConfig((text) =>
       text
-        .replace("downAfter: 5s", "downAfter: 2500ms")
+        .replace("downAfter: 20s", "downAfter: 2500ms")
         .replace("redis: { ", "redis: { config: { maxmemory: 100mb, hz: 20 }, "),
     );
     const up = await runVedetteInProcess(cluster.dir, "up", "--no-supervisor");

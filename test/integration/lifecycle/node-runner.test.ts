@@ -36,6 +36,16 @@ afterEach(async () => {
   }
 });
 
+/** Changes down-after on all Sentinels until the test ends. */
+async function setDownAfterDuringTest(downAfterMs: number): Promise<void> {
+  const set = async (ms: number) => {
+    for (const id of cluster.listSentinelIds())
+      await cluster.call(id, "SENTINEL", "SET", cluster.topology.name, "down-after-milliseconds", String(ms));
+  };
+  await set(downAfterMs);
+  onTestFinished(() => set(cluster.topology.sentinel.downAfterMs));
+}
+
 /** Suspends nodes until the returned function is called or the test ends. */
 async function hangNodes(...nodes: NodeId[]): Promise<() => Promise<void>> {
   const resume = async () => {
@@ -202,12 +212,7 @@ it("waits for a lagging replica before it requests the failover", async () => {
 it("switches over although a replica still lags", async () => {
   const from = await cluster.getMaster();
   // Otherwise the Sentinels replace the paused master while the hook waits for the replica.
-  const setDownAfter = async (ms: number) => {
-    for (const id of cluster.listSentinelIds())
-      await cluster.call(id, "SENTINEL", "SET", cluster.topology.name, "down-after-milliseconds", String(ms));
-  };
-  await setDownAfter(60_000);
-  onTestFinished(() => setDownAfter(cluster.topology.sentinel.downAfterMs));
+  await setDownAfterDuringTest(60_000);
   const slow = cluster.listDataNodeIds().find((node) => node !== from) ?? "";
   await cluster.call(slow, "CONFIG", "SET", "replica-priority", "200");
   await cluster.waitFor("the Sentinels prefer the other replica", ({ sentinels }) =>
@@ -415,11 +420,16 @@ it("fences an isolated master, and lifts the fence if it is still the master aft
   const master = await cluster.getMaster();
   const tryWrite = () => cluster.call(master, "SET", "k", "v").catch(String);
   const wait = { timeout: 30_000, interval: 200 };
+  // The guard derives its timing from the lowest down-after that a Sentinel reports.
+  const downAfterMs = 5_000;
+  await setDownAfterDuringTest(downAfterMs);
   await startGuard(master);
   const resumeSentinels = await hangNodes(...cluster.listSentinelIds().slice(1));
   const isRefused = async () => (await tryWrite()) !== "OK";
-  const timeoutMs = cluster.ctx.topology.sentinel.downAfterMs;
-  expect(await pollUntil(isRefused, { timeoutMs }), "a fence while the replicas reply").toBeNull();
+  expect(
+    await pollUntil(isRefused, { timeoutMs: downAfterMs }),
+    "a fence while the replicas reply",
+  ).toBeNull();
   const resumeReplicas = await hangNodes(...cluster.listDataNodeIds().filter((node) => node !== master));
   await expect.poll(tryWrite, wait).toContain("NOREPLICAS");
   await Promise.all([resumeSentinels(), resumeReplicas()]);

@@ -3,7 +3,7 @@ import { dirname, join } from "node:path";
 import { describe, it, type TestContext } from "vitest";
 import { systemClock } from "../../../src/base/clock.ts";
 import { fetchClusterAlerts, requirePrometheus } from "../../../src/features/monitoring/prometheus-api.ts";
-import { reserveTestPorts, type LiveCluster } from "../../support/live-cluster.ts";
+import { MEDIUM_DOWN_AFTER_YAML, reserveTestPorts, type LiveCluster } from "../../support/live-cluster.ts";
 import { createMonitoredCluster, listFiringAlerts } from "../../support/monitored-cluster.ts";
 import { startWebhookSink } from "../../support/notification-sinks.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
@@ -21,7 +21,11 @@ async function startPagingCluster({ onTestFinished }: TestContext, security: str
   const hook = await startWebhookSink();
   // The memory of a shared test host is not the cluster's fault.
   const settings = `alertmanager: { port: PORT, webhook: "http://127.0.0.1:${hook.port}/" }, alerts: { VedetteMemoryLow: off }`;
-  const cluster = await createMonitoredCluster(1, settings, `security: ${security}\n${yaml}`);
+  const cluster = await createMonitoredCluster(
+    1,
+    settings,
+    `${MEDIUM_DOWN_AFTER_YAML}security: ${security}\n${yaml}`,
+  );
   onTestFinished(async () => {
     await cluster.destroy();
     hook.close();

@@ -13,7 +13,7 @@ import {
   runCliWithPassword,
   waitForText,
 } from "../../support/external-deployment.ts";
-import { LiveCluster, NO_AUTH_YAML } from "../../support/live-cluster.ts";
+import { LiveCluster, MEDIUM_DOWN_AFTER_YAML, NO_AUTH_YAML } from "../../support/live-cluster.ts";
 
 const PASSWORD = "old-admin";
 
@@ -21,7 +21,7 @@ const PASSWORD = "old-admin";
 async function setUp({ sentinelCount = 3, yaml = "", supervisor = true, config = [] as string[] } = {}) {
   const password = yaml.includes("security:") ? null : PASSWORD;
   const security = password === null ? "" : "security: { auth: acl }\n";
-  const cluster = await LiveCluster.createAndStart(yaml + security, { supervisor });
+  const cluster = await LiveCluster.createAndStart(MEDIUM_DOWN_AFTER_YAML + yaml + security, { supervisor });
   onTestFinished(() => cluster.destroy());
   await cluster.waitForConvergence();
   const old = await ExternalServer.startNode(password, ...config);

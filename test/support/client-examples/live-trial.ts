@@ -1,6 +1,6 @@
 import { expect } from "vitest";
 import { runVedetteAsync } from "../cli.ts";
-import { LiveCluster } from "../live-cluster.ts";
+import { LiveCluster, MEDIUM_DOWN_AFTER_YAML } from "../live-cluster.ts";
 import type { TrialCluster } from "./failover-trial.ts";
 
 /** Starts a cluster with a supervisor, passes it to `runTrial`, and then destroys it. */
@@ -8,7 +8,7 @@ export async function withTrialCluster<T>(
   yaml: string,
   runTrial: (cluster: TrialCluster) => Promise<T>,
 ): Promise<T> {
-  const cluster = await LiveCluster.createAndStart(yaml, { supervisor: true });
+  const cluster = await LiveCluster.createAndStart(MEDIUM_DOWN_AFTER_YAML + yaml, { supervisor: true });
   try {
     return await runTrial({
       ctx: cluster.ctx,
