@@ -1,7 +1,8 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { pollLastValue } from "../../../src/base/clock.ts";
 import type { TrialContext } from "../trial-results.ts";
-import { findMaster, type ClusterUnderTest } from "./cluster-under-test.ts";
+import { findMaster } from "../../workload/cluster-access.ts";
+import type { ClusterUnderTest } from "./cluster-under-test.ts";
 import { DiskHistory, type DiskPeriod } from "./disk-history.ts";
 import {
   listChangedSettings,
@@ -14,7 +15,7 @@ import {
 } from "./inspect-servers.ts";
 import { getLossReport, type LossEvidence, type LossReport, type LostWritesOutput } from "./loss-report.ts";
 import { Operator } from "./operator.ts";
-import { RecordingClients } from "./recording-clients.ts";
+import { RecordingClients } from "../../workload/recording-clients.ts";
 import {
   checkWrites,
   listLostWrites,

@@ -1,32 +1,10 @@
-import type { ConnectionOptions } from "node:tls";
-import { Redis } from "ioredis";
 import type { CliResult } from "../../support/cli.ts";
-
-/** A data node or a Sentinel, with the address at which this process reaches it. */
-export interface Server {
-  id: string;
-  host: string;
-  port: number;
-}
-
-export interface Credentials {
-  username?: string | null;
-  password?: string | null;
-  tls?: ConnectionOptions | null;
-}
+import type { ClusterAccess } from "../../workload/cluster-access.ts";
 
 /** The checker's access to a cluster. Each runtime that the harness tests has an implementation. */
-export interface ClusterUnderTest {
-  /** The Sentinels' master name. */
-  readonly name: string;
-  readonly dataNodes: readonly Server[];
-  readonly sentinels: readonly Server[];
-  /** The lowest number of replicas for which a client waits. */
-  readonly confirmingReplicas: number;
+export interface ClusterUnderTest extends ClusterAccess {
   /** The names of the disks that can be searched separately. */
   readonly disks: readonly string[];
-  /** Returns the current credentials of a user, which a password rotation changes. */
-  getCredentials(user: "application" | "operator"): Credentials;
   /** Runs a Vedette command where the operator would, and returns its result even if it fails. */
   run(args: readonly string[]): Promise<CliResult>;
   /** Runs another program's command from a remedy. `host` is the host that the remedy names, if any. */
@@ -35,70 +13,4 @@ export interface ClusterUnderTest {
   searchDisk(disk: string): Promise<string[]>;
   /** Describes each lock and marker file that only a running operation may have. */
   listLeftovers(): Promise<string[]>;
-}
-
-const REPLY_TIMEOUT_MS = 5_000;
-
-/**
- * Opens a connection that never reconnects or resends. The checker does not use Vedette's connections and parsers, so
- * that a defect in them cannot hide itself.
- */
-export async function openConnection(
-  { host, port }: Server,
-  { username, password, tls }: Credentials,
-  replyTimeoutMs = REPLY_TIMEOUT_MS,
-): Promise<Redis> {
-  const redis = new Redis({
-    host,
-    port,
-    ...(username && { username }),
-    ...(password && { password }),
-    ...(tls && { tls }),
-    lazyConnect: true,
-    connectTimeout: 2_000,
-    commandTimeout: replyTimeoutMs,
-    enableOfflineQueue: false,
-    enableReadyCheck: false,
-    retryStrategy: () => null,
-    protocol: 2,
-    disableClientInfo: true,
-  });
-  redis.on("error", () => {}); // the pending command rejects too
-  try {
-    await redis.connect();
-    return redis;
-  } catch (error) {
-    redis.disconnect();
-    throw error;
-  }
-}
-
-/** Passes a new connection of the `operator` user to `use`, and closes it afterward. */
-export async function withServer<T>(
-  cluster: ClusterUnderTest,
-  server: Server,
-  use: (redis: Redis) => Promise<T>,
-): Promise<T> {
-  const redis = await openConnection(server, cluster.getCredentials("operator"));
-  return use(redis).finally(() => redis.disconnect());
-}
-
-/** Returns the master that a Sentinel reports, or null if the Sentinel does not answer. */
-export async function queryMaster(cluster: ClusterUnderTest, sentinel: Server): Promise<Server | null> {
-  const reply = await withServer(cluster, sentinel, (redis) =>
-    redis.call("SENTINEL", "GET-MASTER-ADDR-BY-NAME", cluster.name),
-  ).catch(() => null);
-  if (!Array.isArray(reply)) return null;
-  const [host, port] = [String(reply[0]), Number(reply[1])];
-  const node = cluster.dataNodes.find((each) => each.host === host && each.port === port);
-  return node ?? { id: `${host}:${port}`, host, port };
-}
-
-/** Returns the master that the first responding Sentinel reports, as a client library would, or null. */
-export async function findMaster(cluster: ClusterUnderTest): Promise<Server | null> {
-  for (const sentinel of cluster.sentinels) {
-    const master = await queryMaster(cluster, sentinel);
-    if (master !== null) return master;
-  }
-  return null;
 }

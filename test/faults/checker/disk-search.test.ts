@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
 import { encodeRespCommand } from "../../../src/redis/replication-stream.ts";
-import { getReceipt, listCommands } from "./data-model.ts";
+import { getReceipt, listCommands } from "../../workload/data-model.ts";
 import { searchLocalFiles, searchRemoteFiles, type ClusterDirs } from "./disk-search.ts";
 
 const DATA_FILES = [

@@ -1,8 +1,9 @@
 import { isDeepStrictEqual } from "node:util";
 import type { Redis } from "ioredis";
-import { queryMaster, withServer, type ClusterUnderTest, type Server } from "./cluster-under-test.ts";
-import { MODEL_KEY_PATTERNS } from "./data-model.ts";
-import { DATA_SET_KEY } from "./recording-clients.ts";
+import { queryMaster, withServer, type Server } from "../../workload/cluster-access.ts";
+import type { ClusterUnderTest } from "./cluster-under-test.ts";
+import { MODEL_KEY_PATTERNS } from "../../workload/data-model.ts";
+import { DATA_SET_KEY } from "../../workload/recording-clients.ts";
 
 /** The settings of all servers, by `SERVER NAME`. */
 export type Settings = Map<string, string>;

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import type { Write } from "./data-model.ts";
+import type { Write } from "../../workload/data-model.ts";
 import { checkWrites, type WriteEvidence } from "./write-rules.ts";
 
 const KEY = "write:0;";

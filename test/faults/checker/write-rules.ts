@@ -1,4 +1,4 @@
-import { getReceipt, isAcknowledged, listWrongKeys, type Write } from "./data-model.ts";
+import { getReceipt, isAcknowledged, listWrongKeys, type Write } from "../../workload/data-model.ts";
 
 // The checker's verdict on the data. It restates docs/concepts/guarantees.md as a pure function.
 

@@ -1,5 +1,5 @@
 import { StandaloneServer } from "../../support/standalone-server.ts";
-import { findMaster } from "../checker/cluster-under-test.ts";
+import { findMaster } from "../../workload/cluster-access.ts";
 import { hasFinding, INITIAL_KEYS, REPLICA, runCommand, type Scenario } from "./scenario.ts";
 
 type Phase = "start" | "switchover" | "rollback" | "commit";

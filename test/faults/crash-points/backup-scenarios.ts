@@ -2,11 +2,11 @@ import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { gunzipSync } from "node:zlib";
 import { renderAdvice } from "../../../src/base/remedy.ts";
-import { findMaster, withServer } from "../checker/cluster-under-test.ts";
-import { getReceipt } from "../checker/data-model.ts";
+import { findMaster, withServer } from "../../workload/cluster-access.ts";
+import { getReceipt } from "../../workload/data-model.ts";
 import { readData } from "../checker/inspect-servers.ts";
 import { listProcedures } from "../checker/read-advice.ts";
-import { DATA_SET_KEY } from "../checker/recording-clients.ts";
+import { DATA_SET_KEY } from "../../workload/recording-clients.ts";
 import { fillCluster, INITIAL_KEYS, runCommand, startLoad, type Scenario, type Stage } from "./scenario.ts";
 
 /** Creates a scenario in which the backup has the data set `restored`, and the cluster has the data set `previous`. */

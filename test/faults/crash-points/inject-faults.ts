@@ -2,7 +2,7 @@ import type { ChildProcess } from "node:child_process";
 import { setTimeout as delay } from "node:timers/promises";
 import { LOCK_TTL_MS } from "../../../src/runtimes/hosts/agent-locks.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
-import { findMaster, withServer, type Server } from "../checker/cluster-under-test.ts";
+import { findMaster, withServer, type Server } from "../../workload/cluster-access.ts";
 import { LOCAL_DISK } from "./process-cluster.ts";
 import type { Scenario, Stage } from "./scenario.ts";
 

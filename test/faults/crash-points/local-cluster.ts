@@ -1,7 +1,7 @@
 import { createContext } from "../../../src/engine/context.ts";
 import { readSecrets } from "../../../src/runtimes/control-plane/secrets/cluster-secrets.ts";
 import { LiveCluster } from "../../support/live-cluster.ts";
-import type { Credentials } from "../checker/cluster-under-test.ts";
+import type { Credentials } from "../../workload/cluster-access.ts";
 import { killProcesses, ProcessCluster } from "./process-cluster.ts";
 
 /** A cluster with the local runtime. */

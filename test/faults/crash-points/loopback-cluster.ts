@@ -1,7 +1,7 @@
 import type { Context } from "../../../src/engine/context.ts";
 import { LoopbackHosts } from "../../support/loopback-hosts.ts";
 import { requireSuccess } from "../../support/test-hosts.ts";
-import type { Credentials } from "../checker/cluster-under-test.ts";
+import type { Credentials } from "../../workload/cluster-access.ts";
 import { ProcessCluster } from "./process-cluster.ts";
 
 /** The host of the commands and of the first master. */

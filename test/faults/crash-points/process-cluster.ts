@@ -23,7 +23,8 @@ import { removeTree } from "../../../src/state/state-files.ts";
 import { getStatePaths } from "../../../src/state/state-paths.ts";
 import type { CliResult } from "../../support/cli.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
-import type { ClusterUnderTest, Credentials, Server } from "../checker/cluster-under-test.ts";
+import type { Credentials, Server } from "../../workload/cluster-access.ts";
+import type { ClusterUnderTest } from "../checker/cluster-under-test.ts";
 import { searchLocalFiles } from "../checker/disk-search.ts";
 import type { HookSettings } from "./effect-names.ts";
 

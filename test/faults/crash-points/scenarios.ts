@@ -1,7 +1,7 @@
 import { join } from "node:path";
 import { installFakeNextVersion } from "../../support/fake-next-version.ts";
 import { reserveTestPorts } from "../../support/live-cluster.ts";
-import { openConnection, type Credentials, type Server } from "../checker/cluster-under-test.ts";
+import { openConnection, type Credentials, type Server } from "../../workload/cluster-access.ts";
 import { queryInfoField } from "../checker/inspect-servers.ts";
 import { ADOPTION_SCENARIOS } from "./adoption-scenarios.ts";
 import { BACKUP_SCENARIOS } from "./backup-scenarios.ts";

@@ -3,7 +3,7 @@ import type { CurrentServer } from "../../support/current-servers.ts";
 import { createSeededRandom } from "../../support/seeded-random.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
 import { Checker } from "../checker/checker.ts";
-import { withServer } from "../checker/cluster-under-test.ts";
+import { withServer } from "../../workload/cluster-access.ts";
 import { listRewrites } from "../checker/inspect-servers.ts";
 import type { Violation } from "../checker/write-rules.ts";
 import { LocalCluster } from "../crash-points/local-cluster.ts";

@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { waitFor } from "../../support/wait-timeout.ts";
-import { findMaster, withServer, type Server } from "../checker/cluster-under-test.ts";
+import { findMaster, withServer, type Server } from "../../workload/cluster-access.ts";
 import { FAULTS } from "../crash-points/inject-faults.ts";
 import { fillCluster, runCommand, type Stage } from "../crash-points/scenario.ts";
 

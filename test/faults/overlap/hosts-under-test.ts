@@ -17,7 +17,8 @@ import {
   runScriptOnHost,
   spawnOnHost,
 } from "../../support/test-hosts.ts";
-import type { ClusterUnderTest, Credentials, Server } from "../checker/cluster-under-test.ts";
+import type { Credentials, Server } from "../../workload/cluster-access.ts";
+import type { ClusterUnderTest } from "../checker/cluster-under-test.ts";
 import { searchRemoteFiles } from "../checker/disk-search.ts";
 import { countDataNodes, type ClusterVariant } from "./schedule.ts";
 

@@ -1,7 +1,7 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { FILL_DISK_SCRIPT, FREE_DISK_SCRIPT } from "../../support/host-faults.ts";
 import { controlHost, runOnHost, runScriptOnHost, type HostAction } from "../../support/test-hosts.ts";
-import { findMaster, withServer } from "../checker/cluster-under-test.ts";
+import { findMaster, withServer } from "../../workload/cluster-access.ts";
 import type { Operator } from "../checker/operator.ts";
 import { BACKLOG_BYTES, SERVER_DIR, STATE_DIR, type HostsUnderTest } from "./hosts-under-test.ts";
 import { OPERATION_KINDS, type EventKind, type ScheduledEvent } from "./schedule.ts";

@@ -1,4 +1,5 @@
-import { withServer, type ClusterUnderTest } from "../checker/cluster-under-test.ts";
+import { withServer } from "../../workload/cluster-access.ts";
+import type { ClusterUnderTest } from "../checker/cluster-under-test.ts";
 import { queryInfoField } from "../checker/inspect-servers.ts";
 import type { Operator } from "../checker/operator.ts";
 import type { Violation } from "../checker/write-rules.ts";

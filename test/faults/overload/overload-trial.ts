@@ -5,7 +5,7 @@ import { createSeededRandom } from "../../support/seeded-random.ts";
 import { requireSuccess } from "../../support/test-hosts.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
 import { Checker } from "../checker/checker.ts";
-import { isAcknowledged } from "../checker/data-model.ts";
+import { isAcknowledged } from "../../workload/data-model.ts";
 import { listRoleProblems, queryInfoField } from "../checker/inspect-servers.ts";
 import type { PrintedFinding } from "../checker/operator.ts";
 import type { Violation } from "../checker/write-rules.ts";

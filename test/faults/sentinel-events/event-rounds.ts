@@ -1,11 +1,7 @@
 import { waitFor } from "../../support/wait-timeout.ts";
 import type { Checker } from "../checker/checker.ts";
-import {
-  findMaster,
-  openConnection,
-  type ClusterUnderTest,
-  type Server,
-} from "../checker/cluster-under-test.ts";
+import { findMaster, openConnection, type Server } from "../../workload/cluster-access.ts";
+import type { ClusterUnderTest } from "../checker/cluster-under-test.ts";
 import { listRoleProblems } from "../checker/inspect-servers.ts";
 import type { Violation } from "../checker/write-rules.ts";
 

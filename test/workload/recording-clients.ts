@@ -1,7 +1,7 @@
 import { setTimeout as delay } from "node:timers/promises";
 import type { Redis } from "ioredis";
-import { waitFor } from "../../support/wait-timeout.ts";
-import { findMaster, openConnection, type ClusterUnderTest, type Server } from "./cluster-under-test.ts";
+import { waitFor } from "../support/wait-timeout.ts";
+import { findMaster, openConnection, type ClusterAccess, type Server } from "./cluster-access.ts";
 import { isAcknowledged, listCommands, type Write } from "./data-model.ts";
 
 /** The key that holds the label of the data set. A restore replaces it together with the data. */
@@ -26,7 +26,7 @@ export class RecordingClients {
   private loops: Promise<void>[] = [];
   private isStopping = false;
 
-  constructor(private readonly cluster: ClusterUnderTest) {}
+  constructor(private readonly cluster: ClusterAccess) {}
 
   /**
    * Starts two clients. One asks the Sentinels again after any error, and sends `WAIT`. The other returns to its server
