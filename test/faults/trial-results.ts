@@ -11,6 +11,7 @@ import {
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { getSelectedServer, type CurrentServer } from "../support/current-servers.ts";
+import type { KnownDefectName } from "./checker/known-defects.ts";
 import { formatAnswerCounts, type CheckedAnswer } from "./checker/loss-report.ts";
 import { RULES, type Violation } from "./checker/write-rules.ts";
 
@@ -19,8 +20,10 @@ import { RULES, type Violation } from "./checker/write-rules.ts";
 export interface TrialContext {
   /** Adds a line to the trial's timeline. */
   log: (line: string) => void;
-  /** Adds Vedette's answer about lost writes to the statistics of the run. Null if there are none. */
-  recordAnswer: ((answer: CheckedAnswer) => void) | null;
+  /** Adds Vedette's answer about lost writes to the statistics of the run. */
+  recordAnswer: (answer: CheckedAnswer) => void;
+  /** Counts a violation that is an expected failure. */
+  recordKnownDefect: (name: KnownDefectName, violation: Violation) => void;
   /** The directory for the cluster's logs. It is deleted unless the trial fails. */
   artifactDir: string;
 }
@@ -38,6 +41,8 @@ export interface TrialResult {
   violations: Violation[];
   /** One for each check, such as a round of overlapping faults. */
   answers: CheckedAnswer[];
+  /** The expected failures that have occurred. They do not affect the outcome. */
+  knownDefects: KnownDefectName[];
   seconds: number;
   /** The directory with the timeline and the logs of a failed trial. */
   artifactDir?: string;
@@ -134,7 +139,7 @@ export async function runTrials(trials: readonly Trial[], options: RunOptions): 
     violations.some(({ rule }) => options.stopAtRules.includes(rule));
   const work = async () => {
     while (pending.length > 0 && Date.now() < deadline && !results.some(isReasonToStop)) {
-      const result = await runTrial(pending.shift()!, resultsDir, true);
+      const result = await runTrial(pending.shift()!, resultsDir);
       results.push(result);
       appendFileSync(file, `${JSON.stringify(result)}\n`);
       printLine(`[${results.length}/${total}] ${formatResult(result)}`);
@@ -148,15 +153,8 @@ export async function runTrials(trials: readonly Trial[], options: RunOptions): 
   return list("failed");
 }
 
-/**
- * Runs one trial. If it fails, its timeline and logs stay in a new directory in `resultsDir`.
- * @param shouldRecordAnswers asks Vedette about lost writes even if none is lost, which takes two more commands
- */
-export async function runTrial(
-  trial: Trial,
-  resultsDir: string,
-  shouldRecordAnswers = false,
-): Promise<TrialResult> {
+/** Runs one trial. If it fails, its timeline and logs stay in a new directory in `resultsDir`. */
+export async function runTrial(trial: Trial, resultsDir: string): Promise<TrialResult> {
   const { id } = trial;
   const artifactDir = mkdtempSync(join(resultsDir, "trial-"));
   const timeline = join(artifactDir, "timeline.txt");
@@ -164,17 +162,30 @@ export async function runTrial(
   const log = (line: string) => appendFileSync(timeline, `${new Date().toISOString()} ${line}\n`);
   const startedAt = Date.now();
   const answers: CheckedAnswer[] = [];
-  const recordAnswer = shouldRecordAnswers ? (answer: CheckedAnswer) => void answers.push(answer) : null;
+  const defects = new Set<KnownDefectName>();
   const verdict = await trial
-    .run({ log, artifactDir, recordAnswer })
+    .run({
+      log,
+      artifactDir,
+      recordAnswer: (answer) => void answers.push(answer),
+      recordKnownDefect(name, { rule, detail }) {
+        log(`KNOWN DEFECT ${name}: ${rule}: ${detail}`);
+        defects.add(name);
+      },
+    })
     .catch((error: Error): Violation[] => [{ rule: "harness", detail: error.stack ?? String(error) }]);
-  const seconds = Math.round((Date.now() - startedAt) / 1000);
+  const common = {
+    id,
+    answers,
+    knownDefects: [...defects],
+    seconds: Math.round((Date.now() - startedAt) / 1000),
+  };
   if (verdict === "not reached" || verdict.length === 0) {
     rmSync(artifactDir, { recursive: true, force: true });
-    return { id, outcome: verdict === "not reached" ? verdict : "passed", violations: [], answers, seconds };
+    return { ...common, outcome: verdict === "not reached" ? verdict : "passed", violations: [] };
   }
   for (const { rule, detail } of verdict) log(`VIOLATION ${rule}: ${detail}`);
-  return { id, outcome: "failed", violations: verdict, answers, seconds, artifactDir };
+  return { ...common, outcome: "failed", violations: verdict, artifactDir };
 }
 
 /** Returns the results of all runs that have used a directory, oldest first. */
@@ -190,8 +201,9 @@ export function readPassedIds(resultsDir: string): Set<string> {
   return new Set([...latest.keys()].filter((id) => latest.get(id) === "passed"));
 }
 
-function formatResult({ id, outcome, violations, seconds, artifactDir }: TrialResult): string {
+function formatResult({ id, outcome, violations, knownDefects, seconds, artifactDir }: TrialResult): string {
+  const known = knownDefects.length === 0 ? "" : `\n    known defects: ${knownDefects.join(", ")}`;
   const details = violations.map(({ rule, detail }) => `\n    ${rule}: ${detail}`).join("");
   const location = artifactDir === undefined ? "" : `\n    timeline and logs: ${artifactDir}`;
-  return `${outcome} in ${seconds} s: ${id}${details}${location}`;
+  return `${outcome} in ${seconds} s: ${id}${known}${details}${location}`;
 }

@@ -91,3 +91,10 @@ export async function findMaster(cluster: ClusterAccess): Promise<Server | null>
   }
   return null;
 }
+
+/** Returns the master that the Sentinels report. Throws if none does. */
+export async function requireMaster(cluster: ClusterAccess): Promise<Server> {
+  const master = await findMaster(cluster);
+  if (master === null) throw new Error("no Sentinel reports a master");
+  return master;
+}

@@ -1,23 +1,37 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { pollLastValue } from "../../../src/base/clock.ts";
+import { renderAdvice } from "../../../src/base/remedy.ts";
+import { getKeyPrefix, getReceipt } from "../../workload/actions.ts";
+import { requireMaster } from "../../workload/cluster-access.ts";
+import type { Baseline } from "../../workload/data-model.ts";
+import { readData, type NodeData } from "../../workload/read-data.ts";
+import { RecordingClients } from "../../workload/recording-clients.ts";
 import type { TrialContext } from "../trial-results.ts";
-import { findMaster } from "../../workload/cluster-access.ts";
+import { checkAdviceResult } from "./advice-rules.ts";
+import { checkArchive, observeQuietPeriod, type QuietPeriod } from "./archive-rule.ts";
 import type { ClusterUnderTest } from "./cluster-under-test.ts";
 import { DiskHistory, type DiskPeriod } from "./disk-history.ts";
+import { checkIncidents, isAboutLoss, type PrintedIncident } from "./incident-rules.ts";
 import {
   listChangedSettings,
   listDataDifferences,
   listRewrites,
   listRoleProblems,
-  readData,
   readSettings,
   type Settings,
 } from "./inspect-servers.ts";
-import { getLossReport, type LossEvidence, type LossReport, type LostWritesOutput } from "./loss-report.ts";
+import { findKnownDefect } from "./known-defects.ts";
+import {
+  getLossReport,
+  summarizeListedCommands,
+  type LossReport,
+  type LostWritesOutput,
+} from "./loss-report.ts";
 import { Operator } from "./operator.ts";
-import { RecordingClients } from "../../workload/recording-clients.ts";
+import { findDataRecovery, type DataRecovery } from "./read-advice.ts";
 import {
   checkWrites,
+  hasMissingWrites,
   listLostWrites,
   type Exposure,
   type Violation,
@@ -28,18 +42,31 @@ import {
 const SETTLE_OPTIONS = { timeoutMs: 45_000, intervalMs: 500, maxIntervalMs: 4_000 };
 /** The pause between two searches of a disk is ten times as long as a search, within these limits. */
 const SAMPLE_PAUSE_MS = { min: 250, max: 1_500 };
+/** The shortest quiet period in which the archive is checked. */
+const MIN_QUIET_MS = 8_000;
+
+export interface CheckOptions {
+  /** The number of faults and mistakes, each of which may have one incident. */
+  eventCount?: number;
+  /** How long the clients keep writing to the healthy cluster. Vedette has this time to open a false incident. */
+  quietMs?: number;
+}
+
+interface Reports extends LossReport {
+  incidents: PrintedIncident[];
+  listedCommands: Map<string, string[]>;
+}
 
 /**
  * Checks one trial; docs/concepts/fault-testing.md lists the rules. A trial has these phases:
  *
- * 1. `Checker.create`, on a healthy cluster without recorded writes or loss reports, and `clients.start`.
+ * 1. `Checker.create`, on a healthy cluster without loss reports, and `clients.start`.
  * 2. The faults. Each calls `allowLoss` if the durability page allows one, and `allowErasure` if it erases data itself.
  *    `sampleDisks` follows them.
  * 3. `operator.recover`, and `check` if that has succeeded.
  * 4. `stop`, in any case.
  */
 export class Checker {
-  readonly clients: RecordingClients;
   readonly operator: Operator;
   /** The labels of the data sets whose deletion the operator has confirmed. */
   readonly discardedDataSets = new Set<string>();
@@ -50,21 +77,27 @@ export class Checker {
 
   private constructor(
     private readonly cluster: ClusterUnderTest,
-    private readonly baseline: Settings,
+    readonly clients: RecordingClients,
+    private readonly baseline: Baseline & { settings: Settings },
     private readonly context: TrialContext,
     random: () => number,
   ) {
-    this.clients = new RecordingClients(cluster);
     this.operator = new Operator(cluster, context.log, random);
   }
 
-  /** Creates a checker, which samples the disks until `stop`. */
+  /**
+   * Creates a checker, which samples the disks until `stop`.
+   * @param clients the stopped clients of the earlier rounds, or those of a particular workload
+   */
   static async create(
     cluster: ClusterUnderTest,
     context: TrialContext,
     random: () => number,
+    clients = new RecordingClients(cluster),
   ): Promise<Checker> {
-    const checker = new Checker(cluster, await readSettings(cluster), context, random);
+    const { values } = await readMasterData(cluster);
+    const baseline = { values, firstWrite: clients.writes.length, settings: await readSettings(cluster) };
+    const checker = new Checker(cluster, clients, baseline, context, random);
     for (const disk of cluster.disks) void checker.sampleUntilStopped(disk);
     return checker;
   }
@@ -90,12 +123,19 @@ export class Checker {
     await Promise.all(this.cluster.disks.map((disk) => this.sampleDisk(disk)));
   }
 
-  /** Stops the clients, and returns the violated rules. Call it once `status` is healthy. */
-  async check(): Promise<Violation[]> {
+  /**
+   * Stops the clients, and returns the violated rules, except for those of known defects. After a real loss, it also
+   * follows the advice of the incidents, which changes the data. Call it once `status` is healthy.
+   */
+  async check({ eventCount = 1, quietMs = 0 }: CheckOptions = {}): Promise<Violation[]> {
+    const { cluster, context } = this;
     const availability = await this.clients.waitForWrite().then(
       (): Violation[] => [],
       (): Violation[] => [{ rule: "false-success", detail: "status is healthy, but no client can write" }],
     );
+    const quietPeriod = cluster.hasArchive
+      ? await observeQuietPeriod(cluster, () => delay(Math.max(quietMs, MIN_QUIET_MS)))
+      : await delay(quietMs, null);
     await this.clients.stop();
     const problems = await pollLastValue(
       () => this.listFinalStateProblems().catch((error: unknown) => [String(error)]),
@@ -103,7 +143,12 @@ export class Checker {
       SETTLE_OPTIONS,
     );
     const finalState = problems.map((detail): Violation => ({ rule: "final-state", detail }));
-    return [...(await this.checkData()), ...availability, ...finalState];
+    const violations = [...(await this.checkData(eventCount, quietPeriod)), ...availability, ...finalState];
+    return violations.filter((violation) => {
+      const defect = findKnownDefect(violation);
+      if (defect !== null) context.recordKnownDefect(defect, violation);
+      return defect === null;
+    });
   }
 
   private async sampleDisk(disk: string): Promise<void> {
@@ -127,39 +172,91 @@ export class Checker {
     return [
       ...(await listRewrites(this.cluster)),
       ...(await listDataDifferences(this.cluster)),
-      ...(await listChangedSettings(this.cluster, this.baseline)),
+      ...(await listChangedSettings(this.cluster, this.baseline.settings)),
       ...(await this.cluster.listLeftovers()),
     ];
   }
 
-  private async checkData(): Promise<Violation[]> {
+  private async checkData(eventCount: number, quietPeriod: QuietPeriod | null): Promise<Violation[]> {
     const { log, recordAnswer } = this.context;
-    if (recordAnswer === null && checkWrites(await this.collectEvidence(new Set())).length === 0) return [];
-    const { answer, entryIds, evidence, violations } = await pollLastValue(
+    const { reports, evidence, violations } = await pollLastValue(
       async () => {
-        const report = await this.readLossReport();
-        const evidence = await this.collectEvidence(report.keys);
-        return { ...report, evidence, violations: checkWrites(evidence) };
+        const reports = await this.readReports();
+        const evidence = await this.collectEvidence(reports.keys);
+        return { reports, evidence, violations: checkWrites(evidence) };
       },
       (last) => last.violations.length !== 1 || last.violations[0]!.rule !== "unreported-loss",
       { ...SETTLE_OPTIONS, intervalMs: 4_000 },
     );
+    const { writes, values, baseline } = evidence;
     const lostCount = listLostWrites(evidence).length;
-    log(`${lostCount} of ${evidence.writes.length} writes are lost; the answer is "${answer}"`);
-    recordAnswer?.({ answer, hasLostWrites: lostCount > 0 });
-    if (violations.length > 0 || lostCount === 0) return violations;
-    // A replay is the only way in which Vedette itself could apply a write twice, or over a newer one.
-    for (const id of entryIds) await this.operator.run(["lost-writes", id, "--apply"]);
-    return checkWrites(await this.collectEvidence("any"));
+    log(`${lostCount} of ${writes.length} writes are lost; the answer is "${reports.answer}"`);
+    recordAnswer({ answer: reports.answer, hasLostWrites: lostCount > 0 });
+    // The other rules compare with the data, so they would only repeat this failure.
+    if (violations.length > 0) return violations;
+
+    const applied = writes.filter((write) => values.has(getReceipt(write)));
+    const hasMistakenFlush = applied.some(
+      ({ number, action }) =>
+        number >= baseline.firstWrite && action.kind === "flush-cache" && action.isMistake,
+    );
+    const losses = { hasMissingWrites: hasMissingWrites(evidence), hasMistakenFlush };
+    return [
+      ...checkIncidents({ ...reports, ...losses, eventCount }),
+      ...(quietPeriod === null ? [] : await checkArchive(this.operator, quietPeriod, applied)),
+      ...(lostCount > 0 || hasMistakenFlush ? await this.followIncidents(reports.incidents) : []),
+    ];
+  }
+
+  /** Runs the advice of each incident, and checks what it has changed. */
+  private async followIncidents(incidents: readonly PrintedIncident[]): Promise<Violation[]> {
+    const recoveries = incidents
+      .filter(isAboutLoss)
+      .flatMap(({ remedy }) => findDataRecovery(renderAdvice(remedy)) ?? []);
+    const isReplay = ({ apply }: DataRecovery) => apply[0] === "lost-writes";
+    const violations: Violation[] = [];
+    // A key restore brings back receipts without the rest of their transactions, so the model cannot follow it.
+    const before = (await readMasterData(this.cluster)).values;
+    for (const replay of recoveries.filter(isReplay)) violations.push(...(await this.recoverData(replay)));
+    if (recoveries.some(isReplay)) {
+      // A replay is the only way in which Vedette itself could apply a write twice, or over a newer one. It skips some
+      // transactions by design, which leaves only the records, and the keys that it has overwritten, predictable.
+      const evidence = await this.collectEvidence("any");
+      const isModeled = (key: string) =>
+        getKeyPrefix(key) === "record" || (before.has(key) && before.get(key) !== evidence.values.get(key));
+      violations.push(...checkWrites(evidence, isModeled));
+    }
+    for (const restore of recoveries.filter((each) => !isReplay(each)))
+      violations.push(...(await this.recoverData(restore)));
+    return violations;
+  }
+
+  private async recoverData({ preparations, preview, apply }: DataRecovery): Promise<Violation[]> {
+    const before = (await readMasterData(this.cluster)).values;
+    const outputs: string[] = [];
+    for (const args of [...preparations, preview, apply]) {
+      const { code, out, err } = await this.operator.run(args);
+      if (code !== 0)
+        return [
+          { rule: "recovery", detail: `the advised command \`${args.join(" ")}\` failed: ${err}${out}` },
+        ];
+      outputs.push(err + out);
+    }
+    return checkAdviceResult({
+      command: apply.join(" "),
+      preview: outputs.at(-2)!,
+      writes: this.clients.writes,
+      before,
+      after: (await readMasterData(this.cluster)).values,
+    });
   }
 
   private async collectEvidence(reportedKeys: LossReport["keys"]): Promise<WriteEvidence> {
     const { cluster } = this;
-    const master = await findMaster(cluster);
-    if (master === null) throw new Error("reading the final data: no Sentinel reports a master");
     return {
-      ...(await readData(cluster, master)),
+      ...(await readMasterData(cluster)),
       writes: this.clients.writes,
+      baseline: this.baseline,
       exposures: this.exposures.map((each) =>
         this.hasForcedMaster() ? { ...each, safeReplicas: Infinity } : each,
       ),
@@ -178,17 +275,22 @@ export class Checker {
     );
   }
 
-  private async readLossReport(): Promise<LossReport & { entryIds: string[] }> {
+  private async readReports(): Promise<Reports> {
     // This command also checks the failovers, and so records their incidents.
     const { out } = await this.operator.run(["lost-writes", "--json"]);
     const history = await this.operator.run(["history", "--incidents", "--json"]);
     const output = JSON.parse(out) as LostWritesOutput;
+    const { incidents } = JSON.parse(history.out) as Pick<Reports, "incidents">;
     const report = getLossReport({
       ...output,
-      incidents: (JSON.parse(history.out) as Pick<LossEvidence, "incidents">).incidents,
+      incidents,
       hasForcedMaster: this.hasForcedMaster(),
       since: this.createdAt,
     });
-    return { ...report, entryIds: output.lostWrites.map(({ id }) => id) };
+    return { ...report, incidents, listedCommands: summarizeListedCommands(output) };
   }
+}
+
+async function readMasterData(cluster: ClusterUnderTest): Promise<NodeData> {
+  return readData(cluster, await requireMaster(cluster));
 }

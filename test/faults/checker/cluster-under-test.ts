@@ -5,6 +5,8 @@ import type { ClusterAccess } from "../../workload/cluster-access.ts";
 export interface ClusterUnderTest extends ClusterAccess {
   /** The names of the disks that can be searched separately. */
   readonly disks: readonly string[];
+  /** True if `backup.pointInTime` is set. */
+  readonly hasArchive: boolean;
   /** Runs a Vedette command where the operator would, and returns its result even if it fails. */
   run(args: readonly string[]): Promise<CliResult>;
   /** Runs another program's command from a remedy. `host` is the host that the remedy names, if any. */

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
 import { encodeRespCommand } from "../../../src/redis/replication-stream.ts";
-import { getReceipt, listCommands } from "../../workload/data-model.ts";
+import { getReceipt, listCommands } from "../../workload/actions.ts";
 import { searchLocalFiles, searchRemoteFiles, type ClusterDirs } from "./disk-search.ts";
 
 const DATA_FILES = [
@@ -18,11 +18,13 @@ const OTHER_FILES = [
   "redis/a/data/temp-42.rdb",
   "redis/a/data/temp-rewriteaof-bg-42.aof",
   "redis/a/data/held/copies/7.label",
+  "redis/a/data/held/archive/appendonly.aof.1.incr.aof",
   "lost-writes/3.json",
   "backups/dump.rdb",
 ];
 
-const encodeWrite = (number: number) => Buffer.concat(listCommands({ number }).map(encodeRespCommand));
+const encodeWrite = (number: number) =>
+  Buffer.concat(listCommands({ number, action: { kind: "count" } }).map(encodeRespCommand));
 const runScript = async (script: string) => spawnSync("sh", ["-ec", script], { encoding: "utf8" }).stdout;
 
 it.each([

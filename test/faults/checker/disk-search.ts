@@ -6,8 +6,11 @@ import { join } from "node:path";
 
 /** An RDB file, a part of an AOF or a saved replication stream, at any depth and with any prefix. */
 const DATA_FILE = /\.(rdb|aof|incr|stream)$/;
-/** The output of a save or a rewrite that has not ended. Redis never loads it. */
-const UNFINISHED_FILE = /[/]temp-(rewriteaof-[^/]*|[^/]*\.rdb)$/;
+/**
+ * The output of a save or a rewrite that has not ended, which Redis never loads, and the files that a node holds until
+ * the next archive run.
+ */
+const TRANSIENT_FILE = /[/]temp-(rewriteaof-[^/]*|[^/]*\.rdb)$|[/]held[/]archive[/]/;
 /** Redis compresses no string of up to 20 bytes (`rdbSaveRawString`), so the raw bytes have a receipt in every format. */
 const TOKEN = /write:[0-9]+;|MULTI|EXEC/g;
 
@@ -26,7 +29,7 @@ function listDataDirs({ stateDir, serverRoot }: ClusterDirs): string[] {
 export async function searchLocalFiles(dirs: ClusterDirs): Promise<string[]> {
   const files = (await Promise.all(listDataDirs(dirs).map(listFiles))).flat();
   const searches = files
-    .filter((file) => DATA_FILE.test(file) && !UNFINISHED_FILE.test(file))
+    .filter((file) => DATA_FILE.test(file) && !TRANSIENT_FILE.test(file))
     .map(async (file) => selectReceipts((await readFile(file, "latin1").catch(() => "")).match(TOKEN) ?? []));
   return (await Promise.all(searches)).flat();
 }
@@ -37,7 +40,7 @@ export async function searchRemoteFiles(
   runScript: (script: string) => Promise<string>,
 ): Promise<string[]> {
   const output = await runScript(
-    `find ${listDataDirs(dirs).join(" ")} -type f | grep -E '${DATA_FILE.source}' | grep -vE '${UNFINISHED_FILE.source}' |
+    `find ${listDataDirs(dirs).join(" ")} -type f | grep -E '${DATA_FILE.source}' | grep -vE '${TRANSIENT_FILE.source}' |
       xargs -r grep -aohE '${TOKEN.source}' || true`,
   );
   return selectReceipts(output.split("\n"));

@@ -2,19 +2,11 @@ import { isDeepStrictEqual } from "node:util";
 import type { Redis } from "ioredis";
 import { queryMaster, withServer, type Server } from "../../workload/cluster-access.ts";
 import type { ClusterUnderTest } from "./cluster-under-test.ts";
-import { MODEL_KEY_PATTERNS } from "../../workload/data-model.ts";
-import { DATA_SET_KEY } from "../../workload/recording-clients.ts";
+import { getExpiry } from "../../workload/actions.ts";
+import { readData, type NodeData } from "../../workload/read-data.ts";
 
 /** The settings of all servers, by `SERVER NAME`. */
 export type Settings = Map<string, string>;
-
-export interface NodeData {
-  dataSet: string | null;
-  /** The value of each key that the clients have written. */
-  values: Map<string, string>;
-  /** The number of all keys. */
-  keyCount: number;
-}
 
 /** The settings that a failover or a password rotation changes permanently. */
 const VARIABLE_SETTING = /^(replicaof|slaveof|requirepass|(master|primary)auth)$/;
@@ -99,22 +91,18 @@ export async function listChangedSettings(cluster: ClusterUnderTest, baseline: S
     .map(([name, value]) => `${name} is "${value}" instead of "${baseline.get(name)}"`);
 }
 
-/** Reads the recorded writes that a node holds. Throws if it does not answer. */
-export function readData(cluster: ClusterUnderTest, node: Server): Promise<NodeData> {
-  return withServer(cluster, node, async (redis) => {
-    const keys = (await Promise.all(MODEL_KEY_PATTERNS.map((pattern) => redis.keys(pattern)))).flat();
-    const values = keys.length === 0 ? [] : await redis.mget(keys);
-    return {
-      dataSet: await redis.get(DATA_SET_KEY),
-      values: new Map(keys.map((key, index) => [key, String(values[index])])),
-      keyCount: await redis.dbsize(),
-    };
-  });
-}
-
 /** Describes the nodes' data if it differs. The clients must have stopped. */
 export async function listDataDifferences(cluster: ClusterUnderTest): Promise<string[]> {
   const all = await Promise.all(cluster.dataNodes.map((node) => readData(cluster, node)));
-  if (all.every((data) => isDeepStrictEqual(data, all[0]))) return [];
-  return [`the nodes hold different data, with ${all.map(({ keyCount }) => keyCount).join(", ")} keys`];
+  // Keys expire between the reads.
+  const readUntil = Math.max(...all.map((data) => data.readUntil));
+  const getLasting = ({ dataSet, otherKeyCount, values }: NodeData) => ({
+    dataSet,
+    otherKeyCount,
+    values: new Map([...values].filter(([, value]) => getExpiry(value) > readUntil)),
+  });
+  const lasting = all.map(getLasting);
+  if (lasting.every((data) => isDeepStrictEqual(data, lasting[0]))) return [];
+  const counts = lasting.map(({ values, otherKeyCount }) => values.size + otherKeyCount);
+  return [`the nodes hold different data, with ${counts.join(", ")} keys and queue entries`];
 }

@@ -1,8 +1,18 @@
 import { expect, it } from "vitest";
-import { formatAnswerCounts, getLossReport, type LossEvidence, type LossReport } from "./loss-report.ts";
+import {
+  formatAnswerCounts,
+  getLossReport,
+  summarizeListedCommands,
+  type LossEvidence,
+  type LossReport,
+} from "./loss-report.ts";
 
 const UNKNOWN = { id: "2", answer: "unknown", at: new Date(2_000).toISOString(), reason: "the disk is lost" };
-const LISTED = { id: "1", incompleteReason: null, writes: [{ keys: ["a"] }, { keys: ["b"] }] };
+const LISTED = {
+  id: "1",
+  incompleteReason: null,
+  writes: ["a", "b"].map((key) => ({ command: "set", keys: [key] })),
+};
 const NO_KEYS = new Set<string>();
 const withIncident = (kind: string, id = "2") => ({ incidents: [{ id, kind }] });
 const POSSIBLE = { failovers: [UNKNOWN], ...withIncident("possible-loss") };
@@ -45,4 +55,14 @@ it("counts the answers with and without a real loss", () => {
     "answers with a real loss: 1 unknown, 0 lost, 0 unchecked, 0 none",
     "answers without a real loss: 2 unknown, 0 lost, 0 unchecked, 1 none",
   ]);
+});
+
+it("summarizes the listed writes by command and key prefix", () => {
+  const writes = [
+    { command: "del", keys: ["session:1", "session:2"] },
+    { command: "del", keys: ["session:3"] },
+    { command: "incr", keys: ["write:7;"] },
+  ];
+  const summary = summarizeListedCommands({ failovers: [], lostWrites: [{ ...LISTED, writes }] });
+  expect(summary).toEqual(new Map([["1", ["DEL session", "INCR write"]]]));
 });

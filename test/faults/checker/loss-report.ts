@@ -3,7 +3,11 @@
 /** The output of `vedette lost-writes --json`. */
 export interface LostWritesOutput {
   failovers: { id: string; answer: string; at: string; reason: string }[];
-  lostWrites: { id: string; incompleteReason: string | null; writes: { keys: string[] }[] }[];
+  lostWrites: {
+    id: string;
+    incompleteReason: string | null;
+    writes: { command: string; keys: string[] }[];
+  }[];
 }
 
 export interface LossEvidence extends LostWritesOutput {
@@ -54,6 +58,13 @@ export function getLossReport(evidence: LossEvidence): LossReport {
   const keys = new Set(lostWrites.flatMap(({ writes }) => writes.flatMap((write) => write.keys)));
   if (lostWrites.length > 0) return { answer: "lost", keys };
   return { answer: uncheckedCount > 0 ? "unchecked" : "none", keys };
+}
+
+/** Returns the distinct commands of each entry's listed writes, with the prefixes of their keys, such as `DEL session`. */
+export function summarizeListedCommands({ lostWrites }: LostWritesOutput): Map<string, string[]> {
+  const summarize = ({ command, keys }: { command: string; keys: string[] }) =>
+    [command.toUpperCase(), ...new Set(keys.map((key) => key.split(":")[0]))].join(" ");
+  return new Map(lostWrites.map(({ id, writes }) => [id, [...new Set(writes.map(summarize))]]));
 }
 
 /** Counts each answer, in one line for the checks that found a loss and one for the others. */

@@ -1,4 +1,5 @@
 import { setTimeout as delay } from "node:timers/promises";
+import type { Redis } from "ioredis";
 import { pollUntil } from "../../../src/base/clock.ts";
 import { renderAdvice, type Remedy } from "../../../src/base/remedy.ts";
 import type { CliResult } from "../../support/cli.ts";
@@ -87,6 +88,7 @@ export class Operator {
       const isDown = (await findMaster(this.cluster)) === null;
       // These queries cost far less CPU time than a run of `status`.
       const hasRoles = async () => (await listRoleProblems(this.cluster)).length === 0;
+      // allow-poll: `status` reports what is still wrong
       if (!isDown) await pollUntil(hasRoles, { timeoutMs: 4_000, intervalMs: 500 });
       const open = (await this.readFindings())
         .filter(({ severity }) => severity !== "info")
@@ -147,15 +149,16 @@ export class Operator {
       this.log(`running ${line}`);
       return this.cluster.runShell(line, host);
     }
-    const node = args.includes("NODE") ? await this.findNodeWithMostKeys() : "";
+    const node = args.includes("NODE") ? await this.findNodeWithMostWrites() : "";
     return this.run(args.map((word) => (word === "NODE" ? node : word)));
   }
 
-  /** No write lowers the number of keys, so this running node has the newest data. */
-  private async findNodeWithMostKeys(): Promise<string> {
+  /** No write lowers the number of receipts, so this running node has the newest data. */
+  private async findNodeWithMostWrites(): Promise<string> {
     const { dataNodes } = this.cluster;
+    const countReceipts = async (redis: Redis) => (await redis.keys("write:*")).length;
     const counts = await Promise.all(
-      dataNodes.map((node) => withServer(this.cluster, node, (redis) => redis.dbsize()).catch(() => -1)),
+      dataNodes.map((node) => withServer(this.cluster, node, countReceipts).catch(() => -1)),
     );
     return dataNodes[counts.indexOf(Math.max(...counts))]!.id;
   }

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { listProcedures } from "./read-advice.ts";
+import { findDataRecovery, listProcedures } from "./read-advice.ts";
 
 it.each([
   ["`vedette status --watch`", []],
@@ -17,4 +17,24 @@ it.each([
     return (isFallback ? "later: " : "") + lines.join("; ");
   });
   expect(procedures).toEqual(expected);
+});
+
+it.each([
+  [
+    "run `vedette lost-writes 7` to show the writes, and add --apply",
+    ["lost-writes 7", "lost-writes 7 --apply"],
+  ],
+  [
+    "run `vedette restore c --keys '*' --dry-run` to compare, and without --dry-run to copy",
+    ["restore c --keys * --dry-run", "restore c --keys *"],
+  ],
+  [
+    "run `vedette backup archive`, and then `vedette restore --keys '*'`; or run `vedette restore b`",
+    ["backup archive", "restore --keys * --dry-run", "restore --keys *"],
+  ],
+  ["compare the last writes; `vedette backup list` shows any safety copies", null],
+])("finds the preview and the recovery in: %s", (advice, expected) => {
+  const found = findDataRecovery(advice);
+  const commands = found && [...found.preparations, found.preview, found.apply];
+  expect(commands?.map((args) => args.join(" ")) ?? null).toEqual(expected);
 });

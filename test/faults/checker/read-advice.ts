@@ -45,3 +45,23 @@ export function listProcedures(advice: string): AdvisedProcedure[] {
     }))
     .filter(({ commands }) => commands.length > 0);
 }
+
+/** The commands with which an incident's advice brings data back. */
+export interface DataRecovery {
+  /** The commands to run first, such as `backup archive`. */
+  preparations: string[][];
+  /** The command that shows what would change, and the one that changes it. */
+  preview: string[];
+  apply: string[];
+}
+
+/** Reads an incident's advice, and returns its first way to bring data back, or null if it names none. */
+export function findDataRecovery(advice: string): DataRecovery | null {
+  const commands = listProcedures(advice)[0]?.commands.map(({ args }) => args ?? []) ?? [];
+  const last = commands.pop();
+  if (last === undefined) return null;
+  const args = last.filter((word) => word !== "--dry-run" && word !== "--apply");
+  return args[0] === "lost-writes"
+    ? { preparations: commands, preview: args, apply: [...args, "--apply"] }
+    : { preparations: commands, preview: [...args, "--dry-run"], apply: args };
+}

@@ -1,6 +1,7 @@
 import { expect, it } from "vitest";
+import { createWrite } from "../../workload/create-write.ts";
 import type { Write } from "../../workload/data-model.ts";
-import { checkWrites, type WriteEvidence } from "./write-rules.ts";
+import { checkWrites, hasMissingWrites, type WriteEvidence } from "./write-rules.ts";
 
 const KEY = "write:0;";
 const CRASH = { exposures: [{ from: 0, to: 10, safeReplicas: 2 }], reportedKeys: new Set([KEY]) };
@@ -43,27 +44,37 @@ it.each<[string, Partial<Write>, Partial<WriteEvidence>, string[]]>([
     ["unexpected-write"],
   ],
 ])("checks %s", (_, write, evidence, rules) => {
-  const violations = checkWrites({
-    writes: [
-      {
-        number: 0,
-        outcome: "acknowledged",
-        replicas: 0,
-        server: "a",
-        sentAt: 5,
-        endedAt: 6,
-        dataSet: null,
-        ...write,
-      },
-    ],
+  expect(checkWrites(createEvidence(write, evidence)).map(({ rule }) => rule)).toEqual(rules);
+});
+
+it.each<[string, Partial<Write>, Partial<WriteEvidence>, boolean]>([
+  ["a write that is present", {}, applied(1), false],
+  ["a lost write", {}, {}, true],
+  ["a write without a reply that no disk has had", { outcome: "unknown" }, {}, false],
+  ["a write without a reply that a disk has had", { outcome: "unknown" }, ON_DISK, true],
+  [
+    "such a write from an earlier round",
+    { outcome: "unknown" },
+    { ...ON_DISK, baseline: { values: new Map(), firstWrite: 1 } },
+    false,
+  ],
+])("tells whether clients miss %s", (_, write, evidence, expected) => {
+  expect(hasMissingWrites(createEvidence(write, evidence))).toBe(expected);
+});
+
+function createEvidence(write: Partial<Write>, evidence: Partial<WriteEvidence>): WriteEvidence {
+  return {
+    writes: [createWrite(0, { kind: "count" }, { sentAt: 5, endedAt: 6, ...write })],
+    baseline: { values: new Map(), firstWrite: 0 },
     exposures: [],
     dataSet: null,
     values: new Map(),
+    readFrom: 20,
+    readUntil: 20,
     keysOnDiskBefore: new Set(),
     keysOnDiskAfter: new Set(),
     discardedDataSets: new Set(),
     reportedKeys: new Set(),
     ...evidence,
-  });
-  expect(violations.map(({ rule }) => rule)).toEqual(rules);
-});
+  };
+}

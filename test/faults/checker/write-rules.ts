@@ -1,4 +1,11 @@
-import { getReceipt, isAcknowledged, listWrongKeys, type Write } from "../../workload/data-model.ts";
+import { getReceipt } from "../../workload/actions.ts";
+import {
+  isAcknowledged,
+  listWrongKeys,
+  type Baseline,
+  type StoredData,
+  type Write,
+} from "../../workload/data-model.ts";
 
 // The checker's verdict on the data. It restates docs/concepts/guarantees.md as a pure function.
 
@@ -8,6 +15,11 @@ export const RULES = [
   "unexpected-write",
   "wrong-value",
   "destroyed-copy",
+  "false-incident",
+  "duplicate-incident",
+  "invented-value",
+  "revived-key",
+  "archive-gap",
   "final-state",
   "false-success",
   "recovery",
@@ -28,12 +40,14 @@ export interface Exposure {
   safeReplicas: number;
 }
 
-export interface WriteEvidence {
+/** The final master's data, and what the checker has recorded. */
+export interface WriteEvidence extends StoredData {
   writes: readonly Write[];
+  /** The data at the start of the trial or round. */
+  baseline: Baseline;
   exposures: readonly Exposure[];
-  /** The label and the values of the final master's data. */
+  /** The label of the final master's data. */
   dataSet: string | null;
-  values: ReadonlyMap<string, string>;
   /** The receipts that have been on a disk and that no fault has erased, and those that are on a disk at the end. */
   keysOnDiskBefore: ReadonlySet<string>;
   keysOnDiskAfter: ReadonlySet<string>;
@@ -50,8 +64,26 @@ export function listLostWrites({ writes, values, dataSet }: WriteEvidence): Writ
   );
 }
 
-/** Returns one violation for each rule that the final data breaks. */
-export function checkWrites(evidence: WriteEvidence): Violation[] {
+/**
+ * Returns true if a server has executed a write that the final data lacks. Only a disk can show that for a write without
+ * a reply.
+ */
+export function hasMissingWrites(evidence: WriteEvidence): boolean {
+  const { writes, baseline, values, keysOnDiskBefore, keysOnDiskAfter } = evidence;
+  const isMissing = (key: string) =>
+    !values.has(key) && (keysOnDiskBefore.has(key) || keysOnDiskAfter.has(key));
+  const unanswered = writes.slice(baseline.firstWrite).filter(({ outcome }) => outcome === "unknown");
+  return listLostWrites(evidence).length > 0 || unanswered.map(getReceipt).some(isMissing);
+}
+
+/**
+ * Returns one violation for each rule that the final data breaks.
+ * @param isModeled selects the keys to compare with the model
+ */
+export function checkWrites(
+  evidence: WriteEvidence,
+  isModeled: (key: string) => boolean = () => true,
+): Violation[] {
   const { writes, values, dataSet, exposures, reportedKeys } = evidence;
   const lost = listLostWrites(evidence);
   const present = writes.filter((write) => values.has(getReceipt(write)));
@@ -86,9 +118,12 @@ export function checkWrites(evidence: WriteEvidence): Violation[] {
       rule,
       detail: `${group.length} writes ${problem}: ${describeWrite(group[0]!)} to ${describeWrite(group.at(-1)!)}`,
     }));
-  const wrongKeys = listWrongKeys(writes, values);
+  const wrongKeys = listWrongKeys(writes, evidence, evidence.baseline).filter(({ key }) => isModeled(key));
   if (wrongKeys.length > 0)
-    violations.push({ rule: "wrong-value", detail: `${wrongKeys.length} keys are wrong: ${wrongKeys[0]}` });
+    violations.push({
+      rule: "wrong-value",
+      detail: `${wrongKeys.length} keys are wrong: ${wrongKeys[0]!.problem}`,
+    });
   return violations;
 }
 

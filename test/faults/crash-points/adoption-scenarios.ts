@@ -20,6 +20,7 @@ function createAdoptionScenario(phase: Phase): Scenario {
       const server = { id: "old-server", host: "127.0.0.1", port: old.port };
       cluster.otherServers.push(server);
       await checker.clients.writeBatch(server, INITIAL_KEYS, 0);
+      await checker.clients.fillServer(server, 0);
       checker.clients.start(server);
 
       const isOldMaster = async () => (await findMaster(cluster))?.port === old.port;

@@ -3,10 +3,9 @@ import { join } from "node:path";
 import { gunzipSync } from "node:zlib";
 import { renderAdvice } from "../../../src/base/remedy.ts";
 import { findMaster, withServer } from "../../workload/cluster-access.ts";
-import { getReceipt } from "../../workload/data-model.ts";
-import { readData } from "../checker/inspect-servers.ts";
+import { getReceipt } from "../../workload/actions.ts";
 import { listProcedures } from "../checker/read-advice.ts";
-import { DATA_SET_KEY } from "../../workload/recording-clients.ts";
+import { DATA_SET_KEY, readData } from "../../workload/read-data.ts";
 import { fillCluster, INITIAL_KEYS, runCommand, startLoad, type Scenario, type Stage } from "./scenario.ts";
 
 /** Creates a scenario in which the backup has the data set `restored`, and the cluster has the data set `previous`. */
@@ -61,7 +60,7 @@ async function finishRestore(stage: Stage, flag: string): Promise<void> {
 async function listFalseRestoreClaims({ cluster, checker }: Stage): Promise<string[]> {
   const { dataSet } = await readData(cluster, (await findMaster(cluster))!);
   const restores = checker.operator.commands.filter(
-    ({ args }) => args[0] === "restore" && args[1] !== "--commit",
+    ({ args }) => args[0] === "restore" && args[1] !== "--commit" && !args.includes("--keys"),
   );
   const { args, code } = restores.at(-1)!;
   const expected = args.includes("--rollback") ? "previous" : "restored";

@@ -2,13 +2,13 @@ import type { ChildProcess } from "node:child_process";
 import { setTimeout as delay } from "node:timers/promises";
 import type { CurrentServer } from "../../support/current-servers.ts";
 import { createSeededRandom } from "../../support/seeded-random.ts";
-import { Checker } from "../checker/checker.ts";
 import type { Violation } from "../checker/write-rules.ts";
 import { hashText, type Trial, type TrialContext } from "../trial-results.ts";
 import { FAULTS, resyncReplicas, type FaultName } from "./inject-faults.ts";
 import { LocalCluster } from "./local-cluster.ts";
 import { LoopbackCluster } from "./loopback-cluster.ts";
 import type { Scenario, Stage } from "./scenario.ts";
+import { withStage } from "./with-stage.ts";
 
 /** Saves are slow, so that faults land inside syncs and rewrites. Operations shorten an `info` period above 500 ms. */
 const CLUSTER_YAML = `redis: { config: { rdb-key-save-delay: 1000 } }
@@ -39,22 +39,8 @@ export function createCrashTrial(settings: CrashTrialSettings): Trial {
     async run(context) {
       const yaml = CLUSTER_YAML + (server?.yaml ?? "") + ((await scenario.getYaml?.()) ?? "");
       const cluster = await (scenario.isOnHosts ? LoopbackCluster : LocalCluster).create(yaml);
-      const cleanups = [() => cluster.destroy(context.artifactDir)];
-      try {
-        await cluster.start();
-        const random = createSeededRandom(hashText(id));
-        const checker = await Checker.create(cluster, context, random);
-        cleanups.push(() => checker.stop());
-        const stage: Stage = {
-          cluster,
-          checker,
-          random,
-          onCleanup: (cleanUp) => void cleanups.push(cleanUp),
-        };
-        return await runOperation(stage, settings, context.log);
-      } finally {
-        await Promise.all(cleanups.map((cleanUp) => cleanUp()));
-      }
+      const random = createSeededRandom(hashText(id));
+      return withStage({ cluster, context, random }, (stage) => runOperation(stage, settings, context.log));
     },
   };
 }

@@ -80,6 +80,10 @@ export abstract class ProcessCluster implements ClusterUnderTest {
     return this.topology.name;
   }
 
+  get hasArchive(): boolean {
+    return this.topology.backup.pointInTime;
+  }
+
   get dataNodes(): readonly Server[] {
     return this.topology.redis.nodes;
   }

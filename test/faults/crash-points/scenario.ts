@@ -2,7 +2,7 @@ import type { Checker } from "../checker/checker.ts";
 import type { CommandRecord } from "../checker/operator.ts";
 import type { ProcessCluster } from "./process-cluster.ts";
 
-/** The number of keys before the clients start. With the slow saves of the trials, a save of them takes half a second. */
+/** The number of writes before the fill. With the slow saves of the trials, a save then takes more than half a second. */
 export const INITIAL_KEYS = 500;
 
 /** The replica on which the operations act. */
@@ -45,9 +45,10 @@ export async function runCommand({ checker }: Stage, ...args: string[]): Promise
   return out;
 }
 
-/** Writes the initial keys to the first master. */
-export function fillCluster({ cluster, checker }: Stage): Promise<void> {
-  return checker.clients.writeBatch(cluster.dataNodes[0]!, INITIAL_KEYS);
+/** Writes the initial keys to the first master, and brings it to the workload's fill level. */
+export async function fillCluster({ cluster, checker }: Stage): Promise<void> {
+  await checker.clients.writeBatch(cluster.dataNodes[0]!, INITIAL_KEYS);
+  await checker.clients.fillServer(cluster.dataNodes[0]!);
 }
 
 /** Writes the initial keys, and starts the clients. */

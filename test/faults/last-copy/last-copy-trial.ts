@@ -2,12 +2,12 @@ import { setTimeout as delay } from "node:timers/promises";
 import type { CurrentServer } from "../../support/current-servers.ts";
 import { createSeededRandom } from "../../support/seeded-random.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
-import { Checker } from "../checker/checker.ts";
 import { withServer } from "../../workload/cluster-access.ts";
 import { listRewrites } from "../checker/inspect-servers.ts";
 import type { Violation } from "../checker/write-rules.ts";
 import { LocalCluster } from "../crash-points/local-cluster.ts";
 import { fillCluster, type Stage } from "../crash-points/scenario.ts";
+import { withStage } from "../crash-points/with-stage.ts";
 import type { Trial } from "../trial-results.ts";
 import type { LastCopyScenario } from "./scenarios.ts";
 
@@ -24,17 +24,8 @@ export function createLastCopyTrial(scenario: LastCopyScenario, server: CurrentS
       const cluster = await LocalCluster.create(
         `redis: { nodes: ${scenario.nodesYaml ?? "{}"} }\n${SENTINEL_YAML}${server?.yaml ?? ""}`,
       );
-      const cleanups = [() => cluster.destroy(context.artifactDir)];
-      try {
-        await cluster.start();
-        const random = createSeededRandom(1);
-        const checker = await Checker.create(cluster, context, random);
-        cleanups.push(() => checker.stop());
-        const onCleanup = (cleanUp: () => Promise<void>) => void cleanups.push(cleanUp);
-        return await runScenario({ cluster, checker, random, onCleanup }, scenario);
-      } finally {
-        await Promise.all(cleanups.map((cleanUp) => cleanUp()));
-      }
+      const random = createSeededRandom(1);
+      return withStage({ cluster, context, random }, (stage) => runScenario(stage, scenario));
     },
   };
 }

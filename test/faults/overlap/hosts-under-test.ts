@@ -17,7 +17,9 @@ import {
   runScriptOnHost,
   spawnOnHost,
 } from "../../support/test-hosts.ts";
-import type { Credentials, Server } from "../../workload/cluster-access.ts";
+import { DATABASES } from "../../workload/actions.ts";
+import type { ClusterAccess, Credentials, Server } from "../../workload/cluster-access.ts";
+import { readHostsAccess } from "../../workload/read-access.ts";
 import type { ClusterUnderTest } from "../checker/cluster-under-test.ts";
 import { searchRemoteFiles } from "../checker/disk-search.ts";
 import { countDataNodes, type ClusterVariant } from "./schedule.ts";
@@ -44,10 +46,9 @@ export class HostsUnderTest implements ClusterUnderTest {
   /** The hosts, in the order of `dataNodes` and `sentinels`. */
   readonly hosts: readonly string[];
   readonly confirmingReplicas: number;
-  dataNodes: Server[] = [];
-  sentinels: Server[] = [];
   private readonly workstation = new HostsCluster(NAME);
-  private credentials = { application: {}, operator: {} };
+  /** Set by `create`. */
+  private access!: ClusterAccess;
 
   /** @param server null selects the distribution's Redis */
   constructor(
@@ -58,8 +59,20 @@ export class HostsUnderTest implements ClusterUnderTest {
     this.confirmingReplicas = Math.floor(countDataNodes(variant) / 2);
   }
 
+  get dataNodes(): readonly Server[] {
+    return this.access.dataNodes;
+  }
+
+  get sentinels(): readonly Server[] {
+    return this.access.sentinels;
+  }
+
   get disks(): readonly string[] {
     return this.hosts;
+  }
+
+  get hasArchive(): boolean {
+    return this.variant.persistence !== "rdb";
   }
 
   /** Removes what an aborted trial has left, and runs `vedette up`. */
@@ -68,21 +81,7 @@ export class HostsUnderTest implements ClusterUnderTest {
     await Promise.all(this.hosts.map((host) => this.installServer(host)));
     this.workstation.configure(this.renderConfig());
     await this.workstation.vedette("up", "--yes");
-    type Entry = { node: string; host: string; port: number };
-    const status = JSON.parse((await this.run(["status", "--json"])).out) as Record<
-      "nodes" | "sentinels",
-      Entry[]
-    >;
-    const listServers = (entries: Entry[]) =>
-      entries.map(({ node, host, port }) => ({ id: node, host, port }));
-    this.dataNodes = listServers(status.nodes);
-    this.sentinels = listServers(status.sentinels);
-    const read = (path: string) => runScriptOnHost(this.hosts[0]!, `cat ${STATE_DIR}/${path}`);
-    const tls = { ca: await read("tls/ca.crt") };
-    this.credentials = {
-      application: { username: "app", password: await read("secrets/app"), tls },
-      operator: { username: "operator", password: await read("secrets/operator"), tls },
-    };
+    this.access = await readHostsAccess(this.workstation);
   }
 
   /** Deletes the cluster. If that fails, the next trial wipes the hosts. */
@@ -112,7 +111,7 @@ export class HostsUnderTest implements ClusterUnderTest {
   }
 
   getCredentials(user: "application" | "operator"): Credentials {
-    return this.credentials[user];
+    return this.access.getCredentials(user);
   }
 
   run(args: readonly string[]): Promise<CliResult> {
@@ -177,6 +176,7 @@ export class HostsUnderTest implements ClusterUnderTest {
     return stringify({
       hosts: this.hosts.map((ssh, index) => ({ ssh, witness: index >= countDataNodes(this.variant) })),
       durability,
+      backup: { pointInTime: this.hasArchive, cacheDatabases: [DATABASES.page] },
       ...(this.server !== null && { binaries: `${SERVER_INSTALL_DIR}/bin` }),
       redis: {
         config: {

@@ -1,8 +1,9 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { FILL_DISK_SCRIPT, FREE_DISK_SCRIPT } from "../../support/host-faults.ts";
 import { controlHost, runOnHost, runScriptOnHost, type HostAction } from "../../support/test-hosts.ts";
+import { VALUE_BYTES } from "../../workload/actions.ts";
 import { findMaster, withServer } from "../../workload/cluster-access.ts";
-import type { Operator } from "../checker/operator.ts";
+import type { Checker } from "../checker/checker.ts";
 import { BACKLOG_BYTES, SERVER_DIR, STATE_DIR, type HostsUnderTest } from "./hosts-under-test.ts";
 import { OPERATION_KINDS, type EventKind, type ScheduledEvent } from "./schedule.ts";
 
@@ -20,7 +21,7 @@ export class EventInjector {
   constructor(
     private readonly cluster: HostsUnderTest,
     private readonly hosts: readonly string[],
-    private readonly operator: Operator,
+    private readonly checker: Checker,
     private readonly log: (line: string) => void,
   ) {}
 
@@ -58,7 +59,8 @@ export class EventInjector {
     peer: string,
     wait: () => Promise<void>,
   ): Record<EventKind, () => Promise<unknown>> {
-    const { cluster, hosts, operator } = this;
+    const { cluster, hosts } = this;
+    const { operator } = this.checker;
     const toggle = async (start: HostAction, end: HostAction, ...targets: string[]) => {
       await this.control(start, ...targets);
       await wait();
@@ -153,8 +155,9 @@ export class EventInjector {
         replicas,
       )?.[1];
       if (id !== undefined) await redis.call("CLIENT", "KILL", "ID", id);
-      for (let count = 0; count < 16; count++) await redis.set("padding", "x".repeat(BACKLOG_BYTES / 8));
     });
+    const count = (2 * BACKLOG_BYTES) / VALUE_BYTES.page;
+    await this.checker.clients.send(master, [{ kind: "cache-pages", first: 0, count, pageCount: count }], 0);
   }
 }
 

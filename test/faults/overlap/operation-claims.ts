@@ -32,11 +32,11 @@ export async function checkOperationClaims(
 ): Promise<Violation[]> {
   const after = await readOperationTraces(cluster);
   const hasRestarted = (id: string) => before.runIds.get(id) !== after.runIds.get(id);
-  const hasEffect = async ([command, node]: readonly string[], out: string) => {
+  const hasEffect = async ([command, argument]: readonly string[], out: string) => {
     if (command === "switchover") return after.epoch !== before.epoch;
     if (command === "restart" || command === "reinit")
-      return cluster.dataNodes.every(({ id }) => id !== (node ?? id) || hasRestarted(id));
-    if (command !== "backup") return true;
+      return cluster.dataNodes.every(({ id }) => id !== (argument ?? id) || hasRestarted(id));
+    if (command !== "backup" || argument !== undefined) return true;
     return (await operator.run(["backup", "verify", /dump-[\w-]+/.exec(out)?.[0] ?? "latest"])).code === 0;
   };
   const violations: Violation[] = [];

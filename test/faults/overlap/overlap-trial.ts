@@ -6,9 +6,13 @@ import type { CurrentServer } from "../../support/current-servers.ts";
 import { createSeededRandom } from "../../support/seeded-random.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
 import { Checker } from "../checker/checker.ts";
-import { findMaster, withServer, type Server } from "../../workload/cluster-access.ts";
-import { getReceipt, isAcknowledged, type Write } from "../../workload/data-model.ts";
-import { listRoleProblems, readData } from "../checker/inspect-servers.ts";
+import { requireMaster, withServer, type Server } from "../../workload/cluster-access.ts";
+import { getReceipt } from "../../workload/actions.ts";
+import type { WorkloadShape } from "../../workload/application.ts";
+import { isAcknowledged, type Write } from "../../workload/data-model.ts";
+import { readData } from "../../workload/read-data.ts";
+import { RecordingClients } from "../../workload/recording-clients.ts";
+import { listRoleProblems } from "../checker/inspect-servers.ts";
 import type { Violation } from "../checker/write-rules.ts";
 import { printLine, type Trial, type TrialContext } from "../trial-results.ts";
 import { getAllowedLoss, listErasures } from "./allowed-loss.ts";
@@ -17,14 +21,24 @@ import { EventInjector } from "./inject-events.ts";
 import { checkOperationClaims, readOperationTraces } from "./operation-claims.ts";
 import { createSchedule, type ScheduledEvent } from "./schedule.ts";
 
-/** With the cluster's `rdb-key-save-delay`, a save of this many keys takes about 2 s. */
-const PADDING_KEY_COUNT = 6_000;
+/**
+ * With the cluster's `rdb-key-save-delay`, a save of these 6,000 keys takes about 2 s. A replica that is away for 10 s
+ * has missed more than the backlog holds.
+ */
+const WORKLOAD: WorkloadShape = {
+  fillBytes: 2 * 1024 * 1024,
+  bytesPerSecond: 16 * 1024,
+  clients: 2,
+  cacheFlushMs: 25_000,
+};
+/** Longer than the supervisor takes to review a new safety copy. */
+const QUIET_MS = 8_000;
 /** The clients write for this long before the first event, so that the round has writes that it must not lose. */
 const WARM_UP_MS = 3_000;
 /** How long the cluster may recover by itself before the operator reads `status`. */
 const SELF_RECOVERY_MS = 30_000;
 
-/** Returns the trial of a seed. It ends at the first round that violates a rule. */
+/** Returns the trial of a seed. It ends at the first round with a violation that is not a known defect. */
 export function createOverlapTrial(seed: number, server: CurrentServer | null): Trial {
   const { variant, rounds } = createSchedule(seed);
   const { hostCount, durability, persistence } = variant;
@@ -33,18 +47,16 @@ export function createOverlapTrial(seed: number, server: CurrentServer | null): 
     log(`to replay this trial, set FAULTS_SEED=${seed} FAULTS_ONLY='seed ${seed},' and the same TEST_SERVER`);
     const cluster = new HostsUnderTest(variant, server);
     const random = createSeededRandom(seed);
-    let writes: Write[] = [];
+    const clients = new RecordingClients(cluster, WORKLOAD);
+    const { writes } = clients;
     try {
       await cluster.create();
-      const padding = Array.from({ length: PADDING_KEY_COUNT }, (_, index) => [`padding:${index}`, "x"]);
-      await withServer(cluster, await requireMaster(cluster), (redis) => redis.mset(padding.flat()));
+      await clients.fillServer(await requireMaster(cluster), cluster.dataNodes.length - 1);
       for (const [index, events] of rounds.entries()) {
         printLine(`  seed ${seed}, round ${index + 1}: ${events.map(({ kind }) => kind).join(" + ")}`);
         log(`round ${index + 1}: ${JSON.stringify(events)}`);
         if (index > 0) await closeLossReports(cluster, writes);
-        const checker = await Checker.create(cluster, context, random);
-        for (const write of writes) checker.clients.writes.push(write);
-        writes = checker.clients.writes;
+        const checker = await Checker.create(cluster, context, random, clients);
         try {
           const violations = await runRound(cluster, checker, events, log);
           if (violations.length > 0) return violations;
@@ -84,11 +96,12 @@ async function runRound(
   const masterHost = cluster.hosts[cluster.dataNodes.indexOf(await requireMaster(cluster))]!;
   const hosts = [masterHost, ...cluster.hosts.filter((host) => host !== masterHost)];
   log(`the master is on ${masterHost}`);
-  const injected = await new EventInjector(cluster, hosts, checker.operator, log).run(events);
+  const injected = await new EventInjector(cluster, hosts, checker, log).run(events);
   for (const erasure of listErasures(injected, hosts)) checker.allowErasure(erasure);
   await checker.sampleDisks();
 
   const hasRoles = async () => (await listRoleProblems(cluster)).length === 0;
+  // allow-poll: the operator recovers a cluster that does not recover by itself
   if (events.every(({ kind }) => kind !== "wipe-host"))
     await pollUntil(hasRoles, { timeoutMs: SELF_RECOVERY_MS, intervalMs: 2_000 });
   const recovery = await checker.operator.recover();
@@ -97,13 +110,8 @@ async function runRound(
   const loss = getAllowedLoss(cluster.variant, injected, savedAt);
   log(`allowed loss: ${JSON.stringify(loss)}`);
   if (loss !== null) checker.allowLoss({ ...loss, to: Math.min(loss.to, Date.now()) });
-  return [...(await checker.check()), ...(await checkOperationClaims(cluster, checker.operator, traces))];
-}
-
-async function requireMaster(cluster: HostsUnderTest): Promise<Server> {
-  const master = await findMaster(cluster);
-  if (master === null) throw new Error("no Sentinel reports a master");
-  return master;
+  const violations = await checker.check({ eventCount: events.length, quietMs: QUIET_MS });
+  return [...violations, ...(await checkOperationClaims(cluster, checker.operator, traces))];
 }
 
 /** Waits until the writes of the earlier rounds are on every disk, so that no fault may lose them. */

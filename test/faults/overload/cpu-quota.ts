@@ -34,6 +34,7 @@ export class CpuQuota {
 
   /** Deletes the cgroup once its processes have exited. */
   async remove(): Promise<void> {
+    // allow-poll: a timeout must not replace the result of the trial
     await pollUntil(async () => tryOrNull(() => (rmdirSync(this.dir), true)), { timeoutMs: 10_000 });
   }
 

@@ -43,7 +43,7 @@ export async function runEventRounds(options: EventRoundsOptions): Promise<Viola
     const recovery = await checker.operator.recover();
     if (recovery.length > 0) return recovery;
     checker.clients.start();
-    return await checker.check();
+    return await checker.check({ eventCount: SENTINEL_EVENTS.length });
   } finally {
     await checker.stop();
   }

@@ -1,0 +1,59 @@
+import type { Violation } from "./write-rules.ts";
+
+/** A defect of Vedette that the harness finds, and that is not fixed yet. */
+export interface KnownDefect {
+  /** The smallest input that shows it. */
+  input: string;
+  rule: Violation["rule"];
+  /** Matches the details of its violations, and as few others as possible. */
+  detail: RegExp;
+}
+
+/**
+ * The expected failures. A trial counts their violations, and continues. Each has a trial in
+ * test/integration/workload/ that fails once the defect is gone, so remove the entry together with the defect.
+ */
+export const KNOWN_DEFECTS = {
+  "expired-keys": {
+    input: "the master stalls until it is replaced, and keys expire meanwhile",
+    rule: "false-incident",
+    detail: /^lost-writes .*\[(DEL|UNLINK) session\]$/,
+  },
+  "deletions-before-resync": {
+    input: "after a clean restart, clients delete keys before the replicas have resynchronized",
+    rule: "false-incident",
+    detail: /^lost-writes .* more keys? than the master that replaced its data/,
+  },
+  "drained-queue": {
+    input: "workers finish the jobs that the last backup has",
+    rule: "false-incident",
+    detail: /^mass-deletion \S+ most keys in database 2 were deleted/,
+  },
+  "partial-replay": {
+    input:
+      "a failover loses new jobs and their status updates, the queue then changes, and the writes are replayed",
+    rule: "invented-value",
+    detail: /^after `lost-writes .* job:\d+ is running without its payload$/,
+  },
+  "unfiltered-key-restore": {
+    input:
+      "users log out after a backup, another database is flushed, and the advice restores every missing key",
+    rule: "revived-key",
+    detail: /^after `restore .*--keys \*`/,
+  },
+  "rewrites-outrun-archive": {
+    input: "the write rate makes a node rewrite its AOF more than once between two archive runs",
+    rule: "archive-gap",
+    detail: /seconds cannot be restored.* rewrote its AOF ([2-9]|\d\d+) times$/,
+  },
+} as const satisfies Record<string, KnownDefect>;
+
+export type KnownDefectName = keyof typeof KNOWN_DEFECTS;
+
+/** Returns the known defect that explains a violation, or null. */
+export function findKnownDefect({ rule, detail }: Violation): KnownDefectName | null {
+  const names = Object.keys(KNOWN_DEFECTS) as KnownDefectName[];
+  return (
+    names.find((name) => KNOWN_DEFECTS[name].rule === rule && KNOWN_DEFECTS[name].detail.test(detail)) ?? null
+  );
+}
