@@ -26,6 +26,7 @@ jobs:
         area:
           - failover
           - data-safety
+          - workload
           - seeded-defects
           - lifecycle
           - backup

@@ -1,0 +1,74 @@
+import { expect, it } from "vitest";
+import { runCommand, type Stage } from "../../faults/crash-points/scenario.ts";
+import { repeatAction, type Action } from "../../workload/actions.ts";
+import { withServer, type Server } from "../../workload/cluster-access.ts";
+import { expectTrialToPass, waitForFailover, waitForRoles } from "./workload-trial.ts";
+
+// Clients lose something in each of these trials, and the checker then follows the incident's advice.
+
+/** Runs `write` while no replica receives anything, and then stalls the master until it is replaced. */
+async function loseWrites(stage: Stage, master: Server, write: () => Promise<unknown>): Promise<void> {
+  const { cluster, checker } = stage;
+  const from = Date.now();
+  const resumeReplicas = cluster.dataNodes
+    .filter(({ id }) => id !== master.id)
+    .map((node) => cluster.stallNode(node));
+  // A stalled replica would later read the writes from its socket.
+  await withServer(cluster, master, (redis) => redis.call("CLIENT", "KILL", "TYPE", "replica"));
+  await write();
+  checker.allowLoss({ from, to: Date.now(), safeReplicas: 1 });
+  const resumeMaster = cluster.stallNode(master);
+  for (const resume of resumeReplicas) await resume();
+  const newMaster = await waitForFailover(stage, master);
+  await checker.clients.send(newMaster, [{ kind: "enqueue-job" }], 0);
+  await resumeMaster();
+  await waitForRoles(stage);
+}
+
+it("replays lost writes without harm", async () => {
+  const { answers } = await expectTrialToPass({
+    downAfter: "5s",
+    async act(stage, master) {
+      const { clients } = stage.checker;
+      await clients.fillServer(master);
+      await loseWrites(stage, master, () => clients.writeBatch(master, 100, 0));
+    },
+  });
+  expect(answers).toEqual([{ answer: "lost", hasLostWrites: true }]);
+});
+
+it("replays no status of a lost job whose creation it skips", async () => {
+  await expectTrialToPass(
+    {
+      downAfter: "5s",
+      async act(stage, master) {
+        const { clients } = stage.checker;
+        await clients.fillServer(master);
+        await loseWrites(stage, master, async () => {
+          const jobs = await clients.send(master, repeatAction(50, { kind: "enqueue-job" }), 0);
+          const starts = jobs.map(({ number }): Action => ({ kind: "start-job", job: number }));
+          await clients.send(master, starts, 0);
+        });
+      },
+    },
+    "partial-replay",
+  );
+});
+
+it("brings back a database that was flushed by mistake, but no session that was logged out", async () => {
+  await expectTrialToPass(
+    {
+      workload: { fillBytes: 1024 * 1024, bytesPerSecond: 0 },
+      async act(stage, master) {
+        const { clients } = stage.checker;
+        await clients.fillServer(master);
+        await runCommand(stage, "backup");
+        await clients.send(master, [
+          { kind: "log-out", first: 1_000, count: 100 },
+          { kind: "flush-cache", isMistake: true },
+        ]);
+      },
+    },
+    "unfiltered-key-restore",
+  );
+});

@@ -1,0 +1,74 @@
+import { it } from "vitest";
+import { runCommand } from "../../faults/crash-points/scenario.ts";
+import { waitFor } from "../../support/wait-timeout.ts";
+import { repeatAction, type Action } from "../../workload/actions.ts";
+import { expectTrialToPass, WAIT_OPTIONS, waitForFailover, waitForRoles } from "./workload-trial.ts";
+
+// No client loses anything in these trials, so no incident may say so.
+
+it("opens no incident for many clients, expiring sessions and cache flushes", async () => {
+  await expectTrialToPass({
+    yaml: "backup: { cacheDatabases: [1] }\n",
+    workload: { fillBytes: 4 * 1024 * 1024, bytesPerSecond: 256 * 1024, clients: 50, cacheFlushMs: 4_000 },
+    eventCount: 0,
+    quietMs: 20_000,
+    async act(stage, master) {
+      await stage.checker.clients.fillServer(master);
+      await runCommand(stage, "backup");
+    },
+  });
+});
+
+it("opens no incident when keys expire while the master stalls until it is replaced", async () => {
+  await expectTrialToPass(
+    {
+      downAfter: "5s",
+      async act(stage, master) {
+        const { cluster, checker } = stage;
+        await checker.clients.fillServer(master);
+        // The sessions expire before the Sentinels can have replaced the master.
+        const expiresAt = Date.now() + 4_000;
+        await checker.clients.send(master, [{ kind: "save-sessions", first: 1_000, count: 150, expiresAt }]);
+        const resume = cluster.stallNode(master);
+        await waitForFailover(stage, master);
+        await resume();
+        await waitForRoles(stage);
+      },
+    },
+    "expired-keys",
+  );
+});
+
+it("opens no incident when clients delete keys after a clean restart, before the replicas have resynchronized", async () => {
+  await expectTrialToPass(
+    {
+      redisConfig: "{ repl-diskless-sync-delay: 5 }",
+      async act(stage, master) {
+        const { clients } = stage.checker;
+        const jobs = await clients.send(master, repeatAction(1_000, { kind: "enqueue-job" }));
+        await runCommand(stage, "down");
+        const finish: Action = { kind: "finish-jobs", jobs: jobs.slice(0, 50).map(({ number }) => number) };
+        const tryToFinish = () => clients.send(master, [finish], 0).catch(() => null);
+        await Promise.all([
+          runCommand(stage, "up"),
+          waitFor("the first write after the start", tryToFinish, { ...WAIT_OPTIONS, intervalMs: 20 }),
+        ]);
+      },
+    },
+    "deletions-before-resync",
+  );
+});
+
+it("opens no incident when workers finish the jobs that the last backup has", async () => {
+  await expectTrialToPass(
+    {
+      async act(stage, master) {
+        const { clients } = stage.checker;
+        await clients.fillServer(master);
+        await clients.send(master, repeatAction(40, { kind: "enqueue-job" }));
+        await runCommand(stage, "backup");
+      },
+    },
+    "drained-queue",
+  );
+});

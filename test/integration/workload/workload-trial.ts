@@ -1,0 +1,86 @@
+import { tmpdir } from "node:os";
+import { expect } from "vitest";
+import type { CheckOptions } from "../../faults/checker/checker.ts";
+import { listRoleProblems } from "../../faults/checker/inspect-servers.ts";
+import { KNOWN_DEFECTS, type KnownDefectName } from "../../faults/checker/known-defects.ts";
+import { LocalCluster } from "../../faults/crash-points/local-cluster.ts";
+import type { Stage } from "../../faults/crash-points/scenario.ts";
+import { withStage } from "../../faults/crash-points/with-stage.ts";
+import { runTrial, type Trial, type TrialResult } from "../../faults/trial-results.ts";
+import { getSelectedServer } from "../../support/current-servers.ts";
+import { createSeededRandom } from "../../support/seeded-random.ts";
+import { waitFor } from "../../support/wait-timeout.ts";
+import type { WorkloadShape } from "../../workload/application.ts";
+import { findMaster, requireMaster, type Server } from "../../workload/cluster-access.ts";
+
+export const WAIT_OPTIONS = { timeoutMs: 90_000, intervalMs: 250 };
+
+/** Longer than the supervisor takes to open an incident. */
+const QUIET_MS = 10_000;
+
+export interface WorkloadTrial extends CheckOptions {
+  /** The value of `redis.config`, as a flow mapping. */
+  redisConfig?: string;
+  /** The default is longer than any stall of a busy host. */
+  downAfter?: string;
+  /** Additional keys of `vedette.yaml`. */
+  yaml?: string;
+  workload?: Partial<WorkloadShape>;
+  /** Acts on an empty cluster without running clients. The clients start afterward, and the checker follows. */
+  act(stage: Stage, master: Server): Promise<void>;
+}
+
+/**
+ * Runs a trial of the fault harness on a new local cluster, and expects no violation.
+ * @param knownDefect an expected failure, which must occur
+ */
+export async function expectTrialToPass(
+  settings: WorkloadTrial,
+  knownDefect?: KnownDefectName,
+): Promise<TrialResult> {
+  const result = await runTrial(createTrial(settings), tmpdir());
+  expect(result.violations, `the timeline and the logs are in ${result.artifactDir}`).toEqual([]);
+  if (knownDefect === undefined) expect(result.knownDefects).toEqual([]);
+  else
+    expect(
+      result.knownDefects,
+      `no rule is broken when ${KNOWN_DEFECTS[knownDefect].input}; if you have fixed that, remove "${knownDefect}" from known-defects.ts and from this test`,
+    ).toContain(knownDefect);
+  return result;
+}
+
+/** Waits until the Sentinels report another master, and returns it. */
+export function waitForFailover({ cluster }: Stage, master: Server): Promise<Server> {
+  const findNewMaster = async () => {
+    const current = await findMaster(cluster);
+    return current?.id !== master.id && current;
+  };
+  return waitFor(`the replacement of ${master.id}`, findNewMaster, WAIT_OPTIONS);
+}
+
+/** Waits until every node replicates from the master. */
+export async function waitForRoles({ cluster }: Stage): Promise<void> {
+  const hasRoles = async () => (await listRoleProblems(cluster)).length === 0;
+  await waitFor("all nodes to follow one master", hasRoles, WAIT_OPTIONS);
+}
+
+function createTrial(settings: WorkloadTrial): Trial {
+  const { redisConfig = "{}", downAfter = "20s", yaml = "", workload = {} } = settings;
+  const clusterYaml = `redis: { config: ${redisConfig} }
+sentinel: { downAfter: ${downAfter}, failoverTimeout: 10s, periods: { info: 1s, publish: 1s, tilt: 5s } }
+${getSelectedServer(process.env)?.yaml ?? ""}${yaml}`;
+  return {
+    id: expect.getState().currentTestName ?? "workload",
+    async run(context) {
+      const cluster = await LocalCluster.create(clusterYaml);
+      return withStage({ cluster, context, random: createSeededRandom(1), workload }, async (stage) => {
+        const { checker } = stage;
+        await settings.act(stage, await requireMaster(cluster));
+        const recovery = await checker.operator.recover();
+        if (recovery.length > 0) return recovery;
+        checker.clients.start();
+        return checker.check({ quietMs: QUIET_MS, ...settings });
+      });
+    },
+  };
+}
