@@ -8,8 +8,9 @@ import { killDataNode, partition } from "../support/host-faults.ts";
 import { HostWriters } from "../support/host-writers.ts";
 import { HostsCluster } from "../support/hosts-cluster.ts";
 import { startWebhookSink, type NotificationSink } from "../support/notification-sinks.ts";
-import { liveOrdinaryMonth, MONTH_YAML } from "../support/ordinary-month.ts";
+import { liveOrdinaryMonth, MONTH_REDIS_CONFIG, MONTH_YAML } from "../support/ordinary-month.ts";
 import { CAN_INJECT_FAULTS, SSH_CONFIG, runScriptOnHost } from "../support/test-hosts.ts";
+import { readHostsAccess } from "../workload/read-access.ts";
 
 /** Without the check between two reboots, writes stop for most of a minute. */
 const MAX_WRITE_GAP_MS = 15_000;
@@ -24,7 +25,7 @@ describe.runIf(CAN_INJECT_FAULTS)("a month of ordinary life on hosts", () => {
     const webhook = `http://${subnet}.254:${hook.port}/`;
     const alerts = "{ VedetteMemoryLow: off }"; // the hosts share this machine's memory
     await cluster.create(
-      `${MONTH_YAML}monitoring: { prometheus: on, alertmanager: { webhook: "${webhook}" }, alerts: ${alerts} }`,
+      `${MONTH_YAML}redis: { config: ${MONTH_REDIS_CONFIG} }\nmonitoring: { prometheus: on, alertmanager: { webhook: "${webhook}" }, alerts: ${alerts} }`,
     );
   });
   afterAll(async () => {
@@ -68,9 +69,10 @@ describe.runIf(CAN_INJECT_FAULTS)("a month of ordinary life on hosts", () => {
         "command -v python3 || apt-get install --yes -qq --no-install-recommends python3",
       );
     await liveOrdinaryMonth({
+      access: await readHostsAccess(cluster),
       run: (...args) => cluster.run(...args),
       notifications: hook.received,
-      withWrites,
+      watchWork: withWrites,
       patch: async () => {
         await withWrites(runRebootPlaybook);
         const history = await runScriptOnHost(

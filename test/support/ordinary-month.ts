@@ -1,14 +1,32 @@
-import { expect } from "vitest";
+import { expect, onTestFinished } from "vitest";
 import { systemClock } from "../../src/base/clock.ts";
 import type { IncidentJson } from "../../src/cluster/incident.ts";
+import { checkIncidents } from "../faults/checker/incident-rules.ts";
+import { findKnownDefect } from "../faults/checker/known-defects.ts";
+import { summarizeListedCommands, type LostWritesOutput } from "../faults/checker/loss-report.ts";
+import { getReceipt } from "../workload/actions.ts";
+import type { WorkloadShape } from "../workload/application.ts";
+import { findMaster, withServer, type ClusterAccess } from "../workload/cluster-access.ts";
+import { isAcknowledged, listWrongKeys } from "../workload/data-model.ts";
+import { readData } from "../workload/read-data.ts";
+import { RecordingClients } from "../workload/recording-clients.ts";
 import type { CliResult } from "./cli.ts";
 import { waitFor } from "./wait-timeout.ts";
 
-/** The settings of the month's cluster, apart from `monitoring`. Database 1 is a cache. */
+/** The settings of the month's cluster, apart from `redis` and `monitoring`. Database 1 is a cache. */
 export const MONTH_YAML = `security: on
 profile: store
 backup: { pointInTime: true, cacheDatabases: [1] }
 `;
+
+/** The value of `redis.config`. The workload fills about 70% of this memory. */
+export const MONTH_REDIS_CONFIG = "{ maxmemory: 32mb, repl-backlog-size: 1mb }";
+const WORKLOAD: WorkloadShape = {
+  fillBytes: 12 * 1024 * 1024,
+  bytesPerSecond: 32 * 1024,
+  clients: 10,
+  cacheFlushMs: null,
+};
 
 /** Longer than the `for` of the alerts about findings, so that a page that is still pending would arrive. */
 const FINAL_WATCH_MS = 150_000;
@@ -16,11 +34,12 @@ const SCREEN_LINES = 24;
 
 /** What differs between the runtimes. Each event returns when it is over, but the cluster may still be recovering. */
 export interface MonthCluster {
+  access: ClusterAccess;
   run(...args: string[]): Promise<CliResult>;
   /** The bodies of the webhook's notifications. */
   notifications: readonly string[];
-  /** Runs planned work while clients write, and fails if a write is lost. */
-  withWrites(work: () => Promise<unknown>): Promise<void>;
+  /** Runs planned work with further checks. */
+  watchWork?(work: () => Promise<unknown>): Promise<void>;
   /** Restarts the machines, as after an update of the operating system. */
   patch(): Promise<void>;
   /** Sends SIGKILL to the server of a data node. */
@@ -35,7 +54,10 @@ interface Status {
   incidents: IncidentJson[];
 }
 
-/** Runs the events of an ordinary month, and checks everything that the operator is told. */
+/**
+ * Runs the events of an ordinary month, and checks everything that the operator is told. The workload runs through all
+ * planned work. It pauses for the crashes, which could otherwise lose a write.
+ */
 export async function liveOrdinaryMonth(cluster: MonthCluster): Promise<void> {
   const vedette = async (...args: string[]) => {
     const { code, out, err } = await cluster.run(...args);
@@ -43,8 +65,27 @@ export async function liveOrdinaryMonth(cluster: MonthCluster): Promise<void> {
     return out;
   };
   const readJson = async <T>(...args: string[]) => JSON.parse(await vedette(...args, "--json")) as T;
-  const query = (...args: string[]) => vedette("connect-master", "--", ...args);
-  const listPages = () => [...new Set(cluster.notifications.flatMap(listFiringNames))];
+  const clients = new RecordingClients(cluster.access, WORKLOAD);
+  onTestFinished(() => clients.stop());
+  const waitForMaster = () =>
+    waitFor("a master", () => findMaster(cluster.access), { timeoutMs: 60_000, intervalMs: 500 });
+  /** The incidents that are expected failures. Their pages do not count. */
+  const knownIds = new Set<string | undefined>();
+  const listPages = (notifications = cluster.notifications) => {
+    const alerts = notifications.flatMap(listFiringAlerts).filter(({ id }) => !knownIds.has(id));
+    return [...new Set(alerts.map(({ alertname }) => alertname))];
+  };
+  const acknowledgeKnownDefects = async () => {
+    const { incidents } = await readJson<Status>("status");
+    if (incidents.length === 0) return;
+    const listedCommands = summarizeListedCommands(await readJson<LostWritesOutput>("lost-writes"));
+    const noLoss = { listedCommands, hasMissingWrites: false, hasMistakenFlush: false, eventCount: 1 };
+    for (const incident of incidents) {
+      if (!checkIncidents({ ...noLoss, incidents: [incident] }).some(findKnownDefect)) continue;
+      knownIds.add(incident.id);
+      await vedette("acknowledge", incident.id, "--reason", "a known defect", "--yes");
+    }
+  };
   const waitForAnswers = async () => {
     await vedette("health", "--wait", "2m");
     const isAnswered = async () => !(await cluster.run("lost-writes")).out.includes("not been checked");
@@ -62,9 +103,11 @@ export async function liveOrdinaryMonth(cluster: MonthCluster): Promise<void> {
   };
   const expectNothingLeft = async (event: string) => {
     await waitForAnswers();
+    const notifications = [...cluster.notifications];
+    await acknowledgeKnownDefects();
     const { findings, incidents } = await readJson<Status>("status");
     const problems = findings.filter(({ severity }) => severity !== "info");
-    const left = { problems, incidents, pages: listPages() };
+    const left = { problems, incidents, pages: listPages(notifications) };
     expect(left, `after ${event}`).toEqual({ problems: [], incidents: [], pages: [] });
   };
   const doPlannedWork = async (event: string, work: () => Promise<unknown>) => {
@@ -73,20 +116,39 @@ export async function liveOrdinaryMonth(cluster: MonthCluster): Promise<void> {
     const spans = await listArchiveSpans();
     expect(spans, `the archive after ${event}: ${JSON.stringify(spans)}`).toHaveLength(1);
   };
-  const doWithWrites = (...args: string[]) =>
-    doPlannedWork(args.join(" "), () => cluster.withWrites(() => vedette(...args)));
+  const doWatchedWork = (...args: string[]) => {
+    const work = () => vedette(...args);
+    return doPlannedWork(args.join(" "), () => cluster.watchWork?.(work) ?? work());
+  };
+  const expectModelData = async () => {
+    const data = await readData(cluster.access, await waitForMaster());
+    const { writes } = clients;
+    const receipts = writes.filter(isAcknowledged).map(getReceipt);
+    expect(
+      receipts.filter((key) => data.values.get(key) !== "1"),
+      "lost or repeated writes",
+    ).toEqual([]);
+    expect(listWrongKeys(writes, data)).toEqual([]);
+  };
 
-  const fill = (prefix: string) => `for i = 1, 2000 do redis.call('SET', '${prefix}' .. i, i) end`;
-  await query("EVAL", `${fill("order:")} redis.call('SELECT', 1) ${fill("page:")}`, "0");
+  await clients.fillServer(await waitForMaster());
+  const memory = await withServer(cluster.access, await waitForMaster(), (redis) => redis.info("memory"));
+  const readBytes = (field: string) => Number(new RegExp(`^${field}:(\\d+)`, "m").exec(memory)?.[1]);
+  expect(readBytes("used_memory") / readBytes("maxmemory"), "the fill level").toBeGreaterThan(0.6);
+  clients.start();
   await doPlannedWork("the first backup", () => vedette("backup"));
   const standingFindings = (await readJson<Status>("status")).findings.map(({ code }) => code);
-  await doWithWrites("switchover", "--yes");
-  await doWithWrites("restart", "--yes");
-  await doPlannedWork("a cache flush", () =>
-    query("EVAL", "redis.call('SELECT', 1) redis.call('FLUSHDB')", "0"),
+  await doWatchedWork("switchover", "--yes");
+  await doWatchedWork("restart", "--yes");
+  await doPlannedWork("a cache flush", async () =>
+    clients.send(await waitForMaster(), [{ kind: "flush-cache", isMistake: false }]),
   );
-  await doWithWrites("certs", "renew");
+  await doWatchedWork("certs", "renew");
   await doPlannedWork("patching", () => cluster.patch());
+  await clients.waitForWrite();
+  await clients.stop();
+  await expectModelData();
+
   const crashed = (await readJson<Status>("status")).master?.node ?? "";
   await cluster.kill(crashed);
   const isReplaced = async () => {
@@ -98,6 +160,7 @@ export async function liveOrdinaryMonth(cluster: MonthCluster): Promise<void> {
   await cluster.kill(crashed);
   await expectNothingLeft("a crash of a replica");
   await vedette("backup");
+  await expectModelData();
 
   await cluster.loseWrites();
   await waitFor("the loss pages", async () => listPages().length > 0, {
@@ -117,9 +180,10 @@ export async function liveOrdinaryMonth(cluster: MonthCluster): Promise<void> {
   expect(screen.trimEnd().split("\n").length, screen).toBeLessThanOrEqual(SCREEN_LINES);
 }
 
-function listFiringNames(notification: string): string[] {
+/** Returns the labels of the firing alerts. `id` names the incident of an alert that has one. */
+function listFiringAlerts(notification: string): { alertname: string; id?: string }[] {
   const { alerts } = JSON.parse(notification) as {
-    alerts: { status: string; labels: { alertname: string } }[];
+    alerts: { status: string; labels: { alertname: string; id?: string } }[];
   };
-  return alerts.filter(({ status }) => status === "firing").map(({ labels }) => labels.alertname);
+  return alerts.filter(({ status }) => status === "firing").map(({ labels }) => labels);
 }

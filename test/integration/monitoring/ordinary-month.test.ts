@@ -3,7 +3,8 @@ import { systemClock } from "../../../src/base/clock.ts";
 import { runVedetteAsync } from "../../support/cli.ts";
 import { createMonitoredCluster } from "../../support/monitored-cluster.ts";
 import { startWebhookSink } from "../../support/notification-sinks.ts";
-import { liveOrdinaryMonth, MONTH_YAML } from "../../support/ordinary-month.ts";
+import { liveOrdinaryMonth, MONTH_REDIS_CONFIG, MONTH_YAML } from "../../support/ordinary-month.ts";
+import { getLocalAccess } from "../../workload/read-access.ts";
 
 it(
   "tells the operator only about the real loss in a month of ordinary life",
@@ -12,34 +13,19 @@ it(
     const hook = await startWebhookSink();
     // The memory of a shared test host is not the cluster's fault.
     const monitoring = `alertmanager: { port: PORT, webhook: "http://127.0.0.1:${hook.port}/" }, alerts: { VedetteMemoryLow: off }`;
-    const cluster = await createMonitoredCluster(1, monitoring, MONTH_YAML);
+    const redis = `redis: { port: BASE, replicas: 2, config: ${MONTH_REDIS_CONFIG} }\n`;
+    const cluster = await createMonitoredCluster(1, monitoring, `${MONTH_YAML}${redis}`);
     onTestFinished(async () => {
       await cluster.destroy();
       hook.close();
     });
     const run = (...args: string[]) => runVedetteAsync(cluster.dir, ...args);
-    const callMaster = async (name: string, ...args: string[]) =>
-      cluster.call(await cluster.getMaster(), name, ...args);
     await cluster.up({ supervisor: true });
 
     await liveOrdinaryMonth({
+      access: getLocalAccess(cluster.ctx),
       run,
       notifications: hook.received,
-      withWrites: async (work) => {
-        const before = Number(await callMaster("GET", "counter"));
-        const load = { isRunning: true, acknowledged: 0 };
-        const write = async () => {
-          while (load.isRunning) {
-            load.acknowledged += await callMaster("INCR", "counter").then(
-              () => 1,
-              () => 0,
-            );
-            await systemClock.sleep(100); // allow-sleep: sets the rate of writes
-          }
-        };
-        await Promise.all([write(), work().finally(() => (load.isRunning = false))]);
-        expect(Number(await callMaster("GET", "counter"))).toBeGreaterThanOrEqual(before + load.acknowledged);
-      },
       patch: async () => {
         expect(await run("down")).toMatchObject({ code: 0 });
         await systemClock.sleep(20_000); // allow-sleep: the machine reboots
