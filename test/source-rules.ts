@@ -469,11 +469,8 @@ export function checkNoModuleMock(source: ParsedSource): string[] {
   return violations;
 }
 
-/** The tests of `pollUntil` itself, and the helper that wraps it. */
-const POLL_HELPER_FILES = /^(src\/base\/clock\.test|test\/support\/wait-timeout)\.ts$/;
-
-/** Temporary exemptions from `checkNoBarePoll`. Delete each entry when its files use `waitFor`. */
-const UNCONVERTED_POLL_FILES = [/^test\/faults\//, /^bench\//];
+/** The tests of `pollUntil` itself, the helper that wraps it, and the benchmarks, whose timeouts must not stretch. */
+const POLLING_FILES = /^(src\/base\/clock\.test\.ts$|test\/support\/wait-timeout\.ts$|bench\/)/;
 
 /** Returns true for the call in `expect(await pollUntil(…)).toBeNull()`. */
 function isExpectedToTimeOut({ parent }: ts.CallExpression): boolean {
@@ -493,7 +490,7 @@ function isExpectedToTimeOut({ parent }: ts.CallExpression): boolean {
  * reason, add `// allow-poll: reason` above the statement.
  */
 export function checkNoBarePoll(source: ParsedSource): string[] {
-  if ([POLL_HELPER_FILES, ...UNCONVERTED_POLL_FILES].some((pattern) => pattern.test(source.path))) return [];
+  if (POLLING_FILES.test(source.path)) return [];
   const violations: string[] = [];
   walk(source.tree, (node) => {
     if (!ts.isCallExpression(node) || !ts.isIdentifier(node.expression)) return;
