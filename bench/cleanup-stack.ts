@@ -1,6 +1,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import type { WorkloadShape } from "../test/workload/application.ts";
 
 type Cleanup = () => Promise<void> | void;
 
@@ -70,6 +71,9 @@ export interface BenchContext {
   dataSizesMb: readonly number[];
   /** How long to count false failovers, in ms. */
   durationMs: number;
+  /** The parameters of the `workload` benchmark, and how long it measures the archive, in ms. */
+  workload: WorkloadShape;
+  workloadMs: number;
   cleanup: CleanupStack;
   log: (line: string) => void;
   /** Logs a failure after which the benchmark continues, and makes the exit code 1. */

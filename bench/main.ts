@@ -39,6 +39,7 @@ import { benchStall } from "./stall.ts";
 import { benchStaleMasterWrites } from "./stale-master-writes.ts";
 import { benchHostsIdle, benchIdle } from "./idle.ts";
 import { benchLargeData } from "./large-data.ts";
+import { benchWorkload } from "./workload.ts";
 
 const BENCHMARKS: Record<string, (bench: BenchContext) => Promise<Measurement[]>> = {
   throughput: benchThroughput,
@@ -64,6 +65,7 @@ const BENCHMARKS: Record<string, (bench: BenchContext) => Promise<Measurement[]>
   backup: benchBackup,
   tls: benchTls,
   "large-data": benchLargeData,
+  workload: benchWorkload,
   scale: benchScale,
   kubernetes: benchKubernetes,
   hosts: benchHosts,
@@ -82,8 +84,9 @@ const DEFAULT_BENCHMARKS = Object.keys(BENCHMARKS).filter(
 );
 const DEFAULT_RUNS = 5;
 const QUICK_RUNS = 2;
+const BYTES_PER_MB = 1024 * 1024;
 
-interface BenchOptions extends Pick<BenchContext, "runs" | "quick" | "dataSizesMb" | "durationMs"> {
+interface BenchOptions extends Omit<BenchContext, "cleanup" | "log" | "reportFailure"> {
   names: string[];
   markdown: boolean;
   /** A results file whose chart is rendered again, instead of running any benchmark. */
@@ -131,10 +134,7 @@ async function measureAll(
   for (const name of options.names) {
     log(`${name} ...`);
     const bench = {
-      runs: options.runs,
-      quick: options.quick,
-      dataSizesMb: options.dataSizesMb,
-      durationMs: options.durationMs,
+      ...options,
       cleanup: scratch,
       log: (line: string) => log(`  ${line}`),
       reportFailure: (message: string) => {
@@ -157,6 +157,8 @@ function parseBenchArgs(args: string[]): BenchOptions | null {
       quick: { type: "boolean", default: false },
       "data-mb": { type: "string", multiple: true },
       minutes: { type: "string" },
+      "write-mb": { type: "string", default: "4" },
+      clients: { type: "string", default: "20" },
       markdown: { type: "boolean", default: false },
       chart: { type: "string" },
     },
@@ -168,18 +170,29 @@ function parseBenchArgs(args: string[]): BenchOptions | null {
   const { quick, markdown, chart } = values;
   const dataSizesMb = values["data-mb"]?.map(Number) ?? (quick ? [0] : [0, 1024]);
   const durationMs = Number(values.minutes ?? (quick ? 0.25 : 60)) * 60_000;
+  const workload = {
+    fillBytes: Number(values["data-mb"]?.at(-1) ?? (quick ? 8 : 256)) * BYTES_PER_MB,
+    bytesPerSecond: Number(values["write-mb"]) * BYTES_PER_MB,
+    clients: Number(values.clients),
+    cacheFlushMs: null,
+  };
+  const workloadMs = Number(values.minutes ?? (quick ? 0.25 : 5)) * 60_000;
   const areNumbersValid =
-    Number.isInteger(runs) && runs > 0 && durationMs > 0 && dataSizesMb.every((size) => size >= 0);
+    [runs, workload.clients].every((count) => Number.isInteger(count) && count > 0) &&
+    durationMs > 0 &&
+    workload.bytesPerSecond > 0 &&
+    dataSizesMb.every((size) => size >= 0);
   if (unknown.length === 0 && areNumbersValid) {
-    return { names, runs, quick, dataSizesMb, durationMs, markdown, chart };
+    return { names, runs, quick, dataSizesMb, durationMs, workload, workloadMs, markdown, chart };
   }
   log(
     unknown.length > 0
       ? `bench: unknown benchmark ${unknown.join(", ")}`
-      : "bench: --runs must be a positive integer, --minutes positive, and --data-mb at least 0",
+      : "bench: --runs and --clients must be positive integers, --minutes and --write-mb positive, and --data-mb at least 0",
   );
   log(`usage: npm run bench -- [${Object.keys(BENCHMARKS).join("|")}]... [--runs N] [--quick] [--markdown]`);
   log("       the benchmarks hosts-* also take [--data-mb N]... [--minutes N]");
+  log("       the benchmark workload also takes [--data-mb N] [--minutes N] [--write-mb N] [--clients N]");
   log("       npm run bench -- --chart RESULTS.json");
   return null;
 }
