@@ -13,7 +13,7 @@ import {
   assertHostsAvailable,
 } from "../../engine/preconditions.ts";
 import { EXTERNAL_MASTER_RECORD, FAILOVER_PAUSE_RECORD } from "../../state/state-records.ts";
-import { concludeSwitchover } from "../failover/switchover/conclude-switchover.ts";
+import { concludeSwitchover, restoreRemainingSettings } from "../failover/switchover/conclude-switchover.ts";
 import { withLease, type Context } from "../../engine/context.ts";
 import { observeCluster } from "../../engine/observe-cluster.ts";
 import {
@@ -164,6 +164,7 @@ export async function bringClusterUp(ctx: Context, options: UpOptions): Promise<
     const steps = await getStartupSteps(ctx, options);
     await runSteps(ctx, "up", lease, steps, { executors: promotionExecutors });
     await concludeSwitchover(ctx); // an interrupted switchover can be concluded now that the cluster is healthy
+    await restoreRemainingSettings(ctx);
     return [...steps, ...(await removeStaleSentinelEntries(ctx, lease))];
   });
 }

@@ -171,6 +171,39 @@ it("fails over after a crash while the calls to another host's agent never retur
   await expect.poll(getEpoch, { timeout: 20_000 }).toBe(1);
 });
 
+it("restores the settings of a candidate whose host was frozen while the switchover was rolled back", async () => {
+  const ctx = hosts.openContext("a");
+  const { store } = ctx.runtime;
+  const readRecord = () => store.read(SWITCHOVER_RECORD);
+  const { pid } = (await observeCluster(ctx)).nodes.find(({ node }) => node === "redis-b")!;
+  const lease = await store.acquireLease("switchover", "move-master");
+  await queryNode(ctx, "redis-b", "CONFIG", "SET", "replica-priority", "1");
+  await store.write(SWITCHOVER_RECORD, {
+    from: "redis-a",
+    to: "redis-b",
+    epoch: 0,
+    reason: null,
+    startedAt: Date.now(),
+    state: "running",
+    requestedSentinel: null,
+    changed: [{ node: "redis-b", name: "replica-priority", previous: "100", temporary: ["1"] }],
+    moved: null,
+  });
+  await hosts.kill("b", "agent", "supervisor");
+  process.kill(pid!, "SIGSTOP");
+  await lease.release();
+  const options = { ...POLL_OPTIONS, describeState: readRecord };
+  await waitFor("the rollback", async () => (await readRecord())?.state === "undone", options).finally(() =>
+    process.kill(pid!, "SIGCONT"),
+  );
+
+  await waitFor("a record without settings", async () => (await readRecord())?.changed.length === 0, options);
+  expect(await queryNode(ctx, "redis-b", "CONFIG", "GET", "replica-priority")).toEqual([
+    "replica-priority",
+    "100",
+  ]);
+});
+
 it("accepts writes and restores the settings if a host is lost during a switchover", async () => {
   const ctx = hosts.openContext("a");
   const readRecord = () => ctx.runtime.store.read(SWITCHOVER_RECORD);

@@ -24,8 +24,12 @@ import {
   type SwitchoverRecord,
 } from "./switchover-record.ts";
 import { getReportedMasterIdOrAddress } from "../../../cluster/cluster-view.ts";
-import { restoreChangedSettings } from "./restore-settings.ts";
-import { evaluateSwitchover, isSwitchoverRecent } from "./switchover-decision.ts";
+import { restoreChangedSettings, restoreSwitchoverSettings } from "./restore-settings.ts";
+import {
+  canRestoreRemainingSettings,
+  evaluateSwitchover,
+  isSwitchoverRecent,
+} from "./switchover-decision.ts";
 
 /** The outcome of concluding a switchover: rolled back or finished. */
 export type SwitchoverOutcome = "undone" | "finished";
@@ -48,8 +52,7 @@ export async function concludeSwitchover(ctx: Context): Promise<SwitchoverOutcom
       const decision = evaluateSwitchover(record, snapshot);
       reason = decision.do === "wait" ? decision.reason : `${record.from} is not responding`;
       try {
-        const outcome = await tryConcludeSwitchover(ctx, record, snapshot);
-        return outcome === null ? null : { record, outcome };
+        return await tryConcludeSwitchover(ctx, record, snapshot);
       } catch (error) {
         reason = describeError(error);
         return null;
@@ -73,7 +76,7 @@ export async function concludeSwitchover(ctx: Context): Promise<SwitchoverOutcom
 
 /**
  * Concludes a switchover whose process has exited, once the Sentinels have settled it. Takes the lease and
- * checks again, because the command may still be running.
+ * checks again, because the command may still be running. Also calls `restoreRemainingSettings` when that has work.
  * @returns a sentence that describes what was done, or null if nothing was done
  */
 export async function concludeAbandonedSwitchover(
@@ -81,14 +84,20 @@ export async function concludeAbandonedSwitchover(
   snapshot: Snapshot,
 ): Promise<string | null> {
   const abandoned = await ctx.runtime.store.read(SWITCHOVER_RECORD);
+  if (abandoned !== null && canRestoreRemainingSettings(abandoned, snapshot))
+    return withLease(ctx, "switchover recovery", getRecoveryLeaseKind(ctx.topology), async () => {
+      await restoreRemainingSettings(ctx);
+      return null;
+    });
   if (abandoned?.state !== "running" || evaluateSwitchover(abandoned, snapshot).do === "wait") return null;
   return withLease(ctx, "switchover recovery", getRecoveryLeaseKind(ctx.topology), async () => {
     const record = await ctx.runtime.store.read(SWITCHOVER_RECORD);
     if (record?.state !== "running" || record.startedAt !== abandoned.startedAt) return null;
     const current = await observeCluster(ctx);
-    const outcome = await tryConcludeSwitchover(ctx, record, current);
-    if (outcome === null) return null;
-    await saveSwitchoverOutcome(ctx, record, outcome);
+    const concluded = await tryConcludeSwitchover(ctx, record, current);
+    if (concluded === null) return null;
+    const { outcome } = concluded;
+    await saveSwitchoverOutcome(ctx, concluded.record, outcome);
     const subject = `the interrupted switchover from ${record.from} to ${record.to}`;
     if (outcome === "undone") return `${subject} was rolled back`;
     const master = getReportedMasterIdOrAddress(current);
@@ -97,7 +106,18 @@ export async function concludeAbandonedSwitchover(
 }
 
 /**
- * Finishes or rolls back the switchover and restores its settings. Returns null if it is too early to do so.
+ * Restores the settings that the last switchover left on a node whose host did not answer. The caller holds the lease.
+ * @throws {VedetteError} if a running node fails
+ */
+export async function restoreRemainingSettings(ctx: ObservingContext): Promise<void> {
+  const record = await ctx.runtime.store.read(SWITCHOVER_RECORD);
+  if (record === null || record.changed.length === 0) return;
+  if (canRestoreRemainingSettings(record, await observeCluster(ctx))) await restoreSwitchoverSettings(ctx);
+}
+
+/**
+ * Finishes or rolls back the switchover and restores its settings. Returns the outcome and a record with the remaining
+ * settings, or null if it is too early.
  *
  * On plain hosts, two supervisors may run this at once, or one may run it for an old record. Every command therefore
  * depends on what the servers report now.
@@ -106,7 +126,7 @@ async function tryConcludeSwitchover(
   ctx: ObservingContext,
   record: SwitchoverRecord,
   snapshot: Snapshot,
-): Promise<SwitchoverOutcome | null> {
+): Promise<{ record: SwitchoverRecord; outcome: SwitchoverOutcome } | null> {
   const decision = evaluateSwitchover(record, snapshot);
   if (decision.do === "wait") return null;
   if (decision.do === "request-failover") {
@@ -119,11 +139,14 @@ async function tryConcludeSwitchover(
   if (decision.do === "finish" && !(await demoteOldMaster(ctx, record, decision.master, snapshot)))
     return null;
   if (isRecent) await endWritePause(ctx, record.from, snapshot);
-  const [failure] = await restoreChangedSettings(ctx, record);
-  if (failure !== undefined) throw failure.error;
+  const { remaining, errors } = await restoreChangedSettings(ctx, record);
+  if (errors.length > 0) throw errors[0];
   await applyTimingToAllSentinels(ctx);
   if (isRecent) await ctx.runtime.holds?.release(record.from);
-  return decision.do === "undo" ? "undone" : "finished";
+  return {
+    record: { ...record, changed: remaining },
+    outcome: decision.do === "undo" ? "undone" : "finished",
+  };
 }
 
 /** Records the outcome. Call it last, because on plain hosts it fails or blocks if any host has failed. */
@@ -134,7 +157,7 @@ export async function saveSwitchoverOutcome(
 ): Promise<void> {
   const state = outcome === "undone" ? "undone" : "done";
   try {
-    await ctx.runtime.store.write(SWITCHOVER_RECORD, { ...record, changed: [], state });
+    await ctx.runtime.store.write(SWITCHOVER_RECORD, { ...record, state });
   } catch (error) {
     const result =
       outcome === "undone" ? `was rolled back and ${record.from} is still master` : "has moved the master";

@@ -7,44 +7,51 @@ import { isSwitchoverRecent, shouldRestoreSetting } from "./switchover-decision.
 import {
   resolveSwitchoverServerAddress,
   SWITCHOVER_RECORD,
+  type OriginalSettingValue,
   type SwitchoverRecord,
 } from "./switchover-record.ts";
 
+export interface RestoreSettingsResult {
+  /** The settings that a node may still have, because it failed or its host did not answer. */
+  remaining: OriginalSettingValue[];
+  /** The errors of the nodes that are known to be running. */
+  errors: unknown[];
+}
+
 /**
- * Restores and persists the settings that the last switchover changed, and removes them from its record.
+ * Restores and persists the settings that the last switchover changed, and removes those from its record.
  * @throws {VedetteError} if a running node fails; its settings then stay in the record
  */
 export async function restoreSwitchoverSettings(ctx: ObservingContext): Promise<void> {
   const record = await ctx.runtime.store.read(SWITCHOVER_RECORD);
   if (record === null || record.changed.length === 0) return;
-  const failures = await restoreChangedSettings(ctx, record);
-  const remaining = record.changed.filter(({ node }) => failures.some(({ id }) => id === node));
+  const { remaining, errors } = await restoreChangedSettings(ctx, record);
   await ctx.runtime.store.write(SWITCHOVER_RECORD, { ...record, changed: remaining });
-  if (failures[0] !== undefined) throw failures[0].error;
+  if (errors.length > 0) throw errors[0];
 }
 
 /**
  * Restores and persists the settings in a record, without changing the record. It is safe to repeat at any time; see
  * `shouldRestoreSetting`. A stopped node is skipped, because its start sets them again.
- *
- * @returns the running nodes that failed
  */
 export async function restoreChangedSettings(
   ctx: ObservingContext,
   record: SwitchoverRecord,
-): Promise<{ id: string; error: unknown }[]> {
+): Promise<RestoreSettingsResult> {
   const processes = await ctx.runtime.nodes.inspect();
-  const failures: { id: string; error: unknown }[] = [];
+  const result: RestoreSettingsResult = { remaining: [], errors: [] };
   for (const id of new Set(record.changed.map(({ node }) => node))) {
     const isManaged = findNode(ctx.topology, id) !== null;
     const state = processes.find((each) => each.node === id)?.state;
     if (isManaged && state !== "running" && state !== "unknown") continue;
     await restoreServer(ctx, id, record).catch((error: unknown) => {
-      if (state === "running") failures.push({ id, error });
+      // A frozen or partitioned host returns without a restart.
+      if (isManaged) result.remaining.push(...record.changed.filter(({ node }) => node === id));
+      if (state === "running") result.errors.push(error);
       else ctx.report(describeError(error), { level: "warn", err: error }); // an external server or a lost host may never come back
     });
   }
-  return failures;
+  return result;
 }
 
 async function restoreServer(ctx: ObservingContext, id: string, record: SwitchoverRecord): Promise<void> {

@@ -5,6 +5,7 @@ import type { RedisStatus } from "../../../cluster/snapshot.ts";
 import { SWITCHOVER_FENCE, type SwitchoverRecord } from "./switchover-record.ts";
 import { buildHostsSnapshot } from "../../../../test/support/hosts-snapshot.ts";
 import {
+  canRestoreRemainingSettings,
   evaluateSwitchover,
   isSwitchoverRecent,
   selectFailoverSentinel,
@@ -223,5 +224,32 @@ describe("shouldRestoreSetting", () => {
   it("keeps the configured value if the record is a day old", () => {
     const isRecent = isSwitchoverRecent(topology, record, record.startedAt + 86_400_000);
     expect(shouldRestoreSetting(topology, minReplicas, "0", isRecent)).toBe(false);
+  });
+});
+
+describe("canRestoreRemainingSettings", () => {
+  const leaveFenceOn = (node: string): SwitchoverRecord => ({
+    ...record,
+    state: "undone",
+    changed: [{ node, name: "min-replicas-to-write", previous: "1", temporary: [SWITCHOVER_FENCE] }],
+  });
+  const { snapshot } = buildDefaultCluster();
+
+  it.each(["redis-master", "redis-slave-1"])("restores %s once it responds in its proper role", (node) => {
+    expect(canRestoreRemainingSettings(leaveFenceOn(node), snapshot)).toBe(true);
+  });
+
+  it("leaves the settings of a running switchover", () => {
+    expect(canRestoreRemainingSettings({ ...leaveFenceOn("redis-master"), state: "running" }, snapshot)).toBe(
+      false,
+    );
+  });
+
+  it("keeps the fence of a replaced master that still has that role", () => {
+    const replaced = createSwitchedCluster({}).snapshot;
+    const nodes = replaced.nodes.map((each): RedisStatus =>
+      each.node === "redis-master" ? { ...each, role: "master" } : each,
+    );
+    expect(canRestoreRemainingSettings(leaveFenceOn("redis-master"), { ...replaced, nodes })).toBe(false);
   });
 });

@@ -168,3 +168,22 @@ export function shouldRestoreSetting(
   };
   return String(configured[name]) !== current;
 }
+
+/**
+ * Returns true if a concluded switchover has left settings on a node that responds again. A replaced master must first
+ * become a replica, because one of the settings may be its fence.
+ */
+export function canRestoreRemainingSettings(
+  { state, changed }: SwitchoverRecord,
+  snapshot: Snapshot,
+): boolean {
+  return (
+    state !== "running" &&
+    snapshot.nodes.some(
+      ({ node, state: nodeState, role }) =>
+        changed.some((setting) => setting.node === node) &&
+        nodeState === "up" &&
+        (role === "replica" || node === snapshot.master?.node),
+    )
+  );
+}

@@ -40,6 +40,7 @@ export interface SwitchoverRecord {
   requestedSentinel: NodeId | null;
   /** True if that request is for a coordinated failover. */
   isCoordinated?: boolean;
+  /** The settings that are not restored yet. A concluded switchover keeps those of a node whose host did not answer. */
   changed: OriginalSettingValue[];
   moved: MasterMoveMeasurements | null;
 }

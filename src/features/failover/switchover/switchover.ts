@@ -24,7 +24,11 @@ import type { SwitchoverStepKind, StepExecutors } from "../../../engine/step-exe
 import { runSteps } from "../../../engine/step-runner.ts";
 import { describeVisibleSteps } from "../../../engine/steps.ts";
 import type { Lease } from "../../../state/cluster-store.ts";
-import { concludeSwitchover, saveSwitchoverOutcome } from "./conclude-switchover.ts";
+import {
+  concludeSwitchover,
+  restoreRemainingSettings,
+  saveSwitchoverOutcome,
+} from "./conclude-switchover.ts";
 import { restoreSwitchoverSettings } from "./restore-settings.ts";
 import { moveMaster } from "./move-master.ts";
 import { getWritePauseMs, planSwitchover, type SwitchoverPlan } from "./plan-switchover.ts";
@@ -163,10 +167,11 @@ export async function switchoverUnderHeldLease(
 ): Promise<SwitchoverResult> {
   const ctx = await trustExternalMasterOsUser(baseCtx);
   await concludeInterruptedSwitchover(ctx);
+  await restoreRemainingSettings(ctx);
   const { expect, restartsOldMaster } = request;
   const plan = await prepareSwitchover(ctx, request.to, { expect, restartsOldMaster, holdsLease: true });
   const startedAt = ctx.clock.monotonic();
-  await ctx.runtime.store.write(SWITCHOVER_RECORD, createSwitchoverRecord(ctx, plan, request.reason));
+  await ctx.runtime.store.write(SWITCHOVER_RECORD, await createSwitchoverRecord(ctx, plan, request.reason));
   try {
     await runSteps(ctx, "switchover", lease, plan.steps, {
       executors: switchoverExecutors,
@@ -275,7 +280,13 @@ async function getLastMasterChangeTime(ctx: Context): Promise<number | null> {
   return masterChanges.at(-1)?.time ?? null;
 }
 
-function createSwitchoverRecord(ctx: Context, plan: SwitchoverPlan, reason: string | null): SwitchoverRecord {
+/** The new record takes over the settings that remain from the last switchover. */
+async function createSwitchoverRecord(
+  ctx: Context,
+  plan: SwitchoverPlan,
+  reason: string | null,
+): Promise<SwitchoverRecord> {
+  const last = await ctx.runtime.store.read(SWITCHOVER_RECORD);
   const { from, to, epoch } = plan;
   const startedAt = ctx.clock.now();
   return {
@@ -286,7 +297,7 @@ function createSwitchoverRecord(ctx: Context, plan: SwitchoverPlan, reason: stri
     startedAt,
     state: "running",
     requestedSentinel: null,
-    changed: [],
+    changed: last?.changed ?? [],
     moved: null,
   };
 }
