@@ -33,7 +33,7 @@ const REPLY_TIMEOUT_MS = 5_000;
  * that a defect in them cannot hide itself.
  */
 export async function openConnection(
-  { host, port }: Server,
+  { id, host, port }: Server,
   { username, password, tls }: Credentials,
   replyTimeoutMs = REPLY_TIMEOUT_MS,
 ): Promise<Redis> {
@@ -52,13 +52,15 @@ export async function openConnection(
     protocol: 2,
     disableClientInfo: true,
   });
-  redis.on("error", () => {}); // the pending command rejects too
+  // A pending command rejects too, but only with "Connection is closed".
+  let socketError: unknown;
+  redis.on("error", (error) => (socketError = error));
   try {
     await redis.connect();
     return redis;
   } catch (error) {
     redis.disconnect();
-    throw error;
+    throw new Error(`connecting to ${id}: ${String(socketError ?? error)}`, { cause: error });
   }
 }
 
