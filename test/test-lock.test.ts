@@ -1,41 +1,44 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { buildSync } from "esbuild";
 import { expect, it, onTestFinished } from "vitest";
-import { reservePorts } from "../src/runtimes/local/port-reservation.ts";
 import { repoRoot } from "./repo-files.ts";
 import { acquireTestLock } from "./support/test-lock.ts";
 
-/** Requests a lock that another holds, and returns once the holder has identified itself. */
-async function startWaiting(port: number, holderPid: number | undefined) {
+function createLockDir(): string {
+  const dir = mkdtempSync(join(tmpdir(), "vedette-lock-test-"));
+  onTestFinished(() => rmSync(dir, { recursive: true }));
+  return dir;
+}
+
+/** Requests a lock that another holds, and returns once that has been reported. */
+async function startWaiting(dir: string) {
   const messages: string[] = [];
   let isAcquired = false;
-  const acquired = acquireTestLock((message) => messages.push(message), port).then((release) => {
+  const acquired = acquireTestLock((message) => messages.push(message), dir).then((release) => {
     isAcquired = true;
     release();
   });
-  await expect
-    .poll(() => messages)
-    .toEqual([
-      expect.stringMatching(/^Waiting for another test run/),
-      expect.stringContaining(`process ${holderPid} `),
-    ]);
+  await expect.poll(() => messages).toEqual([expect.stringMatching(/^Waiting for another test run/)]);
   expect(isAcquired).toBe(false);
   return { acquired };
 }
 
 it("makes a second run wait, with a message, until the first releases the lock", async () => {
-  const { first: port } = await reservePorts(1, Date.now());
-  const release = await acquireTestLock(expect.unreachable, port);
-  const { acquired } = await startWaiting(port, process.pid);
+  const dir = createLockDir();
+  const release = await acquireTestLock(expect.unreachable, dir);
+  const { acquired } = await startWaiting(dir);
   release();
   await acquired;
 });
 
 it("releases the lock when its holder is killed", async () => {
-  const { first: port } = await reservePorts(1, Date.now());
+  const dir = createLockDir();
   const contents = `import { acquireTestLock } from "./test/support/test-lock.ts";
-    acquireTestLock(() => {}, ${port}).then(() => { console.log("locked"); process.stdin.resume(); });`;
+    acquireTestLock(() => {}, ${JSON.stringify(dir)}).then(() => { console.log("locked"); process.stdin.resume(); });`;
   const { outputFiles } = buildSync({
     stdin: { contents, resolveDir: repoRoot },
     bundle: true,
@@ -45,7 +48,7 @@ it("releases the lock when its holder is killed", async () => {
   const holder = spawn(process.execPath, ["-e", outputFiles[0]!.text]);
   onTestFinished(() => void holder.kill("SIGKILL"));
   await once(holder.stdout, "data");
-  const { acquired } = await startWaiting(port, holder.pid);
+  const { acquired } = await startWaiting(dir);
   holder.kill("SIGKILL");
   await acquired;
 });

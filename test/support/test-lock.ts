@@ -1,58 +1,45 @@
-import { connect, createServer, type Socket } from "node:net";
-import { getErrorCode } from "../../src/base/errors.ts";
+import { spawn } from "node:child_process";
+import { mkdirSync } from "node:fs";
 
-// The lock is a listening socket. The kernel releases it when its holder exits, even after SIGKILL, and it is the same
-// for every user, checkout and temporary directory.
+// The lock is an `flock` on a directory. The kernel releases it when its holder exits, even after SIGKILL. Unlike a port,
+// it also applies in the network namespace of the test hosts.
 
 /** Each test run sets this variable, so that the runs that its tests start do not wait for the lock. */
 export const LOCK_HELD_VARIABLE = "TEST_LOCK_HELD";
 
-/** Below the ports of the test clusters and the ephemeral ports. */
-const LOCK_PORT = 19_379;
-const HOST = "127.0.0.1";
+/** The same for every user, checkout and `TMPDIR`. */
+const LOCK_DIR = "/tmp/vedette-tests.lock";
 
 /**
- * Waits until no other test run is active on this machine, and takes the lock.
- * @param report receives a message whenever this run starts to wait for another
+ * Waits until no other test run is active on this machine, and takes the lock. Locks nothing outside Linux.
+ * @param report receives a message if this run has to wait
  * @returns a function that releases the lock
  */
 export async function acquireTestLock(
   report: (message: string) => void,
-  port = LOCK_PORT,
+  dir = LOCK_DIR,
 ): Promise<() => void> {
-  for (;;) {
-    const release = await tryListen(port);
-    if (release !== null) return release;
-    report(
-      `Waiting for another test run on this machine, which holds the lock on port ${port}. To run anyway, set ${LOCK_HELD_VARIABLE}=1.`,
-    );
-    await waitForRelease(port, report);
-  }
+  if (process.platform !== "linux") return () => {};
+  mkdirSync(dir, { recursive: true });
+  const release = await runFlock(["--nonblock", dir]);
+  if (release !== null) return release;
+  report(
+    `Waiting for another test run on this machine, which holds ${dir}. To run anyway, set ${LOCK_HELD_VARIABLE}=1.`,
+  );
+  const releaseAfterWait = await runFlock([dir]);
+  if (releaseAfterWait === null)
+    throw new Error(`locking ${dir}: flock has exited; to run anyway, set ${LOCK_HELD_VARIABLE}=1`);
+  return releaseAfterWait;
 }
 
-/** Returns a function that releases the lock, or null if another process holds it. */
-function tryListen(port: number): Promise<(() => void) | null> {
-  const waiters = new Set<Socket>();
-  const server = createServer((socket) => {
-    waiters.add(socket.unref().on("error", () => {})); // a waiting run may be killed
-    socket.write(`The other run is process ${process.pid} in ${process.cwd()}.`);
+/** Returns a function that releases the lock, or null if `flock` exits without it. */
+function runFlock(args: readonly string[]): Promise<(() => void) | null> {
+  // `cat` holds the lock until this process closes the pipe or exits.
+  const child = spawn("flock", [...args, "sh", "-c", "echo locked; exec cat"], {
+    stdio: ["pipe", "pipe", "inherit"],
   });
-  const release = () => {
-    server.close();
-    for (const socket of waiters) socket.destroy();
-  };
   return new Promise((resolve, reject) => {
-    server.once("error", (error) => (getErrorCode(error) === "EADDRINUSE" ? resolve(null) : reject(error)));
-    server.unref().listen(port, HOST, () => resolve(release));
-  });
-}
-
-/** Reports the holder's description of itself, and resolves when the holder closes the connection. */
-function waitForRelease(port: number, report: (message: string) => void): Promise<void> {
-  return new Promise((resolve) => {
-    connect(port, HOST)
-      .on("data", (text) => report(String(text)))
-      .on("error", () => {}) // the holder has exited, and `close` follows
-      .on("close", () => resolve());
+    child.once("error", reject).once("exit", () => resolve(null));
+    child.stdout.once("data", () => resolve(() => void child.stdin.end()));
   });
 }
