@@ -19,6 +19,12 @@ export const KNOWN_DEFECTS = {
     rule: "false-incident",
     detail: /^lost-writes .*\[(DEL|UNLINK) session\]$/,
   },
+  "ahead-by-offset": {
+    input:
+      "a master without a complete AOF is replaced, and only expirations or Sentinel's messages have raised its offset",
+    rule: "false-incident",
+    detail: /^lost-writes \S+ the old master was at least .* ahead in the failover /,
+  },
   "deletions-before-resync": {
     input: "after a clean restart, clients delete keys before the replicas have resynchronized",
     rule: "false-incident",

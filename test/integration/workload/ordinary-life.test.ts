@@ -1,7 +1,8 @@
 import { it } from "vitest";
-import { runCommand } from "../../faults/crash-points/scenario.ts";
+import { runCommand, type Stage } from "../../faults/crash-points/scenario.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
 import { repeatAction, type Action } from "../../workload/actions.ts";
+import type { Server } from "../../workload/cluster-access.ts";
 import { expectTrialToPass, WAIT_OPTIONS, waitForFailover, waitForRoles } from "./workload-trial.ts";
 
 // No client loses anything in these trials, so no incident may say so.
@@ -19,23 +20,26 @@ it("opens no incident for many clients, expiring sessions and cache flushes", as
   });
 });
 
+async function expireKeysInStall(stage: Stage, master: Server): Promise<void> {
+  const { cluster, checker } = stage;
+  await checker.clients.fillServer(master);
+  // The sessions expire before the Sentinels can have replaced the master.
+  const expiresAt = Date.now() + 4_000;
+  await checker.clients.send(master, [{ kind: "save-sessions", first: 1_000, count: 150, expiresAt }]);
+  const resume = cluster.stallNode(master);
+  await waitForFailover(stage, master);
+  await resume();
+  await waitForRoles(stage);
+}
+
 it("opens no incident when keys expire while the master stalls until it is replaced", async () => {
+  await expectTrialToPass({ downAfter: "5s", act: expireKeysInStall }, "expired-keys");
+});
+
+it("opens no incident when keys expire while a master without an AOF stalls until it is replaced", async () => {
   await expectTrialToPass(
-    {
-      downAfter: "5s",
-      async act(stage, master) {
-        const { cluster, checker } = stage;
-        await checker.clients.fillServer(master);
-        // The sessions expire before the Sentinels can have replaced the master.
-        const expiresAt = Date.now() + 4_000;
-        await checker.clients.send(master, [{ kind: "save-sessions", first: 1_000, count: 150, expiresAt }]);
-        const resume = cluster.stallNode(master);
-        await waitForFailover(stage, master);
-        await resume();
-        await waitForRoles(stage);
-      },
-    },
-    "expired-keys",
+    { downAfter: "5s", redisConfig: '{ appendonly: "no" }', act: expireKeysInStall },
+    "ahead-by-offset",
   );
 });
 
