@@ -13,7 +13,8 @@ import {
   assertHostsAvailable,
 } from "../../engine/preconditions.ts";
 import { EXTERNAL_MASTER_RECORD, FAILOVER_PAUSE_RECORD } from "../../state/state-records.ts";
-import { concludeSwitchover, restoreRemainingSettings } from "../failover/switchover/conclude-switchover.ts";
+import { concludeSwitchover } from "../failover/switchover/conclude-switchover.ts";
+import { restoreLeftoverSettings } from "../failover/switchover/restore-settings.ts";
 import { withLease, type Context } from "../../engine/context.ts";
 import { observeCluster } from "../../engine/observe-cluster.ts";
 import {
@@ -164,7 +165,7 @@ export async function bringClusterUp(ctx: Context, options: UpOptions): Promise<
     const steps = await getStartupSteps(ctx, options);
     await runSteps(ctx, "up", lease, steps, { executors: promotionExecutors });
     await concludeSwitchover(ctx); // an interrupted switchover can be concluded now that the cluster is healthy
-    await restoreRemainingSettings(ctx);
+    await restoreLeftoverSettings(ctx);
     return [...steps, ...(await removeStaleSentinelEntries(ctx, lease))];
   });
 }

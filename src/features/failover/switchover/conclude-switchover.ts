@@ -24,12 +24,8 @@ import {
   type SwitchoverRecord,
 } from "./switchover-record.ts";
 import { getReportedMasterIdOrAddress } from "../../../cluster/cluster-view.ts";
-import { restoreChangedSettings, restoreSwitchoverSettings } from "./restore-settings.ts";
-import {
-  canRestoreRemainingSettings,
-  evaluateSwitchover,
-  isSwitchoverRecent,
-} from "./switchover-decision.ts";
+import { restoreChangedSettings, restoreLeftoverSettings } from "./restore-settings.ts";
+import { evaluateSwitchover, isSwitchoverRecent, listRestorableLeftovers } from "./switchover-decision.ts";
 
 /** The outcome of concluding a switchover: rolled back or finished. */
 export type SwitchoverOutcome = "undone" | "finished";
@@ -76,7 +72,7 @@ export async function concludeSwitchover(ctx: Context): Promise<SwitchoverOutcom
 
 /**
  * Concludes a switchover whose process has exited, once the Sentinels have settled it. Takes the lease and
- * checks again, because the command may still be running. Also calls `restoreRemainingSettings` when that has work.
+ * checks again, because the command may still be running. Also calls `restoreLeftoverSettings` when that has work.
  * @returns a sentence that describes what was done, or null if nothing was done
  */
 export async function concludeAbandonedSwitchover(
@@ -84,9 +80,9 @@ export async function concludeAbandonedSwitchover(
   snapshot: Snapshot,
 ): Promise<string | null> {
   const abandoned = await ctx.runtime.store.read(SWITCHOVER_RECORD);
-  if (abandoned !== null && canRestoreRemainingSettings(abandoned, snapshot))
+  if (abandoned !== null && listRestorableLeftovers(abandoned, snapshot).length > 0)
     return withLease(ctx, "switchover recovery", getRecoveryLeaseKind(ctx.topology), async () => {
-      await restoreRemainingSettings(ctx);
+      await restoreLeftoverSettings(ctx);
       return null;
     });
   if (abandoned?.state !== "running" || evaluateSwitchover(abandoned, snapshot).do === "wait") return null;
@@ -103,16 +99,6 @@ export async function concludeAbandonedSwitchover(
     const master = getReportedMasterIdOrAddress(current);
     return master === record.to ? `${subject} was completed` : `${subject} ended with ${master} as master`;
   });
-}
-
-/**
- * Restores the settings that the last switchover left on a node whose host did not answer. The caller holds the lease.
- * @throws {VedetteError} if a running node fails
- */
-export async function restoreRemainingSettings(ctx: ObservingContext): Promise<void> {
-  const record = await ctx.runtime.store.read(SWITCHOVER_RECORD);
-  if (record === null || record.changed.length === 0) return;
-  if (canRestoreRemainingSettings(record, await observeCluster(ctx))) await restoreSwitchoverSettings(ctx);
 }
 
 /**

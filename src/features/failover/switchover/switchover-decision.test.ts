@@ -5,9 +5,9 @@ import type { RedisStatus } from "../../../cluster/snapshot.ts";
 import { SWITCHOVER_FENCE, type SwitchoverRecord } from "./switchover-record.ts";
 import { buildHostsSnapshot } from "../../../../test/support/hosts-snapshot.ts";
 import {
-  canRestoreRemainingSettings,
   evaluateSwitchover,
   isSwitchoverRecent,
+  listRestorableLeftovers,
   selectFailoverSentinel,
   shouldRestoreSetting,
 } from "./switchover-decision.ts";
@@ -225,31 +225,36 @@ describe("shouldRestoreSetting", () => {
     const isRecent = isSwitchoverRecent(topology, record, record.startedAt + 86_400_000);
     expect(shouldRestoreSetting(topology, minReplicas, "0", isRecent)).toBe(false);
   });
+
+  it("keeps the configured value of a leftover, which may be older than the record", () => {
+    expect(shouldRestoreSetting(topology, { ...minReplicas, isLeftover: true }, "0", true)).toBe(false);
+  });
 });
 
-describe("canRestoreRemainingSettings", () => {
-  const leaveFenceOn = (node: string): SwitchoverRecord => ({
-    ...record,
-    state: "undone",
-    changed: [{ node, name: "min-replicas-to-write", previous: "1", temporary: [SWITCHOVER_FENCE] }],
-  });
+describe("listRestorableLeftovers", () => {
+  const fence = {
+    name: "min-replicas-to-write",
+    previous: "1",
+    temporary: [SWITCHOVER_FENCE],
+    isLeftover: true,
+  };
+  const changed = ["redis-master", "redis-slave-1"].map((node) => ({ node, ...fence }));
+  const concluded: SwitchoverRecord = { ...record, state: "undone", changed };
   const { snapshot } = buildDefaultCluster();
 
-  it.each(["redis-master", "redis-slave-1"])("restores %s once it responds in its proper role", (node) => {
-    expect(canRestoreRemainingSettings(leaveFenceOn(node), snapshot)).toBe(true);
+  it("lists the settings of nodes that respond in their proper roles", () => {
+    expect(listRestorableLeftovers(concluded, snapshot)).toEqual(changed);
   });
 
-  it("leaves the settings of a running switchover", () => {
-    expect(canRestoreRemainingSettings({ ...leaveFenceOn("redis-master"), state: "running" }, snapshot)).toBe(
-      false,
-    );
+  it("lists nothing while a switchover is running", () => {
+    expect(listRestorableLeftovers({ ...concluded, state: "running" }, snapshot)).toEqual([]);
   });
 
-  it("keeps the fence of a replaced master that still has that role", () => {
+  it("omits the fence of a replaced master that still has that role", () => {
     const replaced = createSwitchedCluster({}).snapshot;
     const nodes = replaced.nodes.map((each): RedisStatus =>
       each.node === "redis-master" ? { ...each, role: "master" } : each,
     );
-    expect(canRestoreRemainingSettings(leaveFenceOn("redis-master"), { ...replaced, nodes })).toBe(false);
+    expect(listRestorableLeftovers(concluded, { ...replaced, nodes })).toEqual([changed[1]]);
   });
 });

@@ -150,17 +150,17 @@ export function isSwitchoverRecent(
  * Returns true if a setting still has a value that the switchover gave it. Any other value is newer, such as the fence
  * or the priority 0 of a safe start.
  *
- * @param isRecent if false, the configuration may have changed since, and a configured value is kept as well
+ * @param isRecent if false, or for a leftover, the configuration may have changed since, and a configured value is kept as well
  */
 export function shouldRestoreSetting(
   topology: Topology,
-  { node: id, name, temporary }: OriginalSettingValue,
+  { node: id, name, temporary, isLeftover = false }: OriginalSettingValue,
   current: string,
   isRecent: boolean,
 ): boolean {
   if (!temporary.includes(current)) return false;
   const node = findNode(topology, id);
-  if (isRecent || node?.kind !== "redis") return true;
+  if ((isRecent && !isLeftover) || node?.kind !== "redis") return true;
   const configured: Record<string, number> = {
     "replica-priority": node.priority,
     "min-replicas-to-write": node.minReplicas.toWrite,
@@ -170,20 +170,16 @@ export function shouldRestoreSetting(
 }
 
 /**
- * Returns true if a concluded switchover has left settings on a node that responds again. A replaced master must first
- * become a replica, because one of the settings may be its fence.
+ * Returns the settings that a concluded switchover has left on nodes that respond again. A replaced master must first
+ * become a replica, because one of its settings may be its fence.
  */
-export function canRestoreRemainingSettings(
+export function listRestorableLeftovers(
   { state, changed }: SwitchoverRecord,
-  snapshot: Snapshot,
-): boolean {
-  return (
-    state !== "running" &&
-    snapshot.nodes.some(
-      ({ node, state: nodeState, role }) =>
-        changed.some((setting) => setting.node === node) &&
-        nodeState === "up" &&
-        (role === "replica" || node === snapshot.master?.node),
-    )
+  { nodes, master }: Snapshot,
+): OriginalSettingValue[] {
+  if (state === "running") return [];
+  const ready = nodes.filter(
+    (each) => each.state === "up" && (each.role === "replica" || each.node === master?.node),
   );
+  return changed.filter((setting) => ready.some(({ node }) => node === setting.node));
 }

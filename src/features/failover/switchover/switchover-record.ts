@@ -21,6 +21,8 @@ export interface OriginalSettingValue {
   previous: string;
   /** The values that the switchover may set. Any other value was set by another process, and is not replaced. */
   temporary: string[];
+  /** True if the node's host did not answer when the value was to be restored. Only `restoreLeftoverSettings` retries. */
+  isLeftover?: boolean;
 }
 
 /**
@@ -40,7 +42,7 @@ export interface SwitchoverRecord {
   requestedSentinel: NodeId | null;
   /** True if that request is for a coordinated failover. */
   isCoordinated?: boolean;
-  /** The settings that are not restored yet. A concluded switchover keeps those of a node whose host did not answer. */
+  /** The settings that are not restored yet. A concluded switchover keeps only leftovers, which the next one inherits. */
   changed: OriginalSettingValue[];
   moved: MasterMoveMeasurements | null;
 }
@@ -142,8 +144,7 @@ export async function recordSwitchoverSetting(
   const entry = {
     node: id,
     name,
-    previous,
-    ...earlier,
+    previous: earlier?.previous ?? previous,
     temporary: [...(earlier?.temporary ?? []), ...temporary],
   };
   const changed = [...record.changed.filter((each) => each !== earlier), entry];

@@ -24,12 +24,8 @@ import type { SwitchoverStepKind, StepExecutors } from "../../../engine/step-exe
 import { runSteps } from "../../../engine/step-runner.ts";
 import { describeVisibleSteps } from "../../../engine/steps.ts";
 import type { Lease } from "../../../state/cluster-store.ts";
-import {
-  concludeSwitchover,
-  restoreRemainingSettings,
-  saveSwitchoverOutcome,
-} from "./conclude-switchover.ts";
-import { restoreSwitchoverSettings } from "./restore-settings.ts";
+import { concludeSwitchover, saveSwitchoverOutcome } from "./conclude-switchover.ts";
+import { restoreLeftoverSettings, restoreSwitchoverSettings } from "./restore-settings.ts";
 import { moveMaster } from "./move-master.ts";
 import { getWritePauseMs, planSwitchover, type SwitchoverPlan } from "./plan-switchover.ts";
 import {
@@ -167,7 +163,7 @@ export async function switchoverUnderHeldLease(
 ): Promise<SwitchoverResult> {
   const ctx = await trustExternalMasterOsUser(baseCtx);
   await concludeInterruptedSwitchover(ctx);
-  await restoreRemainingSettings(ctx);
+  await restoreLeftoverSettings(ctx);
   const { expect, restartsOldMaster } = request;
   const plan = await prepareSwitchover(ctx, request.to, { expect, restartsOldMaster, holdsLease: true });
   const startedAt = ctx.clock.monotonic();
@@ -280,7 +276,7 @@ async function getLastMasterChangeTime(ctx: Context): Promise<number | null> {
   return masterChanges.at(-1)?.time ?? null;
 }
 
-/** The new record takes over the settings that remain from the last switchover. */
+/** The new record inherits the leftovers of the last switchover, except those of removed nodes. */
 async function createSwitchoverRecord(
   ctx: Context,
   plan: SwitchoverPlan,
@@ -297,7 +293,7 @@ async function createSwitchoverRecord(
     startedAt,
     state: "running",
     requestedSentinel: null,
-    changed: last?.changed ?? [],
+    changed: last?.changed.filter(({ node }) => findNode(ctx.topology, node) !== null) ?? [],
     moved: null,
   };
 }
