@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { Redis } from "ioredis";
 import { afterEach, describe, expect, it } from "vitest";
-import { systemClock, type Clock } from "../../../src/base/clock.ts";
+import { pollUntil, systemClock, type Clock } from "../../../src/base/clock.ts";
 import { evaluateFindings } from "../../../src/cluster/evaluate-findings.ts";
 import { readHistoryFile } from "../../../src/state/history-file.ts";
 import { VedetteError } from "../../../src/base/errors.ts";
@@ -292,7 +292,8 @@ describe("failed switchover", () => {
     await waitFor("the candidate to be frozen", async () => hung, { timeoutMs: 20_000 });
     // Writes are blocked once the fence is set, and resume when it is removed.
     const isFenceSet = async () => (await getSetting("redis-master", "min-replicas-to-write")) !== "0";
-    await waitFor("the switchover to fence the master", isFenceSet, { timeoutMs: 20_000, intervalMs: 5 });
+    // allow-poll: a missing fence is a failed safety assertion, which the seeded defect `switchover-unfenced` expects
+    expect(await pollUntil(isFenceSet, { timeoutMs: 20_000, intervalMs: 5 })).toBe(true);
     const isFenceRemoved = async () => (await getSetting("redis-master", "min-replicas-to-write")) === "0";
     await waitFor("the switchover to lift the fence", isFenceRemoved, {
       timeoutMs: 30_000,
