@@ -70,6 +70,8 @@ export async function checkArchive(
   if (archived.code !== 0) return fail(`backup archive failed: ${archived.err}`);
   const spans = parseArchiveSpans((await operator.run(["backup", "list", "--json"])).out);
   const seconds = listMissingSeconds(period, []);
+  if (!spans.some(({ until }) => until >= seconds.at(-1)!))
+    return fail(`the archive has stopped: it has nothing since ${formatSecond(seconds.at(-1)!)}`);
   const missing = listMissingSeconds(period, spans);
   if (missing.length > 0)
     return fail(

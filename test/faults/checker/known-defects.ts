@@ -45,7 +45,7 @@ export const KNOWN_DEFECTS = {
     input:
       "users log out after a backup, another database is flushed, and the advice restores every missing key",
     rule: "revived-key",
-    detail: /^after `restore .*--keys \*`/,
+    detail: /^after `restore .*--keys \*`.*: session:\d+ is /,
   },
   "rewrites-outrun-archive": {
     input: "the write rate makes a node rewrite its AOF more than once between two archive runs",

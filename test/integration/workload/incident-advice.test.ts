@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
 import { runCommand, type Stage } from "../../faults/crash-points/scenario.ts";
-import { repeatAction, type Action } from "../../workload/actions.ts";
+import { getKeyPrefix, getReceipt, listChanges, repeatAction, type Action } from "../../workload/actions.ts";
 import { withServer, type Server } from "../../workload/cluster-access.ts";
 import { expectTrialToPass, waitForFailover, waitForRoles } from "./workload-trial.ts";
 
@@ -26,12 +26,21 @@ async function loseWrites(stage: Stage, master: Server, write: () => Promise<unk
 }
 
 it("replays lost writes without harm", async () => {
+  let receipts: string[] = [];
   const { answers } = await expectTrialToPass({
     downAfter: "5s",
     async act(stage, master) {
       const { clients } = stage.checker;
       await clients.fillServer(master);
-      await loseWrites(stage, master, () => clients.writeBatch(master, 100, 0));
+      await loseWrites(stage, master, async () => {
+        const writes = await clients.send(master, repeatAction(100, { kind: "count" }), 0);
+        // A replay may skip a transaction whose keys have changed since, but nothing else touches a bare receipt.
+        receipts = writes.filter((write) => listChanges(write).length === 0).map(getReceipt);
+      });
+    },
+    expectValues(values) {
+      expect(receipts).not.toEqual([]);
+      expect(receipts.filter((receipt) => !values.has(receipt))).toEqual([]);
     },
   });
   expect(answers).toEqual([{ answer: "lost", hasLostWrites: true }]);
@@ -67,6 +76,9 @@ it("brings back a database that was flushed by mistake, but no session that was 
           { kind: "log-out", first: 1_000, count: 100 },
           { kind: "flush-cache", isMistake: true },
         ]);
+      },
+      expectValues(values) {
+        expect([...values.keys()].filter((key) => getKeyPrefix(key) === "page").length).toBeGreaterThan(100);
       },
     },
     "unfiltered-key-restore",

@@ -10,7 +10,7 @@ import { expectTrialToPass, WAIT_OPTIONS, waitForFailover, waitForRoles } from "
 it("opens no incident for many clients, expiring sessions and cache flushes", async () => {
   await expectTrialToPass({
     yaml: "backup: { cacheDatabases: [1] }\n",
-    workload: { fillBytes: 4 * 1024 * 1024, bytesPerSecond: 256 * 1024, clients: 50, cacheFlushMs: 4_000 },
+    workload: { fillBytes: 4 * 1024 * 1024, bytesPerSecond: 64 * 1024, clients: 50, cacheFlushMs: 4_000 },
     eventCount: 0,
     quietMs: 20_000,
     async act(stage, master) {

@@ -12,6 +12,7 @@ import { createSeededRandom } from "../../support/seeded-random.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
 import type { WorkloadShape } from "../../workload/application.ts";
 import { findMaster, requireMaster, type Server } from "../../workload/cluster-access.ts";
+import { readData } from "../../workload/read-data.ts";
 
 export const WAIT_OPTIONS = { timeoutMs: 90_000, intervalMs: 250 };
 
@@ -28,6 +29,8 @@ export interface WorkloadTrial extends CheckOptions {
   workload?: Partial<WorkloadShape>;
   /** Acts on an empty cluster without running clients. The clients start afterward, and the checker follows. */
   act(stage: Stage, master: Server): Promise<void>;
+  /** Asserts on the master's values once the checker has followed the advice, because its rules only forbid harm. */
+  expectValues?(values: ReadonlyMap<string, string>): void;
 }
 
 /**
@@ -79,7 +82,10 @@ ${getSelectedServer(process.env)?.yaml ?? ""}${yaml}`;
         const recovery = await checker.operator.recover();
         if (recovery.length > 0) return recovery;
         checker.clients.start();
-        return checker.check({ quietMs: QUIET_MS, ...settings });
+        const violations = await checker.check({ quietMs: QUIET_MS, ...settings });
+        if (violations.length === 0)
+          settings.expectValues?.((await readData(cluster, await requireMaster(cluster))).values);
+        return violations;
       });
     },
   };
