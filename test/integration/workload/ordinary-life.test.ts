@@ -38,7 +38,12 @@ it("opens no incident when keys expire while the master stalls until it is repla
 
 it("opens no incident when keys expire while a master without an AOF stalls until it is replaced", async () => {
   await expectTrialToPass(
-    { downAfter: "5s", redisConfig: '{ appendonly: "no" }', act: expireKeysInStall },
+    {
+      downAfter: "5s",
+      // The supervisor sees the old master's offset only until the resync.
+      redisConfig: '{ appendonly: "no", repl-diskless-sync-delay: 5 }',
+      act: expireKeysInStall,
+    },
     "ahead-by-offset",
   );
 });
