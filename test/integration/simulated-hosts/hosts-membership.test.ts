@@ -101,17 +101,16 @@ it("runs or refuses each operation while a host is unreachable", async () => {
   for (const command of ["restart", "upgrade", "sentinel reset", "pause --for 1m", "stop redis-c"])
     await expectRefusal(`${command} --exclude-host c --yes`, "host c is excluded");
 
-  const commands = [
-    "up",
-    "reinit redis-b",
-    "switchover",
-    "restart redis-a",
-    "stop redis-a",
-    "start redis-a",
-    "down",
-    "up",
-  ];
-  for (const command of commands) await runOk(hosts, "a", ...command.split(" "), "--exclude-host", "c");
+  const toArgs = (command: string) => [...command.split(" "), "--exclude-host", "c"];
+  for (const command of ["up", "reinit redis-b"]) await runOk(hosts, "a", ...toArgs(command));
+  // The Sentinels learn at their next poll that the only replica is in sync again.
+  const planSwitchover = () => hosts.run("a", ...toArgs("switchover --dry-run"));
+  await waitFor("a possible switchover", async () => (await planSwitchover()).code === 0, {
+    timeoutMs: 30_000,
+    describeState: planSwitchover,
+  });
+  for (const command of ["switchover", "restart redis-a", "stop redis-a", "start redis-a", "down", "up"])
+    await runOk(hosts, "a", ...toArgs(command));
   const ctx = hosts.openContext("a", ["c"]);
   expect(await queryNode(ctx, "redis-b", "GET", "key")).toBe("value");
   // durability: confirmed needs one of the two replicas. The master counts it once per second.
