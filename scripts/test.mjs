@@ -67,6 +67,8 @@ async function runVitest(areas, args) {
   if (tempDir !== null) env.TMPDIR = tempDir;
   const projects = areas.map((area) => `--project=${area}`);
   const vitest = spawn("node_modules/.bin/vitest", ["run", ...projects, ...args], { env, stdio: "inherit" });
+  // Ctrl-C reaches the whole process group, but `make` passes SIGTERM only to this process.
+  process.once("SIGTERM", () => vitest.kill());
   const passed = (await once(vitest, "close"))[0] === 0;
   if (passed && tempDir !== null) rmSync(tempDir, { recursive: true, force: true });
   return passed;
