@@ -2,7 +2,6 @@ import { it } from "vitest";
 import { runCommand, type Stage } from "../../faults/crash-points/scenario.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
 import { parseArchiveSpans } from "../../faults/checker/archive-rule.ts";
-import type { Server } from "../../workload/cluster-access.ts";
 import { expectTrialToPass, WAIT_OPTIONS } from "./workload-trial.ts";
 
 /** With the default limits of 64 MB and one minute, 4 MB/s gives as many rewrites per archive run as 400 kB/s does here. */
@@ -10,11 +9,14 @@ const SCALED_DOWN = {
   redisConfig: "{ auto-aof-rewrite-min-size: 1mb }",
   yaml: "backup: { pointInTime: true, archiveInterval: 10s }\n",
   quietMs: 35_000,
-  async act(stage: Stage, master: Server) {
-    await stage.checker.clients.fillServer(master);
-    const hasArchive = async () =>
-      parseArchiveSpans(await runCommand(stage, "backup", "list", "--json")).length > 0;
-    await waitFor("the first archive run", hasArchive, { ...WAIT_OPTIONS, intervalMs: 2_000 });
+  async act(stage: Stage) {
+    const listBackups = () => runCommand(stage, "backup", "list", "--json");
+    const hasArchive = async () => parseArchiveSpans(await listBackups()).length > 0;
+    await waitFor("the first archive run", hasArchive, {
+      ...WAIT_OPTIONS,
+      intervalMs: 2_000,
+      describeState: listBackups,
+    });
   },
 };
 

@@ -31,7 +31,6 @@ it("replays lost writes without harm", async () => {
     downAfter: "5s",
     async act(stage, master) {
       const { clients } = stage.checker;
-      await clients.fillServer(master);
       await loseWrites(stage, master, async () => {
         const writes = await clients.send(master, repeatAction(100, { kind: "count" }), 0);
         // A replay may skip a transaction whose keys have changed since, but nothing else touches a bare receipt.
@@ -52,7 +51,6 @@ it("replays no status of a lost job whose creation it skips", async () => {
       downAfter: "5s",
       async act(stage, master) {
         const { clients } = stage.checker;
-        await clients.fillServer(master);
         await loseWrites(stage, master, async () => {
           const jobs = await clients.send(master, repeatAction(50, { kind: "enqueue-job" }), 0);
           const starts = jobs.map(({ number }): Action => ({ kind: "start-job", job: number }));
@@ -70,7 +68,6 @@ it("brings back a database that was flushed by mistake, but no session that was 
       workload: { fillBytes: 1024 * 1024, bytesPerSecond: 0 },
       async act(stage, master) {
         const { clients } = stage.checker;
-        await clients.fillServer(master);
         await runCommand(stage, "backup");
         await clients.send(master, [
           { kind: "log-out", first: 1_000, count: 100 },

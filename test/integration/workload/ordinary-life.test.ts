@@ -13,8 +13,7 @@ it("opens no incident for many clients, expiring sessions and cache flushes", as
     workload: { fillBytes: 4 * 1024 * 1024, bytesPerSecond: 64 * 1024, clients: 50, cacheFlushMs: 4_000 },
     eventCount: 0,
     quietMs: 20_000,
-    async act(stage, master) {
-      await stage.checker.clients.fillServer(master);
+    async act(stage) {
       await runCommand(stage, "backup");
     },
   });
@@ -22,7 +21,6 @@ it("opens no incident for many clients, expiring sessions and cache flushes", as
 
 async function expireKeysInStall(stage: Stage, master: Server): Promise<void> {
   const { cluster, checker } = stage;
-  await checker.clients.fillServer(master);
   // The sessions expire before the Sentinels can have replaced the master.
   const expiresAt = Date.now() + 4_000;
   await checker.clients.send(master, [{ kind: "save-sessions", first: 1_000, count: 150, expiresAt }]);
@@ -52,6 +50,7 @@ it("opens no incident when clients delete keys after a clean restart, before the
   await expectTrialToPass(
     {
       redisConfig: "{ repl-diskless-sync-delay: 5 }",
+      workload: { fillBytes: 0 },
       async act(stage, master) {
         const { clients } = stage.checker;
         const jobs = await clients.send(master, repeatAction(1_000, { kind: "enqueue-job" }));
@@ -60,7 +59,11 @@ it("opens no incident when clients delete keys after a clean restart, before the
         const tryToFinish = () => clients.send(master, [finish], 0).catch(() => null);
         await Promise.all([
           runCommand(stage, "up"),
-          waitFor("the first write after the start", tryToFinish, { ...WAIT_OPTIONS, intervalMs: 20 }),
+          waitFor("the first write after the start", tryToFinish, {
+            ...WAIT_OPTIONS,
+            intervalMs: 20,
+            describeState: () => clients.writes.at(-1),
+          }),
         ]);
       },
     },
@@ -73,7 +76,6 @@ it("opens no incident when workers finish the jobs that the last backup has", as
     {
       async act(stage, master) {
         const { clients } = stage.checker;
-        await clients.fillServer(master);
         await clients.send(master, repeatAction(40, { kind: "enqueue-job" }));
         await runCommand(stage, "backup");
       },

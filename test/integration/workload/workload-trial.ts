@@ -27,7 +27,7 @@ export interface WorkloadTrial extends CheckOptions {
   /** Additional keys of `vedette.yaml`. */
   yaml?: string;
   workload?: Partial<WorkloadShape>;
-  /** Acts on an empty cluster without running clients. The clients start afterward, and the checker follows. */
+  /** Acts on a filled cluster. Its clients start afterward, unless this calls `stage.checker.clients.start`. */
   act(stage: Stage, master: Server): Promise<void>;
   /** Asserts on the master's values once the checker has followed the advice, because its rules only forbid harm. */
   expectValues?(values: ReadonlyMap<string, string>): void;
@@ -58,13 +58,19 @@ export function waitForFailover({ cluster }: Stage, master: Server): Promise<Ser
     const current = await findMaster(cluster);
     return current?.id !== master.id && current;
   };
-  return waitFor(`the replacement of ${master.id}`, findNewMaster, WAIT_OPTIONS);
+  return waitFor(`the replacement of ${master.id}`, findNewMaster, {
+    ...WAIT_OPTIONS,
+    describeState: () => listRoleProblems(cluster),
+  });
 }
 
 /** Waits until every node replicates from the master. */
 export async function waitForRoles({ cluster }: Stage): Promise<void> {
   const hasRoles = async () => (await listRoleProblems(cluster)).length === 0;
-  await waitFor("all nodes to follow one master", hasRoles, WAIT_OPTIONS);
+  await waitFor("all nodes to follow one master", hasRoles, {
+    ...WAIT_OPTIONS,
+    describeState: () => listRoleProblems(cluster),
+  });
 }
 
 function createTrial(settings: WorkloadTrial): Trial {
@@ -78,7 +84,10 @@ ${getSelectedServer(process.env)?.yaml ?? ""}${yaml}`;
       const cluster = await LocalCluster.create(clusterYaml);
       return withStage({ cluster, context, random: createSeededRandom(1), workload }, async (stage) => {
         const { checker } = stage;
-        await settings.act(stage, await requireMaster(cluster));
+        const master = await requireMaster(cluster);
+        await checker.clients.fillServer(master);
+        await settings.act(stage, master);
+        await checker.clients.stop();
         const recovery = await checker.operator.recover();
         if (recovery.length > 0) return recovery;
         checker.clients.start();
