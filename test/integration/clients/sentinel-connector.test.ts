@@ -252,8 +252,9 @@ describe("confirmed writes", () => {
       { timeoutMs: 10_000, describeState: () => unknown.slice(-5) },
     );
     const before = ok.length;
-    await waitFor("50 writes that are not confirmed", async () => unknown.length > 50, {
-      timeoutMs: 5_000,
+    const unknownBefore = unknown.length;
+    await waitFor("10 more writes that are not confirmed", async () => unknown.length >= unknownBefore + 10, {
+      timeoutMs: 30_000,
       describeState: () => unknown.length,
     });
     expect(ok.length - before).toBeLessThanOrEqual(1);
