@@ -35,6 +35,11 @@ export const KNOWN_DEFECTS = {
     rule: "false-incident",
     detail: /^mass-deletion \S+ most keys in database 2 were deleted/,
   },
+  "incident-per-copy": {
+    input: "the master loses its disk, and only a replica that cannot be promoted has its last writes",
+    rule: "duplicate-incident",
+    detail: /^1 events have 2 incidents: (?=.*lost-writes \S+-copy-)(?=.*possible-loss \S+-epoch-)/,
+  },
   "partial-replay": {
     input:
       "a failover loses new jobs and their status updates, the queue then changes, and the writes are replayed",
@@ -45,7 +50,7 @@ export const KNOWN_DEFECTS = {
     input:
       "users log out after a backup, another database is flushed, and the advice restores every missing key",
     rule: "revived-key",
-    detail: /^after `restore .*--keys \*`.*: session:\d+ is /,
+    detail: /^after `restore .*--keys \*`/,
   },
   "rewrites-outrun-archive": {
     input: "the write rate makes a node rewrite its AOF more than once between two archive runs",

@@ -11,7 +11,7 @@ export interface LastCopyScenario {
   /** The settings of individual nodes, as a flow mapping for `redis.nodes`. */
   nodesYaml?: string;
   /** Injects the faults into a cluster that has its initial keys, and no running clients. */
-  inject(stage: Stage): Promise<void>;
+  inject: (stage: Stage) => Promise<void>;
 }
 
 const LARGE_VALUE_BYTES = 100_000;

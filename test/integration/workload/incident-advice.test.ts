@@ -1,5 +1,6 @@
 import { expect, it } from "vitest";
 import { runCommand, type Stage } from "../../faults/crash-points/scenario.ts";
+import { LAST_COPY_SCENARIOS } from "../../faults/last-copy/scenarios.ts";
 import { getKeyPrefix, getReceipt, listChanges, repeatAction, type Action } from "../../workload/actions.ts";
 import { withServer, type Server } from "../../workload/cluster-access.ts";
 import { expectTrialToPass, waitForFailover, waitForRoles } from "./workload-trial.ts";
@@ -43,6 +44,12 @@ it("replays lost writes without harm", async () => {
     },
   });
   expect(answers).toEqual([{ answer: "lost", hasLostWrites: true }]);
+});
+
+it("opens one incident for lost writes that only a replica has", async () => {
+  const { nodesYaml = "{}", inject } = LAST_COPY_SCENARIOS.find(({ name }) => name === "replica-ahead")!;
+  // The second incident opens only after the supervisor has waited for evidence.
+  await expectTrialToPass({ downAfter: "5s", nodesYaml, quietMs: 25_000, act: inject }, "incident-per-copy");
 });
 
 it("replays no status of a lost job whose creation it skips", async () => {

@@ -22,6 +22,8 @@ const QUIET_MS = 10_000;
 export interface WorkloadTrial extends CheckOptions {
   /** The value of `redis.config`, as a flow mapping. */
   redisConfig?: string;
+  /** The value of `redis.nodes`, as a flow mapping. */
+  nodesYaml?: string;
   /** The default is longer than any stall of a busy host. */
   downAfter?: string;
   /** Additional keys of `vedette.yaml`. */
@@ -74,8 +76,8 @@ export async function waitForRoles({ cluster }: Stage): Promise<void> {
 }
 
 function createTrial(settings: WorkloadTrial): Trial {
-  const { redisConfig = "{}", downAfter = "20s", yaml = "", workload = {} } = settings;
-  const clusterYaml = `redis: { config: ${redisConfig} }
+  const { redisConfig = "{}", nodesYaml = "{}", downAfter = "20s", yaml = "", workload = {} } = settings;
+  const clusterYaml = `redis: { config: ${redisConfig}, nodes: ${nodesYaml} }
 sentinel: { downAfter: ${downAfter}, failoverTimeout: 10s, periods: { info: 1s, publish: 1s, tilt: 5s } }
 ${getSelectedServer(process.env)?.yaml ?? ""}${yaml}`;
   return {
