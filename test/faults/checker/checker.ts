@@ -185,7 +185,10 @@ export class Checker {
         const evidence = await this.collectEvidence(reports.keys);
         return { reports, evidence, violations: checkWrites(evidence) };
       },
-      (last) => last.violations.length !== 1 || last.violations[0]!.rule !== "unreported-loss",
+      (last) => {
+        const rules = last.violations.map(({ rule }) => rule);
+        return rules.includes("lost-write") || !rules.includes("unreported-loss");
+      },
       { ...SETTLE_OPTIONS, intervalMs: 4_000 },
     );
     const { writes, values, baseline } = evidence;
