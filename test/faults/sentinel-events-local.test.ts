@@ -1,3 +1,5 @@
+import { spawnSync } from "node:child_process";
+import { join } from "node:path";
 import { expect, it } from "vitest";
 import { createSeededRandom } from "../support/seeded-random.ts";
 import { Checker } from "./checker/checker.ts";
@@ -12,6 +14,14 @@ const VARIANTS = [
   { name: "a majority, with the supervisor", replicas: 1, hasSupervisor: true },
   { name: "all replicas, without the supervisor", replicas: 2, hasSupervisor: false },
 ];
+
+/** A node keeps only three safety copies, and can be replaced more often here. An operator would have to save them too. */
+function saveSafetyCopies({ topology }: LocalCluster): void {
+  for (const { dataDir } of topology.redis.nodes) {
+    // This fails harmlessly for a node without a copy.
+    spawnSync("cp", ["-R", `${dataDir}/held/copies/.`, join(dataDir, "../saved-copies")]);
+  }
+}
 
 function createTrial(variant: (typeof VARIANTS)[number], { seed, server }: RunOptions): Trial {
   return {
@@ -29,7 +39,10 @@ function createTrial(variant: (typeof VARIANTS)[number], { seed, server }: RunOp
           checker,
           replicas,
           log,
-          interrupt: async (master) => cluster.stallNode(master),
+          interrupt: async (master) => {
+            saveSafetyCopies(cluster);
+            return cluster.stallNode(master);
+          },
         });
       } finally {
         await cluster.destroy(artifactDir);
