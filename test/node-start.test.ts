@@ -82,6 +82,7 @@ esac
 `;
 
 const REDIS_SERVER_STUB = `#!/bin/sh
+[ "$1" != --version ] || exec echo 'Redis server v=7.0.15'
 printf '%s\\n' "$@" -- >>"$FAKE/started"
 exec sleep 60
 `;

@@ -329,6 +329,7 @@ watch_files() {
   info='' interval=1 sections='server persistence replication stats keyspace'
   while sleep "$interval" && is_server_alive; do
     check_held_files
+    trust_own_rewrite
     # A scan is expensive, and a server that has replied keeps its port.
     [ -n "$info" ] || { enable_listener_check; scan_listeners; }
     interval=1

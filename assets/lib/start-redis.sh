@@ -241,7 +241,7 @@ exec_redis() {
   # A master continues with its files, and its observer tries again.
   [ "$role" = replica ] || hold_files_for_start || log_message "cannot hold its files in $held_dir"
   # The first sync finds a failing disk while the records of the last stop still exist.
-  { sync_directories && choose_data_file "$role" && choose_load_options "$role" && record_start "$role" "$master_address" "$start_epoch"; } ||
+  { sync_directories && choose_data_file "$role" && choose_load_options "$role" && check_aof_base && record_start "$role" "$master_address" "$start_epoch"; } ||
     { wait_after_record_failure; return; }
   label_rdb_start
   assign_data_id

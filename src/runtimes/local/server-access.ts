@@ -155,7 +155,7 @@ function createProcessAccess(paths: StatePaths, root: string): ServerAccess["pro
     },
     signal: async (pid, name) => signalProcess(pid, name),
     killGroup: async (pid) => void tryOrNull(() => process.kill(-pid, "SIGKILL")),
-    getProgress: async (pid) => readLoadOrSaveProgress(pid),
+    getProgress: async (pid) => readLoadOrSaveProgress(findServerPid(pid) ?? pid),
     isAppendingToAof: async (pid, name) => isAppendingToAof(findServerPid(pid) ?? pid, name),
     identifyBinary: async (pid) => identifyRunningBinary(pid),
     probeHttp: (target) =>

@@ -63,6 +63,7 @@ export function findLoggedExitReason(log: readonly LogLine[]): LoggedExitReason 
   const event = parseScriptEvent(lines.at(-1));
   if (event?.token === "fatal")
     return { message: shortenMessage(event.text), configLine: null, isFromScript: true };
+  if (event?.token === "fatal:data") return { message: shortenMessage(event.text), configLine: null };
   const last = lines.at(-1)?.message ?? "";
   if (PRE_START_ERROR.test(last)) return { message: shortenMessage(last), configLine: null };
   const startIndex = lines.findLastIndex((line) => isStartLine(line) || SHUTDOWN_PATTERN.test(line.message));

@@ -14,6 +14,7 @@ const WAIT_CAUSES = [
 export const SCRIPT_EVENTS = [
   "starting", // the last line before the script executes the server
   "fatal", // the script exits without starting a server
+  "fatal:data", // the same, because the server must not load its data
   "waiting",
   ...WAIT_CAUSES.map((cause) => `waiting:${cause}` as const),
   // A pod's container runs without a server.

@@ -27,13 +27,15 @@ export function readLoadOrSaveProgress(pid: number): Progress | null {
 
 /**
  * Finds the Redis or Valkey server among a process and its descendants, since a container's main process is
- * an init. Returns null if the server's files are not readable, because a loading server could then not be
- * distinguished from a hung one.
+ * an init. Until the server starts, it may find the RDB checker that the start script runs. Returns null if the
+ * server's files are not readable, because a loading server could then not be distinguished from a hung one.
  */
 export function findServerPid(pid: number): number | null {
   return tryOrNull(() => {
     readlinkSync(`/proc/${pid}/cwd`);
-    if (/^(?:redis|valkey)-server$/m.test(readFileSync(`/proc/${pid}/comm`, "utf8"))) return pid;
+    // The kernel shortens the name to 15 characters.
+    if (/^(?:redis|valkey)-(?:server|check-rdb?)$/m.test(readFileSync(`/proc/${pid}/comm`, "utf8")))
+      return pid;
     const children = readFileSync(`/proc/${pid}/task/${pid}/children`, "utf8").match(/\d+/g) ?? [];
     return children.map((child) => findServerPid(Number(child))).find((found) => found !== null) ?? null;
   });
