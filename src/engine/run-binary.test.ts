@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, it } from "vitest";
 import { VedetteError } from "../base/errors.ts";
-import { runBinary } from "./run-binary.ts";
+import { requireSuccessfulExit, runBinary } from "./run-binary.ts";
 import { waitFor } from "../../test/support/wait-timeout.ts";
 
 const runNodeScript = (script: string, options = {}) =>
@@ -21,6 +21,13 @@ it("reports the exit status and the last output lines on failure", async () => {
   await expect(runBinary("trying", { path: "/no/such/program", args: [] }, [])).rejects.toThrow(
     "trying: running program",
   );
+});
+
+it("fails if the output is cut, even after a successful exit", async () => {
+  const print = `process.stdout.write("x".repeat(${32 * 2 ** 20 + 1}))`;
+  await expect(runNodeScript(print)).rejects.toThrow("its output exceeds the size limit");
+  const result = { code: 0, exitSignal: null, stdout: "", stderr: "", isCut: true };
+  expect(() => requireSuccessfulExit("trying", "node", result)).toThrow("its output exceeds the size limit");
 });
 
 it("does not pass REDISCLI_AUTH to the process", async () => {

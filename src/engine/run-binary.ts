@@ -15,7 +15,7 @@ const MAX_OUTPUT_CHARS = 32 * 1024 * 1024;
 
 /** A binary has run, and has failed or was killed. */
 export class BinaryFailedError extends VedetteError {
-  /** The complete output. The message has only its last lines. */
+  /** The output. The message has only its last lines. */
   readonly stdout: string;
 
   constructor(message: string, stdout: string) {
@@ -46,11 +46,12 @@ export async function runBinary(
   const { REDISCLI_AUTH: _, ...env } = process.env;
   const { path } = binary;
   const child = spawn(path, [...binary.args, ...args], { env, stdio: ["ignore", "pipe", "pipe"] });
-  const output = { stdout: "", stderr: "" };
-  const capture = (stream: keyof typeof output) =>
+  const output = { stdout: "", stderr: "", isCut: false };
+  const capture = (stream: "stdout" | "stderr") =>
     child[stream].setEncoding("utf8").on("data", (text: string) => {
-      if (output[stream].length + text.length <= MAX_OUTPUT_CHARS) output[stream] += text;
-      else child.kill("SIGKILL");
+      output.isCut ||= output[stream].length + text.length > MAX_OUTPUT_CHARS;
+      if (output.isCut) child.kill("SIGKILL");
+      else output[stream] += text;
     });
   capture("stdout");
   capture("stderr");
@@ -78,10 +79,13 @@ export async function runBinary(
 
 /**
  * Returns the stdout of the binary at `path`.
- * @throws {BinaryFailedError} with its last output lines if it has failed
+ * @throws {BinaryFailedError} with its last output lines if it has failed. Incomplete output is a failure too, even
+ *   if the binary exited before it could be killed.
  */
 export function requireSuccessfulExit(activity: string, path: string, result: ProgramResult): string {
-  const { code, exitSignal, stdout } = result;
+  const { code, exitSignal, stdout, isCut } = result;
+  if (isCut === true)
+    throw new BinaryFailedError(`${activity}: ${basename(path)}: its output exceeds the size limit`, stdout);
   if (code === 0) return stdout;
   const failure = exitSignal === null ? `exit code ${code}` : `killed by ${exitSignal}`;
   throw new BinaryFailedError(`${activity}: ${basename(path)}: ${failure}${formatLastLines(result)}`, stdout);

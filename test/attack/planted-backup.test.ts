@@ -20,14 +20,48 @@ const encodeAofCommand = (...args: string[]) =>
 
 const hashSha256 = (bytes: Buffer) => createHash("sha256").update(bytes).digest("hex");
 
-/** Writes a copy of a backup with commands appended to its data and a valid manifest, and returns its ID. */
+/** Returns the data of an RDB file with commands after it. */
+type Forgery = (data: Buffer, commands: Buffer) => Buffer;
+
+function encodeAuxField(value: string): Buffer {
+  const field = Buffer.from(`\xfa\x01x\0\0${value}`, "latin1");
+  field.writeUInt16BE(0x4000 + value.length, 3); // a length of 14 bits
+  return field;
+}
+
+/**
+ * Adds metadata that imitates the result of `redis-check-rdb`, and claims that the data extends to the end of the file.
+ * @param padding more metadata after that, in bytes, which pushes the real result out of a limited output
+ */
+function imitateCheckResult(padding: number): Forgery {
+  return (data, commands) => {
+    const build = (size: number) => {
+      const offset = String(size).padStart(12, "0");
+      const text = `\n[offset ${offset}] \\o/ RDB looks OK! \\o/\n[info] 1 keys read\n[info] 0 already expired\n`;
+      // The checker quotes about 1,000 characters of each field.
+      const filler = Array.from({ length: Math.ceil(padding / 900) }, () => "x".repeat(900));
+      const fields = [text, ...filler].map(encodeAuxField);
+      const disabledChecksum = Buffer.alloc(8);
+      return Buffer.concat([
+        data.subarray(0, -9),
+        ...fields,
+        data.subarray(-9, -8),
+        disabledChecksum,
+        commands,
+      ]);
+    };
+    return build(build(0).length);
+  };
+}
+
+/** Writes a forged copy of a backup with a valid manifest, and returns its ID. */
 function plantBackup(
   { topology }: LiveCluster,
   { id, file, ...real }: BackupManifest,
-  commands: string,
+  forge: (data: Buffer) => Buffer,
 ): string {
   const data = gunzipSync(readFileSync(join(topology.backup.dir, file)));
-  const bytes = Buffer.concat([data, Buffer.from(commands)]);
+  const bytes = forge(data);
   const forged = { id: `${id}-9`, file: `${id}-9.rdb`, bytes: bytes.length, sha256: hashSha256(bytes) };
   const rdb = { bytes: bytes.length, sha256: hashSha256(bytes) };
   writeFileSync(join(topology.backup.dir, forged.file), bytes);
@@ -38,7 +72,11 @@ function plantBackup(
   return forged.id;
 }
 
-it("refuses to restore a forged backup that would create an administrator", async () => {
+it.each<[string, Forgery, string]>([
+  ["commands after its data", (...parts) => Buffer.concat(parts), "extra bytes after its data"],
+  ["an imitated check result", imitateCheckResult(0), "the file may be forged"],
+  ["an imitated check result and padding", imitateCheckResult(32 * 2 ** 20), "output exceeds the size limit"],
+])("refuses to restore a backup with %s, which would create an administrator", async (_, forge, refusal) => {
   const cluster = shared();
   await cluster.waitForConvergence();
   await cluster.writeReplicated("shop:1", "one");
@@ -54,7 +92,9 @@ it("refuses to restore a forged backup that would create an administrator", asyn
     "&*",
     "+@all",
   );
-  const id = plantBackup(cluster, JSON.parse(out) as BackupManifest, createAdminCommand);
+  const id = plantBackup(cluster, JSON.parse(out) as BackupManifest, (data) =>
+    forge(data, Buffer.from(createAdminCommand)),
+  );
   const { code, err } = await run("restore", id, "--yes");
   const connectOptions = {
     username: "thief",
@@ -70,6 +110,6 @@ it("refuses to restore a forged backup that would create an administrator", asyn
   };
   for (const node of cluster.topology.redis.nodes)
     await expect(readPasswordAsAttacker(node)).rejects.toMatchObject({ kind: "auth" });
-  expect([code, err]).toEqual([1, expect.stringContaining("extra bytes after its data")]);
+  expect([code, err]).toEqual([1, expect.stringContaining(refusal)]);
   expect(await cluster.call(await cluster.getMaster(), "GET", "shop:1")).toBe("one");
 });

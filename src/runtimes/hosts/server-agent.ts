@@ -137,6 +137,7 @@ const REPLIES: ReplySchemas = {
       exitSignal: TEXT.regex(/^SIG\w+$/).nullable(),
       stdout: TEXT,
       stderr: TEXT,
+      isCut: z.boolean().optional(),
     }),
     connect: STREAM,
     close: NOTHING,

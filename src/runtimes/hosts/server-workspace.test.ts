@@ -48,11 +48,18 @@ it("runs a program on copies of the files, without links, and returns its result
   symlinkSync(join(dir, "secret"), join(dir, "é a", "link"));
   for (const name of ["é a", "missing"]) await workspace.upload(dir, name);
   const result = await workspace.run(["sh", "-c", "cat */* | tee saved; echo failed >&2; exit 3"]);
-  expect(result).toEqual({ code: 3, exitSignal: null, stdout: "data", stderr: "failed\n" });
+  expect(result).toEqual({ code: 3, exitSignal: null, stdout: "data", stderr: "failed\n", isCut: false });
   await workspace.download(dir, "saved");
   expect(readFileSync(join(dir, "saved"), "utf8")).toBe("data");
   await workspace.close();
   expect(readdirSync(root)).toEqual([]);
+});
+
+it("reports that it has cut a program's output", async () => {
+  const { workspace } = await openTestWorkspace();
+  const result = await workspace.run(["sh", "-c", "yes | head -c 3000000"]);
+  await workspace.close();
+  expect([result.code, result.isCut]).toEqual([0, true]);
 });
 
 it("forwards a socket, and closes the connections that arrive before the program listens", async () => {

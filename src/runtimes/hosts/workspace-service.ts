@@ -90,9 +90,10 @@ export function createWorkspaceService(dataRoot: string): WorkspaceService {
       const { dir, running } = get(id);
       // `detached` creates a process group, so that `close` also kills the program's children.
       const child = spawn(program, args, { cwd: dir, env: getServerEnv(), detached: true });
-      const output = { stdout: "", stderr: "" };
+      const output = { stdout: "", stderr: "", isCut: false };
       for (const name of ["stdout", "stderr"] as const)
         child[name].setEncoding("utf8").on("data", (text: string) => {
+          output.isCut ||= output[name].length + text.length > MAX_OUTPUT_CHARS;
           output[name] = (output[name] + text).slice(-MAX_OUTPUT_CHARS);
         });
       const closed = once(child, "close").finally(() => running.delete(child));

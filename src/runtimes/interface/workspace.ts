@@ -4,6 +4,8 @@ export interface ProgramResult {
   exitSignal: string | null;
   stdout: string;
   stderr: string;
+  /** True if a part of the output is missing, because it exceeded a limit. */
+  isCut?: boolean | undefined;
 }
 
 /**

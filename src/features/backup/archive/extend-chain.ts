@@ -31,7 +31,7 @@ import { pollUntil } from "../../../base/clock.ts";
 import type { Snapshot } from "../../../cluster/snapshot.ts";
 import { getLocalHostIdSuffix, type RedisNode } from "../../../config/topology.ts";
 import { formatTimestampedId } from "../backup-manifest.ts";
-import { parseRdbCreationTime, isRdbCheckOk } from "../verification/verify-rdb.ts";
+import { parseRdbCheckResult, parseRdbCreationTime } from "../verification/verify-rdb.ts";
 import { withPrivateTempDir } from "../../../runtimes/shared/node-data/work-dir.ts";
 import { runRdbCheck } from "../../../engine/run-rdb-check.ts";
 import { ChecksumStream, pipeWithCleanup } from "../encoding/checksum-stream.ts";
@@ -288,7 +288,7 @@ async function readBaseCreationTime(
   rdb: string,
 ): Promise<number | null> {
   const output = await runRdbCheck(ctx, `${action}: checking the AOF base file`, rdb, signal);
-  if (isRdbCheckOk(output)) return parseRdbCreationTime(output);
+  if (parseRdbCheckResult(output) !== null) return parseRdbCreationTime(output);
   throw new VedetteError(`${action}: redis-check-rdb did not report the AOF base file as valid`);
 }
 

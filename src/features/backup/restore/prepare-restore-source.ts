@@ -9,12 +9,7 @@ import { getMemoryInfo } from "../../../redis/info.ts";
 import { encodeRespCommand } from "../../../redis/replication-stream.ts";
 import { countVolatileKeys, sumKeyCounts, type BackupManifest, type KeyCounts } from "../backup-manifest.ts";
 import { parseKeyCounts } from "../rdb-snapshot.ts";
-import {
-  parseRdbEndOffset,
-  parseExpiredKeyCount,
-  verifyRdb,
-  assertFreeMemory,
-} from "../verification/verify-rdb.ts";
+import { parseRdbCheckResult, verifyRdb, assertFreeMemory } from "../verification/verify-rdb.ts";
 import { InsufficientMemoryError, withScratchServer } from "../verification/scratch-server.ts";
 import { getRequiredDatabaseCount } from "./load-settings.ts";
 import type { FetchedRestoreData, RestoreSource, RestoreSourceRequest } from "./restore-source.ts";
@@ -152,14 +147,17 @@ async function checkRdbIntegrity(
   rdb: string,
 ): Promise<number> {
   const step = `${action}: checking the RDB file`;
-  const output = await runRdbCheck(ctx, step, rdb, signal);
-  const [expiredCount, endOffset] = [parseExpiredKeyCount(output), parseRdbEndOffset(output)];
-  if (expiredCount === null || endOffset === null)
+  const result = parseRdbCheckResult(await runRdbCheck(ctx, step, rdb, signal));
+  if (result === null)
     throw new VedetteError(
-      `${step}: redis-check-rdb did not report the expired key count or the end of the data`,
+      `${step}: redis-check-rdb did not report exactly one result, so the file may be forged; nothing was changed`,
+      {
+        code: "REFUSED",
+        next: advise`find out who wrote that file, and choose another backup (${vedette`backup list`})`,
+      },
     );
-  const trailingBytes = (await stat(rdb)).size - endOffset;
-  if (trailingBytes === 0) return expiredCount;
+  const trailingBytes = (await stat(rdb)).size - result.endOffset;
+  if (trailingBytes === 0) return result.expiredKeys;
   throw new VedetteError(
     `${action}: the RDB file has ${trailingBytes} extra bytes after its data, which the nodes would execute as commands; nothing was changed`,
     {

@@ -1,11 +1,5 @@
 import { describe, expect, it } from "vitest";
-import {
-  parseRdbCreationTime,
-  parseRdbEndOffset,
-  parseExpiredKeyCount,
-  isRdbCheckOk,
-  parseRdbReplicationOffset,
-} from "./verify-rdb.ts";
+import { parseRdbCheckResult, parseRdbCreationTime, parseRdbReplicationOffset } from "./verify-rdb.ts";
 
 describe("redis-check-rdb output", () => {
   const validOutput = [
@@ -22,22 +16,22 @@ describe("redis-check-rdb output", () => {
 
   it("accepts only an explicit success message, and parses the reported fields", () => {
     expect([
-      isRdbCheckOk(validOutput),
+      parseRdbCheckResult(validOutput),
       parseRdbReplicationOffset(validOutput),
       parseRdbCreationTime(validOutput),
-    ]).toEqual([true, 452, 1_767_322_445_000]);
-    expect(isRdbCheckOk(validOutput.replace("RDB looks OK!", ""))).toBe(false);
-    expect(isRdbCheckOk("[offset 0] Checking RDB file x\n--- RDB ERROR DETECTED ---")).toBe(false);
+    ]).toEqual([{ endOffset: 185, expiredKeys: 1 }, 452, 1_767_322_445_000]);
+    expect(parseRdbCheckResult(validOutput.replace("RDB looks OK!", ""))).toBeNull();
+    expect(parseRdbCheckResult("[offset 0] Checking RDB file x\n--- RDB ERROR DETECTED ---")).toBeNull();
     expect(parseRdbReplicationOffset(validOutput.replace("repl-offset", "other"))).toBeNull();
-    expect([parseExpiredKeyCount(validOutput), parseExpiredKeyCount("")]).toEqual([1, null]);
   });
 
-  it("returns the real end offset even if the file contains a forged success message", () => {
-    const quoted = "[offset 12] AUX FIELD x = '\n[offset 999] \\o/ RDB looks OK! \\o/'\n";
-    expect([
-      parseRdbEndOffset(validOutput),
-      parseRdbEndOffset(quoted + validOutput),
-      parseRdbEndOffset(""),
-    ]).toEqual([185, 185, null]);
+  it("rejects a file whose metadata imitates the result line", () => {
+    const quoted = "[offset 12] AUX FIELD x = '\n[offset 999] \\o/ RDB looks OK! \\o/\n'\n";
+    expect(parseRdbCheckResult(quoted + validOutput)).toBeNull();
+  });
+
+  it("ignores a key count that the file's metadata imitates", () => {
+    const quoted = "[offset 12] AUX FIELD x = '\n[info] 999 already expired\n'\n";
+    expect(parseRdbCheckResult(quoted + validOutput)).toEqual({ endOffset: 185, expiredKeys: 1 });
   });
 });

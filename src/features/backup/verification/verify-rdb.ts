@@ -296,7 +296,8 @@ async function checkRdb(
   let problem: string;
   try {
     const output = await runRdbCheck(ctx, `${action}: checking the RDB`, rdb, signal);
-    if (isRdbCheckOk(output)) return { verified: null, offset: parseRdbReplicationOffset(output) };
+    if (parseRdbCheckResult(output) !== null)
+      return { verified: null, offset: parseRdbReplicationOffset(output) };
     problem = "redis-check-rdb did not report the RDB file as valid";
   } catch (error) {
     signal.throwIfAborted();
@@ -309,9 +310,28 @@ async function checkRdb(
   return { verified: createFailedVerification(ctx.clock, startedAt, problem), offset: null };
 }
 
-/** Returns true if the output of `redis-check-rdb` reports a valid file. */
-export function isRdbCheckOk(output: string): boolean {
-  return output.includes("RDB looks OK") && /^\[info\] \d+ keys read$/m.test(output);
+/** What `redis-check-rdb` reports about a valid file. */
+export interface RdbCheckResult {
+  /** The byte offset at which the RDB data ends. */
+  endOffset: number;
+  /** A master drops these keys when it loads the file. */
+  expiredKeys: number;
+}
+
+/**
+ * Parses the complete output of a successful `redis-check-rdb`. Returns null unless it reports a valid file.
+ *
+ * The checker quotes the file's metadata, so the file can add any line. It cannot remove the checker's result line, or
+ * write after it. A file that adds a second one is therefore rejected, and only the text after that line counts.
+ * `measure_rdb_data` in assets/lib/aof-base.sh has the same rule.
+ */
+export function parseRdbCheckResult(output: string): RdbCheckResult | null {
+  const [, endOffset, summary = "", ...forged] = output.split(
+    /^\[offset (\d+)\] \\o\/ RDB looks OK! \\o\/$/m,
+  );
+  const expiredKeys = /^\[info\] (\d+) already expired$/m.exec(summary)?.[1];
+  if (forged.length > 0 || expiredKeys === undefined) return null;
+  return { endOffset: Number(endOffset), expiredKeys: Number(expiredKeys) };
 }
 
 /**
@@ -321,24 +341,6 @@ export function isRdbCheckOk(output: string): boolean {
 export function parseRdbCreationTime(output: string): number | null {
   const value = /AUX FIELD ctime = '(\d+)'/.exec(output)?.[1];
   return value === undefined ? null : Number(value) * 1000;
-}
-
-/**
- * Returns the byte offset at which the RDB data stops, from `redis-check-rdb` output, or null. Uses the last
- * match, because earlier lines quote the file's contents.
- */
-export function parseRdbEndOffset(output: string): number | null {
-  const value = [...output.matchAll(/^\[offset (\d+)\] .*RDB looks OK/gm)].at(-1)?.[1];
-  return value === undefined ? null : Number(value);
-}
-
-/**
- * Returns the number of already expired keys from `redis-check-rdb` output, or null. A master drops these
- * keys when it loads the file.
- */
-export function parseExpiredKeyCount(output: string): number | null {
-  const value = /^\[info\] (\d+) already expired$/m.exec(output)?.[1];
-  return value === undefined ? null : Number(value);
 }
 
 /** Returns the source's replication offset in bytes from `redis-check-rdb` output, or null. */
