@@ -65,6 +65,6 @@ function describeRotationState(
       ? describeSecretSource(topology.security.password)
       : "in the password Secret";
   return state === "finished"
-    ? "the new passwords are active everywhere, and the old ones are revoked"
-    : `the old and new passwords are both valid. Update every client to the new password (${source}), then run ${formatAdvice(vedette`rotate --commit`)}`;
+    ? "the new passwords are active everywhere, the old ones are revoked, and their connections are closed"
+    : `the old and new passwords are both valid. Update every client to the new password (${source}), then run ${formatAdvice(vedette`rotate --commit`)}, which also makes every client reconnect`;
 }

@@ -21,7 +21,7 @@ export const SECURITY_COMMANDS = defineCommandGroup("Security", [
     usage: "rotate",
     summary: "rotate passwords: start with `rotate password`, complete with `rotate --commit`",
     options: [
-      ["--commit", "revoke the old passwords once no client uses them, or resume an interrupted rotation"],
+      ["--commit", "revoke the old passwords and close their connections, or resume an interrupted rotation"],
       ["--force", "with --commit: revoke them even if clients may still use them"],
       JSON_OPTION,
     ],

@@ -8,3 +8,8 @@ const OBSERVER_CLIENT_NAME = "vedette-observer";
 export function isInternalClientName(name: string | undefined): boolean {
   return name === PROXY_CLIENT_NAME || name === FENCE_CLIENT_NAME || name === OBSERVER_CLIENT_NAME;
 }
+
+/** Returns true for the name of a Sentinel's connection (sentinelSetClientName). Any client can choose such a name. */
+export function isSentinelClientName(name: string | undefined): boolean {
+  return /^sentinel-[0-9a-f]+-(?:cmd|pubsub)$/.test(name ?? "");
+}

@@ -57,6 +57,7 @@ export type SecurityStepKind =
   | "accept-passwords"
   | "use-passwords"
   | "retire-passwords"
+  | "end-sessions"
   | "mark-passwords-applied"
   | "update-start-credentials";
 

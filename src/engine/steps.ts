@@ -78,6 +78,7 @@ export type Step =
   | { do: "use-passwords"; node: NodeId }
   | { do: "set-users"; nodes: NodeId[] }
   | { do: "retire-passwords"; node: NodeId; users: AclUser[] }
+  | { do: "end-sessions"; node: NodeId; users: AclUser[] }
   | { do: "mark-passwords-applied"; node: NodeId }
   | { do: "update-start-credentials"; node: NodeId }
   | { do: "force-promotion"; node: NodeId }
@@ -221,6 +222,8 @@ export function describeStep(step: Step): string {
       return `apply the ACL users and passwords from vedette.yaml to ${step.nodes.join(", ")}`;
     case "retire-passwords":
       return `revoke the old password of ${step.users.join(", ")} on ${step.node}`;
+    case "end-sessions":
+      return `close the connections of ${step.users.join(", ")} to ${step.node}`;
     case "mark-passwords-applied":
       return `record that ${step.node} is running with the current passwords`;
     case "update-start-credentials":

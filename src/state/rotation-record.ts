@@ -17,7 +17,7 @@ const rotationRecordSchema = z.object({
   phase: z.enum(PASSWORD_ROTATION_PHASES),
   /** When the new passwords became current (Unix ms), or null until then. */
   since: z.number().nullable(),
-  /** Set if the rotation revokes the access of an adopted server, whose sessions must be closed too. */
+  /** Set if the rotation revokes the access of an adopted server, whose users must be removed too. */
   endsAdoption: z.literal(true).optional(),
 });
 

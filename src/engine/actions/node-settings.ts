@@ -5,6 +5,8 @@ import { requireNode, withNodeConnection, queryNode, type Context } from "../con
 import { listTopologyAclUsers } from "../../runtimes/shared/node-config/auth-config.ts";
 import { TLS_AUTH_CLIENTS_VALUES } from "../../render/redis/conf-layout.ts";
 import type { RedisConnection } from "../../redis/connection.ts";
+import { ACL_USERS } from "../../config/acl-users.ts";
+import { closeUserConnections, listUserLogins } from "./user-connections.ts";
 import { RUNTIME_TRAITS } from "../../config/runtime-traits.ts";
 
 /**
@@ -50,24 +52,36 @@ export async function setSentinelOption(
 }
 
 /**
- * Sets the configured users' passwords and rules on one node. Other users and existing connections are not
- * affected.
+ * Sets the configured users' passwords and rules on one node. Other users are not affected.
  */
 export async function setNodeAclUsers(ctx: Context, id: NodeId): Promise<void> {
   const node = requireNode(ctx.topology, id);
   const users = listTopologyAclUsers(ctx.topology, node, ctx.secrets);
   await withNodeConnection(ctx, node, async (redis) => {
-    for (const user of users) await redis.call(...buildSetUserCommand(user));
+    for (const user of users) await replaceAclUser(ctx, node, redis, user);
     await persistNodeConfig(redis, node);
   });
 }
 
 /**
- * Builds the `ACL SETUSER` command that replaces all rules of a user. The input is the user name followed by
- * the rules, as in a `user` directive.
+ * Replaces all rules of a user. If that removes a password or disables the user, also closes its connections. Those of
+ * Vedette's own users stay open, because only a rotation first gives their clients the new password.
+ * The last argument is the user name followed by the rules, as in a `user` directive.
  */
-export function buildSetUserCommand([name = "", ...rules]: readonly string[]): [string, ...string[]] {
-  return ["ACL", "SETUSER", name, "reset", ...rules];
+export async function replaceAclUser(
+  ctx: Context,
+  node: ClusterNode,
+  redis: RedisConnection,
+  [name = "", ...rules]: readonly string[],
+): Promise<void> {
+  const readLogins = async () => listUserLogins(await redis.call("ACL", "GETUSER", name));
+  const isOwnUser = name === "default" || ACL_USERS.some((each) => each !== "application" && each === name);
+  const before = isOwnUser ? [] : await readLogins();
+  await redis.call("ACL", "SETUSER", name, "reset", ...rules);
+  if (before.length === 0) return;
+  const after = await readLogins();
+  if (!after.includes("nopass") && before.some((login) => !after.includes(login)))
+    await closeUserConnections(ctx, node, name, { keepsReplicas: false });
 }
 
 /**

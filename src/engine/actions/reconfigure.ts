@@ -6,10 +6,10 @@ import { vedette } from "../../base/remedy.ts";
 import type { RedisConnection } from "../../redis/connection.ts";
 import { parseRedisConf } from "../../config/conf-parser.ts";
 import type { ConfChange } from "../../render/redis/conf-merge.ts";
-import type { NodeId } from "../../config/topology.ts";
+import type { ClusterNode, NodeId } from "../../config/topology.ts";
 import { isSensitiveDirective } from "../../config/reserved-directives.ts";
 import { requireNode, withNodeConnection, type Context } from "../context.ts";
-import { persistNodeConfig, buildSetUserCommand } from "./node-settings.ts";
+import { persistNodeConfig, replaceAclUser } from "./node-settings.ts";
 import { saveBeforeDisablingAof } from "./persist-before-stop.ts";
 import { FAILOVER_PAUSE_RECORD } from "../../state/state-records.ts";
 
@@ -60,7 +60,7 @@ async function reconfigureNode(ctx: Context, id: NodeId, results: ConfigChangeRe
       changes,
       ({ name, to }) => `${name} ${to.join(" ")}`,
     )) {
-      const restartReason = await applyChangeLive(redis, node.kind, ctx.topology.name, change, paused);
+      const restartReason = await applyChangeLive(ctx, node, redis, change, paused);
       results.push({ node: id, change, restartReason });
       if (restartReason === null) applied.push(change);
     }
@@ -82,23 +82,23 @@ function isDerived({ topology }: Context, { node, change }: ConfigChangeResult):
 
 /** Applies one change to a running node. Returns null on success, or the reason why it was not applied. */
 async function applyChangeLive(
+  ctx: Context,
+  node: ClusterNode,
   redis: RedisConnection,
-  kind: "redis" | "sentinel",
-  masterName: string,
   change: ConfChange,
   paused: boolean,
 ): Promise<string | null> {
-  if (change.name.startsWith("user ")) return applyUserChange(redis, change);
+  if (change.name.startsWith("user ")) return applyUserChange(ctx, node, redis, change);
   const lines = [...listBufferLimitResets(change), ...change.to];
   if (lines.length === 0) return "Redis cannot unset a setting at runtime";
   const value = joinDirectiveValues(change.name, lines);
   const option = SENTINEL_SET_OPTIONS.get(change.name);
-  if (kind === "sentinel" && option === undefined) return "Sentinel reads this setting only at startup";
+  if (node.kind === "sentinel" && option === undefined) return "Sentinel reads this setting only at startup";
   try {
     if (option === undefined) await redis.call("CONFIG", "SET", change.name, value);
     // A pause overrides `down-after-milliseconds`; the new value takes effect when the pause ends.
     else if (option !== "down-after-milliseconds" || !paused)
-      await redis.call("SENTINEL", "SET", masterName, option, value.split(" ").at(-1) ?? "");
+      await redis.call("SENTINEL", "SET", ctx.topology.name, option, value.split(" ").at(-1) ?? "");
     return null;
   } catch (error) {
     const message = describeError(error);
@@ -122,15 +122,17 @@ function listBufferLimitResets({ name, from }: ConfChange): string[] {
     .map(([clientClass, limits]) => `${name} ${clientClass} ${limits}`);
 }
 
-/**
- * Updates or deletes an ACL user. Returns null on success, or the error message. Clients that are
- * authenticated as an updated user stay connected.
- */
-async function applyUserChange(redis: RedisConnection, { name, to }: ConfChange): Promise<string | null> {
+/** Updates or deletes an ACL user. Returns null on success, or the error message. */
+async function applyUserChange(
+  ctx: Context,
+  node: ClusterNode,
+  redis: RedisConnection,
+  { name, to }: ConfChange,
+): Promise<string | null> {
   const [line] = parseRedisConf(to.join("\n"));
   try {
     if (line === undefined) await redis.call("ACL", "DELUSER", name.slice("user ".length));
-    else await redis.call(...buildSetUserCommand(line.args));
+    else await replaceAclUser(ctx, node, redis, line.args);
     return null;
   } catch (error) {
     return describeError(error);

@@ -2,9 +2,8 @@ import * as z from "zod";
 import { createRefusalError, VedetteError } from "../../base/errors.ts";
 import { formatAdvice } from "../../base/program-name.ts";
 import { advise, CONFIG_FILE, START_PROCESSES, vedette } from "../../base/remedy.ts";
-import type { AclUser } from "../../config/acl-users.ts";
 import { listAllNodes, findNodeByAddress, type ClusterNode } from "../../config/topology.ts";
-import { setNodeAclUsers, buildSetUserCommand } from "../../engine/actions/node-settings.ts";
+import { setNodeAclUsers, replaceAclUser } from "../../engine/actions/node-settings.ts";
 import { SETTLE_TIMEOUT_MS } from "../../engine/common-steps.ts";
 import { withRecordLease, queryNode, withNodeConnection, type Context } from "../../engine/context.ts";
 import { observeCluster } from "../../engine/observe-cluster.ts";
@@ -39,12 +38,6 @@ const SAVED_USERS_RECORD: StateRecord<Record<string, string[][]>> = {
   scope: "cluster",
   schema: z.record(z.string(), z.array(z.array(z.string()))),
 };
-
-/**
- * The users whose connections are closed after the rotation. Excludes `replication`: closing the replication
- * links could make the master refuse writes (`min-replicas-to-write`).
- */
-const USERS_TO_DISCONNECT: readonly AclUser[] = ["operator", "sentinel", "backup"];
 
 /** Throws if a password rotation is in progress, because ending an adoption starts another rotation. */
 export async function assertNoPasswordRotation({ runtime }: Context, action: string): Promise<void> {
@@ -113,9 +106,6 @@ export async function finishRevokingExternalAccess(
   const rotation = await store.read(PASSWORD_ROTATION_RECORD);
   const afterRetire = async (lease: Lease) => {
     const ctx = reopen();
-    // The old passwords were valid until now, and revoking a password does not close the connections that
-    // used it.
-    for (const node of listAllNodes(ctx.topology)) await disconnectInternalUsers(ctx, node);
     report.warnings = await resetUsers(ctx);
     await runSteps(ctx, "adopt", lease, [
       { do: "await", condition: "settled", stallTimeoutMs: SETTLE_TIMEOUT_MS },
@@ -217,7 +207,8 @@ async function resetUsers(ctx: Context): Promise<string[]> {
     try {
       const { remove, restore } = await readUserReset(ctx, node);
       if (remove.length > 0) await queryNode(ctx, node, "ACL", "DELUSER", ...remove);
-      for (const user of restore) await queryNode(ctx, node, ...buildSetUserCommand(user));
+      for (const user of restore)
+        await withNodeConnection(ctx, node, (redis) => replaceAclUser(ctx, node, redis, user));
       await setNodeAclUsers(ctx, node.id);
       for (const name of remove)
         warnings.add(`removed the user ${name}, which was created during the adoption`);
@@ -231,13 +222,6 @@ async function resetUsers(ctx: Context): Promise<string[]> {
     }
   }
   return [...warnings];
-}
-
-async function disconnectInternalUsers(ctx: Context, node: ClusterNode): Promise<void> {
-  const users = USERS_TO_DISCONNECT.filter((user) => listManagedUsers(ctx, node).includes(user));
-  await withNodeConnection(ctx, node, async (redis) => {
-    for (const user of users) await redis.call("CLIENT", "KILL", "USER", user);
-  });
 }
 
 /**

@@ -13,13 +13,13 @@ const formatClientLine = (fields: Record<string, string>) =>
     name: "",
     age: "7",
     flags: "N",
-    user: "app",
+    user: "default",
     ...fields,
   })
     .map(([name, value]) => `${name}=${value}`)
     .join(" ");
 
-it("lists the user's connections, except those of replicas, Sentinels and the proxy", () => {
+it("lists the shared user's connections, except those of replicas, Sentinels and the proxy", () => {
   const text = [
     formatClientLine({ name: "shop" }),
     formatClientLine({ user: "operator" }),
@@ -33,11 +33,16 @@ it("lists the user's connections, except those of replicas, Sentinels and the pr
     formatClientLine({ name: "vedette-observer" }),
     "",
   ].join("\n");
-  expect(parseUserConnections("a", text, "app")).toEqual([
+  expect(parseUserConnections("a", text, "default")).toEqual([
     { node: "a", address: "10.0.0.9:1", name: "shop", ageSeconds: 7 },
     { node: "a", address: "10.0.0.8:2", name: "", ageSeconds: 900 },
   ]);
   expect(parseUserConnections("a", "", "app")).toEqual([]);
+});
+
+it("lists a connection of the application's own user whatever its name", () => {
+  const text = formatClientLine({ user: "app", name: "vedette-observer" });
+  expect(parseUserConnections("a", text, "app")).toHaveLength(1);
 });
 
 it("counts a borderline connection as older, because Redis reports ages in full seconds", () => {

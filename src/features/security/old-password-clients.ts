@@ -1,5 +1,5 @@
 import { listAllNodes, type NodeId } from "../../config/topology.ts";
-import { isInternalClientName } from "../../config/client-names.ts";
+import { isInternalClientName, isSentinelClientName } from "../../config/client-names.ts";
 import type { AclUser } from "../../config/acl-users.ts";
 import { queryNode, type Context } from "../../engine/context.ts";
 import { resolveAclUserName } from "./password-steps.ts";
@@ -51,15 +51,15 @@ export function isConnectionPossiblyOlderThan(
 }
 
 /**
- * Returns the connections of `user` in a `CLIENT LIST` reply. Omits those whose password Vedette updates
- * itself: replication links (flags S and M), Sentinels (sentinelSetClientName), the proxy and the nodes' scripts.
+ * Returns the connections of `user` in a `CLIENT LIST` reply. For the shared user `default`, omits those whose password
+ * Vedette updates itself: replication links (flags S and M), Sentinels, the proxy and the nodes' scripts. A client can
+ * imitate those, so the revocation closes them too.
  */
 export function parseUserConnections(node: NodeId, text: string, user: string): PreRotationConnection[] {
   return parseClientList(text).flatMap(
     ({ user: clientUser = "", flags = "", name = "", addr = "", age = "" }) => {
-      if (clientUser !== user || /[SM]/.test(flags)) return [];
-      if (/^sentinel-[0-9a-f]+-(cmd|pubsub)$/.test(name)) return [];
-      if (isInternalClientName(name)) return [];
+      const isInternal = /[SM]/.test(flags) || isSentinelClientName(name) || isInternalClientName(name);
+      if (clientUser !== user || (user === "default" && isInternal)) return [];
       return [{ node, address: addr, name, ageSeconds: Number(age) }];
     },
   );

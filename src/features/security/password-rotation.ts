@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from "node:util";
 import type { Lease } from "../../state/cluster-store.ts";
 import { pollUntil } from "../../base/clock.ts";
 import { formatList, listUnavailableNodes } from "../../cluster/cluster-view.ts";
-import { UsageError, VedetteError } from "../../base/errors.ts";
+import { createRefusalError, UsageError, VedetteError } from "../../base/errors.ts";
 import { advise, CONFIG_FILE, setting, vedette } from "../../base/remedy.ts";
 import { listAllNodes, type ClusterNode } from "../../config/topology.ts";
 import type { AclUser } from "../../config/acl-users.ts";
@@ -11,6 +11,8 @@ import { observeCluster } from "../../engine/observe-cluster.ts";
 import {
   listSecretConsumers,
   planAcceptNewPasswords,
+  planEndApplicationSessions,
+  planEndInternalSessions,
   planRetireOldPasswords,
   planPasswordRotationCleanup,
   planUseNewPasswords,
@@ -20,6 +22,7 @@ import { runSteps } from "../../engine/step-runner.ts";
 import type { Step } from "../../engine/steps.ts";
 import type { Operation } from "../../engine/operation.ts";
 import { PASSWORD_ROTATION_RECORD, type PasswordRotationRecord } from "../../state/rotation-record.ts";
+import { EXTERNAL_MASTER_RECORD } from "../../state/state-records.ts";
 import {
   findClientsWithAuthFailures,
   findPreRotationConnections,
@@ -68,6 +71,7 @@ export const rotatePasswordOperation: Operation<
   propose: async (ctx, { users: userNames, fromSecret = false }, isShown) => {
     const users = fromSecret ? await listUsersChangedInSecret(ctx) : resolveUsersToRotate(ctx, userNames);
     if (!fromSecret) await assertUnchangedInSecret(ctx, users);
+    await assertNoAdoption(ctx);
     return { plan: { users, steps: isShown ? await planRotationStart(ctx, users) : [] }, question: null };
   },
   run: async (ctx, request, { users }) => ({ state: await rotatePasswords(ctx, users, request) }),
@@ -161,6 +165,15 @@ async function assertUnchangedInSecret(
   throw new VedetteError(
     `rotating the passwords of ${topology.name}: the Secret ${changes.secret} already has new passwords`,
     { next: advise`run ${vedette`rotate password --from-secret`} to switch to them` },
+  );
+}
+
+/** Throws during an adoption. The adopted server has the cluster's users too, and would reject the new passwords. */
+async function assertNoAdoption({ topology, runtime }: Context): Promise<void> {
+  if ((await runtime.store.read(EXTERNAL_MASTER_RECORD)) === null) return;
+  throw createRefusalError(
+    `rotating the passwords of ${topology.name}: an adoption is in progress`,
+    advise`end it first, with ${vedette`adopt --commit`} or ${vedette`adopt --rollback`}`,
   );
 }
 
@@ -314,11 +327,20 @@ async function retireOldPasswords(
   const startedAt = ctx.clock.monotonic();
   await runRotationSteps(ctx, lease, planRetireOldPasswords(ctx.topology, record.users));
   ctx.report("removed the old passwords from all nodes and Sentinels");
+  // With `auth: password`, Vedette's components share the application's user.
+  const hasOwnUser = (user: AclUser) => user === "application" && ctx.topology.security.auth === "acl";
+  // Close them before the watch, which then also notices a client that has reconnected with the old password.
+  if (record.users.some(hasOwnUser))
+    await runRotationSteps(ctx, lease, planEndApplicationSessions(ctx.topology));
   if (!force) await restoreOldPasswordIfUsed(ctx, record, startedAt, lease);
   await ctx.runtime.passwords.deletePrevious(record.users);
   // Restart a hung supervisor too, because it could resume with the old passwords.
   const { pid } = await ctx.runtime.supervisor.getStatus();
   await runRotationSteps(reloadContext(), lease, planPasswordRotationCleanup(ctx.topology, pid !== null));
+  // Close these last. With ACL users, the cleanup has also removed any password that such a session has added.
+  const internalUsers = record.users.filter((user) => !hasOwnUser(user));
+  await runRotationSteps(reloadContext(), lease, planEndInternalSessions(ctx.topology, internalUsers));
+  ctx.report("closed all connections that could have used an old password");
   await afterRetire?.(lease);
   await ctx.runtime.store.write(PASSWORD_ROTATION_RECORD, null);
 }
@@ -381,7 +403,7 @@ async function requireNoOldConnections(
   throw new VedetteError(
     `removing the old password: ${oldConnections.length} ${oldConnections.length === 1 ? "connection was" : "connections were"} opened before the password changed\n${oldConnections.map(formatConnection).join("\n")}`,
     {
-      next: advise`reconnect these clients with the new password, then run ${vedette`rotate --commit`}; or add --force to remove the old password now, which rejects clients that still authenticate with it`,
+      next: advise`reconnect these clients with the new password, then run ${vedette`rotate --commit`}; or add --force to remove the old password now, which disconnects them`,
     },
   );
 }

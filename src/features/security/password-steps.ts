@@ -21,7 +21,7 @@ export async function acceptBothPasswords(
   await applyAlternatePasswordRule(ctx, id, users, (hash) => hash);
 }
 
-/** Removes each user's old password from a node, if it is still set. Existing connections stay open. */
+/** Removes each user's old password from a node, if it is still set. Its connections stay open until `endUserSessions`. */
 export async function retireOldPasswords(ctx: Context, id: NodeId, users: readonly AclUser[]): Promise<void> {
   const alreadyRemoved = /password you are trying to remove from the user does not exist/;
   await applyAlternatePasswordRule(ctx, id, users, (hash) => `!${hash.slice(1)}`, alreadyRemoved);
@@ -59,7 +59,8 @@ export function resolveAclUserName({ security }: Topology, user: AclUser): strin
   return security.auth === "acl" ? getAclUserName(user, security.application) : "default";
 }
 
-function isUserDefinedOnNode(topology: Topology, { kind }: ClusterNode, user: AclUser): boolean {
+/** Returns false for a user that a Sentinel does not have. */
+export function isUserDefinedOnNode(topology: Topology, { kind }: ClusterNode, user: AclUser): boolean {
   return (
     topology.security.auth !== "acl" ||
     kind === "redis" ||

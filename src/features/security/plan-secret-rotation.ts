@@ -58,6 +58,23 @@ export function planRetireOldPasswords(topology: Topology, users: readonly AclUs
   return listNodeIds(topology).map((node): Step => ({ do: "retire-passwords", node, users: [...users] }));
 }
 
+/** Plans closing the application's connections to every node and Sentinel. It must have its own user. */
+export function planEndApplicationSessions(topology: Topology): Step[] {
+  return listNodeIds(topology).map((node): Step => ({ do: "end-sessions", node, users: ["application"] }));
+}
+
+/**
+ * Plans closing the connections of users with which Vedette's own components authenticate. It pauses between the servers:
+ * a master whose isolation fence lost all its probes at once could stop accepting writes.
+ */
+export function planEndInternalSessions(topology: Topology, users: readonly AclUser[]): Step[] {
+  if (users.length === 0) return [];
+  return listNodeIds(topology).flatMap((node): Step[] => [
+    { do: "end-sessions", node, users: [...users] },
+    { do: "sleep", ms: 1_000 },
+  ]);
+}
+
 /**
  * Plans the final phase of a password rotation: removes the old passwords from the files, and restarts the
  * supervisor, which would otherwise write them back into a node's configuration.

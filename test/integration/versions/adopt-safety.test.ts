@@ -67,6 +67,10 @@ it("sends no password to a forged Sentinel, and revokes the external server's ac
   for (const node of cluster.listDataNodeIds())
     await cluster.call(node, "ACL", "SETUSER", "own", "on", ">mine", "+info");
   await succeed("adopt", old.name);
+  expect(await runVedetteInProcess(cluster.dir, "rotate", "password")).toMatchObject({
+    code: 1,
+    err: expect.stringContaining("an adoption is in progress"),
+  });
   const planted = ["operator", "own", "thief"].map((username) => ({ username, password: "planted" }));
   for (const { username } of planted)
     await old.call("DEBUG", "REPLICATE", "ACL", "SETUSER", username, "on", ">planted", "+@all");
