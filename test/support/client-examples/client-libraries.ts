@@ -100,9 +100,7 @@ export async function startExample(
   example: string,
   env: Record<string, string>,
 ): Promise<ExampleClient> {
-  const dir = mkdtempSync(join(installDir, library.name, "example-"));
-  await runBuildStep(library.build(example), dir);
-  const client = ExampleClient.spawn(library.name, library.run, dir, env);
+  const client = await spawnExample(installDir, library, example, env);
   try {
     await client.waitForWrites(5);
     return client;
@@ -110,6 +108,18 @@ export async function startExample(
     await client.stop();
     throw error;
   }
+}
+
+/** Builds and starts an example like `startExample`, but does not wait for it. */
+export async function spawnExample(
+  installDir: string,
+  library: ClientLibrary,
+  example: string,
+  env: Record<string, string>,
+): Promise<ExampleClient> {
+  const dir = mkdtempSync(join(installDir, library.name, "example-"));
+  await runBuildStep(library.build(example), dir);
+  return ExampleClient.spawn(library.name, library.run, dir, env);
 }
 
 /** Returns the command that installs npm packages into the working directory. */

@@ -89,7 +89,7 @@ export async function runFrameworkTrial(
     for (const driver of FRAMEWORK_DRIVERS) {
       const userArgs = hasOwnUser ? ["--user", driver.name] : [];
       const recipe = await cluster.runCommand("connect-info", "--client", driver.name, ...userArgs);
-      const start = (command: CommandLine) => startProcess(driver, recipe, command, env);
+      const start = (command: CommandLine) => startFrameworkProcess(driver, recipe, command, env);
       const worker = start(driver.worker);
       applications.push({ driver, worker, sender: driver.sender === null ? worker : start(driver.sender) });
     }
@@ -109,7 +109,8 @@ export async function runFrameworkTrial(
   }
 }
 
-function startProcess(
+/** Starts the worker or the sender of a recipe. */
+export function startFrameworkProcess(
   driver: FrameworkDriver,
   recipe: string,
   command: CommandLine,

@@ -23,6 +23,7 @@ export function renderCeleryCode(cluster: ClientConnectionConfig): string {
     auth === null ? null : "import os",
     "import re",
     "import socket",
+    tls === null ? null : "import ssl",
     "import threading",
     "import time",
     "import weakref",
@@ -135,10 +136,11 @@ app.steps["consumer"].add(FollowMaster)`,
 
 /** Renders an RQ queue and a worker class that retry every Redis command during a failover. */
 export function renderRqCode(cluster: ClientConnectionConfig): string {
-  const { name, auth, timeouts } = cluster;
+  const { name, auth, tls, timeouts } = cluster;
   return joinSnippetLines(
     auth === null ? null : "import os",
     "import re",
+    tls === null ? null : "import ssl",
     "import time",
     "from functools import partial",
     "",

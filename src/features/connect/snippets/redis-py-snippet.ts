@@ -12,6 +12,7 @@ export function renderRedisPySnippet(cluster: ClientConnectionConfig): string {
   const { name, timeouts } = cluster;
   return joinSnippetLines(
     cluster.auth === null ? null : "import os",
+    cluster.tls === null ? null : "import ssl",
     "import time",
     "",
     "import redis",
@@ -52,7 +53,7 @@ def subscribe(*channels):
   );
 }
 
-/** The imports that `renderRedisPySentinel` needs, besides `os`. */
+/** The imports that `renderRedisPySentinel` needs, besides `os`, `ssl` and `redis`. */
 export const REDIS_PY_IMPORTS = [
   "from redis.backoff import NoBackoff",
   "from redis.retry import Retry",
@@ -71,6 +72,7 @@ export function renderRedisPySentinel(cluster: ClientConnectionConfig): string {
     `    "socket_timeout": ${formatAsSeconds(timeouts.replyMs)},`,
     renderAccessOptions(cluster),
     "}",
+    cluster.tls === null ? null : renderTlsConnector(cluster.tls),
     "# By default, recent versions retry a frozen Sentinel many times before they query the next one.",
     `sentinel_options = {**connection, "socket_timeout": ${formatAsSeconds(timeouts.connectMs)}, "retry": Retry(NoBackoff(), 0)}`,
     hasNat ? renderNatSubclass(nat) : null,
@@ -107,19 +109,32 @@ function renderAccessOptions({ auth, tls }: ClientConnectionConfig): string[] {
     ...(auth?.username == null ? [] : [`    "username": ${toStringLiteral(auth.username)},`]),
     ...(auth === null ? [] : [`    "password": os.environ[${toStringLiteral(auth.variable)}],`]),
     ...(tls === null ? [] : ['    "ssl": True,', `    "ssl_ca_certs": ${toStringLiteral(tls.ca)},`]),
-    ...(tls?.serverName === undefined
-      ? []
-      : [
-          "    # The certificate omits the nodes' addresses, and redis-py cannot verify another name. It still verifies the CA.",
-          '    "ssl_check_hostname": False,',
-        ]),
-    ...(tls?.client == null
-      ? []
-      : [
-          `    "ssl_certfile": ${toStringLiteral(tls.client.cert)},`,
-          `    "ssl_keyfile": ${toStringLiteral(tls.client.key)},`,
-        ]),
   ];
+}
+
+/**
+ * Renders code that replaces how redis-py opens a TLS connection to this cluster. It has no option for an `SSLContext`, and
+ * a subclass would not reach the connections that `Sentinel` and Celery create.
+ */
+function renderTlsConnector({ client, serverName }: NonNullable<ClientConnectionConfig["tls"]>): string {
+  return joinSnippetLines(
+    "",
+    "# redis-py would also trust the system's CAs, and send the password to any server with a certificate from them.",
+    'tls_context = ssl.create_default_context(cafile=connection["ssl_ca_certs"])',
+    client === null
+      ? null
+      : `tls_context.load_cert_chain(${toStringLiteral(client.cert)}, ${toStringLiteral(client.key)})`,
+    `
+
+def connect_with_tls(self, default=redis.SSLConnection._connect):
+    if self.ca_certs != connection["ssl_ca_certs"]:
+        return default(self)  # a connection to another Redis
+    return tls_context.wrap_socket(redis.Connection._connect(self), server_hostname=${serverName === undefined ? "self.host" : toStringLiteral(serverName)})
+
+
+redis.SSLConnection._connect = connect_with_tls
+`,
+  );
 }
 
 /** Renders a `Sentinel` subclass that applies the NAT map, because redis-py has no option for one. */

@@ -92,6 +92,9 @@ export function renderUrlSnippet(cluster: ClientConnectionConfig): string {
     auth === null
       ? null
       : "# Percent-encode the password if it contains characters other than letters and digits.",
+    tls === null
+      ? null
+      : "# A URL cannot name a CA. Configure the client to trust only that one, and not the system's.",
     tls?.serverName === undefined
       ? null
       : `# The certificate omits these addresses. Set the client's TLS server name to ${tls.serverName}.`,
