@@ -25,3 +25,27 @@ export async function runRdbCheck(
     await workspace.close();
   }
 }
+
+/** What `redis-check-rdb` reports about a valid file. */
+export interface RdbCheckResult {
+  /** The byte offset at which the RDB data ends. */
+  endOffset: number;
+  /** A master drops these keys when it loads the file. */
+  expiredKeys: number;
+}
+
+/**
+ * Parses the complete output of a successful `redis-check-rdb`. Returns null unless it reports a valid file.
+ *
+ * The checker quotes the file's metadata, so the file can add any line. It cannot remove the checker's result line, or
+ * write after it. A file that adds a second one is therefore rejected, and only the text after that line counts.
+ * `measure_rdb_data` in assets/lib/aof-base.sh has the same rule.
+ */
+export function parseRdbCheckResult(output: string): RdbCheckResult | null {
+  const [, endOffset, summary = "", ...forged] = output.split(
+    /^\[offset (\d+)\] \\o\/ RDB looks OK! \\o\/$/m,
+  );
+  const expiredKeys = /^\[info\] (\d+) already expired$/m.exec(summary)?.[1];
+  if (forged.length > 0 || expiredKeys === undefined) return null;
+  return { endOffset: Number(endOffset), expiredKeys: Number(expiredKeys) };
+}

@@ -31,9 +31,9 @@ import { pollUntil } from "../../../base/clock.ts";
 import type { Snapshot } from "../../../cluster/snapshot.ts";
 import { getLocalHostIdSuffix, type RedisNode } from "../../../config/topology.ts";
 import { formatTimestampedId } from "../backup-manifest.ts";
-import { parseRdbCheckResult, parseRdbCreationTime } from "../verification/verify-rdb.ts";
+import { parseRdbCreationTime } from "../verification/verify-rdb.ts";
 import { withPrivateTempDir } from "../../../runtimes/shared/node-data/work-dir.ts";
-import { runRdbCheck } from "../../../engine/run-rdb-check.ts";
+import { parseRdbCheckResult, runRdbCheck } from "../../../engine/run-rdb-check.ts";
 import { ChecksumStream, pipeWithCleanup } from "../encoding/checksum-stream.ts";
 import { encodeBackupStream, getEncodingSuffix } from "../encoding/backup-encoding.ts";
 

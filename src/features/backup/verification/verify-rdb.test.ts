@@ -1,5 +1,6 @@
 import { describe, expect, it } from "vitest";
-import { parseRdbCheckResult, parseRdbCreationTime, parseRdbReplicationOffset } from "./verify-rdb.ts";
+import { parseRdbCheckResult } from "../../../engine/run-rdb-check.ts";
+import { parseRdbCreationTime, parseRdbReplicationOffset } from "./verify-rdb.ts";
 
 describe("redis-check-rdb output", () => {
   const validOutput = [
