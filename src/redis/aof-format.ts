@@ -95,12 +95,12 @@ export class AofScanner {
 
   private parseLine(line: Buffer): void {
     const text = line.toString("latin1").trimEnd();
-    const number = Number(text.slice(1));
+    // The server reads `1e3` as 1 and `0x10` as 0, so only plain digits are certain to mean the same here.
+    const number = /^.\d+$/.test(text) ? Number(text.slice(1)) : NaN;
     if (this.remainingArgs > 0) {
-      if (line[0] === BULK_STRING_PREFIX && Number.isInteger(number) && number >= 0)
-        this.remainingBytes = number + 2;
+      if (line[0] === BULK_STRING_PREFIX && Number.isSafeInteger(number)) this.remainingBytes = number + 2;
       else this.parseError = `expected the length of a value, found ${JSON.stringify(text.slice(0, 40))}`;
-    } else if (line[0] === ARRAY_PREFIX && Number.isInteger(number) && number > 0) {
+    } else if (line[0] === ARRAY_PREFIX && Number.isSafeInteger(number) && number > 0) {
       this.remainingArgs = number;
       this.start = this.bytesRead - line.length;
       this.argv = [];

@@ -28,6 +28,7 @@ import {
   type ScratchExit,
   type ScratchProcess,
 } from "./scratch-process.ts";
+import { MODULE_QUERY_COMMANDS, screenAof } from "./screen-aof.ts";
 import { describeForeignType, findUnloadableKey, parseUnloadableType } from "./unloadable-key.ts";
 
 const CONNECT_TIMEOUT_MS = 5_000;
@@ -151,6 +152,7 @@ export function withModulePaths(
 /**
  * Returns settings that allow only the commands that an AOF needs, because an AOF is untrusted input. Gets
  * the command table from an empty scratch server.
+ * @throws {DataLoadRejectedError} if a module needs further commands, and the AOF may contain one of them
  */
 async function restrictForAof(
   ctx: Context,
@@ -166,7 +168,33 @@ async function restrictForAof(
     signal,
   };
   const table = await withScratchServer(ctx, empty, (redis) => readRedisCommandTable(redis));
-  return restrictToAofCommands(settings, table, ["INFO", ...appendOnly.commands]);
+  const needed = ["INFO", ...appendOnly.commands];
+  if (!settings.some(({ name }) => name === "loadmodule"))
+    return restrictToAofCommands(settings, table, needed);
+  const problem = await screenAof(ctx, dirname(rdb), appendOnly, signal);
+  if (problem !== null)
+    throw "command" in problem
+      ? createForbiddenCommandError(action, problem.command)
+      : new DataLoadRejectedError(`${action}: the AOF is damaged: ${problem.damage}`, {
+          next: advise`restore an earlier time or a backup (${vedette`backup list`})`,
+        });
+  // The AOF was searched only for the original names.
+  const renamesQuery = ({ name, args: [from = ""] }: ConfLine) =>
+    name === "rename-command" && MODULE_QUERY_COMMANDS.includes(from.toLowerCase());
+  return restrictToAofCommands(
+    settings.filter((line) => !renamesQuery(line)),
+    table,
+    [...needed, ...MODULE_QUERY_COMMANDS],
+  );
+}
+
+function createForbiddenCommandError(action: string, command: string): VedetteError {
+  return new DataLoadRejectedError(
+    `${action}: the AOF contains the command ${command.replaceAll(/\p{C}/gu, "?").toUpperCase()}, which is unknown or not allowed in a restore; it was not run`,
+    {
+      next: advise`check who can write to that location, then restore an earlier time or a backup (${vedette`backup list`}); if it is a module command, load the module (${setting("redis.config.loadmodule")})`,
+    },
+  );
 }
 
 function renderScratchConfig(
@@ -248,13 +276,7 @@ export function createScratchExitError(
     .split("\n")
     .findLast((line) => /append only file/.test(line) && /unknown command/i.test(line));
   const command = /unknown command '([^']*)'/i.exec(aofError ?? "")?.[1];
-  if (command !== undefined)
-    return new DataLoadRejectedError(
-      `${action}: the AOF contains the command ${command.replaceAll(/\p{C}/gu, "?").toUpperCase()}, which is unknown or not allowed in a restore; it was not run`,
-      {
-        next: advise`check who can write to that location, then restore an earlier time or a backup (${vedette`backup list`}); if it is a module command, load the module (${setting("redis.config.loadmodule")})`,
-      },
-    );
+  if (command !== undefined) return createForbiddenCommandError(action, command);
   const version = /Can't handle RDB format version (\d+)/.exec(output)?.[1];
   // Valkey reserves the RDB versions 12 to 79 for Redis.
   if (Number(version) < 80 && Number(/Valkey version=(\d+)/.exec(output)?.[1]) >= 9)
@@ -281,11 +303,11 @@ export function createScratchExitError(
   });
 }
 
-/** Formats the server's last warning and error log lines, one per line. */
+/** Formats the server's last warning and error log lines, one per line. Every crash report suspects the RAM. */
 function formatLastErrors(output: string): string {
   return output
     .split("\n")
-    .filter((line) => /[#*] |rror|FATAL/.test(line))
+    .filter((line) => /[#*] |rror|FATAL|Assertion/.test(line) && !line.includes("Suspect RAM error"))
     .slice(-QUOTED_LOG_LINES)
     .map((line) => `\n  ${line.slice(0, 300)}`)
     .join("");
