@@ -689,6 +689,33 @@ describe("waiting at startup", () => {
       /2 of 3 other nodes have not yet confirmed/,
     ],
     [
+      "with an empty directory and empty peers at epoch 0 once the master has had replicas",
+      () => {
+        wipeDataDir("redis-master");
+        setAllPeers();
+        setSentinelViews(SELF, { ...SELF, replicas: 3 }, SELF);
+      },
+      /is empty, but the cluster has run before/,
+    ],
+    [
+      "with empty peers at epoch 0 if it has lost the data directory inside its own directory",
+      () => {
+        getNode("redis-master").dataDir = join(paths.redis("redis-master"), "data");
+        writeNodeFile("redis-master", "last-seen", "");
+        setAllPeers();
+      },
+      /is empty, but the cluster has run before/,
+    ],
+    [
+      "if it has run before and its separate data directory is empty",
+      () => {
+        writeLastSeen("redis-master", {});
+        wipeDataDir("redis-master");
+        setAllPeers();
+      },
+      /redis-master is missing or empty, although the node has run before/,
+    ],
+    [
       "when its data is in a file that Redis would not read",
       () => {
         wipeDataDir("redis-master");
@@ -974,7 +1001,7 @@ describe("a node without an append-only file", () => {
     it("waits if the data that it had saved is missing", async () => {
       stopCleanly();
       wipeDataDir("redis-master");
-      expect(await startNode("redis-master")).toMatch(/^waits: .* the cluster had data before/);
+      expect(await startNode("redis-master")).toMatch(/^waits: .* although the node has run before/);
     });
   });
 

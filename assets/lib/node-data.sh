@@ -1,7 +1,8 @@
 # A Redis node's files: the records of its last start, and the state of its data.
 #
 # Reads: node_dir, clean_stop_file, CONF, FORCE_FILE, DATA_DIR, AOF_DIR, AOF_FILE, RDB_FILE, MAJORITY,
-#        SEPARATE_HOSTS, IN_POD, boot_id, saved_stop_file, installed_file, starting_file, and the results of poll_sentinels
+#        SEPARATE_HOSTS, IN_POD, boot_id, saved_stop_file, installed_file, starting_file, last_seen_file, and the
+#        results of poll_sentinels
 # Sets:  APPEND_ONLY, ignored_rdb_reason
 
 # read_configured_master: prints the "HOST PORT" of the last `replicaof` line in CONF. The output is empty if the node
@@ -89,6 +90,18 @@ has_data() {
   # a directory since then. The temporary file of an unfinished first rewrite is not part of it.
   for file in "$DATA_DIR/$AOF_DIR/$AOF_FILE".*; do [ ! -e "$file" ] || return 0; done
   [ -s "$DATA_DIR/$AOF_FILE" ]
+}
+
+# has_lost_data_dir: succeeds if the node has run with a data directory, and DATA_DIR now has neither its ID nor any data. An
+# operation that empties the directory deletes `last_seen_file` first.
+has_lost_data_dir() { [ -e "$last_seen_file" ] && [ ! -e "$DATA_DIR/vedette-data-id" ] && ! has_data; }
+
+# is_data_disk_missing: succeeds if the node has lost a data directory that is separate from its own directory, and may
+# therefore be on a disk that is not mounted. Must match `isDataDirMissing` in src/runtimes/local/local-records.ts.
+is_data_disk_missing() {
+  case $DATA_DIR/ in "$node_dir"/*) return 1 ;; esac
+  case $node_dir in "$DATA_DIR"/*) return 1 ;; esac
+  has_lost_data_dir
 }
 
 # has_lost_volatile_data: succeeds if the node has no persistence, and did not save its data when it last stopped. An RDB file is

@@ -207,6 +207,10 @@ can_start_as_master() {
     elif [ "$peer_replies" -lt "$peer_count" ]; then
       reason_token=waiting:empty-data
       reason="its data directory is empty, and $((peer_count - peer_replies)) of $peer_count other nodes have not yet confirmed that they are empty too"
+    elif [ -z "${EPHEMERAL_STORAGE:-}" ] && [ ! -e "$DATA_DIR/vedette-data-id" ] && { has_lost_data_dir || [ "$has_replicas" = yes ]; }; then
+      # Config epoch 0 shows only that there has been no failover.
+      reason_token=waiting:empty-data
+      reason="its data directory $DATA_DIR is empty, but the cluster has run before"
     fi
   elif [ "$evidence" = outdated ] && [ -n "$newer_peer" ]; then
     # The files may lack any number of writes, so even a node that has restarted too may have newer data.
@@ -283,6 +287,10 @@ start_redis() {
   remove_files "$WAIT_FILE"
   until rebuild_config; do wait_after_record_failure; done
   read_aof_setting
+  # Even a replica waits: it would fill the disk below the mount point, and the returning disk would hide its files.
+  while is_data_disk_missing && [ ! -e "$FORCE_FILE" ]; do
+    wait_with_reason "its data directory $DATA_DIR is missing or empty, although the node has run before; is its disk mounted?" waiting:missing-data-dir
+  done
   until set_aside_stale_rdb; do wait_after_record_failure; done
   restart_grace=${RESTART_GRACE:-}
   # shellcheck disable=SC2153 # FENCE comes from the environment

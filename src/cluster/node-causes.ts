@@ -2,6 +2,8 @@
 export type WaitCause =
   /** The node has no data, but the cluster has or may have some. */
   | "empty-data"
+  /** The node has run before, and its separate data directory is missing or empty, as if its disk is not mounted. */
+  | "missing-data-dir"
   /** The node's files may be outdated, and a running node may have newer data. */
   | "outdated-files"
   /** A switchover, a crash failover or a drill keeps the node from starting as master for a limited time. */

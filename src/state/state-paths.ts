@@ -67,6 +67,8 @@ export function getStatePaths(topology: StateLocation) {
     launched: (id: NodeId) => getRunFile(id, "launched"),
     halted: (id: NodeId) => getRunFile(id, "halted"),
     redis: (node: NodeId) => join(serverRoot, "redis", node),
+    /** See `last_seen_file` in assets/lib/file-evidence.sh. It exists once the node has run with its current data directory. */
+    lastSeen: (node: NodeId) => join(serverRoot, "redis", node, "last-seen"),
     sentinel: (node: NodeId) => join(serverRoot, "sentinel", node),
     /** The node's own directory, for either a Redis node or a Sentinel. */
     nodeDir: ({ kind, id }: ClusterNode) => join(serverRoot, kind, id),

@@ -245,6 +245,8 @@ export const REMOVED_MASTER_HINT =
  */
 export function getSafeStartWaitHint(view: SnapshotWithTopology, { node, cause }: RedisStatus): Advice {
   const { quorum } = view.snapshot;
+  if (cause === "missing-data-dir")
+    return advise`mount the disk${formatHostSuffix(view.topology, node)}, and the node starts by itself; if the data is permanently gone, run ${view.masterUp ? vedette`reinit ${node}` : advise`${vedette`up`}, which names the ways to continue`}`;
   if (quorum.reachable < quorum.needed)
     return advise`${getQuorumHint(view)}; the node continues starting automatically when the Sentinels respond`;
   if (cause === "master-removed") return REMOVED_MASTER_HINT;

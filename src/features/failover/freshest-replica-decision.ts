@@ -221,7 +221,8 @@ export function needsFreshestReplica(
 
 function hasRejectedMasterFiles({ master, nodes }: Snapshot): boolean {
   const waiting = nodes.find(({ node, state }) => node === master?.node && state === "waiting");
-  return waiting?.cause === "empty-data" || waiting?.cause === "outdated-files";
+  const cause = waiting?.cause;
+  return cause === "empty-data" || cause === "missing-data-dir" || cause === "outdated-files";
 }
 
 function getMasterState({ master, nodes }: Snapshot): RedisStatus["state"] | null {

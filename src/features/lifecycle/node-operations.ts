@@ -20,6 +20,7 @@ import { observeCluster } from "../../engine/observe-cluster.ts";
 import { planPreserveOtherNodesData, planNodeStart } from "./plan-up.ts";
 import { assertDataFilesExist, planSaveBeforeStop } from "./plan-down.ts";
 import { isActingMaster, listStartupImpacts, listStopImpacts } from "./lifecycle-impacts.ts";
+import { assertDataDirsPresent } from "./start-preconditions.ts";
 import { assertServerCanLoadData } from "./data-compatibility.ts";
 import { assertConfigDryRunPasses } from "../configuration/dry-run/config-dry-run.ts";
 import { runSteps } from "../../engine/step-runner.ts";
@@ -41,7 +42,7 @@ export async function startNode(ctx: Context, id: NodeId, force: boolean): Promi
   await withLease(ctx, `start ${id}`, "change", async (lease) => {
     // checked under the lease, because the supervisor may have just restarted the master
     if (force) await assertForceMasterAllowed(ctx, id);
-    await assertNodeCanStart(ctx, id);
+    await assertNodeCanStart(ctx, id, force);
     const [records, forced] = [await ctx.runtime.nodeRecords.read(), force ? id : null];
     const initialMaster = chooseInitialMaster(ctx.topology, records, forced);
     const isRunning = (await ctx.runtime.nodes.inspect()).some(
@@ -174,7 +175,7 @@ export async function assertNodeCanRestart(ctx: Context, id: NodeId): Promise<vo
  * Throws if the node cannot start safely, for example because it would join a foreign cluster on the other
  * nodes' addresses. Its port is checked only if it is stopped, since a running node occupies the port itself.
  */
-async function assertNodeCanStart(ctx: Context, id: NodeId): Promise<void> {
+async function assertNodeCanStart(ctx: Context, id: NodeId, isForced = false): Promise<void> {
   await assertNoInterruptedRestore(ctx);
   await assertManagedCluster(ctx, `starting ${id}`);
   const [processes, records] = await Promise.all([
@@ -187,6 +188,7 @@ async function assertNodeCanStart(ctx: Context, id: NodeId): Promise<void> {
   const process = processes.find(({ node }) => node === id);
   if (process?.state === "stopped") await assertNoResourceConflicts(ctx, [id]);
   await assertServerCanLoadData(ctx, { records, processes }, [id]);
+  if (!isForced) assertDataDirsPresent(ctx.topology, { records, processes }, [id]);
 }
 
 async function planNodeStop(

@@ -213,14 +213,14 @@ function requireMasterInTopology(
 
 /**
  * Lists the nodes whose start record must be reset when a master is forced. A node with a later epoch than
- * the Sentinels, or with a damaged start record, would otherwise wait forever.
+ * the Sentinels, a damaged start record or a missing data directory would otherwise wait forever.
  */
 function findNodesToReset(inputs: UpPlanInputs): NodeId[] {
   if (inputs.force === null) return [];
   const known = inputs.records.sentinels.filter((each) => each.hasConfig);
   const epoch = known.length === 0 ? Infinity : Math.max(0, ...known.map((each) => each.epoch));
   return inputs.records.redis
-    .filter((each) => each.epoch === null || each.epoch > epoch)
+    .filter((each) => each.epoch === null || each.epoch > epoch || each.isDataDirMissing === true)
     .map((each) => each.node);
 }
 

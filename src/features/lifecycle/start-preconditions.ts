@@ -1,9 +1,16 @@
 import type { NodeProcess } from "../../cluster/snapshot.ts";
 import { UsageError, VedetteError } from "../../base/errors.ts";
-import { advise, setting, vedette, type Advice } from "../../base/remedy.ts";
+import { advise, joinAdvice, setting, vedette, type Advice } from "../../base/remedy.ts";
 import type { ClusterOnDiskState, RedisOnDiskState } from "../../runtimes/interface/node-records.ts";
 import type { DataOrphaningSettingChange } from "../../runtimes/shared/node-data/orphaned-data.ts";
-import type { NodeId, Topology, RuntimeKind } from "../../config/topology.ts";
+import {
+  findNodeByAddress,
+  formatHostSuffix,
+  type NodeId,
+  type Topology,
+  type RuntimeKind,
+} from "../../config/topology.ts";
+import { chooseInitialMaster, isInitialMasterRefusal } from "./initial-master.ts";
 import type { OnDiskDataFormat } from "../../runtimes/shared/node-data/data-format.ts";
 
 /**
@@ -31,6 +38,58 @@ export function assertDataWillBeLoaded(
     `starting cluster ${topology.name}: with the current settings, these nodes would not load their existing data\n${affected.map(formatNodeLine).join("\n")}`,
     { next: suggestFix(first.orphanedData) },
   );
+}
+
+/**
+ * Refuses to start nodes that have run before and whose data directory is now missing or empty. Safe start would keep
+ * them waiting.
+ *
+ * @throws {VedetteError} listing each directory and the way to continue without it; the cluster is unchanged
+ */
+export function assertDataDirsPresent(
+  topology: Topology,
+  state: { records: ClusterOnDiskState; processes: readonly NodeProcess[] },
+  starting: readonly NodeId[],
+): void {
+  const isMissing = (id: NodeId) =>
+    state.records.redis.some(({ node, isDataDirMissing }) => node === id && isDataDirMissing === true);
+  const missing = topology.redis.nodes.filter(({ id }) => isMissing(id));
+  if (!missing.some(({ id }) => starting.includes(id))) return;
+  const lines = missing.map(({ id, dataDir }) => `  ${id}: ${dataDir}${formatHostSuffix(topology, id)}`);
+  const wayOn = suggestStartWithoutData(
+    topology,
+    state,
+    missing.map(({ id }) => id),
+  );
+  throw new VedetteError(
+    `starting cluster ${topology.name}: these nodes have run before, but their data directories are missing or empty\n${lines.join("\n")}`,
+    {
+      code: "REFUSED",
+      next: advise`mount the disk, and run the command again; if the data is permanently gone, ${wayOn}`,
+    },
+  );
+}
+
+function suggestStartWithoutData(
+  topology: Topology,
+  { records, processes }: { records: ClusterOnDiskState; processes: readonly NodeProcess[] },
+  missing: readonly NodeId[],
+): Advice {
+  const chosen = chooseInitialMaster(topology, records, null);
+  const master = isInitialMasterRefusal(chosen)
+    ? null
+    : (findNodeByAddress(topology, chosen.master.host, chosen.master.port)?.id ?? null);
+  if (processes.some(({ node, state }) => node === master && state === "running"))
+    return advise`run ${joinAdvice(
+      missing.map((id) => vedette`reinit ${id}`),
+      ", then ",
+    )}`;
+  if (master !== null && !missing.includes(master))
+    return advise`run ${vedette`up --force-master ${master}`}, which keeps the last master and its data`;
+  const withData = records.redis.filter(({ hasData }) => hasData).map(({ node }) => node);
+  return withData.length > 0
+    ? advise`run ${vedette`up --force-master NODE`}, where NODE is a node that has the data: ${withData.join(", ")}`
+    : advise`run ${vedette`restore latest`}, or start an empty cluster with ${vedette`up --force-master ${master ?? topology.redis.nodes[0].id}`}`;
 }
 
 function formatNodeLine({ node, orphanedData }: RedisOnDiskState): string {

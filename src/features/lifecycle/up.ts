@@ -25,6 +25,7 @@ import {
   type RiskConsent,
 } from "./eviction-check.ts";
 import { listStartupImpacts } from "./lifecycle-impacts.ts";
+import { assertDataDirsPresent } from "./start-preconditions.ts";
 import { planUp } from "./plan-up.ts";
 import { assertRelaxedCheckKept, assertServerCanLoadData } from "./data-compatibility.ts";
 import { assertReceiversUsable } from "../configuration/dry-run/check-receivers.ts";
@@ -85,6 +86,8 @@ export async function getStartupSteps(ctx: Context, options: UpOptions): Promise
   await assertNoResourceConflicts(ctx, stopped);
   await assertRelaxedCheckKept(ctx, records);
   await assertServerCanLoadData(ctx, { records, processes }, stopped);
+  const notServing = processes.filter(({ state }) => state !== "running").map(({ node }) => node);
+  if (options.force === null) assertDataDirsPresent(topology, { records, processes }, notServing);
   return planUp(topology, {
     processes,
     auxServices,
@@ -151,6 +154,7 @@ export async function assertClusterCanRestart(ctx: Context, rebuilt: readonly No
   ]);
   const nodesToCheck = ctx.topology.redis.nodes.map(({ id }) => id).filter((id) => !rebuilt.includes(id));
   await assertServerCanLoadData(ctx, { records, processes }, nodesToCheck);
+  assertDataDirsPresent(ctx.topology, { records, processes }, nodesToCheck);
 }
 
 /** Starts the cluster or its missing parts, applies configuration changes, and returns the executed steps. */

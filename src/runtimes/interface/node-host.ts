@@ -172,7 +172,8 @@ export interface NodeConfigManager {
   /**
    * Discards a node's record of its last start after an operator override (`--force-master`). Given an
    * initial master, it also resets a stopped node's role, epochs and known Sentinels so that the node starts
-   * with that master. Callers that have replaced the cluster's data need this.
+   * with that master. Callers that have replaced the cluster's data need this. A node whose data directory is
+   * missing then starts without it.
    */
   resetRole(node: NodeId, initialMaster: InitialMaster | null): Promise<void>;
 }

@@ -27,6 +27,8 @@ export interface RedisOnDiskState {
   /** The master in the node's `replicaof` directive, or null if the node is configured as master. */
   replicaOf: Address | null;
   hasData: boolean;
+  /** True if the node has run before, and its separate data directory is now missing or empty. */
+  isDataDirMissing?: boolean;
   /** Data that the node has written but would not load with its current settings. */
   orphanedData: DataOrphaningSettingChange | null;
   /** The format of the node's data, or null if it has none. */

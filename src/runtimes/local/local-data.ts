@@ -72,6 +72,9 @@ export class LocalNodeDataFileManager implements NodeDataFileManager {
     const node = this.requireStoppedNode(id, "moving aside the data of");
     const to = join(node.dataDir, `aside-${stamp}`);
     createPrivateDir(to);
+    // Safe start would otherwise take the emptied directory for a missing disk.
+    await rm(this.paths.lastSeen(id), { force: true });
+    await syncToDisk(this.paths.redis(id)).catch(fallbackOnErrorCode("ENOENT", undefined));
     for (const name of listDataNames(node.dataDir)) {
       if (existsSync(join(to, name)))
         throw new VedetteError(`moving aside the data of ${id}: ${join(to, name)} already exists`, {

@@ -7,6 +7,7 @@ import {
   type Topology,
   type ClusterNode,
 } from "../../config/topology.ts";
+import { isWithin } from "../../config/rules/data-rules.ts";
 import {
   buildRedisOnDiskState,
   parseSentinelOnDiskState,
@@ -42,7 +43,11 @@ export async function readLocalClusterOnDiskState(
       startRecord,
       dataId: await readDataId(node, servers),
     };
-    return withFileProbes(servers, (probes) => buildRedisOnDiskState(node, { ...files, ...probes }));
+    const record = await withFileProbes(servers, (probes) =>
+      buildRedisOnDiskState(node, { ...files, ...probes }),
+    );
+    const isMissing = !record.hasData && (await isDataDirMissing(node, paths, servers));
+    return isMissing ? { ...record, isDataDirMissing: true } : record;
   };
   const readSentinel = async (node: SentinelNode) => {
     const { conf } = await getWorkingCopy(node).getReaddressedState(lastAddresses);
@@ -64,6 +69,19 @@ export async function readLocalDataSetIds(
   const nodes = topology.redis.nodes.filter((node) => isOnLocalHost(topology, node));
   const ids = await Promise.all(nodes.map((node) => readDataId(node, servers)));
   return Object.fromEntries(nodes.map(({ id }, index) => [id, ids[index]?.trim() || null]));
+}
+
+/**
+ * Returns true if a node has run with a data directory outside its own directory, and the data ID is no longer there.
+ * Must match `is_data_disk_missing` in assets/lib/node-data.sh, which also accepts data files without an ID.
+ */
+export async function isDataDirMissing(
+  node: RedisNode,
+  paths: StatePaths,
+  servers: ServerAccess,
+): Promise<boolean> {
+  if (isWithin(node.dataDir, paths.nodeDir(node))) return false;
+  return (await servers.files.exists(paths.lastSeen(node.id))) && (await readDataId(node, servers)) === null;
 }
 
 function readDataId({ dataDir }: RedisNode, { files }: ServerAccess): Promise<string | null> {

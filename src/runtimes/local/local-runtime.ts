@@ -61,7 +61,7 @@ import {
 } from "./local-data.ts";
 import { createLocalAuxServices } from "./local-aux-services.ts";
 import { readPidFile, toProcessStatus, createSigtermRepeater, FAULT_SIGNALS } from "./pid-files.ts";
-import { readLocalDataSetIds, readLocalClusterOnDiskState } from "./local-records.ts";
+import { isDataDirMissing, readLocalDataSetIds, readLocalClusterOnDiskState } from "./local-records.ts";
 import { findOomKill } from "./kernel-log.ts";
 import { writeStartFiles, writeStartCredentials } from "./start-files.ts";
 import {
@@ -283,9 +283,13 @@ function createNodeConfigManager(host: LocalHost): NodeConfigManager {
           throw new VedetteError(`setting the initial master of ${id}: the node is still running`);
         await getWorkingCopy(host, id).createDirs();
         await getWorkingCopy(host, id).setInitialMaster(initialMaster);
-        // The data was replaced on purpose, so safe start must not compare it with the previous files.
-        await files.remove(`${paths.nodeDir(node)}/last-seen`);
       }
+      // The data was replaced or given up on purpose, so safe start must not compare it with the previous files.
+      if (
+        node.kind === "redis" &&
+        (initialMaster !== null || (await isDataDirMissing(node, paths, host.servers)))
+      )
+        await files.remove(paths.lastSeen(id));
       for (const recordFile of ["started", "sentinels"])
         await files.remove(`${paths.nodeDir(node)}/${recordFile}`);
     },
@@ -293,7 +297,9 @@ function createNodeConfigManager(host: LocalHost): NodeConfigManager {
     async prepare(id: NodeId, initialMaster: InitialMaster | null): Promise<void> {
       const [node, copy] = [requireNode(topology, id), getWorkingCopy(host, id)];
       await copy.createDirs();
-      if (node.kind === "redis") {
+      // Write nothing below the mount point of a missing disk.
+      if (node.kind === "redis" && !(await isDataDirMissing(node, paths, host.servers))) {
+        await files.createDir(node.dataDir);
         if (runsAsServerUser(topology, id)) await markServerDataDir(node, paths, host.servers);
         else markDataDirOwnerCluster(node, paths);
       }

@@ -62,7 +62,6 @@ export class LocalWorkingConfig {
   async createDirs(): Promise<void> {
     const { paths } = this.context;
     await this.disk.createDir(paths.nodeDir(this.node));
-    if (this.node.kind === "redis") await this.disk.createDir(this.node.dataDir);
     await this.context.servers.logs.ensureDir();
     await this.disk.createDir(dirname(paths.pid(this.node.id)));
   }

@@ -4,6 +4,7 @@ import type { LogLine } from "./log-lines.ts";
 
 const WAIT_CAUSES = [
   "empty-data",
+  "missing-data-dir",
   "outdated-files",
   "restart-hold",
   "password-rejected",
