@@ -2,7 +2,7 @@ import prettyMs from "pretty-ms";
 import { formatDisplayPath } from "../../config/load-topology.ts";
 import { formatAdvice } from "../../base/program-name.ts";
 import { vedette } from "../../base/remedy.ts";
-import { isFutureTimestamp } from "./catalog/future-timestamp.ts";
+import { isFutureTimestamp } from "../../base/future-timestamp.ts";
 import type { UnreadableManifest } from "./catalog/read-manifests.ts";
 import type { ForeignBackupGroup } from "./catalog/backup-ownership.ts";
 import type { BackupKeepReasons } from "./catalog/retention-policy.ts";

@@ -2,7 +2,7 @@ import * as z from "zod";
 import { BackupOrigin } from "../../../state/backup-origin.ts";
 import { BACKUP_COMPRESSIONS } from "../../../config/settings/backup-settings.ts";
 import { CLUSTER_NAME_PATTERN } from "../../../config/names-and-addresses.ts";
-import { isFutureTimestamp } from "../catalog/future-timestamp.ts";
+import { isFutureTimestamp } from "../../../base/future-timestamp.ts";
 import { parseVersionedManifest, countSchema, displayTextSchema } from "../backup-manifest.ts";
 
 /** Unix time in ms, limited to the range of `Date` because manifests are untrusted. */

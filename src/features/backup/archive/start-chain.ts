@@ -4,7 +4,7 @@ import type { RedisNode } from "../../../config/topology.ts";
 import type { AofArchivePosition } from "../../../state/state-records.ts";
 import { chooseBackupSourceNode, listBackupSourceNodes } from "../backup-source.ts";
 import { loadBackupOwnerIdentity } from "../catalog/backup-ownership.ts";
-import { isFutureTimestamp } from "../catalog/future-timestamp.ts";
+import { isFutureTimestamp } from "../../../base/future-timestamp.ts";
 import { readAofLocation, readSettledAofStatus, type AofLocation, type AofStatus } from "./aof-status.ts";
 import { listRecoveryWindows, type ArchiveChain } from "./archive-chain.ts";
 import { getArchiveUploadOwner, readAofChainCatalog } from "./chain-store.ts";

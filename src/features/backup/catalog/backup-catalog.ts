@@ -7,7 +7,7 @@ import {
   type BackupManifest,
 } from "../backup-manifest.ts";
 import { MAX_MANIFEST_BYTES, tryIncludeHiddenBackups, type BackupStore } from "../store/backup-store.ts";
-import { isFutureTimestamp } from "./future-timestamp.ts";
+import { isFutureTimestamp } from "../../../base/future-timestamp.ts";
 import { readManifests, type UnreadableManifest } from "./read-manifests.ts";
 import {
   isBackupOwnedBy,

@@ -1,7 +1,7 @@
 import { readdir } from "node:fs/promises";
 import { join } from "node:path";
 import * as z from "zod";
-import { isFutureTimestamp } from "./future-timestamp.ts";
+import { isFutureTimestamp } from "../../../base/future-timestamp.ts";
 import type { Topology } from "../../../config/topology.ts";
 import { readRegularFile } from "../store/regular-file.ts";
 import { MAX_MANIFEST_BYTES } from "../store/backup-store.ts";

@@ -7,7 +7,7 @@ import {
   sumKeyCounts,
   type BackupManifest,
 } from "../backup-manifest.ts";
-import { isFutureTimestamp } from "./future-timestamp.ts";
+import { isFutureTimestamp } from "../../../base/future-timestamp.ts";
 import type { BackupOwnerIdentity } from "./backup-ownership.ts";
 import { isPinnedByKeyDrop } from "./key-drop-decision.ts";
 import { VedetteError } from "../../../base/errors.ts";
