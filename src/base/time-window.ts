@@ -16,3 +16,11 @@ const CLOCK_SKEW_TOLERANCE_MS = 10_000;
 export function isTimeWindowActive({ since, until }: TimeWindow, now: number): boolean {
   return now < until && since - now <= CLOCK_SKEW_TOLERANCE_MS;
 }
+
+/**
+ * Returns true if `ms` have passed between the wall-clock times `since` and `now`. Like a time window, the wait is also
+ * over if it starts in the future. Use it for every interval, backoff and grace period on the wall clock.
+ */
+export function hasElapsed(since: number, ms: number, now: number): boolean {
+  return !isTimeWindowActive({ since, until: since + ms }, now);
+}

@@ -19,7 +19,7 @@ it("issues a backdated certificate that covers every requested host", () => {
   expect(parseCertificateInfo(pair.cert)).toEqual({
     name: "node",
     hosts: ["127.0.0.1", "10.0.0.5", "0:0:0:0:0:0:0:1", "localhost", "redis-master"],
-    notBefore: now - 3_600_000,
+    notBefore: now - DAY_MS,
     notAfter: validity.notAfter,
     issuer: "my cluster CA",
   });
@@ -44,7 +44,7 @@ it("reports a wrong CA, a wrong key, an invalid date and malformed PEM", async (
     /private key does not match the certificate/,
   );
   expect(findKeyPairProblem(ca.cert, pair, validity.notAfter)).toMatch(/certificate expired/);
-  expect(findKeyPairProblem(ca.cert, pair, now - DAY_MS)).toMatch(/not valid before/);
+  expect(findKeyPairProblem(ca.cert, pair, now - 2 * DAY_MS)).toMatch(/not valid before/);
   expect(() => parseCertificateInfo("half a certificate")).toThrow();
 });
 

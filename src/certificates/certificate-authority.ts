@@ -18,8 +18,8 @@ export interface IssueCertificateOptions {
 const KEY_ALGORITHM = { name: "ECDSA", namedCurve: "P-256" } as const;
 const SIGNING_ALGORITHM = { name: "ECDSA", hash: "SHA-256" } as const;
 
-/** Certificates are backdated by this much (ms) to allow for clock skew between hosts. */
-const CLOCK_SKEW_MS = 3_600_000;
+/** Certificates are backdated by this much (ms) so that they stay valid if the clock was ahead by any time zone's offset. */
+const CLOCK_SKEW_MS = 86_400_000;
 
 x509.cryptoProvider.set(webcrypto as unknown as Parameters<typeof x509.cryptoProvider.set>[0]);
 

@@ -28,15 +28,15 @@ int gettimeofday(struct timeval *tv, void *tz) {
 `;
 
 /**
- * A wall clock for Sentinel processes that tests can move backward with `setBack`. It applies to the
- * Sentinels that are prepared inside `ShiftedClock.withClock`.
+ * A wall clock for the Sentinels or the data nodes that tests can move backward with `setBack`. It applies to the
+ * servers that are prepared inside `ShiftedClock.withClock`.
  */
 export class ShiftedClock {
   private readonly binDir: string;
   private readonly offsetFile: string;
   private offsetSeconds = 0;
 
-  constructor(dir: string) {
+  constructor(dir: string, kind: "sentinel" | "redis" = "sentinel") {
     this.binDir = join(dir, "bin");
     this.offsetFile = join(dir, "offset");
     mkdirSync(this.binDir, { recursive: true });
@@ -44,7 +44,7 @@ export class ShiftedClock {
     writeFileSync(source, PRELOAD_SOURCE);
     execFileSync("cc", ["-shared", "-fPIC", "-o", library, source]);
     const server = execFileSync("sh", ["-c", "command -v redis-server"], { encoding: "utf8" }).trim();
-    const preloadSnippet = `case "$*" in *--sentinel*) export LD_PRELOAD='${library}' CLOCK_OFFSET='${this.offsetFile}' ;; esac`;
+    const preloadSnippet = `case "$*" in */${kind}.conf*) export LD_PRELOAD='${library}' CLOCK_OFFSET='${this.offsetFile}' ;; esac`;
     writeFileSync(join(this.binDir, "redis-server"), `#!/bin/sh\n${preloadSnippet}\nexec ${server} "$@"\n`);
     chmodSync(join(this.binDir, "redis-server"), 0o755);
     this.setBack(0);
@@ -58,7 +58,7 @@ export class ShiftedClock {
     renameSync(`${this.offsetFile}.new`, this.offsetFile);
   }
 
-  /** Runs `work` with a `redis-server` wrapper on PATH that starts Sentinels with this clock. */
+  /** Runs `work` with a `redis-server` wrapper on PATH that starts those servers with this clock. */
   async withClock<T>(work: () => Promise<T>): Promise<T> {
     const path = process.env["PATH"];
     process.env["PATH"] = `${this.binDir}:${path}`;

@@ -48,6 +48,16 @@ describe("the AOF archive check", () => {
     ]);
   });
 
+  it("reports an archive that ends in the future, or is behind under a supervisor that started in the future", () => {
+    expect(listBackupFindings({ archive: createArchiveStatus(-7_200_000) }, archiving)[0]).toMatch(
+      /^ARCHIVE_BEHIND: the AOF archive ends in the future/,
+    );
+    const supervisor = { ...snapshot.supervisor, running: true, startedAt: observedAt + 7_200_000 };
+    expect(listBackupFindings({ archive: createArchiveStatus(999_999), supervisor }, archiving)).toHaveLength(
+      1,
+    );
+  });
+
   it("allows 15 s of lag even with a very short interval", () => {
     const frequent = { ...archiving, backup: { ...archiving.backup, archiveIntervalMs: 1_000 } };
     expect(listBackupFindings({ archive: createArchiveStatus(14_000) }, frequent)).toEqual([]);

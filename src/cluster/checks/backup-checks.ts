@@ -1,6 +1,8 @@
 import { advise, vedette } from "../../base/remedy.ts";
 import { createFinding, type Finding } from "../finding.ts";
 import type { SnapshotWithTopology } from "../cluster-view.ts";
+import { hasElapsed } from "../../base/time-window.ts";
+import { isFutureTimestamp } from "../../base/future-timestamp.ts";
 
 /** Reports failed scheduled backups, pruning and restore drills, and an AOF archive that has fallen behind. */
 export function checkBackups(view: SnapshotWithTopology): Finding[] {
@@ -55,11 +57,16 @@ function checkArchiveLag({
   if (!pointInTime || !archive || operation !== null) return null;
   const maxLagMs = Math.max(MAX_ARCHIVE_LAG_INTERVALS * archiveIntervalMs, MIN_ARCHIVE_LAG_LIMIT_MS);
   const lagMs = observedAt - (archive.restorableUntil ?? 0);
+  if (archive.restorableUntil !== null && isFutureTimestamp(archive.restorableUntil, observedAt))
+    return createFinding("ARCHIVE_BEHIND", "warning", archive.node, {
+      message: `the AOF archive ends in the future, at ${new Date(archive.restorableUntil).toISOString()}: ${archive.error ?? "a clock is or was wrong"}`,
+      action: advise`synchronize the clocks of all hosts, then run ${vedette`backup archive`}`,
+    });
   // The archive of a cluster that was stopped needs a moment to catch up.
   const isCatchingUp =
     archive.restorableUntil !== null &&
     supervisor.running &&
-    observedAt - (supervisor.startedAt ?? 0) <= maxLagMs;
+    !hasElapsed(supervisor.startedAt ?? 0, maxLagMs + 1, observedAt);
   if (lagMs <= maxLagMs || isCatchingUp) return null;
   const coverageText =
     archive.restorableUntil === null

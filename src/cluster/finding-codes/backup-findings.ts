@@ -50,7 +50,7 @@ export const BACKUP_FINDINGS = {
     severities: ["warning"],
     risk: "point-in-time recovery cannot restore the most recent writes",
     meaning:
-      "The AOF archive is behind by more than three times `backup.archiveInterval` and more than 15 seconds. Point-in-time recovery cannot restore the most recent writes.",
+      "The AOF archive is behind by more than three times `backup.archiveInterval` and more than 15 seconds, or ends in the future. Point-in-time recovery cannot restore the most recent writes.",
     action: "Run `vedette backup archive` to retry and see the error.",
   },
   DRILL_FAILED: {

@@ -53,3 +53,14 @@ it("runs at once when a node stops or restarts, but not when it only times out",
   }
   expect(counts).toEqual([1, 1, 1, 1, 2, 3]);
 });
+
+it("keeps its interval after the clock is set back", async () => {
+  const { topology, snapshot } = buildDefaultCluster();
+  const backup = { ...topology.backup, pointInTime: true, archiveIntervalMs: 60_000 };
+  const runtime = { paths: { logs: "/nowhere" } } as SupervisableRuntime;
+  let runCount = 0;
+  const runCommand = async () => ((runCount += 1), null);
+  const archiver = new PeriodicAofArchiver({ ...topology, backup }, runtime, () => {}, runCommand);
+  for (const observedAt of [7_200_000, 0, 30_000, 60_000]) await archiver.run({ ...snapshot, observedAt });
+  expect(runCount).toBe(3);
+});

@@ -5,6 +5,7 @@ import { AOF_ARCHIVE_POSITION_RECORD } from "../../state/state-records.ts";
 import type { SupervisorTask } from "../../engine/supervisor-task.ts";
 import type { SupervisableRuntime } from "../../runtimes/runtime.ts";
 import type { Reporter } from "../../base/reporter.ts";
+import { hasElapsed } from "../../base/time-window.ts";
 
 /**
  * A supervisor task that runs `vedette backup archive` at the configured interval, and whenever a node stops,
@@ -30,7 +31,7 @@ export class PeriodicAofArchiver implements SupervisorTask {
   async run(snapshot: Snapshot): Promise<void> {
     const { observedAt, archive } = snapshot;
     const { pointInTime, archiveIntervalMs } = this.topology.backup;
-    const isDue = this.noteChanges(snapshot) || observedAt - this.lastStartedAt >= archiveIntervalMs;
+    const isDue = this.noteChanges(snapshot) || hasElapsed(this.lastStartedAt, archiveIntervalMs, observedAt);
     if (pointInTime ? !isDue : !archive) return;
     this.lastStartedAt = observedAt;
     await (pointInTime ? this.archive() : this.disableArchive());

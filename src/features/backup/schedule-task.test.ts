@@ -196,3 +196,21 @@ describe("a cron schedule", () => {
     expect(planScheduledRun(nightly(), killed, due + 600_000)?.error).toBe("the run was interrupted");
   });
 });
+
+it("continues the schedule after the clock is set back by two hours", async () => {
+  const { schedule, commands } = setUpDueBackup();
+  const dueAt = getLastScheduledTime(
+    { name: "", cron: "0 2 * * *", timeZone: null, jitterMs: 0 },
+    Date.now(),
+  )!;
+  for (const observedAt of [dueAt, dueAt - 7_200_000, dueAt - 7_100_000, dueAt])
+    await schedule.run({ ...snapshot, observedAt });
+  expect(commands.filter((command) => command === "backup")).toHaveLength(3);
+});
+
+it("retries a run that failed while the clock was ahead", () => {
+  const schedule = { name: "", cron: "0 2 * * *", timeZone: "UTC", jitterMs: 0 };
+  const lastDueAt = Date.parse("2026-01-31T02:00:00Z");
+  const failed = { lastDueAt, at: lastDueAt + 7_200_000, running: false, attempts: 1, error: "failed" };
+  expect(planScheduledRun(schedule, failed, lastDueAt + 60_000)).toMatchObject({ attempts: 2 });
+});

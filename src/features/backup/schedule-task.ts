@@ -10,6 +10,8 @@ import type { SupervisorTask } from "../../engine/supervisor-task.ts";
 import type { SupervisableRuntime } from "../../runtimes/runtime.ts";
 import { getScheduledRunRecord, type ScheduledTask } from "../../state/state-records.ts";
 import type { Reporter } from "../../base/reporter.ts";
+import { hasElapsed } from "../../base/time-window.ts";
+import { isFutureTimestamp } from "../../base/future-timestamp.ts";
 
 /** The interval between schedule checks, in ms. Schedules have a resolution of one minute. */
 const CHECK_INTERVAL_MS = 5_000;
@@ -54,7 +56,7 @@ export class ScheduledJobLauncher implements SupervisorTask {
   }
 
   async run({ observedAt, operation }: Snapshot): Promise<void> {
-    if (observedAt - this.lastCheckedAt < CHECK_INTERVAL_MS) return;
+    if (!hasElapsed(this.lastCheckedAt, CHECK_INTERVAL_MS, observedAt)) return;
     // The job would be refused and reported as failed. A restore holds the backup lock before it takes the lease,
     // while it fetches the backup and asks for confirmation.
     if (operation !== null || (await this.runtime.store.isLocked("backup"))) return;
@@ -174,6 +176,7 @@ export function getScheduleJitterMs({ name, jitterMs }: CronSchedule, due: numbe
  *
  * Any number of missed runs results in one catch-up run. A failed or interrupted run is retried up to
  * `MAX_ATTEMPTS` attempts in total. A requested run starts without jitter, and also serves as the run that is due.
+ * A run that was recorded while the clock was ahead does not count.
  */
 export function planScheduledRun(
   schedule: CronSchedule,
@@ -187,12 +190,12 @@ export function planScheduledRun(
     error: before.running ? "the run was interrupted" : before.error,
   };
   if (before.isRequested) return { ...started, lastDueAt: due ?? before.lastDueAt, attempts: 1 };
-  if (due !== null && due > before.lastDueAt)
+  if (due !== null && (due > before.lastDueAt || isFutureTimestamp(before.lastDueAt, now)))
     return now < due + getScheduleJitterMs(schedule, due)
       ? null
       : { ...started, lastDueAt: due, attempts: 1 };
   if ((before.error === null && !before.running) || before.attempts >= MAX_ATTEMPTS) return null;
-  if (now < before.at + FIRST_RETRY_DELAY_MS * 2 ** (before.attempts - 1)) return null;
+  if (!hasElapsed(before.at, FIRST_RETRY_DELAY_MS * 2 ** (before.attempts - 1), now)) return null;
   return { ...started, lastDueAt: before.lastDueAt, attempts: before.attempts + 1 };
 }
 

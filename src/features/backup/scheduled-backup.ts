@@ -66,7 +66,7 @@ export async function triggerScheduledBackup(
   const readStartedRun = async () => {
     const current = await runtime.store.read(record);
     // A run has the time of the supervisor's last observation, which can precede this request.
-    return current !== null && (before.running || current.at > before.at) ? current : null;
+    return current !== null && (before.running || current.at !== before.at) ? current : null;
   };
   const options = { intervalMs: POLL_INTERVAL_MS, clock, signal };
   if ((await pollUntil(readStartedRun, { ...options, timeoutMs: START_TIMEOUT_MS })) === null) {

@@ -15,6 +15,7 @@ import { checkFailover } from "./check-failover.ts";
 import { toFailoverIncident } from "./describe-losses.ts";
 import { addResyncEvidence, EVIDENCE_WAIT_MS } from "./failover-evidence.ts";
 import { appendEpochs, createFailoverEntry, type FailoverEntry } from "../../state/failover-entries.ts";
+import { hasElapsed } from "../../base/time-window.ts";
 
 /**
  * Gives every failover an entry, checks those whose old master has rejoined, and deletes expired writes.
@@ -83,7 +84,7 @@ async function reportAbsentMaster(
   const isAway = snapshot.nodes.some(
     ({ node, state }) => node === from && (state === "down" || state === "unreachable"),
   );
-  if (aheadBytes === 0 || !isAway || clock.now() - at < EVIDENCE_WAIT_MS) return;
+  if (aheadBytes === 0 || !isAway || !hasElapsed(at, EVIDENCE_WAIT_MS, clock.now())) return;
   const incident = toFailoverIncident(
     { ...entry, reason: `${from} was still down when this was recorded` },
     undefined,

@@ -17,6 +17,7 @@ import {
 import { appendOffsetCheckpoint, type OffsetCheckpointLog } from "./offset-checkpoints.ts";
 import { fetchDivergence, readSharedCommands } from "./record-divergence.ts";
 import type { FailoverEntry } from "../../state/failover-entries.ts";
+import { hasElapsed } from "../../base/time-window.ts";
 
 /** A longer time between two observations of a master is a gap, in which anything may have happened. In ms. */
 const MAX_OBSERVATION_GAP_MS = 15_000;
@@ -93,7 +94,7 @@ export class LostWritesRecorder {
     const { before, after, checkpoints } = change;
     const save = (evidence: Partial<FailoverEntry>) =>
       updateFailoverLog(store, (log) => addMasterChange(log, change, evidence, change.at));
-    let isComplete = ctx.clock.now() - change.at >= EVIDENCE_WAIT_MS;
+    let isComplete = hasElapsed(change.at, EVIDENCE_WAIT_MS, ctx.clock.now());
     try {
       const divergence = await fetchDivergence(ctx, after.master, checkpoints).catch(() => null);
       if (divergence === null) return void (await save({}));

@@ -5,6 +5,7 @@ import type { SupervisorTask } from "../../engine/supervisor-task.ts";
 import type { SupervisableRuntime } from "../../runtimes/runtime.ts";
 import { findDueWork } from "./collect-lost-writes.ts";
 import { EVIDENCE_WAIT_MS } from "./failover-evidence.ts";
+import { hasElapsed } from "../../base/time-window.ts";
 
 /** The delay before a retry after a failure, in ms. */
 const RETRY_DELAY_MS = 30_000;
@@ -23,7 +24,7 @@ export class LostWritesExtractionTask implements SupervisorTask {
   private roles = "";
   private activeUntil = 0;
   private lastRunAt = 0;
-  private retryAt = 0;
+  private failedAt: number | null = null;
 
   constructor(
     private readonly ctx: Context,
@@ -33,20 +34,21 @@ export class LostWritesExtractionTask implements SupervisorTask {
 
   async run(snapshot: Snapshot): Promise<void> {
     const { observedAt: now, epoch, master, nodes, operation } = snapshot;
-    if (now < this.retryAt) return;
+    if (this.failedAt !== null && !hasElapsed(this.failedAt, RETRY_DELAY_MS, now)) return;
     // The old master's safety copy appears when the AOF rewrite after its resync ends.
     const states = nodes.map((each) => [each.role, each.link, each.runId, each.persistence?.firstAofPending]);
     const roles = JSON.stringify([epoch, master?.node, operation?.kind, states]);
     if (roles !== this.roles) [this.roles, this.activeUntil] = [roles, now + SETTLE_MS];
+    this.activeUntil = Math.min(this.activeUntil, now + SETTLE_MS); // the clock may have been set back
     // The last run starts after `activeUntil`, however long a busy host delays it.
-    if (this.lastRunAt > this.activeUntil && now - this.lastRunAt < IDLE_INTERVAL_MS) return;
-    this.retryAt = now + RETRY_DELAY_MS;
+    if (this.lastRunAt > this.activeUntil && !hasElapsed(this.lastRunAt, IDLE_INTERVAL_MS, now)) return;
+    this.failedAt = now;
     const work = await findDueWork(this.ctx, snapshot);
     if (work !== null && work.due.length + work.expired.length > 0) {
       const logFile = `${this.runtime.paths.logs}/lost-writes.log`;
       const failure = await this.runCommand(this.ctx.topology, logFile, "lost-writes");
       if (failure !== null) throw new Error(failure);
     } else this.lastRunAt = now;
-    this.retryAt = 0;
+    this.failedAt = null;
   }
 }

@@ -15,6 +15,7 @@ import {
 } from "../../config/settings/monitoring-settings.ts";
 import { ErrorDeduplicator, type SupervisorTask } from "../../engine/supervisor-task.ts";
 import type { Reporter } from "../../base/reporter.ts";
+import { hasElapsed } from "../../base/time-window.ts";
 
 /** The interval between delivery checks, in ms. Alertmanager abandons a notification after one minute. */
 const CHECK_INTERVAL_MS = 10_000;
@@ -55,7 +56,7 @@ export class AlertDeliveryFailureMonitor implements SupervisorTask {
   async run({ auxServices, observedAt, operation }: Snapshot): Promise<void> {
     if (operation?.kind === "change") return; // while `up` starts Alertmanager, it has a PID before it listens
     const intervalMs = Math.max(1_000, CHECK_INTERVAL_MS * (this.topology.monitoring?.timeScale ?? 1));
-    if (this.receivers.length === 0 || observedAt - this.lastCheckedAt < intervalMs) return;
+    if (this.receivers.length === 0 || !hasElapsed(this.lastCheckedAt, intervalMs, observedAt)) return;
     const running = auxServices.find(
       (service) =>
         service.kind === "alertmanager" && service.pid !== null && isOnLocalHost(this.topology, service),

@@ -38,6 +38,7 @@ import { findLastMasterChange, SupervisorMetrics } from "./supervisor-metrics.ts
 import type { Reporter } from "../../base/reporter.ts";
 import type { MetricsListenError } from "../../runtimes/control-plane/supervisor/supervisor-records.ts";
 import { RUNTIME_TRAITS } from "../../config/runtime-traits.ts";
+import { hasElapsed } from "../../base/time-window.ts";
 
 /**
  * The interval between checks for a new backup in a directory, in ms. Backups are infrequent, so this is
@@ -131,7 +132,7 @@ function createBackupMetricsTask(
     name: "backup-metrics",
     timeoutMs: REMOTE_CHECK_INTERVAL_MS,
     async run({ observedAt }, signal) {
-      if (observedAt - checkedAt < intervalMs) return;
+      if (!hasElapsed(checkedAt, intervalMs, observedAt)) return;
       checkedAt = observedAt;
       metrics.recordBackupPeriod(getLongestScheduleInterval(schedule, timeZone, observedAt));
       metrics.recordBackup(

@@ -11,6 +11,7 @@ import type { Reporter } from "../../base/reporter.ts";
 import { isConnectedReplica } from "../../cluster/cluster-view.ts";
 import type { CertificateRenewalStatus } from "../../cluster/maintenance-status.ts";
 import { CERTIFICATE_RENEWAL_RECORD } from "../../state/state-records.ts";
+import { hasElapsed } from "../../base/time-window.ts";
 
 /** The interval between reads of supplied certificate files, in ms. Their lifetime can be as short as an hour. */
 const SUPPLIED_READ_INTERVAL_MS = 30_000;
@@ -69,7 +70,8 @@ export class CertificateRenewalTask implements SupervisorTask {
       return;
     }
     if (last?.error === null) return this.record({ ...last, error: NOT_LOADED_ERROR });
-    if (now < (last?.retryAt ?? now) || !canRenewSafely(snapshot)) return;
+    const isBackingOff = last !== null && !hasElapsed(last.retryAt - HOUR_MS, HOUR_MS, now); // no backoff is longer
+    if (isBackingOff || !canRenewSafely(snapshot)) return;
     const attempts = last?.attempts ?? 0;
     const retryAt = now + Math.min(HOUR_MS, FIRST_RETRY_DELAY_MS * 2 ** attempts);
     await this.renew(isSupplied, { target, attempts: attempts + 1, retryAt, error: last?.error ?? null });

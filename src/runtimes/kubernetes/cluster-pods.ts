@@ -17,6 +17,7 @@ import { CONTAINER_LOG_LIMITS } from "../shared/logs/log-mirrors.ts";
 import { MAX_LINE_LENGTH, parseLogLine, type LogLine } from "../shared/logs/log-lines.ts";
 import { KubernetesApi, nullOnHttpStatus, type PodShell } from "./kubernetes-api.ts";
 import { isServerAbsence, parseScriptEvent, toWait } from "../shared/logs/script-events.ts";
+import { hasElapsed } from "../../base/time-window.ts";
 
 /** The timeout of a label update, in ms. It is short, because a new master's label waits for that update. */
 const LABEL_TIMEOUT_MS = 2_000;
@@ -89,7 +90,7 @@ export class ClusterPods {
         if (!status.shouldRun) return { ...stopped, reason: null };
         // Skip reading the log right after an exit: the node is not waiting yet, and its clients need a new
         // master quickly.
-        const hasJustExited = Date.now() - (this.exitedAt.get(id) ?? 0) < RECENT_EXIT_MS;
+        const hasJustExited = !hasElapsed(this.exitedAt.get(id) ?? 0, RECENT_EXIT_MS, Date.now());
         const event = hasJustExited ? null : parseScriptEvent(await this.readLastLogLine(id));
         if (event !== null && isServerAbsence(event))
           return {

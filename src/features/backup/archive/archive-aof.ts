@@ -6,7 +6,7 @@ import { loadBackupOwnerIdentity, getClusterBackupOrigin } from "../catalog/back
 import { chooseBackupSourceNode } from "../backup-source.ts";
 import { isStoreUnreachableError } from "../store/s3/s3-errors.ts";
 import type { BackupStore } from "../store/backup-store.ts";
-import { withTaskLock, type Context } from "../../../engine/context.ts";
+import { withNodeConnection, withTaskLock, type Context } from "../../../engine/context.ts";
 import { observeCluster } from "../../../engine/observe-cluster.ts";
 import {
   createAofChainFromBase,
@@ -20,6 +20,7 @@ import {
   findExpiredAofChains,
   listArchiveGaps,
   listChainWindows,
+  withoutFutureTimes,
   type ArchiveChain,
   type RecoveryWindow,
 } from "./archive-chain.ts";
@@ -29,6 +30,7 @@ import {
   deleteAofChain,
   readAofChainManifest,
   updateAofChainManifest,
+  writeAofChainManifest,
 } from "./chain-store.ts";
 import {
   isNextAofBaseFile,
@@ -54,6 +56,8 @@ import { checkNotDiverged } from "../../../cluster/divergence.ts";
 import { recordIncident } from "../../../state/incident-record.ts";
 import { listGapIncidents } from "./gap-policy.ts";
 import { startChain, type ChainStart } from "./start-chain.ts";
+import { isFutureTimestamp } from "../../../base/future-timestamp.ts";
+import { queryInfo } from "../../../redis/connection.ts";
 
 export interface AofArchiveRunResult {
   cluster: string;
@@ -191,6 +195,7 @@ async function runArchivePass(
     findReasonToSwitchArchiveNode(snapshot, active.node) ?? (await findLagReason(job, active.node));
   if (node === undefined)
     return closeAndRestartChain(job, active, `${active.node} is no longer part of the cluster`);
+  if (await wasClockSetBack(job, node, active)) return restartAfterClockChange(job);
   const { position } = record;
   // The chain stays active if no other node can take over.
   const switchNode = async (last: ArchiveChain, reason: string): Promise<ArchivePassResult> => {
@@ -221,6 +226,29 @@ async function runArchivePass(
     position: aofStatus.position,
     hasNewWindow: listChainWindows(updated).length !== listChainWindows(active).length,
   };
+}
+
+/** Returns true if a chain ends in the future. A node whose clock is still ahead would only write another such chain. */
+async function wasClockSetBack(
+  job: AofArchiveRunContext,
+  node: RedisNode,
+  { until }: ArchiveChain,
+): Promise<boolean> {
+  if (!isFutureTimestamp(until, job.ctx.clock.now())) return false;
+  if (!isNodeUp(job, node.id)) return true;
+  const info = await withNodeConnection(job.ctx, node, (redis) => queryInfo(redis, "server"));
+  return isFutureTimestamp(until, Number(info.get("server")?.get("server_time_usec")) / 1000);
+}
+
+/** Closes all chains that end in the future. The next one needs a rewrite, because the nodes' files have those times too. */
+async function restartAfterClockChange(job: AofArchiveRunContext): Promise<ArchivePassResult> {
+  const { ctx, store, origin } = job;
+  const [reason, now] = ["the clock was set back", ctx.clock.now()];
+  const { own } = await readAofChainCatalog(store, await loadBackupOwnerIdentity(ctx));
+  for (const chain of own)
+    if (chain.origin?.id === origin?.id && isFutureTimestamp(chain.until, now))
+      await writeAofChainManifest(store, { ...withoutFutureTimes(chain, now), ended: chain.ended ?? reason });
+  return startFreshChain(job, { reason, archivingSince: Infinity });
 }
 
 /** Returns a reason to switch if the node stays behind the master, and the node that would take over does not. */

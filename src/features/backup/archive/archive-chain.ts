@@ -249,6 +249,23 @@ export function findExpiredAofChains(
   });
 }
 
+/**
+ * Returns a chain that was written while the clock was ahead, without the times that will occur again. A restore to such a
+ * time would otherwise return old data.
+ *
+ * A chain that starts more than a day from now keeps its range, because the present clock may be the wrong one.
+ */
+export function withoutFutureTimes(chain: ArchiveChain, now: number): ArchiveChain {
+  if (chain.from > now + MAX_AOF_CHAIN_DURATION_MS) return chain;
+  const writeTimes = chain.segments.flatMap(({ lastTime }) => (lastTime === null ? [] : lastTime * 1000));
+  const firstAhead = writeTimes.findIndex((time) => time > now);
+  // The clock jumped ahead at an unknown time after the last write that is not in the future.
+  const end = firstAhead === -1 ? now : (writeTimes[firstAhead - 1] ?? -Infinity);
+  return end >= chain.from
+    ? { ...chain, until: end }
+    : { ...chain, until: chain.from, delays: [{ from: chain.from, until: null }] };
+}
+
 /** Converts a time range to ISO 8601 for JSON output. */
 export function toWindowJson({ from, until }: RecoveryWindow) {
   return { from: new Date(from).toISOString(), until: new Date(until).toISOString() };

@@ -2,6 +2,7 @@ import { isConfirmedMaster } from "../../../cluster/availability.ts";
 import type { RedisStatus, Snapshot } from "../../../cluster/snapshot.ts";
 import type { ReplicationDelays } from "../../../state/state-records.ts";
 import type { ArchiveChain } from "./archive-chain.ts";
+import { isFutureTimestamp } from "../../../base/future-timestamp.ts";
 
 // An AOF timestamp says when a node applied a write, not when the master accepted it. The two differ while the node is
 // behind, whatever the cause, so a chain cannot restore those seconds. See docs/decisions/archive-chains.md.
@@ -31,7 +32,9 @@ export function trackReplicationDelays(
   const previous = last?.master ?? null;
   const master = findMasterPosition(snapshot);
   const trackNode = (node: RedisStatus): NodeDelays => {
-    const delays = record?.nodes[node.node]?.delays ?? [];
+    const delays = (record?.nodes[node.node]?.delays ?? []).filter(
+      ({ from, until }) => !isFutureTimestamp(until ?? from, at),
+    );
     const state = { currentAt: last?.nodes[node.node]?.currentAt ?? at, delays };
     // No master accepts writes during a failover. Without the Sentinels, one may do so out of sight.
     if (master === null) return quorum.reachable >= quorum.needed ? state : openDelay(state);

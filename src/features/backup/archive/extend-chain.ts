@@ -19,6 +19,7 @@ import { addDelaysToChain } from "./delay-decision.ts";
 import { REPLICATION_DELAYS_RECORD } from "../../../state/state-records.ts";
 import { getArchiveUploadOwner, writeAofChainManifest } from "./chain-store.ts";
 import {
+  getLastArchivedCommandTime,
   getRecoverableUntil,
   findReasonToCloseAofChain,
   type AofStatus,
@@ -39,6 +40,9 @@ import { encodeBackupStream, getEncodingSuffix } from "../encoding/backup-encodi
 
 /** The maximum number of attempts to store a file whose name is already taken. */
 const MAX_STORE_ATTEMPTS = 5;
+
+/** How long after a timestamp Redis may write a command of the same second, in ms: that second, and a postponed write. */
+const MAX_TIMESTAMP_AGE_MS = 3_000;
 
 export interface AofArchiveRunContext {
   ctx: Context;
@@ -66,10 +70,16 @@ export async function extendAofChain(
   const { data } = job.ctx.runtime;
   const { increments } = aofStatus.files;
   for (const name of increments) await data.pinFile(chain.node, "archive", `${location.dir}/${name}`);
-  const linked = (await data.list(chain.node, getTaskHardLinkDir("archive"))).map(({ name }) => name);
-  const next = selectNextIncrementalAofFiles(chain, [...linked, ...increments]);
+  const linked = await data.list(chain.node, getTaskHardLinkDir("archive"));
+  const next = selectNextIncrementalAofFiles(chain, [...linked.map(({ name }) => name), ...increments]);
   let extended = chain;
-  for (const name of next) extended = await appendSegment(job, extended, name);
+  for (const name of next)
+    extended = await appendSegment(
+      job,
+      extended,
+      name,
+      linked.find((file) => file.name === name)?.modifiedAtMs ?? 0,
+    );
   return { chain: extended, isComplete: increments.every((name) => next.includes(name)) };
 }
 
@@ -91,11 +101,14 @@ export async function withRecordedDelays(
 /**
  * Appends a segment with the new complete commands of an AOF file. A partially written command is left for
  * the next run.
+ *
+ * @param modifiedAtMs the file's modification time before it is read
  */
 async function appendSegment(
   job: AofArchiveRunContext,
   chain: ArchiveChain,
   aof: string,
+  modifiedAtMs: number,
 ): Promise<ArchiveChain> {
   const { ctx, signal, action } = job;
   const { data } = ctx.runtime;
@@ -118,7 +131,14 @@ async function appendSegment(
   // During a partition, another host may extend the chain too. It must not replace a file that this manifest lists.
   const name = `${chain.id}.${number}${getLocalHostIdSuffix(ctx.topology)}.aof`;
   const { file, bytes, sha256 } = await storeChainFile(job, chain, name, open);
-  const { firstTime, lastTime, startsWithTime } = scanner;
+  // After the clock is set back, Redis writes no timestamps until it has caught up (aof.c, genAofTimestampAnnotationIfNeeded).
+  // A restore would then include these commands for any earlier time, so date them by the last one.
+  const knownTime = Math.max(chain.from, getLastArchivedCommandTime(chain));
+  const lacksTimestamps = scanner.lastTime === null && modifiedAtMs > knownTime + MAX_TIMESTAMP_AGE_MS;
+  const second = Math.floor(modifiedAtMs / 1000);
+  const { firstTime, lastTime, startsWithTime } = lacksTimestamps
+    ? { firstTime: second, lastTime: second, startsWithTime: true }
+    : scanner;
   const segment: ChainSegment = { file, aof, start, end, bytes, sha256, firstTime, lastTime, startsWithTime };
   return { ...chain, segments: [...chain.segments, segment] };
 }

@@ -42,7 +42,8 @@ export class SafetyCopiesTask implements SupervisorTask {
       persistence?.firstAofPending,
     ]);
     const key = JSON.stringify([states, incidents?.length]);
-    if (key !== this.replication.key) this.replication = { key, changedAt: observedAt };
+    if (key !== this.replication.key || observedAt < this.replication.changedAt)
+      this.replication = { key, changedAt: observedAt };
     const isActive = this.listedAt < this.replication.changedAt + SETTLE_MS;
     const recorded = safetyCopies ?? [];
     const pace = isActive ? "active" : "idle";
