@@ -13,6 +13,8 @@
 # src/runtimes/hosts/unit-launcher.ts reads the files that this script writes.
 set -u
 umask 077
+# systemd passes on the host's default locale, which may not be installed. Since Redis 7.2, a server would then exit.
+export LC_ALL=C
 
 state_dir=$2 id=$3
 files=$state_dir/run/$id

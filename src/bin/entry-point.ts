@@ -1,5 +1,5 @@
-import { openSync, readSync } from "node:fs";
-import { join } from "node:path";
+import { accessSync, constants, openSync, readSync } from "node:fs";
+import { isAbsolute, join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { compileFunction } from "node:vm";
 
@@ -14,11 +14,28 @@ declare const PROGRAM: { bundle: string; chunks: Record<string, ChunkLocation>; 
 /** The exit code of Node.js for a top-level `await` that never settles. */
 const UNSETTLED_EXIT_CODE = 13;
 
+/** A socket's path may have about 100 bytes, and a temporary server needs 30 of them. */
+const MAX_TEMP_DIR_BYTES = 70;
+
 // A listener keeps SIGUSR1 from opening the inspector; see also base/node-options.ts.
 process.on("SIGUSR1", () => {});
 if (process.features.inspector) (require("node:inspector") as { close(): void }).close();
 // A value of 0 would turn off the verification of every TLS server.
 delete process.env["NODE_TLS_REJECT_UNAUTHORIZED"];
+// Node.js then uses /tmp. The directory of a login session can be deleted while the supervisor still runs.
+for (const name of ["TMPDIR", "TMP", "TEMP"])
+  if (!isUsableTempDir(process.env[name])) delete process.env[name];
+
+/** Returns true if this user can create files in `dir`, and the path leaves room for a Unix socket's name. */
+function isUsableTempDir(dir: string | undefined): boolean {
+  if (dir === undefined || !isAbsolute(dir) || Buffer.byteLength(dir) > MAX_TEMP_DIR_BYTES) return false;
+  try {
+    accessSync(`${dir}/.`, constants.W_OK);
+    return true;
+  } catch {
+    return false;
+  }
+}
 
 const bundlePath = join(__dirname, PROGRAM.bundle);
 const bundleUrl = pathToFileURL(bundlePath).href;

@@ -3,6 +3,7 @@ import { basename } from "node:path";
 import { VedetteError } from "../base/errors.ts";
 import type { ProgramResult } from "../runtimes/interface/workspace.ts";
 import type { BinaryInvocation } from "../runtimes/runtime.ts";
+import { getRedisBinaryEnv } from "../runtimes/control-plane/processes/child-environment.ts";
 
 /** How long a process has to exit after SIGTERM before it is killed. */
 const KILL_GRACE_PERIOD_MS = 2_000;
@@ -43,7 +44,7 @@ export async function runBinary(
   { signal }: RunBinaryOptions = {},
 ): Promise<string> {
   signal?.throwIfAborted();
-  const { REDISCLI_AUTH: _, ...env } = process.env;
+  const env = getRedisBinaryEnv();
   const { path } = binary;
   const child = spawn(path, [...binary.args, ...args], { env, stdio: ["ignore", "pipe", "pipe"] });
   const output = { stdout: "", stderr: "", isCut: false };

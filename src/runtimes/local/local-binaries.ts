@@ -173,11 +173,16 @@ export async function readServerVersion(engine: ServerEngine, binaries: string |
 
 function readVersionLine(path: string, versionFlag: string): Promise<string | null> {
   return new Promise((resolve) => {
-    execFile(path, [versionFlag], { timeout: stretchTimeout(VERSION_TIMEOUT_MS) }, (_, stdout, stderr) => {
-      // The exporter prints its version among its log lines.
-      const lines = `${stdout}\n${stderr}`.split("\n").filter((line) => /\d+\.\d+/.test(line));
-      resolve(lines[0]?.trim().slice(0, 200) ?? null);
-    });
+    execFile(
+      path,
+      [versionFlag],
+      { env: getServerEnv(), timeout: stretchTimeout(VERSION_TIMEOUT_MS) },
+      (_, stdout, stderr) => {
+        // The exporter prints its version among its log lines.
+        const lines = `${stdout}\n${stderr}`.split("\n").filter((line) => /\d+\.\d+/.test(line));
+        resolve(lines[0]?.trim().slice(0, 200) ?? null);
+      },
+    );
   });
 }
 

@@ -3,6 +3,7 @@ import { once } from "node:events";
 import { basename, dirname } from "node:path";
 import type { Workspace } from "../../../runtimes/interface/workspace.ts";
 import type { BinaryInvocation } from "../../../runtimes/runtime.ts";
+import { getRedisBinaryEnv } from "../../../runtimes/control-plane/processes/child-environment.ts";
 
 const STOP_TIMEOUT_MS = 5_000;
 const KEPT_OUTPUT_CHARS = 8_000;
@@ -24,7 +25,7 @@ export interface ScratchProcess {
 
 /** Starts a scratch server as a child of this process. */
 export function spawnScratchProcess(binary: BinaryInvocation, conf: string): ScratchProcess {
-  const server = spawn(binary.path, [...binary.args, conf], { stdio: "pipe" });
+  const server = spawn(binary.path, [...binary.args, conf], { env: getRedisBinaryEnv(), stdio: "pipe" });
   let output = "";
   let cause: unknown;
   for (const stream of [server.stdout, server.stderr])

@@ -65,6 +65,8 @@ describe("scratch server exit before the data is loaded", () => {
       classifyExit(null, ""),
       classifyExit(0, shutdown),
       classifyExit(125, "docker: no space left"),
+      classifyExit(1, "1:S # Failed to configure LOCALE for invalid locale name."),
+      classifyExit(1, "1:S # Failed opening Unix socket: bind: Operation not permitted"),
     ]) {
       expect(error).not.toBeInstanceOf(DataLoadRejectedError);
       expect(error).not.toBeInstanceOf(IncompatibleSettingsError);

@@ -34,6 +34,9 @@ import { describeForeignType, findUnloadableKey, parseUnloadableType } from "./u
 const CONNECT_TIMEOUT_MS = 5_000;
 const QUOTED_LOG_LINES = 6;
 
+/** Shows that a server got as far as its data. It also exits with 1 if it cannot start, for example without its socket. */
+const LOADING_PATTERN = /Server initialized|\bRDB\b|\bAOF\b|append only file|loading (?:the )?DB/;
+
 /** The scratch server has read the data and rejected it. */
 export class DataLoadRejectedError extends VedetteError {}
 
@@ -295,7 +298,8 @@ export function createScratchExitError(
     );
   // A server that cannot load an RDB file runs `redis-check-rdb` on it and exits with that code, which is 0
   // if the check finds no error (rdb.c, rdbReportError). `docker run` uses other codes for its own failures.
-  const isRejected = code === 1 || (code === 0 && output.includes("Internal error in RDB"));
+  const isRejected =
+    (code === 1 && LOADING_PATTERN.test(output)) || (code === 0 && output.includes("Internal error in RDB"));
   if (isRejected)
     return new DataLoadRejectedError(`${action}: the server rejected the data${formatLastErrors(output)}`);
   return new VedetteError(`${action}: the temporary server exited unexpectedly${formatLastErrors(output)}`, {

@@ -301,7 +301,8 @@ async function checkRdb(
     problem = "redis-check-rdb did not report the RDB file as valid";
   } catch (error) {
     signal.throwIfAborted();
-    if (!(error instanceof BinaryFailedError)) {
+    // Its first line names the file. Without that, it has not started.
+    if (!(error instanceof BinaryFailedError && error.stdout.includes("Checking RDB file"))) {
       ctx.report(`could not check the backup with redis-check-rdb either: ${describeError(error)}`);
       return { verified: null, offset: null };
     }

@@ -31,3 +31,9 @@ it("passes TZ to servers only if Node.js reads their log times in the same zone"
   vi.stubEnv("TZ", "CET-1CEST,M3.5.0,M10.5.0/3");
   expect(getServerEnv()).not.toHaveProperty("TZ");
 });
+
+it("gives servers the C locale, and none of the caller's loader, allocator or temporary directory settings", () => {
+  const names = ["LANG", "LC_ALL", "LD_PRELOAD", "MALLOC_CONF", "TMPDIR"];
+  for (const name of names) vi.stubEnv(name, "x");
+  expect(Object.entries(getServerEnv()).filter(([name]) => names.includes(name))).toEqual([["LC_ALL", "C"]]);
+});

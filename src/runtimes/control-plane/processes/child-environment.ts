@@ -7,7 +7,13 @@ import type { Topology } from "../../../config/topology.ts";
  * `OPENSSL_CONF` is included so that a TLS policy applies to the nodes as well as to the commands that start
  * them.
  */
-const SERVER_VARIABLES = ["PATH", "HOME", "LANG", "LC_ALL", "TZ", "TMPDIR", "USER", "OPENSSL_CONF"];
+const SERVER_VARIABLES = ["PATH", "HOME", "TZ", "USER", "OPENSSL_CONF"];
+
+/**
+ * Since Redis 7.2, a server exits if the host lacks its locale, such as one that SSH has forwarded. The locale also decides the
+ * order of `SORT ALPHA`, which must be the same on all nodes. assets/systemd-unit.sh sets it too.
+ */
+const FIXED_VARIABLES = { LC_ALL: "C" };
 
 /** The variables that the Docker CLI uses to find its engine. Redis servers do not need them. */
 const DOCKER_VARIABLES = ["DOCKER_HOST", "DOCKER_CONTEXT", "DOCKER_CONFIG", "XDG_RUNTIME_DIR"];
@@ -15,7 +21,13 @@ const DOCKER_VARIABLES = ["DOCKER_HOST", "DOCKER_CONTEXT", "DOCKER_CONFIG", "XDG
 /** Returns the allowlisted environment for server processes. */
 export function getServerEnv(): Record<string, string> {
   // Redis logs local times without a zone, so it must not follow a `TZ` that Vedette ignores when it reads them.
-  return pickEnv(SERVER_VARIABLES.filter((name) => name !== "TZ" || findUnsupportedTimeZone() === null));
+  const names = SERVER_VARIABLES.filter((name) => name !== "TZ" || findUnsupportedTimeZone() === null);
+  return { ...pickEnv(names), ...FIXED_VARIABLES };
+}
+
+/** Returns the environment for a temporary server or one of Redis's tools, which may run through the Docker CLI. */
+export function getRedisBinaryEnv(): Record<string, string> {
+  return { ...getServerEnv(), ...pickEnv(DOCKER_VARIABLES) };
 }
 
 /**
@@ -28,7 +40,11 @@ export function getRestartSensitiveEnv(isDocker: boolean): Record<string, string
 
 /** Returns the environment for Vedette's detached helper processes and for the Docker CLI. */
 export function getHelperProcessEnv(): Record<string, string> {
-  return { ...pickEnv([...SERVER_VARIABLES, ...DOCKER_VARIABLES]), NODE_OPTIONS: NO_INSPECTOR_OPTION };
+  return {
+    ...pickEnv([...SERVER_VARIABLES, ...DOCKER_VARIABLES, "TMPDIR"]),
+    ...FIXED_VARIABLES,
+    NODE_OPTIONS: NO_INSPECTOR_OPTION,
+  };
 }
 
 /**
