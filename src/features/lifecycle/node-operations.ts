@@ -31,6 +31,7 @@ import type { NodeId } from "../../config/topology.ts";
 import { createStopStep } from "../../engine/common-steps.ts";
 import { assertNoConfigRisks } from "./eviction-check.ts";
 import { promotionExecutors } from "../failover/promotion/promotion-executors.ts";
+import { assertFileSystemsSupported } from "../../engine/file-system-preconditions.ts";
 
 /**
  * Starts a node and sets its desired state to running. With `force`, it starts as master regardless of the
@@ -39,6 +40,7 @@ import { promotionExecutors } from "../failover/promotion/promotion-executors.ts
 export async function startNode(ctx: Context, id: NodeId, force: boolean): Promise<void> {
   const node = requireNode(ctx.topology, id);
   await assertConfigDryRunPasses(ctx);
+  await assertFileSystemsSupported(ctx, `starting ${id}`, id);
   await withLease(ctx, `start ${id}`, "change", async (lease) => {
     // checked under the lease, because the supervisor may have just restarted the master
     if (force) await assertForceMasterAllowed(ctx, id);
@@ -168,6 +170,7 @@ export async function assertNodeCanRestart(ctx: Context, id: NodeId): Promise<vo
   await assertHostsAvailable(ctx, `restarting ${id}`, [id]);
   await assertConfigDryRunPasses(ctx); // it restarts with the current configuration
   await assertNoConfigRisks(ctx, `restarting ${id}`, [id]);
+  await assertFileSystemsSupported(ctx, `restarting ${id}`, id);
   await assertNodeCanStart(ctx, id);
 }
 

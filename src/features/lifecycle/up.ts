@@ -46,6 +46,7 @@ import {
   removeStaleSentinelEntries,
 } from "./stale-entries.ts";
 import { promotionExecutors } from "../failover/promotion/promotion-executors.ts";
+import { assertFileSystemsSupported } from "../../engine/file-system-preconditions.ts";
 
 export interface UpOptions {
   supervisor: boolean;
@@ -59,6 +60,7 @@ export async function getUpSteps(ctx: Context, options: UpOptions): Promise<Step
   await assertNoInterruptedRestore(ctx);
   await assertReceiversUsable(ctx);
   await assertConfigDryRunPasses(ctx);
+  await assertFileSystemsSupported(ctx, `starting cluster ${ctx.topology.name}`);
   const cleanupSteps = planRemovedHostCleanup(await findSentinelsWithRemovedHosts(ctx));
   return [...(await getStartupSteps(ctx, options)), ...cleanupSteps];
 }
@@ -148,6 +150,7 @@ export async function assertClusterCanRestart(ctx: Context, rebuilt: readonly No
   await assertConfigDryRunPasses(ctx);
   await assertNoConfigRisks(ctx, `restarting ${ctx.topology.name}`);
   await assertNewPortsFree(ctx);
+  await assertFileSystemsSupported(ctx, `restarting ${ctx.topology.name}`);
   const [processes, records] = await Promise.all([
     ctx.runtime.nodes.inspect(),
     ctx.runtime.nodeRecords.read(),
@@ -161,6 +164,7 @@ export async function assertClusterCanRestart(ctx: Context, rebuilt: readonly No
 export async function bringClusterUp(ctx: Context, options: UpOptions): Promise<Step[]> {
   await assertReceiversUsable(ctx);
   await assertConfigDryRunPasses(ctx); // before taking the lease, so that the supervisor can still run repairs
+  await assertFileSystemsSupported(ctx, `starting cluster ${ctx.topology.name}`);
   // A hung supervisor may hold the lease, so kill it before taking the lease.
   const hungPid = options.supervisor ? await ctx.runtime.supervisor.killIfHung() : null;
   if (hungPid !== null) ctx.report(`killed the supervisor (pid ${hungPid}) because it was not responding`);

@@ -14,7 +14,7 @@ import { openContainerFile, SERVER_FILE_OWNER, createContainerDiskAccess } from 
 import { inspectContainer } from "./container-status.ts";
 import type { DockerEngine } from "./docker-engine.ts";
 import { getConfFileName } from "../shared/node-config/node-files.ts";
-import { runScriptOnVolume, getVolumeAccessParams } from "./docker-volumes.ts";
+import { findMissingVolumeFeature, runScriptOnVolume, getVolumeAccessParams } from "./docker-volumes.ts";
 import {
   assertVolumeEmpty,
   createContainerShellDataMethods,
@@ -43,6 +43,8 @@ export function createDockerDataFileManager(engine: DockerEngine, topology: Topo
   };
   return {
     ...createContainerShellDataMethods(access),
+
+    findMissingFeature: (id) => findMissingVolumeFeature(getVolumeAccessParams(engine, topology, id)),
 
     async fetch(id: NodeId, name: string, to: string): Promise<void> {
       const file = await openContainerFile(

@@ -1,3 +1,4 @@
+import { randomUUID } from "node:crypto";
 import { existsSync } from "node:fs";
 import * as z from "zod";
 import { VedetteError } from "../../base/errors.ts";
@@ -18,6 +19,11 @@ import type { DockerContainer } from "./container-status.ts";
 import { nullIfNotFound, dockerCreateResponseSchema, type DockerEngine } from "./docker-engine.ts";
 import { ensureImage } from "./docker-images.ts";
 import { demultiplex } from "./multiplexed-stream.ts";
+import {
+  DATA_DIR_FEATURES,
+  PROBE_FILE_PREFIX,
+  type FileSystemFeature,
+} from "../../state/file-system-features.ts";
 
 /** The label of temporary helper containers. With the cluster's label they would be mistaken for nodes. */
 const HELPER_LABEL = "io.vedette.helper";
@@ -73,6 +79,42 @@ export async function runScriptOnVolume(
   return withHelperContainer(access, script, args, (container) =>
     runToCompletion(access.engine, container, action),
   );
+}
+
+/** Prints the feature that the volume lacks, like `findMissingFileSystemFeature`. `$1` is an unused path. */
+const FEATURE_PROBE_SCRIPT = `
+umask 077
+file=$1
+true 2>/dev/null >"$file" || exit 0
+if ! error=$(ln "$file" "$file.link" 2>&1) || ! [ "$file" -ef "$file.link" ]; then
+  case $error in *space* | *uota*) ;; *) echo hard links ;; esac
+elif [ "$(stat -c %a "$file")" != 600 ]; then
+  echo file permissions
+fi
+rm -f "$file" "$file.link"
+`;
+
+const volumeDriverSchema = z.object({
+  Driver: z.string(),
+  Options: z.record(z.string(), z.string()).nullish(),
+});
+
+/**
+ * Returns a required feature that a volume lacks, or null. Starts a container only for a volume that the user has
+ * created with a driver or options. Any other is in Docker's own directory, which needs these features too.
+ */
+export async function findMissingVolumeFeature(
+  access: VolumeAccessParams,
+): Promise<FileSystemFeature | null> {
+  const { engine, volume } = access;
+  const action = `checking the file system of volume ${volume}`;
+  const response = await nullIfNotFound(engine.json("GET", `/volumes/${volume}`, { action }));
+  if (response === null) return null;
+  const { Driver, Options } = volumeDriverSchema.parse(response);
+  if (Driver === "local" && Object.keys(Options ?? {}).length === 0) return null;
+  const file = `${CONTAINER_DATA_DIR}/${PROBE_FILE_PREFIX}${randomUUID()}`;
+  const output = await runScriptOnVolume(access, action, FEATURE_PROBE_SCRIPT, [file]);
+  return DATA_DIR_FEATURES.find((feature) => feature === output.trim()) ?? null;
 }
 
 /**

@@ -60,6 +60,8 @@ const REQUIRED_LOCKS: {
   },
   data: {
     getDiskUsage: "none",
+    // Its files are temporary, and are not part of the data.
+    findMissingFeature: "none",
     listFileSizes: "none",
     list: "none",
     read: "none",

@@ -88,6 +88,7 @@ export function createAgentService(
     data: {
       ...pickMethods(servers.data, [
         "getDiskUsage",
+        "findMissingFeature",
         "listFileSizes",
         "setAside",
         "linkAside",

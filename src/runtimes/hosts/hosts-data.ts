@@ -14,6 +14,7 @@ export function createHostsDataFileManager(getHost: (id: NodeId) => HostAgent): 
       const usage = await getData(id).getDiskUsage(id);
       return { ...usage, disk: `${getHost(id).name}:${usage.disk}` };
     },
+    findMissingFeature: async (id) => getHost(id).callQuickly((api) => api.data.findMissingFeature(id)),
     listFileSizes: async (id, stamp) => getData(id).listFileSizes(id, stamp),
     setAside: async (id, stamp) => getData(id).setAside(id, stamp),
     linkAside: async (id, stamp) => getData(id).linkAside(id, stamp),

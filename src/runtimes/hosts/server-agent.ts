@@ -26,6 +26,7 @@ import { sanitizeRemoteText } from "../../base/remedy-schema.ts";
 import { truncateStream } from "../../base/truncate-stream.ts";
 import type { ServerAccess } from "../local/server-access.ts";
 import { MAX_OUTPUT_CHARS, type WorkspaceService } from "./workspace-service.ts";
+import { FILE_SYSTEM_FEATURES } from "../../state/file-system-features.ts";
 
 // The calls from a host's agent to its server agent: `POST /PART/METHOD` over a Unix socket, with the arguments as
 // JSON. If the first one is a stream, the others are in a header.
@@ -112,6 +113,7 @@ const REPLIES: ReplySchemas = {
   },
   data: {
     getDiskUsage: z.object({ disk: TEXT, freeBytes: NUMBER, bytes: NUMBER, asideLocations: z.array(PHRASE) }),
+    findMissingFeature: z.enum(FILE_SYSTEM_FEATURES).nullable(),
     listFileSizes: z.record(TEXT.refine(isPlainRelativePath), NUMBER),
     setAside: PHRASE,
     linkAside: PHRASE.nullable(),

@@ -1,5 +1,6 @@
 import type { Readable } from "node:stream";
 import type { ClusterNode, NodeId } from "../../config/topology.ts";
+import type { FileSystemFeature } from "../../state/file-system-features.ts";
 
 /** The disk usage of a node's data and the free space on its disk. */
 export interface DataDiskUsage {
@@ -33,6 +34,8 @@ export type FileSizes = Record<string, number>;
 /** Access to the data files of Redis nodes. Methods that modify the data fail while the node is running. */
 export interface NodeDataFileManager {
   getDiskUsage(node: NodeId): Promise<DataDiskUsage>;
+  /** Returns a feature of `DATA_DIR_FEATURES` that the file system of a node's data is known to lack, or null. */
+  findMissingFeature(node: NodeId): Promise<FileSystemFeature | null>;
   /**
    * Lists the files of a node's current data, or of the data that was set aside with `stamp`, recursively. A
    * missing directory has no files. Throws if the disk cannot be read.

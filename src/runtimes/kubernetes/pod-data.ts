@@ -38,6 +38,8 @@ export function createPodDataFileManager(pods: ClusterPods): NodeDataFileManager
   return {
     ...shared,
 
+    findMissingFeature: async () => null, // the init container has checked the volume
+
     async fetch(id: NodeId, name: string, to: string): Promise<void> {
       await writeStreamToFile(await shared.read(id, name, 0), to, { flags: "wx" });
     },

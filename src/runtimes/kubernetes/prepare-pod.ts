@@ -17,7 +17,11 @@ import {
   buildNodeRunnerEnv,
 } from "../../render/node-start-env.ts";
 import { VedetteError } from "../../base/errors.ts";
-import { toInContainerTopology, CONTAINER_TLS_FILES } from "../../config/container-view.ts";
+import {
+  toInContainerTopology,
+  CONTAINER_DATA_DIR,
+  CONTAINER_TLS_FILES,
+} from "../../config/container-view.ts";
 import { getKubernetesObjectName } from "../../config/settings/kubernetes-settings.ts";
 import { loadUntrustedTopology } from "../../config/load-topology.ts";
 import { listAllNodes, findNode, type ClusterNode, type Topology } from "../../config/topology.ts";
@@ -52,16 +56,23 @@ import {
   type RunningPeer,
 } from "./running-peers.ts";
 import { listPendingMemoryChanges } from "../../cluster/memory-change.ts";
+import {
+  DATA_DIR_FEATURES,
+  describeMissingFeature,
+  FILE_SYSTEM_FEATURES,
+  findMissingFileSystemFeature,
+} from "../../state/file-system-features.ts";
 
 /**
  * Runs in each pod's init container. Installs the configuration file, the passwords, the shell scripts and,
  * for a node, its Redis or Sentinel configuration. Preserves what the server has rewritten.
  *
  * @param podName the pod's name
- * @throws {VedetteError} if the configuration is invalid, the pod could not communicate with the running nodes, or
+ * @throws {VedetteError} if a volume or the configuration is unusable, the pod could not communicate with the running nodes, or
  *   its new settings would evict keys
  */
 export async function preparePod(podName: string): Promise<void> {
+  await assertVolumesSupported(podName);
   createPrivateDir(POD_STATE_DIR);
   const file = join(POD_STATE_DIR, TOPOLOGY_FILE);
   replaceFile(file, readText(join(POD_CONFIG_DIR, TOPOLOGY_FILE)) ?? "");
@@ -79,6 +90,23 @@ export async function preparePod(podName: string): Promise<void> {
   if (node !== undefined) return prepareNode(topology, node, peers);
   createPrivateDir(getStatePaths(topology).logs);
   replaceFile(POD_MODULE_LIST, formatModuleList(topology));
+}
+
+/** Throws if a volume lacks a required feature. A Sentinel needs none, but its storage class is that of the data nodes. */
+async function assertVolumesSupported(podName: string): Promise<void> {
+  for (const [dir, features] of [
+    [POD_STATE_DIR, FILE_SYSTEM_FEATURES],
+    [CONTAINER_DATA_DIR, DATA_DIR_FEATURES],
+  ] as const) {
+    const missing = await findMissingFileSystemFeature(dir, features);
+    if (missing !== null)
+      throw new VedetteError(
+        `preparing ${podName}: ${describeMissingFeature(`the volume at ${dir}`, missing)}`,
+        {
+          next: "choose a storage class with a file system such as ext4 or XFS, and replace this pod's PersistentVolumeClaim",
+        },
+      );
+  }
 }
 
 function prepareNode(topology: Topology, node: ClusterNode, peers: readonly RunningPeer[]): void {

@@ -31,6 +31,12 @@ import {
   type NodeDataFileManager,
 } from "../interface/node-data.ts";
 import { findLiveProcess } from "./pid-files.ts";
+import {
+  DATA_DIR_FEATURES,
+  findMissingFileSystemFeature,
+  PROBE_FILE_PREFIX,
+  type FileSystemFeature,
+} from "../../state/file-system-features.ts";
 
 /** The data directory of each node. A topology has this shape. */
 export interface DataLayout {
@@ -61,6 +67,10 @@ export class LocalNodeDataFileManager implements NodeDataFileManager {
         .reduce((sum, [, bytes]) => sum + bytes, 0),
       asideLocations: names.filter((name) => isAsideDirName(name)).map((name) => join(node.dataDir, name)),
     };
+  }
+
+  async findMissingFeature(id: NodeId): Promise<FileSystemFeature | null> {
+    return findMissingFileSystemFeature(this.requireRedisNode(id).dataDir, DATA_DIR_FEATURES);
   }
 
   async listFileSizes(id: NodeId, stamp: number | null): Promise<FileSizes> {
@@ -215,12 +225,14 @@ function isAsideDirName(name: string): boolean {
 }
 
 /**
- * Lists the entries of a directory except for set-aside data and the root-owned `lost+found` of a mount point. A
+ * Lists the entries of a directory except for set-aside data, probe files and the root-owned `lost+found` of a mount point. A
  * missing directory has none.
  */
 function listDataNames(dir: string): string[] {
   try {
-    return readdirSync(dir).filter((name) => !isAsideDirName(name) && name !== "lost+found");
+    return readdirSync(dir).filter(
+      (name) => !isAsideDirName(name) && name !== "lost+found" && !name.startsWith(PROBE_FILE_PREFIX),
+    );
   } catch (error) {
     if (getErrorCode(error) === "ENOENT") return [];
     throw error;

@@ -40,6 +40,7 @@ import { findReachableMaster } from "../../../cluster/cluster-view.ts";
 import { assertDataFilesExist } from "../../lifecycle/plan-down.ts";
 import { findPreviousMaster, hasDataFiles, listLoadedFiles, observePreviousData } from "./previous-data.ts";
 import { assertHostsAvailable, assertStopKeepsData } from "../../../engine/preconditions.ts";
+import { assertFileSystemsSupported } from "../../../engine/file-system-preconditions.ts";
 
 export const RESUME_OR_ROLL_BACK_HINT = advise`run ${vedette`restore --resume`} to continue, or ${vedette`restore --rollback`} to return to the previous data`;
 
@@ -119,6 +120,7 @@ export async function planRestore(
   await assertHostsAvailable(ctx, action, "all"); // a host that missed the restore would return with the old data
   if (requestedNode !== null) assertDataNode(ctx, requestedNode, action);
   await assertConfigDryRunPasses(ctx);
+  await assertFileSystemsSupported(ctx, action);
   const [snapshot, records] = [await observeCluster(ctx), await ctx.runtime.nodeRecords.read()];
   await assertCurrentDataCanBeKept(ctx, snapshot, records);
   await assertDataSetFits(ctx, snapshot, source.size, action, { ignoreCapacity });

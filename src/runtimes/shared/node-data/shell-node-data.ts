@@ -41,7 +41,7 @@ export interface ContainerShellDataAccess {
  */
 export function createContainerShellDataMethods(
   access: ContainerShellDataAccess,
-): Omit<NodeDataFileManager, "fetch" | "readConfig" | "install"> {
+): Omit<NodeDataFileManager, "fetch" | "readConfig" | "install" | "findMissingFeature"> {
   return {
     async getDiskUsage(id: NodeId): Promise<DataDiskUsage> {
       const volume = access.getVolume(id);
