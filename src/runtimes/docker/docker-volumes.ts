@@ -94,14 +94,15 @@ fi
 rm -f "$file" "$file.link"
 `;
 
-const volumeDriverSchema = z.object({
-  Driver: z.string(),
+const volumeSchema = z.object({
+  Labels: z.record(z.string(), z.string()).nullish(),
   Options: z.record(z.string(), z.string()).nullish(),
+  Driver: z.string(),
 });
 
 /**
  * Returns a required feature that a volume lacks, or null. Starts a container only for a volume that the user has
- * created with a driver or options. Any other is in Docker's own directory, which needs these features too.
+ * created or customized. Any other is in Docker's own directory, which needs these features too.
  */
 export async function findMissingVolumeFeature(
   access: VolumeAccessParams,
@@ -110,8 +111,9 @@ export async function findMissingVolumeFeature(
   const action = `checking the file system of volume ${volume}`;
   const response = await nullIfNotFound(engine.json("GET", `/volumes/${volume}`, { action }));
   if (response === null) return null;
-  const { Driver, Options } = volumeDriverSchema.parse(response);
-  if (Driver === "local" && Object.keys(Options ?? {}).length === 0) return null;
+  const { Driver, Options, Labels } = volumeSchema.parse(response);
+  const isPlain = Driver === "local" && Object.keys(Options ?? {}).length === 0;
+  if (isPlain && Labels?.[DOCKER_LABELS.cluster] !== undefined) return null;
   const file = `${CONTAINER_DATA_DIR}/${PROBE_FILE_PREFIX}${randomUUID()}`;
   const output = await runScriptOnVolume(access, action, FEATURE_PROBE_SCRIPT, [file]);
   return DATA_DIR_FEATURES.find((feature) => feature === output.trim()) ?? null;
