@@ -8,9 +8,10 @@ import {
   findMissingFileSystemFeature,
 } from "../state/file-system-features.ts";
 import type { Context } from "./context.ts";
+import { assertStateDirPresent } from "../state/state-location.ts";
 
 /**
- * Throws if the state directory or a node's data is on a file system that lacks a required feature. Call it before
+ * Throws if the state directory is missing, or if it or a node's data is on a file system that lacks a required feature. Call it before
  * taking the lease, whose lock is a hard link.
  *
  * @param only the node to check; by default all
@@ -20,6 +21,7 @@ export async function assertFileSystemsSupported(
   activity: string,
   only?: NodeId,
 ): Promise<void> {
+  assertStateDirPresent(topology, activity);
   const suggestSetting = (key: "stateDir" | "redis.dataDir") =>
     advise`set ${setting(key)} in ${CONFIG_FILE} to a directory on a file system such as ext4 or XFS, and move any existing files there while the cluster is stopped`;
   const missing = await findMissingFileSystemFeature(topology.stateDir, FILE_SYSTEM_FEATURES);

@@ -47,6 +47,7 @@ import {
 } from "./stale-entries.ts";
 import { promotionExecutors } from "../failover/promotion/promotion-executors.ts";
 import { assertFileSystemsSupported } from "../../engine/file-system-preconditions.ts";
+import { assertStateDirPresent, recordStateLocation } from "../../state/state-location.ts";
 
 export interface UpOptions {
   supervisor: boolean;
@@ -188,6 +189,7 @@ interface UpResult {
 
 export const upOperation: Operation<UpOptions, { steps: Step[] }, UpResult> = {
   propose: async (ctx, request, isShown) => {
+    assertStateDirPresent(ctx.topology, `starting cluster ${ctx.topology.name}`);
     await assertHostsAvailableForUp(ctx, request);
     await assertAccessUnchangedForUp(ctx); // before secrets are generated for the new settings
     const risks = await listConfigRisks(ctx);
@@ -213,6 +215,7 @@ export const upOperation: Operation<UpOptions, { steps: Step[] }, UpResult> = {
   run: async (ctx, request) => {
     const startedAt = ctx.clock.monotonic();
     const steps = await bringClusterUp(ctx, request);
+    recordStateLocation(ctx.topology);
     const snapshot = await observeCluster(ctx);
     const findings = evaluateFindings(ctx.topology, snapshot);
     const status = toStatusJson(ctx.topology, snapshot, findings, await probeAvailability(ctx, snapshot));

@@ -77,6 +77,7 @@ import { createDirectAccess, type GetAccess, type ServerAccess } from "./server-
 import { findServerDataDirConflicts, markServerDataDir } from "./server-data-owner.ts";
 import { RUNTIME_TRAITS } from "../../config/runtime-traits.ts";
 import { runsAsServerUser } from "../../config/server-user.ts";
+import { findStateLocationFile } from "../../state/state-location.ts";
 
 /**
  * The bootstrap period, in ms: how long `up`'s observation that the cluster has no data stays valid. It only
@@ -149,7 +150,9 @@ export function createLocalRuntime(
     resources: {
       list: async () => [
         ...listLogDirResources(paths),
-        ...listOwnedDirs(topology, paths).map((name) => ({ kind: "path", name }) as const),
+        ...[findStateLocationFile(topology) ?? [], listOwnedDirs(topology, paths)]
+          .flat()
+          .map((name) => ({ kind: "path", name }) as const),
       ],
       delete: async ({ kind, name }) => (kind === "logs" ? deleteLogs(name) : removeTree(name)),
     },

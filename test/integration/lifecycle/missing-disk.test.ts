@@ -1,7 +1,7 @@
-import { mkdirSync, readdirSync, renameSync, rmSync } from "node:fs";
+import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterEach, beforeEach, expect, it } from "vitest";
-import { runVedetteInProcess } from "../../support/cli.ts";
+import { beforeEach, expect, it, onTestFinished } from "vitest";
+import { runVedetteInProcess, runVedetteSync } from "../../support/cli.ts";
 import { LiveCluster } from "../../support/live-cluster.ts";
 
 const [MASTER, REPLICA] = ["redis-master", "redis-slave-1"];
@@ -10,10 +10,9 @@ let cluster: LiveCluster;
 
 beforeEach(async () => {
   cluster = await LiveCluster.createAndStart("redis: { port: BASE, replicas: 2, dataDir: disk }\n");
+  onTestFinished(() => LiveCluster.open(cluster.dir).destroy()); // a test may change the configuration
   await cluster.call(MASTER, "SET", "precious", "1");
 });
-
-afterEach(() => cluster.destroy());
 
 async function run(...args: string[]): Promise<void> {
   const { code, out, err } = await runVedetteInProcess(cluster.dir, ...args);
@@ -91,4 +90,20 @@ it("restores a backup after all disks are gone, or starts empty if forced", asyn
   unmount();
   await run("up", "--force-master", MASTER, "--yes");
   expect(await cluster.call(MASTER, "DBSIZE")).toBe(0);
+});
+
+it("refuses to create a new cluster in place of a state directory whose disk is missing", async () => {
+  await run("clean", "--yes");
+  const file = join(cluster.dir, "vedette.yaml");
+  writeFileSync(file, `${readFileSync(file, "utf8").replace(", dataDir: disk", "")}stateDir: disk\n`);
+  await run("up");
+  runVedetteSync(cluster.dir, "connect-master", "--", "SET", "precious", "1");
+  await run("down");
+  const mount = unmount();
+  expect(await runRefused("up", "--yes")).toContain(join(cluster.dir, "disk", cluster.topology.name));
+  mount();
+  await run("up");
+  expect(runVedetteSync(cluster.dir, "connect-master", "--", "GET", "precious").out).toContain("1");
+  await run("clean", "--yes");
+  await run("up", "--dry-run");
 });
