@@ -3,7 +3,7 @@ import { basename } from "node:path";
 import { VedetteError } from "../base/errors.ts";
 import type { ProgramResult } from "../runtimes/interface/workspace.ts";
 import type { BinaryInvocation } from "../runtimes/runtime.ts";
-import { getRedisBinaryEnv } from "../runtimes/control-plane/processes/child-environment.ts";
+import { getRedisBinaryEnv } from "../runtimes/shared/os/child-environment.ts";
 
 /** How long a process has to exit after SIGTERM before it is killed. */
 const KILL_GRACE_PERIOD_MS = 2_000;

@@ -10,7 +10,7 @@ import {
   getAlertmanagerPasswordFile,
   getGrafanaPasswordFile,
 } from "../../runtimes/control-plane/secrets/aux-service-secrets.ts";
-import { usesExpiringS3Credentials } from "../../runtimes/control-plane/processes/child-environment.ts";
+import { usesExpiringS3Credentials } from "../../runtimes/shared/os/child-environment.ts";
 import { areServersRunAsRoot } from "../../config/server-user.ts";
 import type { Colors } from "../../terminal/colors.ts";
 import type { Invocation } from "../../terminal/command.ts";

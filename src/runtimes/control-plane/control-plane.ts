@@ -46,7 +46,7 @@ import type {
 } from "../runtime.ts";
 import { describeAddressChanges } from "./address-changes.ts";
 import { ensureCertificates, readCertificates } from "./secrets/certificate-files.ts";
-import { getHelperProcessEnv } from "./processes/child-environment.ts";
+import { getHelperProcessEnv } from "../shared/os/child-environment.ts";
 import { loadClientTls, getTrustedServerUids } from "./secrets/cluster-secrets.ts";
 import { spawnLogged } from "./processes/detached-process.ts";
 import { FileClusterStore, readStateRecord } from "./file-store.ts";

@@ -36,7 +36,7 @@ import {
   getAlertmanagerPassword,
   getGrafanaPassword,
 } from "../control-plane/secrets/aux-service-secrets.ts";
-import { getHelperProcessEnv } from "../control-plane/processes/child-environment.ts";
+import { getHelperProcessEnv } from "../shared/os/child-environment.ts";
 import { findClusterByPath } from "../control-plane/other-clusters.ts";
 import { readRunbooks, readStandaloneScript } from "../control-plane/package-files.ts";
 import { withProxyTopologyOverrides } from "../control-plane/aux-services/proxy-overrides.ts";

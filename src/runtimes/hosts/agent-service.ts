@@ -8,7 +8,7 @@ import { getLogSettingsOf, runsAsServerUser } from "../../config/server-user.ts"
 import { LOST_WRITES_FOLDER } from "../../state/lost-writes-store.ts";
 import { getStatePaths, type StatePaths } from "../../state/state-paths.ts";
 import type { Secrets } from "../interface/credentials.ts";
-import { getSupervisorEnv } from "../control-plane/processes/child-environment.ts";
+import { getSupervisorEnv } from "../shared/os/child-environment.ts";
 import { getTrustedServerUids, readSecrets } from "../control-plane/secrets/cluster-secrets.ts";
 import {
   buildSupervisorArgs,

@@ -10,7 +10,7 @@ import prettyBytes from "pretty-bytes";
 import { writeStreamToFile } from "../../base/stream-to-file.ts";
 import { readDiskSpace, RESERVED_DISK_BYTES } from "../../base/disk-space.ts";
 import { tryOrNull, VedetteError } from "../../base/errors.ts";
-import { getServerEnv } from "../control-plane/processes/child-environment.ts";
+import { getServerEnv } from "../shared/os/child-environment.ts";
 import type { ProgramResult } from "../interface/workspace.ts";
 
 /** The server agent's side of a `Workspace`. The caller chooses the ID. */

@@ -52,7 +52,7 @@ import {
   getGrafanaPassword,
 } from "../control-plane/secrets/aux-service-secrets.ts";
 import { listProgramWords, PROGRAM_VARIABLE } from "../../base/program-name.ts";
-import { getSupervisorEnv } from "../control-plane/processes/child-environment.ts";
+import { getSupervisorEnv } from "../shared/os/child-environment.ts";
 import { getPackageDocsDir, resolvePackageFile } from "../control-plane/package-files.ts";
 import { withProxyTopologyOverrides } from "../control-plane/aux-services/proxy-overrides.ts";
 import { getSupervisorLockName } from "../control-plane/supervisor/supervisor-process.ts";

@@ -34,7 +34,7 @@ import {
   getEnvWithBinariesPath,
   type RedisBinaries,
 } from "../control-plane/processes/binaries.ts";
-import { getServerEnv } from "../control-plane/processes/child-environment.ts";
+import { getServerEnv } from "../shared/os/child-environment.ts";
 import type { ControlHostState } from "../control-plane/control-plane.ts";
 import { spawnDetached } from "../control-plane/processes/detached-process.ts";
 import { resolvePackageFile } from "../control-plane/package-files.ts";

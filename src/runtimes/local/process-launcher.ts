@@ -4,7 +4,7 @@ import { advise, vedette } from "../../base/remedy.ts";
 import type { NodeId } from "../../config/topology.ts";
 import { readText } from "../../state/state-files.ts";
 import type { StatePaths } from "../../state/state-paths.ts";
-import { getServerEnv } from "../control-plane/processes/child-environment.ts";
+import { getServerEnv } from "../shared/os/child-environment.ts";
 import { spawnLogged, describeProcessExit } from "../control-plane/processes/detached-process.ts";
 import { removeCopiedPidFile, findLiveProcess } from "./pid-files.ts";
 /** How long a process may take to write its PID file. A busy host needs tens of milliseconds. */

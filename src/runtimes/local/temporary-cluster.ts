@@ -7,7 +7,7 @@ import { listAuxServices } from "../../config/aux-services.ts";
 import { removeTree } from "../../state/state-files.ts";
 import type { PortBlock } from "./port-reservation.ts";
 import { VedetteError } from "../../base/errors.ts";
-import { getServerEnv } from "../control-plane/processes/child-environment.ts";
+import { getServerEnv } from "../shared/os/child-environment.ts";
 import { spawnDetached } from "../control-plane/processes/detached-process.ts";
 import { resolvePackageFile } from "../control-plane/package-files.ts";
 import type { StatePaths } from "../../state/state-paths.ts";

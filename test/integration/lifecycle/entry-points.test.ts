@@ -1,6 +1,6 @@
 import { spawnSync } from "node:child_process";
 import { expect, it } from "vitest";
-import { getHelperProcessEnv } from "../../../src/runtimes/control-plane/processes/child-environment.ts";
+import { getHelperProcessEnv } from "../../../src/runtimes/shared/os/child-environment.ts";
 import { resolvePackageFile } from "../../../src/runtimes/control-plane/package-files.ts";
 
 const SIGNAL_AND_REPORT = `process.kill(process.pid, "SIGUSR1");

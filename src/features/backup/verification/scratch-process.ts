@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { basename, dirname } from "node:path";
 import type { Workspace } from "../../../runtimes/interface/workspace.ts";
 import type { BinaryInvocation } from "../../../runtimes/runtime.ts";
-import { getRedisBinaryEnv } from "../../../runtimes/control-plane/processes/child-environment.ts";
+import { getRedisBinaryEnv } from "../../../runtimes/shared/os/child-environment.ts";
 
 const STOP_TIMEOUT_MS = 5_000;
 const KEPT_OUTPUT_CHARS = 8_000;

@@ -17,7 +17,7 @@ import {
   getRestartSensitiveEnv,
   getS3AndHttpProxyEnv,
   getSupervisorEnv,
-} from "../processes/child-environment.ts";
+} from "../../shared/os/child-environment.ts";
 import { readText } from "../../../state/state-files.ts";
 import { isProcessOfOriginalCluster } from "../other-clusters.ts";
 import { resolvePackageFile } from "../package-files.ts";
