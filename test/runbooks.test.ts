@@ -17,6 +17,7 @@ const INCIDENTS = [
   "replica-not-syncing",
   "memory-full",
   "disk-full",
+  "missing-disk",
   "restore",
   "lost-sentinel",
   "rotate-secrets",

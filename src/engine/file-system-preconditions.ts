@@ -10,6 +10,8 @@ import {
 import type { Context } from "./context.ts";
 import { assertStateDirPresent } from "../state/state-location.ts";
 
+const MOVE_ADVICE = advise`in ${CONFIG_FILE} to a directory on a file system such as ext4 or XFS, and move any existing files there while the cluster is stopped`;
+
 /**
  * Throws if the state directory is missing, or if it or a node's data is on a file system that lacks a required feature. Call it before
  * taking the lease, whose lock is a hard link.
@@ -22,13 +24,11 @@ export async function assertFileSystemsSupported(
   only?: NodeId,
 ): Promise<void> {
   assertStateDirPresent(topology, activity);
-  const suggestSetting = (key: "stateDir" | "redis.dataDir") =>
-    advise`set ${setting(key)} in ${CONFIG_FILE} to a directory on a file system such as ext4 or XFS, and move any existing files there while the cluster is stopped`;
   const missing = await findMissingFileSystemFeature(topology.stateDir, FILE_SYSTEM_FEATURES);
   if (missing !== null)
     throw createRefusalError(
       `${activity}: ${describeMissingFeature(topology.stateDir, missing)}`,
-      suggestSetting("stateDir"),
+      advise`set ${setting("stateDir")} ${MOVE_ADVICE}`,
     );
   const nodes = topology.redis.nodes.filter(({ id }) => id === (only ?? id));
   // An unreachable host has its own refusal, or is excluded.
@@ -44,7 +44,7 @@ export async function assertFileSystemsSupported(
       `${activity}: ${describeMissingFeature(location, feature)}`,
       usesImages
         ? "replace that volume with one on a file system such as ext4 or XFS"
-        : suggestSetting("redis.dataDir"),
+        : advise`set ${setting("redis.dataDir")} ${MOVE_ADVICE}`,
     );
   }
 }

@@ -24,6 +24,7 @@ it("checks a forced master start under the lease, after supervisor repairs that 
         throw new Error(leased ? "observed under the lease" : "observed before the lease");
       },
     },
+    data: { findMissingFeature: async () => null },
     binaries: {
       getValidationSandbox: async () => ({
         view: topology,

@@ -51,7 +51,7 @@ export function describeAgentEffect(path: string, address: string): string | nul
  * @param path relative to the cluster's directory
  */
 export function describeFileEffect(method: string, path: string, pid: number): string | null {
-  const isTemporary = /\.\d{4,}$|\/\.tmp-|\/work(\/|$)/.test(path) || path.includes(`.${pid}.`);
+  const isTemporary = /\.\d{4,}$|\/\.(tmp|probe)-|\/work(\/|$)/.test(path) || path.includes(`.${pid}.`);
   if (isTemporary || /^\.\.\/|\/run\/locks\/|\.log$/.test(path)) return null;
   const name = path.replace(/^(\.vedette|state)\/[^/]+\//, "").replaceAll(/[\da-f]{8,}(-\d+)*|\d{4,}/g, "N");
   return `${method} ${name}`;
