@@ -412,12 +412,12 @@ describe("failed and concurrent backups", () => {
 });
 
 describe("verification without a redis-server binary", () => {
-  const withRdbChecker = (path: string) => {
+  const withRdbChecker = (path: string, args: string[] = []) => {
     const findBinary = async (name: RedisBinaryName) => {
       if (name !== "redis-check-rdb") throw new VedetteError("locating the binary: not found");
       return {
         path,
-        args: [],
+        args,
         tlsArgs: [],
         getAddress: ({ connectAddress }: Parameters<BinaryInvocation["getAddress"]>[0]) => connectAddress,
       };
@@ -430,11 +430,14 @@ describe("verification without a redis-server binary", () => {
     expect((await takeBackup(withRdbChecker(path), neverAborted)).verified).toBeNull();
   });
 
-  it("keeps the backup, marked as failed if redis-check-rdb fails and as unverified if it is missing", async () => {
-    expect((await takeBackup(withRdbChecker("/bin/false"), neverAborted)).verified).toMatchObject({
+  it("keeps the backup, marked as failed if redis-check-rdb rejects it and as unverified if it is missing or does not start", async () => {
+    const { path } = await cluster.runtime.binaries.resolve("redis-check-rdb");
+    const rejecting = withRdbChecker("/bin/sh", ["-c", 'exec "$0" "$0"', path]); // checks a file that is no RDB
+    expect((await takeBackup(rejecting, neverAborted)).verified).toMatchObject({
       ok: false,
-      problems: [expect.stringContaining("false: exit code 1")],
+      problems: [expect.stringContaining("exit code 1")],
     });
+    expect((await takeBackup(withRdbChecker("/bin/false"), neverAborted)).verified).toBeNull();
     const ctxWithoutBinaries = withRuntime({
       binaries: {
         ...cluster.runtime.binaries,
