@@ -164,7 +164,7 @@ sentinel:
   # -- Additional init containers, which run before those of the chart.
   extraInitContainers: []
   # -- The timing of the readiness probe.
-  readinessProbe: { periodSeconds: 5, timeoutSeconds: 1, failureThreshold: 3 }
+  readinessProbe: { periodSeconds: 5, timeoutSeconds: 5, failureThreshold: 3 }
   # -- The timing of the liveness probe. A faster probe does not speed up a failover.
   livenessProbe: { periodSeconds: 60, timeoutSeconds: 30, failureThreshold: 5 }
 

@@ -125,6 +125,20 @@ that the pod's process starts from, and copies the shell scripts out of the Vede
     {{- include "vedette.tlsMount" .root | nindent 4 }}
 {{- end }}
 
+{{/*
+A probe that succeeds while the server listens. A TLS server logs an error for each connection without a handshake, so the
+probe then looks for the port in the pod's socket tables, where 0A is the state LISTEN.
+*/}}
+{{- define "vedette.listeningProbe" -}}
+{{- $port := include "vedette.port" . }}
+{{- if .root.Values.tls.existingSecret -}}
+exec:
+  command: [grep, -qs, {{ printf ":%04X [0:]* 0A " (int $port) | quote }}, /proc/net/tcp, /proc/net/tcp6]
+{{- else -}}
+tcpSocket: { port: {{ $port }} }
+{{- end }}
+{{- end }}
+
 {{/* Kubernetes updates the mounted files when the certificate is renewed. Takes the root context. */}}
 {{- define "vedette.tlsMount" -}}
 {{- if .Values.tls.existingSecret -}}

@@ -56,15 +56,16 @@ spec:
           # A node that waits for the Sentinels may start late, or only after an operator intervenes. Kubernetes must not
           # kill it for that.
           startupProbe:
-            tcpSocket: { port: {{ $port }} }
+            {{- include "vedette.listeningProbe" $pod | nindent 12 }}
             periodSeconds: 1
+            timeoutSeconds: 5
             failureThreshold: 2147483647
           readinessProbe:
             {{- if $isRedis }}
             exec:
               command: [test, -e, /data/vedette/ready]
             {{- else }}
-            tcpSocket: { port: {{ $port }} }
+            {{- include "vedette.listeningProbe" $pod | nindent 12 }}
             {{- end }}
             {{- toYaml $values.readinessProbe | nindent 12 }}
           # This probe is deliberately slow. The Sentinels replace an unresponsive master much sooner, and a restart on an

@@ -37,6 +37,16 @@ describe("additions to the chart's pods and objects", () => {
     },
   );
 
+  it.each([
+    ["redis", ":18EB "],
+    ["sentinel", ":670B "],
+  ])("probes the TLS port of %s without connecting to it", async (component, hexPort) => {
+    const objects = await renderTemplates({ tls: { existingSecret: "my-tls" } });
+    const set = JSON.stringify(findObject(objects, "StatefulSet", `cache-${component}`));
+    expect(set).not.toContain("tcpSocket");
+    expect(set).toContain(hexPort);
+  });
+
   it("creates extra objects without evaluating their templates", async () => {
     const extraObjects = ["a", "b"].map((name) => ({
       apiVersion: "v1",

@@ -1,4 +1,5 @@
 import { text as readStreamText } from "node:stream/consumers";
+import type { ConnectionOptions } from "node:tls";
 import type { Pod, ContainerState, Service } from "kubernetes-types/core/v1.d.ts";
 import { getErrorCode } from "../../base/errors.ts";
 import type { RoleLabels } from "../../cluster/role-labels.ts";
@@ -38,9 +39,11 @@ export class ClusterPods {
   /** Caches the pod list, with its time (monotonic ms), until the next watch event. Null without a watch. */
   private listCache: { listed?: { pods: Map<string | undefined, Pod>; at: number } } | null = null;
 
+  /** @param tls the options with which `inspect` probes the servers, if they use TLS */
   constructor(
     private readonly topology: Topology,
     namespace: string,
+    private readonly tls: ConnectionOptions | null = null,
   ) {
     this.api = new KubernetesApi(namespace);
   }
@@ -83,7 +86,7 @@ export class ClusterPods {
         // connections.
         const hasLeft =
           pod?.metadata?.deletionTimestamp !== undefined && this.exitedAt.has(id) && !this.serving.has(id);
-        const isGone = hasLeft || (await isConnectionRefused(pod?.status?.podIP ?? "", port));
+        const isGone = hasLeft || (await this.isConnectionRefused(pod?.status?.podIP ?? "", port));
         const status = { ...container, pid: container.pid + this.trackExits(id, isGone) };
         if (!isGone) return status;
         const stopped = { ...status, state: "stopped", pid: null } as const;
@@ -104,6 +107,15 @@ export class ClusterPods {
         return { ...status, state: "waiting", reason: null, ...wait };
       }),
     );
+  }
+
+  /**
+   * Returns true if the pod's kernel refuses a connection. That means its server has exited, which the kubelet
+   * notices only a second or two later. A hung or unreachable server does not refuse connections.
+   */
+  async isConnectionRefused(host: string, port: number): Promise<boolean> {
+    const error = await probeConnect({ host, port, timeout: CONNECT_PROBE_TIMEOUT_MS }, this.tls);
+    return getErrorCode(error) === "ECONNREFUSED";
   }
 
   private trackExits(id: NodeId, isGone: boolean): number {
@@ -250,16 +262,6 @@ export class ClusterPods {
   private getContainerName(id: NodeId): string {
     return findNode(this.topology, id)?.kind ?? "";
   }
-}
-
-/**
- * Returns true if the pod's kernel refuses a connection. That means its server has exited, which the kubelet
- * notices only a second or two later. A hung or unreachable server does not refuse connections.
- */
-export async function isConnectionRefused(host: string, port: number): Promise<boolean> {
-  return (
-    getErrorCode(await probeConnect({ host, port, timeout: CONNECT_PROBE_TIMEOUT_MS })) === "ECONNREFUSED"
-  );
 }
 
 /** The timeout for reading a pod's log, which is stored on a host that may be unreachable. */

@@ -62,7 +62,7 @@ import { createPodBinaryProvider } from "./pod-binaries.ts";
 import { createPodCertificateManager } from "./pod-certificates.ts";
 import { PasswordSecrets } from "./password-secrets.ts";
 import { createPodDiskAccess, createPodDataFileManager } from "./pod-data.ts";
-import { ClusterPods, isConnectionRefused } from "./cluster-pods.ts";
+import { ClusterPods } from "./cluster-pods.ts";
 import { formatRestartHold, isRestartHoldActive } from "../../render/node-start-env.ts";
 
 /** The signal that each fault sends to the server's process. */
@@ -155,7 +155,7 @@ function openPodCluster(host: ControlHostState, namespace: string): PodCluster {
   const { topology, secrets, paths, clock } = host;
   const podUid = process.env["VEDETTE_POD"] ?? "";
   const store = new KubernetesClusterStore(topology, paths, clock, new KubernetesApi(namespace), podUid);
-  const pods = new ClusterPods(topology, namespace);
+  const pods = new ClusterPods(topology, namespace, secrets.tls?.options);
   return {
     ...host,
     store,
@@ -301,7 +301,7 @@ function createRestartHolds({ topology, clock, pods, nodes }: PodCluster): Resta
      */
     async set(id: NodeId, untilMs: number, reason: string): Promise<void> {
       const { host, port } = requireNode(topology, id);
-      if (await isConnectionRefused(host, port)) return;
+      if (await pods.isConnectionRefused(host, port)) return;
       const line = shellQuote(formatRestartHold(untilMs, reason).trimEnd());
       const action = `setting a restart hold on ${id}`;
       const timerAbort = new AbortController();

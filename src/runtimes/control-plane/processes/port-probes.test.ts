@@ -2,9 +2,11 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { createServer, type AddressInfo, type Server } from "node:net";
 import { setImmediate as waitForImmediate } from "node:timers/promises";
+import { createServer as createTlsServer } from "node:tls";
 import { afterEach, describe, expect, it } from "vitest";
 import { buildDefaultCluster } from "../../../../test/support/cluster-builder.ts";
 import type { RedisNode } from "../../../config/topology.ts";
+import { issueCertificateChain } from "../../../../test/support/certificate-chain.ts";
 import { describePortHolder, findPortConflicts, probeConnect } from "./port-probes.ts";
 
 const servers: Server[] = [];
@@ -103,4 +105,17 @@ it("reports a refused connection even if this process stalls for longer than the
   await new Promise((resolve) => process.nextTick(resolve)); // Node.js has now started to connect
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 50);
   expect(await probe).toMatchObject({ code: "ECONNREFUSED" });
+});
+
+it("completes the handshake with a TLS server, also if it does not trust that server", async () => {
+  const server = createTlsServer((await issueCertificateChain()).leaf).listen({ host: "127.0.0.1", port: 0 });
+  servers.push(server);
+  await once(server, "listening");
+  const outcome = new Promise((resolve) => {
+    server.once("tlsClientError", resolve);
+    server.once("secureConnection", (socket) => socket.resume().once("end", () => resolve("closed cleanly")));
+  });
+  const { port } = server.address() as AddressInfo;
+  expect(await probeConnect({ host: "127.0.0.1", port }, {})).toBeNull();
+  expect(await outcome).toBe("closed cleanly");
 });

@@ -1,8 +1,8 @@
 import { existsSync } from "node:fs";
 import { realpath } from "node:fs/promises";
-import { createConnection } from "node:net";
 import { join } from "node:path";
 import { pollUntil } from "../../../../base/clock.ts";
+import { probeConnect } from "../../../../runtimes/control-plane/processes/port-probes.ts";
 import { describeError } from "../../../../base/errors.ts";
 import { tryReadText } from "../../../../base/file-reads.ts";
 import type {
@@ -258,31 +258,14 @@ async function findUnreachableAddresses(
     const node = findNodeByAddress(ctx.topology, address.host, address.port);
     if (node === null || !isNodeUp(snapshot, node.id) || isSameAddress(node.connectAddress, address))
       return null;
-    const reason = await probeTcpAddress(address);
-    return reason === null ? null : { ...address, node: node.id, reason };
+    const error = await probeConnect({ ...address, timeout: QUERY_TIMEOUT_MS }, ctx.access.tls);
+    return error === null ? null : { ...address, node: node.id, reason: describeError(error) };
   });
   return (await Promise.all(probes)).filter((each) => each !== null);
 }
 
 function isNodeUp({ nodes }: Snapshot, id: NodeId): boolean {
   return nodes.some(({ node, state }) => node === id && state === "up");
-}
-
-/**
- * Opens a TCP connection to the address. Returns the reason for a failure, or null if the connection is
- * accepted.
- */
-function probeTcpAddress({ host, port }: Address): Promise<string | null> {
-  return new Promise((resolve) => {
-    const socket = createConnection({ host, port, timeout: QUERY_TIMEOUT_MS });
-    const finish = (reason: string | null) => {
-      socket.destroy();
-      resolve(reason);
-    };
-    socket.once("connect", () => finish(null));
-    socket.once("timeout", () => finish("connection timed out"));
-    socket.once("error", (error) => finish(describeError(error)));
-  });
 }
 
 /**
