@@ -1,6 +1,6 @@
 # Runs and stops the server in a pod, and checks whether it has started and is ready.
 #
-# Reads: node_dir, CONF, KIND, PID_FILE, WAIT_FILE, DATA_DIR, IN_POD, owner_pid, starting_file
+# Reads: node_dir, CONF, KIND, PID_FILE, WAIT_FILE, DATA_DIR, IN_POD, MOUNTED_TLS_DIR, TLS_CA, TLS_CERT, TLS_KEY, owner_pid, starting_file
 # Sets:  leaving_file
 
 stopped_file=$node_dir/stopped
@@ -26,6 +26,30 @@ check_ready() {
     *master_link_status:up*) [ ! -e "$rdb_start_file" ] || is_aof_complete ;;
     *) return 1 ;;
   esac
+}
+
+# copy_tls_files: copies the pod's mounted certificate files to TLS_CA, TLS_CERT and TLS_KEY, which the scripts connect with.
+# Kubernetes replaces the mounted files at any time, possibly with those of a root CA that no running server trusts.
+# Sets `copied_certificates`.
+copy_tls_files() {
+  local tls_file
+  [ -n "${MOUNTED_TLS_DIR:-}" ] || return 0
+  copied_certificates=$(print_mounted_certificates)
+  for tls_file in "$TLS_CA" "$TLS_CERT" "$TLS_KEY"; do
+    (umask 077 && cat "$MOUNTED_TLS_DIR/${tls_file##*/}" >"$tls_file.tmp") && mv -f "$tls_file.tmp" "$tls_file" || copied_certificates=''
+  done
+}
+
+# print_mounted_certificates: prints the mounted CA and certificate.
+print_mounted_certificates() { cat "$MOUNTED_TLS_DIR/${TLS_CA##*/}" "$MOUNTED_TLS_DIR/${TLS_CERT##*/}"; }
+
+# follow_tls_files: copies the mounted files if they have changed, once the server accepts them or while it waits to start.
+follow_tls_files() {
+  [ -n "${MOUNTED_TLS_DIR:-}" ] && [ "$(print_mounted_certificates)" != "$copied_certificates" ] || return 0
+  if [ -e "$WAIT_FILE" ] || (
+    TLS_CA=$MOUNTED_TLS_DIR/${TLS_CA##*/} TLS_CERT=$MOUNTED_TLS_DIR/${TLS_CERT##*/} TLS_KEY=$MOUNTED_TLS_DIR/${TLS_KEY##*/}
+    [ "$(query_self PING)" = PONG ]
+  ); then copy_tls_files; fi
 }
 
 # terminate_server PID: sends SIGTERM every second until the server exits. Redis refuses to shut down while it writes
@@ -95,6 +119,7 @@ run_server() {
     wait_while_stopped
     started_at=$(date +%s)
     [ -z "$terminating" ] || exit 0
+    copy_tls_files
     sh "${0%/*}/node-start.sh" "$node_dir" &
     server_pid=$!
     [ "$KIND" != redis ] || [ -z "${IN_POD:-}" ] || watch_server "$server_pid" &
@@ -133,6 +158,7 @@ watch_server() {
     # `vedette up` rewrites the file when hosts are added or removed.
     # shellcheck source=/dev/null
     [ ! -s "$node_dir/start.env" ] || . "$node_dir/start.env"
+    follow_tls_files
     if check_ready && { [ -e "$ready_file" ] || has_archive_moved_on; }; then
       [ -e "$ready_file" ] || true >"$ready_file"
       interval=3

@@ -14,6 +14,7 @@ import {
   checkCertificateExpiry,
   checkCertificateRenewal,
   checkAllCertificatesExpired,
+  checkRootCa,
 } from "./checks/certificate-checks.ts";
 import { checkSentinelClocks, checkSentinelTiming, checkSentinels } from "./checks/sentinel-checks.ts";
 import { checkAuxServices, checkAlertDelivery } from "./checks/aux-service-checks.ts";
@@ -84,12 +85,13 @@ function runChecks(topology: Topology, snapshot: Snapshot): Finding[] {
   if (addressMismatch !== null) return [addressMismatch];
   const restore = checkUnfinishedRestore(view);
   if (restore?.severity === "error") return [...checkForeignListeners(view), restore];
+  const rootCa = checkRootCa(view);
   const clusterWide =
     checkHostIsolated(view) ??
     checkAllNodesDown(view) ??
     checkClusterWideAuthFailure(view) ??
     checkAllCertificatesExpired(view) ??
-    checkAllUnreachable(view);
+    (rootCa?.isClusterWide ? rootCa.finding : checkAllUnreachable(view));
   if (clusterWide !== null) return [...checkForeignListeners(view), clusterWide];
   const all = [
     ...checkForeignListeners(view),
@@ -100,6 +102,7 @@ function runChecks(topology: Topology, snapshot: Snapshot): Finding[] {
     ...checkApplicationOverload(view),
     ...checkCertificateExpiry(view),
     checkCertificateRenewal(view),
+    rootCa?.finding ?? null,
     ...checkDataNodes(view),
     ...checkRecentCrashLoops(view),
     ...checkClientCounts(view),
@@ -120,6 +123,7 @@ function runChecks(topology: Topology, snapshot: Snapshot): Finding[] {
   return mergeDuplicateFindings(all)
     .filter((finding) => shouldReportFinding(snapshot, finding) && !isCausedByUnreachableHost(view, finding))
     .filter((finding) => !isCausedByAdoptedMaster(view, finding))
+    .filter(({ node }) => node === null || !rootCa?.affected.includes(node))
     .sort(compareBySeriousness);
 }
 

@@ -21,7 +21,9 @@ export type UnavailableCause =
   /** The server has reached `maxclients`. */
   | "max-clients"
   /** A certificate in the TLS handshake has expired. */
-  | "certificate-expired";
+  | "certificate-expired"
+  /** The server or Vedette does not trust the root CA of the other's certificate. */
+  | "other-root-ca";
 
 /** A foreign process that listens on a node's port. */
 export interface PortOwner {

@@ -29,6 +29,18 @@ const CODE_BY_KIND: Partial<Record<RedisErrorKind, ErrorCode>> = {
   timeout: "TIMEOUT",
 };
 
+/** The errors of OpenSSL for a certificate that no trusted root CA has signed. The alerts are the server's verdict on the client. */
+const OTHER_ROOT_CA_CODES: ReadonlySet<string | null> = new Set([
+  "UNABLE_TO_GET_ISSUER_CERT",
+  "UNABLE_TO_GET_ISSUER_CERT_LOCALLY",
+  "UNABLE_TO_VERIFY_LEAF_SIGNATURE",
+  "SELF_SIGNED_CERT_IN_CHAIN",
+  "DEPTH_ZERO_SELF_SIGNED_CERT",
+  "CERT_SIGNATURE_FAILURE",
+  "ERR_SSL_TLSV1_ALERT_UNKNOWN_CA",
+  "ERR_SSL_TLSV1_ALERT_DECRYPT_ERROR",
+]);
+
 /**
  * A failed request to one node or Sentinel, with a message such as `SENTINEL CKQUORUM 127.0.0.1:26379: timed
  * out after 500 ms`.
@@ -38,15 +50,15 @@ export class RedisError extends VedetteError {
   readonly kind: RedisErrorKind;
   /** The first word of the error reply, such as `NOAUTH` or `READONLY`. Null if the server sent no reply. */
   readonly reply: string | null;
-  /** Set for the failures that only the text from the server or from OpenSSL identifies. */
-  readonly detail: "max-clients" | "certificate-expired" | null;
+  /** Set for the failures that only the text from the server or an error of OpenSSL identifies. */
+  readonly detail: "max-clients" | "certificate-expired" | "other-root-ca" | null;
 
   constructor(kind: RedisErrorKind, action: string, reason: string, cause?: unknown) {
     super(`${action}: ${toSingleLine(reason)}`, { cause, code: CODE_BY_KIND[kind] });
     this.kind = kind;
     this.reply =
       kind === "auth" || kind === "loading" || kind === "reply" ? (reason.split(" ")[0] ?? null) : null;
-    this.detail = parseErrorDetail(reason);
+    this.detail = OTHER_ROOT_CA_CODES.has(getErrorCode(cause)) ? "other-root-ca" : parseErrorDetail(reason);
   }
 }
 

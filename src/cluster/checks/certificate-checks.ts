@@ -1,7 +1,11 @@
 import { advise, vedette, type Advice } from "../../base/remedy.ts";
-import { describeTlsFileLocation, type TlsSettings } from "../../config/settings/security-settings.ts";
+import {
+  describeTlsFileLocation,
+  getTlsFiles,
+  type TlsSettings,
+} from "../../config/settings/security-settings.ts";
 import { createFinding, type Finding } from "../finding.ts";
-import type { SnapshotWithTopology } from "../cluster-view.ts";
+import { formatList, type SnapshotWithTopology } from "../cluster-view.ts";
 import { findExpiringCertificate, type ExpiringCertificate } from "../../certificates/certificate-expiry.ts";
 
 /**
@@ -61,6 +65,33 @@ export function checkAllCertificatesExpired({ topology, snapshot }: SnapshotWith
     message:
       "the certificates of all nodes and Sentinels have expired, or a CA in their chain has: clients cannot connect, and the nodes cannot connect to each other",
   };
+}
+
+/**
+ * Reports the servers that have loaded another root CA than Vedette. Returns null if there are none.
+ *
+ * `isClusterWide` is true unless the master and enough Sentinels for a failover share Vedette's root. The files have then
+ * changed under a cluster that may be healthy, and a server that restarts alone could no longer reach the others.
+ */
+export function checkRootCa({
+  topology,
+  snapshot: { nodes, sentinels, master, quorum },
+}: SnapshotWithTopology): { finding: Finding; affected: string[]; isClusterWide: boolean } | null {
+  const { tls } = topology.security;
+  const affected = [...nodes, ...sentinels].flatMap(({ node, cause }) =>
+    cause === "other-root-ca" ? node : [],
+  );
+  const [first] = affected;
+  if (tls === null || first === undefined) return null;
+  const isClusterWide = !quorum.ok || master?.node == null || affected.includes(master.node);
+  const caFile = describeTlsFileLocation(tls, getTlsFiles(tls, "client").ca);
+  const finding = createFinding("ROOT_CA_CHANGED", "error", null, {
+    message: `${formatList(affected)} ${affected.length === 1 ? "uses" : "use"} another root CA than Vedette has loaded from ${caFile}; servers with different roots cannot connect to each other`,
+    action: isClusterWide
+      ? advise`do not restart single servers. Restore the previous CA, certificate and key, which needs no downtime. Or give the new CA to all clients, and run ${vedette`restart --all-at-once`}`
+      : advise`${vedette`restart ${first}`}${affected.length > 1 ? ", and then the others" : ""}`,
+  });
+  return { finding, affected, isClusterWide };
 }
 
 /**

@@ -41,6 +41,17 @@ export const SECURITY_FINDINGS = {
     action:
       "Run `vedette certs renew`, or `vedette restart --all-at-once` if the certificate has already expired. If you use your own certificates, replace their files first.",
   },
+  ROOT_CA_CHANGED: {
+    rank: 66,
+    reportedBy: "status",
+    group: "cluster",
+    severities: ["error"],
+    risk: "Vedette cannot operate these servers, and a server that restarts alone cannot rejoin them",
+    meaning:
+      "Running servers use another root CA than the certificate files, usually because the files were replaced with those of a new root. The servers may still be healthy. If the master or the Sentinels' quorum is affected, all other checks are skipped.",
+    action:
+      "Restore the previous CA, certificate and key, and restart any server that the finding still names. Or give the new CA to all clients and run `vedette restart --all-at-once`, which causes downtime.",
+  },
   CERTIFICATE_RENEWAL_FAILED: {
     rank: 465,
     reportedBy: "status",

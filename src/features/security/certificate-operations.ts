@@ -8,7 +8,8 @@ import { planCertificateRenewal, listSecretConsumers } from "./plan-secret-rotat
 import { runSteps } from "../../engine/step-runner.ts";
 import type { Step } from "../../engine/steps.ts";
 import type { Operation } from "../../engine/operation.ts";
-import { listUnavailableNodes } from "../../cluster/cluster-view.ts";
+import { checkRootCa } from "../../cluster/checks/certificate-checks.ts";
+import { createSnapshotWithTopology, listUnavailableNodes } from "../../cluster/cluster-view.ts";
 import { CERTIFICATE_RENEWAL_RECORD } from "../../state/state-records.ts";
 import { assertHostsAvailable } from "../../engine/preconditions.ts";
 
@@ -49,6 +50,8 @@ async function prepareRenewalSteps(ctx: Context): Promise<Step[]> {
   requireTls(ctx, action);
   await assertHostsAvailable(ctx, action, "all");
   const snapshot = await observeCluster(ctx);
+  const rootCa = checkRootCa(createSnapshotWithTopology(ctx.topology, snapshot))?.finding;
+  if (rootCa !== undefined) throw new VedetteError(`${action}: ${rootCa.message}`, { next: rootCa.remedy });
   const unreachable = listUnavailableNodes(snapshot);
   // With a node down, the cluster could not be confirmed as settled after each Sentinel restart.
   if (unreachable.length > 0)

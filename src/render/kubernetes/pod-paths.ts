@@ -21,6 +21,9 @@ export const POD_SECRETS_DIR = "/secrets";
 export const POD_STATE_DIR = "/state";
 export { CONTAINER_DATA_DIR as POD_DATA, CONTAINER_NODE_DIR as POD_NODE };
 
+/** The copies of the mounted TLS files that a node's scripts use; see `copy_tls_files` in assets/lib/run-server.sh. */
+export const POD_SCRIPT_TLS_FILES = { ca: "/tmp/ca.crt", cert: "/tmp/tls.crt", key: "/tmp/tls.key" };
+
 /**
  * The supervisor's liveness file. The probe writes to it and the supervisor periodically truncates it, which
  * needs neither a clock comparison nor an open port.

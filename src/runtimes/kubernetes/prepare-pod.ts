@@ -7,6 +7,7 @@ import {
   POD_NODE,
   POD_CONFIG_DIR,
   POD_INIT_SCRIPTS_DIR,
+  POD_SCRIPT_TLS_FILES,
   POD_STATE_DIR,
   TOPOLOGY_FILE,
 } from "../../render/kubernetes/pod-paths.ts";
@@ -17,11 +18,7 @@ import {
   buildNodeRunnerEnv,
 } from "../../render/node-start-env.ts";
 import { VedetteError } from "../../base/errors.ts";
-import {
-  toInContainerTopology,
-  CONTAINER_DATA_DIR,
-  CONTAINER_TLS_FILES,
-} from "../../config/container-view.ts";
+import { toInContainerTopology, CONTAINER_DATA_DIR, CONTAINER_TLS_DIR } from "../../config/container-view.ts";
 import { getKubernetesObjectName } from "../../config/settings/kubernetes-settings.ts";
 import { loadUntrustedTopology } from "../../config/load-topology.ts";
 import { listAllNodes, findNode, type ClusterNode, type Topology } from "../../config/topology.ts";
@@ -182,7 +179,10 @@ function renderPodStartEnv(topology: Topology, node: ClusterNode): string {
     PORT: String(node.port),
     REDIS_CLI: getEngineBinaryName(topology.engine, "redis-cli"),
     ...(topology.security.auth === "acl" && { CLI_USER: "operator" }),
-    ...(topology.security.tls !== null && buildTlsEnv(CONTAINER_TLS_FILES)),
+    ...(topology.security.tls !== null && {
+      ...buildTlsEnv(POD_SCRIPT_TLS_FILES),
+      MOUNTED_TLS_DIR: CONTAINER_TLS_DIR,
+    }),
     ...buildNodeRunnerEnv(topology),
     TRUST_CONFIGURED_MASTER: "yes",
     IN_POD: "yes",

@@ -1,6 +1,7 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, it, onTestFinished } from "vitest";
+import type { Finding } from "../../../src/cluster/finding.ts";
 import { observeCluster } from "../../../src/engine/observe-cluster.ts";
 import { ConnectionPool } from "../../../src/redis/connection-pool.ts";
 import { waitForHealthSuccess, runVedetteInProcess } from "../../support/cli.ts";
@@ -135,5 +136,47 @@ it(
     const renewed = await run("certs", "renew");
     expect(renewed.code, renewed.err).toBe(0);
     expect(await listCertificateFindings("status")).toEqual([]);
+  },
+);
+
+it(
+  "reports only a changed root CA, and recovers by each piece of its advice",
+  { timeout: 240_000 },
+  async () => {
+    expect(await run("up")).toMatchObject({ code: 0 });
+    const listProblems = async () => {
+      const { findings } = JSON.parse((await run("status", "--json")).out) as { findings: Finding[] };
+      return findings.filter(({ severity }) => severity !== "info");
+    };
+    const otherChain = await issueCertificateChain();
+    writeCertificateFiles(cluster.dir, otherChain);
+    const action = expect.stringContaining("restart --all-at-once");
+    expect(await listProblems()).toMatchObject([{ code: "ROOT_CA_CHANGED", action }]);
+    expect(await run("certs", "renew")).toMatchObject({ code: 1, err: action });
+
+    const sentinel = cluster.listSentinelIds()[0]!;
+    await cluster.runtime.control.injectFault(sentinel, "kill"); // the supervisor starts it with the new root
+    await expect.poll(async () => (await listProblems())[0]?.message).not.toContain(sentinel);
+    await waitFor(
+      "the Sentinel to start",
+      async () => (await run("connect", sentinel, "--", "PING")).code === 0,
+      {
+        timeoutMs: 60_000,
+        intervalMs: 500,
+      },
+    );
+    expect(await listProblems()).toMatchObject([{ code: "ROOT_CA_CHANGED", action }]);
+
+    writeCertificateFiles(cluster.dir, initialChain);
+    expect((await listProblems())[0]).toMatchObject({
+      code: "ROOT_CA_CHANGED",
+      action: expect.stringContaining(`restart ${sentinel}`),
+    });
+    expect(await run("restart", sentinel, "--yes")).toMatchObject({ code: 0 });
+    expect((await listProblems()).map(({ code }) => code)).not.toContain("ROOT_CA_CHANGED");
+
+    writeCertificateFiles(cluster.dir, otherChain);
+    expect(await run("restart", "--all-at-once", "--yes")).toMatchObject({ code: 0 });
+    await waitForHealthSuccess(cluster.dir);
   },
 );

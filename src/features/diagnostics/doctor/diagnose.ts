@@ -67,6 +67,7 @@ const BLOCKING_CODES: ReadonlySet<string> = new Set([
   "NOT_STARTED",
   "ALL_DOWN",
   "ALL_UNREACHABLE",
+  "ROOT_CA_CHANGED",
   "HOST_OVERLOADED",
   "HOST_ISOLATED",
   "NODE_AUTH",
