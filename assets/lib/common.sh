@@ -1,6 +1,6 @@
 # Logging, file operations and the restart hold.
 #
-# Reads: node_dir, NODE, HOLD_FILE, WAIT_FILE
+# Reads: node_dir, NODE, DATA_DIR, HOLD_FILE, WAIT_FILE
 # Sets:  nl (a newline), starting_file, rdb_start_file, hold_reason
 
 nl='
@@ -74,6 +74,19 @@ write_file() { stage_file "$@" && mv -f "$1.tmp.$$" "$1"; }
 remove_files() {
   local old_file
   for old_file; do [ ! -e "$old_file" ] || rm -f "$old_file"; done
+}
+
+# readStandaloneScript replaces this value with a checksum of the script (src/runtimes/control-plane/package-files.ts).
+script_version=source
+
+# write_heartbeat NAME: touches the file that shows that the background script NAME works, and which version it is. The
+# supervisor reports a file that stops changing (src/features/lifecycle/node-scripts.ts). Needs no subprocess and no free
+# space, and does nothing until the observer has created the directory.
+write_heartbeat() {
+  local heartbeat_file
+  heartbeat_file=${DATA_DIR:-}/held/current/$1.$script_version
+  [ -e "$heartbeat_file" ] || remove_files "${heartbeat_file%.*}".* 2>/dev/null
+  true 2>/dev/null >"$heartbeat_file"
 }
 
 # Exists from a start from the RDB file (rdb-start.sh) until the server has rewritten its AOF.

@@ -319,6 +319,8 @@ observe_files() {
 # run_observer ROLE: runs watch_files until the server exits, and restarts it if it dies. Runs in the background.
 run_observer() {
   trap '' HUP
+  [ -d "$held_dir" ] || mkdir -p "$held_dir" 2>/dev/null
+  write_heartbeat observer
   while (watch_files "$1"); is_server_alive; do sleep 0.2; done
 }
 
@@ -341,6 +343,7 @@ watch_files() {
     observe_files "$1"
     update_held_files aof
     update_held_files rdb
+    write_heartbeat observer
     case $info in *master_link_status:up*) [ "$observed_state" != current ] || is_replaced aof || interval=3 ;; esac
   done
 }

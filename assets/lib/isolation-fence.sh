@@ -61,6 +61,7 @@ handle_probe_line() {
       # shellcheck source=/dev/null
       [ ! -s "$node_dir/start.env" ] || . "$node_dir/start.env"
       update_probes
+      write_heartbeat fence
       ;;
     confirmed | unconfirmed)
       if [ "$1 $confirmation $owns_fence" = 'confirmed running yes' ] && ! is_isolated; then end_isolation; fi

@@ -165,6 +165,7 @@ watch_server() {
     elif [ -e "$ready_file" ]; then
       rm -f "$ready_file"
     fi
+    write_heartbeat readiness
     sleep "$interval"
   done
   rm -f "$ready_file"

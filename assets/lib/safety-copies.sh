@@ -6,6 +6,7 @@
 #   current/aof/, current/rdb/  the links. The RDB file is held only while the AOF does not have the data.
 #   current/KIND.label          "REPLICATION_ID OFFSET KEYS ROLE END". KEYS counts those without a TTL. END is "running" while
 #                               the process continues that history, and otherwise "exited", "outdated" or "power-cut".
+#   current/SCRIPT.VERSION      the heartbeat of a background script; see write_heartbeat
 #   copies/TIME/                a safety copy, named after the Unix time in seconds
 #   copies/TIME.label           its label, and a second line from estimate_loss
 #   copies/TIME.dropped         the label of a copy that limit_copies has deleted

@@ -47,7 +47,7 @@ saved_stop_file=$clean_stop_file.saved
 # --- assets/lib/common.sh ---
 # Logging, file operations and the restart hold.
 #
-# Reads: node_dir, NODE, HOLD_FILE, WAIT_FILE
+# Reads: node_dir, NODE, DATA_DIR, HOLD_FILE, WAIT_FILE
 # Sets:  nl (a newline), starting_file, rdb_start_file, hold_reason
 
 nl='
@@ -121,6 +121,19 @@ write_file() { stage_file "$@" && mv -f "$1.tmp.$$" "$1"; }
 remove_files() {
   local old_file
   for old_file; do [ ! -e "$old_file" ] || rm -f "$old_file"; done
+}
+
+# readStandaloneScript replaces this value with a checksum of the script (src/runtimes/control-plane/package-files.ts).
+script_version=97c70b100512
+
+# write_heartbeat NAME: touches the file that shows that the background script NAME works, and which version it is. The
+# supervisor reports a file that stops changing (src/features/lifecycle/node-scripts.ts). Needs no subprocess and no free
+# space, and does nothing until the observer has created the directory.
+write_heartbeat() {
+  local heartbeat_file
+  heartbeat_file=${DATA_DIR:-}/held/current/$1.$script_version
+  [ -e "$heartbeat_file" ] || remove_files "${heartbeat_file%.*}".* 2>/dev/null
+  true 2>/dev/null >"$heartbeat_file"
 }
 
 # Exists from a start from the RDB file (rdb-start.sh) until the server has rewritten its AOF.
@@ -1260,6 +1273,8 @@ observe_files() {
 # run_observer ROLE: runs watch_files until the server exits, and restarts it if it dies. Runs in the background.
 run_observer() {
   trap '' HUP
+  [ -d "$held_dir" ] || mkdir -p "$held_dir" 2>/dev/null
+  write_heartbeat observer
   while (watch_files "$1"); is_server_alive; do sleep 0.2; done
 }
 
@@ -1282,6 +1297,7 @@ watch_files() {
     observe_files "$1"
     update_held_files aof
     update_held_files rdb
+    write_heartbeat observer
     case $info in *master_link_status:up*) [ "$observed_state" != current ] || is_replaced aof || interval=3 ;; esac
   done
 }
@@ -1452,6 +1468,7 @@ truncate_file() {
 #   current/aof/, current/rdb/  the links. The RDB file is held only while the AOF does not have the data.
 #   current/KIND.label          "REPLICATION_ID OFFSET KEYS ROLE END". KEYS counts those without a TTL. END is "running" while
 #                               the process continues that history, and otherwise "exited", "outdated" or "power-cut".
+#   current/SCRIPT.VERSION      the heartbeat of a background script; see write_heartbeat
 #   copies/TIME/                a safety copy, named after the Unix time in seconds
 #   copies/TIME.label           its label, and a second line from estimate_loss
 #   copies/TIME.dropped         the label of a copy that limit_copies has deleted

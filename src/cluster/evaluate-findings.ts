@@ -38,6 +38,7 @@ import {
   checkUnfinishedRestore,
   checkUnfinishedPasswordRotation,
 } from "./checks/unfinished-operation-checks.ts";
+import { checkNodeScripts } from "./checks/node-script-checks.ts";
 import { checkServiceAddresses } from "./checks/service-address-checks.ts";
 import { replaceStarvedFindings } from "./checks/starvation-checks.ts";
 import { canBeRunning } from "./host-status.ts";
@@ -104,6 +105,7 @@ function runChecks(topology: Topology, snapshot: Snapshot): Finding[] {
     checkCertificateRenewal(view),
     rootCa?.finding ?? null,
     ...checkDataNodes(view),
+    ...checkNodeScripts(view),
     ...checkRecentCrashLoops(view),
     ...checkClientCounts(view),
     ...checkForeignReplicas(view),

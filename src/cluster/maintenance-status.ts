@@ -2,6 +2,7 @@ import type { ZonedTime } from "../base/units.ts";
 import type { AclUser } from "../config/acl-users.ts";
 import type { NodeId } from "../config/topology.ts";
 import type { Incident } from "./incident.ts";
+import type { ScriptProblems } from "./node-scripts.ts";
 import type { AssessedSafetyCopy } from "./safety-copy.ts";
 import type { AvailabilityHeartbeat } from "./recorded-availability.ts";
 
@@ -203,6 +204,8 @@ export interface RecordedOperationsAndIncidents {
   archive?: AofArchiveStatus | null;
   /** Null or absent if no node is known to have a safety copy. */
   safetyCopies?: AssessedSafetyCopy[] | null;
+  /** Null or absent if none is known. Read it with `listScriptProblems`. */
+  scriptProblems?: ScriptProblems[] | null;
   /** Null or absent if no alert delivery is known to have failed. */
   alertDeliveryFailures?: AlertDeliveryFailures | null;
   /**

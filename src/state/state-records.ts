@@ -12,6 +12,7 @@ import type {
   SwitchoverSchedule,
 } from "../cluster/maintenance-status.ts";
 import type { AvailabilityHeartbeat } from "../cluster/recorded-availability.ts";
+import { ScriptProblems } from "../cluster/node-scripts.ts";
 import { AssessedSafetyCopy } from "../cluster/safety-copy.ts";
 import type { StateRecord } from "./cluster-store.ts";
 import { ImportedBackupOrigin } from "./backup-origin.ts";
@@ -356,6 +357,13 @@ export const SAFETY_COPIES_RECORD: StateRecord<AssessedSafetyCopy[]> = {
   name: "run/safety-copies",
   scope: "host",
   schema: z.array(AssessedSafetyCopy),
+};
+
+/** The data nodes whose background scripts the supervisor has found stopped or outdated. */
+export const SCRIPT_PROBLEMS_RECORD: StateRecord<ScriptProblems[]> = {
+  name: "run/script-problems",
+  scope: "host",
+  schema: z.array(ScriptProblems),
 };
 
 /** The Alertmanager notification channels that the supervisor has observed failing. */

@@ -1,6 +1,26 @@
 import type { FindingTopic } from "./finding-definition.ts";
 
 export const SERVICE_FINDINGS = {
+  NODE_SCRIPT_STOPPED: {
+    rank: 635,
+    reportedBy: "status",
+    group: "node",
+    severities: ["warning"],
+    risk: "a failover can lose writes without a safety copy, or an isolated master can keep accepting writes",
+    meaning:
+      "A script that runs next to a data node has done no work for 30 seconds, although the node responds. The script was killed, or cannot connect to the node. The observer keeps the safety copies and the evidence for safe start. On Linux hosts and Kubernetes, another script fences an isolated master, and a pod has a third that checks its readiness.",
+    action: "Run `vedette restart NODE`.",
+  },
+  NODE_SCRIPTS_OUTDATED: {
+    rank: 845,
+    reportedBy: "status",
+    group: "cluster",
+    severities: ["info"],
+    risk: "the nodes lack the fixes in the scripts of this version",
+    meaning:
+      "Data nodes were started by another version of Vedette, and still run its observer and fence scripts.",
+    action: "Run `vedette restart`, which restarts one node at a time.",
+  },
   SUPERVISOR_DOWN: {
     rank: 630,
     reportedBy: "status",

@@ -80,3 +80,11 @@ it.each([
   );
   expect((await store.read(INCIDENTS_RECORD)) ?? []).toMatchObject(expected);
 });
+
+it("stops waiting for the safety copy five minutes after the old master has rejoined", async () => {
+  const fields = { epoch: 1, from: NODE, to: "redis-master" };
+  const listDue = (copyDueAt: number) =>
+    listDueEntries([createFailoverEntry("epoch-1", 0, { ...fields, copyDueAt })], OLD_ID);
+  expect(await listDue(EVIDENCE_WAIT_MS - 299_000)).toEqual([]);
+  expect(await listDue(EVIDENCE_WAIT_MS - 300_000)).toEqual(["epoch-1"]);
+});

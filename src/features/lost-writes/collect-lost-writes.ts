@@ -1,4 +1,5 @@
 import { VedetteError } from "../../base/errors.ts";
+import { listScriptProblems } from "../../cluster/checks/node-script-checks.ts";
 import { isConnectedReplica } from "../../cluster/cluster-view.ts";
 import { findFailoverOfCopy } from "../../cluster/safety-copy.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
@@ -123,11 +124,12 @@ async function recordPowerCuts({ runtime, clock }: Context, snapshot: Snapshot):
 
 /** Returns the check of a pending entry, or an empty list while more evidence can be expected. */
 async function findDueCheck(
-  { topology, runtime, clock }: Context,
+  ctx: Context,
   snapshot: Snapshot,
   log: readonly FailoverEntry[],
   entry: FailoverEntry,
 ): Promise<DueWork["due"]> {
+  const { topology, runtime, clock } = ctx;
   const { epoch, from, divergence, updatedAt } = entry;
   const isOverdue = !snapshot.supervisor.running || Math.abs(clock.now() - updatedAt) >= EVIDENCE_WAIT_MS;
   const oldMaster = topology.redis.nodes.find(({ id }) => id === from);
@@ -137,7 +139,8 @@ async function findDueCheck(
   if (!hasRejoined(snapshot, id)) return [];
   // The last copy appears only once the node has rewritten its AOF after the resync. An earlier one may lack the last writes.
   const replId = snapshot.nodes.find(({ node }) => node === id)?.replId ?? null;
-  if (appendOnly && !(await holdsFilesOf(runtime.data, id, replId))) return [];
+  if (appendOnly && !(await holdsFilesOf(runtime.data, id, replId)))
+    return (await isCopyOverdue(ctx, snapshot, entry)) ? [{ entry, copy: undefined }] : [];
   const copies = (await listSafetyCopies(runtime.data, id)).filter(
     (each) => findFailoverOfCopy(each, log) === entry,
   );
@@ -145,6 +148,31 @@ async function findDueCheck(
   const hasAllEvidence =
     divergence !== null && (!appendOnly || (divergence.aof !== null && copy !== undefined));
   return hasAllEvidence || isOverdue ? [{ entry, copy }] : [];
+}
+
+/** How long a node may take to make its safety copy after its resync and AOF rewrite, in ms. It normally takes seconds. */
+const COPY_WAIT_MS = 5 * 60_000;
+
+/** Returns true if an old master that has rejoined will make no safety copy. The first call starts the deadline. */
+async function isCopyOverdue(
+  { runtime, clock }: Context,
+  snapshot: Snapshot,
+  entry: FailoverEntry,
+): Promise<boolean> {
+  const { id, from, copyDueAt } = entry;
+  if (listScriptProblems(snapshot).some(({ node, stopped }) => node === from && stopped.includes("observer")))
+    return true;
+  const { persistence } = snapshot.nodes.find(({ node }) => node === from) ?? {};
+  if (persistence?.firstAofPending === true && persistence.lastAofRewriteOk) return false;
+  if (copyDueAt !== undefined) return Math.abs(clock.now() - copyDueAt) >= COPY_WAIT_MS;
+  const reason =
+    "it has not been checked yet; the old master has rejoined, but has made no safety copy so far";
+  await updateFailoverLog(runtime.store, (log) =>
+    log.map((each) =>
+      each.id === id && each.state === "pending" ? { ...each, copyDueAt: clock.now(), reason } : each,
+    ),
+  );
+  return false;
 }
 
 /** Checks a pending entry, and records the answer and any incident. */

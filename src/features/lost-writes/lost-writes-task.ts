@@ -37,7 +37,7 @@ export class LostWritesExtractionTask implements SupervisorTask {
     if (this.failedAt !== null && !hasElapsed(this.failedAt, RETRY_DELAY_MS, now)) return;
     // The old master's safety copy appears when the AOF rewrite after its resync ends.
     const states = nodes.map((each) => [each.role, each.link, each.runId, each.persistence?.firstAofPending]);
-    const roles = JSON.stringify([epoch, master?.node, operation?.kind, states]);
+    const roles = JSON.stringify([epoch, master?.node, operation?.kind, states, snapshot.scriptProblems]);
     if (roles !== this.roles) [this.roles, this.activeUntil] = [roles, now + SETTLE_MS];
     this.activeUntil = Math.min(this.activeUntil, now + SETTLE_MS); // the clock may have been set back
     // The last run starts after `activeUntil`, however long a busy host delays it.

@@ -1,3 +1,4 @@
+import { createHash } from "node:crypto";
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -38,8 +39,30 @@ export function readRunbooks(): { path: string; content: string }[] {
 /** Matches a line that sources a file from `assets/lib`. */
 const SOURCE_LINE_PATTERN = /^\. "\$\{0%\/\*\}\/(lib\/[\w-]+\.sh)"$/gm;
 
-/** Returns a script from `assets/` with the files that it sources inlined, so that it can run from anywhere. */
+/** Returns a script from `assets/` with its version, and with the files that it sources inlined, so that it can run from anywhere. */
 export function readStandaloneScript(name: string): string {
+  const script = inlineSourcedFiles(name);
+  return script.replace(/^script_version=source$/m, `script_version=${computeScriptVersion(script)}`);
+}
+
+const scriptVersions = new Map<string, string>();
+
+/** Returns the version that `readStandaloneScript` gives a script. */
+export function getScriptVersion(name: string): string {
+  const version = scriptVersions.get(name) ?? computeScriptVersion(inlineSourcedFiles(name));
+  scriptVersions.set(name, version);
+  return version;
+}
+
+/** Ignores comment lines, so that an edit of one asks for no restart. */
+function computeScriptVersion(script: string): string {
+  return createHash("sha256")
+    .update(script.replaceAll(/^ *#.*\n/gm, ""))
+    .digest("hex")
+    .slice(0, 12);
+}
+
+function inlineSourcedFiles(name: string): string {
   const readAsset = (path: string) => readFileSync(resolvePackageFile(`assets/${path}`), "utf8");
   return readAsset(name).replace(
     SOURCE_LINE_PATTERN,

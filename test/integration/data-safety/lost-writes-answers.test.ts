@@ -1,3 +1,4 @@
+import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
@@ -214,3 +215,33 @@ it("counts only writes that are missing when the master and then its successor c
     expect(await cluster.call(master, "EXISTS", key), key).toBe(0);
   expect(failovers.length).toBeGreaterThanOrEqual(failoverCount);
 });
+
+it(
+  "reports a killed observer, and then answers for a failover without its safety copy",
+  { timeout: 300_000 },
+  async () => {
+    await startCluster(ONE_SENTINEL_YAML, true);
+    await waitForCheckpoint();
+    const master = await cluster.getMaster();
+    const pid = (await cluster.runtime.nodes.inspect()).find(({ node }) => node === master)?.pid;
+    execFileSync("pkill", ["-KILL", "-g", String(pid), "-f", "node-start"]);
+    const listStopped = async () =>
+      (JSON.parse((await run("status", "--json")).out).findings as { code: string; action: string }[])
+        .filter(({ code }) => code === "NODE_SCRIPT_STOPPED")
+        .map(({ action }) => action);
+    await expect
+      .poll(listStopped, { timeout: 150_000, interval: 2_000 })
+      .toEqual([`vedette restart ${master}`]);
+
+    await cluster.call(master, "BGREWRITEAOF");
+    await writeUnreplicated("lost-key");
+    await cluster.call(cluster.listSentinelIds()[0]!, "SENTINEL", "FAILOVER", cluster.topology.name);
+    await cluster.waitForNewMaster(master);
+    await cluster.waitForConvergence();
+    expect((await waitForAnswers(1)).failovers).toMatchObject([{ answer: "unknown", from: master }]);
+    expect(await listIncidentKinds()).toHaveLength(1);
+
+    expect(await run("restart", master, "--yes")).toMatchObject({ code: 0 });
+    expect(await listStopped()).toEqual([]);
+  },
+);
