@@ -1,3 +1,4 @@
+import { warnOfRemovedProtections } from "./actions/removed-protections.ts";
 import { awaitSupervisorStart, beginSupervisorStart, startSupervisor } from "./actions/start-supervisor.ts";
 import { stretchTimeout } from "../base/cpu-starvation.ts";
 import { VedetteError } from "../base/errors.ts";
@@ -71,7 +72,10 @@ const FLUSH_TIMEOUT_MS = 60_000;
 
 /** Executes the steps that any operation may use. The type makes the compiler reject a missing one. */
 export const coreStepExecutors: StepExecutors<CoreStepKind> = {
-  "bind-state-dir": async (ctx) => ctx.runtime.stateDirectory.bind(),
+  "bind-state-dir": async (ctx) => {
+    warnOfRemovedProtections(ctx); // every command that applies the file passes through here
+    await ctx.runtime.stateDirectory.bind();
+  },
   prepare: async (ctx, step) => ctx.runtime.config.prepare(step.node, step.initialMaster),
   "set-desired-state": async (ctx, step) =>
     ctx.runtime.supervisor.setDesiredState(Object.fromEntries(step.nodes.map((node) => [node, step.up]))),

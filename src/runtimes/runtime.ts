@@ -140,6 +140,8 @@ export interface StateDirectoryBinding {
   wasStarted(): boolean;
   /** Returns the effective durability level at the last `bind`, or null if none is recorded. */
   getAppliedDurability(): Durability | null;
+  /** Returns the result of `listProtections` at the last `bind`. It is empty if none is recorded. */
+  getAppliedProtections(): string[];
   /**
    * Marks the state directory as belonging to this topology, and updates the addresses in the files of
    * stopped nodes. Also sets up `logs.dir`. Throws if the cluster is running at other addresses.

@@ -6,6 +6,7 @@ import * as z from "zod";
 import { UsageError } from "../base/errors.ts";
 import { advise, setting, shell, vedette, type Advice } from "../base/remedy.ts";
 import { getEffectiveDurability } from "../cluster/durability-change.ts";
+import { listProtections } from "../cluster/protections.ts";
 import type { Durability } from "../config/settings/durability.ts";
 import { listAllNodes, usesBridgeNetwork, type ClusterNode, type Topology } from "../config/topology.ts";
 import type { OwnBackupOrigin } from "./backup-origin.ts";
@@ -61,6 +62,8 @@ export interface StateDirMarker {
   tls?: TlsFiles | null;
   /** The result of `getEffectiveDurability`. Absent in older markers. */
   durability?: Durability;
+  /** The result of `listProtections`. Absent in older markers. */
+  protections?: string[];
 }
 
 /** Reads the state marker (`cluster.json`). Returns null if it is missing or invalid. */
@@ -98,6 +101,7 @@ export function writeStateDirMarker(topology: Topology, paths: StatePaths, mayBe
     security: formatAccessSettings(topology),
     tls: topology.security.tls && getTlsFiles(topology.security.tls, "client"),
     durability: getEffectiveDurability(topology),
+    protections: listProtections(topology),
   } satisfies StateDirMarker);
 }
 

@@ -48,6 +48,7 @@ import {
   assertRestartCanDeploy,
   confirmRemotePlan,
   confirmUp,
+  describeRemovedHostProtections,
   listDeploymentRisks,
   planOnHost,
   type Confirmation,
@@ -305,9 +306,13 @@ async function showPlan(
   });
   const s3Warning = getS3CredentialsWarning(preflight.deployment, preflight.hosts);
   const risks = (await listDeploymentRisks(preflight)).map(({ text }) => text);
-  const costs = [...removalCosts, ...listRedundancyWarnings(preflight), s3Warning, ...risks].filter(
-    (cost) => cost !== null,
-  );
+  const costs = [
+    ...removalCosts,
+    ...listRedundancyWarnings(preflight),
+    s3Warning,
+    ...risks,
+    describeRemovedHostProtections(preflight),
+  ].filter((cost) => cost !== null);
   const output = [
     ...describeComparison(comparison),
     ...undoneLines,

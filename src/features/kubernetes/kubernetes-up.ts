@@ -26,6 +26,7 @@ import { assertDefaultImageKeepsRelease } from "../../cluster/default-image-poli
 import { assertPreflightPassed } from "../upgrade/preflight/preflight-refusal.ts";
 import { createImpactConfirmationPrompt, type Operation } from "../../engine/operation.ts";
 import { getMemorySettings, sortConfigSetsToAvoidEviction } from "../../cluster/eviction.ts";
+import { describeRemovedProtections, listProtections } from "../../cluster/protections.ts";
 import { describeDurabilityLoss, getEffectiveDurability } from "../../cluster/durability-change.ts";
 import { describeEviction, listMemoryChanges } from "../../cluster/memory-change.ts";
 import {
@@ -55,6 +56,12 @@ export async function listPodConfigRisks(topology: Topology): Promise<ConfigRisk
     eviction: await getPodEvictionWarning(deployed, topology),
     durability: describeDurabilityLoss(getEffectiveDurability(deployed), topology),
   });
+}
+
+/** Describes the protections that the topology removes from the deployed cluster; see `describeRemovedProtections`. */
+export async function describeRemovedPodProtections(topology: Topology): Promise<string | null> {
+  const deployed = await readDeployedTopology(topology);
+  return deployed && describeRemovedProtections(listProtections(deployed), topology);
 }
 
 async function getPodEvictionWarning(deployed: Topology, topology: Topology): Promise<string | null> {
@@ -106,6 +113,8 @@ async function startOnKubernetes(
     checkImageChange(topology, images, topology.images.redis);
   }
   const objects = await renderDeployableObjects(topology, report);
+  const removal = await describeRemovedPodProtections(topology);
+  if (removal !== null) report(`warning: ${removal}`);
   onChecked?.();
   await prepareImageUpgrade({ topology, report }, images, isRollback);
   if (evictsKeys && pods > 0) await applyMemorySettings({ topology, report });

@@ -6,6 +6,7 @@ import {
   restartPodsOperation,
 } from "./pod-operations.ts";
 import {
+  describeRemovedPodProtections,
   listPodConfigRisks,
   startPodsOperation,
   upgradePodsOperation,
@@ -43,6 +44,8 @@ export async function runKubernetesUpCommand(invocation: WorkstationInvocation):
   if (options.dryRun === true) {
     const changes = await previewDeployChanges(topology);
     for (const { text } of await listPodConfigRisks(topology)) io.log(`warning: ${text}`);
+    const removal = await describeRemovedPodProtections(topology);
+    if (removal !== null) io.log(`warning: ${removal}`);
     if (options.json === true) printJson(io, { schema: 1, cluster: topology.name, changes });
     else io.out(changes.join("\n") || "no changes: the Kubernetes objects match vedette.yaml");
     return 0;

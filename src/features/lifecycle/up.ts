@@ -26,10 +26,12 @@ import {
 } from "./eviction-check.ts";
 import { listStartupImpacts } from "./lifecycle-impacts.ts";
 import { assertDataDirsPresent } from "./start-preconditions.ts";
+import { reportOutdatedScripts } from "./node-scripts.ts";
 import { planUp } from "./plan-up.ts";
 import { assertRelaxedCheckKept, assertServerCanLoadData } from "./data-compatibility.ts";
 import { assertReceiversUsable } from "../configuration/dry-run/check-receivers.ts";
 import { assertConfigDryRunPasses } from "../configuration/dry-run/config-dry-run.ts";
+import { warnOfRemovedProtections } from "../../engine/actions/removed-protections.ts";
 import { runSteps } from "../../engine/step-runner.ts";
 import { describeVisibleSteps, type Step } from "../../engine/steps.ts";
 import {
@@ -196,6 +198,7 @@ export const upOperation: Operation<UpOptions, { steps: Step[] }, UpResult> = {
     const question = createUpPrompt(ctx.topology, request, risks);
     for (const { name, text } of risks)
       if (isShown || request.consent?.accepted.includes(name) === true) ctx.report(`warning: ${text}`);
+    if (isShown) warnOfRemovedProtections(ctx);
     return {
       plan: { steps: isShown ? await getUpSteps(ctx, request) : [] },
       question,
@@ -217,6 +220,12 @@ export const upOperation: Operation<UpOptions, { steps: Step[] }, UpResult> = {
     const steps = await bringClusterUp(ctx, request);
     recordStateLocation(ctx.topology);
     const snapshot = await observeCluster(ctx);
+    const started = steps.flatMap((step) => (step.do === "start" ? step.node : []));
+    const running = snapshot.nodes.filter(({ state }) => state === "up").map(({ node }) => node);
+    await reportOutdatedScripts(
+      ctx,
+      running.filter((node) => !started.includes(node)),
+    );
     const findings = evaluateFindings(ctx.topology, snapshot);
     const status = toStatusJson(ctx.topology, snapshot, findings, await probeAvailability(ctx, snapshot));
     return { steps, snapshot, ms: ctx.clock.monotonic() - startedAt, status };

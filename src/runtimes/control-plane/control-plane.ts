@@ -137,6 +137,7 @@ export function createStateDirectoryBinding(
     describeAddressDrift,
     assertLogDirUsable: () => assertLogDirUsable(getLogSettingsOf(topology, "vedette"), paths),
     getAppliedDurability: () => readStateDirMarker(paths)?.durability ?? null,
+    getAppliedProtections: () => readStateDirMarker(paths)?.protections ?? [],
 
     wasStarted(): boolean {
       return readStateDirMarker(paths) !== null;
