@@ -2,6 +2,7 @@ import { execFileSync } from "node:child_process";
 import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
 import { buildCertificateReports } from "../../src/features/security/certificate-operations.ts";
 import { NO_CREDENTIALS } from "../../src/redis/access.ts";
@@ -63,6 +64,18 @@ describe("Docker runtime with ACL users and TLS", () => {
         intervalMs: 200,
       });
     }
+  });
+
+  it("logs no errors while idle, and asks for no restart", async () => {
+    const readLog = ({ id }: { id: string }) =>
+      dockerEnv.engine().docker("logs", `${cluster.topology.name}-${id}`);
+    const readLogs = async () => (await Promise.all(listAllNodes(cluster.topology).map(readLog))).join("\n");
+    const before = await readLogs();
+    await sleep(15_000); // allow-sleep: nothing may happen during this time
+    runCli("doctor");
+    expect(runCli("up")).toMatchObject({ code: 0, err: expect.not.stringContaining("restart") });
+    expect(before).toContain("Ready to accept connections");
+    expect((await readLogs()).match(/.*error.*/gi)).toEqual(before.match(/.*error.*/gi));
   });
 
   it.each(ATTACKERS)("gives %s the same access as on the local runtime", async (attacker) => {
