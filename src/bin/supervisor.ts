@@ -45,7 +45,7 @@ import { createReplicationDelayTask } from "../features/backup/replication-delay
 import { rememberSuppliedCertificate } from "../runtimes/control-plane/secrets/server-identity.ts";
 import { CertificateRenewalTask } from "../features/security/certificate-renewal-task.ts";
 import { AlertDeliveryFailureMonitor } from "../features/monitoring/alert-delivery-task.ts";
-import { NodeScriptsTask } from "../features/lifecycle/node-scripts.ts";
+import { NodeScriptsTask } from "../features/lifecycle/node-scripts-task.ts";
 import { SafetyCopiesTask } from "../features/lifecycle/safety-copies/safety-copies-task.ts";
 import { KeyCountDropMonitor } from "../features/backup/key-count-task.ts";
 import { createPasswordSecretTask } from "../features/kubernetes/password-secret-task.ts";

@@ -26,7 +26,7 @@ import {
 } from "./eviction-check.ts";
 import { listStartupImpacts } from "./lifecycle-impacts.ts";
 import { assertDataDirsPresent } from "./start-preconditions.ts";
-import { reportOutdatedScripts } from "./node-scripts.ts";
+import { reportOutdatedScripts } from "./outdated-scripts.ts";
 import { planUp } from "./plan-up.ts";
 import { assertRelaxedCheckKept, assertServerCanLoadData } from "./data-compatibility.ts";
 import { assertReceiversUsable } from "../configuration/dry-run/check-receivers.ts";

@@ -13,7 +13,7 @@ import {
 } from "../../render/kubernetes/object-helpers.ts";
 import { POD_NODE } from "../../render/kubernetes/pod-paths.ts";
 import { parseAddressComments, type NodeAddress } from "../shared/node-config/address-rewrite.ts";
-import { probeConnect } from "../control-plane/processes/port-probes.ts";
+import { probeConnect } from "../../redis/connect-probe.ts";
 import { CONTAINER_LOG_LIMITS } from "../shared/logs/log-mirrors.ts";
 import { MAX_LINE_LENGTH, parseLogLine, type LogLine } from "../shared/logs/log-lines.ts";
 import { KubernetesApi, nullOnHttpStatus, type PodShell } from "./kubernetes-api.ts";

@@ -7,12 +7,12 @@ import {
   PORT_RELEASE_TIMEOUT_MS,
   findPortHolder,
   probeListen,
-  probeConnect,
   type PortHolder,
 } from "../processes/port-probes.ts";
 import { resolveRealPath } from "../../../state/state-marker.ts";
 import type { Address } from "../../../cluster/snapshot.ts";
 import { findServerUserId } from "../processes/server-uid.ts";
+import { probeConnect } from "../../../redis/connect-probe.ts";
 import { listPortListeners } from "../../../redis/socket-owner.ts";
 
 /** How long results are cached, in ms. Finding the owner of a port scans every process on the host. */

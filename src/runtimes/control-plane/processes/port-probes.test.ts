@@ -7,7 +7,8 @@ import { afterEach, describe, expect, it } from "vitest";
 import { buildDefaultCluster } from "../../../../test/support/cluster-builder.ts";
 import type { RedisNode } from "../../../config/topology.ts";
 import { issueCertificateChain } from "../../../../test/support/certificate-chain.ts";
-import { describePortHolder, findPortConflicts, probeConnect } from "./port-probes.ts";
+import { probeConnect } from "../../../redis/connect-probe.ts";
+import { describePortHolder, findPortConflicts } from "./port-probes.ts";
 
 const servers: Server[] = [];
 afterEach(() => servers.splice(0).forEach((server) => server.close()));

@@ -1,13 +1,11 @@
 import { execFileSync } from "node:child_process";
 import { readdirSync } from "node:fs";
-import { createServer, connect, type ListenOptions, type TcpNetConnectOpts } from "node:net";
-import { connect as connectTls, type ConnectionOptions } from "node:tls";
+import { createServer, type ListenOptions } from "node:net";
 import { pollUntil } from "../../../base/clock.ts";
 import { getErrorCode, tryOrNull } from "../../../base/errors.ts";
 import { findClusterByPid, formatOwningClusterSuffix, type OtherCluster } from "../other-clusters.ts";
 import { tryReadText } from "../../../base/file-reads.ts";
 import { listOpenFiles } from "../../shared/os/process-progress.ts";
-import { withCachedSecureContext } from "../../../redis/socket-connector.ts";
 import { listPortListeners } from "../../../redis/socket-owner.ts";
 import type { PortOwner } from "../../../cluster/node-causes.ts";
 
@@ -68,38 +66,6 @@ export function probeListen(options: ListenOptions): Promise<Error | null> {
     const server = createServer();
     server.once("error", resolve);
     server.listen(options, () => server.close(() => resolve(null)));
-  });
-}
-
-/** How long a probe's TLS handshake may stall, in ms. The caller does not wait for it. */
-const HANDSHAKE_TIMEOUT_MS = 5_000;
-
-/**
- * Connects to an address and disconnects again. Returns the error, or null as soon as the kernel has accepted the
- * connection.
- *
- * @param tls required for a TLS port, because its server logs an error for each connection without a complete handshake.
- *   The probe sends no data, so it does not verify the server.
- */
-export function probeConnect(
-  options: TcpNetConnectOpts,
-  tls: ConnectionOptions | null = null,
-): Promise<Error | null> {
-  const unverified = { rejectUnauthorized: false, checkServerIdentity: () => undefined };
-  const socket =
-    tls === null
-      ? connect(options)
-      : connectTls({ ...options, ...withCachedSecureContext(tls), ...unverified });
-  return new Promise((resolve) => {
-    socket.once("connect", () => {
-      resolve(null);
-      if (tls === null) socket.destroy();
-      else socket.setTimeout(HANDSHAKE_TIMEOUT_MS).unref().resume();
-    });
-    socket.once("secureConnect", () => socket.end());
-    // Node.js runs timers before I/O callbacks. If this process has stalled, the result may already be waiting.
-    socket.on("timeout", () => setImmediate(() => socket.destroy(new Error("the connection timed out"))));
-    socket.on("error", resolve);
   });
 }
 

@@ -2,7 +2,7 @@ import { existsSync } from "node:fs";
 import { realpath } from "node:fs/promises";
 import { join } from "node:path";
 import { pollUntil } from "../../../../base/clock.ts";
-import { probeConnect } from "../../../../runtimes/control-plane/processes/port-probes.ts";
+import { probeConnect } from "../../../../redis/connect-probe.ts";
 import { describeError } from "../../../../base/errors.ts";
 import { tryReadText } from "../../../../base/file-reads.ts";
 import type {
@@ -12,7 +12,7 @@ import type {
   InspectedHost,
   NodeAuthExposure,
 } from "../../../../cluster/diagnostic-data.ts";
-import type { Snapshot, Address } from "../../../../cluster/snapshot.ts";
+import type { Snapshot } from "../../../../cluster/snapshot.ts";
 import { isSameAddress } from "../../../../config/names-and-addresses.ts";
 import { RUNTIME_TRAITS } from "../../../../config/runtime-traits.ts";
 import { getProxyClientHost } from "../../../../config/settings/proxy-settings.ts";

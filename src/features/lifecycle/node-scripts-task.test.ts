@@ -11,7 +11,7 @@ import { getScriptVersion } from "../../runtimes/control-plane/package-files.ts"
 import { LocalNodeDataFileManager } from "../../runtimes/local/local-data.ts";
 import { getStatePaths } from "../../state/state-paths.ts";
 import { SCRIPT_PROBLEMS_RECORD } from "../../state/state-records.ts";
-import { NodeScriptsTask } from "./node-scripts.ts";
+import { NodeScriptsTask } from "./node-scripts-task.ts";
 
 /** Creates a cluster whose master has an observer of this version. The replicas' observers are current, and work. */
 function setUp(version = getScriptVersion("node-start.sh")) {
@@ -38,7 +38,11 @@ function setUp(version = getScriptVersion("node-start.sh")) {
   /** Observes the cluster `count` times, and returns the findings about scripts. */
   return async (
     count: number,
-    { works = false, stepSeconds = 1, master = {} as Partial<RedisStatus> } = {},
+    {
+      works = false,
+      stepSeconds = 1,
+      master = {},
+    }: { works?: boolean; stepSeconds?: number; master?: Partial<RedisStatus> } = {},
   ) => {
     const nodes = snapshot.nodes.map((each, index) => (index === 0 ? { ...each, ...master } : each));
     const observe = async () => ({

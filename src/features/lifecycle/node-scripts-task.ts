@@ -1,54 +1,12 @@
 import { isDeepStrictEqual } from "node:util";
-import { formatAdvice } from "../../base/program-name.ts";
-import { vedette } from "../../base/remedy.ts";
 import { listScriptProblems } from "../../cluster/checks/node-script-checks.ts";
-import { formatList } from "../../cluster/cluster-view.ts";
-import { listStoppedScripts, type NodeScript, type ScriptHeartbeat } from "../../cluster/node-scripts.ts";
+import { listStoppedScripts, type ScriptHeartbeat } from "../../cluster/node-scripts.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
-import type { NodeId, RuntimeKind } from "../../config/topology.ts";
+import type { NodeId } from "../../config/topology.ts";
 import type { Context } from "../../engine/context.ts";
 import { runTaskOnNodesConcurrently, type SupervisorTask } from "../../engine/supervisor-task.ts";
-import { getScriptVersion } from "../../runtimes/control-plane/package-files.ts";
+import { readScriptHeartbeats } from "../../runtimes/script-heartbeats.ts";
 import { SCRIPT_PROBLEMS_RECORD } from "../../state/state-records.ts";
-
-/**
- * The scripts that each runtime runs, with the file in `assets/` that contains each. A pod has no such file to compare,
- * because Kubernetes replaces it when Vedette's image changes.
- */
-const RUNTIME_SCRIPTS: Record<RuntimeKind, readonly (readonly [NodeScript, string | null])[]> = {
-  local: [["observer", "node-start.sh"]],
-  docker: [["observer", "node-start.sh"]],
-  hosts: [
-    ["observer", "node-start.sh"],
-    ["fence", "node-runner.sh"],
-  ],
-  kubernetes: [
-    ["observer", null],
-    ["fence", null],
-    ["readiness", null],
-  ],
-};
-
-/** Reads the heartbeats of a running data node's scripts. Throws if its files cannot be listed. */
-async function readHeartbeats({ topology, runtime }: Context, node: NodeId): Promise<ScriptHeartbeat[]> {
-  const files = await runtime.data.list(node, "held/current");
-  return RUNTIME_SCRIPTS[topology.runtime].map(([script, asset]) => {
-    const file = files.find(({ name }) => name.startsWith(`${script}.`));
-    const isCurrent = asset === null || file?.name === `${script}.${getScriptVersion(asset)}`;
-    return { script, isCurrent, modifiedAt: file?.modifiedAtMs ?? null };
-  });
-}
-
-/** Reports those of the running `nodes` that need a restart to run the scripts of this version. Skips a node that is unreachable. */
-export async function reportOutdatedScripts(ctx: Context, nodes: readonly NodeId[]): Promise<void> {
-  const check = async (node: NodeId) =>
-    (await readHeartbeats(ctx, node).catch(() => [])).some(({ isCurrent }) => !isCurrent) ? [node] : [];
-  const outdated = (await Promise.all(nodes.map(check))).flat();
-  if (outdated.length > 0)
-    ctx.report(
-      `updating Vedette's scripts on ${formatList(outdated)} requires a restart (a node loads them only at startup); run ${formatAdvice(vedette`restart`)}`,
-    );
-}
 
 /** The interval between listings, in ms. Each script touches its file at least every 3 s. Listing runs a command in each container. */
 const LIST_INTERVAL_MS = 30_000;
@@ -75,7 +33,7 @@ export class NodeScriptsTask implements SupervisorTask {
   }
 
   async run(snapshot: Snapshot): Promise<void> {
-    const { clock, runtime } = this.ctx;
+    const { topology, clock, runtime } = this.ctx;
     if (clock.monotonic() - this.listedAt < LIST_INTERVAL_MS) return;
     const problems = new Map(listScriptProblems(snapshot).map((each) => [each.node, each]));
     const runIds = new Map(
@@ -83,7 +41,7 @@ export class NodeScriptsTask implements SupervisorTask {
     );
     const reviewNode = async (node: NodeId) => {
       const runId = runIds.get(node) ?? "";
-      const after = await readHeartbeats(this.ctx, node);
+      const after = await readScriptHeartbeats(topology, runtime.data, node);
       const before = this.listings.get(runId);
       this.listings.set(runId, after);
       if (before === undefined) return;
