@@ -127,7 +127,7 @@ remove_files() {
 script_version=97c70b100512
 
 # write_heartbeat NAME: touches the file that shows that the background script NAME works, and which version it is. The
-# supervisor reports a file that stops changing (src/features/lifecycle/node-scripts.ts). Needs no subprocess and no free
+# supervisor reports a file that stops changing (src/features/lifecycle/node-scripts-task.ts). Needs no subprocess and no free
 # space, and does nothing until the observer has created the directory.
 write_heartbeat() {
   local heartbeat_file

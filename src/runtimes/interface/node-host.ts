@@ -72,6 +72,8 @@ export interface NodeObserver {
   inspect(): Promise<NodeProcess[]>;
   /** Like `inspect`, but asks no other host and reports their processes as unknown. Only plain hosts have it. */
   inspectLocal?(): Promise<NodeProcess[]>;
+  /** Like `inspect`, but may miss a recent exit of any node except `id`. Only Kubernetes has it, where each check is a connection. */
+  inspectForExit?(id: NodeId): Promise<NodeProcess[]>;
   /**
    * Calls `onChange` whenever a node's process may have changed, until `signal` aborts or the platform ends
    * the subscription. Null if the platform has no such events.

@@ -74,8 +74,9 @@ export class ClusterPods {
    * Returns the process status of every node.
    *
    * @param desired whether each node should be running; nodes without an entry should be
+   * @param only if set, the other servers are not probed if they were running last time. A TLS handshake takes milliseconds.
    */
-  async inspect(desired: Record<NodeId, boolean>): Promise<NodeProcess[]> {
+  async inspect(desired: Record<NodeId, boolean>, only?: NodeId): Promise<NodeProcess[]> {
     const pods = await this.listPods();
     return Promise.all(
       listAllNodes(this.topology).map(async ({ id, port }) => {
@@ -86,7 +87,9 @@ export class ClusterPods {
         // connections.
         const hasLeft =
           pod?.metadata?.deletionTimestamp !== undefined && this.exitedAt.has(id) && !this.serving.has(id);
-        const isGone = hasLeft || (await this.isConnectionRefused(pod?.status?.podIP ?? "", port));
+        const isSkipped = only !== undefined && id !== only && this.serving.has(id);
+        const isGone =
+          hasLeft || (!isSkipped && (await this.isConnectionRefused(pod?.status?.podIP ?? "", port)));
         const status = { ...container, pid: container.pid + this.trackExits(id, isGone) };
         if (!isGone) return status;
         const stopped = { ...status, state: "stopped", pid: null } as const;

@@ -163,6 +163,7 @@ function openPodCluster(host: ControlHostState, namespace: string): PodCluster {
     files: new ContainerNodeConfigFiles(topology, secrets),
     nodes: {
       inspect: async () => pods.inspect(readDesiredState(paths)),
+      inspectForExit: async (id) => pods.inspect(readDesiredState(paths), id),
       watch: (signal, onChange) => pods.watch(signal, onChange),
     },
   };

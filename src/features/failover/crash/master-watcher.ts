@@ -127,9 +127,7 @@ export class MasterProcessExitWatcher {
    */
   async inspectLocalMaster(): Promise<NodeProcess[]> {
     const node = findNode(this.ctx.topology, this.knownMaster?.master ?? "");
-    return node !== null && isOnLocalHost(this.ctx.topology, node)
-      ? inspectLocalNodes(this.ctx.runtime.nodes)
-      : [];
+    return node !== null && isOnLocalHost(this.ctx.topology, node) ? this.inspectForMasterExit() : [];
   }
 
   /**
@@ -137,14 +135,19 @@ export class MasterProcessExitWatcher {
    * connections shortly before it exits.
    */
   async waitForMasterExit(): Promise<NodeProcess[]> {
-    const { runtime, clock } = this.ctx;
+    const { clock } = this.ctx;
     let processes: NodeProcess[] = [];
     const hasExited = async () => {
-      processes = await inspectLocalNodes(runtime.nodes);
+      processes = await this.inspectForMasterExit();
       return this.handledPid === this.knownMaster?.pid || this.findExitedMaster(processes) !== null;
     };
     await pollUntil(hasExited, { timeoutMs: PROCESS_EXIT_TIMEOUT_MS, intervalMs: 2, clock });
     return processes;
+  }
+
+  private inspectForMasterExit(): Promise<NodeProcess[]> {
+    const { nodes } = this.ctx.runtime;
+    return nodes.inspectForExit?.(this.knownMaster?.master ?? "") ?? inspectLocalNodes(nodes);
   }
 
   /** Reacts to the exit of the master's process. Returns null if there is no unhandled exit. */
