@@ -117,7 +117,11 @@ export class ClusterPods {
    * notices only a second or two later. A hung or unreachable server does not refuse connections.
    */
   async isConnectionRefused(host: string, port: number): Promise<boolean> {
-    const error = await probeConnect({ host, port, timeout: CONNECT_PROBE_TIMEOUT_MS }, this.tls);
+    const mayBeFailingOver = [...this.exitedAt.values()].some(
+      (at) => Math.abs(Date.now() - at) < FAILOVER_MS,
+    );
+    const tls = mayBeFailingOver ? null : this.tls;
+    const error = await probeConnect({ host, port, timeout: CONNECT_PROBE_TIMEOUT_MS }, tls);
     return getErrorCode(error) === "ECONNREFUSED";
   }
 
@@ -277,6 +281,12 @@ const LOG_READ_TIMEOUT_MS = 2_000;
 const POD_LIST_TTL_MS = 10_000;
 
 const CONNECT_PROBE_TIMEOUT_MS = 300;
+
+/**
+ * How long after an exit the probes omit their TLS handshake, in ms. The servers then log errors, but a failover
+ * inspects the pods many times, and would wait for the CPU time of the handshakes.
+ */
+const FAILOVER_MS = 2_000;
 
 /** How long an exit counts as recent. Kubernetes takes at least a second to restart a container. */
 const RECENT_EXIT_MS = 1_000;
