@@ -28,7 +28,10 @@ beforeEach(() => {
   dir = join(mkdtempSync(join(tmpdir(), "vedette-runtime-")), `it's "here"`);
   mkdirSync(join(dir, "bin"), { recursive: true });
   writeStub("redis-cli", "exit 1");
-  writeStub("redis-server", `echo "$@" >>'${dir.replaceAll("'", `'\\''`)}/starts'; exec sleep 60`);
+  writeStub(
+    "redis-server",
+    `[ "$1" != --version ] || exit; echo "$@" >>'${dir.replaceAll("'", `'\\''`)}/starts'; exec sleep 60`,
+  );
   process.env["PATH"] = `${join(dir, "bin")}:${originalPath}`;
   topology = { ...buildDefaultCluster().topology, stateDir: join(dir, "state") };
   topology.redis.nodes.forEach((node) => (node.dataDir = join(dir, "data", node.id)));
