@@ -28,10 +28,7 @@ beforeEach(() => {
   dir = join(mkdtempSync(join(tmpdir(), "vedette-runtime-")), `it's "here"`);
   mkdirSync(join(dir, "bin"), { recursive: true });
   writeStub("redis-cli", "exit 1");
-  writeStub(
-    "redis-server",
-    `[ "$1" != --version ] || exit; echo "$@" >>'${dir.replaceAll("'", `'\\''`)}/starts'; exec sleep 60`,
-  );
+  writeStub("redis-server", `echo "$@" >>'${dir.replaceAll("'", `'\\''`)}/starts'; exec sleep 60`);
   process.env["PATH"] = `${join(dir, "bin")}:${originalPath}`;
   topology = { ...buildDefaultCluster().topology, stateDir: join(dir, "state") };
   topology.redis.nodes.forEach((node) => (node.dataDir = join(dir, "data", node.id)));
@@ -45,7 +42,7 @@ afterEach(async () => {
 });
 
 function writeStub(name: string, text: string): void {
-  writeFileSync(join(dir, "bin", name), `#!/bin/sh\n${text}\n`);
+  writeFileSync(join(dir, "bin", name), `#!/bin/sh\n[ "$1" != --version ] || exit\n${text}\n`);
   chmodSync(join(dir, "bin", name), 0o755);
 }
 
