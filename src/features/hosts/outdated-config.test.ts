@@ -43,7 +43,7 @@ function createHost(name: string, ...history: (string | Deployment)[]): PlannedH
   return {
     name,
     session: new SshSession({ name, ssh: `admin@${name}` }, null),
-    facts: { ...createHostFacts(), contents },
+    facts: { ...createHostFacts("directory vedette used 4000000 /var/lib/vedette/shop"), contents },
     deployed: last?.topology ?? null,
   } as unknown as PlannedHost;
 }

@@ -227,6 +227,22 @@ describe("checkHostGroup", () => {
     ]);
   });
 
+  it("refuses a deployed cluster only if no host has its state directory", () => {
+    const checkOwners = (...owners: string[]) =>
+      checkHostGroup(
+        topology,
+        owners.map((owner, index) => ({
+          name: "ab".charAt(index),
+          facts: createHostFacts(`directory ${owner} empty 4000000 ${topology.stateDir}`),
+          deployed: topology,
+        })),
+      ).map(({ message }) => message);
+    expect(checkOwners("-", "root")).toEqual(
+      ["a", "b"].map((name) => expect.stringMatching(`^host ${name}: .* /var/lib/vedette/shop is missing`)),
+    );
+    expect(checkOwners("-", "vedette")).toEqual([]);
+  });
+
   it("accepts a damaged agent key, which up replaces", () => {
     expect(checkPair(formatKey("1"), formatKey("x"))).toEqual([]);
   });

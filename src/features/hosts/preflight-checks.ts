@@ -18,6 +18,7 @@ import {
   ARCHITECTURES,
   BUILDS_DIR,
   getHostConfigPath,
+  HOST_USER,
   listHostDirectories,
   listHostPackages,
   listHostPorts,
@@ -361,7 +362,29 @@ export function checkHostGroup(topology: Topology, hosts: readonly InspectedHost
       message: `host ${ahead?.name}: its clock is at least ${formatDuration(Math.floor(skewMs / 1000) * 1000)} ahead of that of host ${behind?.name}, and the limit is ${formatDuration(MAX_CLOCK_SKEW_MS)}`,
       next: "synchronize the clocks, for example with `timedatectl set-ntp true`",
     });
-  return [...problems, ...checkSameCluster(topology, hosts), ...checkRevisionKnown(topology, hosts)];
+  return [
+    ...problems,
+    ...checkSameCluster(topology, hosts),
+    ...checkRevisionKnown(topology, hosts),
+    ...checkStatePresent(hosts),
+  ];
+}
+
+/**
+ * Checks that some host still has the cluster's state. Without it, the deployment would start a new, empty cluster.
+ * Provisioning creates the directory before it writes the configuration.
+ */
+function checkStatePresent(hosts: readonly InspectedHost[]): HostProblem[] {
+  const members = hosts.flatMap(({ name, facts, deployed }) => {
+    if (deployed === null) return [];
+    const found = facts.directories.find(({ path }) => path === deployed.stateDir);
+    return { name, path: deployed.stateDir, isMissing: found?.isEmpty === true && found.owner !== HOST_USER };
+  });
+  if (!members.every(({ isMissing }) => isMissing)) return [];
+  return members.map(({ name, path }) => ({
+    message: `host ${name}: the cluster was deployed there before, but its state directory ${path} is missing`,
+    next: advise`mount the disk, and run the command again; if the disks of all hosts are permanently gone, run ${vedette`clean`}, ${vedette`up`} and ${vedette`restore latest`}`,
+  }));
 }
 
 /** Checks that no excluded host or damaged file can hide a later revision, which the deployment could undo unnoticed. */
