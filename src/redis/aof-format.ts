@@ -3,9 +3,10 @@ const ARRAY_PREFIX = 0x2a; // *
 const BULK_STRING_PREFIX = 0x24; // $
 const ANNOTATION_PREFIX = 0x23; // #
 /**
- * The maximum length of a header line, in bytes. A header holds only a number, so a longer line is corrupt.
+ * The maximum length of a header line, in bytes. A header holds only a number, so a longer line is corrupt. It must be
+ * below the 1,023 bytes after which the server would start to read the next line (AOF_ANNOTATION_LINE_MAX_LEN).
  */
-const MAX_LINE_BYTES = 1_024;
+const MAX_LINE_BYTES = 256;
 
 /** A command in an append-only file or in a replication stream, which has the same format. */
 export interface ScannedAofCommand {

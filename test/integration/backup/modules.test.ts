@@ -69,6 +69,17 @@ it.each<[string, (rdb: Buffer, command: Buffer) => Record<string, Buffer | strin
     "expected the length of a value",
   ],
   [
+    "a header that the server reads as two lines",
+    (rdb, command) => {
+      const inner = `\r\n${String(command)}#`;
+      return {
+        base: rdb,
+        incr: `*3\r\n$3\r\nSET\r\n${"$1".padEnd(1_023)}\nk\r$$${inner.length}\r\n${inner}\r\n`,
+      };
+    },
+    "a header line is too long",
+  ],
+  [
     "a file that only the server finds in the manifest",
     (rdb, command) => ({
       base: rdb,
