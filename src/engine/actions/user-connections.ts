@@ -51,6 +51,25 @@ export async function closeUserConnections(
   return clients.filter(isKept).map(({ id = "" }) => id);
 }
 
+/** How long a new connection may take to authenticate, in ms. */
+const AUTH_GRACE_MS = 2_000;
+
+/**
+ * Closes the sessions of the disabled user `default`, which an administrator can open by enabling it briefly. On a data node,
+ * it keeps all permissions (docs/decisions/default-user-permissions.md). Every connection has that user until it
+ * authenticates, so this spares those that do.
+ */
+export async function closeDefaultUserSessions(ctx: Context, node: ClusterNode): Promise<void> {
+  await withNodeConnection(ctx, node, async (redis) => {
+    const ids = parseClientList(await redis.call("CLIENT", "LIST"))
+      .filter(({ user, flags = "" }) => user === "default" && !flags.includes("M"))
+      .map(({ id = "" }) => id);
+    if (ids.length === 0) return;
+    await ctx.clock.sleep(AUTH_GRACE_MS);
+    for (const id of ids) await redis.call("CLIENT", "KILL", "ID", id, "USER", "default");
+  }).catch(() => queryNode(ctx, node, "CLIENT", "KILL", "USER", "default"));
+}
+
 /**
  * Returns the ways to authenticate as a user, from its `ACL GETUSER` reply: its password hashes, or `nopass`. A
  * user that is disabled or does not exist has none.

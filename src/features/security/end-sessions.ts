@@ -4,7 +4,7 @@ import type { Snapshot } from "../../cluster/snapshot.ts";
 import type { AclUser } from "../../config/acl-users.ts";
 import type { NodeId } from "../../config/topology.ts";
 import { awaitCluster } from "../../engine/actions/await-cluster.ts";
-import { closeUserConnections } from "../../engine/actions/user-connections.ts";
+import { closeDefaultUserSessions, closeUserConnections } from "../../engine/actions/user-connections.ts";
 import { SETTLE_TIMEOUT_MS } from "../../engine/common-steps.ts";
 import { queryNode, requireNode, type Context } from "../../engine/context.ts";
 import { isUserDefinedOnNode, resolveAclUserName } from "./password-steps.ts";
@@ -26,6 +26,7 @@ export async function endUserSessions(ctx: Context, id: NodeId, users: readonly 
       links.push(...(await closeUserConnections(ctx, node, name, { keepsReplicas: true })));
     else await queryNode(ctx, node, "CLIENT", "KILL", "USER", name);
   }
+  if (users.includes("operator")) await closeDefaultUserSessions(ctx, node);
   for (const link of links) {
     await waitUntilReplicasCanResume(ctx, id);
     await queryNode(ctx, node, "CLIENT", "KILL", "ID", link);

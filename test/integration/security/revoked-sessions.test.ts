@@ -81,6 +81,8 @@ it("ends the sessions of all internal users without a failover, a full resync or
   for (const node of nodes.slice(0, 2))
     stolen.push(await openSession(node, getAccess("replication"), ["PSYNC", "?", "-1"]));
   await cluster.call(nodes[0].id, "ACL", "SETUSER", "operator", ">planted");
+  await cluster.call(nodes[0].id, "ACL", "SETUSER", "default", "on", ">planted");
+  stolen.push(await openSession(nodes[0], { username: "default", password: "planted" }));
   const application = await openEverywhere(cluster, getAccess("application"));
   const before = await readReplicationState(cluster);
   const writer = new TrackingWriter(cluster).start();
