@@ -120,6 +120,14 @@ test_replication() (
   stop_server KILL
 )
 
+# has_required_checker: fails with a message if the server is Valkey and lacks the checker that lib/aof-base.sh runs.
+has_required_checker() {
+  case $("$server" --version 2>/dev/null) in 'Valkey '*) ;; *) return 0 ;; esac
+  command -v "${server%server}check-rdb" >/dev/null && return
+  echo "${server%server}check-rdb is missing, and a Valkey node needs it to restart; install it next to the server"
+  return 1
+}
+
 # test_config TEST_DIR: starts the server, sends `first`, restarts it, sends `again` and, for a Redis node, tests
 # replication. Writes the output of each step to a file in TEST_DIR.
 # Sets `mode`, `secret` and `user` for the functions above. Changes the directory, so call it in a subshell.
@@ -137,6 +145,7 @@ test_config() {
     done <scripts
   fi
   [ ! -e check ] || "$server" check $mode >checked 2>&1 </dev/null
+  [ -n "$mode" ] || has_required_checker >started || return
   [ -n "$mode" ] || { mkdir replica && cp conf replica/conf; }
   start_server started || return
   printf '%s\n' "$unauthenticated_reply" >unauthenticated

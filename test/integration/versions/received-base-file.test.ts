@@ -1,5 +1,13 @@
-import { appendFileSync, readFileSync, statSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import {
+  appendFileSync,
+  mkdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
+import { dirname, join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
 import { evaluateFindings } from "../../../src/cluster/evaluate-findings.ts";
 import { observeCluster } from "../../../src/engine/observe-cluster.ts";
@@ -123,4 +131,30 @@ it("needs no check for a base file that the node has written itself", async () =
     intervalMs: 100,
     describeState: () => cluster.collectLogs(),
   });
+});
+
+it("refuses to start a Valkey without its checker, which the second start would need", async () => {
+  const cluster = await LiveCluster.create("binaries: bin\n", 10, "local", (dir) => {
+    mkdirSync(join(dir, "bin"));
+    for (const name of ["redis-server", "redis-cli"])
+      symlinkSync(join(VALKEY_9.binDir, name), join(dir, "bin", name));
+  });
+  onTestFinished(() => cluster.destroy());
+  const { code, err } = await runVedetteInProcess(cluster.dir, "up");
+  expect([code, err]).toEqual([2, expect.stringContaining("bin/redis-check-rdb is missing")]);
+});
+
+it("restores the data of a received file that only the checker rejects", async () => {
+  const cluster = await startValkey();
+  await cluster.killAll();
+  // The server skips an empty set.
+  const rdb = `REDIS0009\xfe\0\x02\x05empty\0\0\x04kept\x03yes\xff${"\0".repeat(8)}`;
+  const base = getBaseFile(cluster, REPLICA);
+  rmSync(base);
+  writeFileSync(base, rdb, "latin1");
+
+  const { code, err } = await runVedetteInProcess(cluster.dir, "restore", dirname(base), "--yes");
+
+  expect(code, err).toBe(0);
+  expect(await cluster.call(await cluster.getMaster(), "GET", "kept")).toBe("yes");
 });
