@@ -192,7 +192,7 @@ export function getUnreachableHostHint(
     case "agent-down":
       return advise`on host ${name}, run ${shell`sudo systemctl restart ${getHostUnitName(topology.name, "agent")} ${getHostUnitName(topology.name, "server-agent")}`}; if that does not help, check that port ${topology.agentPort} is open between the hosts`;
     case "refusing":
-      return advise`on host ${name}, run ${shell`sudo systemctl start ${getHostTargetName(topology.name)}`}; if that fails because the host was reinstalled, run ${vedette`up`} from a workstation; if the target is active, check the host's firewall`;
+      return advise`on host ${name}, run ${shell`sudo systemctl start ${getHostTargetName(topology.name)}`}; if that fails because of a missing mount, mount that disk; if the host was reinstalled, run ${vedette`up`} from a workstation; if the target is active, check the host's firewall`;
     case "silent":
       return `check the power and the network of host ${name}; until it is back, operations need --exclude-host ${name}`;
   }

@@ -32,7 +32,7 @@ export const HOST_FINDINGS = {
     meaning:
       "Neither the agent nor the data node nor the Sentinel of a host replies. The host is down or cut off, or the cluster's units on it were stopped. Its processes may still be running.",
     action:
-      "Check the host's power, network and firewall. If the host refuses connections, run `sudo systemctl start vedette@NAME.target` on it. If it was reinstalled, run `vedette up` from a workstation. Operations need `--exclude-host` until it is back.",
+      "Check the host's power, network and firewall. If the host refuses connections, run `sudo systemctl start vedette@NAME.target` on it, which needs the cluster's disks to be mounted. If it was reinstalled, run `vedette up` from a workstation. Operations need `--exclude-host` until it is back.",
   },
   AGENT_DOWN: {
     rank: 620,

@@ -65,7 +65,7 @@ export function assertDataDirsPresent(
     `starting cluster ${topology.name}: these nodes have run before, but their data directories are missing or empty\n${lines.join("\n")}`,
     {
       code: "REFUSED",
-      next: advise`mount the disk, and run the command again; if the data is permanently gone, ${wayOn}`,
+      next: advise`mount the disk, and run the command again; if the data is permanently gone, mount a new disk and ${wayOn}`,
     },
   );
 }
@@ -87,9 +87,12 @@ function suggestStartWithoutData(
   if (master !== null && !missing.includes(master))
     return advise`run ${vedette`up --force-master ${master}`}, which keeps the last master and its data`;
   const withData = records.redis.filter(({ hasData }) => hasData).map(({ node }) => node);
+  const restore = topology.backup.pointInTime
+    ? advise`${vedette`restore --to-time TIME`} with the end of the archive in ${vedette`backup list`}`
+    : vedette`restore latest`;
   return withData.length > 0
     ? advise`run ${vedette`up --force-master NODE`}, where NODE is a node that has the data: ${withData.join(", ")}`
-    : advise`run ${vedette`restore latest`}, or start an empty cluster with ${vedette`up --force-master ${master ?? topology.redis.nodes[0].id}`}`;
+    : advise`run ${restore}, or start an empty cluster with ${vedette`up --force-master ${master ?? topology.redis.nodes[0].id}`}`;
 }
 
 function formatNodeLine({ node, orphanedData }: RedisOnDiskState): string {

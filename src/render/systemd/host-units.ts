@@ -284,8 +284,10 @@ function renderService(
 ): HostFile {
   const directories = listHostDirectories(topology, hostName);
   const required = directories.filter(({ kind }) => kind !== "backup").map(({ path }) => quoteForUnit(path));
-  // The prefix makes a path optional: a missing backup volume must not keep the nodes from starting.
-  const formatPath = ({ kind, path }: HostDirectory) => quoteForUnit(kind === "backup" ? `-${path}` : path);
+  // The prefix makes a path optional. A missing backup volume must not keep the nodes from starting. A node waits for its
+  // data directory, and the other units report that.
+  const formatPath = ({ kind, path }: HostDirectory) =>
+    quoteForUnit(kind === "backup" || kind === "data" ? `-${path}` : path);
   const user = isServer ? SERVER_USER : HOST_USER;
   const writable = directories.filter(({ owner }) => owner === user).map(formatPath);
   // The server user can make its directories readable, so permissions alone would not keep Vedette from its links.
