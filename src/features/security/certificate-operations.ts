@@ -61,6 +61,17 @@ async function prepareRenewalSteps(ctx: Context): Promise<Step[]> {
         next: advise`run ${vedette`up`} to start the nodes and replace expired certificates, then run ${vedette`certs renew`} again`,
       },
     );
+  // A node reloads the files that it was started with.
+  const pending = await Promise.all(
+    ctx.topology.redis.nodes.map(({ id }) => ctx.runtime.config.getPendingChanges(id)),
+  );
+  if (pending.flat().some(({ name }) => name === "tls-cert-file"))
+    throw new VedetteError(
+      `${action}: the nodes still use other certificate files than the configuration names`,
+      {
+        next: advise`run ${vedette`up`}, which applies the new paths or says which restart they need`,
+      },
+    );
   const { auxServices } = ctx.runtime;
   return planCertificateRenewal(ctx.topology, snapshot, {
     auxServices:

@@ -1,4 +1,4 @@
-import { writeFileSync } from "node:fs";
+import { copyFileSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, it, onTestFinished } from "vitest";
 import type { Finding } from "../../../src/cluster/finding.ts";
@@ -38,6 +38,19 @@ it("accepts a certificate chain with only its root CA, and refuses to start with
   const up = await run("up");
   expect(up.code, up.err).toBe(0);
   await waitForHealthSuccess(cluster.dir);
+});
+
+it("refuses to renew while the nodes use a certificate at another path", async () => {
+  expect(await run("up")).toMatchObject({ code: 0 });
+  const file = join(cluster.dir, "vedette.yaml");
+  const original = readFileSync(file, "utf8");
+  onTestFinished(() => writeFileSync(file, original));
+  copyFileSync(join(cluster.dir, "redis.crt"), join(cluster.dir, "new.crt"));
+  writeFileSync(file, original.replace("cert: redis.crt", "cert: new.crt"));
+  expect(await run("certs", "renew")).toMatchObject({
+    code: 1,
+    err: expect.stringContaining("other certificate files"),
+  });
 });
 
 it("restarts with a renewed certificate that is server-only and lacks the nodes' addresses", async () => {
