@@ -51,6 +51,7 @@ it("restores a point in time with a search index", async () => {
 
   expect(code, err).toBe(0);
   expect(await call("FT.SEARCH", "books", "sentinel", "NOCONTENT")).toEqual([1, "book:1"]);
+  expect(await run("restore", "--commit", "--yes")).toMatchObject({ code: 0 });
 });
 
 it.each<[string, (rdb: Buffer, command: Buffer) => Record<string, Buffer | string>, string]>([
