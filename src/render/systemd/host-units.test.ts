@@ -66,9 +66,9 @@ it("runs only the nodes, the exporters, the proxy and the server agent as the se
   expect(listUnits("vedette")).toEqual(["agent", "alertmanager", "prometheus", "supervisor"]);
 });
 
-it("makes only the user's own directories writable, and does not require the backup directory", () => {
+it("makes only the user's own directories writable, and does not require the backup or data directory", () => {
   const { redis, agent } = render("a", 'redis: { dataDir: "/mnt/100% ssd" }\nlogs: { dir: /var/log/shop }');
-  const serverDirs = '"/var/lib/vedette/shop.servers" "/mnt/100%% ssd/redis-a" "/var/log/shop/servers"';
+  const serverDirs = '"/var/lib/vedette/shop.servers" "-/mnt/100%% ssd/redis-a" "/var/log/shop/servers"';
   expect(getSetting(redis, "ReadWritePaths")).toBe(serverDirs);
   expect(getSetting(agent, "InaccessiblePaths")).toBe(serverDirs);
   expect(getSetting(agent, "ReadWritePaths")).toBe(
