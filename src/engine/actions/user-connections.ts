@@ -1,6 +1,9 @@
+import { stretchTimeout } from "../../base/cpu-starvation.ts";
 import { isSentinelClientName } from "../../config/client-names.ts";
 import type { ClusterNode } from "../../config/topology.ts";
-import { queryNode, withNodeConnection, type Context } from "../context.ts";
+import type { RedisConnection } from "../../redis/connection.ts";
+import { RedisError } from "../../redis/redis-error.ts";
+import { withNodeConnection, type Context } from "../context.ts";
 import { parseClientList } from "../parse-diagnostics.ts";
 
 /**
@@ -10,12 +13,16 @@ import { parseClientList } from "../parse-diagnostics.ts";
 const TLS_BATCH = { size: 20, pauseMs: 250 };
 const PLAINTEXT_BATCH = { size: 500, pauseMs: 0 };
 
+/** The timeout of each command, in ms. The server is busy with the clients that reconnect. */
+const COMMAND_TIMEOUT_MS = 30_000;
+
 /**
  * Closes the connections of a user that may have many clients. Redis keeps a connection open after its password is
  * removed, and does not record which password it has used, so this closes them all.
  *
  * @param keepsReplicas leaves the replication links open
  * @returns the client IDs of the links that are left open
+ * @throws {RedisError} if the server does not reply; some connections may still be open
  */
 export async function closeUserConnections(
   ctx: Context,
@@ -23,16 +30,7 @@ export async function closeUserConnections(
   user: string,
   { keepsReplicas }: { keepsReplicas: boolean },
 ): Promise<string[]> {
-  const list = await queryNode(ctx, node, "CLIENT", "LIST").catch(() => null);
-  if (list === null) {
-    // A client can make the list too large with its name, which must not keep it connected.
-    await queryNode(ctx, node, "CLIENT", "KILL", "USER", user);
-    return [];
-  }
-  // The flag M marks the server's own link to its master, and S a replica.
-  const clients = parseClientList(list).filter(
-    ({ user: name, flags = "" }) => name === user && !flags.includes("M"),
-  );
+  const clients = await listOrCloseConnections(ctx, node, user);
   const isKept = ({ flags = "" }: Record<string, string>) => keepsReplicas && flags.includes("S");
   // A Sentinel reconnects at most once per second, so its two connections must close together.
   const ids = clients
@@ -40,7 +38,7 @@ export async function closeUserConnections(
     .toSorted((a, b) => Number(isSentinelClientName(b["name"])) - Number(isSentinelClientName(a["name"])))
     .map(({ id = "" }) => id);
   const { size, pauseMs } = ctx.topology.security.tls === null ? PLAINTEXT_BATCH : TLS_BATCH;
-  await withNodeConnection(ctx, node, async (redis) => {
+  await withLongTimeout(ctx, node, async (redis) => {
     for (let offset = 0; offset < ids.length; offset += size) {
       if (offset > 0) await ctx.clock.sleep(pauseMs);
       const batch = ids.slice(offset, offset + size);
@@ -49,6 +47,37 @@ export async function closeUserConnections(
     }
   });
   return clients.filter(isKept).map(({ id = "" }) => id);
+}
+
+/**
+ * Lists a user's connections. A client can make the reply exceed its size limit with a long name, which must not keep it
+ * connected. This function then closes them all at once, and returns none. A timeout is an error instead, because that
+ * would add to the server's overload.
+ */
+async function listOrCloseConnections(
+  ctx: Context,
+  node: ClusterNode,
+  user: string,
+): Promise<Record<string, string>[]> {
+  try {
+    const list = await withLongTimeout(ctx, node, (redis) => redis.call("CLIENT", "LIST"));
+    // The flag M marks the server's own link to its master, and S a replica.
+    return parseClientList(list).filter(
+      ({ user: name, flags = "" }) => name === user && !flags.includes("M"),
+    );
+  } catch (error) {
+    if (error instanceof RedisError && error.kind === "timeout") throw error;
+    await withLongTimeout(ctx, node, (redis) => redis.call("CLIENT", "KILL", "USER", user));
+    return [];
+  }
+}
+
+function withLongTimeout<T>(
+  ctx: Context,
+  node: ClusterNode,
+  use: (redis: RedisConnection) => Promise<T>,
+): Promise<T> {
+  return withNodeConnection(ctx, node, use, stretchTimeout(COMMAND_TIMEOUT_MS));
 }
 
 /** How long a new connection may take to authenticate, in ms. */
@@ -60,14 +89,12 @@ const AUTH_GRACE_MS = 2_000;
  * authenticates, so this spares those that do.
  */
 export async function closeDefaultUserSessions(ctx: Context, node: ClusterNode): Promise<void> {
-  await withNodeConnection(ctx, node, async (redis) => {
-    const ids = parseClientList(await redis.call("CLIENT", "LIST"))
-      .filter(({ user, flags = "" }) => user === "default" && !flags.includes("M"))
-      .map(({ id = "" }) => id);
-    if (ids.length === 0) return;
-    await ctx.clock.sleep(AUTH_GRACE_MS);
-    for (const id of ids) await redis.call("CLIENT", "KILL", "ID", id, "USER", "default");
-  }).catch(() => queryNode(ctx, node, "CLIENT", "KILL", "USER", "default"));
+  const clients = await listOrCloseConnections(ctx, node, "default");
+  if (clients.length === 0) return;
+  await ctx.clock.sleep(AUTH_GRACE_MS);
+  await withLongTimeout(ctx, node, async (redis) => {
+    for (const { id = "" } of clients) await redis.call("CLIENT", "KILL", "ID", id, "USER", "default");
+  });
 }
 
 /**

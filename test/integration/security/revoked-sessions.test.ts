@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
 import type { AclUser } from "../../../src/config/acl-users.ts";
 import { getConnectTarget, listAllNodes, type ClusterNode } from "../../../src/config/topology.ts";
+import { closeUserConnections } from "../../../src/engine/actions/user-connections.ts";
 import type { ConnectionCredentials } from "../../../src/redis/access.ts";
 import { encodeRespCommand } from "../../../src/redis/replication-stream.ts";
 import { formatPasswordHashRule } from "../../../src/runtimes/shared/node-config/auth-config.ts";
@@ -144,4 +145,16 @@ it("ends the sessions of an additional user when an edit removes its password or
   const withSecond = await openEverywhere(cluster, { username: "billing", password: "second" });
   await edit("billing on", "billing off");
   expect(listOpen(withSecond)).toEqual([]);
+});
+
+it("does not close the replication links together when the master is slow to list its clients", async () => {
+  const cluster = await LiveCluster.createAndStart("security: { auth: acl }\n");
+  onTestFinished(() => cluster.destroy());
+  await cluster.waitForConvergence();
+  const [master] = cluster.topology.redis.nodes;
+  await cluster.call(master.id, "CLIENT", "PAUSE", "8000", "ALL");
+
+  const links = await closeUserConnections(cluster.ctx, master, "replication", { keepsReplicas: true });
+
+  expect(links).toHaveLength(2);
 });
