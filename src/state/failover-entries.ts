@@ -41,7 +41,7 @@ export const FailoverEntry = z.object({
   divergence: Divergence.nullable(),
   /** How far the old master's offset was seen beyond the divergence point, in bytes. */
   aheadBytes: z.number().optional(),
-  /** When the old master was first seen to have completed its resync without a safety copy. */
+  /** The start of the wait for the old master's safety copy, after its resync (Unix ms). */
   copyDueAt: z.number().optional(),
   /** Whether the failover lost writes. It is "unknown" until another answer is proven. */
   answer: z.enum(["none", "lost", "unknown"]),

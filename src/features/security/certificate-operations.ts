@@ -61,7 +61,7 @@ async function prepareRenewalSteps(ctx: Context): Promise<Step[]> {
         next: advise`run ${vedette`up`} to start the nodes and replace expired certificates, then run ${vedette`certs renew`} again`,
       },
     );
-  // A node reloads the files that it was started with.
+  // A renewal makes a node reload its current certificate path, so it would ignore a new path.
   const pending = await Promise.all(
     ctx.topology.redis.nodes.map(({ id }) => ctx.runtime.config.getPendingChanges(id)),
   );

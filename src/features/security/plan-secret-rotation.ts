@@ -58,7 +58,7 @@ export function planRetireOldPasswords(topology: Topology, users: readonly AclUs
   return listNodeIds(topology).map((node): Step => ({ do: "retire-passwords", node, users: [...users] }));
 }
 
-/** Plans closing the application's connections to every node and Sentinel. It must have its own user. */
+/** Plans closing the application's connections to every node and Sentinel. Use it only with `auth: acl`. */
 export function planEndApplicationSessions(topology: Topology): Step[] {
   return listNodeIds(topology).map((node): Step => ({ do: "end-sessions", node, users: ["application"] }));
 }
