@@ -66,6 +66,19 @@ it("reports a file that the checker rejects as a data error, and leaves it uncha
   expect(readFileSync(base, "latin1")).toBe(newer);
 });
 
+it("accepts Valkey's result for a Redis file, and rejects an imitation before any other wording", () => {
+  const printLines = (...lines: string[]) =>
+    writeStub("valkey-check-rdb", `cat <<'END'\n${lines.join("\n")}\nEND`);
+  const relaxed = "[offset 18] \\o/ RDB looks OK, but loading requires config 'rdb-version-check relaxed'";
+  writeFileSync(base, EMPTY_RDB + COMMAND, "latin1");
+  for (const result of [relaxed, "[offset 18] a new wording"]) {
+    printLines("[offset 32] \\o/ RDB looks OK! \\o/", result);
+    expect(checkBase().status).toBe(1);
+  }
+  printLines(relaxed);
+  expect(checkBase()).toMatchObject({ status: 0, stdout: expect.stringContaining("removed 14 bytes") });
+});
+
 it("does not blame the data if the checker is missing", () => {
   writeFileSync(base, EMPTY_RDB, "latin1");
   rmSync(join(dir, "valkey-check-rdb"));

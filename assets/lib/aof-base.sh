@@ -38,17 +38,18 @@ trust_own_rewrite() {
 }
 
 # measure_rdb_data FILE: prints the size of the RDB data at the start of FILE, in bytes, or else why it is unknown. The checker
-# quotes parts of the file, so only a single result line counts, and only after a successful exit.
+# quotes parts of the file, so a result counts only if it is the only one and the last "[offset" line, and the exit succeeds.
 measure_rdb_data() {
   local checker
   checker=${REDIS_SERVER%server}check-rdb
   # Vedette reads the progress from the files that a process has open below its working directory.
   { cd "$DATA_DIR" && LC_ALL=C "$checker" "$1" 2>&1; printf '\nexit %s\n' "$?"; } | LC_ALL=C tr -cd '\n -~' | awk '
-    /^\[offset [0-9]+\] \\o\/ RDB looks OK! \\o\/$/ { results++; size = $2; sub(/\]/, "", size) }
+    /^\[offset / { size = "" }
+    /^\[offset [0-9]+\] \\o\/ RDB looks OK/ { results++; size = $2; sub(/\]/, "", size) }
     previous == "--- RDB ERROR DETECTED ---" { error = $0; sub(/^\[offset [0-9]+\] /, "", error) }
     { previous = $0 }
     END {
-      if ($0 == "exit 0" && results == 1) print size
+      if ($0 == "exit 0" && results == 1 && size != "") print size
       else if ($0 == "exit 0") print "its RDB metadata imitates the result of the check"
       else if (error != "") print "invalid RDB data: " substr(error, 1, 200)
       else print "the checker ended with code " $2

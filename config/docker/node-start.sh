@@ -124,7 +124,7 @@ remove_files() {
 }
 
 # readStandaloneScript replaces this value with a checksum of the script (src/runtimes/control-plane/package-files.ts).
-script_version=d970d56cc4ac
+script_version=f2400d22e093
 
 # write_heartbeat NAME: touches the file that shows that the background script NAME works, and which version it is. The
 # supervisor reports a file that stops changing (src/features/lifecycle/node-scripts-task.ts). Needs no subprocess and no free
@@ -1410,17 +1410,18 @@ trust_own_rewrite() {
 }
 
 # measure_rdb_data FILE: prints the size of the RDB data at the start of FILE, in bytes, or else why it is unknown. The checker
-# quotes parts of the file, so only a single result line counts, and only after a successful exit.
+# quotes parts of the file, so a result counts only if it is the only one and the last "[offset" line, and the exit succeeds.
 measure_rdb_data() {
   local checker
   checker=${REDIS_SERVER%server}check-rdb
   # Vedette reads the progress from the files that a process has open below its working directory.
   { cd "$DATA_DIR" && LC_ALL=C "$checker" "$1" 2>&1; printf '\nexit %s\n' "$?"; } | LC_ALL=C tr -cd '\n -~' | awk '
-    /^\[offset [0-9]+\] \\o\/ RDB looks OK! \\o\/$/ { results++; size = $2; sub(/\]/, "", size) }
+    /^\[offset / { size = "" }
+    /^\[offset [0-9]+\] \\o\/ RDB looks OK/ { results++; size = $2; sub(/\]/, "", size) }
     previous == "--- RDB ERROR DETECTED ---" { error = $0; sub(/^\[offset [0-9]+\] /, "", error) }
     { previous = $0 }
     END {
-      if ($0 == "exit 0" && results == 1) print size
+      if ($0 == "exit 0" && results == 1 && size != "") print size
       else if ($0 == "exit 0") print "its RDB metadata imitates the result of the check"
       else if (error != "") print "invalid RDB data: " substr(error, 1, 200)
       else print "the checker ended with code " $2

@@ -38,14 +38,13 @@ export interface RdbCheckResult {
  * Parses the complete output of a successful `redis-check-rdb`. Returns null unless it reports a valid file.
  *
  * The checker quotes the file's metadata, so the file can add any line. It cannot remove the checker's result line, or
- * write after it. A file that adds a second one is therefore rejected, and only the text after that line counts.
+ * write after it. There must therefore be one result, with no further `[offset` line, and only the text after it counts.
+ * For a file from Redis 7.4 or later, Valkey continues that line with "but loading requires config".
  * `measure_rdb_data` in assets/lib/aof-base.sh has the same rule.
  */
 export function parseRdbCheckResult(output: string): RdbCheckResult | null {
-  const [, endOffset, summary = "", ...forged] = output.split(
-    /^\[offset (\d+)\] \\o\/ RDB looks OK! \\o\/$/m,
-  );
+  const [, endOffset, summary = "", ...forged] = output.split(/^\[offset (\d+)\] \\o\/ RDB looks OK.*$/m);
   const expiredKeys = /^\[info\] (\d+) already expired$/m.exec(summary)?.[1];
-  if (forged.length > 0 || expiredKeys === undefined) return null;
+  if (forged.length > 0 || /^\[offset /m.test(summary) || expiredKeys === undefined) return null;
   return { endOffset: Number(endOffset), expiredKeys: Number(expiredKeys) };
 }

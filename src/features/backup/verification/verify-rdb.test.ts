@@ -31,6 +31,14 @@ describe("redis-check-rdb output", () => {
     expect(parseRdbCheckResult(quoted + validOutput)).toBeNull();
   });
 
+  it("accepts Valkey's result for a Redis file, and rejects an imitation before any other wording", () => {
+    const withResult = (text: string) => validOutput.replace("RDB looks OK! \\o/", text);
+    const relaxed = withResult("RDB looks OK, but loading requires config 'rdb-version-check relaxed'");
+    expect(parseRdbCheckResult(relaxed)).toEqual({ endOffset: 185, expiredKeys: 1 });
+    for (const output of [relaxed, withResult("a new wording")])
+      expect(parseRdbCheckResult(`[offset 999] \\o/ RDB looks OK! \\o/\n${output}`)).toBeNull();
+  });
+
   it("ignores a key count that the file's metadata imitates", () => {
     const quoted = "[offset 12] AUX FIELD x = '\n[info] 999 already expired\n'\n";
     expect(parseRdbCheckResult(quoted + validOutput)).toEqual({ endOffset: 185, expiredKeys: 1 });
