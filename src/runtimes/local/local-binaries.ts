@@ -211,7 +211,8 @@ export function createLocalValidationSandbox(
   const { size, mtimeMs } = statSync(file);
   return {
     view: topology,
-    serverBuildId: `${file} ${size} ${mtimeMs}`,
+    // Links to one build can be in directories with different tools.
+    serverBuildId: `${server} ${file} ${size} ${mtimeMs}`,
     ...configValidationCache,
     async run(files) {
       const dir = withFileErrorAdvice("creating a temporary directory for the config dry run", () =>

@@ -151,7 +151,7 @@ async function runConfigTests(
 }
 
 /** Increase this when `assets/config-test.sh` gains a check, so that cached results expire. */
-const CHECKS_VERSION = 2;
+const CHECKS_VERSION = 3;
 
 /** Returns a hash of all inputs that the result of the config dry run depends on. */
 function computeCacheKey(
