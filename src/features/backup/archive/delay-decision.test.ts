@@ -80,6 +80,15 @@ describe("tracking replication delays", () => {
     ]);
   });
 
+  it("counts the time in which it is cut off as unobserved for the nodes that it cannot reach", () => {
+    const observations: Observation[] = [
+      [100, { offset: 10 }, { offset: 10 }],
+      [102, FROZEN, FROZEN],
+    ];
+    const record = track(observations, { quorum: { ok: false, needed: 2, reachable: 1 } });
+    expect(record).toMatchObject({ observedSince: 102_000, nodes: { m: { delays: [] }, r: { delays: [] } } });
+  });
+
   it("merges the oldest delays when there are too many", () => {
     const observations = Array.from({ length: 201 }, (_, second): Observation => [
       second,

@@ -28,16 +28,18 @@ export function trackReplicationDelays(
 ): ReplicationDelays {
   const { observedAt: at, quorum } = snapshot;
   const last = record !== null && isObserving(record, at) ? record : null;
-  const observedSince = last?.observedSince ?? at;
   const previous = last?.master ?? null;
   const master = findMasterPosition(snapshot);
+  // A master may be accepting writes out of sight, and the nodes that do not reply may have all of them.
+  const isCutOff = master === null && quorum.reachable < quorum.needed;
+  const observedSince = isCutOff ? at : (last?.observedSince ?? at);
   const trackNode = (node: RedisStatus): NodeDelays => {
     const delays = (record?.nodes[node.node]?.delays ?? []).filter(
       ({ from, until }) => !isFutureTimestamp(until ?? from, at),
     );
     const state = { currentAt: last?.nodes[node.node]?.currentAt ?? at, delays };
-    // No master accepts writes during a failover. Without the Sentinels, one may do so out of sight.
-    if (master === null) return quorum.reachable >= quorum.needed ? state : openDelay(state);
+    if (isCutOff) return node.state === "up" ? openDelay(state) : { currentAt: at, delays };
+    if (master === null) return state; // no master accepts writes during a failover
     if (hasReached(node, master)) return closeDelay(state, master.at, at);
     // The first observation of a master has no predecessor to compare with.
     if (previous?.replId !== master.replId) return node.state === "up" ? state : openDelay(state);
@@ -80,6 +82,18 @@ function closeDelay({ delays }: NodeDelays, currentAt: number, now: number): Nod
 export function getCurrentDelayMs(record: ReplicationDelays | null, node: string, now: number): number {
   const delay = record?.nodes[node]?.delays.at(-1);
   return record !== null && isObserving(record, now) && delay?.until === null ? now - delay.from : 0;
+}
+
+/** Returns for how long a node was behind the master between two times (Unix ms), in ms. */
+export function sumDelaysMs(
+  record: ReplicationDelays | null,
+  node: string,
+  from: number,
+  until: number,
+): number {
+  return (record?.nodes[node]?.delays ?? [])
+    .map((delay) => Math.min(until, delay.until ?? until) - Math.max(from, delay.from))
+    .reduce((sum, ms) => sum + Math.max(0, ms), 0);
 }
 
 /** What an archive run knows about the time since a chain was last extended. Times are in Unix ms. */
