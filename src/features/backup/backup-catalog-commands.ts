@@ -13,7 +13,8 @@ import { runOperationInCli } from "../../terminal/run-operation.ts";
 import type { Invocation } from "../../terminal/command.ts";
 import { printJson } from "../../terminal/io.ts";
 import { openBackupContext } from "./open-backups.ts";
-import { renderRestorableTimeRanges } from "./render-archive.ts";
+import { summarizeArchive } from "./archive/archive-summary.ts";
+import { renderArchiveSummary, renderRestorableTimeRanges } from "./render-archive.ts";
 import {
   renderBackupTable,
   renderHiddenBackupsNotice,
@@ -52,11 +53,13 @@ export async function runBackupListCommand({ io, options }: Invocation): Promise
   ]);
   // The supervisor and the console poll with --skip-hidden, and listing copies runs commands in each container.
   const safetyCopies = options.skipHidden === true ? null : await readSafetyCopyCatalog(ctx);
+  const now = ctx.clock.now();
+  const summary = summarizeArchive(chains, ctx.topology.backup.archiveRetentionMs, now);
   if (options.json)
     printJson(io, {
       ...toBackupListJson(visibleBackups, store.location),
       cluster: ctx.topology.name,
-      archive: toArchiveJson(owner, chains),
+      archive: { ...toArchiveJson(owner, chains), ...summary },
       hidden: toBackupListJson(hiddenBackups, store.location).backups,
       hiddenArchive: toArchiveJson(owner, hiddenChains),
       others: toForeignBackupsJson(foreignBackups),
@@ -66,7 +69,6 @@ export async function runBackupListCommand({ io, options }: Invocation): Promise
       unreadableNodes: safetyCopies?.unknown ?? null,
     });
   else {
-    const now = ctx.clock.now();
     io.out(
       renderBackupTable(
         backups,
@@ -77,6 +79,7 @@ export async function runBackupListCommand({ io, options }: Invocation): Promise
         hidden,
       ) +
         renderRestorableTimeRanges(owner, chains) +
+        (chains.length === 0 ? "" : renderArchiveSummary(summary)) +
         renderRestorableTimeRanges(owner, hiddenChains, "behind delete markers") +
         renderForeignBackupsSection(foreignBackups, now) +
         renderRestorableTimeRanges(owner, archiveCatalog.others, "in the archives of other clusters") +

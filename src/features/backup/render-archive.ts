@@ -4,7 +4,8 @@ import type { AofArchiveRunResult } from "./archive/archive-aof.ts";
 import { getAofChainBytes, formatWindow, type ArchiveChain } from "./archive/archive-chain.ts";
 import { formatLabeledWindow, listLabeledWindows } from "./archive/archive-origins.ts";
 import type { BackupOwnerIdentity } from "./catalog/backup-ownership.ts";
-import { formatBytes } from "../../base/units.ts";
+import type { ArchiveSummary } from "./archive/archive-summary.ts";
+import { DAY_MS, formatBytes, formatDuration } from "../../base/units.ts";
 
 /**
  * Renders the result of `vedette backup archive`: the bytes added and the time range of the active chain.
@@ -42,4 +43,27 @@ export function renderRestorableTimeRanges(
     `time ranges available to restore --to-time (${formatBytes(bytes)} ${location}):`,
     ...ranges,
   ].join("\n");
+}
+
+/** Renders the lines that follow the cluster's own time ranges in `vedette backup list`. */
+export function renderArchiveSummary({
+  retentionMs,
+  restorableMs,
+  gapMs,
+  bytesPerDay,
+}: ArchiveSummary): string {
+  // Round down, so that 100% means everything.
+  const formatShare = (ms: number, totalMs: number) => `${Math.floor((1000 * ms) / totalMs) / 10}%`;
+  const gaps =
+    gapMs === 0
+      ? "without a gap"
+      : `gaps take ${Math.ceil(gapMs / 1000)} s, and ${formatShare(restorableMs, restorableMs + gapMs)} of the archived time can be restored`;
+  const lines = [
+    `restorable: ${formatShare(restorableMs, retentionMs)} of the retention period of ${formatDuration(retentionMs)}${gapMs === 0 ? "," : ";"} ${gaps}`,
+  ];
+  if (bytesPerDay !== null)
+    lines.push(
+      `growth: about ${formatBytes(bytesPerDay)} per day, or ${formatBytes((bytesPerDay * retentionMs) / DAY_MS)} in the retention period`,
+    );
+  return lines.map((line) => `\n${line}`).join("");
 }
