@@ -52,7 +52,7 @@ const saveRdb = (replId: string) =>
 function runShell(code: string, env: Record<string, string> = {}): void {
   const script = `set -u
     node_dir=$1 clean_stop_file=$1/clean-stop saved_stop_file=$1/saved aof_options='' serving_at=0 active_at=0
-    for part in common process node-data file-evidence safety-copies; do . "assets/lib/$part.sh"; done
+    for part in common process node-data file-evidence archive-links safety-copies; do . "assets/lib/$part.sh"; done
     query_own_master() { echo "\${MASTER_INFO:-}" | tr ' ' '\\n'; }
     sync() { :; }
     sync_directories() { :; }
@@ -350,5 +350,26 @@ describe("in a crash loop", () => {
   it("never deletes a new copy that it could not compare with a master", async () => {
     loop(2, 1, "df() { echo header; echo disk 100 100 0; }", "");
     expect(await listWrites()).toEqual(["writes 2"]);
+  });
+});
+
+describe("the check for a truncated AOF", () => {
+  /** The first `count` queries append a command. Each reports 10 bytes too many if `isTruncated`. */
+  const check = (count: number, isTruncated: boolean) => `
+    . assets/lib/file-evidence.sh
+    query_self() {
+      [ "$(wc -l <"$aof_incr")" -ge ${count} ] || echo DEL >>"$aof_incr"
+      measure_aof
+      printf 'aof_enabled:1\\naof_current_size:%s\\n' $((aof_bytes + ${isTruncated ? 10 : 0}))
+    }
+    ${isTruncated ? "" : "!"} is_appending_to_truncated_aof`;
+
+  it.each([
+    [3, false],
+    [3, true],
+    [99, true],
+  ])("is not misled by keys that expire during %i measurements (truncated: %s)", (count, isTruncated) => {
+    rewriteAof(1);
+    runShell(check(count, isTruncated));
   });
 });

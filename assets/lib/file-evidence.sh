@@ -252,14 +252,21 @@ parse_info() {
 # opened a new file (rewriteAppendOnlyFileBackground), so later writes are safe even if that rewrite never completes.
 # Sets `size_info` to the server's reply to INFO.
 is_appending_to_truncated_aof() {
-  local reported_bytes
-  # Measure the files first. A write in between then causes a needless rewrite, instead of hiding the difference.
-  read_manifest
-  measure_aof
-  size_info=$(query_self INFO server persistence </dev/null)
-  case $size_info in *aof_rewrites:[1-9]*) return 1 ;; *aof_enabled:*) ;; *) return 0 ;; esac
-  reported_bytes=$(printf '%s\n' "$size_info" | sed -n 's/^aof_current_size:\([0-9]*\).*/\1/p')
-  [ "$aof_bytes" -lt "${reported_bytes:-0}" ]
+  local reported_bytes last_bytes
+  reported_bytes=''
+  # Measure the files first, so that a write in between cannot hide the difference. It can fake one, and even a fenced master
+  # writes when keys expire. A needless rewrite could leave a gap in the archive, so measure again while the size changes.
+  for _ in 1 2 3 4 5 6 7 8; do
+    read_manifest
+    measure_aof
+    size_info=$(query_self INFO server persistence </dev/null)
+    case $size_info in *aof_rewrites:[1-9]*) return 1 ;; *aof_enabled:*) ;; *) return 0 ;; esac
+    last_bytes=$reported_bytes
+    reported_bytes=$(printf '%s\n' "$size_info" | sed -n 's/^aof_current_size:\([0-9]*\).*/\1/p')
+    [ "$aof_bytes" -lt "${reported_bytes:-0}" ] || return 1
+    [ "$reported_bytes" != "$last_bytes" ] || break
+  done
+  return 0
 }
 
 # rewrite_truncated_aof: requests an AOF rewrite if the server is appending to a truncated file. Fails until new writes are
@@ -329,7 +336,7 @@ run_observer() {
 watch_files() {
   local interval sections
   info='' interval=1 sections='server persistence replication stats keyspace'
-  while sleep "$interval" && is_server_alive; do
+  while sleep_and_link "$interval" && is_server_alive; do
     check_held_files
     trust_own_rewrite
     # A scan is expensive, and a server that has replied keeps its port.
@@ -343,6 +350,7 @@ watch_files() {
     observe_files "$1"
     update_held_files aof
     update_held_files rdb
+    update_archive_links
     write_heartbeat observer
     case $info in *master_link_status:up*) [ "$observed_state" != current ] || is_replaced aof || interval=3 ;; esac
   done

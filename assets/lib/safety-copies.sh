@@ -142,6 +142,7 @@ rank_copy() {
 # it is a replica's ordinary copy, and all others probably have lost writes.
 limit_copies() {
   local lowest_rank copy_label copy_rank
+  has_room_for_resync || clear_archive_links # other nodes hold those writes too
   while set -- "$copies_dir"/*.label && [ $# -gt 1 ] && { [ $# -gt "$max_copies" ] || ! has_room_for_resync; }; do
     lowest_rank=3
     for copy_label; do
@@ -185,6 +186,7 @@ hold_files_for_start() {
   local held_kind newest_kind copied_file
   read_manifest
   held_manifest=''
+  link_for_archive
   close_labels
   for held_kind in aof rdb; do
     read_label "$held_kind"

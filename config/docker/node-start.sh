@@ -124,7 +124,7 @@ remove_files() {
 }
 
 # readStandaloneScript replaces this value with a checksum of the script (src/runtimes/control-plane/package-files.ts).
-script_version=f2400d22e093
+script_version=32251adfd8fe
 
 # write_heartbeat NAME: touches the file that shows that the background script NAME works, and which version it is. The
 # supervisor reports a file that stops changing (src/features/lifecycle/node-scripts-task.ts). Needs no subprocess and no free
@@ -1206,14 +1206,21 @@ parse_info() {
 # opened a new file (rewriteAppendOnlyFileBackground), so later writes are safe even if that rewrite never completes.
 # Sets `size_info` to the server's reply to INFO.
 is_appending_to_truncated_aof() {
-  local reported_bytes
-  # Measure the files first. A write in between then causes a needless rewrite, instead of hiding the difference.
-  read_manifest
-  measure_aof
-  size_info=$(query_self INFO server persistence </dev/null)
-  case $size_info in *aof_rewrites:[1-9]*) return 1 ;; *aof_enabled:*) ;; *) return 0 ;; esac
-  reported_bytes=$(printf '%s\n' "$size_info" | sed -n 's/^aof_current_size:\([0-9]*\).*/\1/p')
-  [ "$aof_bytes" -lt "${reported_bytes:-0}" ]
+  local reported_bytes last_bytes
+  reported_bytes=''
+  # Measure the files first, so that a write in between cannot hide the difference. It can fake one, and even a fenced master
+  # writes when keys expire. A needless rewrite could leave a gap in the archive, so measure again while the size changes.
+  for _ in 1 2 3 4 5 6 7 8; do
+    read_manifest
+    measure_aof
+    size_info=$(query_self INFO server persistence </dev/null)
+    case $size_info in *aof_rewrites:[1-9]*) return 1 ;; *aof_enabled:*) ;; *) return 0 ;; esac
+    last_bytes=$reported_bytes
+    reported_bytes=$(printf '%s\n' "$size_info" | sed -n 's/^aof_current_size:\([0-9]*\).*/\1/p')
+    [ "$aof_bytes" -lt "${reported_bytes:-0}" ] || return 1
+    [ "$reported_bytes" != "$last_bytes" ] || break
+  done
+  return 0
 }
 
 # rewrite_truncated_aof: requests an AOF rewrite if the server is appending to a truncated file. Fails until new writes are
@@ -1283,7 +1290,7 @@ run_observer() {
 watch_files() {
   local interval sections
   info='' interval=1 sections='server persistence replication stats keyspace'
-  while sleep "$interval" && is_server_alive; do
+  while sleep_and_link "$interval" && is_server_alive; do
     check_held_files
     trust_own_rewrite
     # A scan is expensive, and a server that has replied keeps its port.
@@ -1297,6 +1304,7 @@ watch_files() {
     observe_files "$1"
     update_held_files aof
     update_held_files rdb
+    update_archive_links
     write_heartbeat observer
     case $info in *master_link_status:up*) [ "$observed_state" != current ] || is_replaced aof || interval=3 ;; esac
   done
@@ -1460,6 +1468,126 @@ truncate_file() {
     sync "$1"
 }
 
+# --- assets/lib/archive-links.sh ---
+# Holds a node's AOF files until the archive has them. Redis deletes them after each rewrite, which a busy node does many times
+# between two archive runs. Every node holds its files, so that any of them can continue the archive.
+# See docs/decisions/archive-chains.md. src/features/backup/archive/held-files.ts reads and releases the links.
+#
+# An archive run creates DATA_DIR/held/archive. Without that directory, these functions do nothing. Below it:
+#   NAME            a hard link to a base file or an incremental file
+#   BASE-INCR.info  the server's INFO at a time when it was appending to these files. BASE is the sequence number of a base
+#                   file, and INCR that of the first incremental file after it.
+#   low-on-space    exists while the incremental files use more than half of the space that they may use
+#
+# Reads: DATA_DIR, AOF_DIR, AOF_FILE, CONF, info, and the results of file-evidence.sh
+
+archive_dir=${DATA_DIR:-}/held/archive
+# The number of checks that follow each other at a short interval, because the node has just rewritten its AOF.
+fast_checks_left=0
+# The base file at the last check, the result of measure_archive_links, and "yes" if the AOF was off at the last observation.
+linked_base='' archive_space=unknown is_aof_off=''
+
+# clear_archive_links: releases all files. The archive then cannot continue from this node's earlier files.
+clear_archive_links() { remove_files "$archive_dir"/* 2>/dev/null; }
+
+# link_for_archive: links the files that the manifest lists. Starts no subprocess unless there is a new one.
+link_for_archive() {
+  local unlinked_files aof_name aof_path has_new_file
+  [ -d "$archive_dir" ] || return 0
+  linked_base='' has_new_file=''
+  # The writes that the server accepts while its AOF is off are in none of the files.
+  if [ -n "$is_aof_off" ] || [ -e "$temp_aof_file" ]; then clear_archive_links; return 0; fi
+  read_manifest
+  unlinked_files=$aof_files
+  while [ -n "$unlinked_files" ]; do
+    aof_name=${unlinked_files%%"$nl"*} unlinked_files=${unlinked_files#*"$nl"}
+    aof_path=$DATA_DIR/$AOF_DIR/$aof_name
+    # shellcheck disable=SC3013 # dash and BusyBox support -ef
+    if [ ! -e "$archive_dir/$aof_name" ]; then
+      ln "$aof_path" "$archive_dir/" 2>/dev/null && has_new_file=yes
+    elif ! [ "$aof_path" -ef "$archive_dir/$aof_name" ] && [ -e "$aof_path" ]; then
+      clear_archive_links # the data was copied or replaced
+      return 0
+    fi
+  done
+  linked_base=$aof_base
+  [ -n "$has_new_file" ] || return 0
+  fast_checks_left=100
+  # Archiving was disabled while this node was down, so nothing would release the links.
+  grep -qi '^aof-timestamp-enabled "\{0,1\}yes' "$CONF" || [ $? -ne 1 ] || rm -rf "$archive_dir"
+}
+
+# measure_archive_links: sets `archive_space` to "unused", "ok", "low" or "full". The files that only the links keep on disk must
+# leave as much space free as they use, and room for a full resync. du counts a file only under the first directory that has it.
+measure_archive_links() {
+  archive_space=$({ du -sk "$DATA_DIR/$AOF_DIR" "$archive_dir"; df -Pk "$archive_dir"; } 2>/dev/null | awk '
+    NR == 1 { live = $1 } NR == 2 { held = $1 } NR == 4 { available = $4 + held }
+    END {
+      limit = available - 2 * live
+      if (limit > available / 2) limit = available / 2
+      print (NR != 4 ? "unknown" : held < 256 ? "unused" : held > limit ? "full" : held > limit / 2 ? "low" : "ok")
+    }')
+}
+
+# release_if_replaced NAME: deletes a link unless the manifest lists its file. Fails otherwise. Call read_manifest first.
+release_if_replaced() { case $nl$aof_files in *"$nl$1$nl"*) false ;; *) rm -f "$archive_dir/$1" ;; esac; }
+
+# limit_archive_links: bounds the disk space of the links. Base files go first, because only a new chain needs one. The newest
+# incremental files follow, because only the oldest ones can continue the archive.
+limit_archive_links() {
+  local held_file
+  [ -d "$archive_dir" ] && { [ "$archive_space" != unused ] || [ "$fast_checks_left" -gt 0 ]; } || return 0
+  measure_archive_links
+  case $archive_space in
+    unknown) return 0 ;;
+    low | full)
+      for held_file in "$archive_dir/$AOF_FILE".*.base.*; do release_if_replaced "${held_file##*/}"; done
+      measure_archive_links
+      ;;
+  esac
+  # shellcheck disable=SC2012 # the names contain no newline
+  [ "$archive_space" != full ] || ls -t "$archive_dir" | while IFS= read -r held_file && [ "$archive_space" = full ]; do
+    case $held_file in *.incr.aof) release_if_replaced "$held_file" || continue ;; *) continue ;; esac
+    log_message "releases $held_file before the archive has it, to keep disk space free"
+    measure_archive_links
+  done
+  case $archive_space in
+    low | full) true 2>/dev/null >"$archive_dir/low-on-space" ;;
+    *) remove_files "$archive_dir/low-on-space" ;;
+  esac
+}
+
+# sleep_and_link SECONDS: sleeps, and meanwhile links new files: every second, and five times as often after a rewrite.
+sleep_and_link() {
+  local ticks_left
+  [ -d "$archive_dir" ] || { sleep "$1"; return; }
+  ticks_left=$(($1 * 5))
+  while [ "$ticks_left" -gt 0 ]; do
+    if [ "$fast_checks_left" -gt 0 ]; then
+      fast_checks_left=$((fast_checks_left - 1)) ticks_left=$((ticks_left - 1))
+      sleep 0.2
+    else
+      ticks_left=$((ticks_left - 5))
+      sleep 1
+    fi || return 1
+    link_for_archive
+  done
+}
+
+# update_archive_links: applies the last observation. Saves it for a base file that was current both before and after it. Call
+# link_for_archive before the query, and observe_files after it.
+update_archive_links() {
+  local info_file
+  case $info in *aof_enabled:0*) is_aof_off=yes && clear_archive_links ;; *) is_aof_off='' ;; esac
+  # shellcheck disable=SC2086 # such as "2.base 3.incr"
+  set -- $aof_parts
+  if [ "$observed_state $linked_base" = "current $aof_base" ] && [ $# -ge 2 ]; then
+    info_file=$archive_dir/$aof_base-${2%.incr}.info
+    [ -e "$info_file" ] || write_file "$info_file" "$info" 2>/dev/null
+  fi
+  limit_archive_links
+}
+
 # --- assets/lib/safety-copies.sh ---
 # Safety copies. A node always holds hard links to its current files, labeled with their replication ID. When Redis replaces
 # the files, the links are released if the server still has that ID, and otherwise become a safety copy.
@@ -1605,6 +1733,7 @@ rank_copy() {
 # it is a replica's ordinary copy, and all others probably have lost writes.
 limit_copies() {
   local lowest_rank copy_label copy_rank
+  has_room_for_resync || clear_archive_links # other nodes hold those writes too
   while set -- "$copies_dir"/*.label && [ $# -gt 1 ] && { [ $# -gt "$max_copies" ] || ! has_room_for_resync; }; do
     lowest_rank=3
     for copy_label; do
@@ -1648,6 +1777,7 @@ hold_files_for_start() {
   local held_kind newest_kind copied_file
   read_manifest
   held_manifest=''
+  link_for_archive
   close_labels
   for held_kind in aof rdb; do
     read_label "$held_kind"

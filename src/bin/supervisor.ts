@@ -40,6 +40,7 @@ import { loadUntrustedTopology } from "../config/load-topology.ts";
 import { selectAdviceCluster } from "../terminal/advice-cluster.ts";
 import { loadTopologyWithRuntime, openRuntime } from "../terminal/open-runtime.ts";
 import { createFileWriter, createProcessLogger, writeToStdout } from "../terminal/process-logger.ts";
+import { createArchiveSpaceTask } from "../features/backup/archive-space-task.ts";
 import { PeriodicAofArchiver } from "../features/backup/archive-task.ts";
 import { createReplicationDelayTask } from "../features/backup/replication-delay-task.ts";
 import { rememberSuppliedCertificate } from "../runtimes/control-plane/secrets/server-identity.ts";
@@ -193,7 +194,9 @@ function createMaintenanceTasks(ctx: Context, runtime: SupervisableRuntime): Sup
     new AlertDeliveryFailureMonitor(topology, runtime, report),
     ...listScheduledJobs(topology).map((job) => new ScheduledJobLauncher(job, topology, runtime, report)),
     new ScheduledSwitchoverLauncher(ctx, runtime.paths.logs),
-    ...(topology.backup.pointInTime ? [createReplicationDelayTask(runtime.store)] : []),
+    ...(topology.backup.pointInTime
+      ? [createReplicationDelayTask(runtime.store), createArchiveSpaceTask(ctx)]
+      : []),
     new PeriodicAofArchiver(topology, runtime, report),
     new CertificateRenewalTask(topology, runtime, report),
     new LostWritesExtractionTask(ctx, runtime),

@@ -51,6 +51,8 @@ export interface AofArchiveStatus {
   restorableUntil: number | null;
   /** The error of the last archiving attempt, or null if it succeeded. */
   error: string | null;
+  /** True if the last successful attempt found a gap, because the nodes no longer had its files. */
+  isLosingFiles?: boolean | undefined;
 }
 
 /** The key counts at the time of a backup, used as the baseline for detecting a key-count drop. */
@@ -202,6 +204,8 @@ export interface RecordedOperationsAndIncidents {
   drill?: ScheduledTaskStatus | null;
   /** Null or absent before AOF archiving has run for the first time. */
   archive?: AofArchiveStatus | null;
+  /** The nodes that have used more than half of their space for the files that a late archive needs. */
+  archiveLowSpaceNodes?: NodeId[] | null;
   /** Null or absent if no node is known to have a safety copy. */
   safetyCopies?: AssessedSafetyCopy[] | null;
   /** Null or absent if none is known. Read it with `listScriptProblems`. */

@@ -21,6 +21,7 @@ import { INCIDENTS_RECORD } from "../state/incident-record.ts";
 import {
   APPLICATION_OVERLOAD_RECORD,
   AOF_ARCHIVE_POSITION_RECORD,
+  ARCHIVE_SPACE_RECORD,
   AVAILABILITY_HEARTBEAT_RECORD,
   CERTIFICATE_RENEWAL_RECORD,
   CHANGED_SERVICES_RECORD,
@@ -253,6 +254,7 @@ async function collectRuntimeFacts(ctx: ObservingContext): Promise<ProcessAndSto
     prune: runtime.store.read(getScheduledRunRecord("prune")),
     drill: runtime.store.read(getScheduledRunRecord("drill")),
     archive: runtime.store.read(AOF_ARCHIVE_POSITION_RECORD),
+    archiveLowSpaceNodes: runtime.store.read(ARCHIVE_SPACE_RECORD),
     safetyCopies: runtime.store.read(SAFETY_COPIES_RECORD),
     scriptProblems: runtime.store.read(SCRIPT_PROBLEMS_RECORD),
     keyBaseline: runtime.store.read(KEY_COUNT_BASELINE_RECORD),

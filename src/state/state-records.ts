@@ -283,6 +283,7 @@ const archiveStateSchema = z.object({
   at: z.number(),
   restorableUntil: z.number().nullable(),
   error: z.string().nullable(),
+  isLosingFiles: z.boolean().optional(),
   /** The archive chain that is currently being extended. */
   chain: z.string().nullable(),
   /** The node's replication position when the record was written. */
@@ -300,6 +301,13 @@ export const AOF_ARCHIVE_POSITION_RECORD: StateRecord<AofArchiveState> = {
   name: "run/archive",
   scope: "host",
   schema: archiveStateSchema,
+};
+
+/** The data nodes that are running out of space for the files that a late archive still needs. */
+export const ARCHIVE_SPACE_RECORD: StateRecord<string[]> = {
+  name: "run/archive-space",
+  scope: "host",
+  schema: z.array(z.string()),
 };
 
 /** Times are in Unix ms. */

@@ -32,12 +32,6 @@ const WORKLOAD: WorkloadShape = {
 const FINAL_WATCH_MS = 150_000;
 const SCREEN_LINES = 24;
 
-/**
- * Marks an expected failure. If keys expire while a starting master measures its AOF, it rewrites that file as a precaution,
- * and so deletes writes that the archive lacks. Remove this together with the known defect `rewrites-outrun-archive`.
- */
-const REWRITE_AT_START = "its AOF may have ended with an incomplete command";
-
 /** What differs between the runtimes. Each event returns when it is over, but the cluster may still be recovering. */
 export interface MonthCluster {
   access: ClusterAccess;
@@ -120,7 +114,6 @@ export async function liveOrdinaryMonth(cluster: MonthCluster): Promise<void> {
     await work();
     await expectNothingLeft(event);
     const spans = await listArchiveSpans();
-    if (spans.length === 2 && (await vedette("logs", "--lines", "all")).includes(REWRITE_AT_START)) return;
     expect(spans, `the archive after ${event}: ${JSON.stringify(spans)}`).toHaveLength(1);
   };
   const doWatchedWork = (...args: string[]) => {

@@ -40,9 +40,14 @@ describe("the AOF archive check", () => {
 
   it("reports an archive that is more than three intervals behind, with the reason", () => {
     expect(listBackupFindings({ archive: createArchiveStatus(180_000) }, archiving)).toEqual([]);
-    expect(listBackupFindings({ archive: createArchiveStatus(180_001) }, archiving)[0]).toMatch(
+    const describeLag = (running: boolean) => {
+      const supervisor = { ...snapshot.supervisor, running, startedAt: 0 };
+      return listBackupFindings({ archive: createArchiveStatus(180_001), supervisor }, archiving)[0];
+    };
+    expect(describeLag(false)).toMatch(
       /^ARCHIVE_BEHIND: the AOF archive covers writes only up to .*: no process is updating it$/,
     );
+    expect(describeLag(true)).toMatch(/the store may be too slow$/);
     expect(listBackupFindings({ archive: createArchiveStatus(null, "no node") }, archiving)).toEqual([
       "ARCHIVE_BEHIND: the AOF archive has no recovery point yet: no node",
     ]);
@@ -56,6 +61,21 @@ describe("the AOF archive check", () => {
     expect(listBackupFindings({ archive: createArchiveStatus(999_999), supervisor }, archiving)).toHaveLength(
       1,
     );
+  });
+
+  it("reports a node that is running out of space as soon as the archive is late", () => {
+    const listFindings = (archive: Snapshot["archive"] = null) =>
+      listBackupFindings({ archive, archiveLowSpaceNodes: ["redis-master"] }, archiving);
+    expect(listFindings(createArchiveStatus(60_000))).toEqual([]);
+    for (const archive of [createArchiveStatus(76_000), createArchiveStatus(60_000, "no store")])
+      expect(listFindings(archive)).toEqual([
+        expect.stringContaining("more than half of it is used on redis-master"),
+      ]);
+  });
+
+  it("reports an archive that is current, but has lost files", () => {
+    const archive = { ...createArchiveStatus(1_000), isLosingFiles: true };
+    expect(listBackupFindings({ archive }, archiving)).toEqual([expect.stringContaining("does not keep up")]);
   });
 
   it("allows 15 s of lag even with a very short interval", () => {

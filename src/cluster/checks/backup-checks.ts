@@ -1,4 +1,6 @@
-import { advise, vedette } from "../../base/remedy.ts";
+import type { BackupSettings } from "../../config/settings/backup-settings.ts";
+import type { Snapshot } from "../snapshot.ts";
+import { advise, APPLY_CONFIG, setting, vedette } from "../../base/remedy.ts";
 import { createFinding, type Finding } from "../finding.ts";
 import type { SnapshotWithTopology } from "../cluster-view.ts";
 import { hasElapsed } from "../../base/time-window.ts";
@@ -9,7 +11,7 @@ export function checkBackups(view: SnapshotWithTopology): Finding[] {
   return [
     checkScheduledBackup(view),
     checkBackupPruning(view),
-    checkArchiveLag(view),
+    checkArchiveSpace(view) ?? checkArchiveLag(view),
     checkRestoreDrill(view),
   ].filter((each) => each !== null);
 }
@@ -45,14 +47,48 @@ const MIN_ARCHIVE_LAG_LIMIT_MS = 15_000;
  */
 const MAX_ARCHIVE_LAG_INTERVALS = 3;
 
+/** Returns true if the last archive run has failed, or the next one is overdue. */
+export function isArchiveLate(
+  { archiveIntervalMs }: Pick<BackupSettings, "archiveIntervalMs">,
+  { archive, observedAt }: Pick<Snapshot, "archive" | "observedAt">,
+): boolean {
+  if (!archive) return false;
+  return (
+    archive.error !== null ||
+    observedAt - (archive.restorableUntil ?? 0) > archiveIntervalMs + MIN_ARCHIVE_LAG_LIMIT_MS
+  );
+}
+
+/** Reports that the nodes cannot hold their AOF files until the archive has them. */
+function checkArchiveSpace({ topology, snapshot }: SnapshotWithTopology): Finding | null {
+  const { archive, archiveLowSpaceNodes: nodes } = snapshot;
+  if (!topology.backup.pointInTime || !archive) return null;
+  if (nodes?.length && isArchiveLate(topology.backup, snapshot))
+    return createFinding("ARCHIVE_BEHIND", "warning", archive.node, {
+      message: `the AOF archive is late, and will have a gap once the disk space for unarchived writes runs out; more than half of it is used on ${nodes.join(", ")}: ${describeArchiveDelay(snapshot)}`,
+      action: advise`run ${vedette`backup archive`} to see why archiving has stalled; more free disk space on the nodes gains time`,
+    });
+  if (archive.isLosingFiles !== true || archive.error !== null) return null;
+  return createFinding("ARCHIVE_BEHIND", "warning", archive.node, {
+    message:
+      "the AOF archive does not keep up: its last run left a gap, because the nodes could not hold their AOF files until then",
+    action: advise`free up disk space on the nodes, or lower ${setting("backup.archiveInterval")} and run ${APPLY_CONFIG}`,
+  });
+}
+
+function describeArchiveDelay({ archive, supervisor }: Snapshot): string {
+  if (archive?.error) return archive.error;
+  return supervisor.running
+    ? "the current run has not finished, so the store may be too slow"
+    : "no process is updating it";
+}
+
 /**
  * Reports an AOF archive that is so far behind that a point-in-time recovery would lose more than the
  * configuration allows.
  */
-function checkArchiveLag({
-  topology,
-  snapshot: { archive, observedAt, operation, supervisor },
-}: SnapshotWithTopology): Finding | null {
+function checkArchiveLag({ topology, snapshot }: SnapshotWithTopology): Finding | null {
+  const { archive, observedAt, operation, supervisor } = snapshot;
   const { pointInTime, archiveIntervalMs } = topology.backup;
   if (!pointInTime || !archive || operation !== null) return null;
   const maxLagMs = Math.max(MAX_ARCHIVE_LAG_INTERVALS * archiveIntervalMs, MIN_ARCHIVE_LAG_LIMIT_MS);
@@ -72,9 +108,8 @@ function checkArchiveLag({
     archive.restorableUntil === null
       ? "has no recovery point yet"
       : `covers writes only up to ${new Date(archive.restorableUntil).toISOString()}`;
-  const reason = archive.error === null ? "no process is updating it" : archive.error;
   return createFinding("ARCHIVE_BEHIND", "warning", archive.node, {
-    message: `the AOF archive ${coverageText}: ${reason}`,
+    message: `the AOF archive ${coverageText}: ${describeArchiveDelay(snapshot)}`,
     action: advise`run ${vedette`backup archive`} to see why archiving has stalled`,
   });
 }

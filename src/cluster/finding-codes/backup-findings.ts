@@ -50,8 +50,9 @@ export const BACKUP_FINDINGS = {
     severities: ["warning"],
     risk: "point-in-time recovery cannot restore the most recent writes",
     meaning:
-      "The AOF archive is behind by more than three times `backup.archiveInterval` and more than 15 seconds, or ends in the future. Point-in-time recovery cannot restore the most recent writes.",
-    action: "Run `vedette backup archive` to retry and see the error.",
+      "The AOF archive is behind by more than three times `backup.archiveInterval` and more than 15 seconds, or ends in the future. Point-in-time recovery cannot restore the most recent writes. The finding appears earlier if a node has used half of its disk space for unarchived writes, and also if the last run left a gap because the nodes no longer had the files.",
+    action:
+      "Run `vedette backup archive` to retry and see the error. If the message names disk space, free some on the nodes.",
   },
   DRILL_FAILED: {
     rank: 770,

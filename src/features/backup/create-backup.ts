@@ -15,6 +15,7 @@ import {
   type StoredSnapshot,
 } from "./store-snapshot.ts";
 import type { BackupProgress } from "./rdb-snapshot.ts";
+import { getReservedBytes } from "./archive/store-space.ts";
 import { pinBackupsOnKeyDrop } from "./catalog/key-drop-pinning.ts";
 import { formatOriginName, getClusterBackupOrigin } from "./catalog/backup-ownership.ts";
 import { sumKeyCounts, serializeManifest, type BackupManifest } from "./backup-manifest.ts";
@@ -69,7 +70,8 @@ export async function createBackup(
       const { manifest, settingsError } = await takeVerifiedBackup(job);
       await appendBackupHistory(ctx, manifest, request.store);
       await pinBackupsOnKeyDrop(ctx, request.store, manifest);
-      await request.store.repair?.({ cluster, signal });
+      const reservedBytes = await getReservedBytes(ctx.topology, snapshot, request.store);
+      await request.store.repair?.({ cluster, signal, reservedBytes });
       if (settingsError !== null) throw createUnverifiedBackupError(manifest, settingsError);
       return manifest;
     });

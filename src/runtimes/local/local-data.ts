@@ -44,8 +44,8 @@ export interface DataLayout {
 }
 type NodeDataDir = Pick<RedisNode, "id" | "dataDir">;
 
-/** The second hard links that a node holds to its current files (assets/lib/safety-copies.sh). */
-const HELD_FILES_PREFIX = "held/current/";
+/** The second hard links that a node holds to its current files (assets/lib/safety-copies.sh and archive-links.sh). */
+const HELD_FILE_PATTERN = /^held\/(?:current|archive)\//;
 
 /** Access to node data in local directories. */
 export class LocalNodeDataFileManager implements NodeDataFileManager {
@@ -63,7 +63,7 @@ export class LocalNodeDataFileManager implements NodeDataFileManager {
       disk: String(statSync(node.dataDir).dev),
       freeBytes: bavail * bsize,
       bytes: listDataTree(node.dataDir)
-        .filter(([path]) => !path.startsWith(HELD_FILES_PREFIX))
+        .filter(([path]) => !HELD_FILE_PATTERN.test(path))
         .reduce((sum, [, bytes]) => sum + bytes, 0),
       asideLocations: names.filter((name) => isAsideDirName(name)).map((name) => join(node.dataDir, name)),
     };
@@ -114,7 +114,7 @@ export class LocalNodeDataFileManager implements NodeDataFileManager {
       throw new VedetteError(`restoring the previous data of ${id}: ${from} does not exist`);
     await this.deleteCurrent(id);
     for (const [path] of listDataTree(from)) {
-      if (path.startsWith(HELD_FILES_PREFIX)) continue; // the node holds the new files at its next start
+      if (HELD_FILE_PATTERN.test(path)) continue; // the node holds the new files at its next start
       const [source, target] = [join(from, path), join(dataDir, path)];
       await mkdir(dirname(target), { recursive: true, mode: 0o700 });
       // The server appends to its AOF, which would change the set-aside data through a hard link.

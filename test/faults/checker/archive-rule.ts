@@ -83,15 +83,28 @@ export async function checkArchive(
   const { code, out, err } = await operator.run(args);
   if (code !== 0) return fail(`${formatSecond(second)} is listed, but cannot be restored: ${err}`);
   const counts = JSON.parse(out) as Record<"missing" | "different" | "equal", number>;
-  const required = applied.filter(
-    (write) => isAcknowledged(write) && write.endedAt < second - TIMESTAMP_ERROR_MS,
-  );
-  const possible = applied.filter(({ sentAt }) => sentAt < second + 1_000 + TIMESTAMP_ERROR_MS);
+  const required = applied.filter((write) => isRequiredAt(write, second));
+  const possible = applied.filter((write) => isPossibleAt(write, second));
   const surplus = counts.missing + counts.different;
   if (surplus === 0 && counts.equal >= required.length && counts.equal <= possible.length) return [];
   return fail(
     `${formatSecond(second)} has ${counts.equal} of the master's receipts and ${surplus} others, instead of ${required.length} to ${possible.length} and none; ${getReceipt(required.at(-1) ?? { number: 0 })} is the last that it needs`,
   );
+}
+
+const isRequiredAt = (write: Write, second: number) =>
+  isAcknowledged(write) && write.endedAt < second - TIMESTAMP_ERROR_MS;
+const isPossibleAt = ({ sentAt }: Write, second: number) => sentAt < second + 1_000 + TIMESTAMP_ERROR_MS;
+
+/** Lists the receipts that data restored to `second` (Unix ms) lacks although it needs them, or has although they are later. */
+export function listWrongReceipts(
+  writes: readonly Write[],
+  values: ReadonlyMap<string, string>,
+  second: number,
+): string[] {
+  const isWrong = (write: Write) =>
+    values.has(getReceipt(write)) ? !isPossibleAt(write, second) : isRequiredAt(write, second);
+  return writes.filter(isWrong).map(getReceipt);
 }
 
 function formatSecond(time: number): string {

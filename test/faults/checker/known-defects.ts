@@ -52,11 +52,6 @@ export const KNOWN_DEFECTS = {
     rule: "revived-key",
     detail: /^after `restore .*--keys \*`/,
   },
-  "rewrites-outrun-archive": {
-    input: "the write rate makes a node rewrite its AOF more than once between two archive runs",
-    rule: "archive-gap",
-    detail: /seconds cannot be restored.* rewrote its AOF ([2-9]|\d\d+) times$/,
-  },
 } as const satisfies Record<string, KnownDefect>;
 
 export type KnownDefectName = keyof typeof KNOWN_DEFECTS;

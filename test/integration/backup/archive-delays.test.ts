@@ -107,6 +107,20 @@ describe("point-in-time recovery while the archived replica is behind", () => {
     expectGapDuring,
   );
 
+  it("fills a long gap from a node that was not behind", async () => {
+    const node = await archive();
+    const gaps = await countGaps();
+    const endFault = await FAULTS["loses its link"](node);
+    const during = await writeFor(18);
+    await endFault();
+    await cluster.waitForConvergence();
+    await writeFor(5); // until the supervisor has seen the replica catch up
+    expect(await archive()).not.toBe(node);
+    expect(await countGaps()).toBe(gaps);
+    const [second = 0, count = 0] = [...during][9] ?? [];
+    expect(Math.abs(Number(readCounterAt(second).out) - count)).toBeLessThan(5);
+  });
+
   it("lists a gap if the replica loses its link while no supervisor runs, and warns about other times", async () => {
     await cluster.runtime.supervisor.stop(5_000);
     await writeFor(11); // longer than the interval between two observations may be

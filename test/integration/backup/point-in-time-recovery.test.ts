@@ -1,7 +1,7 @@
 import { existsSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { generateIdentity, identityToRecipient } from "age-encryption";
-import { beforeEach, describe, expect, it, onTestFinished } from "vitest";
+import { beforeEach, describe, expect, it, onTestFinished, vi } from "vitest";
 import { systemClock } from "../../../src/base/clock.ts";
 import { evaluateFindings } from "../../../src/cluster/evaluate-findings.ts";
 import { archiveAof } from "../../../src/features/backup/archive/archive-aof.ts";
@@ -9,7 +9,11 @@ import {
   listRecoveryWindows,
   type ArchiveChain,
 } from "../../../src/features/backup/archive/archive-chain.ts";
-import { readAofChainCatalog } from "../../../src/features/backup/archive/chain-store.ts";
+import { DAY_MS } from "../../../src/base/units.ts";
+import {
+  readAofChainCatalog,
+  writeAofChainManifest,
+} from "../../../src/features/backup/archive/chain-store.ts";
 import { createBackup } from "../../../src/features/backup/create-backup.ts";
 import { loadBackupOwnerIdentity } from "../../../src/features/backup/catalog/backup-ownership.ts";
 import { DirectoryBackupStore } from "../../../src/features/backup/store/directory-store.ts";
@@ -160,6 +164,7 @@ describe("AOF archive", () => {
     await cluster.call(await cluster.getMaster(), "FLUSHALL");
     await cluster.waitForConvergence();
     await cluster.runtime.store.write(AOF_ARCHIVE_POSITION_RECORD, null);
+    releaseHeldFiles();
   });
 
   const restore = (time: number, ...extraArgs: string[]) =>
@@ -180,7 +185,31 @@ describe("AOF archive", () => {
     return preview.out.trim().split("\n").toSorted();
   }
 
+  const getHeldDir = (node: string) => join(getDataDir(node), getTaskHardLinkDir("archive"));
+  const listHeld = (node: string) => (existsSync(getHeldDir(node)) ? readdirSync(getHeldDir(node)) : []);
+
+  /** Waits until a node that holds files for the archive has labeled its current base. */
+  async function waitForLabel(node: string): Promise<void> {
+    const hasLabel = async () => {
+      const manifest = readFileSync(join(getDataDir(node), "appendonlydir/appendonly.aof.manifest"), "utf8");
+      return listHeld(node).some((name) => name.startsWith(`${/seq (\d+) type b/.exec(manifest)?.[1]}-`));
+    };
+    if (existsSync(getHeldDir(node)))
+      await waitFor(`a label on ${node}`, hasLabel, {
+        timeoutMs: 20_000,
+        describeState: () => listHeld(node),
+      });
+  }
+
+  const rewriteAll = (nodes = cluster.listDataNodeIds()) => Promise.all(nodes.map(rewriteAof));
+
+  /** Makes the nodes forget their earlier files, as on a full disk. */
+  function releaseHeldFiles(nodes = cluster.listDataNodeIds()): void {
+    for (const node of nodes) rmSync(getHeldDir(node), { recursive: true, force: true });
+  }
+
   async function rewriteAof(node: string): Promise<void> {
+    await waitForLabel(node);
     const findBaseFile = () =>
       readdirSync(join(getDataDir(node), "appendonlydir")).find((name) => name.includes(".base."));
     const oldBaseFile = findBaseFile();
@@ -189,6 +218,7 @@ describe("AOF archive", () => {
       timeoutMs: 20_000,
       describeState: findBaseFile,
     });
+    await waitForLabel(node);
   }
 
   /**
@@ -244,7 +274,7 @@ describe("AOF archive", () => {
     const three = await writeKeyAndGetTime("three");
     await archiveUpTo(three);
     const found = await listChains();
-    expect(found.find(({ id }) => id === first.chain)?.ended).toMatch(/rewritten/);
+    expect(found).toMatchObject([{ id: first.chain, ended: null }]);
     expect(listRecoveryWindows(found)).toHaveLength(1);
     expect([listKeysAt(one), listKeysAt(two), listKeysAt(three)]).toEqual([
       ["one"],
@@ -256,10 +286,6 @@ describe("AOF archive", () => {
       expect(readFileSync(join(store.location, name)).subarray(0, 21).toString()).toBe(
         "age-encryption.org/v1",
       );
-    const nodesWithHardLinks = cluster
-      .listDataNodeIds()
-      .filter((node) => existsSync(join(getDataDir(node), getTaskHardLinkDir("archive"))));
-    expect(nodesWithHardLinks).toEqual([first.node]);
   });
 
   it("ignores a manifest that refers to a file outside the archive, and does not write through a symlinked manifest", async () => {
@@ -288,22 +314,58 @@ describe("AOF archive", () => {
     expect(listKeysAt(one)).toEqual(["one"]);
   });
 
-  it("leaves a gap if the AOF is rewritten twice between two archiver runs", async () => {
+  it("continues the chain through several rewrites between two runs, and then releases the files", async () => {
+    const { chain } = await runArchiver();
+    const times: number[] = [];
+    for (const key of ["a", "b", "c"]) {
+      times.push(await writeKeyAndGetTime(key));
+      await rewriteAll();
+    }
+    await archiveUpTo(getUnixTime() + 6);
+    expect(await listChains()).toMatchObject([{ id: chain, ended: null }]);
+    expect(times.map(listKeysAt)).toEqual([["a"], ["a", "b"], ["a", "b", "c"]]);
+    for (const node of cluster.listDataNodeIds())
+      expect(listHeld(node).filter((name) => name.includes(".base."))).toHaveLength(1);
+  });
+
+  it("continues from another node's held files if its source has released them", async () => {
     const { node } = await runArchiver();
-    await waitForNextSecond();
-    await rewriteAof(node);
-    await waitForNextSecond();
+    await rewriteAll();
+    await archiveUpTo(getUnixTime());
     const between = await writeKeyAndGetTime("between");
-    await waitForNextSecond();
-    await rewriteAof(node);
-    const after = await writeKeyAndGetTime("after");
-    await archiveUpTo(after);
-    expect(listRecoveryWindows(await listChains())).toHaveLength(2);
-    expect(restore(between, "--inspect", "--", "PING")).toMatchObject({
-      code: 1,
-      err: expect.stringMatching(/does not cover the requested time/),
-    });
-    expect(listKeysAt(after)).toEqual(["after", "between"]);
+    releaseHeldFiles([node]);
+    await waitForNextSecond().then(waitForNextSecond);
+    await rewriteAll();
+    expect((await runArchiver()).node).not.toBe(node);
+    expect(listRecoveryWindows(await listChains())).toHaveLength(1);
+    expect(listKeysAt(between)).toEqual(["between"]);
+  });
+
+  it("does not continue a chain through writes that the node received while its AOF was disabled", async () => {
+    const { node, chain } = await runArchiver();
+    await waitForLabel(node);
+    await cluster.call(node, "CONFIG", "SET", "appendonly", "no");
+    const time = await writeKeyAndGetTime("unlogged");
+    await waitFor("the release of the files", async () => listHeld(node).length === 0, { timeoutMs: 20_000 });
+    await cluster.call(node, "CONFIG", "SET", "appendonly", "yes");
+    await waitForLabel(node);
+    await archiveUpTo(await writeKeyAndGetTime("later"));
+    expect((await runArchiver()).chain).not.toBe(chain);
+    expect([time, getUnixTime() - 4].map(listKeysAt)).toEqual([
+      ["unlogged"],
+      expect.arrayContaining(["unlogged"]),
+    ]);
+  });
+
+  it("refuses to fill the disk of the store, and continues without a gap once there is room", async () => {
+    const { chain } = await runArchiver();
+    const one = await writeKeyAndGetTime("one");
+    await rewriteAll();
+    const fullDisk = vi.spyOn(store, "getFreeBytes").mockResolvedValue(300 * 1024 * 1024);
+    await expect(runArchiver()).rejects.toThrow("384 MiB must stay free for the nodes");
+    fullDisk.mockRestore();
+    expect(await runArchiver()).toMatchObject({ chain });
+    expect(listKeysAt(one)).toEqual(["one"]);
   });
 
   /** Writes a key, and runs the archiver three seconds later, while the given nodes are frozen. */
@@ -336,6 +398,7 @@ describe("AOF archive", () => {
       const master = await cluster.getMaster();
       for (const id of cluster.listDataNodeIds()) if (id !== node && id !== master) await rewriteAof(id);
       await rewriteAof(master);
+      releaseHeldFiles(cluster.listDataNodeIds().filter((id) => id !== node));
     };
     const { time, outcome } = await archiveWhileFrozen([node], rewriteOthers);
     expect(outcome).toMatchObject({ newChainReason: `${node} is not responding` });
@@ -349,12 +412,13 @@ describe("AOF archive", () => {
     expect((await cluster.observe()).incidents ?? []).not.toContainEqual(
       expect.objectContaining({ kind: "archive-gap" }),
     );
-    expect(existsSync(join(getDataDir(node), getTaskHardLinkDir("archive")))).toBe(false);
   });
 
-  it("loses no write if a run fails while it follows an AOF rewrite", async () => {
-    const { node } = await runArchiver();
+  it("starts a chain from a new base after a day, and loses no write if that fails at first", async () => {
+    const { node, chain } = await runArchiver();
     await archiveUpTo(await writeKeyAndGetTime("one"));
+    const [active] = await listChains();
+    await writeAofChainManifest(store, { ...active!, from: active!.from - DAY_MS });
     const two = await writeKeyAndGetTime("two");
     await rewriteAof(node);
     await writeKeyAndGetTime("three");
@@ -362,9 +426,21 @@ describe("AOF archive", () => {
     const runtime = overrideRuntimePart(cluster.runtime, "data", { fetch });
     await expect(archiveAof({ ...cluster.ctx, runtime }, store, neverAborted)).rejects.toThrow("timed out");
     await archiveUpTo(getUnixTime());
-    const [old] = (await listChains()).toSorted((a, b) => a.from - b.from);
-    for (const { id } of await listChains()) if (id !== old?.id) rmSync(join(store.location, `${id}.json`));
+    expect(await listChains()).toHaveLength(2);
+    expect(listRecoveryWindows(await listChains())).toHaveLength(1);
+    for (const { id } of await listChains()) if (id !== chain) rmSync(join(store.location, `${id}.json`));
     expect(listKeysAt(two)).toEqual(["one", "two"]);
+  });
+
+  it("waits for a run that is in progress instead of failing", async () => {
+    const lock = await cluster.runtime.store.acquireLock("archive");
+    const command = runVedetteInProcess(cluster.dir, "backup", "archive", "--store", store.location);
+    await systemClock.sleep(2_000); // allow-sleep: the command must not end in this time
+    await lock.release();
+    expect(await command).toMatchObject({
+      code: 0,
+      err: expect.stringContaining("waiting for the archive run"),
+    });
   });
 
   it("overwrites a partial segment that a killed run left behind", async () => {
@@ -417,15 +493,19 @@ describe("AOF archive", () => {
     expect(listKeysAt(two)).toEqual(["big", "one", "two"]);
   });
 
-  it("leaves no gap when its source, and then the whole cluster, restarts between two runs", async () => {
+  it("leaves no gap when its source, and then the whole cluster, restarts after some rewrites", async () => {
     const { node } = await runArchiver();
+    await rewriteAll();
+    await archiveUpTo(getUnixTime());
     const one = await writeKeyAndGetTime("one");
+    await rewriteAll();
     await cluster.kill(node);
     const two = await cluster.call(await cluster.getMaster(), "SET", "two", "1").then(waitForNextSecond);
     await cluster.start(node);
     await cluster.waitForConvergence();
     await archiveUpTo(two);
     const three = await writeKeyAndGetTime("three");
+    await rewriteAll();
     expect(runVedetteSync(cluster.dir, "down").code).toBe(0);
     const whileDown = await waitForNextSecond().then(waitForNextSecond);
     await cluster.up();
@@ -435,14 +515,16 @@ describe("AOF archive", () => {
     expect([one, two, three, whileDown].map(listKeysAt)).toEqual([["one"], ["one", "two"], all, all]);
   });
 
-  it("records an incident for a long gap", async () => {
-    const { node } = await runArchiver();
-    await rewriteAof(node);
+  it("reports a finding and an incident if no node has held the files of a long time", async () => {
+    await runArchiver();
+    releaseHeldFiles();
     await systemClock.sleep(18_000); // allow-sleep: only a gap of more than 15 s and one interval is an incident
-    await rewriteAof(node);
+    await rewriteAll();
     const backup = { ...cluster.topology.backup, archiveIntervalMs: 1_000 };
     await archiveAof({ ...cluster.ctx, topology: { ...cluster.topology, backup } }, store, neverAborted);
-    expect((await cluster.observe()).incidents).toMatchObject([{ kind: "archive-gap" }]);
+    const snapshot = await cluster.observe();
+    expect(snapshot.incidents).toMatchObject([{ kind: "archive-gap" }]);
+    expect(evaluateFindings(cluster.topology, snapshot).map(({ code }) => code)).toContain("ARCHIVE_BEHIND");
     expect(runVedetteSync(cluster.dir, "acknowledge", "--all", "--reason", "test").code).toBe(0);
     await cluster.runtime.store.write(INCIDENTS_RECORD, null);
   });

@@ -3,6 +3,7 @@ import { expect } from "vitest";
 import type { CheckOptions } from "../../faults/checker/checker.ts";
 import { listRoleProblems } from "../../faults/checker/inspect-servers.ts";
 import { KNOWN_DEFECTS, type KnownDefectName } from "../../faults/checker/known-defects.ts";
+import type { Violation } from "../../faults/checker/write-rules.ts";
 import { LocalCluster } from "../../faults/crash-points/local-cluster.ts";
 import type { Stage } from "../../faults/crash-points/scenario.ts";
 import { withStage } from "../../faults/crash-points/with-stage.ts";
@@ -43,7 +44,10 @@ export async function expectTrialToPass(
   settings: WorkloadTrial,
   knownDefect?: KnownDefectName,
 ): Promise<TrialResult> {
-  const result = await runTrial(createTrial(settings), tmpdir());
+  const result = await runTrial(
+    createTrial(settings, (stage, master) => actAndCheck(settings, stage, master)),
+    tmpdir(),
+  );
   expect(result.violations, `the timeline and the logs are in ${result.artifactDir}`).toEqual([]);
   if (knownDefect === undefined) expect(result.knownDefects).toEqual([]);
   else
@@ -75,7 +79,37 @@ export async function waitForRoles({ cluster }: Stage): Promise<void> {
   });
 }
 
-function createTrial(settings: WorkloadTrial): Trial {
+type ClusterSettings = Omit<WorkloadTrial, "act">;
+
+/** Runs a test on a new, filled cluster, without the final check, for a scenario that the checker's rules do not describe. */
+export async function withWorkloadCluster(
+  settings: ClusterSettings,
+  test: (stage: Stage) => Promise<void>,
+): Promise<void> {
+  const result = await runTrial(
+    createTrial(settings, (stage) => test(stage).then(() => [])),
+    tmpdir(),
+  );
+  expect(result.violations, `the timeline and the logs are in ${result.artifactDir}`).toEqual([]);
+}
+
+async function actAndCheck(settings: WorkloadTrial, stage: Stage, master: Server): Promise<Violation[]> {
+  const { cluster, checker } = stage;
+  await settings.act(stage, master);
+  await checker.clients.stop();
+  const recovery = await checker.operator.recover();
+  if (recovery.length > 0) return recovery;
+  checker.clients.start();
+  const violations = await checker.check({ quietMs: QUIET_MS, ...settings });
+  if (violations.length === 0)
+    settings.expectValues?.((await readData(cluster, await requireMaster(cluster))).values);
+  return violations;
+}
+
+function createTrial(
+  settings: ClusterSettings,
+  run: (stage: Stage, master: Server) => Promise<Violation[]>,
+): Trial {
   const { redisConfig = "{}", nodesYaml = "{}", downAfter = "20s", yaml = "", workload = {} } = settings;
   const clusterYaml = `redis: { config: ${redisConfig}, nodes: ${nodesYaml} }
 sentinel: { downAfter: ${downAfter}, failoverTimeout: 10s, periods: { info: 1s, publish: 1s, tilt: 5s } }
@@ -85,18 +119,9 @@ ${getSelectedServer(process.env)?.yaml ?? ""}${yaml}`;
     async run(context) {
       const cluster = await LocalCluster.create(clusterYaml);
       return withStage({ cluster, context, random: createSeededRandom(1), workload }, async (stage) => {
-        const { checker } = stage;
         const master = await requireMaster(cluster);
-        await checker.clients.fillServer(master);
-        await settings.act(stage, master);
-        await checker.clients.stop();
-        const recovery = await checker.operator.recover();
-        if (recovery.length > 0) return recovery;
-        checker.clients.start();
-        const violations = await checker.check({ quietMs: QUIET_MS, ...settings });
-        if (violations.length === 0)
-          settings.expectValues?.((await readData(cluster, await requireMaster(cluster))).values);
-        return violations;
+        await stage.checker.clients.fillServer(master);
+        return run(stage, master);
       });
     },
   };

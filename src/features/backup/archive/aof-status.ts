@@ -65,7 +65,9 @@ export async function readAofStatus(
   { node, dir, manifest }: AofLocation,
 ): Promise<AofStatus | null> {
   const listed = await ctx.runtime.data.list(node.id, dir);
-  if (!listed.some(({ name }) => name === manifest)) return null;
+  // Redis appends to a temporary file from a full resync, or from enabling the AOF, until the end of the next rewrite.
+  const isRebuilding = listed.some(({ name }) => /^temp-.*\.incr$/.test(name));
+  if (isRebuilding || !listed.some(({ name }) => name === manifest)) return null;
   const text = await buffer(
     await ctx.runtime.data.read(node.id, `${dir}/${manifest}`, 0, MAX_AOF_MANIFEST_BYTES),
   );
@@ -74,7 +76,10 @@ export async function readAofStatus(
   if (files === null || base === undefined) return null;
   // Read the position after the files, so that a full resync in between is detected.
   const { runId, version, position } = await withNodeConnection(ctx, node, readReplicationPosition);
-  return { runId, version, files, base, position };
+  const bytes = listed
+    .filter(({ name }) => files.increments.includes(name))
+    .reduce((sum, file) => sum + file.bytes, base.bytes);
+  return { runId, version, files, base, bytes, position };
 }
 
 /**
@@ -93,21 +98,26 @@ export async function readSettledAofStatus(ctx: Context, location: AofLocation):
   return findReasonToCloseAofChain(chain, before.position, after) === null ? after : null;
 }
 
-async function readReplicationPosition(
-  redis: RedisConnection,
-): Promise<Pick<AofStatus, "runId" | "version" | "position">> {
-  const info = await queryInfo(redis);
-  const getField = (section: string, name: string) => info.get(section)?.get(name) ?? null;
-  const { replId } = getReplicationInfo(info);
-  const offset = getField("replication", "slave_read_repl_offset");
+async function readReplicationPosition(redis: RedisConnection): Promise<ServerPosition> {
+  const { position, ...server } = getServerPosition(await queryInfo(redis));
   // An ACL or `rename-command` may deny CLIENT LIST.
   const masterClient = await redis.call("CLIENT", "LIST", "TYPE", "master").catch(() => "");
+  const link = / laddr=(\S+)/.exec(String(masterClient))?.[1] ?? "";
+  return { ...server, position: { ...position, link } };
+}
+
+/** A server process, and how much it has received from its masters. */
+export type ServerPosition = Pick<AofStatus, "runId" | "version" | "position">;
+
+/** Extracts a server's position from the sections `server`, `stats` and `replication` of its INFO. */
+export function getServerPosition(info: ParsedInfo): ServerPosition {
+  const getField = (section: string, name: string) => info.get(section)?.get(name) ?? null;
+  const offset = getField("replication", "slave_read_repl_offset");
   const position: AofArchivePosition = {
-    replId,
+    replId: getReplicationInfo(info).replId,
     receivedBytes: Number(getField("stats", "total_net_repl_input_bytes") ?? 0),
     offset: offset === null ? null : Number(offset),
     before: getPreviousHistory(info),
-    link: / laddr=(\S+)/.exec(String(masterClient))?.[1] ?? "",
   };
   return { runId: getField("server", "run_id") ?? "", version: getServerInfo(info).version, position };
 }
@@ -155,6 +165,8 @@ export interface AofStatus {
   files: AofFiles;
   /** The name, size and modification time of the base file. */
   base: DataFile;
+  /** The size of all files. */
+  bytes: number;
   position: AofArchivePosition;
 }
 
@@ -175,7 +187,7 @@ export function findReasonToSwitchArchiveNode({ nodes, master }: Snapshot, id: s
 export function findReasonToCloseAofChain(
   chain: Pick<ArchiveChain, "node" | "runId">,
   last: AofArchivePosition,
-  status: AofStatus,
+  status: Pick<AofStatus, "runId" | "position">,
 ): string | null {
   // A host crash can truncate the AOF. The archive may then contain the lost tail instead of the data that
   // replaced it.
@@ -192,23 +204,6 @@ function isContinuous(last: AofArchivePosition, now: AofArchivePosition): boolea
   if (last.offset === null) return now.offset === null && now.replId === last.replId;
   const end = now.offset ?? (now.before?.replId === last.replId ? now.before.offset : null);
   return end !== null && now.receivedBytes - last.receivedBytes === end - last.offset;
-}
-
-/**
- * Returns true if the server has written a new AOF base since the chain started. A new chain must then take
- * over.
- */
-export function isAofRewritten({ base }: ArchiveChain, status: AofStatus): boolean {
-  return status.files.base !== base.aof || status.base.modifiedAtMs !== base.changedMs;
-}
-
-/**
- * Returns true if the node's current base directly follows the chain's base. Redis numbers base files
- * sequentially (aof.c, getNewBaseFileNameAndMarkPreAsHistory).
- */
-export function isNextAofBaseFile({ base }: ArchiveChain, status: AofStatus): boolean {
-  const parseSequence = (name: string) => Number(/\.(\d+)\.base\.(?:rdb|aof)$/.exec(name)?.[1] ?? NaN);
-  return parseSequence(status.base.name) === parseSequence(base.aof) + 1;
 }
 
 /**

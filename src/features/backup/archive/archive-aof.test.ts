@@ -27,8 +27,6 @@ import {
   type ChainSegment,
 } from "./archive-chain.ts";
 import {
-  isNextAofBaseFile,
-  isAofRewritten,
   getRecoverableUntil,
   findReasonToCloseAofChain,
   findReasonToSwitchArchiveNode,
@@ -205,6 +203,7 @@ describe("archive source checks", () => {
     version: null,
     files: { base: "b", increments: ["i"] },
     base: { name: "b", bytes: 9, modifiedAtMs: 1 },
+    bytes: 9,
     position,
     ...change,
   });
@@ -241,7 +240,7 @@ describe("archive source checks", () => {
     expect(getEndReason(createPosition(), master)).toMatch(/may have performed a full resync/);
   });
 
-  it("closes the chain when the server restarts, and detects an AOF rewrite", () => {
+  it("closes the chain when the server restarts", () => {
     expect(
       findReasonToCloseAofChain(
         createChain(),
@@ -249,34 +248,6 @@ describe("archive source checks", () => {
         createAofStatus(createPosition(), { runId: "r2" }),
       ),
     ).toMatch(/was restarted/);
-    expect(isAofRewritten(createChain(), createAofStatus(createPosition()))).toBe(false);
-    expect(
-      isAofRewritten(
-        createChain(),
-        createAofStatus(createPosition(), { base: { name: "b", bytes: 9, modifiedAtMs: 2 } }),
-      ),
-    ).toBe(true);
-    expect(
-      isAofRewritten(
-        createChain(),
-        createAofStatus(createPosition(), { files: { base: "c", increments: [] } }),
-      ),
-    ).toBe(true);
-  });
-
-  it("distinguishes the next base from a later one whose preceding files were missed", () => {
-    const old = createChain({ base: { ...createChain().base, aof: "appendonly.aof.9.base.rdb" } });
-    const isNext = (name: string) =>
-      isNextAofBaseFile(
-        old,
-        createAofStatus(createPosition(), { base: { name, bytes: 9, modifiedAtMs: 2 } }),
-      );
-    expect(["9", "10", "11"].map((number) => isNext(`appendonly.aof.${number}.base.rdb`))).toEqual([
-      false,
-      true,
-      false,
-    ]);
-    expect(isNext("base")).toBe(false);
   });
 
   it("switches to another node when the source is the master, is down or has lost its link", () => {
@@ -327,16 +298,17 @@ describe("archive runs on two hosts at once", () => {
   async function extendOn(store: DirectoryBackupStore, localHost: string, commands: number) {
     const aof = Buffer.from("*1\r\n$4\r\nPING\r\n".repeat(commands));
     const data = {
-      pinFile: async () => {},
-      list: async () => [],
+      list: async () => [{ name: "appendonly.aof.1.incr.aof", bytes: 0, modifiedAtMs: 0 }],
       read: async (_node: string, _path: string, start: number) => Readable.from([aof.subarray(start)]),
     };
     const topology = { ...buildDefaultCluster().topology, localHost };
     const ctx = createContext(topology, createFakeRuntime({ data }), NO_SECRETS);
-    const job = { ctx, store, action: "archiving", signal: new AbortController().signal };
+    const { snapshot } = buildDefaultCluster();
+    const job = { ctx, snapshot, store, action: "archiving", signal: new AbortController().signal };
     const status = { files: { increments: ["appendonly.aof.1.incr.aof"] } };
     const chain = createChain({ compression: "none" });
-    return (await extendAofChain(job as never, chain, status as never, { dir: "." } as never)).chain;
+    return (await extendAofChain(job as never, chain, status as never, { node: { id: chain.node } } as never))
+      .chain;
   }
 
   it("do not replace each other's segments, which are all deleted with the chain", async () => {

@@ -1,7 +1,6 @@
 import { describeError, VedetteError } from "../../../base/errors.ts";
 import { advise, APPLY_CONFIG, CONFIG_FILE, setting } from "../../../base/remedy.ts";
 import type { RedisNode } from "../../../config/topology.ts";
-import { getTaskHardLinkDir } from "../../../runtimes/interface/node-data.ts";
 import { loadBackupOwnerIdentity, getClusterBackupOrigin } from "../catalog/backup-ownership.ts";
 import { chooseBackupSourceNode } from "../backup-source.ts";
 import { isStoreUnreachableError } from "../store/s3/s3-errors.ts";
@@ -11,13 +10,13 @@ import { observeCluster } from "../../../engine/observe-cluster.ts";
 import {
   createAofChainFromBase,
   extendAofChain,
+  getCurrentBase,
   withRecordedDelays,
   type AofArchiveRunContext,
 } from "./extend-chain.ts";
 import {
   getAofChainBytes,
-  MAX_AOF_CHAIN_DURATION_MS,
-  findExpiredAofChains,
+  getLastArchivedFile,
   listArchiveGaps,
   listChainWindows,
   withoutFutureTimes,
@@ -27,14 +26,11 @@ import {
 import { getCurrentDelayMs } from "./delay-decision.ts";
 import {
   readAofChainCatalog,
-  deleteAofChain,
   readAofChainManifest,
   updateAofChainManifest,
   writeAofChainManifest,
 } from "./chain-store.ts";
 import {
-  isNextAofBaseFile,
-  isAofRewritten,
   getLastArchivedCommandTime,
   getRecoverableUntil,
   hasReconnected,
@@ -54,8 +50,12 @@ import {
 } from "../../../state/state-records.ts";
 import { checkNotDiverged } from "../../../cluster/divergence.ts";
 import { recordIncident } from "../../../state/incident-record.ts";
+import { deleteExpiredChains } from "./expire-chains.ts";
 import { listGapIncidents } from "./gap-policy.ts";
-import { startChain, type ChainStart } from "./start-chain.ts";
+import { releaseArchivedFiles } from "./held-files.ts";
+import { decideRollover } from "./rollover-policy.ts";
+import { StoreFullError } from "./store-space.ts";
+import { listChainSources, startChain, type ChainStart } from "./start-chain.ts";
 import { isFutureTimestamp } from "../../../base/future-timestamp.ts";
 import { queryInfo } from "../../../redis/connection.ts";
 
@@ -129,13 +129,15 @@ export async function archiveAof(
       const spans = listChainWindows(chain);
       const restorableUntil = spans.at(-1)?.until ?? record.restorableUntil;
       const error = restorableUntil === until ? null : `${node} is behind its master`;
-      const state = { node, restorableUntil, error, chain: id, position, replacedChains };
+      const isLosingFiles = pass.isLosingFiles ?? false;
+      const state = { node, restorableUntil, error, isLosingFiles, chain: id, position, replacedChains };
       const hasChainChanged =
         newChainReason !== null ||
         pass.hasNewWindow === true ||
         waiting.length < record.replacedChains.length;
       if (hasChainChanged) {
-        const gaps = await cleanUpArchive(job, [chain, ...replacedChains]);
+        const remaining = await deleteExpiredChains(job, [id, ...replacedChains.map((each) => each.id)]);
+        const gaps = listArchiveGaps(remaining, clock.now());
         for (const incident of listGapIncidents(topology.backup, gaps, replacedChains, clock.now()))
           await recordIncident(runtime.store, incident, {
             kind: "archive-gap",
@@ -143,6 +145,7 @@ export async function archiveAof(
           });
       }
       await runtime.store.write(AOF_ARCHIVE_POSITION_RECORD, { ...state, at: clock.now() });
+      await releaseOnAllNodes(job, chain, state);
       const [cluster, bytes] = [topology.name, getAofChainBytes(chain)];
       return {
         cluster,
@@ -164,6 +167,11 @@ export async function archiveAof(
           at: clock.now(),
           error: describeError(error),
         });
+      // No chain can start in a full store, so only this makes a shorter retention take effect.
+      if (error instanceof StoreFullError) {
+        const openChains = [record.chain ?? [], record.replacedChains.map(({ id }) => id)].flat();
+        await deleteExpiredChains({ ctx, store, origin: await getClusterBackupOrigin(ctx) }, openChains);
+      }
       throw error;
     }
   });
@@ -176,7 +184,28 @@ type ArchivePassResult = Pick<AofArchiveRunResult, "addedBytes" | "newChainReaso
   replaced?: ReplacedAofChain;
   /** True if the chain can restore a new time range after a delay. */
   hasNewWindow?: boolean;
+  /** True if files that the node released too early have left a gap. */
+  isLosingFiles?: boolean;
 };
+
+/** Releases the held files that neither an open chain nor a new one would need. A failure leaves them to the next run. */
+async function releaseOnAllNodes(
+  { ctx, snapshot, action }: AofArchiveRunContext,
+  chain: ArchiveChain,
+  { restorableUntil, replacedChains }: Pick<AofArchiveState, "restorableUntil" | "replacedChains">,
+): Promise<void> {
+  const isReachable = ({ id }: RedisNode) =>
+    snapshot.nodes.some((each) => each.node === id && each.state === "up" && each.isProcessUnknown !== true);
+  const release = (node: RedisNode) =>
+    releaseArchivedFiles(ctx, node, action, {
+      archivedUntil: restorableUntil ?? 0,
+      neededFiles: node.id === chain.node ? [getLastArchivedFile(chain) ?? ""] : [],
+    }).catch((error: unknown) =>
+      ctx.report(`could not update the held files of ${node.id}: ${describeError(error)}`),
+    );
+  const nodes = ctx.topology.redis.nodes.filter(({ id }) => !replacedChains.some(({ node }) => node === id));
+  await Promise.all(nodes.filter(isReachable).map(release));
+}
 
 async function runArchivePass(
   job: AofArchiveRunContext,
@@ -198,8 +227,12 @@ async function runArchivePass(
   if (await wasClockSetBack(job, node, active)) return restartAfterClockChange(job);
   const { position } = record;
   // The chain stays active if no other node can take over.
-  const switchNode = async (last: ArchiveChain, reason: string): Promise<ArchivePassResult> => {
-    const next = await startFreshChain(job, { reason, avoidedNode: node.id, archivingSince: 0 });
+  const switchNode = async (
+    last: ArchiveChain,
+    reason: string,
+    start?: ChainStart,
+  ): Promise<ArchivePassResult> => {
+    const next = await startFreshChain(job, start ?? { reason, avoidedNode: node.id, archivingSince: 0 });
     const neededUntil = next.chain.from;
     if (neededUntil > last.until)
       return { ...next, replaced: { id: active.id, node: node.id, position, neededUntil, reason } };
@@ -213,12 +246,19 @@ async function runArchivePass(
   if (switchReason !== null && !isNodeUp(job, node.id)) return switchNode(active, switchReason);
   const outcome = await continueChain(job, node, active, position);
   if ("endReason" in outcome) return closeAndRestartChain(job, active, outcome.endReason);
-  const { chain: updated, aofStatus } = outcome;
+  const { chain: updated, aofStatus, isComplete } = outcome;
   await updateAofChainManifest(job.store, updated);
+  if (!isComplete) {
+    const reason = `${node.id} no longer has the AOF file that continues the chain`;
+    const next = await closeAndRestartChain(job, updated, reason);
+    return { ...next, isLosingFiles: next.chain.from > updated.until + 1_000 };
+  }
+  const gap = await findGapToFill(job, updated, record.restorableUntil ?? active.until);
+  if (gap !== null) return switchNode(updated, gap.reason, gap);
   if (switchReason !== null) return switchNode(updated, switchReason);
-  if (isAofRewritten(active, aofStatus)) return rollOverChain(job, node, outcome);
-  if (snapshot.observedAt - updated.from > MAX_AOF_CHAIN_DURATION_MS)
-    await requestAofRewrite(ctx, node, job.action);
+  const rollover = decideRollover(updated, aofStatus, snapshot.observedAt);
+  if (rollover.action === "start-chain") return rollOverChain(job, node, outcome, rollover.reason);
+  if (rollover.action === "rewrite") await requestAofRewrite(ctx, node, job.action);
   return {
     chain: updated,
     addedBytes: getAofChainBytes(updated) - getAofChainBytes(active),
@@ -259,6 +299,22 @@ async function findLagReason({ ctx, snapshot }: AofArchiveRunContext, id: string
   return getDelayMs(id) > MAX_SOURCE_DELAY_MS && getDelayMs(next) === 0 ? `${id} is behind its master` : null;
 }
 
+/** Returns how to start a chain on another node if the chain has a long gap after `since` (Unix ms), and that node has most of it. */
+async function findGapToFill(
+  job: AofArchiveRunContext,
+  chain: ArchiveChain,
+  since: number,
+): Promise<ChainStart | null> {
+  const gap = listArchiveGaps([chain], job.ctx.clock.now()).find(
+    ({ from, until }) => until > since && until - from > MAX_SOURCE_DELAY_MS,
+  );
+  if (gap === undefined) return null;
+  const reason = `${chain.node} was behind its master`;
+  const start = { reason, avoidedNode: chain.node, archivingSince: 0, since: gap.from };
+  const [best] = await listChainSources(job, start);
+  return best !== undefined && best.missingMs < (gap.until - gap.from) / 2 ? start : null;
+}
+
 interface ExtendedChain {
   chain: ArchiveChain;
   aofStatus: AofStatus;
@@ -291,15 +347,26 @@ async function continueChain(
   if (aofStatus === null) return { endReason: `${node.id} currently has no complete append-only file` };
   const endReason = findReasonToCloseAofChain(chain, position, aofStatus);
   if (endReason !== null) return { endReason };
-  const { chain: extended, isComplete } = await extendAofChain(job, chain, aofStatus, location);
+  const withEnd = (extended: ArchiveChain, until: number) =>
+    withRecordedDelays(
+      job,
+      { ...extended, until: Math.max(chain.until, until) },
+      chain.until,
+      hasReconnected(position, aofStatus.position),
+    );
+  // A run that works off a backlog keeps its progress if it fails, and frees the node's disk as it goes.
+  const saveProgress = async (extended: ArchiveChain) => {
+    // The next file has the rest of the last second.
+    const saved = await withEnd(extended, getLastArchivedCommandTime(extended) - 1_000);
+    await updateAofChainManifest(job.store, saved);
+    await releaseArchivedFiles(ctx, node, job.action, {
+      archivedUntil: saved.until,
+      neededFiles: [getLastArchivedFile(saved) ?? "", aofStatus.base.name],
+    });
+  };
+  const { chain: extended, isComplete } = await extendAofChain(job, chain, aofStatus, location, saveProgress);
   const until = isComplete ? getRecoverableUntil(snapshot, extended) : getLastArchivedCommandTime(extended);
-  const updated = await withRecordedDelays(
-    job,
-    { ...extended, until: Math.max(chain.until, until) },
-    chain.until,
-    hasReconnected(position, aofStatus.position),
-  );
-  return { chain: updated, aofStatus, isComplete };
+  return { chain: await withEnd(extended, until), aofStatus, isComplete };
 }
 
 /**
@@ -364,28 +431,16 @@ function toOwnChain({ origin }: AofArchiveRunContext, recorded: ArchiveChain | n
   return { ...recorded, origin };
 }
 
-/**
- * Closes the old chain and starts a new one from the base of an AOF rewrite.
- *
- * No data bypassed the AOF, so the new chain is complete from its first command. The old chain is complete up
- * to that point, unless another base and its incremental files were created and deleted in between.
- */
+/** Closes the old chain, which has all of the node's files, and starts a new one from the current base. */
 async function rollOverChain(
   job: AofArchiveRunContext,
   node: RedisNode,
-  { chain: old, aofStatus, isComplete }: ExtendedChain,
+  { chain: old, aofStatus }: ExtendedChain,
+  reason: string,
 ): Promise<ArchivePassResult> {
-  const reason = `${node.id} has rewritten its append-only file`;
-  const next = await createAofChainFromBase(job, await readAofLocation(job.ctx, node, job.action), aofStatus);
-  const until = isComplete && isNextAofBaseFile(old, aofStatus) ? Math.max(old.until, next.from) : old.until;
-  await updateAofChainManifest(job.store, { ...old, until, ended: reason });
-  const { data } = job.ctx.runtime;
-  const linked = (await data.list(node.id, getTaskHardLinkDir("archive"))).map(({ name }) => name);
-  await data.unpinFiles(
-    node.id,
-    "archive",
-    linked.filter((name) => !aofStatus.files.increments.includes(name)),
-  );
+  const location = await readAofLocation(job.ctx, node, job.action);
+  const next = await createAofChainFromBase(job, location, aofStatus, getCurrentBase(aofStatus));
+  await updateAofChainManifest(job.store, { ...old, until: Math.max(old.until, next.from), ended: reason });
   return toNewChainResult(next, reason, aofStatus.position);
 }
 
@@ -411,34 +466,4 @@ function toNewChainResult(
   position: AofArchivePosition,
 ): ArchivePassResult {
   return { chain, addedBytes: getAofChainBytes(chain), newChainReason: reason, position };
-}
-
-/**
- * Deletes expired chains and unused hard links, and returns the gaps between the chains that remain. A failed
- * deletion is retried later, and does not stop archiving.
- * @param openChains the chains whose hard links are still needed
- */
-async function cleanUpArchive(
-  { ctx, store, origin }: AofArchiveRunContext,
-  openChains: readonly { id: string; node: string }[],
-): Promise<RecoveryWindow[]> {
-  const { topology, runtime, clock } = ctx;
-  const { own } = await readAofChainCatalog(store, await loadBackupOwnerIdentity(ctx));
-  // No run closes a chain whose position record was lost, so it would never expire.
-  const isAbandoned = (chain: ArchiveChain) =>
-    chain.origin?.id === origin?.id && !openChains.some(({ id }) => id === chain.id);
-  const chains = own.map((chain) => (isAbandoned(chain) ? { ...chain, ended: "abandoned" } : chain));
-  const expired = findExpiredAofChains(chains, topology.backup.archiveRetentionMs, clock.now());
-  for (const chain of expired)
-    await deleteAofChain(store, chain).catch((error: unknown) =>
-      ctx.report(
-        `could not delete ${chain.id}, which is older than archiveRetention: ${describeError(error)}`,
-      ),
-    );
-  // Hard links on a previous source node would otherwise use its disk space forever.
-  for (const { id } of topology.redis.nodes)
-    if (!openChains.some(({ node }) => node === id))
-      await runtime.data.unpinFiles(id, "archive", null).catch(() => {});
-  const remaining = chains.filter((chain) => !expired.includes(chain));
-  return listArchiveGaps(remaining, clock.now());
 }

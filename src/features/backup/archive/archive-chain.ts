@@ -32,7 +32,7 @@ const CHAIN_SCHEMA_VERSION = 1;
  * An archive chain: an AOF base and all later commands of its node, without gaps. It can recover the data of
  * any second between `from` and `until`, except during its `delays`.
  *
- * A chain belongs to one node, one run of its server process, and one base.
+ * A chain belongs to one node and one run of its server process. It continues through the node's AOF rewrites.
  */
 const chainFieldsSchema = z.object({
   schema: z.literal(CHAIN_SCHEMA_VERSION),
@@ -99,6 +99,14 @@ export function parseArchiveChainManifest(text: string): ArchiveChain {
   return parseVersionedManifest(ArchiveChain, CHAIN_SCHEMA_VERSION, text);
 }
 
+/** Returns the incremental file from which a chain continues, or null if its node had none. */
+export function getLastArchivedFile({
+  segments,
+  first,
+}: Pick<ArchiveChain, "segments" | "first">): string | null {
+  return segments.at(-1)?.aof ?? first;
+}
+
 /**
  * Returns the available incremental files that continue a chain without a gap, starting with the last
  * archived file.
@@ -107,10 +115,10 @@ export function parseArchiveChainManifest(text: string): ArchiveChain {
  * The same applies if the last archived file is missing, because it may have grown since.
  */
 export function selectNextIncrementalAofFiles(
-  { segments, first }: ArchiveChain,
+  chain: Pick<ArchiveChain, "segments" | "first">,
   available: readonly string[],
 ): string[] {
-  const last = segments.at(-1)?.aof ?? first;
+  const last = getLastArchivedFile(chain);
   if (last !== null && !available.includes(last)) return [];
   const sorted = [...new Set(available)].toSorted(
     (a, b) => parseIncrementNumber(a) - parseIncrementNumber(b),
@@ -127,7 +135,8 @@ export function selectNextIncrementalAofFiles(
   return next;
 }
 
-function parseIncrementNumber(name: string): number {
+/** Returns the sequence number of an incremental file, or 0 for any other name. */
+export function parseIncrementNumber(name: string): number {
   return Number(/\.(\d+)\.incr\.aof$/.exec(name)?.[1] ?? 0);
 }
 

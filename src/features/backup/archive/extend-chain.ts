@@ -2,9 +2,8 @@ import { join } from "node:path";
 import { createReadStream } from "node:fs";
 import type { Readable } from "node:stream";
 import { stretchTimeout } from "../../../base/cpu-starvation.ts";
-import { getTaskHardLinkDir } from "../../../runtimes/interface/node-data.ts";
 import type { BackupOrigin } from "../../../state/backup-origin.ts";
-import { VedetteError, getErrorCode } from "../../../base/errors.ts";
+import { VedetteError } from "../../../base/errors.ts";
 import { advise, vedette } from "../../../base/remedy.ts";
 import { isStoreNameTaken, type BackupStore } from "../store/backup-store.ts";
 import type { Context } from "../../../engine/context.ts";
@@ -15,6 +14,9 @@ import {
   type ChainSegment,
   type StoredAofChainFile,
 } from "./archive-chain.ts";
+import { assertLocalFreeSpace } from "../free-space.ts";
+import { HELD_DIR, holdAofFiles, listHeldIncrements, type ChainBase } from "./held-files.ts";
+import { assertStoreSpace } from "./store-space.ts";
 import { addDelaysToChain } from "./delay-decision.ts";
 import { REPLICATION_DELAYS_RECORD } from "../../../state/state-records.ts";
 import { getArchiveUploadOwner, writeAofChainManifest } from "./chain-store.ts";
@@ -56,9 +58,10 @@ export interface AofArchiveRunContext {
 }
 
 /**
- * Stores the data that was appended to a chain's AOF files, including hard-linked files that the server has
- * since deleted. The hard links stay, because the segments count only once the manifest is written.
+ * Stores the data that was appended to a chain's AOF files, including the held files that the server has since deleted.
+ * The segments count only once the manifest is written.
  *
+ * @param onFileStored called after each file but the last, which the node no longer appends to
  * @returns the extended chain, and whether it includes all of the node's current incremental files
  */
 export async function extendAofChain(
@@ -66,20 +69,18 @@ export async function extendAofChain(
   chain: ArchiveChain,
   aofStatus: AofStatus,
   location: AofLocation,
+  onFileStored: (chain: ArchiveChain) => Promise<void> = async () => {},
 ): Promise<{ chain: ArchiveChain; isComplete: boolean }> {
-  const { data } = job.ctx.runtime;
   const { increments } = aofStatus.files;
-  for (const name of increments) await data.pinFile(chain.node, "archive", `${location.dir}/${name}`);
-  const linked = await data.list(chain.node, getTaskHardLinkDir("archive"));
-  const next = selectNextIncrementalAofFiles(chain, [...linked.map(({ name }) => name), ...increments]);
+  const held = await holdAofFiles(job.ctx, location, increments);
+  const next = selectNextIncrementalAofFiles(chain, listHeldIncrements(held, aofStatus));
   let extended = chain;
-  for (const name of next)
-    extended = await appendSegment(
-      job,
-      extended,
-      name,
-      linked.find((file) => file.name === name)?.modifiedAtMs ?? 0,
-    );
+  for (const name of next) {
+    const modifiedAtMs = held.find((file) => file.name === name)?.modifiedAtMs ?? 0;
+    const previous = extended;
+    extended = await appendSegment(job, previous, name, modifiedAtMs);
+    if (name !== next.at(-1) && extended !== previous) await onFileStored(extended);
+  }
   return { chain: extended, isComplete: increments.every((name) => next.includes(name)) };
 }
 
@@ -114,7 +115,7 @@ async function appendSegment(
   const { data } = ctx.runtime;
   const last = chain.segments.at(-1);
   const start = last?.aof === aof ? last.end : 0;
-  const path = `${getTaskHardLinkDir("archive")}/${aof}`;
+  const path = `${HELD_DIR}/${aof}`;
   const scanner = new AofScanner();
   for await (const chunk of await data.read(chain.node, path, start)) {
     signal.throwIfAborted();
@@ -130,7 +131,7 @@ async function appendSegment(
   const open = () => data.read(chain.node, path, start, end);
   // During a partition, another host may extend the chain too. It must not replace a file that this manifest lists.
   const name = `${chain.id}.${number}${getLocalHostIdSuffix(ctx.topology)}.aof`;
-  const { file, bytes, sha256 } = await storeChainFile(job, chain, name, open);
+  const { file, bytes, sha256 } = await storeChainFile(job, chain, { name, bytes: end - start, open });
   // After the clock is set back, Redis writes no timestamps until it has caught up (aof.c, genAofTimestampAnnotationIfNeeded).
   // A restore would then include these commands for any earlier time, so date them by the last one.
   const knownTime = Math.max(chain.from, getLastArchivedCommandTime(chain));
@@ -148,11 +149,12 @@ async function appendSegment(
  * file of that name is not in the manifest and was left by a killed run, so it is replaced.
  */
 async function storeChainFile(
-  { ctx, store, signal }: AofArchiveRunContext,
+  job: AofArchiveRunContext,
   chain: Pick<ArchiveChain, "cluster" | "origin" | "compression" | "encryption">,
-  name: string,
-  open: () => Promise<Readable>,
+  { name, bytes, open }: { name: string; bytes: number; open: () => Promise<Readable> },
 ): Promise<StoredAofChainFile> {
+  const { ctx, store, signal } = job;
+  const reservedBytes = await assertStoreSpace(job, bytes);
   const recipients = chain.encryption === null ? [] : ctx.topology.backup.recipients;
   const packing = { compression: chain.compression, recipients };
   const file = `${name}${getEncodingSuffix(packing)}`;
@@ -162,7 +164,7 @@ async function storeChainFile(
       await encodeBackupStream(pipeWithCleanup(await open(), plain), packing),
       packed,
     );
-    if (await store.create(file, content, { cluster: getArchiveUploadOwner(chain), signal }))
+    if (await store.create(file, content, { cluster: getArchiveUploadOwner(chain), signal, reservedBytes }))
       return { file, bytes: packed.bytes, sha256: packed.sha256(), plainBytes: plain.bytes };
     content.destroy();
     await store.delete(file);
@@ -226,26 +228,27 @@ function hasAofGap(before: AofStatus, aofStatus: AofStatus, node: RedisNode): bo
   );
 }
 
-/**
- * Creates and stores a new chain from the node's current AOF base and all commands that have followed it.
- *
- * @param notBefore the earliest time that the chain may restore (Unix time in ms)
- */
+/** Returns the base that a node would load now. */
+export function getCurrentBase({ base, files }: AofStatus, notBefore = 0): ChainBase {
+  return { base, first: files.increments[0] ?? null, notBefore };
+}
+
+/** Creates and stores a new chain from a current or held base file, and all commands that have followed it. */
 export async function createAofChainFromBase(
   job: AofArchiveRunContext,
   location: AofLocation,
   aofStatus: AofStatus,
-  notBefore = 0,
+  { base: baseFile, first, notBefore }: ChainBase,
 ): Promise<ArchiveChain> {
-  const { ctx, origin, snapshot, store } = job;
+  const { ctx, origin, snapshot, store, action } = job;
   const { node } = location;
   const { backup, name: cluster } = ctx.topology;
-  const { data } = ctx.runtime;
   const observedAt = ctx.clock.now();
-  for (const name of aofStatus.files.increments) await linkAofFile(job, node, `${location.dir}/${name}`);
+  await holdAofFiles(ctx, location, [baseFile.name, ...aofStatus.files.increments]);
   return withPrivateTempDir(ctx.topology, "archive", async (dir) => {
     const rdb = join(dir, "base.rdb");
-    await data.fetch(node.id, `${location.dir}/${aofStatus.base.name}`, rdb);
+    await assertLocalFreeSpace(dir, baseFile.bytes, action);
+    await ctx.runtime.data.fetch(node.id, `${HELD_DIR}/${baseFile.name}`, rdb);
     // Commands before the first annotation in the first incremental file belong to the base's second. Redis
     // annotates the first command of every second (aof.c, genAofTimestampAnnotationIfNeeded), and annotations
     // were enabled before the chain's start.
@@ -262,11 +265,15 @@ export async function createAofChainFromBase(
       compression: backup.compression,
       encryption: backup.recipients.length > 0 ? "age" : null,
     } as const;
-    const base = await storeChainFile(job, head, `${id}.base.rdb`, async () => createReadStream(rdb));
+    const base = await storeChainFile(job, head, {
+      name: `${id}.base.rdb`,
+      bytes: baseFile.bytes,
+      open: async () => createReadStream(rdb),
+    });
     const chain: ArchiveChain = {
       ...head,
-      base: { aof: aofStatus.base.name, changedMs: aofStatus.base.modifiedAtMs, ...base },
-      first: aofStatus.files.increments[0] ?? null,
+      base: { aof: baseFile.name, changedMs: baseFile.modifiedAtMs, ...base },
+      first,
       from,
       until: from,
       delays: [],
@@ -274,29 +281,12 @@ export async function createAofChainFromBase(
       segments: [],
       ended: null,
     };
-    const { chain: extended } = await extendAofChain(job, chain, aofStatus, location);
-    const until = Math.max(extended.from, getRecoverableUntil(snapshot, extended));
-    const updated = await withRecordedDelays(job, { ...extended, until }, chain.from);
+    const { chain: extended, isComplete } = await extendAofChain(job, chain, aofStatus, location);
+    const end = isComplete ? getRecoverableUntil(snapshot, extended) : getLastArchivedCommandTime(extended);
+    const updated = await withRecordedDelays(job, { ...extended, until: Math.max(from, end) }, from);
     await writeAofChainManifest(store, updated);
     return updated;
   });
-}
-
-async function linkAofFile(
-  { ctx, action }: AofArchiveRunContext,
-  node: RedisNode,
-  path: string,
-): Promise<void> {
-  try {
-    await ctx.runtime.data.pinFile(node.id, "archive", path);
-  } catch (cause) {
-    const next =
-      getErrorCode(cause) === "ENOENT" ? "wait for the next archive run, which uses the new file" : null;
-    throw new VedetteError(
-      `${action}: could not hard-link ${path} on ${node.id}, which may have just replaced the file`,
-      { cause, next },
-    );
-  }
 }
 
 /**

@@ -1,17 +1,30 @@
 import { describeError, VedetteError } from "../../../base/errors.ts";
 import { advise, vedette } from "../../../base/remedy.ts";
 import type { RedisNode } from "../../../config/topology.ts";
-import type { AofArchivePosition } from "../../../state/state-records.ts";
+import { REPLICATION_DELAYS_RECORD, type AofArchivePosition } from "../../../state/state-records.ts";
 import { chooseBackupSourceNode, listBackupSourceNodes } from "../backup-source.ts";
 import { loadBackupOwnerIdentity } from "../catalog/backup-ownership.ts";
 import { isFutureTimestamp } from "../../../base/future-timestamp.ts";
-import { readAofLocation, readSettledAofStatus, type AofLocation, type AofStatus } from "./aof-status.ts";
+import {
+  readAofLocation,
+  readAofStatus,
+  readSettledAofStatus,
+  type AofLocation,
+  type AofStatus,
+} from "./aof-status.ts";
 import { listRecoveryWindows, type ArchiveChain } from "./archive-chain.ts";
 import { getArchiveUploadOwner, readAofChainCatalog } from "./chain-store.ts";
-import { createAofChainFromBase, rewriteAofAndWait, type AofArchiveRunContext } from "./extend-chain.ts";
-
-/** How far a chain reaches into its predecessor, in ms. A delay that is detected later can shorten that one. */
-const OVERLAP_MS = 5_000;
+import {
+  createAofChainFromBase,
+  getCurrentBase,
+  rewriteAofAndWait,
+  type AofArchiveRunContext,
+} from "./extend-chain.ts";
+import { isStoreUnreachableError } from "../store/s3/s3-errors.ts";
+import { sumDelaysMs } from "./delay-decision.ts";
+import { listHeldBases, type ChainBase } from "./held-files.ts";
+import { OVERLAP_MS } from "./release-policy.ts";
+import { StoreFullError } from "./store-space.ts";
 
 export interface StartedChain {
   chain: ArchiveChain;
@@ -25,13 +38,24 @@ export interface ChainStart {
   avoidedNode?: string;
   /** The earliest time (Unix ms) since which the nodes are known to have written timestamps. */
   archivingSince: number;
+  /** The time (Unix ms) from which the chain should restore. Defaults to the end of the archive. */
+  since?: number;
+}
+
+/** The files of one node from which a chain can start. */
+interface ChainSource {
+  location: AofLocation;
+  aofStatus: AofStatus;
+  start: ChainBase;
+  /** How much of the time since the archive's end these files cannot restore, in ms. */
+  missingMs: number;
 }
 
 /**
- * Starts a chain. Every node's AOF has all writes since its last rewrite, so a chain from existing files continues where the
- * archive ends. Only the first chain, or one without such files, needs a rewrite.
+ * Starts a chain. Every node holds its AOF files back to the end of the archive, so a chain from existing files leaves no gap.
+ * Only the first chain, or one without such files, needs a rewrite.
  *
- * @throws {VedetteError} if no master or connected replica is available
+ * @throws {VedetteError} if no master or connected replica is available, or the store fails
  */
 export async function startChain(job: AofArchiveRunContext, start: ChainStart): Promise<StartedChain> {
   const { ctx, action, snapshot } = job;
@@ -43,22 +67,63 @@ export async function startChain(job: AofArchiveRunContext, start: ChainStart): 
     });
   await job.store.prepare(getArchiveUploadOwner({ cluster: ctx.topology.name, origin: job.origin }));
   const prefix = `starting a new archive chain because ${start.reason}; the source is`;
-  const end = await readArchiveEnd(job);
-  const sources = end < start.archivingSince ? [] : await listExistingFiles(job, start, end);
-  for (const { location, aofStatus } of sources) {
-    ctx.report(`${prefix} the existing AOF of ${location.node.id}`);
-    // A restore installs a base that was created long before the node had that data.
-    const notBefore = Math.max(end - OVERLAP_MS, Math.floor(aofStatus.base.modifiedAtMs));
+  for (const source of await listChainSources(job, start)) {
+    const { id } = source.location.node;
+    ctx.report(`${prefix} the existing AOF of ${id}`);
     try {
-      return await storeChain(job, location, aofStatus, notBefore);
+      return await storeChain(job, source);
     } catch (error) {
       job.signal.throwIfAborted();
-      ctx.report(`could not archive the existing AOF of ${location.node.id}: ${describeError(error)}`);
+      // A rewrite would not help, and would leave a gap that the next run can avoid.
+      if (isStoreFailure(error)) throw error;
+      ctx.report(`could not archive the existing AOF of ${id}: ${describeError(error)}`);
     }
   }
   ctx.report(`${prefix} ${node.id}, ${preferred.reason}`);
   const location = await readAofLocation(ctx, node, action);
-  return storeChain(job, location, await rewriteAofAndWait(job, location), 0);
+  const aofStatus = await rewriteAofAndWait(job, location);
+  return storeChain(job, { location, aofStatus, start: getCurrentBase(aofStatus) });
+}
+
+function isStoreFailure(error: unknown): boolean {
+  return (
+    error instanceof StoreFullError || (error instanceof VedetteError && isStoreUnreachableError(error.cause))
+  );
+}
+
+/** Lists the nodes that are in sync and have complete files: the one that leaves the shortest gap first, and then the replicas. */
+export async function listChainSources(job: AofArchiveRunContext, start: ChainStart): Promise<ChainSource[]> {
+  const { ctx, action, snapshot } = job;
+  const end = start.since ?? (await readArchiveEnd(job));
+  if (end === -Infinity || start.archivingSince === Infinity) return [];
+  const delays = await ctx.runtime.store.read(REPLICATION_DELAYS_RECORD);
+  const readSource = async (node: RedisNode): Promise<ChainSource[]> => {
+    const location = await readAofLocation(ctx, node, action);
+    const settled = await readSettledAofStatus(ctx, location);
+    const aofStatus = settled ?? (await readAofStatus(ctx, location));
+    if (aofStatus === null) return [];
+    const bases = await listHeldBases(ctx, node.id, aofStatus, settled !== null);
+    // A restore installs a base that was created long before the node had that data.
+    if (settled !== null && end >= start.archivingSince)
+      bases.push(getCurrentBase(settled, Math.floor(settled.base.modifiedAtMs)));
+    const usable = bases
+      .filter(
+        ({ base, notBefore }) => base.name.endsWith(".rdb") && !isFutureTimestamp(notBefore, ctx.clock.now()),
+      )
+      .toSorted((a, b) => a.notBefore - b.notBefore);
+    const chosen = usable.findLast(({ notBefore }) => notBefore <= end - OVERLAP_MS) ?? usable[0];
+    if (chosen === undefined) return [];
+    const from = Math.max(end, chosen.notBefore);
+    const missingMs = from - end + sumDelaysMs(delays, node.id, from, snapshot.observedAt);
+    const notBefore = Math.max(end - OVERLAP_MS, chosen.notBefore);
+    return [{ location, aofStatus, start: { ...chosen, notBefore }, missingMs }];
+  };
+  const nodes = listBackupSourceNodes(snapshot).flatMap((source) =>
+    ctx.topology.redis.nodes.filter(({ id }) => id === source && id !== start.avoidedNode),
+  );
+  // The rewrite reports any problem that all nodes have.
+  const sources = await Promise.all(nodes.map((node) => readSource(node).catch(() => [])));
+  return sources.flat().toSorted((a, b) => a.missingMs - b.missingMs);
 }
 
 /** Returns the last time that this cluster's own chains can restore (Unix ms), or -Infinity if there is none. */
@@ -70,33 +135,10 @@ async function readArchiveEnd({ ctx, store, origin }: AofArchiveRunContext): Pro
   return listRecoveryWindows(chains).at(-1)?.until ?? -Infinity;
 }
 
-/** Lists the complete AOFs of the nodes that are in sync: the shortest gap after `end` first, and then the replicas. */
-async function listExistingFiles(
-  { ctx, action, snapshot }: AofArchiveRunContext,
-  { avoidedNode }: ChainStart,
-  end: number,
-): Promise<{ location: AofLocation; aofStatus: AofStatus }[]> {
-  const readFiles = async (node: RedisNode) => {
-    const location = await readAofLocation(ctx, node, action);
-    const aofStatus = await readSettledAofStatus(ctx, location);
-    return aofStatus?.base.name.endsWith(".rdb") === true ? [{ location, aofStatus }] : [];
-  };
-  const nodes = listBackupSourceNodes(snapshot).flatMap((source) =>
-    ctx.topology.redis.nodes.filter(({ id }) => id === source && id !== avoidedNode),
-  );
-  // The rewrite reports any problem that all nodes have.
-  const files = await Promise.all(nodes.map((node) => readFiles(node).catch(() => [])));
-  const getGapMs = ({ base }: AofStatus) => Math.max(0, base.modifiedAtMs - end);
-  return files.flat().toSorted((a, b) => getGapMs(a.aofStatus) - getGapMs(b.aofStatus));
-}
-
 async function storeChain(
   job: AofArchiveRunContext,
-  location: AofLocation,
-  aofStatus: AofStatus,
-  notBefore: number,
+  { location, aofStatus, start }: Omit<ChainSource, "missingMs">,
 ): Promise<StartedChain> {
-  await job.ctx.runtime.data.unpinFiles(location.node.id, "archive", null);
-  const chain = await createAofChainFromBase(job, location, aofStatus, notBefore);
+  const chain = await createAofChainFromBase(job, location, aofStatus, start);
   return { chain, position: aofStatus.position };
 }

@@ -33,8 +33,13 @@ export interface BackupStoreFile {
  */
 export type BackupFileDeleteOutcome = "deleted" | "hidden";
 
-/** The cluster that owns a file while it is partially written, and the signal that aborts the write. */
-export type BackupStoreWriteOptions = { cluster: string; signal: AbortSignal };
+export interface BackupStoreWriteOptions {
+  /** The cluster that owns the file while it is partially written. */
+  cluster: string;
+  signal: AbortSignal;
+  /** A store that keeps several copies of a file omits one that would leave fewer bytes free on its disk. */
+  reservedBytes?: number;
+}
 
 /**
  * A directory or bucket that holds backups.

@@ -239,7 +239,7 @@ async function sortByFreeSpace(
 async function copyFile(source: HostCopy, to: BackupHost, options: BackupStoreWriteOptions): Promise<void> {
   const { name, version, bytes, host } = source;
   const freeBytes = await to.backups.getFreeBytes();
-  if (freeBytes < bytes + RESERVED_DISK_BYTES)
+  if (freeBytes < bytes + (options.reservedBytes ?? RESERVED_DISK_BYTES))
     throw new VedetteError(`host ${to.name} has only ${prettyBytes(freeBytes)} of free disk space`, {
       next: advise`free up disk space on host ${to.name}, or run ${vedette`backup prune`}`,
     });

@@ -215,7 +215,7 @@ umask 077
 cd "/data/aside-$1" && files=$(find . -type f) || exit 1
 ${DELETE_CURRENT_SCRIPT}
 printf '%s\\n' "$files" | while IFS= read -r file; do
-  case $file in '' | ./held/current/*) continue ;; esac
+  case $file in '' | ./held/current/* | ./held/archive/*) continue ;; esac
   mkdir -p "/data/\${file%/*}" || exit 1
   case $file in *.rdb | ./held/*) ln "$file" "/data/$file" 2>/dev/null && continue ;; esac
   cp "$file" "/data/$file" || exit 1

@@ -1,0 +1,131 @@
+import { text } from "node:stream/consumers";
+import { getErrorCode, VedetteError } from "../../../base/errors.ts";
+import type { NodeId, RedisNode } from "../../../config/topology.ts";
+import type { Context } from "../../../engine/context.ts";
+import { parseInfo } from "../../../redis/info.ts";
+import { getTaskHardLinkDir, type DataFile } from "../../../runtimes/interface/node-data.ts";
+import {
+  findReasonToCloseAofChain,
+  getServerPosition,
+  readAofLocation,
+  type AofLocation,
+  type AofStatus,
+  type ServerPosition,
+} from "./aof-status.ts";
+import { parseIncrementNumber, selectNextIncrementalAofFiles } from "./archive-chain.ts";
+import {
+  listBaseLabels,
+  parseBaseNumber,
+  selectReleasableFiles,
+  type ArchiveProgress,
+  type BaseLabel,
+} from "./release-policy.ts";
+
+// The AOF files that each node holds for the archive. assets/lib/archive-links.sh writes and describes them.
+
+/** The directory of the links, relative to a node's data directory. */
+export const HELD_DIR = getTaskHardLinkDir("archive");
+
+/** A label has a few kilobytes, and more with many replicas or databases. */
+const MAX_LABEL_BYTES = 1024 * 1024;
+
+/** Where a chain starts in the files of a node. */
+export interface ChainBase {
+  base: DataFile;
+  /** The first incremental file after the base; null if there is none yet. */
+  first: string | null;
+  /** The earliest time that the chain may restore (Unix time in ms). */
+  notBefore: number;
+}
+
+/**
+ * Links those of the named AOF files that the node has not linked yet, and lists all held files.
+ *
+ * @throws {VedetteError} if such a file no longer exists
+ */
+export async function holdAofFiles(
+  { runtime: { data } }: Context,
+  { node, dir }: AofLocation,
+  names: readonly string[],
+): Promise<DataFile[]> {
+  const held = await data.list(node.id, HELD_DIR);
+  const missing = names.filter((name) => !held.some((file) => file.name === name));
+  for (const name of missing)
+    await data.pinFile(node.id, "archive", `${dir}/${name}`).catch((cause: unknown) => {
+      throw new VedetteError(
+        `could not hard-link ${name} on ${node.id}, which may have just replaced the file`,
+        {
+          cause,
+          next:
+            getErrorCode(cause) === "ENOENT"
+              ? "wait for the next archive run, which uses the new file"
+              : null,
+        },
+      );
+    });
+  return missing.length === 0 ? held : data.list(node.id, HELD_DIR);
+}
+
+/** Returns the held incremental files up to those of `status`. A full resync may have preceded a later one. */
+export function listHeldIncrements(held: readonly DataFile[], { files }: Pick<AofStatus, "files">): string[] {
+  const last = Math.max(0, ...files.increments.map(parseIncrementNumber));
+  return held
+    .map(({ name }) => name)
+    .filter((name) => parseIncrementNumber(name) > 0 && parseIncrementNumber(name) <= last);
+}
+
+/**
+ * Lists the held base files from which a node's incremental files lead to its present data.
+ *
+ * @param isSettled true if the node is known to append to its current files. They then continue the files of an earlier
+ *   process too, up to the label of the current base.
+ */
+export async function listHeldBases(
+  { runtime: { data } }: Context,
+  node: NodeId,
+  status: AofStatus,
+  isSettled: boolean,
+): Promise<ChainBase[]> {
+  const held = await data.list(node, HELD_DIR);
+  const increments = [...listHeldIncrements(held, status), ...status.files.increments];
+  const currentNumber = parseBaseNumber(status.base.name);
+  const findCompleteBase = ({ base: number, increment, time }: BaseLabel): ChainBase | null => {
+    const base = held.find(({ name }) => parseBaseNumber(name) === number);
+    const first = increments.find((name) => parseIncrementNumber(name) === increment);
+    if (base === undefined || first === undefined || number > currentNumber) return null;
+    const following = selectNextIncrementalAofFiles({ segments: [], first }, increments);
+    return following.at(-1) === status.files.increments.at(-1) ? { base, first, notBefore: time } : null;
+  };
+  const candidates: { start: ChainBase; label: ServerPosition }[] = [];
+  for (const label of listBaseLabels(held)) {
+    const start = findCompleteBase(label);
+    if (start === null) continue;
+    const info = await text(await data.read(node, `${HELD_DIR}/${label.name}`, 0, MAX_LABEL_BYTES));
+    candidates.push({ start, label: getServerPosition(parseInfo(info)) });
+  }
+  const current = candidates.find(({ start }) => isSettled && start.base.name === status.base.name);
+  const ends = current === undefined ? [status] : [status, current.label];
+  const leadsTo = ({ runId, position }: ServerPosition, end: ServerPosition) =>
+    findReasonToCloseAofChain({ node, runId }, position, end) === null;
+  return candidates.filter(({ label }) => ends.some((end) => leadsTo(label, end))).map(({ start }) => start);
+}
+
+/** Releases the files that the archive no longer needs from a node. Makes a node that holds none start to hold them. */
+export async function releaseArchivedFiles(
+  ctx: Context,
+  node: RedisNode,
+  action: string,
+  progress: ArchiveProgress,
+): Promise<void> {
+  const { data } = ctx.runtime;
+  const held = await data.list(node.id, HELD_DIR);
+  if (held.length > 0) return data.unpinFiles(node.id, "archive", selectReleasableFiles(held, progress));
+  // Any link creates the directory, and this one takes no space. A node that is not writing timestamps must hold nothing.
+  const { dir, manifest } = await readAofLocation(ctx, node, action);
+  await data.pinFile(node.id, "archive", `${dir}/${manifest}`);
+}
+
+/** Returns true if a node has used more than half of the disk space in which it may hold files. */
+export async function isLowOnSpace({ runtime }: Pick<Context, "runtime">, node: NodeId): Promise<boolean> {
+  return (await runtime.data.list(node, HELD_DIR)).some(({ name }) => name === "low-on-space");
+}

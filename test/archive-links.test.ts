@@ -1,0 +1,190 @@
+import { spawnSync } from "node:child_process";
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, utimesSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterEach, beforeEach, describe, expect, it } from "vitest";
+import type { Context } from "../src/engine/context.ts";
+import { getServerPosition, type AofStatus } from "../src/features/backup/archive/aof-status.ts";
+import { isLowOnSpace, listHeldBases } from "../src/features/backup/archive/held-files.ts";
+import { parseInfo } from "../src/redis/info.ts";
+import { buildContainerStartEnv } from "../src/render/node-start-env.ts";
+import { LocalNodeDataFileManager } from "../src/runtimes/local/local-data.ts";
+import { getStatePaths } from "../src/state/state-paths.ts";
+import { buildDefaultCluster } from "./support/cluster-builder.ts";
+
+// Runs assets/lib/archive-links.sh against files and INFO replies, and reads the result with held-files.ts.
+
+const { topology } = buildDefaultCluster();
+const [node] = topology.redis.nodes;
+const MB = 1024 * 1024;
+
+let dir: string;
+let ctx: Context;
+beforeEach(() => {
+  dir = mkdtempSync(join(tmpdir(), "vedette-links-"));
+  const layout = { redis: { nodes: [{ id: node.id, dataDir: dir }] } };
+  ctx = {
+    runtime: { data: new LocalNodeDataFileManager(layout, getStatePaths(topology)) },
+  } as unknown as Context;
+  mkdirSync(join(dir, "held/archive"), { recursive: true });
+  writeFileSync(join(dir, "redis.conf"), "aof-timestamp-enabled yes\n");
+});
+afterEach(() => rmSync(dir, { recursive: true }));
+
+const getName = (sequence: number, kind: "base.rdb" | "incr.aof") => `appendonly.aof.${sequence}.${kind}`;
+
+/** Completes an AOF rewrite. Both files have 1 MB. */
+function rewriteAof(sequence: number): void {
+  const aofDir = join(dir, "appendonlydir");
+  const [base, incr] = [getName(sequence, "base.rdb"), getName(sequence, "incr.aof")];
+  rmSync(aofDir, { recursive: true, force: true });
+  mkdirSync(aofDir);
+  for (const name of [base, incr]) {
+    writeFileSync(join(aofDir, name), Buffer.alloc(MB, name));
+    utimesSync(join(aofDir, name), sequence, sequence);
+  }
+  const manifest = `file ${base} seq ${sequence} type b\nfile ${incr} seq ${sequence} type i\n`;
+  writeFileSync(join(aofDir, "appendonly.aof.manifest"), manifest);
+}
+
+/** Returns the INFO of a replica in sync. A full resync raises `received`, but not `offset`. */
+function formatInfo({ runId = "a", received = 100, offset = 100, aofEnabled = 1 } = {}): string {
+  return [
+    `# Server\nrun_id:${runId}\n# Persistence\naof_enabled:${aofEnabled}`,
+    `# Stats\ntotal_net_repl_input_bytes:${received}`,
+    `# Replication\nrole:slave\nmaster_link_status:up\nmaster_replid:1\nslave_read_repl_offset:${offset}\n`,
+  ]
+    .join("\n")
+    .replaceAll("\n", "\r\n");
+}
+
+/** Runs one round of the observer on a disk that has `diskMb` for the AOF and the links. `between` runs during the query. */
+function observe(INFO = formatInfo(), { diskMb = 1000, between = ":" } = {}): void {
+  const script = `set -u
+    node_dir=$1 clean_stop_file=$1/clean-stop saved_stop_file=$1/saved aof_options='' serving_at=0 active_at=0
+    for part in common process node-data file-evidence archive-links; do . "assets/lib/$part.sh"; done
+    sync_directories() { :; }
+    log_message() { :; }
+    df() { echo header; echo "disk 0 0 $((${diskMb * 1024} - $(du -sk "$DATA_DIR" | cut -f1)))"; }
+    link_for_archive; ${between}; info=$INFO; observe_files master; update_archive_links`;
+  const env = {
+    ...buildContainerStartEnv(topology, node),
+    DATA_DIR: dir,
+    CONF: join(dir, "redis.conf"),
+    INFO,
+  };
+  const { status, stderr } = spawnSync("sh", ["-c", script, "sh", dir], {
+    encoding: "utf8",
+    timeout: 60_000,
+    env: { PATH: process.env["PATH"], ...env },
+  });
+  expect({ status, stderr }).toEqual({ status: 0, stderr: "" });
+}
+
+function rewriteAndObserve(sequences: number[], info = formatInfo(), diskMb = 1000): void {
+  for (const sequence of sequences) {
+    rewriteAof(sequence);
+    observe(info, { diskMb });
+  }
+}
+
+const listHeld = (kind: string) =>
+  readdirSync(join(dir, "held/archive"))
+    .filter((name) => name.endsWith(kind))
+    .map((name) => Number(/\d+/.exec(name)?.[0]))
+    .toSorted((a, b) => a - b);
+
+/** Returns the numbers of the bases from which a chain can start, on a node with these files and this INFO. */
+async function listUsableBases(sequence: number, info: string, isSettled = true): Promise<number[]> {
+  const base = { name: getName(sequence, "base.rdb"), bytes: MB, modifiedAtMs: 0 };
+  const files = { base: base.name, increments: [getName(sequence, "incr.aof")] };
+  const status: AofStatus = { ...getServerPosition(parseInfo(info)), files, base, bytes: 2 * MB };
+  const bases = await listHeldBases(ctx, node.id, status, isSettled);
+  return bases.map(({ first }) => Number(/\d+/.exec(first ?? "")?.[0]));
+}
+
+describe("the files that a node holds for the archive", () => {
+  it("outlast rewrites, and each base can start a chain", async () => {
+    rewriteAndObserve([1, 2, 3]);
+    expect([listHeld("incr.aof"), listHeld("base.rdb")]).toEqual([
+      [1, 2, 3],
+      [1, 2, 3],
+    ]);
+    expect(await listUsableBases(3, formatInfo({ received: 900, offset: 900 }))).toEqual([1, 2, 3]);
+  });
+
+  it("start no chain from before a missed file", async () => {
+    rewriteAndObserve([1, 3, 4]);
+    expect(await listUsableBases(4, formatInfo())).toEqual([3, 4]);
+  });
+
+  it("start no chain from before a full resync", async () => {
+    const resynced = formatInfo({ received: 900, offset: 200 });
+    rewriteAndObserve([1, 2]);
+    rewriteAndObserve([3], resynced);
+    expect(await listUsableBases(3, resynced)).toEqual([3]);
+  });
+
+  it("outlast a restart only if the new process appends to the same files", async () => {
+    const restarted = formatInfo({ runId: "b" });
+    rewriteAndObserve([1, 2]);
+    observe(restarted);
+    expect(await listUsableBases(2, restarted)).toEqual([1, 2]);
+    expect(await listUsableBases(2, restarted, false)).toEqual([]);
+    rewriteAndObserve([3], restarted);
+    expect(await listUsableBases(3, restarted)).toEqual([3]);
+  });
+
+  it("get no label if the base changes during the query", () => {
+    rewriteAof(1);
+    const manifest = '"$DATA_DIR"/appendonlydir/*.manifest';
+    observe(formatInfo(), { between: `sed -i 's/1/2/g' ${manifest}` });
+    expect(listHeld(".info")).toEqual([]);
+  });
+
+  it.each([
+    ["the AOF is disabled", () => {}, formatInfo({ aofEnabled: 0 })],
+    [
+      "the AOF is rebuilt",
+      () => writeFileSync(join(dir, "appendonlydir/temp-appendonly.aof.incr"), ""),
+      formatInfo(),
+    ],
+    ["other files have taken their names", () => rewriteAof(2), formatInfo()],
+  ])("are released if %s", (_, prepare, info) => {
+    rewriteAndObserve([1, 2]);
+    prepare();
+    observe(info);
+    expect(readdirSync(join(dir, "held/archive"))).toEqual([]);
+  });
+
+  it("are given up for good once the node writes no timestamps", () => {
+    rewriteAndObserve([1]);
+    writeFileSync(join(dir, "redis.conf"), "aof-timestamp-enabled no\n");
+    rewriteAndObserve([2, 3]);
+    expect(existsSync(join(dir, "held/archive"))).toBe(false);
+  });
+
+  it("lose their bases first on a full disk, then raise a flag, and only then lose the newest writes", async () => {
+    // The AOF leaves 15 MB, of which the links may use half.
+    const getState = async () => [
+      listHeld("base.rdb"),
+      listHeld("incr.aof"),
+      await isLowOnSpace(ctx, node.id),
+    ];
+    rewriteAndObserve([1, 2], formatInfo(), 17);
+    expect(await getState()).toEqual([[1, 2], [1, 2], false]);
+    rewriteAndObserve([3], formatInfo(), 17);
+    expect(await getState()).toEqual([[3], [1, 2, 3], false]);
+    rewriteAndObserve([4, 5], formatInfo(), 17);
+    expect(await getState()).toEqual([[5], [1, 2, 3, 4, 5], true]);
+    rewriteAndObserve([6, 7, 8, 9, 10, 11], formatInfo(), 17);
+    expect(await getState()).toEqual([[11], [1, 2, 3, 4, 5, 6, 7, 11], true]);
+    observe(formatInfo(), { diskMb: 1000, between: "fast_checks_left=1" });
+    expect(await isLowOnSpace(ctx, node.id)).toBe(false);
+  });
+
+  it("leave room for a full resync", () => {
+    rewriteAndObserve([1, 2, 3], formatInfo(), 6.5);
+    expect(listHeld("incr.aof")).toEqual([3]);
+  });
+});
