@@ -53,7 +53,8 @@ export function renderArchiveSummary({
   bytesPerDay,
 }: ArchiveSummary): string {
   // Round down, so that 100% means everything.
-  const formatShare = (ms: number, totalMs: number) => `${Math.floor((1000 * ms) / totalMs) / 10}%`;
+  const formatShare = (ms: number, totalMs: number) =>
+    1000 * ms < totalMs ? "less than 0.1%" : `${Math.floor((1000 * ms) / totalMs) / 10}%`;
   const gaps =
     gapMs === 0
       ? "without a gap"

@@ -31,7 +31,7 @@ it("does not count the time before a young archive as a gap, and expects one bas
 it("counts only the gaps in the retention period, and the growth of the last day", () => {
   const chains = [createChain(0, 10), createChain(20, 50), createChain(56, 66), createChain(66, 72)];
   const summary = summarizeArchive(chains, 2 * DAY_MS, 72 * HOUR_MS);
-  expect(summary).toMatchObject({ restorableMs: 42 * HOUR_MS, gapMs: 6 * HOUR_MS, bytesPerDay: 2_180 });
+  expect(summary).toMatchObject({ restorableMs: 42 * HOUR_MS, gapMs: 6 * HOUR_MS, bytesPerDay: 2_907 });
   expect(renderArchiveSummary(summary)).toContain("87.5% of the retention period of 2d; gaps take 21600 s");
 });
 

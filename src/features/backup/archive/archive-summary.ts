@@ -1,6 +1,6 @@
 import { isFutureTimestamp } from "../../../base/future-timestamp.ts";
 import { DAY_MS } from "../../../base/units.ts";
-import { listRecoveryWindows, type ArchiveChain } from "./archive-chain.ts";
+import { listRecoveryWindows, type ArchiveChain, type RecoveryWindow } from "./archive-chain.ts";
 
 /** A shorter archive says too little about its growth, in ms. */
 const MIN_GROWTH_PERIOD_MS = 30_000;
@@ -24,18 +24,21 @@ export function summarizeArchive(
 ): ArchiveSummary {
   const chains = all.filter(({ until }) => !isFutureTimestamp(until, now));
   const windows = listRecoveryWindows(chains);
-  const clip = (from: number, until: number) => Math.max(0, until - Math.max(from, now - retentionMs));
-  const restorableMs = windows.reduce((sum, { from, until }) => sum + clip(from, until), 0);
-  const [start, end] = [windows[0]?.from ?? now, windows.at(-1)?.until ?? now];
-  const since = Math.max(start, end - DAY_MS);
-  const bytesPerDay = end - since < MIN_GROWTH_PERIOD_MS ? null : estimateDailyBytes(chains, since, end);
-  return { retentionMs, restorableMs, gapMs: clip(start, end) - restorableMs, bytesPerDay };
+  const sumSince = (since: number, ranges: readonly RecoveryWindow[]) =>
+    ranges.reduce((sum, { from, until }) => sum + Math.max(0, until - Math.max(from, since)), 0);
+  const whole = { from: windows[0]?.from ?? now, until: windows.at(-1)?.until ?? now };
+  const restorableMs = sumSince(now - retentionMs, windows);
+  const gapMs = sumSince(now - retentionMs, [whole]) - restorableMs;
+  const since = Math.max(whole.from, whole.until - DAY_MS);
+  const periodMs = sumSince(since, windows);
+  const bytesPerDay = periodMs < MIN_GROWTH_PERIOD_MS ? null : estimateDailyBytes(chains, since, periodMs);
+  return { retentionMs, restorableMs, gapMs, bytesPerDay };
 }
 
-/** Extrapolates the files that were stored in a period to one day, in which the archive stores at least one base. */
-function estimateDailyBytes(chains: readonly ArchiveChain[], since: number, until: number): number {
+/** Extrapolates the files that cover `periodMs` after `since` to one day, in which the archive stores at least one base. */
+function estimateDailyBytes(chains: readonly ArchiveChain[], since: number, periodMs: number): number {
   const toDailyBytes = (files: readonly { bytes: number }[]) =>
-    (files.reduce((sum, { bytes }) => sum + bytes, 0) * DAY_MS) / (until - since);
+    (files.reduce((sum, { bytes }) => sum + bytes, 0) * DAY_MS) / periodMs;
   const segments = chains
     .flatMap((chain) => chain.segments)
     .filter(({ lastTime }) => (lastTime ?? 0) * 1000 > since);
