@@ -129,21 +129,14 @@ export async function archiveAof(
       const spans = listChainWindows(chain);
       const restorableUntil = spans.at(-1)?.until ?? record.restorableUntil;
       const error = restorableUntil === until ? null : `${node} is behind its master`;
-      const isLosingFiles = pass.isLosingFiles ?? false;
-      const state = { node, restorableUntil, error, isLosingFiles, chain: id, position, replacedChains };
       const hasChainChanged =
         newChainReason !== null ||
         pass.hasNewWindow === true ||
         waiting.length < record.replacedChains.length;
-      if (hasChainChanged) {
-        const remaining = await deleteExpiredChains(job, [id, ...replacedChains.map((each) => each.id)]);
-        const gaps = listArchiveGaps(remaining, clock.now());
-        for (const incident of listGapIncidents(topology.backup, gaps, replacedChains, clock.now()))
-          await recordIncident(runtime.store, incident, {
-            kind: "archive-gap",
-            by: "vedette backup archive",
-          });
-      }
+      const gaps = hasChainChanged ? await cleanUpArchive(job, id, replacedChains) : [];
+      // Another node or host may have provided that time.
+      const isLosingFiles = pass.hasMissingFile === true && gaps.some((gap) => gap.until >= from);
+      const state = { node, restorableUntil, error, isLosingFiles, chain: id, position, replacedChains };
       await runtime.store.write(AOF_ARCHIVE_POSITION_RECORD, { ...state, at: clock.now() });
       await releaseOnAllNodes(job, chain, state);
       const [cluster, bytes] = [topology.name, getAofChainBytes(chain)];
@@ -184,9 +177,23 @@ type ArchivePassResult = Pick<AofArchiveRunResult, "addedBytes" | "newChainReaso
   replaced?: ReplacedAofChain;
   /** True if the chain can restore a new time range after a delay. */
   hasNewWindow?: boolean;
-  /** True if files that the node released too early have left a gap. */
-  isLosingFiles?: boolean;
+  /** True if the previous chain ended because its node no longer had the next file. */
+  hasMissingFile?: boolean;
 };
+
+/** Deletes the expired chains, records an incident for each long gap between the others, and returns all gaps. */
+async function cleanUpArchive(
+  job: AofArchiveRunContext,
+  activeId: string,
+  replacedChains: readonly ReplacedAofChain[],
+): Promise<RecoveryWindow[]> {
+  const { topology, runtime, clock } = job.ctx;
+  const remaining = await deleteExpiredChains(job, [activeId, ...replacedChains.map(({ id }) => id)]);
+  const gaps = listArchiveGaps(remaining, clock.now());
+  for (const incident of listGapIncidents(topology.backup, gaps, replacedChains, clock.now()))
+    await recordIncident(runtime.store, incident, { kind: "archive-gap", by: "vedette backup archive" });
+  return gaps;
+}
 
 /** Releases the held files that neither an open chain nor a new one would need. A failure leaves them to the next run. */
 async function releaseOnAllNodes(
@@ -250,8 +257,7 @@ async function runArchivePass(
   await updateAofChainManifest(job.store, updated);
   if (!isComplete) {
     const reason = `${node.id} no longer has the AOF file that continues the chain`;
-    const next = await closeAndRestartChain(job, updated, reason);
-    return { ...next, isLosingFiles: next.chain.from > updated.until + 1_000 };
+    return { ...(await closeAndRestartChain(job, updated, reason)), hasMissingFile: true };
   }
   const gap = await findGapToFill(job, updated, record.restorableUntil ?? active.until);
   if (gap !== null) return switchNode(updated, gap.reason, gap);
