@@ -3,7 +3,10 @@ import { NODE_CONTROL_COMMAND, retryUntilResolved } from "../support/kubernetes-
 import { createClientPods, measureWritesDuring, measureWritesInNodeOutage } from "../support/pod-writer.ts";
 import { useKubernetesCluster } from "../support/shared-kubernetes-cluster.ts";
 
-const VALUES = { config: { backup: { pointInTime: true } } };
+/** With this rewrite size, the writer makes each node rewrite its AOF several times between two archive runs. */
+const VALUES = {
+  config: { backup: { pointInTime: true }, redis: { config: { "auto-aof-rewrite-min-size": "16kb" } } },
+};
 /** Replaces every pod. */
 const UPGRADED = { ...VALUES, podAnnotations: { revision: "2" } };
 
