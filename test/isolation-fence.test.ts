@@ -1,5 +1,8 @@
 import { spawnSync } from "node:child_process";
-import { describe, expect, it } from "vitest";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { describe, expect, it, onTestFinished } from "vitest";
 import { getFenceTiming } from "../src/config/settings/fence-timing.ts";
 import { buildContainerStartEnv, buildNodeRunnerEnv } from "../src/render/node-start-env.ts";
 import { parseTestTopology } from "./support/topology-text.ts";
@@ -238,5 +241,32 @@ describe("lifting the fence", () => {
     expect(listActions({ ...HEALED, lines: { 1500: "confirmed" }, setup: "previous=$FENCE" })).toEqual([
       "fence",
     ]);
+  });
+});
+
+describe("a probe without replies", () => {
+  const row = (port: string, timer: string, retransmits: string) =>
+    `0: 0B004D0A:9C40 0C004D0A:${port} 01 0000000E:00000000 ${timer}:00000014 ${retransmits} 997 0 1\n`;
+  const EVERY_3_S = Array.from({ length: 11 }, (_, index) => 3 * index);
+
+  it.each([
+    ["keeps its connection to a slow server", "n3", row("18EB", "02", "00000000"), [0, 30]],
+    ["ignores packet loss on another port", "n3", row("01BB", "01", "00000003"), [0, 30]],
+    ["reconnects while packets are lost", "n3", row("18EB", "01", "00000003"), EVERY_3_S],
+    ["reconnects while packets cannot be sent", "n3", row("18EB", "04", "00000000"), EVERY_3_S],
+    ["reconnects if the socket table is missing", "n3", null, EVERY_3_S],
+    ["keeps its connection to its own node", "self", row("18EB", "01", "00000003"), [0, 30]],
+  ])("%s", (_, key, table, startSeconds) => {
+    const dir = mkdtempSync(join(tmpdir(), "vedette-net-"));
+    onTestFinished(() => rmSync(dir, { recursive: true }));
+    if (table !== null) writeFileSync(join(dir, "tcp"), table);
+    const script = `set -u
+      proc_net=$1 probe_interval=500
+      . assets/lib/fence-probes.sh
+      stop_probes() { echo "$second"; }
+      run_probe() { :; }
+      for second in $(seq 0 30); do now_ms=$((10000 + second * 1000)); ensure_probe ${key} host 6379 ROLE; done 3>&1`;
+    const { stdout, stderr } = spawnSync("sh", ["-c", script, "sh", dir], { encoding: "utf8" });
+    expect([stdout.trim().split("\n").map(Number), stderr]).toEqual([startSeconds, ""]);
   });
 });

@@ -2,14 +2,14 @@
 # isolated. See docs/decisions/isolation-fence.md.
 #
 # Reads: SENTINELS, REDIS_NODES, ADDRESS, LOCAL_HOST, PORT, MASTER_NAME, MAJORITY, QUORUM, FENCE_DOWN_AFTER,
-#        FENCE_MIN_DOWN_AFTER, now_ms
+#        FENCE_MIN_DOWN_AFTER, now_ms, proc_net
 # Sets:  down_after, probe_interval, fence_not_before (all in ms), sentinel_keys, peer_keys
 #
 # Each probe has a key: `self`, sN for a Sentinel or nN for another data node. Its state is in the variables
 # FIELD_KEY: `pid`, `target`, `started`, `heard` (the time of its last valid reply), and for a Sentinel `due` and
 # `down_after`.
 
-down_after=0 sentinel_keys='' peer_keys=''
+down_after=0 sentinel_keys='' peer_keys='' table_read_at=-3000 retransmitting_ports=''
 
 # run_probe KEY HOST PORT COMMAND: repeats COMMAND every `probe_interval` on one connection, and prints each reply as one
 # line that ends with KEY. Starting a redis-cli for each query would cost far more CPU time, and would be slow on a busy
@@ -42,13 +42,28 @@ stop_probes() {
   done
 }
 
+# is_retransmitting PORT: succeeds if TCP is repeating a packet to this port on any host, or if that is unknown. Reads the
+# socket table at most every 3 s. Column 7 counts the retransmissions, and timer 04 runs if a packet cannot even be sent.
+is_retransmitting() {
+  if [ $((now_ms - table_read_at)) -ge 3000 ]; then
+    table_read_at=$now_ms
+    retransmitting_ports=$(awk '$6 ~ /^04/ || $7 ~ /^0+[1-9A-F]/ { sub(/.*:/, "", $3); print $3 }' "$proc_net"/tcp* 2>/dev/null) ||
+      retransmitting_ports=unknown
+  fi
+  case $retransmitting_ports in '') return 1 ;; unknown | *"$(printf %04X "$1")"*) ;; *) return 1 ;; esac
+}
+
 # ensure_probe KEY HOST PORT COMMAND: starts the probe, which writes to descriptor 3. Restarts it if its settings have
-# changed, or after 3 s without a reply: TCP can take minutes to resume a connection after a partition.
+# changed, or after 3 s without a reply if packets are lost: TCP can take minutes to resume a connection after a partition.
+# Otherwise the server or this host is slow, and a new process and TLS handshake would add to that, so it waits 30 s.
 ensure_probe() {
-  local target started heard
+  local target started heard silence
   target='' started=0 heard=0
   eval "target=\${target_$1:-} started=\${started_$1:-0} heard=\${heard_$1:-0}"
-  [ "$target" != "$2 $3 $probe_interval" ] || [ $((now_ms - (heard > started ? heard : started))) -ge 3000 ] || return 0
+  silence=$((now_ms - (heard > started ? heard : started)))
+  if [ "$target" = "$2 $3 $probe_interval" ] && [ "$silence" -lt 30000 ]; then
+    [ "$silence" -ge 3000 ] && [ "$1" != self ] && is_retransmitting "$3" || return 0
+  fi
   stop_probes "$1"
   run_probe "$@" >&3 2>/dev/null &
   eval "pid_$1=\$! target_$1=\"\$2 \$3 \$probe_interval\" started_$1=\$now_ms"

@@ -336,7 +336,7 @@ watch_files() {
     [ -n "$info" ] || { enable_listener_check; scan_listeners; }
     interval=1
     # shellcheck disable=SC2086 # one argument for each section
-    query_kept_info "$sections" || { is_server_alive || return; info=$(query_self INFO $sections </dev/null); }
+    query_kept_info "$sections" || { is_server_alive || return; info=$(await_self INFO $sections </dev/null); }
     case $info in *aof_enabled:*) is_server_alive || return ;; *) info='' && continue ;; esac
     [ -n "$has_kept_connection" ] || keep_connection
     withdraw_if_diverged

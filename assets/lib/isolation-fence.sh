@@ -121,7 +121,7 @@ set_fence() {
 start_confirmation() {
   confirmation=running
   (
-    if is_master_after_isolation "$(query_self INFO replication)" && ! is_hold_active; then echo confirmed; else echo unconfirmed; fi >&3 &
+    if is_master_after_isolation "$(await_self INFO replication)" && ! is_hold_active; then echo confirmed; else echo unconfirmed; fi >&3 &
   )
 }
 

@@ -120,6 +120,10 @@ query_server() {
 # query_self [COMMAND...]: runs query_server against this node. Call it only in a subshell.
 query_self() { query_server "${LOCAL_HOST:-127.0.0.1}" "$PORT" "$@"; }
 
+# await_self [COMMAND...]: like query_self, but waits up to 30 s. A loop that only watches the server uses it, because each
+# attempt that it gives up costs an overloaded server another TLS handshake. Call it only in a subshell.
+await_self() { query_timeout=30 && query_self "$@"; }
+
 # How long a kept connection lasts, in seconds. That bounds a wait for its reply, and its successor has the current password and
 # certificate.
 KEPT_SECONDS=60

@@ -17,10 +17,10 @@ is_started() {
   case $(query_self PING) in PONG | LOADING* | BUSY* | MASTERDOWN*) ;; *) return 1 ;; esac
 }
 
-# check_ready: succeeds if the node is a master, or a replica in sync that has rewritten its AOF after a start from the
+# check_ready [QUERY_FUNCTION]: succeeds if the node is a master, or a replica in sync that has rewritten its AOF after a start from the
 # RDB file. Sets `ready_info` to the server's reply.
 check_ready() {
-  ready_info=$(query_self INFO replication)
+  ready_info=$("${1:-query_self}" INFO replication)
   case $ready_info in
     *role:master*) ;;
     *master_link_status:up*) [ ! -e "$rdb_start_file" ] || is_aof_complete ;;
@@ -150,7 +150,7 @@ has_archive_moved_on() {
 # watch_server PID: runs check_ready until the Redis process exits, and maintains the file `ready` for Kubernetes.
 # Checks a ready node every 3 s, and otherwise every second. Runs in the background.
 watch_server() {
-  local interval
+  local interval ready_query
   rm -f "$ready_file"
   archive_wait=$ARCHIVE_WAIT
   while kill -0 "$1" 2>/dev/null; do
@@ -159,7 +159,9 @@ watch_server() {
     # shellcheck source=/dev/null
     [ ! -s "$node_dir/start.env" ] || . "$node_dir/start.env"
     follow_tls_files
-    if check_ready && { [ -e "$ready_file" ] || has_archive_moved_on; }; then
+    # A server that hangs must lose its readiness soon. After that, there is no hurry.
+    if [ -e "$ready_file" ]; then ready_query=query_self; else ready_query=await_self; fi
+    if check_ready "$ready_query" && { [ -e "$ready_file" ] || has_archive_moved_on; }; then
       [ -e "$ready_file" ] || true >"$ready_file"
       interval=3
     elif [ -e "$ready_file" ]; then

@@ -16,7 +16,7 @@ read_own_state() {
   scan_listeners
   # Match each field with its leading newline, because one name can be the suffix of another (async_loading).
   info="
-$(query_self INFO)"
+$(await_self INFO)"
   case $info in
     *"
 loading:0"*) remove_files "$starting_file"; finish_load ;;

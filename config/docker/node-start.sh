@@ -124,7 +124,7 @@ remove_files() {
 }
 
 # readStandaloneScript replaces this value with a checksum of the script (src/runtimes/control-plane/package-files.ts).
-script_version=f2400d22e093
+script_version=7c1fe67895e1
 
 # write_heartbeat NAME: touches the file that shows that the background script NAME works, and which version it is. The
 # supervisor reports a file that stops changing (src/features/lifecycle/node-scripts-task.ts). Needs no subprocess and no free
@@ -348,6 +348,10 @@ query_server() {
 
 # query_self [COMMAND...]: runs query_server against this node. Call it only in a subshell.
 query_self() { query_server "${LOCAL_HOST:-127.0.0.1}" "$PORT" "$@"; }
+
+# await_self [COMMAND...]: like query_self, but waits up to 30 s. A loop that only watches the server uses it, because each
+# attempt that it gives up costs an overloaded server another TLS handshake. Call it only in a subshell.
+await_self() { query_timeout=30 && query_self "$@"; }
 
 # How long a kept connection lasts, in seconds. That bounds a wait for its reply, and its successor has the current password and
 # certificate.
@@ -1290,7 +1294,7 @@ watch_files() {
     [ -n "$info" ] || { enable_listener_check; scan_listeners; }
     interval=1
     # shellcheck disable=SC2086 # one argument for each section
-    query_kept_info "$sections" || { is_server_alive || return; info=$(query_self INFO $sections </dev/null); }
+    query_kept_info "$sections" || { is_server_alive || return; info=$(await_self INFO $sections </dev/null); }
     case $info in *aof_enabled:*) is_server_alive || return ;; *) info='' && continue ;; esac
     [ -n "$has_kept_connection" ] || keep_connection
     withdraw_if_diverged
@@ -1941,7 +1945,7 @@ read_own_state() {
   scan_listeners
   # Match each field with its leading newline, because one name can be the suffix of another (async_loading).
   info="
-$(query_self INFO)"
+$(await_self INFO)"
   case $info in
     *"
 loading:0"*) remove_files "$starting_file"; finish_load ;;

@@ -2,7 +2,7 @@ import type { Clock } from "../base/clock.ts";
 import { describeError } from "../base/errors.ts";
 import type { IdleTimeout } from "../base/idle-timeout.ts";
 import type { ConnectionCredentials } from "../redis/access.ts";
-import { connect, type RedisArgument } from "../redis/connection.ts";
+import { connect, connectOrResume, type RedisArgument } from "../redis/connection.ts";
 import type { ConnectionPool } from "../redis/connection-pool.ts";
 import { RedisError } from "../redis/redis-error.ts";
 import { getConnectTarget, type ServerEndpoint } from "../config/topology.ts";
@@ -27,7 +27,11 @@ export interface ObserveOptions {
 }
 
 /** The address of a node or another server, with the name to use for it in error messages. */
-type QueryTarget = ServerEndpoint & { id: string };
+interface QueryTarget extends ServerEndpoint {
+  id: string;
+  /** True for a proxy or a Service. A connection that fails is not kept, because a new one may reach another node. */
+  isForwarded?: boolean;
+}
 
 /** A Redis command followed by its arguments. */
 export type BatchCommand = [string, ...RedisArgument[]];
@@ -85,23 +89,29 @@ async function sendBatch(
     timeoutMs: getRemainingMs(),
     ...(signal && { signal }),
   };
+  const { isForwarded = false } = node;
+  const open = isForwarded ? connect : connectOrResume;
   const { connection, reused } = pool
-    ? await pool.get(connectOptions)
-    : { connection: await connect(connectOptions), reused: false };
+    ? await pool.get(connectOptions, open)
+    : { connection: await open(connectOptions), reused: false };
   const abort = () => connection.abort();
   signal?.addEventListener("abort", abort);
   try {
     const replies = await connection.callPipelined(commands, getRemainingMs());
     const [info] = replies;
-    if (info instanceof RedisError) pool?.drop(connection);
-    if (info instanceof RedisError) return { error: info };
+    if (info instanceof RedisError) {
+      // A new connection would get any other error too, such as BUSY.
+      if (isForwarded || info.kind === "auth" || info.reply === "NOPERM") pool?.drop(connection);
+      return { error: info };
+    }
     const remaining = { ...connectOptions, timeoutMs: getRemainingMs() };
     return {
       replies,
       certificateChain: await readServedCertificateChain(connection, remaining, options.clock.now()),
     };
   } catch (error) {
-    if (error instanceof RedisError && error.kind === "timeout") pool?.markUnresponsive(connection);
+    if (error instanceof RedisError && error.kind === "timeout" && !isForwarded)
+      pool?.markUnresponsive(connection);
     else pool?.drop(connection);
     // The pooled connection was closed, so the node may have restarted since the last observation. Retry on a
     // new connection.

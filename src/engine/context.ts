@@ -6,7 +6,12 @@ import type { OperationKind } from "../cluster/snapshot.ts";
 import { UsageError } from "../base/errors.ts";
 import { advise, APPLY_CONFIG, vedette } from "../base/remedy.ts";
 import type { ConnectionCredentials } from "../redis/access.ts";
-import { connect, withConnection, type RedisConnection, type RedisArgument } from "../redis/connection.ts";
+import {
+  connectOrResume,
+  withConnection,
+  type RedisConnection,
+  type RedisArgument,
+} from "../redis/connection.ts";
 import { ConnectionPool } from "../redis/connection-pool.ts";
 import type { Lease, ExclusiveTask } from "../state/cluster-store.ts";
 import { EXTERNAL_MASTER_RECORD } from "../state/state-records.ts";
@@ -137,7 +142,7 @@ export function connectNode(
   node: ServerEndpoint,
   timeoutMs: number,
 ): Promise<RedisConnection> {
-  return connect({ ...getConnectTarget(node), ...access, timeoutMs });
+  return connectOrResume({ ...getConnectTarget(node), ...access, timeoutMs });
 }
 
 /**
@@ -153,7 +158,7 @@ export async function withNodeConnection<T>(
   const target = typeof node === "string" ? requireNode(ctx.topology, node) : node;
   const options = { ...getConnectTarget(target), ...ctx.access, timeoutMs };
   if (ctx.connections !== undefined) return use((await ctx.connections.get(options)).connection);
-  return withConnection(options, use);
+  return withConnection(options, use, connectOrResume);
 }
 
 /** Sends one command to a node and returns the reply. */

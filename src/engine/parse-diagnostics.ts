@@ -171,3 +171,6 @@ export function parseInfoMetrics(text: string): Record<string, number> {
   }
   return metrics;
 }
+
+/** The `cmd` of a connection in `CLIENT LIST` that has sent no command, not even `AUTH`, such as a probe of a pod. */
+export const NO_COMMAND = "NULL";

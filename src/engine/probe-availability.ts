@@ -78,7 +78,11 @@ async function probeEndpoint(ctx: ObservingContext, endpoint: ClientEndpoint): P
       ? ["SENTINEL", "GET-MASTER-ADDR-BY-NAME", ctx.topology.name]
       : createWriteProbeCommand();
   const response = await queryNodeBatch(
-    { ...endpoint, id: endpoint.kind },
+    {
+      ...endpoint,
+      id: endpoint.kind,
+      isForwarded: endpoint.kind !== "master" && endpoint.kind !== "sentinel",
+    },
     [command],
     createObserveOptions(endpoint.kind === "proxy" ? trustProxyUser(ctx) : ctx),
   );

@@ -1,9 +1,11 @@
 import { Socket } from "node:net";
+import { setImmediate as awaitPendingIo } from "node:timers/promises";
 import { TLSSocket } from "node:tls";
 import { getHeapStatistics } from "node:v8";
 import { Redis } from "ioredis";
 import type { CertificateChain } from "../certificates/certificate-expiry.ts";
 import { parseInfo, type ParsedInfo } from "./info.ts";
+import { LateAttempts } from "./late-attempts.ts";
 import {
   classifyRedisError,
   describeRedisFailure,
@@ -11,7 +13,7 @@ import {
   RedisError,
 } from "./redis-error.ts";
 import { readPeerCertificateChain } from "./peer-certificates.ts";
-import { SocketConnector, type ConnectionTarget } from "./socket-connector.ts";
+import { KEEPALIVE_MS, SocketConnector, type ConnectionTarget } from "./socket-connector.ts";
 import { assertTrustedSocketOwner } from "./socket-owner.ts";
 
 export type RedisArgument = string | number | Buffer;
@@ -100,8 +102,56 @@ const LINGER_MS = 20;
  *
  * @throws `RedisError` on failure, after closing the connection
  */
-export async function connect(options: ConnectOptions): Promise<RedisConnection> {
-  const redis = new Redis({
+export function connect(options: ConnectOptions): Promise<RedisConnection> {
+  return openConnection(options, null);
+}
+
+/**
+ * Like `connect`, but keeps an attempt that times out after the server's host has accepted it. The next call with the same
+ * address and credentials continues it. An overloaded server would otherwise spend its time on handshakes whose callers
+ * have left, and complete none. A kept attempt does not keep the process alive.
+ *
+ * Use `connect` for a proxy or a Service, where a kept attempt may lead to a previous master.
+ */
+export function connectOrResume(options: ConnectOptions): Promise<RedisConnection> {
+  return openConnection(options, getLateAttempts(options));
+}
+
+/** The late attempts by TLS options, and then by all other options that an attempt depends on. */
+const lateAttempts = new WeakMap<object, Map<string, LateAttempts<IoredisConnection>>>();
+const PLAINTEXT = {};
+
+function getLateAttempts(options: ConnectOptions): LateAttempts<IoredisConnection> {
+  const { tls, host, port, via, path, username, password, trustedUids } = options;
+  const key = JSON.stringify([host, port, via, path, username, password, trustedUids]);
+  const byKey = lateAttempts.get(tls ?? PLAINTEXT) ?? new Map<string, LateAttempts<IoredisConnection>>();
+  const attempts = byKey.get(key) ?? new LateAttempts();
+  lateAttempts.set(tls ?? PLAINTEXT, byKey.set(key, attempts));
+  return attempts;
+}
+
+async function openConnection(
+  options: ConnectOptions,
+  late: LateAttempts<IoredisConnection> | null,
+): Promise<RedisConnection> {
+  const connection = late?.take() ?? new IoredisConnection(createClient(options), options);
+  const onAbort = () => connection.close();
+  options.signal?.addEventListener("abort", onAbort);
+  try {
+    await connection.open(options);
+    return connection;
+  } catch (error) {
+    const isTimeout = error instanceof RedisError && error.kind === "timeout";
+    if (late !== null && isTimeout && (await connection.detach())) late.keep(connection);
+    else connection.close();
+    throw error;
+  } finally {
+    options.signal?.removeEventListener("abort", onAbort);
+  }
+}
+
+function createClient(options: ConnectOptions): Redis {
+  return new Redis({
     Connector: class extends SocketConnector {
       constructor() {
         super(options, LINGER_MS);
@@ -109,7 +159,7 @@ export async function connect(options: ConnectOptions): Promise<RedisConnection>
     },
     ...(options.tls && { tls: options.tls }), // Makes ioredis wait for the TLS handshake.
     lazyConnect: true,
-    connectTimeout: options.timeoutMs,
+    connectTimeout: 0, // `open` has the timeout
     enableOfflineQueue: false,
     enableReadyCheck: false,
     autoResubscribe: false,
@@ -122,29 +172,15 @@ export async function connect(options: ConnectOptions): Promise<RedisConnection>
     protocol: 2,
     disableClientInfo: true,
   });
-  const connection = new IoredisConnection(redis, options);
-  const onAbort = () => connection.close();
-  options.signal?.addEventListener("abort", onAbort);
-  try {
-    await connection.open();
-    if (options.background) redis.stream.unref();
-    if (options.password || options.alwaysCheckOwner) await assertTrustedSocketOwner(redis.stream, options);
-    if (options.password) await authenticate(connection, options.password, options.username ?? null);
-    return connection;
-  } catch (error) {
-    connection.close();
-    throw error;
-  } finally {
-    options.signal?.removeEventListener("abort", onAbort);
-  }
 }
 
-/** Opens a connection, passes it to `use`, and closes it afterward, even if `use` throws. */
+/** Opens a connection with `open`, passes it to `use`, and closes it afterward, even if `use` throws. */
 export async function withConnection<T>(
   options: ConnectOptions,
   use: (redis: RedisConnection) => Promise<T>,
+  open = connect,
 ): Promise<T> {
-  const redis = await connect(options);
+  const redis = await open(options);
   try {
     return await use(redis);
   } finally {
@@ -152,20 +188,13 @@ export async function withConnection<T>(
   }
 }
 
-async function authenticate(
-  connection: RedisConnection,
-  password: string,
-  username: string | null,
-): Promise<void> {
-  try {
-    await connection.call("AUTH", ...(username === null ? [] : [username]), password);
-  } catch (error) {
-    // A node without a password rejects `AUTH` but accepts commands. Whether it should require one is checked
-    // elsewhere.
-    const mayBeUnneeded = error instanceof RedisError && error.reply !== "DENIED";
-    if (mayBeUnneeded && /without any password|no password is set/.test(error.message)) return;
-    throw error;
-  }
+/**
+ * Rethrows an error of `AUTH`, unless the node has no password. Such a node rejects `AUTH` but accepts commands. Whether
+ * it should require one is checked elsewhere.
+ */
+function ignoreUnneededPassword(error: unknown): void {
+  const mayBeUnneeded = error instanceof RedisError && error.reply !== "DENIED";
+  if (!mayBeUnneeded || !/without any password|no password is set/.test(error.message)) throw error;
 }
 
 /** Commands whose subcommand is included in error messages. */
@@ -176,9 +205,13 @@ const CONTAINER_COMMANDS = new Set(
 class IoredisConnection implements RedisConnection {
   readonly host: string;
   readonly port: number;
+  readonly startedAt = performance.now();
   private readonly redis: Redis;
-  private readonly timeoutMs: number;
-  private readonly background: boolean;
+  private timeoutMs = 0;
+  private background = false;
+  /** The two steps of `open`, which a second call continues. */
+  private handshake: Promise<void> | null = null;
+  private login: Promise<unknown> | null = null;
   /**
    * The last error event. ioredis emits the cause of a connection failure as an event, and rejects only with
    * "Connection is closed."
@@ -194,8 +227,6 @@ class IoredisConnection implements RedisConnection {
     this.redis = redis;
     this.host = options.host;
     this.port = options.port;
-    this.timeoutMs = options.timeoutMs;
-    this.background = options.background === true;
     this.tls = options.tls;
     this.isHandshaking = options.tls != null;
     this.resetReplySize = limitReplySize(redis);
@@ -204,9 +235,37 @@ class IoredisConnection implements RedisConnection {
     });
   }
 
-  async open(): Promise<void> {
-    await this.awaitWithTimeout(this.timeoutMs, "connecting to", this.redis.connect());
+  /** Connects and authenticates. It may be called again after a timeout, with the same address and credentials. */
+  async open(options: ConnectOptions): Promise<void> {
+    const { timeoutMs, username, password } = options;
+    this.timeoutMs = timeoutMs;
+    this.background = options.background === true;
+    await this.awaitWithTimeout(timeoutMs, "connecting to", (this.handshake ??= this.redis.connect()));
     this.isHandshaking = false;
+    const { stream } = this.redis;
+    if (this.background) stream.unref();
+    else stream.ref();
+    if (this.login === null && (password || options.alwaysCheckOwner))
+      await assertTrustedSocketOwner(stream, options);
+    if (!password) return;
+    this.login ??= this.redis.call("AUTH", ...(username == null ? [] : [username]), password);
+    await this.awaitWithTimeout(timeoutMs, "AUTH", this.login).catch(ignoreUnneededPassword);
+  }
+
+  /**
+   * Lets an attempt that has timed out continue in the background. Returns false if the server's host has not accepted it. A
+   * new attempt then costs the server nothing, and notices sooner than TCP that a partition has ended.
+   */
+  async detach(): Promise<boolean> {
+    await awaitPendingIo(); // after this process has stalled, timers run before sockets are read
+    const { stream } = this.redis;
+    if (!(stream instanceof Socket) || stream.connecting || stream.destroyed) return false;
+    stream.setKeepAlive(true, KEEPALIVE_MS).unref();
+    return true;
+  }
+
+  isClosed(): boolean {
+    return this.redis.stream.destroyed;
   }
 
   getCertificateChain(): CertificateChain | null {

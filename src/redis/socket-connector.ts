@@ -23,6 +23,9 @@ export interface ConnectionTarget {
   tls?: ConnectionOptions | null;
 }
 
+/** The idle time after which TCP checks that the peer of a kept connection still knows it, in ms. Its host may have rebooted. */
+export const KEEPALIVE_MS = 1_000;
+
 const secureContextCache = new WeakMap<ConnectionOptions, SecureContext>();
 
 /**

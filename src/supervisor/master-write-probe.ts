@@ -10,7 +10,8 @@ import {
 import { queryNodeBatch, type BatchCommand } from "../cluster/batch-query.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
 import { START_FENCE_MIN_REPLICAS } from "../config/settings/durability.ts";
-import { connectNode, trustExternalMasterOsUser, type ObservingContext } from "../engine/context.ts";
+import { getConnectTarget } from "../config/topology.ts";
+import { trustExternalMasterOsUser, type ObservingContext } from "../engine/context.ts";
 import {
   createWriteProbeCommand,
   getWriteProbeServer,
@@ -34,7 +35,8 @@ const SEARCH_TIMEOUT_MS = 500;
 export class MasterWriteProbe {
   private readonly command = createWriteProbeCommand();
   private readonly sentinelPool = new ConnectionPool();
-  private master: { id: string; connection: RedisConnection } | null = null;
+  /** The server that was last reported as master, and a pool for the one connection to it. */
+  private master: { server: WriteProbeServer; pool: ConnectionPool } | null = null;
   private wasAccepted = false;
   private isClosed = false;
 
@@ -71,9 +73,11 @@ export class MasterWriteProbe {
     const isCurrent =
       "answer" in target
         ? snapshot.master === null
-        : getWriteProbeServer(this.ctx.topology, target).id === master.id;
+        : getWriteProbeServer(this.ctx.topology, target).id === master.server.id;
     if (!isCurrent) return null;
-    const result = await this.attempt(master.id, snapshot, () => this.write(master.id, master.connection));
+    const result = await this.attempt(master.server, snapshot, (connection) =>
+      this.write(master.server.id, connection),
+    );
     const hasTimedOut = result.cause === "unresponsive";
     return result.ok === true || hasTimedOut ? result : null;
   }
@@ -85,9 +89,7 @@ export class MasterWriteProbe {
       return target.answer;
     }
     const server = getWriteProbeServer(this.ctx.topology, target);
-    if (server.id !== this.master?.id) this.disconnect();
-    return this.attempt(server.id, snapshot, async () => {
-      const connection = this.master?.connection ?? (await this.connect(server, snapshot));
+    return this.attempt(server, snapshot, async (connection) => {
       if (await isFenced(connection)) return createFencedWrites(server.id);
       return this.write(server.id, connection, SEARCH_TIMEOUT_MS);
     });
@@ -109,25 +111,22 @@ export class MasterWriteProbe {
     return { ...snapshot, master: findMajorityMaster(topology, answers) ?? snapshot.master };
   }
 
-  private async connect(server: WriteProbeServer, { externalMaster }: Snapshot): Promise<RedisConnection> {
-    const ctx = externalMaster == null ? this.ctx : await trustExternalMasterOsUser(this.ctx);
-    const connection = await connectNode(ctx, server, SEARCH_TIMEOUT_MS);
-    // A full master may evict clients (`maxmemory-clients`), which would look like an exit. Redis 6 has neither.
-    connection.call("CLIENT", "NO-EVICT", "ON").catch(() => {});
-    this.master = { id: server.id, connection };
-    connection.onClose(() => {
-      if (this.master?.connection !== connection) return;
-      this.master = null;
-      this.onConnectionLost();
-    });
-    if (this.isClosed) this.disconnect();
-    return connection;
+  /** Returns the pool for a server, and closes the connection to any other. */
+  private getPool(server: WriteProbeServer): ConnectionPool {
+    if (server.id !== this.master?.server.id) this.disconnect();
+    this.master ??= { server, pool: new ConnectionPool(() => this.handleLostConnection()) };
+    if (this.isClosed) this.master.pool.close();
+    return this.master.pool;
+  }
+
+  private handleLostConnection(): void {
+    this.master = null;
+    this.onConnectionLost();
   }
 
   private disconnect(): void {
-    const { master } = this;
+    this.master?.pool.close();
     this.master = null;
-    master?.connection.abort();
   }
 
   private async write(
@@ -149,16 +148,25 @@ export class MasterWriteProbe {
   }
 
   private async attempt(
-    id: string,
+    server: WriteProbeServer,
     snapshot: Snapshot,
-    write: () => Promise<WriteAvailability>,
+    write: (connection: RedisConnection) => Promise<WriteAvailability>,
   ): Promise<WriteAvailability> {
+    const { access } = snapshot.externalMaster == null ? this.ctx : await trustExternalMasterOsUser(this.ctx);
+    const pool = this.getPool(server);
+    let connection: RedisConnection | null = null;
     try {
-      return await write();
+      ({ connection } = await pool.get({
+        ...getConnectTarget(server),
+        ...access,
+        timeoutMs: SEARCH_TIMEOUT_MS,
+      }));
+      return await write(connection);
     } catch (error) {
       if (!(error instanceof RedisError)) throw error;
-      if (error.reply === null || error.kind === "auth") this.disconnect();
-      return explainWriteError(snapshot, id, error);
+      if (error.kind !== "timeout" && (error.reply === null || error.kind === "auth")) this.disconnect();
+      if (error.kind === "timeout" && connection !== null) pool.markUnresponsive(connection);
+      return explainWriteError(snapshot, server.id, error);
     }
   }
 }

@@ -37,6 +37,8 @@ export interface WriterTarget {
   stateDir: string;
   /** The `HOST:PORT` of a proxy, to which the clients connect instead. */
   proxy?: string;
+  /** How long a client waits for a connection or a reply, in ms. */
+  timeoutMs?: number;
 }
 
 export function getWriterTarget({
@@ -150,12 +152,13 @@ export class HostWriters {
   }
 
   private async runClient(host: string): Promise<void> {
-    const { masterName, sentinels, replicas, stateDir, proxy = "" } = this.target;
+    const { masterName, sentinels, replicas, stateDir, proxy = "", timeoutMs = 500 } = this.target;
     const env = [
       `PASSWORD_FILE=${stateDir}/secrets/app`,
       `PROXY=${proxy}`,
       `CA_FILE=${stateDir}/tls/ca.crt`,
       `FIRST_NUMBER=${this.runCount++ * NUMBERS_PER_RUN}`,
+      `TIMEOUT_MS=${timeoutMs}`,
       "WAIT_MS=200", // a replica may sync the write to disk first
     ];
     const script = ["--input-type=module", "-e", readFileSync("test/support/sentinel-writer.mjs", "utf8")];

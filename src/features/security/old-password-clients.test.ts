@@ -31,6 +31,7 @@ it("lists the shared user's connections, except those of replicas, Sentinels and
     formatClientLine({ name: "vedette-proxy" }),
     formatClientLine({ name: "vedette-fence" }),
     formatClientLine({ name: "vedette-observer" }),
+    formatClientLine({ cmd: "NULL" }),
     "",
   ].join("\n");
   expect(parseUserConnections("a", text, "default")).toEqual([

@@ -3,7 +3,12 @@ import { isInternalClientName, isSentinelClientName } from "../../config/client-
 import type { AclUser } from "../../config/acl-users.ts";
 import { queryNode, type Context } from "../../engine/context.ts";
 import { resolveAclUserName } from "./password-steps.ts";
-import { parseClientList, parseClientInfo, parseKeyValueReply } from "../../engine/parse-diagnostics.ts";
+import {
+  NO_COMMAND,
+  parseClientList,
+  parseClientInfo,
+  parseKeyValueReply,
+} from "../../engine/parse-diagnostics.ts";
 
 /**
  * A connection that was opened before the password change. Its client may still use the old password when it
@@ -57,9 +62,9 @@ export function isConnectionPossiblyOlderThan(
  */
 export function parseUserConnections(node: NodeId, text: string, user: string): PreRotationConnection[] {
   return parseClientList(text).flatMap(
-    ({ user: clientUser = "", flags = "", name = "", addr = "", age = "" }) => {
+    ({ user: clientUser = "", flags = "", name = "", addr = "", age = "", cmd }) => {
       const isInternal = /[SM]/.test(flags) || isSentinelClientName(name) || isInternalClientName(name);
-      if (clientUser !== user || (user === "default" && isInternal)) return [];
+      if (clientUser !== user || cmd === NO_COMMAND || (user === "default" && isInternal)) return [];
       return [{ node, address: addr, name, ageSeconds: Number(age) }];
     },
   );

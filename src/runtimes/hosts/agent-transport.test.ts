@@ -188,6 +188,24 @@ describe("calls to an agent", () => {
     expect(await api.nodes.inspect()).toEqual([]);
   });
 
+  it("uses the connection of a late observation again, but closes that of a late change", async () => {
+    const sockets: Socket[] = [];
+    const server = createServerOf({ nodes: { inspect: () => [] } });
+    const stalled = createServer({ pauseOnConnect: true }, (socket) => sockets.push(socket));
+    const connection = connect(await listen(stalled));
+    for (let attempt = 0; attempt < 3; attempt += 1)
+      await expect(connection.createProxy(50).nodes.inspect()).rejects.toThrow("timeout after");
+    server.emit("connection", sockets[0]);
+    expect(await connection.createProxy(2_000).nodes.inspect()).toEqual([]);
+    expect(sockets).toHaveLength(1);
+
+    const change = connect((stalled.address() as AddressInfo).port)
+      .createProxy(50)
+      .holds.release("redis-a");
+    await expect(change).rejects.toThrow("timeout after");
+    await once(sockets[1]!.resume(), "end");
+  });
+
   it("fails quick calls without connecting again while a silent host has not answered the probe", async () => {
     let connections = 0;
     const agent = new HostAgent("a", connect(await listen(createServer(() => (connections += 1)))));

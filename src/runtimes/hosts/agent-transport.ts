@@ -15,6 +15,7 @@ import type { Topology } from "../../config/topology.ts";
 import { readText } from "../../state/state-files.ts";
 import type { AgentApi } from "./agent-api.ts";
 import type { AgentCall } from "./agent-methods.ts";
+import { isPolledMethod, LateCalls } from "./late-calls.ts";
 import { restoreError } from "../../base/reported-error.ts";
 import { toErrorJson, type ErrorJson } from "../../base/error-json.ts";
 
@@ -193,6 +194,10 @@ export function createAgentProxy(send: (method: string, args: unknown[]) => Prom
 /** Sends calls to one agent, and reuses its connections. */
 export class AgentConnection {
   private readonly pool: Agent;
+  private readonly lateCalls = new LateCalls(() => {
+    // After a partition, each idle connection would time out in turn.
+    for (const socket of Object.values(this.pool.freeSockets).flat()) socket?.destroy();
+  });
 
   /** @param getLeaseId returns the ID of the lease that this process holds, which every call carries */
   constructor(
@@ -215,18 +220,18 @@ export class AgentConnection {
    * @param silenceTimeoutMs how long the agent may be silent; a call may take any time while the agent responds
    */
   createProxy(silenceTimeoutMs: number): AgentApi {
-    return createAgentProxy((method, args) =>
-      this.call(`/${method.replace(".", "/")}`, args, stretchTimeout(silenceTimeoutMs)),
-    );
+    return createAgentProxy((method, args) => this.call(method, args, stretchTimeout(silenceTimeoutMs)));
   }
 
-  private async call(path: string, args: unknown[], silenceTimeoutMs: number): Promise<unknown> {
+  private async call(method: string, args: unknown[], silenceTimeoutMs: number): Promise<unknown> {
     const { hostName, host, port } = this.endpoint;
     const leaseId = this.getLeaseId();
     const headers = { [HOST_HEADER]: hostName, ...(leaseId !== null && { [LEASE_HEADER]: leaseId }) };
-    const send = () => this.send(path, headers, args, silenceTimeoutMs);
+    const send = () => this.send(method, headers, args, silenceTimeoutMs);
     let reply: CallReply;
     try {
+      if (isPolledMethod(method) && !(await this.lateCalls.waitForEnd(silenceTimeoutMs)))
+        throw createTimeoutError(silenceTimeoutMs);
       const response = await send().catch((error: unknown) => {
         if (!(error instanceof StaleConnectionError)) throw error;
         this.pool.destroy(); // the other idle connections are as old
@@ -252,7 +257,7 @@ export class AgentConnection {
   }
 
   private send(
-    path: string,
+    method: string,
     callHeaders: Record<string, string>,
     args: unknown[],
     silenceTimeoutMs: number,
@@ -269,14 +274,26 @@ export class AgentConnection {
         agent: this.pool,
         host,
         port,
-        path,
+        path: `/${method.replace(".", "/")}`,
         headers,
         method: "POST",
         timeout: silenceTimeoutMs,
       });
       let hasReplied = false;
-      call.once("information", () => (hasReplied = true)).once("response", resolve);
-      call.on("timeout", () => call.destroy(new Error(`timeout after ${silenceTimeoutMs / 1000} s`)));
+      let isWaiting = true;
+      call.once("information", () => (hasReplied = true));
+      call.once("response", (response) => {
+        if (isWaiting) resolve(response);
+        else response.resume();
+        isWaiting = false;
+      });
+      call.on("timeout", () => {
+        const error = createTimeoutError(silenceTimeoutMs);
+        if (!isWaiting || !isPolledMethod(method)) return void call.destroy(error);
+        isWaiting = false;
+        this.lateCalls.keep(call);
+        reject(error);
+      });
       call.on("error", (error) => {
         const isStale =
           call.reusedSocket && !hasReplied && upload === null && getErrorCode(error) === "ECONNRESET";
@@ -290,3 +307,7 @@ export class AgentConnection {
 
 /** An idle connection was reset on its first use, because the agent or its host has restarted since. */
 class StaleConnectionError extends Error {}
+
+function createTimeoutError(timeoutMs: number): Error {
+  return new Error(`timeout after ${timeoutMs / 1000} s`);
+}

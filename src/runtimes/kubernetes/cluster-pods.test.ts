@@ -1,4 +1,6 @@
+import { once } from "node:events";
 import type { IncomingMessage } from "node:http";
+import { createServer, type AddressInfo, type Socket } from "node:net";
 import { PassThrough } from "node:stream";
 import { afterEach, expect, it, vi } from "vitest";
 import { parseTopology } from "../../config/load-topology.ts";
@@ -35,4 +37,22 @@ it("reports each watch event and caches the pod list only until the next one", a
   await watching;
   image = "redis:9";
   expect(await pods.getImage("redis-0")).toBe("redis:9");
+});
+
+it("probes a running server on one connection, and notices its exit", async () => {
+  const { topology } = parseTopology("name: cache\nruntime: kubernetes", "/srv/vedette.yaml", "vedette.yaml");
+  const sockets: Socket[] = [];
+  const server = createServer((socket) => sockets.push(socket.resume())).listen(0, "127.0.0.1");
+  await once(server, "listening");
+  const { port } = server.address() as AddressInfo;
+  const pods = new ClusterPods(topology, "data", {});
+
+  for (let probe = 0; probe < 5; probe++)
+    expect(await pods.isConnectionRefused("127.0.0.1", port)).toBe(false);
+  await expect.poll(() => sockets.length).toBeGreaterThan(0);
+  server.close();
+  for (const socket of sockets) socket.destroy();
+
+  await expect.poll(() => pods.isConnectionRefused("127.0.0.1", port)).toBe(true);
+  expect(sockets).toHaveLength(1);
 });

@@ -13,7 +13,7 @@ import {
 } from "../../render/kubernetes/object-helpers.ts";
 import { POD_NODE } from "../../render/kubernetes/pod-paths.ts";
 import { parseAddressComments, type NodeAddress } from "../shared/node-config/address-rewrite.ts";
-import { probeConnect } from "../../redis/connect-probe.ts";
+import { KeptConnectProbes } from "../../redis/connect-probe.ts";
 import { CONTAINER_LOG_LIMITS } from "../shared/logs/log-mirrors.ts";
 import { MAX_LINE_LENGTH, parseLogLine, type LogLine } from "../shared/logs/log-lines.ts";
 import { KubernetesApi, nullOnHttpStatus, type PodShell } from "./kubernetes-api.ts";
@@ -26,6 +26,7 @@ const LABEL_TIMEOUT_MS = 2_000;
 /** Observes and manages the pods of a cluster's nodes through the Kubernetes API. */
 export class ClusterPods {
   private readonly api: KubernetesApi;
+  private readonly probes: KeptConnectProbes;
 
   /**
    * How often each node's server was observed to exit while its container kept running. The count
@@ -43,9 +44,10 @@ export class ClusterPods {
   constructor(
     private readonly topology: Topology,
     namespace: string,
-    private readonly tls: ConnectionOptions | null = null,
+    tls: ConnectionOptions | null = null,
   ) {
     this.api = new KubernetesApi(namespace);
+    this.probes = new KeptConnectProbes(tls);
   }
 
   getPodName(id: NodeId): string {
@@ -74,7 +76,7 @@ export class ClusterPods {
    * Returns the process status of every node.
    *
    * @param desired whether each node should be running; nodes without an entry should be
-   * @param only if set, the other servers are not probed if they were running last time. A TLS handshake takes milliseconds.
+   * @param only if set, the other servers are not probed if they were running last time. An unreachable one takes the whole timeout.
    */
   async inspect(desired: Record<NodeId, boolean>, only?: NodeId): Promise<NodeProcess[]> {
     const pods = await this.listPods();
@@ -117,11 +119,7 @@ export class ClusterPods {
    * notices only a second or two later. A hung or unreachable server does not refuse connections.
    */
   async isConnectionRefused(host: string, port: number): Promise<boolean> {
-    const mayBeFailingOver = [...this.exitedAt.values()].some(
-      (at) => Math.abs(Date.now() - at) < FAILOVER_MS,
-    );
-    const tls = mayBeFailingOver ? null : this.tls;
-    const error = await probeConnect({ host, port, timeout: CONNECT_PROBE_TIMEOUT_MS }, tls);
+    const error = await this.probes.probe({ host, port, timeout: CONNECT_PROBE_TIMEOUT_MS });
     return getErrorCode(error) === "ECONNREFUSED";
   }
 
@@ -281,12 +279,6 @@ const LOG_READ_TIMEOUT_MS = 2_000;
 const POD_LIST_TTL_MS = 10_000;
 
 const CONNECT_PROBE_TIMEOUT_MS = 300;
-
-/**
- * How long after an exit the probes omit their TLS handshake, in ms. The servers then log errors, but a failover
- * inspects the pods many times, and would wait for the CPU time of the handshakes.
- */
-const FAILOVER_MS = 2_000;
 
 /** How long an exit counts as recent. Kubernetes takes at least a second to restart a container. */
 const RECENT_EXIT_MS = 1_000;

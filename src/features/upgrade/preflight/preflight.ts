@@ -19,7 +19,7 @@ import { isInternalClientName } from "../../../config/client-names.ts";
 import { readReplicationErrorBaseline } from "../../../engine/actions/replication-errors.ts";
 import { withScratchServer } from "../../backup/verification/scratch-server.ts";
 import { SLOW_QUERY_TIMEOUT_MS, withNodeConnection, type Context } from "../../../engine/context.ts";
-import { parseClientList, parseKeyValueReply } from "../../../engine/parse-diagnostics.ts";
+import { NO_COMMAND, parseClientList, parseKeyValueReply } from "../../../engine/parse-diagnostics.ts";
 import { getDatabaseCount, selectDataLoadingSettings } from "../../backup/restore/load-settings.ts";
 import {
   buildPreflightReport,
@@ -193,9 +193,9 @@ async function inspectServer(redis: RedisConnection): Promise<PreflightServerPro
 async function listClients(redis: RedisConnection): Promise<ConnectedClient[]> {
   const ownId = String(await redis.call("CLIENT", "ID"));
   return parseClientList(await redis.call("CLIENT", "LIST")).flatMap(
-    ({ id, flags = "", name = "", addr = "", user = "default" }) => {
+    ({ id, flags = "", name = "", addr = "", user = "default", cmd }) => {
       const isInternal = /[SM]/.test(flags) || /^sentinel-[0-9a-f]+-(?:cmd|pubsub)$/.test(name);
-      if (id === ownId || isInternal || isInternalClientName(name)) return [];
+      if (id === ownId || cmd === NO_COMMAND || isInternal || isInternalClientName(name)) return [];
       return [{ user, host: addr.replace(/:\d+$/, ""), name }];
     },
   );
