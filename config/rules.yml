@@ -188,7 +188,7 @@ groups:
           node: "{{ $labels.instance }}"
         annotations:
           summary: "{{ $labels.instance }} of {{ $labels.cluster }} is not responding"
-          description: One fewer Sentinel is available for the failover quorum. Run `vedette start NODE`, or `vedette restart NODE` if it is frozen, before a second Sentinel fails.
+          description: One fewer Sentinel is available for the failover quorum. Run `vedette status` and follow its advice before a second Sentinel fails.
           runbook_url: http://127.0.0.1:9092/user/runbooks/RedisSentinelDown.md
       - alert: RedisExporterDown
         expr: |-

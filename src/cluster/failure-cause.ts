@@ -90,3 +90,17 @@ export function classifyQueryFailure({ kind, reply, cause }: RedisError): QueryF
   if (kind === "refused" || kind === "closed" || kind === "loading" || reply === "BUSY") return "rejected";
   return NETWORK_ERROR_CODE.test(getErrorCode(cause) ?? "") ? "network" : "inconclusive";
 }
+
+/**
+ * Returns true if a timeout is all that is known against a server. It may then be working under overload, so this never
+ * justifies a restart, or the advice to restart it.
+ */
+export function isOnlyLate({
+  queryFailure,
+  isSuspended,
+}: {
+  queryFailure?: QueryFailure;
+  isSuspended?: true;
+}): boolean {
+  return queryFailure === "timeout" && isSuspended !== true;
+}

@@ -6,6 +6,7 @@ import {
   describeForeignListeners,
 } from "./foreign-listeners.ts";
 import { checkAdoptedMasterUp, isExternalMaster } from "./external-master.ts";
+import { isOnlyLate } from "./failure-cause.ts";
 import { describeFailoverPause } from "./failover-pause.ts";
 import {
   checkAddressMismatch,
@@ -121,7 +122,9 @@ export function checkSentinelsResponsive({ snapshot }: SnapshotWithTopology): Op
     next:
       first.isProcessUnknown === true
         ? `bring host ${snapshot.hostByNode?.get(first.node)} back, then pause again`
-        : advise`run ${vedette`restart ${first.node}`}, then pause again`,
+        : isOnlyLate(first)
+          ? advise`pause again once ${vedette`status`} shows that it responds`
+          : advise`run ${vedette`restart ${first.node}`}, then pause again`,
   };
 }
 

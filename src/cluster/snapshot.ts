@@ -132,6 +132,8 @@ interface ServerStatus extends Address {
   queryFailure?: QueryFailure;
   /** Set if the query timed out while the observer was starved. */
   mayBeSlow?: true;
+  /** Set if the query timed out and the kernel reports the process as stopped, for example by SIGSTOP. */
+  isSuspended?: true;
   logErrors: NodeLogErrors;
   /** True if the server rejected the credentials with `NOAUTH` or `WRONGPASS`. */
   authError: boolean;
@@ -301,8 +303,6 @@ export interface SentinelStatus extends ServerStatus {
    * are normal.
    */
   lastPingReplyMs: number | null;
-  /** The age of this Sentinel's unanswered `PING` to the master, in ms, or 0 if there is none. */
-  pendingPingMs: number | null;
   /**
    * `down-after-milliseconds`: how long a node may be unresponsive before this Sentinel considers it down.
    */

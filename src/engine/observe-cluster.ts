@@ -62,7 +62,7 @@ const NORMAL_FENCE_SECONDS = 3;
  * @param pool keeps connections for the next observation; connecting is half of an observation's cost
  */
 export async function observeCluster(ctx: ObservingContext, pool = ctx.pool): Promise<Snapshot> {
-  const observed = await observeWithoutLogs(ctx, pool);
+  const observed = await addSuspensions(ctx, await observeWithoutLogs(ctx, pool));
   const snapshot = needsDataChoice(observed) ? await addLastWriteTimes(ctx, observed) : observed;
   return addNodeLogErrorsToSnapshot(ctx.runtime, await addAofTruncation(ctx, snapshot));
 }
@@ -165,6 +165,20 @@ async function addLoadProgress(ctx: ObservingContext, snapshot: Snapshot): Promi
       : { ...status, progress };
   };
   return { ...snapshot, nodes: await Promise.all(snapshot.nodes.map(addNodeProgress)) };
+}
+
+/** Adds `isSuspended` to the servers that have timed out, which tells a frozen server from a slow one. */
+async function addSuspensions({ runtime }: ObservingContext, snapshot: Snapshot): Promise<Snapshot> {
+  const addSuspension = async <T extends RedisStatus | SentinelStatus>(status: T): Promise<T> => {
+    if (status.queryFailure !== "timeout" || status.pid === null) return status;
+    const usage = await runtime.processMonitor?.getUsage(status.node).catch(() => null);
+    return usage?.isSuspended === true ? { ...status, isSuspended: true } : status;
+  };
+  const [nodes, sentinels] = await Promise.all([
+    Promise.all(snapshot.nodes.map(addSuspension)),
+    Promise.all(snapshot.sentinels.map(addSuspension)),
+  ]);
+  return { ...snapshot, nodes, sentinels };
 }
 
 /** Adds `lastWriteAt` to the data nodes whose files can be read, so that their data can be compared. */

@@ -51,7 +51,6 @@ describe("SENTINEL replies", () => {
       failoverTimeoutMs: null,
       parallelSyncs: null,
       lastPingReplyMs: null,
-      pendingPingMs: null,
     });
   });
 

@@ -35,8 +35,6 @@ export function parseSentinelMaster(reply: unknown) {
     parallelSyncs: parseInteger(fields.get("parallel-syncs")),
     /** The time since the master last replied to this Sentinel's `PING`, in ms. */
     lastPingReplyMs: parseInteger(fields.get("last-ok-ping-reply")),
-    /** The age of the unanswered `PING` to the master, in ms; 0 if none is pending. */
-    pendingPingMs: parseInteger(fields.get("last-ping-sent")),
   };
 }
 

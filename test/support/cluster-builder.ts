@@ -118,7 +118,6 @@ class ClusterBuilder {
       replicas: [],
       otherSentinels: null,
       lastPingReplyMs: null,
-      pendingPingMs: null,
       downAfterMs: null,
       clients: null,
       maxClients: null,
@@ -394,7 +393,6 @@ class ClusterBuilder {
         .filter((other) => other.node.id !== node.id)
         .map((other) => ({ host: other.node.host, port: other.node.port, up: true, lastPingReplyMs: 400 })),
       lastPingReplyMs: 400,
-      pendingPingMs: 0,
       downAfterMs: this.topology.sentinel.downAfterMs,
       clients: 12,
       maxClients: 10_000,

@@ -96,7 +96,6 @@ function createMasterDefaults() {
     otherSentinels: 2,
     downAfterMs: 5000,
     lastPingReplyMs: null,
-    pendingPingMs: null,
     failoverTimeoutMs: 10_000,
     parallelSyncs: 1,
   };

@@ -21,6 +21,7 @@ import {
   getHostRecoveryHint,
   getNodeExitHint,
   getSafeStartWaitHint,
+  getUnresponsiveHint,
 } from "./remediation-hints.ts";
 import { createMaxClientsFinding } from "./application-load-checks.ts";
 import type { FindingCode } from "../finding-codes/finding-table.ts";
@@ -100,7 +101,11 @@ function createUnreachableFinding(view: SnapshotWithTopology, status: RedisStatu
         ? advise`${vedette`restart ${node}`}; this kills the script, or the server process if the script has already written data`
         : (getHostRecoveryHint(view, status) ??
           getNodeExitHint(view, status) ??
-          advise`${vedette`logs ${node}`}, then ${vedette`restart ${node}`}`),
+          getUnresponsiveHint(
+            view,
+            status,
+            advise`${vedette`logs ${node}`}, then ${vedette`restart ${node}`}`,
+          )),
   });
 }
 
@@ -118,8 +123,11 @@ function createSentinelHungFinding(view: SnapshotWithTopology, status: SentinelS
     action:
       cause === "starting"
         ? vedette`status --watch`
-        : (getHostRecoveryHint(view, status) ??
-          advise`${vedette`logs ${node}`}, then ${vedette`restart ${node}`}`),
+        : getUnresponsiveHint(
+            view,
+            status,
+            advise`${vedette`logs ${node}`}, then ${vedette`restart ${node}`}`,
+          ),
   });
 }
 

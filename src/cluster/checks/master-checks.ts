@@ -27,6 +27,7 @@ import {
   getHostRecoveryHint,
   getNodeExitHint,
   getSafeStartWaitHint,
+  getUnresponsiveHint,
   REMOVED_MASTER_HINT,
 } from "./remediation-hints.ts";
 import { getForcedFailoverCommand } from "./foreign-server-checks.ts";
@@ -245,10 +246,8 @@ function getNodeRecoveryHint(view: SnapshotWithTopology, status: RedisStatus): A
   const { node, state, cause } = status;
   if (cause === "starting") return vedette`status --watch`;
   if (state === "waiting") return getSafeStartWaitHint(view, status);
-  return (
-    getHostRecoveryHint(view, status) ??
-    (state === "unreachable" ? vedette`restart ${node}` : vedette`start ${node}`)
-  );
+  if (state === "unreachable") return getUnresponsiveHint(view, status);
+  return getHostRecoveryHint(view, status) ?? vedette`start ${node}`;
 }
 
 function describeDownState({ state, reason }: RedisStatus): string {
@@ -371,7 +370,7 @@ function checkMinReplicas(view: SnapshotWithTopology): Finding | null {
         ? isManuallyRaised
           ? vedette`doctor --fix`
           : START_PROCESSES
-        : (getHostRecoveryHint(view, hung) ?? vedette`restart ${hung.node}`),
+        : getUnresponsiveHint(view, hung),
   });
 }
 

@@ -20,7 +20,7 @@ import { RUNTIME_TRAITS } from "../../config/runtime-traits.ts";
 import { canSentinelsReplaceMaster } from "../failover-readiness.ts";
 import { listUnreachableHosts, type UnreachableHost } from "../host-status.ts";
 import type { RedisStatus, SentinelStatus } from "../snapshot.ts";
-import { isAtMaxClients } from "../failure-cause.ts";
+import { isAtMaxClients, isOnlyLate } from "../failure-cause.ts";
 import { findRedisNodeConfig, type SnapshotWithTopology } from "../cluster-view.ts";
 import { getHostTargetName } from "../../render/systemd/host-layout.ts";
 import type { LoggedError } from "../node-causes.ts";
@@ -219,13 +219,29 @@ export function getHostRecoveryHint(
 }
 
 /**
+ * Returns the advice for a server that runs but does not respond. Every such finding uses it, so that none advises a
+ * restart after a timeout alone.
+ */
+export function getUnresponsiveHint(
+  view: Pick<SnapshotWithTopology, "topology" | "snapshot">,
+  status: RedisStatus | SentinelStatus,
+  restartHint: Advice = vedette`restart ${status.node}`,
+): Advice {
+  const lateHint = advise`${vedette`logs ${status.node}`}, and check its host for a lack of CPU time or memory, a slow disk or a network fault; a server that is only slow recovers by itself`;
+  return getHostRecoveryHint(view, status) ?? (isOnlyLate(status) ? lateHint : restartHint);
+}
+
+/**
  * Returns the commands that restore the quorum: one for each Sentinel that hangs or whose host needs attention, or
- * `vedette up` if there is none.
+ * `vedette up` if there is none. Sentinels that are only late share one.
  */
 export function getQuorumHint(view: SnapshotWithTopology): Advice {
-  const hints = view.snapshot.sentinels
-    .filter(({ up }) => !up)
-    .map((each) => getHostRecoveryHint(view, each) ?? (isHung(each) ? vedette`restart ${each.node}` : null))
+  const down = view.snapshot.sentinels.filter(({ up }) => !up);
+  const late = down.filter(
+    (each) => isOnlyLate(each) && getHostRecoveryHint(view, each) === null && isHung(each),
+  );
+  const hints = [...down.filter((each) => !late.includes(each)), ...late.slice(0, 1)]
+    .map((each) => (isHung(each) ? getUnresponsiveHint(view, each) : getHostRecoveryHint(view, each)))
     .filter((hint) => hint !== null);
   return hints.length === 0 ? START_PROCESSES : joinAdvice(hints, ", then ");
 }

@@ -123,8 +123,8 @@ function checkTilt(
 }
 
 /**
- * Reports a Sentinel that considers a node down although Vedette can reach it. Typical causes are wrong
- * credentials or an address that the Sentinel cannot reach.
+ * Reports a Sentinel that considers a node down although Vedette can reach it. Typical causes are an
+ * overloaded host, wrong credentials or an address that the Sentinel cannot reach.
  */
 function checkFalseDownFlags(view: SnapshotWithTopology, sentinel: SentinelStatus): Finding | null {
   const { snapshot, topology, isFailingOver } = view;
@@ -142,7 +142,7 @@ function checkFalseDownFlags(view: SnapshotWithTopology, sentinel: SentinelStatu
   if (flaggedDown.length === 0) return null;
   return createFinding("SENTINEL_SEES_DOWN", "warning", sentinel.node, {
     message: `${sentinel.node} considers ${formatList(flaggedDown.map((node) => node.node))} down, but Vedette's own health check succeeds`,
-    action: advise`${vedette`logs ${sentinel.node}`}; if this persists, run ${vedette`restart ${sentinel.node}`}`,
+    action: advise`${vedette`logs ${sentinel.node}`}; if this persists, check the load of both hosts and the network between them`,
   });
 }
 
@@ -285,8 +285,6 @@ function describeDifference(name: string, actual: number | null, expected: numbe
  * the jump, so a restart is not worthwhile.
  */
 const TOLERATED_CLOCK_JUMP_MS = 10_000;
-/** Sentinel's default ping period (ms). */
-const DEFAULT_PING_PERIOD_MS = 1_000;
 
 /**
  * Returns how far a Sentinel's clock was set back since it last received a reply, in ms, or 0 for no jump or
@@ -306,17 +304,11 @@ function getClockSetBackMs({ up, lastPingReplyMs, peers }: SentinelStatus): numb
 }
 
 /**
- * Returns true if a Sentinel has stopped sending PINGs because its clock was set back.
- *
- * A reply that was in flight during the jump gets the new time, so only the Sentinel's own last PING lies in
- * the future. That case shows as a long time since the last reply with no PING pending.
+ * Returns true if a Sentinel reports a reply from the future. A long time without a reply is no evidence, because a
+ * Sentinel that lacks CPU time reports the same.
  */
 export function isSentinelClockSetBack(sentinel: SentinelStatus): boolean {
-  const { up, lastPingReplyMs, pendingPingMs, flags, periods } = sentinel;
-  const idleMs = TOLERATED_CLOCK_JUMP_MS + 2 * (periods?.ping ?? DEFAULT_PING_PERIOD_MS);
-  const hasStoppedPinging =
-    pendingPingMs === 0 && (lastPingReplyMs ?? 0) > idleMs && !flags.includes("disconnected");
-  return up && (getClockSetBackMs(sentinel) > 0 || hasStoppedPinging);
+  return getClockSetBackMs(sentinel) > 0;
 }
 
 /**
@@ -325,11 +317,9 @@ export function isSentinelClockSetBack(sentinel: SentinelStatus): boolean {
  */
 export function checkSentinelClocks({ reachableSentinels, snapshot }: SnapshotWithTopology): Finding[] {
   return reachableSentinels.filter(isSentinelClockSetBack).map((sentinel) => {
-    const jumpMs = getClockSetBackMs(sentinel);
-    const amountText = jumpMs === 0 ? "" : ` by ${prettyMs(jumpMs, { unitCount: 2 })}`;
     const willBeRestarted = snapshot.supervisor.running && snapshot.pause === null;
     return createFinding("SENTINEL_CLOCK_SET_BACK", "error", sentinel.node, {
-      message: `the clock of ${sentinel.node} was set back${amountText}: until the clock catches up, this Sentinel sends no PINGs and cannot detect a hung master`,
+      message: `the clock of ${sentinel.node} was set back by ${prettyMs(getClockSetBackMs(sentinel), { unitCount: 2 })}: until the clock catches up, this Sentinel sends no PINGs and cannot detect a hung master`,
       action: willBeRestarted
         ? advise`${vedette`status --watch`}; the supervisor will restart this Sentinel`
         : vedette`restart ${sentinel.node}`,

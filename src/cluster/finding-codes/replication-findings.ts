@@ -30,7 +30,7 @@ export const REPLICATION_FINDINGS = {
     meaning:
       "The master is not running, does not respond, or is waiting to start. The message says whether a failover will follow.",
     action:
-      "Follow the failover with `vedette status --watch`. If no failover is possible, run `vedette start NODE` for a stopped master, or `vedette restart NODE` for a frozen one. If the master is an adopted server that is permanently stopped, run `vedette adopt --commit`.",
+      "Follow the failover with `vedette status --watch`. If no failover is possible, run `vedette start NODE` for a stopped master. For one that times out, see `NODE_UNREACHABLE`. If the master is an adopted server that is permanently stopped, run `vedette adopt --commit`.",
   },
   MASTER_IS_REPLICA: {
     rank: 130,
@@ -94,7 +94,7 @@ export const REPLICATION_FINDINGS = {
     meaning:
       "The master has fewer healthy replicas than `min-replicas-to-write` requires, and rejects every write with `NOREPLICAS`.",
     action:
-      "Run `vedette up` to start missing replicas, or `vedette restart NODE` for a frozen one. If the setting was raised manually, run `vedette doctor --fix`.",
+      "Run `vedette up` to start missing replicas. For one that times out, see `NODE_UNREACHABLE`. If the setting was raised manually, run `vedette doctor --fix`.",
   },
   NO_WRITE_FENCE: {
     rank: 1300,
@@ -145,7 +145,8 @@ export const REPLICATION_FINDINGS = {
     risk: RISK_REDUCED_REDUNDANCY,
     meaning:
       "A data node other than the master does not respond, because it is frozen, overloaded or running a long script. The finding is a warning while the process is still starting.",
-    action: "Run `vedette logs NODE`, then `vedette restart NODE`.",
+    action:
+      "Run `vedette logs NODE`. After a timeout, check the load of its host first, because a restart would add to it. Run `vedette restart NODE` only if its process is suspended, runs an endless script, or stays silent on an idle host.",
   },
   NODE_WAITING: {
     rank: 290,

@@ -29,7 +29,8 @@ export const SENTINEL_FINDINGS = {
     severities: ["warning"],
     risk: "losing another Sentinel may make failover impossible",
     meaning: "A Sentinel is not running or does not respond.",
-    action: "Run `vedette up` to start it, or `vedette restart NODE` if it is frozen.",
+    action:
+      "Run `vedette up` to start it. If it runs but times out, check the load of its host first. Run `vedette restart NODE` only if its process is suspended, or stays silent on an idle host.",
   },
   SENTINEL_NOT_MONITORING: {
     rank: 510,
@@ -81,7 +82,8 @@ export const SENTINEL_FINDINGS = {
     risk: "a failover may start although the node is healthy",
     meaning:
       "A Sentinel considers a node down although Vedette can reach it. Typical causes are wrong credentials and an address that the Sentinel cannot reach.",
-    action: "Run `vedette logs NODE` for the Sentinel. If the finding persists, run `vedette restart NODE`.",
+    action:
+      "Run `vedette logs NODE` for the Sentinel. If the finding persists, check the load of both hosts and the network between them.",
   },
   SENTINEL_MISSES_REPLICA: {
     rank: 560,

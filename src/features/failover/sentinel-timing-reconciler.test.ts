@@ -16,12 +16,7 @@ it("selects one Sentinel whose clock was set back, unless another is down or the
   expect(findSetBackNode((it) => it.sentinels(3))).toBeNull();
   expect(findSetBackNode((it) => it.sentinels(1).sentinels(2, CLOCK_SET_BACK))).toBe("redis-sentinel-2");
   expect(
-    findSetBackNode((it) => it.sentinels(2).sentinel("sends no PINGs", { lastPingReplyMs: 60_000 })),
-  ).toBe("sends no PINGs");
-  expect(
-    findSetBackNode((it) =>
-      it.sentinels(2).sentinel("asked", { lastPingReplyMs: 60_000, pendingPingMs: 59_000 }),
-    ),
+    findSetBackNode((it) => it.sentinels(2).sentinel("starved", { lastPingReplyMs: 60_000 })),
   ).toBeNull();
   const peers = [{ host: "10.0.0.2", port: 26379, up: true, ...CLOCK_SET_BACK }];
   expect(
@@ -47,7 +42,6 @@ it("restarts a Sentinel whose clock was set back only from its own host", async 
     };
     const ctx = { topology: { ...topology, localHost }, runtime, report: () => {} } as unknown as Context;
     const reconciler = new SentinelTimingReconciler(ctx);
-    await reconciler.restartIfClockSetBack({ ...snapshot, sentinels });
     await reconciler.restartIfClockSetBack({ ...snapshot, sentinels });
   }
   expect(restarts).toEqual(["redis-sentinel-b by b"]);

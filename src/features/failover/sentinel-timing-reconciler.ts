@@ -53,11 +53,6 @@ export function findSentinelWithClockSetBack({ sentinels, pause }: Snapshot): Se
 export class SentinelTimingReconciler {
   /** Sentinels whose error has been reported, so that it is not repeated at every observation. */
   private readonly failing = new Set<NodeId>();
-  /**
-   * The Sentinel whose clock appeared set back in the last observation. A second observation must confirm it,
-   * because a Sentinel that was frozen looks the same until its next PING.
-   */
-  private suspectedSentinel: NodeId | null = null;
 
   constructor(private readonly ctx: ObservingContext) {}
 
@@ -75,9 +70,7 @@ export class SentinelTimingReconciler {
   async restartIfClockSetBack(snapshot: Snapshot): Promise<void> {
     const { topology } = this.ctx;
     const suspect = findSentinelWithClockSetBack(snapshot);
-    const isConfirmed = suspect !== null && suspect.node === this.suspectedSentinel;
-    this.suspectedSentinel = suspect?.node ?? null;
-    if (isConfirmed && isOnLocalHost(topology, findNode(topology, suspect.node) ?? {}))
+    if (suspect !== null && isOnLocalHost(topology, findNode(topology, suspect.node) ?? {}))
       await this.restart(suspect);
   }
 

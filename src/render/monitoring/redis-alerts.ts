@@ -103,7 +103,7 @@ export const REDIS_ALERTS: Record<Extract<AlertName, `Redis${string}`>, AlertTem
       `redis:node_up{job="redis-sentinel"} == 0\nunless on (cluster, instance) ${STOPPED_NODES_EXPR}`,
     summary: "{{ $labels.instance }} of {{ $labels.cluster }} is not responding",
     description:
-      "One fewer Sentinel is available for the failover quorum. Run `vedette start NODE`, or `vedette restart NODE` if it is frozen, before a second Sentinel fails.",
+      "One fewer Sentinel is available for the failover quorum. Run `vedette status` and follow its advice before a second Sentinel fails.",
     nodeLabel: "instance",
   },
   RedisExporterDown: {

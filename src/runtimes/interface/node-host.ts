@@ -48,6 +48,8 @@ export interface ProcessUsage {
    * example on disk I/O.
    */
   isRunnable: boolean;
+  /** True if a signal or a debugger has stopped the process. */
+  isSuspended: boolean;
   /** The CPU time of its main thread since the start, in ms. It stays 0 if the kernel does not report it. */
   cpuMs: number;
   /** The resident set size. */

@@ -19,6 +19,7 @@ export interface UnresponsiveState {
   since: number;
   cpuMs: number;
   memoryBytes: number;
+  lateReplies: number;
 }
 
 /** Returns true if a node does not reply and shows no progress. */
@@ -30,6 +31,8 @@ export function isUnresponsive({ state, progress }: RedisStatus): boolean {
 interface ProcessObservation {
   pid: number | null;
   usage: { isRunnable: boolean; cpuMs: number; memoryBytes: number } | null;
+  /** How often the node has answered after a timeout. */
+  lateReplies: number;
   /** Monotonic ms. */
   now: number;
 }
@@ -42,17 +45,19 @@ interface ProcessObservation {
 export function decideStuckNode(
   { sentinel }: Topology,
   known: UnresponsiveState | undefined,
-  { pid, usage, now }: ProcessObservation,
+  { pid, usage, lateReplies, now }: ProcessObservation,
 ): { state: UnresponsiveState | null; isStuck: boolean } {
   if (pid === null || !usage?.isRunnable) return { state: null, isStuck: false };
   const restarted = {
-    state: { pid, since: now, cpuMs: usage.cpuMs, memoryBytes: usage.memoryBytes },
+    state: { pid, since: now, cpuMs: usage.cpuMs, memoryBytes: usage.memoryBytes, lateReplies },
     isStuck: false,
   };
   // A node that releases memory is flushing its data, which will finish. Small keys free no page until the
   // end (5 GB: none in 34 s), but a replica that flushes for a full resync has the RDB file open and
   // reports `progress`.
   if (known?.pid !== pid || known.memoryBytes - usage.memoryBytes > MIN_MEMORY_DROP_BYTES) return restarted;
+  // A node that is flooded with clients misses every timeout, but still answers.
+  if (lateReplies !== known.lateReplies) return restarted;
   const limitMs = GRACE_PERIOD_MS + sentinel.downAfterMs + 2 * sentinel.failoverTimeoutMs;
   const elapsedMs = now - known.since;
   if (elapsedMs <= limitMs) return { state: known, isStuck: false };

@@ -16,12 +16,14 @@ async function observeForOneMinute(
     localHost = "a",
     isLeaseFree = true,
     currentPid = 7,
+    replyEverySeconds = Infinity,
   }: {
     appendOnly?: boolean;
     snapshot?: Partial<Snapshot>;
     localHost?: string;
     isLeaseFree?: boolean;
     currentPid?: number;
+    replyEverySeconds?: number;
   } = {},
 ): Promise<string[]> {
   let second = 0;
@@ -31,7 +33,7 @@ async function observeForOneMinute(
     clock: { monotonic: () => second * 1000, now: () => 0 },
     topology: {
       localHost,
-      redis: { nodes: [{ id: "redis-master", hostName: "a" }] },
+      redis: { nodes: [{ id: "redis-master", hostName: "a", connectAddress: {} }] },
       sentinel: { nodes: [], downAfterMs: 5_000, failoverTimeoutMs: 10_000 },
     },
     runtime: {
@@ -44,6 +46,7 @@ async function observeForOneMinute(
       processMonitor: { getUsage: async () => usage(second) && { cpuMs: second * 900, ...usage(second) } },
       control: { injectFault: async (node: string) => void killedNodes.push(node) },
     },
+    pool: { countLateReplies: () => Math.floor(second / replyEverySeconds) },
     report: () => {},
   } as unknown as Context;
   const killer = new StuckNodeKiller(ctx, async () => {});
@@ -97,6 +100,7 @@ it("spares a node that has the only copy of the data, and all nodes during an op
 });
 
 it.each([
+  ["still replies, although always too late", { replyEverySeconds: 10 }],
   ["runs on another host", { localHost: "b" }],
   ["is locked by another process", { isLeaseFree: false }],
   ["has restarted since the observation", { currentPid: 8 }],

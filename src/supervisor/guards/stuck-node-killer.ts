@@ -1,8 +1,8 @@
 import { getActiveOperation } from "../../cluster/cluster-view.ts";
 import type { RedisStatus, Snapshot } from "../../cluster/snapshot.ts";
-import { tryWithRepairLease, type Context } from "../../engine/context.ts";
+import { requireNode, tryWithRepairLease, type Context } from "../../engine/context.ts";
 import { inspectLocalNodes } from "../../runtimes/interface/node-host.ts";
-import { findNode, isOnLocalHost, type NodeId } from "../../config/topology.ts";
+import { findNode, getConnectTarget, isOnLocalHost, type NodeId } from "../../config/topology.ts";
 import { runTaskOnNodesConcurrently, type SupervisorTask } from "../../engine/supervisor-task.ts";
 import {
   decideStuckNode,
@@ -59,7 +59,9 @@ export class StuckNodeKiller implements SupervisorTask {
   private async isStuck(status: RedisStatus): Promise<boolean> {
     const { node, pid } = status;
     const usage = isUnresponsive(status) ? await this.ctx.runtime.processMonitor?.getUsage(node) : null;
-    const observation = { pid, usage: usage ?? null, now: this.ctx.clock.monotonic() };
+    const lateReplies =
+      this.ctx.pool?.countLateReplies(getConnectTarget(requireNode(this.ctx.topology, node))) ?? 0;
+    const observation = { pid, usage: usage ?? null, lateReplies, now: this.ctx.clock.monotonic() };
     const { state, isStuck } = decideStuckNode(this.ctx.topology, this.unresponsive.get(node), observation);
     if (state === null) this.unresponsive.delete(node);
     else this.unresponsive.set(node, state);

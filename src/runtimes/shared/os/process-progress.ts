@@ -50,7 +50,12 @@ export function readProcessUsage(pid: number): ProcessUsage | null {
   if (status === null) return null;
   const kilobytes = Number(/^VmRSS:\s+(\d+) kB$/m.exec(status)?.[1] ?? 0);
   const cpuMs = readSchedulerTimes(pid)?.runningMs ?? 0;
-  return { isRunnable: /^State:\s*R/m.test(status), cpuMs, memoryBytes: kilobytes * 1024 };
+  return {
+    isRunnable: /^State:\s*R/m.test(status),
+    isSuspended: /^State:\s*[Tt]/m.test(status),
+    cpuMs,
+    memoryBytes: kilobytes * 1024,
+  };
 }
 
 /**
