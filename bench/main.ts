@@ -14,6 +14,7 @@ import { benchFrameworks } from "./frameworks.ts";
 import { meetsTargets, type Measurement } from "./measurement.ts";
 import { benchKubernetes } from "./kubernetes.ts";
 import { benchHosts } from "./hosts.ts";
+import { benchStarvedHosts } from "./hosts-starved.ts";
 import {
   benchFalseFailovers,
   benchHostLoss,
@@ -25,6 +26,7 @@ import { benchConfigDryRun } from "./config-dry-run.ts";
 import { renderResultsTable } from "./results-table.ts";
 import { benchMonitoring } from "./monitoring.ts";
 import { benchRollingOperations } from "./rolling.ts";
+import { benchReconnectStorm } from "./reconnect-storm.ts";
 import { benchScale } from "./scale.ts";
 import { renderScaleChart, type SavedResults } from "./scale-chart.ts";
 import { getInstalledServer } from "./unmanaged-cluster.ts";
@@ -64,6 +66,7 @@ const BENCHMARKS: Record<string, (bench: BenchContext) => Promise<Measurement[]>
   console: benchConsole,
   backup: benchBackup,
   tls: benchTls,
+  "reconnect-storm": benchReconnectStorm,
   "large-data": benchLargeData,
   workload: benchWorkload,
   scale: benchScale,
@@ -73,6 +76,7 @@ const BENCHMARKS: Record<string, (bench: BenchContext) => Promise<Measurement[]>
   "hosts-crash": benchHostsCrash,
   "hosts-switchover": benchHostsSwitchover,
   "hosts-loss": benchHostLoss,
+  "hosts-starved": benchStarvedHosts,
   "hosts-false-failovers": benchFalseFailovers,
 };
 /**

@@ -47,15 +47,17 @@ export class ManagedCluster {
     redisConfig: Record<string, string> = {},
     extraConfig = "",
     replicas = REDIS_NODE_COUNT - 1,
+    downAfter?: string,
   ): Promise<ManagedCluster> {
     const ports = await reservePorts(PORTS_PER_CLUSTER, Date.now());
     const dir = scratch.createTempDir();
     const config = JSON.stringify(redisConfig);
     const disabledKeys = ["monitoring", "console"].filter((key) => !extraConfig.includes(`${key}:`));
     const extraYaml = `${disabledKeys.map((key) => `${key}: off\n`).join("")}${extraConfig}`;
+    const sentinel = JSON.stringify({ port: ports.first + REDIS_NODE_COUNT, downAfter });
     writeFileSync(
       join(dir, "vedette.yaml"),
-      `redis: { port: ${ports.first}, replicas: ${replicas}, config: ${config} }\nsentinel: { port: ${ports.first + REDIS_NODE_COUNT} }\n${extraYaml}`,
+      `redis: { port: ${ports.first}, replicas: ${replicas}, config: ${config} }\nsentinel: ${sentinel}\n${extraYaml}`,
     );
     const { topology } = loadTopology(join(dir, "vedette.yaml"), dir);
     await ensureSecrets(topology, Date.now());

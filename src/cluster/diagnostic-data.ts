@@ -106,6 +106,8 @@ export interface NodeDiagnostics {
   metrics: Record<string, number>;
   /** Per-second rates between two samples. Null if the node restarted or stopped replying in between. */
   rates: NodeActivityRates | null;
+  /** The CPU time of a new TLS connection, in ms. Measured only if the node has many clients and does not limit handshakes. */
+  handshakeMs: number | null;
   /** The slow log, newest first. */
   slowLog: SlowCommand[];
   bigKeys: { sampled: number; found: BigKey[] } | null;

@@ -33,6 +33,7 @@ export function createNodeDiagnostics(
     },
     metrics: { repl_backlog_size: 64 * 2 ** 20 },
     rates: { seconds: 1, connections: 0, evicted: 0, readOnlyErrors: 0, writtenBytes: 14 },
+    handshakeMs: null,
     slowLog: [],
     bigKeys: { sampled: 10, found: [] },
     jobQueues: null,

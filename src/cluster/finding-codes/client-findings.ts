@@ -71,6 +71,16 @@ export const CLIENT_FINDINGS = {
     meaning: "Clients open 20 or more connections per second to a node.",
     action: "Use persistent connections or a connection pool.",
   },
+  RECONNECT_STORM: {
+    rank: 1115,
+    reportedBy: "doctor",
+    severities: ["warning"],
+    risk: "one failover can cause further ones, which stop writes for longer and can lose some",
+    meaning:
+      "The TLS handshakes of the master's clients take longer than `sentinel.downAfter`, by the measured cost of one. All clients reconnect after a failover, and Redis before 7.4 does not answer the Sentinels meanwhile.",
+    action:
+      "Upgrade to Redis 7.4 or Valkey 8, or later. Until then, raise `sentinel.downAfter` to the value that the finding names, and run `vedette up`.",
+  },
   SLOW_COMMANDS: {
     rank: 1120,
     reportedBy: "doctor",

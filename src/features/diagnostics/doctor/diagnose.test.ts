@@ -350,6 +350,15 @@ describe("load checks", () => {
     expect(summarizeDiagnoses({ master: withSlowCommand(2_600, 4_000_000) })).toEqual([]);
   });
 
+  it("warns if the handshakes of the master's clients take longer than down-after", () => {
+    const withClients = (count: number) => ({ handshakeMs: 10, metrics: { connected_clients: count } });
+    expect(summarizeDiagnoses({ master: withClients(1_500) })).toEqual([
+      "warning RECONNECT_STORM redis-master",
+    ]);
+    expect(summarizeDiagnoses({ master: withClients(400), replica: withClients(1_500) })).toEqual([]);
+    expect(summarizeDiagnoses({ master: { ...withClients(1_500), handshakeMs: null } })).toEqual([]);
+  });
+
   it("reports big keys and connection churn", () => {
     const found = [{ database: 0, key: "cart", bytes: 11 * MB }];
     expect(summarizeDiagnoses({ replica: { bigKeys: { sampled: 10, found } } })).toEqual([

@@ -1,4 +1,4 @@
-import { advise, vedette } from "../../../base/remedy.ts";
+import { advise, APPLY_CONFIG, CONFIG_FILE, setting, vedette } from "../../../base/remedy.ts";
 import {
   createDoctorFinding,
   type DoctorContext,
@@ -14,12 +14,15 @@ const BIG_KEY_BYTES = 10 * 2 ** 20;
 /** A rate of new connections per second that indicates clients without a connection pool. */
 const CHURN_CONNECTIONS_PER_SECOND = 20;
 
-/** Checks each node for slow commands, big keys and connection churn. */
+/** Checks each node for slow commands, big keys, connection churn and too many TLS clients. */
 export function diagnoseClientLoad(ctx: DoctorContext): DoctorFinding[] {
   return ctx.nodes.flatMap((node) =>
-    [checkSlowCommands(ctx, node), checkBigKeys(node), checkConnectionChurn(node)].filter(
-      (each) => each !== null,
-    ),
+    [
+      checkSlowCommands(ctx, node),
+      checkBigKeys(node),
+      checkConnectionChurn(node),
+      checkReconnectTime(ctx, node),
+    ].filter((each) => each !== null),
   );
 }
 
@@ -66,5 +69,25 @@ function checkConnectionChurn({ id, diagnostics: { rates } }: DoctorNodeContext)
     message: `clients open ${Math.round(rate)} connections per second to ${id}, so they are not using a connection pool`,
     action: advise`use a persistent connection or a connection pool in the client; see ${vedette`connect-info`}`,
     evidence: { connectionsPerSecond: Math.round(rate) },
+  });
+}
+
+/**
+ * Reports a master whose clients would keep its successor busy with TLS handshakes for longer than `downAfter`. The
+ * advised value is twice that time, because clients that give up repeat their handshake.
+ */
+function checkReconnectTime(
+  { topology, snapshot }: DoctorContext,
+  { id, diagnostics: { handshakeMs, metrics } }: DoctorNodeContext,
+): DoctorFinding | null {
+  if (handshakeMs === null || snapshot.master?.node !== id) return null;
+  const clients = metrics["connected_clients"] ?? 0;
+  const reconnectMs = Math.round(clients * handshakeMs);
+  const { downAfterMs } = topology.sentinel;
+  if (reconnectMs < downAfterMs) return null;
+  return createDoctorFinding("RECONNECT_STORM", "warning", id, {
+    message: `${id} has ${clients} clients, and a TLS handshake costs it ${handshakeMs.toFixed(1)} ms; after a failover, their handshakes can block the new master for ${formatCoarseDuration(reconnectMs)}, and the Sentinels mark it as down after ${formatCoarseDuration(downAfterMs)} (downAfter)`,
+    action: advise`upgrade to Redis 7.4 or Valkey 8, or later, which keep answering during handshakes; until then, set ${setting("sentinel.downAfter")} to ${Math.ceil((2 * reconnectMs) / 1000)}s in ${CONFIG_FILE} and run ${APPLY_CONFIG}, which also delays the failover of a frozen master or a lost host`,
+    evidence: { clients, handshakeMs: Number(handshakeMs.toFixed(2)), reconnectMs, downAfterMs },
   });
 }

@@ -24,6 +24,7 @@ import { openLogs } from "../../../history/cluster-logs.ts";
 import { findBigKeys } from "../../../monitoring/key-sample.ts";
 import { allowsAdminCommands, findExcessAclPermissions, type AclCategories } from "../acl-excess.ts";
 import { findClientsWritingToReplica } from "./client-activity.ts";
+import { measureHandshakeMs } from "./handshake-cost.ts";
 import { findJobQueues } from "./job-queues.ts";
 
 /** Timeout for each request to the node, in ms. */
@@ -113,11 +114,13 @@ async function finishNodeDiagnostics(
   const normalClients = isWrittenTo ? await redis.call("CLIENT", "LIST", "TYPE", "normal") : "";
   const { isLocal } = ctx.runtime;
   const { settings, isMasterAuthValid } = parseConfigReply(config, ctx);
+  const clients = second.metrics["connected_clients"] ?? 0;
   return {
     node: node.id,
     settings,
     metrics: second.metrics,
     rates: measuredRates,
+    handshakeMs: await measureHandshakeMs(ctx, node, redis, { settings, clients }).catch(() => null),
     slowLog: parseSlowCommands(slowlog),
     bigKeys: shouldSampleKeys ? await findBigKeys(redis, second.metrics) : null,
     jobQueues: shouldSampleKeys ? await findJobQueues(redis).catch(() => null) : null,
