@@ -27,11 +27,14 @@ interface Variant {
   label: string;
   redisConfig?: Record<string, string>;
   downAfter?: string;
+  /** Uses the ECDSA certificates that Vedette generates, instead of an RSA one. */
+  usesEcdsa?: boolean;
 }
 
 /** The first one is the baseline. */
 const VARIANTS: Variant[] = [
   { label: "defaults" },
+  { label: "ECDSA certificates", usesEcdsa: true },
   { label: "downAfter 25s", downAfter: "25s" },
   { label: "tcp-backlog 16", redisConfig: { "tcp-backlog": "16" } },
 ];
@@ -43,7 +46,7 @@ interface StormRun {
   burstMs: number;
 }
 
-/** Kills the master of a cluster with many TLS clients, with the default settings and with two others. `--quick` omits those. */
+/** Kills the master of a cluster with many TLS clients, with the default settings and with three others. `--quick` omits those. */
 export async function benchReconnectStorm(bench: BenchContext): Promise<Measurement[]> {
   const rsaYaml = createRsaCertificate(bench.cleanup.createTempDir());
   const results = VARIANTS.slice(0, bench.quick ? 1 : undefined).map((variant) => ({
@@ -53,7 +56,9 @@ export async function benchReconnectStorm(bench: BenchContext): Promise<Measurem
   for (let run = 0; run < bench.runs; run++)
     for (const { variant, runs } of results) {
       const cleanup = bench.cleanup.createChild();
-      runs.push(await measureStorm(cleanup, variant, rsaYaml, bench.log));
+      runs.push(
+        await measureStorm(cleanup, variant, variant.usesEcdsa ? PRODUCTION_YAML : rsaYaml, bench.log),
+      );
       await cleanup.dispose();
       bench.log(`${variant.label}: ${JSON.stringify(runs.at(-1))}`);
     }

@@ -77,9 +77,9 @@ export const CLIENT_FINDINGS = {
     severities: ["warning"],
     risk: "one failover can cause further ones, which stop writes for longer and can lose some",
     meaning:
-      "The TLS handshakes of the master's clients take longer than `sentinel.downAfter`, by the measured cost of one. All clients reconnect after a failover, and Redis before 7.4 does not answer the Sentinels meanwhile.",
+      "The TLS handshakes of the master's clients take longer than `sentinel.downAfter` or 5 seconds, by the measured cost of one. All clients reconnect after a failover, and Redis before 7.4 does not answer the Sentinels meanwhile.",
     action:
-      "Upgrade to Redis 7.4 or Valkey 8, or later. Until then, raise `sentinel.downAfter` to the value that the finding names, and run `vedette up`.",
+      "Upgrade to Redis 7.4 or Valkey 8, or later. Until then, keep fewer connections than the finding names, or replace an RSA certificate with an ECDSA one. A longer `sentinel.downAfter` does not help.",
   },
   SLOW_COMMANDS: {
     rank: 1120,

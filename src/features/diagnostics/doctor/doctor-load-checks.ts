@@ -1,4 +1,4 @@
-import { advise, APPLY_CONFIG, CONFIG_FILE, setting, vedette } from "../../../base/remedy.ts";
+import { advise, vedette } from "../../../base/remedy.ts";
 import {
   createDoctorFinding,
   type DoctorContext,
@@ -13,6 +13,11 @@ const SLOW_COMMAND_MS = 100;
 const BIG_KEY_BYTES = 10 * 2 ** 20;
 /** A rate of new connections per second that indicates clients without a connection pool. */
 const CHURN_CONNECTIONS_PER_SECOND = 20;
+/**
+ * The limit for the handshakes of all clients even with a longer `downAfter`, in ms. Clients that time out repeat their
+ * handshake, so the server may never catch up.
+ */
+const MAX_RECONNECT_MS = 5_000;
 
 /** Checks each node for slow commands, big keys, connection churn and too many TLS clients. */
 export function diagnoseClientLoad(ctx: DoctorContext): DoctorFinding[] {
@@ -72,10 +77,7 @@ function checkConnectionChurn({ id, diagnostics: { rates } }: DoctorNodeContext)
   });
 }
 
-/**
- * Reports a master whose clients would keep its successor busy with TLS handshakes for longer than `downAfter`. The
- * advised value is twice that time, because clients that give up repeat their handshake.
- */
+/** Reports a master whose clients would keep its successor busy with TLS handshakes until that one is replaced too. */
 function checkReconnectTime(
   { topology, snapshot }: DoctorContext,
   { id, diagnostics: { handshakeMs, metrics } }: DoctorNodeContext,
@@ -83,11 +85,11 @@ function checkReconnectTime(
   if (handshakeMs === null || snapshot.master?.node !== id) return null;
   const clients = metrics["connected_clients"] ?? 0;
   const reconnectMs = Math.round(clients * handshakeMs);
-  const { downAfterMs } = topology.sentinel;
-  if (reconnectMs < downAfterMs) return null;
+  const limitMs = Math.min(topology.sentinel.downAfterMs, MAX_RECONNECT_MS);
+  if (reconnectMs < limitMs) return null;
   return createDoctorFinding("RECONNECT_STORM", "warning", id, {
-    message: `${id} has ${clients} clients, and a TLS handshake costs it ${handshakeMs.toFixed(1)} ms; after a failover, their handshakes can block the new master for ${formatCoarseDuration(reconnectMs)}, and the Sentinels mark it as down after ${formatCoarseDuration(downAfterMs)} (downAfter)`,
-    action: advise`upgrade to Redis 7.4 or Valkey 8, or later, which keep answering during handshakes; until then, set ${setting("sentinel.downAfter")} to ${Math.ceil((2 * reconnectMs) / 1000)}s in ${CONFIG_FILE} and run ${APPLY_CONFIG}, which also delays the failover of a frozen master or a lost host`,
-    evidence: { clients, handshakeMs: Number(handshakeMs.toFixed(2)), reconnectMs, downAfterMs },
+    message: `${id} has ${clients} clients, and a TLS handshake costs it ${handshakeMs.toFixed(1)} ms; after a failover, their handshakes can block the new master for ${formatCoarseDuration(reconnectMs)}, and more than ${formatCoarseDuration(limitMs)} can cause another failover`,
+    action: `upgrade to Redis 7.4 or Valkey 8, or later, which keep answering during handshakes; until then, keep fewer than ${Math.floor(limitMs / handshakeMs)} connections, or replace an RSA certificate with an ECDSA one`,
+    evidence: { clients, handshakeMs: Number(handshakeMs.toFixed(2)), reconnectMs, limitMs },
   });
 }
