@@ -13,13 +13,21 @@ const SLOW_COMMAND_MS = 100;
 const BIG_KEY_BYTES = 10 * 2 ** 20;
 /** A rate of new connections per second that indicates clients without a connection pool. */
 const CHURN_CONNECTIONS_PER_SECOND = 20;
+/**
+ * The limit for the handshakes of all clients even with a longer `downAfter`, in ms. Clients that time out repeat their
+ * handshake, so the server may never catch up.
+ */
+const MAX_RECONNECT_MS = 5_000;
 
-/** Checks each node for slow commands, big keys and connection churn. */
+/** Checks each node for slow commands, big keys, connection churn and too many TLS clients. */
 export function diagnoseClientLoad(ctx: DoctorContext): DoctorFinding[] {
   return ctx.nodes.flatMap((node) =>
-    [checkSlowCommands(ctx, node), checkBigKeys(node), checkConnectionChurn(node)].filter(
-      (each) => each !== null,
-    ),
+    [
+      checkSlowCommands(ctx, node),
+      checkBigKeys(node),
+      checkConnectionChurn(node),
+      checkReconnectTime(ctx, node),
+    ].filter((each) => each !== null),
   );
 }
 
@@ -66,5 +74,22 @@ function checkConnectionChurn({ id, diagnostics: { rates } }: DoctorNodeContext)
     message: `clients open ${Math.round(rate)} connections per second to ${id}, so they are not using a connection pool`,
     action: advise`use a persistent connection or a connection pool in the client; see ${vedette`connect-info`}`,
     evidence: { connectionsPerSecond: Math.round(rate) },
+  });
+}
+
+/** Reports a master whose clients would keep its successor busy with TLS handshakes until that one is replaced too. */
+function checkReconnectTime(
+  { topology, snapshot }: DoctorContext,
+  { id, diagnostics: { handshakeMs, metrics } }: DoctorNodeContext,
+): DoctorFinding | null {
+  if (handshakeMs === null || snapshot.master?.node !== id) return null;
+  const clients = metrics["connected_clients"] ?? 0;
+  const reconnectMs = Math.round(clients * handshakeMs);
+  const limitMs = Math.min(topology.sentinel.downAfterMs, MAX_RECONNECT_MS);
+  if (reconnectMs < limitMs) return null;
+  return createDoctorFinding("RECONNECT_STORM", "warning", id, {
+    message: `${id} has ${clients} clients, and a TLS handshake costs it ${handshakeMs.toFixed(1)} ms; after a failover, their handshakes can block the new master for ${formatCoarseDuration(reconnectMs)}, and more than ${formatCoarseDuration(limitMs)} can cause another failover`,
+    action: `upgrade to Redis 7.4 or Valkey 8, or later, which keep answering during handshakes; until then, keep fewer than ${Math.floor(limitMs / handshakeMs)} connections, or replace an RSA certificate with an ECDSA one`,
+    evidence: { clients, handshakeMs: Number(handshakeMs.toFixed(2)), reconnectMs, limitMs },
   });
 }
