@@ -24,6 +24,7 @@ import { benchLostWrites } from "./lost-writes.ts";
 import { benchConfigDryRun } from "./config-dry-run.ts";
 import { renderResultsTable } from "./results-table.ts";
 import { benchMonitoring } from "./monitoring.ts";
+import { benchRestore } from "./restore.ts";
 import { benchRollingOperations } from "./rolling.ts";
 import { benchScale } from "./scale.ts";
 import { renderScaleChart, type SavedResults } from "./scale-chart.ts";
@@ -66,6 +67,7 @@ const BENCHMARKS: Record<string, (bench: BenchContext) => Promise<Measurement[]>
   tls: benchTls,
   "large-data": benchLargeData,
   workload: benchWorkload,
+  restore: benchRestore,
   scale: benchScale,
   kubernetes: benchKubernetes,
   hosts: benchHosts,
@@ -193,6 +195,7 @@ function parseBenchArgs(args: string[]): BenchOptions | null {
   log(`usage: npm run bench -- [${Object.keys(BENCHMARKS).join("|")}]... [--runs N] [--quick] [--markdown]`);
   log("       the benchmarks hosts-* also take [--data-mb N]... [--minutes N]");
   log("       the benchmark workload also takes [--data-mb N] [--minutes N] [--write-mb N] [--clients N]");
+  log("       the benchmark restore also takes [--data-mb N] [--write-mb N] [--clients N]");
   log("       npm run bench -- --chart RESULTS.json");
   return null;
 }

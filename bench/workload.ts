@@ -19,7 +19,7 @@ const BASELINE = { label: "an empty cluster", fillBytes: 0, bytesPerSecond: 0 };
 const MARGIN_MS = 3_000;
 const RECOVERY_TIMEOUT_MS = 600_000;
 
-interface Setup {
+export interface WorkloadSetup {
   cluster: ManagedCluster;
   access: ClusterAccess;
   clients: RecordingClients;
@@ -61,8 +61,13 @@ export async function benchWorkload(bench: BenchContext): Promise<Measurement[]>
   ];
 }
 
-async function startWorkload(bench: BenchContext, shape: WorkloadShape): Promise<Setup> {
-  const cluster = await ManagedCluster.create(bench.cleanup, { maxmemory: "0" }, CLUSTER_YAML, 2);
+/** Starts a cluster with two replicas, fills it, and starts the clients. */
+export async function startWorkload(
+  bench: BenchContext,
+  shape: WorkloadShape,
+  yaml = CLUSTER_YAML,
+): Promise<WorkloadSetup> {
+  const cluster = await ManagedCluster.create(bench.cleanup, { maxmemory: "0" }, yaml, 2);
   await cluster.timeCommand("up");
   const access = getLocalAccess(cluster.createContext());
   const clients = new RecordingClients(access, shape);
@@ -74,12 +79,12 @@ async function startWorkload(bench: BenchContext, shape: WorkloadShape): Promise
   return { cluster, access, clients };
 }
 
-async function stopWorkload({ cluster, clients }: Setup): Promise<void> {
+export async function stopWorkload({ cluster, clients }: WorkloadSetup): Promise<void> {
   await clients.stop();
   await cluster.destroy();
 }
 
-async function measureArchive({ cluster, access }: Setup, durationMs: number) {
+async function measureArchive({ cluster, access }: WorkloadSetup, durationMs: number) {
   const readProgress = async () => {
     await cluster.runCommand("backup", "archive");
     const listing = await cluster.runCommand("backup", "list", "--json");
@@ -106,24 +111,30 @@ async function measureArchive({ cluster, access }: Setup, durationMs: number) {
   };
 }
 
-/** Returns the longest time between two acknowledged writes in each switchover and each crash, in ms. */
-async function measureGaps(bench: BenchContext, { cluster, access, clients }: Setup) {
-  const measureGap = async (changeMaster: () => Promise<unknown>) => {
-    await cluster.waitForRecovery([], "settled", RECOVERY_TIMEOUT_MS);
-    const first = clients.writes.length;
-    await delay(MARGIN_MS);
-    await changeMaster();
-    await clients.waitForWrite(RECOVERY_TIMEOUT_MS);
-    await delay(MARGIN_MS);
-    const acknowledged = clients.writes.slice(first).filter(isAcknowledged);
-    const times = acknowledged.map(({ endedAt }) => endedAt).toSorted((a, b) => a - b);
-    return times.reduce((longest, time, index) => Math.max(longest, time - (times[index - 1] ?? time)), 0);
-  };
+/** Returns the longest time between two acknowledged writes around `disrupt`, in ms. */
+export async function measureWriteGap(
+  { cluster, clients }: WorkloadSetup,
+  disrupt: () => Promise<unknown>,
+): Promise<number> {
+  await cluster.waitForRecovery([], "settled", RECOVERY_TIMEOUT_MS);
+  const first = clients.writes.length;
+  await delay(MARGIN_MS);
+  await disrupt();
+  await clients.waitForWrite(RECOVERY_TIMEOUT_MS);
+  await delay(MARGIN_MS);
+  const acknowledged = clients.writes.slice(first).filter(isAcknowledged);
+  const times = acknowledged.map(({ endedAt }) => endedAt).toSorted((a, b) => a - b);
+  return times.reduce((longest, time, index) => Math.max(longest, time - (times[index - 1] ?? time)), 0);
+}
+
+/** Returns the time without writes in each switchover and each crash, in ms. */
+async function measureGaps(bench: BenchContext, setup: WorkloadSetup) {
+  const { cluster, access } = setup;
   const killMaster = async () => cluster.kill((await requireMaster(access)).id);
   const gaps = { switchover: [] as number[], crash: [] as number[] };
   for (let run = 0; run < bench.runs; run++) {
-    gaps.switchover.push(await measureGap(() => cluster.runCommand("switchover", "--yes")));
-    gaps.crash.push(await measureGap(killMaster));
+    gaps.switchover.push(await measureWriteGap(setup, () => cluster.runCommand("switchover", "--yes")));
+    gaps.crash.push(await measureWriteGap(setup, killMaster));
     bench.log(`switchover ${gaps.switchover.at(-1)} ms, crash ${gaps.crash.at(-1)} ms`);
   }
   return gaps;
