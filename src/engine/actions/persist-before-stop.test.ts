@@ -68,7 +68,10 @@ async function getSentCommands(
     const runtime = {
       nodes: { inspect: async () => [{ node: node.id, state }] },
       processMonitor: null,
-      data: { getDiskUsage: async () => ({ freeBytes }) },
+      data: {
+        getDiskUsage: async () => ({ freeBytes }),
+        listFileSizes: async () => ({ "appendonlydir/temp-appendonly.aof.incr": 0 }),
+      },
       effectiveConfig: {
         startsFromAof: async () => loads === "appendonly",
         // The running node's address differs from the one in the topology.

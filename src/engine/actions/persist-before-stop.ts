@@ -56,8 +56,22 @@ async function prepareAofForShutdown(
   // With save points, Redis writes an RDB at shutdown (`prepareForShutdown` in server.c). That takes seconds
   // per gigabyte, so remove the save points if the next start will not load it. The change is in memory only;
   // if it is refused, the shutdown is merely slower.
-  if (isAofComplete(await queryPersistenceInfo(redis)) && !(await shouldSaveForPartialResync(ctx, redis, id)))
+  if ((await hasAllWritesInAof(ctx, redis, id)) && !(await shouldSaveForPartialResync(ctx, redis, id)))
     await redis.callPipelined([["CONFIG", "SET", "save", ""]]);
+}
+
+/**
+ * Like `isAofComplete`, but also true during an ordinary rewrite, which a busy node runs for much of the time. Only the
+ * first rewrite after a full resync or after the AOF was enabled leaves the AOF outdated. `INFO` does not tell the two
+ * apart, but Redis then appends to a temporary file (`openNewIncrAofForAppend` in aof.c).
+ */
+async function hasAllWritesInAof(ctx: Context, redis: RedisConnection, id: NodeId): Promise<boolean> {
+  const info = await queryPersistenceInfo(redis);
+  if (info.aofRewriteInProgress !== true) return isAofComplete(info);
+  const files = await ctx.runtime.data.listFileSizes(id, null).catch(() => null);
+  if (files === null || Object.keys(files).some((path) => /\/temp-[^/]*\.incr$/.test(path))) return false;
+  // A rewrite that has failed in the meantime has deleted its temporary file.
+  return isAofComplete({ ...(await queryPersistenceInfo(redis)), aofRewriteInProgress: false });
 }
 
 /**

@@ -113,6 +113,27 @@ it("keeps serving without persistence until the stop, and stops only once it has
   expect(await readKeyAfter("late", "up")).toBe("2");
 });
 
+it("stops without a save during an ordinary AOF rewrite, but not during one that the AOF depends on", async () => {
+  cluster = await LiveCluster.createAndStart(MINIMAL_CLUSTER.replace("replicas: 1", "replicas: 0"));
+  await cluster.call(MASTER, "MSET", "a", "1", "b", "1");
+  await stopMaster();
+  expect(await readKeyAfter("a", "up")).toBe("1"); // a new server reports no base file
+  // Each rewrite lasts until it is canceled.
+  await cluster.call(MASTER, "CONFIG", "SET", "rdb-key-save-delay", "600000000");
+  await cluster.call(MASTER, "BGREWRITEAOF");
+  await cluster.call(MASTER, "SET", "late", "1");
+  await persistMaster();
+  expect(await cluster.call(MASTER, "CONFIG", "GET", "save")).toEqual(["save", ""]);
+  await stopMaster();
+  expect(await readKeyAfter("late", "up")).toBe("1");
+
+  await cluster.call(MASTER, "CONFIG", "SET", "rdb-key-save-delay", "600000000", "appendonly", "no");
+  await cluster.call(MASTER, "CONFIG", "SET", "appendonly", "yes");
+  await persistMaster();
+  expect(await cluster.call(MASTER, "CONFIG", "GET", "save")).toEqual(["save", "3600 1"]);
+  await cluster.call(MASTER, "CONFIG", "SET", "appendonly", "no");
+});
+
 it("starts a master without its replica after `up` has turned the AOF off, and on again", async () => {
   const redis = "redis: { port: BASE, replicas: 1, config: { appendonly: yes } }";
   cluster = await LiveCluster.createAndStart(`${redis}\n${LONG_DOWN_AFTER_YAML}`);
