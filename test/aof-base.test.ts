@@ -56,6 +56,18 @@ it("removes the bytes after the RDB data, keeps the file's time, and checks that
   expect(checkBase().status).toBe(1);
 });
 
+it("does not check the file of a restore again, but checks the next one", () => {
+  writeStub("valkey-check-rdb", "exit 1");
+  writeFileSync(base, EMPTY_RDB, "latin1");
+  writeFileSync(join(dir, "vedette-installed"), "restore\n");
+  expect(checkBase().status).toBe(0);
+  rmSync(join(dir, "vedette-installed"));
+  expect(checkBase().status).toBe(0);
+  rmSync(base);
+  writeFileSync(base, EMPTY_RDB, "latin1");
+  expect(checkBase().status).toBe(1);
+});
+
 it("reports a file that the checker rejects as a data error, and leaves it unchanged", () => {
   const newer = EMPTY_RDB.replace("0009", "0999") + COMMAND;
   writeFileSync(base, newer, "latin1");

@@ -64,6 +64,8 @@ check_aof_base() {
   case $("$REDIS_SERVER" --version 2>/dev/null) in 'Valkey '*) is_valkey=yes ;; *) return 0 ;; esac
   read_manifest
   loads_aof && [ -z "$aof_options" ] && find_aof_base && ! is_trusted_base "$aof_base_file" || return 0
+  # A restore has checked the file that it installed. No server has run since, because every start removes the marker.
+  if [ -e "$installed_file" ]; then trust_base "$aof_base_file" && return 0; fi
   remove_files "$WAIT_FILE"
   data_bytes=$(measure_rdb_data "$aof_base_file")
   case $data_bytes in

@@ -113,3 +113,24 @@ it.each<[string, Forgery, string]>([
   expect([code, err]).toEqual([1, expect.stringContaining(refusal)]);
   expect(await cluster.call(await cluster.getMaster(), "GET", "shop:1")).toBe("one");
 });
+
+it("returns to the previous data after a backup that claims to be verified has failed to load", async () => {
+  const cluster = shared();
+  await cluster.waitForConvergence();
+  await cluster.writeReplicated("shop:1", "one");
+  const run = (...args: string[]) => runVedetteInProcess(cluster.dir, ...args);
+  const { out } = await run("backup", "--json");
+  // The checker accepts a duplicate key, and the server does not.
+  const ending = Buffer.from(`\0\x06shop:1\x03two\xff${"\0".repeat(8)}`, "latin1");
+  const id = plantBackup(cluster, JSON.parse(out) as BackupManifest, (data) =>
+    Buffer.concat([data.subarray(0, -9), ending]),
+  );
+  await cluster.writeReplicated("shop:2", "later");
+  expect(await run("restore", id, "--yes")).toMatchObject({
+    code: 1,
+    err: expect.stringContaining("restore --rollback"),
+  });
+  const rollback = await run("restore", "--rollback", "--yes");
+  expect(rollback.code, rollback.err).toBe(0);
+  expect(await cluster.call(await cluster.getMaster(), "MGET", "shop:1", "shop:2")).toEqual(["one", "later"]);
+});

@@ -79,6 +79,11 @@ const BackupVerification = z.object({
   /** A digest of all keys without a key TTL or field TTL; null if only samples were read. */
   digest: z.string().nullable(),
   ms: z.number(),
+  /**
+   * The conditions of the load (`computeLoadFingerprint`), and the memory that the data then used, in bytes. Absent if
+   * no server has loaded the backup, and in older manifests.
+   */
+  load: z.object({ fingerprint: displayTextSchema, memoryBytes: countSchema }).optional(),
 });
 export type BackupVerification = z.infer<typeof BackupVerification>;
 

@@ -343,26 +343,26 @@ describe("restore", () => {
     expect(await exited).toEqual([null, "SIGKILL"]);
   });
 
-  it("relies on an earlier verification when there is not enough free memory to verify the backup again", async () => {
+  it("loads a verified backup again only if the server or its settings differ, and there is enough memory", async () => {
     const path = join(cluster.topology.backup.dir, `${backupId}.json`);
     const text = readFileSync(path, "utf8");
-    const queryWithManifest = (change: Partial<BackupManifest>) => {
-      writeFileSync(path, JSON.stringify({ ...JSON.parse(text), memoryBytes: 1e15, ...change }));
-      return runVedetteSync(cluster.dir, "restore", backupId, "--inspect", "--", "DBSIZE");
+    onTestFinished(() => writeFileSync(path, text));
+    const { verified, ...manifest } = JSON.parse(text) as BackupManifest;
+    // The manifest's size makes every attempt to load the backup visible.
+    const planWith = (change: Partial<BackupManifest>) => {
+      writeFileSync(path, JSON.stringify({ ...manifest, memoryBytes: 1e15, ...change }));
+      return run("restore", backupId, "--dry-run");
     };
-    try {
-      expect(queryWithManifest({})).toMatchObject({
-        out: "200\n",
-        err: expect.stringContaining("the backup was already verified at"),
-      });
-      const refused = {
-        code: 1,
-        err: expect.stringMatching(/not enough memory: about 1 PB is needed.*free[^]*vedette down/),
-      };
-      expect(queryWithManifest({ verified: null })).toMatchObject(refused);
-    } finally {
-      writeFileSync(path, text);
-    }
+    expect(await planWith({ verified })).toMatchObject({
+      code: 0,
+      err: expect.not.stringContaining("memory"),
+    });
+    const elsewhere = { ...verified!, load: { ...verified!.load!, fingerprint: "another server" } };
+    expect((await planWith({ verified: elsewhere })).err).toContain("the backup was already verified at");
+    expect(await planWith({ verified: null })).toMatchObject({
+      code: 1,
+      err: expect.stringMatching(/not enough memory: about 1(\.1)? PB is needed.*free[^]*--force/),
+    });
   });
 
   it("reports keys that have expired since the backup, and restores them with --keep-expired", async () => {

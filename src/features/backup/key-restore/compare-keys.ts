@@ -33,8 +33,8 @@ export interface KeyComparison extends Record<KeyState, number> {
   /** The memory of the keys to copy, and of the largest one, in bytes. */
   bytes: number;
   largestKeyBytes: number;
-  /** The keys of the source that have expired. A server hides their names, so they may not match the pattern. */
-  expiredInSource: number;
+  /** See `KeySource.expired`. A server hides the names of these keys, so they may not match the pattern. */
+  expiredInSource: number | null;
 }
 
 export interface KeySelection {
@@ -74,7 +74,7 @@ export async function compareKeys(job: KeyJob, master: RedisConnection): Promise
     examples: [],
     bytes: 0,
     largestKeyBytes: 0,
-    expiredInSource: 0,
+    expiredInSource: job.source.expired,
   };
   let done = 0;
   for (const [name, size] of Object.entries(counts.keys)) {
@@ -87,8 +87,6 @@ export async function compareKeys(job: KeyJob, master: RedisConnection): Promise
       const keys = await describeSourceKeys(scratch, names);
       await recordStates(job, comparison, db, await compareBatch(job.source, master, db, keys));
     }
-    if ((counts.expires[name] ?? 0) > 0)
-      comparison.expiredInSource += Math.max(0, size - (await countVisibleKeys(job)));
     done += size;
   }
   return comparison;
@@ -116,19 +114,6 @@ async function* scanMatchingKeys(
     while (pending.length >= (cursor === "0" ? 1 : BATCH_KEYS)) yield pending.splice(0, BATCH_KEYS);
     onScan((scanned += SCAN_COUNT));
   } while (cursor !== "0");
-}
-
-/** Counts the unexpired keys of the selected database, without transferring their names. */
-async function countVisibleKeys({ source, signal }: KeyJob): Promise<number> {
-  const script = `local found = redis.call('SCAN', ARGV[1], 'COUNT', ${SCAN_COUNT}) return {found[1], #found[2]}`;
-  let [cursor, total] = ["0", 0];
-  do {
-    signal.throwIfAborted();
-    const [reply] = await sendBatchOrThrow(source.scratch, [["EVAL", script, 0, cursor]]);
-    const [next, count] = reply as [Buffer, number];
-    [cursor, total] = [next.toString(), total + count];
-  } while (cursor !== "0");
-  return total;
 }
 
 async function selectMasterDatabase({ action }: KeyJob, master: RedisConnection, db: number): Promise<void> {

@@ -1,6 +1,7 @@
 import { describeError, VedetteError } from "../../../base/errors.ts";
 import { advise, vedette } from "../../../base/remedy.ts";
 import type { Release } from "../../../cluster/version-compatibility.ts";
+import { parseRdbCheckResult, runRdbCheck } from "../../../engine/run-rdb-check.ts";
 import { queryInfo, type RedisConnection } from "../../../redis/connection.ts";
 import { getServerInfo } from "../../../redis/info.ts";
 import { sumKeyCounts, type BackupManifest, type KeyCounts } from "../backup-manifest.ts";
@@ -20,6 +21,8 @@ export interface KeySource {
   /** The scratch server's release, which determines the format of its `DUMP` payloads. */
   release: Release;
   counts: KeyCounts;
+  /** The number of keys that had expired when the data was loaded, or null if it is unknown. */
+  expired: number | null;
   /** An empty, writable database of the scratch server, for the lists of keys to copy and the values to compare. */
   workDb: number;
   /** What the data lacks, and the failed checks that `force` has overridden. */
@@ -41,6 +44,8 @@ export async function withKeySource<T>(
   const workDb = Math.max(SCRATCH_DATABASE_COUNT, manifest?.databases ?? 0);
   const step = `${action}: loading the data into a temporary server`;
   let isLoaded = false;
+  const counting = new AbortController();
+  const expiredCount = countExpiredKeys(request, fetched, AbortSignal.any([signal, counting.signal]));
   try {
     assertFreeMemory(ctx, step, memoryBytes);
     onLoad();
@@ -57,7 +62,8 @@ export async function withKeySource<T>(
           manifest === null ? fetched.ignoredProblems : await verifyLoadedBackup(request, manifest, scratch);
         await scratch.call("CONFIG", "SET", "replica-read-only", "no");
         const warnings = listSourceWarnings({ ...fetched, ignoredProblems });
-        return use({ name, scratch, release: getServerInfo(info), counts, workDb, warnings });
+        const expired = await expiredCount;
+        return use({ name, scratch, release: getServerInfo(info), counts, expired, workDb, warnings });
       },
     );
   } catch (error) {
@@ -67,7 +73,21 @@ export async function withKeySource<T>(
       cause: error,
       next: "free up memory for a second copy of the data where this command runs, or restore all keys by omitting --keys",
     });
+  } finally {
+    counting.abort();
+    await expiredCount;
   }
+}
+
+/** Uses `redis-check-rdb`, which can run during the load. A scan afterward would take almost as long as the load. */
+async function countExpiredKeys(
+  { ctx, action, keepExpired }: RestoreSourceRequest,
+  { rdb, manifest }: FetchedRdb,
+  signal: AbortSignal,
+): Promise<number | null> {
+  if (keepExpired || (manifest !== null && sumKeyCounts(manifest.expected.expires) === 0)) return 0;
+  const output = await runRdbCheck(ctx, action, rdb, signal).catch(() => "");
+  return parseRdbCheckResult(output)?.expiredKeys ?? null;
 }
 
 /** `memoryBytes` is 0 for a file whose size in memory is not known yet. */

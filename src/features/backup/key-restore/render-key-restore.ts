@@ -61,8 +61,8 @@ function listWarnings({
   master,
 }: KeyRestorePlan): string[] {
   return [
-    expiredInSource > 0 &&
-      `Not counted: ${pluralize(expiredInSource, "key")} of the source, matching or not, whose TTL has passed. Pass --keep-expired to restore expired keys without a TTL.`,
+    expiredInSource !== 0 &&
+      `Not counted: ${expiredInSource === null ? "any keys" : pluralize(expiredInSource, "key")} of the source, matching or not, whose TTL has passed. Pass --keep-expired to restore expired keys without a TTL.`,
     usableBytes !== null &&
       bytes > usableBytes &&
       `${master} has room for only ${formatBytes(usableBytes)}. The copy will stop before it reaches maxmemory.`,

@@ -5,7 +5,7 @@ import type { RedisNode } from "../../../config/topology.ts";
 
 /**
  * Tells safe start that the files were installed on purpose and completely (`has_current_files` in
- * assets/lib/file-evidence.sh). It must be the last file.
+ * assets/lib/file-evidence.sh), and that nothing follows the RDB data (`check_aof_base`). It must be the last file.
  */
 const INSTALLED_MARKER: FileToInstall = { path: "vedette-installed", content: { text: "restore\n" } };
 
@@ -16,6 +16,7 @@ const INSTALLED_MARKER: FileToInstall = { path: "vedette-installed", content: { 
  * as master, wipe its replicas. Since Redis 7, the AOF starts with a base file in RDB format that is listed
  * in a manifest. In earlier versions it is a single file, which may start with an RDB preamble.
  *
+ * @param rdb a file that has passed `checkRdbIntegrity`
  * @param version the server version, such as `7.0.15`; null is treated as Redis 7 or later
  */
 export function planRdbInstallFiles(node: RedisNode, version: string | null, rdb: string): FileToInstall[] {

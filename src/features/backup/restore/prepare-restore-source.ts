@@ -2,6 +2,7 @@ import { appendFile, rename, stat } from "node:fs/promises";
 import { join } from "node:path";
 import { VedetteError } from "../../../base/errors.ts";
 import { advise, joinAdvice, vedette } from "../../../base/remedy.ts";
+import type { Release } from "../../../cluster/version-compatibility.ts";
 import { detectInstalledServerBuild } from "../../../engine/installed-server.ts";
 import { parseRdbCheckResult, runRdbCheck } from "../../../engine/run-rdb-check.ts";
 import { queryInfo } from "../../../redis/connection.ts";
@@ -9,9 +10,10 @@ import { getMemoryInfo } from "../../../redis/info.ts";
 import { encodeRespCommand } from "../../../redis/replication-stream.ts";
 import { countVolatileKeys, sumKeyCounts, type BackupManifest, type KeyCounts } from "../backup-manifest.ts";
 import { parseKeyCounts } from "../rdb-snapshot.ts";
+import { computeLoadFingerprint } from "../verification/load-fingerprint.ts";
 import { verifyRdb, assertFreeMemory } from "../verification/verify-rdb.ts";
 import { InsufficientMemoryError, withScratchServer } from "../verification/scratch-server.ts";
-import { getRequiredDatabaseCount } from "./load-settings.ts";
+import { getRequiredDatabaseCount, selectSharedDataLoadingSettings } from "./load-settings.ts";
 import type { FetchedRestoreData, RestoreSource, RestoreSourceRequest } from "./restore-source.ts";
 import { fetchRestoreRdb, SCRATCH_DATABASE_COUNT, SCRATCH_SAVE_TIMEOUT_MS } from "./fetch-restore-rdb.ts";
 import { listOneWayWarnings, SINGLE_FILE_AOF_ADVICE, throwWithFormat } from "./unsupported-formats.ts";
@@ -25,13 +27,13 @@ import { listOneWayWarnings, SINGLE_FILE_AOF_ADVICE, throwWithFormat } from "./u
  */
 export async function prepareRestoreSource(request: RestoreSourceRequest): Promise<RestoreSource> {
   const { manifest, warningIfEmpty, damage = [], ...file } = await fetchRestoreRdb(request);
+  const server = await detectInstalledServerBuild(request.ctx, request.action);
   const contents = await (manifest === null
     ? measureRdb(request, file.rdb)
-    : measureBackup(request, manifest, file.rdb));
+    : measureBackup(request, manifest, file.rdb, server));
   const data = { ...file, ...contents, ...(damage.length > 0 && { ignoredProblems: damage }) };
   if (warningIfEmpty !== undefined && sumKeyCounts(data.keys) === 0)
     request.ctx.report(warningIfEmpty, { level: "warn" });
-  const server = await detectInstalledServerBuild(request.ctx, request.action);
   const warnings = [...(data.warnings ?? []), ...(await listOneWayWarnings(data.rdb, server))];
   const expiredCount = await checkRdbIntegrity(request, data.rdb);
   const updatedCounts =
@@ -50,15 +52,23 @@ type RdbContents = Omit<FetchedRestoreData, "source" | "storeLocation" | "rdb" |
 /**
  * Loads a backup, and compares it with what its source held.
  *
- * A previously verified backup is not loaded again if there is not enough memory while the cluster runs. The
- * restore itself has that memory, because it stops the cluster first.
+ * A backup is not loaded again if it has passed verification with the same server and settings. Nor is any verified
+ * backup if there is not enough memory while the cluster runs; the restore itself has that memory, because it stops the
+ * cluster first. A manifest can lie about that, so `checkRdbIntegrity` must never depend on it. See
+ * docs/decisions/backup-verification.md.
  */
 async function measureBackup(
   request: RestoreSourceRequest,
   manifest: BackupManifest,
   rdb: string,
+  server: Release,
 ): Promise<RdbContents> {
-  const { counts, memoryBytes, problems } = await verifyForRestore(request, manifest, rdb);
+  const { expected, verified } = manifest;
+  const settings = selectSharedDataLoadingSettings(request.ctx.topology.redis.nodes);
+  const { counts, memoryBytes, problems } =
+    verified?.ok === true && verified.load?.fingerprint === computeLoadFingerprint(server, settings, expected)
+      ? { counts: expected, memoryBytes: verified.load.memoryBytes, problems: [] }
+      : await verifyForRestore(request, manifest, rdb);
   return {
     keys: counts.keys,
     expires: countVolatileKeys(counts),

@@ -10,7 +10,7 @@ import { readFreeMemory } from "../../../engine/memory-headroom.ts";
 import { BinaryFailedError } from "../../../engine/run-binary.ts";
 import { parseRdbCheckResult, runRdbCheck } from "../../../engine/run-rdb-check.ts";
 import { queryInfo, type RedisConnection } from "../../../redis/connection.ts";
-import { getMemoryInfo } from "../../../redis/info.ts";
+import { getMemoryInfo, getServerInfo } from "../../../redis/info.ts";
 import {
   sumKeyCounts,
   type ExpectedContents,
@@ -22,9 +22,10 @@ import {
 } from "../backup-manifest.ts";
 import { STREAM_CHUNK_BYTES, computeStreamSha256 } from "../encoding/checksum-stream.ts";
 import { getReplicationOffset, parseKeyCounts, type RdbSnapshotMetadata } from "../rdb-snapshot.ts";
-import { selectDataLoadingSettings } from "../restore/load-settings.ts";
+import { selectDataLoadingSettings, selectSharedDataLoadingSettings } from "../restore/load-settings.ts";
 import type { BackupJob, StoredSnapshot } from "../store-snapshot.ts";
 import { parseKeyDigest, buildKeyDigestCommand, type KeyDigest } from "./key-digest.ts";
+import { computeLoadFingerprint } from "./load-fingerprint.ts";
 import {
   InsufficientMemoryError,
   DataLoadRejectedError,
@@ -66,9 +67,13 @@ export async function verifyRdb(
   assertFreeMemory(ctx, options.action, request.memoryBytes);
   const startedAt = ctx.clock.monotonic();
   const at = new Date(ctx.clock.now()).toISOString();
-  const comparison = await withScratchServer(ctx, options, (redis) =>
-    compareWithExpected(ctx, redis, request),
-  ).catch((error: unknown) => {
+  const comparison = await withScratchServer(ctx, options, async (redis) => {
+    const compared = await compareWithExpected(ctx, redis, request);
+    const server = getServerInfo(await queryInfo(redis, "server"));
+    const settings = options.settings ?? selectSharedDataLoadingSettings(ctx.topology.redis.nodes);
+    const fingerprint = computeLoadFingerprint(server, settings, request.expected);
+    return { ...compared, load: { fingerprint, memoryBytes: compared.memoryBytes } };
+  }).catch((error: unknown) => {
     if (options.signal.aborted || !(error instanceof DataLoadRejectedError)) throw error;
     const emptyResult = { keys: {}, samples: 0, digest: null, offset: null, memoryBytes: 0, counts: null };
     return { problems: [error.message], ...emptyResult };
