@@ -180,8 +180,9 @@ supervisor:
     # -- The size of the volume for the history and backups. Defaults to 8 times the `maxmemory` of the first
     # installation, plus 2Gi. Required with Argo CD.
     size: ""
-  # -- Requests and limits. By default, the supervisor requests 50m CPU and 128Mi (224Mi with the console). It is
-  # limited to 1 CPU and to the memory limit of a data node (at least 640Mi), because it verifies a backup by loading it.
+  # -- Requests and limits. By default, the supervisor requests 50m CPU and `maxmemory` plus 128Mi (224Mi with the
+  # console), because it verifies a backup by loading it. It is limited to 1 CPU and to the memory limit of a data node,
+  # or more if a backup needs that (at least 640Mi).
   # Setting this value replaces all of these defaults.
   resources: {}
   # -- Merged with the top-level `podLabels`.

@@ -103,7 +103,8 @@ const ajv = new Ajv2020({ strict: false, validateFormats: false });
 
 /** Returns the schemas that can describe the value at a path. */
 function findSchemas(schema: JsonSchema, [name, ...rest]: readonly string[]): JsonSchema[] {
-  if (name === undefined) return [schema];
+  // An empty schema accepts anything, as below `kubernetes.values`.
+  if (name === undefined || Object.keys(schema).length === 0) return [schema];
   const referenced = SCHEMAS.setting.$defs?.[schema.$ref?.replace("#/$defs/", "") ?? ""];
   const child = schema.properties?.[name] ?? schema.additionalProperties;
   return [

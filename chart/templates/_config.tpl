@@ -114,16 +114,17 @@ limits:
 
 {{/* The requests and limits of the supervisor, which must be able to load a backup. */}}
 {{- define "vedette.supervisorResources" -}}
+{{- $mebibytes := div (include "vedette.maxmemory" . | add 1048575) 1048576 }}
 {{- if .Values.supervisor.resources }}
 {{- toYaml .Values.supervisor.resources }}
 {{- else -}}
 requests:
   cpu: 50m
-  memory: {{ ternary 224 128 .Values.console.enabled }}Mi
+  memory: {{ ternary 224 128 .Values.console.enabled | add $mebibytes }}Mi
 limits:
   cpu: "1"
   {{- with include "vedette.redisResources" . | fromYaml | dig "limits" "memory" "" }}
-  memory: {{ div (include "vedette.toBytes" .) 1048576 | max 640 }}Mi
+  memory: {{ div (include "vedette.toBytes" .) 1048576 | max 640 (div (mul $mebibytes 11) 10 | add 352) }}Mi
   {{- end }}
 {{- end }}
 {{- end }}

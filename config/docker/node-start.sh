@@ -124,7 +124,7 @@ remove_files() {
 }
 
 # readStandaloneScript replaces this value with a checksum of the script (src/runtimes/control-plane/package-files.ts).
-script_version=f2400d22e093
+script_version=f92229c8c224
 
 # write_heartbeat NAME: touches the file that shows that the background script NAME works, and which version it is. The
 # supervisor reports a file that stops changing (src/features/lifecycle/node-scripts-task.ts). Needs no subprocess and no free
@@ -1436,6 +1436,8 @@ check_aof_base() {
   case $("$REDIS_SERVER" --version 2>/dev/null) in 'Valkey '*) is_valkey=yes ;; *) return 0 ;; esac
   read_manifest
   loads_aof && [ -z "$aof_options" ] && find_aof_base && ! is_trusted_base "$aof_base_file" || return 0
+  # A restore has checked the file that it installed. No server has run since, because every start removes the marker.
+  if [ -e "$installed_file" ]; then trust_base "$aof_base_file" && return 0; fi
   remove_files "$WAIT_FILE"
   data_bytes=$(measure_rdb_data "$aof_base_file")
   case $data_bytes in

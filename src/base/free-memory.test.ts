@@ -28,7 +28,7 @@ it("returns the host's free memory when no cgroup sets a limit", () => {
 
 it("applies the limit of any ancestor slice and counts the page cache as free", () => {
   const found = computeWithFiles(SERVICE_CGROUP_FILES);
-  expect(found).toEqual({ bytes: 1.5 * GB, cgroup: "/system.slice" });
+  expect(found).toEqual({ bytes: 1.5 * GB, cgroup: "/system.slice", limitBytes: 4 * GB });
   expect(describeFreeMemory(found)).toBe("1.5 GB are free under the memory limit of cgroup /system.slice");
   const high = {
     ...SERVICE_CGROUP_FILES,
@@ -39,13 +39,16 @@ it("applies the limit of any ancestor slice and counts the page cache as free", 
 
 it("applies the limit of a container whose cgroup is the root, with cgroup v2 and v1", () => {
   const container = { "sys/fs/cgroup/memory.max": `${GB}`, "sys/fs/cgroup/memory.current": "0" };
-  expect(computeWithFiles({ ...container, "proc/self/cgroup": "0::/" })).toEqual({ bytes: GB, cgroup: "/" });
+  expect(computeWithFiles({ ...container, "proc/self/cgroup": "0::/" })).toMatchObject({
+    bytes: GB,
+    cgroup: "/",
+  });
   const v1Files = {
     "proc/self/cgroup": "11:cpu,cpuacct:/docker/1\n4:memory:/docker/1\n",
     "sys/fs/cgroup/memory/memory.limit_in_bytes": `${2 * GB}`,
     "sys/fs/cgroup/memory/memory.usage_in_bytes": `${GB}`,
   };
-  expect(computeWithFiles(v1Files)).toEqual({ bytes: GB, cgroup: "/" });
+  expect(computeWithFiles(v1Files)).toMatchObject({ bytes: GB, cgroup: "/" });
 });
 
 it("adds the memory of exiting processes only to the cgroups that contain them", () => {

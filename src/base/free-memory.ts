@@ -5,6 +5,8 @@ export interface FreeMemory {
   bytes: number;
   /** The cgroup (service or container) with the tightest limit. Null if the host's memory is the limit. */
   cgroup: string | null;
+  /** The limit of that cgroup, in bytes. */
+  limitBytes?: number;
 }
 
 /** A process that is about to exit, and the memory that it will release. */
@@ -33,9 +35,9 @@ export function computeFreeMemory(
     { bytes: hostFreeBytes, cgroup: null, appliesTo: () => true },
     ...readCgroupLimits(read),
   ];
-  const all = limits.map(({ bytes, cgroup, appliesTo }) => ({
+  const all = limits.map(({ bytes, appliesTo, ...limit }) => ({
     bytes: exiting.reduce((sum, each) => sum + (appliesTo(each.pid) ? each.bytes : 0), bytes),
-    cgroup,
+    ...limit,
   }));
   return all.reduce((least, each) => (each.bytes < least.bytes ? each : least));
 }
@@ -87,6 +89,7 @@ function readCgroupLimits(read: (path: string) => string | null): MemoryLimit[] 
             {
               bytes: Math.max(0, limitBytes - usedBytes + reclaimableBytes),
               cgroup: group || "/",
+              limitBytes,
               appliesTo,
             },
           ];

@@ -141,6 +141,11 @@ async function runSupervisor(args: string[], signal: AbortSignal): Promise<numbe
       ...(publisher?.tasks ?? []),
       ...createStuckNodeTasks(ctx, pool, overloads),
       ...(runtime.control === null ? [] : [createAuxServiceLogTask(topology, runtime.paths, log)]),
+      ...(runtime.control === null
+        ? []
+        : listScheduledJobs(topology).map(
+            (job) => new ScheduledJobLauncher(job, topology, runtime, ctx.report),
+          )),
     ];
     const activeSupervisor = new Supervisor(
       ctx,
@@ -191,7 +196,6 @@ function createMaintenanceTasks(ctx: Context, runtime: SupervisableRuntime): Sup
     new SafetyCopiesTask(ctx),
     new NodeScriptsTask(ctx),
     new AlertDeliveryFailureMonitor(topology, runtime, report),
-    ...listScheduledJobs(topology).map((job) => new ScheduledJobLauncher(job, topology, runtime, report)),
     new ScheduledSwitchoverLauncher(ctx, runtime.paths.logs),
     ...(topology.backup.pointInTime ? [createReplicationDelayTask(runtime.store)] : []),
     new PeriodicAofArchiver(topology, runtime, report),

@@ -1,5 +1,9 @@
 import { DRY_RUN_OPTION, JSON_OPTION, defineCommandGroup } from "../terminal/command.ts";
-import { IN_CLUSTER_WITH_BACKUPS, RESTORE_ROUTES } from "./command-routes.ts";
+import {
+  IN_CLUSTER_WITH_BACKUPS,
+  IN_CLUSTER_WITH_TEMPORARY_SERVER,
+  RESTORE_ROUTES,
+} from "./command-routes.ts";
 
 const STORE_OPTION = [
   "--store <location>",
@@ -26,7 +30,7 @@ export const BACKUP_COMMANDS = defineCommandGroup("Data", [
     ],
     // Passed by the console.
     hiddenFlags: ["--progress"],
-    runs: IN_CLUSTER_WITH_BACKUPS,
+    runs: IN_CLUSTER_WITH_TEMPORARY_SERVER,
     load: async () => (await import("../features/backup/backup-command.ts")).runBackupCommand,
   },
   {
@@ -69,7 +73,7 @@ export const BACKUP_COMMANDS = defineCommandGroup("Data", [
       STORE_OPTION,
       JSON_OPTION,
     ],
-    runs: IN_CLUSTER_WITH_BACKUPS,
+    runs: IN_CLUSTER_WITH_TEMPORARY_SERVER,
     load: async () => (await import("../features/backup/backup-command.ts")).runBackupVerifyCommand,
   },
   {

@@ -52,6 +52,12 @@ export const IN_CLUSTER_WITH_BACKUPS: CommandRouting = {
   kubernetes: IN_POD,
 };
 
+/** For such a command that also loads a copy of the data into a temporary server. */
+export const IN_CLUSTER_WITH_TEMPORARY_SERVER: CommandRouting = {
+  hosts: { kind: "cluster", load: async () => (await loadHostsCommands()).forwardLoadingCommandToHost },
+  kubernetes: IN_POD,
+};
+
 export const UP_ROUTES: CommandRouting = {
   hosts: { kind: "remote-control", load: async () => (await loadHostsCommands()).runHostsUpCommand },
   kubernetes: {
@@ -160,7 +166,8 @@ export const SERVICE_UNINSTALL_ROUTES: CommandRouting = {
 };
 
 export const RESTORE_ROUTES: CommandRouting = {
-  ...IN_CLUSTER_WITH_BACKUPS,
+  hosts: { kind: "cluster", load: async () => (await loadHostsCommands()).forwardRestoreToHost },
+  kubernetes: IN_POD,
   withOption: {
     into: {
       hosts: {

@@ -128,6 +128,7 @@ const CONFIG_VALUE_KEYS =
 
 function toChartValues({ key, value }: SettingPart): Remedy | null {
   if (Object.hasOwn(CHART_VALUES, key)) return CHART_VALUES[key]?.(value) ?? null;
+  if (key.startsWith("kubernetes.values.")) return chartValue(key.slice("kubernetes.values.".length), value);
   return CONFIG_VALUE_KEYS.test(key) && !Object.hasOwn(HOST_ONLY_KEYS, key)
     ? chartValue(`config.${key}`, value)
     : null;

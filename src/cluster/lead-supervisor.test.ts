@@ -1,7 +1,12 @@
 import { describe, expect, it } from "vitest";
 import { buildDefaultCluster } from "../../test/support/cluster-builder.ts";
 import { parseTestTopology } from "../../test/support/topology-text.ts";
-import { isLeadSupervisor, selectLeadHost, shouldEndExpiredPause } from "./lead-supervisor.ts";
+import {
+  isLeadSupervisor,
+  selectLeadHost,
+  selectScheduledJobHost,
+  shouldEndExpiredPause,
+} from "./lead-supervisor.ts";
 import type { Snapshot } from "./snapshot.ts";
 
 const { topology } = parseTestTopology("hosts: [a, b, c]\n");
@@ -44,6 +49,25 @@ describe("isLeadSupervisor", () => {
 
   it("is true for the only supervisor of another runtime, even without a master", () => {
     expect(isLeadSupervisor(parseTestTopology("").topology, createSnapshot(null, []))).toBe(true);
+  });
+});
+
+describe("selectScheduledJobHost", () => {
+  it.each([
+    ["a replica's host", createSnapshot("a", []), "abc", "b"],
+    ["no host whose supervisor is stopped", createSnapshot("a", []), "ac", "c"],
+    ["no unreachable host", createSnapshot("a", ["b"]), "abc", "c"],
+    ["no outdated host", withOutdated(createSnapshot("b", []), "a"), "abc", "c"],
+    ["the master's host if there is no other", createSnapshot("b", []), "b", "b"],
+    ["no host on the minority side of a partition", createSnapshot("a", ["a", "c"]), "b", null],
+  ])("selects %s", (_, snapshot, running, expected) => {
+    const perHost = ["a", "b", "c"].map((hostName) => ({
+      ...snapshot.supervisor,
+      hostName,
+      running: running.includes(hostName),
+    }));
+    const observed = { ...snapshot, supervisor: { ...snapshot.supervisor, perHost } };
+    expect(selectScheduledJobHost(topology, observed)).toBe(expected);
   });
 });
 

@@ -2,8 +2,8 @@ import { findNode, getMajority, type Topology } from "../config/topology.ts";
 import type { Snapshot } from "./snapshot.ts";
 
 /**
- * Returns whether the supervisor in this process does the work that concerns the whole cluster, such as repairs,
- * the availability record and scheduled jobs. Always true without `hosts`, where both names are null.
+ * Returns whether the supervisor in this process does the work that concerns the whole cluster, such as repairs
+ * and the availability record. Always true without `hosts`, where both names are null.
  */
 export function isLeadSupervisor(topology: Topology, snapshot: Snapshot): boolean {
   return selectLeadHost(topology, snapshot) === topology.localHost;
@@ -27,6 +27,22 @@ export function selectLeadHost(topology: Topology, snapshot: Snapshot): string |
       ? reachable
       : [masterHost, ...reachable];
   return candidates.find((name) => !outdatedHosts?.has(name)) ?? null;
+}
+
+/**
+ * Returns the host whose supervisor runs the scheduled backups and drills. They load a copy of the data, so a replica's
+ * host is preferred to that of the master, which leads. Null without `hosts`, or without a lead.
+ */
+export function selectScheduledJobHost(topology: Topology, snapshot: Snapshot): string | null {
+  const lead = selectLeadHost(topology, snapshot);
+  if (lead === null) return null;
+  const { unreachableHosts, outdatedHosts, supervisor } = snapshot;
+  const canRunJobs = (name: string) =>
+    !unreachableHosts?.has(name) &&
+    !outdatedHosts?.has(name) &&
+    supervisor.perHost?.some(({ hostName, running }) => hostName === name && running) === true;
+  const dataHosts = topology.redis.nodes.flatMap(({ hostName }) => hostName ?? []);
+  return dataHosts.find((name) => name !== lead && canRunJobs(name)) ?? lead;
 }
 
 /**

@@ -64,6 +64,8 @@ export interface BinaryInvocation {
   getAddress(node: Pick<ClusterNode, "host" | "port" | "connectAddress">): { host: string; port: number };
   /** Returns the path at which the binary finds a module of the nodes. Absent if the paths are the same. */
   getModulePath?(nodePath: string): string;
+  /** True if the binary runs in a new container, to which the cgroup limits of this process do not apply. */
+  startsContainer?: true;
 }
 
 /**

@@ -157,6 +157,15 @@ describe("Helm chart", () => {
     ]);
   });
 
+  it("reserves the memory in which the supervisor loads a backup, also if the nodes have a tight limit", async () => {
+    const replica = { resources: { limits: { memory: "4200Mi" } } };
+    const objects = await renderTemplates({ size: "medium", replica });
+    expect(getTemplate(objects, "supervisor").spec?.containers[0]?.resources).toMatchObject({
+      requests: { memory: "4224Mi" },
+      limits: { memory: "4857Mi" },
+    });
+  });
+
   it("sets CPU and memory requests and limits on every container, as a ResourceQuota requires", () => {
     const amounts = { cpu: expect.any(String), memory: expect.any(String) };
     for (const { name, resources } of listContainers(customized).filter(({ name }) => name !== "agent"))

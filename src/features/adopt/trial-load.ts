@@ -14,10 +14,9 @@ import { SCRATCH_DATABASE_COUNT } from "../backup/restore/fetch-restore-rdb.ts";
 import {
   DataLoadRejectedError,
   IncompatibleSettingsError,
-  InsufficientMemoryError,
   withScratchServer,
 } from "../backup/verification/scratch-server.ts";
-import { assertFreeMemory } from "../backup/verification/verify-rdb.ts";
+import { InsufficientMemoryError } from "../backup/verification/scratch-memory.ts";
 import type { TrialLoadResult } from "../upgrade/preflight/redis-to-valkey-decision.ts";
 import { formatHostPort } from "./adoption-preconditions.ts";
 import type { ExternalMasterCredentials } from "./external-master.ts";
@@ -40,7 +39,6 @@ export async function runTrialLoad(
   const action = "the trial load";
   ctx.report(`loading a copy of the data of ${formatHostPort(server)} into a temporary server`);
   try {
-    assertFreeMemory(ctx, action, memoryBytes);
     await withUnlockedTempDir(ctx.topology, async (dir) => {
       const rdb = join(dir, "dump.rdb");
       const sizeLimit = new ChecksumStream(() => {}, await getUsableLocalBytes(dir));
@@ -50,7 +48,7 @@ export async function runTrialLoad(
       const { signal } = new AbortController();
       await withScratchServer(
         ctx,
-        { rdb, databases: SCRATCH_DATABASE_COUNT, action, signal },
+        { rdb, databases: SCRATCH_DATABASE_COUNT, memoryBytes, action, signal },
         async () => {},
       );
     });
@@ -65,7 +63,7 @@ export async function runTrialLoad(
         cause,
         next:
           cause instanceof InsufficientMemoryError
-            ? "free up memory for one copy of the data where this command runs, then retry"
+            ? cause.remedy
             : advise`check the server's log, the free disk space here, and that the user of ${vedette`adopt`} can run REPLCONF and PSYNC`,
       },
     );

@@ -2,6 +2,7 @@ import { createHash } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
 import { Cron } from "croner";
 import { describeError } from "../../base/errors.ts";
+import { selectScheduledJobHost } from "../../cluster/lead-supervisor.ts";
 import type { ScheduledTaskStatus } from "../../cluster/maintenance-status.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import type { Topology } from "../../config/topology.ts";
@@ -39,6 +40,7 @@ export function listScheduledJobs({ name, backup }: Topology): ScheduledJob[] {
 /**
  * A supervisor task that runs a scheduled job when it is due. The job runs in a detached process, so that
  * reading and compressing a backup does not delay failure detection. A timeout does not end that process.
+ * Every supervisor has this task, but it acts only on the host of `selectScheduledJobHost`.
  */
 export class ScheduledJobLauncher implements SupervisorTask {
   readonly name: string;
@@ -55,7 +57,9 @@ export class ScheduledJobLauncher implements SupervisorTask {
     this.name = `scheduled-${job.kind}`;
   }
 
-  async run({ observedAt, operation }: Snapshot): Promise<void> {
+  async run(snapshot: Snapshot): Promise<void> {
+    const { observedAt, operation } = snapshot;
+    if (selectScheduledJobHost(this.topology, snapshot) !== this.topology.localHost) return;
     if (!hasElapsed(this.lastCheckedAt, CHECK_INTERVAL_MS, observedAt)) return;
     // The job would be refused and reported as failed. A restore holds the backup lock before it takes the lease,
     // while it fetches the backup and asks for confirmation.

@@ -2,7 +2,9 @@ import { randomUUID } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { createInterface } from "node:readline";
 import type { Readable } from "node:stream";
+import * as z from "zod";
 import { VedetteError } from "../../base/errors.ts";
+import { tryParseJson } from "../../base/file-reads.ts";
 import { formatAdvice } from "../../base/program-name.ts";
 import { advise, vedette } from "../../base/remedy.ts";
 import { getHostUnitName } from "../../config/settings/host-settings.ts";
@@ -60,11 +62,20 @@ interface ProbedHost extends HostCurrency {
  * earlier hosts that are outdated or failed, which may mean a changed host key, and if the configuration differs from
  * the workstation's.
  *
+ * @param avoidsMaster prefers the hosts of the replicas, for a command that loads a copy of the data
  * @throws {VedetteError} that lists the reason for each host, if there is none
  */
-export async function selectCommandHost(invocation: WorkstationInvocation): Promise<SshSession> {
+export async function selectCommandHost(
+  invocation: WorkstationInvocation,
+  avoidsMaster = false,
+): Promise<SshSession> {
   const { io, topology } = invocation;
-  const { session, configText, skipped } = await findDeployedHost(topology, openHostSessions(invocation));
+  const sessions = openHostSessions(invocation);
+  const first = await findDeployedHost(topology, sessions);
+  const master = avoidsMaster ? await queryMasterNode(topology, first.session) : null;
+  const ordered = sortReplicaHostsFirst(topology, sessions, master);
+  const { session, configText, skipped } =
+    ordered[0] === sessions[0] ? first : await findDeployedHost(topology, ordered);
   for (const { message } of skipped) io.log(`warning: ${message}; using host ${session.host.name} instead`);
   const deployed = parseDeployedConfig(topology.name, configText);
   const addresses = new Map(deployed.hosts.map(({ name, address }) => [name, address]));
@@ -75,6 +86,28 @@ export async function selectCommandHost(invocation: WorkstationInvocation): Prom
       `warning: vedette.yaml differs from the configuration on host ${session.host.name}, which this command uses; run ${formatAdvice(vedette`up --dry-run`)} to see the differences`,
     );
   return session;
+}
+
+/** Returns the master according to `status` on a host, or null if it is unknown. */
+async function queryMasterNode({ name }: Topology, session: SshSession): Promise<string | null> {
+  // `status` exits with 1 for an unhealthy cluster.
+  const command = ["sh", "-c", '"$1" status --json || true', "sh", getLauncherPath(name)];
+  const output = await session.run("finding the master", command).catch(() => "");
+  return (
+    z.object({ master: z.object({ node: z.string() }) }).safeParse(tryParseJson(output)).data?.master.node ??
+    null
+  );
+}
+
+/** Moves the hosts of the replicas to the front. Keeps the order if the master is unknown. */
+export function sortReplicaHostsFirst<Session extends { host: { name: string } }>(
+  { redis }: Topology,
+  sessions: readonly Session[],
+  master: string | null,
+): Session[] {
+  const hasReplica = ({ host }: Session) =>
+    master !== null && redis.nodes.some(({ id, hostName }) => id !== master && hostName === host.name);
+  return sessions.toSorted((a, b) => Number(hasReplica(b)) - Number(hasReplica(a)));
 }
 
 /**

@@ -13,7 +13,27 @@ export const forwardToHost: WorkstationHandler = async (invocation, argv) =>
 
 /** Like `forwardToHost`, but rejects a backup store on the workstation, which cannot be transferred. */
 export const forwardBackupCommandToHost: WorkstationHandler = async (invocation, argv) => {
-  const { store } = invocation.options;
+  assertStoreOnHosts(invocation);
+  return forwardToHost(invocation, argv);
+};
+
+/**
+ * Like `forwardBackupCommandToHost`, for a command that loads the data into a temporary server. Avoids the master's
+ * host, unless the store is a directory, which must not depend on where the master is.
+ */
+export const forwardLoadingCommandToHost: WorkstationHandler = async (invocation, argv) => {
+  assertStoreOnHosts(invocation);
+  const avoidsMaster = invocation.options.store?.startsWith("/") !== true;
+  return runWithFileTransfers(invocation, argv, await selectTransferTarget(invocation, avoidsMaster));
+};
+
+/** A restore of all data does not avoid the master's host, because it sends its file there while the cluster is down. */
+export const forwardRestoreToHost: WorkstationHandler = (invocation, argv) =>
+  invocation.options.keys !== undefined || invocation.options.inspect === true
+    ? forwardLoadingCommandToHost(invocation, argv)
+    : forwardBackupCommandToHost(invocation, argv);
+
+function assertStoreOnHosts({ options: { store } }: WorkstationInvocation): void {
   if (store !== undefined && !store.startsWith("/") && !store.includes("://"))
     throw new UsageError(
       `reading --store ${store}: the command runs on a host, which cannot access this directory`,
@@ -21,8 +41,7 @@ export const forwardBackupCommandToHost: WorkstationHandler = async (invocation,
         next: "use an S3 bucket, or the absolute path of a directory on the hosts",
       },
     );
-  return forwardToHost(invocation, argv);
-};
+}
 
 /** Runs `vedette adopt` on one host, with the external master's password. */
 export const forwardAdoptToHost: WorkstationHandler = async (invocation, argv) =>
@@ -44,6 +63,6 @@ export const runHostsUpgradeCommand: WorkstationHandler = (invocation, argv) =>
     ? runUpgradeToTargetCommand(invocation, argv)
     : runDeployingCommand(invocation, { argv });
 
-async function selectTransferTarget(invocation: WorkstationInvocation) {
-  return createHostTransferTarget(invocation, await selectCommandHost(invocation));
+async function selectTransferTarget(invocation: WorkstationInvocation, avoidsMaster = false) {
+  return createHostTransferTarget(invocation, await selectCommandHost(invocation, avoidsMaster));
 }

@@ -6,7 +6,7 @@ import { expect, it, onTestFinished } from "vitest";
 import { createTestDeployment } from "../../../test/support/host-facts.ts";
 import { ClusterStateFile } from "../../runtimes/hosts/cluster-state-file.ts";
 import { getStatePaths } from "../../state/state-paths.ts";
-import { selectProbedHost } from "./forward-command.ts";
+import { selectProbedHost, sortReplicaHostsFirst } from "./forward-command.ts";
 import { formatStateSummaryProbe, parseStateSummary } from "./state-summary.ts";
 
 const createSummary = (token: number, ...excluded: string[]) => ({
@@ -49,4 +49,12 @@ it.each([
       { ...host, name: "b", ...second },
     ])?.name,
   ).toBe(expected);
+});
+
+it("prefers a replica's host for a temporary server, and keeps the order if the master is unknown", () => {
+  const { topology } = createTestDeployment();
+  const sessions = topology.hosts.map((host) => ({ host }));
+  const [first, ...others] = sessions;
+  expect(sortReplicaHostsFirst(topology, sessions, topology.redis.nodes[0].id)).toEqual([...others, first]);
+  expect(sortReplicaHostsFirst(topology, sessions, null)).toEqual(sessions);
 });

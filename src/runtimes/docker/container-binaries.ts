@@ -50,6 +50,7 @@ export async function buildContainerBinaryInvocation(
   return {
     path: docker,
     args,
+    startsContainer: true,
     tlsArgs: tls === null ? [] : buildRedisCliTlsArgs(CONTAINER_TLS_FILES),
     getAddress: ({ host, port }) => ({ host, port }),
   };

@@ -10,8 +10,9 @@ import { fetchRestoreRdb, SCRATCH_DATABASE_COUNT } from "../restore/fetch-restor
 import { prepareRestoreSource } from "../restore/prepare-restore-source.ts";
 import { listSourceWarnings, type FetchedRdb, type RestoreSourceRequest } from "../restore/restore-source.ts";
 import { throwWithFormat } from "../restore/unsupported-formats.ts";
-import { InsufficientMemoryError, withScratchServer } from "../verification/scratch-server.ts";
-import { assertFreeMemory, compareWithExpected } from "../verification/verify-rdb.ts";
+import { InsufficientMemoryError } from "../verification/scratch-memory.ts";
+import { withScratchServer } from "../verification/scratch-server.ts";
+import { compareWithExpected } from "../verification/verify-rdb.ts";
 
 /** The data of a restore source in a running scratch server. */
 export interface KeySource {
@@ -47,11 +48,10 @@ export async function withKeySource<T>(
   const counting = new AbortController();
   const expiredCount = countExpiredKeys(request, fetched, AbortSignal.any([signal, counting.signal]));
   try {
-    assertFreeMemory(ctx, step, memoryBytes);
     onLoad();
     return await withScratchServer(
       ctx,
-      { rdb, databases: workDb + 1, action: step, signal },
+      { rdb, databases: workDb + 1, memoryBytes, action: step, signal },
       async (scratch) => {
         isLoaded = true;
         const info = await queryInfo(scratch);
@@ -71,7 +71,7 @@ export async function withKeySource<T>(
     if (!(error instanceof InsufficientMemoryError)) return throwWithFormat(action, rdb, error);
     throw new VedetteError(describeError(error), {
       cause: error,
-      next: "free up memory for a second copy of the data where this command runs, or restore all keys by omitting --keys",
+      next: advise`${error.remedy ?? "free up memory"}; or restore all keys by omitting --keys`,
     });
   } finally {
     counting.abort();
@@ -98,7 +98,7 @@ async function fetchKeySource(
     const fetched = await fetchRestoreRdb(request);
     return {
       ...fetched,
-      memoryBytes: fetched.manifest?.memoryBytes ?? 0,
+      memoryBytes: fetched.manifest?.verified?.load?.memoryBytes ?? fetched.manifest?.memoryBytes ?? 0,
       ignoredProblems: fetched.damage ?? null,
     };
   }

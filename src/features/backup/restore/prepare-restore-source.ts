@@ -11,8 +11,9 @@ import { encodeRespCommand } from "../../../redis/replication-stream.ts";
 import { countVolatileKeys, sumKeyCounts, type BackupManifest, type KeyCounts } from "../backup-manifest.ts";
 import { parseKeyCounts } from "../rdb-snapshot.ts";
 import { computeLoadFingerprint } from "../verification/load-fingerprint.ts";
-import { verifyRdb, assertFreeMemory } from "../verification/verify-rdb.ts";
-import { InsufficientMemoryError, withScratchServer } from "../verification/scratch-server.ts";
+import { verifyRdb } from "../verification/verify-rdb.ts";
+import { InsufficientMemoryError } from "../verification/scratch-memory.ts";
+import { withScratchServer } from "../verification/scratch-server.ts";
 import { getRequiredDatabaseCount, selectSharedDataLoadingSettings } from "./load-settings.ts";
 import type { FetchedRestoreData, RestoreSource, RestoreSourceRequest } from "./restore-source.ts";
 import { fetchRestoreRdb, SCRATCH_DATABASE_COUNT, SCRATCH_SAVE_TIMEOUT_MS } from "./fetch-restore-rdb.ts";
@@ -200,7 +201,6 @@ async function persistExpiredKeys(
   { rdb, keys, size }: FetchedRestoreData,
 ): Promise<Pick<RestoreSource, "keys" | "expires">> {
   const step = `${action}: removing the TTL from expired keys`;
-  assertFreeMemory(ctx, step, size.memoryBytes);
   const file = "revive.aof";
   await rename(rdb, join(dir, file));
   const commands = Object.keys(keys).flatMap((db) => [
@@ -210,7 +210,15 @@ async function persistExpiredKeys(
   await appendFile(join(dir, file), Buffer.concat(commands.map(encodeRespCommand)));
   // `checkRdbIntegrity` has checked that no other commands follow the RDB data.
   const appendOnly = { dir: null, file, commands: ["EVAL", "SAVE"] };
-  const scratchOptions = { rdb, databases: size.databases, appendOnly, savesRdb: true, action: step, signal };
+  const scratchOptions = {
+    rdb,
+    databases: size.databases,
+    memoryBytes: size.memoryBytes,
+    appendOnly,
+    savesRdb: true,
+    action: step,
+    signal,
+  };
   return withScratchServer(ctx, scratchOptions, async (redis) => {
     await redis.callWithTimeout(SCRATCH_SAVE_TIMEOUT_MS, "SAVE");
     const counts = parseKeyCounts(await queryInfo(redis, "keyspace"));

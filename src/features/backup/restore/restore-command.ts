@@ -346,12 +346,13 @@ async function resumeRestore(invocation: Invocation, ctx: Context): Promise<numb
  */
 async function inspectBackup(
   { io, ctx, signal }: RestoreArgs,
-  { rdb, source: sourceName }: RestoreSource,
+  { rdb, size, source: sourceName }: RestoreSource,
   command: readonly string[],
 ): Promise<number> {
   const serverOptions = {
     rdb,
     databases: SCRATCH_DATABASE_COUNT,
+    memoryBytes: size.memoryBytes,
     action: `inspecting ${sourceName}`,
     signal,
   };

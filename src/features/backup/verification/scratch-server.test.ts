@@ -1,10 +1,10 @@
 import { describe, expect, it } from "vitest";
 import { createCommandTable } from "../../../../test/support/command-table.ts";
 import { parseRedisConf } from "../../../config/conf-parser.ts";
+import { InsufficientMemoryError } from "./scratch-memory.ts";
 import {
   createScratchExitError,
   withModulePaths,
-  InsufficientMemoryError,
   IncompatibleSettingsError,
   DataLoadRejectedError,
   restrictToAofCommands,

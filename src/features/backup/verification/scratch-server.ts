@@ -28,6 +28,7 @@ import {
   type ScratchExit,
   type ScratchProcess,
 } from "./scratch-process.ts";
+import { InsufficientMemoryError, requireScratchMemory } from "./scratch-memory.ts";
 import { MODULE_QUERY_COMMANDS, screenAof } from "./screen-aof.ts";
 import { describeForeignType, findUnloadableKey, parseUnloadableType } from "./unloadable-key.ts";
 
@@ -45,21 +46,14 @@ export class DataLoadRejectedError extends VedetteError {}
  */
 export class IncompatibleSettingsError extends VedetteError {}
 
-/** The host has too little memory for a second copy of the data. */
-export class InsufficientMemoryError extends VedetteError {
-  constructor(message: string) {
-    super(message, {
-      next: advise`run ${vedette`backup verify`} on another host, or while the cluster is stopped (${vedette`down`})`,
-    });
-  }
-}
-
 export interface ScratchServerOptions {
   /**
    * The absolute path of an uncompressed, unencrypted RDB file. The scratch server writes to its directory.
    */
   rdb: string;
   databases: number;
+  /** The memory that the data is expected to use, in bytes. Defaults to the size of its file. */
+  memoryBytes?: number;
   /**
    * The settings that affect loading (see `selectDataLoadingSettings`). Defaults to those that the topology defines
    * for all nodes.
@@ -88,6 +82,7 @@ export interface ScratchServerOptions {
  * It starts as a replica of an unreachable master, because a master drops expired keys while loading and the
  * key counts could then not be compared.
  * @throws `DataLoadRejectedError` with the server's log output if the server cannot load the data
+ * @throws `InsufficientMemoryError` if there is no room for the data, or if memory runs low while the server runs
  */
 export async function withScratchServer<T>(
   ctx: Context,
@@ -115,23 +110,35 @@ export async function withScratchServer<T>(
   const socket = join(shortDir, "d", SOCKET);
   let workspace: Workspace | undefined;
   let server: ScratchProcess | undefined;
+  let endWatch = () => {};
+  let shortage = null as InsufficientMemoryError | null;
   try {
     workspace = await binaries.openWorkspace?.({ holdsData: true, signal });
+    const watchMemory = await requireScratchMemory(ctx, options, { binary, workspace });
     const data = appendOnly?.dir ?? appendOnly?.file ?? basename(rdb);
     server =
       workspace === undefined
         ? spawnScratchProcess(binary, conf)
         : await startScratchProcessIn(workspace, binary, { conf, data, socket });
+    endWatch = watchMemory((error) => {
+      shortage = error;
+      void server?.stop();
+    });
     const redis = await waitUntilLoaded(ctx, server, socket, options);
     try {
       const { usesImages } = RUNTIME_TRAITS[ctx.topology.runtime];
       const result = await work(redis, usesImages ? join(dir, SOCKET) : socket);
       if (options.savesRdb === true) await workspace?.download(dir, basename(rdb));
+      // `work` may have treated the lost connection as a result.
+      if (shortage !== null) ctx.report(`warning: ${shortage.message}`, { level: "warn" });
       return result;
     } finally {
       redis.close();
     }
+  } catch (error) {
+    throw shortage ?? error;
   } finally {
+    endWatch();
     await (server?.stop() ?? workspace?.close());
     await rm(shortDir, { recursive: true, force: true });
     for (const path of [conf, join(dir, SOCKET)]) await rm(path, { force: true });
@@ -244,9 +251,10 @@ export function createScratchExitError(
 ): VedetteError {
   // `docker run` exits with 137 after SIGKILL.
   if (exitSignal === "SIGKILL" || code === 137)
-    return new InsufficientMemoryError(
-      `${action}: the temporary server was killed (SIGKILL), probably by the kernel's OOM killer`,
-    );
+    return new InsufficientMemoryError(action, {
+      reason: "the temporary server was killed (SIGKILL), probably by the kernel's OOM killer",
+      next: "free up memory for one more copy of the data where this command runs",
+    });
   const type = parseUnloadableType(output);
   const example = exampleKey === null ? "" : `, for example the key ${exampleKey}`;
   if (type !== null && "foreignType" in type)

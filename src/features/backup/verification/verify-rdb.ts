@@ -1,12 +1,11 @@
 import { createHash } from "node:crypto";
 import { createReadStream } from "node:fs";
-import prettyBytes from "pretty-bytes";
 import { describeError, VedetteError } from "../../../base/errors.ts";
-import { describeFreeMemory } from "../../../base/free-memory.ts";
+import { formatAdvice } from "../../../base/program-name.ts";
+import { adaptRemedy } from "../../../cluster/adapt-remedy.ts";
 import { canLoadRdb, formatRelease } from "../../../cluster/version-compatibility.ts";
 import type { Context } from "../../../engine/context.ts";
 import { detectInstalledServerBuild } from "../../../engine/installed-server.ts";
-import { readFreeMemory } from "../../../engine/memory-headroom.ts";
 import { BinaryFailedError } from "../../../engine/run-binary.ts";
 import { parseRdbCheckResult, runRdbCheck } from "../../../engine/run-rdb-check.ts";
 import { queryInfo, type RedisConnection } from "../../../redis/connection.ts";
@@ -25,9 +24,9 @@ import { getReplicationOffset, parseKeyCounts, type RdbSnapshotMetadata } from "
 import { selectDataLoadingSettings, selectSharedDataLoadingSettings } from "../restore/load-settings.ts";
 import type { BackupJob, StoredSnapshot } from "../store-snapshot.ts";
 import { parseKeyDigest, buildKeyDigestCommand, type KeyDigest } from "./key-digest.ts";
+import { InsufficientMemoryError } from "./scratch-memory.ts";
 import { computeLoadFingerprint } from "./load-fingerprint.ts";
 import {
-  InsufficientMemoryError,
   DataLoadRejectedError,
   withScratchServer,
   type ScratchServerOptions,
@@ -64,16 +63,19 @@ export async function verifyRdb(
   options: ScratchServerOptions,
   request: VerifyRdbRequest,
 ): Promise<VerifyRdbResult> {
-  assertFreeMemory(ctx, options.action, request.memoryBytes);
   const startedAt = ctx.clock.monotonic();
   const at = new Date(ctx.clock.now()).toISOString();
-  const comparison = await withScratchServer(ctx, options, async (redis) => {
-    const compared = await compareWithExpected(ctx, redis, request);
-    const server = getServerInfo(await queryInfo(redis, "server"));
-    const settings = options.settings ?? selectSharedDataLoadingSettings(ctx.topology.redis.nodes);
-    const fingerprint = computeLoadFingerprint(server, settings, request.expected);
-    return { ...compared, load: { fingerprint, memoryBytes: compared.memoryBytes } };
-  }).catch((error: unknown) => {
+  const comparison = await withScratchServer(
+    ctx,
+    { ...options, memoryBytes: request.memoryBytes },
+    async (redis) => {
+      const compared = await compareWithExpected(ctx, redis, request);
+      const server = getServerInfo(await queryInfo(redis, "server"));
+      const settings = options.settings ?? selectSharedDataLoadingSettings(ctx.topology.redis.nodes);
+      const fingerprint = computeLoadFingerprint(server, settings, request.expected);
+      return { ...compared, load: { fingerprint, memoryBytes: compared.memoryBytes } };
+    },
+  ).catch((error: unknown) => {
     if (options.signal.aborted || !(error instanceof DataLoadRejectedError)) throw error;
     const emptyResult = { keys: {}, samples: 0, digest: null, offset: null, memoryBytes: 0, counts: null };
     return { problems: [error.message], ...emptyResult };
@@ -81,17 +83,6 @@ export async function verifyRdb(
   const { offset, memoryBytes, counts, ...result } = comparison;
   const ms = Math.round(ctx.clock.monotonic() - startedAt);
   return { verified: { ok: result.problems.length === 0, at, ...result, ms }, offset, memoryBytes, counts };
-}
-
-/**
- * Throws if free memory is less than `bytes` plus 10%. If memory runs out, the kernel may kill the master.
- */
-export function assertFreeMemory({ runtime }: Context, action: string, bytes: number): void {
-  const free = readFreeMemory(runtime);
-  if (free.bytes >= bytes * 1.1) return;
-  throw new InsufficientMemoryError(
-    `${action}: not enough memory: about ${prettyBytes(bytes)} is needed, but ${describeFreeMemory(free)}`,
-  );
 }
 
 /** Compares the data in a scratch server with the contents of its source. Changes the selected database. */
@@ -278,7 +269,9 @@ async function loadOrCheckRdb(
     return { verified, offset, settingsError: null };
   } catch (error) {
     if (signal.aborted || !(error instanceof VedetteError)) throw error;
-    ctx.report(`not verified: ${error.message}`);
+    const hasCure = error instanceof InsufficientMemoryError && error.remedy !== null;
+    const cure = hasCure ? `; ${formatAdvice(adaptRemedy(ctx.topology, error.remedy))}` : "";
+    ctx.report(`not verified: ${error.message}${cure}`);
     return {
       ...(await checkRdb(job)),
       settingsError: error instanceof IncompatibleSettingsError ? error : null,
