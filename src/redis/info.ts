@@ -147,6 +147,7 @@ export function getMemoryInfo(info: ParsedInfo) {
     backlogBytes: field.count("mem_replication_backlog"),
     /** The part of `usedBytes` that does not count toward `maxmemory`: the AOF buffer and the replicas' buffers. */
     uncountedBytes: field.count("mem_not_counted_for_evict"),
+    peakBytes: field.count("used_memory_peak"),
     rssBytes: field.count("used_memory_rss"),
     /** `maxmemory`; 0 means no limit. */
     maxBytes: field.count("maxmemory"),
@@ -200,7 +201,9 @@ export function getPersistenceInfo(info: ParsedInfo) {
     savedKeys: field.count("current_save_keys_processed"),
     saveTotalKeys: field.count("current_save_keys_total"),
     lastSaveOk: field.oneOf("rdb_last_bgsave_status", "ok", "err"),
-    /** Unix time, in seconds. */
+    /** The durations of the last background save and the last AOF rewrite; null if there was none since the start. */
+    lastSaveSeconds: field.count("rdb_last_bgsave_time_sec"),
+    lastAofRewriteSeconds: field.count("aof_last_rewrite_time_sec"),
     changesSinceSave: field.count("rdb_changes_since_last_save"),
     aofRewriteInProgress: field.flag("aof_rewrite_in_progress"),
     /** True if an AOF rewrite will start when the current background save finishes. */

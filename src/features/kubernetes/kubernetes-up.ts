@@ -23,6 +23,7 @@ import type { Context } from "../../engine/context.ts";
 import { resolveUpgradeImage, prepareServerVersionChange } from "../lifecycle/server-version.ts";
 import { buildPreflightReport, type PreflightReport } from "../upgrade/preflight/preflight-report.ts";
 import { assertDefaultImageKeepsRelease } from "../../cluster/default-image-policy.ts";
+import { checkPodsCanResync } from "./restart-dry-run.ts";
 import { assertPreflightPassed } from "../upgrade/preflight/preflight-refusal.ts";
 import { createImpactConfirmationPrompt, type Operation } from "../../engine/operation.ts";
 import { getMemorySettings, sortConfigSetsToAvoidEviction } from "../../cluster/eviction.ts";
@@ -259,13 +260,14 @@ export const upgradePodsOperation: Operation<
   PodUpgrade & { healthy: boolean },
   KubectlContext
 > = {
-  propose: async ({ topology }, request) => {
+  propose: async ({ topology, report }, request) => {
     const images = await requireRunningImages(topology);
     const [from, to] = [images.current, resolveTargetImage(topology, request, images)];
     prepareServerVersionChange(topology, to); // throws if the image name is invalid
     const preflight = checkImageChange(topology, images, to);
     const risks = await listPodConfigRisks(topology);
     if (risks.length > 0) throw createRiskRefusal(`upgrading ${topology.name}`, risks);
+    if (from !== to) for (const warning of await checkPodsCanResync(topology)) report(`warning: ${warning}`);
     const changeRisks = [
       `an older major or minor version may be unable to load data written by a newer one, so a rollback may require a backup (${formatAdvice(vedette`backup`)})`,
       ...(images.isRolledOut ? [] : [PODS_NOT_READY_RISK]),

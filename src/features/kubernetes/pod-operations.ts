@@ -6,16 +6,11 @@ import { advise, vedette } from "../../base/remedy.ts";
 import { deleteClusterObjects, replacePods, scaleClusterToZero } from "../../runtimes/kubernetes/deploy.ts";
 import { hasPersistentVolumes } from "../../runtimes/kubernetes/deployment-checks.ts";
 import { runInSupervisorPod, tryRunInSupervisorPod } from "../../runtimes/kubernetes/supervisor-pod.ts";
-import type { NodeId, Topology } from "../../config/topology.ts";
-import { requireNode } from "../../engine/context.ts";
+import type { NodeId } from "../../config/topology.ts";
 import type { RestartPlan } from "../lifecycle/plan-restart.ts";
-import {
-  assertImpactsConfirmed,
-  type Proposal,
-  type ConfirmationPrompt,
-  type Operation,
-} from "../../engine/operation.ts";
+import { assertImpactsConfirmed, type Operation } from "../../engine/operation.ts";
 import { KUBERNETES_STARTUP_TIMEOUT, type KubectlContext } from "./kubernetes-up.ts";
+import { proposePodRestart } from "./restart-dry-run.ts";
 import { parseErrorDocument } from "../../base/reported-error.ts";
 
 interface PodRestartRequest {
@@ -35,10 +30,14 @@ export const restartPodsOperation: Operation<
   { restarted: NodeId[]; master: NodeId | null; seconds: number; healthy: boolean },
   KubectlContext
 > = {
-  propose: ({ topology }, { node }) => proposeRestart(topology, node),
+  propose: async ({ topology, report }, { node }) => {
+    const proposal = await proposePodRestart(topology, node);
+    for (const warning of proposal.plan.warnings ?? []) report(`warning: ${warning}`);
+    return proposal;
+  },
   run: async ({ topology, report }, { node, waitMs }, { costs }) => {
     const startedAt = performance.now();
-    const { plan } = await proposeRestart(topology, node);
+    const { plan } = await proposePodRestart(topology, node);
     assertImpactsConfirmed(`restarting ${node ?? topology.name}`, plan.costs, costs);
     const restarted = await replacePods(topology, node, report);
     const action = "checking cluster health after the restart";
@@ -57,22 +56,6 @@ export const restartPodsOperation: Operation<
     return { restarted, master, seconds: secondsSince(startedAt), healthy: code === 0 };
   },
 };
-
-async function proposeRestart(topology: Topology, node: NodeId | null): Promise<Proposal<RestartPlan>> {
-  const argv = ["restart", ...(node === null ? [] : [requireNode(topology, node).id]), "--dry-run", "--json"];
-  const { code, stdout, stderr } = await tryRunInSupervisorPod(
-    topology,
-    `restarting ${topology.name}`,
-    ...argv,
-  );
-  // Pass the error on unchanged: it already includes the suggested command.
-  if (code !== 0)
-    throw parseErrorDocument(stdout) ?? new VedetteError(`restarting ${topology.name}: ${stderr}`);
-  const { strategy, order, switchoverFrom, asMaster, costs, question } = JSON.parse(stdout) as RestartPlan & {
-    question: ConfirmationPrompt | null;
-  };
-  return { plan: { strategy, order, switchoverFrom, costs, ...(asMaster && { asMaster }) }, question };
-}
 
 /** Stops all pods and keeps their persistent volumes. Asks first if the storage is ephemeral. */
 export const stopPodsOperation: Operation<

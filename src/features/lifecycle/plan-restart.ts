@@ -17,6 +17,8 @@ export interface RestartPlan {
   asMaster?: true;
   /** The risks to the cluster during the restart, one clause each. */
   costs: string[];
+  /** The result of `checkReplicasCanResync`, if it applies. */
+  warnings?: string[];
 }
 
 /** Plans a rolling restart of the given nodes on a healthy cluster. */

@@ -11,6 +11,7 @@ import { observeCluster } from "../../engine/observe-cluster.ts";
 import { withoutOwnOperation } from "../../engine/preconditions.ts";
 import { planRollingReboot, type RebootPlan } from "./plan-reboot.ts";
 import { assertReadyForRollingRestart } from "./restart.ts";
+import { checkReplicasCanResync } from "./resync-check.ts";
 import { switchOverBeforeRestart, waitForAofRewrites, waitUntilRedundant } from "./rolling-restart.ts";
 
 // The parts of a rolling reboot that run on a host. The workstation calls them and reboots the host, which needs root.
@@ -20,8 +21,13 @@ const REBOOT_LEASE_MS = 30_000;
 
 /** Plans a rolling reboot. Throws without changing anything if the cluster is degraded. */
 export async function prepareRollingReboot(ctx: Context): Promise<RebootPlan> {
-  const snapshot = await assertReadyForRollingRestart(ctx, `rebooting ${ctx.topology.name}`, null);
-  return planRollingReboot(ctx.topology, snapshot);
+  const activity = `rebooting ${ctx.topology.name}`;
+  const snapshot = await assertReadyForRollingRestart(ctx, activity, null);
+  const restarted = ctx.topology.redis.nodes.map(({ id }) => id);
+  // The workstation shows only the plan.
+  const warnings = await checkReplicasCanResync(ctx, snapshot, activity, { restarted });
+  const plan = planRollingReboot(ctx.topology, snapshot);
+  return { ...plan, costs: [...plan.costs, ...warnings] };
 }
 
 /**

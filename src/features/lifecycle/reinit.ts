@@ -26,6 +26,7 @@ import {
   type Operation,
 } from "../../engine/operation.ts";
 import { assertNoConfigRisks } from "./eviction-check.ts";
+import { checkReplicasCanResync } from "./resync-check.ts";
 import { listSafetyCopyLosses } from "./safety-copies/safety-copy-loss.ts";
 
 export interface ReinitPlan {
@@ -35,6 +36,8 @@ export interface ReinitPlan {
   costs: string[];
   /** The safety copies that are deleted with the old data; see `listSafetyCopyLosses`. */
   losses: string[];
+  /** The result of `checkReplicasCanResync`. */
+  warnings?: string[];
 }
 
 export const reinitOperation: Operation<
@@ -43,9 +46,16 @@ export const reinitOperation: Operation<
   { node: NodeId; state: "in-sync"; seconds: number }
 > = {
   propose: async (ctx, request) => {
-    const plan = await prepareReinit(ctx, request, await observeCluster(ctx));
+    const snapshot = await observeCluster(ctx);
+    const plan = await prepareReinit(ctx, request, snapshot);
+    const warnings = await checkReplicasCanResync(ctx, snapshot, `rebuilding ${request.node}`, {
+      rebuilt: [request.node],
+    });
     const text = `Rebuild ${request.node}?`;
-    return { plan, question: createImpactConfirmationPrompt(plan.losses, text) ?? { text, answer: "yes" } };
+    return {
+      plan: { ...plan, warnings },
+      question: createImpactConfirmationPrompt(plan.losses, text) ?? { text, answer: "yes" },
+    };
   },
   run: async (ctx, request, plan) => {
     const startedAt = ctx.clock.monotonic();

@@ -17,8 +17,14 @@ const MAX_LOAD_BYTES_PER_SECOND = 500e6;
  */
 const LOG_TAIL_LINES = 20_000;
 const LOG_TAIL_BYTES = 128 * LOG_TAIL_LINES;
-/** The log line that Redis 6.2 to 8 and Valkey write when they have finished loading (`loadDataFromDisk`). */
-const DB_LOADED_PATTERN = /^DB loaded from (?:disk|append only file): (\d{1,5}\.\d+) seconds/;
+/**
+ * The log lines that Redis 6.2 to 8 and Valkey write when they have finished loading (`loadDataFromDisk`): all data, or
+ * an RDB file, which may be the base of an AOF.
+ */
+const DB_LOADED_PATTERNS = {
+  all: /^DB loaded from (?:disk|append only file): (\d{1,5}\.\d+) seconds/,
+  rdb: /^DB loaded from (?:disk|base file \S+\.rdb): (\d{1,5}\.\d+) seconds/,
+};
 
 /**
  * Returns a warning if the node will be slow to start, such as `redis-master took 1m 42s to load its data at
@@ -32,14 +38,37 @@ export async function getLongDataLoadWarning(
   const node = ctx.topology.redis.nodes.find((each) => each.id === id);
   const status = nodes.find((each) => each.node === id);
   if (node === undefined || status === undefined) return null;
+  return describeLongDataLoadTime(node, status, (await readLastLoadMs(ctx, id, "all")) ?? 0);
+}
+
+/** Returns how long a node took to load its data at its last start according to its log, in ms, or null if that is unknown. */
+export async function readLastLoadMs(
+  ctx: Context,
+  id: NodeId,
+  part: keyof typeof DB_LOADED_PATTERNS,
+): Promise<number | null> {
   const lines = await new LogReader(id, () => ctx.runtime.logs.listFiles(id), LOG_TAIL_BYTES).tail(
     LOG_TAIL_LINES,
   );
   const lastLoadSeconds = lines
     // allow-text-match: a log line of Redis
-    .map(({ message }) => DB_LOADED_PATTERN.exec(message)?.[1])
+    .map(({ message }) => DB_LOADED_PATTERNS[part].exec(message)?.[1])
     .findLast((each) => each !== undefined);
-  return describeLongDataLoadTime(node, status, Number(lastLoadSeconds ?? 0) * 1000);
+  return lastLoadSeconds === undefined ? null : Number(lastLoadSeconds) * 1000;
+}
+
+/** Returns a lower bound for the time in which a node loads data of this size, in ms. */
+export function estimateMinLoadMs(
+  node: RedisNode,
+  { memoryBytes, keys }: Pick<RedisStatus, "memoryBytes" | "keys">,
+): number {
+  // `key-load-delay` simulates a slow disk, in µs per key.
+  const delay = Number(getDirectiveValue(node, "key-load-delay") ?? 0);
+  return Math.max(((memoryBytes ?? 0) / MAX_LOAD_BYTES_PER_SECOND) * 1000, (countKeys(keys) * delay) / 1000);
+}
+
+function countKeys(keys: RedisStatus["keys"]): number {
+  return Object.values(keys ?? {}).reduce((sum, each) => sum + each, 0);
 }
 
 /**
@@ -52,14 +81,10 @@ export function describeLongDataLoadTime(
   { memoryBytes, keys }: RedisStatus,
   lastLoadMs: number,
 ): string | null {
-  const bytes = memoryBytes ?? 0;
-  const count = Object.values(keys ?? {}).reduce((sum, each) => sum + each, 0);
-  // `key-load-delay` simulates a slow disk, in µs per key.
-  const delay = Number(getDirectiveValue(node, "key-load-delay") ?? 0);
-  const minLoadMs = Math.max((bytes / MAX_LOAD_BYTES_PER_SECOND) * 1000, (count * delay) / 1000);
+  const minLoadMs = estimateMinLoadMs(node, { memoryBytes, keys });
   if (Math.max(lastLoadMs, minLoadMs) < SLOW_START_THRESHOLD_MS) return null;
   const format = (ms: number) => prettyMs(ms, { unitCount: 2, secondsDecimalDigits: 0 });
   if (lastLoadMs >= minLoadMs)
     return `${node.id} took ${format(lastLoadMs)} to load its data at its last start`;
-  return `${node.id} needs at least ${format(minLoadMs)} to load its data (${count} keys, ${prettyBytes(bytes)})`;
+  return `${node.id} needs at least ${format(minLoadMs)} to load its data (${countKeys(keys)} keys, ${prettyBytes(memoryBytes ?? 0)})`;
 }

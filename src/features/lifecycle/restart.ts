@@ -2,7 +2,11 @@ import { getSwitchoverReadyTimeoutMs } from "../../cluster/switchover-preconditi
 import { checkPreconditions } from "../../cluster/check-preconditions.ts";
 import { listConvergenceIssues, listNodeConvergenceIssues } from "../../cluster/convergence.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
-import { getReportedMasterIdOrAddress, findReachableMaster } from "../../cluster/cluster-view.ts";
+import {
+  getReportedMasterIdOrAddress,
+  findReachableMaster,
+  isConnectedReplica,
+} from "../../cluster/cluster-view.ts";
 import { VedetteError, createRefusalError } from "../../base/errors.ts";
 import {
   advise,
@@ -20,6 +24,7 @@ import { observeCluster } from "../../engine/observe-cluster.ts";
 import { bringClusterDown } from "./down.ts";
 import { assertNoConfigRisks } from "./eviction-check.ts";
 import { getLongDataLoadWarning } from "./restart-warnings.ts";
+import { checkReplicasCanResync } from "./resync-check.ts";
 import { previewRestart } from "./lifecycle-impacts.ts";
 import { assertNodeCanRestart, restartNode } from "./node-operations.ts";
 import { switchOverBeforeRestart, performRollingRestart } from "./rolling-restart.ts";
@@ -111,7 +116,9 @@ async function proposeClusterRestart(ctx: Context, request: RestartRequest): Pro
     const question = createImpactConfirmationPrompt(costs, `Restart all nodes of ${topology.name} at once?`);
     return { plan: { strategy: "all-at-once", ...planDefaults, costs }, question };
   }
-  const plan = planRollingRestart(topology, await assertReadyForRollingRestart(ctx, activity), everyNode);
+  const snapshot = await assertReadyForRollingRestart(ctx, activity);
+  const warnings = await checkReplicasCanResync(ctx, snapshot, activity, { restarted: everyNode });
+  const plan = { ...planRollingRestart(topology, snapshot, everyNode), warnings };
   return { plan, question: createImpactConfirmationPrompt(plan.costs, "Restart the nodes one at a time?") };
 }
 
@@ -189,7 +196,12 @@ async function proposeNodeRestart(ctx: Context, id: NodeId): Promise<Proposal<Re
     switchoverFrom: null,
     costs: [],
   };
-  if (snapshot.master?.node !== id) return { plan, question: null };
+  const checkResync = () => checkReplicasCanResync(ctx, snapshot, `restarting ${id}`, { restarted: [id] });
+  // A replica that is out of sync loses nothing by a restart, which may be what repairs it.
+  if (snapshot.master?.node !== id) {
+    const isInSync = snapshot.nodes.some((status) => status.node === id && isConnectedReplica(status));
+    return { plan: { ...plan, warnings: isInSync ? await checkResync() : [] }, question: null };
+  }
   if (findReachableMaster(snapshot)?.node !== id)
     return { plan: { ...plan, asMaster: true }, question: null };
   const refusal = checkPreconditions(ctx.topology, await observeCluster(ctx), {
@@ -197,7 +209,8 @@ async function proposeNodeRestart(ctx: Context, id: NodeId): Promise<Proposal<Re
     to: null,
     lastMoveAt: null,
   });
-  if (refusal === null) return { plan: { ...plan, switchoverFrom: id }, question: null };
+  if (refusal === null)
+    return { plan: { ...plan, switchoverFrom: id, warnings: await checkResync() }, question: null };
   const slowStartWarning = await getLongDataLoadWarning(ctx, snapshot, id);
   const costs = [
     `${id} is the master, and a switchover is not currently possible: ${refusal.reason}`,

@@ -28,13 +28,14 @@ import { findNodesWithTooNewDataFormat } from "../lifecycle/data-compatibility.t
 import { listSafetyCopyLosses } from "../lifecycle/safety-copies/safety-copy-loss.ts";
 import { reinitReplica } from "../lifecycle/reinit.ts";
 import { assertReadyForRollingRestart, type RestartResult } from "../lifecycle/restart.ts";
+import { checkReplicasCanResync } from "../lifecycle/resync-check.ts";
 import { planRollingRestart, type RestartPlan } from "../lifecycle/plan-restart.ts";
 import { assertClusterCanRestart } from "../lifecycle/up.ts";
 import { createImpactConfirmationPrompt, type Proposal, type Operation } from "../../engine/operation.ts";
 import { isConnectedReplica, findReachableMaster } from "../../cluster/cluster-view.ts";
 import { assertHostsAvailable } from "../../engine/preconditions.ts";
 
-export interface UpgradePlan extends Pick<RestartPlan, "order" | "switchoverFrom" | "costs"> {
+export interface UpgradePlan extends Pick<RestartPlan, "order" | "switchoverFrom" | "costs" | "warnings"> {
   /** The target server: the installed binary or the one in the image. */
   to: InstalledServerBuild;
   /** The nodes that run a different build. */
@@ -206,6 +207,10 @@ async function proposeUpgrade(ctx: Context, { accept = [] }: UpgradeRequest): Pr
   if (from.length + restartFirst.length === 0) return emptyProposal;
   const pending = from.map(({ node }) => node).filter((node) => !restartFirst.includes(node));
   const { order, switchoverFrom, costs: restartCosts } = planRollingRestart(topology, current, pending);
+  const warnings = await checkReplicasCanResync(ctx, current, describeActivity(topology), {
+    restarted: pending,
+    rebuilt,
+  });
   const rebuildCosts = rebuilt.map(
     (node) => `${node} needs a full resync from the master, because ${to.version} cannot read its data`,
   );
@@ -227,6 +232,7 @@ async function proposeUpgrade(ctx: Context, { accept = [] }: UpgradeRequest): Pr
       order: [...restartFirst, ...order],
       switchoverFrom,
       costs,
+      warnings,
       preflight,
     },
     question,
