@@ -108,7 +108,7 @@ export const coreStepExecutors: StepExecutors<CoreStepKind> = {
     if (result.outcome === "graceful") ctx.report(`${step.node} stopped (${result.durationMs} ms)`);
     else if (result.outcome === "killed") ctx.report(`${step.node} killed (${result.durationMs} ms)`);
   },
-  "persist-data": async (ctx, step) => persistBeforeStop(ctx, step.node),
+  "persist-data": async (ctx, step) => persistBeforeStop(ctx, step.node, step.isMasterStopped),
   "restore-save-points": async (ctx, step) => restoreSavePoints(ctx, step.node),
   reconfigure: async (ctx, step) => reconfigureNodes(ctx, step.nodes),
   "set-config": async (ctx, step) => setNodeConfig(ctx, step.node, step.settings),

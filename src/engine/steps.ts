@@ -37,7 +37,8 @@ export type Step =
   | { do: "start"; node: NodeId; force: boolean }
   | { do: "await-started"; node: NodeId }
   | { do: "stop"; node: NodeId; mode: StopMode; timeoutMs: number }
-  | { do: "persist-data"; node: NodeId }
+  /** `isMasterStopped` says that the node will have no master to resume from, because the plan stops that too. */
+  | { do: "persist-data"; node: NodeId; isMasterStopped?: true }
   | { do: "restore-save-points"; node: NodeId }
   | { do: "reconfigure"; nodes: NodeId[] }
   | { do: "set-config"; node: NodeId; settings: [name: string, value: string][] }

@@ -30,6 +30,7 @@ interface FakeNodeOptions {
   role?: "master" | "slave";
   link?: "up" | "down";
   freeBytes?: number;
+  isMasterStopped?: boolean;
 }
 
 /**
@@ -48,6 +49,7 @@ async function getSentCommands(
     role = "slave",
     link = "down",
     freeBytes = 2000,
+    isMasterStopped = false,
   }: FakeNodeOptions = {},
 ): Promise<string[]> {
   const commands: string[] = [];
@@ -81,7 +83,7 @@ async function getSentCommands(
         }),
       },
     } as unknown as Runtime;
-    await persistBeforeStop(createContext(topology, runtime, NO_SECRETS), node.id);
+    await persistBeforeStop(createContext(topology, runtime, NO_SECRETS), node.id, isMasterStopped);
     return commands.filter((command) => /^(CONFIG SET|SAVE|CLIENT PAUSE)/.test(command));
   } finally {
     await server.stop();
@@ -102,6 +104,7 @@ it("keeps the shutdown RDB of a connected replica, unless the save might fail", 
   const saving = { ...COMPLETE_AOF, rdb_last_bgsave_status: "ok" };
   const skipped = ["CONFIG SET save "];
   expect(await getSentCommands(saving, { link: "up" })).toEqual([]);
+  expect(await getSentCommands(saving, { link: "up", isMasterStopped: true })).toEqual(skipped);
   expect(await getSentCommands(saving, { link: "down" })).toEqual(skipped);
   expect(await getSentCommands(saving, { link: "up", freeBytes: 500 })).toEqual(skipped);
   expect(await getSentCommands({ ...saving, rdb_last_bgsave_status: "err" }, { link: "up" })).toEqual(

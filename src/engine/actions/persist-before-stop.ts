@@ -23,9 +23,11 @@ const SAVE_STALL_TIMEOUT_MS = 600_000;
  * Makes a node that is about to stop persist its data to the file that its next start will load. The node's
  * own configuration file determines whether that is the AOF or the RDB, regardless of `CONFIG SET` or later
  * edits to `vedette.yaml`.
+ * @param isMasterStopped true if its master has just been stopped. The link then stays up until the kernel has freed
+ *   the master's memory.
  * @throws if the node cannot be queried, because it is then unknown whether data is unsaved
  */
-export async function persistBeforeStop(ctx: Context, id: NodeId): Promise<void> {
+export async function persistBeforeStop(ctx: Context, id: NodeId, isMasterStopped = false): Promise<void> {
   const process = (await ctx.runtime.nodes.inspect()).find((each) => each.node === id);
   if (process?.state !== "running" && process?.state !== "unknown") return; // stopped or waiting to start, so it has no data in memory
   const loadsAof = await ctx.runtime.effectiveConfig.startsFromAof(id);
@@ -33,7 +35,7 @@ export async function persistBeforeStop(ctx: Context, id: NodeId): Promise<void>
   await withNodeConnection(running, id, async (redis) => {
     const info = await queryPersistenceInfo(redis);
     if (info.loading === true) return; // it has not accepted any writes yet
-    if (loadsAof) await prepareAofForShutdown(ctx, redis, id, info);
+    if (loadsAof) await prepareAofForShutdown(ctx, redis, id, { info, isMasterStopped });
     // Redis then saves and exits in one step, and keeps running if the save fails (`finishShutdown`). If the stop
     // never follows, the setting has no effect on clients.
     else if (!(await querySavesOnSigterm(redis)))
@@ -49,14 +51,15 @@ async function prepareAofForShutdown(
   ctx: Context,
   redis: RedisConnection,
   id: NodeId,
-  info: PersistenceInfo,
+  { info, isMasterStopped }: { info: PersistenceInfo; isMasterStopped: boolean },
 ): Promise<void> {
   if (info.aofEnabled === false) await reenableAof(ctx, redis, id);
   else if (isFirstAofPending(info)) await finishFirstAofRewrite(ctx, redis, id, info);
   // With save points, Redis writes an RDB at shutdown (`prepareForShutdown` in server.c). That takes seconds
   // per gigabyte, so remove the save points if the next start will not load it. The change is in memory only;
   // if it is refused, the shutdown is merely slower.
-  if ((await hasAllWritesInAof(ctx, redis, id)) && !(await shouldSaveForPartialResync(ctx, redis, id)))
+  if (!(await hasAllWritesInAof(ctx, redis, id))) return;
+  if (isMasterStopped || !(await shouldSaveForPartialResync(ctx, redis, id)))
     await redis.callPipelined([["CONFIG", "SET", "save", ""]]);
 }
 
@@ -114,7 +117,7 @@ async function finishFirstAofRewrite(
 
 /**
  * Returns true for a connected replica, whose next start can load the RDB for a partial resync
- * (assets/lib/rdb-start.sh). When the whole cluster stops, the master stops first and no replica is connected.
+ * (assets/lib/rdb-start.sh).
  * Returns false if the save might fail, because Redis would then refuse to exit (`finishShutdown`).
  */
 async function shouldSaveForPartialResync(

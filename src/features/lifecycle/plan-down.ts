@@ -35,6 +35,7 @@ export function planDown(
     .sort((a, b) => Number(masters.includes(b.id)) - Number(masters.includes(a.id)))
     .filter((node) => running.has(node.id));
   const sentinels = topology.sentinel.nodes.filter((node) => running.has(node.id));
+  const stopsMaster = redis.some(({ id }) => masters.includes(id));
   const allMembers = [...topology.sentinel.nodes, ...topology.redis.nodes, ...listAuxServices(topology)];
   return [
     { do: "set-desired-state", nodes: allMembers.map(({ id }) => id), up: false },
@@ -43,7 +44,7 @@ export function planDown(
     ...snapshot.auxServices.filter(({ pid }) => pid !== null).map(({ node }) => stop(node)),
     ...sentinels.map((node) => stop(node.id)),
     ...droppedNodes.map(stop),
-    ...redis.flatMap(({ id }) => [...(force ? [] : planSaveBeforeStop(snapshot, id)), stop(id)]),
+    ...redis.flatMap(({ id }) => [...(force ? [] : planSaveBeforeStop(snapshot, id, stopsMaster)), stop(id)]),
   ];
 }
 
@@ -52,9 +53,9 @@ export function planDown(
  * is short. Returns no step for an unreachable node: the caller has already verified that it does not hold
  * the only copy of any data.
  */
-export function planSaveBeforeStop({ nodes }: Snapshot, id: NodeId): Step[] {
+export function planSaveBeforeStop({ nodes }: Snapshot, id: NodeId, isMasterStopped = false): Step[] {
   const isUp = nodes.some(({ node, state }) => node === id && state === "up");
-  return isUp ? [{ do: "persist-data", node: id }] : [];
+  return isUp ? [{ do: "persist-data", node: id, ...(isMasterStopped && { isMasterStopped }) }] : [];
 }
 
 /** Describes which data remains on disk after the stop steps, as a clause for a message. */
