@@ -73,8 +73,6 @@ async function route(
   return result;
 }
 
-const BACKUP = "forwardBackupCommandToHost";
-
 it.each([
   // The command, and its handler: on a workstation for hosts, on a host, on a workstation for Kubernetes, in a pod.
   ["up", "runHostsUpCommand", "here", "runKubernetesUpCommand", "refused"],
@@ -88,9 +86,9 @@ it.each([
   ["console", "serveConsoleOverSsh", "here", "serveConsoleViaPortForward", "here"],
   ["status", "forwardToHost", "here", "forwardToAnyPod", "here"],
   ["switchover --to redis-1", "forwardToHost", "here", "forwardToPod", "here"],
-  ["backup", BACKUP, "here", "forwardToPod", "here"],
-  ["backup list", BACKUP, "here", "forwardToPod", "here"],
-  ["restore latest", BACKUP, "here", "forwardToPod", "here"],
+  ["backup", "forwardLoadingCommandToHost", "here", "forwardToPod", "here"],
+  ["backup list", "forwardBackupCommandToHost", "here", "forwardToPod", "here"],
+  ["restore latest", "forwardRestoreToHost", "here", "forwardToPod", "here"],
   ["restore latest --into other.yaml", "refused", "here", "refused", "here"],
   ["drill kill", "forwardToHost", "here", "forwardToPod", "here"],
   ["drill --list", "here", "here", "here", "here"],
