@@ -4,8 +4,8 @@ import { createReadStream, createWriteStream, rmSync } from "node:fs";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { pipeline } from "node:stream/promises";
-import { setTimeout as delay } from "node:timers/promises";
 import { createGunzip } from "node:zlib";
+import { pollUntil } from "../src/base/clock.ts";
 import { parseBackupManifest } from "../src/features/backup/backup-manifest.ts";
 import { requireBinary } from "../src/runtimes/control-plane/processes/binaries.ts";
 import { requireMaster, withServer } from "../test/workload/cluster-access.ts";
@@ -82,8 +82,8 @@ async function callMaster({ access }: WorkloadSetup, command: string, ...args: s
 
 /** Waits until no node saves or rewrites its AOF. */
 async function waitUntilIdle({ cluster }: WorkloadSetup): Promise<void> {
-  do await delay(1_000);
-  while ((await cluster.observe()).nodes.some(({ progress }) => progress !== null));
+  const isIdle = async () => (await cluster.observe()).nodes.every(({ progress }) => progress === null);
+  await pollUntil(isIdle, { timeoutMs: Infinity, intervalMs: 1_000 });
 }
 
 /** Returns the time from the start of a server until it has loaded the unpacked backup, in ms. */

@@ -93,6 +93,7 @@ const verified = {
   samples: 84,
   digest: null,
   ms: 612,
+  load: { memoryBytes: 1, fingerprint: "f" },
 };
 const goodBackup = createManifestFixture("dump-20260102-030405", {
   bytes: 1_234_567,

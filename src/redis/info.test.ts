@@ -86,6 +86,7 @@ describe("parseInfo", () => {
     });
     expect(getMemoryInfo(info)).toEqual({
       usedBytes: 1048576,
+      peakBytes: null,
       uncountedBytes: null,
       rssBytes: null,
       maxBytes: 0,
