@@ -36,6 +36,8 @@ export interface AbsentNodes {
   restarted?: readonly NodeId[];
   /** These start without data. */
   rebuilt?: readonly NodeId[];
+  /** Only warns, for an operation that may itself change the data size or the limits. */
+  isAdvisory?: boolean;
 }
 
 /**
@@ -93,7 +95,7 @@ function adviseOnResync({ topology }: Context, { directive, value }: ResyncProbl
 async function observeResyncProblem(
   planned: Context,
   snapshot: Snapshot,
-  { restarted = [], rebuilt = [] }: AbsentNodes,
+  { restarted = [], rebuilt = [], isAdvisory = false }: AbsentNodes,
 ): Promise<ResyncProblem | null> {
   const absent = planned.topology.redis.nodes.filter(({ id }) => [...restarted, ...rebuilt].includes(id));
   const master = findReachableMaster(snapshot);
@@ -111,7 +113,8 @@ async function observeResyncProblem(
     const decide = (bytesPerSecond: Estimate) => findResyncProblem({ ...facts, bytesPerSecond });
     if (decide({ least: 0, expected: MAX_BYTES_PER_SECOND }) === null) return null;
     if (decide(await measureWriteRate(ctx, redis, 1)) === null) return null;
-    return decide(await measureWriteRate(ctx, redis, CONFIRMING_WINDOWS));
+    const rate = await measureWriteRate(ctx, redis, CONFIRMING_WINDOWS);
+    return decide(isAdvisory ? { ...rate, least: 0 } : rate);
   };
   return withNodeConnection(ctx, master.node, evaluate, stretchTimeout(SLOW_QUERY_TIMEOUT_MS));
 }

@@ -27,6 +27,7 @@ import {
 import { listStartupImpacts } from "./lifecycle-impacts.ts";
 import { assertDataDirsPresent } from "./start-preconditions.ts";
 import { reportOutdatedScripts } from "./outdated-scripts.ts";
+import { checkReplicasCanResync } from "./resync-check.ts";
 import { planUp } from "./plan-up.ts";
 import { assertRelaxedCheckKept, assertServerCanLoadData } from "./data-compatibility.ts";
 import { assertReceiversUsable } from "../configuration/dry-run/check-receivers.ts";
@@ -199,6 +200,7 @@ export const upOperation: Operation<UpOptions, { steps: Step[] }, UpResult> = {
     for (const { name, text } of risks)
       if (isShown || request.consent?.accepted.includes(name) === true) ctx.report(`warning: ${text}`);
     if (isShown) warnOfRemovedProtections(ctx);
+    await warnOfResyncOfNewReplicas(ctx);
     return {
       plan: { steps: isShown ? await getUpSteps(ctx, request) : [] },
       question,
@@ -232,6 +234,21 @@ export const upOperation: Operation<UpOptions, { steps: Step[] }, UpResult> = {
   },
   toJson: ({ status }) => status,
 };
+
+/** Warns if the replicas that `up` adds to a running cluster may be unable to sync at the present write rate. */
+async function warnOfResyncOfNewReplicas(ctx: Context): Promise<void> {
+  const running = await listRunningNodes(ctx);
+  const { nodes } = ctx.topology.redis;
+  const stopped = nodes.map(({ id }) => id).filter((id) => !running.includes(id));
+  if (stopped.length === 0 || stopped.length === nodes.length) return;
+  const { redis: records } = await ctx.runtime.nodeRecords.read();
+  const rebuilt = stopped.filter((id) => !records.some(({ node, hasData }) => node === id && hasData));
+  if (rebuilt.length === 0) return;
+  await checkReplicasCanResync(ctx, await observeCluster(ctx), "adding replicas", {
+    rebuilt,
+    isAdvisory: true,
+  });
+}
 
 /**
  * Returns the question that `up` asks, or null if it needs none.

@@ -13,11 +13,12 @@ const CONFIG = `{ rdb-key-save-delay: 6000, auto-aof-rewrite-percentage: 0, repl
 
 it("refuses to take a replica away if its full resync would loop, and finishes with the printed setting", async () => {
   const cluster = await LiveCluster.createAndStart(`redis: { port: BASE, replicas: 1, config: ${CONFIG} }\n`);
-  let isWriting = true;
+  const writing = new AbortController();
   let writer = Promise.resolve();
   onTestFinished(async () => {
-    isWriting = false;
-    await writer.finally(() => cluster.destroy());
+    writing.abort();
+    await Promise.allSettled([writer]);
+    await cluster.destroy();
   });
   const run = (...args: string[]) => runVedetteInProcess(cluster.dir, ...args);
   const readInfo = async (field: string) =>
@@ -40,7 +41,8 @@ it("refuses to take a replica away if its full resync would loop, and finishes w
 
   const write = async () => {
     // allow-sleep: sets the write rate
-    while (isWriting) await Promise.all([cluster.call(MASTER, "SET", "hot", "x".repeat(150_000)), delay(50)]);
+    while (!writing.signal.aborted)
+      await Promise.all([cluster.call(MASTER, "SET", "hot", "x".repeat(150_000)), delay(50)]);
   };
   writer = write();
   let advice = "";
@@ -50,6 +52,14 @@ it("refuses to take a replica away if its full resync would loop, and finishes w
     advice = err;
   }
 
+  const file = join(cluster.dir, "vedette.yaml");
+  const yaml = readFileSync(file, "utf8");
+  writeFileSync(file, yaml.replace("replicas: 1", "replicas: 2"));
+  expect(await run("up", "--dry-run")).toMatchObject({
+    code: 0,
+    err: expect.stringContaining("may start over"),
+  });
+
   // The refusal is right.
   const resyncs = await readInfo("sync_full");
   await cluster.call(REPLICA, "REPLICAOF", "NO", "ONE");
@@ -58,9 +68,8 @@ it("refuses to take a replica away if its full resync would loop, and finishes w
     timeoutMs: 90_000,
   });
 
-  const file = join(cluster.dir, "vedette.yaml");
   const limit = /client-output-buffer-limit: (replica \d+mb 0 0)/.exec(advice)?.[1] ?? advice;
-  writeFileSync(file, readFileSync(file, "utf8").replace(LOW_LIMIT, limit));
+  writeFileSync(file, yaml.replace(LOW_LIMIT, limit));
   for (const command of [
     ["up", "--no-supervisor"],
     ["reinit", REPLICA, "--yes"],

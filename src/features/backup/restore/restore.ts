@@ -30,6 +30,7 @@ import {
 import { assertConfigDryRunPasses } from "../../configuration/dry-run/config-dry-run.ts";
 import { runSteps } from "../../../engine/step-runner.ts";
 import type { Step } from "../../../engine/steps.ts";
+import { checkReplicasCanResync } from "../../lifecycle/resync-check.ts";
 import { getStartupSteps } from "../../lifecycle/up.ts";
 import type { Operation } from "../../../engine/operation.ts";
 import { assertDataSetFits } from "./assert-capacity.ts";
@@ -125,6 +126,10 @@ export async function planRestore(
   await assertCurrentDataCanBeKept(ctx, snapshot, records);
   await assertDataSetFits(ctx, snapshot, source.size, action, { ignoreCapacity });
   const node = selectRestoreTarget(ctx.topology, snapshot, records, requestedNode);
+  // A master that needs a replica accepts no writes during the resync.
+  const rebuilt = ctx.topology.redis.nodes.flatMap(({ id }) => (id === node.id ? [] : id));
+  if (node.minReplicas.toWrite === 0)
+    await checkReplicasCanResync(ctx, snapshot, action, { rebuilt, isAdvisory: true });
   const record: RestoreRecord = {
     schema: 1,
     source: source.source,
