@@ -115,15 +115,21 @@ function suggestRemediations(
 }
 
 /**
- * Returns true if waiting is pointless: all data nodes are failing, or only failing nodes are missing. A node
- * in a crash loop is restarted too late for the caller.
+ * Returns true if waiting is pointless: all data nodes are failing, the master is failing and the others are empty
+ * as in a restore, or only failing nodes are missing. A node in a crash loop is restarted too late for the caller.
  */
-function isWaitFutile({ nodes, sentinels }: Snapshot, missing: readonly ConvergenceIssue[]): boolean {
+function isWaitFutile({ nodes, sentinels, master }: Snapshot, missing: readonly ConvergenceIssue[]): boolean {
   const isFailing = ({ isInBackoff, state, logErrors }: RedisStatus) =>
     isInBackoff || (state === "down" && isDataLoadFailure(logErrors.exit));
   const failing = [...nodes.filter(isFailing), ...sentinels.filter(({ isInBackoff }) => isInBackoff)];
   const names = failing.map(({ node }) => node);
-  return nodes.every(isFailing) || missing.every((issue) => isIssueAbout(issue, names));
+  const isMasterFailing = names.includes(master?.node ?? "");
+  const needsMaster = ({ state, priority, keys }: RedisStatus) =>
+    isMasterFailing && state === "up" && priority === 0 && keys !== null && Object.keys(keys).length === 0;
+  return (
+    nodes.every((node) => isFailing(node) || needsMaster(node)) ||
+    missing.every((issue) => isIssueAbout(issue, names))
+  );
 }
 
 /**
