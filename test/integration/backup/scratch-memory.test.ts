@@ -3,6 +3,7 @@ import { existsSync, mkdtempSync, readFileSync, rmdirSync, writeFileSync } from 
 import { join } from "node:path";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { tryOrNull } from "../../../src/base/errors.ts";
+import { withNodeConnection } from "../../../src/engine/context.ts";
 import { resolvePackageFile } from "../../../src/runtimes/control-plane/package-files.ts";
 import { isNonRoot } from "../../support/foreign-listener.ts";
 import { LiveCluster } from "../../support/live-cluster.ts";
@@ -31,10 +32,10 @@ function runWithLimit({ dir }: LiveCluster, limitMib: number, ...args: string[])
 describe.skipIf(isNonRoot)("a temporary server in a cgroup that is too small for the data", () => {
   const shared = useSharedCluster(async () => {
     const cluster = await LiveCluster.createAndStart(
-      "redis: { port: BASE, replicas: 0, config: { maxmemory: 1gb, appendonly: no } }\n",
+      'redis: { port: BASE, replicas: 0, config: { maxmemory: 1gb, appendonly: no, save: "" } }\n',
     );
-    const script = "for i = 1, 100000 do redis.call('SET', ARGV[1] .. ':' .. i, string.rep('x', 200)) end";
-    for (let batch = 0; batch < 12; batch++)
+    const script = "for i = 1, 10000 do redis.call('SET', ARGV[1] .. ':' .. i, string.rep('x', 200)) end";
+    for (let batch = 0; batch < 120; batch++)
       await cluster.call("redis-master", "EVAL", script, "0", `${batch}`);
     return cluster;
   });
@@ -49,7 +50,7 @@ describe.skipIf(isNonRoot)("a temporary server in a cgroup that is too small for
   });
 
   it("is stopped before the OOM killer acts, if a small file needs much more memory", async () => {
-    await shared().call("redis-master", "SAVE");
+    await withNodeConnection(shared().ctx, "redis-master", (redis) => redis.call("SAVE"), 120_000);
     const file = join(shared().topology.redis.nodes[0].dataDir, "dump.rdb");
     expect(runWithLimit(shared(), LIMIT_MIB, "restore", file, "--dry-run")).toMatchObject({
       status: 1,

@@ -46,7 +46,11 @@ it("refuses to take a replica away if its full resync would loop, and finishes w
   };
   writer = write();
   let advice = "";
-  for (const command of [["restart"], ["restart", REPLICA, "--dry-run"], ["reinit", REPLICA, "--yes"]]) {
+  for (const command of [
+    ["restart", "--yes"],
+    ["restart", REPLICA, "--dry-run"],
+    ["reinit", REPLICA, "--yes"],
+  ]) {
     const { code, err } = await run(...command);
     expect([code, err]).toEqual([1, expect.stringContaining("a full resync would start over without end")]);
     advice = err;
