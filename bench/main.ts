@@ -25,6 +25,7 @@ import { benchLostWrites } from "./lost-writes.ts";
 import { benchConfigDryRun } from "./config-dry-run.ts";
 import { renderResultsTable } from "./results-table.ts";
 import { benchMonitoring } from "./monitoring.ts";
+import { benchRestore } from "./restore.ts";
 import { benchRollingOperations } from "./rolling.ts";
 import { benchReconnectStorm } from "./reconnect-storm.ts";
 import { benchScale } from "./scale.ts";
@@ -69,6 +70,7 @@ const BENCHMARKS: Record<string, (bench: BenchContext) => Promise<Measurement[]>
   "reconnect-storm": benchReconnectStorm,
   "large-data": benchLargeData,
   workload: benchWorkload,
+  restore: benchRestore,
   scale: benchScale,
   kubernetes: benchKubernetes,
   hosts: benchHosts,
@@ -197,6 +199,7 @@ function parseBenchArgs(args: string[]): BenchOptions | null {
   log(`usage: npm run bench -- [${Object.keys(BENCHMARKS).join("|")}]... [--runs N] [--quick] [--markdown]`);
   log("       the benchmarks hosts-* also take [--data-mb N]... [--minutes N]");
   log("       the benchmark workload also takes [--data-mb N] [--minutes N] [--write-mb N] [--clients N]");
+  log("       the benchmark restore also takes [--data-mb N] [--write-mb N] [--clients N]");
   log("       npm run bench -- --chart RESULTS.json");
   return null;
 }

@@ -1,6 +1,7 @@
 import { describeError, VedetteError } from "../../../base/errors.ts";
 import { advise, vedette } from "../../../base/remedy.ts";
 import type { Release } from "../../../cluster/version-compatibility.ts";
+import { parseRdbCheckResult, runRdbCheck } from "../../../engine/run-rdb-check.ts";
 import { queryInfo, type RedisConnection } from "../../../redis/connection.ts";
 import { getServerInfo } from "../../../redis/info.ts";
 import { sumKeyCounts, type BackupManifest, type KeyCounts } from "../backup-manifest.ts";
@@ -9,8 +10,9 @@ import { fetchRestoreRdb, SCRATCH_DATABASE_COUNT } from "../restore/fetch-restor
 import { prepareRestoreSource } from "../restore/prepare-restore-source.ts";
 import { listSourceWarnings, type FetchedRdb, type RestoreSourceRequest } from "../restore/restore-source.ts";
 import { throwWithFormat } from "../restore/unsupported-formats.ts";
-import { InsufficientMemoryError, withScratchServer } from "../verification/scratch-server.ts";
-import { assertFreeMemory, compareWithExpected } from "../verification/verify-rdb.ts";
+import { InsufficientMemoryError } from "../verification/scratch-memory.ts";
+import { withScratchServer } from "../verification/scratch-server.ts";
+import { compareWithExpected } from "../verification/verify-rdb.ts";
 
 /** The data of a restore source in a running scratch server. */
 export interface KeySource {
@@ -20,6 +22,8 @@ export interface KeySource {
   /** The scratch server's release, which determines the format of its `DUMP` payloads. */
   release: Release;
   counts: KeyCounts;
+  /** The number of keys that had expired when the data was loaded, or null if it is unknown. */
+  expired: number | null;
   /** An empty, writable database of the scratch server, for the lists of keys to copy and the values to compare. */
   workDb: number;
   /** What the data lacks, and the failed checks that `force` has overridden. */
@@ -41,12 +45,13 @@ export async function withKeySource<T>(
   const workDb = Math.max(SCRATCH_DATABASE_COUNT, manifest?.databases ?? 0);
   const step = `${action}: loading the data into a temporary server`;
   let isLoaded = false;
+  const counting = new AbortController();
+  const expiredCount = countExpiredKeys(request, fetched, AbortSignal.any([signal, counting.signal]));
   try {
-    assertFreeMemory(ctx, step, memoryBytes);
     onLoad();
     return await withScratchServer(
       ctx,
-      { rdb, databases: workDb + 1, action: step, signal },
+      { rdb, databases: workDb + 1, memoryBytes, action: step, signal },
       async (scratch) => {
         isLoaded = true;
         const info = await queryInfo(scratch);
@@ -57,7 +62,8 @@ export async function withKeySource<T>(
           manifest === null ? fetched.ignoredProblems : await verifyLoadedBackup(request, manifest, scratch);
         await scratch.call("CONFIG", "SET", "replica-read-only", "no");
         const warnings = listSourceWarnings({ ...fetched, ignoredProblems });
-        return use({ name, scratch, release: getServerInfo(info), counts, workDb, warnings });
+        const expired = await expiredCount;
+        return use({ name, scratch, release: getServerInfo(info), counts, expired, workDb, warnings });
       },
     );
   } catch (error) {
@@ -65,9 +71,23 @@ export async function withKeySource<T>(
     if (!(error instanceof InsufficientMemoryError)) return throwWithFormat(action, rdb, error);
     throw new VedetteError(describeError(error), {
       cause: error,
-      next: "free up memory for a second copy of the data where this command runs, or restore all keys by omitting --keys",
+      next: advise`${error.remedy ?? "free up memory"}; or restore all keys by omitting --keys`,
     });
+  } finally {
+    counting.abort();
+    await expiredCount;
   }
+}
+
+/** Uses `redis-check-rdb`, which can run during the load. A scan afterward would take almost as long as the load. */
+async function countExpiredKeys(
+  { ctx, action, keepExpired }: RestoreSourceRequest,
+  { rdb, manifest }: FetchedRdb,
+  signal: AbortSignal,
+): Promise<number | null> {
+  if (keepExpired || (manifest !== null && sumKeyCounts(manifest.expected.expires) === 0)) return 0;
+  const output = await runRdbCheck(ctx, action, rdb, signal).catch(() => "");
+  return parseRdbCheckResult(output)?.expiredKeys ?? null;
 }
 
 /** `memoryBytes` is 0 for a file whose size in memory is not known yet. */
@@ -78,7 +98,7 @@ async function fetchKeySource(
     const fetched = await fetchRestoreRdb(request);
     return {
       ...fetched,
-      memoryBytes: fetched.manifest?.memoryBytes ?? 0,
+      memoryBytes: fetched.manifest?.verified?.load?.memoryBytes ?? fetched.manifest?.memoryBytes ?? 0,
       ignoredProblems: fetched.damage ?? null,
     };
   }
