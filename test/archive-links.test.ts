@@ -183,8 +183,14 @@ describe("the files that a node holds for the archive", () => {
     expect(await isLowOnSpace(ctx, node.id)).toBe(false);
   });
 
-  it("leave room for a full resync", () => {
-    rewriteAndObserve([1, 2, 3], formatInfo(), 6.5);
-    expect(listHeld("incr.aof")).toEqual([3]);
-  });
+  it.each([
+    [6.5, [1, 3]],
+    [4.5, [3]],
+  ])(
+    "include one replaced file on a disk of %d MB only if it leaves room for a rewrite",
+    (diskMb, expected) => {
+      rewriteAndObserve([1, 2, 3], formatInfo(), diskMb);
+      expect(listHeld("incr.aof")).toEqual(expected);
+    },
+  );
 });

@@ -46,20 +46,34 @@ link_for_archive() {
   grep -qi '^aof-timestamp-enabled "\{0,1\}yes' "$CONF" || [ $? -ne 1 ] || rm -rf "$archive_dir"
 }
 
-# measure_archive_links: sets `archive_space` to "unused", "ok", "low" or "full". The files that only the links keep on disk must
-# leave as much space free as they use, and room for a full resync. du counts a file only under the first directory that has it.
+# measure_archive_links: sets `archive_space` to "unused", "ok", "low", "full" or "critical". The files that only the links keep
+# on disk must leave as much space free as they use, and room for a full resync. Without room for a rewrite, they are critical.
+# du counts a file only under the first directory that has it.
 measure_archive_links() {
   archive_space=$({ du -sk "$DATA_DIR/$AOF_DIR" "$archive_dir"; df -Pk "$archive_dir"; } 2>/dev/null | awk '
-    NR == 1 { live = $1 } NR == 2 { held = $1 } NR == 4 { available = $4 + held }
+    NR == 1 { live = $1 } NR == 2 { held = $1 } NR == 4 { free = $4 }
     END {
+      available = free + held
       limit = available - 2 * live
       if (limit > available / 2) limit = available / 2
-      print (NR != 4 ? "unknown" : held < 256 ? "unused" : held > limit ? "full" : held > limit / 2 ? "low" : "ok")
+      print (NR != 4 ? "unknown" : held < 256 ? "unused" : free < live ? "critical" : held > limit ? "full" : held > limit / 2 ? "low" : "ok")
     }')
 }
 
-# release_if_replaced NAME: deletes a link unless the manifest lists its file. Fails otherwise. Call read_manifest first.
-release_if_replaced() { case $nl$aof_files in *"$nl$1$nl"*) false ;; *) rm -f "$archive_dir/$1" ;; esac; }
+# is_listed FILE: succeeds if the manifest lists a file of this name. Call read_manifest first.
+is_listed() { case $nl$aof_files in *"$nl${1##*/}$nl"*) ;; *) return 1 ;; esac; }
+
+# release_newest_increment: releases the newest of the replaced incremental files. Fails if there is none. The last one stays
+# until space is critical, because even an archive that is on time needs it after a rewrite.
+release_newest_increment() {
+  local held_file
+  set --
+  for held_file in "$archive_dir"/*.incr.aof; do [ ! -e "$held_file" ] || is_listed "$held_file" || set -- "$@" "$held_file"; done
+  [ $# -gt 1 ] || [ "$# $archive_space" = '1 critical' ] || return 1
+  # shellcheck disable=SC2012 # the names contain no newline
+  held_file=$(ls -t "$@" 2>/dev/null | head -n 1)
+  [ -n "$held_file" ] && rm -f "$held_file" && log_message "releases ${held_file##*/} before the archive has it, to keep disk space free"
+}
 
 # limit_archive_links: bounds the disk space of the links. Base files go first, because only a new chain needs one. The newest
 # incremental files follow, because only the oldest ones can continue the archive.
@@ -69,21 +83,16 @@ limit_archive_links() {
   measure_archive_links
   case $archive_space in
     unknown) return 0 ;;
-    low | full)
-      for held_file in "$archive_dir/$AOF_FILE".*.base.*; do release_if_replaced "${held_file##*/}"; done
+    low | full | critical)
+      for held_file in "$archive_dir/$AOF_FILE".*.base.*; do is_listed "$held_file" || remove_files "$held_file"; done
       measure_archive_links
       ;;
   esac
-  # shellcheck disable=SC2012 # the names contain no newline
-  [ "$archive_space" != full ] || ls -t "$archive_dir" | while IFS= read -r held_file && [ "$archive_space" = full ]; do
-    case $held_file in *.incr.aof) release_if_replaced "$held_file" || continue ;; *) continue ;; esac
-    log_message "releases $held_file before the archive has it, to keep disk space free"
-    measure_archive_links
-  done
   case $archive_space in
-    low | full) true 2>/dev/null >"$archive_dir/low-on-space" ;;
+    low | full | critical) true 2>/dev/null >"$archive_dir/low-on-space" ;;
     *) remove_files "$archive_dir/low-on-space" ;;
   esac
+  while { [ "$archive_space" = full ] || [ "$archive_space" = critical ]; } && release_newest_increment; do measure_archive_links; done
 }
 
 # sleep_and_link SECONDS: sleeps, and meanwhile links new files: every second, and five times as often after a rewrite.

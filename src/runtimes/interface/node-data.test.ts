@@ -10,7 +10,7 @@ import { LocalNodeDataFileManager } from "../local/local-data.ts";
 import { createContainerShellDataMethods } from "../shared/node-data/shell-node-data.ts";
 
 const NODE = "redis-master";
-const FILES = { "aof/a.1.base.rdb": 4, "aof/a.1.incr.aof": 4, "held/archive/a b": 4 };
+const FILES = { "aof/a.1.base.rdb": 4, "aof/a.1.incr.aof": 4, "held/copies/a b": 4 };
 
 function createLocalData(dir: string) {
   const { topology } = buildDefaultCluster();

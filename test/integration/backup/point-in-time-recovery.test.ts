@@ -6,6 +6,7 @@ import { systemClock } from "../../../src/base/clock.ts";
 import { evaluateFindings } from "../../../src/cluster/evaluate-findings.ts";
 import { archiveAof } from "../../../src/features/backup/archive/archive-aof.ts";
 import {
+  listAofChainFiles,
   listRecoveryWindows,
   type ArchiveChain,
 } from "../../../src/features/backup/archive/archive-chain.ts";
@@ -14,6 +15,7 @@ import {
   readAofChainCatalog,
   writeAofChainManifest,
 } from "../../../src/features/backup/archive/chain-store.ts";
+import { StoreFullError } from "../../../src/features/backup/archive/store-space.ts";
 import { createBackup } from "../../../src/features/backup/create-backup.ts";
 import { loadBackupOwnerIdentity } from "../../../src/features/backup/catalog/backup-ownership.ts";
 import { DirectoryBackupStore } from "../../../src/features/backup/store/directory-store.ts";
@@ -362,10 +364,36 @@ describe("AOF archive", () => {
     const one = await writeKeyAndGetTime("one");
     await rewriteAll();
     const fullDisk = vi.spyOn(store, "getFreeBytes").mockResolvedValue(300 * 1024 * 1024);
-    await expect(runArchiver()).rejects.toThrow("384 MiB must stay free for the nodes");
+    await expect(runArchiver()).rejects.toThrow("must stay free for the nodes");
     fullDisk.mockRestore();
     expect(await runArchiver()).toMatchObject({ chain });
     expect(listKeysAt(one)).toEqual(["one"]);
+  });
+
+  it("stores a backlog that has itself used up the reserve of the store's disk", async () => {
+    const { chain } = await runArchiver();
+    await rewriteAll();
+    await cluster.writeReplicated("large", "x".repeat(2 * 1024 * 1024));
+    await rewriteAll();
+    vi.spyOn(store, "getFreeBytes").mockResolvedValue(383 * 1024 * 1024);
+    expect(await runArchiver()).toMatchObject({ chain });
+  });
+
+  it("leaves a manifest for the files of a chain that fails to start, but restores no time from it", async () => {
+    await archiveUpTo(getUnixTime() + 1);
+    await writeKeyAndGetTime("one");
+    const before = await listChains();
+    await cluster.runtime.store.write(AOF_ARCHIVE_POSITION_RECORD, null);
+    const create = store.create.bind(store);
+    vi.spyOn(store, "create").mockImplementation((name, content, options) =>
+      name.includes(".base.")
+        ? create(name, content, options)
+        : Promise.reject(new StoreFullError("no room")),
+    );
+    await expect(runArchiver()).rejects.toThrow("no room");
+    const chains = await listChains();
+    expect(readdirSync(store.location).toSorted()).toEqual(chains.flatMap(listAofChainFiles).toSorted());
+    expect([chains.length, listRecoveryWindows(chains)]).toEqual([2, listRecoveryWindows(before)]);
   });
 
   /** Writes a key, and runs the archiver three seconds later, while the given nodes are frozen. */

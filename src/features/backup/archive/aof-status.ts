@@ -25,6 +25,9 @@ export interface AofLocation {
   manifest: string;
 }
 
+/** A node writes no AOF, or no timestamps. */
+export class AofDisabledError extends VedetteError {}
+
 /**
  * Reads the location of a node's append-only files. Throws if the node is older than Redis 7, or if the AOF
  * or its timestamps are disabled.
@@ -42,7 +45,7 @@ export async function readAofLocation(ctx: Context, node: RedisNode, action: str
       (await getConfigValue("aof-timestamp-enabled")) !== "yes" ||
       (await getConfigValue("appendonly")) !== "yes"
     )
-      throw new VedetteError(
+      throw new AofDisabledError(
         `${action}: appendonly and aof-timestamp-enabled are not both enabled on ${node.id} yet`,
         {
           next: advise`run ${APPLY_CONFIG} to apply these settings`,

@@ -11,6 +11,7 @@ import {
   createAofChainFromBase,
   extendAofChain,
   getCurrentBase,
+  getEndBeforeNextFile,
   withRecordedDelays,
   type AofArchiveRunContext,
 } from "./extend-chain.ts";
@@ -31,6 +32,7 @@ import {
   writeAofChainManifest,
 } from "./chain-store.ts";
 import {
+  AofDisabledError,
   getLastArchivedCommandTime,
   getRecoverableUntil,
   hasReconnected,
@@ -347,7 +349,11 @@ async function continueChain(
   const runId = snapshot.nodes.find((each) => each.node === node.id)?.runId ?? null;
   // Check this before the AOF settings, because a restarted replica disables its AOF until it is in sync.
   if (runId !== null && runId !== chain.runId) return { endReason: `${node.id} was restarted` };
-  const location = await readAofLocation(ctx, node, job.action);
+  const location = await readAofLocation(ctx, node, job.action).catch((error: unknown) => {
+    if (error instanceof AofDisabledError) return null;
+    throw error;
+  });
+  if (location === null) return { endReason: `${node.id} has disabled its AOF or its timestamps` };
   // The first attempt also fails if a rewrite ends between its two reads.
   const aofStatus = (await readAofStatus(ctx, location)) ?? (await readAofStatus(ctx, location));
   if (aofStatus === null) return { endReason: `${node.id} currently has no complete append-only file` };
@@ -362,8 +368,7 @@ async function continueChain(
     );
   // A run that works off a backlog keeps its progress if it fails, and frees the node's disk as it goes.
   const saveProgress = async (extended: ArchiveChain) => {
-    // The next file has the rest of the last second.
-    const saved = await withEnd(extended, getLastArchivedCommandTime(extended) - 1_000);
+    const saved = await withEnd(extended, getEndBeforeNextFile(extended));
     await updateAofChainManifest(job.store, saved);
     await releaseArchivedFiles(ctx, node, job.action, {
       archivedUntil: saved.until,

@@ -9,13 +9,21 @@ import { isStoreNameTaken, type BackupStore } from "../store/backup-store.ts";
 import type { Context } from "../../../engine/context.ts";
 import { AofScanner } from "../../../redis/aof-format.ts";
 import {
+  getLastArchivedFile,
   selectNextIncrementalAofFiles,
   type ArchiveChain,
   type ChainSegment,
   type StoredAofChainFile,
 } from "./archive-chain.ts";
 import { assertLocalFreeSpace } from "../free-space.ts";
-import { HELD_DIR, holdAofFiles, listHeldIncrements, type ChainBase } from "./held-files.ts";
+import {
+  HELD_DIR,
+  holdAofFiles,
+  listHeldIncrements,
+  releaseArchivedFiles,
+  sumReplacedBytes,
+  type ChainBase,
+} from "./held-files.ts";
 import { assertStoreSpace } from "./store-space.ts";
 import { addDelaysToChain } from "./delay-decision.ts";
 import { REPLICATION_DELAYS_RECORD } from "../../../state/state-records.ts";
@@ -55,6 +63,8 @@ export interface AofArchiveRunContext {
   store: BackupStore;
   action: string;
   signal: AbortSignal;
+  /** The size of the replaced files that the source holds, and that it releases as they are stored. */
+  backlogBytes?: number;
 }
 
 /**
@@ -74,11 +84,12 @@ export async function extendAofChain(
   const { increments } = aofStatus.files;
   const held = await holdAofFiles(job.ctx, location, increments);
   const next = selectNextIncrementalAofFiles(chain, listHeldIncrements(held, aofStatus));
+  const backlogBytes = sumReplacedBytes(held, aofStatus);
   let extended = chain;
   for (const name of next) {
     const modifiedAtMs = held.find((file) => file.name === name)?.modifiedAtMs ?? 0;
     const previous = extended;
-    extended = await appendSegment(job, previous, name, modifiedAtMs);
+    extended = await appendSegment({ ...job, backlogBytes }, previous, name, modifiedAtMs);
     if (name !== next.at(-1) && extended !== previous) await onFileStored(extended);
   }
   return { chain: extended, isComplete: increments.every((name) => next.includes(name)) };
@@ -244,7 +255,7 @@ export async function createAofChainFromBase(
   const { node } = location;
   const { backup, name: cluster } = ctx.topology;
   const observedAt = ctx.clock.now();
-  await holdAofFiles(ctx, location, [baseFile.name, ...aofStatus.files.increments]);
+  const held = await holdAofFiles(ctx, location, [baseFile.name, ...aofStatus.files.increments]);
   return withPrivateTempDir(ctx.topology, "archive", async (dir) => {
     const rdb = join(dir, "base.rdb");
     await assertLocalFreeSpace(dir, baseFile.bytes, action);
@@ -265,7 +276,7 @@ export async function createAofChainFromBase(
       compression: backup.compression,
       encryption: backup.recipients.length > 0 ? "age" : null,
     } as const;
-    const base = await storeChainFile(job, head, {
+    const base = await storeChainFile({ ...job, backlogBytes: sumReplacedBytes(held, aofStatus) }, head, {
       name: `${id}.base.rdb`,
       bytes: baseFile.bytes,
       open: async () => createReadStream(rdb),
@@ -281,12 +292,43 @@ export async function createAofChainFromBase(
       segments: [],
       ended: null,
     };
-    const { chain: extended, isComplete } = await extendAofChain(job, chain, aofStatus, location);
-    const end = isComplete ? getRecoverableUntil(snapshot, extended) : getLastArchivedCommandTime(extended);
-    const updated = await withRecordedDelays(job, { ...extended, until: Math.max(from, end) }, from);
-    await writeAofChainManifest(store, updated);
-    return updated;
+    const save = async (stored: ArchiveChain, end: number) => {
+      const updated = await withRecordedDelays(job, { ...stored, until: Math.max(from, end) }, from);
+      await writeAofChainManifest(store, updated);
+      return updated;
+    };
+    // Only the files that a manifest lists ever expire, so a run that fails must not leave a backlog without one.
+    const saveProgress = async (stored: ArchiveChain) => {
+      const end = getEndBeforeNextFile(stored);
+      if (end < from) return saveWithoutTimes(store, stored);
+      await save(stored, end);
+      await releaseArchivedFiles(ctx, node, action, {
+        archivedUntil: end,
+        neededFiles: [getLastArchivedFile(stored) ?? ""],
+      });
+    };
+    await saveWithoutTimes(store, chain);
+    const { chain: extended, isComplete } = await extendAofChain(
+      job,
+      chain,
+      aofStatus,
+      location,
+      saveProgress,
+    );
+    if (isComplete) return save(extended, getRecoverableUntil(snapshot, extended));
+    if (getEndBeforeNextFile(extended) >= from) return save(extended, getEndBeforeNextFile(extended));
+    throw new VedetteError(`${action}: ${node.id} has released the files that follow ${baseFile.name}`);
   });
+}
+
+/** Returns the last second that a chain has in full if another file follows, which has the rest of its last second (Unix ms). */
+export function getEndBeforeNextFile(chain: ArchiveChain): number {
+  return getLastArchivedCommandTime(chain) - 1_000;
+}
+
+/** Writes the manifest of a chain whose commands do not reach its start time yet. An endless delay hides that time. */
+function saveWithoutTimes(store: BackupStore, chain: ArchiveChain): Promise<void> {
+  return writeAofChainManifest(store, { ...chain, delays: [{ from: chain.from, until: null }] });
 }
 
 /**

@@ -74,6 +74,13 @@ export function listHeldIncrements(held: readonly DataFile[], { files }: Pick<Ao
     .filter((name) => parseIncrementNumber(name) > 0 && parseIncrementNumber(name) <= last);
 }
 
+/** Returns the size of the held files that only their links keep on disk. */
+export function sumReplacedBytes(held: readonly DataFile[], { files }: Pick<AofStatus, "files">): number {
+  return held
+    .filter(({ name }) => name !== files.base && !files.increments.includes(name))
+    .reduce((sum, { bytes }) => sum + bytes, 0);
+}
+
 /**
  * Lists the held base files from which a node's incremental files lead to its present data.
  *

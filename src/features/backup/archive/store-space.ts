@@ -18,6 +18,7 @@ interface ArchiveTarget {
   snapshot: Snapshot;
   store: BackupStore;
   action: string;
+  backlogBytes?: number;
 }
 
 /**
@@ -28,12 +29,17 @@ interface ArchiveTarget {
  * @throws {StoreFullError} if the file does not fit
  */
 export async function assertStoreSpace(
-  { ctx, snapshot, store, action }: ArchiveTarget,
+  { ctx, snapshot, store, action, backlogBytes = 0 }: ArchiveTarget,
   bytes: number,
 ): Promise<number> {
   const freeBytes = await store.getFreeBytes();
   if (freeBytes === null) return 0;
-  const reservedBytes = await getReservedBytes(ctx.topology, snapshot, store);
+  // The nodes release their backlog only once it is stored, so it would otherwise block the store for good.
+  const releasedBytes = backlogBytes * (await countNodesOnDisk(ctx.topology, store.location));
+  const reservedBytes = Math.max(
+    MIN_AOF_BYTES,
+    (await getReservedBytes(ctx.topology, snapshot, store)) - releasedBytes,
+  );
   if (freeBytes >= bytes + reservedBytes) return reservedBytes;
   throw new StoreFullError(
     `${action}: ${store.location} has ${formatBytes(freeBytes)} free, but the next file needs up to ${formatBytes(bytes)}, and ${formatBytes(reservedBytes)} must stay free for the nodes and for backups`,
