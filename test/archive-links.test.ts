@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import type { Context } from "../src/engine/context.ts";
 import { getServerPosition, type AofStatus } from "../src/features/backup/archive/aof-status.ts";
-import { isLowOnSpace, listHeldBases } from "../src/features/backup/archive/held-files.ts";
+import { findHeldBase, isLowOnSpace } from "../src/features/backup/archive/held-files.ts";
 import { parseInfo } from "../src/redis/info.ts";
 import { buildContainerStartEnv } from "../src/render/node-start-env.ts";
 import { LocalNodeDataFileManager } from "../src/runtimes/local/local-data.ts";
@@ -99,8 +99,16 @@ async function listUsableBases(sequence: number, info: string, isSettled = true)
   const base = { name: getName(sequence, "base.rdb"), bytes: MB, modifiedAtMs: 0 };
   const files = { base: base.name, increments: [getName(sequence, "incr.aof")] };
   const status: AofStatus = { ...getServerPosition(parseInfo(info)), files, base, bytes: 2 * MB };
-  const bases = await listHeldBases(ctx, node.id, status, isSettled);
-  return bases.map(({ first }) => Number(/\d+/.exec(first ?? "")?.[0]));
+  const usable = new Set<number>();
+  for (let time = 1; time <= sequence; time++) {
+    const label = join(dir, `held/archive/${time}-${time}.info`);
+    if (existsSync(label)) utimesSync(label, time, time);
+  }
+  for (let time = 0; time <= sequence; time++) {
+    const found = await findHeldBase(ctx, node.id, status, { isSettled, time: time * 1000 });
+    if (found !== null) usable.add(Number(/\d+/.exec(found.first ?? "")?.[0]));
+  }
+  return [...usable];
 }
 
 describe("the files that a node holds for the archive", () => {

@@ -287,7 +287,7 @@ describe("archive source checks", () => {
   });
 });
 
-describe("archive runs on two hosts at once", () => {
+describe("archive runs", () => {
   const openStore = () => {
     const dir = mkdtempSync(join(tmpdir(), "vedette-chains-"));
     onTestFinished(() => rmSync(dir, { recursive: true }));
@@ -311,7 +311,7 @@ describe("archive runs on two hosts at once", () => {
       .chain;
   }
 
-  it("do not replace each other's segments, which are all deleted with the chain", async () => {
+  it("on two hosts do not replace each other's segments, which are all deleted with the chain", async () => {
     const store = openStore();
     const chain = await extendOn(store, "a", 1);
     await extendOn(store, "b", 2);
@@ -322,8 +322,38 @@ describe("archive runs on two hosts at once", () => {
     expect(await store.list()).toEqual([]);
   });
 
+  it("do not continue after a file that ends with an incomplete command", async () => {
+    const aof = Buffer.from("*1\r\n$4\r\nPING\r\n*1\r\n");
+    const increments = ["appendonly.aof.1.incr.aof", "appendonly.aof.2.incr.aof"];
+    const data = {
+      list: async () => increments.map((name) => ({ name, bytes: aof.length, modifiedAtMs: 0 })),
+      read: async (_node: string, _path: string, start: number, end?: number) =>
+        Readable.from([aof.subarray(start, end)]),
+    };
+    const { topology, snapshot } = buildDefaultCluster();
+    const ctx = createContext(topology, createFakeRuntime({ data }), NO_SECRETS);
+    const job = {
+      ctx,
+      snapshot,
+      store: openStore(),
+      action: "archiving",
+      signal: new AbortController().signal,
+    };
+    const location = { node: { id: "redis-slave-1" } };
+    const result = await extendAofChain(
+      job as never,
+      createChain(),
+      { files: { increments } } as never,
+      location as never,
+    );
+    expect(result).toMatchObject({
+      isComplete: false,
+      chain: { segments: [{ aof: increments[0], end: 14 }] },
+    });
+  });
+
   it.each([{ until: 300_000 }, { segments: [createSegment()] }, { ended: "rewritten" }])(
-    "do not undo each other's progress (%#)",
+    "on two hosts do not undo each other's progress (%#)",
     async (progress) => {
       const store = openStore();
       await writeAofChainManifest(store, createChain(progress));

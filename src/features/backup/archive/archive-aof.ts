@@ -54,7 +54,7 @@ import { checkNotDiverged } from "../../../cluster/divergence.ts";
 import { recordIncident } from "../../../state/incident-record.ts";
 import { deleteExpiredChains } from "./expire-chains.ts";
 import { listGapIncidents } from "./gap-policy.ts";
-import { releaseArchivedFiles } from "./held-files.ts";
+import { releaseArchivedFiles, releaseStoredFiles } from "./held-files.ts";
 import { decideRollover } from "./rollover-policy.ts";
 import { StoreFullError } from "./store-space.ts";
 import { listChainSources, startChain, type ChainStart } from "./start-chain.ts";
@@ -370,10 +370,7 @@ async function continueChain(
   const saveProgress = async (extended: ArchiveChain) => {
     const saved = await withEnd(extended, getEndBeforeNextFile(extended));
     await updateAofChainManifest(job.store, saved);
-    await releaseArchivedFiles(ctx, node, job.action, {
-      archivedUntil: saved.until,
-      neededFiles: [getLastArchivedFile(saved) ?? "", aofStatus.base.name],
-    });
+    await releaseStoredFiles(ctx, node, job.action, saved, [aofStatus.base.name]);
   };
   const { chain: extended, isComplete } = await extendAofChain(job, chain, aofStatus, location, saveProgress);
   const until = isComplete ? getRecoverableUntil(snapshot, extended) : getLastArchivedCommandTime(extended);

@@ -2,6 +2,7 @@ import { join } from "node:path";
 import { createReadStream } from "node:fs";
 import type { Readable } from "node:stream";
 import { stretchTimeout } from "../../../base/cpu-starvation.ts";
+import type { DataFile } from "../../../runtimes/interface/node-data.ts";
 import type { BackupOrigin } from "../../../state/backup-origin.ts";
 import { VedetteError } from "../../../base/errors.ts";
 import { advise, vedette } from "../../../base/remedy.ts";
@@ -9,7 +10,6 @@ import { isStoreNameTaken, type BackupStore } from "../store/backup-store.ts";
 import type { Context } from "../../../engine/context.ts";
 import { AofScanner } from "../../../redis/aof-format.ts";
 import {
-  getLastArchivedFile,
   selectNextIncrementalAofFiles,
   type ArchiveChain,
   type ChainSegment,
@@ -20,7 +20,7 @@ import {
   HELD_DIR,
   holdAofFiles,
   listHeldIncrements,
-  releaseArchivedFiles,
+  releaseStoredFiles,
   sumReplacedBytes,
   type ChainBase,
 } from "./held-files.ts";
@@ -87,10 +87,14 @@ export async function extendAofChain(
   const backlogBytes = sumReplacedBytes(held, aofStatus);
   let extended = chain;
   for (const name of next) {
-    const modifiedAtMs = held.find((file) => file.name === name)?.modifiedAtMs ?? 0;
+    const file = held.find((each) => each.name === name) ?? { name, bytes: 0, modifiedAtMs: 0 };
     const previous = extended;
-    extended = await appendSegment({ ...job, backlogBytes }, previous, name, modifiedAtMs);
-    if (name !== next.at(-1) && extended !== previous) await onFileStored(extended);
+    extended = await appendSegment({ ...job, backlogBytes }, previous, file);
+    if (name === next.at(-1)) break;
+    // Commands that follow an incomplete one would be applied to the wrong data.
+    const last = extended.segments.at(-1);
+    if ((last?.aof === name ? last.end : 0) !== file.bytes) return { chain: extended, isComplete: false };
+    if (extended !== previous) await onFileStored(extended);
   }
   return { chain: extended, isComplete: increments.every((name) => next.includes(name)) };
 }
@@ -114,14 +118,14 @@ export async function withRecordedDelays(
  * Appends a segment with the new complete commands of an AOF file. A partially written command is left for
  * the next run.
  *
- * @param modifiedAtMs the file's modification time before it is read
+ * @param listed the file's size and modification time before it is read
  */
 async function appendSegment(
   job: AofArchiveRunContext,
   chain: ArchiveChain,
-  aof: string,
-  modifiedAtMs: number,
+  listed: DataFile,
 ): Promise<ArchiveChain> {
+  const { name: aof, modifiedAtMs } = listed;
   const { ctx, signal, action } = job;
   const { data } = ctx.runtime;
   const last = chain.segments.at(-1);
@@ -142,7 +146,15 @@ async function appendSegment(
   const open = () => data.read(chain.node, path, start, end);
   // During a partition, another host may extend the chain too. It must not replace a file that this manifest lists.
   const name = `${chain.id}.${number}${getLocalHostIdSuffix(ctx.topology)}.aof`;
-  const { file, bytes, sha256 } = await storeChainFile(job, chain, { name, bytes: end - start, open });
+  const { file, bytes, sha256, plainBytes } = await storeChainFile(job, chain, {
+    name,
+    bytes: end - start,
+    open,
+  });
+  if (plainBytes !== end - start)
+    throw new VedetteError(
+      `${action}: reading ${aof} on ${chain.node}: received ${plainBytes} of ${end - start} bytes`,
+    );
   // After the clock is set back, Redis writes no timestamps until it has caught up (aof.c, genAofTimestampAnnotationIfNeeded).
   // A restore would then include these commands for any earlier time, so date them by the last one.
   const knownTime = Math.max(chain.from, getLastArchivedCommandTime(chain));
@@ -301,11 +313,7 @@ export async function createAofChainFromBase(
     const saveProgress = async (stored: ArchiveChain) => {
       const end = getEndBeforeNextFile(stored);
       if (end < from) return saveWithoutTimes(store, stored);
-      await save(stored, end);
-      await releaseArchivedFiles(ctx, node, action, {
-        archivedUntil: end,
-        neededFiles: [getLastArchivedFile(stored) ?? ""],
-      });
+      await releaseStoredFiles(ctx, node, action, await save(stored, end));
     };
     await saveWithoutTimes(store, chain);
     const { chain: extended, isComplete } = await extendAofChain(

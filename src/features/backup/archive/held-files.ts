@@ -12,7 +12,7 @@ import {
   type AofStatus,
   type ServerPosition,
 } from "./aof-status.ts";
-import { parseIncrementNumber, selectNextIncrementalAofFiles } from "./archive-chain.ts";
+import { parseIncrementNumber, selectNextIncrementalAofFiles, type ArchiveChain } from "./archive-chain.ts";
 import {
   listBaseLabels,
   parseBaseNumber,
@@ -28,6 +28,8 @@ export const HELD_DIR = getTaskHardLinkDir("archive");
 
 /** A label has a few kilobytes, and more with many replicas or databases. */
 const MAX_LABEL_BYTES = 1024 * 1024;
+
+const MIN_EARLY_RELEASE_BYTES = 1024 * 1024;
 
 /** Where a chain starts in the files of a node. */
 export interface ChainBase {
@@ -82,39 +84,50 @@ export function sumReplacedBytes(held: readonly DataFile[], { files }: Pick<AofS
 }
 
 /**
- * Lists the held base files from which a node's incremental files lead to its present data.
+ * Finds a held base file from which a node's incremental files lead to its present data: the newest one that is usable from
+ * `time` (Unix ms) on, or else the oldest one. Returns null if there is none.
  *
  * @param isSettled true if the node is known to append to its current files. They then continue the files of an earlier
  *   process too, up to the label of the current base.
  */
-export async function listHeldBases(
+export async function findHeldBase(
   { runtime: { data } }: Context,
   node: NodeId,
   status: AofStatus,
-  isSettled: boolean,
-): Promise<ChainBase[]> {
+  { isSettled, time }: { isSettled: boolean; time: number },
+): Promise<ChainBase | null> {
   const held = await data.list(node, HELD_DIR);
+  const labels = listBaseLabels(held);
   const increments = [...listHeldIncrements(held, status), ...status.files.increments];
   const currentNumber = parseBaseNumber(status.base.name);
-  const findCompleteBase = ({ base: number, increment, time }: BaseLabel): ChainBase | null => {
-    const base = held.find(({ name }) => parseBaseNumber(name) === number);
-    const first = increments.find((name) => parseIncrementNumber(name) === increment);
-    if (base === undefined || first === undefined || number > currentNumber) return null;
+  const findCompleteBase = (label: BaseLabel): ChainBase | null => {
+    const base = held.find(({ name }) => parseBaseNumber(name) === label.base);
+    const first = increments.find((name) => parseIncrementNumber(name) === label.increment);
+    if (base === undefined || first === undefined || label.base > currentNumber) return null;
     const following = selectNextIncrementalAofFiles({ segments: [], first }, increments);
-    return following.at(-1) === status.files.increments.at(-1) ? { base, first, notBefore: time } : null;
+    return following.at(-1) === status.files.increments.at(-1)
+      ? { base, first, notBefore: label.time }
+      : null;
   };
-  const candidates: { start: ChainBase; label: ServerPosition }[] = [];
-  for (const label of listBaseLabels(held)) {
-    const start = findCompleteBase(label);
-    if (start === null) continue;
-    const info = await text(await data.read(node, `${HELD_DIR}/${label.name}`, 0, MAX_LABEL_BYTES));
-    candidates.push({ start, label: getServerPosition(parseInfo(info)) });
-  }
-  const current = candidates.find(({ start }) => isSettled && start.base.name === status.base.name);
-  const ends = current === undefined ? [status] : [status, current.label];
+  // Each read runs a command in a container, so read only as many labels as necessary.
+  const readLabel = async ({ name }: BaseLabel) =>
+    getServerPosition(
+      parseInfo(await text(await data.read(node, `${HELD_DIR}/${name}`, 0, MAX_LABEL_BYTES))),
+    );
   const leadsTo = ({ runId, position }: ServerPosition, end: ServerPosition) =>
     findReasonToCloseAofChain({ node, runId }, position, end) === null;
-  return candidates.filter(({ label }) => ends.some((end) => leadsTo(label, end))).map(({ start }) => start);
+  const current = labels.find(({ base }) => isSettled && base === currentNumber);
+  let currentPosition: ServerPosition | undefined;
+  const earlier = labels.filter((label) => label.time <= time).toReversed();
+  for (const label of [...earlier, ...labels.filter((each) => each.time > time)]) {
+    const start = findCompleteBase(label);
+    if (start === null) continue;
+    const position = await readLabel(label);
+    if (leadsTo(position, status)) return start;
+    if (current !== undefined && leadsTo(position, (currentPosition ??= await readLabel(current))))
+      return start;
+  }
+  return null;
 }
 
 /** Releases the files that the archive no longer needs from a node. Makes a node that holds none start to hold them. */
@@ -130,6 +143,22 @@ export async function releaseArchivedFiles(
   // Any link creates the directory, and this one takes no space. A node that is not writing timestamps must hold nothing.
   const { dir, manifest } = await readAofLocation(ctx, node, action);
   await data.pinFile(node.id, "archive", `${dir}/${manifest}`);
+}
+
+/** Releases the files that a run has stored so far. Smaller ones wait for its end, because each release runs two commands. */
+export async function releaseStoredFiles(
+  ctx: Context,
+  node: RedisNode,
+  action: string,
+  { segments, until }: Pick<ArchiveChain, "segments" | "until">,
+  neededFiles: readonly string[] = [],
+): Promise<void> {
+  const last = segments.at(-1);
+  if (last === undefined || last.end < MIN_EARLY_RELEASE_BYTES) return;
+  await releaseArchivedFiles(ctx, node, action, {
+    archivedUntil: until,
+    neededFiles: [last.aof, ...neededFiles],
+  });
 }
 
 /** Returns true if a node has used more than half of the disk space in which it may hold files. */

@@ -22,7 +22,7 @@ import {
 } from "./extend-chain.ts";
 import { isStoreUnreachableError } from "../store/s3/s3-errors.ts";
 import { sumDelaysMs } from "./delay-decision.ts";
-import { listHeldBases, type ChainBase } from "./held-files.ts";
+import { findHeldBase, type ChainBase } from "./held-files.ts";
 import { OVERLAP_MS } from "./release-policy.ts";
 import { StoreFullError } from "./store-space.ts";
 
@@ -102,7 +102,11 @@ export async function listChainSources(job: AofArchiveRunContext, start: ChainSt
     const settled = await readSettledAofStatus(ctx, location);
     const aofStatus = settled ?? (await readAofStatus(ctx, location));
     if (aofStatus === null) return [];
-    const bases = await listHeldBases(ctx, node.id, aofStatus, settled !== null);
+    const held = await findHeldBase(ctx, node.id, aofStatus, {
+      isSettled: settled !== null,
+      time: end - OVERLAP_MS,
+    });
+    const bases = held === null ? [] : [held];
     // A restore installs a base that was created long before the node had that data.
     if (settled !== null && end >= start.archivingSince)
       bases.push(getCurrentBase(settled, Math.floor(settled.base.modifiedAtMs)));
