@@ -204,7 +204,11 @@ export function hasReconnected(last: AofArchivePosition, now: AofArchivePosition
 }
 
 function isContinuous(last: AofArchivePosition, now: AofArchivePosition): boolean {
-  if (last.offset === null) return now.offset === null && now.replId === last.replId;
+  if (last.offset === null) {
+    // A master also gets a new ID when its first replica connects, and then has no previous one (syncCommand).
+    const hasStayedMaster = now.before === null && now.receivedBytes === last.receivedBytes;
+    return now.offset === null && (now.replId === last.replId || hasStayedMaster);
+  }
   const end = now.offset ?? (now.before?.replId === last.replId ? now.before.offset : null);
   return end !== null && now.receivedBytes - last.receivedBytes === end - last.offset;
 }

@@ -234,9 +234,10 @@ describe("archive source checks", () => {
     );
     const master = createPosition({ offset: null });
     expect(getEndReason(master, master)).toBeNull();
-    expect(getEndReason(createPosition({ offset: null, replId: "h3" }), master)).toMatch(
-      /may have performed a full resync/,
-    );
+    const renamed = { ...master, replId: "h3" };
+    expect(getEndReason(renamed, master)).toBeNull();
+    for (const change of [{ receivedBytes: 9_000 }, { before: { replId: "h2", offset: 1 } }])
+      expect(getEndReason({ ...renamed, ...change }, master)).toMatch(/may have performed a full resync/);
     expect(getEndReason(createPosition(), master)).toMatch(/may have performed a full resync/);
   });
 
