@@ -208,7 +208,7 @@ it.each([
     "--yes",
   );
   expect(result).toMatchObject({ code: 1, err: expect.stringMatching(`${reason}.*nothing was changed`) });
-  expect(result.calls().match(/^(?!.*\bget\b).+$/gm)).toBeNull();
+  expect(result.calls().match(/^(?!.*(?:\bget\b| restart --dry-run )).+$/gm)).toBeNull();
 });
 
 it.each([["upgrade", "--target", "valkey/valkey:9.1", "--yes"], ["up"]])(
