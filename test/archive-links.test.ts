@@ -58,6 +58,10 @@ function formatInfo({ runId = "a", received = 100, offset = 100, aofEnabled = 1 
     .replaceAll("\n", "\r\n");
 }
 
+/** Returns the INFO of a master that has received this many bytes as a replica. */
+const formatMasterInfo = (runId: string, received = 0) =>
+  formatInfo({ runId, received }).replace(/role:slave.*/s, `role:master\r\nmaster_replid:${runId}\r\n`);
+
 /** Runs one round of the observer on a disk that has `diskMb` for the AOF and the links. `between` runs during the query. */
 function observe(INFO = formatInfo(), { diskMb = 1000, between = ":" } = {}): void {
   const script = `set -u
@@ -65,7 +69,7 @@ function observe(INFO = formatInfo(), { diskMb = 1000, between = ":" } = {}): vo
     for part in common process node-data file-evidence archive-links; do . "assets/lib/$part.sh"; done
     sync_directories() { :; }
     log_message() { :; }
-    df() { echo header; echo "disk 0 0 $((${diskMb * 1024} - $(du -sk "$DATA_DIR" | cut -f1)))"; }
+    df() { echo header; echo "disk 0 0 $((${diskMb * 1024} - $(command du -sk "$DATA_DIR" | cut -f1)))"; }
     link_for_archive; ${between}; info=$INFO; observe_files master; update_archive_links`;
   const env = {
     ...buildContainerStartEnv(topology, node),
@@ -95,7 +99,7 @@ const listHeld = (kind: string) =>
     .toSorted((a, b) => a - b);
 
 /** Returns the numbers of the bases from which a chain can start, on a node with these files and this INFO. */
-async function listUsableBases(sequence: number, info: string, isSettled = true): Promise<number[]> {
+async function listUsableBases(sequence: number, info: string): Promise<number[]> {
   const base = { name: getName(sequence, "base.rdb"), bytes: MB, modifiedAtMs: 0 };
   const files = { base: base.name, increments: [getName(sequence, "incr.aof")] };
   const status: AofStatus = { ...getServerPosition(parseInfo(info)), files, base, bytes: 2 * MB };
@@ -105,7 +109,7 @@ async function listUsableBases(sequence: number, info: string, isSettled = true)
     if (existsSync(label)) utimesSync(label, time, time);
   }
   for (let time = 0; time <= sequence; time++) {
-    const found = await findHeldBase(ctx, node.id, status, { isSettled, time: time * 1000 });
+    const found = await findHeldBase(ctx, node.id, status, time * 1000);
     if (found !== null) usable.add(Number(/\d+/.exec(found.first ?? "")?.[0]));
   }
   return [...usable];
@@ -133,14 +137,22 @@ describe("the files that a node holds for the archive", () => {
     expect(await listUsableBases(3, resynced)).toEqual([3]);
   });
 
-  it("outlast a restart only if the new process appends to the same files", async () => {
-    const restarted = formatInfo({ runId: "b" });
-    rewriteAndObserve([1, 2]);
-    observe(restarted);
-    expect(await listUsableBases(2, restarted)).toEqual([1, 2]);
-    expect(await listUsableBases(2, restarted, false)).toEqual([]);
-    rewriteAndObserve([3], restarted);
-    expect(await listUsableBases(3, restarted)).toEqual([3]);
+  it.each([
+    ["has not rewritten them", [1, 2], [], 2],
+    ["rewrites them before its first observation", [1, 2], [3], 3],
+    ["is the first to observe the last rewrite", [1], [2, 3], 3],
+  ])("outlast the restart of a master that %s", async (_, before, after, last) => {
+    rewriteAndObserve(before, formatMasterInfo("a"));
+    rewriteAndObserve(after, formatMasterInfo("b"));
+    expect(await listUsableBases(last, formatMasterInfo("b"))).toEqual([...before, ...after]);
+  });
+
+  it("start no chain from before a restart if either process may have resynced", async () => {
+    rewriteAndObserve([1]);
+    rewriteAndObserve([2], formatInfo({ received: 900, offset: 200 }));
+    expect(await listUsableBases(2, formatMasterInfo("b"))).toEqual([2]);
+    expect(await listUsableBases(2, formatMasterInfo("b", 900))).toEqual([]);
+    expect(await listUsableBases(2, formatInfo({ runId: "b", received: 0 }))).toEqual([]);
   });
 
   it("get no label if the base changes during the query", () => {
@@ -189,6 +201,15 @@ describe("the files that a node holds for the archive", () => {
     expect(await getState()).toEqual([[11], [1, 2, 3, 4, 5, 6, 7, 11], true]);
     observe(formatInfo(), { diskMb: 1000, between: "fast_checks_left=1" });
     expect(await isLowOnSpace(ctx, node.id)).toBe(false);
+  });
+
+  it.each(["du", "df"])("are treated as on a full disk if %s fails", async (program) => {
+    for (const sequence of [1, 2, 3, 4]) {
+      rewriteAof(sequence);
+      observe(formatInfo(), { between: `${program}() { return 1; }` });
+    }
+    expect([listHeld("base.rdb"), listHeld("incr.aof")]).toEqual([[4], [1, 4]]);
+    expect(await isLowOnSpace(ctx, node.id)).toBe(true);
   });
 
   it.each([

@@ -124,7 +124,7 @@ remove_files() {
 }
 
 # readStandaloneScript replaces this value with a checksum of the script (src/runtimes/control-plane/package-files.ts).
-script_version=2fc721f65c3d
+script_version=c62b6a5c7e00
 
 # write_heartbeat NAME: touches the file that shows that the background script NAME works, and which version it is. The
 # supervisor reports a file that stops changing (src/features/lifecycle/node-scripts-task.ts). Needs no subprocess and no free
@@ -1491,7 +1491,7 @@ archive_dir=${DATA_DIR:-}/held/archive
 # The number of checks that follow each other at a short interval, because the node has just rewritten its AOF.
 fast_checks_left=0
 # The base file at the last check, the result of measure_archive_links, and "yes" if the AOF was off at the last observation.
-linked_base='' archive_space=unknown is_aof_off=''
+linked_base='' archive_space='' is_aof_off=''
 
 # clear_archive_links: releases all files. The archive then cannot continue from this node's earlier files.
 clear_archive_links() { remove_files "$archive_dir"/* 2>/dev/null; }
@@ -1525,7 +1525,7 @@ link_for_archive() {
 
 # measure_archive_links: sets `archive_space` to "unused", "ok", "low", "full" or "critical". The files that only the links keep
 # on disk must leave as much space free as they use, and room for a full resync. Without room for a rewrite, they are critical.
-# du counts a file only under the first directory that has it.
+# Space that cannot be measured counts as full. du counts a file only under the first directory that has it.
 measure_archive_links() {
   archive_space=$({ du -sk "$DATA_DIR/$AOF_DIR" "$archive_dir"; df -Pk "$archive_dir"; } 2>/dev/null | awk '
     NR == 1 { live = $1 } NR == 2 { held = $1 } NR == 4 { free = $4 }
@@ -1533,8 +1533,8 @@ measure_archive_links() {
       available = free + held
       limit = available - 2 * live
       if (limit > available / 2) limit = available / 2
-      print (NR != 4 ? "unknown" : held < 256 ? "unused" : free < live ? "critical" : held > limit ? "full" : held > limit / 2 ? "low" : "ok")
-    }')
+      print (NR != 4 ? "full" : held < 256 ? "unused" : free < live ? "critical" : held > limit ? "full" : held > limit / 2 ? "low" : "ok")
+    }') || archive_space=full
 }
 
 # is_listed FILE: succeeds if the manifest lists a file of this name. Call read_manifest first.
@@ -1559,7 +1559,6 @@ limit_archive_links() {
   [ -d "$archive_dir" ] && { [ "$archive_space" != unused ] || [ "$fast_checks_left" -gt 0 ]; } || return 0
   measure_archive_links
   case $archive_space in
-    unknown) return 0 ;;
     low | full | critical)
       for held_file in "$archive_dir/$AOF_FILE".*.base.*; do is_listed "$held_file" || remove_files "$held_file"; done
       measure_archive_links
@@ -2435,6 +2434,7 @@ exec_redis() {
   { sync_directories && choose_data_file "$role" && choose_load_options "$role" && check_aof_base && record_start "$role" "$master_address" "$start_epoch"; } ||
     { wait_after_record_failure; return; }
   label_rdb_start
+  [ "$role" != replica ] && [ -z "$aof_options" ] || clear_archive_links # this process does not continue those files
   assign_data_id
   reset_evidence "$role"
   remove_files "$WAIT_FILE" "$FORCE_FILE" "$saved_stop_file" "$clean_stop_file" "$node_dir/bootstrap"

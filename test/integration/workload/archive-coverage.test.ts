@@ -43,7 +43,7 @@ it("can restore every second if the AOF is rewritten several times between two a
   await expectTrialToPass({ ...SCALED_DOWN, workload: { bytesPerSecond: 400 * 1024 } });
 });
 
-it("leaves no gap in a busy cluster after the crash of a replica, a switchover and a rolling restart", async () => {
+it("leaves no gap in a busy cluster after the crash of a replica, a switchover and restarts", async () => {
   const yaml = "backup: { pointInTime: true }\n";
   await withWorkloadCluster(
     { ...SCALED_DOWN, yaml, workload: { bytesPerSecond: 200 * 1024 } },
@@ -55,6 +55,10 @@ it("leaves no gap in a busy cluster after the crash of a replica, a switchover a
         "a crash of the archived replica": async () => stage.cluster.killNode(source),
         "a switchover": () => runCommand(stage, "switchover", "--yes"),
         "a rolling restart": () => runCommand(stage, "restart", "--yes"),
+        "down and up": async () => {
+          await runCommand(stage, "down");
+          await runCommand(stage, "up");
+        },
       };
       for (const [event, run] of Object.entries(events)) {
         await delay(15_000); // allow-sleep: every node rewrites its AOF at least twice

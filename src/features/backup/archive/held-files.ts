@@ -86,15 +86,12 @@ export function sumReplacedBytes(held: readonly DataFile[], { files }: Pick<AofS
 /**
  * Finds a held base file from which a node's incremental files lead to its present data: the newest one that is usable from
  * `time` (Unix ms) on, or else the oldest one. Returns null if there is none.
- *
- * @param isSettled true if the node is known to append to its current files. They then continue the files of an earlier
- *   process too, up to the label of the current base.
  */
 export async function findHeldBase(
   { runtime: { data } }: Context,
   node: NodeId,
   status: AofStatus,
-  { isSettled, time }: { isSettled: boolean; time: number },
+  time: number,
 ): Promise<ChainBase | null> {
   const held = await data.list(node, HELD_DIR);
   const labels = listBaseLabels(held);
@@ -110,24 +107,37 @@ export async function findHeldBase(
       : null;
   };
   // Each read runs a command in a container, so read only as many labels as necessary.
-  const readLabel = async ({ name }: BaseLabel) =>
-    getServerPosition(
-      parseInfo(await text(await data.read(node, `${HELD_DIR}/${name}`, 0, MAX_LABEL_BYTES))),
-    );
-  const leadsTo = ({ runId, position }: ServerPosition, end: ServerPosition) =>
-    findReasonToCloseAofChain({ node, runId }, position, end) === null;
-  const current = labels.find(({ base }) => isSettled && base === currentNumber);
-  let currentPosition: ServerPosition | undefined;
+  const positions = new Map<string, ServerPosition>();
+  const readLabel = async ({ name }: BaseLabel) => {
+    const position =
+      positions.get(name) ??
+      getServerPosition(
+        parseInfo(await text(await data.read(node, `${HELD_DIR}/${name}`, 0, MAX_LABEL_BYTES))),
+      );
+    positions.set(name, position);
+    return position;
+  };
+  const leadsToPresent = async (label: BaseLabel): Promise<boolean> => {
+    const position = await readLabel(label);
+    const next = position.runId === status.runId ? undefined : labels.find(({ base }) => base > label.base);
+    if (next === undefined) return areFilesContinued(node, position, status);
+    return areFilesContinued(node, position, await readLabel(next)) && leadsToPresent(next);
+  };
   const earlier = labels.filter((label) => label.time <= time).toReversed();
   for (const label of [...earlier, ...labels.filter((each) => each.time > time)]) {
     const start = findCompleteBase(label);
-    if (start === null) continue;
-    const position = await readLabel(label);
-    if (leadsTo(position, status)) return start;
-    if (current !== undefined && leadsTo(position, (currentPosition ??= await readLabel(current))))
-      return start;
+    if (start !== null && (await leadsToPresent(label))) return start;
   }
   return null;
+}
+
+/**
+ * Returns true if a node has only appended to its AOF between two positions. It keeps its held files at a start only if it loads
+ * them as master (`exec_redis`), so a new process continues them until it replicates.
+ */
+function areFilesContinued(node: NodeId, { runId, position }: ServerPosition, end: ServerPosition): boolean {
+  if (runId !== end.runId) return end.position.offset === null && end.position.receivedBytes === 0;
+  return findReasonToCloseAofChain({ node, runId }, position, end) === null;
 }
 
 /** Releases the files that the archive no longer needs from a node. Makes a node that holds none start to hold them. */

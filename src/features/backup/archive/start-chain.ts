@@ -102,10 +102,7 @@ export async function listChainSources(job: AofArchiveRunContext, start: ChainSt
     const settled = await readSettledAofStatus(ctx, location);
     const aofStatus = settled ?? (await readAofStatus(ctx, location));
     if (aofStatus === null) return [];
-    const held = await findHeldBase(ctx, node.id, aofStatus, {
-      isSettled: settled !== null,
-      time: end - OVERLAP_MS,
-    });
+    const held = await findHeldBase(ctx, node.id, aofStatus, end - OVERLAP_MS);
     const bases = held === null ? [] : [held];
     // A restore installs a base that was created long before the node had that data.
     if (settled !== null && end >= start.archivingSince)
