@@ -13,6 +13,7 @@ import { runVedetteInProcess } from "../../support/cli.ts";
 import { overrideRuntimePart } from "../../support/fake-runtime.ts";
 import { writeSafetyCopy } from "../../support/safety-copies.ts";
 import { LiveCluster, ONE_SENTINEL_YAML } from "../../support/live-cluster.ts";
+import { waitFor } from "../../support/wait-timeout.ts";
 
 const [MASTER, FIRST, SECOND] = ["redis-master", "redis-slave-1", "redis-slave-2"];
 const neverAborted = new AbortController().signal;
@@ -250,6 +251,36 @@ describe("interrupted rollback", () => {
     await run("restore", "--rollback", "--node", MASTER, "--yes");
     await expectOnEveryNode(previous);
   });
+});
+
+it("restores and rolls back while a worker drains a queue", async () => {
+  const { cluster, run, listNodesWithAsideData } = await createCluster(
+    // The worker needs time between the start of the master and the resync.
+    "redis: { port: BASE, replicas: 2, config: { repl-diskless-sync-delay: 3, repl-diskless-sync-max-replicas: 0 } }\n",
+  );
+  const runInQueue = (script: string) =>
+    cluster.call(MASTER, "EVAL", `redis.call('SELECT', 7) ${script}`, "0");
+  await cluster.call(MASTER, "EVAL", "for i = 1, 100 do redis.call('SET', 'order:' .. i, i) end", "0");
+  const whileDraining = async (...args: string[]) => {
+    const getRunId = async () => /run_id:\w+/.exec(String(await cluster.call(MASTER, "INFO", "server")))?.[0];
+    const before = await getRunId();
+    const drain = async () =>
+      (await getRunId()) !== before &&
+      runInQueue("for i = 1, 20 do redis.call('DEL', 'job:' .. i) end return 1");
+    await Promise.all([
+      run(...args),
+      waitFor("the worker to finish the jobs", () => drain().catch(() => false), {
+        timeoutMs: 90_000,
+        intervalMs: 5,
+      }),
+    ]);
+  };
+  await runInQueue("for i = 1, 20 do redis.call('SET', 'job:' .. i, i) end");
+  await cluster.writeReplicated("replicated", "jobs");
+  await run("backup");
+  await whileDraining("restore", "latest", "--yes");
+  await whileDraining("restore", "--rollback", "--yes");
+  expect(listNodesWithAsideData()).toEqual([]);
 });
 
 describe("commit", () => {

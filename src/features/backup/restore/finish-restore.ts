@@ -256,7 +256,7 @@ async function finishRollback(
   const reason = await findMissingDataReason(ctx, previousData);
   if (reason !== null)
     throw new VedetteError(`${describeRollback(record)}: the set-aside data is kept, because ${reason}`, {
-      next: advise`run ${vedette`restore --rollback --node ${master}`} to load it again, or ${vedette`restore --commit --force`} to delete it`,
+      next: advise`if clients have deleted those keys, run ${vedette`restore --commit --force`} to delete it; otherwise, run ${vedette`restore --rollback --node ${master}`} to load it again, which discards all writes since this rollback`,
     });
   await runtime.store.write(KEY_COUNT_BASELINE_RECORD, createEmptyKeyCountBaseline(clock.now()));
   const hasOtherCopy = Object.entries(previousData.files).some(

@@ -98,7 +98,8 @@ export async function hasDataFiles({ runtime }: Context, { id, directives }: Red
 
 /**
  * Checks that the cluster runs with a data set of the expected size, and has it on disk. Returns the reason why
- * that cannot be confirmed, or null. Clients may have deleted up to half of the keys.
+ * that cannot be confirmed, or null. Clients may have deleted up to half of all keys. A server loads all databases or none, and
+ * workers can empty a queue's database within seconds, so only the total counts.
  */
 export async function findMissingDataReason(
   ctx: Context,
@@ -107,7 +108,9 @@ export async function findMissingDataReason(
   const now = ctx.clock.now();
   const master = findReachableMaster(await observeCluster(ctx));
   if (master?.keys == null) return "no master responds";
-  const drop = detectKeyCountDrop({ ...createEmptyKeyCountBaseline(now), keys, expires }, master.keys, now);
+  const toTotal = (counts: Record<string, number>) => ({ db0: sumKeyCounts(counts) });
+  const baseline = { ...createEmptyKeyCountBaseline(now), keys: toTotal(keys), expires: toTotal(expires) };
+  const drop = detectKeyCountDrop(baseline, toTotal(master.keys), now);
   if (drop !== null) return `${master.node} has ${drop.actual} keys instead of ${drop.expected}`;
   if (sumKeyCounts(keys) === 0) return null;
   for (const node of ctx.topology.redis.nodes) if (await hasDataFiles(ctx, node)) return null;

@@ -18,5 +18,7 @@ it("reports expired keys without treating them as a restore failure", () => {
     return renderRestoreResult(result, NO_COLORS).split("\n")[0];
   };
   expect(renderHeadline(1010, 1010)).toBe("restored dump-1 to mymaster: 1010 keys, as expected");
-  expect(renderHeadline(10, 1010)).toBe("restored dump-1 to mymaster: 10 keys; another 1000 had expired");
+  expect(renderHeadline(10, 1010)).toBe(
+    "restored dump-1 to mymaster: 10 keys; another 1000 had expired, or clients have deleted them",
+  );
 });

@@ -421,7 +421,7 @@ export function renderRestoreResult(result: RestoreResult, colors: Colors): stri
   const headline =
     problems.length === 0
       ? colors.green(
-          `restored ${sourceName} to ${cluster}: ${formatTotalKeys(keys)}${expiredCount > 0 ? `; another ${expiredCount} had expired` : ", as expected"}`,
+          `restored ${sourceName} to ${cluster}: ${formatTotalKeys(keys)}${expiredCount > 0 ? `; another ${expiredCount} had expired, or clients have deleted them` : ", as expected"}`,
         )
       : colors.red(`${cluster} is missing keys after the restore of ${sourceName}: ${problems.join("; ")}`);
   return [

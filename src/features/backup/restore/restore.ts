@@ -301,7 +301,8 @@ export async function executeRestore(ctx: Context, lease: Lease, job: RestoreJob
   } catch (error) {
     throw withRecoveryHint(error);
   }
-  const keys = getKeyspaceInfo(await withNodeConnection(ctx, node, (redis) => queryInfo(redis, "keyspace")));
+  const info = await withNodeConnection(ctx, node, (redis) => queryInfo(redis));
+  const keys = getKeyspaceInfo(info);
   await ctx.runtime.store.write(RESTORE_RECORD, { ...record, phase: "done" });
   await ctx.runtime.store.write(KEY_COUNT_BASELINE_RECORD, buildKeyCountBaseline(record, ctx.clock.now()));
   const ms = Math.round(ctx.clock.monotonic() - startedAt);
@@ -316,7 +317,10 @@ export async function executeRestore(ctx: Context, lease: Lease, job: RestoreJob
     epoch,
     durationMs: ms,
   };
-  return { ...summary, problems: findMissingRestoredKeys(record, keys) };
+  // Clients may already have deleted keys, so prefer the count of the load, which Redis reports since 7.0.
+  const loadedCount = Number(info.get("persistence")?.get("rdb_last_load_keys_loaded"));
+  const isLoaded = loadedCount >= sumKeyCounts(expected) - sumKeyCounts(record.expires);
+  return { ...summary, problems: isLoaded ? [] : findMissingRestoredKeys(record, keys) };
 }
 
 /**
