@@ -353,6 +353,21 @@ describe("archive runs", () => {
     });
   });
 
+  it("continue a chain during a rewrite that began before the previous run", async () => {
+    const increments = ["appendonly.aof.1.incr.aof", "appendonly.aof.2.incr.aof"];
+    const data = {
+      list: async () => increments.map((name) => ({ name, bytes: 10, modifiedAtMs: 0 })),
+      read: async () => Readable.from([]),
+    };
+    const ctx = createContext(buildDefaultCluster().topology, createFakeRuntime({ data }), NO_SECRETS);
+    const chain = createChain({ segments: increments.map((aof) => createSegment({ aof })) });
+    const [status, location] = [{ files: { increments } }, { node: { id: chain.node } }];
+    expect(await extendAofChain({ ctx } as never, chain, status as never, location as never)).toEqual({
+      chain,
+      isComplete: true,
+    });
+  });
+
   it.each([{ until: 300_000 }, { segments: [createSegment()] }, { ended: "rewritten" }])(
     "on two hosts do not undo each other's progress (%#)",
     async (progress) => {

@@ -96,7 +96,8 @@ export async function extendAofChain(
     if ((last?.aof === name ? last.end : 0) !== file.bytes) return { chain: extended, isComplete: false };
     if (extended !== previous) await onFileStored(extended);
   }
-  return { chain: extended, isComplete: increments.every((name) => next.includes(name)) };
+  // During a long rewrite, the manifest still lists a file that an earlier run has finished.
+  return { chain: extended, isComplete: increments.slice(-1).every((name) => next.includes(name)) };
 }
 
 /**
