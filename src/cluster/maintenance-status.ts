@@ -53,6 +53,8 @@ export interface AofArchiveStatus {
   error: string | null;
   /** True if the last successful attempt found a gap, because the nodes no longer had its files. */
   isLosingFiles?: boolean | undefined;
+  /** True if the last attempt failed because the store was full or unreachable. */
+  isStoreFailing?: boolean | undefined;
 }
 
 /** The key counts at the time of a backup, used as the baseline for detecting a key-count drop. */

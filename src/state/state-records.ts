@@ -284,6 +284,7 @@ const archiveStateSchema = z.object({
   restorableUntil: z.number().nullable(),
   error: z.string().nullable(),
   isLosingFiles: z.boolean().optional(),
+  isStoreFailing: z.boolean().optional(),
   /** The archive chain that is currently being extended. */
   chain: z.string().nullable(),
   /** The node's replication position when the record was written. */

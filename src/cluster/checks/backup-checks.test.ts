@@ -78,6 +78,16 @@ describe("the AOF archive check", () => {
     expect(listBackupFindings({ archive }, archiving)).toEqual([expect.stringContaining("does not keep up")]);
   });
 
+  it("gives a new supervisor time to catch up, unless the store is failing", () => {
+    const supervisor = { ...snapshot.supervisor, running: true, startedAt: observedAt };
+    const countFindings = (isStoreFailing: boolean) =>
+      listBackupFindings(
+        { archive: { ...createArchiveStatus(999_999, "failed"), isStoreFailing }, supervisor },
+        archiving,
+      ).length;
+    expect([countFindings(false), countFindings(true)]).toEqual([0, 1]);
+  });
+
   it("allows 15 s of lag even with a very short interval", () => {
     const frequent = { ...archiving, backup: { ...archiving.backup, archiveIntervalMs: 1_000 } };
     expect(listBackupFindings({ archive: createArchiveStatus(14_000) }, frequent)).toEqual([]);

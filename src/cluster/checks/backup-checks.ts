@@ -101,6 +101,7 @@ function checkArchiveLag({ topology, snapshot }: SnapshotWithTopology): Finding 
   // The archive of a cluster that was stopped needs a moment to catch up.
   const isCatchingUp =
     archive.restorableUntil !== null &&
+    archive.isStoreFailing !== true &&
     supervisor.running &&
     !hasElapsed(supervisor.startedAt ?? 0, maxLagMs + 1, observedAt);
   if (lagMs <= maxLagMs || isCatchingUp) return null;

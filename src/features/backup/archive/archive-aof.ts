@@ -57,7 +57,7 @@ import { listGapIncidents } from "./gap-policy.ts";
 import { releaseArchivedFiles, releaseStoredFiles } from "./held-files.ts";
 import { decideRollover } from "./rollover-policy.ts";
 import { StoreFullError } from "./store-space.ts";
-import { listChainSources, startChain, type ChainStart } from "./start-chain.ts";
+import { isStoreFailure, listChainSources, startChain, type ChainStart } from "./start-chain.ts";
 import { isFutureTimestamp } from "../../../base/future-timestamp.ts";
 import { queryInfo } from "../../../redis/connection.ts";
 
@@ -161,6 +161,7 @@ export async function archiveAof(
           ...record,
           at: clock.now(),
           error: describeError(error),
+          isStoreFailing: isStoreFailure(error),
         });
       // No chain can start in a full store, so only this makes a shorter retention take effect.
       if (error instanceof StoreFullError) {

@@ -85,7 +85,8 @@ export async function startChain(job: AofArchiveRunContext, start: ChainStart): 
   return storeChain(job, { location, aofStatus, start: getCurrentBase(aofStatus) });
 }
 
-function isStoreFailure(error: unknown): boolean {
+/** Returns true if the store is full or unreachable. */
+export function isStoreFailure(error: unknown): boolean {
   return (
     error instanceof StoreFullError || (error instanceof VedetteError && isStoreUnreachableError(error.cause))
   );

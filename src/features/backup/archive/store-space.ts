@@ -44,7 +44,7 @@ export async function assertStoreSpace(
   throw new StoreFullError(
     `${action}: ${store.location} has ${formatBytes(freeBytes)} free, but the next file needs up to ${formatBytes(bytes)}, and ${formatBytes(reservedBytes)} must stay free for the nodes and for backups`,
     {
-      next: advise`free up disk space there; or lower ${setting("backup.archiveRetention")} or set ${setting("backup.s3")}, then run ${APPLY_CONFIG}`,
+      next: advise`free up disk space there, or set ${setting("backup.s3")} and run ${APPLY_CONFIG}; a lower ${setting("backup.archiveRetention")} helps only if newer chains cover that period, because the archive deletes whole chains`,
     },
   );
 }

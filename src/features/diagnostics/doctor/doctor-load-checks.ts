@@ -89,7 +89,7 @@ function checkReconnectTime(
   if (reconnectMs < limitMs) return null;
   return createDoctorFinding("RECONNECT_STORM", "warning", id, {
     message: `${id} has ${clients} clients, and a TLS handshake costs it ${handshakeMs.toFixed(1)} ms; after a failover, their handshakes can block the new master for ${formatCoarseDuration(reconnectMs)}, and more than ${formatCoarseDuration(limitMs)} can cause another failover`,
-    action: `upgrade to Redis 7.4 or Valkey 8, or later, which keep answering during handshakes; until then, keep fewer than ${Math.floor(limitMs / handshakeMs)} connections, or replace an RSA certificate with an ECDSA one`,
+    action: `upgrade to Redis 7.4 or Valkey 8, or later, which keep answering during handshakes; until then, keep fewer than ${Math.floor(limitMs / handshakeMs)} connections (a busy host lowers this figure); an RSA certificate, or an OpenSSL configuration that prefers P-384 to X25519, makes each handshake several times as costly`,
     evidence: { clients, handshakeMs: Number(handshakeMs.toFixed(2)), reconnectMs, limitMs },
   });
 }
