@@ -47,7 +47,7 @@ import { rememberSuppliedCertificate } from "../runtimes/control-plane/secrets/s
 import { CertificateRenewalTask } from "../features/security/certificate-renewal-task.ts";
 import { AlertDeliveryFailureMonitor } from "../features/monitoring/alert-delivery-task.ts";
 import { NodeScriptsTask } from "../features/lifecycle/node-scripts-task.ts";
-import { SafetyCopiesTask } from "../features/lifecycle/safety-copies/safety-copies-task.ts";
+import { SafetyCopiesTask } from "../features/lost-writes/safety-copies-task.ts";
 import { KeyCountDropMonitor } from "../features/backup/key-count-task.ts";
 import { createPasswordSecretTask } from "../features/kubernetes/password-secret-task.ts";
 import { createServiceAddressTask } from "../features/kubernetes/service-address-task.ts";

@@ -1,8 +1,8 @@
 import prettyBytes from "pretty-bytes";
-import { formatUtcTime, pluralize } from "../../../base/units.ts";
-import type { Incident } from "../../../cluster/incident.ts";
-import { findFailoverOfCopy, type AssessedSafetyCopy } from "../../../cluster/safety-copy.ts";
-import type { FailoverEntry } from "../../../state/failover-entries.ts";
+import { formatUtcTime, pluralize } from "../../base/units.ts";
+import type { Incident } from "../../cluster/incident.ts";
+import { findFailoverOfCopy, type AssessedSafetyCopy } from "../../cluster/safety-copy.ts";
+import type { FailoverEntry } from "../../state/failover-entries.ts";
 
 /**
  * Returns the incident for a safety copy that needs a review, or null. An old master's copy has the ID of the failover

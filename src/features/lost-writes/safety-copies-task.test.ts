@@ -2,16 +2,16 @@ import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
-import { buildDefaultCluster } from "../../../../test/support/cluster-builder.ts";
-import { createMemoryStore } from "../../../../test/support/memory-store.ts";
-import { DAY_MS } from "../../../base/units.ts";
-import type { Context } from "../../../engine/context.ts";
-import { LocalNodeDataFileManager } from "../../../runtimes/local/local-data.ts";
-import { createFailoverEntry } from "../../../state/failover-entries.ts";
-import { updateFailoverLog } from "../../../state/failover-log.ts";
-import { INCIDENTS_RECORD } from "../../../state/incident-record.ts";
-import { getStatePaths } from "../../../state/state-paths.ts";
-import { SAFETY_COPIES_RECORD } from "../../../state/state-records.ts";
+import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
+import { createMemoryStore } from "../../../test/support/memory-store.ts";
+import { DAY_MS } from "../../base/units.ts";
+import type { Context } from "../../engine/context.ts";
+import { LocalNodeDataFileManager } from "../../runtimes/local/local-data.ts";
+import { createFailoverEntry } from "../../state/failover-entries.ts";
+import { updateFailoverLog } from "../../state/failover-log.ts";
+import { INCIDENTS_RECORD } from "../../state/incident-record.ts";
+import { getStatePaths } from "../../state/state-paths.ts";
+import { SAFETY_COPIES_RECORD } from "../../state/state-records.ts";
 import { SafetyCopiesTask } from "./safety-copies-task.ts";
 
 /** Creates a node with a routine copy `1`, a copy `2` that was ahead, and the note about a dropped copy `3`. */

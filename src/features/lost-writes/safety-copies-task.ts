@@ -1,18 +1,18 @@
 import { isDeepStrictEqual } from "node:util";
-import { assessSafetyCopy, type AssessedSafetyCopy } from "../../../cluster/safety-copy.ts";
-import type { Snapshot } from "../../../cluster/snapshot.ts";
-import type { NodeId } from "../../../config/topology.ts";
-import { appendHistory, type Context } from "../../../engine/context.ts";
+import { assessSafetyCopy, type AssessedSafetyCopy } from "../../cluster/safety-copy.ts";
+import type { Snapshot } from "../../cluster/snapshot.ts";
+import type { NodeId } from "../../config/topology.ts";
+import { appendHistory, type Context } from "../../engine/context.ts";
 import {
   deleteSafetyCopy,
   forgetDroppedCopy,
   listDroppedCopies,
   listSafetyCopies,
-} from "../../../engine/safety-copies.ts";
-import type { SupervisorTask } from "../../../engine/supervisor-task.ts";
-import { readFailoverLog } from "../../../state/failover-log.ts";
-import { SAFETY_COPIES_RECORD } from "../../../state/state-records.ts";
-import { recordIncident } from "../../../state/incident-record.ts";
+} from "../../engine/safety-copies.ts";
+import type { SupervisorTask } from "../../engine/supervisor-task.ts";
+import { readFailoverLog } from "../../state/failover-log.ts";
+import { SAFETY_COPIES_RECORD } from "../../state/state-records.ts";
+import { recordIncident } from "../../state/incident-record.ts";
 import { toCopyIncident } from "./copy-incident.ts";
 
 /** How long after a change in replication to look for new copies, in ms. It covers the wait for a lost-writes answer. */
