@@ -388,14 +388,14 @@ groups:
           runbook_url: http://127.0.0.1:9092/user/runbooks/RedisNodeRestarted.md
       - alert: VedetteWritesDropped
         expr: |-
-          max by (cluster, id, node, amount) (vedette_incident{job="vedette", kind="lost-writes"}) > 0
+          max by (cluster, id, kind, node, amount) (vedette_incident{job="vedette", kind="lost-writes"} or vedette_incident{job="vedette", kind=~"possible-loss|power-cut", amount!=""}) > 0
           or on (cluster) (NaN * group without (alertname, alertstate) (ALERTS{alertname="VedetteWritesDropped", alertstate="firing"})
             and on (cluster) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster) (vedette_node_desired_up{job="vedette"}))
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.cluster }} lost writes that {{ $labels.node }} had{{ with $labels.amount }}: {{ . }}{{ end }}"
-          description: The node had writes that its master or successor never received. Run `vedette history --incidents` for the command that recovers them. The alert fires until you acknowledge the incident.
+          summary: '{{ $labels.cluster }} {{ if ne $labels.kind "lost-writes" }}may have {{ end }}lost writes that {{ $labels.node }} had{{ with $labels.amount }}: {{ . }}{{ end }}'
+          description: The node had writes that its master or successor never received, or clearly more keys. Run `vedette history --incidents` for the command that examines them. Not every write can be recovered. The alert fires until you acknowledge the incident.
           runbook_url: http://127.0.0.1:9092/user/runbooks/VedetteWritesDropped.md
       - alert: VedetteKeyCountDrop
         expr: |-

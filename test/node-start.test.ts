@@ -1378,7 +1378,7 @@ describe("a master whose host lost power", () => {
   const setReplica = (id: string, priority: number) =>
     setInfoReply(id, ["loading:0", "role:slave", `slave_priority:${priority}`, "db0:keys=1,expires=0"]);
   const listMarkers = () => {
-    const held = join(getNode("redis-master").dataDir, "held/power-cuts");
+    const held = join(getNode("redis-master").dataDir, "held/restarts");
     return existsSync(held) ? readdirSync(held) : [];
   };
 
@@ -1402,12 +1402,12 @@ describe("a master whose host lost power", () => {
   it("starts as master and records the power cut if the replicas restarted too", async () => {
     for (const id of ["redis-slave-1", "redis-slave-2"]) setReplica(id, 0);
     expect(await startNode("redis-master", ON_HOSTS)).toBe(FENCED_MASTER_ARGS);
-    expect(listMarkers()).toEqual(["earlier-boot"]);
+    expect(listMarkers()).toEqual(["power-cut.-.earlier-boot"]);
     expect(readFileSync(join(paths.redis("redis-master"), "boot-id"), "utf8")).not.toContain("earlier-boot");
   });
 
   it.each([
-    ["records the power cut", -10, ["earlier-boot"]],
+    ["records the power cut", -10, ["power-cut.-.earlier-boot"]],
     ["takes a save after the last write for an orderly shutdown", 10, []],
   ])("on a single host, %s", async (_, savedAfterSeconds, markers) => {
     for (const id of ["redis-slave-1", "redis-slave-2"]) setReplica(id, 0);

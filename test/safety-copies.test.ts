@@ -254,6 +254,25 @@ describe("a node that restarts", () => {
   });
 });
 
+it.each([
+  ["a clean stop", () => writeFile("clean-stop", ""), [`clean.${OLD}`]],
+  ["a crash", () => {}, []],
+  [
+    "a clean stop with an outdated AOF",
+    () => {
+      writeFile("clean-stop", "");
+      writeFile("vedette-aof-state", "outdated 1\n");
+    },
+    [],
+  ],
+])("a master that starts again after %s leaves the matching markers", async (_, stop, markers) => {
+  rewriteAof(1);
+  observe(asMaster(OLD));
+  stop();
+  runShell("hold_files_for_start && record_restart");
+  expect((await data.list(node.id, "held/restarts")).map(({ name }) => name)).toEqual(markers);
+});
+
 describe("a demoted master that stops", () => {
   it.each([
     ["after a partial resync", () => {}, ["replica"]],
@@ -332,7 +351,7 @@ describe("in a crash loop", () => {
       writeFile(`held/copies/${index + 1}.label`, `${OLD} 100 5000 ${end}\n`);
       writeFile(`held/copies/${index + 1}/appendonly.aof.1.incr.aof`, `copy ${index + 1}`);
     }
-    loop(1);
+    loop(1, 1);
     expect(await listWrites()).toEqual(["copy 1", "copy 3", "writes 1"]);
   });
 
@@ -347,9 +366,26 @@ describe("in a crash loop", () => {
     expect(await listDroppedCopies(data, node.id)).toHaveLength(1);
   });
 
-  it("never deletes a new copy that it could not compare with a master", async () => {
-    loop(2, 1, "df() { echo header; echo disk 100 100 0; }", "");
-    expect(await listWrites()).toEqual(["writes 2"]);
+  it.each([
+    ["a master's copy", "master exited\nno 0 0", undefined, "older"],
+    ["a copy with a few more keys", "replica exited\nno 1 0", undefined, "older"],
+    ["a copy that was ahead", "replica exited\nyes 0 0", "", "older"],
+    ["an ordinary copy", "replica exited\nno 0 0", "", "writes 1"],
+    ["a master's copy", "master exited\nno 0 0", "", "writes 1"],
+  ])("ranks a replica's new copy against %s on a full disk (%#)", async (_, label, master, kept) => {
+    writeFile("held/copies/1.label", `${OLD} 100 5000 ${label}\n`);
+    writeFile("held/copies/1/appendonly.aof.1.incr.aof", "older");
+    loop(1, 0, "df() { echo header; echo disk 100 100 0; }", master);
+    expect(await listWrites()).toEqual([kept]);
+  });
+
+  it("never deletes a master's new copy, which has not been checked for lost writes", async () => {
+    writeFile("held/copies/1.label", `${OLD} 100 5000 master running\nyes 0 14\n`);
+    rewriteAof(1);
+    observe(asMaster(OLD));
+    rewriteAof(2);
+    observe(asReplica(NEW), "loading:0 db0:keys=20,expires=0", "df() { echo header; echo disk 100 100 0; }");
+    expect(await listWrites()).toEqual(["writes 1"]);
   });
 });
 

@@ -20,7 +20,7 @@ record_start() {
   if [ "$1" = replica ]; then line="replicaof $2"; else line=''; fi
   # cat reports a failed write. The status of the group would hide it, and a truncated configuration would replace the complete one.
   # shellcheck disable=SC2086 # sentinel_ids is a list of words
-  [ -r "$CONF" ] && { [ "$1" = replica ] || record_power_cut; } &&
+  [ -r "$CONF" ] && { [ "$1" = replica ] || record_restart; } &&
     { grep -v -e '^replicaof ' -e '^slaveof ' "$CONF"; [ -z "$line" ] || printf '%s\n' "$line"; } | cat >"$CONF.tmp.$$" &&
     stage_file "$node_dir/started" "$3 $1 $2" &&
     stage_file "$node_dir/sentinels" $sentinel_ids &&
@@ -143,13 +143,22 @@ lost_unsynced_writes() {
 # in the Redis source), so a crash of the process alone can lose them too.
 may_lack_last_writes() { [ ! -e "$clean_stop_file" ] && [ ! -e "$installed_file" ] && ! syncs_every_write; }
 
-# record_power_cut: leaves a marker for `vedette lost-writes` if this node was master when it lost its unsynced writes,
-# and no failover has replaced it. Fails if the marker cannot be written.
-record_power_cut() {
-  local power_cut_file
-  lost_unsynced_writes && [ -z "$(read_configured_master)" ] || return 0
-  power_cut_file=$DATA_DIR/held/power-cuts/$last_boot_id
-  mkdir -p "${power_cut_file%/*}" && true >"$power_cut_file" && sync "$power_cut_file"
+# record_restart: leaves a marker for src/features/lost-writes/record-losses.ts if this node was master before, and no failover
+# has replaced it: "power-cut.REPLICATION_ID.BOOT_ID" if it lost its unsynced writes, and "clean.REPLICATION_ID" if it stopped
+# cleanly and has all its writes. Fails if a power cut cannot be recorded. Call hold_files_for_start first.
+record_restart() {
+  [ -z "$(read_configured_master)" ] || return 0
+  if loads_aof; then read_label aof; else read_label rdb; fi
+  if lost_unsynced_writes; then
+    write_restart_marker "power-cut.$label_id.${last_boot_id:-unknown}"
+  elif [ -e "$clean_stop_file" ] && [ "$label_end" = exited ] && [ "$label_id" != - ]; then
+    write_restart_marker "clean.$label_id" || true
+  fi
+}
+
+# write_restart_marker NAME: creates a marker durably.
+write_restart_marker() {
+  mkdir -p "$DATA_DIR/held/restarts" && true >"$DATA_DIR/held/restarts/$1" && sync "$DATA_DIR/held/restarts/$1"
 }
 
 # assign_data_id: writes a new ID to `vedette-data-id` if the node has no data or no ID. The ID keeps records about an

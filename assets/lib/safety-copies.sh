@@ -87,7 +87,7 @@ has_held_data() {
 # backlog covers needs a full resync only if it is ahead (masterTryPartialResynchronization in the Redis source), so that also
 # counts if the label is a few seconds old.
 estimate_loss() {
-  printf '%s\n' "$1" | awk -F '[:=,]' -v id="$label_id" -v offset="$label_offset" -v keys="$label_keys" -v end="$label_end" '
+  printf '%s\n' "$1" | awk -F '[:=,]' -v id="$label_id" -v offset="$label_offset" -v keys="$label_keys" -v role="$label_role" -v end="$label_end" '
     { sub(/\r$/, ""); field[$1] = $2 "" }
     $1 ~ /^db[0-9]+$/ { master_keys += $3 - $5 }
     END {
@@ -95,7 +95,9 @@ estimate_loss() {
         is_covered = end == "running" && offset + 1 >= field["repl_backlog_first_byte_offset"] + 0
         if (offset + 0 >= field["second_repl_offset"] + 0) bytes = offset + 1 - field["second_repl_offset"]
         is_ahead = is_covered || bytes > 0
-      } else if (field["loading"] == "0" && field["master_replid"] != id "" && keys + 0 > master_keys) missing = keys - master_keys
+        is_behind = !is_ahead && role == "replica"
+      }
+      if (!is_behind && field["loading"] == "0" && field["master_replid"] != id "" && keys + 0 > master_keys) missing = keys - master_keys
       printf "%s %.0f %.0f\n", is_ahead ? "yes" : field["loading"] == "0" ? "no" : "unknown", missing, bytes
     }'
 }
@@ -125,7 +127,7 @@ has_room_for_resync() {
 }
 
 # rank_copy LABEL_FILE: prints how likely the copy is to have lost writes, from 0 to 3. Applications delete keys all the time, so
-# a few more keys count least; the threshold is REPORTED_DEFICIT in src/cluster/safety-copy.ts. A damaged label ranks highest, and
+# a few more keys count least; the threshold is CLEAR_DEFICIT in loss-decision.ts. A damaged label ranks highest, and
 # a copy that no master was compared with may be the last one.
 rank_copy() {
   awk 'NR == 1 { keys = $3; role = $4 } NR == 2 { is_ahead = $1; missing = $2 }
@@ -138,8 +140,8 @@ rank_copy() {
 }
 
 # limit_copies: deletes copies while there are more than `max_copies`, or the disk is too full. Takes the copy with the least
-# sign of a loss, and among those the latest, so that a crash loop keeps the data from before the loop. `new_copy` goes only if
-# it is a replica's ordinary copy, and all others probably have lost writes.
+# sign of a loss, and among those the latest, so that a crash loop keeps the data from before the loop. `new_copy` goes instead of
+# a copy of a higher rank, unless a master wrote it: only the supervisor can tell whether that one has lost writes.
 limit_copies() {
   local lowest_rank copy_label copy_rank
   has_room_for_resync || clear_archive_links # other nodes hold those writes too
@@ -150,7 +152,7 @@ limit_copies() {
       copy_rank=$(rank_copy "$copy_label")
       [ "$copy_rank" -gt "$lowest_rank" ] || lowest_rank=$copy_rank dropped_copy=${copy_label%.label}
     done
-    case $lowest_rank$(rank_copy "$new_copy.label") in 3[01]) dropped_copy=$new_copy ;; esac
+    if [ "$label_role" != master ] && [ "$(rank_copy "$new_copy.label")" -lt "$lowest_rank" ]; then dropped_copy=$new_copy; fi
     log_message "deletes the safety copy $dropped_copy early, to limit their disk space"
     rm -rf "$dropped_copy" && mv "$dropped_copy.label" "$dropped_copy.dropped" || break
   done

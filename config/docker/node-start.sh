@@ -124,7 +124,7 @@ remove_files() {
 }
 
 # readStandaloneScript replaces this value with a checksum of the script (src/runtimes/control-plane/package-files.ts).
-script_version=c62b6a5c7e00
+script_version=a12f90d0e355
 
 # write_heartbeat NAME: touches the file that shows that the background script NAME works, and which version it is. The
 # supervisor reports a file that stops changing (src/features/lifecycle/node-scripts-task.ts). Needs no subprocess and no free
@@ -813,7 +813,7 @@ record_start() {
   if [ "$1" = replica ]; then line="replicaof $2"; else line=''; fi
   # cat reports a failed write. The status of the group would hide it, and a truncated configuration would replace the complete one.
   # shellcheck disable=SC2086 # sentinel_ids is a list of words
-  [ -r "$CONF" ] && { [ "$1" = replica ] || record_power_cut; } &&
+  [ -r "$CONF" ] && { [ "$1" = replica ] || record_restart; } &&
     { grep -v -e '^replicaof ' -e '^slaveof ' "$CONF"; [ -z "$line" ] || printf '%s\n' "$line"; } | cat >"$CONF.tmp.$$" &&
     stage_file "$node_dir/started" "$3 $1 $2" &&
     stage_file "$node_dir/sentinels" $sentinel_ids &&
@@ -936,13 +936,22 @@ lost_unsynced_writes() {
 # in the Redis source), so a crash of the process alone can lose them too.
 may_lack_last_writes() { [ ! -e "$clean_stop_file" ] && [ ! -e "$installed_file" ] && ! syncs_every_write; }
 
-# record_power_cut: leaves a marker for `vedette lost-writes` if this node was master when it lost its unsynced writes,
-# and no failover has replaced it. Fails if the marker cannot be written.
-record_power_cut() {
-  local power_cut_file
-  lost_unsynced_writes && [ -z "$(read_configured_master)" ] || return 0
-  power_cut_file=$DATA_DIR/held/power-cuts/$last_boot_id
-  mkdir -p "${power_cut_file%/*}" && true >"$power_cut_file" && sync "$power_cut_file"
+# record_restart: leaves a marker for src/features/lost-writes/record-losses.ts if this node was master before, and no failover
+# has replaced it: "power-cut.REPLICATION_ID.BOOT_ID" if it lost its unsynced writes, and "clean.REPLICATION_ID" if it stopped
+# cleanly and has all its writes. Fails if a power cut cannot be recorded. Call hold_files_for_start first.
+record_restart() {
+  [ -z "$(read_configured_master)" ] || return 0
+  if loads_aof; then read_label aof; else read_label rdb; fi
+  if lost_unsynced_writes; then
+    write_restart_marker "power-cut.$label_id.${last_boot_id:-unknown}"
+  elif [ -e "$clean_stop_file" ] && [ "$label_end" = exited ] && [ "$label_id" != - ]; then
+    write_restart_marker "clean.$label_id" || true
+  fi
+}
+
+# write_restart_marker NAME: creates a marker durably.
+write_restart_marker() {
+  mkdir -p "$DATA_DIR/held/restarts" && true >"$DATA_DIR/held/restarts/$1" && sync "$DATA_DIR/held/restarts/$1"
 }
 
 # assign_data_id: writes a new ID to `vedette-data-id` if the node has no data or no ID. The ID keeps records about an
@@ -1692,7 +1701,7 @@ has_held_data() {
 # backlog covers needs a full resync only if it is ahead (masterTryPartialResynchronization in the Redis source), so that also
 # counts if the label is a few seconds old.
 estimate_loss() {
-  printf '%s\n' "$1" | awk -F '[:=,]' -v id="$label_id" -v offset="$label_offset" -v keys="$label_keys" -v end="$label_end" '
+  printf '%s\n' "$1" | awk -F '[:=,]' -v id="$label_id" -v offset="$label_offset" -v keys="$label_keys" -v role="$label_role" -v end="$label_end" '
     { sub(/\r$/, ""); field[$1] = $2 "" }
     $1 ~ /^db[0-9]+$/ { master_keys += $3 - $5 }
     END {
@@ -1700,7 +1709,9 @@ estimate_loss() {
         is_covered = end == "running" && offset + 1 >= field["repl_backlog_first_byte_offset"] + 0
         if (offset + 0 >= field["second_repl_offset"] + 0) bytes = offset + 1 - field["second_repl_offset"]
         is_ahead = is_covered || bytes > 0
-      } else if (field["loading"] == "0" && field["master_replid"] != id "" && keys + 0 > master_keys) missing = keys - master_keys
+        is_behind = !is_ahead && role == "replica"
+      }
+      if (!is_behind && field["loading"] == "0" && field["master_replid"] != id "" && keys + 0 > master_keys) missing = keys - master_keys
       printf "%s %.0f %.0f\n", is_ahead ? "yes" : field["loading"] == "0" ? "no" : "unknown", missing, bytes
     }'
 }
@@ -1730,7 +1741,7 @@ has_room_for_resync() {
 }
 
 # rank_copy LABEL_FILE: prints how likely the copy is to have lost writes, from 0 to 3. Applications delete keys all the time, so
-# a few more keys count least; the threshold is REPORTED_DEFICIT in src/cluster/safety-copy.ts. A damaged label ranks highest, and
+# a few more keys count least; the threshold is CLEAR_DEFICIT in loss-decision.ts. A damaged label ranks highest, and
 # a copy that no master was compared with may be the last one.
 rank_copy() {
   awk 'NR == 1 { keys = $3; role = $4 } NR == 2 { is_ahead = $1; missing = $2 }
@@ -1743,8 +1754,8 @@ rank_copy() {
 }
 
 # limit_copies: deletes copies while there are more than `max_copies`, or the disk is too full. Takes the copy with the least
-# sign of a loss, and among those the latest, so that a crash loop keeps the data from before the loop. `new_copy` goes only if
-# it is a replica's ordinary copy, and all others probably have lost writes.
+# sign of a loss, and among those the latest, so that a crash loop keeps the data from before the loop. `new_copy` goes instead of
+# a copy of a higher rank, unless a master wrote it: only the supervisor can tell whether that one has lost writes.
 limit_copies() {
   local lowest_rank copy_label copy_rank
   has_room_for_resync || clear_archive_links # other nodes hold those writes too
@@ -1755,7 +1766,7 @@ limit_copies() {
       copy_rank=$(rank_copy "$copy_label")
       [ "$copy_rank" -gt "$lowest_rank" ] || lowest_rank=$copy_rank dropped_copy=${copy_label%.label}
     done
-    case $lowest_rank$(rank_copy "$new_copy.label") in 3[01]) dropped_copy=$new_copy ;; esac
+    if [ "$label_role" != master ] && [ "$(rank_copy "$new_copy.label")" -lt "$lowest_rank" ]; then dropped_copy=$new_copy; fi
     log_message "deletes the safety copy $dropped_copy early, to limit their disk space"
     rm -rf "$dropped_copy" && mv "$dropped_copy.label" "$dropped_copy.dropped" || break
   done

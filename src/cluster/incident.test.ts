@@ -20,6 +20,11 @@ describe("merging", () => {
   it.each([
     ["an acknowledgment", POSSIBLE, { ...POSSIBLE, acknowledgment }],
     ["evidence of a loss, even after an acknowledgment", { ...POSSIBLE, acknowledgment }, LOST],
+    [
+      "a clear deficit, even after an acknowledgment",
+      { ...POSSIBLE, acknowledgment },
+      { ...POSSIBLE, amount: "50 keys" },
+    ],
     ["the acknowledgment of a loss", LOST, { ...LOST, acknowledgment }],
   ])("keeps %s from either side", (_, earlier, later) => {
     expect([mergeIncidents([earlier], [later]), mergeIncidents([later], [earlier])]).toEqual([
@@ -37,7 +42,7 @@ describe("merging", () => {
   });
 
   it("adds a safety copy that appears later", () => {
-    expect(mergeIncidents([{ ...LOST, acknowledgment }], [{ ...POSSIBLE, safetyCopy: "copy" }])).toEqual([
+    expect(mergeIncidents([{ ...LOST, acknowledgment }], [{ ...LOST, safetyCopy: "copy" }])).toEqual([
       { ...LOST, acknowledgment, safetyCopy: "copy" },
     ]);
   });

@@ -14,6 +14,7 @@ export const INCIDENT_KINDS = [
   "mass-deletion",
   "archive-gap",
   "missed-switchover",
+  "damaged-record",
 ] as const;
 
 // On plain hosts, another host may have written these values.
@@ -29,12 +30,13 @@ export const Incident = z.object({
   time: timestamp(),
   node: identifier().nullable(),
   message: text(),
-  /** How much data is known to be gone, such as `75 writes (4 kB)`. */
+  /** How much data is gone, such as `75 writes (4 kB)`. A possible loss has an amount only if its deficit is clear. */
   amount: text().optional(),
   /** True if `vedette lost-writes` has saved the writes, under the same ID. */
   hasSavedWrites: z.boolean().optional(),
-  /** The ID of the safety copy that has the node's previous data. */
+  /** The IDs of the safety copy that probably has the most writes, and of the event's other copies. */
   safetyCopy: identifier().optional(),
+  otherCopies: z.array(identifier()).optional(),
   /** For a mass deletion, the last backup that has the keys, and the last time at which the master had them. */
   backup: z.object({ id: identifier(), location: text() }).optional(),
   intactAt: timestamp().optional(),
@@ -46,22 +48,32 @@ export type Incident = z.infer<typeof Incident>;
 /** These limits keep the record small enough for a ConfigMap. The history has the older incidents. */
 const MAX_INCIDENTS = { open: 100, acknowledged: 50 };
 
+/** Returns the IDs of the safety copies that an incident names. */
+export function listIncidentCopyIds({ safetyCopy, otherCopies = [] }: Incident): string[] {
+  return safetyCopy === undefined ? [] : [safetyCopy, ...otherCopies];
+}
+
+/** Ranks the evidence of a loss. An acknowledgment covers only the rank that the operator has seen. */
+export function rankEvidence(incident: Incident): number {
+  if (incident.kind === "lost-writes") return incident.hasSavedWrites === true ? 3 : 2;
+  return isDataLoss(incident) ? 1 : 0;
+}
+
 /**
- * Combines two lists of incidents, oldest first. If both have an ID, evidence of a loss and saved writes outrank an
- * acknowledgment, so that it is reviewed again. Beyond `MAX_INCIDENTS`, the oldest are dropped, and open losses last.
+ * Combines two lists of incidents, oldest first. If both have an ID, the one with more evidence counts, because evidence
+ * expires. Beyond `MAX_INCIDENTS`, the oldest are dropped, and open losses last.
  */
 export function mergeIncidents(preferred: readonly Incident[], other: readonly Incident[]): Incident[] {
-  const rank = ({ kind, hasSavedWrites, acknowledgment }: Incident) =>
-    (hasSavedWrites === true ? 4 : 0) +
-    (kind === "lost-writes" ? 2 : 0) +
-    (acknowledgment === undefined ? 0 : 1);
   const byId = new Map<string, Incident>();
   for (const incident of [...preferred, ...other]) {
     const known = byId.get(incident.id) ?? incident;
-    const [better, worse] = rank(incident) > rank(known) ? [incident, known] : [known, incident];
-    // The safety copy can appear after the failover was checked.
-    const safetyCopy = better.safetyCopy ?? worse.safetyCopy;
-    byId.set(incident.id, { ...better, ...(safetyCopy !== undefined && { safetyCopy }) });
+    const gain = rankEvidence(incident) - rankEvidence(known);
+    const better =
+      (gain || listIncidentCopyIds(incident).length - listIncidentCopyIds(known).length) > 0
+        ? incident
+        : known;
+    const acknowledgment = gain === 0 ? (known.acknowledgment ?? incident.acknowledgment) : undefined;
+    byId.set(incident.id, { ...better, ...(acknowledgment && { acknowledgment }) });
   }
   const all = [...byId.values()].toSorted((a, b) => a.time - b.time);
   const open = listOpenIncidents({ incidents: all }).toSorted(
@@ -76,8 +88,16 @@ export function mergeIncidents(preferred: readonly Incident[], other: readonly I
 }
 
 /** Returns true if there is evidence that data is gone. Only these incidents raise an alert. */
-export function isDataLoss({ kind }: Incident): boolean {
-  return kind === "lost-writes" || kind === "mass-deletion";
+export function isDataLoss({ kind, amount }: Incident): boolean {
+  return kind === "lost-writes" || kind === "mass-deletion" || amount !== undefined;
+}
+
+/** Returns true if an incident is new to the list, but so old that it may have been acknowledged and dropped. */
+export function mayHaveBeenDropped(incidents: readonly Incident[], { id, time }: Incident): boolean {
+  const laterCount = incidents.filter(
+    (each) => each.acknowledgment !== undefined && each.time >= time,
+  ).length;
+  return laterCount >= MAX_INCIDENTS.acknowledged && !incidents.some((each) => each.id === id);
 }
 
 /** Returns the incidents that nobody has acknowledged, oldest first. */
@@ -126,6 +146,8 @@ function adviseOnIncident(topology: Topology, incident: Incident): Advice {
     return advise`run ${vedette`backup list`} to see the time ranges that can be restored`;
   if (kind === "missed-switchover")
     return advise`check which node is master; to move the role, run ${vedette`switchover`}, now or with --at`;
+  if (kind === "damaged-record")
+    return advise`run ${vedette`history`} to see the event of each earlier incident`;
   if (hasSavedWrites === true)
     return advise`run ${vedette`lost-writes ${id}`} to show the writes, and add --apply to replay them`;
   if (safetyCopy !== undefined)

@@ -1,5 +1,6 @@
 import { expect, it } from "vitest";
 import { DAY_MS } from "../base/units.ts";
+import type { Incident } from "./incident.ts";
 import { assessSafetyCopy, type FailoverOutcome, type SafetyCopyLabel } from "./safety-copy.ts";
 
 const LABEL: SafetyCopyLabel = {
@@ -17,68 +18,64 @@ const FAILOVER: FailoverOutcome = {
   to: "b",
   divergence: { replId: "first" },
   answer: "none",
-  state: "closed",
 };
 const MASTER = { role: "master" } as const;
 
-function assess(label: Partial<SafetyCopyLabel> | null, failovers: FailoverOutcome[], keepDays = 30) {
+function assess(
+  label: Partial<SafetyCopyLabel> | null,
+  failovers: FailoverOutcome[],
+  keepDays = 30,
+  incidents: Incident[] = [],
+) {
   const copy = {
-    id: "",
+    id: "copy",
     node: "a",
     createdAt: 0,
     format: "aof",
     bytes: 1,
-    isEmpty: label?.keys === 0,
+    isEmpty: false,
     label: label && { ...LABEL, ...label },
   } as const;
-  const { expiresAt, evidence } = assessSafetyCopy(copy, failovers, keepDays * DAY_MS);
-  return [expiresAt / DAY_MS, evidence];
+  const { expiresAt, evidence } = assessSafetyCopy(copy, failovers, incidents, keepDays * DAY_MS);
+  return { days: expiresAt / DAY_MS, evidence };
 }
 
-it.each<[string, Partial<SafetyCopyLabel> | null, FailoverOutcome[], number, string | null]>([
-  ["no sign of a loss", {}, [], 3, null],
-  ["a damaged label", null, [], 30, null],
-  ["a higher offset", { isAhead: true }, [FAILOVER], 30, "offset"],
-  ["a few more keys", { missingKeys: 49 }, [], 30, null],
-  ["many more keys", { missingKeys: 50 }, [], 30, "key-count"],
-  ["a master that no failover explains", MASTER, [{ ...FAILOVER, from: "c" }], 30, "unexplained-master"],
-  ["an empty master, as before an adoption", { ...MASTER, keys: 0 }, [], 30, null],
-  ["a master that was ahead only by pings", { ...MASTER, isAhead: true }, [FAILOVER], 3, null],
-  [
-    "a master whose lost writes are saved",
-    { ...MASTER, isAhead: true },
-    [{ ...FAILOVER, answer: "lost" }],
-    30,
-    null,
-  ],
-  [
-    "a master that is not checked yet",
-    MASTER,
-    [{ ...FAILOVER, answer: "unknown", state: "pending" }],
-    30,
-    null,
-  ],
-  [
-    "a master that was ahead, with an unknown answer",
-    { ...MASTER, isAhead: true },
-    [{ ...FAILOVER, answer: "unknown", state: "open" }],
-    30,
-    "offset",
-  ],
+it.each<[string, number, Partial<SafetyCopyLabel> | null, FailoverOutcome[]]>([
+  ["no sign of a loss", 3, {}, []],
+  ["a damaged label", 30, null, []],
+  ["a higher offset", 30, { isAhead: true }, [FAILOVER]],
+  ["one more key", 30, { missingKeys: 1 }, []],
+  ["a master that no failover explains", 30, MASTER, [{ ...FAILOVER, from: "c" }]],
+  ["a master that was ahead only by pings", 3, { ...MASTER, isAhead: true }, [FAILOVER]],
+  ["a master whose lost writes are saved", 30, MASTER, [{ ...FAILOVER, answer: "lost" }]],
+  ["a master with an unknown answer", 30, MASTER, [{ ...FAILOVER, answer: "unknown" }]],
   [
     "a master that failed before its label showed the promotion",
+    3,
     MASTER,
     [
       { ...FAILOVER, from: "b", to: "a", answer: "lost" },
       { ...FAILOVER, divergence: { replId: "second" } },
     ],
-    3,
-    null,
   ],
-])("assesses a copy with %s", (_, label, failovers, days, evidence) => {
-  expect(assess(label, failovers)).toEqual([days, evidence]);
+])("keeps a copy with %s for %i days", (_, days, label, failovers) => {
+  expect(assess(label, failovers)).toEqual({ days, evidence: null });
 });
 
+it.each([
+  [{}, {}, null],
+  [{ isAhead: true }, {}, "offset"],
+  [{ missingKeys: 1 }, {}, "key-count"],
+  [MASTER, {}, "unexplained-master"],
+  [MASTER, { hasSavedWrites: true }, null],
+])(
+  "keeps a copy with %j that an incident with %j names, and shows the evidence %s",
+  (label, fields, evidence) => {
+    const incident = { safetyCopy: "best", otherCopies: ["copy"], ...fields } as Incident;
+    expect(assess(label, [], 30, [incident])).toEqual({ days: 30, evidence });
+  },
+);
+
 it("never shortens the life of a copy", () => {
-  expect(assess({ isAhead: true }, [], 1)).toEqual([3, "offset"]);
+  expect(assess({ isAhead: true }, [], 1).days).toBe(3);
 });

@@ -1,5 +1,6 @@
 import * as z from "zod";
 import { DAY_MS } from "../base/units.ts";
+import { listIncidentCopyIds, type Incident } from "./incident.ts";
 
 /** What a node last observed about its files. The figures can be up to 3 s older than the files. */
 const SafetyCopyLabel = z.object({
@@ -16,7 +17,7 @@ const SafetyCopyLabel = z.object({
   isAhead: z.boolean(),
   /** By how many bytes, at least. It is 0 if only the need for a full resync showed it. */
   aheadBytes: z.number(),
-  /** How many fewer keys without a TTL that master had. Only counted if the offsets could not be compared. */
+  /** How many fewer keys without a TTL that master had. Not counted for a replica whose offset was behind. */
   missingKeys: z.number(),
 });
 
@@ -41,7 +42,9 @@ export type SafetyCopy = z.infer<typeof SafetyCopy>;
 export const AssessedSafetyCopy = SafetyCopy.extend({
   /** Unix ms. */
   expiresAt: z.number(),
-  /** Why it needs a review, unless `vedette lost-writes` has the answer. */
+  /** True if it has no data. */
+  isEmpty: z.boolean().default(false),
+  /** Its sign of a loss, if an incident names it and has no saved writes. */
   evidence: z.enum(["offset", "key-count", "unexplained-master"]).nullable(),
 });
 
@@ -53,14 +56,10 @@ export interface FailoverOutcome {
   to: string | null;
   divergence: { replId: string } | null;
   answer: "none" | "lost" | "unknown";
-  state: "pending" | "open" | "closed" | "assigned";
 }
 
 /** How long a safety copy stays if nothing suggests that it has writes that the cluster lacks, in ms. */
 export const SAFETY_COPY_KEEP_MS = 3 * DAY_MS;
-
-/** Applications delete keys all the time, so an incident needs this many missing keys, and this share of all keys. */
-const REPORTED_DEFICIT = { keys: 10, share: 0.01 };
 
 /**
  * Returns the failover that replaced the master that wrote this copy. The label still has the previous replication ID if that
@@ -81,28 +80,25 @@ export function findFailoverOfCopy<T extends FailoverOutcome>(
  * that to `extendedKeepMs`, and nothing shortens it.
  */
 export function assessSafetyCopy(
-  copy: SafetyCopy & { isEmpty: boolean },
+  copy: Omit<AssessedSafetyCopy, "expiresAt" | "evidence">,
   failovers: readonly FailoverOutcome[],
+  incidents: readonly Incident[],
   extendedKeepMs: number,
 ): AssessedSafetyCopy {
   const { id, node, createdAt, format, bytes, label, isEmpty } = copy;
   const failover = findFailoverOfCopy(copy, failovers);
-  const isUnexplained = failover === undefined && format === "aof" && label?.role === "master";
-  const hasSign = label === null || label.isAhead || label.missingKeys > 0 || isUnexplained;
-  const isExtended = failover === undefined ? hasSign : failover.answer !== "none";
-  const keepMs = Math.max(SAFETY_COPY_KEEP_MS, isExtended ? extendedKeepMs : 0);
-  const isLeftToLostWrites =
-    failover !== undefined && (failover.answer !== "unknown" || failover.state !== "open");
-  // An adoption replaces the empty files of a new cluster's master without a failover.
-  const evidence = isLeftToLostWrites
-    ? null
-    : (findEvidence(label) ?? (isUnexplained && !isEmpty ? "unexplained-master" : null));
-  return { id, node, createdAt, format, bytes, label, expiresAt: createdAt + keepMs, evidence };
+  const incident = incidents.find((each) => listIncidentCopyIds(each).includes(id));
+  const hasSign =
+    failover === undefined ? label === null || findCopyEvidence(copy) !== null : failover.answer !== "none";
+  const keepMs = Math.max(SAFETY_COPY_KEEP_MS, hasSign || incident !== undefined ? extendedKeepMs : 0);
+  const evidence = incident === undefined || incident.hasSavedWrites === true ? null : findCopyEvidence(copy);
+  return { id, node, createdAt, format, bytes, label, isEmpty, expiresAt: createdAt + keepMs, evidence };
 }
 
-function findEvidence(label: SafetyCopyLabel | null): "offset" | "key-count" | null {
+/** Returns the strongest sign in a copy's label that it has writes that the cluster lacks, or null. None of them is proof. */
+export function findCopyEvidence({ label, format }: SafetyCopy): AssessedSafetyCopy["evidence"] {
   if (label === null) return null;
   if (label.isAhead) return "offset";
-  const threshold = Math.max(REPORTED_DEFICIT.keys, label.keys * REPORTED_DEFICIT.share);
-  return label.missingKeys >= threshold ? "key-count" : null;
+  if (label.missingKeys > 0) return "key-count";
+  return format === "aof" && label.role === "master" ? "unexplained-master" : null;
 }

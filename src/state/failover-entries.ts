@@ -9,6 +9,8 @@ const Divergence = z.object({
   /** The last replication offset that both nodes have, and the database selected there (null if unknown). */
   offset: z.number(),
   db: z.number().nullable(),
+  /** How many keys the old master's process had expired, at an observation before that offset. */
+  expiredKeys: z.number().optional(),
   /**
    * The same point in the old master's AOF: the AOF size at an earlier observation, and the number and digest of
    * the shared commands that follow. `lastBytes` is the size at the last observation. Null if unknown.
@@ -41,6 +43,8 @@ export const FailoverEntry = z.object({
   divergence: Divergence.nullable(),
   /** How far the old master's offset was seen beyond the divergence point, in bytes. */
   aheadBytes: z.number().optional(),
+  /** How many keys the old master has expired since about that point. Their deletions raise its offset too. */
+  expiredKeys: z.number().optional(),
   /** The start of the wait for the old master's safety copy, after its resync (Unix ms). */
   copyDueAt: z.number().optional(),
   /** Whether the failover lost writes. It is "unknown" until another answer is proven. */
@@ -49,17 +53,23 @@ export const FailoverEntry = z.object({
   reason: z.string(),
   /**
    * - `pending`: the old master has not been checked yet.
-   * - `open`: the answer is unknown or incomplete, and nobody has acknowledged its incident.
+   * - `open`: the answer is unknown or incomplete, and `lostWrites.keep` has not passed.
    * - `assigned`: not a failover. A restore or an adoption set this epoch.
    */
   state: z.enum(["pending", "open", "closed", "assigned"]),
   /** The ID of the safety copy that has the old master's files, as of the last check. */
   safetyCopy: z.string().nullable(),
-  /** For a master's restart after a power cut, the ID of the boot that the power cut ended. */
+  /** For a master's restart after a power cut, the IDs of the boot and of the replication history that the power cut ended. */
   bootId: z.string().optional(),
+  replId: z.string().optional(),
 });
 
 export type FailoverEntry = z.infer<typeof FailoverEntry>;
+
+/** A replication history whose master stopped cleanly, and started again with all its writes. */
+export const CleanStop = z.object({ node: z.string(), replId: z.string() });
+
+export type CleanStop = z.infer<typeof CleanStop>;
 
 /** The most entries for one gap. Sentinels without a promotable replica can use up thousands of epochs. */
 const MAX_APPENDED_ENTRIES = 50;

@@ -1,6 +1,7 @@
 import * as z from "zod";
 import type { ClusterStore, StateRecord } from "./cluster-store.ts";
 import {
+  CleanStop,
   FailoverEntry,
   createFailoverEntry,
   getLastEpoch,
@@ -18,6 +19,27 @@ const FAILOVER_LOG_RECORD: StateRecord<FailoverEntry[]> = {
 
 /** The number of latest entries that remain in the log after they are closed. */
 const MAX_CLOSED_ENTRIES = 50;
+
+/** The latest clean stops, oldest first. A lost one can only cause a needless incident. */
+export const CLEAN_STOPS_RECORD: StateRecord<CleanStop[]> = {
+  name: "lost-writes/clean-stops",
+  scope: "host",
+  schema: z.array(CleanStop),
+  merge: mergeCleanStops,
+};
+
+const MAX_CLEAN_STOPS = 200;
+
+function mergeCleanStops(earlier: CleanStop[], later: CleanStop[]): CleanStop[] {
+  return [...new Map([...earlier, ...later].map((stop) => [stop.replId, stop])).values()].slice(
+    -MAX_CLEAN_STOPS,
+  );
+}
+
+/** Adds a clean stop to `CLEAN_STOPS_RECORD`. */
+export function recordCleanStop(store: ClusterStore, stop: CleanStop): Promise<void> {
+  return store.update(CLEAN_STOPS_RECORD, (stops) => mergeCleanStops(stops ?? [], [stop]));
+}
 
 /** Returns the failover log, oldest entry first. */
 export async function readFailoverLog(store: ClusterStore): Promise<FailoverEntry[]> {

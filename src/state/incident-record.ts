@@ -1,17 +1,29 @@
 import { isDeepStrictEqual } from "node:util";
 import * as z from "zod";
-import { Incident, listOpenIncidents, mergeIncidents } from "../cluster/incident.ts";
+import { Incident, mayHaveBeenDropped, mergeIncidents, rankEvidence } from "../cluster/incident.ts";
 import type { ClusterStore, StateRecord } from "./cluster-store.ts";
 import type { HistoryEvent } from "./history-file.ts";
+
+/** Takes the place of unreadable incidents, so that they never read as "none". Its time is unknown. */
+const DAMAGE: Incident = {
+  id: "damaged-record",
+  kind: "damaged-record",
+  time: 0,
+  node: null,
+  message:
+    "the record of the incidents was damaged, so incidents and acknowledgments may be missing from this list",
+};
 
 /** The recent incidents with their acknowledgments, so that an observation need not read the history. */
 export const INCIDENTS_RECORD: StateRecord<Incident[]> = {
   name: "incidents",
   scope: "host",
-  // One invalid entry must not hide the others.
-  schema: z
-    .array(z.unknown())
-    .transform((entries) => entries.flatMap((each) => Incident.safeParse(each).data ?? [])),
+  // An exception would hide the valid entries, and would keep new incidents from being recorded.
+  schema: z.unknown().transform((entries) => {
+    if (!Array.isArray(entries)) return [DAMAGE];
+    const valid = entries.flatMap((each) => Incident.safeParse(each).data ?? []);
+    return valid.length === entries.length ? valid : [DAMAGE, ...valid.filter(({ id }) => id !== DAMAGE.id)];
+  }),
   merge: mergeIncidents,
 };
 
@@ -27,24 +39,27 @@ export async function recordIncident(
   event: Pick<HistoryEvent, "kind" | "epoch" | "by">,
 ): Promise<boolean> {
   const { id, time, node, message } = incident;
-  const add = (known: Incident[] | null) => mergeIncidents(known ?? [], [incident]);
   const before = (await store.read(INCIDENTS_RECORD)) ?? [];
-  if (isDeepStrictEqual(add(before), before)) return false;
-  await store.update(INCIDENTS_RECORD, add);
-  const known = before.find((each) => each.id === id);
-  if (known !== undefined && (known.kind === "lost-writes" || incident.kind !== "lost-writes")) return false;
-  await store.appendEvent({ time, ...event, ...(node !== null && { node }), cause: message, incident: id });
-  return true;
+  if (mayHaveBeenDropped(before, incident) || isDeepStrictEqual(mergeIncidents(before, [incident]), before))
+    return false;
+  let isNews = false;
+  await store.update(INCIDENTS_RECORD, (all) => {
+    const known = all?.find((each) => each.id === id);
+    isNews =
+      known === undefined || (known.kind !== "lost-writes" && rankEvidence(incident) > rankEvidence(known));
+    return mergeIncidents(all ?? [], [incident]);
+  });
+  if (isNews)
+    await store.appendEvent({ time, ...event, ...(node !== null && { node }), cause: message, incident: id });
+  return isNews;
 }
 
-/** Acknowledges an open incident that later evidence has disproved. Does nothing if there is none. */
+/** Acknowledges an open incident that later evidence has disproved. */
 export async function withdrawIncident(
   store: ClusterStore,
   id: string,
   acknowledgment: NonNullable<Incident["acknowledgment"]>,
 ): Promise<void> {
-  const open = listOpenIncidents({ incidents: await store.read(INCIDENTS_RECORD) });
-  if (!open.some((each) => each.id === id)) return;
   await store.update(
     INCIDENTS_RECORD,
     (all) => all?.map((each) => (each.id === id ? { ...each, acknowledgment } : each)) ?? null,

@@ -26,7 +26,7 @@ export function renderOpenIncidents(topology: Topology, open: readonly Incident[
       const { id, kind, time, message } = incident;
       const color = isDataLoss(incident) ? colors.red : colors.yellow;
       return [
-        `${colors.bold(id)}  ${color(kind)}  ${formatUtcTime(time)}`,
+        `${colors.bold(id)}  ${color(kind)}${time === 0 ? "" : `  ${formatUtcTime(time)}`}`,
         ...wrap(message),
         ...wrap(`→ ${formatAdvice(toIncidentJson(topology, incident).remedy)}`).map(colors.cyan),
       ].join("\n");

@@ -9,7 +9,12 @@ import { listSafetyCopies, type StoredSafetyCopy } from "../../src/engine/safety
 import { stopNode } from "../../src/features/lifecycle/node-operations.ts";
 import { runVedetteInProcess } from "./cli.ts";
 import { LiveCluster } from "./live-cluster.ts";
-import { listOpenIncidents, type Incident } from "../../src/cluster/incident.ts";
+import {
+  isDataLoss,
+  listIncidentCopyIds,
+  listOpenIncidents,
+  type Incident,
+} from "../../src/cluster/incident.ts";
 import type { Snapshot } from "../../src/cluster/snapshot.ts";
 
 export const [MASTER, REPLICA, OTHER_REPLICA] = ["redis-master", "redis-slave-1", "redis-slave-2"];
@@ -123,10 +128,12 @@ export async function waitForFinding(
   return evaluateFindings(cluster.topology, snapshot).find(matches) as Finding;
 }
 
-/** Waits for an open incident that reports the writes of a node as lost. */
+/** Waits for an open incident that raises an alert, and names a safety copy of the node. */
 export async function waitForLoss(cluster: LiveCluster, id: NodeId): Promise<Incident> {
   const find = (snapshot: Snapshot) =>
-    listOpenIncidents(snapshot).find(({ kind, node }) => kind === "lost-writes" && node === id);
+    listOpenIncidents(snapshot).find(
+      (each) => isDataLoss(each) && listIncidentCopyIds(each).some((copy) => copy.endsWith(id)),
+    );
   return find(await cluster.waitFor("the incident", (each) => find(each) !== undefined)) as Incident;
 }
 

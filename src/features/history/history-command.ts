@@ -89,7 +89,7 @@ async function runIncidentsCommand({ io, options }: Invocation): Promise<number>
   const incidents = open.map((incident) => toIncidentJson(topology, incident));
   if (options.json) printJson(io, { schema: 1, cluster: topology.name, incidents });
   else io.out(renderOpenIncidents(topology, open, io.colors));
-  return 0;
+  return open.some(({ kind }) => kind === "damaged-record") ? 1 : 0;
 }
 
 /**

@@ -51,8 +51,7 @@ const createCopy = (end: SafetyCopyLabel["end"], files: StoredSafetyCopy["files"
   ({ node: OLD_MASTER, format: "aof", dir: "held/copies/1", label: { end }, files }) as StoredSafetyCopy;
 
 /** Checks a failover, and returns the answer, the state and the count of saved writes. */
-async function check(scenario: Scenario): Promise<string> {
-  const store = createMemoryStore();
+async function check(scenario: Scenario, store = createMemoryStore()): Promise<string> {
   const { tail = WRITE, files = [], end = "exited", shutdownMarker = "", later, maxBytes = 1_000 } = scenario;
   const server = await FakeRedis.start((name) =>
     name === "COMMAND" ? [["set", -3, ["write"], 1, 1, 1, ["@write"]]] : [],
@@ -133,6 +132,19 @@ it.each<[string, string, Scenario]>([
   ["unknown open", "a later master may have the write", { later: UNOBSERVED }],
 ])("answers %s if %s", async (expected, _, scenario) => {
   expect(await check(scenario)).toBe(expected);
+});
+
+it.each([
+  [
+    `#TS:8\r\n${WRITE}#TS:9\r\n${WRITE}${WRITE}`,
+    /; 2 of the writes ran after the replacement; .* repeated those$/,
+  ],
+  [`#TS:8\r\n${WRITE}`, /was running$/],
+  [WRITE, /repeated any that ran after the replacement$/],
+])("says which writes a stalled master ran after its replacement (%#)", async (tail, cause) => {
+  const store = createMemoryStore();
+  await check({ tail, end: "running", entry: { at: 9_500 } }, store);
+  expect((await readLostWrites(store))[0]?.cause).toMatch(cause);
 });
 
 it("names an outdated AOF as the reason, although no supervisor recorded the failover", async () => {

@@ -70,7 +70,7 @@ export async function checkFailover(
   const position = layout && (await locateDivergenceInAof(divergence.aof, layout));
   if (!layout || !position)
     return explainUnknown("the old master's safety copy does not show where its replicated writes end");
-  return saveUnreplicatedWrites(ctx, snapshot, failover, readAofTail(layout, position), copy.label.end);
+  return saveUnreplicatedWrites(ctx, snapshot, failover, () => readAofTail(layout, position), copy.label.end);
 }
 
 /** Returns the node that `record_lossless_switchover` in assets/lib/shutdown-switchover.sh has marked with this epoch, or null. */

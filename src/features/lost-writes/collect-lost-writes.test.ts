@@ -7,6 +7,7 @@ import { createFailoverEntry, type FailoverEntry } from "../../state/failover-en
 import { updateFailoverLog } from "../../state/failover-log.ts";
 import { findDueWork } from "./collect-lost-writes.ts";
 import { EVIDENCE_WAIT_MS } from "./failover-evidence.ts";
+import { recordLosses } from "./record-losses.ts";
 import { INCIDENTS_RECORD } from "../../state/incident-record.ts";
 
 const NODE = "redis-slave-1";
@@ -33,7 +34,7 @@ async function listDueEntries(log: FailoverEntry[], heldId: string, files: Recor
     clock: { now: () => EVIDENCE_WAIT_MS },
   } as unknown as Context;
   await findDueWork(ctx, snapshot);
-  return (await findDueWork(ctx, snapshot))?.due.map((each) => each.entry.id.replace(/^[\d-]+/, ""));
+  return (await findDueWork(ctx, snapshot)).due.map((each) => each.entry.id.replace(/^[\d-]+/, ""));
 }
 
 it("waits for the safety copy until the old master holds the files of its resync", async () => {
@@ -52,7 +53,9 @@ it("does not answer from a copy that precedes the old master's last rewrite", as
 });
 
 it("gives each power cut one entry, even if its marker is read again", async () => {
-  const files = { "held/power-cuts": ["boot-a", "../b"] };
+  const files = {
+    "held/restarts": [`power-cut.${OLD_ID}.boot-a`, "power-cut.-.b", "power-cut.-.../c", `clean.${OLD_ID}`],
+  };
   expect(await listDueEntries([], NEW_ID, files)).toEqual(["power-cut-boota", "power-cut-b"]);
 });
 
@@ -60,12 +63,12 @@ it.each([
   [
     "reports",
     "was ahead and stays away",
-    500,
+    5_000,
     "unreachable",
-    [{ kind: "lost-writes", amount: "at least 500 B" }],
+    [{ kind: "lost-writes", amount: "at least 5 kB" }],
   ],
   ["does not report", "was not ahead", 0, "unreachable", []],
-  ["does not report", "is loading its files", 500, "loading", []],
+  ["does not report", "is loading its files", 5_000, "loading", []],
 ] as const)("%s an old master that %s", async (_, __, aheadBytes, state, expected) => {
   const { topology, snapshot } = buildDefaultCluster();
   for (const status of snapshot.nodes) if (status.node === NODE) status.state = state;
@@ -74,10 +77,8 @@ it.each([
     createFailoverEntry("epoch-1", 0, { epoch: 1, from: NODE, to: "redis-master", aheadBytes }),
   ]);
   const runtime = { store, data: { list: async () => [] } };
-  await findDueWork(
-    { topology, runtime, clock: { now: () => EVIDENCE_WAIT_MS } } as unknown as Context,
-    snapshot,
-  );
+  const ctx = { topology, runtime, clock: { now: () => EVIDENCE_WAIT_MS } } as unknown as Context;
+  await recordLosses(ctx, { ...snapshot, observedAt: EVIDENCE_WAIT_MS }, "a test");
   expect((await store.read(INCIDENTS_RECORD)) ?? []).toMatchObject(expected);
 });
 

@@ -71,3 +71,12 @@ it.each([
   const log = [createEntry(1, "a", "b", { divergence: DIVERGENCE })];
   expect(addResyncEvidence(log, { nodes: [status], observedAt: 60 })[0]?.aheadBytes).toBe(aheadBytes);
 });
+
+it.each([
+  ["run", 150],
+  ["restarted", undefined],
+])("counts the keys that the old master has expired since the divergence (run ID %s)", (runId, expected) => {
+  const status = { node: "a", runId, expiredKeys: 200 } as RedisStatus;
+  const log = [createEntry(1, "a", "b", { divergence: { ...DIVERGENCE, expiredKeys: 50 } })];
+  expect(addResyncEvidence(log, { nodes: [status], observedAt: 60 })[0]?.expiredKeys).toBe(expected);
+});

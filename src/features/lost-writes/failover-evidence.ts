@@ -62,14 +62,17 @@ export function addResyncEvidence(
   log: readonly FailoverEntry[],
   { nodes, observedAt }: Pick<Snapshot, "nodes" | "observedAt">,
 ): FailoverEntry[] {
-  return log.map((entry): FailoverEntry => {
-    const { divergence } = entry;
-    const status = nodes.find(({ node }) => node === entry.from);
-    if (entry.state !== "pending" || divergence === null) return entry;
+  return log.map((before): FailoverEntry => {
+    const { divergence, from, state } = before;
+    const status = nodes.find(({ node }) => node === from);
+    if (state !== "pending" || divergence === null) return before;
     const aheadBytes = status?.replId === divergence.replId ? (status.offset ?? 0) - divergence.offset : 0;
+    const isSameProcess = status?.runId === divergence.runId;
+    const expiredKeys = isSameProcess ? (status.expiredKeys ?? 0) - (divergence.expiredKeys ?? Infinity) : 0;
+    const entry = expiredKeys > (before.expiredKeys ?? 0) ? { ...before, expiredKeys } : before;
     if (aheadBytes > (entry.aheadBytes ?? 0)) return { ...entry, aheadBytes };
     // A restarted process may have loaded an old RDB file, so its resync says nothing about its last writes.
-    if (status?.link !== "up" || !status.replId2 || status.runId !== divergence.runId) return entry;
+    if (status?.link !== "up" || !status.replId2 || !isSameProcess) return entry;
     if (status.replId2 !== divergence.replId) return entry;
     const reason = "the old master needed only a partial resync";
     return { ...entry, answer: "none", state: "closed", reason, updatedAt: observedAt };

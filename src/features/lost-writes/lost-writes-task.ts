@@ -3,7 +3,7 @@ import { runDetachedCliCommand } from "../../engine/cli-subprocess.ts";
 import type { Context } from "../../engine/context.ts";
 import type { SupervisorTask } from "../../engine/supervisor-task.ts";
 import type { SupervisableRuntime } from "../../runtimes/runtime.ts";
-import { findDueWork } from "./collect-lost-writes.ts";
+import { findDueWork, hasWork } from "./collect-lost-writes.ts";
 import { EVIDENCE_WAIT_MS } from "./failover-evidence.ts";
 import { hasElapsed } from "../../base/time-window.ts";
 
@@ -43,8 +43,7 @@ export class LostWritesExtractionTask implements SupervisorTask {
     // The last run starts after `activeUntil`, however long a busy host delays it.
     if (this.lastRunAt > this.activeUntil && !hasElapsed(this.lastRunAt, IDLE_INTERVAL_MS, now)) return;
     this.failedAt = now;
-    const work = await findDueWork(this.ctx, snapshot);
-    if (work !== null && work.due.length + work.expired.length > 0) {
+    if (hasWork(await findDueWork(this.ctx, snapshot))) {
       const logFile = `${this.runtime.paths.logs}/lost-writes.log`;
       const failure = await this.runCommand(this.ctx.topology, logFile, "lost-writes");
       if (failure !== null) throw new Error(failure);

@@ -12,6 +12,8 @@ export interface OffsetCheckpoint {
    * AOF.
    */
   appended: { bytes: number; baseBytes: number } | null;
+  /** See `RedisStatus.expiredKeys`. */
+  expiredKeys?: number | undefined;
 }
 
 /** The offset checkpoints of one master, oldest first. They include one that every replica has reached. */
@@ -41,7 +43,12 @@ export function appendOffsetCheckpoint(
   const status = nodes.find(({ node }) => node === master?.node);
   if (status?.state !== "up" || status.role !== "master" || status.offset === null || status.replId === null)
     return log;
-  const checkpoint = { at: observedAt, offset: status.offset, appended: status.persistence?.aofSize ?? null };
+  const checkpoint = {
+    at: observedAt,
+    offset: status.offset,
+    appended: status.persistence?.aofSize ?? null,
+    expiredKeys: status.expiredKeys,
+  };
   const isSameHistory = log !== null && log.master === status.node && log.replId === status.replId;
   const checkpoints = [...(isSameHistory ? log.checkpoints : []), checkpoint];
   const replicas = nodes.filter(({ node }) => node !== status.node);

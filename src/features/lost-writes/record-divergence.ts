@@ -19,12 +19,13 @@ const BACKLOG_READ_TIMEOUT_MS = 5_000;
 export async function fetchDivergence(
   ctx: ObservingContext,
   master: NodeId,
-  { replId, runId }: OffsetCheckpointLog,
+  { replId, runId, checkpoints }: OffsetCheckpointLog,
 ): Promise<Divergence | null> {
   const info = await fetchReplicationInfo(ctx, master);
   const offset = getNumericReplicationField(info, "second_repl_offset") - 1;
   if (getReplicationInfo(info).replId2 !== replId || offset < 0) return null;
-  return { replId, runId, offset, db: null, aof: null };
+  const expiredKeys = checkpoints.findLast((each) => each.offset <= offset)?.expiredKeys;
+  return { replId, runId, offset, db: null, aof: null, ...(expiredKeys !== undefined && { expiredKeys }) };
 }
 
 /**

@@ -23,10 +23,10 @@ function setUp(aheadRole = "replica") {
   const copies = join(dir, "redis-master/held/copies");
   for (const [name, estimate] of Object.entries({
     1: "replica exited\nno 0 0",
-    2: `${aheadRole} exited\nyes 0 2000`,
+    2: `${aheadRole} exited\nyes 0 3000`,
   })) {
     mkdirSync(join(copies, name), { recursive: true });
-    writeFileSync(join(copies, `${name}.label`), `- 0 0 ${estimate}\n`);
+    writeFileSync(join(copies, `${name}.label`), `- 0 5 ${estimate}\n`);
   }
   writeFileSync(join(copies, "3.dropped"), "");
   const store = createMemoryStore();
@@ -53,29 +53,22 @@ it("expires copies by age, and records each deletion that may have lost writes",
   expect(await runOnDay(30)).toEqual(["2 2.label", 1]);
   expect(await runOnDay(31)).toEqual(["", 0]);
   expect((await store.readHistory()).map(({ cause }) => cause)).toEqual([
+    expect.stringContaining("redis-master was at least 3 kB ahead of the master"),
     expect.stringContaining("deleted 19700101-000003-copy-redis-master early"),
-    expect.stringContaining("redis-master was at least 2 kB ahead of the master"),
     "19700101-000002-copy-redis-master has expired",
   ]);
 });
 
-it.each([true, false])(
-  "records one incident for the copy of an unobserved failover (logged first: %s)",
-  async (isLogged) => {
-    const { store, runOnDay } = setUp("master");
-    const entry = createFailoverEntry("epoch-1", 0, { epoch: 1, from: "redis-master" });
-    if (!isLogged) await runOnDay(1);
-    await updateFailoverLog(store, () => [entry]);
-    await runOnDay(2);
-    expect(await store.read(INCIDENTS_RECORD)).toMatchObject([
-      {
-        id: isLogged ? entry.id : "19700101-000002-copy-redis-master",
-        kind: "lost-writes",
-        amount: "at least 2 kB",
-      },
-    ]);
-  },
-);
+it("records one incident for an unobserved failover and its copy", async () => {
+  const { store, runOnDay } = setUp("master");
+  const entry = createFailoverEntry("epoch-1", 0, { epoch: 1, from: "redis-master", state: "open" });
+  await updateFailoverLog(store, () => [entry]);
+  await runOnDay(1);
+  await runOnDay(2);
+  expect(await store.read(INCIDENTS_RECORD)).toMatchObject([
+    { id: entry.id, kind: "lost-writes", amount: "at least 3 kB" },
+  ]);
+});
 
 it("keeps the record of the copies of a node that is down", async () => {
   const { snapshot, runOnDay } = setUp();

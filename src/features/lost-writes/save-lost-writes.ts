@@ -3,7 +3,7 @@ import { advise, setting } from "../../base/remedy.ts";
 import { formatDuration, formatSeconds } from "../../base/units.ts";
 import type { SafetyCopyLabel } from "../../cluster/safety-copy.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
-import type { ClusterNode, NodeId } from "../../config/topology.ts";
+import type { NodeId } from "../../config/topology.ts";
 import { requireNode, withNodeConnection, type Context } from "../../engine/context.ts";
 import { AofScanner, getCommandName } from "../../redis/aof-format.ts";
 import { readRedisCommandTable, type RedisCommandTable } from "../../redis/command-table.ts";
@@ -13,12 +13,12 @@ import {
   getLostCommandsBlob,
   saveKeyDigests,
   saveLostWrites,
-  type KeyDigests,
   type LostWrites,
 } from "../../state/lost-writes-store.ts";
 import { formatLostWriteAmount } from "./describe-losses.ts";
 import { fetchKeyStates, findKeysWrittenSince } from "./key-states.ts";
 import { isDataCommand } from "./locate-divergence.ts";
+import { listDeletions, omitDeletions, sortDeletions, type Deletion } from "./obsolete-deletions.ts";
 import { selectBacklogSourceNode } from "./record-divergence.ts";
 import { filterCompleteCommands } from "./stored-commands.ts";
 import { findKeysIfReplayable, isDrillWrite } from "./written-keys.ts";
@@ -66,14 +66,14 @@ const INCOMPLETE_AOF_REASONS: Record<ProcessEnd, string | null> = {
  * Counts and stores the writes that follow a failover's divergence point, and records the state of their keys on the
  * current master.
  *
- * @param tail the old master's commands after that point, and `END_OF_WRITES` if none is missing
+ * @param readTail returns the old master's commands after that point, and `END_OF_WRITES` if none is missing
  * @param processEnd how the old master's process ended
  */
 export async function saveUnreplicatedWrites(
   ctx: Context,
   snapshot: Snapshot,
   failover: ObservedFailover,
-  tail: AsyncIterable<Buffer>,
+  readTail: () => AsyncIterable<Buffer>,
   processEnd: ProcessEnd,
 ): Promise<Verdict> {
   const { store } = ctx.runtime;
@@ -84,11 +84,19 @@ export async function saveUnreplicatedWrites(
     (redis) => readRedisCommandTable(redis, master.directives),
     QUERY_TIMEOUT_MS,
   );
+  const deletions = await listDeletions(readTail(), table);
+  const findRewrittenKeys = () => findKeysWrittenSinceFailover(ctx, snapshot, failover, table);
+  const { obsolete, undecided } = await withNodeConnection(
+    ctx,
+    master,
+    (redis) => sortDeletions(redis, deletions, findRewrittenKeys),
+    QUERY_TIMEOUT_MS,
+  );
   const keys = new Set<string>();
-  const found = { commands: 0, hasEnd: false };
+  const found = { commands: 0, lateCommands: 0, hasEnd: false };
   const scan = new AofScanner({
     maxArgBytes: MAX_KEY_BYTES,
-    onCommand: ({ db, argv }) => {
+    onCommand: ({ db, argv, time }) => {
       found.hasEnd = getCommandName({ argv }) === "ping" && String(argv[1]) === END_OF_WRITES[1];
       if (
         !isDataCommand({ argv }) ||
@@ -97,13 +105,14 @@ export async function saveUnreplicatedWrites(
       )
         return;
       found.commands += 1;
+      if (time !== null && time >= Math.floor(failover.at / 1000)) found.lateCommands += 1;
       if (db !== null && keys.size < MAX_TRACKED_KEYS)
         for (const id of findKeysIfReplayable(table, { db, argv }) ?? []) keys.add(id);
     },
   });
   async function* readWithinLimit(): AsyncGenerator<Buffer> {
     let bytes = 0;
-    for await (const chunk of tail) {
+    for await (const chunk of omitDeletions(readTail(), obsolete)) {
       yield chunk;
       bytes += chunk.length;
       if (bytes > ctx.topology.lostWrites.maxBytes) return;
@@ -113,9 +122,7 @@ export async function saveUnreplicatedWrites(
   const incompleteReason =
     INCOMPLETE_AOF_REASONS[processEnd] ??
     (found.hasEnd ? null : "the old master's last writes are damaged, or exceed lostWrites.maxSize");
-  const doubt = failover.isContinued
-    ? null
-    : "another failover followed, and its master may have the writes that this one lacked";
+  const doubt = findDoubt(failover, found.commands, undecided);
   if (found.commands === 0 || doubt !== null) {
     await deleteLostWritesEntry(store, failover);
     const reason = found.commands === 0 ? incompleteReason : doubt;
@@ -130,6 +137,14 @@ export async function saveUnreplicatedWrites(
   }
   const { id, epoch, from: node, to, at, divergence } = failover;
   const from = scan.firstTime === null ? (divergence.aof?.observedAt ?? at) : scan.firstTime * 1000;
+  const { cause, advice } = await diagnoseReplacement(
+    ctx,
+    node,
+    divergence.aof?.observedAt ?? at,
+    processEnd,
+  );
+  const repeats =
+    processEnd === "running" ? describeRepeats(scan.lastTime === null ? null : found.lateCommands) : "";
   const lost: LostWrites = {
     schema: 1,
     id,
@@ -142,47 +157,66 @@ export async function saveUnreplicatedWrites(
     commands: found.commands,
     bytes: scan.completeBytes,
     incompleteReason,
-    ...(await diagnoseReplacement(ctx, node, divergence.aof?.observedAt ?? at, processEnd)),
+    cause: cause + repeats,
+    advice,
   };
-  await saveKeyDigests(
-    store,
-    lost,
-    await readSuccessorKeyStates(ctx, snapshot, failover, master, [...keys], table),
+  const states = await withNodeConnection(
+    ctx,
+    master,
+    (redis) => fetchKeyStates(redis, [...keys]),
+    QUERY_TIMEOUT_MS,
   );
+  // Read the backlog second, so that it includes every write that changed these states.
+  const written = await findRewrittenKeys();
+  const digests = [...keys].map(
+    (key) => [key, written === null || written.has(key) ? null : (states.get(key) ?? null)] as const,
+  );
+  await saveKeyDigests(store, lost, Object.fromEntries(digests));
   await saveLostWrites(store, lost);
   const reason = `${formatLostWriteAmount(lost)} did not reach the new master; ${lost.cause}`;
   return { answer: "lost", reason, state: incompleteReason === null ? "closed" : "open" };
 }
 
+/** Returns why the cluster may have lost nothing despite these commands, or null. */
+function findDoubt(
+  { isContinued }: ObservedFailover,
+  commandCount: number,
+  undecided: readonly Deletion[],
+): string | null {
+  if (!isContinued)
+    return "another failover followed, and its master may have the writes that this one lacked";
+  return commandCount > 0 && commandCount === undecided.flatMap(({ keys }) => keys).length
+    ? "the old master only deleted keys with a TTL, which may have expired and been written again"
+    : null;
+}
+
 /**
- * Returns the state of each key on the new master, or null for a key that was or may have been modified since
- * the failover.
+ * Returns a clause about the commands that waited in a stalled master's sockets, and ran when it resumed.
+ *
+ * @param lateCount how many ran after the promotion, or null if the AOF has no timestamps
  */
-async function readSuccessorKeyStates(
+function describeRepeats(lateCount: number | null): string {
+  if (lateCount === 0) return "";
+  const which = lateCount === null ? "any that ran after the replacement" : "those";
+  const count = lateCount === null ? "" : `; ${lateCount} of the writes ran after the replacement`;
+  return `${count}; if it had stalled, clients have probably timed out and repeated ${which}`;
+}
+
+/** Returns the IDs of the keys that were modified since the failover, or null if any key may have been. */
+async function findKeysWrittenSinceFailover(
   ctx: Context,
   snapshot: Snapshot,
   { to, divergence: { offset } }: ObservedFailover,
-  successor: ClusterNode,
-  keys: readonly string[],
   table: RedisCommandTable,
-): Promise<KeyDigests> {
-  // after a further failover, the replication stream of `to` is no longer available
-  const source = successor.id === to ? await selectBacklogSourceNode(ctx, snapshot) : null;
-  const states = await withNodeConnection(
-    ctx,
-    successor,
-    (redis) => fetchKeyStates(redis, keys),
-    QUERY_TIMEOUT_MS,
-  );
+): Promise<Set<string> | null> {
+  // After a further failover, the replication stream of `to` is no longer available.
+  if ((snapshot.master?.node ?? to) !== to) return null;
   try {
-    if (source === null) return Object.fromEntries(keys.map((key) => [key, null]));
-    const written = await findKeysWrittenSince(ctx, source, offset, table);
-    return Object.fromEntries(
-      keys.map((key) => [key, written === null || written.has(key) ? null : (states.get(key) ?? null)]),
-    );
+    const source = await selectBacklogSourceNode(ctx, snapshot);
+    return source && (await findKeysWrittenSince(ctx, source, offset, table));
   } catch (error) {
     ctx.report(`could not determine which keys were modified since the failover: ${describeError(error)}`);
-    return Object.fromEntries(keys.map((key) => [key, null]));
+    return null;
   }
 }
 

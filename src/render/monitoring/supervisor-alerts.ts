@@ -15,11 +15,11 @@ const buildNoBackupExpr = (maxAge: string) =>
 export const VEDETTE_ALERTS: Record<Extract<AlertName, `Vedette${string}`>, AlertTemplate> = {
   VedetteWritesDropped: {
     expr: () =>
-      'max by (cluster, id, node, amount) (vedette_incident{job="vedette", kind="lost-writes"}) > 0',
+      'max by (cluster, id, kind, node, amount) (vedette_incident{job="vedette", kind="lost-writes"} or vedette_incident{job="vedette", kind=~"possible-loss|power-cut", amount!=""}) > 0',
     summary:
-      "{{ $labels.cluster }} lost writes that {{ $labels.node }} had{{ with $labels.amount }}: {{ . }}{{ end }}",
+      '{{ $labels.cluster }} {{ if ne $labels.kind "lost-writes" }}may have {{ end }}lost writes that {{ $labels.node }} had{{ with $labels.amount }}: {{ . }}{{ end }}',
     description:
-      "The node had writes that its master or successor never received. Run `vedette history --incidents` for the command that recovers them. The alert fires until you acknowledge the incident.",
+      "The node had writes that its master or successor never received, or clearly more keys. Run `vedette history --incidents` for the command that examines them. Not every write can be recovered. The alert fires until you acknowledge the incident.",
   },
   VedetteKeyCountDrop: {
     expr: () => 'max by (cluster, id, amount) (vedette_incident{job="vedette", kind="mass-deletion"}) > 0',

@@ -86,7 +86,7 @@ export interface NodeDataFileManager {
 }
 
 /** The tasks that keep hard links or markers below a node's `held/`. Each task has its own directory. */
-export type HardLinkOwnerTask = "archive" | "backup" | "copies" | "power-cuts";
+export type HardLinkOwnerTask = "archive" | "backup" | "copies" | "restarts";
 
 /** Returns the directory of a task's hard links, relative to the data directory. */
 export function getTaskHardLinkDir(task: HardLinkOwnerTask): string {

@@ -1,6 +1,5 @@
 import { expect, it } from "vitest";
 import { checkIncidents, type IncidentEvidence } from "./incident-rules.ts";
-import { findKnownDefect } from "./known-defects.ts";
 
 const LOSS = { hasMissingWrites: true };
 const FLUSH = { hasMistakenFlush: true };
@@ -29,13 +28,4 @@ it.each<[string[], Partial<IncidentEvidence>, string[]]>([
   [["possible-loss"], { eventCount: 0 }, ["duplicate-incident"]],
 ])("checks the incidents %j with the evidence %j", (kinds, evidence, rules) => {
   expect(check(kinds, evidence).map(({ rule }) => rule)).toEqual(rules);
-});
-
-it.each([
-  [["DEL session"], "expired-keys"],
-  [["DEL session", "INCR write"], null],
-  [["DEL job"], null],
-])("explains a false incident that lists %j by the known defect %s", (commands, defect) => {
-  const violations = check(["lost-writes"], { listedCommands: new Map([["0", commands]]) });
-  expect(violations.map(findKnownDefect)).toEqual([defect]);
 });

@@ -14,31 +14,10 @@ export interface KnownDefect {
  * test/integration/workload/ that fails once the defect is gone, so remove the entry together with the defect.
  */
 export const KNOWN_DEFECTS = {
-  "expired-keys": {
-    input: "the master stalls until it is replaced, and keys expire meanwhile",
-    rule: "false-incident",
-    detail: /^lost-writes .*\[(DEL|UNLINK) session\]$/,
-  },
-  "ahead-by-offset": {
-    input:
-      "a master without a complete AOF is replaced, and only expirations or Sentinel's messages have raised its offset",
-    rule: "false-incident",
-    detail: /^lost-writes \S+ the old master was at least .* ahead in the failover /,
-  },
-  "deletions-before-resync": {
-    input: "after a clean restart, clients delete keys before the replicas have resynchronized",
-    rule: "false-incident",
-    detail: /^lost-writes .* more keys? than the master that replaced its data/,
-  },
   "drained-queue": {
     input: "workers finish the jobs that the last backup has",
     rule: "false-incident",
     detail: /^mass-deletion \S+ most keys in database 2 were deleted/,
-  },
-  "incident-per-copy": {
-    input: "the master loses its disk, and only a replica that cannot be promoted has its last writes",
-    rule: "duplicate-incident",
-    detail: /^1 events have 2 incidents: (?=.*lost-writes \S+-copy-)(?=.*possible-loss \S+-epoch-)/,
   },
   "partial-replay": {
     input:

@@ -218,7 +218,7 @@ describe.each([
     }
     const log = await readFailoverLog(cluster.runtime.store);
     for (const copy of await listCopies(cluster))
-      expect(assessSafetyCopy(copy, log, Infinity)).toMatchObject({
+      expect(assessSafetyCopy(copy, log, [], Infinity)).toMatchObject({
         evidence: null,
         expiresAt: copy.createdAt + SAFETY_COPY_KEEP_MS,
       });

@@ -48,8 +48,8 @@ it("replays lost writes without harm", async () => {
 
 it("opens one incident for lost writes that only a replica has", async () => {
   const { nodesYaml = "{}", inject } = LAST_COPY_SCENARIOS.find(({ name }) => name === "replica-ahead")!;
-  // The second incident opens only after the supervisor has waited for evidence.
-  await expectTrialToPass({ downAfter: "5s", nodesYaml, quietMs: 25_000, act: inject }, "incident-per-copy");
+  // A second incident would open only after the supervisor has waited for evidence.
+  await expectTrialToPass({ downAfter: "5s", nodesYaml, quietMs: 25_000, act: inject });
 });
 
 it("replays no status of a lost job whose creation it skips", async () => {

@@ -31,44 +31,39 @@ async function expireKeysInStall(stage: Stage, master: Server): Promise<void> {
 }
 
 it("opens no incident when keys expire while the master stalls until it is replaced", async () => {
-  await expectTrialToPass({ downAfter: "5s", act: expireKeysInStall }, "expired-keys");
+  await expectTrialToPass({ downAfter: "5s", eventCount: 0, act: expireKeysInStall });
 });
 
-it("opens no incident when keys expire while a master without an AOF stalls until it is replaced", async () => {
-  await expectTrialToPass(
-    {
-      downAfter: "5s",
-      // The supervisor sees the old master's offset only until the resync.
-      redisConfig: '{ appendonly: "no", repl-diskless-sync-delay: 5 }',
-      act: expireKeysInStall,
-    },
-    "ahead-by-offset",
-  );
+it("reports no lost writes when keys expire while a master without an AOF stalls until it is replaced", async () => {
+  await expectTrialToPass({
+    downAfter: "5s",
+    // The supervisor sees the old master's offset only until the resync.
+    redisConfig: '{ appendonly: "no", repl-diskless-sync-delay: 5 }',
+    act: expireKeysInStall,
+  });
 });
 
 it("opens no incident when clients delete keys after a clean restart, before the replicas have resynchronized", async () => {
-  await expectTrialToPass(
-    {
-      redisConfig: "{ repl-diskless-sync-delay: 5 }",
-      workload: { fillBytes: 0 },
-      async act(stage, master) {
-        const { clients } = stage.checker;
-        const jobs = await clients.send(master, repeatAction(1_000, { kind: "enqueue-job" }));
-        await runCommand(stage, "down");
-        const finish: Action = { kind: "finish-jobs", jobs: jobs.slice(0, 50).map(({ number }) => number) };
-        const tryToFinish = () => clients.send(master, [finish], 0).catch(() => null);
-        await Promise.all([
-          runCommand(stage, "up"),
-          waitFor("the first write after the start", tryToFinish, {
-            ...WAIT_OPTIONS,
-            intervalMs: 20,
-            describeState: () => clients.writes.at(-1),
-          }),
-        ]);
-      },
+  await expectTrialToPass({
+    redisConfig: "{ repl-diskless-sync-delay: 5 }",
+    workload: { fillBytes: 0 },
+    eventCount: 0,
+    async act(stage, master) {
+      const { clients } = stage.checker;
+      const jobs = await clients.send(master, repeatAction(1_000, { kind: "enqueue-job" }));
+      await runCommand(stage, "down");
+      const finish: Action = { kind: "finish-jobs", jobs: jobs.slice(0, 50).map(({ number }) => number) };
+      const tryToFinish = () => clients.send(master, [finish], 0).catch(() => null);
+      await Promise.all([
+        runCommand(stage, "up"),
+        waitFor("the first write after the start", tryToFinish, {
+          ...WAIT_OPTIONS,
+          intervalMs: 20,
+          describeState: () => clients.writes.at(-1),
+        }),
+      ]);
     },
-    "deletions-before-resync",
-  );
+  });
 });
 
 it("opens no incident when workers finish the jobs that the last backup has", async () => {

@@ -7,6 +7,7 @@ import type { Context } from "../../../engine/context.ts";
 import { listSafetyCopies, type StoredSafetyCopy } from "../../../engine/safety-copies.ts";
 import { MAX_AOF_MANIFEST_BYTES } from "../../../redis/aof-format.ts";
 import { readFailoverLog } from "../../../state/failover-log.ts";
+import { INCIDENTS_RECORD } from "../../../state/incident-record.ts";
 import { assessCopyContents, findAofManifestFile, type CopyContents } from "./copy-contents.ts";
 
 /** A safety copy with all that is known about it without loading it. */
@@ -72,6 +73,7 @@ export function findSafetyCopies(
 async function readNodeCopies({ runtime, topology }: Context, node: NodeId): Promise<CatalogedCopy[]> {
   const stored = await listSafetyCopies(runtime.data, node);
   const failovers = stored.length === 0 ? [] : await readFailoverLog(runtime.store);
+  const incidents = (await runtime.store.read(INCIDENTS_RECORD)) ?? [];
   const copies = stored.map(async (copy) => {
     const file = findAofManifestFile(copy.files);
     const manifest =
@@ -80,7 +82,7 @@ async function readNodeCopies({ runtime, topology }: Context, node: NodeId): Pro
         : await text(await runtime.data.read(node, `${copy.dir}/${file.name}`, 0, MAX_AOF_MANIFEST_BYTES));
     return {
       ...copy,
-      ...assessSafetyCopy(copy, failovers, topology.lostWrites.keepMs),
+      ...assessSafetyCopy(copy, failovers, incidents, topology.lostWrites.keepMs),
       ...assessCopyContents(copy, manifest),
     };
   });

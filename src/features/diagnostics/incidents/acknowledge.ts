@@ -2,13 +2,17 @@ import { UsageError } from "../../../base/errors.ts";
 import { advise, vedette } from "../../../base/remedy.ts";
 import { formatList } from "../../../cluster/cluster-view.ts";
 import { isFindingCode } from "../../../cluster/finding-codes/finding-table.ts";
-import { listOpenIncidents, type Incident } from "../../../cluster/incident.ts";
+import {
+  listIncidentCopyIds,
+  listOpenIncidents,
+  rankEvidence,
+  type Incident,
+} from "../../../cluster/incident.ts";
 import type { SafetyCopy } from "../../../cluster/safety-copy.ts";
 import { appendHistory, type Context } from "../../../engine/context.ts";
 import type { Operation } from "../../../engine/operation.ts";
 import { deleteSafetyCopy, listSafetyCopies } from "../../../engine/safety-copies.ts";
 import type { ClusterStore } from "../../../state/cluster-store.ts";
-import { readFailoverLog, updateFailoverEntry } from "../../../state/failover-log.ts";
 import { INCIDENTS_RECORD } from "../../../state/incident-record.ts";
 import { deleteLostWritesEntry, scanLostWrites } from "../../../state/lost-writes-store.ts";
 import { unpinBackup } from "../../backup/catalog/key-drop-pinning.ts";
@@ -77,13 +81,10 @@ export const acknowledgeOperation: Operation<AcknowledgeRequest, AcknowledgePlan
     const unpinnedBackups: string[] = [];
     for (const backup of listPinnedBackups(incidents))
       if (await unpinBackup(ctx, backup)) unpinnedBackups.push(backup.id);
-    for (const { id, state } of await readFailoverLog(store))
-      if (state === "open" && incidents.some((each) => each.id === id))
-        await updateFailoverEntry(store, id, { state: "closed" });
     const acknowledgment = { by, at: ctx.clock.now(), reason };
     // An incident that has since gained evidence of a loss needs another review.
-    const isSelected = ({ id, kind }: Incident) =>
-      incidents.some((each) => each.id === id && each.kind === kind);
+    const isSelected = (incident: Incident) =>
+      incidents.some((each) => each.id === incident.id && rankEvidence(each) === rankEvidence(incident));
     await store.update(
       INCIDENTS_RECORD,
       (all) => all?.map((each) => (isSelected(each) ? { ...each, acknowledgment } : each)) ?? null,
@@ -139,7 +140,7 @@ async function listIncidentCopies(
 ): Promise<SafetyCopy[]> {
   const copies: SafetyCopy[] = [];
   for (const { id: node } of topology.redis.nodes) {
-    const ids = incidents.flatMap((each) => (each.node === node ? (each.safetyCopy ?? []) : []));
+    const ids = incidents.flatMap(listIncidentCopyIds).filter((id) => id.endsWith(`-copy-${node}`));
     if (ids.length > 0)
       copies.push(...(await listSafetyCopies(runtime.data, node)).filter(({ id }) => ids.includes(id)));
   }

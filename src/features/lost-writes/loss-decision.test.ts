@@ -1,0 +1,221 @@
+import { expect, it } from "vitest";
+import type { Incident } from "../../cluster/incident.ts";
+import type { SafetyCopyLabel } from "../../cluster/safety-copy.ts";
+import { createFailoverEntry, type FailoverEntry } from "../../state/failover-entries.ts";
+import type { LostWrites } from "../../state/lost-writes-store.ts";
+import { decideLosses, type LossEvidence } from "./loss-decision.ts";
+
+const MINUTE_MS = 60_000;
+const LABEL: SafetyCopyLabel = {
+  replId: "old",
+  offset: 1,
+  keys: 5_000,
+  role: "replica",
+  end: "exited",
+  isAhead: false,
+  aheadBytes: 0,
+  missingKeys: 0,
+};
+const MASTER = { role: "master" } as const;
+const ahead = (aheadBytes: number) => ({ isAhead: true, aheadBytes });
+const copy = (
+  node: string,
+  label: Partial<SafetyCopyLabel> = {},
+  createdAt = 0,
+): LossEvidence["copies"][number] => ({
+  id: `copy-${node}`,
+  node,
+  createdAt,
+  expiresAt: 0,
+  format: "aof",
+  bytes: 1,
+  isEmpty: false,
+  label: { ...LABEL, ...label },
+});
+
+const divergence = { replId: "old", runId: null, offset: 1, db: 0, aof: null };
+const failover = (fields: Partial<FailoverEntry> = {}) => [
+  createFailoverEntry("", 0, {
+    id: "failover",
+    epoch: 1,
+    from: "a",
+    to: "b",
+    divergence,
+    state: "open",
+    ...fields,
+  }),
+];
+const POWER_CUT = failover({ id: "restart", epoch: null, to: null, divergence: null, replId: "old" });
+const SAVED = {
+  id: "failover",
+  node: "a",
+  to: "b",
+  commands: 2,
+  bytes: 80,
+  incompleteReason: null,
+} as LostWrites;
+const CLEAN = [{ node: "a", replId: "old" }];
+
+const decide = (evidence: Partial<LossEvidence>) =>
+  decideLosses({
+    failovers: [],
+    copies: [],
+    savedWrites: [],
+    cleanStops: [],
+    incidents: [],
+    absentNodes: [],
+    now: MINUTE_MS,
+    ...evidence,
+  });
+
+/** Formats each incident as `ID KIND AMOUNT COPIES`, with the best copy first. */
+const summarize = (evidence: Partial<LossEvidence>) =>
+  decide(evidence).map(({ incident: { id, kind, amount, safetyCopy, otherCopies = [] } }) =>
+    [id, kind, amount, safetyCopy, ...otherCopies].filter(Boolean).join(" "),
+  );
+
+it.each<[string, Partial<LossEvidence>]>([
+  ["a replica's copy without a sign of a loss", { copies: [copy("b")] }],
+  ["an empty master, as before an adoption", { copies: [{ ...copy("a", MASTER), isEmpty: true }] }],
+  [
+    "keys that were deleted after a clean restart",
+    { cleanStops: CLEAN, copies: [copy("b", { missingKeys: 900 })] },
+  ],
+  [
+    "a master's files that were copied after a clean stop",
+    { cleanStops: CLEAN, copies: [copy("a", MASTER)] },
+  ],
+  [
+    "any copy of a failover that lost nothing",
+    {
+      failovers: failover({ answer: "none", aheadBytes: 9_000 }),
+      copies: [copy("a", MASTER), copy("c", ahead(9_000))],
+    },
+  ],
+  [
+    "an old master that is about to be checked",
+    { failovers: failover({ state: "pending", aheadBytes: 9_000 }) },
+  ],
+  [
+    "an absent master without a sign of a loss",
+    { failovers: failover({ state: "pending" }), absentNodes: ["a"] },
+  ],
+  ["a master that a scale-down has removed", { failovers: failover({ state: "closed" }) }],
+  ["the epoch of a restore", { failovers: failover({ state: "assigned" }) }],
+  ["a copy whose failover may not be logged yet", { copies: [copy("c", ahead(9_000), MINUTE_MS)] }],
+])("has no verdict for %s", (_, evidence) => {
+  expect(summarize(evidence)).toEqual([]);
+});
+
+it.each<[string, Partial<LossEvidence>, string]>([
+  [
+    "saved writes that two replicas also had",
+    {
+      failovers: failover({ answer: "lost", state: "closed" }),
+      savedWrites: [SAVED],
+      copies: [copy("c", ahead(9_000)), copy("d", ahead(10_000)), copy("a", MASTER)],
+    },
+    "failover lost-writes 2 writes (80 B) copy-a copy-d copy-c",
+  ],
+  [
+    "saved writes that cannot be read",
+    { failovers: failover({ answer: "lost", state: "closed" }) },
+    "failover lost-writes",
+  ],
+  [
+    "a replica that has more than a master after a power cut",
+    { failovers: failover(), copies: [copy("a", { ...MASTER, end: "power-cut" }), copy("c", ahead(9_000))] },
+    "failover lost-writes at least 9 kB copy-c copy-a",
+  ],
+  [
+    "a master that was ahead and stays away",
+    { failovers: failover({ state: "pending", aheadBytes: 9_000 }), absentNodes: ["a"] },
+    "failover lost-writes at least 9 kB",
+  ],
+  [
+    "a replica that was ahead in an unobserved failover",
+    { failovers: failover({ divergence: null }), copies: [copy("c", ahead(9_000))] },
+    "failover lost-writes at least 9 kB copy-c",
+  ],
+  [
+    "replicas that were ahead without a failover",
+    { copies: [copy("d", ahead(9_000), 2), copy("c", ahead(3_000), 1)] },
+    "copy-c lost-writes at least 9 kB copy-d copy-c",
+  ],
+  [
+    "a power cut in which nodes were ahead only by PINGs",
+    {
+      failovers: failover(),
+      copies: [copy("a", { ...MASTER, ...ahead(14), end: "power-cut" }), copy("c", ahead(0))],
+    },
+    "failover possible-loss copy-a copy-c",
+  ],
+  [
+    "an offset that expired keys explain",
+    { failovers: failover({ aheadBytes: 9_000, expiredKeys: 150 }) },
+    "failover possible-loss",
+  ],
+  [
+    "a key deficit where the offsets could be compared",
+    { failovers: failover(), copies: [copy("a", { ...MASTER, missingKeys: 900 })] },
+    "failover possible-loss copy-a",
+  ],
+  [
+    "a power cut of all nodes",
+    {
+      failovers: POWER_CUT,
+      copies: [copy("b"), copy("c", { offset: 2 }), copy("d", { offset: 3 }, -60 * MINUTE_MS)],
+    },
+    "restart power-cut copy-c copy-b",
+  ],
+  [
+    "a clear deficit after a power cut",
+    {
+      failovers: POWER_CUT,
+      copies: [copy("a", { ...MASTER, end: "power-cut" }), copy("b", { missingKeys: 50 })],
+    },
+    "restart power-cut 50 keys copy-b copy-a",
+  ],
+  [
+    "a disk that was reverted to an earlier clean stop",
+    {
+      cleanStops: [{ node: "a", replId: "older" }],
+      copies: [copy("b", { missingKeys: 50 }), copy("c", { missingKeys: 50 })],
+    },
+    "copy-b possible-loss 50 keys copy-b copy-c",
+  ],
+  [
+    "a small deficit after a crash",
+    { copies: [copy("b", { missingKeys: 49 })] },
+    "copy-b possible-loss copy-b",
+  ],
+  [
+    "a node that wrote as master after the failover of another",
+    { failovers: failover({ answer: "none" }), cleanStops: CLEAN, copies: [copy("c", MASTER)] },
+    "copy-c possible-loss copy-c",
+  ],
+])("has one verdict for %s", (_, evidence, expected) => {
+  expect(summarize(evidence)).toEqual([expected]);
+});
+
+it("says how many more keys a copy had, however small their share", () => {
+  const [verdict] = decide({ failovers: failover(), copies: [copy("a", { ...MASTER, missingKeys: 1 })] });
+  expect(verdict?.incident.message).toMatch(/a had 1 more key than .*; the safety copy copy-a /);
+});
+
+it("gives the epochs of one gap in the observations one incident, with their copies", () => {
+  const failovers = [1, 2].flatMap((epoch) =>
+    failover({ id: `epoch-${epoch}`, epoch, from: null, divergence: null }),
+  );
+  expect(decide({ failovers, copies: [copy("a", MASTER)] })).toMatchObject([
+    { incident: { id: "19700101-000000-unobserved", safetyCopy: "copy-a" }, epochs: [1, 2] },
+  ]);
+});
+
+it("never lets an earlier incident stand for a new event", () => {
+  const failovers = failover({ divergence: null });
+  const both = ["failover possible-loss", "copy-a possible-loss copy-a"];
+  const incidents = [{ id: "copy-a", safetyCopy: "copy-a" } as Incident];
+  expect(summarize({ failovers, incidents, copies: [copy("a", MASTER)] })).toEqual(both);
+  expect(summarize({ failovers, copies: [copy("a", MASTER, 60 * MINUTE_MS)] })).toEqual(both);
+});
