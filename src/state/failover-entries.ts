@@ -43,7 +43,7 @@ export const FailoverEntry = z.object({
   divergence: Divergence.nullable(),
   /** How far the old master's offset was seen beyond the divergence point, in bytes. */
   aheadBytes: z.number().optional(),
-  /** How many keys the old master has expired since about that point. Their deletions raise its offset too. */
+  /** How many keys the old master has expired since about that point. Absent unless its process was seen again after the failover. */
   expiredKeys: z.number().optional(),
   /** The start of the wait for the old master's safety copy, after its resync (Unix ms). */
   copyDueAt: z.number().optional(),

@@ -67,9 +67,9 @@ export function addResyncEvidence(
     const status = nodes.find(({ node }) => node === from);
     if (state !== "pending" || divergence === null) return before;
     const aheadBytes = status?.replId === divergence.replId ? (status.offset ?? 0) - divergence.offset : 0;
-    const isSameProcess = status?.runId === divergence.runId;
-    const expiredKeys = isSameProcess ? (status.expiredKeys ?? 0) - (divergence.expiredKeys ?? Infinity) : 0;
-    const entry = expiredKeys > (before.expiredKeys ?? 0) ? { ...before, expiredKeys } : before;
+    const isSameProcess = divergence.runId !== null && status?.runId === divergence.runId;
+    const expiredKeys = Math.max(0, (status?.expiredKeys ?? 0) - (divergence.expiredKeys ?? Infinity));
+    const entry = isSameProcess ? { ...before, expiredKeys } : before;
     if (aheadBytes > (entry.aheadBytes ?? 0)) return { ...entry, aheadBytes };
     // A restarted process may have loaded an old RDB file, so its resync says nothing about its last writes.
     if (status?.link !== "up" || !status.replId2 || !isSameProcess) return entry;

@@ -152,8 +152,21 @@ it.each<[string, Partial<LossEvidence>, string]>([
   ],
   [
     "an offset that expired keys explain",
-    { failovers: failover({ aheadBytes: 9_000, expiredKeys: 150 }) },
+    { failovers: failover({ aheadBytes: 900_000, expiredKeys: 10_000 }) },
     "failover possible-loss",
+  ],
+  [
+    "a stalled master that replicated the Sentinels' messages",
+    {
+      failovers: failover({ aheadBytes: 24_000, expiredKeys: 0 }),
+      copies: [copy("a", { ...MASTER, ...ahead(24_000), end: "running" })],
+    },
+    "failover possible-loss copy-a",
+  ],
+  [
+    "a master that accepted writes in a partition",
+    { failovers: failover({ aheadBytes: 90_000, expiredKeys: 0 }) },
+    "failover lost-writes at least 90 kB",
   ],
   [
     "a key deficit where the offsets could be compared",

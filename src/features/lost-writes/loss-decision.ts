@@ -31,8 +31,11 @@ export interface LossVerdict {
   epochs: (number | null)[];
 }
 
-/** How far an offset can advance without a client's write, in bytes: PINGs and Sentinel messages, and the DEL of each expired key. */
-const OWN_TRAFFIC_BYTES = { base: 2_000, perExpiredKey: 128 };
+/**
+ * How far an offset can advance without a client's write, in bytes: by PINGs and Sentinel messages, and by the DEL of each expired key.
+ * Each Sentinel queues up to 100 messages for a stalled master, which replicates them when it resumes (sentinelSendPeriodicCommands).
+ */
+const OWN_TRAFFIC_BYTES = { base: 2_000, runningMaster: 64_000, perExpiredKey: 128 };
 
 /** Applications delete keys all the time, so a deficit is clear only with this many keys, and this share of all keys. */
 const CLEAR_DEFICIT = { keys: 10, share: 0.01 };
@@ -174,9 +177,12 @@ function findListedLoss(entry: FailoverEntry, saved: LostWrites | undefined): Lo
 
 /** A node's offset was further ahead than the server's own traffic explains. */
 function findOffsetLoss(entry: FailoverEntry | undefined, copies: readonly Copy[]): Loss | null {
-  const lead = findLargestLead(entry, copies);
-  const ownBytes = OWN_TRAFFIC_BYTES.base + (entry?.expiredKeys ?? 0) * OWN_TRAFFIC_BYTES.perExpiredKey;
-  if (lead === undefined || lead.bytes <= ownBytes) return null;
+  const expiredBytes = (entry?.expiredKeys ?? 0) * OWN_TRAFFIC_BYTES.perExpiredKey;
+  const lead = listLeads(entry, copies).find(
+    ({ bytes, isRunningMaster }) =>
+      bytes > OWN_TRAFFIC_BYTES[isRunningMaster ? "runningMaster" : "base"] + expiredBytes,
+  );
+  if (lead === undefined) return null;
   // The offset can be older than the last writes.
   const amount = `at least ${prettyBytes(lead.bytes)}`;
   const context =
@@ -191,18 +197,27 @@ function findOffsetLoss(entry: FailoverEntry | undefined, copies: readonly Copy[
   };
 }
 
-function findLargestLead(entry: FailoverEntry | undefined, copies: readonly Copy[]) {
+/** Lists the nodes that were ahead of the new master, the furthest first. */
+function listLeads(entry: FailoverEntry | undefined, copies: readonly Copy[]) {
   return [
-    { node: entry?.from ?? null, bytes: entry?.aheadBytes ?? 0 },
-    ...copies.map(({ node, label }) => ({ node, bytes: label?.aheadBytes ?? 0 })),
+    {
+      node: entry?.from ?? null,
+      bytes: entry?.aheadBytes ?? 0,
+      isRunningMaster: entry?.expiredKeys !== undefined,
+    },
+    ...copies.map(({ node, label }) => ({
+      node,
+      bytes: label?.aheadBytes ?? 0,
+      isRunningMaster: label?.role === "master" && label.end === "running",
+    })),
   ]
     .filter(({ bytes }) => bytes > 0)
-    .toSorted((a, b) => b.bytes - a.bytes)[0];
+    .toSorted((a, b) => b.bytes - a.bytes);
 }
 
 /** Nothing proves a loss, or rules one out. A clear deficit gives the incident an amount, which raises an alert. */
 function findPossibleLoss(entry: FailoverEntry | undefined, copies: readonly Copy[]): Loss {
-  const lead = findLargestLead(entry, copies);
+  const [lead] = listLeads(entry, copies);
   const countMissing = (copy?: Copy) => copy?.label?.missingKeys ?? 0;
   const [larger] = copies.toSorted((a, b) => countMissing(b) - countMissing(a));
   const missing = countMissing(larger);
