@@ -280,7 +280,7 @@ describe("lost writes with the AOF enabled", () => {
     await getCluster().call(oldMaster, "CONFIG", "SET", "busy-reply-threshold", "5000");
     expect(entry).toMatchObject({
       commands: 1,
-      cause: expect.stringMatching(/^EVAL blocked the master for \d+\.\d s$/),
+      cause: expect.stringMatching(/^EVAL blocked the master for \d+\.\d s; /),
     });
     expect((await run("lost-writes", "--apply", "--yes")).code).toBe(0);
     expect(await readKey("late")).toBe("yes");
