@@ -339,7 +339,7 @@ function renderLostWritesReplayReport(
     return formatAdvice(
       advise`no writes are saved for a replay; ${vedette`history --incidents`} shows any other losses`,
     );
-  const lines = reports.flatMap(([{ id }, { replayed, skipped, changedKeys, unsupported }]) => [
+  const lines = reports.flatMap(([{ id }, { replayed, skipped, causes, changedKeys, unsupported }]) => [
     `${id}: ${pluralize(replayed, "write")} ${done ? "replayed" : "can be replayed"}${skipped > 0 ? `, ${skipped} skipped (still saved)` : ""}`,
     ...(changedKeys.length > 0
       ? [`  keys that were or may have been modified since the failover: ${formatKeyList(changedKeys)}`]
@@ -349,6 +349,9 @@ function renderLostWritesReplayReport(
           `  commands that are never replayed (their entire transaction is skipped): ${formatCommandNames(unsupported)}`,
         ]
       : []),
+    ...(causes.dependent === undefined
+      ? []
+      : [`  writes that follow a skipped write to one of their keys: ${causes.dependent}`]),
   ]);
   return lines.join("\n");
 }

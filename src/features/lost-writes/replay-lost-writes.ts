@@ -16,6 +16,7 @@ import {
   parseKeyId,
   fetchKeyStates,
 } from "./key-states.ts";
+import { decideReplay, listScopes, type SkipCause } from "./replay-decision.ts";
 import {
   readLostWriteCommands,
   replaceLostWriteCommands,
@@ -40,6 +41,8 @@ export interface LostWritesReplayResult {
   replayed: number;
   /** Number of writes that were skipped and remain in the store. */
   skipped: number;
+  /** The same number for each cause that occurs. */
+  causes: Partial<Record<SkipCause, number>>;
   /** The modified keys that caused writes to be skipped, as `DB:KEY` with one character per byte. */
   changedKeys: string[];
   /** The names of commands that are never applied, such as FLUSHALL. */
@@ -114,11 +117,12 @@ async function previewReplay(
     const recordedStates = await readKeyDigests(ctx.runtime.store, entry);
     const currentStates = await fetchKeyStates(redis, Object.keys(recordedStates));
     const isChanged = (key: string) => !isKeyUnchanged(recordedStates[key], currentStates.get(key));
-    const drain = async (units: AsyncIterable<ReplayUnit>) => finished(Readable.from(units).resume());
+    const skippedScopes = new Set<string>();
     return replayOrSkipUnits(ctx, entry, redis, {
       isChanged,
-      applyBatch: async () => [],
-      consumeSkipped: drain,
+      applyBatch: async (units) =>
+        recordSkips(units, decideReplay(units, skippedScopes, isChanged), skippedScopes),
+      consumeSkipped: async (units) => finished(Readable.from(units).resume()),
     });
   });
 }
@@ -135,7 +139,7 @@ async function replayEntry(ctx: Context, master: NodeId, entry: LostWrites): Pro
   return withNodeConnection(ctx, master, async (redis) => {
     const writer = new GuardedReplayWriter(redis, await readKeyDigests(store, entry));
     return replayOrSkipUnits(ctx, entry, redis, {
-      isChanged: (key) => writer.isChanged(key),
+      isChanged: writer.isChanged,
       applyBatch: async (units, isLast) =>
         isLast ? writer.write(units, []) : writer.writeAndRecordStates(units),
       consumeSkipped: async (units) => replaceLostWriteCommands(store, entry, units),
@@ -143,10 +147,26 @@ async function replayEntry(ctx: Context, master: NodeId, entry: LostWrites): Pro
   });
 }
 
+type SkippedUnit = ReplayUnit & { cause: SkipCause };
+
+/** Returns the units that have a cause, and adds their scopes to `skippedScopes`. */
+function recordSkips(
+  units: readonly ReplayUnit[],
+  causes: readonly (SkipCause | null)[],
+  skippedScopes: Set<string>,
+): SkippedUnit[] {
+  return units.flatMap((unit, i) => {
+    const cause = causes[i] ?? null;
+    if (cause === null) return [];
+    for (const scope of listScopes(unit)) skippedScopes.add(scope);
+    return [{ ...unit, cause }];
+  });
+}
+
 interface ReplayHandlers {
   isChanged: (key: string) => boolean;
-  /** Applies a batch, and returns the units that had to be skipped after all. */
-  applyBatch: (units: readonly ReplayUnit[], isLast: boolean) => Promise<readonly ReplayUnit[]>;
+  /** Applies a batch, and returns the units that it has skipped, in order. */
+  applyBatch: (units: readonly ReplayUnit[], isLast: boolean) => Promise<readonly SkippedUnit[]>;
   /**
    * Consumes the skipped units. It must read the iterable to the end, because the iteration also applies the
    * other units.
@@ -160,21 +180,22 @@ async function replayOrSkipUnits(
   redis: RedisConnection,
   { isChanged, applyBatch, consumeSkipped }: ReplayHandlers,
 ): Promise<LostWritesReplayResult> {
-  const skipped: ReplayUnit[] = [];
-  let replayed = 0;
+  const counts = { replayed: 0, skipped: 0 };
+  const causes: LostWritesReplayResult["causes"] = {};
+  const [changed, unsupported] = [new Set<string>(), new Set<string>()];
   let batch: ReplayUnit[] = [];
-  const markSkipped = (unit: ReplayUnit) => {
-    skipped.push({
-      ...unit,
-      commands: unit.commands.map((each) => ({ ...each, argv: each.argv.slice(0, 1) })),
-    });
-    return unit;
-  };
+  let batchBytes = 0;
   const flush = async (isLast: boolean) => {
-    const notApplied = await applyBatch(batch, isLast);
-    replayed += countCommands(batch) - countCommands(notApplied);
-    batch = [];
-    return notApplied.map(markSkipped);
+    const skipped = await applyBatch(batch, isLast);
+    counts.replayed += countCommands(batch) - countCommands(skipped);
+    counts.skipped += countCommands(skipped);
+    for (const unit of skipped) {
+      causes[unit.cause] = (causes[unit.cause] ?? 0) + unit.commands.length;
+      for (const name of unit.unsupported) unsupported.add(name);
+      if (unit.cause === "changed") for (const key of unit.keys.filter(isChanged)) changed.add(key);
+    }
+    [batch, batchBytes] = [[], 0];
+    return skipped;
   };
   const table = await readRedisCommandTable(redis, topology.redis.nodes[0].directives);
   async function* yieldSkippedUnits(): AsyncGenerator<ReplayUnit> {
@@ -182,21 +203,14 @@ async function replayOrSkipUnits(
       readLostWriteCommands(runtime.store, entry, Infinity),
       table,
     )) {
-      if (batch.length >= MAX_BATCH_UNITS || countBytes(batch) >= MAX_BATCH_BYTES) yield* await flush(false);
-      if (unit.unsupported.length > 0 || unit.keys.some(isChanged)) yield markSkipped(unit);
-      else batch.push(unit);
+      if (batch.length >= MAX_BATCH_UNITS || batchBytes >= MAX_BATCH_BYTES) yield* await flush(false);
+      batch.push(unit);
+      batchBytes += unit.bytes;
     }
     if (batch.length > 0) yield* await flush(true);
   }
   await consumeSkipped(yieldSkippedUnits());
-  const unsupported = new Set(skipped.flatMap((unit) => unit.unsupported));
-  const changed = new Set(skipped.flatMap(({ keys }) => keys.filter(isChanged)));
-  return {
-    replayed,
-    skipped: countCommands(skipped),
-    changedKeys: [...changed],
-    unsupported: [...unsupported],
-  };
+  return { ...counts, causes, changedKeys: [...changed], unsupported: [...unsupported] };
 }
 
 /**
@@ -206,6 +220,7 @@ async function replayOrSkipUnits(
 class GuardedReplayWriter {
   private readonly states: Map<string, string | null>;
   private readonly changed: Set<string>;
+  private readonly skippedScopes = new Set<string>();
 
   constructor(
     private readonly redis: RedisConnection,
@@ -215,35 +230,38 @@ class GuardedReplayWriter {
     this.changed = new Set(Object.keys(recordedStates).filter((key) => recordedStates[key] === null));
   }
 
-  isChanged(key: string): boolean {
-    return !this.states.has(key) || this.changed.has(key);
+  readonly isChanged = (key: string): boolean => !this.states.has(key) || this.changed.has(key);
+
+  /** Returns the keys of the units that nothing excludes so far. */
+  private listCandidateKeys(units: readonly ReplayUnit[]): string[] {
+    const causes = decideReplay(units, this.skippedScopes, this.isChanged);
+    return [...new Set(units.flatMap((unit, i) => (causes[i] === null ? unit.keys : [])))];
   }
 
   /**
    * Writes a batch that is followed by another one, and records the new key states. Uses several transactions
    * to limit how long each blocks the server.
    */
-  async writeAndRecordStates(units: readonly ReplayUnit[]): Promise<readonly ReplayUnit[]> {
+  async writeAndRecordStates(units: readonly ReplayUnit[]): Promise<SkippedUnit[]> {
     // A denied or renamed EVAL would abort the transaction.
     const [reply] = await this.redis.callPipelined([["EVAL", "return 1", 0]], REPLAY_TIMEOUT_MS);
     if (reply !== 1) return this.write(units, []);
-    const skipped: ReplayUnit[] = [];
+    const skipped: SkippedUnit[] = [];
     for (const group of groupByKeyCount(units, MAX_DIGESTS_PER_TRANSACTION))
       skipped.push(...(await this.write(group.units, [...group.keys].slice(0, MAX_DIGESTS_PER_TRANSACTION))));
     return skipped;
   }
 
   /**
-   * Applies the units in one transaction. Skips and returns the units with a key that was modified in the
-   * meantime.
+   * Applies the units in one transaction. Returns the units that it has skipped.
    *
    * @param keysToRecord the keys whose new state is read inside the transaction; the state of the other
    *   written keys becomes unknown. A read after `EXEC` could include a client's write, and a later batch
    *   would then overwrite that write.
    */
-  async write(units: readonly ReplayUnit[], keysToRecord: readonly string[]): Promise<readonly ReplayUnit[]> {
+  async write(units: readonly ReplayUnit[], keysToRecord: readonly string[]): Promise<SkippedUnit[]> {
     const { redis } = this;
-    const keys = [...new Set(units.flatMap((unit) => unit.keys))];
+    const keys = this.listCandidateKeys(units);
     const watchCommands = keys.map(parseKeyId).flatMap(({ db, key }): [string, ...RedisArgument[]][] => [
       ["SELECT", db],
       ["WATCH", key],
@@ -259,8 +277,8 @@ class GuardedReplayWriter {
     const currentStates = await fetchKeyStates(redis, keys);
     for (const key of keys)
       if (!isKeyUnchanged(this.states.get(key), currentStates.get(key))) this.changed.add(key);
-    const hasChangedKey = (unit: ReplayUnit) => unit.keys.some((key) => this.changed.has(key));
-    const applicable = units.filter((unit) => !hasChangedKey(unit));
+    const causes = decideReplay(units, this.skippedScopes, this.isChanged);
+    const applicable = units.filter((_, i) => causes[i] === null);
     const commands = applicable
       .flatMap((unit) => unit.commands)
       .flatMap(({ db, argv: [name, ...args] }): [string, ...RedisArgument[]][] => [
@@ -288,7 +306,7 @@ class GuardedReplayWriter {
     for (const key of written) this.states.set(key, null);
     for (const [i, key] of keysToRead.entries())
       this.states.set(key, parseKeyStateReply(stateReplies[2 * i + 1]));
-    return units.filter(hasChangedKey);
+    return recordSkips(units, causes, this.skippedScopes);
   }
 }
 
@@ -315,8 +333,4 @@ function groupByKeyCount(
 
 function countCommands(units: readonly ReplayUnit[]): number {
   return units.reduce((sum, { commands }) => sum + commands.length, 0);
-}
-
-function countBytes(units: readonly ReplayUnit[]): number {
-  return units.reduce((sum, { bytes }) => sum + bytes, 0);
 }

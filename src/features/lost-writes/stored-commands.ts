@@ -1,6 +1,6 @@
 import { VedetteError } from "../../base/errors.ts";
 import { advise, toSuggestedAction, vedette } from "../../base/remedy.ts";
-import type { RedisCommandTable } from "../../redis/command-table.ts";
+import { findRedisCommandInfo, type RedisCommandTable } from "../../redis/command-table.ts";
 import type { ClusterStore } from "../../state/cluster-store.ts";
 import {
   getLostCommandsBlob,
@@ -10,7 +10,8 @@ import {
 } from "../../state/lost-writes-store.ts";
 import { AofScanner, getCommandName } from "../../redis/aof-format.ts";
 import { isDataCommand } from "./locate-divergence.ts";
-import { findKeysIfReplayable, isDrillWrite } from "./written-keys.ts";
+import { ALL_KEYS, type ReplayCandidate } from "./replay-decision.ts";
+import { findAffectedKeys, findKeysIfReplayable, isDrillWrite } from "./written-keys.ts";
 import { encodeRespCommand } from "../../redis/replication-stream.ts";
 import type { FailoverEntry } from "../../state/failover-entries.ts";
 
@@ -94,14 +95,8 @@ export async function* filterCompleteCommands(
 }
 
 /** Commands that must be replayed together: a single write or a transaction. */
-export interface ReplayUnit {
+export interface ReplayUnit extends ReplayCandidate {
   commands: LostWriteCommand[];
-  keys: string[];
-  /**
-   * The names of the commands in the unit that `--apply` must not run. One such command excludes the entire
-   * unit.
-   */
-  unsupported: string[];
   bytes: number;
 }
 
@@ -128,9 +123,14 @@ export async function* groupIntoReplayUnits(
 function createReplayUnit(commands: LostWriteCommand[], table: RedisCommandTable): ReplayUnit {
   const keysByCommand = commands.map((command) => findKeysIfReplayable(table, command));
   const keys = [...new Set(keysByCommand.flatMap((each) => each ?? []))];
-  const unsupported = commands.filter((_, index) => keysByCommand[index] === null).map(getCommandName);
+  const unsupported = commands.filter((_, index) => keysByCommand[index] === null);
+  const unsupportedScopes = unsupported.flatMap(
+    (command) =>
+      findAffectedKeys(table, command) ??
+      (findRedisCommandInfo(table, command.argv)?.name === "flushdb" ? String(command.db) : ALL_KEYS),
+  );
   const bytes = commands.flatMap(({ argv }) => argv).reduce((sum, { length }) => sum + length, 0);
-  return { commands, keys, unsupported, bytes };
+  return { commands, keys, unsupported: unsupported.map(getCommandName), unsupportedScopes, bytes };
 }
 
 /** Encodes a unit in AOF format, with a `SELECT` before each command. */

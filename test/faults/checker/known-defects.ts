@@ -40,12 +40,6 @@ export const KNOWN_DEFECTS = {
     rule: "duplicate-incident",
     detail: /^1 events have 2 incidents: (?=.*lost-writes \S+-copy-)(?=.*possible-loss \S+-epoch-)/,
   },
-  "partial-replay": {
-    input:
-      "a failover loses new jobs and their status updates, the queue then changes, and the writes are replayed",
-    rule: "invented-value",
-    detail: /^after `lost-writes .* job:\d+ is running without its payload$/,
-  },
   "unfiltered-key-restore": {
     input:
       "users log out after a backup, another database is flushed, and the advice restores every missing key",

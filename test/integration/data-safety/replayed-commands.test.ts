@@ -76,11 +76,27 @@ describe("stored commands", () => {
     await call("SET", "bystander", "1");
     const forbidden = ["ACL SETUSER thief on nopass +@all", SCRIPT, "FLUSHALL"];
     const transactions = forbidden.flatMap((line) => ["MULTI", "SET a 1", line, "EXEC"]);
-    await plantLostWrites(toAof(...transactions, "MULTI", "SET b 1", "INCR b", "EXEC"), ["0:a", "0:b"]);
+    await plantLostWrites(toAof("MULTI", "SET b 1", "INCR b", "EXEC", ...transactions), ["0:a", "0:b"]);
     const { out } = await run("lost-writes", "--apply", "--yes");
     expect(await call("ACL", "USERS")).not.toContain("thief");
     expect(await call("MGET", "a", "planted", "bystander", "b")).toEqual([null, null, "1", "2"]);
     expect(out).toMatch(/2 writes replayed, 6 skipped \(still saved\)\n.*: ACL, EVAL, FLUSHALL/);
+  });
+
+  it("lost-writes --apply skips every later write to the keys of a skipped write, also in a later batch", async () => {
+    const order = ["MULTI", "HSET order:1 item book", "RPUSH orders 1", "EXEC", "HSET order:1 status paid"];
+    const flush = ["SELECT 1", "FLUSHDB", "INCR hits", "SELECT 0"];
+    const fillers = Array.from({ length: 5_000 }, () => "INCR counter");
+    const aof = toAof(...order, ...flush, ...fillers, "HSET order:1 status shipped");
+    await plantLostWrites(aof, ["0:order:1", "0:orders", "0:counter", "1:hits"]);
+    await call("RPUSH", "orders", "2");
+    const { out, err } = await run("lost-writes", "--apply", "--yes");
+    expect(await call("HGETALL", "order:1")).toEqual([]);
+    expect(await call("GET", "counter")).toBe("5000");
+    expect(err).toContain("5000 writes can be replayed, 6 skipped");
+    expect(out).toContain("5000 writes replayed, 6 skipped");
+    await run("lost-writes", "--apply", "--yes");
+    expect(await call("EXISTS", "order:1")).toBe(0);
   });
 
   it("lost-writes --export writes only data commands and reports the commands that it skipped", async () => {
@@ -101,7 +117,7 @@ describe("stored commands", () => {
   });
 
   it("lost-writes --apply checks the destination of COPY and MOVE in another database", async () => {
-    const aof = toAof("SET k lost", "COPY k k DB 1 REPLACE", "SET m lost", "MOVE m 2", "COPY k k DB 3");
+    const aof = toAof("SET k lost", "COPY k k DB 3", "COPY k k DB 1 REPLACE", "SET m lost", "MOVE m 2");
     await plantLostWrites(aof, ["0:k", "1:k", "0:m", "2:m", "3:k"]);
     const callInDatabase = (db: number, ...command: [string, ...string[]]) =>
       onMaster(async (redis) => (await redis.callPipelined([["SELECT", db], command]))[1]);

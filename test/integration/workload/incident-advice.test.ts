@@ -53,20 +53,17 @@ it("opens one incident for lost writes that only a replica has", async () => {
 });
 
 it("replays no status of a lost job whose creation it skips", async () => {
-  await expectTrialToPass(
-    {
-      downAfter: "5s",
-      async act(stage, master) {
-        const { clients } = stage.checker;
-        await loseWrites(stage, master, async () => {
-          const jobs = await clients.send(master, repeatAction(50, { kind: "enqueue-job" }), 0);
-          const starts = jobs.map(({ number }): Action => ({ kind: "start-job", job: number }));
-          await clients.send(master, starts, 0);
-        });
-      },
+  await expectTrialToPass({
+    downAfter: "5s",
+    async act(stage, master) {
+      const { clients } = stage.checker;
+      await loseWrites(stage, master, async () => {
+        const jobs = await clients.send(master, repeatAction(50, { kind: "enqueue-job" }), 0);
+        const starts = jobs.map(({ number }): Action => ({ kind: "start-job", job: number }));
+        await clients.send(master, starts, 0);
+      });
     },
-    "partial-replay",
-  );
+  });
 });
 
 it("brings back a database that was flushed by mistake, but no session that was logged out", async () => {

@@ -1,0 +1,49 @@
+/** Why a replay skips a write or a transaction. */
+export const SKIP_CAUSES = ["changed", "dependent", "unsupported"] as const;
+export type SkipCause = (typeof SKIP_CAUSES)[number];
+
+/** What the decision needs to know about a write or a transaction. Keys are IDs of the form `DB:KEY`. */
+export interface ReplayCandidate {
+  /** The keys of its commands that can be replayed. */
+  keys: readonly string[];
+  /** The names of its commands that are never replayed. One such command excludes the entire transaction. */
+  unsupported: readonly string[];
+  /** What those commands may have changed: keys, the number of a database, or `ALL_KEYS`. */
+  unsupportedScopes: readonly string[];
+}
+
+/** The scope of a command that may have changed any key. */
+export const ALL_KEYS = "*";
+
+/** Returns the keys and databases whose later writes depend on this one. */
+export function listScopes({ keys, unsupportedScopes }: ReplayCandidate): string[] {
+  return [...keys, ...unsupportedScopes];
+}
+
+/**
+ * Decides, in order, which writes to skip. Returns the cause for each one, or null if it is replayed.
+ *
+ * Once a write is skipped, so is every later write to any of its keys, which would otherwise get a value that it never had.
+ *
+ * @param skippedScopes the scopes of the writes that were skipped before these
+ * @param isChanged returns true unless the master's key is known to be as the write found it
+ */
+export function decideReplay(
+  units: readonly ReplayCandidate[],
+  skippedScopes: ReadonlySet<string>,
+  isChanged: (key: string) => boolean,
+): (SkipCause | null)[] {
+  const added = new Set<string>();
+  const isSkipped = (scope: string) => skippedScopes.has(scope) || added.has(scope);
+  const findCause = ({ keys, unsupported }: ReplayCandidate): SkipCause | null => {
+    if (unsupported.length > 0) return "unsupported";
+    if (keys.some(isChanged)) return "changed";
+    const isDependent = keys.some((key) => [key, key.slice(0, key.indexOf(":")), ALL_KEYS].some(isSkipped));
+    return isDependent ? "dependent" : null;
+  };
+  return units.map((unit) => {
+    const cause = findCause(unit);
+    if (cause !== null) for (const scope of listScopes(unit)) added.add(scope);
+    return cause;
+  });
+}
