@@ -349,6 +349,9 @@ function renderLostWritesReplayReport(
           `  commands that are never replayed (their entire transaction is skipped): ${formatCommandNames(unsupported)}`,
         ]
       : []),
+    ...(causes.interrupted === undefined
+      ? []
+      : [`  writes to keys that an interrupted replay may already have written: ${causes.interrupted}`]),
     ...(causes.dependent === undefined
       ? []
       : [`  writes that follow a skipped write to one of their keys: ${causes.dependent}`]),

@@ -27,5 +27,7 @@ it.each<[string, ReplayCandidate[], (SkipCause | null)[]]>([
     [null, "unsupported", "dependent"],
   ],
 ])("skips %s", (_, units, causes) => {
-  expect(decideReplay(units, new Set(["0:earlier"]), (key) => key === "0:changed")).toEqual(causes);
+  expect(
+    decideReplay(units, new Set(["0:earlier"]), (key) => (key === "0:changed" ? "changed" : null)),
+  ).toEqual(causes);
 });

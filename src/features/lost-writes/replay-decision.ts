@@ -1,6 +1,8 @@
 /** Why a replay skips a write or a transaction. */
-export const SKIP_CAUSES = ["changed", "dependent", "unsupported"] as const;
-export type SkipCause = (typeof SKIP_CAUSES)[number];
+export type SkipCause = KeyProblem | "dependent" | "unsupported";
+
+/** Why a key may not be as a lost write found it: a client may have written it, or a replay that did not finish. */
+export type KeyProblem = "changed" | "interrupted";
 
 /** What the decision needs to know about a write or a transaction. Keys are IDs of the form `DB:KEY`. */
 export interface ReplayCandidate {
@@ -26,18 +28,20 @@ export function listScopes({ keys, unsupportedScopes }: ReplayCandidate): string
  * Once a write is skipped, so is every later write to any of its keys, which would otherwise get a value that it never had.
  *
  * @param skippedScopes the scopes of the writes that were skipped before these
- * @param isChanged returns true unless the master's key is known to be as the write found it
+ * @param findProblem returns null only for a key that is known to be as the write found it
  */
 export function decideReplay(
   units: readonly ReplayCandidate[],
   skippedScopes: ReadonlySet<string>,
-  isChanged: (key: string) => boolean,
+  findProblem: (key: string) => KeyProblem | null,
 ): (SkipCause | null)[] {
   const added = new Set<string>();
   const isSkipped = (scope: string) => skippedScopes.has(scope) || added.has(scope);
   const findCause = ({ keys, unsupported }: ReplayCandidate): SkipCause | null => {
     if (unsupported.length > 0) return "unsupported";
-    if (keys.some(isChanged)) return "changed";
+    const problems = keys.map(findProblem);
+    if (problems.includes("interrupted")) return "interrupted";
+    if (problems.includes("changed")) return "changed";
     const isDependent = keys.some((key) => [key, key.slice(0, key.indexOf(":")), ALL_KEYS].some(isSkipped));
     return isDependent ? "dependent" : null;
   };

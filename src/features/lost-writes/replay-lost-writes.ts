@@ -3,8 +3,14 @@ import { finished } from "node:stream/promises";
 import { VedetteError } from "../../base/errors.ts";
 import { advise, vedette } from "../../base/remedy.ts";
 import type { RedisArgument, RedisConnection } from "../../redis/connection.ts";
+import { RedisError } from "../../redis/redis-error.ts";
 import { readRedisCommandTable } from "../../redis/command-table.ts";
-import { readKeyDigests, type KeyDigests, type LostWrites } from "../../state/lost-writes-store.ts";
+import {
+  readKeyDigests,
+  saveKeyDigests,
+  type KeyDigests,
+  type LostWrites,
+} from "../../state/lost-writes-store.ts";
 import type { NodeId } from "../../config/topology.ts";
 import { withLease, withNodeConnection, appendHistory, type Context } from "../../engine/context.ts";
 import { requireMaster } from "../../engine/observe-cluster.ts";
@@ -16,7 +22,7 @@ import {
   parseKeyId,
   fetchKeyStates,
 } from "./key-states.ts";
-import { decideReplay, listScopes, type SkipCause } from "./replay-decision.ts";
+import { decideReplay, listScopes, type KeyProblem, type SkipCause } from "./replay-decision.ts";
 import {
   readLostWriteCommands,
   replaceLostWriteCommands,
@@ -33,6 +39,9 @@ const MAX_BATCH_BYTES = 64 * 1024 * 1024;
 /** The number of keys whose digests one transaction may compute. Each can block the server for a few milliseconds. */
 const MAX_DIGESTS_PER_TRANSACTION = 100;
 const REPLAY_TIMEOUT_MS = 120_000;
+
+/** Replaces the recorded state of a key while a replay may be writing it. It equals no state. */
+const BEING_REPLAYED = "being replayed";
 
 const REPLAY_ACTION = "replaying lost writes";
 
@@ -116,12 +125,10 @@ async function previewReplay(
   return withNodeConnection(ctx, master, async (redis) => {
     const recordedStates = await readKeyDigests(ctx.runtime.store, entry);
     const currentStates = await fetchKeyStates(redis, Object.keys(recordedStates));
-    const isChanged = (key: string) => !isKeyUnchanged(recordedStates[key], currentStates.get(key));
+    const findProblem = (key: string) => compareKeyState(recordedStates[key], currentStates.get(key));
     const skippedScopes = new Set<string>();
     return replayOrSkipUnits(ctx, entry, redis, {
-      isChanged,
-      applyBatch: async (units) =>
-        recordSkips(units, decideReplay(units, skippedScopes, isChanged), skippedScopes),
+      applyBatch: async (units) => recordSkips(units, skippedScopes, findProblem),
       consumeSkipped: async (units) => finished(Readable.from(units).resume()),
     });
   });
@@ -131,40 +138,62 @@ async function previewReplay(
  * Replays, in order, the stored writes whose keys have not been modified since the failover. The other writes
  * remain stored.
  *
- * If the replay is interrupted, the next run sees the keys that were already replayed as modified and skips
- * them.
+ * Before each batch, its keys lose their recorded state, so that no later run repeats a write. Comparing the values is not
+ * enough: a queue that workers have drained looks as it did before the replay.
  */
 async function replayEntry(ctx: Context, master: NodeId, entry: LostWrites): Promise<LostWritesReplayResult> {
   const { store } = ctx.runtime;
+  const recordedStates = await readKeyDigests(store, entry);
+  const replaceStates = (keys: Iterable<string>, state: string | null) =>
+    saveKeyDigests(store, entry, {
+      ...recordedStates,
+      ...Object.fromEntries([...keys].map((key) => [key, state])),
+    });
   return withNodeConnection(ctx, master, async (redis) => {
-    const writer = new GuardedReplayWriter(redis, await readKeyDigests(store, entry));
-    return replayOrSkipUnits(ctx, entry, redis, {
-      isChanged: writer.isChanged,
-      applyBatch: async (units, isLast) =>
-        isLast ? writer.write(units, []) : writer.writeAndRecordStates(units),
+    const writer = new GuardedReplayWriter(redis, recordedStates);
+    const result = await replayOrSkipUnits(ctx, entry, redis, {
+      applyBatch: async (units, isLast) => {
+        await replaceStates([...writer.sentKeys, ...writer.listCandidateKeys(units)], BEING_REPLAYED);
+        try {
+          return await (isLast ? writer.write(units, []) : writer.writeAndRecordStates(units));
+        } catch (error) {
+          await replaceStates(writer.sentKeys, BEING_REPLAYED);
+          throw error;
+        }
+      },
       consumeSkipped: async (units) => replaceLostWriteCommands(store, entry, units),
     });
+    if (result.skipped > 0) await replaceStates(writer.sentKeys, null);
+    return result;
   });
 }
 
-type SkippedUnit = ReplayUnit & { cause: SkipCause };
+function compareKeyState(
+  recorded: string | null | undefined,
+  current: string | null | undefined,
+): KeyProblem | null {
+  if (recorded === BEING_REPLAYED) return "interrupted";
+  return isKeyUnchanged(recorded, current) ? null : "changed";
+}
 
-/** Returns the units that have a cause, and adds their scopes to `skippedScopes`. */
+type SkippedUnit = ReplayUnit & { cause: SkipCause; changedKeys: string[] };
+
+/** Returns the units to skip, and adds their scopes to `skippedScopes`. */
 function recordSkips(
   units: readonly ReplayUnit[],
-  causes: readonly (SkipCause | null)[],
   skippedScopes: Set<string>,
+  findProblem: (key: string) => KeyProblem | null,
 ): SkippedUnit[] {
+  const causes = decideReplay(units, skippedScopes, findProblem);
   return units.flatMap((unit, i) => {
     const cause = causes[i] ?? null;
     if (cause === null) return [];
     for (const scope of listScopes(unit)) skippedScopes.add(scope);
-    return [{ ...unit, cause }];
+    return [{ ...unit, cause, changedKeys: unit.keys.filter((key) => findProblem(key) === "changed") }];
   });
 }
 
 interface ReplayHandlers {
-  isChanged: (key: string) => boolean;
   /** Applies a batch, and returns the units that it has skipped, in order. */
   applyBatch: (units: readonly ReplayUnit[], isLast: boolean) => Promise<readonly SkippedUnit[]>;
   /**
@@ -178,7 +207,7 @@ async function replayOrSkipUnits(
   { runtime, topology }: Context,
   entry: LostWrites,
   redis: RedisConnection,
-  { isChanged, applyBatch, consumeSkipped }: ReplayHandlers,
+  { applyBatch, consumeSkipped }: ReplayHandlers,
 ): Promise<LostWritesReplayResult> {
   const counts = { replayed: 0, skipped: 0 };
   const causes: LostWritesReplayResult["causes"] = {};
@@ -192,7 +221,7 @@ async function replayOrSkipUnits(
     for (const unit of skipped) {
       causes[unit.cause] = (causes[unit.cause] ?? 0) + unit.commands.length;
       for (const name of unit.unsupported) unsupported.add(name);
-      if (unit.cause === "changed") for (const key of unit.keys.filter(isChanged)) changed.add(key);
+      if (unit.cause === "changed") for (const key of unit.changedKeys) changed.add(key);
     }
     [batch, batchBytes] = [[], 0];
     return skipped;
@@ -218,8 +247,9 @@ async function replayOrSkipUnits(
  * writer has changed.
  */
 class GuardedReplayWriter {
+  /** The keys of the transactions that the master has executed, or may have. */
+  readonly sentKeys = new Set<string>();
   private readonly states: Map<string, string | null>;
-  private readonly changed: Set<string>;
   private readonly skippedScopes = new Set<string>();
 
   constructor(
@@ -227,14 +257,15 @@ class GuardedReplayWriter {
     recordedStates: KeyDigests,
   ) {
     this.states = new Map(Object.entries(recordedStates));
-    this.changed = new Set(Object.keys(recordedStates).filter((key) => recordedStates[key] === null));
   }
 
-  readonly isChanged = (key: string): boolean => !this.states.has(key) || this.changed.has(key);
+  /** Judges a key by its last comparison. `write` compares it again. */
+  private readonly findProblem = (key: string): KeyProblem | null =>
+    compareKeyState(this.states.get(key), this.states.get(key));
 
   /** Returns the keys of the units that nothing excludes so far. */
-  private listCandidateKeys(units: readonly ReplayUnit[]): string[] {
-    const causes = decideReplay(units, this.skippedScopes, this.isChanged);
+  listCandidateKeys(units: readonly ReplayUnit[]): string[] {
+    const causes = decideReplay(units, this.skippedScopes, this.findProblem);
     return [...new Set(units.flatMap((unit, i) => (causes[i] === null ? unit.keys : [])))];
   }
 
@@ -276,8 +307,8 @@ class GuardedReplayWriter {
       });
     const currentStates = await fetchKeyStates(redis, keys);
     for (const key of keys)
-      if (!isKeyUnchanged(this.states.get(key), currentStates.get(key))) this.changed.add(key);
-    const causes = decideReplay(units, this.skippedScopes, this.isChanged);
+      if (!isKeyUnchanged(this.states.get(key), currentStates.get(key))) this.states.set(key, null);
+    const causes = decideReplay(units, this.skippedScopes, this.findProblem);
     const applicable = units.filter((_, i) => causes[i] === null);
     const commands = applicable
       .flatMap((unit) => unit.commands)
@@ -290,11 +321,16 @@ class GuardedReplayWriter {
     const readCommands = keysToRead
       .map(parseKeyId)
       .flatMap(({ db, key }) => [["SELECT", db] as const, buildKeyStateCommand(key)]);
+    const newKeys = [...written].filter((key) => !this.sentKeys.has(key));
+    for (const key of newKeys) this.sentKeys.add(key);
     const replies = await redis.callPipelined(
       [["MULTI"], ...commands, ...readCommands, ["EXEC"]],
       REPLAY_TIMEOUT_MS,
     );
     const execReply = replies.at(-1);
+    // The master has executed none of the commands.
+    if (execReply === null || (execReply instanceof RedisError && execReply.reply === "EXECABORT"))
+      for (const key of newKeys) this.sentKeys.delete(key);
     if (execReply === null) return this.write(units, keysToRecord); // a client wrote to a watched key; compare again
     const stateReplies: unknown[] = Array.isArray(execReply) ? execReply.splice(commands.length) : [];
     const failed = Array.isArray(execReply) ? execReply.find((each) => each instanceof Error) : execReply;
@@ -303,10 +339,11 @@ class GuardedReplayWriter {
         cause: failed,
         next: advise`run ${vedette`lost-writes`} to list the saved writes`,
       });
+    const skipped = recordSkips(units, this.skippedScopes, this.findProblem);
     for (const key of written) this.states.set(key, null);
     for (const [i, key] of keysToRead.entries())
       this.states.set(key, parseKeyStateReply(stateReplies[2 * i + 1]));
-    return recordSkips(units, causes, this.skippedScopes);
+    return skipped;
   }
 }
 

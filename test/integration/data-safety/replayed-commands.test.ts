@@ -99,6 +99,25 @@ describe("stored commands", () => {
     expect(await call("EXISTS", "order:1")).toBe(0);
   });
 
+  it("lost-writes --apply continues after an interruption, and repeats no write whose key is back in its old state", async () => {
+    const fillers = Array.from({ length: 4_999 }, () => "INCR counter");
+    await plantLostWrites(toAof("RPUSH queue job", ...fillers, "SET later 1"), [
+      "0:queue",
+      "0:counter",
+      "0:later",
+    ]);
+    // The second batch fails, before the replay has removed the first one from the saved writes.
+    const user = String(await call("ACL", "WHOAMI"));
+    await call("ACL", "SETUSER", user, "-set");
+    const interrupted = await run("lost-writes", "--apply", "--yes");
+    await call("ACL", "SETUSER", user, "+set");
+    expect([interrupted.code, await call("LPOP", "queue")]).toEqual([1, "job"]);
+    const { out } = await run("lost-writes", "--apply", "--yes");
+    expect(await call("LLEN", "queue")).toBe(0);
+    expect(await call("MGET", "counter", "later")).toEqual(["4999", "1"]);
+    expect(out).toContain("an interrupted replay may already have written: 5000");
+  });
+
   it("lost-writes --export writes only data commands and reports the commands that it skipped", async () => {
     const aof = toAof(
       "SET a 1",
