@@ -109,6 +109,7 @@ export const BACKUP_COMMANDS = defineCommandGroup("Data", [
         "--keys <pattern>",
         "copy the missing keys that match this glob-style pattern into the running cluster",
       ],
+      ["--db <numbers>", "with --keys, copy only from these databases, separated by commas"],
       ["--overwrite", "with --keys, also replace the keys that have another value or TTL"],
       ["--commit", "delete the old data, which a full restore keeps; a rollback is then no longer possible"],
       ["--rollback", "undo the restore and return to the old data"],

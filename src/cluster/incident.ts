@@ -38,6 +38,8 @@ export const Incident = z.object({
   /** For a mass deletion, the last backup that has the keys, and the last time at which the master had them. */
   backup: z.object({ id: identifier(), location: text() }).optional(),
   intactAt: timestamp().optional(),
+  /** For a mass deletion, the databases to restore. Absent if it affected all. */
+  databases: z.array(z.int().min(0)).min(1).optional(),
   acknowledgment: z.object({ by: text(), at: timestamp(), reason: text() }).optional(),
 });
 
@@ -133,14 +135,15 @@ function adviseOnIncident(topology: Topology, incident: Incident): Advice {
   return advise`compare the last writes before that time with your application's records; ${vedette`backup list`} shows any safety copies`;
 }
 
-function adviseOnDeletion(topology: Topology, { backup, intactAt }: Incident): Advice {
+function adviseOnDeletion(topology: Topology, { backup, intactAt, databases }: Incident): Advice {
   const { s3, pointInTime } = topology.backup;
   const defaultLocation = s3 === null ? getBackupDir(topology) : formatS3Url(s3);
   const store =
     backup === undefined || backup.location === defaultLocation ? [] : ["--store", backup.location];
-  const fromBackup = vedette`restore ${backup?.id ?? "latest"} ${store} --keys ${"*"}`;
+  const keys = ["--keys", "*", ...(databases === undefined ? [] : ["--db", databases.join(",")])];
+  const fromBackup = vedette`restore ${backup?.id ?? "latest"} ${store} ${keys}`;
   if (!pointInTime || intactAt === undefined) return advise`run ${fromBackup} to copy the missing keys back`;
   // A restore includes the whole second that it names, and the deletion may have come later in the second of `intactAt`.
   const time = `${new Date(intactAt - 1000).toISOString().slice(0, 19)}Z`;
-  return advise`run ${vedette`backup archive`}, and then ${vedette`restore --to-time ${time} --keys ${"*"}`} to copy the missing keys back; that time can be a few seconds early (see docs/runbooks/restore.md); if they were deleted gradually, choose an earlier time, or run ${fromBackup}`;
+  return advise`run ${vedette`backup archive`}, and then ${vedette`restore --to-time ${time} ${keys}`} to copy the missing keys back; that time can be a few seconds early (see docs/runbooks/restore.md); if they were deleted gradually, choose an earlier time, or run ${fromBackup}`;
 }

@@ -40,6 +40,7 @@ export const FLAGS = [
   "--client <name>",
   "-c, --clients <count>",
   "-d, --data-size <bytes>",
+  "--db <numbers>",
   "--delete",
   "--events",
   "--export <file>",

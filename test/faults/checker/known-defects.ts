@@ -40,12 +40,6 @@ export const KNOWN_DEFECTS = {
     rule: "duplicate-incident",
     detail: /^1 events have 2 incidents: (?=.*lost-writes \S+-copy-)(?=.*possible-loss \S+-epoch-)/,
   },
-  "unfiltered-key-restore": {
-    input:
-      "users log out after a backup, another database is flushed, and the advice restores every missing key",
-    rule: "revived-key",
-    detail: /^after `restore .*--keys \*`/,
-  },
 } as const satisfies Record<string, KnownDefect>;
 
 export type KnownDefectName = keyof typeof KNOWN_DEFECTS;

@@ -197,6 +197,28 @@ it("copies the missing keys of every type with their TTLs and databases, and cha
   expect((await run("history")).out).toContain("0 created, 1 overwritten");
 });
 
+it("counts the keys to copy by database and prefix, copies only from the databases of --db, and refuses an unknown one", async () => {
+  await fill("session:", 100);
+  await redis.call("SELECT", 1);
+  await fill("page:", 20);
+  const id = await backUp();
+  await redis.call("FLUSHALL");
+  expect((await run("restore", id, "--keys", "*", "--dry-run")).out).toContain(
+    "  100 db0 session:*\n   20 db1 page:*\n",
+  );
+  expect(await run("restore", id, "--keys", "*", "--db", "1,7", "--yes")).toMatchObject({
+    code: 2,
+    err: expect.stringMatching(/no keys in database 7.*0 \(100 keys\), 1 \(20 keys\)/s),
+  });
+  for (const args of [
+    ["--db", "1"],
+    ["--keys", "*", "--db", "db1"],
+  ])
+    expect((await run("restore", id, ...args, "--yes")).code).toBe(2);
+  expect(await restoreKeys(id, "--keys", "*", "--db", "1")).toMatchObject({ code: 0, created: 20 });
+  expect(await redis.call("INFO", "keyspace")).toMatch(/^# Keyspace\s+db1:keys=20,\S+\s*$/);
+});
+
 it("counts a value as equal in any encoding, and as different if only its TTL or consumer group differs", async () => {
   const members = Array.from({ length: 1_000 }, (_, i) => `member-${i}`);
   const write = async (order: string[]) => {

@@ -67,21 +67,19 @@ it("replays no status of a lost job whose creation it skips", async () => {
 });
 
 it("brings back a database that was flushed by mistake, but no session that was logged out", async () => {
-  await expectTrialToPass(
-    {
-      workload: { fillBytes: 1024 * 1024, bytesPerSecond: 0 },
-      async act(stage, master) {
-        const { clients } = stage.checker;
-        await runCommand(stage, "backup");
-        await clients.send(master, [
-          { kind: "log-out", first: 1_000, count: 100 },
-          { kind: "flush-cache", isMistake: true },
-        ]);
-      },
-      expectValues(values) {
-        expect([...values.keys()].filter((key) => getKeyPrefix(key) === "page").length).toBeGreaterThan(100);
-      },
+  await expectTrialToPass({
+    workload: { fillBytes: 1024 * 1024, bytesPerSecond: 0 },
+    async act(stage, master) {
+      const { clients } = stage.checker;
+      await runCommand(stage, "backup");
+      await clients.send(master, [
+        { kind: "log-out", first: 1_000, count: 100 },
+        { kind: "flush-cache", isMistake: true },
+      ]);
     },
-    "unfiltered-key-restore",
-  );
+    expectValues(values) {
+      expect([...values.keys()].filter((key) => getKeyPrefix(key) === "page").length).toBeGreaterThan(100);
+      expect(values.has("session:1000")).toBe(false);
+    },
+  });
 });

@@ -91,5 +91,6 @@ export function toDeletionIncident(
     message: `most keys in ${names} were deleted: the count fell to ${actual}, and backup ${backup.id} has ${expected} that should still exist`,
     amount: `${pluralize(expected - actual, "key")} in ${names}`,
     backup,
+    databases: databases.map((db) => Number(db.slice(2))),
   };
 }

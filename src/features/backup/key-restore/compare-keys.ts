@@ -1,5 +1,6 @@
-import { createRefusalError } from "../../../base/errors.ts";
+import { createRefusalError, UsageError } from "../../../base/errors.ts";
 import { advise, APPLY_CONFIG, CONFIG_FILE, setting } from "../../../base/remedy.ts";
+import { pluralize } from "../../../base/units.ts";
 import type { RedisCommand, RedisConnection } from "../../../redis/connection.ts";
 import { RedisError } from "../../../redis/redis-error.ts";
 import { sumKeyCounts } from "../backup-manifest.ts";
@@ -16,6 +17,7 @@ import {
   sendBatchOrThrow,
   type StoredKey,
 } from "./key-batches.ts";
+import { PrefixCounter, type PrefixCount } from "./key-prefixes.ts";
 import type { KeySource } from "./key-source.ts";
 import { getUsableBytes } from "./memory-policy.ts";
 
@@ -28,6 +30,8 @@ export const KEY_STATES = ["missing", "different", "equal", "unknown"] as const 
 export interface KeyComparison extends Record<KeyState, number> {
   /** The counts of each database that has matching keys, by names such as `db0`. */
   databases: Record<string, Record<KeyState, number>>;
+  /** The keys to copy, by database and prefix. */
+  prefixes: PrefixCount[];
   /** The first keys of each state except `equal`. */
   examples: { db: number; key: string; state: KeyState }[];
   /** The memory of the keys to copy, and of the largest one, in bytes. */
@@ -40,6 +44,8 @@ export interface KeyComparison extends Record<KeyState, number> {
 export interface KeySelection {
   /** A glob-style pattern, as in `SCAN MATCH`. */
   pattern: string;
+  /** The databases to copy from. By default, all. */
+  onlyDatabases?: readonly number[] | undefined;
   /** Whether keys that are `different` or `unknown` are copied too. */
   overwrite: boolean;
 }
@@ -67,8 +73,10 @@ const MIN_READ_BYTES = 64 * 1024;
 
 /** Compares the source's matching keys with the master, and lists those to copy in the scratch server. Only reads from the master. */
 export async function compareKeys(job: KeyJob, master: RedisConnection): Promise<KeyComparison> {
-  const { scratch, counts } = job.source;
-  const comparison: KeyComparison = {
+  const { scratch } = job.source;
+  const sizes = selectDatabases(job);
+  const prefixes = new PrefixCounter();
+  const comparison: Omit<KeyComparison, "prefixes"> = {
     ...createEmptyCounts(),
     databases: {},
     examples: [],
@@ -77,19 +85,36 @@ export async function compareKeys(job: KeyJob, master: RedisConnection): Promise
     expiredInSource: job.source.expired,
   };
   let done = 0;
-  for (const [name, size] of Object.entries(counts.keys)) {
+  for (const [name, size] of Object.entries(sizes)) {
     const db = Number(name.slice(2));
     await scratch.call("SELECT", db);
-    const onScan = (scanned: number) =>
-      job.onProgress(done + Math.min(scanned, size), sumKeyCounts(counts.keys));
+    const onScan = (scanned: number) => job.onProgress(done + Math.min(scanned, size), sumKeyCounts(sizes));
     for await (const names of scanMatchingKeys(job, onScan)) {
       await selectMasterDatabase(job, master, db);
       const keys = await describeSourceKeys(scratch, names);
-      await recordStates(job, comparison, db, await compareBatch(job.source, master, db, keys));
+      await recordStates(job, comparison, prefixes, db, await compareBatch(job.source, master, db, keys));
     }
     done += size;
   }
-  return comparison;
+  return { ...comparison, prefixes: prefixes.list() };
+}
+
+/** Returns the key counts of the selected databases. Throws if the source has no keys in one of them. */
+function selectDatabases({ source, onlyDatabases, action }: KeyJob): Record<string, number> {
+  const { keys } = source.counts;
+  if (onlyDatabases === undefined) return keys;
+  const unknown = onlyDatabases.find((db) => keys[`db${db}`] === undefined);
+  if (unknown === undefined)
+    return Object.fromEntries(
+      Object.entries(keys).filter(([db]) => onlyDatabases.includes(Number(db.slice(2)))),
+    );
+  const known = Object.entries(keys).map(([db, count]) => `${db.slice(2)} (${pluralize(count, "key")})`);
+  throw new UsageError(`${action}: the source has no keys in database ${unknown}`, {
+    next:
+      known.length === 0
+        ? "the source is empty; choose another one"
+        : `pass --db with one or more of its databases: ${known.join(", ")}`,
+  });
 }
 
 function createEmptyCounts(): Record<KeyState, number> {
@@ -121,7 +146,7 @@ async function selectMasterDatabase({ action }: KeyJob, master: RedisConnection,
     if (!(error instanceof RedisError && error.reply === "ERR")) throw error;
     throw createRefusalError(
       `${action}: matching keys are in database ${db}, which the master does not have (${error.message})`,
-      advise`set ${setting("redis.config.databases")} to at least ${db + 1} in ${CONFIG_FILE} and run ${APPLY_CONFIG}, or use a pattern that excludes those keys`,
+      advise`set ${setting("redis.config.databases")} to at least ${db + 1} in ${CONFIG_FILE} and run ${APPLY_CONFIG}, or exclude that database with --db`,
     );
   });
 }
@@ -160,7 +185,8 @@ async function compareBatch(
 
 async function recordStates(
   { source: { scratch, workDb }, overwrite }: KeyJob,
-  comparison: KeyComparison,
+  comparison: Omit<KeyComparison, "prefixes">,
+  prefixes: PrefixCounter,
   db: number,
   states: ReadonlyMap<StoredKey, KeyState>,
 ): Promise<void> {
@@ -172,6 +198,7 @@ async function recordStates(
     if (comparison[state] <= EXAMPLES_PER_STATE)
       comparison.examples.push({ db, key: formatKeyName(name), state });
     if (state !== "missing" && !overwrite) continue;
+    prefixes.add(db, name);
     comparison.bytes += memoryBytes;
     comparison.largestKeyBytes = Math.max(comparison.largestKeyBytes, memoryBytes);
     lists[state === "missing" ? "create" : "replace"].push(name);

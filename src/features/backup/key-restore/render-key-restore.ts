@@ -6,6 +6,7 @@ import type { Colors } from "../../../terminal/colors.ts";
 import { KEY_STATES, type KeyState } from "./compare-keys.ts";
 import type { KeyCopyOutcome } from "./copy-keys.ts";
 import { MAX_KEY_BYTES } from "./key-batches.ts";
+import { renderPrefixCounts } from "./key-prefixes.ts";
 import { countKeysToCopy, type KeyRestorePlan, type KeyRestoreResult } from "./restore-keys.ts";
 
 /** From this size (bytes), clients notice how long the master takes to restore one key. */
@@ -48,7 +49,11 @@ export function renderKeyRestorePlan(plan: KeyRestorePlan, colors: Colors): stri
     ...listWarnings(plan).map((warning) => colors.yellow(warning)),
     ...(countKeysToCopy(plan) === 0
       ? []
-      : [`The keys to copy take ${formatBytes(plan.bytes)}. The cluster keeps running.`]),
+      : [
+          "The keys to copy, including any that clients have deleted on purpose:",
+          ...renderPrefixCounts(plan.prefixes, "  "),
+          `They take ${formatBytes(plan.bytes)}. The cluster keeps running.`,
+        ]),
     "",
   ].join("\n");
 }

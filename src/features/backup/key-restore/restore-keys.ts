@@ -125,6 +125,7 @@ async function planKeyRestore(ctx: Context, request: KeyRestoreRequest): Promise
         source: source.name,
         warnings: source.warnings,
         pattern,
+        onlyDatabases: request.onlyDatabases,
         overwrite,
         master,
         ...comparison,
@@ -159,7 +160,8 @@ async function copyPlannedKeys(
   );
   onProgress(0, 0);
   const outcome = { ...copied, stopped: (await detectFailover(ctx, master)) ?? copied.stopped };
-  const cause = `restore --keys ${plan.pattern} from ${plan.source}: ${outcome.created} created, ${outcome.overwritten} overwritten`;
+  const filter = plan.onlyDatabases === undefined ? "" : ` --db ${plan.onlyDatabases.join(",")}`;
+  const cause = `restore --keys ${plan.pattern}${filter} from ${plan.source}: ${outcome.created} created, ${outcome.overwritten} overwritten`;
   const ok = outcome.stopped === null && outcome.failed === 0;
   await appendHistory(ctx, { kind: "operation", ok, cause, by: "vedette restore" });
   return outcome;

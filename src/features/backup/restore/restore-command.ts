@@ -142,20 +142,25 @@ const resultPresenter = {
 };
 
 function assertSingleMode(options: CliOptions): void {
-  const { keys, commit, rollback, resume, inspect, node, ignoreCapacity, overwrite } = options;
+  const { keys, commit, rollback, resume, inspect, node, ignoreCapacity, overwrite, db } = options;
   const fullRestoreOptions = keys === undefined ? {} : { node, "ignore-capacity": ignoreCapacity };
   const modes = Object.entries({ keys, commit, rollback, resume, inspect, ...fullRestoreOptions }).filter(
     ([, value]) => value !== undefined,
   );
   if (modes.length > 1)
     throw new UsageError(`restoring: ${modes.map(([name]) => `--${name}`).join(" and ")} cannot be combined`);
-  if (keys === "" || (keys === undefined && overwrite === true))
-    throw new UsageError(
-      `restoring: ${keys === "" ? "the pattern of --keys is empty" : "--overwrite requires --keys"}`,
-      {
-        next: "pass a pattern in quotes, such as --keys 'user:*'",
-      },
-    );
+  const next = "pass a pattern in quotes, such as --keys 'user:*'";
+  if (keys === "") throw new UsageError("restoring: the pattern of --keys is empty", { next });
+  const [keyOption] = Object.entries({ overwrite, db }).find(([, value]) => value !== undefined) ?? [];
+  if (keys === undefined && keyOption !== undefined)
+    throw new UsageError(`restoring: --${keyOption} requires --keys`, { next });
+}
+
+function parseDatabases({ db }: CliOptions): number[] | undefined {
+  if (db === undefined || /^\d+(,\d+)*$/.test(db)) return db?.split(",").map(Number);
+  throw new UsageError(`reading --db ${db}: the value must be database numbers, separated by commas`, {
+    next: "use a value such as --db 1 or --db 0,2",
+  });
 }
 
 /** Implements `restore --keys`. Returns 1 if a selected key could not be copied. */
@@ -163,6 +168,7 @@ async function restoreKeys(invocation: Invocation, ctx: Context, pattern: string
   const { io, args, options } = invocation;
   const sourceName = resolveSourceName(args[0], options);
   const action = `restoring keys from ${sourceName}`;
+  const onlyDatabases = parseDatabases(options);
   // Check now, because loading the backup may take an hour.
   if (options.dryRun !== true) await assertHostsAvailable(ctx, action, []);
   requireKeyRestoreMaster(ctx, await observeCluster(ctx), action);
@@ -180,7 +186,7 @@ async function restoreKeys(invocation: Invocation, ctx: Context, pattern: string
         invocation,
         ctx,
         restoreKeysOperation,
-        { source, pattern, overwrite, action, signal, onProgress },
+        { source, pattern, onlyDatabases, overwrite, action, signal, onProgress },
         {
           plan: renderKeyRestorePlan,
           result: renderKeyRestoreResult,
