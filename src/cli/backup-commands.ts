@@ -110,6 +110,7 @@ export const BACKUP_COMMANDS = defineCommandGroup("Data", [
         "copy the missing keys that match this glob-style pattern into the running cluster",
       ],
       ["--db <numbers>", "with --keys, copy only from these databases, separated by commas"],
+      ["--lost-writes <id>", "with --keys, copy only the keys of this failover's saved writes"],
       ["--overwrite", "with --keys, also replace the keys that have another value or TTL"],
       ["--commit", "delete the old data, which a full restore keeps; a rollback is then no longer possible"],
       ["--rollback", "undo the restore and return to the old data"],
@@ -136,6 +137,10 @@ export const BACKUP_COMMANDS = defineCommandGroup("Data", [
       JSON_OPTION,
     ],
     runs: RESTORE_ROUTES,
-    load: async () => (await import("../features/backup/restore/restore-command.ts")).runRestoreCommand,
+    load: async () => {
+      const { runRestoreCommand } = await import("../features/backup/restore/restore-command.ts");
+      const { readLostKeys } = await import("../features/lost-writes/lost-keys.ts");
+      return (invocation) => runRestoreCommand(invocation, readLostKeys);
+    },
   },
 ]);

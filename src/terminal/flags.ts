@@ -58,6 +58,7 @@ export const FLAGS = [
   "--keep-expired",
   "--keys <pattern>",
   "--list",
+  "--lost-writes <id>",
   "--new-password",
   "--no-keep",
   "--no-supervisor",

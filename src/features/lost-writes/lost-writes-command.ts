@@ -25,6 +25,7 @@ import { printJson, type Io } from "../../terminal/io.ts";
 import { openContext, openPasswordOptionalContext } from "../../terminal/open-context.ts";
 import { runOperationInCli } from "../../terminal/run-operation.ts";
 import { renderTable } from "../../terminal/table.ts";
+import { renderPrefixCounts } from "../backup/key-restore/key-prefixes.ts";
 import { collectLostWrites } from "./collect-lost-writes.ts";
 import { describeFailover, describeLostWrites } from "./describe-losses.ts";
 import { parseKeyId } from "./key-states.ts";
@@ -105,10 +106,8 @@ async function runSelectedAction(
       { entries },
       {
         plan: ({ previews }) => renderLostWritesReplayReport(previews, false),
-        result: ({ results }) =>
-          countReplayedWrites(results) === 0
-            ? "no writes were replayed"
-            : `${renderLostWritesReplayReport(results, true)}\n${formatAdvice(advise`to end the alert, run ${vedette`acknowledge ${results.map(([{ id }]) => id)} --reason TEXT`}`)}`,
+        result: ({ results }) => renderReplayOutcome(results),
+        hasFailed: ({ results }) => results.some(([, { skipped }]) => skipped > 0),
       },
     );
   if (options.export !== undefined) {
@@ -349,6 +348,11 @@ function renderLostWritesReplayReport(
           `  commands that are never replayed (their entire transaction is skipped): ${formatCommandNames(unsupported)}`,
         ]
       : []),
+    ...(causes.untracked === undefined
+      ? []
+      : [
+          "  it is unknown which keys were modified since the failover: the master has written more than its replication backlog holds (repl-backlog-size)",
+        ]),
     ...(causes.interrupted === undefined
       ? []
       : [`  writes to keys that an interrupted replay may already have written: ${causes.interrupted}`]),
@@ -357,6 +361,29 @@ function renderLostWritesReplayReport(
       : [`  writes that follow a skipped write to one of their keys: ${causes.dependent}`]),
   ]);
   return lines.join("\n");
+}
+
+/** Renders what a replay has brought back, what it has not, and what to do about the rest. */
+function renderReplayOutcome(results: readonly (readonly [LostWrites, LostWritesReplayResult])[]): string {
+  const headline =
+    countReplayedWrites(results) === 0
+      ? "no writes were replayed"
+      : renderLostWritesReplayReport(results, true);
+  if (results.length === 0) return headline;
+  const rest = results.flatMap(([{ id, incompleteReason }, { skipped, prefixes, nextSteps }]) => [
+    ...(skipped === 0
+      ? []
+      : [
+          `not recovered: ${pluralize(skipped, "write")} of ${id}${prefixes.length === 0 ? "" : ", to these keys:"}`,
+          ...renderPrefixCounts(prefixes, "    "),
+          ...nextSteps.map((step) => `  ${formatAdvice(step)}`),
+        ]),
+    ...(incompleteReason === null
+      ? []
+      : [`${id} may have lost more writes than were saved: ${incompleteReason}`]),
+  ]);
+  const acknowledge = vedette`acknowledge ${results.map(([{ id }]) => id)} --reason TEXT`;
+  return [headline, ...rest, formatAdvice(advise`to end the alert, run ${acknowledge}`)].join("\n");
 }
 
 /** Formats command names from a lost-writes file, which can contain terminal control characters. */

@@ -1,8 +1,12 @@
 /** Why a replay skips a write or a transaction. */
 export type SkipCause = KeyProblem | "dependent" | "unsupported";
 
-/** Why a key may not be as a lost write found it: a client may have written it, or a replay that did not finish. */
-export type KeyProblem = "changed" | "interrupted";
+/**
+ * Why a key may not be as a lost write found it: a replay that did not finish may have written it, no backlog showed which
+ * keys the new master has written, or a client may have written it.
+ */
+const KEY_PROBLEMS = ["interrupted", "untracked", "changed"] as const;
+export type KeyProblem = (typeof KEY_PROBLEMS)[number];
 
 /** What the decision needs to know about a write or a transaction. Keys are IDs of the form `DB:KEY`. */
 export interface ReplayCandidate {
@@ -20,6 +24,11 @@ export const ALL_KEYS = "*";
 /** Returns the keys and databases whose later writes depend on this one. */
 export function listScopes({ keys, unsupportedScopes }: ReplayCandidate): string[] {
   return [...keys, ...unsupportedScopes];
+}
+
+/** Returns the keys that a write or a transaction names. */
+export function listKeys(unit: ReplayCandidate): string[] {
+  return listScopes(unit).filter((scope) => scope.includes(":"));
 }
 
 /**
@@ -40,8 +49,8 @@ export function decideReplay(
   const findCause = ({ keys, unsupported }: ReplayCandidate): SkipCause | null => {
     if (unsupported.length > 0) return "unsupported";
     const problems = keys.map(findProblem);
-    if (problems.includes("interrupted")) return "interrupted";
-    if (problems.includes("changed")) return "changed";
+    const problem = KEY_PROBLEMS.find((each) => problems.includes(each));
+    if (problem !== undefined) return problem;
     const isDependent = keys.some((key) => [key, key.slice(0, key.indexOf(":")), ALL_KEYS].some(isSkipped));
     return isDependent ? "dependent" : null;
   };

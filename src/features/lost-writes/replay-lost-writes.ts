@@ -1,8 +1,8 @@
 import { Readable } from "node:stream";
 import { finished } from "node:stream/promises";
 import { VedetteError } from "../../base/errors.ts";
-import { advise, vedette } from "../../base/remedy.ts";
-import type { RedisArgument, RedisConnection } from "../../redis/connection.ts";
+import { advise, joinAdvice, toSuggestedAction, vedette, type Remedy } from "../../base/remedy.ts";
+import { queryInfo, type RedisArgument, type RedisConnection } from "../../redis/connection.ts";
 import { RedisError } from "../../redis/redis-error.ts";
 import { readRedisCommandTable } from "../../redis/command-table.ts";
 import {
@@ -11,6 +11,8 @@ import {
   type KeyDigests,
   type LostWrites,
 } from "../../state/lost-writes-store.ts";
+import { readFailoverLog } from "../../state/failover-log.ts";
+import { PrefixCounter, type PrefixCount } from "../backup/key-restore/key-prefixes.ts";
 import type { NodeId } from "../../config/topology.ts";
 import { withLease, withNodeConnection, appendHistory, type Context } from "../../engine/context.ts";
 import { requireMaster } from "../../engine/observe-cluster.ts";
@@ -22,7 +24,7 @@ import {
   parseKeyId,
   fetchKeyStates,
 } from "./key-states.ts";
-import { decideReplay, listScopes, type KeyProblem, type SkipCause } from "./replay-decision.ts";
+import { decideReplay, listKeys, listScopes, type KeyProblem, type SkipCause } from "./replay-decision.ts";
 import {
   readLostWriteCommands,
   replaceLostWriteCommands,
@@ -43,6 +45,9 @@ const REPLAY_TIMEOUT_MS = 120_000;
 /** Replaces the recorded state of a key while a replay may be writing it. It equals no state. */
 const BEING_REPLAYED = "being replayed";
 
+/** Replaces the unknown state of every key if no backlog showed the new master's writes. */
+const UNTRACKED = "untracked";
+
 const REPLAY_ACTION = "replaying lost writes";
 
 export interface LostWritesReplayResult {
@@ -56,6 +61,10 @@ export interface LostWritesReplayResult {
   changedKeys: string[];
   /** The names of commands that are never applied, such as FLUSHALL. */
   unsupported: string[];
+  /** The keys of the skipped writes, by database and prefix. */
+  prefixes: PrefixCount[];
+  /** How to recover the skipped writes. */
+  nextSteps: Remedy[];
 }
 
 type EntryReplayResult = readonly [LostWrites, LostWritesReplayResult];
@@ -89,11 +98,14 @@ export const replayLostWritesOperation: Operation<
     });
   },
   toJson: ({ results }) => ({
-    applied: results.map(([{ id }, { replayed, skipped, changedKeys }]) => ({
+    applied: results.map(([{ id }, { replayed, skipped, causes, changedKeys, prefixes, nextSteps }]) => ({
       id,
       replayed,
       skipped,
+      causes,
       changedKeys,
+      prefixes,
+      ...toSuggestedAction(joinAdvice(nextSteps, "; ")),
     })),
   }),
 };
@@ -123,7 +135,7 @@ async function previewReplay(
   entry: LostWrites,
 ): Promise<LostWritesReplayResult> {
   return withNodeConnection(ctx, master, async (redis) => {
-    const recordedStates = await readKeyDigests(ctx.runtime.store, entry);
+    const recordedStates = await readRecordedStates(ctx, redis, entry);
     const currentStates = await fetchKeyStates(redis, Object.keys(recordedStates));
     const findProblem = (key: string) => compareKeyState(recordedStates[key], currentStates.get(key));
     const skippedScopes = new Set<string>();
@@ -143,13 +155,13 @@ async function previewReplay(
  */
 async function replayEntry(ctx: Context, master: NodeId, entry: LostWrites): Promise<LostWritesReplayResult> {
   const { store } = ctx.runtime;
-  const recordedStates = await readKeyDigests(store, entry);
-  const replaceStates = (keys: Iterable<string>, state: string | null) =>
-    saveKeyDigests(store, entry, {
-      ...recordedStates,
-      ...Object.fromEntries([...keys].map((key) => [key, state])),
-    });
   return withNodeConnection(ctx, master, async (redis) => {
+    const recordedStates = await readRecordedStates(ctx, redis, entry);
+    const replaceStates = (keys: Iterable<string>, state: string | null) =>
+      saveKeyDigests(store, entry, {
+        ...recordedStates,
+        ...Object.fromEntries([...keys].map((key) => [key, state])),
+      });
     const writer = new GuardedReplayWriter(redis, recordedStates);
     const result = await replayOrSkipUnits(ctx, entry, redis, {
       applyBatch: async (units, isLast) => {
@@ -168,11 +180,30 @@ async function replayEntry(ctx: Context, master: NodeId, entry: LostWrites): Pro
   });
 }
 
+/**
+ * Returns the states that were recorded with the writes. A record does not say why a state is unknown. If all are, and the
+ * master's backlog starts after the failover, the collection has probably found it so too.
+ */
+async function readRecordedStates(
+  { runtime: { store } }: Context,
+  master: RedisConnection,
+  entry: LostWrites,
+): Promise<KeyDigests> {
+  const states = await readKeyDigests(store, entry);
+  if (entry.replayed || Object.values(states).some((state) => state !== null)) return states;
+  const offset = (await readFailoverLog(store)).find(({ id }) => id === entry.id)?.divergence?.offset;
+  const replication = (await queryInfo(master, "replication")).get("replication");
+  const isOverrun =
+    offset !== undefined && Number(replication?.get("repl_backlog_first_byte_offset")) > offset + 1;
+  return isOverrun ? Object.fromEntries(Object.keys(states).map((key) => [key, UNTRACKED])) : states;
+}
+
 function compareKeyState(
   recorded: string | null | undefined,
   current: string | null | undefined,
 ): KeyProblem | null {
   if (recorded === BEING_REPLAYED) return "interrupted";
+  if (recorded === UNTRACKED) return "untracked";
   return isKeyUnchanged(recorded, current) ? null : "changed";
 }
 
@@ -211,7 +242,7 @@ async function replayOrSkipUnits(
 ): Promise<LostWritesReplayResult> {
   const counts = { replayed: 0, skipped: 0 };
   const causes: LostWritesReplayResult["causes"] = {};
-  const [changed, unsupported] = [new Set<string>(), new Set<string>()];
+  const [changed, unsupported, skippedKeys] = [new Set<string>(), new Set<string>(), new Set<string>()];
   let batch: ReplayUnit[] = [];
   let batchBytes = 0;
   const flush = async (isLast: boolean) => {
@@ -220,6 +251,7 @@ async function replayOrSkipUnits(
     counts.skipped += countCommands(skipped);
     for (const unit of skipped) {
       causes[unit.cause] = (causes[unit.cause] ?? 0) + unit.commands.length;
+      for (const key of listKeys(unit)) skippedKeys.add(key);
       for (const name of unit.unsupported) unsupported.add(name);
       if (unit.cause === "changed") for (const key of unit.changedKeys) changed.add(key);
     }
@@ -239,7 +271,29 @@ async function replayOrSkipUnits(
     if (batch.length > 0) yield* await flush(true);
   }
   await consumeSkipped(yieldSkippedUnits());
-  return { ...counts, causes, changedKeys: [...changed], unsupported: [...unsupported] };
+  const prefixes = new PrefixCounter();
+  for (const { db, key } of [...skippedKeys].map(parseKeyId)) prefixes.add(db, key);
+  const failover = (await readFailoverLog(runtime.store)).find(({ id }) => id === entry.id);
+  return {
+    ...counts,
+    causes,
+    changedKeys: [...changed],
+    unsupported: [...unsupported],
+    prefixes: prefixes.list(),
+    nextSteps: counts.skipped === 0 ? [] : adviseOnSkippedWrites(entry.id, failover?.safetyCopy ?? null),
+  };
+}
+
+function adviseOnSkippedWrites(id: string, safetyCopy: string | null): Remedy[] {
+  const options = ["--keys", "*", "--lost-writes", id];
+  const restore =
+    safetyCopy === null
+      ? advise`${vedette`restore COPY ${options}`} with the old master's safety copy, if ${vedette`backup list`} shows one`
+      : vedette`restore ${safetyCopy} ${options}`;
+  return [
+    advise`to copy those of their keys that the cluster lacks, run ${restore}; this changes no existing key, so it adds no job to a queue`,
+    advise`to repeat the writes from your application, read them with ${vedette`lost-writes ${id} --json --values`}; docs/guides/disaster-recovery.md has an example for jobs`,
+  ];
 }
 
 /**

@@ -239,7 +239,8 @@ export class Checker {
     const outputs: string[] = [];
     for (const args of [...preparations, preview, apply]) {
       const { code, out, err } = await this.operator.run(args);
-      if (code !== 0)
+      // A replay skips writes by design, and must then say so.
+      if (code !== (args.includes("--apply") && /^not recovered: /m.test(out) ? 1 : 0))
         return [
           { rule: "recovery", detail: `the advised command \`${args.join(" ")}\` failed: ${err}${out}` },
         ];

@@ -1,5 +1,6 @@
 import { createContext } from "../../../src/engine/context.ts";
 import { readSecrets } from "../../../src/runtimes/control-plane/secrets/cluster-secrets.ts";
+import type { ClusterStore } from "../../../src/state/cluster-store.ts";
 import { LiveCluster } from "../../support/live-cluster.ts";
 import type { Credentials } from "../../workload/cluster-access.ts";
 import { killProcesses, ProcessCluster } from "./process-cluster.ts";
@@ -16,6 +17,10 @@ export class LocalCluster extends ProcessCluster {
       .replace("redis: {", "$& port: BASE, replicas: 2,")
       .replace("sentinel: {", "$& port: SENTINELS,");
     return new LocalCluster(await LiveCluster.create(withPorts));
+  }
+
+  get store(): ClusterStore {
+    return this.live.runtime.store;
   }
 
   async start(): Promise<void> {

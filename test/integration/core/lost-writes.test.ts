@@ -134,6 +134,7 @@ describe("lost writes with the AOF enabled", () => {
     await getCluster().writeReplicated("shared", "3");
     expect((await run("lost-writes", "--apply")).code).toBe(2);
     const applied = await run("lost-writes", "--apply", "--yes");
+    expect(applied).toMatchObject({ code: 1, out: expect.stringContaining("not recovered: 1 write ") });
     expect(applied.out).toMatch(
       /3 writes replayed, 1 skipped \(still saved\)\n +keys that were or may have been modified since the failover: shared/,
     );

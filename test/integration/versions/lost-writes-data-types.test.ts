@@ -71,7 +71,8 @@ describe.each(CURRENT_SERVERS)("lost writes on $name", (server) => {
       return readBoth(redis);
     });
     for (const key of ["old:array", "old:vectorset"]) if (key in before) expected[key] = before[key];
-    expect((await runLostWrites("--apply")).code).toBe(0);
+    const hasSkippedWrites = "old:array" in before || "old:vectorset" in before;
+    expect((await runLostWrites("--apply")).code).toBe(hasSkippedWrites ? 1 : 0);
     expect(await withMaster(readBoth)).toEqual(expected);
     expect(await withMaster((redis) => redis.call("MGET", "first", "second"))).toEqual(["1", "2"]);
   });

@@ -1,14 +1,30 @@
 import { expect, it } from "vitest";
+import { readFailoverLog } from "../../../src/state/failover-log.ts";
+import type { LocalCluster } from "../../faults/crash-points/local-cluster.ts";
+import { listProcedures } from "../../faults/checker/read-advice.ts";
 import { runCommand, type Stage } from "../../faults/crash-points/scenario.ts";
 import { LAST_COPY_SCENARIOS } from "../../faults/last-copy/scenarios.ts";
+import { waitFor } from "../../support/wait-timeout.ts";
 import { getKeyPrefix, getReceipt, listChanges, repeatAction, type Action } from "../../workload/actions.ts";
-import { withServer, type Server } from "../../workload/cluster-access.ts";
-import { expectTrialToPass, waitForFailover, waitForRoles } from "./workload-trial.ts";
+import { requireMaster, withServer, type Server } from "../../workload/cluster-access.ts";
+import {
+  expectTrialToPass,
+  WAIT_OPTIONS,
+  waitForFailover,
+  waitForRoles,
+  withWorkloadCluster,
+} from "./workload-trial.ts";
 
 // Clients lose something in each of these trials, and the checker then follows the incident's advice.
 
 /** Runs `write` while no replica receives anything, and then stalls the master until it is replaced. */
-async function loseWrites(stage: Stage, master: Server, write: () => Promise<unknown>): Promise<void> {
+async function loseWrites(
+  stage: Stage,
+  master: Server,
+  write: () => Promise<unknown>,
+  writeToNewMaster = (newMaster: Server): Promise<unknown> =>
+    stage.checker.clients.send(newMaster, [{ kind: "enqueue-job" }], 0),
+): Promise<void> {
   const { cluster, checker } = stage;
   const from = Date.now();
   const resumeReplicas = cluster.dataNodes
@@ -20,10 +36,20 @@ async function loseWrites(stage: Stage, master: Server, write: () => Promise<unk
   checker.allowLoss({ from, to: Date.now(), safeReplicas: 1 });
   const resumeMaster = cluster.stallNode(master);
   for (const resume of resumeReplicas) await resume();
-  const newMaster = await waitForFailover(stage, master);
-  await checker.clients.send(newMaster, [{ kind: "enqueue-job" }], 0);
+  await writeToNewMaster(await waitForFailover(stage, master));
   await resumeMaster();
   await waitForRoles(stage);
+}
+
+/** Waits until the lost writes are saved, and returns the result of their replay. */
+async function replaySavedWrites({ cluster, checker }: Stage) {
+  const list = async () => (await cluster.run(["lost-writes"])).out;
+  await waitFor("the saved writes", async () => (await list()).includes("--apply"), {
+    ...WAIT_OPTIONS,
+    intervalMs: 2_000,
+    describeState: list,
+  });
+  return checker.operator.run(["lost-writes", "--apply"]);
 }
 
 it("replays lost writes without harm", async () => {
@@ -63,6 +89,55 @@ it("replays no status of a lost job whose creation it skips", async () => {
         await clients.send(master, starts, 0);
       });
     },
+  });
+});
+
+it("says that the backlog was too short for a replay, and advises a restore of only the lost keys", async () => {
+  await withWorkloadCluster({ downAfter: "5s", redisConfig: "{ repl-backlog-size: 1mb }" }, async (stage) => {
+    const { cluster, checker } = stage;
+    const call = async (server: Server, command: string, ...args: (string | number)[]) =>
+      withServer(cluster, server, (redis) => redis.call(command, ...args));
+    const lostKeys = Array.from({ length: 100 }, (_, i) => `order:${i}`);
+    const master = await requireMaster(cluster);
+    await withServer(cluster, master, async (redis) => {
+      await redis.mset("order:canceled", "1", "order:undeleted", "1");
+      await redis.wait(2, 0);
+    });
+    await loseWrites(
+      stage,
+      master,
+      async () => {
+        await call(master, "MSET", ...lostKeys.flatMap((key) => [key, "lost"]));
+        await call(master, "DEL", "order:undeleted");
+      },
+      async (newMaster) => {
+        // The supervisor needs the backlog to find where the lost writes start.
+        const readLog = () => readFailoverLog((cluster as LocalCluster).store);
+        const isLocated = async () => (await readLog()).at(-1)?.divergence?.aof;
+        await waitFor("the divergence point", isLocated, { ...WAIT_OPTIONS, describeState: readLog });
+        await call(newMaster, "DEL", "order:canceled");
+        await withServer(cluster, newMaster, async (redis) => {
+          for (let i = 0; i < 80; i += 1) await redis.set("elsewhere", Buffer.alloc(100_000));
+        });
+      },
+    );
+    const { code, out, err } = await replaySavedWrites(stage);
+    expect(err).toContain("more than its replication backlog holds");
+    expect([code, out]).toEqual([
+      1,
+      expect.stringMatching(/not recovered: 2 writes .*\n +101 db0 order:\*\n/),
+    ]);
+
+    const restore = () => checker.operator.run(listProcedures(out)[0]!.commands[0]!.args!);
+    expect(await restore()).toMatchObject({
+      code: 1,
+      out: expect.stringMatching(/copied 100 keys .*\n +1 kept although the source lacks them/),
+    });
+    const newMaster = await requireMaster(cluster);
+    expect(await call(newMaster, "EXISTS", ...lostKeys)).toBe(100);
+    expect(await call(newMaster, "EXISTS", "order:canceled")).toBe(0);
+    await call(newMaster, "DEL", "order:undeleted");
+    expect((await restore()).code).toBe(0);
   });
 });
 

@@ -59,7 +59,12 @@ export function getCopyListName(db: number, mode: CopyMode): string {
   return `${mode}:${db}`;
 }
 
+/** Key names by database, with one character for each byte. */
+export type KeyNames = ReadonlyMap<number, ReadonlySet<string>>;
+
 export interface KeyJob extends KeySelection {
+  /** Limits the job to the keys of a failover's saved writes. */
+  lostWrites?: { id: string; keys: KeyNames } | undefined;
   source: KeySource;
   action: string;
   signal: AbortSignal;
@@ -89,7 +94,7 @@ export async function compareKeys(job: KeyJob, master: RedisConnection): Promise
     const db = Number(name.slice(2));
     await scratch.call("SELECT", db);
     const onScan = (scanned: number) => job.onProgress(done + Math.min(scanned, size), sumKeyCounts(sizes));
-    for await (const names of scanMatchingKeys(job, onScan)) {
+    for await (const names of scanMatchingKeys(job, db, onScan)) {
       await selectMasterDatabase(job, master, db);
       const keys = await describeSourceKeys(scratch, names);
       await recordStates(job, comparison, prefixes, db, await compareBatch(job.source, master, db, keys));
@@ -117,15 +122,37 @@ function selectDatabases({ source, onlyDatabases, action }: KeyJob): Record<stri
   });
 }
 
+/** Counts the keys of the job's lost writes that only the master has, as after a lost deletion. The pattern does not apply. */
+export async function countUndeletedKeys(job: KeyJob, master: RedisConnection): Promise<number> {
+  const { source, lostWrites, onlyDatabases } = job;
+  let count = 0;
+  for (const [db, keys] of lostWrites?.keys ?? []) {
+    if (onlyDatabases?.includes(db) === false) continue;
+    await source.scratch.call("SELECT", db);
+    await selectMasterDatabase(job, master, db);
+    const names = [...keys].map((key) => Buffer.from(key, "latin1"));
+    for (let start = 0; start < names.length; start += BATCH_KEYS) {
+      const batch = names.slice(start, start + BATCH_KEYS);
+      const inSource = new Set((await describeSourceKeys(source.scratch, batch)).map(({ name }) => name));
+      const absent = batch.filter((name) => !inSource.has(name));
+      if (absent.length > 0) count += Number(await master.call("EXISTS", ...absent));
+    }
+  }
+  return count;
+}
+
 function createEmptyCounts(): Record<KeyState, number> {
   return { missing: 0, different: 0, equal: 0, unknown: 0 };
 }
 
 /** Yields batches of the selected database's matching keys. `SCAN` repeats no key, because that database never shrinks. */
 async function* scanMatchingKeys(
-  { source, pattern, signal }: KeyJob,
+  { source, pattern, lostWrites, signal }: KeyJob,
+  db: number,
   onScan: (scanned: number) => void,
 ): AsyncGenerator<Buffer[]> {
+  const isSelected = (name: Buffer) =>
+    lostWrites === undefined || lostWrites.keys.get(db)?.has(name.toString("latin1")) === true;
   const pending: Buffer[] = [];
   let [cursor, scanned] = ["0", 0];
   do {
@@ -135,7 +162,7 @@ async function* scanMatchingKeys(
     ]);
     const [next, names] = reply as [Buffer, Buffer[]];
     cursor = next.toString();
-    pending.push(...names);
+    pending.push(...names.filter(isSelected));
     while (pending.length >= (cursor === "0" ? 1 : BATCH_KEYS)) yield pending.splice(0, BATCH_KEYS);
     onScan((scanned += SCAN_COUNT));
   } while (cursor !== "0");

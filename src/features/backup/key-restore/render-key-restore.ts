@@ -7,7 +7,12 @@ import { KEY_STATES, type KeyState } from "./compare-keys.ts";
 import type { KeyCopyOutcome } from "./copy-keys.ts";
 import { MAX_KEY_BYTES } from "./key-batches.ts";
 import { renderPrefixCounts } from "./key-prefixes.ts";
-import { countKeysToCopy, type KeyRestorePlan, type KeyRestoreResult } from "./restore-keys.ts";
+import {
+  countKeysToCopy,
+  isKeyRestoreIncomplete,
+  type KeyRestorePlan,
+  type KeyRestoreResult,
+} from "./restore-keys.ts";
 
 /** From this size (bytes), clients notice how long the master takes to restore one key. */
 const BLOCKING_KEY_BYTES = 10 * 1024 * 1024;
@@ -38,7 +43,7 @@ export function renderKeyRestorePlan(plan: KeyRestorePlan, colors: Colors): stri
       ...(plan[state] > examples.length ? [`${indent}...`] : []),
     ];
   };
-  const headline = `${colors.bold(source)} has ${pluralize(matched, "key")} matching ${pattern}`;
+  const headline = `${colors.bold(source)} has ${pluralize(matched, "key")} matching ${pattern}${plan.lostWrites === null ? "" : " that the lost writes touched"}`;
   return [
     ...(matched === 0
       ? [`${headline}.`]
@@ -86,23 +91,31 @@ const STOP_ADVICE: Record<NonNullable<KeyCopyOutcome["stopped"]>["cause"], Advic
 
 /** Renders what a key restore has copied, and why it left out any other keys. */
 export function renderKeyRestoreResult(result: KeyRestoreResult, colors: Colors): string {
-  const { source, master, created, overwritten, failed, failures, stopped, durationMs } = result;
+  const { source, master, created, overwritten, failed, failures, stopped, lostWrites, durationMs } = result;
   const headline = `copied ${pluralize(created + overwritten, "key")} from ${source} to ${master} in ${prettyMs(durationMs)}`;
   const details: [count: number, text: string][] = [
     [overwritten, "overwritten"],
     [result.equal, "already equal"],
     [result.kept, "kept with their current value; --overwrite replaces them"],
+    [lostWrites?.undeleted ?? 0, "kept although the source lacks them; a lost write may have deleted them"],
     [result.createdByClients, "created by clients in the meantime, and kept"],
     [result.expired, "expired in the meantime"],
     [result.remaining, "not copied yet"],
     [failed, "failed:"],
   ];
   return [
-    stopped === null && failed === 0 ? colors.green(headline) : colors.red(`incomplete: ${headline}`),
+    isKeyRestoreIncomplete(result) ? colors.red(`incomplete: ${headline}`) : colors.green(headline),
     ...details.filter(([count]) => count > 0).map(([count, text]) => `  ${count} ${text}`),
     ...failures.map(({ db, key, reason }) => `    db${db} ${key}: ${reason}`),
     ...(failed > failures.length ? ["    ..."] : []),
     ...(failed > 0 ? ["to read the keys that failed, replace --keys with --inspect"] : []),
+    ...(lostWrites !== null && result.kept + lostWrites.undeleted > 0
+      ? [
+          formatAdvice(
+            advise`the lost writes to the kept keys are not recovered; to repeat them from your application, read them with ${vedette`lost-writes ${lostWrites.id} --json --values`}`,
+          ),
+        ]
+      : []),
     ...(stopped === null
       ? []
       : [

@@ -14,7 +14,13 @@ import {
   requireMajorityMasterNode,
   withoutOwnOperation,
 } from "../../../engine/preconditions.ts";
-import { compareKeys, type KeyComparison, type KeyJob, type KeySelection } from "./compare-keys.ts";
+import {
+  compareKeys,
+  countUndeletedKeys,
+  type KeyComparison,
+  type KeyJob,
+  type KeySelection,
+} from "./compare-keys.ts";
 import { copyKeys, createEmptyOutcome, type KeyCopyOutcome } from "./copy-keys.ts";
 import { BATCH_TIMEOUT_MS, readMasterMemory } from "./key-batches.ts";
 import { getUsableBytes } from "./memory-policy.ts";
@@ -31,10 +37,14 @@ export interface KeyRestorePlan extends KeySelection, KeyComparison {
   master: NodeId;
   /** The memory that the copy may use on the master, in bytes; null without `maxmemory`. */
   usableBytes: number | null;
+  /** With `--lost-writes`, its ID, and the number of its keys that the master has and the source lacks. */
+  lostWrites: { id: string; undeleted: number } | null;
 }
 
 export interface KeyRestoreResult
-  extends Pick<KeyRestorePlan, "source" | "warnings" | "pattern" | "master" | "equal">, KeyCopyOutcome {
+  extends
+    Pick<KeyRestorePlan, "source" | "warnings" | "pattern" | "master" | "equal" | "lostWrites">,
+    KeyCopyOutcome {
   /** Keys that are different or could not be compared, and that were left unchanged without `overwrite`. */
   kept: number;
   durationMs: number;
@@ -65,7 +75,7 @@ export const restoreKeysOperation: Operation<KeyRestoreRequest, KeyRestorePlan, 
             () => copyPlannedKeys(ctx, request, plan),
             request.signal,
           );
-    const { source, warnings, pattern, master, equal, different, unknown, overwrite } = plan;
+    const { source, warnings, pattern, master, equal, different, unknown, overwrite, lostWrites } = plan;
     const durationMs = Math.round(ctx.clock.monotonic() - startedAt);
     return {
       source,
@@ -73,6 +83,7 @@ export const restoreKeysOperation: Operation<KeyRestoreRequest, KeyRestorePlan, 
       pattern,
       master,
       equal,
+      lostWrites,
       kept: overwrite ? 0 : different + unknown,
       ...outcome,
       durationMs,
@@ -83,6 +94,11 @@ export const restoreKeysOperation: Operation<KeyRestoreRequest, KeyRestorePlan, 
 /** Returns the number of keys that a plan copies. */
 export function countKeysToCopy({ missing, different, unknown, overwrite }: KeyRestorePlan): number {
   return missing + (overwrite ? different + unknown : 0);
+}
+
+/** Returns true if a selected key could not be copied, or if a key of the lost writes is still not as they left it. */
+export function isKeyRestoreIncomplete({ stopped, failed, kept, lostWrites }: KeyRestoreResult): boolean {
+  return stopped !== null || failed > 0 || (lostWrites !== null && kept + lostWrites.undeleted > 0);
 }
 
 /** Returns the master, or throws if the cluster cannot accept keys now. */
@@ -130,6 +146,10 @@ async function planKeyRestore(ctx: Context, request: KeyRestoreRequest): Promise
         master,
         ...comparison,
         usableBytes,
+        lostWrites:
+          request.lostWrites === undefined
+            ? null
+            : { id: request.lostWrites.id, undeleted: await countUndeletedKeys(request, redis) },
       };
     },
     stretchTimeout(BATCH_TIMEOUT_MS),
@@ -160,7 +180,9 @@ async function copyPlannedKeys(
   );
   onProgress(0, 0);
   const outcome = { ...copied, stopped: (await detectFailover(ctx, master)) ?? copied.stopped };
-  const filter = plan.onlyDatabases === undefined ? "" : ` --db ${plan.onlyDatabases.join(",")}`;
+  const filter =
+    (plan.onlyDatabases === undefined ? "" : ` --db ${plan.onlyDatabases.join(",")}`) +
+    (plan.lostWrites === null ? "" : ` --lost-writes ${plan.lostWrites.id}`);
   const cause = `restore --keys ${plan.pattern}${filter} from ${plan.source}: ${outcome.created} created, ${outcome.overwritten} overwritten`;
   const ok = outcome.stopped === null && outcome.failed === 0;
   await appendHistory(ctx, { kind: "operation", ok, cause, by: "vedette restore" });

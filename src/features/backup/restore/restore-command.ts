@@ -27,9 +27,14 @@ import { formatArchiveTime } from "../archive/archive-chain.ts";
 import { sumKeyCounts, formatTotalKeys } from "../backup-manifest.ts";
 import { includeHiddenBackup, type BackupRepository } from "../catalog/backup-catalog.ts";
 import { readAgeIdentities } from "../encoding/backup-encoding.ts";
+import type { KeyNames } from "../key-restore/compare-keys.ts";
 import { withKeySource } from "../key-restore/key-source.ts";
 import { renderKeyRestorePlan, renderKeyRestoreResult } from "../key-restore/render-key-restore.ts";
-import { requireKeyRestoreMaster, restoreKeysOperation } from "../key-restore/restore-keys.ts";
+import {
+  isKeyRestoreIncomplete,
+  requireKeyRestoreMaster,
+  restoreKeysOperation,
+} from "../key-restore/restore-keys.ts";
 import { openBackupContext } from "../open-backups.ts";
 import { withScratchServer } from "../verification/scratch-server.ts";
 import {
@@ -64,17 +69,23 @@ interface RestoreArgs {
   signal: AbortSignal;
 }
 
+/** Returns the keys of a failover's saved writes. That feature is in a higher layer. */
+type LostKeysReader = (ctx: Context, id: string, action: string) => Promise<KeyNames>;
+
 /**
  * Implements `vedette restore` and its `--keys`, `--commit`, `--rollback`, `--resume` and `--inspect` modes. Returns 1
  * if the cluster's data does not match the backup afterward.
  */
-export async function runRestoreCommand(invocation: Invocation): Promise<number> {
+export async function runRestoreCommand(
+  invocation: Invocation,
+  readLostKeys: LostKeysReader,
+): Promise<number> {
   const { io, args, options, passthroughArgs } = invocation;
   const [id] = args;
   assertSingleMode(options);
   const targetOptions = options.into === undefined ? options : { ...options, file: options.into };
   if (options.keys !== undefined)
-    return restoreKeys(invocation, openContext(io, targetOptions), options.keys);
+    return restoreKeys(invocation, openContext(io, targetOptions), options.keys, readLostKeys);
   // Check now: taking the lease would suggest --exclude-host, and fetching the backup may take an hour.
   if (options.inspect !== true) await assertAllHostsAvailable(io, targetOptions, "restoring");
   const ctx =
@@ -142,7 +153,8 @@ const resultPresenter = {
 };
 
 function assertSingleMode(options: CliOptions): void {
-  const { keys, commit, rollback, resume, inspect, node, ignoreCapacity, overwrite, db } = options;
+  const { keys, commit, rollback, resume, inspect, node, ignoreCapacity, overwrite, db, lostWrites } =
+    options;
   const fullRestoreOptions = keys === undefined ? {} : { node, "ignore-capacity": ignoreCapacity };
   const modes = Object.entries({ keys, commit, rollback, resume, inspect, ...fullRestoreOptions }).filter(
     ([, value]) => value !== undefined,
@@ -151,7 +163,9 @@ function assertSingleMode(options: CliOptions): void {
     throw new UsageError(`restoring: ${modes.map(([name]) => `--${name}`).join(" and ")} cannot be combined`);
   const next = "pass a pattern in quotes, such as --keys 'user:*'";
   if (keys === "") throw new UsageError("restoring: the pattern of --keys is empty", { next });
-  const [keyOption] = Object.entries({ overwrite, db }).find(([, value]) => value !== undefined) ?? [];
+  const [keyOption] =
+    Object.entries({ overwrite, db, "lost-writes": lostWrites }).find(([, value]) => value !== undefined) ??
+    [];
   if (keys === undefined && keyOption !== undefined)
     throw new UsageError(`restoring: --${keyOption} requires --keys`, { next });
 }
@@ -164,7 +178,12 @@ function parseDatabases({ db }: CliOptions): number[] | undefined {
 }
 
 /** Implements `restore --keys`. Returns 1 if a selected key could not be copied. */
-async function restoreKeys(invocation: Invocation, ctx: Context, pattern: string): Promise<number> {
+async function restoreKeys(
+  invocation: Invocation,
+  ctx: Context,
+  pattern: string,
+  readLostKeys: LostKeysReader,
+): Promise<number> {
   const { io, args, options } = invocation;
   const sourceName = resolveSourceName(args[0], options);
   const action = `restoring keys from ${sourceName}`;
@@ -172,6 +191,8 @@ async function restoreKeys(invocation: Invocation, ctx: Context, pattern: string
   // Check now, because loading the backup may take an hour.
   if (options.dryRun !== true) await assertHostsAvailable(ctx, action, []);
   requireKeyRestoreMaster(ctx, await observeCluster(ctx), action);
+  const { lostWrites: id } = options;
+  const lostWrites = id === undefined ? undefined : { id, keys: await readLostKeys(ctx, id, action) };
   const signal = createInterruptAbortSignal(io, action);
   return withSourceRequest({ io, ctx, sourceName, options, signal }, (request, progressBar) => {
     const onProgress = (phase: string, done: number, total: number) => {
@@ -186,11 +207,11 @@ async function restoreKeys(invocation: Invocation, ctx: Context, pattern: string
         invocation,
         ctx,
         restoreKeysOperation,
-        { source, pattern, onlyDatabases, overwrite, action, signal, onProgress },
+        { source, pattern, onlyDatabases, lostWrites, overwrite, action, signal, onProgress },
         {
           plan: renderKeyRestorePlan,
           result: renderKeyRestoreResult,
-          hasFailed: ({ stopped, failed }) => stopped !== null || failed > 0,
+          hasFailed: isKeyRestoreIncomplete,
         },
       );
     });
