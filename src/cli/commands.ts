@@ -272,7 +272,7 @@ const DATA_COMMANDS = defineCommandGroup("Data", [
     summary: "show whether failovers lost writes, or replay those writes",
     argument: "ID of one failover (default: all)",
     options: [
-      ["--values", "show values as well as keys"],
+      ["--values", "show values as well as keys; with --json, in full"],
       ["--export <file>", "export the writes in RESP format, for redis-cli --pipe"],
       ["--apply", "show and then replay the writes whose keys have not changed since"],
       JSON_OPTION,

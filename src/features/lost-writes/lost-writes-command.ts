@@ -120,10 +120,11 @@ async function runSelectedAction(
   }
   const commandTable = entries.length === 0 ? null : await fetchCommandTable(ctx).catch(() => null);
   const limit = args[0] === undefined && !options.json ? PREVIEW_COUNT : Infinity;
-  const listings = await Promise.all(
-    entries.map(async (entry) => readEntryForDisplay(ctx, entry, commandTable, limit)),
-  );
   const values = options.values === true;
+  const maxArgBytes = values && options.json ? Infinity : MAX_SHOWN_ARG_BYTES;
+  const listings = await Promise.all(
+    entries.map(async (entry) => readEntryForDisplay(ctx, entry, commandTable, { limit, maxArgBytes })),
+  );
   if (options.json)
     printJson(io, { ...toLostWritesJson(ctx.topology.name, failovers, listings, values), unreadable });
   else if (failovers.length + listings.length === 0 && unreadable.length === 0)
@@ -198,10 +199,10 @@ async function readEntryForDisplay(
   { runtime }: Context,
   entry: LostWrites,
   table: RedisCommandTable | null,
-  limit: number,
+  { limit, maxArgBytes }: { limit: number; maxArgBytes: number },
 ): Promise<LostWritesListing> {
   const commands: LostWritesListing["commands"] = [];
-  for await (const { db, time, argv } of readLostWriteCommands(runtime.store, entry, MAX_SHOWN_ARG_BYTES)) {
+  for await (const { db, time, argv } of readLostWriteCommands(runtime.store, entry, maxArgBytes)) {
     if (commands.length >= limit) break;
     const name = getCommandName({ argv });
     if (name === "multi" || name === "exec") continue;
@@ -212,7 +213,7 @@ async function readEntryForDisplay(
       db,
       command: name.toUpperCase(),
       keys: keys.map(String),
-      argv: argv.map(String),
+      argv,
     });
   }
   return { entry, commands };
@@ -311,6 +312,9 @@ function renderSavedWrites({ entry, commands }: LostWritesListing, showValues: b
     `advice: ${formatAdvice(entry.advice)}`,
     ...(entry.incompleteReason === null ? [] : [`more writes may be lost: ${entry.incompleteReason}`]),
     ...(rows.length === 0 ? [] : renderTable(columns, rows)),
+    ...(showValues && rows.some((row) => row.at(-1)?.endsWith("…"))
+      ? [`run ${formatAdvice(vedette`lost-writes ${entry.id} --json --values`)} for the complete arguments`]
+      : []),
     ...(hiddenCount > 0
       ? [`and ${hiddenCount} more; run ${formatAdvice(vedette`lost-writes ${entry.id}`)} to list them`]
       : []),

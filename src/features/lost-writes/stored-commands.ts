@@ -1,3 +1,4 @@
+import { isUtf8 } from "node:buffer";
 import { VedetteError } from "../../base/errors.ts";
 import { advise, toSuggestedAction, vedette } from "../../base/remedy.ts";
 import { findRedisCommandInfo, type RedisCommandTable } from "../../redis/command-table.ts";
@@ -168,7 +169,7 @@ export async function replaceLostWriteCommands(
 /** The lost-writes entry of one failover, with the commands selected for display. */
 export interface LostWritesListing {
   entry: LostWrites;
-  commands: { time: number | null; db: number; command: string; keys: string[]; argv: string[] }[];
+  commands: { time: number | null; db: number; command: string; keys: string[]; argv: Buffer[] }[];
 }
 
 /** Returns the output of `vedette lost-writes --json`. */
@@ -201,7 +202,11 @@ export function toLostWritesJson(
       writes: commands.map(({ argv, time, ...command }) => ({
         time: time === null ? null : toIso(time),
         ...command,
-        ...(includeValues && { arguments: argv.slice(1) }),
+        ...(includeValues && { arguments: argv.slice(1).map(String) }),
+        ...(includeValues &&
+          !argv.every((arg) => isUtf8(arg)) && {
+            argumentsBase64: argv.slice(1).map((arg) => arg.toString("base64")),
+          }),
       })),
     })),
   };

@@ -118,6 +118,20 @@ describe("stored commands", () => {
     expect(out).toContain("an interrupted replay may already have written: 5000");
   });
 
+  it("lost-writes --json --values has complete arguments, also binary ones", async () => {
+    const [text, binary] = ["é".repeat(5_000), Buffer.from([0xff, 0x00])];
+    await plantLostWrites(
+      Buffer.concat([toAof(`SET a ${text}`), encodeRespCommand(["SET", "b", binary])]),
+      [],
+    );
+    expect(
+      JSON.parse((await run("lost-writes", "--json", "--values")).out).lostWrites[0].writes,
+    ).toMatchObject([{ arguments: ["a", text] }, { argumentsBase64: ["Yg==", binary.toString("base64")] }]);
+    expect((await run("lost-writes", "--values")).out).toContain(
+      "--json --values` for the complete arguments",
+    );
+  });
+
   it("lost-writes --export writes only data commands and reports the commands that it skipped", async () => {
     const aof = toAof(
       "SET a 1",

@@ -1,3 +1,6 @@
+import { readFileSync } from "node:fs";
+import { runInNewContext } from "node:vm";
+import { Queue } from "bullmq";
 import { expect, it } from "vitest";
 import { readFailoverLog } from "../../../src/state/failover-log.ts";
 import type { LocalCluster } from "../../faults/crash-points/local-cluster.ts";
@@ -139,6 +142,45 @@ it("says that the backlog was too short for a replay, and advises a restore of o
     await call(newMaster, "DEL", "order:undeleted");
     expect((await restore()).code).toBe(0);
   });
+});
+
+it("reports lost BullMQ jobs as not recovered, and the guide's code enqueues them again", async () => {
+  await withWorkloadCluster(
+    { downAfter: "5s", redisConfig: "{ maxmemory-policy: noeviction }" },
+    async (stage) => {
+      const { cluster, checker } = stage;
+      const withQueue = <T>(server: Server, use: (queue: Queue) => Promise<T>) =>
+        withServer(cluster, server, (connection) => {
+          const queue = new Queue("mail", { connection });
+          return use(queue).finally(() => queue.close());
+        });
+      const payloads = Array.from({ length: 20 }, (_, i) => ({ i, body: "é".repeat(1_000) }));
+      const opts = { delay: 3_600_000 };
+      const master = await requireMaster(cluster);
+      await loseWrites(
+        stage,
+        master,
+        () =>
+          withQueue(master, (queue) => queue.addBulk(payloads.map((data) => ({ name: "send", data, opts })))),
+        (newMaster) => withQueue(newMaster, (queue) => queue.add("newer", {}, opts)),
+      );
+      const { code, out } = await replaySavedWrites(stage);
+      expect([code, out]).toEqual([1, expect.stringMatching(/not recovered: .*\n +\d+ db0 bull:\*\n/)]);
+
+      const saved = await checker.operator.run(listProcedures(out).at(1)!.commands[0]!.args!);
+      const guide = readFileSync(
+        new URL("../../../docs/guides/disaster-recovery.md", import.meta.url),
+        "utf8",
+      );
+      const script = /### Enqueue lost jobs again.*?```js(.*?)```/s.exec(guide)![1]!;
+      const jobs = await withQueue(await requireMaster(cluster), async (queue) => {
+        await runInNewContext(`(async () => {${script}})()`, { queue, readFileSync: () => saved.out });
+        return queue.getDelayed();
+      });
+      const restored = jobs.filter(({ name }) => name === "send").map(({ data }) => data as { i: number });
+      expect([jobs.length, restored.toSorted((a, b) => a.i - b.i)]).toEqual([21, payloads]);
+    },
+  );
 });
 
 it("brings back a database that was flushed by mistake, but no session that was logged out", async () => {
