@@ -193,7 +193,7 @@ function createKubernetesTasks(ctx: ObservingContext, runtime: KubernetesRuntime
 function createMaintenanceTasks(ctx: Context, runtime: SupervisableRuntime): SupervisorTask[] {
   const { topology, report } = ctx;
   return [
-    new KeyCountDropMonitor({ topology, runtime }),
+    new KeyCountDropMonitor(ctx),
     new SafetyCopiesTask(ctx),
     new NodeScriptsTask(ctx),
     new AlertDeliveryFailureMonitor(topology, runtime, report),

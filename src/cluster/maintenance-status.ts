@@ -71,10 +71,12 @@ export interface KeyCountBaseline {
   /** The expiry times of a sample of the keys with a TTL (wall clock ms). */
   sampledExpiryTimes: number[];
   /**
-   * When a key-count drop was detected (wall clock ms) and how many keys were left, or null if there was no
-   * drop.
+   * When a key-count drop was detected (wall clock ms), how many keys were left and in which databases, or null if
+   * there was no drop.
    */
-  drop: { time: number; keys: number } | null;
+  drop: { time: number; keys: number; databases?: string[] | undefined } | null;
+  /** The databases that the supervisor has seen lose most of their keys gradually, as a queue does. */
+  drained?: string[] | undefined;
 }
 
 /** A restore that has not been committed yet. The cluster's previous data is kept for a rollback. */

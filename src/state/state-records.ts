@@ -354,7 +354,10 @@ export const KEY_COUNT_BASELINE_RECORD: StateRecord<KeyCountBaseline> = {
     keys: keyCountsSchema,
     expires: keyCountsSchema,
     sampledExpiryTimes: z.array(z.number()),
-    drop: z.object({ time: z.number(), keys: z.number() }).nullable(),
+    drop: z
+      .object({ time: z.number(), keys: z.number(), databases: z.array(z.string()).optional() })
+      .nullable(),
+    drained: z.array(z.string()).optional(),
   }),
   // Only the drop makes the next backup pin the last one that has the keys.
   merge: (preferred, other) => (preferred.drop === null && other.drop !== null ? other : preferred),

@@ -2,6 +2,7 @@ import { expect, it } from "vitest";
 import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
 import { createMemoryStore } from "../../../test/support/memory-store.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
+import type { Context } from "../../engine/context.ts";
 import { INCIDENTS_RECORD } from "../../state/incident-record.ts";
 import { KEY_COUNT_BASELINE_RECORD } from "../../state/state-records.ts";
 import { KeyCountDropMonitor } from "./key-count-task.ts";
@@ -19,41 +20,89 @@ const BASELINE = {
   drop: null,
 };
 
-function setUp(cacheDatabases: number[] = []) {
+type Keys = Record<string, number>;
+
+async function setUp(keys: Keys = KEYS, cacheDatabases: number[] = []) {
   const store = createMemoryStore();
+  await store.write(KEY_COUNT_BASELINE_RECORD, { ...BASELINE, keys });
   const backup = { ...topology.backup, cacheDatabases };
-  const task = new KeyCountDropMonitor({ topology: { ...topology, backup }, runtime: { store } });
-  let observedAt = 0;
-  const observe = async (keys: Record<string, number>, fields: Partial<Snapshot> = {}) => {
-    const keyBaseline = (await store.read(KEY_COUNT_BASELINE_RECORD)) ?? BASELINE;
-    const nodes = snapshot.nodes.map((node) => ({ ...node, keys }));
-    await task.run({ ...snapshot, nodes, keyBaseline, observedAt: (observedAt += 1_000), ...fields });
+  const calls = { flushall: 3, flushdb: 3 };
+  let [time, info] = [0, ""];
+  const ctx = { topology: { ...topology, backup }, runtime: { store }, clock: { now: () => time } };
+  const task = new KeyCountDropMonitor(ctx as Context, async () => info);
+  /** Makes an observation two seconds after the last one, and returns all incidents. */
+  const observe = async (counts: Keys, flush?: keyof typeof calls, fields: Partial<Snapshot> = {}) => {
+    time += 2_000;
+    if (flush !== undefined) calls[flush] += 1;
+    info = [
+      "# Commandstats",
+      ...Object.entries(calls).map(([name, count]) => `cmdstat_${name}:calls=${count},usec=1`),
+      "# Keyspace",
+      ...Object.entries(counts).map(([db, count]) => `${db}:keys=${count},expires=0`),
+    ].join("\r\n");
+    await task.run({ ...snapshot, keyBaseline: await store.read(KEY_COUNT_BASELINE_RECORD), ...fields });
     return (await store.read(INCIDENTS_RECORD)) ?? [];
   };
+  await observe(keys);
   return { store, observe };
 }
 
-it("records a drop once, after two consecutive observations outside an operation", async () => {
-  const { store, observe } = setUp();
-  const newer = { keyBaseline: { ...BASELINE, time: 2 } };
-  for (const fields of [{}, { operation }, {}, newer]) expect(await observe({}, fields)).toEqual([]);
-  expect(await observe({}, newer)).toHaveLength(1);
+it("records a deletion once, when it is seen again outside an operation", async () => {
+  const { store, observe } = await setUp();
+  expect(await observe({}, "flushall")).toEqual([]);
+  expect(await observe({}, undefined, { operation })).toEqual([]);
+  const [incident] = await observe({});
+  expect([incident?.amount, incident?.databases]).toEqual(["5200 keys in databases 0 and 1", undefined]);
   for (let i = 0; i < 3; i += 1) await observe({});
-  expect(await store.read(KEY_COUNT_BASELINE_RECORD)).toMatchObject({ drop: { time: 5_000, keys: 0 } });
-  expect(await store.readHistory()).toMatchObject([{ kind: "flush", incident: "19700101-000005-deletion" }]);
+  expect(await store.read(KEY_COUNT_BASELINE_RECORD)).toMatchObject({ drop: { time: 8_000, keys: 0 } });
+  expect(await store.readHistory()).toMatchObject([{ kind: "flush", incident: "19700101-000008-deletion" }]);
 });
 
-it("names the flushed database, and a time before the flush", async () => {
-  const { observe } = setUp();
-  for (const keys of [KEYS, KEYS, KEYS, { db0: 5_000 }]) await observe(keys);
-  expect(await observe({ db0: 5_000 })).toMatchObject([
-    { amount: "200 keys in database 1", intactAt: 2_000 },
+it("records nothing if a command replaces the key count record after its deletion", async () => {
+  const { store, observe } = await setUp();
+  await observe({}, "flushall");
+  await store.write(KEY_COUNT_BASELINE_RECORD, { ...BASELINE, keys: {}, time: 2 });
+  for (let i = 0; i < 3; i += 1) expect(await observe({})).toEqual([]);
+});
+
+it("names each flushed database, and a time before its flush", async () => {
+  const { observe } = await setUp();
+  await observe({ db0: 5_000 }, "flushdb");
+  await observe({}, "flushdb");
+  await observe({});
+  expect(await observe({})).toMatchObject([
+    { amount: "200 keys in database 1", databases: [1], intactAt: 2_000 },
+    { amount: "5000 keys in database 0", databases: [0], intactAt: 4_000 },
   ]);
 });
 
 it("ignores a database that is flushed routinely, but not the others", async () => {
-  const { observe } = setUp([1]);
-  for (let i = 0; i < 3; i += 1) expect(await observe({ db0: 5_000 })).toEqual([]);
-  await observe({});
+  const { observe } = await setUp(KEYS, [1]);
+  for (let i = 0; i < 3; i += 1) expect(await observe({ db0: 5_000 }, "flushdb")).toEqual([]);
+  await observe({}, "flushdb");
   expect(await observe({})).toMatchObject([{ amount: "5000 keys in database 0" }]);
+});
+
+it.each([
+  ["40 jobs in 20 s", 40, 4, 0],
+  ["40 jobs at once", 40, 40, 0],
+  ["500 jobs in 10 s", 500, 100, 0],
+  ["100,000 jobs in 40 s", 100_000, 5_000, 0],
+  ["200 keys at once", 200, 200, 1],
+  ["100,000 keys in 10 s", 100_000, 20_000, 1],
+])("without a flush, judges the deletion of %s", async (_, total, step, incidents) => {
+  const { observe } = await setUp({ db2: total });
+  for (let left = total - step; left > 0; left -= step) await observe({ db2: left });
+  await observe({});
+  expect(await observe({})).toHaveLength(incidents);
+});
+
+it("reports a flush of a queue that had drained, but not the flush of a cache while it drains", async () => {
+  const { store, observe } = await setUp({ db1: 200, db2: 40 }, [1]);
+  await observe({ db1: 3, db2: 5 }, "flushdb");
+  await observe({ db1: 200 }, "flushdb");
+  expect(await observe({ db1: 200, db2: 15 })).toEqual([]);
+  expect(await store.read(KEY_COUNT_BASELINE_RECORD)).toMatchObject({ drained: ["db2"] });
+  await observe({ db1: 200 }, "flushdb");
+  expect(await observe({ db1: 200 })).toMatchObject([{ databases: [2] }]);
 });

@@ -30,11 +30,6 @@ export const KNOWN_DEFECTS = {
     rule: "false-incident",
     detail: /^lost-writes .* more keys? than the master that replaced its data/,
   },
-  "drained-queue": {
-    input: "workers finish the jobs that the last backup has",
-    rule: "false-incident",
-    detail: /^mass-deletion \S+ most keys in database 2 were deleted/,
-  },
   "incident-per-copy": {
     input: "the master loses its disk, and only a replica that cannot be promoted has its last writes",
     rule: "duplicate-incident",

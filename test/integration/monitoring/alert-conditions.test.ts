@@ -344,14 +344,27 @@ describe("alerts triggered by real conditions", () => {
       id: "dump-1",
       location: cluster.topology.backup.dir,
       time: Date.now(),
-      keys: { db7: 1000 },
+      keys: { db7: 1000, db8: 20 },
       expires: {},
       sampledExpiryTimes: [],
       drop: null,
     };
     await verifyAlertCycle(
       ["VedetteKeyCountDrop"],
-      () => cluster.runtime.store.write(KEY_COUNT_BASELINE_RECORD, keyCountRecord),
+      async () => {
+        const { store } = cluster.runtime;
+        const { id } = await getMaster();
+        const runInDatabase = (script: string) => call(id, "EVAL", `redis.call('SELECT', 7) ${script}`, "0");
+        await runInDatabase("for i=1,1000 do redis.call('SET', i, i) end");
+        await store.write(KEY_COUNT_BASELINE_RECORD, keyCountRecord);
+        // The supervisor's verdict on the empty database 8 shows that it has counted the keys.
+        const readRecord = () => store.read(KEY_COUNT_BASELINE_RECORD);
+        await waitFor("the supervisor to count the keys", async () => (await readRecord())?.drained, {
+          timeoutMs: 30_000,
+          describeState: readRecord,
+        });
+        await runInDatabase("redis.call('FLUSHDB')");
+      },
       acknowledgeAll,
     );
   });

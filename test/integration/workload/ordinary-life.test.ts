@@ -1,9 +1,15 @@
-import { it } from "vitest";
+import { expect, it } from "vitest";
 import { runCommand, type Stage } from "../../faults/crash-points/scenario.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
 import { repeatAction, type Action } from "../../workload/actions.ts";
-import type { Server } from "../../workload/cluster-access.ts";
-import { expectTrialToPass, WAIT_OPTIONS, waitForFailover, waitForRoles } from "./workload-trial.ts";
+import { requireMaster, withServer, type Server } from "../../workload/cluster-access.ts";
+import {
+  expectTrialToPass,
+  WAIT_OPTIONS,
+  waitForFailover,
+  waitForRoles,
+  withWorkloadCluster,
+} from "./workload-trial.ts";
 
 // No client loses anything in these trials, so no incident may say so.
 
@@ -72,14 +78,36 @@ it("opens no incident when clients delete keys after a clean restart, before the
 });
 
 it("opens no incident when workers finish the jobs that the last backup has", async () => {
-  await expectTrialToPass(
-    {
-      async act(stage, master) {
-        const { clients } = stage.checker;
-        await clients.send(master, repeatAction(40, { kind: "enqueue-job" }));
-        await runCommand(stage, "backup");
-      },
+  await expectTrialToPass({
+    async act(stage, master) {
+      const { clients } = stage.checker;
+      await clients.send(master, repeatAction(40, { kind: "enqueue-job" }));
+      await runCommand(stage, "backup");
     },
-    "drained-queue",
-  );
+  });
+});
+
+it("pins no backup for a drained queue, but opens an incident when its database is flushed", async () => {
+  await withWorkloadCluster({}, async (stage) => {
+    const { cluster, checker } = stage;
+    const master = await requireMaster(cluster);
+    const enqueue = (count: number) =>
+      checker.clients.send(master, repeatAction(count, { kind: "enqueue-job" }));
+    const listIncidents = async () => (await cluster.run(["history", "--incidents"])).out;
+    const jobs = (await enqueue(40)).map(({ number }) => number);
+    await runCommand(stage, "backup");
+    await checker.clients.send(master, [{ kind: "finish-jobs", jobs }]);
+    await runCommand(stage, "backup");
+    await enqueue(40);
+    await runCommand(stage, "backup");
+    expect(await listIncidents()).not.toContain("mass-deletion");
+    expect((await cluster.run(["backup", "list"])).out).not.toContain("pinned");
+
+    await withServer(cluster, master, (redis) => redis.multi().select(2).flushdb().exec());
+    await waitFor("the incident", async () => /mass-deletion.*--db 2/s.test(await listIncidents()), {
+      ...WAIT_OPTIONS,
+      intervalMs: 2_000,
+      describeState: listIncidents,
+    });
+  });
 });

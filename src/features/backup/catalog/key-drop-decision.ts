@@ -9,6 +9,7 @@ import {
 import { pluralize } from "../../../base/units.ts";
 import { formatList } from "../../../cluster/cluster-view.ts";
 import { formatIdTime, type Incident } from "../../../cluster/incident.ts";
+import type { MassDeletion } from "./mass-deletion-decision.ts";
 
 /** Returns the key counts of a backup in `location` as the baseline for detecting a drop. */
 export function toKeyBaseline({ id, time, expected }: BackupManifest, location: string): KeyCountBaseline {
@@ -79,7 +80,7 @@ export function findBackupBeforeKeyDrop(
 /** Returns the incident for a drop since a backup. Record it when you set the baseline's `drop`. */
 export function toDeletionIncident(
   backup: { id: string; location: string },
-  { expected, actual, databases }: KeyCountDrop,
+  { expected, actual, databases, flush, intactAt }: MassDeletion,
   time: number,
 ): Incident {
   const names = `${databases.length === 1 ? "database" : "databases"} ${formatList(databases.map((db) => db.slice(2)))}`;
@@ -91,6 +92,7 @@ export function toDeletionIncident(
     message: `most keys in ${names} were deleted: the count fell to ${actual}, and backup ${backup.id} has ${expected} that should still exist`,
     amount: `${pluralize(expected - actual, "key")} in ${names}`,
     backup,
-    databases: databases.map((db) => Number(db.slice(2))),
+    ...(flush !== "all" && { databases: databases.map((db) => Number(db.slice(2))) }),
+    ...(intactAt !== null && { intactAt }),
   };
 }

@@ -17,6 +17,7 @@ import { readBackupCatalog } from "./backup-catalog.ts";
 import { pinBackupsOnKeyDrop, clearKeyCountBaseline } from "./key-drop-pinning.ts";
 import { loadBackupOwnerIdentity } from "./backup-ownership.ts";
 import { createMemoryStore } from "../../../../test/support/memory-store.ts";
+import { INCIDENTS_RECORD } from "../../../state/incident-record.ts";
 import { KEY_COUNT_BASELINE_RECORD } from "../../../state/state-records.ts";
 import { createFakeRuntime } from "../../../../test/support/fake-runtime.ts";
 import { findBackupBeforeKeyDrop } from "./key-drop-decision.ts";
@@ -27,11 +28,13 @@ let store: DirectoryBackupStore;
 const records = new Map<string, unknown>();
 const getBaseline = () => records.get(KEY_COUNT_BASELINE_RECORD.name) as KeyCountBaseline | undefined;
 let ctx: Context;
+let flushCount = 0;
 
 beforeEach(() => {
   dir = mkdtempSync(join(tmpdir(), "vedette-falls-"));
   store = new DirectoryBackupStore(dir);
   records.clear();
+  flushCount = 1;
   const runtime = createFakeRuntime({
     stateDirectory: { getOrigin: async () => ({ ...origin, hasOwnHistory: true }) },
     store: createMemoryStore({}, records),
@@ -48,7 +51,7 @@ async function addBackup(minute: number, keys: number, change: Partial<BackupMan
   const options = { cluster: "x", signal: new AbortController().signal };
   await store.create(manifest.file, Readable.from([Buffer.alloc(manifest.bytes)]), options);
   await store.replace(`${manifest.id}.json`, JSON.stringify(manifest));
-  await pinBackupsOnKeyDrop(ctx, store, manifest);
+  await pinBackupsOnKeyDrop(ctx, store, manifest, async () => ({ all: 0, database: flushCount }));
 }
 
 const listBackups = async () => (await readBackupCatalog(store, await loadBackupOwnerIdentity(ctx))).backups;
@@ -92,6 +95,19 @@ it.each([
   await addBackup(1, 1000, { expected: { ...createManifestFixture("dump-1").expected, ...counts, samples } });
   await addBackup(2, 0);
   expect(await listPinnedIds()).toEqual(pinned);
+});
+
+it("pins nothing for a small drop without a flush, or for a database that the supervisor saw drain", async () => {
+  await addBackup(1, 5_000);
+  records.set(KEY_COUNT_BASELINE_RECORD.name, { ...getBaseline(), drained: ["db0"] });
+  await addBackup(2, 40);
+  flushCount = 0;
+  await addBackup(3, 0);
+  expect([await listPinnedIds(), getBaseline()?.id, records.has(INCIDENTS_RECORD.name)]).toEqual([
+    [],
+    "dump-3",
+    false,
+  ]);
 });
 
 it("pins both an unverified backup and the last verified backup before it", async () => {

@@ -1,9 +1,5 @@
-import {
-  createEmptyKeyCountBaseline,
-  detectKeyCountDrop,
-  detectMasterKeyCountDrop,
-  KEY_DROP_MIN_KEYS,
-} from "../../../cluster/key-count-drop.ts";
+import { createEmptyKeyCountBaseline, detectMasterKeyCountDrop } from "../../../cluster/key-count-drop.ts";
+import { listOpenIncidents, type Incident } from "../../../cluster/incident.ts";
 import type { KeyCountBaseline } from "../../../cluster/maintenance-status.ts";
 import { describeError } from "../../../base/errors.ts";
 import { formatAdvice } from "../../../base/program-name.ts";
@@ -23,6 +19,8 @@ import { readBackupCatalog } from "./backup-catalog.ts";
 import { loadBackupOwnerIdentity } from "./backup-ownership.ts";
 import { KEY_COUNT_BASELINE_RECORD } from "../../../state/state-records.ts";
 import { toKeyBaseline, findKeyDropBetween, toDeletionIncident } from "./key-drop-decision.ts";
+import { fetchFlushCounts } from "./flush-counts.ts";
+import { detectMassDeletion, detectWatchedDrop, type FlushCounts } from "./mass-deletion-decision.ts";
 import { recordIncident } from "../../../state/incident-record.ts";
 import { openBackupStore } from "../store/open-store.ts";
 
@@ -34,6 +32,7 @@ export async function pinBackupsOnKeyDrop(
   ctx: Context,
   store: BackupStore,
   created: BackupManifest,
+  readFlushes = () => fetchFlushCounts(ctx),
 ): Promise<void> {
   // The key count of an isolated source may be outdated.
   if (hasFailedVerification(created) || created.source.isIsolated) return;
@@ -46,7 +45,13 @@ export async function pinBackupsOnKeyDrop(
     );
     const baseline = await ctx.runtime.store.read(KEY_COUNT_BASELINE_RECORD);
     const last = earlier[0] === undefined ? null : toKeyBaseline(earlier[0], store.location);
-    await updateKeyBaseline(ctx, baseline ?? last, toKeyBaseline(created, store.location));
+    const drained = await updateKeyBaseline(
+      ctx,
+      baseline ?? last,
+      toKeyBaseline(created, store.location),
+      readFlushes,
+    );
+    const ignored = [...cacheDatabases, ...drained.map((db) => Number(db.slice(2)))];
     // A drop that was recorded earlier counts even if new keys have since restored the total.
     const beforeRecordedDrop =
       baseline?.drop == null ? undefined : earlier.find(({ id }) => id === baseline.id);
@@ -65,7 +70,7 @@ export async function pinBackupsOnKeyDrop(
       if (
         before === undefined ||
         before === beforeRecordedDrop ||
-        findKeyDropBetween(before, created, cacheDatabases) === null
+        findKeyDropBetween(before, created, ignored) === null
       )
         continue;
       await pinBackup(ctx, store, before, {
@@ -79,25 +84,39 @@ export async function pinBackupsOnKeyDrop(
 }
 
 /**
- * Makes a new backup the baseline, unless most keys of the previous one are missing. That is an incident if no supervisor has
+ * Makes a new backup the baseline, unless the keys of a mass deletion are missing. That is an incident if no supervisor has
  * noticed it. A command that deletes keys on purpose resets the baseline, so it causes none.
+ *
+ * @returns the databases that have lost most of their keys without a mass deletion
  */
 async function updateKeyBaseline(
   { topology, runtime, clock }: Context,
   previous: KeyCountBaseline | null,
   created: KeyCountBaseline,
-): Promise<void> {
-  const drop =
-    previous && detectKeyCountDrop(previous, created.keys, created.time, topology.backup.cacheDatabases);
-  if (previous?.id == null || drop === null || drop.expected < KEY_DROP_MIN_KEYS)
-    return runtime.store.write(KEY_COUNT_BASELINE_RECORD, created);
-  if (previous.drop !== null) return;
-  const incident = toDeletionIncident({ id: previous.id, location: previous.location }, drop, clock.now());
-  await recordIncident(runtime.store, incident, { kind: "flush", by: "vedette backup" });
-  await runtime.store.write(KEY_COUNT_BASELINE_RECORD, {
-    ...previous,
-    drop: { time: created.time, keys: drop.actual },
-  });
+  readFlushes: () => Promise<FlushCounts | null>,
+): Promise<string[]> {
+  const { cacheDatabases } = topology.backup;
+  const save = (baseline: KeyCountBaseline) => runtime.store.write(KEY_COUNT_BASELINE_RECORD, baseline);
+  const dropped = (previous && detectWatchedDrop(previous, created, cacheDatabases)?.databases) ?? [];
+  if (previous?.id == null || dropped.length === 0) {
+    await save(created);
+    return previous?.drained ?? [];
+  }
+  const reported = previous.drop === null ? [] : (previous.drop.databases ?? dropped);
+  const now = { ...created, flushes: await readFlushes() };
+  const deletion = detectMassDeletion(previous, [], now, cacheDatabases);
+  const deleted = [...reported, ...(deletion?.databases ?? [])];
+  if (deletion !== null) {
+    const incident = toDeletionIncident(
+      { id: previous.id, location: previous.location },
+      deletion,
+      clock.now(),
+    );
+    await recordIncident(runtime.store, incident, { kind: "flush", by: "vedette backup" });
+    const drop = { time: created.time, keys: deletion.actual, ...previous.drop, databases: deleted };
+    await save({ ...previous, drop });
+  } else if (!dropped.some((db) => deleted.includes(db))) await save(created);
+  return dropped.filter((db) => !deleted.includes(db));
 }
 
 /** Pins a backup by recording the key-count drop in its manifest, unless it is already pinned or released. */
@@ -133,16 +152,25 @@ export async function clearKeyCountBaseline(
  * Returns the backup before an acknowledged mass deletion to the retention policy. If the keys are back, it stays the baseline,
  * so that another deletion is reported too.
  *
- * @returns false if the backup no longer exists, or its store cannot be changed; the latter is reported
+ * @param acknowledged the incidents that are being acknowledged
+ * @returns false if another open incident names the backup, if it no longer exists, or if its store cannot be changed; the latter is reported
  */
 export async function unpinBackup(
   ctx: Context,
   { id, location }: { id: string; location: string },
+  acknowledged: readonly Incident[],
 ): Promise<boolean> {
   const snapshot = await observeCluster(ctx);
+  const others = listOpenIncidents(snapshot).filter(
+    (open) => !acknowledged.some((each) => each.id === open.id),
+  );
+  if (others.some(({ backup }) => backup?.id === id)) return false;
+  const { drained = [], drop } = snapshot.keyBaseline ?? {};
+  const isDeleted = (db: string) => drop?.databases?.includes(db) ?? !drained.includes(db);
   const isMissing =
     snapshot.keyBaseline?.id === id &&
-    detectMasterKeyCountDrop(snapshot, ctx.topology.backup.cacheDatabases) !== null;
+    detectMasterKeyCountDrop(snapshot, ctx.topology.backup.cacheDatabases)?.databases.some(isDeleted) ===
+      true;
   if (isMissing) await clearKeyCountBaseline(ctx, [id]);
   else
     await ctx.runtime.store.update(KEY_COUNT_BASELINE_RECORD, (baseline) =>

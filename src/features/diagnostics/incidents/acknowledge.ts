@@ -76,7 +76,7 @@ export const acknowledgeOperation: Operation<AcknowledgeRequest, AcknowledgePlan
     for (const copy of copies) await deleteSafetyCopy(ctx.runtime, copy);
     const unpinnedBackups: string[] = [];
     for (const backup of listPinnedBackups(incidents))
-      if (await unpinBackup(ctx, backup)) unpinnedBackups.push(backup.id);
+      if (await unpinBackup(ctx, backup, incidents)) unpinnedBackups.push(backup.id);
     for (const { id, state } of await readFailoverLog(store))
       if (state === "open" && incidents.some((each) => each.id === id))
         await updateFailoverEntry(store, id, { state: "closed" });

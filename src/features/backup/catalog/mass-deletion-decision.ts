@@ -1,0 +1,112 @@
+import { detectKeyCountDrop, KEY_DROP_MIN_KEYS, type KeyCountDrop } from "../../../cluster/key-count-drop.ts";
+import type { KeyCountBaseline } from "../../../cluster/maintenance-status.ts";
+
+/** How many `FLUSHALL` and `FLUSHDB` commands a server process has executed. */
+export interface FlushCounts {
+  all: number;
+  database: number;
+}
+
+/** The master's key counts at one time. */
+export interface KeyCountSample {
+  /** A time at or before the count (Unix ms). */
+  time: number;
+  keys: Record<string, number>;
+  /** The flushes since the previous sample, or null if they are unknown. */
+  flushes: FlushCounts | null;
+}
+
+export interface MassDeletion extends KeyCountDrop {
+  /** The counted command that explains it, if any. */
+  flush: keyof FlushCounts | null;
+  /** The last time at which the master had the keys (Unix ms), or null if it was not observed. */
+  intactAt: number | null;
+}
+
+/** A deletion is sudden if it takes more than half of a database, and at least this many keys, within this time. */
+const SUDDEN_DELETIONS = [
+  { keys: 100, ms: 3_000 },
+  { keys: 1_000, ms: 10_000 },
+] as const;
+
+/** How long a caller must keep its samples, in ms. */
+export const SAMPLE_WINDOW_MS = SUDDEN_DELETIONS[1].ms;
+
+const toNumber = (db: string) => Number(db.slice(2));
+
+/** Returns the drop since the baseline, without the databases that are flushed routinely or are named in `ignored`. */
+export function detectWatchedDrop(
+  baseline: KeyCountBaseline,
+  { keys, time }: Counts,
+  cacheDatabases: readonly number[],
+  ignored: readonly string[] = [],
+): KeyCountDrop | null {
+  const drop = detectKeyCountDrop(baseline, keys, time, [...cacheDatabases, ...ignored.map(toNumber)]);
+  return drop !== null && drop.expected >= KEY_DROP_MIN_KEYS ? drop : null;
+}
+
+/**
+ * Returns the part of a drop since the last backup that is a mass deletion: it is sudden, or a flush that the server has counted.
+ * A queue that workers drain is neither.
+ *
+ * @param earlier the previous samples, oldest first. Without any, the backup is the previous sample.
+ */
+export function detectMassDeletion(
+  baseline: KeyCountBaseline,
+  earlier: readonly KeyCountSample[],
+  now: KeyCountSample,
+  cacheDatabases: readonly number[],
+): MassDeletion | null {
+  const reported = baseline.drop === null ? [] : (baseline.drop.databases ?? Object.keys(baseline.keys));
+  const drop = detectWatchedDrop(baseline, now, cacheDatabases, reported);
+  if (drop === null) return null;
+  const restrictTo = (databases: readonly string[]) => {
+    const others = Object.keys({ ...baseline.keys, ...now.keys }).filter((db) => !databases.includes(db));
+    return detectKeyCountDrop(baseline, now.keys, now.time, others.map(toNumber));
+  };
+  const undrained = Object.entries(baseline.keys).filter(([db]) => baseline.drained?.includes(db) !== true);
+  const previous = earlier.at(-1) ?? { time: baseline.time, keys: Object.fromEntries(undrained) };
+  const countGone = (db: string) => (previous.keys[db] ?? 0) - (now.keys[db] ?? 0);
+  const isHalved = (db: string) => countGone(db) > (previous.keys[db] ?? 0) / 2;
+
+  // The server does not count flushes by database, so a routine one must not be blamed for a queue's last jobs.
+  const routineFlushes = cacheDatabases.filter((db) => isHalved(`db${db}`)).length;
+  const isFlushed = (db: string) =>
+    isHalved(db) &&
+    (now.flushes === null ||
+      now.flushes.all > 0 ||
+      (now.flushes.database > routineFlushes &&
+        (cacheDatabases.length === 0 || countGone(db) >= KEY_DROP_MIN_KEYS)));
+  const samples = [...earlier.slice(0, -1), previous];
+  const isSudden = (db: string) => hasFallenSuddenly(db, restrictTo([db])?.expected ?? 0, samples, now);
+  const deletion = restrictTo(drop.databases.filter((db) => isFlushed(db) || isSudden(db)));
+  if (deletion === null) return null;
+
+  // A count since the server's start can include an earlier FLUSHALL.
+  const isAll = (now.flushes?.all ?? 0) > 0 && Object.keys(previous.keys).every(isHalved);
+  const isCounted = now.flushes !== null && deletion.databases.every(isFlushed);
+  const intactTimes = deletion.databases.map((db) =>
+    isFlushed(db) ? previous.time : findPeakTime(db, samples),
+  );
+  return {
+    ...deletion,
+    flush: isCounted ? (isAll ? "all" : "database") : null,
+    intactAt: earlier.length === 0 ? null : Math.min(...intactTimes),
+  };
+}
+
+type Counts = Pick<KeyCountSample, "time" | "keys">;
+
+function hasFallenSuddenly(db: string, expected: number, samples: readonly Counts[], now: Counts): boolean {
+  return samples.some((sample) => {
+    const gone = Math.min(sample.keys[db] ?? 0, expected) - (now.keys[db] ?? 0);
+    // A large deletion may have been sudden at any time in a gap of the observations.
+    const age = Math.min(now.time - sample.time, sample === samples.at(-1) ? SAMPLE_WINDOW_MS : Infinity);
+    return gone > expected / 2 && SUDDEN_DELETIONS.some(({ keys, ms }) => gone >= keys && age <= ms);
+  });
+}
+
+/** Returns the last time at which a database had its most keys. */
+function findPeakTime(db: string, samples: readonly Counts[]): number {
+  return samples.reduce((peak, each) => ((each.keys[db] ?? 0) >= (peak.keys[db] ?? 0) ? each : peak)).time;
+}
