@@ -120,6 +120,10 @@ export const BACKUP_COMMANDS = defineCommandGroup("Data", [
         "restore to a point in time from the archive: 2026-01-31T12:00:03Z, or 10m for 10 minutes ago",
       ],
       [
+        "--before-flush",
+        "with --to-time and --keys, also include the later writes up to a FLUSHALL or FLUSHDB in the next minute",
+      ],
+      [
         "--node <node>",
         "load the data on this node and make it the master; with --rollback, load this node's copy",
       ],

@@ -72,6 +72,7 @@ describe("the advice", () => {
     [deletion, topology, "run vedette restore dump-1 --keys '*' to"],
     [{ ...deletion, databases: [1, 3] }, topology, "restore dump-1 --keys '*' --db 1,3 to"],
     [{ ...deletion, databases: [1] }, archiving, "03:04:04Z --keys '*' --db 1 to"],
+    [{ ...deletion, isFlush: true }, archiving, "03:04:04Z --before-flush --keys '*' to"],
     [{ ...deletion, backup: { ...backup, location: "s3://b" } }, topology, "dump-1 --store s3://b --keys"],
     [
       deletion,

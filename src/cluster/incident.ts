@@ -38,6 +38,8 @@ export const Incident = z.object({
   /** For a mass deletion, the last backup that has the keys, and the last time at which the master had them. */
   backup: z.object({ id: identifier(), location: text() }).optional(),
   intactAt: timestamp().optional(),
+  /** True if the server counted a flush as the cause of a mass deletion. */
+  isFlush: z.boolean().optional(),
   /** For a mass deletion, the databases to restore. Absent if it affected all. */
   databases: z.array(z.int().min(0)).min(1).optional(),
   acknowledgment: z.object({ by: text(), at: timestamp(), reason: text() }).optional(),
@@ -135,7 +137,7 @@ function adviseOnIncident(topology: Topology, incident: Incident): Advice {
   return advise`compare the last writes before that time with your application's records; ${vedette`backup list`} shows any safety copies`;
 }
 
-function adviseOnDeletion(topology: Topology, { backup, intactAt, databases }: Incident): Advice {
+function adviseOnDeletion(topology: Topology, { backup, intactAt, databases, isFlush }: Incident): Advice {
   const { s3, pointInTime } = topology.backup;
   const defaultLocation = s3 === null ? getBackupDir(topology) : formatS3Url(s3);
   const store =
@@ -145,5 +147,7 @@ function adviseOnDeletion(topology: Topology, { backup, intactAt, databases }: I
   if (!pointInTime || intactAt === undefined) return advise`run ${fromBackup} to copy the missing keys back`;
   // A restore includes the whole second that it names, and the deletion may have come later in the second of `intactAt`.
   const time = `${new Date(intactAt - 1000).toISOString().slice(0, 19)}Z`;
+  if (isFlush === true)
+    return advise`run ${vedette`backup archive`}, and then ${vedette`restore --to-time ${time} --before-flush ${keys}`} to copy the missing keys back; if the archive lacks that time, run ${fromBackup}`;
   return advise`run ${vedette`backup archive`}, and then ${vedette`restore --to-time ${time} ${keys}`} to copy the missing keys back; that time can be a few seconds early (see docs/runbooks/restore.md); if they were deleted gradually, choose an earlier time, or run ${fromBackup}`;
 }

@@ -36,6 +36,7 @@ export const FLAGS = [
   "--all-at-once",
   "--as-master",
   "--at <time>",
+  "--before-flush",
   "--cancel",
   "--client <name>",
   "-c, --clients <count>",

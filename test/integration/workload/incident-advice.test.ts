@@ -2,9 +2,12 @@ import { readFileSync } from "node:fs";
 import { runInNewContext } from "node:vm";
 import { Queue } from "bullmq";
 import { expect, it } from "vitest";
+import { renderAdvice } from "../../../src/base/remedy.ts";
+import type { PrintedIncident } from "../../faults/checker/incident-rules.ts";
+import { AOF_ARCHIVE_POSITION_RECORD } from "../../../src/state/state-records.ts";
 import { readFailoverLog } from "../../../src/state/failover-log.ts";
 import type { LocalCluster } from "../../faults/crash-points/local-cluster.ts";
-import { listProcedures } from "../../faults/checker/read-advice.ts";
+import { findDataRecovery, listProcedures } from "../../faults/checker/read-advice.ts";
 import { runCommand, type Stage } from "../../faults/crash-points/scenario.ts";
 import { LAST_COPY_SCENARIOS } from "../../faults/last-copy/scenarios.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
@@ -199,4 +202,39 @@ it("brings back a database that was flushed by mistake, but no session that was 
       expect(values.has("session:1000")).toBe(false);
     },
   });
+});
+
+it("brings back every key that was written before a FLUSHALL, from the archive", async () => {
+  await withWorkloadCluster(
+    { yaml: "backup: { pointInTime: true, archiveInterval: 2s }\n" },
+    async (stage) => {
+      const { cluster, checker } = stage;
+      const master = await requireMaster(cluster);
+      const readPosition = () => (cluster as LocalCluster).store.read(AOF_ARCHIVE_POSITION_RECORD);
+      await runCommand(stage, "backup");
+      // The archive must cover the time that the incident names.
+      const time = Date.now() + 8_000;
+      await waitFor("the archive", async () => ((await readPosition())?.restorableUntil ?? 0) > time, {
+        ...WAIT_OPTIONS,
+        describeState: readPosition,
+      });
+      const lastKeys = Array.from({ length: 200 }, (_, i) => `last:${i}`);
+      await withServer(cluster, master, async (redis) => {
+        await redis.mset(...lastKeys.flatMap((key) => [key, "1"]));
+        await redis.flushall();
+      });
+      const listIncidents = async () => (await cluster.run(["history", "--incidents", "--json"])).out;
+      const findIncident = async () =>
+        (JSON.parse(await listIncidents()) as { incidents: PrintedIncident[] }).incidents[0];
+      const { remedy } = await waitFor("the incident", findIncident, {
+        ...WAIT_OPTIONS,
+        intervalMs: 2_000,
+        describeState: listIncidents,
+      });
+      const { preparations, apply } = findDataRecovery(renderAdvice(remedy))!;
+      for (const args of [...preparations, apply])
+        expect(await checker.operator.run(args)).toMatchObject({ code: 0 });
+      expect(await withServer(cluster, master, (redis) => redis.exists(...lastKeys))).toBe(200);
+    },
+  );
 });

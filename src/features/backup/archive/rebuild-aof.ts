@@ -3,6 +3,7 @@ import { mkdir, rm, stat, truncate, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { writeStreamToFile } from "../../../base/stream-to-file.ts";
 import { VedetteError } from "../../../base/errors.ts";
+import { formatAdvice } from "../../../base/program-name.ts";
 import { advise, vedette } from "../../../base/remedy.ts";
 import { ChecksumStream, pipeWithCleanup } from "../encoding/checksum-stream.ts";
 import { decodeBackupStream } from "../encoding/backup-encoding.ts";
@@ -10,7 +11,9 @@ import type { BackupStore } from "../store/backup-store.ts";
 import type { Context } from "../../../engine/context.ts";
 import { assertLocalFreeSpace } from "../free-space.ts";
 import { findAofOffsetAfterTime } from "../../../redis/aof-format.ts";
+import { findFlush, FLUSH_SEARCH_MS, type FlushSearch } from "./flush-search.ts";
 import {
+  formatArchiveTime,
   getAofChainBytes,
   selectSegmentsUpTo,
   type ArchiveChain,
@@ -27,6 +30,8 @@ export interface BackupDownloadOptions {
   action: string;
   signal: AbortSignal;
   onBytes: (done: number, total: number) => void;
+  /** Extends a point in time up to the next flush of one of these databases. */
+  beforeFlushOf?: FlushSearch["isSelected"] | undefined;
 }
 
 const AOF_DIR_NAME = "appendonlydir";
@@ -47,7 +52,10 @@ export async function rebuildAofDirectory(
   const aofDir = join(dir, AOF_DIR_NAME);
   await rm(aofDir, { recursive: true, force: true }); // left by an earlier attempt with a damaged chain
   await mkdir(aofDir, { mode: 0o700 });
-  const segments = selectSegmentsUpTo(chain, time);
+  const segments = selectSegmentsUpTo(
+    chain,
+    time + (request.beforeFlushOf === undefined ? 0 : FLUSH_SEARCH_MS),
+  );
   const total = getAofChainBytes({ ...chain, segments });
   let downloadedBytes = 0;
   const download = async (part: StoredAofChainFile, to: string) => {
@@ -66,7 +74,8 @@ export async function rebuildAofDirectory(
     lastSegmentStart = (await stat(increment)).size;
     await download({ ...segment, plainBytes: segment.end - segment.start }, INCREMENT_FILE_NAME);
   }
-  await truncateAfter(request, increment, lastSegmentStart, time);
+  if (request.beforeFlushOf === undefined) await truncateAfter(request, increment, lastSegmentStart, time);
+  else await truncateBeforeFlush(request, increment, time, request.beforeFlushOf);
   const manifest = join(aofDir, "appendonly.aof.manifest");
   await writeFile(
     manifest,
@@ -91,6 +100,28 @@ async function truncateAfter(
     signal.throwIfAborted();
     throw new VedetteError(`${action}: truncating the append-only file at the requested time`, { cause });
   }
+}
+
+/** Removes the first flush after `time` (Unix time in ms), and all later commands. Without a flush, removes all that are later than `time`. */
+async function truncateBeforeFlush(
+  request: BackupDownloadOptions,
+  file: string,
+  time: number,
+  isSelected: FlushSearch["isSelected"],
+): Promise<void> {
+  const { ctx, signal } = request;
+  const { directives } = ctx.topology.redis.nodes[0];
+  const second = Math.floor(time / 1000);
+  const flush = await findFlush(createReadStream(file, { signal }), { second, isSelected, directives });
+  if (flush !== null) {
+    ctx.report(`using every write before the flush at ${formatArchiveTime(flush.second * 1000)}`);
+    return truncate(file, flush.offset);
+  }
+  ctx.report(
+    `warning: the archive has no flush in the minute after ${formatArchiveTime(time)}, so the data is from that time; if the flush is recent, run ${formatAdvice(vedette`backup archive`)} and try again`,
+    { level: "warn" },
+  );
+  return truncateAfter(request, file, 0, time);
 }
 
 async function appendChainFile(

@@ -93,6 +93,7 @@ export function toDeletionIncident(
     amount: `${pluralize(expected - actual, "key")} in ${names}`,
     backup,
     ...(flush !== "all" && { databases: databases.map((db) => Number(db.slice(2))) }),
+    ...(flush !== null && { isFlush: true }),
     ...(intactAt !== null && { intactAt }),
   };
 }

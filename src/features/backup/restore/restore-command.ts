@@ -153,8 +153,19 @@ const resultPresenter = {
 };
 
 function assertSingleMode(options: CliOptions): void {
-  const { keys, commit, rollback, resume, inspect, node, ignoreCapacity, overwrite, db, lostWrites } =
-    options;
+  const {
+    keys,
+    commit,
+    rollback,
+    resume,
+    inspect,
+    node,
+    ignoreCapacity,
+    overwrite,
+    db,
+    lostWrites,
+    beforeFlush,
+  } = options;
   const fullRestoreOptions = keys === undefined ? {} : { node, "ignore-capacity": ignoreCapacity };
   const modes = Object.entries({ keys, commit, rollback, resume, inspect, ...fullRestoreOptions }).filter(
     ([, value]) => value !== undefined,
@@ -164,10 +175,13 @@ function assertSingleMode(options: CliOptions): void {
   const next = "pass a pattern in quotes, such as --keys 'user:*'";
   if (keys === "") throw new UsageError("restoring: the pattern of --keys is empty", { next });
   const [keyOption] =
-    Object.entries({ overwrite, db, "lost-writes": lostWrites }).find(([, value]) => value !== undefined) ??
-    [];
+    Object.entries({ overwrite, db, "lost-writes": lostWrites, "before-flush": beforeFlush }).find(
+      ([, value]) => value !== undefined,
+    ) ?? [];
   if (keys === undefined && keyOption !== undefined)
     throw new UsageError(`restoring: --${keyOption} requires --keys`, { next });
+  if (beforeFlush === true && options.toTime === undefined)
+    throw new UsageError("restoring: --before-flush requires --to-time");
 }
 
 function parseDatabases({ db }: CliOptions): number[] | undefined {
@@ -200,7 +214,10 @@ async function restoreKeys(
       if (total === 0) progressBar.clear();
     };
     const onLoad = () => onProgress("loading", 0, 0);
-    return withKeySource({ ...request, action }, onLoad, (source) => {
+    const isSelected = (db: number) =>
+      onlyDatabases?.includes(db) ?? !ctx.topology.backup.cacheDatabases.includes(db);
+    const beforeFlushOf = options.beforeFlush === true ? isSelected : undefined;
+    return withKeySource({ ...request, action, beforeFlushOf }, onLoad, (source) => {
       printWarnings(io, source.warnings);
       const overwrite = options.overwrite === true;
       return runOperationInCli(
