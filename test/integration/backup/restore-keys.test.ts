@@ -12,7 +12,7 @@ import { queryInfo, type RedisConnection } from "../../../src/redis/connection.t
 import { getMemoryInfo } from "../../../src/redis/info.ts";
 import { withUnlockedTempDir } from "../../../src/runtimes/shared/node-data/work-dir.ts";
 import { readAllTypes, writeAllTypes } from "../../support/all-types.ts";
-import { runVedetteInProcess } from "../../support/cli.ts";
+import { runVedetteInProcess, runVedetteSync } from "../../support/cli.ts";
 import { isCommandField, readDocumentedFields } from "../../support/documented-fields.ts";
 import { FORCED_FAILOVERS_YAML, LiveCluster } from "../../support/live-cluster.ts";
 import { useSharedCluster } from "../../support/shared-cluster.ts";
@@ -217,6 +217,36 @@ it("counts the keys to copy by database and prefix, copies only from the databas
     expect((await run("restore", id, ...args, "--yes")).code).toBe(2);
   expect(await restoreKeys(id, "--keys", "*", "--db", "1")).toMatchObject({ code: 0, created: 20 });
   expect(await redis.call("INFO", "keyspace")).toMatch(/^# Keyspace\s+db1:keys=20,\S+\s*$/);
+});
+
+it("names a function library that it does not bring back, before and after the copy", async () => {
+  const load = (name: string) =>
+    redis.call(
+      "FUNCTION",
+      "LOAD",
+      `#!lua name=${name}\nredis.register_function('${name}', function() return 1 end)`,
+    );
+  onTestFinished(async () => void (await redis.call("FUNCTION", "FLUSH")));
+  await Promise.all([load("billing"), load("kept"), redis.call("SET", "key", "1")]);
+  const id = await backUp();
+  await Promise.all([redis.call("FUNCTION", "DELETE", "billing"), redis.call("FLUSHALL")]);
+  const notice = expect.stringContaining("does not bring back these function libraries: billing. ");
+  expect(await run("restore", id, "--keys", "*", "--yes")).toMatchObject({
+    code: 0,
+    err: notice,
+    out: notice,
+  });
+  const listed = runVedetteSync(
+    getCluster().dir,
+    "restore",
+    id,
+    "--inspect",
+    "--",
+    "FUNCTION",
+    "LIST",
+    "WITHCODE",
+  );
+  expect(listed.out).toContain("#!lua name=billing");
 });
 
 it("counts a value as equal in any encoding, and as different if only its TTL or consumer group differs", async () => {

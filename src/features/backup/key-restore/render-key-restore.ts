@@ -51,7 +51,7 @@ export function renderKeyRestorePlan(plan: KeyRestorePlan, colors: Colors): stri
           `${headline}, in ${Object.keys(databases).join(", ")}. Compared with ${master}:`,
           ...KEY_STATES.flatMap(renderState),
         ]),
-    ...listWarnings(plan).map((warning) => colors.yellow(warning)),
+    ...[...listWarnings(plan), ...describeNotRestored(plan)].map((warning) => colors.yellow(warning)),
     ...(countKeysToCopy(plan) === 0
       ? []
       : [
@@ -80,6 +80,16 @@ function listWarnings({
     largestKeyBytes > BLOCKING_KEY_BYTES &&
       `The largest key takes ${formatBytes(largestKeyBytes)}. A large key blocks ${master} for up to 1 s per 100 MB.`,
   ].filter((warning) => warning !== false);
+}
+
+function describeNotRestored({ notRestored }: Pick<KeyRestorePlan, "notRestored">): string[] {
+  const { functionLibraries, searchIndexes } = notRestored;
+  return [
+    functionLibraries.length > 0 &&
+      `A key restore does not bring back these function libraries: ${functionLibraries.join(", ")}. Load them again with FUNCTION LOAD, or restore all data.`,
+    searchIndexes.length > 0 &&
+      `A key restore does not bring back these search indexes: ${searchIndexes.join(", ")}. Create them again with FT.CREATE, or restore all data.`,
+  ].filter((line) => line !== false);
 }
 
 const STOP_ADVICE: Record<NonNullable<KeyCopyOutcome["stopped"]>["cause"], Advice> = {
@@ -116,6 +126,7 @@ export function renderKeyRestoreResult(result: KeyRestoreResult, colors: Colors)
           ),
         ]
       : []),
+    ...describeNotRestored(result).map((line) => colors.yellow(line)),
     ...(stopped === null
       ? []
       : [

@@ -24,6 +24,7 @@ import {
 import { copyKeys, createEmptyOutcome, type KeyCopyOutcome } from "./copy-keys.ts";
 import { BATCH_TIMEOUT_MS, readMasterMemory } from "./key-batches.ts";
 import { getUsableBytes } from "./memory-policy.ts";
+import { listMissingDefinitions, type Definitions } from "./missing-definitions.ts";
 
 export interface KeyRestoreRequest extends Omit<KeyJob, "onProgress"> {
   /** `total` is 0 when the phase ends. */
@@ -37,13 +38,18 @@ export interface KeyRestorePlan extends KeySelection, KeyComparison {
   master: NodeId;
   /** The memory that the copy may use on the master, in bytes; null without `maxmemory`. */
   usableBytes: number | null;
+  /** What the master lacks besides keys. */
+  notRestored: Definitions;
   /** With `--lost-writes`, its ID, and the number of its keys that the master has and the source lacks. */
   lostWrites: { id: string; undeleted: number } | null;
 }
 
 export interface KeyRestoreResult
   extends
-    Pick<KeyRestorePlan, "source" | "warnings" | "pattern" | "master" | "equal" | "lostWrites">,
+    Pick<
+      KeyRestorePlan,
+      "source" | "warnings" | "pattern" | "master" | "equal" | "lostWrites" | "notRestored"
+    >,
     KeyCopyOutcome {
   /** Keys that are different or could not be compared, and that were left unchanged without `overwrite`. */
   kept: number;
@@ -83,6 +89,7 @@ export const restoreKeysOperation: Operation<KeyRestoreRequest, KeyRestorePlan, 
       pattern,
       master,
       equal,
+      notRestored: plan.notRestored,
       lostWrites,
       kept: overwrite ? 0 : different + unknown,
       ...outcome,
@@ -146,6 +153,7 @@ async function planKeyRestore(ctx: Context, request: KeyRestoreRequest): Promise
         master,
         ...comparison,
         usableBytes,
+        notRestored: await listMissingDefinitions(source.scratch, redis),
         lostWrites:
           request.lostWrites === undefined
             ? null
