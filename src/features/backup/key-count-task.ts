@@ -81,8 +81,8 @@ export class KeyCountDropMonitor implements SupervisorTask {
   private async takeSample({ node, runId }: { node: NodeId; runId: string | null }) {
     const time = this.ctx.clock.now();
     const reply = await this.readInfo(node).catch(() => null);
-    if (reply === null) return null;
-    const info = parseInfo(String(reply));
+    if (typeof reply !== "string") return null;
+    const info = parseInfo(reply);
     const total = parseFlushCounts(info);
     const before = this.counted?.runId === runId ? this.counted.flushes : { all: 0, database: 0 };
     // CONFIG RESETSTAT sets the counts back.

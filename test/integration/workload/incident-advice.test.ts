@@ -153,9 +153,11 @@ it("reports lost BullMQ jobs as not recovered, and the guide's code enqueues the
     async (stage) => {
       const { cluster, checker } = stage;
       const withQueue = <T>(server: Server, use: (queue: Queue) => Promise<T>) =>
-        withServer(cluster, server, (connection) => {
+        withServer(cluster, server, async (connection) => {
           const queue = new Queue("mail", { connection });
-          return use(queue).finally(() => queue.close());
+          const result = await use(queue);
+          await queue.close();
+          return result;
         });
       const payloads = Array.from({ length: 20 }, (_, i) => ({ i, body: "é".repeat(1_000) }));
       const opts = { delay: 3_600_000 };

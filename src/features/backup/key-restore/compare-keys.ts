@@ -123,7 +123,10 @@ function selectDatabases({ source, onlyDatabases, action }: KeyJob): Record<stri
 }
 
 /** Counts the keys of the job's lost writes that only the master has, as after a lost deletion. The pattern does not apply. */
-export async function countUndeletedKeys(job: KeyJob, master: RedisConnection): Promise<number> {
+export async function countUndeletedKeys(
+  job: Omit<KeyJob, "onProgress">,
+  master: RedisConnection,
+): Promise<number> {
   const { source, lostWrites, onlyDatabases } = job;
   let count = 0;
   for (const [db, keys] of lostWrites?.keys ?? []) {
@@ -168,7 +171,11 @@ async function* scanMatchingKeys(
   } while (cursor !== "0");
 }
 
-async function selectMasterDatabase({ action }: KeyJob, master: RedisConnection, db: number): Promise<void> {
+async function selectMasterDatabase(
+  { action }: Pick<KeyJob, "action">,
+  master: RedisConnection,
+  db: number,
+): Promise<void> {
   await master.call("SELECT", db).catch((error: unknown) => {
     if (!(error instanceof RedisError && error.reply === "ERR")) throw error;
     throw createRefusalError(
