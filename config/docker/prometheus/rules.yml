@@ -316,6 +316,7 @@ groups:
       - alert: RedisLowHitRate
         expr: |-
           redis:keyspace_hits:ratio_rate5m < 0.8 and redis:keyspace_lookups:rate5m > 10
+          unless on (cluster, instance) redis_instance_info{maxmemory_policy="noeviction"}
           or on (cluster, instance) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisLowHitRate", alertstate="firing"})
             and on (cluster, instance) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster, instance) (redis_up == 1))
         for: 15m
@@ -323,7 +324,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} of {{ $labels.cluster }} has a hit rate of {{ $value | humanizePercentage }}"
-          description: If this is a cache, it is too small, or the requested keys expire too early or were never stored. The alert is ignored at 10 or fewer lookups per second.
+          description: "The cache is too small, or the requested keys expire too early or were never stored. The alert is ignored at 10 or fewer lookups per second, and on a node that never evicts keys, as with `profile: store`."
           runbook_url: http://127.0.0.1:9092/user/runbooks/RedisLowHitRate.md
       - alert: RedisClientsHigh
         expr: |-

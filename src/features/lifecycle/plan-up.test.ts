@@ -280,6 +280,7 @@ describe("auxiliary services", () => {
 
   it("starts available services, applies changes, and waits for them only after the cluster settles", () => {
     const steps = plan(topology, {
+      records: createRecords(topology, true),
       auxServices,
       auxServiceChanges: [{ id: "redis-exporter-master", action: "restart" }],
     });
@@ -297,6 +298,16 @@ describe("auxiliary services", () => {
       nodes: expect.arrayContaining(["redis-prometheus", "redis-exporter-master"]),
     });
     expect(JSON.stringify(steps.find((step) => step.do === "set-desired-state"))).not.toContain("grafana");
+  });
+
+  it("starts Prometheus only after a new cluster has settled, but before a cluster that has run", () => {
+    const isStartedEarly = (hasRun: boolean) => {
+      const steps = plan(topology, { auxServices, records: createRecords(topology, hasRun) });
+      const summaries = steps.map(summarizeStep);
+      expect(summaries).toContain("start-aux-service redis-prometheus");
+      return JSON.stringify(steps.slice(0, summaries.indexOf("await settled"))).includes("redis-prometheus");
+    };
+    expect([isStartedEarly(false), isStartedEarly(true)]).toEqual([false, true]);
   });
 
   it("reloads a service instead of restarting it if that is sufficient", () => {

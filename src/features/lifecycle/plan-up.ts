@@ -70,6 +70,8 @@ export function planUp(topology: Topology, inputs: UpPlanInputs): Step[] {
   const availableServices = inputs.auxServices
     .filter((each) => each.unavailableReason === null)
     .map((each) => each.node);
+  const deferred = selectDeferredServices(inputs);
+  const isEarly = (id: NodeId) => !deferred.includes(id);
   const { aofChanged = [] } = inputs;
   const changed = sortForAofChange(topology, initialMaster, inputs).filter((id) => serving.has(id));
   // These nodes start with their old setting, and can change it only once they have their data.
@@ -90,7 +92,7 @@ export function planUp(topology: Topology, inputs: UpPlanInputs): Step[] {
     ...planPreserveOtherNodesData(inputs),
     ...[...sentinels, ...redis].map((node): Step => ({ do: "prepare", node: node.id, initialMaster })),
     ...findNodesToReset(inputs).map((node): Step => ({ do: "reset-role", node })),
-    { do: "set-desired-state", nodes: [...nodeIds, ...availableServices], up: true },
+    { do: "set-desired-state", nodes: [...nodeIds, ...availableServices.filter(isEarly)], up: true },
     ...createStartSteps(sentinels, null),
     // The supervisor takes over if a later step fails. The data nodes must run even if it cannot start.
     ...(inputs.supervisor ? [{ do: "start-supervisor", isOptional: true } as const] : []),
@@ -103,12 +105,14 @@ export function planUp(topology: Topology, inputs: UpPlanInputs): Step[] {
     ...(nodeToPromote === null ? [] : [{ do: "force-promotion", node: nodeToPromote } as const]),
     // Start monitoring before waiting for the cluster: it is most useful if the cluster never becomes
     // healthy.
-    ...planAuxServices(inputs),
+    ...planAuxServices(inputs).filter((step) => step.do !== "start-aux-service" || isEarly(step.node)),
     {
       do: "await",
       condition: inputs.hasStaleEntries === true ? "rediscovered" : "settled",
       stallTimeoutMs: SETTLE_TIMEOUT_MS,
     },
+    ...(deferred.length > 0 ? [{ do: "set-desired-state", nodes: deferred, up: true } as const] : []),
+    ...deferred.map((node): Step => ({ do: "start-aux-service", node })),
     ...(changedAfterStart.length > 0 ? [{ do: "reconfigure", nodes: changedAfterStart } as const] : []),
     { do: "set-periods" },
     { do: "set-down-after" },
@@ -154,6 +158,18 @@ export function planPreserveOtherNodesData({
   return records.redis
     .filter(({ node, hasData }) => node !== force && hasData)
     .map(({ node }) => ({ do: "link-aside", node, stamp: now }));
+}
+
+/**
+ * Returns the services that start only once the cluster has settled. A new master can reject writes until its first replica
+ * has synchronized, and Prometheus would page for that.
+ */
+function selectDeferredServices({ records, auxServices }: UpPlanInputs): NodeId[] {
+  if (records.redis.some(({ hasConfig }) => hasConfig)) return [];
+  return auxServices
+    .filter(({ kind, state }) => kind === "prometheus" && state === "stopped")
+    .filter(({ unavailableReason, portConflict }) => unavailableReason === null && portConflict === null)
+    .map(({ node }) => node);
 }
 
 /** Plans applying configuration changes to running auxiliary services and starting the stopped ones. */

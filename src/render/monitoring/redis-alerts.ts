@@ -186,11 +186,12 @@ export const REDIS_ALERTS: Record<Extract<AlertName, `Redis${string}`>, AlertTem
   },
   RedisLowHitRate: {
     expr: ({ threshold }) =>
-      `redis:keyspace_hits:ratio_rate5m < ${threshold} and redis:keyspace_lookups:rate5m > 10`,
+      `redis:keyspace_hits:ratio_rate5m < ${threshold} and redis:keyspace_lookups:rate5m > 10\n` +
+      'unless on (cluster, instance) redis_instance_info{maxmemory_policy="noeviction"}',
     summary:
       "{{ $labels.instance }} of {{ $labels.cluster }} has a hit rate of {{ $value | humanizePercentage }}",
     description:
-      "If this is a cache, it is too small, or the requested keys expire too early or were never stored. The alert is ignored at 10 or fewer lookups per second.",
+      "The cache is too small, or the requested keys expire too early or were never stored. The alert is ignored at 10 or fewer lookups per second, and on a node that never evicts keys, as with `profile: store`.",
   },
   RedisClientsHigh: {
     expr: ({ threshold }) =>

@@ -254,12 +254,16 @@ describe("default alert rules (promtool)", () => {
     );
   });
 
-  it("reports a low hit rate only if there are enough lookups", () => {
+  it("reports a low hit rate only for a cache with enough lookups", () => {
     const hits = 'redis_keyspace_hits_total{job="redis", instance="a"}';
     const misses = 'redis_keyspace_misses_total{job="redis", instance="a"}';
     expectFiring({ [hits]: "0+150x100", [misses]: "0+150x100" }, "22m", "RedisLowHitRate", [
       { instance: "a" },
     ]);
+    const store = {
+      'redis_instance_info{job="redis", instance="a", maxmemory_policy="noeviction"}': "1x100",
+    };
+    expectFiring({ [hits]: "0+150x100", [misses]: "0+150x100", ...store }, "22m", "RedisLowHitRate", []);
     expectFiring({ [hits]: "0+15x100", [misses]: "0+15x100" }, "22m", "RedisLowHitRate", []);
     expectFiring({ [hits]: "0+270x100", [misses]: "0+30x100" }, "22m", "RedisLowHitRate", []);
   });
