@@ -15,6 +15,7 @@ export const REDIS_COMMANDS_BY_FEATURE: readonly { feature: string; commands: re
     feature: "vedette restore --keys",
     commands: ["EXISTS k", "MEMORY USAGE k", "PEXPIRETIME k", "DUMP k", "RESTORE k 0 v"],
   },
+  { feature: "the check for function libraries in vedette restore --keys", commands: ["FUNCTION LIST"] },
   { feature: "vedette flush-all", commands: ["FLUSHALL"] },
   { feature: "vedette lost-writes", commands: ["COMMAND", "WATCH k", "MEMORY USAGE k", "EVAL x 0"] },
   { feature: "vedette slowlog", commands: ["SLOWLOG GET", "LATENCY LATEST"] },
