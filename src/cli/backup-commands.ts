@@ -109,6 +109,8 @@ export const BACKUP_COMMANDS = defineCommandGroup("Data", [
         "--keys <pattern>",
         "copy the missing keys that match this glob-style pattern into the running cluster",
       ],
+      ["--db <numbers>", "with --keys, copy only from these databases, separated by commas"],
+      ["--lost-writes <id>", "with --keys, copy only the keys of this failover's saved writes"],
       ["--overwrite", "with --keys, also replace the keys that have another value or TTL"],
       ["--commit", "delete the old data, which a full restore keeps; a rollback is then no longer possible"],
       ["--rollback", "undo the restore and return to the old data"],
@@ -116,6 +118,10 @@ export const BACKUP_COMMANDS = defineCommandGroup("Data", [
       [
         "--to-time <time>",
         "restore to a point in time from the archive: 2026-01-31T12:00:03Z, or 10m for 10 minutes ago",
+      ],
+      [
+        "--before-flush",
+        "with --to-time and --keys, also include the later writes up to a FLUSHALL or FLUSHDB in the next minute",
       ],
       [
         "--node <node>",
@@ -135,6 +141,10 @@ export const BACKUP_COMMANDS = defineCommandGroup("Data", [
       JSON_OPTION,
     ],
     runs: RESTORE_ROUTES,
-    load: async () => (await import("../features/backup/restore/restore-command.ts")).runRestoreCommand,
+    load: async () => {
+      const { runRestoreCommand } = await import("../features/backup/restore/restore-command.ts");
+      const { readLostKeys } = await import("../features/lost-writes/lost-keys.ts");
+      return (invocation) => runRestoreCommand(invocation, readLostKeys);
+    },
   },
 ]);

@@ -25,6 +25,7 @@ import { printJson, type Io } from "../../terminal/io.ts";
 import { openContext, openPasswordOptionalContext } from "../../terminal/open-context.ts";
 import { runOperationInCli } from "../../terminal/run-operation.ts";
 import { renderTable } from "../../terminal/table.ts";
+import { renderPrefixCounts } from "../backup/key-restore/key-prefixes.ts";
 import { collectLostWrites } from "./collect-lost-writes.ts";
 import { describeFailover, describeLostWrites } from "./describe-losses.ts";
 import { parseKeyId } from "./key-states.ts";
@@ -105,10 +106,8 @@ async function runSelectedAction(
       { entries },
       {
         plan: ({ previews }) => renderLostWritesReplayReport(previews, false),
-        result: ({ results }) =>
-          countReplayedWrites(results) === 0
-            ? "no writes were replayed"
-            : `${renderLostWritesReplayReport(results, true)}\n${formatAdvice(advise`to end the alert, run ${vedette`acknowledge ${results.map(([{ id }]) => id)} --reason TEXT`}`)}`,
+        result: ({ results }) => renderReplayOutcome(results),
+        hasFailed: ({ results }) => results.some(([, { skipped }]) => skipped > 0),
       },
     );
   if (options.export !== undefined) {
@@ -121,10 +120,11 @@ async function runSelectedAction(
   }
   const commandTable = entries.length === 0 ? null : await fetchCommandTable(ctx).catch(() => null);
   const limit = args[0] === undefined && !options.json ? PREVIEW_COUNT : Infinity;
-  const listings = await Promise.all(
-    entries.map(async (entry) => readEntryForDisplay(ctx, entry, commandTable, limit)),
-  );
   const values = options.values === true;
+  const maxArgBytes = values && options.json ? Infinity : MAX_SHOWN_ARG_BYTES;
+  const listings = await Promise.all(
+    entries.map(async (entry) => readEntryForDisplay(ctx, entry, commandTable, { limit, maxArgBytes })),
+  );
   if (options.json)
     printJson(io, { ...toLostWritesJson(ctx.topology.name, failovers, listings, values), unreadable });
   else if (failovers.length + listings.length === 0 && unreadable.length === 0)
@@ -199,10 +199,10 @@ async function readEntryForDisplay(
   { runtime }: Context,
   entry: LostWrites,
   table: RedisCommandTable | null,
-  limit: number,
+  { limit, maxArgBytes }: { limit: number; maxArgBytes: number },
 ): Promise<LostWritesListing> {
   const commands: LostWritesListing["commands"] = [];
-  for await (const { db, time, argv } of readLostWriteCommands(runtime.store, entry, MAX_SHOWN_ARG_BYTES)) {
+  for await (const { db, time, argv } of readLostWriteCommands(runtime.store, entry, maxArgBytes)) {
     if (commands.length >= limit) break;
     const name = getCommandName({ argv });
     if (name === "multi" || name === "exec") continue;
@@ -213,7 +213,7 @@ async function readEntryForDisplay(
       db,
       command: name.toUpperCase(),
       keys: keys.map(String),
-      argv: argv.map(String),
+      argv,
     });
   }
   return { entry, commands };
@@ -312,6 +312,9 @@ function renderSavedWrites({ entry, commands }: LostWritesListing, showValues: b
     `advice: ${formatAdvice(entry.advice)}`,
     ...(entry.incompleteReason === null ? [] : [`more writes may be lost: ${entry.incompleteReason}`]),
     ...(rows.length === 0 ? [] : renderTable(columns, rows)),
+    ...(showValues && rows.some((row) => row.at(-1)?.endsWith("…"))
+      ? [`run ${formatAdvice(vedette`lost-writes ${entry.id} --json --values`)} for the complete arguments`]
+      : []),
     ...(hiddenCount > 0
       ? [`and ${hiddenCount} more; run ${formatAdvice(vedette`lost-writes ${entry.id}`)} to list them`]
       : []),
@@ -339,7 +342,7 @@ function renderLostWritesReplayReport(
     return formatAdvice(
       advise`no writes are saved for a replay; ${vedette`history --incidents`} shows any other losses`,
     );
-  const lines = reports.flatMap(([{ id }, { replayed, skipped, changedKeys, unsupported }]) => [
+  const lines = reports.flatMap(([{ id }, { replayed, skipped, causes, changedKeys, unsupported }]) => [
     `${id}: ${pluralize(replayed, "write")} ${done ? "replayed" : "can be replayed"}${skipped > 0 ? `, ${skipped} skipped (still saved)` : ""}`,
     ...(changedKeys.length > 0
       ? [`  keys that were or may have been modified since the failover: ${formatKeyList(changedKeys)}`]
@@ -349,8 +352,42 @@ function renderLostWritesReplayReport(
           `  commands that are never replayed (their entire transaction is skipped): ${formatCommandNames(unsupported)}`,
         ]
       : []),
+    ...(causes.untracked === undefined
+      ? []
+      : [
+          "  it is unknown which keys were modified since the failover: the master has written more than its replication backlog holds (repl-backlog-size)",
+        ]),
+    ...(causes.interrupted === undefined
+      ? []
+      : [`  writes to keys that an interrupted replay may already have written: ${causes.interrupted}`]),
+    ...(causes.dependent === undefined
+      ? []
+      : [`  writes that follow a skipped write to one of their keys: ${causes.dependent}`]),
   ]);
   return lines.join("\n");
+}
+
+/** Renders what a replay has brought back, what it has not, and what to do about the rest. */
+function renderReplayOutcome(results: readonly (readonly [LostWrites, LostWritesReplayResult])[]): string {
+  const headline =
+    countReplayedWrites(results) === 0
+      ? "no writes were replayed"
+      : renderLostWritesReplayReport(results, true);
+  if (results.length === 0) return headline;
+  const rest = results.flatMap(([{ id, incompleteReason }, { skipped, prefixes, nextSteps }]) => [
+    ...(skipped === 0
+      ? []
+      : [
+          `not recovered: ${pluralize(skipped, "write")} of ${id}${prefixes.length === 0 ? "" : ", to these keys:"}`,
+          ...renderPrefixCounts(prefixes, "    "),
+          ...nextSteps.map((step) => `  ${formatAdvice(step)}`),
+        ]),
+    ...(incompleteReason === null
+      ? []
+      : [`${id} may have lost more writes than were saved: ${incompleteReason}`]),
+  ]);
+  const acknowledge = vedette`acknowledge ${results.map(([{ id }]) => id)} --reason TEXT`;
+  return [headline, ...rest, formatAdvice(advise`to end the alert, run ${acknowledge}`)].join("\n");
 }
 
 /** Formats command names from a lost-writes file, which can contain terminal control characters. */

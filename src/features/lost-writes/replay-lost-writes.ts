@@ -1,10 +1,18 @@
 import { Readable } from "node:stream";
 import { finished } from "node:stream/promises";
 import { VedetteError } from "../../base/errors.ts";
-import { advise, vedette } from "../../base/remedy.ts";
-import type { RedisArgument, RedisConnection } from "../../redis/connection.ts";
+import { advise, joinAdvice, toSuggestedAction, vedette, type Remedy } from "../../base/remedy.ts";
+import { queryInfo, type RedisArgument, type RedisConnection } from "../../redis/connection.ts";
+import { RedisError } from "../../redis/redis-error.ts";
 import { readRedisCommandTable } from "../../redis/command-table.ts";
-import { readKeyDigests, type KeyDigests, type LostWrites } from "../../state/lost-writes-store.ts";
+import {
+  readKeyDigests,
+  saveKeyDigests,
+  type KeyDigests,
+  type LostWrites,
+} from "../../state/lost-writes-store.ts";
+import { readFailoverLog } from "../../state/failover-log.ts";
+import { PrefixCounter, type PrefixCount } from "../backup/key-restore/key-prefixes.ts";
 import type { NodeId } from "../../config/topology.ts";
 import { withLease, withNodeConnection, appendHistory, type Context } from "../../engine/context.ts";
 import { requireMaster } from "../../engine/observe-cluster.ts";
@@ -16,6 +24,7 @@ import {
   parseKeyId,
   fetchKeyStates,
 } from "./key-states.ts";
+import { decideReplay, listKeys, listScopes, type KeyProblem, type SkipCause } from "./replay-decision.ts";
 import {
   readLostWriteCommands,
   replaceLostWriteCommands,
@@ -33,6 +42,12 @@ const MAX_BATCH_BYTES = 64 * 1024 * 1024;
 const MAX_DIGESTS_PER_TRANSACTION = 100;
 const REPLAY_TIMEOUT_MS = 120_000;
 
+/** Replaces the recorded state of a key while a replay may be writing it. It equals no state. */
+const BEING_REPLAYED = "being replayed";
+
+/** Replaces the unknown state of every key if no backlog showed the new master's writes. */
+const UNTRACKED = "untracked";
+
 const REPLAY_ACTION = "replaying lost writes";
 
 export interface LostWritesReplayResult {
@@ -40,10 +55,16 @@ export interface LostWritesReplayResult {
   replayed: number;
   /** Number of writes that were skipped and remain in the store. */
   skipped: number;
+  /** The same number for each cause that occurs. */
+  causes: Partial<Record<SkipCause, number>>;
   /** The modified keys that caused writes to be skipped, as `DB:KEY` with one character per byte. */
   changedKeys: string[];
   /** The names of commands that are never applied, such as FLUSHALL. */
   unsupported: string[];
+  /** The keys of the skipped writes, by database and prefix. */
+  prefixes: PrefixCount[];
+  /** How to recover the skipped writes. */
+  nextSteps: Remedy[];
 }
 
 type EntryReplayResult = readonly [LostWrites, LostWritesReplayResult];
@@ -77,11 +98,14 @@ export const replayLostWritesOperation: Operation<
     });
   },
   toJson: ({ results }) => ({
-    applied: results.map(([{ id }, { replayed, skipped, changedKeys }]) => ({
+    applied: results.map(([{ id }, { replayed, skipped, causes, changedKeys, prefixes, nextSteps }]) => ({
       id,
       replayed,
       skipped,
+      causes,
       changedKeys,
+      prefixes,
+      ...toSuggestedAction(joinAdvice(nextSteps, "; ")),
     })),
   }),
 };
@@ -111,14 +135,13 @@ async function previewReplay(
   entry: LostWrites,
 ): Promise<LostWritesReplayResult> {
   return withNodeConnection(ctx, master, async (redis) => {
-    const recordedStates = await readKeyDigests(ctx.runtime.store, entry);
+    const recordedStates = await readRecordedStates(ctx, redis, entry);
     const currentStates = await fetchKeyStates(redis, Object.keys(recordedStates));
-    const isChanged = (key: string) => !isKeyUnchanged(recordedStates[key], currentStates.get(key));
-    const drain = async (units: AsyncIterable<ReplayUnit>) => finished(Readable.from(units).resume());
+    const findProblem = (key: string) => compareKeyState(recordedStates[key], currentStates.get(key));
+    const skippedScopes = new Set<string>();
     return replayOrSkipUnits(ctx, entry, redis, {
-      isChanged,
-      applyBatch: async () => [],
-      consumeSkipped: drain,
+      applyBatch: async (units) => recordSkips(units, skippedScopes, findProblem),
+      consumeSkipped: async (units) => finished(Readable.from(units).resume()),
     });
   });
 }
@@ -127,26 +150,83 @@ async function previewReplay(
  * Replays, in order, the stored writes whose keys have not been modified since the failover. The other writes
  * remain stored.
  *
- * If the replay is interrupted, the next run sees the keys that were already replayed as modified and skips
- * them.
+ * Before each batch, its keys lose their recorded state, so that no later run repeats a write. Comparing the values is not
+ * enough: a queue that workers have drained looks as it did before the replay.
  */
 async function replayEntry(ctx: Context, master: NodeId, entry: LostWrites): Promise<LostWritesReplayResult> {
   const { store } = ctx.runtime;
   return withNodeConnection(ctx, master, async (redis) => {
-    const writer = new GuardedReplayWriter(redis, await readKeyDigests(store, entry));
-    return replayOrSkipUnits(ctx, entry, redis, {
-      isChanged: (key) => writer.isChanged(key),
-      applyBatch: async (units, isLast) =>
-        isLast ? writer.write(units, []) : writer.writeAndRecordStates(units),
+    const recordedStates = await readRecordedStates(ctx, redis, entry);
+    const replaceStates = (keys: Iterable<string>, state: string | null) =>
+      saveKeyDigests(store, entry, {
+        ...recordedStates,
+        ...Object.fromEntries([...keys].map((key) => [key, state])),
+      });
+    const writer = new GuardedReplayWriter(redis, recordedStates);
+    const result = await replayOrSkipUnits(ctx, entry, redis, {
+      applyBatch: async (units, isLast) => {
+        await replaceStates([...writer.sentKeys, ...writer.listCandidateKeys(units)], BEING_REPLAYED);
+        try {
+          return await (isLast ? writer.write(units, []) : writer.writeAndRecordStates(units));
+        } catch (error) {
+          await replaceStates(writer.sentKeys, BEING_REPLAYED);
+          throw error;
+        }
+      },
       consumeSkipped: async (units) => replaceLostWriteCommands(store, entry, units),
     });
+    if (result.skipped > 0) await replaceStates(writer.sentKeys, null);
+    return result;
+  });
+}
+
+/**
+ * Returns the states that were recorded with the writes. A record does not say why a state is unknown. If all are, and the
+ * master's backlog starts after the failover, the collection has probably found it so too.
+ */
+async function readRecordedStates(
+  { runtime: { store } }: Context,
+  master: RedisConnection,
+  entry: LostWrites,
+): Promise<KeyDigests> {
+  const states = await readKeyDigests(store, entry);
+  if (entry.replayed || Object.values(states).some((state) => state !== null)) return states;
+  const offset = (await readFailoverLog(store)).find(({ id }) => id === entry.id)?.divergence?.offset;
+  const replication = (await queryInfo(master, "replication")).get("replication");
+  const isOverrun =
+    offset !== undefined && Number(replication?.get("repl_backlog_first_byte_offset")) > offset + 1;
+  return isOverrun ? Object.fromEntries(Object.keys(states).map((key) => [key, UNTRACKED])) : states;
+}
+
+function compareKeyState(
+  recorded: string | null | undefined,
+  current: string | null | undefined,
+): KeyProblem | null {
+  if (recorded === BEING_REPLAYED) return "interrupted";
+  if (recorded === UNTRACKED) return "untracked";
+  return isKeyUnchanged(recorded, current) ? null : "changed";
+}
+
+type SkippedUnit = ReplayUnit & { cause: SkipCause; changedKeys: string[] };
+
+/** Returns the units to skip, and adds their scopes to `skippedScopes`. */
+function recordSkips(
+  units: readonly ReplayUnit[],
+  skippedScopes: Set<string>,
+  findProblem: (key: string) => KeyProblem | null,
+): SkippedUnit[] {
+  const causes = decideReplay(units, skippedScopes, findProblem);
+  return units.flatMap((unit, i) => {
+    const cause = causes[i] ?? null;
+    if (cause === null) return [];
+    for (const scope of listScopes(unit)) skippedScopes.add(scope);
+    return [{ ...unit, cause, changedKeys: unit.keys.filter((key) => findProblem(key) === "changed") }];
   });
 }
 
 interface ReplayHandlers {
-  isChanged: (key: string) => boolean;
-  /** Applies a batch, and returns the units that had to be skipped after all. */
-  applyBatch: (units: readonly ReplayUnit[], isLast: boolean) => Promise<readonly ReplayUnit[]>;
+  /** Applies a batch, and returns the units that it has skipped, in order. */
+  applyBatch: (units: readonly ReplayUnit[], isLast: boolean) => Promise<readonly SkippedUnit[]>;
   /**
    * Consumes the skipped units. It must read the iterable to the end, because the iteration also applies the
    * other units.
@@ -158,23 +238,25 @@ async function replayOrSkipUnits(
   { runtime, topology }: Context,
   entry: LostWrites,
   redis: RedisConnection,
-  { isChanged, applyBatch, consumeSkipped }: ReplayHandlers,
+  { applyBatch, consumeSkipped }: ReplayHandlers,
 ): Promise<LostWritesReplayResult> {
-  const skipped: ReplayUnit[] = [];
-  let replayed = 0;
+  const counts = { replayed: 0, skipped: 0 };
+  const causes: LostWritesReplayResult["causes"] = {};
+  const [changed, unsupported, skippedKeys] = [new Set<string>(), new Set<string>(), new Set<string>()];
   let batch: ReplayUnit[] = [];
-  const markSkipped = (unit: ReplayUnit) => {
-    skipped.push({
-      ...unit,
-      commands: unit.commands.map((each) => ({ ...each, argv: each.argv.slice(0, 1) })),
-    });
-    return unit;
-  };
+  let batchBytes = 0;
   const flush = async (isLast: boolean) => {
-    const notApplied = await applyBatch(batch, isLast);
-    replayed += countCommands(batch) - countCommands(notApplied);
-    batch = [];
-    return notApplied.map(markSkipped);
+    const skipped = await applyBatch(batch, isLast);
+    counts.replayed += countCommands(batch) - countCommands(skipped);
+    counts.skipped += countCommands(skipped);
+    for (const unit of skipped) {
+      causes[unit.cause] = (causes[unit.cause] ?? 0) + unit.commands.length;
+      for (const key of listKeys(unit)) skippedKeys.add(key);
+      for (const name of unit.unsupported) unsupported.add(name);
+      if (unit.cause === "changed") for (const key of unit.changedKeys) changed.add(key);
+    }
+    [batch, batchBytes] = [[], 0];
+    return skipped;
   };
   const table = await readRedisCommandTable(redis, topology.redis.nodes[0].directives);
   async function* yieldSkippedUnits(): AsyncGenerator<ReplayUnit> {
@@ -182,21 +264,36 @@ async function replayOrSkipUnits(
       readLostWriteCommands(runtime.store, entry, Infinity),
       table,
     )) {
-      if (batch.length >= MAX_BATCH_UNITS || countBytes(batch) >= MAX_BATCH_BYTES) yield* await flush(false);
-      if (unit.unsupported.length > 0 || unit.keys.some(isChanged)) yield markSkipped(unit);
-      else batch.push(unit);
+      if (batch.length >= MAX_BATCH_UNITS || batchBytes >= MAX_BATCH_BYTES) yield* await flush(false);
+      batch.push(unit);
+      batchBytes += unit.bytes;
     }
     if (batch.length > 0) yield* await flush(true);
   }
   await consumeSkipped(yieldSkippedUnits());
-  const unsupported = new Set(skipped.flatMap((unit) => unit.unsupported));
-  const changed = new Set(skipped.flatMap(({ keys }) => keys.filter(isChanged)));
+  const prefixes = new PrefixCounter();
+  for (const { db, key } of [...skippedKeys].map(parseKeyId)) prefixes.add(db, key);
+  const failover = (await readFailoverLog(runtime.store)).find(({ id }) => id === entry.id);
   return {
-    replayed,
-    skipped: countCommands(skipped),
+    ...counts,
+    causes,
     changedKeys: [...changed],
     unsupported: [...unsupported],
+    prefixes: prefixes.list(),
+    nextSteps: counts.skipped === 0 ? [] : adviseOnSkippedWrites(entry.id, failover?.safetyCopy ?? null),
   };
+}
+
+function adviseOnSkippedWrites(id: string, safetyCopy: string | null): Remedy[] {
+  const options = ["--keys", "*", "--lost-writes", id];
+  const restore =
+    safetyCopy === null
+      ? advise`${vedette`restore COPY ${options}`} with the old master's safety copy, if ${vedette`backup list`} shows one`
+      : vedette`restore ${safetyCopy} ${options}`;
+  return [
+    advise`to copy those of their keys that the cluster lacks, run ${restore}; this changes no existing key, so it adds no job to a queue`,
+    advise`to repeat the writes from your application, read them with ${vedette`lost-writes ${id} --json --values`}; docs/guides/disaster-recovery.md has an example for jobs`,
+  ];
 }
 
 /**
@@ -204,46 +301,52 @@ async function replayOrSkipUnits(
  * writer has changed.
  */
 class GuardedReplayWriter {
+  /** The keys of the transactions that the master has executed, or may have. */
+  readonly sentKeys = new Set<string>();
   private readonly states: Map<string, string | null>;
-  private readonly changed: Set<string>;
+  private readonly skippedScopes = new Set<string>();
 
   constructor(
     private readonly redis: RedisConnection,
     recordedStates: KeyDigests,
   ) {
     this.states = new Map(Object.entries(recordedStates));
-    this.changed = new Set(Object.keys(recordedStates).filter((key) => recordedStates[key] === null));
   }
 
-  isChanged(key: string): boolean {
-    return !this.states.has(key) || this.changed.has(key);
+  /** Judges a key by its last comparison. `write` compares it again. */
+  private readonly findProblem = (key: string): KeyProblem | null =>
+    compareKeyState(this.states.get(key), this.states.get(key));
+
+  /** Returns the keys of the units that nothing excludes so far. */
+  listCandidateKeys(units: readonly ReplayUnit[]): string[] {
+    const causes = decideReplay(units, this.skippedScopes, this.findProblem);
+    return [...new Set(units.flatMap((unit, i) => (causes[i] === null ? unit.keys : [])))];
   }
 
   /**
    * Writes a batch that is followed by another one, and records the new key states. Uses several transactions
    * to limit how long each blocks the server.
    */
-  async writeAndRecordStates(units: readonly ReplayUnit[]): Promise<readonly ReplayUnit[]> {
+  async writeAndRecordStates(units: readonly ReplayUnit[]): Promise<SkippedUnit[]> {
     // A denied or renamed EVAL would abort the transaction.
     const [reply] = await this.redis.callPipelined([["EVAL", "return 1", 0]], REPLAY_TIMEOUT_MS);
     if (reply !== 1) return this.write(units, []);
-    const skipped: ReplayUnit[] = [];
+    const skipped: SkippedUnit[] = [];
     for (const group of groupByKeyCount(units, MAX_DIGESTS_PER_TRANSACTION))
       skipped.push(...(await this.write(group.units, [...group.keys].slice(0, MAX_DIGESTS_PER_TRANSACTION))));
     return skipped;
   }
 
   /**
-   * Applies the units in one transaction. Skips and returns the units with a key that was modified in the
-   * meantime.
+   * Applies the units in one transaction. Returns the units that it has skipped.
    *
    * @param keysToRecord the keys whose new state is read inside the transaction; the state of the other
    *   written keys becomes unknown. A read after `EXEC` could include a client's write, and a later batch
    *   would then overwrite that write.
    */
-  async write(units: readonly ReplayUnit[], keysToRecord: readonly string[]): Promise<readonly ReplayUnit[]> {
+  async write(units: readonly ReplayUnit[], keysToRecord: readonly string[]): Promise<SkippedUnit[]> {
     const { redis } = this;
-    const keys = [...new Set(units.flatMap((unit) => unit.keys))];
+    const keys = this.listCandidateKeys(units);
     const watchCommands = keys.map(parseKeyId).flatMap(({ db, key }): [string, ...RedisArgument[]][] => [
       ["SELECT", db],
       ["WATCH", key],
@@ -258,9 +361,9 @@ class GuardedReplayWriter {
       });
     const currentStates = await fetchKeyStates(redis, keys);
     for (const key of keys)
-      if (!isKeyUnchanged(this.states.get(key), currentStates.get(key))) this.changed.add(key);
-    const hasChangedKey = (unit: ReplayUnit) => unit.keys.some((key) => this.changed.has(key));
-    const applicable = units.filter((unit) => !hasChangedKey(unit));
+      if (!isKeyUnchanged(this.states.get(key), currentStates.get(key))) this.states.set(key, null);
+    const causes = decideReplay(units, this.skippedScopes, this.findProblem);
+    const applicable = units.filter((_, i) => causes[i] === null);
     const commands = applicable
       .flatMap((unit) => unit.commands)
       .flatMap(({ db, argv: [name, ...args] }): [string, ...RedisArgument[]][] => [
@@ -272,11 +375,16 @@ class GuardedReplayWriter {
     const readCommands = keysToRead
       .map(parseKeyId)
       .flatMap(({ db, key }) => [["SELECT", db] as const, buildKeyStateCommand(key)]);
+    const newKeys = [...written].filter((key) => !this.sentKeys.has(key));
+    for (const key of newKeys) this.sentKeys.add(key);
     const replies = await redis.callPipelined(
       [["MULTI"], ...commands, ...readCommands, ["EXEC"]],
       REPLAY_TIMEOUT_MS,
     );
     const execReply = replies.at(-1);
+    // The master has executed none of the commands.
+    if (execReply === null || (execReply instanceof RedisError && execReply.reply === "EXECABORT"))
+      for (const key of newKeys) this.sentKeys.delete(key);
     if (execReply === null) return this.write(units, keysToRecord); // a client wrote to a watched key; compare again
     const stateReplies: unknown[] = Array.isArray(execReply) ? execReply.splice(commands.length) : [];
     const failed = Array.isArray(execReply) ? execReply.find((each) => each instanceof Error) : execReply;
@@ -285,10 +393,11 @@ class GuardedReplayWriter {
         cause: failed,
         next: advise`run ${vedette`lost-writes`} to list the saved writes`,
       });
+    const skipped = recordSkips(units, this.skippedScopes, this.findProblem);
     for (const key of written) this.states.set(key, null);
     for (const [i, key] of keysToRead.entries())
       this.states.set(key, parseKeyStateReply(stateReplies[2 * i + 1]));
-    return units.filter(hasChangedKey);
+    return skipped;
   }
 }
 
@@ -315,8 +424,4 @@ function groupByKeyCount(
 
 function countCommands(units: readonly ReplayUnit[]): number {
   return units.reduce((sum, { commands }) => sum + commands.length, 0);
-}
-
-function countBytes(units: readonly ReplayUnit[]): number {
-  return units.reduce((sum, { bytes }) => sum + bytes, 0);
 }

@@ -80,7 +80,7 @@ export const acknowledgeOperation: Operation<AcknowledgeRequest, AcknowledgePlan
     for (const copy of copies) await deleteSafetyCopy(ctx.runtime, copy);
     const unpinnedBackups: string[] = [];
     for (const backup of listPinnedBackups(incidents))
-      if (await unpinBackup(ctx, backup)) unpinnedBackups.push(backup.id);
+      if (await unpinBackup(ctx, backup, incidents)) unpinnedBackups.push(backup.id);
     const acknowledgment = { by, at: ctx.clock.now(), reason };
     // An incident that has since gained evidence of a loss needs another review.
     const isSelected = (incident: Incident) =>
