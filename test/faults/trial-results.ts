@@ -11,7 +11,6 @@ import {
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { getSelectedServer, type CurrentServer } from "../support/current-servers.ts";
-import type { KnownDefectName } from "./checker/known-defects.ts";
 import { formatAnswerCounts, type CheckedAnswer } from "./checker/loss-report.ts";
 import { RULES, type Violation } from "./checker/write-rules.ts";
 
@@ -22,8 +21,6 @@ export interface TrialContext {
   log: (line: string) => void;
   /** Adds Vedette's answer about lost writes to the statistics of the run. */
   recordAnswer: (answer: CheckedAnswer) => void;
-  /** Counts a violation that is an expected failure. */
-  recordKnownDefect: (name: KnownDefectName, violation: Violation) => void;
   /** The directory for the cluster's logs. It is deleted unless the trial fails. */
   artifactDir: string;
 }
@@ -41,8 +38,6 @@ export interface TrialResult {
   violations: Violation[];
   /** One for each check, such as a round of overlapping faults. */
   answers: CheckedAnswer[];
-  /** The expected failures that have occurred. They do not affect the outcome. */
-  knownDefects: KnownDefectName[];
   seconds: number;
   /** The directory with the timeline and the logs of a failed trial. */
   artifactDir?: string;
@@ -162,22 +157,16 @@ export async function runTrial(trial: Trial, resultsDir: string): Promise<TrialR
   const log = (line: string) => appendFileSync(timeline, `${new Date().toISOString()} ${line}\n`);
   const startedAt = Date.now();
   const answers: CheckedAnswer[] = [];
-  const defects = new Set<KnownDefectName>();
   const verdict = await trial
     .run({
       log,
       artifactDir,
       recordAnswer: (answer) => void answers.push(answer),
-      recordKnownDefect(name, { rule, detail }) {
-        log(`KNOWN DEFECT ${name}: ${rule}: ${detail}`);
-        defects.add(name);
-      },
     })
     .catch((error: Error): Violation[] => [{ rule: "harness", detail: error.stack ?? String(error) }]);
   const common = {
     id,
     answers,
-    knownDefects: [...defects],
     seconds: Math.round((Date.now() - startedAt) / 1000),
   };
   if (verdict === "not reached" || verdict.length === 0) {
@@ -201,9 +190,8 @@ export function readPassedIds(resultsDir: string): Set<string> {
   return new Set([...latest.keys()].filter((id) => latest.get(id) === "passed"));
 }
 
-function formatResult({ id, outcome, violations, knownDefects, seconds, artifactDir }: TrialResult): string {
-  const known = knownDefects.length === 0 ? "" : `\n    known defects: ${knownDefects.join(", ")}`;
+function formatResult({ id, outcome, violations, seconds, artifactDir }: TrialResult): string {
   const details = violations.map(({ rule, detail }) => `\n    ${rule}: ${detail}`).join("");
   const location = artifactDir === undefined ? "" : `\n    timeline and logs: ${artifactDir}`;
-  return `${outcome} in ${seconds} s: ${id}${known}${details}${location}`;
+  return `${outcome} in ${seconds} s: ${id}${details}${location}`;
 }

@@ -1,9 +1,6 @@
 import { expect, onTestFinished } from "vitest";
 import { systemClock } from "../../src/base/clock.ts";
 import type { IncidentJson } from "../../src/cluster/incident.ts";
-import { checkIncidents } from "../faults/checker/incident-rules.ts";
-import { findKnownDefect } from "../faults/checker/known-defects.ts";
-import { summarizeListedCommands, type LostWritesOutput } from "../faults/checker/loss-report.ts";
 import { getReceipt } from "../workload/actions.ts";
 import type { WorkloadShape } from "../workload/application.ts";
 import { findMaster, withServer, type ClusterAccess } from "../workload/cluster-access.ts";
@@ -69,23 +66,9 @@ export async function liveOrdinaryMonth(cluster: MonthCluster): Promise<void> {
   onTestFinished(() => clients.stop());
   const waitForMaster = () =>
     waitFor("a master", () => findMaster(cluster.access), { timeoutMs: 60_000, intervalMs: 500 });
-  /** The incidents that are expected failures. Their pages do not count. */
-  const knownIds = new Set<string | undefined>();
-  const listPages = (notifications = cluster.notifications) => {
-    const alerts = notifications.flatMap(listFiringAlerts).filter(({ id }) => !knownIds.has(id));
-    return [...new Set(alerts.map(({ alertname }) => alertname))];
-  };
-  const acknowledgeKnownDefects = async () => {
-    const { incidents } = await readJson<Status>("status");
-    if (incidents.length === 0) return;
-    const listedCommands = summarizeListedCommands(await readJson<LostWritesOutput>("lost-writes"));
-    const noLoss = { listedCommands, hasMissingWrites: false, hasMistakenFlush: false, eventCount: 1 };
-    for (const incident of incidents) {
-      if (!checkIncidents({ ...noLoss, incidents: [incident] }).some(findKnownDefect)) continue;
-      knownIds.add(incident.id);
-      await vedette("acknowledge", incident.id, "--reason", "a known defect", "--yes");
-    }
-  };
+  const listPages = () => [
+    ...new Set(cluster.notifications.flatMap(listFiringAlerts).map(({ alertname }) => alertname)),
+  ];
   const waitForAnswers = async () => {
     await vedette("health", "--wait", "2m");
     const isAnswered = async () => !(await cluster.run("lost-writes")).out.includes("not been checked");
@@ -103,11 +86,9 @@ export async function liveOrdinaryMonth(cluster: MonthCluster): Promise<void> {
   };
   const expectNothingLeft = async (event: string) => {
     await waitForAnswers();
-    const notifications = [...cluster.notifications];
-    await acknowledgeKnownDefects();
     const { findings, incidents } = await readJson<Status>("status");
     const problems = findings.filter(({ severity }) => severity !== "info");
-    const left = { problems, incidents, pages: listPages(notifications) };
+    const left = { problems, incidents, pages: listPages() };
     expect(left, `after ${event}`).toEqual({ problems: [], incidents: [], pages: [] });
   };
   const doPlannedWork = async (event: string, work: () => Promise<unknown>) => {

@@ -20,7 +20,6 @@ import {
   readSettings,
   type Settings,
 } from "./inspect-servers.ts";
-import { findKnownDefect } from "./known-defects.ts";
 import {
   getLossReport,
   summarizeListedCommands,
@@ -124,11 +123,11 @@ export class Checker {
   }
 
   /**
-   * Stops the clients, and returns the violated rules, except for those of known defects. After a real loss, it also
+   * Stops the clients, and returns the violated rules. After a real loss, it also
    * follows the advice of the incidents, which changes the data. Call it once `status` is healthy.
    */
   async check({ eventCount = 1, quietMs = 0 }: CheckOptions = {}): Promise<Violation[]> {
-    const { cluster, context } = this;
+    const { cluster } = this;
     const availability = await this.clients.waitForWrite().then(
       (): Violation[] => [],
       (): Violation[] => [{ rule: "false-success", detail: "status is healthy, but no client can write" }],
@@ -143,12 +142,7 @@ export class Checker {
       SETTLE_OPTIONS,
     );
     const finalState = problems.map((detail): Violation => ({ rule: "final-state", detail }));
-    const violations = [...(await this.checkData(eventCount, quietPeriod)), ...availability, ...finalState];
-    return violations.filter((violation) => {
-      const defect = findKnownDefect(violation);
-      if (defect !== null) context.recordKnownDefect(defect, violation);
-      return defect === null;
-    });
+    return [...(await this.checkData(eventCount, quietPeriod)), ...availability, ...finalState];
   }
 
   private async sampleDisk(disk: string): Promise<void> {

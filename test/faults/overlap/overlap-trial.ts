@@ -38,7 +38,7 @@ const WARM_UP_MS = 3_000;
 /** How long the cluster may recover by itself before the operator reads `status`. */
 const SELF_RECOVERY_MS = 30_000;
 
-/** Returns the trial of a seed. It ends at the first round with a violation that is not a known defect. */
+/** Returns the trial of a seed. It ends at the first round with a violation. */
 export function createOverlapTrial(seed: number, server: CurrentServer | null): Trial {
   const { variant, rounds } = createSchedule(seed);
   const { hostCount, durability, persistence } = variant;

@@ -2,7 +2,6 @@ import { tmpdir } from "node:os";
 import { expect } from "vitest";
 import type { CheckOptions } from "../../faults/checker/checker.ts";
 import { listRoleProblems } from "../../faults/checker/inspect-servers.ts";
-import { KNOWN_DEFECTS, type KnownDefectName } from "../../faults/checker/known-defects.ts";
 import type { Violation } from "../../faults/checker/write-rules.ts";
 import { LocalCluster } from "../../faults/crash-points/local-cluster.ts";
 import type { Stage } from "../../faults/crash-points/scenario.ts";
@@ -36,25 +35,13 @@ export interface WorkloadTrial extends CheckOptions {
   expectValues?(values: ReadonlyMap<string, string>): void;
 }
 
-/**
- * Runs a trial of the fault harness on a new local cluster, and expects no violation.
- * @param knownDefect an expected failure, which must occur
- */
-export async function expectTrialToPass(
-  settings: WorkloadTrial,
-  knownDefect?: KnownDefectName,
-): Promise<TrialResult> {
+/** Runs a trial of the fault harness on a new local cluster, and expects no violation. */
+export async function expectTrialToPass(settings: WorkloadTrial): Promise<TrialResult> {
   const result = await runTrial(
     createTrial(settings, (stage, master) => actAndCheck(settings, stage, master)),
     tmpdir(),
   );
   expect(result.violations, `the timeline and the logs are in ${result.artifactDir}`).toEqual([]);
-  if (knownDefect === undefined) expect(result.knownDefects).toEqual([]);
-  else
-    expect(
-      result.knownDefects,
-      `no rule is broken when ${KNOWN_DEFECTS[knownDefect].input}; if you have fixed that, remove "${knownDefect}" from known-defects.ts and from this test`,
-    ).toContain(knownDefect);
   return result;
 }
 
