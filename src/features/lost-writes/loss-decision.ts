@@ -62,7 +62,7 @@ export function decideLosses(evidence: LossEvidence): LossVerdict[] {
 }
 
 /** Returns the ID that a failover's incident has. A gap in the observations gives many entries at one time, which share one. */
-function getEventId({ id, at, from, answer }: FailoverEntry): string {
+export function getEventId({ id, at, from, answer }: FailoverEntry): string {
   return from === null && answer === "unknown" ? `${formatIdTime(at)}-unobserved` : id;
 }
 

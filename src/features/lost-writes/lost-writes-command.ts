@@ -1,6 +1,5 @@
 import { existsSync } from "node:fs";
 import { dirname, resolve } from "node:path";
-import prettyBytes from "pretty-bytes";
 import { writeStreamToFile } from "../../base/stream-to-file.ts";
 import { syncToDisk } from "../../base/disk-sync.ts";
 import { describeError, UsageError, VedetteError } from "../../base/errors.ts";
@@ -27,7 +26,7 @@ import { runOperationInCli } from "../../terminal/run-operation.ts";
 import { renderTable } from "../../terminal/table.ts";
 import { renderPrefixCounts } from "../backup/key-restore/key-prefixes.ts";
 import { collectLostWrites } from "./collect-lost-writes.ts";
-import { describeFailover, describeLostWrites } from "./describe-losses.ts";
+import { describeLostWrites } from "./describe-losses.ts";
 import { parseKeyId } from "./key-states.ts";
 import {
   countReplayedWrites,
@@ -42,7 +41,8 @@ import {
   groupIntoReplayUnits,
   type LostWriteCommand,
 } from "./stored-commands.ts";
-import type { FailoverEntry } from "../../state/failover-entries.ts";
+import { listAnswers, type LossAnswer } from "./list-answers.ts";
+import { INCIDENTS_RECORD } from "../../state/incident-record.ts";
 
 /** The number of closed failovers, and of writes per failover, that the text output shows without an ID. */
 const PREVIEW_COUNT = 20;
@@ -82,7 +82,7 @@ export async function runLostWritesCommand(invocation: Invocation): Promise<numb
   return problems.length > 0 || (isList && !isComplete) ? 1 : code;
 }
 
-type Selection = LostWritesStoreScan & { failovers: FailoverEntry[] };
+type Selection = LostWritesStoreScan & { failovers: LossAnswer[] };
 
 /** @param savedIds the entries whose saved writes are exported */
 async function runSelectedAction(
@@ -92,10 +92,10 @@ async function runSelectedAction(
   savedIds: string[],
 ): Promise<number> {
   const { io, args, options } = invocation;
-  const unknown = args[0] === undefined ? undefined : failovers.find(({ answer }) => answer === "unknown");
+  const unknown = args[0] === undefined ? undefined : failovers.find(({ isUnlisted }) => isUnlisted);
   if ((options.apply || options.export !== undefined) && unknown !== undefined)
     throw new VedetteError(
-      `${options.apply ? "replaying" : "exporting"} ${unknown.id}: it is unknown whether writes were lost: ${unknown.reason}`,
+      `${options.apply ? "replaying" : "exporting"} ${unknown.id}: no writes are saved: ${unknown.summary}`,
       { next: adviseComparison(unknown) },
     );
   if (options.apply)
@@ -134,10 +134,10 @@ async function runSelectedAction(
 }
 
 /** Returns the advice for a failover whose lost writes cannot all be listed. */
-function adviseComparison({ safetyCopy }: FailoverEntry): Advice {
+function adviseComparison({ safetyCopy }: LossAnswer): Advice {
   return safetyCopy === null
-    ? advise`run ${vedette`backup list`} to see whether the old master has a safety copy`
-    : advise`run ${vedette`restore ${safetyCopy} --keys ${"*"} --dry-run`} to compare the old master's safety copy with the cluster`;
+    ? advise`run ${vedette`backup list`} to see whether a node has a safety copy`
+    : advise`run ${vedette`restore ${safetyCopy} --keys ${"*"} --dry-run`} to compare the safety copy with the cluster`;
 }
 
 /**
@@ -162,7 +162,10 @@ async function tryCollectLostWrites(io: Io, ctx: Context): Promise<boolean> {
  */
 async function selectEntries({ runtime }: Context, id: string | undefined): Promise<Selection> {
   const { entries, unreadable } = await scanLostWrites(runtime.store);
-  const failovers = (await readFailoverLog(runtime.store)).filter(({ state }) => state !== "assigned");
+  const failovers = listAnswers(
+    await readFailoverLog(runtime.store),
+    (await runtime.store.read(INCIDENTS_RECORD)) ?? [],
+  );
   const select = <T extends { id: string }>(all: T[]) =>
     all.filter((each) => id === undefined || each.id === id);
   if (id === undefined || select([...failovers, ...entries, ...unreadable]).length > 0)
@@ -266,19 +269,16 @@ export function renderEntries(
   colors: Colors,
 ): string {
   const blocks = failovers.flatMap((entry, index) => {
-    const { id, answer, reason, state, aheadBytes = 0 } = entry;
+    const { id, answer, summary, review, isUnlisted } = entry;
     const saved = listings.find((each) => each.entry.id === id);
-    const isClosed = state === "closed" && saved === undefined && !unreadable.some((each) => each.id === id);
+    const isClosed = review === "closed" && saved === undefined && !unreadable.some((each) => each.id === id);
     if (isClosed && index < failovers.length - PREVIEW_COUNT) return [];
     const lines = [
       `${colors.bold(id)}: ${ANSWER_LABELS[answer]}${isClosed && answer !== "none" ? " (closed)" : ""}`,
-      ...(saved === undefined
-        ? [`${describeFailover(entry)}: ${reason}`]
-        : renderSavedWrites(saved, showValues)),
-      ...(answer === "unknown" && aheadBytes > 0
-        ? [`the old master was at least ${prettyBytes(aheadBytes)} ahead, so writes were lost`]
+      ...(saved === undefined ? [summary] : renderSavedWrites(saved, showValues)),
+      ...(review === "open" && (isUnlisted || saved?.entry.incompleteReason)
+        ? [formatAdvice(adviseComparison(entry))]
         : []),
-      ...(state === "open" && entry.epoch !== null ? [formatAdvice(adviseComparison(entry))] : []),
     ];
     return [lines.join("\n  ")];
   });

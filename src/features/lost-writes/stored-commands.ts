@@ -14,7 +14,7 @@ import { isDataCommand } from "./locate-divergence.ts";
 import { ALL_KEYS, type ReplayCandidate } from "./replay-decision.ts";
 import { findAffectedKeys, findKeysIfReplayable, isDrillWrite } from "./written-keys.ts";
 import { encodeRespCommand } from "../../redis/replication-stream.ts";
-import type { FailoverEntry } from "../../state/failover-entries.ts";
+import type { LossAnswer } from "./list-answers.ts";
 
 /** A lost write command as read from the store. */
 export interface LostWriteCommand {
@@ -175,7 +175,7 @@ export interface LostWritesListing {
 /** Returns the output of `vedette lost-writes --json`. */
 export function toLostWritesJson(
   cluster: string,
-  failovers: readonly FailoverEntry[],
+  failovers: readonly LossAnswer[],
   listings: readonly LostWritesListing[],
   includeValues: boolean,
 ) {

@@ -1,0 +1,65 @@
+import type { Incident } from "../../cluster/incident.ts";
+import { createFailoverEntry, type FailoverEntry } from "../../state/failover-entries.ts";
+import { describeFailover } from "./describe-losses.ts";
+import { getEventId } from "./loss-decision.ts";
+
+/** What `vedette lost-writes` shows about one event. `reason` is the incident's message, if there is an incident. */
+export interface LossAnswer extends Pick<
+  FailoverEntry,
+  "id" | "at" | "epoch" | "from" | "to" | "answer" | "reason" | "safetyCopy"
+> {
+  /** The event and `reason`, in one line. */
+  summary: string;
+  /** True if writes were or may have been lost, and none of them could be saved. */
+  isUnlisted: boolean;
+  review: "pending" | "open" | "closed";
+}
+
+const LOSS_KINDS: readonly Incident["kind"][] = ["lost-writes", "possible-loss", "power-cut"];
+
+/** Returns the answer for each failover, and for each other loss, oldest first. The incidents have the verdicts. */
+export function listAnswers(log: readonly FailoverEntry[], incidents: readonly Incident[]): LossAnswer[] {
+  const failovers = log.filter(({ state }) => state !== "assigned");
+  const losses = incidents.filter(({ kind }) => LOSS_KINDS.includes(kind));
+  const others = losses
+    .filter(({ id }) => !failovers.some((entry) => getEventId(entry) === id))
+    .map((incident) => {
+      const { id, time, node: from, hasSavedWrites } = incident;
+      return toAnswer(
+        createFailoverEntry("", time, { id, from, answer: hasSavedWrites ? "lost" : "unknown" }),
+        incident,
+      );
+    });
+  const answers = failovers.map((entry) =>
+    toAnswer(
+      entry,
+      losses.find(({ id }) => id === getEventId(entry)),
+    ),
+  );
+  for (const other of others) answers.splice(answers.findLastIndex(({ at }) => at <= other.at) + 1, 0, other);
+  return answers;
+}
+
+function toAnswer(entry: FailoverEntry, incident: Incident | undefined): LossAnswer {
+  const { id, at, epoch, from, to, answer, reason, safetyCopy, state } = entry;
+  const common = { id, at, epoch, from, to, isUnlisted: answer === "unknown" };
+  if (incident === undefined || answer === "none") {
+    const review = state === "pending" ? state : "closed";
+    return {
+      ...common,
+      answer,
+      reason,
+      safetyCopy,
+      review,
+      summary: `${describeFailover(entry)}: ${reason}`,
+    };
+  }
+  return {
+    ...common,
+    answer: incident.kind === "lost-writes" ? "lost" : answer,
+    reason: incident.message,
+    summary: incident.message,
+    safetyCopy: incident.safetyCopy ?? safetyCopy,
+    review: incident.acknowledgment === undefined ? "open" : "closed",
+  };
+}
