@@ -153,7 +153,7 @@ function adviseOnIncident(topology: Topology, incident: Incident): Advice {
   if (kind === "damaged-record")
     return advise`run ${vedette`history`} to see the event of each earlier incident`;
   if (hasSavedWrites === true)
-    return advise`run ${vedette`lost-writes ${id}`} to show the writes, and add --apply to replay them`;
+    return advise`run ${vedette`lost-writes ${id}`} to show the writes, and add --apply to replay those whose keys are unchanged; it reports the rest`;
   if (safetyCopy !== undefined)
     return advise`run ${vedette`restore ${safetyCopy} --keys ${"*"} --dry-run`} to compare the node's previous data with the cluster, and without --dry-run to copy the missing keys`;
   return advise`compare the last writes before that time with your application's records; ${vedette`backup list`} shows any safety copies`;

@@ -38,6 +38,9 @@ export type LostWrites = z.infer<typeof lostWritesSchema>;
 const KeyDigests = z.record(z.string(), z.string().nullable());
 export type KeyDigests = z.infer<typeof KeyDigests>;
 
+/** Replaces the digest of every key if no backlog showed which keys the successor has modified. It equals no state. */
+export const UNTRACKED = "untracked";
+
 /**
  * The folder in the state directory with the records of lost writes, and with all blobs. It contains user keys and
  * values, so on Kubernetes none of it is stored in the ConfigMap.

@@ -355,7 +355,7 @@ function renderLostWritesReplayReport(
     ...(causes.untracked === undefined
       ? []
       : [
-          "  it is unknown which keys were modified since the failover: the master has written more than its replication backlog holds (repl-backlog-size)",
+          "  it is unknown which keys were modified since the failover: the master has written more than its replication backlog holds (repl-backlog-size), was flushed, or was replaced",
         ]),
     ...(causes.interrupted === undefined
       ? []

@@ -2,12 +2,13 @@ import { Readable } from "node:stream";
 import { finished } from "node:stream/promises";
 import { VedetteError } from "../../base/errors.ts";
 import { advise, joinAdvice, toSuggestedAction, vedette, type Remedy } from "../../base/remedy.ts";
-import { queryInfo, type RedisArgument, type RedisConnection } from "../../redis/connection.ts";
+import type { RedisArgument, RedisConnection } from "../../redis/connection.ts";
 import { RedisError } from "../../redis/redis-error.ts";
 import { readRedisCommandTable } from "../../redis/command-table.ts";
 import {
   readKeyDigests,
   saveKeyDigests,
+  UNTRACKED,
   type KeyDigests,
   type LostWrites,
 } from "../../state/lost-writes-store.ts";
@@ -44,9 +45,6 @@ const REPLAY_TIMEOUT_MS = 120_000;
 
 /** Replaces the recorded state of a key while a replay may be writing it. It equals no state. */
 const BEING_REPLAYED = "being replayed";
-
-/** Replaces the unknown state of every key if no backlog showed the new master's writes. */
-const UNTRACKED = "untracked";
 
 const REPLAY_ACTION = "replaying lost writes";
 
@@ -135,7 +133,7 @@ async function previewReplay(
   entry: LostWrites,
 ): Promise<LostWritesReplayResult> {
   return withNodeConnection(ctx, master, async (redis) => {
-    const recordedStates = await readRecordedStates(ctx, redis, entry);
+    const recordedStates = await readKeyDigests(ctx.runtime.store, entry);
     const currentStates = await fetchKeyStates(redis, Object.keys(recordedStates));
     const findProblem = (key: string) => compareKeyState(recordedStates[key], currentStates.get(key));
     const skippedScopes = new Set<string>();
@@ -156,7 +154,7 @@ async function previewReplay(
 async function replayEntry(ctx: Context, master: NodeId, entry: LostWrites): Promise<LostWritesReplayResult> {
   const { store } = ctx.runtime;
   return withNodeConnection(ctx, master, async (redis) => {
-    const recordedStates = await readRecordedStates(ctx, redis, entry);
+    const recordedStates = await readKeyDigests(ctx.runtime.store, entry);
     const replaceStates = (keys: Iterable<string>, state: string | null) =>
       saveKeyDigests(store, entry, {
         ...recordedStates,
@@ -178,24 +176,6 @@ async function replayEntry(ctx: Context, master: NodeId, entry: LostWrites): Pro
     if (result.skipped > 0) await replaceStates(writer.sentKeys, null);
     return result;
   });
-}
-
-/**
- * Returns the states that were recorded with the writes. A record does not say why a state is unknown. If all are, and the
- * master's backlog starts after the failover, the collection has probably found it so too.
- */
-async function readRecordedStates(
-  { runtime: { store } }: Context,
-  master: RedisConnection,
-  entry: LostWrites,
-): Promise<KeyDigests> {
-  const states = await readKeyDigests(store, entry);
-  if (entry.replayed || Object.values(states).some((state) => state !== null)) return states;
-  const offset = (await readFailoverLog(store)).find(({ id }) => id === entry.id)?.divergence?.offset;
-  const replication = (await queryInfo(master, "replication")).get("replication");
-  const isOverrun =
-    offset !== undefined && Number(replication?.get("repl_backlog_first_byte_offset")) > offset + 1;
-  return isOverrun ? Object.fromEntries(Object.keys(states).map((key) => [key, UNTRACKED])) : states;
 }
 
 function compareKeyState(

@@ -13,6 +13,7 @@ import {
   getLostCommandsBlob,
   saveKeyDigests,
   saveLostWrites,
+  UNTRACKED,
   type LostWrites,
 } from "../../state/lost-writes-store.ts";
 import { formatLostWriteAmount } from "./describe-losses.ts";
@@ -168,10 +169,12 @@ export async function saveUnreplicatedWrites(
   );
   // Read the backlog second, so that it includes every write that changed these states.
   const written = await findRewrittenKeys();
-  const digests = [...keys].map(
-    (key) => [key, written === null || written.has(key) ? null : (states.get(key) ?? null)] as const,
+  const findDigest = (key: string) => (written?.has(key) ? null : (states.get(key) ?? null));
+  await saveKeyDigests(
+    store,
+    lost,
+    Object.fromEntries([...keys].map((key) => [key, written === null ? UNTRACKED : findDigest(key)])),
   );
-  await saveKeyDigests(store, lost, Object.fromEntries(digests));
   await saveLostWrites(store, lost);
   const reason = `${formatLostWriteAmount(lost)} did not reach the new master; ${lost.cause}`;
   return { answer: "lost", reason, state: incompleteReason === null ? "closed" : "open" };
