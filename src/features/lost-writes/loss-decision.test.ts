@@ -198,6 +198,11 @@ it.each<[string, Partial<LossEvidence>, string]>([
     "copy-b possible-loss 50 keys copy-b copy-c",
   ],
   [
+    "a replica that failed before it had labeled its files",
+    { failovers: failover(), copies: [copy("c", { replId: null, missingKeys: 200 })] },
+    "failover possible-loss 200 keys copy-c",
+  ],
+  [
     "a small deficit after a crash",
     { copies: [copy("b", { missingKeys: 49 })] },
     "copy-b possible-loss copy-b",

@@ -98,14 +98,14 @@ function findEventId(copy: Copy, evidence: LossEvidence): string | null {
   if (Math.abs(now - createdAt) < OBSERVATION_MS) return null;
   const first = history[0] ?? copy;
   const master = history.find(isFromMaster)?.node;
-  const unobserved = failovers.filter(
+  const candidates = failovers.filter(
     (each) =>
-      getEndedHistory(each) === undefined &&
+      (label.replId === null || getEndedHistory(each) === undefined) &&
       (each.state === "pending" || (each.state === "open" && each.updatedAt >= first.createdAt - RESYNC_MS)),
   );
   const cause =
-    unobserved.findLast(({ from }) => from === master) ??
-    unobserved.findLast(({ from }) => from === null || master === undefined);
+    candidates.findLast(({ from }) => from === master) ??
+    candidates.findLast(({ from }) => from === null || master === undefined);
   return cause === undefined ? first.id : getEventId(cause);
 }
 
@@ -231,9 +231,9 @@ function findPossibleLoss(entry: FailoverEntry | undefined, copies: readonly Cop
     .filter(Boolean)
     .join("; ");
   const kind = entry?.epoch === null ? "power-cut" : "possible-loss";
-  // With a known divergence, the offsets are the better evidence.
+  // For a history with a known divergence, the offsets are the better evidence.
   const isClear =
-    entry?.divergence == null &&
+    entry?.divergence?.replId !== larger?.label?.replId &&
     missing >= Math.max(CLEAR_DEFICIT.keys, (larger?.label?.keys ?? 0) * CLEAR_DEFICIT.share);
   if (isClear) return { kind, node: larger?.node ?? null, message, amount: pluralize(missing, "key") };
   return { kind, node: entry?.from ?? copies[0]?.node ?? null, message };
