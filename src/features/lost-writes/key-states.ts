@@ -17,7 +17,8 @@ import { findAffectedKeys } from "./written-keys.ts";
 const MAX_DIGEST_VALUE_BYTES = 64 * 1024;
 const BATCH_SIZE = 200;
 const QUERY_TIMEOUT_MS = 30_000;
-const ABSENT = "absent";
+/** The state of a key that does not exist. */
+export const ABSENT = "absent";
 
 /**
  * A Lua script that returns a digest of the state that `buildKeyDigestCommand` does not cover: the key's

@@ -3,17 +3,18 @@ import { advise, vedette } from "../../base/remedy.ts";
 import { withNodeConnection, type Context } from "../../engine/context.ts";
 import { requireMaster } from "../../engine/observe-cluster.ts";
 import { readRedisCommandTable } from "../../redis/command-table.ts";
-import { readLostWrites } from "../../state/lost-writes-store.ts";
-import type { KeyNames } from "../backup/key-restore/compare-keys.ts";
-import { parseKeyId } from "./key-states.ts";
+import { readKeyDigests, readLostWrites, UNTRACKED } from "../../state/lost-writes-store.ts";
+import type { LostKeys } from "../backup/key-restore/compare-keys.ts";
+import { fetchKeyStates, ABSENT, parseKeyId } from "./key-states.ts";
 import { listKeys } from "./replay-decision.ts";
 import { groupIntoReplayUnits, readLostWriteCommands } from "./stored-commands.ts";
 
 /**
  * Returns the keys of a failover's saved writes, for `restore --lost-writes`. Writes that a replay has applied are no longer saved.
+ * Leaves out a key that was modified since the failover and is gone, such as a queue whose jobs workers have finished.
  * @throws UsageError if no writes are saved under that ID
  */
-export async function readLostKeys(ctx: Context, id: string, action: string): Promise<KeyNames> {
+export async function readLostKeys(ctx: Context, id: string, action: string): Promise<LostKeys> {
   const { store } = ctx.runtime;
   if (!(await readLostWrites(store)).some((entry) => entry.id === id))
     throw new UsageError(`${action}: no lost writes are saved under the ID ${id}`, {
@@ -23,9 +24,17 @@ export async function readLostKeys(ctx: Context, id: string, action: string): Pr
   const table = await withNodeConnection(ctx, master.id, (redis) =>
     readRedisCommandTable(redis, ctx.topology.redis.nodes[0].directives),
   );
-  const names = new Map<number, Set<string>>();
+  const all = new Set<string>();
   for await (const unit of groupIntoReplayUnits(readLostWriteCommands(store, { id }, Infinity), table))
-    for (const { db, key } of listKeys(unit).map(parseKeyId))
-      names.set(db, (names.get(db) ?? new Set<string>()).add(key.toString("latin1")));
-  return names;
+    for (const key of listKeys(unit)) all.add(key);
+  const digests = await readKeyDigests(store, { id });
+  const modified = [...all].filter(
+    (key) => digests[key] !== ABSENT && digests[key] !== UNTRACKED && key in digests,
+  );
+  const states = await withNodeConnection(ctx, master.id, (redis) => fetchKeyStates(redis, modified));
+  const remaining = [...all].filter((key) => states.get(key) !== ABSENT);
+  const keys = new Map<number, Set<string>>();
+  for (const { db, key } of remaining.map(parseKeyId))
+    keys.set(db, (keys.get(db) ?? new Set<string>()).add(key.toString("latin1")));
+  return { id, keys, deleted: all.size - remaining.length };
 }

@@ -271,8 +271,8 @@ function adviseOnSkippedWrites(id: string, safetyCopy: string | null): Remedy[] 
       ? advise`${vedette`restore COPY ${options}`} with the old master's safety copy, if ${vedette`backup list`} shows one`
       : vedette`restore ${safetyCopy} ${options}`;
   return [
-    advise`to copy those of their keys that the cluster lacks, run ${restore}; this changes no existing key, so it adds no job to a queue`,
-    advise`to repeat the writes from your application, read them with ${vedette`lost-writes ${id} --json --values`}; docs/guides/disaster-recovery.md has an example for jobs`,
+    advise`to copy those of their keys that the cluster lacks, run ${restore}; check its preview, because a queue that workers have emptied could return with its finished jobs`,
+    advise`to repeat the writes that are still missing from your application, read them with ${vedette`lost-writes ${id} --json --values`}; docs/guides/disaster-recovery.md has an example for jobs`,
   ];
 }
 

@@ -147,6 +147,30 @@ it("says that the backlog was too short for a replay, and advises a restore of o
   });
 });
 
+it("does not bring back a queue that workers have emptied since it lost a job", async () => {
+  await withWorkloadCluster({ downAfter: "5s" }, async (stage) => {
+    const { cluster, checker } = stage;
+    const call = (server: Server, command: string, ...args: string[]) =>
+      withServer(cluster, server, (redis) => redis.call(command, ...args));
+    const master = await requireMaster(cluster);
+    await withServer(cluster, master, (redis) =>
+      redis.rpush("mail", "finished").then(() => redis.wait(2, 0)),
+    );
+    await loseWrites(
+      stage,
+      master,
+      () => call(master, "RPUSH", "mail", "lost"),
+      (newMaster) => call(newMaster, "LPOP", "mail"),
+    );
+    const { out } = await replaySavedWrites(stage);
+    expect(await checker.operator.run(listProcedures(out)[0]!.commands[0]!.args!)).toMatchObject({
+      code: 1,
+      out: expect.stringContaining("1 left out, because clients have deleted them"),
+    });
+    expect(await call(await requireMaster(cluster), "EXISTS", "mail")).toBe(0);
+  });
+});
+
 it("reports lost BullMQ jobs as not recovered, and the guide's code enqueues them again", async () => {
   await withWorkloadCluster(
     { downAfter: "5s", redisConfig: "{ maxmemory-policy: noeviction }" },

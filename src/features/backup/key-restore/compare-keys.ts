@@ -60,11 +60,18 @@ export function getCopyListName(db: number, mode: CopyMode): string {
 }
 
 /** Key names by database, with one character for each byte. */
-export type KeyNames = ReadonlyMap<number, ReadonlySet<string>>;
+type KeyNames = ReadonlyMap<number, ReadonlySet<string>>;
+
+/** The keys of a failover's saved writes. `deleted` counts those that were left out, because clients have deleted them since. */
+export interface LostKeys {
+  id: string;
+  keys: KeyNames;
+  deleted: number;
+}
 
 export interface KeyJob extends KeySelection {
   /** Limits the job to the keys of a failover's saved writes. */
-  lostWrites?: { id: string; keys: KeyNames } | undefined;
+  lostWrites?: LostKeys | undefined;
   source: KeySource;
   action: string;
   signal: AbortSignal;

@@ -108,6 +108,7 @@ export function renderKeyRestoreResult(result: KeyRestoreResult, colors: Colors)
     [result.equal, "already equal"],
     [result.kept, "kept with their current value; --overwrite replaces them"],
     [lostWrites?.undeleted ?? 0, "kept although the source lacks them; a lost write may have deleted them"],
+    [lostWrites?.deleted ?? 0, "left out, because clients have deleted them since the failover"],
     [result.createdByClients, "created by clients in the meantime, and kept"],
     [result.expired, "expired in the meantime"],
     [result.remaining, "not copied yet"],
@@ -119,10 +120,10 @@ export function renderKeyRestoreResult(result: KeyRestoreResult, colors: Colors)
     ...failures.map(({ db, key, reason }) => `    db${db} ${key}: ${reason}`),
     ...(failed > failures.length ? ["    ..."] : []),
     ...(failed > 0 ? ["to read the keys that failed, replace --keys with --inspect"] : []),
-    ...(lostWrites !== null && result.kept + lostWrites.undeleted > 0
+    ...(lostWrites !== null && result.kept + lostWrites.deleted + lostWrites.undeleted > 0
       ? [
           formatAdvice(
-            advise`the lost writes to the kept keys are not recovered; to repeat them from your application, read them with ${vedette`lost-writes ${lostWrites.id} --json --values`}`,
+            advise`the lost writes to those keys are not recovered; to repeat them from your application, read them with ${vedette`lost-writes ${lostWrites.id} --json --values`}`,
           ),
         ]
       : []),

@@ -40,8 +40,8 @@ export interface KeyRestorePlan extends KeySelection, KeyComparison {
   usableBytes: number | null;
   /** What the master lacks besides keys. */
   notRestored: Definitions;
-  /** With `--lost-writes`, its ID, and the number of its keys that the master has and the source lacks. */
-  lostWrites: { id: string; undeleted: number } | null;
+  /** With `--lost-writes`, its ID, `LostKeys.deleted`, and the number of its keys that only the master has. */
+  lostWrites: { id: string; deleted: number; undeleted: number } | null;
 }
 
 export interface KeyRestoreResult
@@ -105,7 +105,11 @@ export function countKeysToCopy({ missing, different, unknown, overwrite }: KeyR
 
 /** Returns true if a selected key could not be copied, or if a key of the lost writes is still not as they left it. */
 export function isKeyRestoreIncomplete({ stopped, failed, kept, lostWrites }: KeyRestoreResult): boolean {
-  return stopped !== null || failed > 0 || (lostWrites !== null && kept + lostWrites.undeleted > 0);
+  return (
+    stopped !== null ||
+    failed > 0 ||
+    (lostWrites !== null && kept + lostWrites.deleted + lostWrites.undeleted > 0)
+  );
 }
 
 /** Returns the master, or throws if the cluster cannot accept keys now. */
@@ -157,7 +161,11 @@ async function planKeyRestore(ctx: Context, request: KeyRestoreRequest): Promise
         lostWrites:
           request.lostWrites === undefined
             ? null
-            : { id: request.lostWrites.id, undeleted: await countUndeletedKeys(request, redis) },
+            : {
+                id: request.lostWrites.id,
+                deleted: request.lostWrites.deleted,
+                undeleted: await countUndeletedKeys(request, redis),
+              },
       };
     },
     stretchTimeout(BATCH_TIMEOUT_MS),

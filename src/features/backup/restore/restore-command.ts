@@ -27,7 +27,7 @@ import { formatArchiveTime } from "../archive/archive-chain.ts";
 import { sumKeyCounts, formatTotalKeys } from "../backup-manifest.ts";
 import { includeHiddenBackup, type BackupRepository } from "../catalog/backup-catalog.ts";
 import { readAgeIdentities } from "../encoding/backup-encoding.ts";
-import type { KeyNames } from "../key-restore/compare-keys.ts";
+import type { LostKeys } from "../key-restore/compare-keys.ts";
 import { withKeySource } from "../key-restore/key-source.ts";
 import { renderKeyRestorePlan, renderKeyRestoreResult } from "../key-restore/render-key-restore.ts";
 import {
@@ -70,7 +70,7 @@ interface RestoreArgs {
 }
 
 /** Returns the keys of a failover's saved writes. That feature is in a higher layer. */
-type LostKeysReader = (ctx: Context, id: string, action: string) => Promise<KeyNames>;
+type LostKeysReader = (ctx: Context, id: string, action: string) => Promise<LostKeys>;
 
 /**
  * Implements `vedette restore` and its `--keys`, `--commit`, `--rollback`, `--resume` and `--inspect` modes. Returns 1
@@ -206,7 +206,7 @@ async function restoreKeys(
   if (options.dryRun !== true) await assertHostsAvailable(ctx, action, []);
   requireKeyRestoreMaster(ctx, await observeCluster(ctx), action);
   const { lostWrites: id } = options;
-  const lostWrites = id === undefined ? undefined : { id, keys: await readLostKeys(ctx, id, action) };
+  const lostWrites = id === undefined ? undefined : await readLostKeys(ctx, id, action);
   const signal = createInterruptAbortSignal(io, action);
   return withSourceRequest({ io, ctx, sourceName, options, signal }, (request, progressBar) => {
     const onProgress = (phase: string, done: number, total: number) => {
