@@ -87,7 +87,7 @@ has_held_data() {
 # backlog covers needs a full resync only if it is ahead (masterTryPartialResynchronization in the Redis source), so that also
 # counts if the label is a few seconds old.
 estimate_loss() {
-  printf '%s\n' "$1" | awk -F '[:=,]' -v id="$label_id" -v offset="$label_offset" -v keys="$label_keys" -v role="$label_role" -v end="$label_end" '
+  printf '%s\n' "$1" | awk -F '[:=,]' -v id="$label_id" -v offset="$label_offset" -v keys="$label_keys" -v end="$label_end" '
     { sub(/\r$/, ""); field[$1] = $2 "" }
     $1 ~ /^db[0-9]+$/ { master_keys += $3 - $5 }
     END {
@@ -95,7 +95,7 @@ estimate_loss() {
         is_covered = end == "running" && offset + 1 >= field["repl_backlog_first_byte_offset"] + 0
         if (offset + 0 >= field["second_repl_offset"] + 0) bytes = offset + 1 - field["second_repl_offset"]
         is_ahead = is_covered || bytes > 0
-        is_behind = !is_ahead && role == "replica"
+        is_behind = !is_ahead
       }
       if (!is_behind && field["loading"] == "0" && field["master_replid"] != id "" && keys + 0 > master_keys) missing = keys - master_keys
       printf "%s %.0f %.0f\n", is_ahead ? "yes" : field["loading"] == "0" ? "no" : "unknown", missing, bytes

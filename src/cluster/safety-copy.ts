@@ -17,7 +17,7 @@ const SafetyCopyLabel = z.object({
   isAhead: z.boolean(),
   /** By how many bytes, at least. It is 0 if only the need for a full resync showed it. */
   aheadBytes: z.number(),
-  /** How many fewer keys without a TTL that master had. Not counted for a replica whose offset was behind. */
+  /** How many fewer keys without a TTL that master had. Not counted for a node whose offset was behind. */
   missingKeys: z.number(),
 });
 

@@ -22,7 +22,7 @@ export function listAnswers(log: readonly FailoverEntry[], incidents: readonly I
   const failovers = log.filter(({ state }) => state !== "assigned");
   const losses = incidents.filter(({ kind }) => LOSS_KINDS.includes(kind));
   const others = losses
-    .filter(({ id }) => !failovers.some((entry) => getEventId(entry) === id))
+    .filter(({ id }) => !failovers.some((entry) => getEventId(entry, log) === id))
     .map((incident) => {
       const { id, time, node: from, hasSavedWrites } = incident;
       return toAnswer(
@@ -33,7 +33,7 @@ export function listAnswers(log: readonly FailoverEntry[], incidents: readonly I
   const answers = failovers.map((entry) =>
     toAnswer(
       entry,
-      losses.find(({ id }) => id === getEventId(entry)),
+      losses.find(({ id }) => id === getEventId(entry, log)),
     ),
   );
   for (const other of others) answers.splice(answers.findLastIndex(({ at }) => at <= other.at) + 1, 0, other);

@@ -203,6 +203,59 @@ it.each<[string, Partial<LossEvidence>, string]>([
     "failover possible-loss 200 keys copy-c",
   ],
   [
+    "a replica that was ahead while the old master runs but cannot rejoin",
+    { failovers: failover({ state: "pending" }), copies: [copy("c", ahead(9_000))] },
+    "failover lost-writes at least 9 kB copy-c",
+  ],
+  [
+    "a replica that was a little ahead of a master that stays away",
+    { failovers: failover({ state: "pending" }), absentNodes: ["a"], copies: [copy("c", ahead(1_500))] },
+    "failover possible-loss copy-c",
+  ],
+  [
+    "a partitioned master that was ahead and had clearly more keys",
+    {
+      failovers: failover(),
+      copies: [copy("a", { ...MASTER, ...ahead(60_000), end: "running", missingKeys: 1_000 })],
+    },
+    "failover possible-loss 1000 keys copy-a",
+  ],
+  [
+    "a queue that was drained after an unobserved crash",
+    {
+      failovers: failover({ divergence: null }),
+      copies: [copy("a", { ...MASTER, ...ahead(14), missingKeys: 60 })],
+    },
+    "failover possible-loss copy-a",
+  ],
+  [
+    "an unobserved failover that needed two epochs",
+    {
+      failovers: [
+        ...failover({ to: null, divergence: null }),
+        ...failover({ id: "next", epoch: 2, from: null, divergence: null }),
+      ],
+    },
+    "failover possible-loss",
+  ],
+  [
+    "a deficit long after a failover that is still pending",
+    {
+      failovers: failover({ state: "pending", divergence: null }),
+      copies: [copy("c", { missingKeys: 3_000 }, 60 * MINUTE_MS)],
+    },
+    "copy-c possible-loss 3000 keys copy-c",
+  ],
+  [
+    "a deficit that was attributed to a lossless switchover",
+    {
+      failovers: failover({ answer: "none", state: "closed", divergence: null }),
+      incidents: [{ id: "failover", safetyCopy: "copy-c" } as Incident],
+      copies: [copy("c", { missingKeys: 3_000 })],
+    },
+    "copy-c possible-loss 3000 keys copy-c",
+  ],
+  [
     "a small deficit after a crash",
     { copies: [copy("b", { missingKeys: 49 })] },
     "copy-b possible-loss copy-b",

@@ -52,9 +52,9 @@ export function decideLosses(evidence: LossEvidence): LossVerdict[] {
   const owners = new Map(
     evidence.copies.map((copy) => [copy, findEventId(copy, { ...evidence, failovers })]),
   );
-  const ids = new Set([...failovers.map(getEventId), ...owners.values()]);
+  const ids = new Set([...failovers.map((entry) => getEventId(entry, failovers)), ...owners.values()]);
   return [...ids].flatMap((id) => {
-    const entries = failovers.filter((entry) => getEventId(entry) === id);
+    const entries = failovers.filter((entry) => getEventId(entry, failovers) === id);
     const copies = evidence.copies.filter((copy) => owners.get(copy) === id);
     const incident = id === null ? null : judgeEvent(id, entries[0], copies, evidence);
     return incident === null ? [] : [{ incident, epochs: entries.map(({ epoch }) => epoch) }];
@@ -62,8 +62,12 @@ export function decideLosses(evidence: LossEvidence): LossVerdict[] {
 }
 
 /** Returns the ID that a failover's incident has. A gap in the observations gives many entries at one time, which share one. */
-export function getEventId({ id, at, from, answer }: FailoverEntry): string {
-  return from === null && answer === "unknown" ? `${formatIdTime(at)}-unobserved` : id;
+export function getEventId({ id, at, from, answer }: FailoverEntry, log: readonly FailoverEntry[]): string {
+  if (from !== null || answer !== "unknown") return id;
+  const first = log.find(
+    (each) => each.at === at && each.epoch !== null && each.from !== null && each.to === null,
+  );
+  return first?.answer === "unknown" ? first.id : `${formatIdTime(at)}-unobserved`;
 }
 
 const isFromMaster = ({ label }: Copy) => label?.role === "master";
@@ -82,7 +86,7 @@ function findEventId(copy: Copy, evidence: LossEvidence): string | null {
   // Only after a power cut do the offsets say nothing about a replica's copy. An older one would bring back deleted keys.
   if (entry !== undefined)
     return hasSign || isFromMaster(copy) || (entry.epoch === null && createdAt >= entry.at - RESYNC_MS)
-      ? getEventId(entry)
+      ? getEventId(entry, failovers)
       : null;
   const stop = cleanStops.find(({ replId }) => replId === label.replId);
   if (!hasSign || (stop !== undefined && ended === undefined && (!isFromMaster(copy) || stop.node === node)))
@@ -94,19 +98,22 @@ function findEventId(copy: Copy, evidence: LossEvidence): string | null {
   const known = incidents.findLast((each) =>
     history.some(({ id }) => listIncidentCopyIds(each).includes(id)),
   );
-  if (known !== undefined) return known.id;
+  // The time only suggested that failover, so its proof of no loss says nothing about these copies.
+  if (known !== undefined && !failovers.some(({ id, answer }) => id === known.id && answer === "none"))
+    return known.id;
   if (Math.abs(now - createdAt) < OBSERVATION_MS) return null;
   const first = history[0] ?? copy;
   const master = history.find(isFromMaster)?.node;
   const candidates = failovers.filter(
     (each) =>
       (label.replId === null || getEndedHistory(each) === undefined) &&
-      (each.state === "pending" || (each.state === "open" && each.updatedAt >= first.createdAt - RESYNC_MS)),
+      (each.state === "pending" || each.state === "open") &&
+      (each.updatedAt >= first.createdAt - RESYNC_MS || (each.state === "pending" && each.from === master)),
   );
   const cause =
     candidates.findLast(({ from }) => from === master) ??
     candidates.findLast(({ from }) => from === null || master === undefined);
-  return cause === undefined ? first.id : getEventId(cause);
+  return cause === undefined ? first.id : getEventId(cause, failovers);
 }
 
 function judgeEvent(
@@ -118,24 +125,19 @@ function judgeEvent(
   if (entry?.answer === "none") return null;
   const copies = unsorted.toSorted(compareCopies);
   const saved = savedWrites.find((each) => each.id === id);
-  const isAway =
-    absentNodes.includes(entry?.from ?? "") && Math.abs(now - (entry?.at ?? 0)) >= EVIDENCE_WAIT_MS;
-  // The old master's files will tell more, unless its host never returns.
-  if (entry?.state === "pending" && !isAway) return null;
-  const reason =
-    entry?.state === "pending" ? `${entry.from} was still down when this was recorded` : entry?.reason;
+  const isPending = entry?.state === "pending";
+  const isAway = absentNodes.includes(entry?.from ?? "");
+  const hasOtherCopy = copies.some(({ node }) => node !== entry?.from);
+  // The old master's files will tell more, unless it never rejoins.
+  if (isPending && (Math.abs(now - entry.at) < EVIDENCE_WAIT_MS || !(isAway || hasOtherCopy))) return null;
+  const reason = isPending ? `${entry.from} had not rejoined when this was recorded` : entry?.reason;
   const explained = entry && { ...entry, reason: reason ?? "" };
   const loss =
     (explained && findListedLoss(explained, saved)) ??
     findOffsetLoss(explained, copies) ??
     findPossibleLoss(explained, copies);
-  if (
-    entry !== undefined &&
-    entry.state !== "open" &&
-    loss.kind !== "lost-writes" &&
-    loss.amount === undefined
-  )
-    return null;
+  const isDoubtFinal = entry === undefined || entry.state === "open" || (isPending && isAway && hasOtherCopy);
+  if (!isDoubtFinal && loss.kind !== "lost-writes" && loss.amount === undefined) return null;
   const [best, ...others] = copies;
   const time = entry?.updatedAt ?? best?.createdAt ?? now;
   if (best === undefined) return { id, time, ...loss };
@@ -231,9 +233,11 @@ function findPossibleLoss(entry: FailoverEntry | undefined, copies: readonly Cop
     .filter(Boolean)
     .join("; ");
   const kind = entry?.epoch === null ? "power-cut" : "possible-loss";
-  // For a history with a known divergence, the offsets are the better evidence.
+  // If the offsets could be compared, and show only PINGs, clients have deleted those keys since.
+  const { replId, isAhead, aheadBytes = 0 } = larger?.label ?? {};
+  const hasOffsets = isAhead === true || entry?.divergence?.replId === replId;
   const isClear =
-    entry?.divergence?.replId !== larger?.label?.replId &&
+    (!hasOffsets || aheadBytes > OWN_TRAFFIC_BYTES.base) &&
     missing >= Math.max(CLEAR_DEFICIT.keys, (larger?.label?.keys ?? 0) * CLEAR_DEFICIT.share);
   if (isClear) return { kind, node: larger?.node ?? null, message, amount: pluralize(missing, "key") };
   return { kind, node: entry?.from ?? copies[0]?.node ?? null, message };
