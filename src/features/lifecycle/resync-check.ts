@@ -2,10 +2,12 @@ import { stretchTimeout } from "../../base/cpu-starvation.ts";
 import { createRefusalError, describeError, VedetteError } from "../../base/errors.ts";
 import { formatAdvice } from "../../base/program-name.ts";
 import { advise, APPLY_CONFIG, CONFIG_FILE, setting, vedette, type Advice } from "../../base/remedy.ts";
+import { formatUtcTime } from "../../base/units.ts";
+import { isArchiveLate } from "../../cluster/checks/backup-checks.ts";
 import { adaptRemedy } from "../../cluster/adapt-remedy.ts";
 import { findReachableMaster } from "../../cluster/cluster-view.ts";
 import type { RedisStatus, Snapshot } from "../../cluster/snapshot.ts";
-import type { NodeId, RedisNode, RuntimeKind } from "../../config/topology.ts";
+import type { NodeId, RedisNode, RuntimeKind, Topology } from "../../config/topology.ts";
 import {
   loadContextForRunningNodes,
   SLOW_QUERY_TIMEOUT_MS,
@@ -41,7 +43,8 @@ export interface AbsentNodes {
 }
 
 /**
- * Checks that replicas can return to the master at the present write rate (`findResyncProblem`). Changes nothing.
+ * Checks that replicas can return to the master at the present write rate (`findResyncProblem`), and that the archive does
+ * not need their files. Changes nothing.
  *
  * @returns the warnings, which it has also reported. They need no confirmation, because the operation may well finish.
  * @throws {VedetteError} with the setting to change, if a full resync could not finish
@@ -53,15 +56,31 @@ export async function checkReplicasCanResync(
   absent: AbsentNodes,
 ): Promise<string[]> {
   const problem = await observeResyncProblem(ctx, snapshot, absent).catch(describeError);
-  if (problem === null) return [];
-  if (typeof problem !== "string" && problem.severity === "refusal")
+  const archiveWarning = describeUnarchivedWrites(ctx.topology, snapshot, absent);
+  const warnings = archiveWarning === null ? [] : [archiveWarning];
+  if (typeof problem !== "string" && problem?.severity === "refusal")
     throw createRefusalError(`${activity}: ${problem.reason}`, adviseOnResync(ctx, problem));
-  const warning =
-    typeof problem === "string"
-      ? `could not compare the write rate with the replication buffers: ${problem}`
-      : `${problem.reason}; ${formatAdvice(adaptRemedy(ctx.topology, adviseOnResync(ctx, problem)))}`;
-  ctx.report(`warning: ${warning}`, { level: "warn" });
-  return [warning];
+  if (problem !== null)
+    warnings.push(
+      typeof problem === "string"
+        ? `could not compare the write rate with the replication buffers: ${problem}`
+        : `${problem.reason}; ${formatAdvice(adaptRemedy(ctx.topology, adviseOnResync(ctx, problem)))}`,
+    );
+  for (const warning of warnings) ctx.report(`warning: ${warning}`, { level: "warn" });
+  return warnings;
+}
+
+/** Returns a warning if the archive is late, because a node that starts as a replica releases the files that it holds for it. */
+export function describeUnarchivedWrites(
+  topology: Topology,
+  { archive, observedAt }: Pick<Snapshot, "archive" | "observedAt">,
+  { restarted = [], rebuilt = [] }: AbsentNodes,
+): string | null {
+  const hasDataNode = topology.redis.nodes.some(({ id }) => [...restarted, ...rebuilt].includes(id));
+  if (!topology.backup.pointInTime || !hasDataNode || archive?.restorableUntil == null) return null;
+  if (!isArchiveLate(topology.backup, { archive: { ...archive, error: null }, observedAt })) return null;
+  const advice = formatAdvice(adaptRemedy(topology, advise`run ${vedette`backup archive`} first`));
+  return `the AOF archive ends at ${formatUtcTime(archive.restorableUntil)}, and each node that restarts discards the later writes that it holds for it, which can leave a gap; ${advice}`;
 }
 
 /** Returns true for the refusal of `checkReplicasCanResync`, also if another process has reported it. */

@@ -15,6 +15,7 @@ import type { NodeId, RedisNode, Topology } from "../../config/topology.ts";
 import { awaitCluster } from "../../engine/actions/await-cluster.ts";
 import { waitForCompleteAof } from "../../engine/actions/persist-before-stop.ts";
 import { applyTimingToAllSentinels, shortenInfoPeriod } from "../../engine/actions/sentinel-periods.ts";
+import { captureCliOutput } from "../../engine/cli-subprocess.ts";
 import { withLease, withNodeConnection, type Context } from "../../engine/context.ts";
 import { NodeBecameMasterError, restartNode } from "./node-operations.ts";
 import { computeRestartOrder } from "./plan-restart.ts";
@@ -74,6 +75,7 @@ export async function performRollingRestart(
           ? findRestartedPromotableReplica(ctx.topology, snapshot, pending)
           : undefined;
       if (next === master || (earlySuccessor !== undefined && pending.has(master))) {
+        if (ctx.topology.backup.pointInTime && snapshot.archive) await catchUpArchive(ctx, signal);
         await switchOverBeforeRestart(ctx, master, signal, earlySuccessor ?? null);
         continue;
       }
@@ -92,6 +94,18 @@ export async function performRollingRestart(
       next: advice,
     });
   }
+}
+
+/**
+ * Runs the archiver before the master steps down. Each restarted replica has rebuilt its AOF, so only the master's files still
+ * reach back to the archive's end, and the supervisor's next run may come too late. A failure is only reported.
+ */
+async function catchUpArchive({ topology, report }: Context, signal: AbortSignal): Promise<void> {
+  report("archiving the latest writes");
+  await captureCliOutput(topology, ["backup", "archive", "--json"], signal).catch((error: unknown) => {
+    signal.throwIfAborted();
+    report(`warning: the archive may have a gap: ${describeError(error)}`, { level: "warn" });
+  });
 }
 
 /** How long the Sentinels poll at the shortened `INFO` period after a replica has restarted. */
