@@ -4,6 +4,7 @@ import { generateIdentity, identityToRecipient } from "age-encryption";
 import { beforeEach, describe, expect, it, onTestFinished, vi } from "vitest";
 import { systemClock } from "../../../src/base/clock.ts";
 import { evaluateFindings } from "../../../src/cluster/evaluate-findings.ts";
+import { waitForCompleteAof } from "../../../src/engine/actions/persist-before-stop.ts";
 import { archiveAof } from "../../../src/features/backup/archive/archive-aof.ts";
 import {
   listAofChainFiles,
@@ -205,9 +206,9 @@ describe("AOF archive", () => {
 
   const rewriteAll = (nodes = cluster.listDataNodeIds()) => Promise.all(nodes.map(rewriteAof));
 
-  /** Makes the nodes forget their earlier files, as on a full disk. */
+  /** Makes the nodes forget their earlier files, as on a full disk. Their observers may be adding one. */
   function releaseHeldFiles(nodes = cluster.listDataNodeIds()): void {
-    for (const node of nodes) rmSync(getHeldDir(node), { recursive: true, force: true });
+    for (const node of nodes) rmSync(getHeldDir(node), { recursive: true, force: true, maxRetries: 5 });
   }
 
   async function rewriteAof(node: string): Promise<void> {
@@ -503,6 +504,7 @@ describe("AOF archive", () => {
     });
     await cluster.waitForConvergence();
     await cluster.call(master, "CONFIG", "SET", "client-output-buffer-limit", limits[1] ?? "");
+    await waitForCompleteAof(cluster.ctx, node, neverAborted);
     const next = await runArchiver();
     expect(next.newChainReason).toMatch(/performed a full resync/);
     expect(next.chain).not.toBe(chain);
@@ -541,6 +543,24 @@ describe("AOF archive", () => {
     expect(listRecoveryWindows(await listChains())).toHaveLength(1);
     const all = ["one", "three", "two"];
     expect([one, two, three, whileDown].map(listKeysAt)).toEqual([["one"], ["one", "two"], all, all]);
+  });
+
+  it("never returns the previous data for a time between a restore and its rollback", async () => {
+    await runArchiver();
+    const empty = await writeKeyAndGetTime("first");
+    await writeKeyAndGetTime("previous");
+    await archiveUpTo(getUnixTime());
+    expect(restore(empty, "--yes").code).toBe(0);
+    await cluster.runtime.supervisor.stop(5_000);
+    const restored = await writeKeyAndGetTime("restored");
+    await archiveUpTo(restored);
+    expect(runVedetteSync(cluster.dir, "restore", "--rollback", "--yes").code).toBe(0);
+    await cluster.runtime.supervisor.stop(5_000);
+    const now = await writeKeyAndGetTime("later");
+    await archiveUpTo(now);
+    const last = (await listChains()).toSorted((a, b) => a.until - b.until).at(-1);
+    expect(last?.from).toBeGreaterThan(restored * 1000);
+    expect(listKeysAt(now)).toEqual(["first", "later", "previous"]);
   });
 
   it("reports a finding and an incident if no node has held the files of a long time", async () => {

@@ -2,6 +2,7 @@ import { describeError, VedetteError } from "../../../base/errors.ts";
 import { advise, vedette } from "../../../base/remedy.ts";
 import type { RedisNode } from "../../../config/topology.ts";
 import { REPLICATION_DELAYS_RECORD, type AofArchivePosition } from "../../../state/state-records.ts";
+import { readFailoverLog } from "../../../state/failover-log.ts";
 import { chooseBackupSourceNode, listBackupSourceNodes } from "../backup-source.ts";
 import { loadBackupOwnerIdentity } from "../catalog/backup-ownership.ts";
 import { isFutureTimestamp } from "../../../base/future-timestamp.ts";
@@ -98,6 +99,11 @@ export async function listChainSources(job: AofArchiveRunContext, start: ChainSt
   const end = start.since ?? (await readArchiveEnd(job));
   if (end === -Infinity || start.archivingSince === Infinity) return [];
   const delays = await ctx.runtime.store.read(REPLICATION_DELAYS_RECORD);
+  // A rollback puts back files and labels whose times precede the data that it has replaced.
+  const replacedAt =
+    (await readFailoverLog(ctx.runtime.store)).findLast(
+      ({ state, at }) => state === "assigned" && !isFutureTimestamp(at, ctx.clock.now()),
+    )?.at ?? 0;
   const readSource = async (node: RedisNode): Promise<ChainSource[]> => {
     const location = await readAofLocation(ctx, node, action);
     const settled = await readSettledAofStatus(ctx, location);
@@ -112,6 +118,7 @@ export async function listChainSources(job: AofArchiveRunContext, start: ChainSt
       .filter(
         ({ base, notBefore }) => base.name.endsWith(".rdb") && !isFutureTimestamp(notBefore, ctx.clock.now()),
       )
+      .map((each) => ({ ...each, notBefore: Math.max(each.notBefore, replacedAt) }))
       .toSorted((a, b) => a.notBefore - b.notBefore);
     const chosen = usable.findLast(({ notBefore }) => notBefore <= end - OVERLAP_MS) ?? usable[0];
     if (chosen === undefined) return [];
