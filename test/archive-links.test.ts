@@ -155,6 +155,18 @@ describe("the files that a node holds for the archive", () => {
     expect(await listUsableBases(2, formatInfo({ runId: "b", received: 0 }))).toEqual([]);
   });
 
+  it.each([
+    ["master", "labeled", formatInfo(), 2, [1, 2]],
+    ["master", "the result of a master's rewrite", formatMasterInfo("a"), 3, [1, 2, 3]],
+    ["master", "possibly from a full resync", formatInfo(), 3, []],
+    ["replica", "labeled", formatInfo(), 2, []],
+  ])("at a start as %s whose base is %s", (role, _, info, base, held) => {
+    rewriteAndObserve([1, 2], info);
+    if (base > 2) rewriteAof(base);
+    observe(info, { between: `check_archive_links_at_start ${role}; exit 0` });
+    expect(listHeld("incr.aof")).toEqual(held);
+  });
+
   it("get no label if the base changes during the query", () => {
     rewriteAof(1);
     const manifest = '"$DATA_DIR"/appendonlydir/*.manifest';
@@ -184,7 +196,7 @@ describe("the files that a node holds for the archive", () => {
     expect(existsSync(join(dir, "held/archive"))).toBe(false);
   });
 
-  it("lose their bases first on a full disk, then raise a flag, and only then lose the newest writes", async () => {
+  it("lose their later bases first on a full disk, then raise a flag, and only then lose the oldest base and the newest writes", async () => {
     // The AOF leaves 15 MB, of which the links may use half.
     const getState = async () => [
       listHeld("base.rdb"),
@@ -193,11 +205,11 @@ describe("the files that a node holds for the archive", () => {
     ];
     rewriteAndObserve([1, 2], formatInfo(), 17);
     expect(await getState()).toEqual([[1, 2], [1, 2], false]);
-    rewriteAndObserve([3], formatInfo(), 17);
-    expect(await getState()).toEqual([[3], [1, 2, 3], false]);
-    rewriteAndObserve([4, 5], formatInfo(), 17);
-    expect(await getState()).toEqual([[5], [1, 2, 3, 4, 5], true]);
-    rewriteAndObserve([6, 7, 8, 9, 10, 11], formatInfo(), 17);
+    rewriteAndObserve([3, 4], formatInfo(), 17);
+    expect(await getState()).toEqual([[1, 4], [1, 2, 3, 4], true]);
+    rewriteAndObserve([5, 6, 7], formatInfo(), 17);
+    expect(await getState()).toEqual([[1, 7], [1, 2, 3, 4, 5, 6, 7], true]);
+    rewriteAndObserve([8, 9, 10, 11], formatInfo(), 17);
     expect(await getState()).toEqual([[11], [1, 2, 3, 4, 5, 6, 7, 11], true]);
     observe(formatInfo(), { diskMb: 1000, between: "fast_checks_left=1" });
     expect(await isLowOnSpace(ctx, node.id)).toBe(false);

@@ -19,6 +19,15 @@ linked_base='' archive_space='' is_aof_off=''
 # clear_archive_links: releases all files. The archive then cannot continue from this node's earlier files.
 clear_archive_links() { remove_files "$archive_dir"/* 2>/dev/null; }
 
+# check_archive_links_at_start ROLE: releases all files unless the new process loads them as master, and the labels show how the
+# last process came to them. A base without a label may be from a full resync, unless the node was master at the previous one.
+# Call read_manifest and choose_data_file first.
+check_archive_links_at_start() {
+  if [ "$1" = replica ] || [ -n "$aof_options" ]; then clear_archive_links; return 0; fi
+  set -- "$archive_dir/$aof_base"-*.info
+  [ -e "$1" ] || grep -qs '^role:master' "$archive_dir/$((aof_base - 1))"-*.info || clear_archive_links
+}
+
 # link_for_archive: links the files that the manifest lists. Starts no subprocess unless there is a new one.
 link_for_archive() {
   local unlinked_files aof_name aof_path has_new_file
@@ -75,18 +84,25 @@ release_newest_increment() {
   [ -n "$held_file" ] && rm -f "$held_file" && log_message "releases ${held_file##*/} before the archive has it, to keep disk space free"
 }
 
-# limit_archive_links: bounds the disk space of the links. Base files go first, because only a new chain needs one. The newest
-# incremental files follow, because only the oldest ones can continue the archive.
+# release_bases [KEEP_OLDEST]: releases the replaced base files, and measures the space again.
+release_bases() {
+  local held_file oldest_file
+  oldest_file=''
+  # shellcheck disable=SC2012 # the names contain no newline
+  [ $# -eq 0 ] || oldest_file=$(ls -tr "$archive_dir/$AOF_FILE".*.base.* 2>/dev/null | head -n 1)
+  for held_file in "$archive_dir/$AOF_FILE".*.base.*; do
+    [ "$held_file" = "$oldest_file" ] || is_listed "$held_file" || remove_files "$held_file"
+  done
+  measure_archive_links
+}
+
+# limit_archive_links: bounds the disk space of the links. Base files go first, because only a new chain needs one, and the oldest
+# last, because it leaves no gap. The newest incremental files follow, because only the oldest ones can continue the archive.
 limit_archive_links() {
-  local held_file
   [ -d "$archive_dir" ] && { [ "$archive_space" != unused ] || [ "$fast_checks_left" -gt 0 ]; } || return 0
   measure_archive_links
-  case $archive_space in
-    low | full | critical)
-      for held_file in "$archive_dir/$AOF_FILE".*.base.*; do is_listed "$held_file" || remove_files "$held_file"; done
-      measure_archive_links
-      ;;
-  esac
+  case $archive_space in low | full | critical) release_bases keep-oldest ;; esac
+  case $archive_space in full | critical) release_bases ;; esac
   case $archive_space in
     low | full | critical) true 2>/dev/null >"$archive_dir/low-on-space" ;;
     *) remove_files "$archive_dir/low-on-space" ;;

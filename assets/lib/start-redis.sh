@@ -248,7 +248,8 @@ exec_redis() {
   { sync_directories && choose_data_file "$role" && choose_load_options "$role" && check_aof_base && record_start "$role" "$master_address" "$start_epoch"; } ||
     { wait_after_record_failure; return; }
   label_rdb_start
-  [ "$role" != replica ] && [ -z "$aof_options" ] || clear_archive_links # this process does not continue those files
+  read_manifest
+  check_archive_links_at_start "$role"
   assign_data_id
   reset_evidence "$role"
   remove_files "$WAIT_FILE" "$FORCE_FILE" "$saved_stop_file" "$clean_stop_file" "$node_dir/bootstrap"

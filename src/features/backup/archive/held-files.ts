@@ -133,7 +133,7 @@ export async function findHeldBase(
 
 /**
  * Returns true if a node has only appended to its AOF between two positions. It keeps its held files at a start only if it loads
- * them as master (`exec_redis`), so a new process continues them until it replicates.
+ * them as master (`check_archive_links_at_start`), so a new process continues them until it replicates.
  */
 function areFilesContinued(node: NodeId, { runId, position }: ServerPosition, end: ServerPosition): boolean {
   if (runId !== end.runId) return end.position.offset === null && end.position.receivedBytes === 0;
