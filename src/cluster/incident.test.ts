@@ -52,6 +52,11 @@ it.each([
   [[POSSIBLE], "1 incident awaits review"],
   [[LOST], "1 incident awaits review, with data loss"],
   [[POSSIBLE, LOST], "2 incidents await review, 1 with data loss"],
+  [[{ ...POSSIBLE, amount: "12 keys" }], "1 incident awaits review, which may have lost data"],
+  [
+    [{ ...POSSIBLE, amount: "12 keys" }, LOST],
+    "2 incidents await review, 1 with data loss, 1 that may have lost data",
+  ],
 ])("counts incidents in one clause", (open, text) => {
   expect(summarizeIncidents(open)).toBe(text);
 });

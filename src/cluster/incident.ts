@@ -92,8 +92,18 @@ export function mergeIncidents(preferred: readonly Incident[], other: readonly I
 }
 
 /** Returns true if there is evidence that data is gone. Only these incidents raise an alert. */
-export function isDataLoss({ kind, amount }: Incident): boolean {
-  return kind === "lost-writes" || kind === "mass-deletion" || amount !== undefined;
+export function isDataLoss(incident: Incident): boolean {
+  return isProvenLoss(incident) || incident.amount !== undefined;
+}
+
+function isProvenLoss({ kind }: Incident): boolean {
+  return kind === "lost-writes" || kind === "mass-deletion";
+}
+
+/** Describes the loss in one clause, such as `the cluster may have lost 12 keys`. Returns null unless `isDataLoss` holds. */
+export function describeIncidentLoss(incident: Incident): string | null {
+  if (!isDataLoss(incident)) return null;
+  return `the cluster ${isProvenLoss(incident) ? "lost" : "may have lost"} ${incident.amount ?? "data"}`;
 }
 
 /** Returns true if an incident is new to the list, but so old that it may have been acknowledged and dropped. */
@@ -111,9 +121,14 @@ export function listOpenIncidents({ incidents }: { incidents?: readonly Incident
 
 /** Counts open incidents in one clause, such as `3 incidents await review, 1 with data loss`. */
 export function summarizeIncidents(open: readonly Incident[]): string {
-  const lossCount = open.filter(isDataLoss).length;
-  const losses = lossCount === 0 ? "" : `, ${open.length === 1 ? "" : `${lossCount} `}with data loss`;
-  return `${pluralize(open.length, "incident")} ${open.length === 1 ? "awaits" : "await"} review${losses}`;
+  const proven = open.filter(isProvenLoss).length;
+  const possible = open.filter(isDataLoss).length - proven;
+  const isSingle = open.length === 1;
+  return [
+    `${pluralize(open.length, "incident")} ${isSingle ? "awaits" : "await"} review`,
+    ...(proven === 0 ? [] : [`${isSingle ? "" : `${proven} `}with data loss`]),
+    ...(possible === 0 ? [] : [`${isSingle ? "which" : `${possible} that`} may have lost data`]),
+  ].join(", ");
 }
 
 /** Formats a time for an ID, such as `20250102-030405` (UTC). */
