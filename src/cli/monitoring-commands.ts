@@ -1,4 +1,4 @@
-import { JSON_OPTION, defineCommandGroup } from "../terminal/command.ts";
+import { CONSOLE_JOB_FLAGS, DRY_RUN_OPTION, JSON_OPTION, defineCommandGroup } from "../terminal/command.ts";
 import { CONSOLE_ROUTES, IN_CLUSTER, IN_CLUSTER_WITHOUT_STATE } from "./command-routes.ts";
 
 /** The commands that inspect the cluster: status, diagnostics, alerts and logs. */
@@ -53,8 +53,10 @@ export const MONITORING_COMMANDS = defineCommandGroup("Monitoring", [
       ["--all", "acknowledge every open incident"],
       ["--reason <text>", "note to record for other operators; required"],
       ["--delete", "also delete the saved writes and safety copies of these incidents"],
+      DRY_RUN_OPTION,
       JSON_OPTION,
     ],
+    hiddenFlags: CONSOLE_JOB_FLAGS,
     runs: IN_CLUSTER,
     load: async () =>
       (await import("../features/diagnostics/incidents/acknowledge-command.ts")).runAcknowledgeCommand,

@@ -4,7 +4,7 @@ import type { Invocation } from "../../../terminal/command.ts";
 import { getCurrentUser } from "../../../terminal/current-user.ts";
 import { openPasswordOptionalContext } from "../../../terminal/open-context.ts";
 import { runOperationInCli } from "../../../terminal/run-operation.ts";
-import { acknowledgeOperation, type AcknowledgeResult } from "./acknowledge.ts";
+import { acknowledgeOperation, listAcknowledgeSteps, type AcknowledgeResult } from "./acknowledge.ts";
 
 /** Implements `vedette acknowledge`: marks incidents as reviewed, and deletes their data with `--delete`. */
 export async function runAcknowledgeCommand(invocation: Invocation): Promise<number> {
@@ -29,7 +29,10 @@ export async function runAcknowledgeCommand(invocation: Invocation): Promise<num
     deletesData: options.delete === true,
   };
   const ctx = openPasswordOptionalContext(io, options);
-  return runOperationInCli(invocation, ctx, acknowledgeOperation, request, { result: renderResult });
+  return runOperationInCli(invocation, ctx, acknowledgeOperation, request, {
+    plan: (plan) => (options.dryRun === true ? listAcknowledgeSteps(request, plan).join("\n") : ""),
+    result: renderResult,
+  });
 }
 
 function renderResult(result: AcknowledgeResult): string {

@@ -3,6 +3,7 @@ import { buildDefaultCluster } from "../../../../test/support/cluster-builder.ts
 import { createMemoryStore } from "../../../../test/support/memory-store.ts";
 import { listOpenIncidents, type Incident } from "../../../cluster/incident.ts";
 import type { Context } from "../../../engine/context.ts";
+import { findUnconfirmedImpact } from "../../../engine/operation.ts";
 import { INCIDENTS_RECORD, recordIncident } from "../../../state/incident-record.ts";
 import { acknowledgeOperation } from "./acknowledge.ts";
 
@@ -21,7 +22,12 @@ async function setUp() {
     return acknowledgeOperation.run(ctx, request, plan, new AbortController().signal);
   };
   const listOpen = async () => listOpenIncidents({ incidents: await store.read(INCIDENTS_RECORD) });
-  return { store, record, acknowledge, listOpen };
+  const listImpacts = async (id: string) => {
+    const request = { ids: [id], reason: "checked", by: "ann", deletesData: false };
+    const { plan } = await acknowledgeOperation.propose(ctx, request, true);
+    return (await acknowledgeOperation.preview!(ctx, request, plan)).impacts;
+  };
+  return { store, record, acknowledge, listOpen, listImpacts };
 }
 
 it("closes an incident for good, and leaves one announcement and the note in the history", async () => {
@@ -43,6 +49,28 @@ it("leaves open what the operator has not seen", async () => {
     await record({ ...POSSIBLE, id: "b" });
   });
   expect(await listOpen()).toHaveLength(2);
+});
+
+it("has a new impact for each gain in evidence, so that an earlier preview does not confirm it", async () => {
+  const { record, listImpacts } = await setUp();
+  const listTexts = async () => (await listImpacts("a")).map(({ text }) => text);
+  expect(await listTexts()).toEqual([]);
+  const lost = { kind: "lost-writes", amount: "12 keys" } as const;
+  for (const evidence of [{ amount: "12 keys" }, lost, { ...lost, hasSavedWrites: true }]) {
+    const confirmed = await listTexts();
+    await record({ ...POSSIBLE, ...evidence });
+    expect(findUnconfirmedImpact(await listTexts(), confirmed)).toBeDefined();
+  }
+});
+
+it("previews that the backup before a mass deletion may be deleted", async () => {
+  const { record, listImpacts } = await setUp();
+  await record({ ...POSSIBLE, id: "b", kind: "mass-deletion", backup: { id: "dump-1", location: "/b" } });
+  expect(await listImpacts("b")).toContainEqual({
+    area: "data",
+    severity: "destructive",
+    text: expect.stringMatching(/dump-1 in \/b, .* may then delete it/),
+  });
 });
 
 it.each([

@@ -3,6 +3,7 @@ import { advise, vedette } from "../../../base/remedy.ts";
 import { formatList } from "../../../cluster/cluster-view.ts";
 import { isFindingCode } from "../../../cluster/finding-codes/finding-table.ts";
 import {
+  describeIncidentLoss,
   listIncidentCopyIds,
   listOpenIncidents,
   rankEvidence,
@@ -10,7 +11,12 @@ import {
 } from "../../../cluster/incident.ts";
 import type { SafetyCopy } from "../../../cluster/safety-copy.ts";
 import { appendHistory, type Context } from "../../../engine/context.ts";
-import type { Operation } from "../../../engine/operation.ts";
+import {
+  createDestructiveImpact,
+  createDisruptiveImpact,
+  type Impact,
+  type Operation,
+} from "../../../engine/operation.ts";
 import { deleteSafetyCopy, listSafetyCopies } from "../../../engine/safety-copies.ts";
 import type { ClusterStore } from "../../../state/cluster-store.ts";
 import { INCIDENTS_RECORD } from "../../../state/incident-record.ts";
@@ -54,10 +60,8 @@ export const acknowledgeOperation: Operation<AcknowledgeRequest, AcknowledgePlan
     const selected = ids ?? incidents.map(({ id }) => id);
     const savedWrites = stored.filter((id) => selected.includes(id));
     const copies = deletesData ? await listIncidentCopies(ctx, incidents) : [];
-    const deletions = [
-      ...savedWrites.map((id) => `the saved writes of ${id}`),
-      ...copies.map(({ id }) => `the safety copy ${id}`),
-    ];
+    const plan = { incidents, savedWrites, copies };
+    const deletions = listDeletions(plan);
     const backups = listPinnedBackups(incidents).map(({ id, location }) => `${id} in ${location}`);
     const effects = [
       ...(deletions.length === 0
@@ -68,11 +72,12 @@ export const acknowledgeOperation: Operation<AcknowledgeRequest, AcknowledgePlan
       ...(backups.length === 0 ? [] : [`The retention policy may then delete ${formatList(backups)}.`]),
     ];
     const text = [...effects, "Acknowledge?"].join(" ");
-    return {
-      plan: { incidents, savedWrites, copies },
-      question: effects.length === 0 ? null : { text, answer: "yes" },
-    };
+    return { plan, question: effects.length === 0 ? null : { text, answer: "yes" } };
   },
+  preview: async (_, request, plan) => ({
+    steps: listAcknowledgeSteps(request, plan),
+    impacts: listImpacts(plan),
+  }),
   run: async (ctx, { reason, by }, { incidents, savedWrites, copies }) => {
     const { store } = ctx.runtime;
     // An incident stays open if any of these steps fails.
@@ -102,6 +107,49 @@ export const acknowledgeOperation: Operation<AcknowledgeRequest, AcknowledgePlan
     };
   },
 };
+
+/** Returns one clause for each step of an acknowledgment. */
+export function listAcknowledgeSteps({ reason }: AcknowledgeRequest, plan: AcknowledgePlan): string[] {
+  return [
+    ...listDeletions(plan).map((data) => `delete ${data}`),
+    ...listPinnedBackups(plan.incidents).map(({ id }) => `unpin the backup ${id}`),
+    ...plan.incidents.map(({ id, message, acknowledgment }) =>
+      acknowledgment === undefined
+        ? `acknowledge ${id} (${message})`
+        : `acknowledge ${id} again, which replaces the note of ${acknowledgment.by}`,
+    ),
+    ...(plan.incidents.length === 0 ? [] : [`record the note "${reason}" in the history`]),
+  ];
+}
+
+/** Each rank of evidence has its own text, so that the confirmation of a preview does not cover later evidence. */
+function listImpacts(plan: AcknowledgePlan): Impact[] {
+  const endedAlerts = listOpenIncidents(plan).flatMap((incident) => {
+    const loss = describeIncidentLoss(incident);
+    const saved = incident.hasSavedWrites === true ? ", and the writes were saved" : "";
+    return loss === null
+      ? []
+      : [`the alert for ${incident.id} ends and no data is recovered; ${loss}${saved}`];
+  });
+  const risks = [
+    ...listDeletions(plan).map((data) => `this permanently deletes ${data}`),
+    ...listPinnedBackups(plan.incidents).map(
+      ({ id, location }) =>
+        `this unpins the backup ${id} in ${location}, which has the deleted keys; the retention policy may then delete it`,
+    ),
+  ];
+  return [
+    ...risks.map((text) => createDestructiveImpact("data", text)),
+    ...endedAlerts.map((text) => createDisruptiveImpact("data", text)),
+  ];
+}
+
+function listDeletions({ savedWrites, copies }: AcknowledgePlan): string[] {
+  return [
+    ...savedWrites.map((id) => `the saved writes of ${id}`),
+    ...copies.map(({ id }) => `the safety copy ${id}`),
+  ];
+}
 
 /** An acknowledged incident can be named again, to delete its data. */
 function selectIncidents(
