@@ -1,6 +1,10 @@
 import type { Snapshot } from "../cluster/snapshot.ts";
 import { describeError, VedetteError } from "../base/errors.ts";
 import { parseBackupList, type BackupList } from "../features/backup/catalog/backup-coverage.ts";
+import {
+  readSafetyCopyCatalog,
+  type SafetyCopyCatalog,
+} from "../features/backup/safety-copies/copy-catalog.ts";
 import type { Context } from "../engine/context.ts";
 import {
   ClientRejectionTracker,
@@ -32,6 +36,7 @@ export interface SupplementalConsoleData {
   /** @param rangeMs one of a few fixed values, because each has its own cache; the default is an hour */
   getMetrics: (rangeMs?: number) => LoadResult<RecentMetrics>;
   getAlerts: () => LoadResult<ActiveAlert[]>;
+  getSafetyCopies: () => LoadResult<SafetyCopyCatalog>;
   getNodeActivity: (node: ClusterNode) => LoadResult<NodeActivity>;
   /** Changes when a load has completed or may be due, so that pages are rendered again. */
   revision: string;
@@ -66,7 +71,10 @@ export class SupplementalConsoleDataLoader {
   private readonly failovers: BackgroundCache<ReconstructedFailover[]>;
   private readonly clients: BackgroundCache<RecentClientErrors>;
   private readonly backups: BackgroundCache<BackupList>;
-  private readonly onDemand: Pick<SupplementalConsoleData, "getMetrics" | "getAlerts" | "getNodeActivity">;
+  private readonly onDemand: Pick<
+    SupplementalConsoleData,
+    "getMetrics" | "getAlerts" | "getSafetyCopies" | "getNodeActivity"
+  >;
   private readonly clock: Clock;
   private readonly abortController = new AbortController();
   private loadCount = 0;
@@ -98,6 +106,8 @@ export class SupplementalConsoleDataLoader {
     const metrics = new Map<number, BackgroundCache<RecentMetrics>>();
     const activity = new Map<NodeId, BackgroundCache<NodeActivity>>();
     const alerts = createCache(ON_DEMAND_INTERVAL_MS, () => fetchClusterAlerts(ctx));
+    // Listing the copies runs commands in each container.
+    const safetyCopies = createCache(30_000, () => readSafetyCopyCatalog(ctx));
     const getCache = <K, T>(
       caches: Map<K, BackgroundCache<T>>,
       key: K,
@@ -112,6 +122,7 @@ export class SupplementalConsoleDataLoader {
       getMetrics: (rangeMs = HOUR_MS) =>
         getCache(metrics, rangeMs, 15_000, () => loadMetrics(rangeMs)).getLatest(),
       getAlerts: () => alerts.getRecent(),
+      getSafetyCopies: () => safetyCopies.getRecent(),
       getNodeActivity: (node) =>
         getCache(activity, node.id, ON_DEMAND_INTERVAL_MS, () => readNodeActivity(ctx, node)).getRecent(),
     };
@@ -123,7 +134,7 @@ export class SupplementalConsoleDataLoader {
 
   getLatest(snapshot: Snapshot, history: readonly HistoryEvent[]): SupplementalConsoleData {
     this.observed = { snapshot, history };
-    const isBackupEvent = ({ kind }: HistoryEvent) => kind === "backup" || kind === "restore";
+    const isBackupEvent = ({ kind }: HistoryEvent) => ["backup", "restore", "archive-gap"].includes(kind);
     const linkedReplicaCount = snapshot.nodes.filter(({ link }) => link === "up").length;
     return {
       // Loading failovers reads the logs of all nodes, so reload only when the history grows or the number of

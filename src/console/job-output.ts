@@ -97,6 +97,13 @@ const RESULT_FACTS: Record<JobName, z.ZodType<JobFact[]>> = {
   ),
   start: nodeStateFacts("Starting; the supervisor keeps it running"),
   stop: nodeStateFacts("Stopped until you start it again"),
+  acknowledge: defineFacts(
+    z.object({ acknowledged: z.array(z.string()), unpinnedBackups: z.array(z.string()) }),
+    ({ acknowledged, unpinnedBackups }) => [
+      ["Acknowledged", acknowledged.join(", ")],
+      ...unpinnedBackups.map((id): JobFact => ["Unpinned backup", id]),
+    ],
+  ),
 };
 
 /** Lists the facts of a job's result, given its stdout. Returns none if the command has not printed a result. */

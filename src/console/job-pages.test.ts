@@ -61,7 +61,7 @@ it("labels a preview with its most severe impact, and uses the danger button onl
   };
   const disconnect = createDisruptiveImpact("connections", "clients reconnect");
   expect(await render()).toEqual([
-    expect.stringMatching(/harmless Clients are not affected.*No data is lost/),
+    expect.stringMatching(/harmless Clients are not affected.*This action loses no data/),
     false,
   ]);
   expect(await render(disconnect)).toEqual([

@@ -24,7 +24,7 @@ import { canBeRunning } from "../cluster/host-status.ts";
 
 const SEVERITY_SUMMARIES: Record<JobSeverity, string> = {
   harmless: "Clients are not affected.",
-  disruptive: "Clients can notice this action, or it reduces redundancy.",
+  disruptive: "Clients can notice this action, or it reduces redundancy or ends an alert.",
   destructive: "Writes fail or data can be lost.",
 };
 
@@ -32,7 +32,7 @@ const SEVERITY_SUMMARIES: Record<JobSeverity, string> = {
 const AREA_TEXTS: Record<Impact["area"], { label: string; unaffected?: string }> = {
   writes: { label: "Writes", unaffected: "Not interrupted." },
   connections: { label: "Connections", unaffected: "Not dropped." },
-  data: { label: "Data", unaffected: "No data is lost." },
+  data: { label: "Data", unaffected: "This action loses no data." },
   failover: { label: "Failover" },
   configuration: { label: "Configuration" },
 };
@@ -45,12 +45,15 @@ const JOB_STATE_LABELS: Record<ConsoleJobStatus["state"], string> = {
 };
 
 /**
- * Renders the menu of the actions that start a job. It is a native popover, so it needs no script.
+ * Renders the menu of the actions that start a job. It is a native popover, so it needs no script. An acknowledgment
+ * starts at its incident instead.
  *
  * @param isInPod omits `up`, which cannot run in a Kubernetes pod
  */
 export function renderJobMenu(isInPod: boolean): Html {
-  const jobs = Object.entries(JOB_DEFINITIONS).filter(([name]) => !(isInPod && name === "up"));
+  const jobs = Object.entries(JOB_DEFINITIONS).filter(
+    ([name]) => name !== "acknowledge" && !(isInPod && name === "up"),
+  );
   return html`<button class="button" popovertarget="job-menu">Actions</button>
     <nav class="job-menu" id="job-menu" popover aria-label="Actions">
       ${jobs.map(([name, { title, description, severity }]) =>
@@ -190,7 +193,7 @@ export function renderJobProgress(job: ConsoleJobStatus): Html {
   const { name, input, title } = parseJobCommand(job);
   const { progress, failure } = parseJobLog(job.log);
   const facts = name === null ? [] : listJobResultFacts(name, job.result);
-  const retryUrl = `/job/${name}${input.node === undefined ? "" : `?node=${input.node}`}`;
+  const retryUrl = `/job/${name}${input.node === undefined ? "" : `?node=${input.node}`}${input.incident === undefined ? "" : `?incident=${input.incident}`}`;
   return html`<h1>${title} ${renderState(state)}</h1>
     <p class="job-description">
       Started by ${by} at ${formatDateAndMinute(at)}${reason === "" ? "" : `: ${reason}`}
@@ -306,9 +309,10 @@ function renderActionPage(title: string, content: Html): Html {
 }
 
 /** Returns a title that names the action and its node, such as `Stop redis-slave-1`. */
-function formatJobTitle(name: JobName, { node = "", to = "" }: JobFormValues): string {
+function formatJobTitle(name: JobName, { node = "", to = "", incident }: JobFormValues): string {
   const { title, fields } = getJobDefinition(name);
   if (name === "switchover" && to !== "") return `Switch over to ${to}`;
+  if (name === "acknowledge" && incident !== undefined) return `Acknowledge ${incident}`;
   if (!fields.includes("node")) return title;
   return `${capitalize(name)} ${node === "" ? "all nodes" : node}`;
 }
@@ -323,7 +327,8 @@ function parseJobCommand({ argv }: ConsoleJobStatus): {
   if (!isJobName(name)) return { name: null, input: {}, title: `vedette ${name}` };
   const input: JobFormValues = {};
   if (first === "--to" && second !== undefined) input.to = second;
-  else if (first !== undefined && !first.startsWith("--")) input.node = first;
+  else if (first !== undefined && !first.startsWith("--"))
+    input[name === "acknowledge" ? "incident" : "node"] = first;
   return { name, input, title: formatJobTitle(name, input) };
 }
 
@@ -393,6 +398,7 @@ function renderInputForm(topology: Topology, form: JobFormState, submitLabel: st
     to: renderTargetField,
     node: renderNodeField,
     for: renderDurationField,
+    incident: renderIncidentField,
     reason: renderReasonField,
   };
   return html`<form class="card job-form" method="post" action="/job/${form.name}">
@@ -441,8 +447,14 @@ function renderDurationField(_: Topology, { input }: JobFormState): Html {
   return html`<label>Duration <input name="for" value="${input.for ?? "30m"}" required /></label>`;
 }
 
-function renderReasonField(_: Topology, { input }: JobFormState): Html {
+function renderIncidentField(_: Topology, { input }: JobFormState): Html {
+  return html`<label>Incident <input name="incident" value="${input.incident ?? ""}" required /></label>`;
+}
+
+function renderReasonField(_: Topology, { name, input }: JobFormState): Html {
+  const { needsNote } = getJobDefinition(name);
   return html`<label
-    >Reason (recorded in the history) <input name="reason" value="${input.reason ?? ""}" maxlength="200"
+    >${needsNote ? "Note" : "Reason"} (recorded in the history)
+    <input name="reason" value="${input.reason ?? ""}" maxlength="200" ${needsNote ? "required" : ""}
   /></label>`;
 }

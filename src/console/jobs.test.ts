@@ -30,6 +30,19 @@ it("reports invalid fields and rejects values that are not node names", () => {
   expect(toCommandLine("pause", { for: "soon" })).toEqual([expect.stringContaining("with a unit")]);
 });
 
+it("acknowledges one incident with a note, and accepts no option in place of its ID", () => {
+  expect(toCommandLine("acknowledge", { incident: "a-1", reason: "--delete" })).toBe(
+    "acknowledge a-1 --reason=--delete",
+  );
+  expect(toCommandLine("acknowledge", { incident: "a-1", reason: " " })).toEqual([
+    expect.stringContaining("Enter a note"),
+  ]);
+  for (const incident of ["", "--all", "--delete", "a b"])
+    expect(toCommandLine("acknowledge", { incident, reason: "x" })).toEqual([
+      expect.stringContaining("Enter the ID"),
+    ]);
+});
+
 it("links a finding's command to a job form only if the console can run it", () => {
   expect(getJobFormUrl(vedette`start redis-slave-1`)).toBe("/job/start?node=redis-slave-1");
   expect(getJobFormUrl(advise`${vedette`switchover --to redis-slave-1`}; then run ${vedette`up`}`)).toBe(

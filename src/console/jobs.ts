@@ -1,11 +1,12 @@
 import { isCommandPart, type Remedy } from "../base/remedy.ts";
+import { Incident } from "../cluster/incident.ts";
 import { findNode, type Topology } from "../config/topology.ts";
 import { parseDuration } from "../base/units.ts";
 import type { ConsoleJobStatus } from "../runtimes/control-plane/job-files.ts";
 import type { ConfirmationPrompt, Impact, OperationPreview } from "../engine/operation.ts";
 
 /** The names of the fields that a job form can contain. */
-export const JOB_FIELDS = ["to", "node", "for", "reason"] as const;
+export const JOB_FIELDS = ["to", "node", "for", "incident", "reason"] as const;
 type JobField = (typeof JOB_FIELDS)[number];
 
 /** How much an action affects clients: not at all, or as much as its most severe impact. */
@@ -21,6 +22,8 @@ interface JobDefinition {
    * True if the job's reason is passed to the command as `--reason`. The history records the reason either way.
    */
   takesReason?: true;
+  /** True if the reason is the job's purpose: a note, which the form requires. */
+  needsNote?: true;
   /** The steps of a harmless command that has no `--dry-run`. */
   staticSteps?: readonly string[];
 }
@@ -85,6 +88,14 @@ export const JOB_DEFINITIONS = {
     severity: "destructive",
     fields: ["node", "reason"],
   },
+  acknowledge: {
+    title: "Acknowledge an incident",
+    description: "Mark an incident as reviewed, which ends its alert. This does not recover any data.",
+    severity: "disruptive",
+    fields: ["incident", "reason"],
+    takesReason: true,
+    needsNote: true,
+  },
 } as const satisfies Record<string, JobDefinition>;
 
 export type JobName = keyof typeof JOB_DEFINITIONS;
@@ -117,8 +128,9 @@ export function parseJobFormToCliArgs(
   name: JobName,
   input: JobFormValues,
 ): ConsoleJobCliArgs | string[] {
-  const { fields, takesReason } = getJobDefinition(name);
+  const { fields, takesReason, needsNote } = getJobDefinition(name);
   const [node, to, duration] = [input.node ?? "", input.to ?? "", input.for ?? ""];
+  const { incident = "" } = input;
   const reason = sanitizeInputLine(input.reason ?? "", 200);
   const problems = [
     ...listUnknownNodeProblems(topology, input),
@@ -126,11 +138,18 @@ export function parseJobFormToCliArgs(
     ...(fields.includes("for") && parseDuration(duration) === null
       ? ["Enter a duration with a unit, such as 30m or 2h."]
       : []),
+    ...(fields.includes("incident") && !Incident.shape.id.safeParse(incident).success
+      ? ["Enter the ID of an incident, as the Incidents page shows it."]
+      : []),
+    ...(needsNote === true && reason === ""
+      ? ["Enter a note, so that other operators know the outcome."]
+      : []),
   ];
   if (problems.length > 0) return problems;
   const args = [
     name,
     ...(fields.includes("node") && node !== "" ? [node] : []),
+    ...(fields.includes("incident") ? [incident] : []),
     ...(fields.includes("to") && to !== "" ? ["--to", to] : []),
     ...(fields.includes("for") ? ["--for", duration] : []),
     ...(takesReason === true && reason !== "" ? [`--reason=${reason}`] : []),

@@ -7,6 +7,7 @@ const SECTIONS = {
   "/nodes": "Nodes",
   "/metrics": "Metrics",
   "/events": "Events",
+  "/incidents": "Incidents",
   "/backups": "Backups",
   "/alerts": "Alerts",
 };

@@ -214,7 +214,8 @@ const JSON_ENDPOINT_SUMMARIES = {
   "/api/report": "The monthly report, in the format of `vedette report --json`",
   "/api/clients":
     "Commands that nodes rejected recently (`rejections`, counted from the Unix time in ms `since`), and clients that write to a replica (`misdirected`)",
-  "/api/backups": "The available recovery points; times are Unix time in ms",
+  "/api/backups":
+    "The available recovery points: `backups`, and all time ranges of the archive in `recoveryWindows`; times are Unix time in ms",
   "/api/metrics":
     "Metrics for the last hour: `graphs` (series of points, each a Unix time in ms and a value) and `slowCommands`",
   "/api/memory": "Memory usage by key prefix, estimated from a sample",
@@ -252,10 +253,13 @@ export function buildOpenApiDocument(cluster: string) {
     openapi: "3.1.0",
     info: { title: `Vedette console API for ${cluster}`, version: "1" },
     paths: {
-      "/api/status": createGetPath("The cluster status, in the format of `vedette status --json`", {
-        ...API_ERROR_RESPONSES,
-        200: createJsonResponse(status),
-      }),
+      "/api/status": createGetPath(
+        "The cluster status and the open incidents, in the format of `vedette status --json`",
+        {
+          ...API_ERROR_RESPONSES,
+          200: createJsonResponse(status),
+        },
+      ),
       ...Object.fromEntries(
         Object.entries(JSON_ENDPOINT_SUMMARIES).map(([path, summary]) => [
           path,

@@ -15,10 +15,12 @@ import {
   type WriteAvailability,
 } from "../../src/cluster/availability.ts";
 import { evaluateFindings } from "../../src/cluster/evaluate-findings.ts";
+import type { Incident } from "../../src/cluster/incident.ts";
 import type { Snapshot } from "../../src/cluster/snapshot.ts";
 import type { Topology } from "../../src/config/topology.ts";
 import type { ConsolePageModel } from "../../src/console/cluster-watcher.ts";
 import { createConsoleApp } from "../../src/console/console-app.ts";
+import type { CatalogedCopy } from "../../src/features/backup/safety-copies/copy-catalog.ts";
 import type { ReconstructedFailover } from "../../src/features/history/failover-history.ts";
 import { createMetricGraph, GRAPH_TITLES } from "../../src/features/monitoring/metric-graphs.ts";
 import { buildDefaultCluster, FIXTURE_NOW } from "./cluster-builder.ts";
@@ -30,6 +32,7 @@ export const CONSOLE_PAGE_PATHS = [
   "/nodes/redis-master",
   "/metrics",
   "/events",
+  "/incidents",
   "/backups",
   "/alerts",
   "/memory",
@@ -100,6 +103,7 @@ export function buildPageModel(
     backups: null,
     getMetrics: () => null,
     getAlerts: () => null,
+    getSafetyCopies: () => null,
     getNodeActivity: () => null,
     revision: "",
     ...overrides,
@@ -116,6 +120,59 @@ export function buildGraphs(toMs = FIXTURE_NOW) {
 }
 
 const BACKUP = { bytes: 48_000_000, keys: 20_000, encrypted: false };
+
+const SAFETY_COPY: CatalogedCopy = {
+  id: "20260102-020000-copy-redis-slave-1",
+  node: "redis-slave-1",
+  createdAt: FIXTURE_NOW - HOUR_MS,
+  expiresAt: FIXTURE_NOW + 71 * HOUR_MS,
+  format: "aof",
+  bytes: 48_000_000,
+  label: null,
+  isEmpty: false,
+  evidence: null,
+  dir: "held/copies/1",
+  files: [],
+  base: null,
+  increments: [],
+  damage: [],
+  gaps: [],
+};
+
+/** An acknowledged loss, a possible and a proven loss, and an incident without a loss or a time. */
+export const INCIDENTS = {
+  acknowledged: {
+    id: "20260101-030000-epoch-1",
+    kind: "lost-writes",
+    time: FIXTURE_NOW - 24 * HOUR_MS,
+    node: "redis-master",
+    message: "redis-master accepted 75 writes that the failover to redis-slave-1 discarded",
+    amount: "75 writes (4 kB)",
+    hasSavedWrites: true,
+    acknowledgment: { by: "Anna", at: FIXTURE_NOW - 23 * HOUR_MS, reason: "replayed the writes" },
+  },
+  possible: {
+    id: "20260102-020000-power-cut",
+    kind: "power-cut",
+    time: FIXTURE_NOW - HOUR_MS,
+    node: "redis-slave-1",
+    message: "redis-slave-1 had 120 more keys than the master that replaced its data",
+    amount: "120 keys",
+    safetyCopy: SAFETY_COPY.id,
+    otherCopies: ["20260102-020001-copy-redis-slave-2"],
+  },
+  deletion: {
+    id: "20260102-023000-deletion",
+    kind: "mass-deletion",
+    time: FIXTURE_NOW - HOUR_MS / 2,
+    node: null,
+    message: "most keys in database 0 were deleted: the count fell to 0",
+    amount: "20000 keys in database 0",
+    backup: { id: "dump-1", location: "s3://backups/shop" },
+    databases: [0],
+  },
+  damage: { id: "damaged-record", kind: "damaged-record", time: 0, node: null, message: "it was damaged" },
+} satisfies Record<string, Incident>;
 
 /** Background data with which every page has content. */
 export const LOADED_DATA = {
@@ -149,9 +206,22 @@ export const LOADED_DATA = {
       newestVerified: FIXTURE_NOW - 2 * HOUR_MS,
       oldestVerified: FIXTURE_NOW - 2 * HOUR_MS,
       recoveryWindow: { from: FIXTURE_NOW - 2 * HOUR_MS, until: FIXTURE_NOW },
+      recoveryWindows: [
+        { from: FIXTURE_NOW - 2 * HOUR_MS, until: FIXTURE_NOW, name: "mymaster" },
+        { from: FIXTURE_NOW - 5 * HOUR_MS, until: FIXTURE_NOW - 3 * HOUR_MS, name: "previous" },
+      ],
       unreadable: 0,
     },
   },
+  getSafetyCopies: () => ({
+    value: {
+      copies: [
+        { ...SAFETY_COPY, evidence: "key-count" },
+        { ...SAFETY_COPY, id: "20260102-020001-copy-redis-slave-2", damage: ["it has no data file"] },
+      ],
+      unknown: [{ node: "redis-master", reason: "its container is stopped" }],
+    },
+  }),
   getMetrics: () => ({
     value: {
       graphs: buildGraphs(),

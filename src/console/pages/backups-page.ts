@@ -6,6 +6,9 @@ import type { Topology } from "../../config/topology.ts";
 import { formatBytes, pluralize } from "../../base/units.ts";
 import { FINDINGS } from "../../cluster/finding-codes/finding-table.ts";
 import type { BackupList } from "../../features/backup/catalog/backup-coverage.ts";
+import type { SafetyCopyCatalog } from "../../features/backup/safety-copies/copy-catalog.ts";
+import { formatCopyState } from "../../features/backup/safety-copies/render-copies.ts";
+import { NO_COLORS } from "../../terminal/colors.ts";
 import { findLastRestoreDrillTime } from "../../features/diagnostics/doctor/last-verified.ts";
 import { createNumberCell, renderHeaderRow, renderTableRow, renderTile, type Html } from "../../html/html.ts";
 import { getLoadedValue } from "../background-data.ts";
@@ -26,7 +29,7 @@ import { renderProblemsCard } from "./findings.ts";
 const MAX_BACKUP_ROWS = 100;
 const MAX_ACTIVITY_ROWS = 10;
 
-/** Renders the recovery window, the list of backups, and recent backups and restores including failed ones. */
+/** Renders the recovery window, the backups, the archive ranges, the safety copies, and recent backups and restores including failed ones. */
 export function renderBackupsPage(input: PageInput): Html {
   const { topology, view, canRunJobs } = input;
   const findings = view.findings.filter(({ code }) => FINDINGS[code].group === "backups");
@@ -45,6 +48,8 @@ export function renderBackupsPage(input: PageInput): Html {
       renderLoaded("the list of backups", view.backups, (value) => renderRecoveryWindow(input, value)),
     )}
     ${list === null || list.count === 0 ? null : renderCard("backups", pluralize(list.count, "backup"), renderBackupTable(list))}
+    ${list === null || list.recoveryWindows.length === 0 ? null : renderCard("archive", pluralize(list.recoveryWindows.length, "archive range"), renderArchiveTable(list))}
+    ${renderCard("safety-copies", "Safety copies", renderLoaded("the safety copies", view.getSafetyCopies(), renderSafetyCopies))}
     ${activity.length === 0 ? null : renderCard("activity", "Recent activity", renderEventList(topology, activity, MAX_ACTIVITY_ROWS, "/events?range=31d"))}`;
 }
 
@@ -69,7 +74,7 @@ function renderRecoveryWindow({ topology, view }: PageInput, list: BackupList): 
       "Point-in-time recovery",
       recoveryWindow === null
         ? missingWindow
-        : `${formatTimestamp(recoveryWindow.from)} to ${formatTimestamp(recoveryWindow.until)}`,
+        : `${formatTimestamp(recoveryWindow.from)} to ${formatTimestamp(recoveryWindow.until)}${list.recoveryWindows.length > 1 ? " (the newest range)" : ""}`,
     ],
     ["Schedule", backup.schedule === null ? "none" : html`<code>${backup.schedule}</code>`],
   ])}
@@ -104,6 +109,39 @@ function renderBackupTable({ backups }: BackupList): Html {
     <p class="soft">
       ${backups.length > rows.length ? html`${renderRemedy(vedette`backup list`)} also shows the older backups.` : null}
       To restore a backup, run ${renderRemedy(vedette`restore ID`)}.
+    </p>`;
+}
+
+function renderArchiveTable({ recoveryWindows }: BackupList): Html {
+  const rows = recoveryWindows.map(({ from, until, name }) =>
+    renderTableRow(formatTimestamp(from), formatTimestamp(until), formatRoughDuration(until - from), name),
+  );
+  return html`${renderDataTable("Table of archive ranges", renderHeaderRow("From", "Until", "Length", "Cluster"), rows)}
+    <p class="soft">
+      To restore a time in one of these ranges, run ${renderRemedy(vedette`restore --to-time TIME`)}.
+    </p>`;
+}
+
+function renderSafetyCopies({ copies, unknown }: SafetyCopyCatalog): Html {
+  const notes = unknown.map(
+    ({ node, reason }) => html`<p class="note">The safety copies of ${node} are unknown: ${reason}.</p>`,
+  );
+  if (copies.length === 0)
+    return notes.length === 0 ? html`<p>No node has a safety copy.</p>` : html`${notes}`;
+  const header = renderHeaderRow("ID", "Created", createNumberCell("Size"), "Expires", "State");
+  const rows = copies.map((copy) =>
+    renderTableRow(
+      html`<code>${copy.id}</code>`,
+      formatTimestamp(copy.createdAt),
+      createNumberCell(formatBytes(copy.bytes)),
+      formatTimestamp(copy.expiresAt),
+      formatCopyState(copy, NO_COLORS),
+    ),
+  );
+  return html`${renderDataTable("Table of safety copies", header, rows)} ${notes}
+    <p class="soft">
+      To compare a safety copy with the cluster, run
+      ${renderRemedy(vedette`restore ID --keys ${"*"} --dry-run`)}.
     </p>`;
 }
 

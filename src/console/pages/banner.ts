@@ -4,6 +4,7 @@ import { renderInlineCode } from "../remedy-html.ts";
 import { formatTimeWithDay } from "../../base/time-format.ts";
 import { pluralize } from "../../base/units.ts";
 import { formatWriteAvailability, type AvailabilityAnswer } from "../../cluster/availability.ts";
+import { isDataLoss, listOpenIncidents, summarizeIncidents } from "../../cluster/incident.ts";
 import type { Html } from "../../html/html.ts";
 import type { ConsolePageModel } from "../cluster-watcher.ts";
 import { groupFindings } from "./findings.ts";
@@ -21,7 +22,7 @@ const toAnswerState = ({ ok }: AvailabilityAnswer) => (ok === null ? "unknown" :
 
 /**
  * Renders the cluster's state in one sentence, with the three availability answers. The `data-` attributes
- * are a stable interface for scripts.
+ * are a stable interface for scripts. An open loss adds a link, and does not change the state.
  * @param isLarge makes the sentence the page's heading
  */
 export function renderBanner(view: ConsolePageModel, isLarge: boolean): Html {
@@ -39,6 +40,7 @@ export function renderBanner(view: ConsolePageModel, isLarge: boolean): Html {
       ${ANSWER_LABELS[name]} <b class="${answerState}">${text}</b>
     </li>`;
   });
+  const open = listOpenIncidents(view.snapshot);
   return html`<section
     id="banner"
     class="banner ${isLarge ? "large" : ""}"
@@ -55,6 +57,7 @@ export function renderBanner(view: ConsolePageModel, isLarge: boolean): Html {
               <p class="reason">${reason}</p>`
           : html`<p><span class="headline">${headline}</span><span class="reason">: ${reason}</span></p>`
       }
+      ${open.some(isDataLoss) ? html`<a class="loss" href="/incidents">${summarizeIncidents(open)}</a>` : null}
     </div>
     <ul class="answers">
       ${answers}

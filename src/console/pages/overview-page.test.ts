@@ -150,7 +150,7 @@ it("counts the open incidents in one line", async () => {
   const lost = { id: "a", kind: "lost-writes", time: 0, node: null, message: "" } as const;
   const incidents = [lost, { ...lost, id: "b", acknowledgment: { by: "", at: 0, reason: "" } }];
   expect(await renderOverview(buildDefaultCluster(), { snapshot: { ...snapshot, incidents } })).toContain(
-    "1 incident awaits review, with data loss. Run <code>vedette history --incidents</code>",
+    `1 incident awaits review, with data loss. <a href="/incidents">`,
   );
   expect(await renderOverview()).not.toContain("review");
 });

@@ -43,7 +43,7 @@ export function renderWallPage(input: PageInput): Html {
 function renderIncidentsCard({ snapshot }: ConsolePageModel): Html | null {
   const open = listOpenIncidents(snapshot);
   if (open.length === 0) return null;
-  const line = html`<p>${summarizeIncidents(open)}. Run ${renderRemedy(vedette`history --incidents`)}.</p>`;
+  const line = html`<p>${summarizeIncidents(open)}. <a href="/incidents">All incidents</a></p>`;
   return renderCard("incidents", "Incidents", line);
 }
 

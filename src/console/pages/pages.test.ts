@@ -99,7 +99,7 @@ it.each([...CONSOLE_PAGE_PATHS, "/login"])(
     const { status, html, text } = await fetchPage(path);
     expect(status).toBe(200);
     expect(text).toContain(`Vedette ${VERSION} ${buildDefaultCluster().topology.name}`);
-    expect(text).toMatch(/Overview ?Nodes ?Metrics ?Events ?Backups ?Alerts/);
+    expect(text).toMatch(/Overview ?Nodes ?Metrics ?Events ?Incidents ?Backups ?Alerts/);
     // The Content Security Policy would block them.
     expect(html).not.toMatch(/ style=| on[a-z]+=|<script>/);
   },
@@ -254,6 +254,16 @@ it("lists the backups with the recovery window and failed verifications", async 
   const { text } = await fetchPage("/backups");
   expect(text).toMatch(/Point-in-time recovery \d+ Jan [\d:]+ to \d+ Jan/);
   expect(text).toMatch(/dump-2 .* failed 3 keys are missing dump-1 .* verified/);
+});
+
+it("lists every archive range and safety copy, and the nodes whose copies are unknown", async () => {
+  const { text } = await fetchPage("/backups");
+  expect(text).toMatch(/2 archive ranges .* 2 hours mymaster .* 2 hours previous/);
+  expect(text).toMatch(
+    /copy-redis-slave-1 .* may have writes that the cluster lacks .*copy-redis-slave-2 .* DAMAGED: it has no data file/,
+  );
+  expect(text).toContain("The safety copies of redis-master are unknown: its container is stopped");
+  expect((await fetchPage("/backups", {})).text).toContain("Loading the safety copies");
 });
 
 it("lists informational alerts apart from those that need action", async () => {

@@ -1,6 +1,7 @@
 import type { Page } from "playwright-core";
 import { beforeEach, describe, expect, it, onTestFinished } from "vitest";
 import { systemClock } from "../../../src/base/clock.ts";
+import { listOpenIncidents, type Incident } from "../../../src/cluster/incident.ts";
 import { deriveShareLinkToken, CliJobRunner } from "../../../src/console/console-dependencies.ts";
 import { JOB_DEFINITIONS } from "../../../src/console/jobs.ts";
 import { prepareSwitchover } from "../../../src/features/failover/switchover/switchover.ts";
@@ -9,6 +10,7 @@ import {
   getConsolePassword,
   resetConsolePassword,
 } from "../../../src/runtimes/control-plane/secrets/aux-service-secrets.ts";
+import { INCIDENTS_RECORD, recordIncident } from "../../../src/state/incident-record.ts";
 import { getProcessIdentity } from "../../../src/state/process-identity.ts";
 import { withBackgroundLoad } from "../../support/background-load.ts";
 import { expectAccessible, readHeading, useBrowserPage, waitForHeading } from "../../support/browser.ts";
@@ -73,6 +75,24 @@ describe("console actions", () => {
     await expectPreview(severity);
     await confirmJob();
     await expectJobDone(result);
+  }
+
+  const record = (incident: Incident) =>
+    recordIncident(getCluster().runtime.store, incident, { kind: "lost-writes", by: "test" });
+  const listOpenIds = async () =>
+    listOpenIncidents({ incidents: await getCluster().runtime.store.read(INCIDENTS_RECORD) }).map(
+      ({ id }) => id,
+    );
+
+  /** Opens the preview of an acknowledgment, starting from the list of incidents. */
+  async function previewAcknowledgment(id: string, note: string): Promise<void> {
+    await page.goto(`${getConsoleUrl()}/incidents`);
+    await page.getByRole("link", { name: `Acknowledge ${id}` }).click();
+    await logIn();
+    await page.getByLabel("Note").fill(note);
+    await expectAccessible(page);
+    await page.getByRole("button", { name: "Preview" }).click();
+    await page.locator(".job-summary, [role=alert]").waitFor();
   }
 
   it("promotes the confirmed replica under write load, although the best candidate keeps changing", async () => {
@@ -198,6 +218,57 @@ describe("console actions", () => {
       expect(out).toMatch(new RegExp(`${pattern.source}.*for Anna`));
   });
 
+  it("acknowledges a mass deletion on a phone, after showing that this unpins its backup", async () => {
+    const cluster = getCluster();
+    const master = await cluster.getMaster();
+    await cluster.call(master, "EVAL", "for i = 1, 5000 do redis.call('SET', 'order:' .. i, i) end", "0");
+    await cluster.waitForConvergence();
+    await runVedetteInProcess(cluster.dir, "backup");
+    await cluster.call(master, "FLUSHALL");
+    await page.setViewportSize({ width: 390, height: 800 });
+    await page.goto(`${getConsoleUrl()}/incidents`);
+    await page.locator("#open", { hasText: "mass-deletion" }).waitFor({ timeout: 60_000 });
+    expect(await page.locator("#banner").innerText()).toContain("with data loss");
+    const incidents = await cluster.runtime.store.read(INCIDENTS_RECORD);
+    const { id, backup } = incidents!.find(({ kind }) => kind === "mass-deletion")!;
+
+    await previewAcknowledgment(id, "a <b>planned</b> flush");
+    await expectPreview("destructive");
+    expect(await readFact("Data")).toMatch(new RegExp(`${backup!.id} .* may then delete it`));
+    expect(await page.evaluate("document.documentElement.scrollWidth")).toBe(390);
+    expect(await listOpenIds()).toContain(id);
+    await confirmJob();
+    await expectJobDone(new RegExp(`Unpinned backup\\s+${backup!.id}`));
+
+    await page.getByRole("link", { name: "Incidents" }).click();
+    await page.locator("#acknowledged", { hasText: id }).waitFor();
+    expect(await readMain()).toMatch(/by Anna at [^]*a <b>planned<\/b> flush/);
+    expect(await listOpenIds()).not.toContain(id);
+    const { out } = await runVedetteInProcess(cluster.dir, "history");
+    expect(out).toMatch(/a <b>planned<\/b> flush.*by vedette acknowledge for Anna/);
+  });
+
+  it("leaves an incident open if it gains evidence of a loss after the preview", async () => {
+    const incident: Incident = { id: "a", kind: "possible-loss", time: Date.now(), node: null, message: "x" };
+    await record(incident);
+    onTestFinished(
+      async () => void (await runVedetteInProcess(getCluster().dir, "acknowledge", "a", "--reason=x")),
+    );
+    const jobRunner = new CliJobRunner(getCluster().topology);
+    const job = { name: "acknowledge" as const, args: ["acknowledge", "a", "--reason=fine"], reason: "fine" };
+    const confirmed = await jobRunner.preview(job);
+    await previewAcknowledgment("a", "fine");
+    await expectPreview("harmless");
+    await record({ ...incident, kind: "lost-writes" });
+
+    await page.getByRole("button", { name: "Confirm: Acknowledge a" }).click();
+    expect(await page.getByRole("alert").innerText()).toContain("the cluster lost data");
+    await page.goto(`${getConsoleUrl()}/jobs/${jobRunner.start(job, "Anna", confirmed)}`);
+    await page.getByRole("link", { name: "Preview again" }).click();
+    expect(await page.getByLabel("Incident").inputValue()).toBe("a");
+    expect(await listOpenIds()).toContain("a");
+  });
+
   it("completes a switchover even if the console is killed during it", async () => {
     const [oldMaster, jobRunner] = [await getCluster().getMaster(), new CliJobRunner(getCluster().topology)];
     await previewJob("Switchover", "practice");
@@ -255,6 +326,10 @@ describe("console actions", () => {
     await waitForHeading(page, "Writes OK");
     expect(await page.getByRole("button").count()).toBe(0);
     expect(await page.locator("a[href*='/job']:visible").count()).toBe(0);
+    await record({ id: "b", kind: "archive-gap", time: Date.now(), node: null, message: "a gap" });
+    await page.goto(`${getConsoleUrl()}/incidents`);
+    await page.getByText("a gap").waitFor();
+    expect(await page.locator("a[href*='/job']").count()).toBe(0);
     for (const name of Object.keys(JOB_DEFINITIONS)) {
       const response = await page.request.post(`${getConsoleUrl()}/job/${name}`, {
         headers: { origin: getConsoleUrl() },

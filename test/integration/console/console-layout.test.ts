@@ -6,6 +6,7 @@ import { createClusterBuilder, buildDefaultCluster, FIXTURE_NOW } from "../../su
 import {
   buildGraphs,
   buildPageModel,
+  INCIDENTS,
   LOADED_DATA,
   serveFixtureConsole,
   WRITES_FAILING,
@@ -54,6 +55,7 @@ const listPaths = (node: string) => [
   `/nodes/${node}`,
   "/metrics",
   "/events",
+  "/incidents",
   "/backups",
   "/alerts",
   "/wall",
@@ -134,6 +136,29 @@ describe("console pages without a cluster", () => {
         }
       }
     });
+
+  it("shows new incidents accessibly on all screens, and selects a command with one click", async () => {
+    const { page, update } = await openConsole();
+    await page.goto("/nodes");
+    const hostile = { ...INCIDENTS.possible, id: "x".repeat(80), message: `<img src=x>${"y".repeat(200)}` };
+    update({
+      snapshot: { ...buildDefaultCluster().snapshot, incidents: [...Object.values(INCIDENTS), hostile] },
+    });
+    await page.locator("#banner[data-state=healthy]").getByRole("link", { name: "1 with data loss" }).click();
+    await page.getByText("vedette restore dump-1").click();
+    expect(await page.evaluate("String(getSelection())")).toBe(
+      "vedette restore dump-1 --store s3://backups/shop --keys '*' --db 0",
+    );
+    expect(await page.locator("img").count()).toBe(0);
+    for (const path of ["/incidents", "/", "/wall"]) {
+      await page.goto(path);
+      await expectToFit(page, [390, 820, 1280]);
+      for (const colorScheme of ["dark", "light"] as const) {
+        await page.emulateMedia({ colorScheme });
+        await expectAccessible(page);
+      }
+    }
+  });
 
   it("keeps an open failover, focus, selection and form input when a new event arrives", async () => {
     const { page, update } = await openConsole();

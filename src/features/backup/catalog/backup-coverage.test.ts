@@ -32,8 +32,8 @@ it("uses only verified backups and ignores future timestamps", () => {
     archive: {
       bytes: 9,
       spans: [
-        { from: formatHoursAgo(20), until: formatHoursAgo(15) },
-        { from: formatHoursAgo(10), until: formatHoursAgo(0) },
+        { from: formatHoursAgo(20), until: formatHoursAgo(15), name: "old" },
+        { from: formatHoursAgo(10), until: formatHoursAgo(0), name: "shop" },
       ],
     },
     unreadable: [{ id: "dump-1", why: "the manifest is corrupted" }],
@@ -43,7 +43,11 @@ it("uses only verified backups and ignores future timestamps", () => {
     count: 5,
     newestVerified: FIXTURE_NOW - 2 * HOUR_MS,
     oldestVerified: FIXTURE_NOW - 30 * HOUR_MS,
-    recoveryWindow: { from: FIXTURE_NOW - 10 * HOUR_MS, until: FIXTURE_NOW },
+    recoveryWindow: { from: FIXTURE_NOW - 10 * HOUR_MS, until: FIXTURE_NOW, name: "shop" },
+    recoveryWindows: [
+      { from: FIXTURE_NOW - 10 * HOUR_MS, until: FIXTURE_NOW, name: "shop" },
+      { from: FIXTURE_NOW - 20 * HOUR_MS, until: FIXTURE_NOW - 15 * HOUR_MS, name: "old" },
+    ],
     unreadable: 1,
   });
   expect(() => parseBackupList("{}", FIXTURE_NOW)).toThrow();

@@ -17,6 +17,8 @@ export interface BackupList {
   oldestVerified: number | null;
   /** The most recent time range for point-in-time recovery; null without an archive. */
   recoveryWindow: { from: number; until: number } | null;
+  /** All time ranges of the archive, newest first. `name` is the cluster that wrote the range. */
+  recoveryWindows: z.infer<typeof backupListSchema>["archive"]["spans"];
   unreadable: number;
 }
 
@@ -34,7 +36,9 @@ const backupListSchema = z.object({
       encrypted: z.boolean(),
     }),
   ),
-  archive: z.object({ spans: z.array(z.object({ from: timestampSchema, until: timestampSchema })) }),
+  archive: z.object({
+    spans: z.array(z.object({ from: timestampSchema, until: timestampSchema, name: z.string() })),
+  }),
   unreadable: z.array(z.unknown()),
 });
 
@@ -55,6 +59,7 @@ export function parseBackupList(listOutput: string, now: number): BackupList {
     newestVerified: times.at(-1) ?? null,
     oldestVerified: times[0] ?? null,
     recoveryWindow: archive.spans.findLast(({ until }) => !isFutureTimestamp(until, now)) ?? null,
+    recoveryWindows: archive.spans.toSorted((a, b) => b.until - a.until),
     unreadable: unreadable.length,
   };
 }

@@ -9,7 +9,8 @@ import type { SafetyCopyCatalog } from "./copy-catalog.ts";
 import { getCopyState } from "./copy-state.ts";
 import type { VerifiedCopy } from "./verify-copy.ts";
 
-function formatCopyState(copy: VerifiedCopy, colors: Colors): string {
+/** Describes the state of a safety copy, and any sign that it has lost writes. */
+export function formatCopyState(copy: VerifiedCopy, colors: Colors): string {
   const { damage, gaps, keys, evidence } = copy;
   const states = {
     damaged: `${colors.red("DAMAGED")}: ${damage.join("; ")}`,
