@@ -66,8 +66,13 @@ export const FailoverEntry = z.object({
 
 export type FailoverEntry = z.infer<typeof FailoverEntry>;
 
-/** A replication history whose master stopped cleanly, and started again with all its writes. */
-export const CleanStop = z.object({ node: z.string(), replId: z.string() });
+/** A replication history whose master stopped cleanly, and kept or handed over all its writes. */
+export const CleanStop = z.object({
+  node: z.string(),
+  replId: z.string(),
+  /** Set if an adoption ended the history instead, after it had found no keys. This says nothing about a copy that has keys. */
+  wasEmpty: z.literal(true).optional(),
+});
 
 export type CleanStop = z.infer<typeof CleanStop>;
 

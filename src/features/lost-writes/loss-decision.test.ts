@@ -68,6 +68,8 @@ const decide = (evidence: Partial<LossEvidence>) =>
     ...evidence,
   });
 
+const ADOPTED = CLEAN.map((stop) => ({ ...stop, wasEmpty: true as const }));
+
 /** Formats each incident as `ID KIND AMOUNT COPIES`, with the best copy first. */
 const summarize = (evidence: Partial<LossEvidence>) =>
   decide(evidence).map(({ incident: { id, kind, amount, safetyCopy, otherCopies = [] } }) =>
@@ -80,6 +82,10 @@ it.each<[string, Partial<LossEvidence>]>([
   [
     "keys that were deleted after a clean restart",
     { cleanStops: CLEAN, copies: [copy("b", { missingKeys: 900 })] },
+  ],
+  [
+    "a flushed master that an adoption replaced",
+    { cleanStops: ADOPTED, copies: [copy("a", { ...MASTER, keys: 0 })] },
   ],
   [
     "a master's files that were copied after a clean stop",
@@ -196,6 +202,11 @@ it.each<[string, Partial<LossEvidence>, string]>([
       copies: [copy("b", { missingKeys: 50 }), copy("c", { missingKeys: 50 })],
     },
     "copy-b possible-loss 50 keys copy-b copy-c",
+  ],
+  [
+    "keys that a master received during an adoption",
+    { cleanStops: ADOPTED, copies: [copy("a", { ...MASTER, keys: 1 })] },
+    "copy-a possible-loss copy-a",
   ],
   [
     "a small deficit after a crash",

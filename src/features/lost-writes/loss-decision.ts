@@ -84,7 +84,9 @@ function findEventId(copy: Copy, evidence: LossEvidence): string | null {
     return hasSign || isFromMaster(copy) || (entry.epoch === null && createdAt >= entry.at - RESYNC_MS)
       ? getEventId(entry)
       : null;
-  const stop = cleanStops.find(({ replId }) => replId === label.replId);
+  const stop = cleanStops.find(
+    ({ replId, wasEmpty }) => replId === label.replId && !(wasEmpty && label.keys > 0),
+  );
   if (!hasSign || (stop !== undefined && ended === undefined && (!isFromMaster(copy) || stop.node === node)))
     return null;
   const history = copies
