@@ -2,6 +2,7 @@ import { execFileSync } from "node:child_process";
 import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, it } from "vitest";
+import { systemClock } from "../../../src/base/clock.ts";
 import { assessSafetyCopy, SAFETY_COPY_KEEP_MS } from "../../../src/cluster/safety-copy.ts";
 import { requireNode } from "../../../src/engine/context.ts";
 import { readFailoverLog } from "../../../src/state/failover-log.ts";
@@ -104,6 +105,32 @@ describe("a host crash", () => {
     await waitForLoss(cluster, REPLICA);
     await runOrFail(cluster, "restore", (await waitForCopy(cluster, REPLICA)).id, "--yes");
     await expectKeysEverywhere(cluster, 200);
+  });
+});
+
+describe("a move of the directory", () => {
+  it.each([
+    ["keeps", "--preserve=all"],
+    ["breaks", "--preserve=mode,timestamps,ownership"],
+  ])("opens no incident if the copy %s the hard links", async (_, option) => {
+    const cluster = await startCluster("", true);
+    await waitForObservation(cluster, MASTER);
+    await runOrFail(cluster, "down", "--yes");
+    // Like `rsync -aH` and `rsync -a`.
+    execFileSync("sh", [
+      "-ec",
+      'cp -RP "$2" "$1" "$1.new"; rm -r "$1"; mv "$1.new" "$1"',
+      "sh",
+      cluster.dir,
+      option,
+    ]);
+    await runOrFail(cluster, "up", "--yes");
+    await expectKeysEverywhere(cluster, 100);
+    for (const id of cluster.listDataNodeIds()) await waitForObservation(cluster, id);
+    // A copy has no verdict for its first 3 s.
+    await systemClock.sleep(5_000); // allow-sleep: the test expects that no incident opens
+    await runOrFail(cluster, "lost-writes");
+    expect((await cluster.observe()).incidents ?? []).toEqual([]);
   });
 });
 
