@@ -68,3 +68,39 @@ describe("probe_sentinels", () => {
     expect(runHookCode(SCRIPT, { SENTINELS: "first 26379\nlast 26379", LAST_REPLY })).toBe(expected);
   });
 });
+
+describe("switch_over", () => {
+  const SCRIPT = `
+    DATA_DIR=$(mktemp -d) MAJORITY=2 FAILOVER_PROPAGATE=off info=master_replid:aa
+    exec 9>&1
+    should_switch_over() { :; }
+    parse_replicas() { replica_count=2; }
+    probe_sentinels() { reachable_count=3; }
+    query_self() { printf '%s\n' repl-ping-replica-period "$PERIOD"; }
+    send_to_self() { echo "$1" >&9; }
+    await_replicas_in_sync() { echo pause; }
+    request_failover() { [ "$OUTCOME" != refused ]; }
+    await_successor() { successor=next; }
+    demote_self() { echo demote; }
+    attempts=0
+    has_successor_all_writes() { attempts=$((attempts + 1)) && [ "$OUTCOME $attempts" = 'lossless 2' ]; }
+    await_announcement() { reported_master=next epoch=7; }
+    log_to_server() { :; }
+    sleep() { :; }
+    switch_over
+    cd "$DATA_DIR/held" && rm switchover/began.aa && find . -type f | sort
+    rm -r "$DATA_DIR"`;
+  const [SUSPEND, RESUME] = [3600, 10].map((seconds) => `CONFIG SET repl-ping-replica-period ${seconds}`);
+
+  it.each([
+    ["lossless", "10", [SUSPEND, "pause", "demote", RESUME, "./restarts/clean.aa", "./switchover/7"]],
+    ["unverified", "10", [SUSPEND, "pause", "demote", RESUME]],
+    ["refused", "10", [SUSPEND, "pause", RESUME]],
+    ["refused", "", ["pause"]],
+  ])(
+    "restores the PINGs and marks only success if the failover is %s and the period is '%s'",
+    (OUTCOME, PERIOD, expected) => {
+      expect(runHookCode(SCRIPT, { OUTCOME, PERIOD }).split("\n")).toEqual(expected);
+    },
+  );
+});

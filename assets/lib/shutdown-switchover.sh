@@ -239,11 +239,11 @@ await_successor() {
   until find_successor; do await_retry 0.05 || return 1; done
 }
 
-# await_announcement: waits up to about 5 s until a majority of the Sentinels reports `successor`, and fails otherwise. A
+# await_announcement: waits until a majority of the Sentinels reports `successor`. Fails after 25 retries, 0.2 s apart. A
 # Sentinel may ignore the hook's hello message, and the leader may stop as soon as this node has.
 await_announcement() {
-  limit_retries 25 5
-  until poll_sentinels_within 1 && [ "$votes" -ge "$MAJORITY" ] && [ "$reported_master" = "$successor" ]; do
+  limit_retries 25 15
+  until poll_sentinels_within 3 && [ "$votes" -ge "$MAJORITY" ] && [ "$reported_master" = "$successor" ]; do
     await_retry 0.2 || return 1
   done
 }
@@ -269,11 +269,14 @@ read_shared_offset() {
     }'
 }
 
+# read_repl_id INFO: prints the replication ID in a reply to INFO replication.
+read_repl_id() { printf '%s\n' "$1" | sed -n 's/^master_replid:\([0-9a-f]*\).*/\1/p'; }
+
 # has_successor_all_writes INFO: succeeds if `successor` was promoted with this node's last write. INFO is this node's reply to INFO
 # replication from before the demotion. Only a demoted node has a final offset, because the write pause can expire.
 has_successor_all_writes() {
   local old_repl_id final_offset promoted_offset
-  old_repl_id=$(printf '%s\n' "$1" | sed -n 's/^master_replid:\([0-9a-f]*\).*/\1/p')
+  old_repl_id=$(read_repl_id "$1")
   # Query twice, because the supervisor or a Sentinel may kill the connection; see demote_self.
   final_offset=$(send_to_self 'INFO replication' 'INFO replication' | read_shared_offset slave "$old_repl_id")
   case $REDIS_NODES$nl in *" $successor$nl"*) ;; *) return 1 ;; esac # never send the password to an unknown server
@@ -282,20 +285,33 @@ has_successor_all_writes() {
   [ -n "$final_offset" ] && [ -n "$promoted_offset" ] && [ "$final_offset" -le "$promoted_offset" ]
 }
 
-# record_lossless_switchover: creates the marker held/switchover/EPOCH, from which src/features/lost-writes/check-failover.ts
-# learns that the failover lost nothing. The supervisor cannot observe that if it is shutting down too. Call await_announcement first.
-record_lossless_switchover() {
-  local marker_dir
-  marker_dir=$DATA_DIR/held/switchover
-  rm -rf "$marker_dir"
-  (umask 077 && mkdir -p "$marker_dir" && true >"$marker_dir/$epoch")
+# await_proof_of_no_loss INFO: tries has_successor_all_writes up to 4 times, because its queries time out on a busy host.
+await_proof_of_no_loss() {
+  limit_retries 3 10
+  until has_successor_all_writes "$1"; do await_retry 0.2 || return 1; done
 }
+
+# write_marker DIRECTORY NAME: creates a marker in DATA_DIR/held, for a supervisor that is slow or is shutting down too.
+#   switchover/began.REPLICATION_ID  a failover that ends this history is planned; see shutdown-markers.ts
+#   switchover/EPOCH                 the failover with this config epoch lost nothing
+#   restarts/clean.REPLICATION_ID    the safety copies of this history have no lost write; see record_restart
+write_marker() { (umask 077 && mkdir -p "$DATA_DIR/held/$1" && true >"$DATA_DIR/held/$1/$2"); }
+
+# suspend_pings: suspends the replication PINGs, which a write pause does not stop. One that the successor never received would look
+# like a lost write, and force a full resync. Sets `ping_period` to the previous value. Changes nothing if that is unknown.
+suspend_pings() {
+  ping_period=$(query_self CONFIG GET repl-ping-replica-period | sed -n '2{/^[0-9][0-9]*$/p;}')
+  [ -z "$ping_period" ] || send_to_self 'CONFIG SET repl-ping-replica-period 3600' >/dev/null
+}
+
+# resume_pings: undoes suspend_pings. A CONFIG REWRITE in between does no harm, because the next start drops that line from the
+# file (rebuild-config.sh).
+resume_pings() { [ -z "$ping_period" ] || send_to_self "CONFIG SET repl-ping-replica-period $ping_period" >/dev/null; }
 
 # switch_over: moves the master role to a replica before the pod stops. Pauses writes, waits up to about 2 s for the
 # replicas to catch up, requests a failover and demotes this node. Does nothing unless this node is a master with an
 # online replica. If the failover fails, logs that and returns.
 switch_over() {
-  local propagate reply is_lossless
   if ! should_switch_over; then
     [ -z "${SEPARATE_HOSTS:-}" ] || await_pending_failover
     return 0
@@ -308,6 +324,16 @@ switch_over() {
     log_to_server 'shutting down without a switchover: this master is isolated'
     return
   fi
+  rm -rf "$DATA_DIR/held/switchover"
+  write_marker switchover "began.$(read_repl_id "$info")"
+  suspend_pings
+  move_master_role
+  resume_pings
+}
+
+# move_master_role: the part of switch_over that pauses writes and requests the failover. Call probe_sentinels first.
+move_master_role() {
+  local propagate reply is_lossless
   propagate='' reply=''
   if [ "${FAILOVER_PROPAGATE:-on}" = on ] && list_replica_addresses "$info" && connect_to_leader; then propagate=yes; fi
   if ! await_replicas_in_sync; then
@@ -330,9 +356,15 @@ switch_over() {
   fi
   [ -z "$propagate" ] || propagate_decision # this already demotes the node
   demote_self "$successor"
-  if has_successor_all_writes "$info"; then is_lossless=yes; else is_lossless=''; fi
+  is_lossless=''
+  if await_proof_of_no_loss "$info"; then
+    is_lossless=yes
+    write_marker restarts "clean.$(read_repl_id "$info")"
+  else
+    log_to_server "could not verify that $successor has every write"
+  fi
   await_announcement || log_to_server "no majority of the Sentinels reports the new master yet"
-  [ -z "$is_lossless" ] || [ "$reported_master" != "$successor" ] || record_lossless_switchover
+  [ -z "$is_lossless" ] || [ "$reported_master" != "$successor" ] || write_marker switchover "$epoch"
   log_to_server "switchover completed; the new master is $successor"
 }
 

@@ -97,6 +97,8 @@ export interface HistoryEvent {
   candidates?: RecordedPromotionCandidate[];
   /** Set if an operator had explicitly stopped the node or, in a failover, the old master. */
   onRequest?: true;
+  /** For a failover, set if the old master requested it because its host or pod was shutting down. */
+  atShutdown?: true;
   /** For a switchover, set if the new master was verified to have every write. */
   lossless?: true;
   /** The availability periods that this event ends or saves. */

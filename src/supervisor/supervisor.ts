@@ -78,6 +78,8 @@ const HOUSEKEEPING_INTERVAL_MS = 10_000;
  */
 const TILT_THRESHOLD_MS = 3_000;
 
+type NewEvent = Omit<HistoryEvent, "time" | "by">;
+
 /**
  * Monitors the processes and the cluster, restarts processes that exit, and records events in the history.
  *
@@ -363,8 +365,7 @@ export class Supervisor {
     if (change === null || !this.isLocalNode(change.to)) return;
     const { epoch } = snapshot;
     const candidates = this.masterWatcher.getCandidates(change.from, change.to, this.snapshot) ?? undefined;
-    this.recordEvent({
-      kind: "failover",
+    this.recordObservedFailover({
       ...change,
       epoch,
       cause: DEFAULT_FAILOVER_CAUSE,
@@ -453,7 +454,7 @@ export class Supervisor {
 
   private recordPropagatedFailover({ isAccepted, ...failover }: PropagatedFailover): void {
     const propagation = isAccepted ? ", and the supervisor propagated the change immediately" : "";
-    this.recordEvent({ kind: "failover", ...failover, cause: DEFAULT_FAILOVER_CAUSE + propagation });
+    this.recordObservedFailover({ ...failover, cause: DEFAULT_FAILOVER_CAUSE + propagation });
     this.requestObservation();
   }
 
@@ -476,15 +477,17 @@ export class Supervisor {
     };
   }
 
-  private recordEvent(event: Omit<HistoryEvent, "time" | "by">): void {
+  private recordObservedFailover(fields: Omit<NewEvent, "kind">): void {
+    const [time, snapshot] = [this.ctx.clock.now(), this.snapshot];
+    void this.failoverListener.shutdowns
+      .explain(fields)
+      .then((event) => this.recordEvent({ kind: "failover", ...event }, time, snapshot));
+  }
+
+  private recordEvent(event: NewEvent, time = this.ctx.clock.now(), snapshot = this.snapshot): void {
     // If the state directory was deleted, writing the history must not recreate it.
     if (!this.environment.holdsLock()) return;
-    const flag = getRequestedFailoverFlag(
-      event,
-      this.snapshot,
-      this.failoverListener.shutdowns.isPlanned(event.epoch),
-    );
-    const entry = { time: this.ctx.clock.now(), ...event, ...flag, by: "supervisor" };
+    const entry = { time, ...event, ...getRequestedFailoverFlag(event, snapshot), by: "supervisor" };
     this.ctx.runtime.store.appendEvent(entry).catch((error: unknown) =>
       this.ctx.report(`could not append to the history: ${describeError(error)}`, {
         level: "error",

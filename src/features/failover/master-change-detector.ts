@@ -6,16 +6,15 @@ import type { HistoryEvent } from "../../state/history-file.ts";
 import type { NodeId } from "../../config/topology.ts";
 
 /**
- * Returns `{ onRequest: true }` for a failover whose old master was stopped on request, or was shutting down. Such a failover is
+ * Returns `{ onRequest: true }` for a failover whose old master was stopped on request. Such a failover is
  * intentional and needs no alert.
  */
 export function getRequestedFailoverFlag(
   { kind, from }: Pick<HistoryEvent, "kind" | "from">,
   snapshot: Snapshot | null,
-  isShutdown = false,
 ): Pick<HistoryEvent, "onRequest"> {
   if (kind !== "failover" || from == null || snapshot === null) return {};
-  return isShutdown || getDesiredRunStates(snapshot)?.get(from) === false ? { onRequest: true } : {};
+  return getDesiredRunStates(snapshot)?.get(from) === false ? { onRequest: true } : {};
 }
 
 /** A master change that is or will shortly be in the history, with its config epoch. */

@@ -32,7 +32,7 @@ export interface ReconstructedFailover {
   epoch: number | null;
   /**
    * Who initiated the failover: `supervisor` or `vedette …` for Vedette, `sentinel` for an automatic failover,
-   * or `unknown` for a request from outside Vedette.
+   * `shutdown` for a master that was shutting down, or `unknown` for a request from outside Vedette.
    */
   initiator: string | null;
   cause: string;
@@ -74,14 +74,14 @@ function buildFailoverRecord(
   evidence: FailoverEvidence,
   history: readonly HistoryEvent[],
 ): ReconstructedFailover {
-  const { kind, group } = evidence;
+  const { group } = evidence;
   const { from, to, epoch, sentinelLogs, events } = group;
   const leader = sentinelLogs.find((each) => each.isLeader);
   const times = computeFailoverTimes(evidence);
   const { time, countedFrom } = findFailoverStart(evidence, times);
   const initiator = findFailoverInitiator(group, times.requested, history);
   return {
-    kind,
+    kind: events.some(({ atShutdown }) => atShutdown) ? "switchover" : evidence.kind,
     time: Math.round(time),
     timeOrigin: countedFrom,
     from,

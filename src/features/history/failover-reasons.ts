@@ -21,8 +21,8 @@ export const DEFAULT_FAILOVER_CAUSE = "the Sentinels promoted a new master";
  * Determines who initiated a failover.
  *
  * @param requestedAt when the failover was requested (Unix ms), or null if it was not requested
- * @returns `supervisor` or `vedette …` for Vedette, `sentinel` for an automatic failover, `unknown` for a
- *   request from outside Vedette, or null if no source records it
+ * @returns `supervisor` or `vedette …` for Vedette, `sentinel` for an automatic failover, `shutdown` for a
+ *   master that was shutting down, `unknown` for a request from outside Vedette, or null if no source records it
  */
 export function findFailoverInitiator(
   { events, sentinelLogs }: CorrelatedFailoverRecords,
@@ -30,6 +30,7 @@ export function findFailoverInitiator(
   history: readonly HistoryEvent[],
 ): string | null {
   const request = events.find(isFailoverRequest);
+  if (events.some(({ atShutdown }) => atShutdown)) return "shutdown";
   if (request !== undefined) return request.by;
   if (requestedAt === null) return sentinelLogs.some((each) => each.isLeader) ? "sentinel" : null;
   const operation = history.find(
@@ -54,7 +55,8 @@ export function describeFailoverCause(
   const recordedCauses = events.flatMap(({ cause, isUnexplained }) =>
     cause === undefined || isUnexplained === true ? [] : [getFirstLine(cause)],
   );
-  if (events.some(isFailoverRequest)) return [...new Set(recordedCauses)].join("; ");
+  if (initiator === "shutdown" || events.some(isFailoverRequest))
+    return [...new Set(recordedCauses)].join("; ");
   const quorumVotes = sentinelLogs.find((each) => each.isLeader)?.quorumVotes ?? null;
   const votes = quorumVotes === null ? "" : ` (${quorumVotes.replace("/", " Sentinels agreed, quorum ")})`;
   const unreachable = `${from ?? "the master"} was unreachable${votes}`;

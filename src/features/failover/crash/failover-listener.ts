@@ -40,7 +40,7 @@ export class FailoverListener {
     });
     const onEvent = (received: ReceivedSentinelEvent) => {
       this.earlyPause.onEvent(received);
-      void this.shutdowns.onEvent(received);
+      this.shutdowns.onEvent(received);
       if (received.event.kind === "switch-master") {
         void this.guard.onMasterAnnounced();
         events.onMasterAnnounced();
@@ -66,5 +66,6 @@ export class FailoverListener {
     for (const subscription of this.subscriptions) subscription.close();
     this.earlyPause.close();
     this.guard.close();
+    this.shutdowns.close();
   }
 }

@@ -15,6 +15,9 @@ const REQUESTED = [
 ];
 const DETECTED = [`+sdown ${MASTER}`, `+odown ${MASTER} #quorum 2/2`, ...REQUESTED];
 
+const isPlanned = async (shutdowns: ShutdownSwitchovers, epoch: number) =>
+  "onRequest" in (await shutdowns.explain({ from: "redis-master", to: "redis-slave-1", epoch }));
+
 it.each([
   ["a running master requests it", true, "hosts", REQUESTED, "before"],
   ["the master has crashed and restarted", false, "hosts", REQUESTED, "after"],
@@ -29,13 +32,42 @@ it.each([
   const ctx = {
     topology: { ...topology, runtime, redis: { ...topology.redis, nodes } },
     access: NO_CREDENTIALS,
+    runtime: { control: null },
   };
   const shutdowns = new ShutdownSwitchovers(ctx as unknown as ObservingContext, () => snapshot);
   for (const [channel = "", ...rest] of lines.map((line) => line.split(" ")))
-    await shutdowns.onEvent({
+    shutdowns.onEvent({
       sentinel: "redis-sentinel-1",
       at: 0,
       event: parseSentinelEvent(channel, rest.join(" ")),
     });
-  expect([7, 8].map((epoch) => shutdowns.isPlanned(epoch))).toEqual([expected, false]);
+  expect([await isPlanned(shutdowns, 7), await isPlanned(shutdowns, 8)]).toEqual([expected, false]);
+});
+
+it.each<[string, boolean, (string[] | null)[]]>([
+  ["has marked it", true, [["7"]]],
+  ["has begun to switch over", true, [["began.aa"], ["began.aa"]]],
+  ["is rebooting", true, [null, null, ["7"]]],
+  [
+    "has marked another one",
+    false,
+    [
+      ["6", "began.bb"],
+      ["6", "began.bb"],
+    ],
+  ],
+  ["never returns", false, []],
+])("if the old master %s, a failover that nobody saw is planned: %s", async (_, expected, listings) => {
+  const { topology, snapshot } = buildDefaultCluster();
+  const list = async () =>
+    listings.shift()?.map((name) => ({ name })) ?? Promise.reject(new Error("no route"));
+  for (const status of snapshot.nodes) status.replId = "aa";
+  let now = 0;
+  const ctx = {
+    topology: { ...topology, runtime: "hosts" },
+    runtime: { control: {}, data: { list } },
+    clock: { monotonic: () => now, sleep: async (ms: number) => void (now += ms) },
+  };
+  const shutdowns = new ShutdownSwitchovers(ctx as unknown as ObservingContext, () => snapshot);
+  expect(await isPlanned(shutdowns, 7)).toBe(expected);
 });
