@@ -273,6 +273,21 @@ it.each([
   expect((await data.list(node.id, "held/restarts")).map(({ name }) => name)).toEqual(markers);
 });
 
+it.each([
+  ["a clean stop", ["clean-stop"], [`${OLD}.500`]],
+  ["a crash", [], []],
+])(
+  "a node that starts from its RDB file after %s records its final position or not",
+  async (_, files, markers) => {
+    rewriteAof(1);
+    observe(asMaster(OLD));
+    saveRdb(OLD);
+    for (const name of files) writeFile(name, "");
+    runShell("aof_options=off && hold_files_for_start && label_rdb_start");
+    expect((await data.list(node.id, "held/final")).map(({ name }) => name)).toEqual(markers);
+  },
+);
+
 describe("a demoted master that stops", () => {
   it.each([
     ["after a partial resync", () => {}, ["replica"]],

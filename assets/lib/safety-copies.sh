@@ -11,7 +11,7 @@
 #   copies/TIME.label           its label, and a second line from estimate_loss
 #   copies/TIME.dropped         the label of a copy that limit_copies has deleted
 #
-# Reads: DATA_DIR, AOF_FILE, RDB_FILE, APPEND_ONLY, aof_options, info, and the results of file-evidence.sh
+# Reads: DATA_DIR, AOF_FILE, RDB_FILE, APPEND_ONLY, aof_options, clean_stop_file, info, and the results of file-evidence.sh
 # Sets:  held_dir
 
 held_dir=${DATA_DIR:-}/held/current
@@ -222,7 +222,15 @@ label_rdb_start() {
   read_label "$held_kind"
   [ "$held_kind" = rdb ] || [ "$label_end" = exited ] || return 0 # an outdated AOF may be from another history
   read_rdb_position
-  if is_number "$rdb_offset"; then label_id=$rdb_repl_id label_offset=$rdb_offset label_end=running && write_label "$held_kind"; fi
+  is_number "$rdb_offset" || return 0
+  if [ "$label_end" = exited ] && [ -e "$clean_stop_file" ] && [ ! -e "$installed_file" ]; then record_final_position 2>/dev/null; fi
+  label_id=$rdb_repl_id label_offset=$rdb_offset label_end=running && write_label "$held_kind"
+}
+
+# record_final_position: creates the marker held/final/REPLICATION_ID.OFFSET for an RDB file that has the last write before a clean
+# stop. After a partial resync there is no safety copy, so only this shows that a replaced master was not ahead.
+record_final_position() {
+  rm -rf "$DATA_DIR/held/final" && mkdir -p "$DATA_DIR/held/final" && true >"$DATA_DIR/held/final/$rdb_repl_id.$rdb_offset"
 }
 
 # set_aside_stale_rdb: turns a leftover RDB file into a safety copy, because loading it would bring back deleted keys and old

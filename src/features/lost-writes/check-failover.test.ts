@@ -122,6 +122,17 @@ it.each<[string, string, Scenario]>([
     { shutdownMarker: "1", entry: { from: null, divergence: null } },
   ],
   ["lost closed 1", "the shutdown marker has another epoch", { shutdownMarker: "11" }],
+  [
+    "none closed",
+    "it stopped cleanly at the divergence point",
+    { hasCopy: false, shutdownMarker: `${DIVERGENCE.replId}.100` },
+  ],
+  [
+    "unknown open",
+    "it stopped after that point",
+    { hasCopy: false, shutdownMarker: `${DIVERGENCE.replId}.101` },
+  ],
+  ["unknown open", "it stopped in another history", { hasCopy: false, shutdownMarker: "other.100" }],
   ["unknown open", "the old master was removed", { entry: { from: "gone" } }],
   ["unknown closed", "Kubernetes removed it", { entry: { from: "gone" }, runtime: "kubernetes" }],
   ["unknown open", "it was ahead then", { entry: { from: "gone", aheadBytes: 1 }, runtime: "kubernetes" }],

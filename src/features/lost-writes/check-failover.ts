@@ -2,6 +2,7 @@ import type { Snapshot } from "../../cluster/snapshot.ts";
 import type { Context } from "../../engine/context.ts";
 import { encodeRespCommand } from "../../redis/replication-stream.ts";
 import { AofScanner } from "../../redis/aof-format.ts";
+import { hasLosslessMarker, readFinalOffset } from "../failover/shutdown-markers.ts";
 import { LOSSLESS_SWITCHOVER } from "./failover-evidence.ts";
 import { locateDivergenceInAof, type AofLayout, type AofPosition } from "./locate-divergence.ts";
 import { readAofLayout } from "./copy-layout.ts";
@@ -52,6 +53,9 @@ export async function checkFailover(
     return explainUnknown(
       "no supervisor recorded where the new master's history diverged from the old master's",
     );
+  const finalOffset = await readFinalOffset(ctx.runtime.data, oldMaster.id, divergence.replId);
+  if (finalOffset !== null && finalOffset <= divergence.offset)
+    return { answer: "none", state: "closed", reason: "the old master stopped cleanly, and was not ahead" };
   const isContinued = log.every(
     (each) => (each.epoch ?? 0) <= epoch || each.divergence !== null || each.answer === "none",
   );
@@ -73,15 +77,14 @@ export async function checkFailover(
   return saveUnreplicatedWrites(ctx, snapshot, failover, () => readAofTail(layout, position), copy.label.end);
 }
 
-/** Returns the node that `record_lossless_switchover` in assets/lib/shutdown-switchover.sh has marked with this epoch, or null. */
+/** Returns the node that has marked this failover as its lossless switchover, or null. */
 async function findShutdownMarker(
   { runtime }: Context,
   { nodes }: Snapshot,
   { epoch, from }: FailoverEntry,
 ): Promise<string | null> {
   for (const { node } of nodes.filter((each) => each.state === "up" && (from ?? each.node) === each.node))
-    if ((await runtime.data.list(node, "held/switchover")).some(({ name }) => name === String(epoch)))
-      return node;
+    if (await hasLosslessMarker(runtime.data, node, epoch)) return node;
   return null;
 }
 

@@ -14,7 +14,12 @@ const NODE = "redis-slave-1";
 const [OLD_ID, NEW_ID] = ["a".repeat(40), "b".repeat(40)];
 
 /** Runs `findDueWork` twice for a node with this label and these files, and returns the due entries. */
-async function listDueEntries(log: FailoverEntry[], heldId: string, files: Record<string, string[]> = {}) {
+async function listDueEntries(
+  log: FailoverEntry[],
+  heldId: string,
+  files: Record<string, string[]> = {},
+  copyRole = "master",
+) {
   const { topology, snapshot } = buildDefaultCluster();
   for (const status of snapshot.nodes) status.replId = NEW_ID;
   const store = createMemoryStore();
@@ -24,7 +29,9 @@ async function listDueEntries(log: FailoverEntry[], heldId: string, files: Recor
       node === NODE ? (files[dir] ?? []).map((name) => ({ name })) : [],
     read: async (_: string, path: string) =>
       Readable.from([
-        path.startsWith("held/copies/") ? `${OLD_ID} 1 1 master exited\n` : `${heldId} 1 1 replica running\n`,
+        path.startsWith("held/copies/")
+          ? `${OLD_ID} 1 1 ${copyRole} exited\n`
+          : `${heldId} 1 1 replica running\n`,
       ]),
     unpinFiles: async () => {},
   };
@@ -50,6 +57,26 @@ it("does not answer from a copy that precedes the old master's last rewrite", as
   const files = { "held/copies": ["1.label"], "held/copies/1": ["appendonly.aof.manifest"] };
   expect(await listDueEntries(log, OLD_ID, files)).toEqual([]);
   expect(await listDueEntries(log, NEW_ID, files)).toEqual(["epoch-1"]);
+});
+
+it("takes a replica's copy for the old master's only if that node stopped cleanly at its offset", async () => {
+  const aof = { bytes: 1, baseBytes: 1, observedAt: 0, commands: 0, digest: "", lastBytes: 1 };
+  const divergence = { replId: OLD_ID, runId: null, offset: 0, db: 0, aof };
+  // The entry is not overdue, so it is due only with the copy.
+  const log = [
+    createFailoverEntry("epoch-1", EVIDENCE_WAIT_MS, {
+      epoch: 1,
+      from: NODE,
+      to: "redis-master",
+      divergence,
+    }),
+  ];
+  const files = { "held/copies": ["1.label"], "held/copies/1": ["appendonly.aof.manifest"] };
+  const listDue = (marker: string) =>
+    listDueEntries(log, NEW_ID, { ...files, "held/final": [marker] }, "replica");
+  expect(await listDue(`${OLD_ID}.1`)).toEqual(["epoch-1"]);
+  expect(await listDue(`${OLD_ID}.2`)).toEqual([]);
+  expect(await listDue(`${NEW_ID}.1`)).toEqual([]);
 });
 
 it("gives each power cut one entry, even if its marker is read again", async () => {
@@ -88,4 +115,22 @@ it("stops waiting for the safety copy five minutes after the old master has rejo
     listDueEntries([createFailoverEntry("epoch-1", 0, { ...fields, copyDueAt })], OLD_ID);
   expect(await listDue(EVIDENCE_WAIT_MS - 299_000)).toEqual([]);
   expect(await listDue(EVIDENCE_WAIT_MS - 300_000)).toEqual(["epoch-1"]);
+});
+
+it("waits for an absent node that may be the unknown old master, but reports a lead meanwhile", async () => {
+  const { topology, snapshot } = buildDefaultCluster();
+  const store = createMemoryStore();
+  await updateFailoverLog(store, () => [
+    createFailoverEntry("epoch-1", 0, { epoch: 1, to: "redis-master", aheadBytes: 5_000 }),
+  ]);
+  const ctx = {
+    topology: { ...topology, runtime: "hosts" },
+    runtime: { store, data: { list: async () => [] } },
+    clock: { now: () => EVIDENCE_WAIT_MS },
+  } as unknown as Context;
+  expect((await findDueWork(ctx, snapshot)).due).toHaveLength(1);
+  for (const status of snapshot.nodes) if (status.node === NODE) status.state = "unreachable";
+  expect((await findDueWork(ctx, snapshot)).due).toEqual([]);
+  await recordLosses(ctx, { ...snapshot, observedAt: EVIDENCE_WAIT_MS }, "a test");
+  expect(await store.read(INCIDENTS_RECORD)).toMatchObject([{ kind: "lost-writes" }]);
 });

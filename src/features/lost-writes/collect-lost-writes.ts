@@ -2,11 +2,13 @@ import { VedetteError } from "../../base/errors.ts";
 import { listScriptProblems } from "../../cluster/checks/node-script-checks.ts";
 import { findFailoverOfCopy } from "../../cluster/safety-copy.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
+import { RUNTIME_TRAITS } from "../../config/runtime-traits.ts";
 import { withTaskLock, type Context } from "../../engine/context.ts";
 import { observeCluster } from "../../engine/observe-cluster.ts";
 import { holdsFilesOf, listSafetyCopies, type StoredSafetyCopy } from "../../engine/safety-copies.ts";
 import { readFailoverLog, updateFailoverEntry, updateFailoverLog } from "../../state/failover-log.ts";
 import { deleteLostWritesEntry, readLostWrites } from "../../state/lost-writes-store.ts";
+import { readFinalOffset } from "../failover/shutdown-markers.ts";
 import { getSentinelMajorityMaster } from "../failover/stale-master-decision.ts";
 import { checkFailover } from "./check-failover.ts";
 import { EVIDENCE_WAIT_MS } from "./failover-evidence.ts";
@@ -74,6 +76,9 @@ async function findDueCheck(
   const { epoch, from, divergence, updatedAt } = entry;
   const isOverdue = !snapshot.supervisor.running || Math.abs(clock.now() - updatedAt) >= EVIDENCE_WAIT_MS;
   const oldMaster = topology.redis.nodes.find(({ id }) => id === from);
+  // Any absent node may be the unknown old master, and have the marker of a lossless switchover.
+  const mayHideMarker = from === null && RUNTIME_TRAITS[topology.runtime].switchesOverAtShutdown;
+  if (epoch !== null && mayHideMarker && snapshot.nodes.some(({ state }) => state !== "up")) return [];
   if (epoch === null || oldMaster === undefined)
     return epoch === null || isOverdue ? [{ entry, copy: undefined }] : [];
   const { id, appendOnly } = oldMaster;
@@ -82,8 +87,12 @@ async function findDueCheck(
   const replId = snapshot.nodes.find(({ node }) => node === id)?.replId ?? null;
   if (appendOnly && !(await holdsFilesOf(runtime.data, id, replId)))
     return (await isCopyOverdue(ctx, snapshot, entry)) ? [{ entry, copy: undefined }] : [];
+  // A master that was demoted, and stopped before its resync, has labeled its files as those of a replica.
+  const finalOffset = divergence && (await readFinalOffset(runtime.data, id, divergence.replId));
+  const isFinal = ({ label }: StoredSafetyCopy) =>
+    label?.replId === divergence?.replId && label?.offset === finalOffset;
   const copies = (await listSafetyCopies(runtime.data, id)).filter(
-    (each) => findFailoverOfCopy(each, log) === entry,
+    (each) => findFailoverOfCopy(each, log) === entry || isFinal(each),
   );
   const copy = copies.findLast(({ format }) => format === "aof") ?? copies.at(-1);
   const hasAllEvidence =

@@ -121,11 +121,14 @@ function judgeEvent(
   const copies = unsorted.toSorted(compareCopies);
   const saved = savedWrites.find((each) => each.id === id);
   const isAway =
-    absentNodes.includes(entry?.from ?? "") && Math.abs(now - (entry?.at ?? 0)) >= EVIDENCE_WAIT_MS;
+    absentNodes.some((node) => node === (entry?.from ?? node)) &&
+    Math.abs(now - (entry?.at ?? 0)) >= EVIDENCE_WAIT_MS;
   // The old master's files will tell more, unless its host never returns.
   if (entry?.state === "pending" && !isAway) return null;
   const reason =
-    entry?.state === "pending" ? `${entry.from} was still down when this was recorded` : entry?.reason;
+    entry?.state === "pending"
+      ? `${entry.from ?? "a node"} was still down when this was recorded`
+      : entry?.reason;
   const explained = entry && { ...entry, reason: reason ?? "" };
   const loss =
     (explained && findListedLoss(explained, saved)) ??
