@@ -88,7 +88,9 @@ function findEventId(copy: Copy, evidence: LossEvidence): string | null {
     return hasSign || isFromMaster(copy) || (entry.epoch === null && createdAt >= entry.at - RESYNC_MS)
       ? getEventId(entry, failovers)
       : null;
-  const stop = cleanStops.find(({ replId }) => replId === label.replId);
+  const stop = cleanStops.find(
+    ({ replId, wasEmpty }) => replId === label.replId && !(wasEmpty && label.keys > 0),
+  );
   if (!hasSign || (stop !== undefined && ended === undefined && (!isFromMaster(copy) || stop.node === node)))
     return null;
   const history = copies
@@ -126,11 +128,11 @@ function judgeEvent(
   const copies = unsorted.toSorted(compareCopies);
   const saved = savedWrites.find((each) => each.id === id);
   const isPending = entry?.state === "pending";
-  const isAway = absentNodes.includes(entry?.from ?? "");
+  const isAway = absentNodes.some((node) => node === (entry?.from ?? node));
   const hasOtherCopy = copies.some(({ node }) => node !== entry?.from);
   // The old master's files will tell more, unless it never rejoins.
   if (isPending && (Math.abs(now - entry.at) < EVIDENCE_WAIT_MS || !(isAway || hasOtherCopy))) return null;
-  const reason = isPending ? `${entry.from} had not rejoined when this was recorded` : entry?.reason;
+  const reason = isPending ? `${entry.from ?? "a node"} had not rejoined when this was recorded` : entry?.reason;
   const explained = entry && { ...entry, reason: reason ?? "" };
   const loss =
     (explained && findListedLoss(explained, saved)) ??
