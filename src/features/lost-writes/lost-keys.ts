@@ -7,7 +7,11 @@ import { readKeyDigests, readLostWrites, UNTRACKED } from "../../state/lost-writ
 import type { LostKeys } from "../backup/key-restore/compare-keys.ts";
 import { fetchKeyStates, ABSENT, parseKeyId } from "./key-states.ts";
 import { listKeys } from "./replay-decision.ts";
+import { BEING_REPLAYED } from "./replay-lost-writes.ts";
 import { groupIntoReplayUnits, readLostWriteCommands } from "./stored-commands.ts";
+
+/** The recorded states that do not show that a missing key has been deleted. */
+const UNMODIFIED_OR_UNKNOWN: ReadonlySet<unknown> = new Set([ABSENT, UNTRACKED, BEING_REPLAYED]);
 
 /**
  * Returns the keys of a failover's saved writes, for `restore --lost-writes`. Writes that a replay has applied are no longer saved.
@@ -28,9 +32,7 @@ export async function readLostKeys(ctx: Context, id: string, action: string): Pr
   for await (const unit of groupIntoReplayUnits(readLostWriteCommands(store, { id }, Infinity), table))
     for (const key of listKeys(unit)) all.add(key);
   const digests = await readKeyDigests(store, { id });
-  const modified = [...all].filter(
-    (key) => digests[key] !== ABSENT && digests[key] !== UNTRACKED && key in digests,
-  );
+  const modified = [...all].filter((key) => key in digests && !UNMODIFIED_OR_UNKNOWN.has(digests[key]));
   const states = await withNodeConnection(ctx, master.id, (redis) => fetchKeyStates(redis, modified));
   const remaining = [...all].filter((key) => states.get(key) !== ABSENT);
   const keys = new Map<number, Set<string>>();

@@ -362,7 +362,7 @@ function renderLostWritesReplayReport(
       : [`  writes to keys that an interrupted replay may already have written: ${causes.interrupted}`]),
     ...(causes.dependent === undefined
       ? []
-      : [`  writes that follow a skipped write to one of their keys: ${causes.dependent}`]),
+      : [`  writes that follow a skipped write to one of their keys, or its expiry: ${causes.dependent}`]),
   ]);
   return lines.join("\n");
 }

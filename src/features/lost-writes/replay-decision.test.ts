@@ -1,8 +1,17 @@
 import { expect, it } from "vitest";
 import { ALL_KEYS, decideReplay, type ReplayCandidate, type SkipCause } from "./replay-decision.ts";
 
-const write = (...keys: string[]): ReplayCandidate => ({ keys, unsupported: [], unsupportedScopes: [] });
-const never = (scope: string) => ({ keys: [], unsupported: ["x"], unsupportedScopes: [scope] });
+const write = (...keys: string[]): ReplayCandidate => ({
+  keys,
+  unsupported: [],
+  unsupportedScopes: [],
+  expiries: [],
+});
+const never = (scope: string) => ({ keys: [], unsupported: ["x"], unsupportedScopes: [scope], expiries: [] });
+const expire = (key: string, at: number, isWrittenAgain = false) => ({
+  ...write(key),
+  expiries: [{ keys: [key], at, isWrittenAgain }],
+});
 
 it.each<[string, ReplayCandidate[], (SkipCause | null)[]]>([
   [
@@ -26,8 +35,13 @@ it.each<[string, ReplayCandidate[], (SkipCause | null)[]]>([
     [write("0:a"), never(ALL_KEYS), write("1:b")],
     [null, "unsupported", "dependent"],
   ],
+  [
+    "the writes after an expiry time that has passed",
+    [expire("0:a", 1), write("0:a"), expire("0:b", 1, true), expire("0:c", 99_000, true), write("0:c")],
+    [null, "dependent", "dependent", null, null],
+  ],
 ])("skips %s", (_, units, causes) => {
   expect(
-    decideReplay(units, new Set(["0:earlier"]), (key) => (key === "0:changed" ? "changed" : null)),
+    decideReplay(units, new Set(["0:earlier"]), (key) => (key === "0:changed" ? "changed" : null), 60_000),
   ).toEqual(causes);
 });

@@ -1,5 +1,6 @@
 import { Readable } from "node:stream";
 import { finished } from "node:stream/promises";
+import type { Clock } from "../../base/clock.ts";
 import { VedetteError } from "../../base/errors.ts";
 import { advise, joinAdvice, toSuggestedAction, vedette, type Remedy } from "../../base/remedy.ts";
 import type { RedisArgument, RedisConnection } from "../../redis/connection.ts";
@@ -25,7 +26,13 @@ import {
   parseKeyId,
   fetchKeyStates,
 } from "./key-states.ts";
-import { decideReplay, listKeys, listScopes, type KeyProblem, type SkipCause } from "./replay-decision.ts";
+import {
+  decideReplay,
+  listBlockedScopes,
+  listKeys,
+  type KeyProblem,
+  type SkipCause,
+} from "./replay-decision.ts";
 import {
   readLostWriteCommands,
   replaceLostWriteCommands,
@@ -44,7 +51,7 @@ const MAX_DIGESTS_PER_TRANSACTION = 100;
 const REPLAY_TIMEOUT_MS = 120_000;
 
 /** Replaces the recorded state of a key while a replay may be writing it. It equals no state. */
-const BEING_REPLAYED = "being replayed";
+export const BEING_REPLAYED = "being replayed";
 
 const REPLAY_ACTION = "replaying lost writes";
 
@@ -138,7 +145,7 @@ async function previewReplay(
     const findProblem = (key: string) => compareKeyState(recordedStates[key], currentStates.get(key));
     const skippedScopes = new Set<string>();
     return replayOrSkipUnits(ctx, entry, redis, {
-      applyBatch: async (units) => recordSkips(units, skippedScopes, findProblem),
+      applyBatch: async (units) => recordSkips(units, skippedScopes, findProblem, ctx.clock.now()),
       consumeSkipped: async (units) => finished(Readable.from(units).resume()),
     });
   });
@@ -160,7 +167,7 @@ async function replayEntry(ctx: Context, master: NodeId, entry: LostWrites): Pro
         ...recordedStates,
         ...Object.fromEntries([...keys].map((key) => [key, state])),
       });
-    const writer = new GuardedReplayWriter(redis, recordedStates);
+    const writer = new GuardedReplayWriter(redis, recordedStates, ctx.clock);
     const result = await replayOrSkipUnits(ctx, entry, redis, {
       applyBatch: async (units, isLast) => {
         await replaceStates([...writer.sentKeys, ...writer.listCandidateKeys(units)], BEING_REPLAYED);
@@ -189,17 +196,18 @@ function compareKeyState(
 
 type SkippedUnit = ReplayUnit & { cause: SkipCause; changedKeys: string[] };
 
-/** Returns the units to skip, and adds their scopes to `skippedScopes`. */
+/** Returns the units to skip, and adds the scopes that all these units block to `skippedScopes`. */
 function recordSkips(
   units: readonly ReplayUnit[],
   skippedScopes: Set<string>,
   findProblem: (key: string) => KeyProblem | null,
+  now: number,
 ): SkippedUnit[] {
-  const causes = decideReplay(units, skippedScopes, findProblem);
+  const causes = decideReplay(units, skippedScopes, findProblem, now);
   return units.flatMap((unit, i) => {
     const cause = causes[i] ?? null;
+    for (const scope of listBlockedScopes(unit, cause, now)) skippedScopes.add(scope);
     if (cause === null) return [];
-    for (const scope of listScopes(unit)) skippedScopes.add(scope);
     return [{ ...unit, cause, changedKeys: unit.keys.filter((key) => findProblem(key) === "changed") }];
   });
 }
@@ -289,6 +297,7 @@ class GuardedReplayWriter {
   constructor(
     private readonly redis: RedisConnection,
     recordedStates: KeyDigests,
+    private readonly clock: Clock,
   ) {
     this.states = new Map(Object.entries(recordedStates));
   }
@@ -299,7 +308,7 @@ class GuardedReplayWriter {
 
   /** Returns the keys of the units that nothing excludes so far. */
   listCandidateKeys(units: readonly ReplayUnit[]): string[] {
-    const causes = decideReplay(units, this.skippedScopes, this.findProblem);
+    const causes = decideReplay(units, this.skippedScopes, this.findProblem, this.clock.now());
     return [...new Set(units.flatMap((unit, i) => (causes[i] === null ? unit.keys : [])))];
   }
 
@@ -342,7 +351,8 @@ class GuardedReplayWriter {
     const currentStates = await fetchKeyStates(redis, keys);
     for (const key of keys)
       if (!isKeyUnchanged(this.states.get(key), currentStates.get(key))) this.states.set(key, null);
-    const causes = decideReplay(units, this.skippedScopes, this.findProblem);
+    const now = this.clock.now();
+    const causes = decideReplay(units, this.skippedScopes, this.findProblem, now);
     const applicable = units.filter((_, i) => causes[i] === null);
     const commands = applicable
       .flatMap((unit) => unit.commands)
@@ -373,7 +383,7 @@ class GuardedReplayWriter {
         cause: failed,
         next: advise`run ${vedette`lost-writes`} to list the saved writes`,
       });
-    const skipped = recordSkips(units, this.skippedScopes, this.findProblem);
+    const skipped = recordSkips(units, this.skippedScopes, this.findProblem, now);
     for (const key of written) this.states.set(key, null);
     for (const [i, key] of keysToRead.entries())
       this.states.set(key, parseKeyStateReply(stateReplies[2 * i + 1]));

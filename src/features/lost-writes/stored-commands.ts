@@ -12,7 +12,7 @@ import {
 import { AofScanner, getCommandName } from "../../redis/aof-format.ts";
 import { isDataCommand } from "./locate-divergence.ts";
 import { ALL_KEYS, type ReplayCandidate } from "./replay-decision.ts";
-import { findAffectedKeys, findKeysIfReplayable, isDrillWrite } from "./written-keys.ts";
+import { findAffectedKeys, findExpiryTime, findKeysIfReplayable, isDrillWrite } from "./written-keys.ts";
 import { encodeRespCommand } from "../../redis/replication-stream.ts";
 import type { LossAnswer } from "./list-answers.ts";
 
@@ -131,7 +131,15 @@ function createReplayUnit(commands: LostWriteCommand[], table: RedisCommandTable
       (findRedisCommandInfo(table, command.argv)?.name === "flushdb" ? String(command.db) : ALL_KEYS),
   );
   const bytes = commands.flatMap(({ argv }) => argv).reduce((sum, { length }) => sum + length, 0);
-  return { commands, keys, unsupported: unsupported.map(getCommandName), unsupportedScopes, bytes };
+  const expiries = commands.flatMap((command, index) => {
+    const [at, expiring] = [findExpiryTime(command), keysByCommand[index] ?? []];
+    if (at === null) return [];
+    const isWrittenAgain = keysByCommand.some(
+      (later, i) => i > index && later?.some((key) => expiring.includes(key)),
+    );
+    return [{ keys: expiring, at, isWrittenAgain }];
+  });
+  return { commands, keys, unsupported: unsupported.map(getCommandName), unsupportedScopes, expiries, bytes };
 }
 
 /** Encodes a unit in AOF format, with a `SELECT` before each command. */

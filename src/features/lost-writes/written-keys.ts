@@ -39,6 +39,21 @@ export function findKeysIfReplayable(
   return [...keys.map((key) => formatKeyId(db, key)), ...findKeysInOtherDatabases(info.name, argv)];
 }
 
+/**
+ * Returns the expiry time that a command from an AOF sets (Unix ms), or null. The server writes every TTL as an absolute time
+ * (expireGenericCommand, setGenericCommand and restoreCommand in the Redis source).
+ */
+export function findExpiryTime({ argv }: Pick<DatabaseCommand, "argv">): number | null {
+  const name = String(argv[0]).toLowerCase();
+  const findOption = (option: string) =>
+    argv.findLastIndex(
+      (arg, index) => index > 1 && arg.length === option.length && String(arg).toLowerCase() === option,
+    );
+  const isSecondArg = /^h?pexpireat$/.test(name) || (name === "restore" && findOption("absttl") > 3);
+  const option = /^(set|hsetex|msetex)$/.test(name) ? findOption("pxat") : -1;
+  return Number(isSecondArg ? argv[2] : option === -1 ? 0 : argv[option + 1]) || null;
+}
+
 /** Returns the IDs of all keys that a command may have changed, or null if it may have changed any key (`FLUSHALL`, an unknown command). */
 export function findAffectedKeys(table: RedisCommandTable, { db, argv }: DatabaseCommand): string[] | null {
   const info = findRedisCommandInfo(table, argv);

@@ -72,6 +72,27 @@ describe("stored commands", () => {
     await saveLostWrites(store, entry);
   }
 
+  it("lost-writes --apply creates no key again after its expiry time", async () => {
+    const future = Date.now() + 600_000;
+    const aof = toAof(
+      "HSET session user ann",
+      "PEXPIREAT session 1000",
+      "HSET session cart 3",
+      "SET quota 10 PXAT 1000",
+      "DECR quota",
+      "MULTI",
+      "INCR rate",
+      "PEXPIREAT rate 1000",
+      "INCR rate",
+      "EXEC",
+      `SET live 10 PXAT ${future}`,
+      "DECR live",
+    );
+    await plantLostWrites(aof, ["0:session", "0:quota", "0:rate", "0:live"]);
+    expect((await run("lost-writes", "--apply", "--yes")).code).toBe(1);
+    expect([await call("KEYS", "*"), await call("GET", "live")]).toEqual([["live"], "9"]);
+  });
+
   it("lost-writes --apply skips a transaction that contains a command other than a write to keys", async () => {
     await call("SET", "bystander", "1");
     const forbidden = ["ACL SETUSER thief on nopass +@all", SCRIPT, "FLUSHALL"];
