@@ -122,7 +122,7 @@ const PURE_FILES = [
   /^src\/certificates\/(certificate-expiry|pem)\.ts$/,
   /^src\/(redis\/aof-format|state\/(backup-origin|failover-entries))\.ts$/,
   /^src\/features\/backup\/(backup-(manifest|source)|archive\/archive-chain)\.ts$/,
-  /^src\/features\/lost-writes\/(failover-evidence|locate-divergence|offset-checkpoints)\.ts$/,
+  /^src\/features\/lost-writes\/(describe-losses|failover-evidence|locate-divergence|offset-checkpoints)\.ts$/,
   /^src\/(config|render|cluster)\//,
   /^src\/base\/(free-memory|future-timestamp|node-options|paths|remedy(-schema)?|shell-quote|time-window|typo-suggestions|units)\.ts$/,
   /^src\/runtimes\/(interface\/node-records|hosts\/cluster-state)\.ts$/,

@@ -144,7 +144,8 @@ lost_unsynced_writes() {
 may_lack_last_writes() { [ ! -e "$clean_stop_file" ] && [ ! -e "$installed_file" ] && ! syncs_every_write; }
 
 # record_restart: leaves a marker for src/features/lost-writes/record-losses.ts if this node was master before, and no failover
-# has replaced it: "power-cut.REPLICATION_ID.BOOT_ID" if it lost its unsynced writes, and "clean.REPLICATION_ID" if it stopped
+# has replaced it: "power-cut.REPLICATION_ID.BOOT_ID" if it lost its unsynced writes, "unsaved.REPLICATION_ID" if it crashed
+# without an AOF, and "clean.REPLICATION_ID" if it stopped
 # cleanly and has all its writes. Fails if a power cut cannot be recorded. Call hold_files_for_start first.
 record_restart() {
   [ -z "$(read_configured_master)" ] || return 0
@@ -153,6 +154,8 @@ record_restart() {
     write_restart_marker "power-cut.$label_id.${last_boot_id:-unknown}"
   elif [ -e "$clean_stop_file" ] && [ "$label_end" = exited ] && [ "$label_id" != - ]; then
     write_restart_marker "clean.$label_id" || true
+  elif [ ! -e "$clean_stop_file" ] && [ "$label_end" = outdated ] && [ "$label_id" != - ] && ! is_aof_configured; then
+    write_restart_marker "unsaved.$label_id" || true
   fi
 }
 

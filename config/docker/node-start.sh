@@ -124,7 +124,7 @@ remove_files() {
 }
 
 # readStandaloneScript replaces this value with a checksum of the script (src/runtimes/control-plane/package-files.ts).
-script_version=3181a8530b04
+script_version=f89a47632fce
 
 # write_heartbeat NAME: touches the file that shows that the background script NAME works, and which version it is. The
 # supervisor reports a file that stops changing (src/features/lifecycle/node-scripts-task.ts). Needs no subprocess and no free
@@ -937,7 +937,8 @@ lost_unsynced_writes() {
 may_lack_last_writes() { [ ! -e "$clean_stop_file" ] && [ ! -e "$installed_file" ] && ! syncs_every_write; }
 
 # record_restart: leaves a marker for src/features/lost-writes/record-losses.ts if this node was master before, and no failover
-# has replaced it: "power-cut.REPLICATION_ID.BOOT_ID" if it lost its unsynced writes, and "clean.REPLICATION_ID" if it stopped
+# has replaced it: "power-cut.REPLICATION_ID.BOOT_ID" if it lost its unsynced writes, "unsaved.REPLICATION_ID" if it crashed
+# without an AOF, and "clean.REPLICATION_ID" if it stopped
 # cleanly and has all its writes. Fails if a power cut cannot be recorded. Call hold_files_for_start first.
 record_restart() {
   [ -z "$(read_configured_master)" ] || return 0
@@ -946,6 +947,8 @@ record_restart() {
     write_restart_marker "power-cut.$label_id.${last_boot_id:-unknown}"
   elif [ -e "$clean_stop_file" ] && [ "$label_end" = exited ] && [ "$label_id" != - ]; then
     write_restart_marker "clean.$label_id" || true
+  elif [ ! -e "$clean_stop_file" ] && [ "$label_end" = outdated ] && [ "$label_id" != - ] && ! is_aof_configured; then
+    write_restart_marker "unsaved.$label_id" || true
   fi
 }
 
@@ -1641,7 +1644,7 @@ update_archive_links() {
 #   copies/TIME.label           its label, and a second line from estimate_loss
 #   copies/TIME.dropped         the label of a copy that limit_copies has deleted
 #
-# Reads: DATA_DIR, AOF_FILE, RDB_FILE, APPEND_ONLY, aof_options, info, and the results of file-evidence.sh
+# Reads: DATA_DIR, AOF_FILE, RDB_FILE, APPEND_ONLY, aof_options, clean_stop_file, info, and the results of file-evidence.sh
 # Sets:  held_dir
 
 held_dir=${DATA_DIR:-}/held/current
@@ -1852,7 +1855,15 @@ label_rdb_start() {
   read_label "$held_kind"
   [ "$held_kind" = rdb ] || [ "$label_end" = exited ] || return 0 # an outdated AOF may be from another history
   read_rdb_position
-  if is_number "$rdb_offset"; then label_id=$rdb_repl_id label_offset=$rdb_offset label_end=running && write_label "$held_kind"; fi
+  is_number "$rdb_offset" || return 0
+  if [ "$label_end" = exited ] && [ -e "$clean_stop_file" ] && [ ! -e "$installed_file" ]; then record_final_position 2>/dev/null; fi
+  label_id=$rdb_repl_id label_offset=$rdb_offset label_end=running && write_label "$held_kind"
+}
+
+# record_final_position: creates the marker held/final/REPLICATION_ID.OFFSET for an RDB file that has the last write before a clean
+# stop. After a partial resync there is no safety copy, so only this shows that a replaced master was not ahead.
+record_final_position() {
+  rm -rf "$DATA_DIR/held/final" && mkdir -p "$DATA_DIR/held/final" && true >"$DATA_DIR/held/final/$rdb_repl_id.$rdb_offset"
 }
 
 # set_aside_stale_rdb: turns a leftover RDB file into a safety copy, because loading it would bring back deleted keys and old

@@ -32,7 +32,7 @@ export type Divergence = z.infer<typeof Divergence>;
 /** Whether one failover lost writes. The answer is `unknown` until another one is proven. Times are in Unix ms. */
 export const FailoverEntry = z.object({
   id: z.string().regex(/^[\w-]+$/),
-  /** The config epoch. Null for a master's restart after a power cut. */
+  /** The config epoch. Null for a master's restart after a power cut, or after a crash without an AOF. */
   epoch: z.number().nullable(),
   /** The old and the new master, or null if unknown. */
   from: z.string().nullable(),

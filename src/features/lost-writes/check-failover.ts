@@ -37,7 +37,9 @@ export async function checkFailover(
   const { epoch, from, to, divergence } = entry;
   if (epoch === null)
     return createUnknownVerdict(
-      "its host lost power or rebooted without stopping the master, possibly before its last writes were on disk",
+      entry.bootId === undefined
+        ? "the master crashed without an AOF, and has only the writes up to its last save"
+        : "its host lost power or rebooted without stopping the master, possibly before its last writes were on disk",
     );
   const switchover = (await store.readHistory()).findLast((event) => event.lossless && event.epoch === epoch);
   if (switchover !== undefined && (to === null || to === switchover.to))

@@ -45,7 +45,14 @@ const failover = (fields: Partial<FailoverEntry> = {}) => [
     ...fields,
   }),
 ];
-const POWER_CUT = failover({ id: "restart", epoch: null, to: null, divergence: null, replId: "old" });
+const POWER_CUT = failover({
+  id: "restart",
+  bootId: "boot",
+  epoch: null,
+  to: null,
+  divergence: null,
+  replId: "old",
+});
 const SAVED = {
   id: "failover",
   node: "a",
@@ -300,4 +307,14 @@ it("never lets an earlier incident stand for a new event", () => {
   const incidents = [{ id: "copy-a", safetyCopy: "copy-a" } as Incident];
   expect(summarize({ failovers, incidents, copies: [copy("a", MASTER)] })).toEqual(both);
   expect(summarize({ failovers, copies: [copy("a", MASTER, 60 * MINUTE_MS)] })).toEqual(both);
+});
+
+it("adds no later history to a failover that an operator has reviewed", () => {
+  const incidents = [{ id: "failover", acknowledgment: { by: "ann", at: 0, reason: "" } } as Incident];
+  const evidence = {
+    failovers: failover({ divergence: null }),
+    incidents,
+    copies: [copy("b", { missingKeys: 500 })],
+  };
+  expect(summarize(evidence)).toEqual(["failover possible-loss", "copy-b possible-loss 500 keys copy-b"]);
 });

@@ -106,8 +106,11 @@ function findEventId(copy: Copy, evidence: LossEvidence): string | null {
   if (Math.abs(now - createdAt) < OBSERVATION_MS) return null;
   const first = history[0] ?? copy;
   const master = history.find(isFromMaster)?.node;
+  const isReviewed = (id: string) =>
+    incidents.some((each) => each.id === id && each.acknowledgment !== undefined);
   const candidates = failovers.filter(
     (each) =>
+      !isReviewed(getEventId(each, failovers)) &&
       (label.replId === null || getEndedHistory(each) === undefined) &&
       (each.state === "pending" || each.state === "open") &&
       (each.updatedAt >= first.createdAt - RESYNC_MS || (each.state === "pending" && each.from === master)),
@@ -132,7 +135,9 @@ function judgeEvent(
   const hasOtherCopy = copies.some(({ node }) => node !== entry?.from);
   // The old master's files will tell more, unless it never rejoins.
   if (isPending && (Math.abs(now - entry.at) < EVIDENCE_WAIT_MS || !(isAway || hasOtherCopy))) return null;
-  const reason = isPending ? `${entry.from ?? "a node"} had not rejoined when this was recorded` : entry?.reason;
+  const reason = isPending
+    ? `${entry.from ?? "a node"} had not rejoined when this was recorded`
+    : entry?.reason;
   const explained = entry && { ...entry, reason: reason ?? "" };
   const loss =
     (explained && findListedLoss(explained, saved)) ??
@@ -234,7 +239,7 @@ function findPossibleLoss(entry: FailoverEntry | undefined, copies: readonly Cop
   ]
     .filter(Boolean)
     .join("; ");
-  const kind = entry?.epoch === null ? "power-cut" : "possible-loss";
+  const kind = entry?.bootId === undefined ? "possible-loss" : "power-cut";
   // If the offsets could be compared, and show only PINGs, clients have deleted those keys since.
   const { replId, isAhead, aheadBytes = 0 } = larger?.label ?? {};
   const hasOffsets = isAhead === true || entry?.divergence?.replId === replId;

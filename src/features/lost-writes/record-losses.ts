@@ -119,18 +119,20 @@ async function collectRestartMarkers(
 ): Promise<void> {
   // One unreadable node must not hide the losses of the others. The listing of its safety copies reports the error.
   for (const { name } of await data.list(node, getTaskHardLinkDir("restarts")).catch(() => [])) {
-    const [, replId, bootId] = /^(?:clean|power-cut)\.([0-9a-f]{40}|-)(?:\.([\w-]+))?$/.exec(name) ?? [];
-    if (replId === undefined) continue;
-    if (bootId === undefined) await recordCleanStop(store, { node, replId });
+    const [, kind, replId = "-", bootId] =
+      /^(clean|unsaved|power-cut)\.([0-9a-f]{40}|-)(?:\.([\w-]+))?$/.exec(name) ?? [];
+    if (kind === undefined) continue;
+    if (kind === "clean") await recordCleanStop(store, { node, replId });
     else {
-      const entry = createFailoverEntry(`power-cut-${bootId.replaceAll("-", "").slice(0, 8)}`, clock.now(), {
+      const suffix = (bootId ?? replId).replaceAll("-", "").slice(0, 8);
+      const fields = {
         from: node,
-        bootId,
+        ...(bootId !== undefined && { bootId }),
         ...(replId !== "-" && { replId }),
-      });
-      await updateFailoverLog(store, (log) =>
-        log.some((each) => each.bootId === bootId && each.from === node) ? log : [...log, entry],
-      );
+      };
+      const entry = createFailoverEntry(`${kind}-${suffix}`, clock.now(), fields);
+      const isSame = ({ id, from }: FailoverEntry) => from === node && id.endsWith(`-${kind}-${suffix}`);
+      await updateFailoverLog(store, (log) => (log.some(isSame) ? log : [...log, entry]));
     }
     await data.unpinFiles(node, "restarts", [name]);
   }

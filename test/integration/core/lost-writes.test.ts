@@ -90,7 +90,9 @@ async function waitForLostWrites(node: NodeId) {
 async function waitForAnswer(node: NodeId) {
   const findEntry = async () => {
     const last = (await readFailoverLog(getCluster().runtime.store)).at(-1);
-    return last?.from === node && last.state !== "pending" ? last : null;
+    // The collection records the verdict after the check, and before it releases its lock.
+    const isCollecting = await getCluster().runtime.store.isLocked("lost-writes");
+    return last?.from === node && last.state !== "pending" && !isCollecting ? last : null;
   };
   return waitFor(`the failover from ${node} to be checked`, findEntry, {
     timeoutMs: 60_000,

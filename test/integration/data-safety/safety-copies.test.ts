@@ -85,6 +85,20 @@ describe("a host crash", () => {
     await expectKeysEverywhere(cluster, 200);
   });
 
+  it("is an incident if the master has lost the writes since its last save", async () => {
+    const cluster = await startCluster(RDB_ONLY_YAML);
+    for (const id of cluster.listDataNodeIds()) await cluster.call(id, "SAVE");
+    await writeKeys(cluster, "last", 100);
+    await waitForObservation(cluster, MASTER);
+    await crashHost(cluster);
+    await cluster.up({ supervisor: true });
+    await expectKeysEverywhere(cluster, 100);
+    const { incidents } = await cluster.waitFor("the incident", (each) => Boolean(each.incidents));
+    expect(incidents).toMatchObject([
+      { kind: "possible-loss", message: expect.stringContaining("without an AOF") },
+    ]);
+  });
+
   it("keeps no copy without keys", async () => {
     const cluster = await startCluster(RDB_ONLY_YAML);
     await crashHost(cluster);

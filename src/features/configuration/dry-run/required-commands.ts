@@ -17,7 +17,10 @@ export const REDIS_COMMANDS_BY_FEATURE: readonly { feature: string; commands: re
   },
   { feature: "the check for function libraries in vedette restore --keys", commands: ["FUNCTION LIST"] },
   { feature: "vedette flush-all", commands: ["FLUSHALL"] },
-  { feature: "vedette lost-writes", commands: ["COMMAND", "WATCH k", "MEMORY USAGE k", "EVAL x 0"] },
+  {
+    feature: "vedette lost-writes",
+    commands: ["COMMAND", "WATCH k", "PTTL k", "MEMORY USAGE k", "EVAL x 0"],
+  },
   { feature: "vedette slowlog", commands: ["SLOWLOG GET", "LATENCY LATEST"] },
   { feature: "vedette test-replication", commands: ["GET k", "EXISTS k", "UNLINK k"] },
   {
