@@ -42,6 +42,7 @@ const CASES: Record<string, DryRunCase[]> = {
   ],
   "certs renew": [{ args: "" }],
   "rotate password": [{ args: "" }],
+  acknowledge: [{ args: "--all --reason checked" }],
   render: [{ args: "" }],
 };
 

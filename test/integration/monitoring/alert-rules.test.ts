@@ -451,7 +451,7 @@ describe("default alert rules (promtool)", () => {
       'vedette_node_desired_up{job="vedette", node="a"}': "1x7 stale _x39 1x10",
       'vedette_incident{job="vedette", kind="lost-writes", node="a"}': "1x7 stale",
     };
-    expectFiring(series, "11m", "VedetteWritesDropped", [{ node: "a" }]);
+    expectFiring(series, "11m", "VedetteWritesDropped", [{ kind: "lost-writes", node: "a" }]);
     expectFiring(series, "13m", "VedetteWritesDropped", []);
   });
 
@@ -481,9 +481,19 @@ describe("default alert rules (promtool)", () => {
     const incident = (kind: string) =>
       `vedette_incident{job="vedette", id="1", kind="${kind}", node="a", amount="2 kB"}`;
     const [lost, labels] = [{ [incident("lost-writes")]: "1x4 stale" }, { id: "1", amount: "2 kB" }];
-    expectFiring(lost, "30s", "VedetteWritesDropped", [{ ...labels, node: "a" }]);
+    expectFiring(lost, "30s", "VedetteWritesDropped", [{ ...labels, kind: "lost-writes", node: "a" }]);
     expectFiring(lost, "3m", "VedetteWritesDropped", []);
-    expectFiring({ [incident("possible-loss")]: "1x40" }, "30s", "VedetteWritesDropped", []);
+    for (const kind of ["possible-loss", "power-cut"]) {
+      expectFiring({ [incident(kind)]: "1x40" }, "30s", "VedetteWritesDropped", [
+        { ...labels, kind, node: "a" },
+      ]);
+      expectFiring(
+        { [incident(kind).replace(', amount="2 kB"', "")]: "1x40" },
+        "30s",
+        "VedetteWritesDropped",
+        [],
+      );
+    }
     expectFiring({ [incident("mass-deletion")]: "1x40" }, "30s", "VedetteKeyCountDrop", [labels]);
     expectFiring(lost, "30s", "VedetteKeyCountDrop", []);
   });
