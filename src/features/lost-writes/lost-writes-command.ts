@@ -363,6 +363,11 @@ function renderLostWritesReplayReport(
     ...(causes.dependent === undefined
       ? []
       : [`  writes that follow a skipped write to one of their keys, or its expiry: ${causes.dependent}`]),
+    ...(done || replayed === 0
+      ? []
+      : [
+          "  a deletion of a missing key leaves no trace, so this also creates sessions that users have logged out of since",
+        ]),
   ]);
   return lines.join("\n");
 }

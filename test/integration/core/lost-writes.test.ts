@@ -137,6 +137,7 @@ describe("lost writes with the AOF enabled", () => {
     expect((await run("lost-writes", "--apply")).code).toBe(2);
     const applied = await run("lost-writes", "--apply", "--yes");
     expect(applied).toMatchObject({ code: 1, out: expect.stringContaining("not recovered: 1 write ") });
+    expect(applied.err).toContain("logged out of since");
     expect(applied.out).toMatch(
       /3 writes replayed, 1 skipped \(still saved\)\n +keys that were or may have been modified since the failover: shared/,
     );

@@ -165,6 +165,7 @@ it("does not bring back a queue that workers have emptied since it lost a job", 
     const { out } = await replaySavedWrites(stage);
     expect(await checker.operator.run(listProcedures(out)[0]!.commands[0]!.args!)).toMatchObject({
       code: 1,
+      err: expect.stringContaining("Left out: 1 key"),
       out: expect.stringContaining("1 left out, because clients have deleted them"),
     });
     expect(await call(await requireMaster(cluster), "EXISTS", "mail")).toBe(0);

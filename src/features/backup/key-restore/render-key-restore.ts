@@ -57,6 +57,7 @@ export function renderKeyRestorePlan(plan: KeyRestorePlan, colors: Colors): stri
       : [
           "The keys to copy, including any that clients have deleted on purpose:",
           ...renderPrefixCounts(plan.prefixes, "  "),
+          "A deletion of a missing key leaves no trace, so this also undoes logouts since the loss. Narrow --keys to avoid that.",
           `They take ${formatBytes(plan.bytes)}. The cluster keeps running.`,
         ]),
     "",
@@ -69,8 +70,12 @@ function listWarnings({
   usableBytes,
   largestKeyBytes,
   master,
+  lostWrites,
 }: KeyRestorePlan): string[] {
   return [
+    lostWrites !== null &&
+      lostWrites.deleted > 0 &&
+      `Left out: ${pluralize(lostWrites.deleted, "key")} of the lost writes that clients have deleted since the failover.`,
     expiredInSource !== 0 &&
       `Not counted: ${expiredInSource === null ? "any keys" : pluralize(expiredInSource, "key")} of the source, matching or not, whose TTL has passed. Pass --keep-expired to restore expired keys without a TTL.`,
     usableBytes !== null &&
