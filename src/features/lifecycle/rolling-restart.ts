@@ -1,4 +1,6 @@
 import { pollUntil } from "../../base/clock.ts";
+import { stretchTimeout } from "../../base/cpu-starvation.ts";
+import { formatDuration } from "../../base/units.ts";
 import { getSwitchoverReadyTimeoutMs } from "../../cluster/switchover-preconditions.ts";
 import { findStrandedReplicas } from "../../cluster/server-build.ts";
 import {
@@ -96,16 +98,29 @@ export async function performRollingRestart(
   }
 }
 
+/** Includes the 2 minutes for which `vedette backup archive` waits for a run that is in progress. */
+const ARCHIVE_TIMEOUT_MS = 5 * 60_000;
+
 /**
  * Runs the archiver before the master steps down. Each restarted replica has rebuilt its AOF, so only the master's files still
- * reach back to the archive's end, and the supervisor's next run may come too late. A failure is only reported.
+ * reach back to the archive's end, and the supervisor's next run may come too late. A failure or timeout is only reported.
  */
-async function catchUpArchive({ topology, report }: Context, signal: AbortSignal): Promise<void> {
+export async function catchUpArchive(
+  { topology, report }: Pick<Context, "topology" | "report">,
+  signal: AbortSignal,
+): Promise<void> {
   report("archiving the latest writes");
-  await captureCliOutput(topology, ["backup", "archive", "--json"], signal).catch((error: unknown) => {
+  const timeoutMs = stretchTimeout(ARCHIVE_TIMEOUT_MS);
+  const deadline = AbortSignal.timeout(timeoutMs);
+  try {
+    await captureCliOutput(topology, ["backup", "archive", "--json"], AbortSignal.any([signal, deadline]));
+  } catch (error) {
     signal.throwIfAborted();
-    report(`warning: the archive may have a gap: ${describeError(error)}`, { level: "warn" });
-  });
+    const cause = deadline.aborted
+      ? `the archiver did not finish within ${formatDuration(timeoutMs)}`
+      : describeError(error);
+    report(`warning: the archive may have a gap: ${cause}`, { level: "warn" });
+  }
 }
 
 /** How long the Sentinels poll at the shortened `INFO` period after a replica has restarted. */
