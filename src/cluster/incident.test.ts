@@ -26,6 +26,7 @@ describe("merging", () => {
       { ...POSSIBLE, amount: "50 keys" },
     ],
     ["the acknowledgment of a loss", LOST, { ...LOST, acknowledgment }],
+    ["a replay", LOST, { ...LOST, isReplayed: true }],
   ])("keeps %s from either side", (_, earlier, later) => {
     expect([mergeIncidents([earlier], [later]), mergeIncidents([later], [earlier])]).toEqual([
       [later],

@@ -34,6 +34,8 @@ export const Incident = z.object({
   amount: text().optional(),
   /** True if `vedette lost-writes` has saved the writes, under the same ID. */
   hasSavedWrites: z.boolean().optional(),
+  /** True once `vedette lost-writes --apply` has replayed all of them. */
+  isReplayed: z.boolean().optional(),
   /** The IDs of the safety copy that probably has the most writes, and of the event's other copies. */
   safetyCopy: identifier().optional(),
   otherCopies: z.array(identifier()).optional(),
@@ -77,7 +79,12 @@ export function mergeIncidents(preferred: readonly Incident[], other: readonly I
         ? incident
         : known;
     const acknowledgment = gain === 0 ? (known.acknowledgment ?? incident.acknowledgment) : undefined;
-    byId.set(incident.id, { ...better, ...(acknowledgment && { acknowledgment }) });
+    const isReplayed = known.isReplayed ?? incident.isReplayed;
+    byId.set(incident.id, {
+      ...better,
+      ...(isReplayed && { isReplayed }),
+      ...(acknowledgment && { acknowledgment }),
+    });
   }
   const all = [...byId.values()].toSorted((a, b) => a.time - b.time);
   const open = listOpenIncidents({ incidents: all }).toSorted(
@@ -167,6 +174,8 @@ function adviseOnIncident(topology: Topology, incident: Incident): Advice {
     return advise`check which node is master; to move the role, run ${vedette`switchover`}, now or with --at`;
   if (kind === "damaged-record")
     return advise`run ${vedette`history`} to see the event of each earlier incident`;
+  if (incident.isReplayed === true)
+    return advise`the saved writes were replayed; to end the alert, run ${vedette`acknowledge ${id} --reason TEXT`}`;
   if (hasSavedWrites === true)
     return advise`run ${vedette`lost-writes ${id}`} to show the writes, and add --apply to replay those whose keys are unchanged; it reports the rest`;
   if (safetyCopy !== undefined)

@@ -54,6 +54,14 @@ export async function recordIncident(
   return isNews;
 }
 
+/** Records that no saved write of an incident remains to be replayed. The incident stays open. */
+export function markIncidentReplayed(store: ClusterStore, id: string): Promise<void> {
+  return store.update(
+    INCIDENTS_RECORD,
+    (all) => all?.map((each) => (each.id === id ? { ...each, isReplayed: true } : each)) ?? null,
+  );
+}
+
 /** Acknowledges an open incident that later evidence has disproved. */
 export async function withdrawIncident(
   store: ClusterStore,

@@ -14,6 +14,7 @@ import {
   type LostWrites,
 } from "../../state/lost-writes-store.ts";
 import { readFailoverLog } from "../../state/failover-log.ts";
+import { markIncidentReplayed } from "../../state/incident-record.ts";
 import { PrefixCounter, type PrefixCount } from "../backup/key-restore/key-prefixes.ts";
 import type { NodeId } from "../../config/topology.ts";
 import { withLease, withNodeConnection, appendHistory, type Context } from "../../engine/context.ts";
@@ -181,6 +182,7 @@ async function replayEntry(ctx: Context, master: NodeId, entry: LostWrites): Pro
       consumeSkipped: async (units) => replaceLostWriteCommands(store, entry, units),
     });
     if (result.skipped > 0) await replaceStates(writer.sentKeys, null);
+    else await markIncidentReplayed(store, entry.id);
     return result;
   });
 }

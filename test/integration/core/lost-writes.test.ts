@@ -216,6 +216,12 @@ describe("lost writes with the AOF enabled", () => {
     expect(await waitForLostWrites(oldMaster)).toMatchObject({ commands: 7, incompleteReason: null });
     expect((await run("lost-writes", "--apply", "--yes")).code).toBe(0);
     expect(await readKey("same")).toBe("57");
+    const { incidents } = JSON.parse((await run("history", "--incidents", "--json")).out) as {
+      incidents: { amount: string | null; action: string }[];
+    };
+    expect(incidents.find(({ amount }) => amount?.startsWith("7 writes"))?.action).toMatch(
+      /were replayed; .* acknowledge /,
+    );
   });
 
   it("answers unknown and counts nothing if no backlog shows the divergence point", async () => {
