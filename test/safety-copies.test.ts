@@ -255,7 +255,7 @@ describe("a node that restarts", () => {
 });
 
 it.each([
-  ["a clean stop", () => writeFile("clean-stop", ""), [`clean.${OLD}`]],
+  ["a clean stop", () => writeFile("clean-stop", ""), [expect.stringMatching(`^clean\\.${OLD}\\.\\d+$`)]],
   ["a crash", () => {}, []],
   [
     "a clean stop with an outdated AOF",

@@ -145,15 +145,17 @@ may_lack_last_writes() { [ ! -e "$clean_stop_file" ] && [ ! -e "$installed_file"
 
 # record_restart: leaves a marker for src/features/lost-writes/record-losses.ts if this node was master before, and no failover
 # has replaced it: "power-cut.REPLICATION_ID.BOOT_ID" if it lost its unsynced writes, "unsaved.REPLICATION_ID" if it crashed
-# without an AOF, and "clean.REPLICATION_ID" if it stopped
-# cleanly and has all its writes. Fails if a power cut cannot be recorded. Call hold_files_for_start first.
+# without an AOF, and "clean.REPLICATION_ID.TIME" if it stopped cleanly and has all its writes. TIME, in Unix seconds, tells
+# two starts from the same files apart. Fails if a power cut cannot be recorded. Call hold_files_for_start first.
 record_restart() {
   [ -z "$(read_configured_master)" ] || return 0
   if loads_aof; then read_label aof; else read_label rdb; fi
+  # A master that first saved at its shutdown had no file to label.
+  if ! loads_aof && [ "$label_id $label_end" = '- exited' ] && [ ! -e "$installed_file" ]; then read_rdb_position && label_id=$rdb_repl_id; fi
   if lost_unsynced_writes; then
     write_restart_marker "power-cut.$label_id.${last_boot_id:-unknown}"
   elif [ -e "$clean_stop_file" ] && [ "$label_end" = exited ] && [ "$label_id" != - ]; then
-    write_restart_marker "clean.$label_id" || true
+    write_restart_marker "clean.$label_id.$(date +%s)" || true
   elif [ ! -e "$clean_stop_file" ] && [ "$label_end" = outdated ] && [ "$label_id" != - ] && ! is_aof_configured; then
     write_restart_marker "unsaved.$label_id" || true
   fi

@@ -70,6 +70,8 @@ export type FailoverEntry = z.infer<typeof FailoverEntry>;
 export const CleanStop = z.object({
   node: z.string(),
   replId: z.string(),
+  /** When the node started as master from the end of that history (Unix ms). Each such start has its own entry. */
+  restartedAt: z.number().optional(),
   /** Set if an adoption ended the history instead, after it had found no keys. This says nothing about a copy that has keys. */
   wasEmpty: z.literal(true).optional(),
 });

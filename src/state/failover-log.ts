@@ -31,9 +31,8 @@ export const CLEAN_STOPS_RECORD: StateRecord<CleanStop[]> = {
 const MAX_CLEAN_STOPS = 200;
 
 function mergeCleanStops(earlier: CleanStop[], later: CleanStop[]): CleanStop[] {
-  return [...new Map([...earlier, ...later].map((stop) => [stop.replId, stop])).values()].slice(
-    -MAX_CLEAN_STOPS,
-  );
+  const byStart = new Map([...earlier, ...later].map((stop) => [`${stop.replId} ${stop.restartedAt}`, stop]));
+  return [...byStart.values()].slice(-MAX_CLEAN_STOPS);
 }
 
 /** Adds a clean stop to `CLEAN_STOPS_RECORD`. */

@@ -75,6 +75,9 @@ const decide = (evidence: Partial<LossEvidence>) =>
     ...evidence,
   });
 
+/** The master has started twice from the end of one history. */
+const REVERTED = [-60 * MINUTE_MS, 0].map((restartedAt) => ({ node: "a", replId: "older", restartedAt }));
+
 const ADOPTED = CLEAN.map((stop) => ({ ...stop, wasEmpty: true as const }));
 
 /** Formats each incident as `ID KIND AMOUNT COPIES`, with the best copy first. */
@@ -85,6 +88,11 @@ const summarize = (evidence: Partial<LossEvidence>) =>
 
 it.each<[string, Partial<LossEvidence>]>([
   ["a replica's copy without a sign of a loss", { copies: [copy("b")] }],
+  ["a replica that missed a restart", { cleanStops: REVERTED.slice(1), copies: [copy("b")] }],
+  [
+    "a start that was aborted and repeated",
+    { cleanStops: REVERTED, copies: [copy("b", { replId: "older" }), copy("c", {}, 60 * MINUTE_MS)] },
+  ],
   ["an empty master, as before an adoption", { copies: [{ ...copy("a", MASTER), isEmpty: true }] }],
   [
     "keys that were deleted after a clean restart",
@@ -209,6 +217,11 @@ it.each<[string, Partial<LossEvidence>, string]>([
       copies: [copy("b", { missingKeys: 50 }), copy("c", { missingKeys: 50 })],
     },
     "copy-b possible-loss 50 keys copy-b copy-c",
+  ],
+  [
+    "a reverted disk with as many keys as the replicas",
+    { cleanStops: REVERTED, copies: [copy("b"), copy("c", { offset: 2 }, 1)] },
+    "copy-b possible-loss copy-c copy-b",
   ],
   [
     "a replica that failed before it had labeled its files",

@@ -73,6 +73,22 @@ export function getEventId({ id, at, from, answer }: FailoverEntry, log: readonl
 const isFromMaster = ({ label }: Copy) => label?.role === "master";
 const getEndedHistory = ({ divergence, replId }: FailoverEntry) => divergence?.replId ?? replId;
 
+/**
+ * Returns the master that caused a copy by starting from the end of the same history for a second time. Its disk was reverted
+ * if the copy's history has no recorded end, and otherwise its first start was only aborted.
+ */
+function findRevertedMaster({ createdAt }: Copy, cleanStops: readonly CleanStop[]): string | undefined {
+  return cleanStops.find(
+    ({ replId, restartedAt }) =>
+      restartedAt !== undefined &&
+      Math.abs(createdAt - restartedAt) <= RESYNC_MS &&
+      cleanStops.some(
+        (first) =>
+          first.replId === replId && (first.restartedAt ?? Infinity) < Math.min(restartedAt, createdAt),
+      ),
+  )?.node;
+}
+
 /** Returns the ID of the event that abandoned a copy's data, or null if the copy is irrelevant to any verdict. */
 function findEventId(copy: Copy, evidence: LossEvidence): string | null {
   const { failovers, copies, cleanStops, incidents, now } = evidence;
@@ -91,11 +107,16 @@ function findEventId(copy: Copy, evidence: LossEvidence): string | null {
   const stop = cleanStops.find(
     ({ replId, wasEmpty }) => replId === label.replId && !(wasEmpty && label.keys > 0),
   );
-  if (!hasSign || (stop !== undefined && ended === undefined && (!isFromMaster(copy) || stop.node === node)))
+  const isSuspect = (each: Copy) =>
+    findCopyEvidence(each) !== null || findRevertedMaster(each, cleanStops) !== undefined;
+  if (
+    !isSuspect(copy) ||
+    (stop !== undefined && ended === undefined && (!isFromMaster(copy) || stop.node === node))
+  )
     return null;
   const history = copies
     .filter((each) => each === copy || (label.replId !== null && each.label?.replId === label.replId))
-    .filter((each) => findCopyEvidence(each) !== null && (ended === undefined || each === copy))
+    .filter((each) => isSuspect(each) && (ended === undefined || each === copy))
     .toSorted((a, b) => a.createdAt - b.createdAt);
   const known = incidents.findLast((each) =>
     history.some(({ id }) => listIncidentCopyIds(each).includes(id)),
@@ -125,7 +146,7 @@ function judgeEvent(
   id: string,
   entry: FailoverEntry | undefined,
   unsorted: readonly Copy[],
-  { savedWrites, absentNodes, now }: LossEvidence,
+  { savedWrites, cleanStops, absentNodes, now }: LossEvidence,
 ): Incident | null {
   if (entry?.answer === "none") return null;
   const copies = unsorted.toSorted(compareCopies);
@@ -142,7 +163,7 @@ function judgeEvent(
   const loss =
     (explained && findListedLoss(explained, saved)) ??
     findOffsetLoss(explained, copies) ??
-    findPossibleLoss(explained, copies);
+    findPossibleLoss(explained, copies, cleanStops);
   const isDoubtFinal = entry === undefined || entry.state === "open" || (isPending && isAway && hasOtherCopy);
   if (!isDoubtFinal && loss.kind !== "lost-writes" && loss.amount === undefined) return null;
   const [best, ...others] = copies;
@@ -225,13 +246,17 @@ function listLeads(entry: FailoverEntry | undefined, copies: readonly Copy[]) {
 }
 
 /** Nothing proves a loss, or rules one out. A clear deficit gives the incident an amount, which raises an alert. */
-function findPossibleLoss(entry: FailoverEntry | undefined, copies: readonly Copy[]): Loss {
+function findPossibleLoss(
+  entry: FailoverEntry | undefined,
+  copies: readonly Copy[],
+  cleanStops: readonly CleanStop[],
+): Loss {
   const [lead] = listLeads(entry, copies);
   const countMissing = (copy?: Copy) => copy?.label?.missingKeys ?? 0;
   const [larger] = copies.toSorted((a, b) => countMissing(b) - countMissing(a));
   const missing = countMissing(larger);
   const message = [
-    describeDoubt(entry, copies),
+    describeDoubt(entry, copies, cleanStops),
     lead &&
       `${lead.node} was ${prettyBytes(lead.bytes)} ahead, which PINGs, Sentinel messages or expired keys can explain`,
     missing > 0 &&
@@ -250,11 +275,18 @@ function findPossibleLoss(entry: FailoverEntry | undefined, copies: readonly Cop
   return { kind, node: entry?.from ?? copies[0]?.node ?? null, message };
 }
 
-function describeDoubt(entry: FailoverEntry | undefined, copies: readonly Copy[]): string {
+function describeDoubt(
+  entry: FailoverEntry | undefined,
+  copies: readonly Copy[],
+  cleanStops: readonly CleanStop[],
+): string {
   if (entry?.from === null)
     return `no supervisor observed config epoch ${entry.epoch} and any that followed it, so it is unknown whether those failovers lost writes`;
   if (entry !== undefined)
     return `it is unknown whether ${describeFailover(entry)} lost writes: ${entry.reason}`;
+  const reverted = copies[0] && findRevertedMaster(copies[0], cleanStops);
+  if (reverted !== undefined)
+    return `${reverted} started as master from the same files as at an earlier start, so its disk may have been reverted`;
   const master = copies.find(isFromMaster);
   return master === undefined
     ? "it is unknown whether a full resync erased writes, because no clean stop or failover explains it"

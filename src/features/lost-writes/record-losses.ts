@@ -119,10 +119,11 @@ async function collectRestartMarkers(
 ): Promise<void> {
   // One unreadable node must not hide the losses of the others. The listing of its safety copies reports the error.
   for (const { name } of await data.list(node, getTaskHardLinkDir("restarts")).catch(() => [])) {
-    const [, kind, replId = "-", bootId] =
-      /^(clean|unsaved|power-cut)\.([0-9a-f]{40}|-)(?:\.([\w-]+))?$/.exec(name) ?? [];
+    const [, kind, replId = "-", seconds, bootId] =
+      /^(clean|unsaved|power-cut)\.([0-9a-f]{40}|-)(?:\.(\d{1,11})|\.([\w-]+))?$/.exec(name) ?? [];
     if (kind === undefined) continue;
-    if (kind === "clean") await recordCleanStop(store, { node, replId });
+    if (kind === "clean")
+      await recordCleanStop(store, { node, replId, ...(seconds && { restartedAt: Number(seconds) * 1000 }) });
     else {
       const suffix = (bootId ?? replId).replaceAll("-", "").slice(0, 8);
       const fields = {

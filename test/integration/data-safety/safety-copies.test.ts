@@ -87,7 +87,8 @@ describe("a host crash", () => {
 
   it("is an incident if the master has lost the writes since its last save", async () => {
     const cluster = await startCluster(RDB_ONLY_YAML);
-    for (const id of cluster.listDataNodeIds()) await cluster.call(id, "SAVE");
+    // A replica that saved after the master could be ahead by a Sentinel's message, and the master would refuse to start.
+    for (const id of [REPLICA, OTHER_REPLICA, MASTER]) await cluster.call(id, "SAVE");
     await writeKeys(cluster, "last", 100);
     await waitForObservation(cluster, MASTER);
     await crashHost(cluster);
@@ -145,6 +146,39 @@ describe("a move of the directory", () => {
     await systemClock.sleep(5_000); // allow-sleep: the test expects that no incident opens
     await runOrFail(cluster, "lost-writes");
     expect((await cluster.observe()).incidents ?? []).toEqual([]);
+  });
+});
+
+describe.each([
+  ["an AOF", ""],
+  ["only RDB files", RDB_ONLY_YAML],
+])("a master with %s", (_, yaml) => {
+  it("opens an incident if its disk is reverted to older values, and none for the restarts before", async () => {
+    const cluster = await startCluster(yaml, true);
+    const dir = getStatePaths(cluster.topology).redis(MASTER);
+    const waitForObservations = () =>
+      Promise.all(cluster.listDataNodeIds().map((id) => waitForObservation(cluster, id)));
+    const restart = async (script: string) => {
+      await waitForObservations();
+      await runOrFail(cluster, "down", "--yes");
+      execFileSync("sh", ["-ec", script, "sh", dir, join(cluster.dir, "snapshot")]);
+      await runOrFail(cluster, "up", "--yes");
+      await waitForObservations();
+      await systemClock.sleep(5_000); // allow-sleep: a copy has no verdict for its first 3 s
+      await runOrFail(cluster, "lost-writes");
+      return (await cluster.observe()).incidents ?? [];
+    };
+    expect(await restart('cp -a "$1" "$2"')).toEqual([]);
+    expect(await restart("true")).toEqual([]);
+    await cluster.writeReplicated("first:1", "newer");
+
+    const incidents = await restart('rm -r "$1"; mv "$2" "$1"');
+    expect(await cluster.call(MASTER, "GET", "first:1")).toBe("1");
+    expect(incidents).toMatchObject([
+      { kind: "possible-loss", message: expect.stringContaining("reverted") },
+    ]);
+    await runOrFail(cluster, "restore", incidents[0]!.safetyCopy!, "--keys", "*", "--overwrite", "--yes");
+    expect(await cluster.call(MASTER, "GET", "first:1")).toBe("newer");
   });
 });
 
