@@ -10,6 +10,7 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
+import { inspect } from "node:util";
 import { getSelectedServer, type CurrentServer } from "../support/current-servers.ts";
 import { formatAnswerCounts, type CheckedAnswer } from "./checker/loss-report.ts";
 import { RULES, type Violation } from "./checker/write-rules.ts";
@@ -163,7 +164,7 @@ export async function runTrial(trial: Trial, resultsDir: string): Promise<TrialR
       artifactDir,
       recordAnswer: (answer) => void answers.push(answer),
     })
-    .catch((error: Error): Violation[] => [{ rule: "harness", detail: error.stack ?? String(error) }]);
+    .catch((error: Error): Violation[] => [{ rule: "harness", detail: inspect(error) }]);
   const common = {
     id,
     answers,

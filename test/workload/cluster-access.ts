@@ -64,14 +64,24 @@ export async function openConnection(
   }
 }
 
-/** Passes a new connection of the `operator` user to `use`, and closes it afterward. */
+/** Passes a new connection of the `operator` user to `use`, and closes it afterward. A lost connection's error names the server. */
 export async function withServer<T>(
   cluster: ClusterAccess,
   server: Server,
   use: (redis: Redis) => Promise<T>,
 ): Promise<T> {
   const redis = await openConnection(server, cluster.getCredentials("operator"));
-  return use(redis).finally(() => redis.disconnect());
+  let socketError: unknown = "no socket error";
+  redis.on("error", (error) => (socketError = error));
+  try {
+    return await use(redis);
+  } catch (error) {
+    if (redis.status === "ready") throw error;
+    // The stack of the client's error has only socket events. This one has the callers.
+    throw new Error(`querying ${server.id}: ${String(error)} (${String(socketError)})`, { cause: error });
+  } finally {
+    redis.disconnect();
+  }
 }
 
 /** Returns the master that a Sentinel reports, or null if the Sentinel does not answer. */

@@ -14,7 +14,11 @@ import type { StoredData } from "./data-model.ts";
 /** The key that holds the label of the data set. A restore replaces it together with the data. */
 export const DATA_SET_KEY = "data-set";
 
-const BATCH_KEYS = 2_000;
+/**
+ * The replies to one batch stay below 64 kB. If more accumulate while a TLS socket is full, Redis 7.0 can retry its write with
+ * fewer bytes (connTLSWritev). OpenSSL rejects that as "bad length", and Redis closes the connection with only a verbose log line.
+ */
+const BATCH_KEYS = { pages: 25, others: 150 };
 
 export interface NodeData extends StoredData {
   dataSet: string | null;
@@ -39,8 +43,9 @@ export function readData(cluster: ClusterAccess, node: Server): Promise<NodeData
       const allKeys = await redis.keys("*");
       const keys = allKeys.filter((key) => DATABASES[getKeyPrefix(key)!] === database);
       otherKeyCount += allKeys.length - keys.length;
-      for (let first = 0; first < keys.length; first += BATCH_KEYS) {
-        const reads = keys.slice(first, first + BATCH_KEYS).map((key) => readKey(redis, key));
+      const batchKeys = BATCH_KEYS[database === DATABASES.page ? "pages" : "others"];
+      for (let first = 0; first < keys.length; first += batchKeys) {
+        const reads = keys.slice(first, first + batchKeys).map((key) => readKey(redis, key));
         for (const [key, value] of (await Promise.all(reads)).flat()) values.set(key, value);
       }
     }
