@@ -69,7 +69,11 @@ it("labels a preview with its most severe impact, and uses the danger button onl
     false,
   ]);
   expect(await render(disconnect, createDestructiveImpact("data", "keys are evicted"))).toEqual([
-    expect.stringMatching(/destructive Writes fail.*Data Keys are evicted\./),
+    expect.stringMatching(/destructive Data or a copy of it can be lost\. Expected.*Data Keys are evicted\./),
+    true,
+  ]);
+  expect(await render(createDestructiveImpact("writes", "there is no master"))).toEqual([
+    expect.stringMatching(/destructive Writes fail/),
     true,
   ]);
 });

@@ -25,8 +25,14 @@ import { canBeRunning } from "../cluster/host-status.ts";
 const SEVERITY_SUMMARIES: Record<JobSeverity, string> = {
   harmless: "Clients are not affected.",
   disruptive: "Clients can notice this action, or it reduces redundancy or ends an alert.",
-  destructive: "Writes fail or data can be lost.",
+  destructive: "Data or a copy of it can be lost.",
 };
+
+function summarizeImpacts(impacts: readonly Impact[]): string {
+  return impacts.some(({ area, severity }) => area === "writes" && severity === "destructive")
+    ? "Writes fail or data can be lost."
+    : SEVERITY_SUMMARIES[getJobSeverity(impacts)];
+}
 
 /** The label of each area, and what to say if it has no impact. Areas without such a text are then omitted. */
 const AREA_TEXTS: Record<Impact["area"], { label: string; unaffected?: string }> = {
@@ -161,7 +167,7 @@ export function renderJobPreview(
   return renderActionPage(
     title,
     html`${problem === null ? null : renderProblem(problem)}
-      <p class="job-summary ${severity}">${renderSeverity(severity)} ${SEVERITY_SUMMARIES[severity]}</p>
+      <p class="job-summary ${severity}">${renderSeverity(severity)} ${summarizeImpacts(impacts)}</p>
       <section class="card">
         <h2>Expected effect</h2>
         <dl class="job-facts">${IMPACT_AREAS.map((area) => renderImpactArea(area, impacts))}</dl>
