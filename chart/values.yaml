@@ -268,14 +268,35 @@ networkPolicy:
   # -- The NetworkPolicy peers that may open the console, such as the ingress controller. Required if `console.enabled` is
   # set too.
   consoleClients: []
+  # -- If false, the pods can connect only to each other, to DNS, to `kubeAPIServerPorts` and to `extraEgress`.
+  allowExternalEgress: true
+  # -- Additional NetworkPolicy egress rules of all pods, such as for a backup bucket or an adopted server. Requires
+  # `allowExternalEgress: false`.
+  extraEgress: []
+  # -- The same as `extraEgress` with `allowExternalEgress: false`. The Valkey chart uses this name.
+  egress: []
+  # -- With restricted egress, the supervisor and the role labeler can connect to these TCP ports at any address, to reach
+  # the Kubernetes API. If the list is empty, you must allow the API yourself.
+  kubeAPIServerPorts: [443, 6443, 8443]
 
 metrics:
   # -- Adds an exporter to each node's pod, and creates Grafana dashboards. If the Prometheus Operator is installed, also
   # creates a PodMonitor, alerts and inhibition rules.
   enabled: false
   serviceMonitor:
-    # -- Creates a ServiceMonitor and the headless Service NAME-metrics instead of the PodMonitor.
+    # -- Creates a ServiceMonitor and the headless Service NAME-metrics instead of the PodMonitor. The other values
+    # in this section apply to either monitor.
     enabled: false
+    # -- The scrape interval, from `5s` to `2m`. A longer interval delays the alerts, and can make them fire for a brief
+    # condition. Above `30s`, rates over one minute have gaps. See "Monitoring" in the Kubernetes guide.
+    interval: 5s
+    # -- Labels of the monitor. To label the PrometheusRule too, use `commonLabels`.
+    additionalLabels: {}
+    # -- Relabeling rules for the targets, which run after the chart's own. The alerts need the labels `job`, `instance`,
+    # `cluster` and `namespace`.
+    relabelings: []
+    # -- Relabeling rules for the samples, which run after the chart's own. An alert cannot fire if its metrics are dropped.
+    metricRelabelings: []
   # -- The same as `monitoring.alerts` in `vedette.yaml`, such as
   # `{ RedisLowHitRate: off, RedisMemoryHigh: { threshold: 0.8, for: 10m } }`.
   alerts: {}

@@ -106,17 +106,21 @@ the affected pods wait or halt the rollout (src/runtimes/kubernetes/running-peer
 {{- $size := dig "spec" "resources" "requests" "storage" "0" $claim }}
 {{- $values := get $.Values $section }}
 {{- $class := include "vedette.storageClass" (dict "root" $ "values" $values) }}
-{{- $value := "" }}
+{{- $changed := list }}
 {{- if ne (not (empty $claim)) $.Values.persistence.enabled }}
-{{- $value = "persistence.enabled" }}
-{{- else if and $claim (ne (dig "spec" "storageClassName" "" $claim) $class) }}
-{{- $value = printf "%s.persistence.storageClass (or the top-level or global StorageClass)" $section }}
-{{- else if and $claim (ne (dig "metadata" "annotations" dict $claim | toJson) ($values.persistence.annotations | default dict | toJson)) }}
-{{- $value = printf "%s.persistence.annotations" $section }}
-{{- else if and $claim (ne (include "vedette.toBytes" $size) (include "vedette.toBytes" ($values.persistence.size | default $size))) }}
-{{- $value = printf "%s.persistence.size" $section }}
+{{- $changed = list "persistence.enabled" }}
+{{- else if $claim }}
+{{- if ne (dig "spec" "storageClassName" "" $claim) $class }}
+{{- $changed = append $changed (printf "%s.persistence.storageClass (or the top-level or global StorageClass)" $section) }}
 {{- end }}
-{{- with $value }}
+{{- if ne (dig "metadata" "annotations" dict $claim | toJson) ($values.persistence.annotations | default dict | toJson) }}
+{{- $changed = append $changed (printf "%s.persistence.annotations" $section) }}
+{{- end }}
+{{- if ne (include "vedette.toBytes" $size) (include "vedette.toBytes" ($values.persistence.size | default $size)) }}
+{{- $changed = append $changed (printf "%s.persistence.size" $section) }}
+{{- end }}
+{{- end }}
+{{- range $changed }}
 {{- $errors = append $errors (printf "%s: Kubernetes does not allow changes to the volumes of a StatefulSet. Revert this value. To expand or annotate a volume, run `kubectl edit pvc`" .) | uniq }}
 {{- end }}
 {{- end }}
@@ -132,6 +136,47 @@ the affected pods wait or halt the rollout (src/runtimes/kubernetes/running-peer
 {{- end }}
 
 {{- toJson $errors }}
+{{- end }}
+
+{{/*
+Describes the consent that new memory settings need, or is empty. A replaced pod checks them against the running master
+(assertPodKeepsKeys in src/runtimes/kubernetes/running-peers.ts). Helm sees neither the data nor the consent, so this text
+only accompanies a refusal. The commands cover every node, because the master changes during a rollout.
+*/}}
+{{- define "vedette.evictionConsent" -}}
+{{- $name := include "vedette.fullname" . }}
+{{- $namespace := .Release.Namespace }}
+{{- $deployed := lookup "v1" "ConfigMap" $namespace (printf "%s-topology" $name) | dig "data" "vedette.yaml" "" | fromYaml }}
+{{- $desired := include "vedette.configFile" . | fromYaml }}
+{{- $podCount := lookup "apps/v1" "StatefulSet" $namespace (printf "%s-redis" $name) | dig "spec" "replicas" 0 | int }}
+{{- $commands := list }}
+{{- if and $deployed .Values.persistence.enabled }}
+{{- range until $podCount }}
+{{- $node := printf "redis-%d" . }}
+{{- $from := include "vedette.memorySettings" (dict "file" $deployed "node" $node) | fromJson }}
+{{- $to := include "vedette.memorySettings" (dict "file" $desired "node" $node) | fromJson }}
+{{- /* These rules follow describeEviction in src/cluster/memory-change.ts, for data of an unknown size. */}}
+{{- $isLower := or (eq $from.limit "0") (lt (int64 $to.limit) (int64 $from.limit)) }}
+{{- $isWider := and (hasPrefix "volatile-" $from.policy) (not (hasPrefix "volatile-" $to.policy)) }}
+{{- if and (ne $to.policy "noeviction") (or (eq $from.policy "noeviction") (and (ne $to.limit "0") (or $isLower $isWider))) }}
+{{- $commands = append $commands (printf "kubectl vedette -n %s --cluster %s connect %s -- CONFIG SET maxmemory %s maxmemory-policy %s" $namespace $name $node $to.limit $to.policy) }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- with $commands -}}
+size, config.profile or config.redis: the new maxmemory or maxmemory-policy could evict keys. The rollout halts if the policy leaves noeviction or the data does not fit. Restore those values. To accept the loss, first run these commands, which evict the keys that do not fit:
+    {{ join "\n    " . }}
+{{- end }}
+{{- end }}
+
+{{/* The `limit` in bytes and the eviction `policy` that the parsed vedette.yaml `file` gives a `node`, as JSON. */}}
+{{- define "vedette.memorySettings" -}}
+{{- $redis := .file.redis | default dict }}
+{{- $override := get ($redis.nodes | default dict) .node | default dict }}
+{{- $directives := merge dict ($override.config | default dict) ($redis.config | default dict) }}
+{{- $defaultPolicy := toJson .file.profile | contains `"store"` | ternary "noeviction" "allkeys-lru" }}
+{{- $limit := include "vedette.maxmemory" (dict "Values" (dict "size" (.file.size | default "dev") "config" (dict "redis" (dict "config" ($redis.config | default dict))))) }}
+{{- dict "limit" $limit "policy" (dig "maxmemory-policy" $defaultPolicy $directives | toString | lower) | toJson }}
 {{- end }}
 
 {{/* The effective durability level, as in getEffectiveDurability (src/cluster/durability-change.ts). */}}

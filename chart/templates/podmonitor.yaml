@@ -2,7 +2,8 @@
 {{- if and .Values.metrics.enabled (.Capabilities.APIVersions.Has "monitoring.coreos.com/v1") }}
 {{- $name := include "vedette.fullname" . }}
 {{- $component := "__meta_kubernetes_pod_label_app_kubernetes_io_component" }}
-{{- $usesService := .Values.metrics.serviceMonitor.enabled }}
+{{- $monitor := .Values.metrics.serviceMonitor }}
+{{- $usesService := $monitor.enabled }}
 {{- if $usesService }}
 apiVersion: v1
 kind: Service
@@ -22,7 +23,7 @@ spec:
 apiVersion: monitoring.coreos.com/v1
 kind: {{ ternary "ServiceMonitor" "PodMonitor" $usesService }}
 metadata:
-  {{- include "vedette.metadata" (dict "root" . "suffix" "pods") | nindent 2 }}
+  {{- include "vedette.metadata" (dict "root" . "suffix" "pods" "labels" $monitor.additionalLabels) | nindent 2 }}
 spec:
   selector:
     matchLabels:
@@ -30,8 +31,7 @@ spec:
   {{ ternary "endpoints" "podMetricsEndpoints" $usesService }}:
     {{- range list "exporter" "metrics" }}
     - port: {{ . }}
-      # The alert rules assume this interval.
-      interval: 5s
+      interval: {{ $monitor.interval }}
       relabelings:
         - { sourceLabels: [{{ $component }}], regex: redis, targetLabel: job, replacement: redis }
         - { sourceLabels: [{{ $component }}], regex: sentinel, targetLabel: job, replacement: redis-sentinel }
@@ -39,9 +39,15 @@ spec:
         - { sourceLabels: [__meta_kubernetes_pod_name], regex: "{{ $name }}-(.*?)", targetLabel: instance, replacement: $1 }
         - { sourceLabels: [{{ $component }}], regex: supervisor, targetLabel: instance, replacement: supervisor }
         - { targetLabel: cluster, replacement: {{ quote $name }} }
+        {{- with $monitor.relabelings }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
       # Redis identifies other nodes by their Service addresses, so these labels hold addresses instead of names.
       metricRelabelings:
         - { sourceLabels: [slave_ip, slave_port], regex: "(.+);(.+)", targetLabel: replica, replacement: "$1:$2" }
         - { sourceLabels: [master_address], regex: (.+), targetLabel: master_node, replacement: $1 }
+        {{- with $monitor.metricRelabelings }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
     {{- end }}
 {{- end }}

@@ -45,8 +45,33 @@ template renders no objects. The init containers check the remaining rules of `v
 {{- $errors = append $errors "networkPolicy.consoleClients: the network policy would block the console. List the namespace of the ingress controller, such as [{ namespaceSelector: { matchLabels: { kubernetes.io/metadata.name: ingress-nginx } } }]" }}
 {{- end }}
 
+{{- with .Values.networkPolicy }}
+{{- if and (not .enabled) (or (not .allowExternalEgress) .egress) }}
+{{- $errors = append $errors "networkPolicy.enabled: the chart restricts egress only if this value is true (`kubernetes.networkPolicy: on` in vedette.yaml)" }}
+{{- end }}
+{{- if and .extraEgress .allowExternalEgress (not .egress) }}
+{{- $errors = append $errors "networkPolicy.extraEgress: these rules would have no effect. Set networkPolicy.allowExternalEgress to false" }}
+{{- end }}
+{{- end }}
+
 {{- if and .Values.metrics.serviceMonitor.enabled (not .Values.metrics.enabled) }}
 {{- $errors = append $errors "metrics.serviceMonitor.enabled: this value requires metrics.enabled" }}
+{{- end }}
+
+{{- /* The interval also limits the scrape timeout, and the rule redis:node_up recognizes a hung node by a scrape of over 4.5 s. */}}
+{{- with .Values.metrics.serviceMonitor.interval }}
+{{- $seconds := trimAll "sm" . | int | mul (hasSuffix "m" . | ternary 60 1) }}
+{{- if or (lt $seconds 5) (gt $seconds 120) }}
+{{- $errors = append $errors (printf "metrics.serviceMonitor.interval: the alerts do not work with %s. Choose a value from 5s to 2m" .) }}
+{{- end }}
+{{- end }}
+
+{{- range $key := list "relabelings" "metricRelabelings" }}
+{{- range index $.Values.metrics.serviceMonitor $key }}
+{{- if has .targetLabel (list "job" "instance") }}
+{{- $errors = append $errors (printf "metrics.serviceMonitor.%s: the alerts need the chart's own value of the label %s. Choose another targetLabel" $key .targetLabel) | uniq }}
+{{- end }}
+{{- end }}
 {{- end }}
 
 {{- if and .Values.console.ingress.enabled (not .Values.console.enabled) }}
@@ -216,6 +241,7 @@ template renders no objects. The init containers check the remaining rules of `v
 
 {{- $errors = concat $errors (include "vedette.upgradeErrors" . | fromJsonArray) }}
 
-{{- with $errors }}
-{{- fail (printf "\n\nInvalid values; nothing was changed:\n\n- %s" (join "\n- " .)) }}
+{{- if $errors }}
+{{- $errors = append $errors (include "vedette.evictionConsent" .) | compact }}
+{{- fail (printf "\n\nInvalid values; nothing was changed:\n\n- %s" (join "\n- " $errors)) }}
 {{- end }}

@@ -189,6 +189,58 @@ describe("Helm chart with an existing cluster", () => {
     await expect(renderTemplates({ config }, { existing })).resolves.not.toEqual([]);
   });
 
+  it("names the consent to eviction when it refuses to remove the profile `store`", async () => {
+    const objects = await renderTemplates({ config: { profile: "store" } });
+    const configMap = findObject(objects, "ConfigMap", "cache-topology");
+    const existing = [configMap, findObject(objects, "StatefulSet", "cache-redis")];
+    const refusal = await renderTemplates({}, { existing }).then(() => "accepted", String);
+    expect(refusal).toContain("annotate configmap cache-topology vedette.io/durability-");
+    expect(refusal.match(/kubectl vedette .*/g)).toEqual(
+      [0, 1, 2].map(
+        (index) =>
+          `kubectl vedette -n default --cluster cache connect redis-${index} -- CONFIG SET maxmemory 268435456 maxmemory-policy allkeys-lru`,
+      ),
+    );
+    // A starting pod checks nothing if no master is running.
+    await expect(renderTemplates({}, { existing: [configMap] })).rejects.not.toThrow("CONFIG SET");
+    // Helm cannot see whether the nodes have the settings, so they alone cause no refusal.
+    delete configMap.metadata.annotations?.["vedette.io/durability"];
+    await expect(renderTemplates({}, { existing })).resolves.not.toEqual([]);
+  });
+
+  const withDirectives = (config: object) => ({ config: { redis: { config } } });
+  const NO_EVICTION = { "maxmemory-policy": "noeviction" };
+  it.each([
+    [{ size: "small" }, {}, 3],
+    [{ size: "small" }, { replica: { replicas: 4 } }, 3],
+    [withDirectives({ maxmemory: 0 }), {}, 3],
+    [withDirectives({ "maxmemory-policy": "volatile-lru" }), {}, 3],
+    [withDirectives(NO_EVICTION), { size: "large" }, 3],
+    [{ config: { redis: { nodes: { "redis-1": { config: NO_EVICTION } } } } }, {}, 1],
+    [{}, {}, 0],
+    [{}, { size: "small" }, 0],
+    [{}, withDirectives({ maxmemory: 0 }), 0],
+    [{}, withDirectives({ "maxmemory-policy": "allkeys-lfu" }), 0],
+    [{ size: "small" }, withDirectives(NO_EVICTION), 0],
+    [{ size: "small" }, { persistence: { enabled: false } }, 0],
+  ])("in a refusal of %j to %j, names the consent to eviction for %d nodes", async (from, to, count) => {
+    const existing = (await renderTemplates(from)).filter(({ kind }) => /ConfigMap|StatefulSet/.test(kind));
+    const refusal = await renderTemplates({ ...to, engine: "valkey" }, { existing }).then(
+      () => "accepted",
+      String,
+    );
+    expect(refusal).toContain("nothing was changed");
+    expect(refusal.match(/CONFIG SET/g) ?? []).toHaveLength(count);
+  });
+
+  it("names every changed setting of a volume in one refusal", async () => {
+    const existing = [findObject(deployed, "StatefulSet", "cache-redis")];
+    const persistence = { storageClass: "fast", annotations: { backup: "daily" }, size: "20Gi" };
+    await expect(renderTemplates({ replica: { persistence } }, { existing })).rejects.toThrow(
+      /persistence.storageClass[^]*persistence.annotations[^]*persistence.size/,
+    );
+  });
+
   it("refuses a new default image or an older server for the volumes of an uninstalled release", async () => {
     const values = { image: { tag: "7.4.12" } };
     const existing = [findObject(await renderTemplates(values), "ConfigMap", "cache-topology")];

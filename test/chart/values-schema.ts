@@ -63,8 +63,10 @@ function listConstraints(configKeys: Record<string, JsonSchema>): [RegExp, JsonS
     [/^service\.type$/, { enum: ["ClusterIP", "NodePort", "LoadBalancer"] }],
     [/^console\.service\.port$/, { type: "integer", minimum: 1, maximum: 65_535 }],
     [/^console\.ingress\.host$/, { type: "string", pattern: "^([a-z0-9]([a-z0-9.-]*[a-z0-9])?)?$" }],
+    [/^metrics\.serviceMonitor\.interval$/, { type: "string", pattern: "^[1-9]\\d*[sm]$" }],
     [/^metrics\.alerts$/, getKey("monitoring", "alerts")],
     [/^metrics\.runbooks$/, orEmpty(getKey("monitoring", "runbooks"))],
+    [/\.kubeAPIServerPorts$/, { type: "array", items: { type: "integer", minimum: 1, maximum: 65_535 } }],
     [/^podAntiAffinity$/, { enum: ["soft", "hard"] }],
     [/\.unhealthyPodEvictionPolicy$/, { enum: ["AlwaysAllow", "IfHealthyBudget"] }],
     [/\.pullPolicy$/, { enum: ["Always", "IfNotPresent", "Never"] }],
@@ -82,7 +84,7 @@ function listConstraints(configKeys: Record<string, JsonSchema>): [RegExp, JsonS
     [/Labels$/, { ...stringMap, propertyNames: { not: { pattern: RESERVED_POD_LABELS.source } } }],
     [/(?:annotations|nodeSelector)$/i, stringMap],
     [
-      /(?:tolerations|sidecars|extra\w+|topologySpreadConstraints|clients)$/i,
+      /(?:tolerations|sidecars|extra\w+|topologySpreadConstraints|clients|relabelings|\.egress)$/i,
       { type: "array", items: { type: "object" } },
     ],
   ];

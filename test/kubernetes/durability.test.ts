@@ -41,3 +41,18 @@ it("lowers the durability with Helm only after the annotation has been removed",
   await lower();
   expect(await readDeployedConfig(cluster)).not.toBe(before);
 });
+
+it("removes the profile `store` with Helm after the commands of the first refusal", async () => {
+  const cluster = await createNamespace();
+  await cluster.deployChart("install", { config: { profile: "store" } });
+  await cluster.waitForRollout();
+  await cluster.ensureMaster("redis-2"); // replaced first, so the master changes during the rollout
+  const refusal = await cluster.deployChart("upgrade").then(() => "accepted", String);
+  expect(refusal).toContain("vedette.io/durability-");
+  await cluster.kubectl("annotate", "configmap", "cache-topology", "vedette.io/durability-");
+  const commands = refusal.match(/connect redis-\d -- CONFIG SET .*/g) ?? [];
+  expect(commands).toHaveLength(3);
+  for (const command of commands) await cluster.vedetteInPod(...command.split(" "));
+  await cluster.deployChart("upgrade");
+  await cluster.waitForRollout();
+});

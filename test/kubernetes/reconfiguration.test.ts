@@ -9,7 +9,11 @@ const NO_AUTH_CONFIG = "security: { auth: off }\n";
 const ACL_CONFIG = "security: { auth: acl }\n";
 
 const cluster = useKubernetesCluster(async () => {
-  cluster.configure(NO_AUTH_CONFIG, ", networkPolicy: on");
+  // If the network plugin enforces policies, this also tests that the egress rules allow all that the pods need.
+  cluster.configure(
+    NO_AUTH_CONFIG,
+    ", networkPolicy: on, values: { networkPolicy: { allowExternalEgress: false } }",
+  );
   await cluster.vedette("up");
   await cluster.vedette("connect-master", "--", "SET", "kept", "1");
 });
@@ -27,6 +31,10 @@ function expectUpToRefuse(message: string): void {
 it("keeps the master and the data across a down and up that enables ACL users and recreates the Services", async () => {
   expect(await isBootstrapping()).toBe(true);
   await cluster.ensureMaster("redis-1");
+  // With restricted egress, this needs DNS, and the Kubernetes API to have moved the master's label.
+  const readRole = () =>
+    cluster.kubectl("exec", "cache-redis-0", "--", "redis-cli", "-h", "cache-master", "ROLE");
+  await expect.poll(readRole, { timeout: 60_000, interval: 1_000 }).toMatch(/^master/);
   await cluster.vedette("backup");
   expect(await cluster.vedette("backup", "list")).not.toContain("OTHER CLUSTER");
   cluster.configure(ACL_CONFIG);
@@ -43,7 +51,9 @@ it("keeps the master and the data across a down and up that enables ACL users an
   expect(await listPendingChanges()).toEqual(
     expect.arrayContaining([
       "statefulset/cache-redis changed",
-      expect.stringMatching(/^networkpolicy.* deleted$/),
+      ...["ingress", "egress", "api-egress"].map((suffix) =>
+        expect.stringMatching(new RegExp(`^networkpolicy.*/cache-${suffix} deleted$`)),
+      ),
     ]),
   );
   await cluster.vedette("up");

@@ -123,6 +123,10 @@ it.each([
   ["", /kubernetes.vedetteImage is not set[^]*docker build/],
   ["kubernetes: { vedetteImage: 'vedette:1', values: { podLabel: {} } }", /'podLabel' not allowed/],
   [
+    "kubernetes: { vedetteImage: 'vedette:1', values: { networkPolicy: { allowExternalEgress: false }, metrics: { serviceMonitor: { interval: 1s } } } }",
+    /cache: Invalid values; nothing was changed:\s+- networkPolicy.enabled: [^]*- metrics.serviceMonitor.interval: /,
+  ],
+  [
     "kubernetes: { values: { replica: { replicas: 1 } } }",
     /vedette.yaml:2.*values.replica.replicas[^]*redis.replicas/,
   ],
