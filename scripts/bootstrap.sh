@@ -294,6 +294,7 @@ find_packages_for_need() {
       ;;
     python3-redis) "$python" -c 'import redis' 2>/dev/null || packages=$1 ;;
     python-frameworks) find_conda_package 'celery=5.6 rq=2.4 redis-py=6.4 python=3.12' celery ;;
+    django) find_conda_package 'django=5.2 django-redis=6.0 redis-py=6.4 python=3.12' django-admin ;;
     redisearch) dpkg -L redis-redisearch >/dev/null 2>&1 || packages=redis-redisearch ;;
     sidekiq) has_command sidekiq || packages=ruby-sidekiq ;;
     procps) has_command ps || packages=procps ;;

@@ -24,10 +24,10 @@ describe.each(FRAMEWORK_FAULTS)("the framework recipes with ACL users and TLS af
     async () => {},
   );
 
-  it.for(FRAMEWORK_DRIVERS)("$name resumes on the new master", ({ name, storesJobs }) => {
+  it.for(FRAMEWORK_DRIVERS)("$name resumes on the new master", ({ name, stores }) => {
     const outcome = getOutcomes().get(name);
     // The other faults can lose writes, and a split vote can make them last longer than the recipes retry.
-    const guarantees = fault === "switchover" && storesJobs ? { errors: [], lost: 0 } : {};
+    const guarantees = fault === "switchover" && stores !== "nothing" ? { errors: [], lost: 0 } : {};
     expect(outcome, JSON.stringify(outcome)).toMatchObject({ hasRecovered: true, ...guarantees });
   });
 });

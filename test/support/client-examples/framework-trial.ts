@@ -14,7 +14,7 @@ import {
   type ClientFault,
   type TrialCluster,
 } from "./failover-trial.ts";
-import { FRAMEWORK_DRIVERS, SOCKET_IO_PACKAGES, type FrameworkDriver } from "./framework-drivers.ts";
+import { FRAMEWORK_DRIVERS, FRAMEWORK_PACKAGES, type FrameworkDriver } from "./framework-drivers.ts";
 
 export const FRAMEWORK_FAULTS = ["switchover", "crash", "frozen master"] as const satisfies ClientFault[];
 export type FrameworkFault = (typeof FRAMEWORK_FAULTS)[number];
@@ -27,7 +27,7 @@ export interface FrameworkOutcome {
   gapMs: number;
   /** The errors that reached the code that submits jobs. */
   errors: string[];
-  /** The number of accepted jobs that never ran. */
+  /** The number of accepted jobs that never ran, or of new sessions that were not found. */
   lost: number;
   /** The number of additional runs. */
   repeated: number;
@@ -47,7 +47,7 @@ const REDELIVERY_TIMEOUT_MS = 70_000;
 
 /** Installs the frameworks that come from npm. scripts/bootstrap.sh installs the others. */
 export async function installFrameworks(): Promise<void> {
-  await runBuildStep({ command: formatNpmInstall(...SOCKET_IO_PACKAGES) }, INSTALL_DIR);
+  await runBuildStep({ command: formatNpmInstall(...FRAMEWORK_PACKAGES) }, INSTALL_DIR);
 }
 
 const OWN_USER_PASSWORD = "framework-password";
@@ -133,8 +133,9 @@ async function measureRecovery({ driver, worker, sender }: Application): Promise
   const newest = Math.max(...worker.acknowledged);
   const jobs = sender.submitted.filter((job) => job < newest);
   const countLost = () => jobs.filter((job) => !worker.acknowledged.includes(job)).length;
-  // allow-poll: the outcome reports the jobs that are still missing
-  if (driver.storesJobs) await pollUntil(async () => countLost() === 0, { timeoutMs: REDELIVERY_TIMEOUT_MS });
+  if (driver.stores === "jobs")
+    // allow-poll: the outcome reports the jobs that are still missing
+    await pollUntil(async () => countLost() === 0, { timeoutMs: REDELIVERY_TIMEOUT_MS });
   return {
     hasRecovered,
     gapMs: worker.getLongestGapMs(),

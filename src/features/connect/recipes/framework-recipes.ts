@@ -1,16 +1,22 @@
 import { DEFAULT_APPLICATION_ACL, DEFAULT_COMMANDS_RULE } from "../../../config/acl-users.ts";
 import type { ClientConnectionConfig } from "../snippets/client-config.ts";
 import { flattenLines, joinSnippetLines, toStringLiteral } from "../snippets/snippet-helpers.ts";
-import { renderBullmqCode, renderSocketIoCode } from "./javascript-recipes.ts";
-import { renderCeleryCode, renderRqCode } from "./python-recipes.ts";
+import { renderBullmqCode, renderExpressCode, renderSocketIoCode } from "./javascript-recipes.ts";
+import { renderCeleryCode, renderDjangoCode, renderRqCode } from "./python-recipes.ts";
 import { renderSidekiqCode } from "./sidekiq-recipe.ts";
+
+const EVICTION_ADVICE = {
+  jobs: "needs maxmemory-policy noeviction, or Redis can delete jobs. Set `profile: store` in vedette.yaml.",
+  sessions: "an evicted session logs its user out. To prevent that, set `profile: store` in vedette.yaml.",
+  nothing: "any maxmemory-policy works, because the adapter stores no keys.",
+};
 
 interface Framework {
   name: string;
   description: string;
   language: "js" | "python" | "ruby";
-  /** True if the framework keeps jobs in keys, which Redis must not evict. */
-  storesJobs: boolean;
+  /** What the framework keeps in keys. */
+  stores: keyof typeof EVICTION_ADVICE;
   supportsNat: boolean;
   /** The ACL patterns of all keys that the framework uses with the recipe's queue names. */
   keys: readonly string[];
@@ -29,7 +35,7 @@ const FRAMEWORKS: readonly Framework[] = [
     name: "bullmq",
     description: "Node.js, BullMQ 6 with ioredis",
     language: "js",
-    storesJobs: true,
+    stores: "jobs",
     supportsNat: true,
     keys: ["bull:orders:*"],
     channels: [],
@@ -40,7 +46,7 @@ const FRAMEWORKS: readonly Framework[] = [
     name: "sidekiq",
     description: "Ruby, Sidekiq 6 or 7",
     language: "ruby",
-    storesJobs: true,
+    stores: "jobs",
     supportsNat: false,
     keys: ["*"], // it has no key prefix
     channels: [],
@@ -51,7 +57,7 @@ const FRAMEWORKS: readonly Framework[] = [
     name: "celery",
     description: "Python, Celery 5.6",
     language: "python",
-    storesJobs: true,
+    stores: "jobs",
     supportsNat: false,
     keys: ["celery*", "_kombu.binding.*", "unacked*", "*.reply.celery.pidbox*"],
     channels: ["/0.celery.pidbox", "/0.celeryev/worker.*", "/0.celeryev/*", "celery-task-meta-*"],
@@ -62,7 +68,7 @@ const FRAMEWORKS: readonly Framework[] = [
     name: "rq",
     description: "Python, RQ 2",
     language: "python",
-    storesJobs: true,
+    stores: "jobs",
     supportsNat: true,
     keys: ["rq:*"],
     channels: ["rq:pubsub:*"],
@@ -73,12 +79,34 @@ const FRAMEWORKS: readonly Framework[] = [
     name: "socket.io",
     description: "Node.js, Socket.IO 4 with its Redis adapter",
     language: "js",
-    storesJobs: false,
+    stores: "nothing",
     supportsNat: true,
     keys: [],
     channels: ["socket.io#/#*", "socket.io-request#*", "socket.io-response#*"],
     subscribesToPatterns: true,
     renderCode: renderSocketIoCode,
+  },
+  {
+    name: "express",
+    description: "Node.js, Express sessions with connect-redis 9 and ioredis",
+    language: "js",
+    stores: "sessions",
+    supportsNat: true,
+    keys: ["sess:*"],
+    channels: [],
+    subscribesToPatterns: false,
+    renderCode: renderExpressCode,
+  },
+  {
+    name: "django",
+    description: "Python, Django 5.2 sessions with django-redis 6",
+    language: "python",
+    stores: "sessions",
+    supportsNat: true,
+    keys: ["sessions:*"],
+    channels: [],
+    subscribesToPatterns: false,
+    renderCode: renderDjangoCode,
   },
 ];
 
@@ -99,9 +127,7 @@ export const FRAMEWORK_RECIPES = FRAMEWORKS.map((framework) => ({
 
 function listRequirements(framework: Framework, { auth, tls, nat }: ClientConnectionConfig): string[] {
   return flattenLines(
-    framework.storesJobs
-      ? "Eviction: needs maxmemory-policy noeviction, or Redis can delete jobs. Set `profile: store` in vedette.yaml."
-      : "Eviction: any maxmemory-policy works, because the adapter stores no keys.",
+    `Eviction: ${EVICTION_ADVICE[framework.stores]}`,
     auth?.username == null ? null : listAclRequirements(framework, tls !== null),
     nat.length === 0 || framework.supportsNat
       ? null

@@ -53,3 +53,38 @@ function createServer(options) {
   return new Server({ ...options, adapter: createAdapter(connect(limits), connectSubscriber(limits)) });
 }`;
 }
+
+/**
+ * Renders a function that creates Express's session middleware with connect-redis.
+ *
+ * The store gets an ioredis client, whose options cover a failover and which checks the role of a node before it reads
+ * from it. `renderNodeRedisSnippet` explains why node-redis's `createSentinel` is not used.
+ */
+export function renderExpressCode(cluster: ClientConnectionConfig): string {
+  const imports = [
+    'import { RedisStore } from "connect-redis";',
+    'import session from "express-session";',
+    'import { Redis } from "ioredis";',
+  ];
+  return `${renderIoredisOptions(cluster, imports, "READONLY|NOREPLICAS")}
+
+// Reads from the master, because a replica may not have a new session yet. After a reconnect, a command may run twice.
+const redis = new Redis(cluster).on("error", (error) => console.error(\`redis: \${error.message}\`));
+
+// connect-redis calls its client by the method names of node-redis.
+const store = new RedisStore({
+  client: {
+    get: (key) => redis.get(key),
+    set: (key, value, options) => redis.set(key, value, ...(options ? ["EX", options.expiration.value] : [])),
+    expire: (key, seconds) => redis.expire(key, seconds),
+    del: (keys) => redis.del(keys),
+    mGet: (keys) => redis.mget(keys),
+    scanIterator: ({ MATCH, COUNT }) => redis.scanStream({ match: MATCH, count: COUNT }),
+  },
+});
+
+// app.use(createSessionMiddleware({ secret: process.env.SESSION_SECRET }))
+function createSessionMiddleware(options) {
+  return session({ store, resave: false, saveUninitialized: false, ...options });
+}`;
+}

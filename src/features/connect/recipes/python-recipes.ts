@@ -8,9 +8,9 @@ import {
 import { formatAsSeconds, joinSnippetLines, toStringLiteral } from "../snippets/snippet-helpers.ts";
 
 /** Renders `with_retry`. With `profile: store`, a new master replies NOREPLICAS until its first replica has connected. */
-function renderRetryHelper({ timeouts }: ClientConnectionConfig): string {
+function renderRetryHelper({ timeouts }: ClientConnectionConfig, repeated: "job" | "command"): string {
   return `def with_retry(command):
-    """Retries during a failover, so a job may run twice."""
+    """Retries during a failover, so a ${repeated} may run twice."""
 ${renderRedisPyRetryLoop(timeouts, 're.search("READONLY|UNBLOCKED|NOREPLICAS", str(error))')}`;
 }
 
@@ -65,7 +65,7 @@ retries = {"max_retries": ${Math.ceil(timeouts.failoverMs / 200)}, "interval_sta
 app.conf.task_publish_retry_policy = app.conf.result_backend_transport_options["retry_policy"] = retries
 
 
-${renderRetryHelper(cluster)}
+${renderRetryHelper(cluster, "job")}
 
 
 fetched = set()
@@ -151,7 +151,7 @@ export function renderRqCode(cluster: ClientConnectionConfig): string {
     renderRedisPySentinel(cluster),
     `
 
-${renderRetryHelper(cluster)}
+${renderRetryHelper(cluster, "job")}
 
 
 class RetryingPipeline(redis.client.Pipeline):
@@ -204,5 +204,69 @@ class Worker(rq.Worker):
 
 
 queue = rq.Queue(connection=sentinel.master_for(${toStringLiteral(name)}, redis_class=RetryingRedis))`,
+  );
+}
+
+/**
+ * Renders the Django settings that keep sessions on the master, with django-redis.
+ *
+ * The pool gets the recipe's own `sentinel`, because django-redis's `SentinelConnectionFactory` cannot map addresses.
+ * redis-py's `retry` option is not used, because it does not cover NOREPLICAS.
+ */
+export function renderDjangoCode(cluster: ClientConnectionConfig): string {
+  const { name, auth, tls } = cluster;
+  return joinSnippetLines(
+    auth === null ? null : "import os",
+    "import re",
+    tls === null ? null : "import ssl",
+    "import time",
+    "from functools import partial",
+    "",
+    "import redis",
+    REDIS_PY_IMPORTS,
+    "",
+    renderRedisPySentinel(cluster),
+    `
+
+${renderRetryHelper(cluster, "command")}
+
+
+class RetryingRedis(redis.Redis):
+    """Django treats a failed read as a missing session, which logs the user out."""
+
+    def execute_command(self, *args, **options):
+        return with_retry(partial(super().execute_command, *args, **options))
+
+
+def require_master(node):
+    """Just after a failover, a Sentinel may still report the old master, which would answer reads."""
+    node.on_connect()
+    node.send_command("ROLE")
+    if node.read_response()[0] != b"master":
+        raise redis.ConnectionError("the node is not the master")
+
+
+# Put this code in settings.py. If you already have CACHES, add only the "sessions" entry to it.
+SESSION_ENGINE = "django.contrib.sessions.backends.cache"
+SESSION_CACHE_ALIAS = "sessions"
+CACHES = {
+    "default": {"BACKEND": "django.core.cache.backends.locmem.LocMemCache"},
+    "sessions": {
+        "BACKEND": "django_redis.cache.RedisCache",
+        "LOCATION": ${toStringLiteral(`redis://${name}/0`)},
+        "KEY_PREFIX": "sessions",
+        # Do not set CLIENT_CLASS to SentinelClient. It reads from replicas, which may not have a new session yet.
+        "OPTIONS": {
+            "REDIS_CLIENT_CLASS": f"{__name__}.RetryingRedis",
+            "CONNECTION_POOL_CLASS": "redis.sentinel.SentinelConnectionPool",
+            "CONNECTION_POOL_KWARGS": {
+                **connection,
+                "service_name": ${toStringLiteral(name)},
+                "sentinel_manager": sentinel,
+                "redis_connect_func": require_master,
+            },
+        },
+    },
+}`,
   );
 }
