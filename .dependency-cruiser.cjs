@@ -24,6 +24,7 @@ const FEATURES = [
   "upgrade",
   "adopt",
   "monitoring",
+  "resource-usage",
   "connect",
   "diagnostics",
   "drills",

@@ -108,7 +108,7 @@ function summarizeTotal(
 /**
  * Kills the master of a healthy cluster, measures the failover, and restores the cluster to a healthy state.
  */
-async function killMaster(cluster: ManagedCluster, upArgs: string[]): Promise<FailoverRun> {
+export async function killMaster(cluster: ManagedCluster, upArgs: string[]): Promise<FailoverRun> {
   const ctx = cluster.createContext();
   const before = await observeCluster(ctx);
   const oldMaster = requireNode(ctx.topology, before.master?.node ?? "");

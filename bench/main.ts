@@ -41,6 +41,7 @@ import { benchUpAndDown } from "./up.ts";
 import { benchStall } from "./stall.ts";
 import { benchStaleMasterWrites } from "./stale-master-writes.ts";
 import { benchHostsIdle, benchIdle } from "./idle.ts";
+import { benchKeyCensus } from "./key-census.ts";
 import { benchLargeData } from "./large-data.ts";
 import { benchWorkload } from "./workload.ts";
 
@@ -70,6 +71,7 @@ const BENCHMARKS: Record<string, (bench: BenchContext) => Promise<Measurement[]>
   "reconnect-storm": benchReconnectStorm,
   "large-data": benchLargeData,
   workload: benchWorkload,
+  "key-census": benchKeyCensus,
   restore: benchRestore,
   scale: benchScale,
   kubernetes: benchKubernetes,

@@ -298,6 +298,7 @@ find_packages_for_need() {
     redisearch) dpkg -L redis-redisearch >/dev/null 2>&1 || packages=redis-redisearch ;;
     sidekiq) has_command sidekiq || packages=ruby-sidekiq ;;
     procps) has_command ps || packages=procps ;;
+    iproute2) has_command ss || packages=iproute2 ;;
     systemd) has_command systemd-analyze || packages=systemd ;;
     gcc) has_command cc || packages='gcc libc6-dev' ;;
     ansible) has_command ansible-playbook || packages=ansible-core ;;

@@ -8,6 +8,7 @@ import { execFileSync } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { chromium } from "playwright-core";
 
@@ -59,6 +60,24 @@ async function captureDownTo(page, selector, file) {
   await page.screenshot({ path: join(imagesDir, file), clip });
 }
 
+/** Runs a Lua statement on the master `count` times, with the number in `i`. */
+function repeatOnMaster(count, statement) {
+  runVedette("connect-master", "--", "EVAL", `for i = 1, ${count} do ${statement} end`, "0");
+}
+
+/** Fills the memory with sessions and carts, and then lets a queue grow until the supervisor forecasts the limit. */
+async function captureMemory(page) {
+  repeatOnMaster(60_000, "redis.call('SET', 'session:' .. redis.sha1hex(i), ('s'):rep(500), 'EX', 86400)");
+  repeatOnMaster(30_000, "redis.call('HSET', 'cart:' .. i .. ':items', 'sku', ('c'):rep(300))");
+  await page.goto("http://127.0.0.1:6500/memory");
+  for (let seconds = 0; seconds < 240; seconds += 2) {
+    repeatOnMaster(700, "redis.call('RPUSH', 'queue:mailers', ('j'):rep(1000))");
+    await sleep(2_000);
+  }
+  await page.locator("#memory").getByText("will be full").waitFor();
+  await captureDownTo(page, "#groups", "console-memory.png");
+}
+
 async function captureConsole() {
   const browser = await chromium.launch({ executablePath: chromiumPath });
   try {
@@ -72,6 +91,7 @@ async function captureConsole() {
     await captureDownTo(page, "#events", "console-failover.png");
     await page.goto("http://127.0.0.1:6500/nodes/redis-1");
     await captureDownTo(page, "#actions", "console-node.png");
+    await captureMemory(page);
   } finally {
     await browser.close();
   }

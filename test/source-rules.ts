@@ -124,7 +124,7 @@ const PURE_FILES = [
   /^src\/features\/backup\/(backup-(manifest|source)|archive\/archive-chain)\.ts$/,
   /^src\/features\/lost-writes\/(describe-losses|failover-evidence|locate-divergence|offset-checkpoints)\.ts$/,
   /^src\/(config|render|cluster)\//,
-  /^src\/base\/(free-memory|future-timestamp|node-options|paths|remedy(-schema)?|shell-quote|time-window|typo-suggestions|units)\.ts$/,
+  /^src\/base\/(free-memory|future-timestamp|node-options|paths|remedy(-schema)?|shell-quote|time-window|typo-suggestions|units|untrusted-names)\.ts$/,
   /^src\/runtimes\/(interface\/node-records|hosts\/cluster-state)\.ts$/,
   /^src\/runtimes\/shared\/node-config\/(access-settings|address-rewrite|auth-config|working-config)\.ts$/,
   /^src\/runtimes\/shared\/(node-data\/(data-format|orphaned-data)|logs\/(log-(errors|lines)|script-events))\.ts$/,
@@ -137,6 +137,7 @@ const PURE_FILES = [
   /^src\/features\/drills\/(drill-(metrics|results|scenarios?)|failover-timings|benchmark\/benchmark-plan)\.ts$/,
   /^src\/features\/hosts\/(deployment-revision|distribution-units)\.ts$/,
   /^src\/features\/lifecycle\/(initial-master|start-preconditions|systemd-unit)\.ts$/,
+  /^src\/features\/resource-usage\/memory\/(census-history|key-grouper|memory-report|steady-growth)\.ts$/,
   /^src\/features\/upgrade\/preflight\/preflight-(report|settings|users)\.ts$/,
 ];
 
@@ -302,7 +303,7 @@ export function checkNoFixedSleep(source: ParsedSource): string[] {
  */
 const outputFiles =
   /^src\/(terminal\/(io|prompts|progress-bar|process-logger|terminal-relay)|bin\/[^/]+)\.ts$/;
-const harmlessUses = new Set(["isTTY", "columns", "once"]);
+const harmlessUses = new Set(["isTTY", "rows", "columns", "once"]);
 
 /** Reports direct use of stdout, stderr or `console`. A command must write its output through its `io`. */
 export function checkNoDirectOutput(source: ParsedSource): string[] {

@@ -27,6 +27,7 @@ jobs:
           - failover
           - data-safety
           - workload
+          - resource-usage
           - seeded-defects
           - lifecycle
           - backup

@@ -6,10 +6,11 @@ Applies `metrics.alerts` and the cluster's size to the rules in files/alerts.yam
 {{- $replicas := int .Values.replica.replicas }}
 {{- $defaultPolicy := dig "profile" "" .Values.config | toString | contains "store" | ternary "noeviction" "allkeys-lru" }}
 {{- $isCache := dig "redis" "config" "maxmemory-policy" $defaultPolicy .Values.config | hasPrefix "allkeys-" }}
+{{- $isCacheByDesign := dig "redis" "config" "maxmemory-policy" (dig "profile" "" .Values.config | toString | contains "cache" | ternary "allkeys-lru" "") .Values.config | hasPrefix "allkeys-" }}
 {{- $rules := $file.recordingRules }}
 {{- range $file.alerts }}
 {{- $setting := get ($.Values.metrics.alerts | default dict) .rule.alert }}
-{{- if not (or (has (toString $setting) (list "off" "false")) (and .requiresReplicas (eq $replicas 0))) }}
+{{- if not (or (has (toString $setting) (list "off" "false")) (and .requiresReplicas (eq $replicas 0)) (and .omittedForCache $isCacheByDesign)) }}
 {{- $overrides := kindIs "map" $setting | ternary $setting dict }}
 {{- if contains "." ($overrides.for | default "") }}
 {{- fail (printf "metrics.alerts.%s.for: Prometheus does not accept fractions such as %s. Use a smaller unit" .rule.alert $overrides.for) }}

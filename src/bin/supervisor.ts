@@ -57,6 +57,10 @@ import { listScheduledJobs, ScheduledJobLauncher } from "../features/backup/sche
 import { ScheduledSwitchoverLauncher } from "../features/failover/switchover/run-scheduled-switchover.ts";
 import { startPrometheusMetricsPublisher } from "../features/monitoring/metrics-task.ts";
 import { createSlowLogMetricsTask } from "../features/monitoring/slowlog-metrics-task.ts";
+import { KeyCensusTask } from "../features/resource-usage/memory/census-task.ts";
+import { MemoryGrowthTask } from "../features/resource-usage/memory/growth-task.ts";
+import { MasterActivityTask } from "../features/resource-usage/activity/activity-task.ts";
+import { createSlowCommandTask } from "../features/resource-usage/activity/slow-command-task.ts";
 import { ErrorDeduplicator, type SupervisorTask } from "../engine/supervisor-task.ts";
 import type { NodeObserver } from "../runtimes/interface/node-host.ts";
 import type { SupervisableRuntime } from "../runtimes/runtime.ts";
@@ -129,6 +133,10 @@ async function runSupervisor(args: string[], signal: AbortSignal): Promise<numbe
       ...new ConnectionSlotGuard(ctx, pool).tasks,
       new SentinelMemoryGuard(ctx, overloads),
       new ResyncBackoff(ctx),
+      new KeyCensusTask(ctx),
+      new MemoryGrowthTask(ctx),
+      new MasterActivityTask(ctx, (report) => publisher?.metrics.recordActivity(report)),
+      createSlowCommandTask(ctx),
       ...(publisher === null ? [] : [createSlowLogMetricsTask(ctx, publisher.metrics)]),
       new WriteOutageMonitor(
         ctx,

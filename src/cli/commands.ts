@@ -256,7 +256,7 @@ const CONNECTION_COMMANDS = defineCommandGroup("Connecting", [
     options: [
       [
         "--client <name>",
-        "print code for ioredis, node-redis, redis-py, jedis, lettuce, go-redis, cli, url, bullmq, sidekiq, celery, rq or socket.io",
+        "print code for ioredis, node-redis, redis-py, jedis, lettuce, go-redis, cli, url, bullmq, sidekiq, celery, rq, socket.io, express or django",
       ],
       ["--user <name>", "print the settings for this user from redis.config.user"],
       JSON_OPTION,

@@ -46,6 +46,18 @@ export const MONITORING_COMMANDS = defineCommandGroup("Monitoring", [
     load: async () => (await import("../features/diagnostics/doctor/doctor-command.ts")).runDoctorCommand,
   },
   {
+    usage: "top [node]",
+    summary: "show what uses the memory, the main thread and the connections",
+    argument:
+      "data node whose load is shown (default: the master), and whose keys --census counts (default: a replica)",
+    options: [
+      ["--census", "count all keys now, instead of showing the supervisor's last count"],
+      JSON_OPTION,
+    ],
+    runs: IN_CLUSTER,
+    load: async () => (await import("../features/resource-usage/top-command.ts")).runTopCommand,
+  },
+  {
     usage: "acknowledge [ids...]",
     summary: "mark incidents as reviewed, which ends their alerts",
     argument: "IDs of the incidents, as `history --incidents` shows them",

@@ -1,4 +1,5 @@
 import type { NodeId } from "../config/topology.ts";
+import type { LargeKey } from "./key-census.ts";
 import type { InstalledServerBuild } from "./server-build.ts";
 
 /**
@@ -24,6 +25,8 @@ export interface ClusterDiagnostics {
   /** The running proxies that do not route connections to a master. */
   nonRoutingProxies: string[];
   backups: BackupDiagnostics;
+  /** The largest keys of the last key census, largest first. */
+  largeKeys: LargeKey[];
   /**
    * The systemd unit that starts the cluster at boot, or null if there is none. `missing` lists the
    * executables that it references but that do not exist.
@@ -110,7 +113,6 @@ export interface NodeDiagnostics {
   handshakeMs: number | null;
   /** The slow log, newest first. */
   slowLog: SlowCommand[];
-  bigKeys: { sampled: number; found: BigKey[] } | null;
   /** The job queue frameworks whose keys were found. Null if this node was not searched. */
   jobQueues: string[] | null;
   /** The node's ACL users, or null if they could not be read. */
@@ -173,12 +175,8 @@ export interface SlowCommand {
   ms: number;
   /** The command name only. Arguments are omitted because they contain user data. */
   command: string;
-}
-
-export interface BigKey {
-  database: number;
-  key: string;
-  bytes: number;
+  /** The fixed parts of the client's name and its address, such as `worker-* at 10.0.0.5:50412`. */
+  client?: string;
 }
 
 export interface AclUserDiagnostics {

@@ -79,7 +79,7 @@ describe("a healthy cluster", () => {
     expect(listProblems(withMaster(store))).toEqual(["MEMORY_HIGH redis-master"]);
     expect(requireFinding(withMaster(store), "MEMORY_HIGH")).toMatchObject({
       message: expect.stringContaining("248 MiB of 256 MiB maxmemory"),
-      action: expect.stringContaining("raise maxmemory in vedette.yaml, then run vedette up"),
+      action: expect.stringContaining("raise maxmemory in vedette.yaml and run vedette up"),
     });
     const { topology, snapshot } = withMaster({ ...store, memoryBytes: 268_435_456 });
     expect(evaluateFindings(topology, snapshot)).toContainEqual(

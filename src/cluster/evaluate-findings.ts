@@ -7,6 +7,7 @@ import {
   checkClusterWideAuthFailure,
   checkPasswordSecret,
 } from "./checks/access-checks.ts";
+import { checkMasterActivity } from "./checks/activity-checks.ts";
 import { checkDeploymentBestPractices } from "./checks/deployment-checks.ts";
 import { checkApplicationOverload, checkClientCounts } from "./checks/application-load-checks.ts";
 import { checkBackups } from "./checks/backup-checks.ts";
@@ -101,6 +102,7 @@ function runChecks(topology: Topology, snapshot: Snapshot): Finding[] {
     ...checkMaster(view),
     ...checkAnonymousAccess(view),
     ...checkApplicationOverload(view),
+    checkMasterActivity(view),
     ...checkCertificateExpiry(view),
     checkCertificateRenewal(view),
     rootCa?.finding ?? null,

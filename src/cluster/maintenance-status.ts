@@ -2,6 +2,8 @@ import type { ZonedTime } from "../base/units.ts";
 import type { AclUser } from "../config/acl-users.ts";
 import type { NodeId } from "../config/topology.ts";
 import type { Incident } from "./incident.ts";
+import type { KeyCensusSummary, MemoryGrowth } from "./key-census.ts";
+import type { MasterActivity } from "./node-activity-report.ts";
 import type { ScriptProblems } from "./node-scripts.ts";
 import type { AssessedSafetyCopy } from "./safety-copy.ts";
 import type { AvailabilityHeartbeat } from "./recorded-availability.ts";
@@ -194,6 +196,8 @@ export interface RecordedOperationsAndIncidents {
   changedServices?: ChangedService[] | null;
   /** The last overload of each kind, however old. Null or absent if none was ever recorded. */
   overloads?: OverloadEvent[] | null;
+  /** The supervisor's last report about the master, however old. Read it with `getCurrentActivity`. */
+  masterActivity?: MasterActivity | null;
   /** Null or absent if no adoption is in progress. */
   externalMaster?: ExternalMasterStatus | null;
   /** The recent incidents, including the acknowledged ones. Null or absent if there are none. */
@@ -221,6 +225,10 @@ export interface RecordedOperationsAndIncidents {
    * absent before the first backup.
    */
   keyBaseline?: KeyCountBaseline | null;
+  /** Null or absent before the first key census. */
+  keyCensus?: KeyCensusSummary | null;
+  /** Null or absent if the memory has never grown steadily. Read it with `forecastMsUntilFull`. */
+  memoryGrowth?: MemoryGrowth | null;
   /** Dismissed informational findings, keyed by finding code. Null or absent if there are none. */
   dismissed?: Record<string, FindingDismissal> | null;
   /** Null or absent if no supervisor has probed writes yet. */

@@ -1,4 +1,5 @@
 import type { CertificateChain } from "../certificates/certificate-expiry.ts";
+import type { MemoryOverhead } from "./key-census.ts";
 import type { RecordedOperationsAndIncidents } from "./maintenance-status.ts";
 import type { NodeId } from "../config/topology.ts";
 import type { SentinelPeriods } from "../config/settings/failover-profiles.ts";
@@ -221,6 +222,8 @@ export interface RedisStatus extends ServerStatus {
   memoryBytes: number | null;
   /** `maxmemory`; 0 means no limit. */
   maxMemoryBytes: number | null;
+  /** The parts of `memoryBytes` that are not keys. Absent if unknown. */
+  memoryOverhead?: MemoryOverhead;
   /** Memory used by scripts that clients have sent. Null or absent if unknown. */
   scriptBytes?: number | null;
   /** The effective `maxmemory-policy`. */
@@ -235,6 +238,8 @@ export interface RedisStatus extends ServerStatus {
   trackedKeys?: number | null;
   /** The key count per database, keyed by name such as `db0`. */
   keys: Record<string, number> | null;
+  /** Whether any key has a TTL. Absent if unknown. */
+  hasExpiringKeys?: boolean;
   /** When the files that the node loads were last written (wall clock ms). Read only when the nodes must be compared. */
   lastWriteAt?: number;
   /** True if the node stays fenced until an AOF rewrite starts. Read only for a master whose fence has outlasted a normal start. */

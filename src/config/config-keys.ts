@@ -172,6 +172,23 @@ export function defineDurationKey(name: string, fallback: string, description?: 
   };
 }
 
+/** Like `defineDurationKey`, but the value may also be `off`, which resolves to null. */
+export function defineDurationOrOffKey(
+  name: string,
+  fallback: string,
+  description: string,
+): ConfigKey<number | null> {
+  const read = (raw: string | undefined, path: string, values: ConfigValueResolver) =>
+    raw === "off"
+      ? values.resolve(path, null, null)
+      : values.resolveDuration(path, raw, Number(parseDuration(fallback)));
+  const format = (ms: number | null) => (ms === null ? "off" : formatDuration(ms));
+  return {
+    ...defineConfigKey(shapes.durationOrOffSchema, appendDefault(fallback, description), read, format),
+    name,
+  };
+}
+
 /**
  * Defines a key whose value is a size, resolved to bytes. `name` is the key in the file, which has no unit
  * suffix.

@@ -133,6 +133,17 @@ export function getDirectiveValue({ directives }: NodeWithDirectives, directive:
 }
 
 /**
+ * Returns true if the configuration chooses an `allkeys-*` policy, as `profile: cache` does. Such a cluster is meant to be
+ * full. The default policy evicts keys too, but says nothing about the data.
+ */
+export function isCacheByDesign({ redis }: Topology): boolean {
+  return redis.nodes.every(({ directives }) => {
+    const policy = directives.findLast(({ name }) => name === "maxmemory-policy");
+    return policy?.origin.from !== "default" && /^allkeys-/i.test(policy?.args[0] ?? "");
+  });
+}
+
+/**
  * Returns a node's configured `maxclients`. Redis may lower the limit at startup if too few file descriptors
  * are available.
  */

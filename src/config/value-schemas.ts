@@ -67,6 +67,14 @@ export function durationSchema() {
   return stringSchema("a duration with a unit, such as 5s, 500ms or 2m", DURATION_PATTERN);
 }
 
+/** Returns a schema for a duration with a unit, or `off`. */
+export function durationOrOffSchema() {
+  return stringSchema(
+    "a duration with a unit, such as 30m, or off",
+    new RegExp(`^off$|${DURATION_PATTERN.source}`),
+  );
+}
+
 /** Returns a schema for a size, either with a unit such as `10mb` or as a number of bytes. */
 export function sizeSchema() {
   const message = zodRequirementError("be a size such as 10mb, 512kb or a number of bytes");

@@ -3,6 +3,7 @@ import { toStatusJson } from "../cluster/status-json.ts";
 import { isMasterChange } from "../features/history/failover-correlation.ts";
 import { mergeHistoryEntries, formatHistoryJson } from "../features/history/history-entries.ts";
 import { toMonthlyAvailabilityReportJson } from "../features/history/monthly-report.ts";
+import { toTopJson } from "../features/resource-usage/top-report.ts";
 import { buildWritesCheck } from "../features/diagnostics/status/health-checks.ts";
 import { evaluateAvailability, isConfirmedMaster } from "../cluster/availability.ts";
 import type { Topology } from "../config/topology.ts";
@@ -50,7 +51,11 @@ export function registerApiRoutes(
       ? request.text(INVALID_MONTH_MESSAGE, 400)
       : request.json(toMonthlyAvailabilityReportJson(month));
   });
-  app.get("/api/memory", async (request) => request.json({ schema: 1, ...(await watcher.getKeyPrefixes()) }));
+  app.get("/api/memory", async (request) => {
+    const latest = (await watcher.getView()).getTop();
+    if (latest !== null && "value" in latest) return request.json(toTopJson(topology.name, latest.value));
+    return request.text(latest === null ? NOT_LOADED_MESSAGE : `${latest.error}\n`, 503);
+  });
   for (const name of ["clients", "backups", "metrics"] as const)
     app.get(`/api/${name}`, async (request) => {
       const view = await watcher.getView();

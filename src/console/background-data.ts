@@ -20,6 +20,8 @@ import {
   type MetricGraph,
 } from "../features/monitoring/metric-graphs.ts";
 import { fetchClusterAlerts, type ActiveAlert } from "../features/monitoring/prometheus-api.ts";
+import { ActivitySampler } from "../features/resource-usage/activity/sample-activity.ts";
+import { collectTopReport, type TopReport } from "../features/resource-usage/top-report.ts";
 import { HOUR_MS } from "../base/units.ts";
 import type { ClusterNode, NodeId } from "../config/topology.ts";
 import { readNodeActivity, type NodeActivity } from "./node-activity.ts";
@@ -37,6 +39,7 @@ export interface SupplementalConsoleData {
   getMetrics: (rangeMs?: number) => LoadResult<RecentMetrics>;
   getAlerts: () => LoadResult<ActiveAlert[]>;
   getSafetyCopies: () => LoadResult<SafetyCopyCatalog>;
+  getTop: () => LoadResult<TopReport>;
   getNodeActivity: (node: ClusterNode) => LoadResult<NodeActivity>;
   /** Changes when a load has completed or may be due, so that pages are rendered again. */
   revision: string;
@@ -73,7 +76,7 @@ export class SupplementalConsoleDataLoader {
   private readonly backups: BackgroundCache<BackupList>;
   private readonly onDemand: Pick<
     SupplementalConsoleData,
-    "getMetrics" | "getAlerts" | "getSafetyCopies" | "getNodeActivity"
+    "getMetrics" | "getAlerts" | "getSafetyCopies" | "getTop" | "getNodeActivity"
   >;
   private readonly clock: Clock;
   private readonly abortController = new AbortController();
@@ -108,6 +111,10 @@ export class SupplementalConsoleDataLoader {
     const alerts = createCache(ON_DEMAND_INTERVAL_MS, () => fetchClusterAlerts(ctx));
     // Listing the copies runs commands in each container.
     const safetyCopies = createCache(30_000, () => readSafetyCopyCatalog(ctx));
+    const sampler = new ActivitySampler(ctx);
+    const top = createCache(ON_DEMAND_INTERVAL_MS, async () =>
+      collectTopReport(ctx, await getSnapshot(), sampler),
+    );
     const getCache = <K, T>(
       caches: Map<K, BackgroundCache<T>>,
       key: K,
@@ -123,6 +130,7 @@ export class SupplementalConsoleDataLoader {
         getCache(metrics, rangeMs, 15_000, () => loadMetrics(rangeMs)).getLatest(),
       getAlerts: () => alerts.getRecent(),
       getSafetyCopies: () => safetyCopies.getRecent(),
+      getTop: () => top.getRecent(),
       getNodeActivity: (node) =>
         getCache(activity, node.id, ON_DEMAND_INTERVAL_MS, () => readNodeActivity(ctx, node)).getRecent(),
     };

@@ -1,12 +1,10 @@
 import { setImmediate } from "node:timers/promises";
 import { expect, it, onTestFinished, vi } from "vitest";
-import { buildDefaultCluster, createClusterBuilder } from "../../test/support/cluster-builder.ts";
+import { buildDefaultCluster } from "../../test/support/cluster-builder.ts";
 import { buildPageModel } from "../../test/support/console-fixtures.ts";
 import { createMemoryStore } from "../../test/support/memory-store.ts";
 import type { Clock } from "../base/clock.ts";
-import { describeError, type VedetteError } from "../base/errors.ts";
 import type { Context } from "../engine/context.ts";
-import * as observation from "../engine/observe-cluster.ts";
 import { SupplementalConsoleDataLoader, type SupplementalConsoleData } from "./background-data.ts";
 import { ClusterPoller } from "./cluster-poller.ts";
 import { WriteWatcher } from "./write-watcher.ts";
@@ -37,20 +35,6 @@ it("expires the view while polls fail, and restores it after a successful poll",
   expect(await readViewAt(6_000)).toMatchObject({ isExpired: true, writes: { ok: null } });
   poll.mockResolvedValue(buildPageModel());
   expect(await readViewAt(8_000)).toMatchObject({ isExpired: false, writes: { ok: true } });
-});
-
-it("says why no replica can be sampled, and does not cache that failure", async () => {
-  const { topology, snapshot } = createClusterBuilder().master("m").down("r").sentinels(3);
-  const observe = vi.spyOn(observation, "observeCluster").mockResolvedValue(snapshot);
-  onTestFinished(() => void vi.restoreAllMocks());
-  const clock: Clock = { now: () => 0, monotonic: () => 0, sleep: () => new Promise(() => {}) };
-  const provider = new ConsolePageModelProvider({ topology, clock } as Context, vi.fn());
-  onTestFinished(() => provider.close());
-  const error = (await provider.getKeyPrefixes().catch((each: unknown) => each)) as VedetteError;
-  expect(describeError(error)).toMatch(/^sampling the keys: .*no replica is connected/);
-  expect(error.next).toBe("run `vedette status` for details");
-  observe.mockRejectedValue(new Error("a new attempt"));
-  await expect(provider.getKeyPrefixes()).rejects.toThrow("a new attempt");
 });
 
 function createFeed() {

@@ -13,7 +13,6 @@ import {
   type MonthlyAvailabilityReport,
 } from "../features/history/monthly-report.ts";
 import { readFailovers } from "../features/history/read-failovers.ts";
-import { analyzeKeyPrefixes, type KeyPrefixReport } from "../features/monitoring/key-sample.ts";
 import { ConnectionPool } from "../redis/connection-pool.ts";
 import type { HistoryEvent } from "../state/history-file.ts";
 import {
@@ -50,7 +49,6 @@ const PAGE_WAIT_MS = 1_500;
 const VIEW_MAX_AGE_MS = 5_000;
 const REPLY_READ_GRACE_MS = 10;
 const NO_UNRESPONSIVE_NODES: readonly UnresponsiveNode[] = [];
-const KEY_SAMPLE_MAX_AGE_MS = 60_000;
 /** A full history has ten times as many events, and does not fit in the console's heap. */
 const MAX_HISTORY_EVENTS = 10_000;
 /** On plain hosts, another host's event can arrive after later ones. */
@@ -91,7 +89,6 @@ export class ConsolePageModelProvider {
   private latest: { view: ConsolePageModel; startedAt: number; endedAt: number } | null = null;
   private liveView: ConsolePageModel | null = null;
   private probes = { at: -Infinity, done: Promise.resolve() };
-  private keySample: { at: number; prefixes: Promise<KeyPrefixReport> } | null = null;
   private readonly backgroundData: SupplementalConsoleDataLoader;
   private readonly feed = new EventFeed(async (signal, publish) => {
     const stream = new ClusterEventStream(this.ctx);
@@ -138,19 +135,6 @@ export class ConsolePageModelProvider {
     const isRecent = this.latest !== null && clock.monotonic() - this.latest.endedAt < PAGE_WAIT_MS;
     await Promise.race([this.refresh(), clock.sleep(isRecent ? UNRESPONSIVE_AFTER_MS : PAGE_WAIT_MS)]);
     return this.buildLiveView();
-  }
-
-  /**
-   * Returns memory usage by key prefix. The result is cached for a minute, because each sample scans keys on
-   * a node. A failure is not cached, so that the page works as soon as the node does.
-   */
-  getKeyPrefixes(): Promise<KeyPrefixReport> {
-    const now = this.ctx.clock.monotonic();
-    if (this.keySample === null || now - this.keySample.at >= KEY_SAMPLE_MAX_AGE_MS) {
-      this.keySample = { at: now, prefixes: analyzeKeyPrefixes(this.ctx) };
-      this.keySample.prefixes.catch(() => (this.keySample = null));
-    }
-    return this.keySample.prefixes;
   }
 
   /**

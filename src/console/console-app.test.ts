@@ -333,12 +333,13 @@ it("with authentication on, serves only health checks and the login page anonymo
   ]);
 });
 
-it("shows key prefixes after a password login, but not with the share link", async () => {
+it("shows key names after a password login, but not with the share link", async () => {
   const app = createApp("127.0.0.1", "acl");
-  const statuses = (cookie: string) =>
-    Promise.all(["/", "/memory", "/api/memory", "/api/%6demory"].map((path) => getStatus(app, path, cookie)));
-  expect(await statuses(await openLink(app))).toEqual([200, 302, 401, 401]);
-  expect(await statuses(await logIn(app))).toEqual([200, 200, 200, 200]);
+  const statuses = (cookie: string, ...paths: string[]) =>
+    Promise.all(["/", "/memory", "/api/memory", ...paths].map((path) => getStatus(app, path, cookie)));
+  const others = ["/api/%6demory", "/live/memory"];
+  expect(await statuses(await openLink(app), ...others)).toEqual([200, 302, 401, 401, 401]);
+  expect(await statuses(await logIn(app))).toEqual([200, 200, 503]); // the data is still loading
 });
 
 it("shows the cause of a failed health check only to a logged-in user", async () => {
@@ -439,15 +440,16 @@ it("refuses streams over the limit until a client disconnects", async () => {
 });
 
 it.each([
-  { path: "/api/memory", limit: CONSOLE_LIMITS.reads },
+  { path: "/api/status", limit: CONSOLE_LIMITS.reads },
   { path: "/api/report", limit: CONSOLE_LIMITS.reports },
 ])(
   "refuses more than $limit concurrent requests for $path and still answers health checks",
   async ({ path, limit }) => {
-    let fail = () => {};
+    let [fail, views] = [() => {}, 0];
     const pending = new Promise<never>((_, reject) => (fail = () => reject(new Error("timeout"))));
     const app = createApp("127.0.0.1", "off", {
-      getKeyPrefixes: () => pending,
+      getView: () =>
+        ++views > limit || path !== "/api/status" ? Promise.resolve(buildPageModel()) : pending,
       getMonthReport: () => pending,
     });
     const running = Array.from({ length: limit }, () => getStatus(app, path));
@@ -455,7 +457,7 @@ it.each([
     expect(await getStatus(app, "/primary/redis-master")).toBe(200);
     fail();
     expect(new Set(await Promise.all(running))).toEqual(new Set([500]));
-    expect(await getStatus(app, path)).toBe(500);
+    expect(await getStatus(app, path)).toBe(path === "/api/report" ? 500 : 200);
   },
 );
 
@@ -463,7 +465,7 @@ it.each(["/", "/memory", "/report", "/api/status", "/api/memory", "/api/backups"
   "answers %s with the reason and the remedy of an expected failure",
   async (path) => {
     const fail = () => Promise.reject(new VedetteError("<b> is down", { next: advise`run ${vedette`up`}` }));
-    const watcher = { getView: fail, getLiveView: fail, getKeyPrefixes: fail, getMonthReport: fail };
+    const watcher = { getView: fail, getLiveView: fail, getMonthReport: fail };
     const app = createApp("127.0.0.1", "off", watcher);
     const response = await app.request(`${ORIGIN}${path}`);
     expect(response.status).toBe(503);
@@ -476,12 +478,12 @@ it.each(["/", "/memory", "/report", "/api/status", "/api/memory", "/api/backups"
 
 it("logs logins, started jobs and errors without passwords, tokens or query strings", async () => {
   logEntries.length = 0;
-  const app = createApp("0.0.0.0", "acl", { getKeyPrefixes: () => Promise.reject(new Error("no replica")) });
+  const app = createApp("0.0.0.0", "acl", { getMonthReport: () => Promise.reject(new Error("no replica")) });
   await post(app, "/login", { name: "typed-secret", password: "wrong-secret" });
   await app.request(`${ORIGIN}/share/old-secret`);
   await app.request(`${ORIGIN}/share/link-${password}`);
   const cookie = await logIn(app);
-  await app.request(`${ORIGIN}/memory?token=query-secret`, { headers: { cookie } });
+  await app.request(`${ORIGIN}/report?token=query-secret`, { headers: { cookie } });
   const form = await (await app.request(`${ORIGIN}/job/switchover`, { headers: { cookie } })).text();
   const token = getFormField(form, "token");
   const preview = await (await post(app, "/job/switchover", { token }, { cookie })).text();
@@ -492,7 +494,7 @@ it("logs logins, started jobs and errors without passwords, tokens or query stri
     { event: "login-failed", level: "warn" },
     { event: "login", role: "viewer" },
     { event: "login", role: "operator", user: "Anna" },
-    { event: "request-failed", level: "error", line: "GET /memory failed: no replica" },
+    { event: "request-failed", level: "error", line: "GET /report failed: no replica" },
     { event: "job-started", job: "switchover", user: "Anna" },
   ]);
   for (const secret of ["-secret", password, token, cookie.split("=")[1]])

@@ -13,7 +13,7 @@ import type { Context } from "../engine/context.ts";
 import { isConsoleOnLoopback, type ConsoleSettings } from "../config/settings/console-settings.ts";
 import { isLoopback } from "../config/names-and-addresses.ts";
 import { isClusterProbePath, registerApiRoutes, INVALID_MONTH_MESSAGE } from "./api-routes.ts";
-import { renderFindingHelpPage, renderMemoryPage } from "./static-pages.ts";
+import { renderFindingHelpPage } from "./static-pages.ts";
 import {
   registerAuthRoutes,
   installAuthMiddleware,
@@ -119,7 +119,6 @@ export function createConsoleApp(
   limitReads(app);
   registerAuthRoutes(app, ctx, deps.exposure, sessions);
   registerPageRoutes(app, topology, watcher, streams, canRunJobs);
-  app.get("/memory", async (request) => request.html(renderMemoryPage(await watcher.getKeyPrefixes())));
   app.get("/finding/:code", (request) => {
     const page = renderFindingHelpPage(request.req.param("code"));
     return page === null ? request.notFound() : request.html(page);

@@ -27,8 +27,8 @@ const LOGIN_PATH_PATTERN = /^\/(?:liveness|login|style\.css|(?:live|charts)\.js|
 /** The health checks of the cluster. Load balancers and probes have no password. */
 const PROBE_PATH_PATTERN = /^\/(?:readiness|(?:primary|replica)\/[^/]+)$/;
 
-/** Key prefixes are application data, so the share link does not grant access to them. */
-const KEY_NAME_PATHS = new Set(["/memory", "/api/memory"]);
+/** Key names are application data, so the share link does not grant access to them. */
+const KEY_NAME_PATHS = new Set(["/memory", "/live/memory", "/api/memory"]);
 
 const WRONG_PASSWORD_MESSAGE = "Incorrect password.";
 const SESSION_EXPIRED_MESSAGE = "Your session has expired; log in again, or open a new read-only link.";

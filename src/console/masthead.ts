@@ -6,6 +6,7 @@ const SECTIONS = {
   "/": "Overview",
   "/nodes": "Nodes",
   "/metrics": "Metrics",
+  "/memory": "Memory",
   "/events": "Events",
   "/incidents": "Incidents",
   "/backups": "Backups",

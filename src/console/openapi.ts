@@ -218,7 +218,7 @@ const JSON_ENDPOINT_SUMMARIES = {
     "The available recovery points: `backups`, and all time ranges of the archive in `recoveryWindows`; times are Unix time in ms",
   "/api/metrics":
     "Metrics for the last hour: `graphs` (series of points, each a Unix time in ms and a value) and `slowCommands`",
-  "/api/memory": "Memory usage by key prefix, estimated from a sample",
+  "/api/memory": "The output of `vedette top --json`",
 };
 
 const monthParameter = {

@@ -10,6 +10,7 @@ import { renderBanner } from "./pages/banner.ts";
 import { PageInputError, type PageInput } from "./pages/components.ts";
 import { renderEventsPage } from "./pages/events-page.ts";
 import { renderIncidentsPage } from "./pages/incidents-page.ts";
+import { renderMemoryPage } from "./pages/memory-page.ts";
 import { renderMetricsPage } from "./pages/metrics-page.ts";
 import { renderNodeListPage, renderNodePage } from "./pages/node-pages.ts";
 import { renderOverviewPage, renderWallPage } from "./pages/overview-page.ts";
@@ -34,6 +35,7 @@ const LIVE_PAGES: Record<string, LivePage> = {
   "/nodes": { title: "Nodes", render: renderNodeListPage },
   "/nodes/:id": { title: "Node", render: renderNodePage },
   "/metrics": { title: "Metrics", render: renderMetricsPage, query: ["range"], script: "/charts.js" },
+  "/memory": { title: "Memory and load", render: renderMemoryPage, script: "/charts.js" },
   "/events": { title: "Events", render: renderEventsPage, query: ["kind", "node", "range"] },
   "/incidents": { title: "Incidents", render: renderIncidentsPage },
   "/backups": { title: "Backups", render: renderBackupsPage },

@@ -28,6 +28,7 @@ import {
   DISMISSED_FINDINGS_RECORD,
   EXTERNAL_MASTER_RECORD,
   KEY_COUNT_BASELINE_RECORD,
+  MASTER_ACTIVITY_RECORD,
   SAFETY_COPIES_RECORD,
   SCRIPT_PROBLEMS_RECORD,
   FAILOVER_PAUSE_RECORD,
@@ -36,6 +37,7 @@ import {
   FAILED_ALERT_DELIVERIES_RECORD,
   SWITCHOVER_SCHEDULE_RECORD,
 } from "../state/state-records.ts";
+import { KEY_CENSUS_RECORD, MEMORY_GROWTH_RECORD } from "../state/memory-records.ts";
 import { isRestoreComplete, RESTORE_RECORD } from "../state/restore-record.ts";
 import { PASSWORD_ROTATION_RECORD } from "../state/rotation-record.ts";
 import type { ClusterNode } from "../config/topology.ts";
@@ -261,6 +263,7 @@ async function collectRuntimeFacts(ctx: ObservingContext): Promise<ProcessAndSto
     certificateRenewal: runtime.store.read(CERTIFICATE_RENEWAL_RECORD),
     changedServices: runtime.store.read(CHANGED_SERVICES_RECORD),
     overloads: runtime.store.read(APPLICATION_OVERLOAD_RECORD),
+    masterActivity: runtime.store.read(MASTER_ACTIVITY_RECORD),
     externalMaster: runtime.store.read(EXTERNAL_MASTER_RECORD),
     incidents: runtime.store.read(INCIDENTS_RECORD),
     switchoverSchedule: runtime.store.read(SWITCHOVER_SCHEDULE_RECORD),
@@ -272,6 +275,8 @@ async function collectRuntimeFacts(ctx: ObservingContext): Promise<ProcessAndSto
     safetyCopies: runtime.store.read(SAFETY_COPIES_RECORD),
     scriptProblems: runtime.store.read(SCRIPT_PROBLEMS_RECORD),
     keyBaseline: runtime.store.read(KEY_COUNT_BASELINE_RECORD),
+    keyCensus: runtime.store.read(KEY_CENSUS_RECORD),
+    memoryGrowth: runtime.store.read(MEMORY_GROWTH_RECORD),
     alertDeliveryFailures: runtime.store.read(FAILED_ALERT_DELIVERIES_RECORD),
     dismissed: runtime.store.read(DISMISSED_FINDINGS_RECORD),
     availabilityHeartbeat: runtime.store.read(AVAILABILITY_HEARTBEAT_RECORD),

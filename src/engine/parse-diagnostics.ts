@@ -1,4 +1,5 @@
 import { createHash } from "node:crypto";
+import { toNamePattern } from "../base/untrusted-names.ts";
 import type {
   NodeDiagnostics,
   AclDenial,
@@ -97,10 +98,13 @@ function getExpectedPasswordHashes({
  * data.
  */
 export function parseSlowCommands(reply: unknown): SlowCommand[] {
-  return parseSlowlog(reply).map(({ time, durationMicros, command }) => ({
+  return parseSlowlog(reply).map(({ time, durationMicros, command, client, clientName }) => ({
     time,
     ms: durationMicros / 1000,
     command: (command[0] ?? "").toUpperCase(),
+    ...(client !== null && {
+      client: clientName === null ? client : `${toNamePattern(clientName)} at ${client}`,
+    }),
   }));
 }
 

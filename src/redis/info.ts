@@ -156,6 +156,22 @@ export function getMemoryInfo(info: ParsedInfo) {
   };
 }
 
+/** Divides `used_memory_overhead` into its parts, in bytes (getMemoryOverheadData in object.c). */
+export function getMemoryOverheadInfo(info: ParsedInfo) {
+  const field = createFieldReader(info, "memory");
+  const read = (name: string) => field.count(name) ?? 0;
+  const parts = {
+    clients: read("mem_clients_normal"),
+    backlog: read("mem_replication_backlog"),
+    replicas: read("mem_clients_slaves"),
+    aof: read("mem_aof_buffer"),
+    scripts: read("used_memory_scripts"),
+    startup: read("used_memory_startup"),
+  };
+  const sum = Object.values(parts).reduce((total, bytes) => total + bytes);
+  return { ...parts, tables: Math.max(0, read("used_memory_overhead") - sum) };
+}
+
 /** Returns the number of connected clients and the client limit from the `clients` section of `INFO`. */
 export function getClientsInfo(info: ParsedInfo) {
   const field = createFieldReader(info, "clients");
@@ -243,6 +259,11 @@ export function getKeyspaceInfo(info: ParsedInfo): Record<string, number> {
     if (keyCount !== null) keys[name] = keyCount;
   }
   return keys;
+}
+
+/** Returns true if the `keyspace` section of `INFO` reports a key with a TTL. */
+export function hasExpiringKeys(info: ParsedInfo): boolean {
+  return [...(info.get("keyspace")?.values() ?? [])].some((value) => /\bexpires=[1-9]/.test(value));
 }
 
 /**

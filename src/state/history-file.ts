@@ -39,6 +39,7 @@ export interface HistoryEvent {
     | "node-responsive"
     | "crash-loop"
     | "failover"
+    | "slow-command"
     | "lost-writes"
     | "lost-writes-unknown"
     | "safety-copy-deleted"
@@ -95,6 +96,8 @@ export interface HistoryEvent {
   requestedAt?: number;
   /** The replicas that could be promoted, as last observed before the promotion. */
   candidates?: RecordedPromotionCandidate[];
+  /** For a slow command, when it blocked the node (Unix ms, to about a second). */
+  blocked?: { fromMs: number; toMs: number };
   /** Set if an operator had explicitly stopped the node or, in a failover, the old master. */
   onRequest?: true;
   /** For a failover, set if the old master requested it because its host or pod was shutting down. */

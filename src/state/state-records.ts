@@ -12,6 +12,7 @@ import type {
   SwitchoverSchedule,
 } from "../cluster/maintenance-status.ts";
 import type { AvailabilityHeartbeat } from "../cluster/recorded-availability.ts";
+import { MasterActivity } from "../cluster/node-activity-report.ts";
 import { ScriptProblems } from "../cluster/node-scripts.ts";
 import { AssessedSafetyCopy } from "../cluster/safety-copy.ts";
 import type { StateRecord } from "./cluster-store.ts";
@@ -97,6 +98,13 @@ export const APPLICATION_OVERLOAD_RECORD: StateRecord<OverloadEvent[]> = {
       at: z.number(),
     }),
   ),
+};
+
+/** What keeps the master busy or uses its connections. Absent while there is nothing to report. */
+export const MASTER_ACTIVITY_RECORD: StateRecord<MasterActivity> = {
+  name: "run/master-activity",
+  scope: "host",
+  schema: MasterActivity,
 };
 
 /**

@@ -12,6 +12,7 @@ const MAX_RECENT_EVENTS = 100;
 const EVENT_LEVELS: Partial<Record<HistoryEvent["kind"], LogLevel>> = {
   "node-down": "warn",
   failover: "warn",
+  "slow-command": "warn",
   "lost-writes": "warn",
   "lost-writes-unknown": "warn",
   "safety-copy-deleted": "warn",
@@ -68,7 +69,7 @@ export class HistoryLogger implements SupervisorTask {
   }
 
   private logEvent(event: HistoryEvent): void {
-    const { time, kind, cause, candidates: _, backup: __, periods, ...fields } = event;
+    const { time, kind, cause, candidates: _, backup: __, blocked: ___, periods, ...fields } = event;
     // `up` starts the supervisor before the master. During a slow start, writes fail for several causes in turn.
     const followsNoSuccess = periods?.every(({ ok }) => !ok) === true;
     const isStartup =

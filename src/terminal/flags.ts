@@ -38,6 +38,7 @@ export const FLAGS = [
   "--at <time>",
   "--before-flush",
   "--cancel",
+  "--census",
   "--client <name>",
   "-c, --clients <count>",
   "-d, --data-size <bytes>",

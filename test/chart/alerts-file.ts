@@ -2,7 +2,11 @@ import { stringify } from "yaml";
 import { keepFiringWithoutData } from "../../src/render/monitoring/missing-data.ts";
 import { ALERT_DEFAULTS, ALERT_NAMES } from "../../src/config/settings/alert-defaults.ts";
 import type { MonitoringSettings } from "../../src/config/settings/monitoring-settings.ts";
-import { ALERT_TEMPLATES, REPLICATION_ALERTS } from "../../src/render/monitoring/alert-rules.ts";
+import {
+  ALERT_TEMPLATES,
+  FULL_MEMORY_ALERTS,
+  REPLICATION_ALERTS,
+} from "../../src/render/monitoring/alert-rules.ts";
 import { INHIBIT_RULES, type InhibitRule } from "../../src/render/monitoring/inhibit-rules.ts";
 import {
   buildTestAlertRule,
@@ -35,6 +39,7 @@ export function renderAlertsFile(monitoring: MonitoringSettings): string {
       rule: toPrometheusAlertRule(rule, getRunbookUrl(monitoring, alert)),
       ...(threshold != null && { threshold }),
       ...(cacheExpr !== expr && { cacheExpr: keepFiringWithoutData(alert, cacheExpr) }),
+      ...(FULL_MEMORY_ALERTS.has(alert) && { omittedForCache: true }),
       ...(REPLICATION_ALERTS.has(alert) && { requiresReplicas: true }),
     };
   });

@@ -73,6 +73,10 @@ describe("Docker runtime with ACL users and TLS", () => {
     const before = await readLogs();
     await sleep(15_000); // allow-sleep: nothing may happen during this time
     runCli("doctor");
+    expect(runCli("top", "--census")).toMatchObject({
+      code: 0,
+      out: expect.stringContaining("key census of"),
+    });
     expect(runCli("up")).toMatchObject({ code: 0, err: expect.not.stringContaining("restart") });
     expect(before).toContain("Ready to accept connections");
     expect((await readLogs()).match(/.*error.*/gi)).toEqual(before.match(/.*error.*/gi));

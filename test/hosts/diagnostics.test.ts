@@ -99,6 +99,8 @@ describe.runIf(HAS_HOSTS)("diagnostics and drills", () => {
     expect(scenarios.filter(({ ok }) => ok !== true).map(({ id }) => id)).toEqual([
       "unplugged",
       "disk-full",
+      "memory-full",
+      "overload",
       "restore",
     ]);
   });

@@ -19,6 +19,16 @@ const cluster = useKubernetesCluster(async () => {
 });
 const runOnMaster = (...command: string[]) => cluster.vedette("connect-master", "--", ...command);
 
+it("names the largest key, and keeps its complete name out of the ConfigMap", async () => {
+  await runOnMaster("SETRANGE", "export:9f8e7d6c", String(40 * 2 ** 20), "x");
+  onTestFinished(async () => void (await runOnMaster("DEL", "export:9f8e7d6c")));
+  const readTop = async () => /^export:9f8e7d6c .*Main thread: /ms.test(await cluster.vedette("top"));
+  await waitFor("the supervisor's key census", readTop, { timeoutMs: 90_000, intervalMs: 2_000 });
+  const state = await cluster.kubectl("get", "configmap", "cache-state", "--output", "json");
+  expect(state).toContain("export:*");
+  expect(state).not.toContain("9f8e7d6c");
+});
+
 it("runs logs and doctor, and rejects commands that are unsupported on Kubernetes", async () => {
   expect(await cluster.vedette("logs", "redis-1")).toContain("MASTER <-> REPLICA sync");
   expect(JSON.parse(runVedetteSync(cluster.dir, "doctor", "--json").out)).toMatchObject({ cluster: "cache" });

@@ -244,7 +244,7 @@ class ClusterBuilder {
         periods: { ping: 1000, info: 10_000, ask: 1000, publish: 2000, tilt: 30_000 },
       },
       security: OPEN_SECURITY,
-      supervisor: { restarts: 5, windowMs: 60_000 },
+      supervisor: { restarts: 5, windowMs: 60_000, keyCensusMs: 3_600_000 },
       logs: {
         format: "text",
         dir: null,

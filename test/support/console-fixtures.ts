@@ -104,6 +104,7 @@ export function buildPageModel(
     getMetrics: () => null,
     getAlerts: () => null,
     getSafetyCopies: () => null,
+    getTop: () => null,
     getNodeActivity: () => null,
     revision: "",
     ...overrides,
@@ -287,7 +288,6 @@ export function createFixtureConsole(topology: Topology, view: ConsolePageModel)
         for (; !signal.aborted; await systemClock.sleep(FOLLOW_INTERVAL_MS)) yield state.view;
       },
       async *events() {},
-      getKeyPrefixes: async () => ({ node: "redis-slave-1", sampled: 0, prefixes: [] }),
       getMonthReport: async (month = formatMonth(FIXTURE_NOW)) => {
         const span = parseMonthSpan(month);
         return (

@@ -35,7 +35,6 @@ export function createNodeDiagnostics(
     rates: { seconds: 1, connections: 0, evicted: 0, readOnlyErrors: 0, writtenBytes: 14 },
     handshakeMs: null,
     slowLog: [],
-    bigKeys: { sampled: 10, found: [] },
     jobQueues: null,
     users: null,
     aclDenials: [],
@@ -67,6 +66,7 @@ export function createClusterDiagnostics(
   return {
     collectedAt: FIXTURE_NOW,
     host: HEALTHY_HOST_DIAGNOSTICS,
+    largeKeys: [],
     nodes: snapshot.nodes
       .filter(({ state }) => state === "up")
       .map(({ node }) => createNodeDiagnostics(node, nodeOverrides[node])),

@@ -4,7 +4,13 @@ inhibit_rules:
   - source_matchers:
       - alertname=~"RedisWritesFailing"
     target_matchers:
-      - alertname=~"RedisNoMaster|RedisSentinelQuorumLost|RedisPersistenceFailing|RedisMemoryHigh"
+      - alertname=~"RedisNoMaster|RedisSentinelQuorumLost|RedisPersistenceFailing|RedisMemoryHigh|RedisMemoryFillingUp"
+    equal:
+      - cluster
+  - source_matchers:
+      - alertname=~"RedisMemoryFillingUp"
+    target_matchers:
+      - alertname=~"RedisMemoryHigh"
     equal:
       - cluster
   - source_matchers:
@@ -18,6 +24,12 @@ inhibit_rules:
     target_matchers:
       - alertname=~"VedetteFindingError"
       - code=~"NODE_UNREACHABLE|NODE_CRASH_LOOP|MASTER_DOWN|NO_QUORUM|NO_MASTER|SENTINELS_UNRESPONSIVE|SAVE_FAILING|AOF_FAILING|ALL_DOWN|ALL_UNREACHABLE|NOT_STARTED|MASTER_IS_REPLICA|MASTER_FENCED|TOO_FEW_REPLICAS|NODE_LOADING|MEMORY_HIGH|TRACKING_TABLE_LARGE"
+    equal:
+      - cluster
+  - source_matchers:
+      - alertname=~"RedisWritesFailing|RedisMainThreadBusy"
+    target_matchers:
+      - alertname=~"RedisLatencyHigh"
     equal:
       - cluster
   - source_matchers:

@@ -68,7 +68,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: 'Writes to {{ $labels.cluster }} are failing{{ with printf "cluster:redis_write_failure:info{cluster=%q}" $labels.cluster | query }}{{ $node := . | first | label "node" }}{{ $cause := . | first | label "cause" }}: {{ if eq $cause "no-master" }}no node is master{{ end }}{{ if eq $cause "down" }}the master {{ $node }} is down{{ end }}{{ if eq $cause "unresponsive" }}the master {{ $node }} is not responding{{ end }}{{ if eq $cause "maxmemory" }}{{ $node }} has reached maxmemory{{ range printf "redis_memory_max_bytes{cluster=%q, instance=%q} > 0" $labels.cluster $node | query }} ({{ .Value | humanize1024 }}B){{ end }}{{ end }}{{ if eq $cause "min-replicas" }}{{ $node }} has fewer replicas in sync than min-replicas-to-write requires{{ end }}{{ if eq $cause "persistence" }}{{ $node }} cannot write to disk{{ end }}{{ if eq $cause "read-only" }}{{ $node }} has become a replica{{ end }}{{ if eq $cause "loading" }}{{ $node }} is still loading its data set{{ end }}{{ if eq $cause "busy" }}{{ $node }} is busy running a script{{ end }}{{ end }}'
+          summary: 'Writes to {{ $labels.cluster }} are failing{{ with printf "cluster:redis_write_failure:info{cluster=%q}" $labels.cluster | query }}{{ $node := . | first | label "node" }}{{ $cause := . | first | label "cause" }}: {{ if eq $cause "no-master" }}no node is master{{ end }}{{ if eq $cause "down" }}the master {{ $node }} is down{{ end }}{{ if eq $cause "unresponsive" }}the master {{ $node }} is not responding{{ end }}{{ if eq $cause "maxmemory" }}{{ $node }} has reached maxmemory{{ range printf "redis_memory_max_bytes{cluster=%q, instance=%q} > 0" $labels.cluster $node | query }} ({{ .Value | humanize1024 }}B){{ end }}{{ range $index, $each := printf "vedette_memory_culprit_bytes{cluster=%q}" $labels.cluster | query | sortByLabel "rank" }}{{ if $index }}, and {{ else }}; {{ end }}{{ with label "grew_in" $each }}{{ label "culprit" $each }} grew by {{ humanize1024 $each.Value }}B in {{ . }}{{ else }}{{ humanize1024 $each.Value }}B in {{ label "culprit" $each }}{{ end }}{{ end }}{{ end }}{{ if eq $cause "min-replicas" }}{{ $node }} has fewer replicas in sync than min-replicas-to-write requires{{ end }}{{ if eq $cause "persistence" }}{{ $node }} cannot write to disk{{ end }}{{ if eq $cause "read-only" }}{{ $node }} has become a replica{{ end }}{{ if eq $cause "loading" }}{{ $node }} is still loading its data set{{ end }}{{ if eq $cause "busy" }}{{ $node }} is busy running a script{{ end }}{{ end }}'
           description: The master rejects writes or does not respond, and no failover has restored them. Run `vedette status` to see the cause and how to fix it.
           runbook_url: http://127.0.0.1:9092/user/runbooks/RedisWritesFailing.md
       - alert: RedisEndpointFailing
@@ -80,7 +80,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: 'Some clients of {{ $labels.cluster }} cannot write{{ with printf "vedette_endpoint_failure{cluster=%q}" $labels.cluster | query }}: {{ . | first | label "kind" }} {{ . | first | label "address" }} {{ if eq (. | first | label "cause") "maxclients" }}has reached maxclients{{ else }}does not serve them{{ end }}{{ end }}'
+          summary: "Some clients of {{ $labels.cluster }} cannot write{{ with printf \"vedette_endpoint_failure{cluster=%q}\" $labels.cluster | query }}: {{ . | first | label \"kind\" }} {{ . | first | label \"address\" }} {{ if eq (. | first | label \"cause\") \"maxclients\" }}has reached maxclients{{ else }}does not serve them{{ end }}{{ end }}{{ with printf \"vedette_master_condition{cluster=%q, node=%q, condition='clients'}\" $labels.cluster $labels.node | query }}{{ with . | first | label \"command\" }}; the top command is {{ . }}{{ end }}{{ with . | first | label \"client\" }}; the largest client is {{ . }}{{ end }}{{ end }}"
           description: The master is running, but clients cannot reach it at one of their addresses. Run `vedette status` to see which addresses fail, and why.
           runbook_url: http://127.0.0.1:9092/user/runbooks/RedisEndpointFailing.md
       - alert: RedisNoMaster
@@ -298,9 +298,21 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} of {{ $labels.cluster }} is using {{ $value | humanizePercentage }} of maxmemory"
-          description: At maxmemory, the node evicts keys or rejects writes, depending on `maxmemory-policy`. Increase `maxmemory`, shorten TTLs, or run `vedette info NODE` to find out what is growing.
+          summary: '{{ $labels.instance }} of {{ $labels.cluster }} is using {{ $value | humanizePercentage }} of maxmemory{{ range $index, $each := printf "vedette_memory_culprit_bytes{cluster=%q}" $labels.cluster | query | sortByLabel "rank" }}{{ if $index }}, and {{ else }}; {{ end }}{{ with label "grew_in" $each }}{{ label "culprit" $each }} grew by {{ humanize1024 $each.Value }}B in {{ . }}{{ else }}{{ humanize1024 $each.Value }}B in {{ label "culprit" $each }}{{ end }}{{ end }}'
+          description: At maxmemory, the node evicts keys or rejects writes, depending on `maxmemory-policy`. Run `vedette top` to see what uses the memory, and what to do.
           runbook_url: http://127.0.0.1:9092/user/runbooks/RedisMemoryHigh.md
+      - alert: RedisMemoryFillingUp
+        expr: |-
+          min by (cluster, namespace) (vedette_memory_until_full_seconds{job="vedette"}) < 14400
+          or on (cluster) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisMemoryFillingUp", alertstate="firing"})
+            and on (cluster) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster) (vedette_node_desired_up{job="vedette"}))
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: the memory of {{ $labels.cluster }} will be full in {{ $value | humanizeDuration }}{{ range $index, $each := printf "vedette_memory_culprit_bytes{cluster=%q}" $labels.cluster | query | sortByLabel "rank" }}{{ if $index }}, and {{ else }}; {{ end }}{{ with label "grew_in" $each }}{{ label "culprit" $each }} grew by {{ humanize1024 $each.Value }}B in {{ . }}{{ else }}{{ humanize1024 $each.Value }}B in {{ label "culprit" $each }}{{ end }}{{ end }}
+          description: The master's memory grows steadily. At maxmemory, it evicts keys or rejects writes, depending on `maxmemory-policy`. Run `vedette top` to see what grows, and what to do.
+          runbook_url: http://127.0.0.1:9092/user/runbooks/RedisMemoryFillingUp.md
       - alert: RedisEvicting
         expr: |-
           rate(redis_evicted_keys_total{job="redis"}[5m]) > 0
@@ -310,8 +322,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} of {{ $labels.cluster }} is evicting {{ $value | humanize }} keys per second"
-          description: "The node has reached maxmemory and is evicting keys. For a data store, this is data loss. For a cache, it is expected: disable this alert with `monitoring.alerts.RedisEvicting: off`."
+          summary: '{{ $labels.instance }} of {{ $labels.cluster }} is evicting {{ $value | humanize }} keys per second{{ range $index, $each := printf "vedette_memory_culprit_bytes{cluster=%q}" $labels.cluster | query | sortByLabel "rank" }}{{ if $index }}, and {{ else }}; {{ end }}{{ with label "grew_in" $each }}{{ label "culprit" $each }} grew by {{ humanize1024 $each.Value }}B in {{ . }}{{ else }}{{ humanize1024 $each.Value }}B in {{ label "culprit" $each }}{{ end }}{{ end }}'
+          description: "The node has reached maxmemory and is evicting keys. For a data store, this is data loss: run `vedette top` to see what uses the memory. For a cache, it is expected: set `profile: cache`, which disables this alert."
           runbook_url: http://127.0.0.1:9092/user/runbooks/RedisEvicting.md
       - alert: RedisLowHitRate
         expr: |-
@@ -326,6 +338,30 @@ groups:
           summary: "{{ $labels.instance }} of {{ $labels.cluster }} has a hit rate of {{ $value | humanizePercentage }}"
           description: "The cache is too small, or the requested keys expire too early or were never stored. The alert is ignored at 10 or fewer lookups per second, and on a node that never evicts keys, as with `profile: store`."
           runbook_url: http://127.0.0.1:9092/user/runbooks/RedisLowHitRate.md
+      - alert: RedisMainThreadBusy
+        expr: |-
+          group by (cluster, namespace, node) (vedette_master_condition{job="vedette", condition="busy"})
+          or on (cluster) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisMainThreadBusy", alertstate="firing"})
+            and on (cluster) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster) (vedette_node_desired_up{job="vedette"}))
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: the main thread of {{ $labels.node }} in {{ $labels.cluster }} stays busy{{ with printf "vedette_master_condition{cluster=%q, node=%q, condition='busy'}" $labels.cluster $labels.node | query }}{{ with . | first | label "command" }}; the top command is {{ . }}{{ end }}{{ with . | first | label "client" }}; the likely client is {{ . }}{{ end }}{{ end }}
+          description: The master runs one command at a time and has almost no capacity left, so all clients wait. A failover does not help. Run `vedette status` to see the commands and how to find their client.
+          runbook_url: http://127.0.0.1:9092/user/runbooks/RedisMainThreadBusy.md
+      - alert: RedisLatencyHigh
+        expr: |-
+          group by (cluster, namespace, node) (vedette_master_condition{job="vedette", condition="latency"})
+          or on (cluster) (NaN * group without (alertname, alertstate) (ALERTS{alertname="RedisLatencyHigh", alertstate="firing"})
+            and on (cluster) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster) (vedette_node_desired_up{job="vedette"}))
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: requests to {{ $labels.node }} in {{ $labels.cluster }} are slow{{ with printf "vedette_master_condition{cluster=%q, node=%q, condition='latency'}" $labels.cluster $labels.node | query }}{{ with . | first | label "command" }}; the top command is {{ . }}{{ end }}{{ with . | first | label "client" }}; the likely client is {{ . }}{{ end }}{{ end }}
+          description: Requests wait behind other work on the master's main thread. Run `vedette status` to see the commands and how to find their client.
+          runbook_url: http://127.0.0.1:9092/user/runbooks/RedisLatencyHigh.md
       - alert: RedisClientsHigh
         expr: |-
           max by (cluster, instance) (redis_connected_clients{job="redis"})
@@ -337,7 +373,7 @@ groups:
           severity: warning
           node: "{{ $labels.instance }}"
         annotations:
-          summary: "{{ $labels.instance }} of {{ $labels.cluster }} is using {{ $value | humanizePercentage }} of maxclients"
+          summary: "{{ $labels.instance }} of {{ $labels.cluster }} is using {{ $value | humanizePercentage }} of maxclients{{ with printf \"vedette_master_condition{cluster=%q, node=%q, condition='clients'}\" $labels.cluster $labels.instance | query }}{{ with . | first | label \"command\" }}; the top command is {{ . }}{{ end }}{{ with . | first | label \"client\" }}; the largest client is {{ . }}{{ end }}{{ end }}"
           description: At maxclients, the node rejects new connections, including those from Sentinels. A client may be leaking connections, or connection pools may be too large.
           runbook_url: http://127.0.0.1:9092/user/runbooks/RedisClientsHigh.md
       - alert: RedisClientsRejected
@@ -349,8 +385,8 @@ groups:
           severity: warning
           node: "{{ $labels.instance }}"
         annotations:
-          summary: "{{ $labels.instance }} of {{ $labels.cluster }} is rejecting connections"
-          description: The node has reached maxclients. Run `CLIENT LIST` to see which clients hold the connections. While no connection slot is free, the exporter is also rejected, and RedisNodeDown fires instead.
+          summary: "{{ $labels.instance }} of {{ $labels.cluster }} is rejecting connections{{ with printf \"vedette_master_condition{cluster=%q, node=%q, condition='clients'}\" $labels.cluster $labels.instance | query }}{{ with . | first | label \"command\" }}; the top command is {{ . }}{{ end }}{{ with . | first | label \"client\" }}; the largest client is {{ . }}{{ end }}{{ end }}"
+          description: The node has reached maxclients. Run `vedette status` to see which clients hold the connections. While no connection slot is free, the exporter is also rejected, and RedisNodeDown fires instead.
           runbook_url: http://127.0.0.1:9092/user/runbooks/RedisClientsRejected.md
       - alert: RedisFailoverHappened
         expr: |-

@@ -1,11 +1,18 @@
 import { advise, APPLY_CONFIG, CONFIG_FILE, setting, vedette, type Advice } from "../../base/remedy.ts";
 import { formatBytes } from "../../base/units.ts";
 import { type Topology, findNode, getDirectiveValue, type NodeId } from "../../config/topology.ts";
-import { getActiveOperation, type SnapshotWithTopology } from "../cluster-view.ts";
+import { formatList, getActiveOperation, type SnapshotWithTopology } from "../cluster-view.ts";
 import { areSentinelsStalled } from "../failover-readiness.ts";
 import { createFinding, type Finding } from "../finding.ts";
 import type { OverloadEvent } from "../maintenance-status.ts";
-import type { RedisStatus } from "../snapshot.ts";
+import {
+  CLIENT_WARNING_FRACTION,
+  describeClientGroup,
+  getCurrentActivity,
+  type ClientGroup,
+} from "../node-activity-report.ts";
+import type { RedisStatus, Snapshot } from "../snapshot.ts";
+import { getFindClientHint } from "./activity-checks.ts";
 
 /** The script cache size above which a node is reported (bytes). Far more than a normal application needs. */
 const SCRIPT_CACHE_LIMIT_BYTES = 64 * 1024 * 1024;
@@ -86,19 +93,18 @@ function checkSentinelLoad({ topology, snapshot }: SnapshotWithTopology): Findin
   ];
 }
 
-/**
- * The fraction of `maxclients` above which a node is reported. The remaining slots fill quickly when a
- * failover makes all clients reconnect.
- */
-const CLIENT_WARNING_FRACTION = 0.8;
+/** Another client group is named if it has at least this fraction of the largest group's connections. */
+const MIN_RELATIVE_GROUP_SIZE = 0.5;
+const MAX_NAMED_GROUPS = 3;
 
 /** Reports data nodes and Sentinels that are close to `maxclients`. */
 export function checkClientCounts({ topology, snapshot }: SnapshotWithTopology): Finding[] {
   return [...snapshot.nodes, ...snapshot.sentinels].flatMap(({ node, clients, maxClients }) => {
     if (clients === null || maxClients === null || clients <= maxClients * CLIENT_WARNING_FRACTION) return [];
+    const groups = listLargestGroups(snapshot, node);
     return createFinding("CLIENT_LIMIT_NEAR", "warning", node, {
-      message: `${node} has ${clients} clients, close to its limit of ${maxClients} (maxclients)`,
-      action: getMaxClientsHint(topology, node),
+      message: `${node} has ${clients} clients, close to its limit of ${maxClients} (maxclients)${describeLargestGroups(groups)}`,
+      action: getMaxClientsHint(topology, node, groups),
     });
   });
 }
@@ -107,21 +113,39 @@ export function checkClientCounts({ topology, snapshot }: SnapshotWithTopology):
  * Creates the finding for a node that has reached `maxclients`. It still serves existing connections,
  * including those of Sentinels and replicas, so no failover occurs.
  */
-export function createMaxClientsFinding({ topology }: SnapshotWithTopology, id: string): Finding {
+export function createMaxClientsFinding({ topology, snapshot }: SnapshotWithTopology, id: string): Finding {
   const node = findNode(topology, id);
   const maxClients = node === null ? undefined : getDirectiveValue(node, "maxclients");
+  const groups = listLargestGroups(snapshot, id);
   return createFinding("CLIENT_LIMIT_REACHED", "error", id, {
-    message: `${id} rejects new connections because it has reached its client limit${maxClients === undefined ? "" : ` (maxclients ${maxClients})`}`,
-    action: getMaxClientsHint(topology, id),
+    message: `${id} rejects new connections because it has reached its client limit${maxClients === undefined ? "" : ` (maxclients ${maxClients})`}${describeLargestGroups(groups)}`,
+    action: getMaxClientsHint(topology, id, groups),
   });
 }
 
-function getMaxClientsHint(topology: Topology, id: NodeId): Advice {
+/** Returns the groups that held the most connections when the supervisor last saw the node close to its limit. */
+function listLargestGroups(snapshot: Snapshot, id: NodeId): ClientGroup[] {
+  const activity = getCurrentActivity(snapshot, id);
+  const groups = activity?.conditions.includes("clients") ? (activity.report.clientGroups ?? []) : [];
+  const minCount = (groups[0]?.count ?? 0) * MIN_RELATIVE_GROUP_SIZE;
+  return groups.filter(({ count }) => count >= minCount).slice(0, MAX_NAMED_GROUPS);
+}
+
+function describeLargestGroups(groups: readonly ClientGroup[]): string {
+  if (groups.length === 0) return "";
+  return `; the largest ${groups.length === 1 ? "client is" : "clients are"} ${formatList(groups.map(describeClientGroup))}`;
+}
+
+function getMaxClientsHint(topology: Topology, id: NodeId, [largest]: readonly ClientGroup[]): Advice {
   const kind = findNode(topology, id)?.kind ?? "redis";
   // A Sentinel reads `maxclients` only at startup.
   const [limit, applyCommand] =
     kind === "redis"
       ? [setting("redis.config.maxclients"), APPLY_CONFIG]
       : [setting("sentinel.config.maxclients"), vedette`restart ${id}`];
-  return advise`close unneeded client connections; to allow more, raise ${limit} in ${CONFIG_FILE} and run ${applyCommand} while some connection slots are free`;
+  const cure =
+    largest === undefined
+      ? "close unneeded client connections"
+      : advise`restart the client if it leaks connections, or shrink its pool (${getFindClientHint(topology, largest)})`;
+  return advise`${cure}; to allow more, raise ${limit} in ${CONFIG_FILE} and run ${applyCommand} while some connection slots are free`;
 }

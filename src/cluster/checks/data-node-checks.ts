@@ -1,6 +1,5 @@
 import prettyBytes from "pretty-bytes";
-import { advise, APPLY_CONFIG, CONFIG_FILE, vedette } from "../../base/remedy.ts";
-import { countKeys } from "../data-choice.ts";
+import { advise, APPLY_CONFIG, vedette } from "../../base/remedy.ts";
 import { createFinding, type Finding } from "../finding.ts";
 import type { RedisStatus } from "../snapshot.ts";
 import {
@@ -10,8 +9,7 @@ import {
   type SnapshotWithTopology,
 } from "../cluster-view.ts";
 import { formatReasonSuffix, getLinkDownHint, getDiskWriteHint } from "./remediation-hints.ts";
-import { formatBytes } from "../../base/units.ts";
-import { getDirectiveValue } from "../../config/topology.ts";
+import { checkMemory } from "./memory-checks.ts";
 import { checkNodeAvailability } from "./availability-checks.ts";
 import { describePromotionEviction, PROMOTION_EVICTION_HINT } from "../eviction.ts";
 import { getWrongMasterAdvice } from "../preconditions.ts";
@@ -24,18 +22,13 @@ const LAG_LIMIT = { bytes: 10e6, seconds: 10 };
  * waiting instead of reading the log.
  */
 const LINK_STARTUP_GRACE_SECONDS = 5;
-/** The fraction of `maxmemory` above which memory usage is reported. */
-const MEMORY_WARNING_FRACTION = 0.9;
 
 /** Checks the availability, replication, memory and persistence of each data node. */
 export function checkDataNodes(view: SnapshotWithTopology): Finding[] {
   return view.snapshot.nodes.flatMap((node) => {
     const liveFindings =
       node.state === "up"
-        ? [
-            checkRejectedCommands(node) ?? checkReplica(view, node),
-            checkTrackingTable(node) ?? checkMemoryUsage(view, node),
-          ]
+        ? [checkRejectedCommands(node) ?? checkReplica(view, node), checkMemory(view, node)]
         : [];
     const persistence = [checkLastSave(node), checkAofEnabled(view, node) ?? checkAofWrites(node)];
     return [checkNodeAvailability(view, node), ...liveFindings, ...persistence].filter(
@@ -111,10 +104,14 @@ function createSyncingFinding({ node }: RedisStatus): Finding {
   });
 }
 
-function checkReplicaLag({ node, lagBytes, lagSeconds }: RedisStatus): Finding | null {
-  const bytes = lagBytes ?? 0;
-  const seconds = lagSeconds ?? 0;
-  if (bytes <= LAG_LIMIT.bytes && seconds <= LAG_LIMIT.seconds) return null;
+/** Returns true if a replica is known to be so far behind its master that `REPLICA_LAGS` applies. */
+export function isReplicaLagging({ lagBytes, lagSeconds }: RedisStatus): boolean {
+  return (lagBytes ?? 0) > LAG_LIMIT.bytes || (lagSeconds ?? 0) > LAG_LIMIT.seconds;
+}
+
+function checkReplicaLag(status: RedisStatus): Finding | null {
+  if (!isReplicaLagging(status)) return null;
+  const [node, bytes, seconds] = [status.node, status.lagBytes ?? 0, status.lagSeconds ?? 0];
   return createFinding("REPLICA_LAGS", "warning", node, {
     message: `${node} is ${prettyBytes(bytes)} behind and last received data from the master ${seconds} s ago (limits: ${prettyBytes(LAG_LIMIT.bytes)}, ${LAG_LIMIT.seconds} s)`,
     action: vedette`logs ${node}`,
@@ -149,73 +146,6 @@ function checkReplicaPriority(view: SnapshotWithTopology, node: RedisStatus): Fi
     message: `${node.node} has synced but its replica-priority is still 0, expected ${priority}, so it cannot be promoted${canLoseWrites ? "; a failover can lose the writes that only it has confirmed" : ""}`,
     action: APPLY_CONFIG,
   });
-}
-
-/**
- * Reports a node whose memory is filled by the `CLIENT TRACKING` table.
- *
- * INFO reports the number of tracked key names but not their size. Redis removes a name when its key changes
- * or is evicted, so on a full node more names than keys means that eviction cannot free the table. Replicas
- * have their own table and may be promoted.
- */
-function checkTrackingTable(status: RedisStatus): Finding | null {
-  const { node, role, memoryBytes, maxMemoryBytes, trackedKeys } = status;
-  const keyCount = countKeys(status);
-  if (memoryBytes === null || !maxMemoryBytes || memoryBytes <= MEMORY_WARNING_FRACTION * maxMemoryBytes)
-    return null;
-  if (keyCount === null || (trackedKeys ?? 0) <= keyCount) return null;
-  const isMaster = role === "master";
-  const refusesWrites = isMaster && isOutOfMemory(status, status.evictionPolicy);
-  return createFinding("TRACKING_TABLE_LARGE", refusesWrites ? "error" : "warning", node, {
-    message: `${node} uses ${formatBytes(memoryBytes)} of ${formatBytes(maxMemoryBytes)} maxmemory${refusesWrites ? " and rejects writes (OOM)" : ""}: it has ${keyCount} keys, but CLIENT TRACKING stores ${trackedKeys} key names, which cannot be evicted`,
-    action: advise`stop the client that uses CLIENT TRACKING, then run ${isMaster ? advise`${vedette`switchover`} and ` : ""}${vedette`restart ${node}`}`,
-  });
-}
-
-/**
- * Returns true if the node is at `maxmemory` with nothing to evict. Redis then replies OOM to every command
- * that needs memory (processCommand).
- */
-function isOutOfMemory(status: RedisStatus, policy: string | null): boolean {
-  const isFull = (status.memoryBytes ?? 0) >= (status.maxMemoryBytes || Infinity);
-  return isFull && (policy === "noeviction" || countKeys(status) === 0);
-}
-
-/**
- * Reports a master that is near `maxmemory`; replicas ignore that limit. A full cache that evicts keys is
- * normal and only `info`.
- */
-function checkMemoryUsage(view: SnapshotWithTopology, status: RedisStatus): Finding | null {
-  const { node, role, memoryBytes, maxMemoryBytes } = status;
-  if (role !== "master" || memoryBytes === null || maxMemoryBytes === null || maxMemoryBytes === 0)
-    return null;
-  if (memoryBytes <= MEMORY_WARNING_FRACTION * maxMemoryBytes) return null;
-  const policy = getEvictionPolicy(view, node);
-  const refusesWrites = isOutOfMemory(status, policy);
-  const evictsKeys = !refusesWrites && policy.startsWith("allkeys-");
-  const used = `${formatBytes(memoryBytes)} of ${formatBytes(maxMemoryBytes)} maxmemory`;
-  const tracking = status.trackedKeys
-    ? `; this includes ${status.trackedKeys} key names stored for CLIENT TRACKING`
-    : "";
-  // The ACL log stores denied key, channel and user names at full length. INFO does not report its size.
-  const aclLog =
-    refusesWrites && view.topology.security.auth === "acl"
-      ? advise`; if the data does not explain it, a client may have filled the ACL log with long names: ${vedette`connect ${node} -- ACL LOG RESET`}`
-      : "";
-  const severity = refusesWrites ? "error" : evictsKeys ? "info" : "warning";
-  return createFinding("MEMORY_HIGH", severity, node, {
-    message: `${node} uses ${used}: ${evictsKeys ? "it evicts keys to stay below the limit" : refusesWrites ? "it rejects writes (OOM)" : "it may reject writes when it reaches the limit"}${tracking}`,
-    action: advise`raise maxmemory in ${CONFIG_FILE}, then run ${APPLY_CONFIG}${aclLog}`,
-  });
-}
-
-/** Returns the `maxmemory-policy` that a node runs with. If it did not answer, returns the one that it would start with. */
-export function getEvictionPolicy(view: SnapshotWithTopology, node: string): string {
-  return (
-    view.snapshot.nodes.find((status) => status.node === node)?.evictionPolicy ??
-    getDirectiveValue(findRedisNodeConfig(view, node) ?? { directives: [] }, "maxmemory-policy") ??
-    "noeviction"
-  );
 }
 
 /** Reports a failed RDB save, after which Redis may reject writes (`stop-writes-on-bgsave-error`). */

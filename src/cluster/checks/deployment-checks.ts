@@ -6,7 +6,7 @@ import { getSentinelMajority, isPersistenceDisabled } from "../../config/topolog
 import { describeFailoverPause } from "../failover-pause.ts";
 import { formatList, type SnapshotWithTopology } from "../cluster-view.ts";
 import type { SupervisorStatus } from "../snapshot.ts";
-import { getEvictionPolicy } from "./data-node-checks.ts";
+import { getEvictionPolicy } from "./memory-checks.ts";
 import { getUnitStartHint } from "./remediation-hints.ts";
 
 /**

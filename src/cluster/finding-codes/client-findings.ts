@@ -8,9 +8,9 @@ export const CLIENT_FINDINGS = {
     severities: ["error"],
     risk: "new connections are rejected, including those of Sentinels and replicas that reconnect",
     meaning:
-      "A node or Sentinel has reached `maxclients` and rejects new connections, including those of replicas and Sentinels that reconnect.",
+      "A node or Sentinel has reached `maxclients` and rejects new connections, including those of replicas and Sentinels that reconnect. For the master, the message names the clients with the most connections.",
     action:
-      "Close unneeded connections, so that Vedette can connect. To allow more, then raise `redis.config.maxclients` and run `vedette up`. For a Sentinel, raise `sentinel.config.maxclients` and run `vedette restart NODE`.",
+      "Stop or restart the client that holds the connections, so that Vedette can connect. To allow more, then raise `redis.config.maxclients` and run `vedette up`. For a Sentinel, raise `sentinel.config.maxclients` and run `vedette restart NODE`.",
   },
   CLIENT_LIMIT_NEAR: {
     rank: 250,
@@ -19,9 +19,31 @@ export const CLIENT_FINDINGS = {
     severities: ["warning"],
     risk: "all clients reconnect during a failover, and those above the limit are rejected",
     meaning:
-      "A node or Sentinel uses more than 80% of `maxclients`. The remaining slots fill quickly when a failover makes all clients reconnect.",
+      "A node or Sentinel uses more than 80% of `maxclients`. The remaining slots fill quickly when a failover makes all clients reconnect. For the master, the message names the clients with the most connections.",
     action:
       "Close unneeded connections. Alternatively, raise `redis.config.maxclients` and run `vedette up`. For a Sentinel, raise `sentinel.config.maxclients` and run `vedette restart NODE`.",
+  },
+  MAIN_THREAD_BUSY: {
+    rank: 254,
+    reportedBy: "status",
+    group: "application",
+    severities: ["warning"],
+    risk: "all clients wait, and a little more load causes timeouts",
+    meaning:
+      "The master's main thread has been at least 85% busy for about 20 seconds. The message names the commands that take the time, and their likely clients.",
+    action:
+      "Stop or throttle the client, or make its commands cheaper. A failover does not help, because the clients follow the master.",
+  },
+  LATENCY_HIGH: {
+    rank: 256,
+    reportedBy: "status",
+    group: "application",
+    severities: ["warning"],
+    risk: "the application's requests are slow, and some may time out",
+    meaning:
+      "For about 20 seconds, requests to the master have waited 20 ms or more on average, while its main thread was at least 20% busy. The message names the commands that take the time, and their likely clients. `MAIN_THREAD_BUSY` replaces this finding.",
+    action:
+      "Stop or throttle the client, or replace its commands with ones that do less work per call, such as `SCAN` instead of `KEYS`.",
   },
   APPLICATION_OVERLOAD: {
     rank: 230,
@@ -89,7 +111,7 @@ export const CLIENT_FINDINGS = {
     meaning:
       "A command blocked a node for 100 ms or more in the last hour. The finding is a warning from half of `sentinel.downAfter`, because a slower command can cause a failover.",
     action:
-      "Run `vedette slowlog` to list the commands, and replace them with ones that do less work per call, such as `SCAN` instead of `KEYS`. Then run `vedette connect NODE -- SLOWLOG RESET`.",
+      "Run `vedette connect NODE -- SLOWLOG GET 128` to list the commands, and replace them with ones that do less work per call, such as `SCAN` instead of `KEYS`. Then run `vedette connect NODE -- SLOWLOG RESET`.",
   },
   BIG_KEYS: {
     rank: 1130,
@@ -97,7 +119,7 @@ export const CLIENT_FINDINGS = {
     severities: ["info"],
     risk: "deleting, copying or expiring a big key blocks the node, and reading it fills client output buffers",
     meaning:
-      "A sample of the keys contains keys of 10 MiB or more. Deleting, copying or expiring such a key blocks the node.",
+      "The last key census found keys of 10 MiB or more. Deleting, copying or expiring such a key blocks the node.",
     action: "Split these keys into smaller ones, and delete them with `UNLINK`.",
   },
 } satisfies FindingTopic;

@@ -8,9 +8,20 @@ export const RESOURCE_FINDINGS = {
     severities: ["warning", "error", "info"],
     risk: "at maxmemory, writes are rejected or keys are evicted",
     meaning:
-      "The master uses more than 90% of `maxmemory`. The finding is an error if the master rejects writes, and informational if an `allkeys-*` policy evicts keys.",
+      "The master uses more than 90% of `maxmemory`. The message names the keys or buffers that fill it. The finding is an error if the master rejects writes, and informational if the default policy evicts keys. It is omitted if the configuration chooses an `allkeys-*` policy, as `profile: cache` does.",
     action:
-      "Raise `redis.config.maxmemory` and run `vedette up`. If the data does not explain the usage, run `vedette doctor` to check the replication backlog, and clear the ACL log with `vedette connect NODE -- ACL LOG RESET`.",
+      "Run `vedette top` to see what uses the memory, and stop its growth. To gain time, raise `redis.config.maxmemory` and run `vedette up`. If the usage stays unexplained, clear the ACL log with `vedette connect NODE -- ACL LOG RESET`.",
+  },
+  MEMORY_GROWING: {
+    rank: 455,
+    reportedBy: "status",
+    group: "memory",
+    severities: ["warning", "info"],
+    risk: "at maxmemory, writes are rejected or keys are evicted",
+    meaning:
+      "The master uses more than half of `maxmemory`, and its steady growth will fill the rest within four hours. The message names what grows. The finding is informational if the default policy evicts keys. It is omitted if the configuration chooses an `allkeys-*` policy, as `profile: cache` does.",
+    action:
+      "Run `vedette top` to see what grows, and stop its growth. To gain time, raise `redis.config.maxmemory` and run `vedette up`.",
   },
   TRACKING_TABLE_LARGE: {
     rank: 440,
@@ -29,9 +40,9 @@ export const RESOURCE_FINDINGS = {
     severities: ["warning", "info"],
     risk: "keys are deleted from all nodes, and clients get no error",
     meaning:
-      "The master is evicting keys to stay below `maxmemory`. The finding is informational with an `allkeys-*` policy.",
+      "The master is evicting keys to stay below `maxmemory`. The message names the keys or buffers that fill it. The finding is informational with the default policy, and omitted if the configuration chooses an `allkeys-*` policy.",
     action:
-      "Raise `redis.config.maxmemory` and run `vedette up`. If keys must never be evicted, set `profile: store`.",
+      "Run `vedette top` to see what uses the memory. To make room, raise `redis.config.maxmemory` and run `vedette up`. If keys must never be evicted, set `profile: store`.",
   },
   JOBS_EVICTABLE: {
     rank: 1085,

@@ -71,11 +71,19 @@ export const ALERT_DEFAULTS = {
     ...defineThresholdAlert("warning", 5 * MIN, 0.9, "fraction of `maxmemory` in use"),
     isRatio: true,
   },
+  RedisMemoryFillingUp: defineThresholdAlert(
+    "warning",
+    MIN,
+    4 * 3_600,
+    "seconds until `maxmemory` is reached; forecasts reach at most four hours ahead",
+  ),
   RedisEvicting: defineAlert("warning", 5 * MIN),
   RedisLowHitRate: {
     ...defineThresholdAlert("warning", 15 * MIN, 0.8, "fraction of key lookups that are hits"),
     isRatio: true,
   },
+  RedisMainThreadBusy: defineAlert("warning", MIN),
+  RedisLatencyHigh: defineAlert("warning", 2 * MIN),
   RedisClientsHigh: {
     ...defineThresholdAlert("warning", 5 * MIN, 0.8, "fraction of `maxclients` in use"),
     isRatio: true,

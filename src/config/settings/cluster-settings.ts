@@ -11,6 +11,7 @@ import {
   defineEnumKey,
   defineDirectoryKey,
   defineDurationKey,
+  defineDurationOrOffKey,
   defineFileKey,
   defineOnOffKey,
   defineOptionalKey,
@@ -146,6 +147,12 @@ const KEYS = {
         "The number of restarts within the window after which a node is reported as crash-looping",
       ),
       windowMs: defineDurationKey("window", "60s", "The time window in which restarts are counted"),
+      /** Null if the supervisor takes no key census. */
+      keyCensusMs: defineDurationOrOffKey(
+        "keyCensus",
+        "1h",
+        "The interval at which the keys of a replica are counted for `vedette top`, or off",
+      ),
     },
     "The background process that restarts nodes and runs scheduled jobs",
   ),

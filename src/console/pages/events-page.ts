@@ -52,6 +52,7 @@ const KIND_BADGES: Record<HistoryEvent["kind"], [tone: BadgeTone, label: string]
   "lost-writes": ["bad", "Lost writes"],
   "lost-writes-unknown": ["warn", "Write loss unknown"],
   "safety-copy-deleted": ["warn", "Safety copy deleted"],
+  "slow-command": ["warn", "Slow command"],
   "archive-gap": ["warn", "Archive gap"],
   acknowledged: ["neutral", "Incident acknowledged"],
   "writes-stopped": ["bad", "Writes failing"],

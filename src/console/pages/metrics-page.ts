@@ -5,6 +5,7 @@ import { renderRemedy, renderInlineCode } from "../remedy-html.ts";
 import { advise, APPLY_CONFIG, CONFIG_FILE, setting } from "../../base/remedy.ts";
 import { HOUR_MS } from "../../base/units.ts";
 import { estimateMsUntilMemoryFull } from "../../cluster/memory-trend.ts";
+import { forecastMsUntilFull } from "../../cluster/memory-usage.ts";
 import type { Topology } from "../../config/topology.ts";
 import { renderRoleChart } from "../../features/history/role-chart.ts";
 import {
@@ -44,7 +45,7 @@ export function renderMetricsPage(input: PageInput): Html {
     html`${metrics.prometheusError === null ? null : html`<p class="note">The charts need Prometheus: ${renderInlineCode(metrics.prometheusError)}.</p>`}
       ${renderCharts(topology, metrics.graphs, rangeMs)} ${renderRolesCard(input, rangeMs)}
       <div class="columns" id="summaries">
-        ${renderMemoryCard(metrics)} ${renderSlowCommandsCard(topology, metrics)}
+        ${renderMemoryCard(input, metrics)} ${renderSlowCommandsCard(topology, metrics)}
       </div>`;
   return html`<div class="heading">
       <h1>Metrics</h1>
@@ -99,7 +100,10 @@ function toChartData(
 }
 
 /** Renders the element that `browser/charts.ts` draws, and a legend with the latest values. */
-function renderChart({ title, description }: MetricGraph, chart: ChartData): Html {
+export function renderChart(
+  { title, description }: Pick<MetricGraph, "title" | "description">,
+  chart: ChartData,
+): Html {
   const hasValues = chart.series.some(({ values }) => values.some((value) => value !== null));
   const legend = chart.series.map(
     ({ name, style, values }) =>
@@ -145,13 +149,15 @@ function renderRolesCard({ view }: PageInput, rangeMs: number): Html {
   );
 }
 
-function renderMemoryCard({ graphs }: RecentMetrics): Html {
+function renderMemoryCard({ view: { snapshot } }: PageInput, { graphs }: RecentMetrics): Html {
   const usage = graphs.find(({ title }) => title === MEMORY_USAGE_TITLE)?.series ?? [];
   const forecasts = usage.flatMap(({ name, points }) => {
     const share = points.at(-1)?.[1] ?? NaN;
     if (share >= FULL_MEMORY_SHARE)
       return html`<p class="note">${name} uses ${formatMetricValue(share, "percentunit")} of maxmemory.</p>`;
-    const ms = estimateMsUntilMemoryFull(points);
+    // The supervisor sees a sudden growth first, and the graph shows a slow one.
+    const soonMs = name === snapshot.master?.node ? forecastMsUntilFull(snapshot) : null;
+    const ms = soonMs ?? estimateMsUntilMemoryFull(points);
     if (ms === null) return [];
     return html`<p class="note">
       At the current rate, ${name} will reach maxmemory in ${formatRoughDuration(ms)}. It will then evict keys
@@ -162,7 +168,7 @@ function renderMemoryCard({ graphs }: RecentMetrics): Html {
     "memory",
     "Memory",
     html`${forecasts.length === 0 && usage.length > 0 ? html`<p>No node is on course to reach maxmemory.</p>` : forecasts}
-      <p><a href="/memory">Show memory usage by key prefix</a> (samples a few thousand keys).</p>`,
+      <p><a href="/memory">Show what uses the memory</a>.</p>`,
   );
 }
 

@@ -208,7 +208,8 @@ function renderSlowLog(id: string, { slowLog }: NodeActivity): Html {
   );
   return html`${renderDataTable("Slow log", header, rows)}
     <p class="soft">
-      Arguments are application data and are not shown. ${renderRemedy(vedette`slowlog ${id}`)} prints them.
+      Arguments are application data and are not shown. ${renderRemedy(vedette`connect ${id} -- SLOWLOG GET`)}
+      prints them.
     </p>`;
 }
 

@@ -99,7 +99,7 @@ it.each([...CONSOLE_PAGE_PATHS, "/login"])(
     const { status, html, text } = await fetchPage(path);
     expect(status).toBe(200);
     expect(text).toContain(`Vedette ${VERSION} ${buildDefaultCluster().topology.name}`);
-    expect(text).toMatch(/Overview ?Nodes ?Metrics ?Events ?Incidents ?Backups ?Alerts/);
+    expect(text).toMatch(/Overview ?Nodes ?Metrics ?Memory ?Events ?Incidents ?Backups ?Alerts/);
     // The Content Security Policy would block them.
     expect(html).not.toMatch(/ style=| on[a-z]+=|<script>/);
   },

@@ -1,3 +1,4 @@
+import { stretchTimeout } from "../../base/cpu-starvation.ts";
 import { pollUntil } from "../../base/clock.ts";
 import { describeError } from "../../base/errors.ts";
 import { getAlertPendingDurationMs, getScrapeIntervalMs } from "../../render/monitoring/rule-timing.ts";
@@ -80,6 +81,13 @@ export class DrillAlertWatcher {
   /** Polls Prometheus until the alert fires or `signal` aborts. */
   async run(signal: AbortSignal): Promise<void> {
     await this.pollUntilFired(Infinity, signal);
+  }
+
+  /** Waits until the alert fires, for as long as it may need from now. For a fault whose condition has just become true. */
+  async waitUntilFired(signal: AbortSignal): Promise<void> {
+    const { monitoring } = this.ctx.topology;
+    const timeoutMs = getAlertDelayMs(this.alert, monitoring) + getMarginMs(monitoring);
+    await this.pollUntilFired(stretchTimeout(timeoutMs), signal);
   }
 
   /** Returns whether the alert fired. Waits first if it may still fire. */

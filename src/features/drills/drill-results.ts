@@ -111,6 +111,7 @@ export interface DrillCheck {
     | "replicas"
     | "healthy"
     | "alert"
+    | "diagnosis"
     | "dropped";
   description: string;
   expected: string;

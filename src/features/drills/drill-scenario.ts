@@ -24,12 +24,17 @@ export type DrillScenarioId =
   | "unplugged"
   | "slow-replica"
   | "disk-full"
+  | "memory-full"
+  | "overload"
   | "supervisor-loss"
   | "switchover"
   | "restore";
 
 /** How a process is made to fail: with SIGKILL, SIGTERM or SIGSTOP. */
 export type ProcessFault = "kill" | "stop" | "hang";
+
+/** A fault of the application, whose cause Vedette must name. */
+export type PlantedCause = "full-memory" | "busy-master";
 
 /** The target of a drill step. It is resolved to nodes when the drill starts. */
 export type DrillTarget =
@@ -60,6 +65,8 @@ export type DrillStep =
   | { do: "unplug" }
   /** Fills the file system that holds the master's data. */
   | { do: "fill-disk" }
+  /** Makes an application misbehave until Vedette names the cause, and then reverts that. */
+  | { do: "diagnose"; cause: PlantedCause }
   | { do: "kill-supervisor" }
   /** Creates a full backup from a replica. */
   | { do: "back-up" }
@@ -201,7 +208,10 @@ const REQUIREMENT_CHECKS = {
       ? null
       : "requires --sandbox and root on Linux, because the drill fills a small dedicated file system",
   disposable: (_, environment) =>
-    environment.isDisposable ? null : "requires --sandbox, because the drill deletes the data of every node",
+    environment.isDisposable
+      ? null
+      : "requires --sandbox, because the drill would disrupt the application or delete its data",
+  census: ({ supervisor }) => (supervisor.keyCensusMs === null ? "supervisor.keyCensus is off" : null),
 } satisfies Record<string, (topology: Topology, environment: DrillEnvironment) => string | null>;
 
 const HOST_NETWORK_REASON = "processes that share the host's network cannot be disconnected";

@@ -245,6 +245,28 @@ export const DRILL_SCENARIOS: readonly DrillScenario[] = [
     caveat: null,
   },
   {
+    id: "memory-full",
+    title: "Keys without a TTL fill the master's memory",
+    description:
+      "A failover would not help, because the replicas have the same data. Vedette must name their prefix, and not the sessions next to it.",
+    requirements: ["disposable", "replica", "supervisor", "census"],
+    steps: [{ do: "diagnose", cause: "full-memory" }],
+    expects: { ...NO_FAILOVER, writeGap: createReportOnlyMode("a full master rejects writes") },
+    alert: "RedisWritesFailing",
+    caveat: "The drill lowers maxmemory and disables eviction while it runs.",
+  },
+  {
+    id: "overload",
+    title: "Clients keep the master's main thread busy",
+    description:
+      "No single command is slow, but all clients wait. Vedette must name the command and its clients, and no node may be promoted.",
+    requirements: ["disposable", "supervisor"],
+    steps: [{ do: "diagnose", cause: "busy-master" }],
+    expects: NO_FAILOVER,
+    alert: "RedisMainThreadBusy",
+    caveat: null,
+  },
+  {
     id: "restore",
     title: "All data is lost and restored from a backup",
     description:

@@ -25,7 +25,7 @@ async function measureShortHang(latencyMs: number): Promise<number> {
     heal: () => Promise.reject(new Error("end of the steps")),
   } as unknown as FaultInjector;
   const { signal } = new AbortController();
-  const runner = new DrillStepRunner(ctx, plan as unknown as DrillStepPlan, observer, faults, signal);
+  const runner = new DrillStepRunner(ctx, plan as unknown as DrillStepPlan, observer, faults, null, signal);
   await expect(runner.run()).rejects.toThrow("end of the steps");
   const [frozenAt = NaN, resumedAt = NaN] = signalTimes;
   return resumedAt - frozenAt;

@@ -16,6 +16,9 @@ import { findFirstNewMasterWriteMs, roundToTenths, type FailoverTimings } from "
 import type { FaultInjector } from "./fault-injector.ts";
 import { resolveDrillDurationMs, type DrillStep } from "./drill-scenario.ts";
 import type { DrillObserver } from "./drill-observer.ts";
+import type { DrillAlertWatcher } from "./alert-watcher.ts";
+import type { DrillCheck } from "./drill-results.ts";
+import { diagnosePlantedCause } from "./planted-causes.ts";
 import { isMasterUndisputed } from "./revert-fault.ts";
 import { queryInfo } from "../../redis/connection.ts";
 import { isSameAddress } from "../../config/names-and-addresses.ts";
@@ -66,6 +69,8 @@ export interface DrillStepsOutcome {
    * The time up to which acknowledged writes are in a backup (monotonic clock, in ms); null without a backup.
    */
   backedUpAt: number | null;
+  /** For each planted cause, whether Vedette has named it. */
+  diagnoses: DrillCheck[];
 }
 
 /** Runs a drill's steps while an observer records them, and always reverts the faults. */
@@ -74,6 +79,7 @@ export class DrillStepRunner {
   private faultAt = Infinity;
   private hasMasterChanged = false;
   private backedUpAt: number | null = null;
+  private readonly diagnoses: DrillCheck[] = [];
   private readonly timings: DrillStepsOutcome["timings"] = {
     switchedMs: null,
     reconfiguredMs: null,
@@ -85,6 +91,7 @@ export class DrillStepRunner {
     private readonly plan: DrillStepPlan,
     private readonly observer: DrillObserver,
     private readonly faults: FaultInjector,
+    private readonly alert: DrillAlertWatcher | null,
     private readonly signal: AbortSignal,
   ) {
     this.initiallyUnhealthy = listUnhealthyNodes(plan.before);
@@ -106,7 +113,8 @@ export class DrillStepRunner {
     }
     await faults.heal(false);
     const missing = await this.waitForRecovery();
-    return { completed, missing, timings: this.timings, faultAt: this.faultAt, backedUpAt: this.backedUpAt };
+    const { timings, faultAt, backedUpAt, diagnoses } = this;
+    return { completed, missing, timings, faultAt, backedUpAt, diagnoses };
   }
 
   /** Runs one step. Returns false if the condition that it waits for times out. */
@@ -121,6 +129,18 @@ export class DrillStepRunner {
     if (step.do === "await-other-master") return this.hasMasterChanged || this.waitForNewMaster();
     if (step.do === "back-up") {
       this.backedUpAt = await this.faults.backUp();
+      return true;
+    }
+    if (step.do === "diagnose") {
+      const { ctx, plan, observer, alert, signal } = this;
+      this.recordFaultTime(step);
+      const check = await diagnosePlantedCause(ctx, plan.master, step.cause, {
+        signal,
+        recordEvent: (kind, text) =>
+          observer.recordEvent({ kind, node: plan.master.id, text, channel: null }),
+        waitForAlert: async () => alert?.waitUntilFired(signal),
+      });
+      this.diagnoses.push(check);
       return true;
     }
     await this.faults.prepare(step);

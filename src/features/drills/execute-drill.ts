@@ -80,7 +80,7 @@ export async function executeDrill<T>(
   const alert = await DrillAlertWatcher.create(ctx, spec.alert, onAlertFired, signal);
   await observer.start(alert === null ? [] : [alert]);
   try {
-    const outcome = await new DrillStepRunner(ctx, spec, observer, faults, signal).run();
+    const outcome = await new DrillStepRunner(ctx, spec, observer, faults, alert, signal).run();
     const monotonicEnd = ctx.clock.monotonic();
     await observer.stop();
     const acknowledged = observer.workload.listAcknowledgedWrites().toSorted((a, b) => a.at - b.at);

@@ -32,7 +32,7 @@ import { RUNTIME_TRAITS } from "../../config/runtime-traits.ts";
  */
 const CRASH_EXIT_TIMEOUT_MS = 20_000;
 
-type FaultStep = Exclude<DrillStep, { do: "await-other-master" | "observe" | "back-up" }>;
+type FaultStep = Exclude<DrillStep, { do: "await-other-master" | "observe" | "back-up" | "diagnose" }>;
 
 /** Injects the faults of one drill run, tracks them, and reverts them. */
 export class FaultInjector {

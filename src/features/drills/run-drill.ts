@@ -150,6 +150,7 @@ async function buildDrillRun(
   const { lostAt, ...audited } = await auditNodes(ctx, execution);
   const evidence = { ...audited, alert: (await execution.alert?.waitForResult(observer, signal)) ?? null };
   const checks = [
+    ...execution.diagnoses,
     ...evaluateDrillChecks(scenario, ctx.topology.slo, { ...evidence, completed }),
     ...(await checkDroppedClientWrites(
       ctx,

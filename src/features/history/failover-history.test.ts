@@ -172,6 +172,25 @@ describe("failover recorded only in Sentinel and node logs", () => {
     expect(promotion).toMatchObject({ rule: null, reason: null, behindBytes: null });
   });
 
+  it("names a slow command only if it was blocking the old master when the failover began", () => {
+    const getCause = (node: string, from: string, to: string) => {
+      const blocked = { fromMs: toTimestamp(from), toMs: toTimestamp(to) };
+      const event: HistoryEvent = {
+        time: blocked.toMs,
+        kind: "slow-command",
+        node,
+        blocked,
+        cause: "KEYS",
+        by: "supervisor",
+      };
+      return expectSingle(reconstruct([event], crashLogs)).cause;
+    };
+    expect(getCause("redis-master", "12:33:28", "12:33:38")).toMatch(/quorum 2\); KEYS$/);
+    expect(getCause("redis-master", "12:33:10", "12:33:20")).not.toContain("KEYS");
+    expect(getCause("redis-master", "12:33:40", "12:33:50")).not.toContain("KEYS");
+    expect(getCause("redis-slave-2", "12:33:28", "12:33:38")).not.toContain("KEYS");
+  });
+
   it("reports a failover that the leader has not finished yet", () => {
     const running = crashLogs.sentinels.filter(
       (line) => line.node === "redis-sentinel-3" && (line.time ?? 0) < toTimestamp("12:33:36"),

@@ -2,6 +2,7 @@ import type { NodeId, Topology } from "../../config/topology.ts";
 import {
   describeFailoverCause,
   explainPromotion,
+  findBlockingCommand,
   findFailoverInitiator,
   type PromotionExplanation,
 } from "./failover-reasons.ts";
@@ -88,7 +89,9 @@ function buildFailoverRecord(
     to,
     epoch,
     initiator,
-    cause: describeFailoverCause(group, initiator),
+    cause: [describeFailoverCause(group, initiator), findBlockingCommand(group, history) ?? []]
+      .flat()
+      .join("; "),
     leader: leader?.sentinel ?? events.find((each) => each.leader !== undefined)?.leader ?? null,
     attempts: leader?.attempts ?? null,
     durationsMs: toRelativeTimes(time, times),

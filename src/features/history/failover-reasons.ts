@@ -65,6 +65,25 @@ export function describeFailoverCause(
   return [...sentinelCauses, ...recordedCauses].join("; ") || DEFAULT_FAILOVER_CAUSE;
 }
 
+/** The slow log has whole seconds, and the Sentinels notice a moment later that a node replies again (ms). */
+const BLOCKED_TOLERANCE_MS = 2_000;
+
+/** Describes the command that was blocking the old master when an unplanned failover began, or returns null. */
+export function findBlockingCommand(
+  { from, startedAt, events }: CorrelatedFailoverRecords,
+  history: readonly HistoryEvent[],
+): string | null {
+  if (events.some(({ kind, atShutdown }) => kind === "switchover" || atShutdown)) return null;
+  const event = history.find(
+    ({ node, blocked }) =>
+      node === from &&
+      blocked !== undefined &&
+      startedAt >= blocked.fromMs &&
+      startedAt <= blocked.toMs + BLOCKED_TOLERANCE_MS,
+  );
+  return event?.cause ?? null;
+}
+
 function getFirstLine(text: string): string {
   return text.split("\n")[0] ?? "";
 }

@@ -3,12 +3,18 @@ import { getChainExpiry } from "../../certificates/certificate-expiry.ts";
 import { areEndpointsAvailable } from "../../cluster/endpoint-availability.ts";
 import type { Availability } from "../../cluster/availability.ts";
 import type { Finding } from "../../cluster/finding.ts";
+import {
+  getCurrentActivity,
+  toClientLabel,
+  type ActivityReport,
+} from "../../cluster/node-activity-report.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import { getDesiredRunStates } from "../../cluster/cluster-view.ts";
 import type { HistoryEvent } from "../../state/history-file.ts";
 import type { NewestBackup } from "../backup/catalog/backup-coverage.ts";
 import type { NodeId } from "../../config/topology.ts";
 import { listOpenIncidents } from "../../cluster/incident.ts";
+import { MemoryMetrics } from "./memory-metrics.ts";
 
 /** Histogram buckets in seconds, from a fast failover to several Sentinel attempts. */
 const FAILOVER_BUCKETS = [0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30, 60];
@@ -86,6 +92,21 @@ export class SupervisorMetrics {
     "Maximum number of client connections that a data node accepts",
     ["node"],
   );
+  private readonly masterBusy = this.leadGauge(
+    "master_busy_ratio",
+    "Fraction of the last few seconds in which the master's main thread was working",
+    ["node"],
+  );
+  private readonly masterLatency = this.leadGauge(
+    "master_latency_seconds",
+    "Mean round-trip time of the supervisor's latest PING probes of the master",
+    ["node"],
+  );
+  private readonly masterCondition = this.leadGauge(
+    "master_condition",
+    "1 for each of the conditions `busy`, `latency` and `clients` that holds, labeled with its likely cause",
+    ["node", "condition", "command", "client"],
+  );
   private readonly lastSlowId = this.leadGauge(
     "slowlog_last_id",
     "ID of the latest slow log entry, or -1 if the log is empty",
@@ -106,6 +127,7 @@ export class SupervisorMetrics {
     "1 while vedette alerts --test is testing alert delivery",
     ["id"],
   );
+  private readonly memory = new MemoryMetrics((...args) => this.leadGauge(...args));
   private readonly memoryAvailable = this.gauge(
     "host_memory_available_bytes",
     "Available memory on the supervisor's host",
@@ -215,10 +237,22 @@ export class SupervisorMetrics {
     for (const { node, up } of snapshot.sentinels) this.nodeUp.set({ node }, Number(up));
     this.recordDesiredState(snapshot);
     this.recordCertificates(snapshot);
+    this.memory.record(snapshot);
+    this.recordMasterConditions(snapshot);
     for (const { node, role, maxClients } of snapshot.nodes) {
       if (role !== null) this.recordRole(node, role);
       if (maxClients !== null) this.maxClients.set({ node }, maxClients);
     }
+  }
+
+  /** Records the latest sample of the master, or null if it could not be measured. */
+  recordActivity(report: ActivityReport | null): void {
+    this.masterBusy.reset();
+    this.masterLatency.reset();
+    if (report === null) return;
+    const { node, busyFraction, latencyMs } = report;
+    this.masterBusy.set({ node }, busyFraction);
+    if (latencyMs !== null) this.masterLatency.set({ node }, latencyMs / 1000);
   }
 
   /** Records the ID of a node's newest slow log entry, or null if its slow log is empty. */
@@ -309,6 +343,19 @@ export class SupervisorMetrics {
 
   recordTaskTimeout(task: string): void {
     this.taskTimeouts.inc({ task });
+  }
+
+  private recordMasterConditions(snapshot: Snapshot): void {
+    this.masterCondition.reset();
+    const activity = getCurrentActivity(snapshot, snapshot.master?.node);
+    if (activity === null) return;
+    const { node, commands, clientGroups } = activity.report;
+    for (const condition of activity.conditions.filter((each) => each !== "buffers")) {
+      const command = condition === "clients" ? undefined : commands[0];
+      const group = (condition === "clients" ? clientGroups : command?.likelyClients)?.[0];
+      const client = group === undefined ? "" : toClientLabel(group);
+      this.masterCondition.set({ node, condition, command: command?.name ?? "", client }, 1);
+    }
   }
 
   private recordDesiredState(snapshot: Snapshot): void {

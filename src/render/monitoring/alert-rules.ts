@@ -7,6 +7,7 @@ import {
 import {
   getSentinelMajority,
   getDirectiveValue,
+  isCacheByDesign,
   type RedisNode,
   type Topology,
 } from "../../config/topology.ts";
@@ -38,6 +39,7 @@ export function buildAlertRules(topology: Topology, monitoring: MonitoringSettin
   return ALERT_NAMES.flatMap((alert): AlertRule[] => {
     const settings = monitoring.alerts[alert];
     if (settings === null || (replicas === 0 && REPLICATION_ALERTS.has(alert))) return [];
+    if (FULL_MEMORY_ALERTS.has(alert) && isCacheByDesign(topology)) return [];
     const { expr, ...template } = ALERT_TEMPLATES[alert];
     const threshold = settings.threshold ?? 0;
     const params = {
@@ -77,4 +79,11 @@ export const REPLICATION_ALERTS: ReadonlySet<AlertName> = new Set([
   "RedisReplicaUnresponsive",
   "RedisFullResyncs",
   "RedisReplicaLinkFlapping",
+]);
+
+/** These alerts do not apply to a cache that is meant to be full. */
+export const FULL_MEMORY_ALERTS: ReadonlySet<AlertName> = new Set([
+  "RedisMemoryHigh",
+  "RedisMemoryFillingUp",
+  "RedisEvicting",
 ]);

@@ -41,7 +41,13 @@ export const INHIBIT_RULES: readonly InhibitRule[] = [
       "RedisSentinelQuorumLost",
       "RedisPersistenceFailing",
       "RedisMemoryHigh",
+      "RedisMemoryFillingUp",
     ),
+    equal: SAME_CLUSTER,
+  },
+  {
+    source: matchAlerts("RedisMemoryFillingUp"),
+    target: matchAlerts("RedisMemoryHigh"),
     equal: SAME_CLUSTER,
   },
   {
@@ -76,6 +82,12 @@ export const INHIBIT_RULES: readonly InhibitRule[] = [
       "MEMORY_HIGH",
       "TRACKING_TABLE_LARGE",
     ),
+    equal: SAME_CLUSTER,
+  },
+
+  {
+    source: matchAlerts("RedisWritesFailing", "RedisMainThreadBusy"),
+    target: matchAlerts("RedisLatencyHigh"),
     equal: SAME_CLUSTER,
   },
 

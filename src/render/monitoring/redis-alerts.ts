@@ -1,5 +1,7 @@
 import type { AlertName } from "../../config/settings/alert-defaults.ts";
+import { ACTIVITY_ALERTS, buildCulpritTemplate } from "./activity-alerts.ts";
 import type { AlertTemplate } from "./alert-template.ts";
+import { MEMORY_CAUSE_TEMPLATE } from "./memory-cause.ts";
 import { buildMaxClientsExpr } from "./recording-rules.ts";
 import { NO_MASTER_EXPR, WRITE_FAILURE_SERIES, WRITE_FAILURE_SUMMARY } from "./write-failure-rules.ts";
 
@@ -38,7 +40,8 @@ export const REDIS_ALERTS: Record<Extract<AlertName, `Redis${string}`>, AlertTem
       "Some clients of {{ $labels.cluster }} cannot write" +
       '{{ with printf "vedette_endpoint_failure{cluster=%q}" $labels.cluster | query }}' +
       ': {{ . | first | label "kind" }} {{ . | first | label "address" }} ' +
-      '{{ if eq (. | first | label "cause") "maxclients" }}has reached maxclients{{ else }}does not serve them{{ end }}{{ end }}',
+      '{{ if eq (. | first | label "cause") "maxclients" }}has reached maxclients{{ else }}does not serve them{{ end }}{{ end }}' +
+      buildCulpritTemplate("clients", "node"),
     description:
       "The master is running, but clients cannot reach it at one of their addresses. Run `vedette status` to see which addresses fail, and why.",
   },
@@ -172,17 +175,23 @@ export const REDIS_ALERTS: Record<Extract<AlertName, `Redis${string}`>, AlertTem
   },
   RedisMemoryHigh: {
     expr: ({ threshold }) => `redis:memory_used:ratio > ${threshold}`,
-    summary:
-      "{{ $labels.instance }} of {{ $labels.cluster }} is using {{ $value | humanizePercentage }} of maxmemory",
+    summary: `{{ $labels.instance }} of {{ $labels.cluster }} is using {{ $value | humanizePercentage }} of maxmemory${MEMORY_CAUSE_TEMPLATE}`,
     description:
-      "At maxmemory, the node evicts keys or rejects writes, depending on `maxmemory-policy`. Increase `maxmemory`, shorten TTLs, or run `vedette info NODE` to find out what is growing.",
+      "At maxmemory, the node evicts keys or rejects writes, depending on `maxmemory-policy`. Run `vedette top` to see what uses the memory, and what to do.",
+  },
+  RedisMemoryFillingUp: {
+    // Without the node's label, a failover does not page again.
+    expr: ({ threshold }) =>
+      `min by (cluster, namespace) (vedette_memory_until_full_seconds{job="vedette"}) < ${threshold}`,
+    summary: `the memory of {{ $labels.cluster }} will be full in {{ $value | humanizeDuration }}${MEMORY_CAUSE_TEMPLATE}`,
+    description:
+      "The master's memory grows steadily. At maxmemory, it evicts keys or rejects writes, depending on `maxmemory-policy`. Run `vedette top` to see what grows, and what to do.",
   },
   RedisEvicting: {
     expr: ({ window }) => `rate(redis_evicted_keys_total{job="redis"}[${window(300)}]) > 0`,
-    summary:
-      "{{ $labels.instance }} of {{ $labels.cluster }} is evicting {{ $value | humanize }} keys per second",
+    summary: `{{ $labels.instance }} of {{ $labels.cluster }} is evicting {{ $value | humanize }} keys per second${MEMORY_CAUSE_TEMPLATE}`,
     description:
-      "The node has reached maxmemory and is evicting keys. For a data store, this is data loss. For a cache, it is expected: disable this alert with `monitoring.alerts.RedisEvicting: off`.",
+      "The node has reached maxmemory and is evicting keys. For a data store, this is data loss: run `vedette top` to see what uses the memory. For a cache, it is expected: set `profile: cache`, which disables this alert.",
   },
   RedisLowHitRate: {
     expr: ({ threshold }) =>
@@ -193,20 +202,24 @@ export const REDIS_ALERTS: Record<Extract<AlertName, `Redis${string}`>, AlertTem
     description:
       "The cache is too small, or the requested keys expire too early or were never stored. The alert is ignored at 10 or fewer lookups per second, and on a node that never evicts keys, as with `profile: store`.",
   },
+  ...ACTIVITY_ALERTS,
   RedisClientsHigh: {
     expr: ({ threshold }) =>
       `max by (cluster, instance) (redis_connected_clients{job="redis"})\n/ ${buildMaxClientsExpr()} > ${threshold}`,
     summary:
-      "{{ $labels.instance }} of {{ $labels.cluster }} is using {{ $value | humanizePercentage }} of maxclients",
+      "{{ $labels.instance }} of {{ $labels.cluster }} is using {{ $value | humanizePercentage }} of maxclients" +
+      buildCulpritTemplate("clients", "instance"),
     description:
       "At maxclients, the node rejects new connections, including those from Sentinels. A client may be leaking connections, or connection pools may be too large.",
     nodeLabel: "instance",
   },
   RedisClientsRejected: {
     expr: ({ window }) => `increase(redis_rejected_connections_total{job="redis"}[${window(300)}]) > 0`,
-    summary: "{{ $labels.instance }} of {{ $labels.cluster }} is rejecting connections",
+    summary:
+      "{{ $labels.instance }} of {{ $labels.cluster }} is rejecting connections" +
+      buildCulpritTemplate("clients", "instance"),
     description:
-      "The node has reached maxclients. Run `CLIENT LIST` to see which clients hold the connections. While no connection slot is free, the exporter is also rejected, and RedisNodeDown fires instead.",
+      "The node has reached maxclients. Run `vedette status` to see which clients hold the connections. While no connection slot is free, the exporter is also rejected, and RedisNodeDown fires instead.",
     nodeLabel: "instance",
   },
   RedisFailoverHappened: {

@@ -5,7 +5,7 @@ import { pollUntil } from "../../../src/base/clock.ts";
 import { getConsolePassword } from "../../../src/runtimes/control-plane/secrets/aux-service-secrets.ts";
 import { readHeading, useBrowserPage, waitForHeading } from "../../support/browser.ts";
 import { withBackgroundLoad } from "../../support/background-load.ts";
-import { runVedetteSync, runVedetteInProcess } from "../../support/cli.ts";
+import { runVedetteAsync, runVedetteSync, runVedetteInProcess } from "../../support/cli.ts";
 import { useSharedConsole } from "../../support/shared-cluster.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
 
@@ -129,9 +129,9 @@ it("shows the history, client errors, backup status and node metrics", async () 
   await waitForPage("/events", /rejoined as a replica/);
   await waitForPage("/metrics", /Command latency<\/figcaption>\s*<metric-chart/);
   await waitForPage("/nodes/redis-sentinel-1", /\+switch-master/);
-  // The page samples a replica and caches the result for a minute.
   for (const key of ["cart:1", "cart:2", "cart:3"]) await getCluster().writeReplicated(key, "a");
-  await waitForPage("/memory", /cart:\*/);
+  expect((await runVedetteAsync(getCluster().dir, "top", "--census")).code).toBe(0);
+  await waitForPage("/memory", /cart:\*/, /Main thread/);
   await waitForPage("/report", /\d % available/, /class="masthead"/);
   expect(await fetchStatusCode("/report?month=2026-13")).toBe(400);
   expect(await fetchStatusCode("/api/clusters")).toBe(404);

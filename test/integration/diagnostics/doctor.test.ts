@@ -233,15 +233,6 @@ describe("client behavior", () => {
     await harness.waitForBaseline();
   });
 
-  it("reports BIG_KEYS found on a replica", async () => {
-    // Write in parts, so that no command appears in the slow log.
-    for (let n = 0; n < 44; n += 1) await cluster.call("redis-master", "RPUSH", "big", "x".repeat(2 ** 18));
-    const finding = await harness.waitForOnlyFinding("BIG_KEYS redis-slave-1");
-    expect(finding.message).toMatch(/"big" in db0 \(1\d/);
-    await cluster.call("redis-master", "UNLINK", "big");
-    await harness.waitForBaseline();
-  });
-
   it("reports ACL_DENIALS after a failed authentication", async () => {
     await cluster.call("redis-master", "AUTH", "nobody", "wrong").catch(() => null);
     const finding = await harness.waitForOnlyFinding("ACL_DENIALS redis-master");

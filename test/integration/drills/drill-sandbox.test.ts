@@ -100,6 +100,18 @@ describe("vedette drill --sandbox", () => {
     await expectNothingLeft();
   });
 
+  it.for([
+    ["memory-full", "drill:report:*", "RedisWritesFailing"],
+    ["overload", "EVAL from drill-report-*", "RedisMainThreadBusy"],
+  ])("names the planted cause in the %s scenario", async ([id = "", measured, name]) => {
+    const { said: output, ended: exited } = startDrill(id, "--sandbox", "--json");
+    expect(await exited, output.err + output.out).toBe(0);
+    const [run] = JSON.parse(output.out).scenarios[0].runs;
+    expect(run.checks).toContainEqual(expect.objectContaining({ id: "diagnosis", measured, ok: true }));
+    expect(run.alert).toMatchObject({ name, state: "fired" });
+    await expectNothingLeft();
+  });
+
   it("recovers the backed-up data after a total loss in the restore scenario", async () => {
     const { said: output, ended: exited } = startDrill("restore", "--sandbox", "--json");
     expect(await exited, output.err + output.out).toBe(0);

@@ -179,6 +179,7 @@ describe("a monitored cluster", () => {
     await ensureSwitchedOver();
     await ensureFailedOver();
     await generateTraffic();
+    expect((await runVedetteInProcess(cluster.dir, "top", "--census")).code).toBe(0);
     const api = await requirePrometheus(cluster.ctx);
     const values = { cluster: cluster.topology.name, node: ".+", interval: "10s" };
     const panels = DASHBOARD_DEFINITIONS.flatMap((board) =>

@@ -77,13 +77,13 @@ describe("notifications with the default timing", { concurrent: true, timeout: 3
           "2mb",
         );
       },
-      page: /^firing RedisWritesFailing: Writes to live\d+ are failing: redis-master has reached maxmemory \(2MiB\)$/,
+      page: /^firing RedisWritesFailing: Writes to live\d+ are failing: redis-master has reached maxmemory \(2MiB\)(; .+)?$/,
     },
     {
       fault: "a master at maxclients",
       security: TLS,
       inject: (cluster) => cluster.call("redis-master", "CONFIG", "SET", "maxclients", "1"),
-      page: /^firing RedisEndpointFailing: Some clients of live\d+ cannot write: master \S+ has reached maxclients$/,
+      page: /^firing RedisEndpointFailing: Some clients of live\d+ cannot write: master \S+ has reached maxclients(; the largest client is .+)?$/,
     },
     {
       fault: "a frozen replica",

@@ -32,8 +32,8 @@ export const REDIS_COMMANDS_BY_FEATURE: readonly { feature: string; commands: re
     commands: ["SCAN 0", "UNLINK k", "GET k", "INCR k", "LPUSH k v", "RPUSH k v", "HSET k f v", "SADD k v"],
   },
   {
-    feature: "the big key scan of vedette doctor",
-    commands: ["SCAN 0", "DBSIZE", "MEMORY USAGE k"],
+    feature: "the key census of vedette top",
+    commands: ["EVAL_RO x 0", "SELECT 0", "SCAN 0", "TYPE k", "PTTL k", "MEMORY USAGE k"],
   },
 ];
 

@@ -359,11 +359,7 @@ describe("load checks", () => {
     expect(summarizeDiagnoses({ master: { ...withClients(1_500), handshakeMs: null } })).toEqual([]);
   });
 
-  it("reports big keys and connection churn", () => {
-    const found = [{ database: 0, key: "cart", bytes: 11 * MB }];
-    expect(summarizeDiagnoses({ replica: { bigKeys: { sampled: 10, found } } })).toEqual([
-      "info BIG_KEYS redis-slave-1",
-    ]);
+  it("reports connection churn", () => {
     expect(summarizeDiagnoses({ master: { rates: createNodeRates({ connections: 21 }) } })).toEqual([
       "warning CONNECTION_CHURN redis-master",
     ]);

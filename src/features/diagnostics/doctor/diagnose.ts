@@ -23,7 +23,7 @@ import {
   describeLagCause,
 } from "./doctor-replication-checks.ts";
 import { diagnoseClientLoad } from "./doctor-load-checks.ts";
-import { describeLargeBacklog, diagnoseMemory } from "./doctor-memory-checks.ts";
+import { diagnoseMemory } from "./doctor-memory-checks.ts";
 import { diagnoseSettings } from "./doctor-setting-checks.ts";
 import { diagnoseServerVersions } from "./doctor-version-checks.ts";
 
@@ -136,7 +136,6 @@ function withCause(ctx: DoctorContext, finding: Finding): Diagnosis {
 function findCause(ctx: DoctorContext, finding: Finding): FindingCause {
   const { topology, snapshot } = ctx;
   const { code, node } = finding;
-  if (code === "MEMORY_HIGH") return { cause: describeLargeBacklog(ctx, node) };
   if (code === "REPLICA_LAGS") return { cause: describeLagCause(ctx, finding) };
   if (code === "REPLICA_LINK_DOWN") return findLinkDownCause(ctx, finding);
   if (code === "NO_QUORUM" && node !== null) return { fix: planQuorumFix(ctx, node) };

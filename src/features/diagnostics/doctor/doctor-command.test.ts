@@ -9,6 +9,8 @@ import { toProductionChecklistJson, evaluateProductionChecklist } from "./produc
 import { toDoctorJson } from "./doctor.ts";
 import { renderProductionChecklist, renderDiagnoses, renderDoctorFixes } from "./doctor-command.ts";
 import { NO_COLORS } from "../../../terminal/colors.ts";
+import { createLargeKey } from "../../../../test/support/memory-fixtures.ts";
+import { escapeName } from "../../../base/untrusted-names.ts";
 import { isCommandField, readDocumentedFields } from "../../../../test/support/documented-fields.ts";
 
 const getGoldenPath = (name: string) =>
@@ -19,11 +21,11 @@ const diagnostics = createClusterDiagnostics(
   fixture,
   {
     "redis-slave-1": { settings: { "replica-priority": "0", port: "6380", "tcp-backlog": "511" } },
-    "redis-master": {
-      bigKeys: { sampled: 40, found: [{ database: 0, key: "cart\u001b]0;gotcha\u0007", bytes: 2e7 }] },
-    },
   },
-  { host: { ...HEALTHY_HOST_DIAGNOSTICS, overcommit: 0, availableBytes: 1_000_000 } },
+  {
+    host: { ...HEALTHY_HOST_DIAGNOSTICS, overcommit: 0, availableBytes: 1_000_000 },
+    largeKeys: [createLargeKey({ name: escapeName("cart\u001b]0;gotcha\u0007"), bytes: 2e7 })],
+  },
 );
 const diagnoses = diagnoseCluster(fixture.topology, fixture.snapshot, diagnostics);
 const items = evaluateProductionChecklist({

@@ -6,11 +6,10 @@ import {
   type DoctorFinding,
 } from "./diagnosis.ts";
 import { formatTimeAgo, formatCoarseDuration, isRecent } from "./relative-time.ts";
-import { HOUR_MS, formatBytes } from "../../../base/units.ts";
+import { HOUR_MS } from "../../../base/units.ts";
 
 /** Commands that take at least this long are reported (ms). */
 const SLOW_COMMAND_MS = 100;
-const BIG_KEY_BYTES = 10 * 2 ** 20;
 /** A rate of new connections per second that indicates clients without a connection pool. */
 const CHURN_CONNECTIONS_PER_SECOND = 20;
 /**
@@ -19,15 +18,12 @@ const CHURN_CONNECTIONS_PER_SECOND = 20;
  */
 const MAX_RECONNECT_MS = 5_000;
 
-/** Checks each node for slow commands, big keys, connection churn and too many TLS clients. */
+/** Checks each node for slow commands, connection churn and too many TLS clients. */
 export function diagnoseClientLoad(ctx: DoctorContext): DoctorFinding[] {
   return ctx.nodes.flatMap((node) =>
-    [
-      checkSlowCommands(ctx, node),
-      checkBigKeys(node),
-      checkConnectionChurn(node),
-      checkReconnectTime(ctx, node),
-    ].filter((each) => each !== null),
+    [checkSlowCommands(ctx, node), checkConnectionChurn(node), checkReconnectTime(ctx, node)].filter(
+      (each) => each !== null,
+    ),
   );
 }
 
@@ -50,20 +46,9 @@ function checkSlowCommands(
     ? `; the Sentinels mark a node as down after ${formatCoarseDuration(downAfterMs)} (downAfter)`
     : "";
   return createDoctorFinding("SLOW_COMMANDS", isNearDownAfter ? "warning" : "info", id, {
-    message: `${id} was blocked by ${slow.length} slow ${slow.length === 1 ? "command" : "commands"} in the last hour; the slowest was ${longest.command} (${Math.round(longest.ms)} ms, ${formatTimeAgo(longest.time, now)})${failoverHint}`,
-    action: advise`run ${vedette`slowlog`} to list them; use commands that do less work per call (SCAN instead of KEYS, UNLINK instead of DEL); then run ${vedette`connect ${id} -- SLOWLOG RESET`}`,
+    message: `${id} was blocked by ${slow.length} slow ${slow.length === 1 ? "command" : "commands"} in the last hour; the slowest was ${longest.command}${longest.client === undefined ? "" : ` from ${longest.client}`} (${Math.round(longest.ms)} ms, ${formatTimeAgo(longest.time, now)})${failoverHint}`,
+    action: advise`run ${vedette`connect ${id} -- SLOWLOG GET 128`} to list them; use commands that do less work per call (SCAN instead of KEYS, UNLINK instead of DEL); then run ${vedette`connect ${id} -- SLOWLOG RESET`}`,
     evidence: { slowCommands: slow.length, longestMs: Math.round(longest.ms), command: longest.command },
-  });
-}
-
-function checkBigKeys({ id, diagnostics: { bigKeys: scan } }: DoctorNodeContext): DoctorFinding | null {
-  const bigKeys = scan?.found.filter(({ bytes }) => bytes >= BIG_KEY_BYTES) ?? [];
-  const [biggest] = bigKeys.toSorted((one, other) => other.bytes - one.bytes);
-  if (scan === null || biggest === undefined) return null;
-  return createDoctorFinding("BIG_KEYS", "info", id, {
-    message: `${bigKeys.length} of ${scan.sampled} sampled keys ${bigKeys.length === 1 ? "is" : "are"} larger than ${formatBytes(BIG_KEY_BYTES)}; the largest is ${JSON.stringify(biggest.key)} in db${biggest.database} (${formatBytes(biggest.bytes)})`,
-    action: "split big keys into several smaller keys, and use UNLINK to delete them",
-    evidence: { sampled: scan.sampled, bigKeys: bigKeys.length, biggestBytes: biggest.bytes },
   });
 }
 

@@ -1,8 +1,10 @@
 import { advise, APPLY_CONFIG, CONFIG_FILE, setting, vedette } from "../../../base/remedy.ts";
-import type { NodeId } from "../../../config/topology.ts";
-import { getEvictionPolicy } from "../../../cluster/checks/data-node-checks.ts";
+import { getEvictionPolicy } from "../../../cluster/checks/memory-checks.ts";
 import { formatList } from "../../../cluster/cluster-view.ts";
 import { canEvictKeys, formatMemorySettings } from "../../../cluster/eviction.ts";
+import { isCacheByDesign } from "../../../config/topology.ts";
+import { MAX_LARGE_KEYS } from "../../../cluster/key-census.ts";
+import { describeMemoryCause, getMemoryCure } from "../../../cluster/memory-culprits.ts";
 import { checkEachHost } from "./doctor-multi-host-checks.ts";
 import { isRecent } from "./relative-time.ts";
 import {
@@ -11,18 +13,19 @@ import {
   type DoctorNodeContext,
   type DoctorFinding,
 } from "./diagnosis.ts";
-import { formatSize, HOUR_MS, formatBytes } from "../../../base/units.ts";
+import { HOUR_MS, formatBytes, pluralize } from "../../../base/units.ts";
 
 /**
  * The fraction of a memory limit above which it counts as full. For the host's memory, the rest is needed for
  * forks, buffers and the OS.
  */
 const MAX_MEMORY_FRACTION = 0.8;
+const BIG_KEY_BYTES = 10 * 2 ** 20;
 const FRAGMENTATION_THRESHOLD = { ratio: 1.4, bytes: 32 * 2 ** 20 };
 
 /**
- * Checks for memory limits that are missing or exceed the host's memory, fragmentation, and evicted keys or
- * clients.
+ * Checks for memory limits that are missing or exceed the host's memory, fragmentation, big keys, and evicted keys
+ * or clients.
  */
 export function diagnoseMemory(ctx: DoctorContext): DoctorFinding[] {
   return [
@@ -31,6 +34,7 @@ export function diagnoseMemory(ctx: DoctorContext): DoctorFinding[] {
     ...ctx.nodes.map(checkFragmentation),
     ...checkKeyEviction(ctx),
     checkEvictableJobQueues(ctx),
+    checkBigKeys(ctx),
     ...ctx.nodes.map((node) => checkEvictedClients(ctx, node)),
   ].filter((each) => each !== null);
 }
@@ -121,21 +125,6 @@ function getClientMemoryLimit({
   return limit > 0 ? limit : Infinity;
 }
 
-/** The default backlog takes at most a quarter of `maxmemory`. Above this share it is a likely reason for a full node. */
-const LARGE_BACKLOG_SHARE = 1 / 3;
-
-/**
- * Returns a suffix for a message about a full node if its replication backlog takes a large share of
- * `maxmemory`, or an empty string otherwise.
- */
-export function describeLargeBacklog({ nodes }: DoctorContext, id: NodeId | null): string {
-  const node = nodes.find((each) => each.id === id);
-  const backlog = node?.diagnostics.metrics["mem_replication_backlog"] ?? 0;
-  const maxMemory = node?.status.maxMemoryBytes ?? 0;
-  if (maxMemory === 0 || backlog <= LARGE_BACKLOG_SHARE * maxMemory) return "";
-  return `; the replication backlog uses ${formatBytes(backlog)} of that memory, so lower repl-backlog-size to ${formatSize(Math.floor(maxMemory / 4))} or less`;
-}
-
 /** Any node counts, because a replica evicts keys once it is promoted. */
 function checkEvictableJobQueues({ nodes }: DoctorContext): DoctorFinding | null {
   const frameworks = nodes.flatMap(({ diagnostics }) => diagnostics.jobQueues ?? []);
@@ -148,17 +137,30 @@ function checkEvictableJobQueues({ nodes }: DoctorContext): DoctorFinding | null
   });
 }
 
-function checkKeyEviction(ctx: DoctorContext): DoctorFinding[] {
-  const { nodes, view } = ctx;
+function checkKeyEviction({ topology, snapshot, nodes, view }: DoctorContext): DoctorFinding[] {
   return nodes
     .filter(({ status, diagnostics: { rates } }) => status.role === "master" && (rates?.evicted ?? 0) > 0)
-    .map(({ id, status, diagnostics: { rates } }): DoctorFinding => {
+    .flatMap(({ id, status, diagnostics: { rates } }) => {
       const policy = getEvictionPolicy(view, id);
-      const severity = policy.startsWith("allkeys-") ? "info" : "warning";
-      return createDoctorFinding("KEYS_EVICTED", severity, id, {
-        message: `${id} is evicting ${Math.ceil(rates?.evicted ?? 0)} keys per second to stay below maxmemory ${formatBytes(status.maxMemoryBytes ?? 0)} (${policy})${describeLargeBacklog(ctx, id)}`,
-        action: advise`raise maxmemory under ${setting("redis.config")} in ${CONFIG_FILE}, then run ${APPLY_CONFIG}; if keys must never be evicted, set ${setting("profile", "store")}`,
+      const evictsAnyKey = policy.startsWith("allkeys-");
+      if (evictsAnyKey && isCacheByDesign(topology)) return [];
+      const cause = describeMemoryCause(snapshot);
+      return createDoctorFinding("KEYS_EVICTED", evictsAnyKey ? "info" : "warning", id, {
+        message: `${id} is evicting ${Math.ceil(rates?.evicted ?? 0)} keys per second to stay below maxmemory ${formatBytes(status.maxMemoryBytes ?? 0)} (${policy})${cause === null ? "" : `; ${cause}`}`,
+        action: advise`${getMemoryCure(snapshot)}; if keys must never be evicted, set ${setting("profile", "store")}`,
         evidence: { evictedPerSecond: Math.ceil(rates?.evicted ?? 0), policy },
       });
     });
+}
+
+function checkBigKeys({ diagnostics }: DoctorContext): DoctorFinding | null {
+  const bigKeys = diagnostics.largeKeys.filter(({ bytes }) => bytes >= BIG_KEY_BYTES);
+  const [biggest] = bigKeys;
+  if (biggest === undefined) return null;
+  const count = `${bigKeys.length === MAX_LARGE_KEYS ? "at least " : ""}${pluralize(bigKeys.length, "key")}`;
+  return createDoctorFinding("BIG_KEYS", "info", null, {
+    message: `the last key census found ${count} larger than ${formatBytes(BIG_KEY_BYTES)}; the largest is the ${biggest.type} "${biggest.name}" in db ${biggest.database} (${formatBytes(biggest.bytes)})`,
+    action: advise`list them with ${vedette`top`}; split big keys into several smaller keys, and use UNLINK to delete them`,
+    evidence: { bigKeys: bigKeys.length, biggestBytes: biggest.bytes },
+  });
 }

@@ -59,6 +59,7 @@ export function renderClusterStatus(
     ...(RUNTIME_TRAITS[topology.runtime].hasServicesPerHost
       ? renderHostLines(topology, snapshot, colors)
       : [formatSupervisorLine(topology, snapshot, colors)]),
+    ...renderMemoryLine(snapshot),
     ...renderOperationLines(snapshot, colors),
     ...renderScheduleLines(snapshot, colors),
     ...renderAuxServiceLines(snapshot, colors),
@@ -268,6 +269,16 @@ function renderHostLines(topology: Topology, snapshot: Snapshot, colors: Colors)
   const columns = ["HOST", "ADDRESS", "STATE", "SUPERVISOR", { title: "NODES", optional: true }];
   const modeLines = describeIsolation(snapshot) === null ? [describeFailoverMode(topology, snapshot)] : [];
   return [...renderTable(columns, rows), "", ...modeLines];
+}
+
+/** Renders the largest group of the last key census, unless that census found no keys. */
+function renderMemoryLine({ keyCensus: census, observedAt }: Snapshot): string[] {
+  const [largest] = census?.groups ?? [];
+  if (census == null || largest === undefined) return [];
+  const { pattern, database, bytes } = largest;
+  const kind = census.stopReason === null ? "" : "incomplete ";
+  const age = formatAge(observedAt - census.time);
+  return [`largest keys: ${pattern} in db ${database}, ${formatBytes(bytes)} (${kind}key census ${age} ago)`];
 }
 
 function renderOperationLines({ operation, observedAt }: Snapshot, colors: Colors): string[] {

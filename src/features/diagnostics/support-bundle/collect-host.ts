@@ -188,7 +188,7 @@ const MAX_LISTING_ENTRIES = 2_000;
  * contains secrets or user data. It must never match `cluster-state/` or a launch file, which contain secrets.
  */
 const STATE_FILE_PATTERN =
-  /^(?:[\w-]+\.json|run\/[\w-]+\.(?:json|wait|hold|force)|plans\/[\w-]+\.json|records\/(?!lost-writes|amendments\+secrets)[\w+-]+\.json|docker\/(?:container-hashes\.json|run\/[\w-]+\/(?:\w+|peers\.env)))$/;
+  /^(?:[\w-]+\.json|run\/[\w-]+\.(?:json|wait|hold|force)|plans\/[\w-]+\.json|records\/(?!lost-writes|key-names|amendments\+secrets)[\w+-]+\.json|docker\/(?:container-hashes\.json|run\/[\w-]+\/(?:\w+|peers\.env)))$/;
 
 /** Collects Vedette's state records and a listing of the state directory for the support bundle. */
 export function collectStateFiles(stateDir: string): CollectedBundleFiles {

@@ -129,6 +129,14 @@ describe("log sanitizing", () => {
     expect(omittedLines).toBe(5);
   });
 
+  it("keeps only the fixed parts of a client's name", () => {
+    const describeClient = (name: string) =>
+      formatLineAt("09:00:00", `Client id=7 addr=10.0.0.9:5000 fd=8 name=${name} age=1 closed`);
+    expect(sanitizeLog([describeClient("web:4f9a77c1")], server, -Infinity).text).toBe(
+      `${describeClient("web:*")}\n`,
+    );
+  });
+
   it("keeps every line from the first one at or after the start time", () => {
     const noon = new Date(2026, 10, 23, 12).getTime();
     const lines = [

@@ -1,5 +1,6 @@
 import { open, stat } from "node:fs/promises";
 import { getErrorCode } from "../../../base/errors.ts";
+import { toNamePattern } from "../../../base/untrusted-names.ts";
 import { findNode, type NodeId } from "../../../config/topology.ts";
 import { inferTimeZoneShiftMs } from "../../history/cluster-logs.ts";
 import type { Context } from "../../../engine/context.ts";
@@ -207,7 +208,9 @@ function removeUserData(lines: readonly string[], node: string): SanitizedLog {
 
 function maskClientData(line: string): string {
   const pattern = CLIENT_DATA_PATTERNS.find((each) => each.test(line));
-  return pattern === undefined ? line : line.replace(pattern, "$1[omitted]");
+  const masked = pattern === undefined ? line : line.replace(pattern, "$1[omitted]");
+  // Redis describes a client as in CLIENT LIST, for example when it closes the connection.
+  return masked.replace(/(?<= fd=-?\d+ name=)\S+/g, toNamePattern);
 }
 
 /** Escapes control characters other than tabs and a final CR. The line may be UTF-8 that was read as Latin-1. */

@@ -1,4 +1,5 @@
 import { describe, expect, it } from "vitest";
+import { createLargeKey } from "../../../../test/support/memory-fixtures.ts";
 import { FIXTURE_NOW, buildDefaultCluster } from "../../../../test/support/cluster-builder.ts";
 import { createClusterDiagnostics } from "../../../../test/support/diagnostics-fixtures.ts";
 import { diagnoseCluster } from "../doctor/diagnose.ts";
@@ -48,6 +49,15 @@ describe("slow log redaction", () => {
       { command: "(0 bytes)", arguments: 0 },
     ]);
   });
+});
+
+it("keeps only the fixed parts of client names", () => {
+  const name = "web:4f9a77c1";
+  expect(redactClientList(`id=3 name=${name}`)).toEqual([{ id: "3", name: "web:*" }]);
+  expect(redactSlowlog([[7, 1, 1, ["GET"], "10.0.0.9:5000", name]])).toMatchObject([{ clientName: "web:*" }]);
+  expect(redactAclLog([["client-info", `id=3 name=${name}`]], [])).toMatchObject([
+    { client: { name: "web:*" } },
+  ]);
 });
 
 it("keeps only the allowed CLIENT LIST fields", () => {
@@ -120,20 +130,23 @@ it("produces the same doctor findings after key names and unknown user names are
   const cluster = buildDefaultCluster();
   const { topology, snapshot } = cluster;
   const denial = { count: 1, time: FIXTURE_NOW, client: "10.0.0.9:1" };
-  const diagnostics = createClusterDiagnostics(cluster, {
-    "redis-master": {
-      bigKeys: { sampled: 1, found: [{ database: 0, key: "user:42:cart", bytes: 2e7 }] },
-      slowLog: [
-        { time: FIXTURE_NOW, ms: 400, command: "KEYS" },
-        { time: FIXTURE_NOW, ms: 500, command: "HUNTER2 SECRET" },
-      ],
-      aclDenials: [
-        { ...denial, reason: "key", object: "user:42:cart", user: "app" },
-        { ...denial, reason: "auth", object: "AUTH", user: "hunter2" },
-        { ...denial, reason: "command", object: "config|set", user: "app" },
-      ],
+  const diagnostics = createClusterDiagnostics(
+    cluster,
+    {
+      "redis-master": {
+        slowLog: [
+          { time: FIXTURE_NOW, ms: 400, command: "KEYS" },
+          { time: FIXTURE_NOW, ms: 500, command: "HUNTER2 SECRET" },
+        ],
+        aclDenials: [
+          { ...denial, reason: "key", object: "user:42:cart", user: "app" },
+          { ...denial, reason: "auth", object: "AUTH", user: "hunter2" },
+          { ...denial, reason: "command", object: "config|set", user: "app" },
+        ],
+      },
     },
-  });
+    { largeKeys: [createLargeKey({ name: "user:42:cart", pattern: "user:*:cart", bytes: 2e7 })] },
+  );
   const redacted = redactDiagnostics(diagnostics, topology);
   const doctorFindings = diagnoseCluster(topology, snapshot, redacted);
   expect(doctorFindings.map(({ code }) => code)).toEqual(

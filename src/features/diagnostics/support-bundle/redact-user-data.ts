@@ -1,3 +1,4 @@
+import { toNamePattern } from "../../../base/untrusted-names.ts";
 import type { ClusterDiagnostics, NodeDiagnostics } from "../../../cluster/diagnostic-data.ts";
 import { parseSlowlog, toReplyArray, type SlowlogEntry } from "../../../redis/diagnostic-replies.ts";
 import type { Topology } from "../../../config/topology.ts";
@@ -6,7 +7,7 @@ import { parseClientInfo, parseClientList, parseKeyValueReply } from "../../../e
 
 /**
  * Removes user data from diagnostic replies. Commands are reduced to their name and argument sizes, and key
- * names are hidden.
+ * names are hidden. Client names are reduced to their fixed parts.
  */
 
 /**
@@ -42,6 +43,7 @@ export function redactSlowlog(reply: unknown): RedactedSlowCommand[] {
     const hasSubcommand = CONTAINER_COMMANDS.has(name.toLowerCase()) && isCommandName(subcommand);
     return {
       ...rest,
+      clientName: rest.clientName && toNamePattern(rest.clientName),
       command: hasSubcommand ? `${name} ${subcommand}` : redactCommandName(name),
       arguments: loggedArgs.length + omittedCount,
       argumentBytes: loggedArgs.map(getOriginalByteLength),
@@ -66,7 +68,10 @@ export function redactClientList(reply: unknown): Record<string, string>[] {
 }
 
 function pickSafeClientFields(fields: Record<string, string>): Record<string, string> {
-  return Object.fromEntries(Object.entries(fields).filter(([name]) => SAFE_CLIENT_FIELDS.has(name)));
+  const safe = Object.entries(fields).filter(([name]) => SAFE_CLIENT_FIELDS.has(name));
+  return Object.fromEntries(
+    safe.map(([name, value]) => [name, name === "name" ? toNamePattern(value) : value]),
+  );
 }
 
 /** Returns the user names in an `ACL LIST` reply. */
@@ -110,10 +115,6 @@ export function redactDiagnostics(diagnostics: ClusterDiagnostics, topology: Top
   const users = listManagedUserNames(topology);
   const redactNode = (node: NodeDiagnostics): NodeDiagnostics => ({
     ...node,
-    bigKeys: node.bigKeys && {
-      ...node.bigKeys,
-      found: node.bigKeys.found.map((each) => ({ ...each, key: formatSizePlaceholder(each.key) })),
-    },
     aclDenials: node.aclDenials.map((each) => ({
       ...each,
       object: redactDeniedObject(each.reason, each.object),
@@ -121,7 +122,8 @@ export function redactDiagnostics(diagnostics: ClusterDiagnostics, topology: Top
     })),
     slowLog: node.slowLog.map((each) => ({ ...each, command: redactCommandName(each.command) })),
   });
-  return { ...diagnostics, nodes: diagnostics.nodes.map(redactNode) };
+  const largeKeys = diagnostics.largeKeys.map((key) => ({ ...key, name: key.pattern }));
+  return { ...diagnostics, largeKeys, nodes: diagnostics.nodes.map(redactNode) };
 }
 
 /**

@@ -82,6 +82,6 @@ describe("dashboard catalog", () => {
     expect(new Set(PANELS.map(([dashboard, title]) => `${dashboard}/${title}`)).size).toBe(PANELS.length);
     expect(
       PANELS.filter(([, , { noDataText }]) => noDataText !== undefined).map(([, title]) => title),
-    ).toEqual(["Failover duration", "Switchover write pause"]);
+    ).toEqual(["Largest groups of keys", "Failover duration", "Switchover write pause"]);
   });
 });

@@ -56,7 +56,7 @@ const STATE_ROW: DashboardRow = {
     createUsageGauge({
       title: "Clients (% of maxclients)",
       description:
-        "At 100%, Redis rejects new connections, including those from Sentinels. Use `CLIENT LIST` to find connection leaks.",
+        "At 100%, Redis rejects new connections, including those from Sentinels. Run `vedette top NODE` to find connection leaks.",
       queries: [
         createPanelQuery(
           `max by (cluster, instance) (redis_connected_clients${REDIS_NODE_PROMQL_SELECTOR}) / ${buildMaxClientsExpr(', cluster="$cluster"')}`,
@@ -116,7 +116,7 @@ const COMMANDS_ROW: DashboardRow = {
     createTimeSeriesPanel({
       title: "Slow commands",
       description:
-        "Number of new slow log entries (see `slowlog-log-slower-than`). Run `vedette slowlog` to list them.",
+        "Number of new slow log entries (see `slowlog-log-slower-than`). Run `vedette connect NODE -- SLOWLOG GET 128` to list them.",
       width: 8,
       queries: [
         createPanelQuery(

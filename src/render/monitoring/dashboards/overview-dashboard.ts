@@ -26,6 +26,7 @@ import {
   SENTINEL_PROMQL_SELECTOR,
   SUPERVISOR_PROMQL_SELECTOR,
 } from "./dashboard-queries.ts";
+import { RESOURCE_USAGE_ROW } from "./resource-usage-row.ts";
 
 const FIRING_ALERTS_EXPR = `ALERTS{alertstate="firing", ${CLUSTER_PROMQL_MATCHER}}`;
 
@@ -226,7 +227,7 @@ const TRAFFIC_ROW: DashboardRow = {
     createTimeSeriesPanel({
       title: "Connected clients",
       description:
-        "Includes connections from Sentinels. Steady growth indicates a connection pool leak: use `CLIENT LIST` to find the client.",
+        "Includes connections from Sentinels. Steady growth indicates a connection pool leak: run `vedette top` to find the client.",
       queries: [createPanelQuery(`redis_connected_clients${REDIS_PROMQL_SELECTOR}`, "{{instance}}")],
     }),
     createTimeSeriesPanel({
@@ -299,6 +300,7 @@ export const OVERVIEW_DASHBOARD: DashboardDefinition = {
     CLUSTER_REPLICATION_ROW,
     TRAFFIC_ROW,
     MEMORY_ROW,
+    RESOURCE_USAGE_ROW,
     CLUSTER_PERSISTENCE_ROW,
     FAILOVERS_AND_BACKUPS_ROW,
   ],

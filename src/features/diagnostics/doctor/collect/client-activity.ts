@@ -8,6 +8,7 @@ import {
   parseClientList,
   parseSlowCommands,
 } from "../../../../engine/parse-diagnostics.ts";
+import { toNamePattern } from "../../../../base/untrusted-names.ts";
 import { HOUR_MS } from "../../../../base/units.ts";
 
 /**
@@ -15,7 +16,7 @@ import { HOUR_MS } from "../../../../base/units.ts";
  * discovery.
  */
 export interface ClientWritingToReplica {
-  /** The client's address, such as `10.0.0.5:50412`, followed by its name if it has one. */
+  /** The client's address, such as `10.0.0.5:50412`, followed by the fixed parts of its name if it has one. */
   client: string;
   command: string;
 }
@@ -40,7 +41,7 @@ export function findClientsWritingToReplica(reply: unknown): ClientWritingToRepl
   return parseClientList(reply)
     .filter(({ cmd = "", flags = "" }) => writes.has(cmd.toLowerCase()) && !/[MS]/.test(flags))
     .map(({ addr = "?", name = "", cmd = "" }) => ({
-      client: name === "" ? addr : `${addr} (${name})`,
+      client: name === "" ? addr : `${addr} (${toNamePattern(name)})`,
       command: cmd.toUpperCase(),
     }));
 }

@@ -30,6 +30,7 @@ import {
   type Context,
   SLOW_QUERY_TIMEOUT_MS,
 } from "../../../../engine/context.ts";
+import { KEY_CENSUS_DETAILS_RECORD } from "../../../../state/memory-records.ts";
 import { detectInstalledServerBuild, detectServerBuildsByHost } from "../../../../engine/installed-server.ts";
 import { observeCluster } from "../../../../engine/observe-cluster.ts";
 import { parseKeyValueReply, parseInfoMetrics } from "../../../../engine/parse-diagnostics.ts";
@@ -113,6 +114,7 @@ export async function collectDiagnostics(
       unreachableAddresses: await findUnreachableAddresses(ctx, snapshot),
       nonRoutingProxies: await listNonRoutingProxies(ctx, snapshot),
       backups,
+      largeKeys: (await ctx.runtime.store.read(KEY_CENSUS_DETAILS_RECORD))?.largeKeys ?? [],
       installed,
       service: hosts === null ? collectSystemdUnitDiagnostics(ctx.topology, snapshot, root) : null,
       serverPath: await findServerPath(ctx),

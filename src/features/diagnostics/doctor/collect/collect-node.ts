@@ -21,7 +21,6 @@ import {
 import type { RedisConnection } from "../../../../redis/connection.ts";
 import { listTopologyAclUsers } from "../../../../runtimes/shared/node-config/auth-config.ts";
 import { openLogs } from "../../../history/cluster-logs.ts";
-import { findBigKeys } from "../../../monitoring/key-sample.ts";
 import { allowsAdminCommands, findExcessAclPermissions, type AclCategories } from "../acl-excess.ts";
 import { findClientsWritingToReplica } from "./client-activity.ts";
 import { measureHandshakeMs } from "./handshake-cost.ts";
@@ -122,7 +121,6 @@ async function finishNodeDiagnostics(
     rates: measuredRates,
     handshakeMs: await measureHandshakeMs(ctx, node, redis, { settings, clients }).catch(() => null),
     slowLog: parseSlowCommands(slowlog),
-    bigKeys: shouldSampleKeys ? await findBigKeys(redis, second.metrics) : null,
     jobQueues: shouldSampleKeys ? await findJobQueues(redis).catch(() => null) : null,
     users: await collectAclUserDiagnostics(ctx, node, redis, aclList),
     aclDenials: parseAclLog(aclLog, ctx.clock.now()),

@@ -1,0 +1,174 @@
+import { describe, expect, it } from "vitest";
+import { buildDefaultCluster, FIXTURE_NOW } from "../../../test/support/cluster-builder.ts";
+import {
+  createCensus,
+  createKeyGroup,
+  MIB,
+  NO_OVERHEAD,
+  withCacheProfile,
+  withMemoryUsage,
+} from "../../../test/support/memory-fixtures.ts";
+import { evaluateFindings } from "../evaluate-findings.ts";
+import type { KeyCensusSummary } from "../key-census.ts";
+import { getMasterMemory, splitMemory } from "../memory-usage.ts";
+import type { Snapshot } from "../snapshot.ts";
+
+const { topology, snapshot: healthy } = buildDefaultCluster();
+const findMemoryFinding = (snapshot: Snapshot, config = topology) =>
+  evaluateFindings(config, snapshot).find(({ code }) => code.startsWith("MEMORY_"));
+const explain = (census: KeyCensusSummary | null, parts: Parameters<typeof withMemoryUsage>[2] = {}) => {
+  const { message = "", action = "" } = findMemoryFinding(withMemoryUsage(healthy, census, parts)) ?? {};
+  return { cause: message.slice(message.indexOf("; ") + 2), action };
+};
+
+describe("the cause of MEMORY_HIGH", () => {
+  it("is the key that has grown, although other keys are larger", () => {
+    const sessions = createKeyGroup("session:*", 160, { growthBytes: 0 });
+    const queue = createKeyGroup("queue:mailers", 80, { growthBytes: 60 * MIB, database: 2 });
+    const { cause, action } = explain(createCensus([sessions, queue]));
+    expect(cause).toBe("`queue:mailers` (1 list in db 2, no TTL) grew by 60 MiB to 80 MiB in 1 hour");
+    expect(action).toContain(
+      "only if its data may be lost, delete it with vedette connect-master -- -n 2 UNLINK queue:mailers",
+    );
+  });
+
+  it("is the group that has grown next to a harmless large key, and its cure deletes nothing", () => {
+    const carts = createKeyGroup("cart:*:items", 100, { growthBytes: 100 * MIB, bytesWithoutTtl: 97 * MIB });
+    const { cause, action } = explain(
+      createCensus([createKeyGroup("geo:index", 140, { growthBytes: 0 }), carts]),
+    );
+    expect(cause).toBe(
+      "`cart:*:items` (1,000 string keys in db 0, 97% without a TTL) grew by 100 MiB in 1 hour",
+    );
+    expect(action).toMatch(/^make the application set a TTL.*--scan --pattern 'cart:\*:items'/);
+    expect(action).not.toContain("UNLINK");
+  });
+
+  it("is the two largest groups if nothing has grown", () => {
+    const groups = [createKeyGroup("a:*", 130), createKeyGroup("b:*", 70), createKeyGroup("c:*", 40)];
+    expect(explain(createCensus(groups)).cause).toMatch(
+      /^130 MiB is in `a:\*`.*, and 70 MiB is in `b:\*`[^`]*$/,
+    );
+  });
+
+  it.each([
+    ["clients", "200 MiB is in client buffers", "vedette top"],
+    ["scripts", "200 MiB is in cached scripts", "SCRIPT FLUSH"],
+    ["backlog", "200 MiB is in the replication backlog", "repl-backlog-size to 64mb or less"],
+    ["addedBytes", "200 MiB is memory that no key census explains", "vedette top --census"],
+  ] as const)("is not a key if %s fill the memory", (part, cause, action) => {
+    const census =
+      part === "addedBytes"
+        ? null
+        : createCensus([createKeyGroup("session:*", 40)], {
+            overhead: { ...NO_OVERHEAD, [part]: 200 * MIB },
+          });
+    const found = explain(census, { [part]: 200 * MIB, startup: census === null ? 40 * MIB : 0 });
+    expect(found).toEqual({ cause, action: expect.stringContaining(action) });
+  });
+
+  it("is the buffers that have just grown, and not an import of earlier days", () => {
+    const census = createCensus([createKeyGroup("catalog", 170, { growthBytes: 170 * MIB })]);
+    expect(explain(census, { clients: 70 * MIB }).cause).toMatch(/^client buffers grew by 70 MiB in [^`]*$/);
+  });
+
+  it("is a queue that grew while the census ran", () => {
+    const census = createCensus([createKeyGroup("jobs", 245, { growthBytes: 100 * MIB })], {
+      dataBytes: 200 * MIB,
+    });
+    expect(explain(census, { addedBytes: -3 * MIB }).cause).toContain("`jobs`");
+  });
+
+  it("is not a backlog of the default size", () => {
+    expect(explain(createCensus([createKeyGroup("a:*", 180)]), { backlog: 64 * MIB }).cause).not.toContain(
+      "backlog",
+    );
+  });
+
+  it("is not a key of a census that has not seen the growth", () => {
+    const census = createCensus([createKeyGroup("session:*", 140)], { time: FIXTURE_NOW - 30 * 60_000 });
+    expect(explain(census, { addedBytes: 100 * MIB }).cause).toBe(
+      "memory that no key census explains grew by 100 MiB in 30 minutes (key census of 30 minutes ago)",
+    );
+  });
+
+  it("is not a key that may have been deleted since the census", () => {
+    const census = createCensus([createKeyGroup("queue:mailers", 200, { growthBytes: 200 * MIB })]);
+    expect(explain(census, { addedBytes: -190 * MIB, clients: 230 * MIB }).cause).not.toContain("queue");
+  });
+
+  it("is not a growing group if far more memory is unexplained", () => {
+    const census = createCensus([createKeyGroup("session:*", 30, { growthBytes: 30 * MIB })], {
+      dataBytes: 240 * MIB,
+    });
+    expect(explain(census, { addedBytes: 210 * MIB })).toEqual({
+      cause: "memory that no key census explains grew by 210 MiB in 1 hour",
+      action: expect.stringContaining("a few huge elements"),
+    });
+  });
+
+  it("says that evictions have outdated the census", () => {
+    const census = createCensus([createKeyGroup("a:*", 240)], { evictedKeys: 500 });
+    expect(explain(census).cause).toContain("(outdated key census");
+  });
+
+  it("says that the census is incomplete", () => {
+    const census = createCensus([createKeyGroup("a:*", 240)], { stopReason: "the replica lags" });
+    expect(explain(census).cause).toContain("(incomplete key census of 1 second ago)");
+  });
+});
+
+it("reports rejected writes under a volatile policy once no key has a TTL", () => {
+  const full = withMemoryUsage(healthy, null, { addedBytes: 256 * MIB, policy: "volatile-lru" });
+  const getSeverity = (hasExpiringKeys: boolean) =>
+    findMemoryFinding({ ...full, nodes: full.nodes.map((node) => ({ ...node, hasExpiringKeys })) })?.severity;
+  expect([true, false].map(getSeverity)).toEqual(["warning", "error"]);
+});
+
+describe("MEMORY_GROWING", () => {
+  const grow = (mebibytes: number, ageMs = 0, policy = "noeviction"): Snapshot => ({
+    ...withMemoryUsage(
+      healthy,
+      createCensus([createKeyGroup("jobs", mebibytes, { growthBytes: 90 * MIB })]),
+      { policy },
+    ),
+    memoryGrowth: { time: FIXTURE_NOW - ageMs, usedBytes: 160 * MIB, bytesPerSecond: (96 * MIB) / 2_400 },
+  });
+
+  it("names the time left and what grows", () => {
+    expect(findMemoryFinding(grow(160))).toMatchObject({
+      code: "MEMORY_GROWING",
+      severity: "warning",
+      message: expect.stringMatching(/will be full in 40 minutes.*`jobs`.*grew by 90 MiB/),
+    });
+  });
+
+  it("ends when the growth is no longer measured, or the memory has been freed", () => {
+    expect(findMemoryFinding(grow(160, 61_000))).toBeUndefined();
+    expect(findMemoryFinding(grow(140))).toBeUndefined();
+  });
+
+  it("is informational with the default policy, and absent for a cache by design", () => {
+    expect(findMemoryFinding(grow(160, 0, "allkeys-lru"))?.severity).toBe("info");
+    for (const mebibytes of [160, 255])
+      expect(
+        findMemoryFinding(grow(mebibytes, 0, "allkeys-lru"), withCacheProfile(topology)),
+      ).toBeUndefined();
+  });
+});
+
+it.each([-30, 0, 5, 60])(
+  "divides the memory into parts that add up, with %i MiB since the census",
+  (added) => {
+    const census = createCensus([createKeyGroup("a:*", 100)]);
+    const snapshot = withMemoryUsage(healthy, census, {
+      tables: 10 * MIB,
+      aof: MIB,
+      addedBytes: added * MIB,
+    });
+    const memory = getMasterMemory(snapshot)!;
+    const parts = splitMemory(memory, census);
+    expect(Object.values(parts).reduce((sum, bytes) => sum + bytes)).toBe(memory.usedBytes);
+    expect(parts.unexplained).toBe((added < 0 ? added + 10 : added) * MIB);
+  },
+);

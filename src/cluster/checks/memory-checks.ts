@@ -1,0 +1,96 @@
+import { advise, vedette } from "../../base/remedy.ts";
+import { formatBytes } from "../../base/units.ts";
+import { getDirectiveValue, isCacheByDesign } from "../../config/topology.ts";
+import { findRedisNodeConfig, type SnapshotWithTopology } from "../cluster-view.ts";
+import { countKeys } from "../data-choice.ts";
+import { createFinding, type Finding } from "../finding.ts";
+import { describeMemoryCause, findMemoryCulprits, formatRoughly, getMemoryCure } from "../memory-culprits.ts";
+import { forecastMsUntilFull, NEARLY_FULL_FRACTION } from "../memory-usage.ts";
+import type { RedisStatus } from "../snapshot.ts";
+
+/** Reports a node whose memory is nearly full or will be full soon, with the cause. */
+export function checkMemory(view: SnapshotWithTopology, node: RedisStatus): Finding | null {
+  return checkTrackingTable(node) ?? checkMemoryUsage(view, node);
+}
+
+/**
+ * Reports a node whose memory is filled by the `CLIENT TRACKING` table.
+ *
+ * INFO reports the number of tracked key names but not their size. Redis removes a name when its key changes
+ * or is evicted, so on a full node more names than keys means that eviction cannot free the table. Replicas
+ * have their own table and may be promoted.
+ */
+function checkTrackingTable(status: RedisStatus): Finding | null {
+  const { node, role, memoryBytes, maxMemoryBytes, trackedKeys } = status;
+  const keyCount = countKeys(status);
+  if (memoryBytes === null || !maxMemoryBytes || memoryBytes <= NEARLY_FULL_FRACTION * maxMemoryBytes)
+    return null;
+  if (keyCount === null || (trackedKeys ?? 0) <= keyCount) return null;
+  const isMaster = role === "master";
+  const refusesWrites = isMaster && isOutOfMemory(status, status.evictionPolicy);
+  return createFinding("TRACKING_TABLE_LARGE", refusesWrites ? "error" : "warning", node, {
+    message: `${node} uses ${formatBytes(memoryBytes)} of ${formatBytes(maxMemoryBytes)} maxmemory${refusesWrites ? " and rejects writes (OOM)" : ""}: it has ${keyCount} keys, but CLIENT TRACKING stores ${trackedKeys} key names, which cannot be evicted`,
+    action: advise`stop the client that uses CLIENT TRACKING, then run ${isMaster ? advise`${vedette`switchover`} and ` : ""}${vedette`restart ${node}`}`,
+  });
+}
+
+/**
+ * Returns true if the node is at `maxmemory` with nothing to evict. Redis then replies OOM to every command
+ * that needs memory (processCommand).
+ */
+function isOutOfMemory(status: RedisStatus, policy: string | null): boolean {
+  const isFull = (status.memoryBytes ?? 0) >= (status.maxMemoryBytes || Infinity);
+  const hasNoVictim = policy?.startsWith("volatile-")
+    ? status.hasExpiringKeys === false
+    : countKeys(status) === 0;
+  return isFull && (policy === "noeviction" || hasNoVictim);
+}
+
+/**
+ * Reports a master that is near `maxmemory` or on course to reach it; replicas ignore that limit. If the master evicts
+ * keys, that is only `info`, and nothing for a cache by design.
+ */
+function checkMemoryUsage(view: SnapshotWithTopology, status: RedisStatus): Finding | null {
+  const { topology, snapshot } = view;
+  const { node, role, memoryBytes, maxMemoryBytes } = status;
+  if (role !== "master" || memoryBytes === null || !maxMemoryBytes) return null;
+  const isServing = node === snapshot.master?.node;
+  const msUntilFull = isServing ? forecastMsUntilFull(snapshot) : null;
+  const isHigh = memoryBytes > NEARLY_FULL_FRACTION * maxMemoryBytes;
+  if (!isHigh && msUntilFull === null) return null;
+  const policy = getEvictionPolicy(view, node);
+  const refusesWrites = isOutOfMemory(status, policy);
+  const evictsKeys = !refusesWrites && policy.startsWith("allkeys-");
+  if (evictsKeys && isCacheByDesign(topology)) return null;
+  const used = `${node} uses ${formatBytes(memoryBytes)} of ${formatBytes(maxMemoryBytes)} maxmemory`;
+  const forecast = msUntilFull === null ? "" : ` and will be full in ${formatRoughly(msUntilFull)}`;
+  const effect = refusesWrites
+    ? "it rejects writes (OOM)"
+    : evictsKeys
+      ? "it evicts keys to stay below the limit"
+      : "it may reject writes when it reaches the limit";
+  const cause = isServing ? describeMemoryCause(snapshot) : null;
+  const tracking = status.trackedKeys
+    ? `; this includes ${status.trackedKeys} key names stored for CLIENT TRACKING`
+    : "";
+  // The ACL log stores denied key, channel and user names at full length. INFO does not report its size.
+  const isUnexplained = findMemoryCulprits(snapshot).every(({ kind }) => kind === "unexplained");
+  const aclLog =
+    refusesWrites && isUnexplained && topology.security.auth === "acl"
+      ? advise`; if the data does not explain it, a client may have filled the ACL log with long names: ${vedette`connect ${node} -- ACL LOG RESET`}`
+      : "";
+  const severity = refusesWrites ? "error" : evictsKeys ? "info" : "warning";
+  return createFinding(isHigh ? "MEMORY_HIGH" : "MEMORY_GROWING", severity, node, {
+    message: `${used}${forecast}: ${effect}${cause === null ? "" : `; ${cause}`}${tracking}`,
+    action: advise`${getMemoryCure(snapshot)}${aclLog}`,
+  });
+}
+
+/** Returns the `maxmemory-policy` that a node runs with. If it did not answer, returns the one that it would start with. */
+export function getEvictionPolicy(view: SnapshotWithTopology, node: string): string {
+  return (
+    view.snapshot.nodes.find((status) => status.node === node)?.evictionPolicy ??
+    getDirectiveValue(findRedisNodeConfig(view, node) ?? { directives: [] }, "maxmemory-policy") ??
+    "noeviction"
+  );
+}

@@ -1,0 +1,108 @@
+import * as z from "zod";
+import { pluralize } from "../base/units.ts";
+
+/** The connections with the same name pattern, user and source host. Replication links belong to no group. */
+const ClientGroup = z.object({
+  /** The fixed parts of the name (`toNamePattern`), or null if the connections have none. */
+  name: z.string().nullable(),
+  /** `unknown` if only the slow log names the client. */
+  user: z.string(),
+  host: z.string(),
+  /**
+   * The address of one typical connection, such as `10.0.0.5:50412`, which identifies its process. Null if only the slow
+   * log names the client, because its connections are short-lived.
+   */
+  address: z.string().nullable(),
+  count: z.number(),
+  /** How many of the connections have sent nothing for 10 s. */
+  idleCount: z.number(),
+  /** The memory of the connections, including their query and output buffers. */
+  bufferBytes: z.number(),
+  /** The most common last command, or null if most have sent none. */
+  lastCommand: z.string().nullable(),
+});
+export type ClientGroup = z.infer<typeof ClientGroup>;
+
+const CommandUsage = z.object({
+  /** Such as `KEYS` or `CLIENT LIST`. */
+  name: z.string(),
+  callsPerSecond: z.number(),
+  /** The fraction of the interval. That of a script or `EXEC` includes its inner commands, which are also listed. */
+  share: z.number(),
+  meanMs: z.number(),
+  /** The active connections whose last command this was, the most likely cause first. Redis records no time per client. */
+  likelyClients: z.array(ClientGroup),
+});
+export type CommandUsage = z.infer<typeof CommandUsage>;
+
+/** What used a node's main thread and connections during an interval. It contains only the fixed parts of client names. */
+export const ActivityReport = z.object({
+  node: z.string(),
+  /** `supervisor` if the node refused the connection, so that this is the supervisor's last recorded report. */
+  source: z.enum(["node", "supervisor"]),
+  /** The end of the interval (Unix ms). */
+  time: z.number(),
+  intervalMs: z.number(),
+  /** The fraction of the interval in which the main thread was working, from 0 to 1. */
+  busyFraction: z.number(),
+  /** The part of `busyFraction` that commands do not explain, such as network I/O, expiration and AOF writes. */
+  unexplainedFraction: z.number(),
+  /** The mean round-trip time of a `PING`. Null if the measuring process was starved of CPU time. */
+  latencyMs: z.number().nullable(),
+  /** The commands that took the most time, in descending order. */
+  commands: z.array(CommandUsage),
+  clients: z.number(),
+  maxClients: z.number().nullable(),
+  /**
+   * The groups with the most connections, the largest buffers or the top commands, by descending count. Null if the
+   * clients could not be listed.
+   */
+  clientGroups: z.array(ClientGroup).nullable(),
+});
+export type ActivityReport = z.infer<typeof ActivityReport>;
+
+/**
+ * Why the supervisor records a report: the main thread stays busy, the latency stays high, the master is close to
+ * `maxclients`, or its clients have large buffers.
+ */
+const ActivityCondition = z.enum(["busy", "latency", "clients", "buffers"]);
+export type ActivityCondition = z.infer<typeof ActivityCondition>;
+
+/** The supervisor's last report about the master. It exists only while there is a condition. */
+export const MasterActivity = z.object({ conditions: z.array(ActivityCondition), report: ActivityReport });
+export type MasterActivity = z.infer<typeof MasterActivity>;
+
+/**
+ * The fraction of `maxclients` above which a node is reported. The remaining slots fill quickly when a
+ * failover makes all clients reconnect.
+ */
+export const CLIENT_WARNING_FRACTION = 0.8;
+
+/** How often the supervisor renews an unchanged record, in ms. */
+export const ACTIVITY_REFRESH_MS = 30_000;
+
+/** Returns the recorded activity of a node, or null if there is none or the supervisor has stopped renewing it. */
+export function getCurrentActivity(
+  { masterActivity, observedAt }: { masterActivity?: MasterActivity | null; observedAt: number },
+  node: string | null | undefined,
+): MasterActivity | null {
+  if (masterActivity == null || masterActivity.report.node !== node) return null;
+  return Math.abs(observedAt - masterActivity.report.time) < 3 * ACTIVITY_REFRESH_MS ? masterActivity : null;
+}
+
+/** Names a group, such as `worker-* (user app, 30 connections from 10.0.0.5)`. */
+export function describeClientGroup({ name, user, host, count }: ClientGroup): string {
+  return `${name ?? "an unnamed client"} (user ${user}, ${pluralize(count, "connection")} from ${host})`;
+}
+
+/** Names a group without its size, which would create a new series with each change of a metric's label. */
+export function toClientLabel({ name, user, host }: ClientGroup): string {
+  return `${name ?? "unnamed"} (user ${user}, from ${host})`;
+}
+
+/** Formats a fraction as a whole percentage. */
+export const formatShare = (fraction: number): string => `${Math.round(fraction * 100)}%`;
+
+/** Formats a duration that may be far below a millisecond, such as `0.004 ms` or `47 ms`. */
+export const formatLatency = (ms: number): string =>
+  `${ms >= 10 ? Math.round(ms) : Number(ms.toPrecision(2))} ms`;

@@ -1,0 +1,134 @@
+import { performance } from "node:perf_hooks";
+import type { Clock } from "../../../base/clock.ts";
+import { isStarved, readSchedulerTimes } from "../../../base/cpu-starvation.ts";
+import type { ActivityReport } from "../../../cluster/node-activity-report.ts";
+import type { NodeId } from "../../../config/topology.ts";
+import type { RedisConnection } from "../../../redis/connection.ts";
+import { RedisError } from "../../../redis/redis-error.ts";
+import { findSlowLogClients, summarizeClients, type ClientSummary } from "./client-groups.ts";
+import { computeMainThreadUsage, parseActivityCounters, type ActivityCounters } from "./main-thread-usage.ts";
+
+/** The timeout of each query, in ms. It is long, because a saturated node is the one that matters. */
+export const ACTIVITY_TIMEOUT_MS = 15_000;
+/** The mean pause between two probes, in ms. */
+const PROBE_PAUSE_MS = 100;
+/** `CLIENT LIST` takes about 2 µs per client, so this pause keeps it at a thousandth of the node's time. */
+const LIST_PAUSE_MS_PER_CLIENT = 2;
+const LIST_RETRY_MS = 60_000;
+const COMMANDS_WITH_CLIENTS = 3;
+const SLOW_LOG_ENTRIES = 10;
+/** A faster command is in the slow log only by accident. */
+const MIN_SLOW_COMMAND_MS = 1;
+
+/** Measures one node's activity. The supervisor, the CLI and the console all use it. */
+export class ActivityMeter {
+  private counters: ActivityCounters | null = null;
+  private listing: { summary: ClientSummary | null; validUntil: number } | null = null;
+
+  constructor(
+    readonly node: NodeId,
+    private readonly clock: Clock,
+  ) {}
+
+  /** Returns a numeric `INFO` field of the last measurement, or 0. */
+  getMetric(name: string): number {
+    return this.counters?.metrics[name] ?? 0;
+  }
+
+  /**
+   * Probes the latency for `probeMs`, and reports the interval since the previous call, without clients. The first call
+   * reports the time of its probes. Returns null if the node has restarted since the previous call.
+   */
+  async measure(redis: RedisConnection, probeMs: number): Promise<ActivityReport | null> {
+    const before = (this.counters ??= await readCounters(redis));
+    const latencyMs = await this.probeLatency(redis, probeMs);
+    this.counters = await readCounters(redis);
+    const usage = computeMainThreadUsage(before, this.counters);
+    if (usage === null) return null;
+    return {
+      node: this.node,
+      source: "node",
+      time: this.clock.now(),
+      ...usage,
+      latencyMs,
+      clients: this.getMetric("connected_clients"),
+      maxClients: this.getMetric("maxclients") || null,
+      clientGroups: null,
+    };
+  }
+
+  /**
+   * Adds the clients to a report, or those of a recent call if there are many. A huge client name can close `redis`, so
+   * never pass the connection of an observation.
+   */
+  async addClients(redis: RedisConnection, report: ActivityReport): Promise<ActivityReport> {
+    if (this.listing === null || this.clock.monotonic() >= this.listing.validUntil) {
+      const summary = await listClients(redis, report);
+      const pauseMs = summary === null ? LIST_RETRY_MS : report.clients * LIST_PAUSE_MS_PER_CLIENT;
+      this.listing = { summary, validUntil: this.clock.monotonic() + pauseMs };
+    }
+    const { summary } = this.listing;
+    return {
+      ...report,
+      commands: report.commands.map((each) => ({
+        ...each,
+        likelyClients: summary?.likelyClients.get(each.name) ?? [],
+      })),
+      clientGroups: summary?.groups ?? null,
+    };
+  }
+
+  /** Returns the mean time that the probes waited for the node, without this process's own delays. */
+  private async probeLatency(redis: RedisConnection, probeMs: number): Promise<number | null> {
+    const end = this.clock.monotonic() + probeMs;
+    for (let [count, totalMs] = [1, 0]; ; count++) {
+      const [startedAt, ownMs] = [performance.now(), readOwnDelayMs()];
+      // An error reply, such as BUSY, is a reply too.
+      await redis.callPipelined([["PING"]], ACTIVITY_TIMEOUT_MS);
+      const elapsedMs = performance.now() - startedAt;
+      const delayMs = readOwnDelayMs() - ownMs;
+      // Sending and receiving always take some of this process's time, as they do in any client.
+      totalMs += delayMs < 1 ? elapsedMs : Math.max(0, elapsedMs - delayMs);
+      if (this.clock.monotonic() >= end) return isStarved() ? null : totalMs / count;
+      // A random pause cannot stay in step with a periodic command.
+      await this.clock.sleep(PROBE_PAUSE_MS * (0.5 + Math.random()));
+    }
+  }
+}
+
+/** Returns null if a query fails, for example because its reply is too large. */
+async function listClients(
+  redis: RedisConnection,
+  { commands }: ActivityReport,
+): Promise<ClientSummary | null> {
+  const names = commands.slice(0, COMMANDS_WITH_CLIENTS).map(({ name }) => name);
+  const [top] = commands;
+  try {
+    const summary = summarizeClients(
+      String(await redis.callWithTimeout(ACTIVITY_TIMEOUT_MS, "CLIENT", "LIST")),
+      names,
+    );
+    // CLIENT LIST misses a client that connects for each command, such as `redis-cli` in a loop.
+    if (
+      top !== undefined &&
+      top.meanMs >= MIN_SLOW_COMMAND_MS &&
+      !summary.likelyClients.get(top.name)?.length
+    ) {
+      const [log] = await redis.callPipelined([["SLOWLOG", "GET", SLOW_LOG_ENTRIES]], ACTIVITY_TIMEOUT_MS);
+      summary.likelyClients.set(top.name, findSlowLogClients(log, top.name));
+    }
+    return summary;
+  } catch (error) {
+    if (!(error instanceof RedisError)) throw error;
+    return null;
+  }
+}
+
+/** Returns how long this process has been working or waiting for a CPU, in ms. */
+function readOwnDelayMs(): number {
+  return performance.eventLoopUtilization().active + (readSchedulerTimes("self")?.waitingMs ?? 0);
+}
+
+async function readCounters(redis: RedisConnection): Promise<ActivityCounters> {
+  return parseActivityCounters(String(await redis.callWithTimeout(ACTIVITY_TIMEOUT_MS, "INFO", "all")));
+}

@@ -1,0 +1,61 @@
+import { expect, it } from "vitest";
+import { findSlowLogClients, summarizeClients } from "./client-groups.ts";
+
+const listClients = (count: number, name: string, fields = "") =>
+  Array.from(
+    { length: count },
+    (_, index) =>
+      `addr=10.0.0.5:${index} name=${name} idle=0 flags=N tot-mem=100 cmd=get user=app ${fields}\n`,
+  ).join("");
+
+it("keeps the groups with the most connections, the largest buffers and the top command", () => {
+  const crowd = "ghijklmnopqrstuvwxyz"
+    .split("")
+    .map((letter) => listClients(5, `pool-${letter}`))
+    .join("");
+  const list =
+    crowd +
+    listClients(50, "leak-17", "idle=99 cmd=NULL") +
+    listClients(1, "feed", "tot-mem=9000000") +
+    listClients(1, "cron", "cmd=keys") +
+    listClients(1, "replica", "flags=S tot-mem=99000000");
+  const { groups } = summarizeClients(list, ["KEYS"]);
+  expect(groups[0]).toMatchObject({
+    name: "leak-*",
+    host: "10.0.0.5",
+    count: 50,
+    idleCount: 50,
+    lastCommand: null,
+  });
+  expect(groups.map(({ name }) => name)).toEqual(expect.arrayContaining(["feed", "cron"]));
+  expect(groups.map(({ name }) => name)).not.toContain("replica");
+  expect(groups.length).toBeLessThanOrEqual(10);
+});
+
+it("finds the one connection that runs a command among unnamed ones", () => {
+  const list =
+    listClients(40, "") +
+    listClients(1, "", "addr=10.0.0.5:777 cmd=keys") +
+    listClients(3, "", "cmd=keys idle=60");
+  expect(summarizeClients(list, ["KEYS"]).likelyClients.get("KEYS")).toMatchObject([
+    { name: null, count: 1, address: "10.0.0.5:777" },
+  ]);
+});
+
+it.each([
+  ["rbp=5", "rbp=16384"],
+  ["age=9 tot-cmds=90", "age=9 tot-cmds=9000000"],
+])("ranks one pipelining client above many quiet ones (%s)", (quiet, flood) => {
+  const list = listClients(40, "web", quiet) + listClients(1, "import", flood);
+  expect(summarizeClients(list, ["GET"]).likelyClients.get("GET")?.[0]?.name).toBe("import");
+});
+
+it("names a client with short-lived connections from the slow log", () => {
+  const log = [
+    [2, 1, 1, ["keys", "secret*"], "[::1]:5001", "cron-1"],
+    [1, 1, 1, ["get", "a"], "10.0.0.9:5000", "web"],
+  ];
+  expect(findSlowLogClients(log, "KEYS")).toMatchObject([
+    { name: "cron-*", host: "::1", user: "unknown", address: null },
+  ]);
+});

@@ -1,0 +1,118 @@
+import { escapeName, toNamePattern } from "../../../base/untrusted-names.ts";
+import type { ClientGroup } from "../../../cluster/node-activity-report.ts";
+import { NO_COMMAND, parseClientInfo } from "../../../engine/parse-diagnostics.ts";
+import { parseSlowlog } from "../../../redis/diagnostic-replies.ts";
+
+const IDLE_SECONDS = 10;
+const GROUPS_BY_COUNT = 5;
+const GROUPS_BY_BUFFERS = 3;
+const GROUPS_PER_COMMAND = 2;
+
+interface Connection {
+  address: string;
+  command: string | null;
+  isIdle: boolean;
+  bytes: number;
+  /** Estimates how many commands the connection sends. It is only comparable within one reply. */
+  weight: number;
+}
+
+interface Group extends Pick<ClientGroup, "name" | "user" | "host"> {
+  connections: Connection[];
+}
+
+/** The part of a `CLIENT LIST` reply that a report keeps. */
+export interface ClientSummary {
+  groups: ClientGroup[];
+  /** By command name. */
+  likelyClients: Map<string, ClientGroup[]>;
+}
+
+/** Converts a command's name in `INFO` or `CLIENT LIST`, such as `client|list`, to `CLIENT LIST`. */
+export const toCommandName = (name: string): string => escapeName(name).replace("|", " ").toUpperCase();
+
+/** Groups a `CLIENT LIST` reply, and keeps the largest groups and those that are running one of `commands`. */
+export function summarizeClients(list: string, commands: readonly string[]): ClientSummary {
+  const all = parseGroups(list);
+  const kept = new Set([
+    ...selectTop(all, GROUPS_BY_COUNT, () => 1),
+    ...selectTop(all, GROUPS_BY_BUFFERS, ({ bytes }) => bytes),
+  ]);
+  const likelyClients = new Map<string, ClientGroup[]>();
+  for (const command of commands) {
+    const isRunning = (each: Connection) => each.command === command && !each.isIdle;
+    const running = selectTop(all, GROUPS_PER_COMMAND, (each) => (isRunning(each) ? each.weight : 0));
+    for (const group of running) kept.add(group);
+    likelyClients.set(
+      command,
+      running.map((group) => toClientGroup({ ...group, connections: group.connections.filter(isRunning) })),
+    );
+  }
+  const groups = [...kept].map(toClientGroup).sort((a, b) => b.count - a.count);
+  // A copy, because V8 keeps the whole reply in memory for as long as a substring of it exists.
+  return structuredClone({ groups, likelyClients });
+}
+
+/** Returns the clients that ran `command` according to a `SLOWLOG GET` reply. */
+export function findSlowLogClients(reply: unknown, command: string): ClientGroup[] {
+  const lines = parseSlowlog(reply)
+    .filter(({ command: [name = ""] }) => toCommandName(name) === command)
+    .map(
+      ({ client, clientName }) => `addr=${client ?? ""} name=${clientName ?? ""} user=unknown cmd=${command}`,
+    );
+  const groups = summarizeClients([...new Set(lines)].join("\n"), [command]).likelyClients.get(command) ?? [];
+  return groups.map((group) => ({ ...group, address: null }));
+}
+
+/** Parses one line at a time, because the fields of 10,000 connections would not fit into the supervisor's heap. */
+function parseGroups(list: string): Group[] {
+  const groups = new Map<string, Group>();
+  for (const [line] of list.matchAll(/.+/g)) {
+    const fields = parseClientInfo(line);
+    const { addr: address = "", name = "", user = "default", flags = "", cmd = NO_COMMAND } = fields;
+    if (/[MS]/.test(flags)) continue;
+    const identity = {
+      name: name === "" ? null : toNamePattern(name),
+      user: escapeName(user),
+      host: address.replace(/:\d+$/, "").replace(/^\[(.*)\]$/, "$1"),
+    };
+    const key = JSON.stringify(identity);
+    const group = groups.get(key) ?? { ...identity, connections: [] };
+    groups.set(key, group);
+    const read = (field: string) => Number(fields[field] ?? 0);
+    group.connections.push({
+      address,
+      command: cmd === NO_COMMAND ? null : toCommandName(cmd),
+      isIdle: read("idle") >= IDLE_SECONDS,
+      bytes: read("tot-mem"),
+      // Before Redis 8 and Valkey 8, only the recent peak of the reply buffer reveals a client that pipelines.
+      weight: "tot-cmds" in fields ? (1 + read("tot-cmds")) / (1 + read("age")) : 1 + read("rbp") / 100,
+    });
+  }
+  return [...groups.values()];
+}
+
+function selectTop(groups: readonly Group[], limit: number, measure: (each: Connection) => number): Group[] {
+  return groups
+    .map((group) => ({ group, total: group.connections.reduce((sum, each) => sum + measure(each), 0) }))
+    .filter(({ total }) => total > 0)
+    .sort((a, b) => b.total - a.total)
+    .slice(0, limit)
+    .map(({ group }) => group);
+}
+
+function toClientGroup({ connections, ...identity }: Group): ClientGroup {
+  const counts = new Map<string | null, number>();
+  for (const { command } of connections) counts.set(command, (counts.get(command) ?? 0) + 1);
+  const lastCommand = [...counts].sort((a, b) => b[1] - a[1])[0]?.[0] ?? null;
+  // The reply is in order of age. The oldest connection may be another program's, and the newest may close soon.
+  const typical = connections.filter(({ command }) => command === lastCommand);
+  return {
+    ...identity,
+    address: typical[Math.floor(typical.length / 2)]?.address ?? null,
+    count: connections.length,
+    idleCount: connections.filter(({ isIdle }) => isIdle).length,
+    bufferBytes: connections.reduce((sum, { bytes }) => sum + bytes, 0),
+    lastCommand,
+  };
+}

@@ -1,0 +1,122 @@
+import { UsageError, VedetteError } from "../../base/errors.ts";
+import { formatAdvice } from "../../base/program-name.ts";
+import { advise, vedette } from "../../base/remedy.ts";
+import { formatCount } from "../../cluster/memory-culprits.ts";
+import { forecastMsUntilFull, getMasterMemory, getNodeMemory } from "../../cluster/memory-usage.ts";
+import type { NodeId } from "../../config/topology.ts";
+import { requireNode, withIdleTimeout, type Context } from "../../engine/context.ts";
+import { observeCluster } from "../../engine/observe-cluster.ts";
+import { createClearScreenSequence, type Colors } from "../../terminal/colors.ts";
+import type { Invocation } from "../../terminal/command.ts";
+import { createStopAbortSignal, printJson, type Io } from "../../terminal/io.ts";
+import { openReadOnlyContext } from "../../terminal/open-context.ts";
+import { ProgressBar } from "../../terminal/progress-bar.ts";
+import { TERMINAL_WIDTH, wrapText } from "../../terminal/table.ts";
+import { renderActivity } from "./activity/render-activity.ts";
+import { ActivitySampler } from "./activity/sample-activity.ts";
+import { selectCensusReplica } from "./memory/census-policy.ts";
+import { renderMemoryReport } from "./memory/render-memory.ts";
+import { takeCensus } from "./memory/take-census.ts";
+import { collectTopReport, toTopJson, type TopReport } from "./top-report.ts";
+
+const REFRESH_INTERVAL_MS = 2_000;
+/** `--json` has all rows. */
+const MAX_TABLE_ROWS = 10;
+
+/**
+ * Implements `vedette top`: shows what uses the memory, the main thread and the connections. It refreshes on a terminal,
+ * and otherwise prints once. Returns 1 if the node cannot be measured.
+ */
+export async function runTopCommand({ io, args, options }: Invocation): Promise<number> {
+  const ctx = await openReadOnlyContext(io, options);
+  const node = args[0] === undefined ? null : requireDataNode(ctx, args[0]);
+  const signal = createStopAbortSignal();
+  if (options.census) await takeCensusNow(ctx, io, node, signal);
+  const isLive = io.terminal && options.json !== true;
+  const sampler = new ActivitySampler(ctx);
+  for (;;) {
+    const snapshot = await observeCluster(withIdleTimeout(ctx));
+    const report = await collectTopReport(ctx, snapshot, sampler, node ?? undefined);
+    if (options.json) printJson(io, toTopJson(snapshot.cluster, report));
+    else if (!isLive) io.out(renderTop(report, ctx.clock.now(), io.colors));
+    else
+      io.out(
+        createClearScreenSequence() + renderTop(report, ctx.clock.now(), io.colors, process.stdout.rows),
+      );
+    if (isLive) await ctx.clock.sleep(REFRESH_INTERVAL_MS, signal);
+    if (!isLive || signal.aborted) return report.activity === null ? 1 : 0;
+  }
+}
+
+/** Renders one screen of `vedette top`. If it has more than `height` lines, the tables get fewer rows. */
+function renderTop(report: TopReport, now: number, colors: Colors, height = Infinity): string {
+  const { memory, activity, activityError } = report;
+  const failure = formatAdvice(advise`${activityError ?? ""}; run ${vedette`status`} for details`);
+  for (let rows = MAX_TABLE_ROWS; ; rows--) {
+    const { groups, largeKeys } = memory;
+    const lines = [
+      ...renderMemoryReport(
+        { ...memory, groups: groups.slice(0, rows), largeKeys: largeKeys.slice(0, rows) },
+        now,
+        colors,
+      ),
+      "",
+      ...(activity === null
+        ? wrapText(failure, TERMINAL_WIDTH).map((line) => colors.red(line))
+        : renderActivity(activity, colors, rows)),
+    ];
+    if (lines.length < height || rows === 1) return lines.join("\n");
+  }
+}
+
+function requireDataNode({ topology }: Context, name: string): NodeId {
+  const { id, kind } = requireNode(topology, name);
+  if (kind === "redis") return id;
+  throw new UsageError(`measuring ${id}: it is a Sentinel`, {
+    next: `use one of these nodes: ${topology.redis.nodes.map((each) => each.id).join(", ")}`,
+  });
+}
+
+/**
+ * Takes a key census at full speed.
+ * @param requested the node that the user named. Only then can it be the master.
+ * @throws {VedetteError} if no node is suitable, or the census stops early
+ */
+async function takeCensusNow(ctx: Context, io: Io, requested: NodeId | null, signal: AbortSignal) {
+  const snapshot = await observeCluster(ctx);
+  const node = requested ?? selectCensusReplica(snapshot);
+  const status = snapshot.nodes.find((each) => each.node === node);
+  // A master at maxclients does not reply, and its replica has the same data.
+  const memory = getMasterMemory(snapshot) ?? (status === undefined ? null : getNodeMemory(status));
+  const master = getMasterMemory(snapshot)?.node;
+  if (node === null && master !== undefined)
+    throw new VedetteError("taking a key census: no replica is in sync", {
+      next: advise`to count the keys on the master, which slows its clients, run ${vedette`top ${master} --census`}`,
+    });
+  if (node === null || memory === null)
+    throw new VedetteError(
+      `taking a key census: ${node === null ? "neither the master nor a replica in sync replies" : `${node} does not reply`}`,
+      { next: advise`run ${vedette`status`} for details` },
+    );
+  const isGrowing = forecastMsUntilFull(snapshot) !== null;
+  const bar = new ProgressBar(io);
+  const { keys, stopReason } = await takeCensus(
+    ctx,
+    node,
+    { memory, isGrowing },
+    {
+      mayRunOnMaster: requested !== null && status?.role === "master",
+      onStep: async ({ keys: done, totalKeys: total }) => {
+        bar.show({ phase: `counting the keys of ${node}`, done, total, unit: "keys" });
+        return signal.aborted ? "it was interrupted" : null;
+      },
+    },
+  ).finally(() => bar.clear());
+  if (stopReason !== null)
+    throw new VedetteError(
+      `taking a key census on ${node}: it stopped after ${formatCount(keys)} keys: ${stopReason}`,
+      {
+        next: advise`check ${node} with ${vedette`status`}, and run the command again`,
+      },
+    );
+}

@@ -1,0 +1,33 @@
+import type { ActivityReport, ClientGroup } from "../../src/cluster/node-activity-report.ts";
+import { FIXTURE_NOW } from "./cluster-builder.ts";
+
+/** Returns a report of a master that 30 clients saturate with `KEYS`, with overrides. */
+export function createActivityReport(overrides: Partial<ActivityReport> = {}): ActivityReport {
+  const group: ClientGroup = {
+    name: "report-*",
+    user: "app",
+    host: "10.0.0.5",
+    address: "10.0.0.5:50412",
+    count: 30,
+    idleCount: 0,
+    bufferBytes: 600 * 1024,
+    lastCommand: "KEYS",
+  };
+  return {
+    node: "redis-master",
+    source: "node",
+    time: FIXTURE_NOW,
+    intervalMs: 4_000,
+    busyFraction: 0.98,
+    unexplainedFraction: 0.02,
+    latencyMs: 47,
+    commands: [
+      { name: "KEYS", callsPerSecond: 475, share: 0.95, meanMs: 2, likelyClients: [group] },
+      { name: "GET", callsPerSecond: 2_500, share: 0.01, meanMs: 0.004, likelyClients: [] },
+    ],
+    clients: 40,
+    maxClients: 10_000,
+    clientGroups: [group],
+    ...overrides,
+  };
+}
