@@ -6,7 +6,10 @@ Applies `metrics.alerts` and the cluster's size to the rules in files/alerts.yam
 {{- $replicas := int .Values.replica.replicas }}
 {{- $defaultPolicy := dig "profile" "" .Values.config | toString | contains "store" | ternary "noeviction" "allkeys-lru" }}
 {{- $isCache := dig "redis" "config" "maxmemory-policy" $defaultPolicy .Values.config | hasPrefix "allkeys-" }}
-{{- $isCacheByDesign := dig "redis" "config" "maxmemory-policy" (dig "profile" "" .Values.config | toString | contains "cache" | ternary "allkeys-lru" "") .Values.config | hasPrefix "allkeys-" }}
+{{- /* As in isCacheByDesign (src/config/topology.ts). `vedette up` puts defaults into `config`, so only the file shows a choice. */}}
+{{- $written := include "vedette.configFile" . | fromYaml }}
+{{- $directives := ($written.redis | default dict).config | default dict }}
+{{- $isCacheByDesign := and $isCache (or (hasKey $directives "maxmemory-policy") (toJson $written.profile | contains `"cache"`)) }}
 {{- $rules := $file.recordingRules }}
 {{- range $file.alerts }}
 {{- $setting := get ($.Values.metrics.alerts | default dict) .rule.alert }}

@@ -434,6 +434,8 @@ describe("Helm chart", () => {
       sentinel: { replicas: 5 },
       config: { profile: "store" },
     },
+    { config: { profile: "cache" } },
+    { config: { redis: { config: { "maxmemory-policy": "allkeys-lfu" } } } },
   ])("renders the same alerts as the other runtimes with value set %#", async (values) => {
     const objects = await renderTemplates({ ...values, metrics: { ...values.metrics, enabled: true } });
     const text = getConfigText(objects);
