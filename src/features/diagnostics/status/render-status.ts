@@ -268,7 +268,8 @@ function renderHostLines(topology: Topology, snapshot: Snapshot, colors: Colors)
   ]);
   const columns = ["HOST", "ADDRESS", "STATE", "SUPERVISOR", { title: "NODES", optional: true }];
   const modeLines = describeIsolation(snapshot) === null ? [describeFailoverMode(topology, snapshot)] : [];
-  return [...renderTable(columns, rows), "", ...modeLines];
+  // No empty line follows the table, so that the status of three hosts fits into 24 lines.
+  return [...renderTable(columns, rows), ...modeLines];
 }
 
 /** Renders the largest group of the last key census, unless that census found no keys. */
