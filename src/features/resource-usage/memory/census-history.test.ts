@@ -68,6 +68,13 @@ it("measures steady growth from the newest census that shows it, even after an i
   expect(count(60_000, 86, imported.details.history, null, true).summary.baseline?.time).toBe(1_000);
 });
 
+it("measures steady growth from its start", () => {
+  const { history } = countHourly([1, 1, 1, 11, 21, 31]).details;
+  const { summary } = count(6 * HOUR_MS, 41, history, null, true);
+  expect(summary.baseline?.time).toBe(2 * HOUR_MS);
+  expect(summary.groups[1]?.growthBytes).toBe(40 * MIB);
+});
+
 it("reduces a key whose estimate exceeds all data", () => {
   const groups = [createKeyGroup("queue:mailers", 1_900), createKeyGroup("session:*", 75)];
   const largeKeys = [createLargeKey({ bytes: 1_900 * MIB })];

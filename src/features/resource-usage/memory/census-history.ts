@@ -16,6 +16,7 @@ const KEEP_NEWEST = 10;
 const MAX_GROUPS = 20;
 /** The shares of the used memory by which something must have grown since a census for it to be the baseline. */
 const GROWTH_SHARES = { major: 0.2, minor: 0.05 };
+const SIMILAR_RATE_FACTOR = 3;
 
 /** Identifies a group in `PastKeyCensus.groups`. */
 export const getGroupId = ({ database, type, pattern }: KeyGroup | LargeKey): string =>
@@ -110,7 +111,7 @@ export function summarizeCensus(
  * Selects the census from which growth is measured. The previous one would not do, because nothing grows on a master that is
  * already full. The first of these that exists is taken:
  *
- * 1. during steady growth, the newest one that shows it
+ * 1. during steady growth, the one at which that growth began
  * 2. the newest one of the last hour that was followed by major growth, so that the last small write is not blamed
  * 3. the newest one that was followed by minor growth, so that an import of earlier days is not blamed
  * 4. the oldest one
@@ -118,9 +119,10 @@ export function summarizeCensus(
 function selectBaseline(
   history: readonly PastKeyCensus[],
   groups: readonly KeyGroup[],
-  { time, usedBytes, overhead, unexplainedBytes }: PastKeyCensus,
+  current: PastKeyCensus,
   isGrowing: boolean,
 ): PastKeyCensus | null {
+  const { time, usedBytes, overhead, unexplainedBytes } = current;
   const hasGrownSince = (past: PastKeyCensus, share: number) =>
     [
       ...groups.map((group) => measureGrowth(group, past, groups) ?? 0),
@@ -128,13 +130,35 @@ function selectBaseline(
       overhead.scripts - past.overhead.scripts,
       unexplainedBytes - past.unexplainedBytes,
     ].some((bytes) => bytes >= share * usedBytes);
+  const recent = history.findLast((past) => isGrowing && hasGrownSince(past, STEADY_GROWTH_SHARE));
+  if (recent !== undefined) return findStartOfGrowth(history, recent, current);
   return (
-    history.findLast((past) => isGrowing && hasGrownSince(past, STEADY_GROWTH_SHARE)) ??
     history.findLast((past) => time - past.time <= HOUR_MS && hasGrownSince(past, GROWTH_SHARES.major)) ??
     history.findLast((past) => hasGrownSince(past, GROWTH_SHARES.minor)) ??
     history[0] ??
     null
   );
+}
+
+/** Goes back from `recent` for as long as the same group grew fastest, and at a similar rate as it has since then. */
+function findStartOfGrowth(
+  history: readonly PastKeyCensus[],
+  recent: PastKeyCensus,
+  current: PastKeyCensus,
+): PastKeyCensus {
+  const findFastestGroup = (from: PastKeyCensus, to: PastKeyCensus) =>
+    Object.entries(to.groups)
+      .map(([id, bytes]) => ({ id, rate: (bytes - (from.groups[id] ?? 0)) / (to.time - from.time) }))
+      .reduce((fastest, each) => (each.rate > fastest.rate ? each : fastest), { id: "", rate: 0 });
+  const latest = findFastestGroup(recent, current);
+  let start = recent;
+  for (const past of history.slice(0, history.indexOf(recent)).toReversed()) {
+    const { id, rate } = findFastestGroup(past, start);
+    if (id !== latest.id || rate <= latest.rate / SIMILAR_RATE_FACTOR) break;
+    if (rate >= latest.rate * SIMILAR_RATE_FACTOR) break;
+    start = past;
+  }
+  return start;
 }
 
 /**
