@@ -57,7 +57,7 @@ function recordFailover() {
 async function captureDownTo(page, selector, file) {
   const { y, height } = await page.locator(selector).boundingBox();
   const clip = { x: 0, y: 0, width: VIEWPORT.width, height: Math.ceil(y + height) + MARGIN_PX };
-  await page.screenshot({ path: join(imagesDir, file), clip });
+  await page.screenshot({ path: join(imagesDir, file), clip, fullPage: true });
 }
 
 /** Runs a Lua statement on the master `count` times, with the number in `i`. */
