@@ -242,6 +242,10 @@ function getKeyGroupCure(group: KeyGroup): Advice {
   if (!pattern.includes("*"))
     return advise`${stopGrowth}; only if its data may be lost, delete it with ${vedette`connect-master -- -n ${database} UNLINK ${pattern}`}`;
   if (hasDominantKey(group)) return advise`find the key's name with ${vedette`top`}; ${stopGrowth}`;
-  const change = bytesWithoutTtl >= bytes / 2 ? "set a TTL on these keys" : "shorten the TTL of these keys";
-  return advise`make the application ${change}, or write fewer of them; list them with ${vedette`connect --role replica -- -n ${database} --scan --pattern ${pattern}`}`;
+  // Job queues such as BullMQ and RQ keep each job in a key of its own, which a TTL would delete.
+  const change =
+    bytesWithoutTtl >= bytes / 2
+      ? "if these keys are waiting jobs, start or add workers; if they may expire, make the application set a TTL"
+      : "make the application shorten the TTL of these keys, or write fewer of them";
+  return advise`${change}; list them with ${vedette`connect --role replica -- -n ${database} --scan --pattern ${pattern}`}`;
 }

@@ -40,7 +40,9 @@ describe("the cause of MEMORY_HIGH", () => {
     expect(cause).toBe(
       "`cart:*:items` (1,000 string keys in db 0, 97% without a TTL) grew by 100 MiB in 1 hour",
     );
-    expect(action).toMatch(/^make the application set a TTL.*--scan --pattern 'cart:\*:items'/);
+    expect(action).toMatch(
+      /^if these keys are waiting jobs, start .* set a TTL.*--scan --pattern 'cart:\*:items'/,
+    );
     expect(action).not.toContain("UNLINK");
   });
 
