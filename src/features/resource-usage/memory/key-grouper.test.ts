@@ -1,3 +1,4 @@
+import { createHash } from "node:crypto";
 import { expect, it } from "vitest";
 import { KeyGrouper, type MeasuredKey } from "./key-grouper.ts";
 
@@ -56,6 +57,11 @@ it("keeps the word before an underscore when the rest is a variable", () => {
 it("hides the start of a token that happens to look like a word", () => {
   const tokens = [...times(100, (index) => createKey(`sess:Zx${index}k9`)), createKey("sess:kqTbw-9Xy3")];
   expect(group(tokens).patterns).toEqual(["sess:*"]);
+});
+
+it("keeps many Base64 tokens in one group", () => {
+  const toToken = (index: number) => createHash("sha1").update(String(index)).digest("base64url");
+  expect(group(times(30_000, (index) => createKey(`sess:${toToken(index)}`))).patterns).toEqual(["sess:*"]);
 });
 
 it("adds up the keys of many small tenants", () => {

@@ -29,6 +29,8 @@ const MANY_WORDS = 256;
 /** A word at a variable position stays if its keys have this share of all bytes. */
 const HEAVY_SHARE = 0.02;
 const MIN_KEYS_OF_COMMON_WORD = 10;
+/** Up to 5% of random Base64 tokens begin with a word and a separator. */
+const MAX_STRAY_SHARE = 0.1;
 
 const createSegment = (): Segment => ({
   keys: 0,
@@ -167,29 +169,25 @@ function mergeChildren(parent: Segment, limit: number, heavyBytes: number): void
   }
 }
 
-/** Merges the single keys next to a common wildcard. Their words are the random tokens that happen to begin with letters. */
+/**
+ * Merges the rare words next to a common wildcard. They are the random tokens that happen to begin with letters: single keys,
+ * or the few whose letters end with a `-` or `_` of Base64.
+ */
 function mergeStrayWords({ children }: Segment, heavyBytes: number): void {
   if (children === null) return;
   const wildcard = children.get("*");
   for (const [label, child] of children) {
-    if (
-      wildcard === undefined ||
-      wildcard.keys <= MAX_FIXED_WORDS ||
-      child.keys > 1 ||
-      child.bytes >= heavyBytes
-    )
-      mergeStrayWords(child, heavyBytes);
-    else {
+    const maxKeys = /[-_]$/.test(label) ? Math.max(1, MAX_STRAY_SHARE * (wildcard?.keys ?? 0)) : 1;
+    const isStray = child.keys <= maxKeys && child.bytes < heavyBytes;
+    if (wildcard !== undefined && wildcard.keys > MAX_FIXED_WORDS && isStray) {
       children.delete(label);
-      wildcard.group = addGroups(wildcard.group, findOnlyGroup(child));
-    }
+      wildcard.group = addGroups(wildcard.group, sumGroups(child));
+    } else mergeStrayWords(child, heavyBytes);
   }
 }
 
-/** Returns the group of a segment that has one key. */
-function findOnlyGroup({ group, children }: Segment): NonNullable<Segment["group"]> {
-  const [child] = children?.values() ?? [];
-  return group ?? (child === undefined ? createTotals() : findOnlyGroup(child));
+function sumGroups({ group, children }: Segment): NonNullable<Segment["group"]> {
+  return [...(children?.values() ?? [])].map(sumGroups).reduce(addGroups, group ?? createTotals());
 }
 
 function mergeSegment(target: Segment, source: Segment): void {
