@@ -7,12 +7,15 @@ type ActivityCondition = "busy" | "latency" | "clients";
  * Returns a Prometheus template that names the cause of a condition, or is empty if the supervisor knows none. It is a
  * query, because a change in a label of the alert would restart its `for` duration.
  *
- * @param nodeLabel the label of the alert that names the node
+ * @param node the template expression that names the node
  */
-export function buildCulpritTemplate(condition: ActivityCondition, nodeLabel: "node" | "instance"): string {
+export function buildCulpritTemplate(
+  condition: ActivityCondition,
+  node: "$labels.node" | "$labels.instance" | "$node",
+): string {
   const series = `vedette_master_condition{cluster=%q, node=%q, condition='${condition}'}`;
   return (
-    `{{ with printf "${series}" $labels.cluster $labels.${nodeLabel} | query }}` +
+    `{{ with printf "${series}" $labels.cluster ${node} | query }}` +
     '{{ with . | first | label "command" }}; the top command is {{ . }}{{ end }}' +
     `{{ with . | first | label "client" }}; ${condition === "clients" ? "the largest" : "the likely"} client is {{ . }}{{ end }}` +
     "{{ end }}"
@@ -26,13 +29,13 @@ const selectCondition = (condition: ActivityCondition) => () =>
 export const ACTIVITY_ALERTS = {
   RedisMainThreadBusy: {
     expr: selectCondition("busy"),
-    summary: `the main thread of {{ $labels.node }} in {{ $labels.cluster }} stays busy${buildCulpritTemplate("busy", "node")}`,
+    summary: `the main thread of {{ $labels.node }} in {{ $labels.cluster }} stays busy${buildCulpritTemplate("busy", "$labels.node")}`,
     description:
       "The master runs one command at a time and has almost no capacity left, so all clients wait. A failover does not help. Run `vedette status` to see the commands and how to find their client.",
   },
   RedisLatencyHigh: {
     expr: selectCondition("latency"),
-    summary: `requests to {{ $labels.node }} in {{ $labels.cluster }} are slow${buildCulpritTemplate("latency", "node")}`,
+    summary: `requests to {{ $labels.node }} in {{ $labels.cluster }} are slow${buildCulpritTemplate("latency", "$labels.node")}`,
     description:
       "Requests wait behind other work on the master's main thread. Run `vedette status` to see the commands and how to find their client.",
   },

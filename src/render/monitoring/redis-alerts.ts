@@ -41,7 +41,7 @@ export const REDIS_ALERTS: Record<Extract<AlertName, `Redis${string}`>, AlertTem
       '{{ with printf "vedette_endpoint_failure{cluster=%q}" $labels.cluster | query }}' +
       ': {{ . | first | label "kind" }} {{ . | first | label "address" }} ' +
       '{{ if eq (. | first | label "cause") "maxclients" }}has reached maxclients{{ else }}does not serve them{{ end }}{{ end }}' +
-      buildCulpritTemplate("clients", "node"),
+      buildCulpritTemplate("clients", "$labels.node"),
     description:
       "The master is running, but clients cannot reach it at one of their addresses. Run `vedette status` to see which addresses fail, and why.",
   },
@@ -208,7 +208,7 @@ export const REDIS_ALERTS: Record<Extract<AlertName, `Redis${string}`>, AlertTem
       `max by (cluster, instance) (redis_connected_clients{job="redis"})\n/ ${buildMaxClientsExpr()} > ${threshold}`,
     summary:
       "{{ $labels.instance }} of {{ $labels.cluster }} is using {{ $value | humanizePercentage }} of maxclients" +
-      buildCulpritTemplate("clients", "instance"),
+      buildCulpritTemplate("clients", "$labels.instance"),
     description:
       "At maxclients, the node rejects new connections, including those from Sentinels. A client may be leaking connections, or connection pools may be too large.",
     nodeLabel: "instance",
@@ -216,8 +216,8 @@ export const REDIS_ALERTS: Record<Extract<AlertName, `Redis${string}`>, AlertTem
   RedisClientsRejected: {
     expr: ({ window }) => `increase(redis_rejected_connections_total{job="redis"}[${window(300)}]) > 0`,
     summary:
-      "{{ $labels.instance }} of {{ $labels.cluster }} is rejecting connections" +
-      buildCulpritTemplate("clients", "instance"),
+      "{{ $labels.instance }} of {{ $labels.cluster }} has recently rejected connections" +
+      buildCulpritTemplate("clients", "$labels.instance"),
     description:
       "The node has reached maxclients. Run `vedette status` to see which clients hold the connections. While no connection slot is free, the exporter is also rejected, and RedisNodeDown fires instead.",
     nodeLabel: "instance",

@@ -1,3 +1,4 @@
+import { buildCulpritTemplate } from "./activity-alerts.ts";
 import { MEMORY_CAUSE_TEMPLATE } from "./memory-cause.ts";
 import type { PromqlRangeWindows } from "./rule-timing.ts";
 
@@ -53,7 +54,7 @@ const MAXMEMORY_TEMPLATE =
 const WRITE_FAILURE_TEXTS: Record<string, string> = {
   "no-master": "no node is master",
   down: "the master {{ $node }} is down",
-  unresponsive: "the master {{ $node }} is not responding",
+  unresponsive: `the master {{ $node }} is not responding${buildCulpritTemplate("busy", "$node")}`,
   maxmemory: `{{ $node }} has reached maxmemory${MAXMEMORY_TEMPLATE}${MEMORY_CAUSE_TEMPLATE}`,
   "min-replicas": "{{ $node }} has fewer replicas in sync than min-replicas-to-write requires",
   persistence: "{{ $node }} cannot write to disk",
