@@ -148,10 +148,10 @@ it.each<[string, string, Scenario]>([
 it.each([
   [
     `#TS:8\r\n${WRITE}#TS:9\r\n${WRITE}${WRITE}`,
-    /; 2 of the writes ran after the replacement; .* repeated those$/,
+    /; 2 of the writes ran after the replacement, .* repeated them$/,
   ],
   [`#TS:8\r\n${WRITE}`, /was running$/],
-  [WRITE, /repeated any that ran after the replacement$/],
+  [WRITE, /if a write waited during a stall, .* repeated it$/],
 ])("says which writes a stalled master ran after its replacement (%#)", async (tail, cause) => {
   const store = createMemoryStore();
   await check({ tail, end: "running", entry: { at: 9_500 } }, store);

@@ -200,9 +200,9 @@ function findDoubt(
  */
 function describeRepeats(lateCount: number | null): string {
   if (lateCount === 0) return "";
-  const which = lateCount === null ? "any that ran after the replacement" : "those";
-  const count = lateCount === null ? "" : `; ${lateCount} of the writes ran after the replacement`;
-  return `${count}; if it had stalled, clients have probably timed out and repeated ${which}`;
+  return lateCount === null
+    ? "; if a write waited during a stall, its client has probably timed out and repeated it"
+    : `; ${lateCount} of the writes ran after the replacement, so their clients have probably timed out and repeated them`;
 }
 
 /** Returns the IDs of the keys that were modified since the failover, or null if any key may have been. */
