@@ -47,7 +47,7 @@ export const ActivityReport = z.object({
   busyFraction: z.number(),
   /** The part of `busyFraction` that commands do not explain, such as network I/O, expiration and AOF writes. */
   unexplainedFraction: z.number(),
-  /** The mean round-trip time of a `PING`. Null if the measuring process was starved of CPU time. */
+  /** The mean round-trip time of a `PING`. Null if the measuring process was itself too busy. */
   latencyMs: z.number().nullable(),
   /** The commands that took the most time, in descending order. */
   commands: z.array(CommandUsage),

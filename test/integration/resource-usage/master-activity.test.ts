@@ -101,6 +101,9 @@ describe("a master with a supervisor and monitoring", () => {
 
   it("names the command and the clients that keep the main thread busy", { timeout: 180_000 }, async () => {
     const cluster = getCluster();
+    // An earlier visit to the console must not dilute the later measurement.
+    const sampler = new ActivitySampler(cluster.ctx);
+    await sampler.sample(MASTER);
     repeat(await openClient(cluster, "web"), [["GET", "key"]], () => 20);
     const clients = await Promise.all(
       Array.from({ length: 30 }, (_, index) => openClient(cluster, `report:${SECRET}${index}`)),
@@ -111,7 +114,9 @@ describe("a master with a supervisor and monitoring", () => {
     const culprit = `the top command is EVAL; the likely client is report:* (user ${getUser()}, from 127.0.0.1)`;
     await waitForAlert("RedisMainThreadBusy", culprit);
     await waitForAlert("RedisLatencyHigh", culprit);
-    const report = await new ActivitySampler(cluster.ctx).sample(MASTER);
+    const askedAt = Date.now();
+    const report = await sampler.sample(MASTER);
+    expect(report.time - report.intervalMs).toBeGreaterThan(askedAt - 1_000);
     expect(report).toMatchObject({ source: "node", maxClients: 100 });
     expect(report.commands[0]).toMatchObject({ name: "EVAL", likelyClients: [{ name: "report:*" }] });
     const { out } = await runVedetteInProcess(cluster.dir, "status");

@@ -89,7 +89,8 @@ export class ActivityMeter {
       const delayMs = readOwnDelayMs() - ownMs;
       // Sending and receiving always take some of this process's time, as they do in any client.
       totalMs += delayMs < 1 ? elapsedMs : Math.max(0, elapsedMs - delayMs);
-      if (this.clock.monotonic() >= end) return isStarved() ? null : totalMs / count;
+      // If this process's own delays hid every reply, the latency is unknown.
+      if (this.clock.monotonic() >= end) return isStarved() || totalMs === 0 ? null : totalMs / count;
       // A random pause cannot stay in step with a periodic command.
       await this.clock.sleep(PROBE_PAUSE_MS * (0.5 + Math.random()));
     }

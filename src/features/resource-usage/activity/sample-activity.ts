@@ -10,16 +10,19 @@ import { ACTIVITY_TIMEOUT_MS, ActivityMeter } from "./activity-meter.ts";
 
 const FIRST_PROBE_MS = 1_000;
 const LATER_PROBE_MS = 300;
+/** An average over a longer interval would hide an overload that has just begun (ms). */
+const MAX_INTERVAL_MS = 15_000;
 
 /** Samples a node's activity for the CLI and the console. It keeps no connection between calls. */
 export class ActivitySampler {
   private meter: ActivityMeter | null = null;
+  private measuredAt = -Infinity;
 
   constructor(private readonly ctx: ObservingContext) {}
 
   /**
-   * Reports the interval since the previous call. The first call for a node measures for about a second. If the node
-   * refuses the connection or does not reply, returns the supervisor's report, with `source: "supervisor"`.
+   * Reports the interval since the previous call. Without a recent call for that node, it measures for about a second. If
+   * the node refuses the connection or does not reply, returns the supervisor's report, with `source: "supervisor"`.
    *
    * @throws {VedetteError} if the supervisor has no current report either
    */
@@ -39,13 +42,15 @@ export class ActivitySampler {
   }
 
   private async measure(node: NodeId, redis: RedisConnection): Promise<ActivityReport> {
-    const isFirst = this.meter?.node !== node;
+    const isFirst =
+      this.meter?.node !== node || this.ctx.clock.monotonic() - this.measuredAt > MAX_INTERVAL_MS;
     const meter = (this.meter = (isFirst ? null : this.meter) ?? new ActivityMeter(node, this.ctx.clock));
     const report =
       (await meter.measure(redis, isFirst ? FIRST_PROBE_MS : LATER_PROBE_MS)) ??
       (await meter.measure(redis, FIRST_PROBE_MS));
     if (report === null)
       throw new VedetteError(`measuring the activity of ${node}: its clock did not advance`);
+    this.measuredAt = this.ctx.clock.monotonic();
     return meter.addClients(redis, report);
   }
 }
