@@ -1,27 +1,22 @@
 import { UsageError, VedetteError } from "../../base/errors.ts";
-import { formatAdvice } from "../../base/program-name.ts";
 import { advise, vedette } from "../../base/remedy.ts";
 import { formatCount } from "../../cluster/memory-culprits.ts";
 import { forecastMsUntilFull, getMasterMemory, getNodeMemory } from "../../cluster/memory-usage.ts";
 import type { NodeId } from "../../config/topology.ts";
 import { requireNode, withIdleTimeout, type Context } from "../../engine/context.ts";
 import { observeCluster } from "../../engine/observe-cluster.ts";
-import { createClearScreenSequence, type Colors } from "../../terminal/colors.ts";
+import { createClearScreenSequence } from "../../terminal/colors.ts";
 import type { Invocation } from "../../terminal/command.ts";
 import { createStopAbortSignal, printJson, type Io } from "../../terminal/io.ts";
 import { openReadOnlyContext } from "../../terminal/open-context.ts";
 import { ProgressBar } from "../../terminal/progress-bar.ts";
-import { TERMINAL_WIDTH, wrapText } from "../../terminal/table.ts";
-import { renderActivity } from "./activity/render-activity.ts";
 import { ActivitySampler } from "./activity/sample-activity.ts";
 import { selectCensusReplica } from "./memory/census-policy.ts";
-import { renderMemoryReport } from "./memory/render-memory.ts";
 import { takeCensus } from "./memory/take-census.ts";
-import { collectTopReport, toTopJson, type TopReport } from "./top-report.ts";
+import { renderTop } from "./render-top.ts";
+import { collectTopReport, toTopJson } from "./top-report.ts";
 
 const REFRESH_INTERVAL_MS = 2_000;
-/** `--json` has all rows. */
-const MAX_TABLE_ROWS = 10;
 
 /**
  * Implements `vedette top`: shows what uses the memory, the main thread and the connections. It refreshes on a terminal,
@@ -41,31 +36,14 @@ export async function runTopCommand({ io, args, options }: Invocation): Promise<
     else if (!isLive) io.out(renderTop(report, ctx.clock.now(), io.colors));
     else
       io.out(
-        createClearScreenSequence() + renderTop(report, ctx.clock.now(), io.colors, process.stdout.rows),
+        createClearScreenSequence() +
+          renderTop(report, ctx.clock.now(), io.colors, {
+            rows: process.stdout.rows,
+            columns: process.stdout.columns,
+          }),
       );
     if (isLive) await ctx.clock.sleep(REFRESH_INTERVAL_MS, signal);
     if (!isLive || signal.aborted) return report.activity === null ? 1 : 0;
-  }
-}
-
-/** Renders one screen of `vedette top`. If it has more than `height` lines, the tables get fewer rows. */
-function renderTop(report: TopReport, now: number, colors: Colors, height = Infinity): string {
-  const { memory, activity, activityError } = report;
-  const failure = formatAdvice(advise`${activityError ?? ""}; run ${vedette`status`} for details`);
-  for (let rows = MAX_TABLE_ROWS; ; rows--) {
-    const { groups, largeKeys } = memory;
-    const lines = [
-      ...renderMemoryReport(
-        { ...memory, groups: groups.slice(0, rows), largeKeys: largeKeys.slice(0, rows) },
-        now,
-        colors,
-      ),
-      "",
-      ...(activity === null
-        ? wrapText(failure, TERMINAL_WIDTH).map((line) => colors.red(line))
-        : renderActivity(activity, colors, rows)),
-    ];
-    if (lines.length < height || rows === 1) return lines.join("\n");
   }
 }
 

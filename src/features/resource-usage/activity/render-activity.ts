@@ -4,14 +4,19 @@ import { alignRight, renderTable, TERMINAL_WIDTH, wrapText } from "../../../term
 import { buildActivitySections } from "./activity-tables.ts";
 
 /** Renders the sections "Main thread" and "Connections" as lines, with an empty line between them. */
-export function renderActivity(report: ActivityReport, colors: Colors, maxRows = Infinity): string[] {
+export function renderActivity(
+  report: ActivityReport,
+  colors: Colors,
+  maxRows = Infinity,
+  width = TERMINAL_WIDTH,
+): string[] {
   return buildActivitySections(report).flatMap(({ title, summary, columns, rows, notes }, index) => {
     const headers = columns.map((each) => (each.isNumber ? alignRight : String)(each.title.toUpperCase()));
     return [
       ...(index === 0 ? [] : [""]),
       `${colors.bold(title)}: ${summary}`,
       ...(rows.length === 0 ? [] : renderTable(headers, rows.slice(0, maxRows))),
-      ...notes.flatMap((note) => wrapText(note, TERMINAL_WIDTH)).map((line) => colors.dim(line)),
+      ...notes.flatMap((note) => wrapText(note, width)).map((line) => colors.dim(line)),
     ];
   });
 }

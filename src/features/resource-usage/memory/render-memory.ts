@@ -3,7 +3,7 @@ import type { SuggestedAction } from "../../../base/remedy.ts";
 import { formatBytes } from "../../../base/units.ts";
 import { formatCount } from "../../../cluster/memory-culprits.ts";
 import type { Colors } from "../../../terminal/colors.ts";
-import { alignRight, renderTable, TERMINAL_WIDTH, wrapText } from "../../../terminal/table.ts";
+import { alignRight, renderTable, wrapText } from "../../../terminal/table.ts";
 import {
   describeCensus,
   describeMemoryUsage,
@@ -13,10 +13,15 @@ import {
   type MemoryReport,
 } from "./memory-report.ts";
 
-/** Renders the memory section of `vedette top` as lines. */
-export function renderMemoryReport(report: MemoryReport, now: number, colors: Colors): string[] {
+/** Renders the memory section of `vedette top` as lines. Text is wrapped at `width` columns. */
+export function renderMemoryReport(
+  report: MemoryReport,
+  now: number,
+  colors: Colors,
+  width: number,
+): string[] {
   const { master, cure, censusAdvice } = report;
-  const wrap = (text: string) => wrapText(text, TERMINAL_WIDTH - 2).map((line) => `  ${line}`);
+  const wrap = (text: string) => wrapText(text, width - 2).map((line) => `  ${line}`);
   const renderAdvice = (advice: SuggestedAction | null) =>
     advice === null ? [] : wrap(`→ ${formatAdvice(advice.remedy)}`).map((line) => colors.cyan(line));
   // No-break spaces keep each part on one line.
