@@ -93,6 +93,13 @@ it("reduces a key whose estimate exceeds all data", () => {
   });
 });
 
+it("does not take the excess of other keys from the largest one", () => {
+  const groups = [createKeyGroup("queue:mailers", 54), createKeyGroup("stream:*", 64)];
+  const largeKeys = [createLargeKey({ bytes: 54 * MIB })];
+  const scan = { keys: 4, keyBytes: 118 * MIB, dataBytes: 66 * MIB, stopReason: null, groups, largeKeys };
+  expect(correctOverestimate(scan)).toEqual(scan);
+});
+
 it("measures from the oldest census if nothing has grown much", () => {
   expect(countHourly([1, 2, 3]).summary.baseline?.time).toBe(0);
 });

@@ -32,13 +32,13 @@ export interface KeyCensusRun extends Pick<KeyCensusSummary, "time" | "durationM
 }
 
 /**
- * Reduces the largest key if the keys seem clearly larger than all data. `MEMORY USAGE` extrapolates from the first elements of
- * a collection, which can be far larger than the others.
+ * Reduces a key that seems larger than all data. `MEMORY USAGE` extrapolates from the first elements of a collection, which
+ * can be far larger than the others. A smaller key stays as it is, because the excess may belong to any other key.
  */
 export function correctOverestimate(scan: KeyScanResult): KeyScanResult {
   const [key, ...otherKeys] = scan.largeKeys;
   const excess = scan.keyBytes - scan.dataBytes;
-  if (key === undefined || excess < scan.dataBytes / 10 || excess >= key.bytes) return scan;
+  if (key === undefined || key.bytes <= scan.dataBytes || excess >= key.bytes) return scan;
   const bySize = (one: { bytes: number }, other: { bytes: number }) => other.bytes - one.bytes;
   const reduce = (group: KeyGroup): KeyGroup => ({
     ...group,
