@@ -29,8 +29,8 @@ const WORD = String.raw`(?![a-f]{8}|[A-F]{8})(?:(?:[A-Za-z][a-z]{0,19}|[A-Z]{2,1
 const PUNCTUATION = "[-_.{} #=]";
 /** Matches the words at the start of a segment, with the punctuation around them. */
 const LEADING_WORDS = new RegExp(`^${PUNCTUATION}*(?:${WORD}(?:${PUNCTUATION}+|$))*`);
-/** Matches the word in `user123`. */
-const NUMBERED_WORD = /^(?![a-f]+\d)[a-z]{3,16}(?=\d+$)/;
+/** Matches the word in `user123` or `tenant42_orders`. */
+const NUMBERED_WORD = /^(?![a-f]+\d)[a-z]{3,16}(?=\d+(?:$|[-_.]))/;
 
 /**
  * Splits a name after each `:`, `/` and `|`, and replaces everything that does not look like a word with `*`. For
@@ -60,7 +60,9 @@ export function splitNamePattern(name: string): string[] {
 }
 
 function maskSegment(segment: string): string {
-  if (segment.includes("@")) return "*"; // an email address
+  if (/@|%40/.test(segment)) return "*"; // an email address
+  const [, hashTag, rest = ""] = /^\{([^{}]+)\}([^{}]*)$/.exec(segment) ?? [];
+  if (hashTag !== undefined) return `{${maskSegment(hashTag)}}${maskSegment(rest)}`;
   const words = LEADING_WORDS.exec(segment)?.[0] ?? "";
   if (words.length === segment.length) return segment;
   const fixed = words + (NUMBERED_WORD.exec(segment.slice(words.length))?.[0] ?? "");
