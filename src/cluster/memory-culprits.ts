@@ -2,6 +2,7 @@ import prettyMs from "pretty-ms";
 import { advise, APPLY_CONFIG, CONFIG_FILE, setting, vedette, type Advice } from "../base/remedy.ts";
 import { formatBytes, formatSize } from "../base/units.ts";
 import { getDataBytes, type KeyCensusSummary, type KeyGroup } from "./key-census.ts";
+import { findLargestKeyFamily } from "./key-families.ts";
 import {
   forecastMsUntilFull,
   getMasterMemory,
@@ -21,6 +22,8 @@ export interface MemoryCulprit {
   name: string;
   /** Null unless `kind` is `keys`. */
   group: KeyGroup | null;
+  /** Set if the keys are in several databases. `group` then has the main one. */
+  databases?: number[];
   bytes: number;
   /** The growth that makes it a culprit, or null if its size does. */
   growth: { bytes: number; ms: number } | null;
@@ -47,13 +50,14 @@ export function findMemoryCulprits(snapshot: Snapshot): MemoryCulprit[] {
   if (memory === null) return [];
   const census = snapshot.keyCensus ?? null;
   const selectLargest = (list: MemoryCulprit[], minShare: number) => {
-    const getBytes = ({ growth, bytes }: MemoryCulprit) => growth?.bytes ?? bytes;
-    const sorted = list.toSorted((one, other) => getBytes(other) - getBytes(one)).slice(0, 2);
+    const sorted = mergeKeyFamily(list)
+      .toSorted((one, other) => getBlamedBytes(other) - getBlamedBytes(one))
+      .slice(0, 2);
     const minBytes = Math.max(
       minShare * memory.usedBytes,
-      ...sorted.map((each) => SECOND_CULPRIT_SHARE * getBytes(each)),
+      ...sorted.map((each) => SECOND_CULPRIT_SHARE * getBlamedBytes(each)),
     );
-    return sorted.filter((each) => getBytes(each) >= minBytes);
+    return sorted.filter((each) => getBlamedBytes(each) >= minBytes);
   };
   const selectGrowing = (list: MemoryCulprit[], minShare: number) =>
     selectLargest(
@@ -73,6 +77,28 @@ export function findMemoryCulprits(snapshot: Snapshot): MemoryCulprit[] {
     ),
   ];
   return choices.find((culprits) => culprits.length > 0) ?? [];
+}
+
+const getBlamedBytes = ({ growth, bytes }: MemoryCulprit) => growth?.bytes ?? bytes;
+
+/** Adds up the similar groups of many tenants or databases, because a bystander can be larger than each of them. */
+function mergeKeyFamily(list: readonly MemoryCulprit[]): readonly MemoryCulprit[] {
+  const family = findLargestKeyFamily(
+    new Map(list.flatMap((each) => (each.group === null ? [] : [[each.group, getBlamedBytes(each)]]))),
+  );
+  if (family === null) return list;
+  const members = list.filter(({ group }) => group !== null && family.members.includes(group));
+  const growth = members[0]?.growth ?? null;
+  const databases = [...new Set(family.members.map(({ database }) => database))];
+  const merged: MemoryCulprit = {
+    kind: "keys",
+    name: family.total.pattern,
+    group: family.total,
+    ...(databases.length > 1 && { databases }),
+    bytes: family.total.bytes,
+    growth: growth && { ...growth, bytes: members.reduce((sum, each) => sum + getBlamedBytes(each), 0) },
+  };
+  return [merged, ...list.filter((each) => !members.includes(each))];
 }
 
 /** Returns the group of clients that holds most of the master's client buffers, if the supervisor has recorded one. */
@@ -159,22 +185,25 @@ export const formatRoughly = (ms: number): string =>
 export const formatCount = (count: number): string => count.toLocaleString("en-US");
 
 /** Names a culprit without its size, such as "`queue:mailers` (1 list in db 0, no TTL)". */
-function nameMemoryCulprit({ name, group }: MemoryCulprit): string {
+function nameMemoryCulprit({ name, group, databases }: MemoryCulprit): string {
   if (group === null) return name;
-  const { database, type, keys, bytes, bytesWithoutTtl, largestKeyBytes } = group;
+  const { type, keys, bytes, bytesWithoutTtl, largestKeyBytes } = group;
   const count = keys === 1 ? `1 ${type}` : `${formatCount(keys)} ${type} keys`;
   const largest = keys > 1 && hasDominantKey(group) ? `, the largest ${formatBytes(largestKeyBytes)}` : "";
   const percent = Math.round((100 * bytesWithoutTtl) / bytes);
   const ttl = percent === 0 ? "with a TTL" : percent === 100 ? "no TTL" : `${percent}% without a TTL`;
-  return `\`${name}\` (${count} in db ${database}${largest}, ${ttl})`;
+  return `\`${name}\` (${count} in ${nameDatabases(group, databases)}${largest}, ${ttl})`;
 }
 
 /** Names a culprit without any figure that changes, for a label of a metric. */
-export function labelMemoryCulprit({ name, group }: MemoryCulprit): string {
+export function labelMemoryCulprit({ name, group, databases }: MemoryCulprit): string {
   if (group === null) return name;
   const ttl = group.bytesWithoutTtl >= group.bytes / 2 ? ", no TTL" : "";
-  return `${name} (${group.type}, db ${group.database}${ttl})`;
+  return `${name} (${group.type}, ${nameDatabases(group, databases)}${ttl})`;
 }
+
+const nameDatabases = ({ database }: KeyGroup, databases: readonly number[] | undefined) =>
+  databases === undefined ? `db ${database}` : `${databases.length} databases`;
 
 const hasDominantKey = ({ largestKeyBytes, bytes }: KeyGroup) => largestKeyBytes >= bytes / 2;
 
@@ -237,8 +266,10 @@ function getCulpritCure({ kind, group }: MemoryCulprit, { node, maxBytes }: Mast
 
 /** A glob pattern also matches the keys of other groups, so only a complete name gets a command that deletes. */
 function getKeyGroupCure(group: KeyGroup): Advice {
-  const { database, pattern, bytes, bytesWithoutTtl } = group;
-  const stopGrowth = "stop the client that adds to this key, or start its consumers";
+  const { database, pattern, type, bytes, bytesWithoutTtl } = group;
+  // Trimming a stream does not free the pending entries of its consumer groups.
+  const acknowledge = type === "stream" ? " and make them acknowledge their pending entries (XACK)" : "";
+  const stopGrowth = `stop the client that adds to this key, or start its consumers${acknowledge}`;
   if (!pattern.includes("*"))
     return advise`${stopGrowth}; only if its data may be lost, delete it with ${vedette`connect-master -- -n ${database} UNLINK ${pattern}`}`;
   if (hasDominantKey(group)) return advise`find the key's name with ${vedette`top`}; ${stopGrowth}`;

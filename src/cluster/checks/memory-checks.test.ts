@@ -46,6 +46,29 @@ describe("the cause of MEMORY_HIGH", () => {
     expect(action).not.toContain("UNLINK");
   });
 
+  it.each([
+    [
+      "tenants",
+      (index: number) => ({ pattern: `${"ghijklmnopqrstuvwxyz"[index]}corp:session:*` }),
+      "`*:session:*` (15,000 string keys in db 0",
+    ],
+    ["databases", (database: number) => ({ database }), "`session:*` (15,000 string keys in 15 databases"],
+  ])("is the sum of the similar groups of many %s, next to a larger bystander", (_, vary, name) => {
+    const sessions = Array.from({ length: 15 }, (_each, index) =>
+      createKeyGroup("session:*", 13, { growthBytes: 13 * MIB, ...vary(index) }),
+    );
+    const catalog = createKeyGroup("catalog:products", 45, { growthBytes: 45 * MIB });
+    const { cause, action } = explain(createCensus([catalog, ...sessions]));
+    expect(cause).toBe(`${name}, no TTL) grew by 195 MiB in 1 hour`);
+    expect(action).not.toContain("UNLINK");
+  });
+
+  it("is a stream, whose cure mentions its pending entries", () => {
+    expect(explain(createCensus([createKeyGroup("events", 240, { type: "stream" })])).action).toContain(
+      "XACK",
+    );
+  });
+
   it("is the two largest groups if nothing has grown", () => {
     const groups = [createKeyGroup("a:*", 130), createKeyGroup("b:*", 70), createKeyGroup("c:*", 40)];
     expect(explain(createCensus(groups)).cause).toMatch(
