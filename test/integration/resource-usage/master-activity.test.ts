@@ -125,6 +125,17 @@ describe("a master with a supervisor and monitoring", () => {
     await applyCure(finding, clients);
   });
 
+  it("names the client of a heavy script among many that run cheap ones", { timeout: 180_000 }, async () => {
+    const cluster = getCluster();
+    const bystanders = await Promise.all(Array.from({ length: 20 }, () => openClient(cluster, "web")));
+    for (const client of bystanders) repeat(client, [["EVAL", "return 1", 0]], () => 100);
+    const clients = await Promise.all([1, 2].map((index) => openClient(cluster, `report-${index}`)));
+    for (const client of clients) repeat(client, [["EVAL", SPIN_SCRIPT, 0, 10_000_000]]);
+    const finding = await waitForFinding("MAIN_THREAD_BUSY", "EVAL takes");
+    expect(finding.message).toContain(`likely comes from report-* (user ${getUser()}, 2 connections`);
+    await applyCure(finding, clients);
+  });
+
   it(
     "reports the latency that an unnamed client causes without saturating the master",
     { timeout: 180_000 },
@@ -159,38 +170,48 @@ describe("a master with a supervisor and monitoring", () => {
   });
 });
 
-it("names the command and the client that have caused a failover", { timeout: 180_000 }, async () => {
-  const yaml = `redis: { port: BASE, replicas: 1, config: { enable-debug-command: "yes" } }\n${MEDIUM_DOWN_AFTER_YAML}`;
-  const cluster = await LiveCluster.createAndStart(yaml, { supervisor: true });
-  onTestFinished(() => cluster.destroy());
-  const client = await openClient(cluster, `cleanup:${SECRET}`, "operator");
-  await client.call("DEBUG", "SLEEP", "10.125").catch(() => {}); // the demotion may close the connection first
-  await cluster.waitForNewMaster(MASTER);
-  const readCause = async () => {
-    const { out } = await runVedetteInProcess(cluster.dir, "history", "--json");
-    return (JSON.parse(out) as { failovers: { cause: string }[] }).failovers[0]?.cause ?? "";
-  };
-  await waitFor("the cause to name the command", async () => (await readCause()).includes("DEBUG"), {
-    timeoutMs: 60_000,
-    intervalMs: 1_000,
-    describeState: () => cluster.runtime.store.readHistory(),
-  });
-  expect(await readCause()).toMatch(
-    /; DEBUG from cleanup:\* at 127\.0\.0\.1:\d+ blocked redis-master for [\d.]+ s$/,
-  );
-  expect(JSON.stringify(await cluster.runtime.store.readHistory())).not.toMatch(
-    new RegExp(`${SECRET}|SLEEP`),
-  );
+it.for([
+  { calls: 1, seconds: "10.125", name: "DEBUG" },
+  { calls: 10, seconds: "1.125", name: "10 calls of DEBUG" },
+])(
+  "names $name and its client as the cause of a failover",
+  { timeout: 180_000 },
+  async ({ calls, seconds, name }) => {
+    const yaml = `redis: { port: BASE, replicas: 1, config: { enable-debug-command: "yes" } }\n${MEDIUM_DOWN_AFTER_YAML}`;
+    const cluster = await LiveCluster.createAndStart(yaml, { supervisor: true });
+    onTestFinished(() => cluster.destroy());
+    const client = await openClient(cluster, `cleanup:${SECRET}`, "operator");
+    const commands = Array.from({ length: calls }, (): RedisCommand => ["DEBUG", "SLEEP", seconds]);
+    await client.callPipelined(commands).catch(() => {}); // the demotion may close the connection first
+    await cluster.waitForNewMaster(MASTER);
+    const readCause = async () => {
+      const { out } = await runVedetteInProcess(cluster.dir, "history", "--json");
+      return (JSON.parse(out) as { failovers: { cause: string }[] }).failovers[0]?.cause ?? "";
+    };
+    await waitFor("the cause to name the command", async () => (await readCause()).includes("DEBUG"), {
+      timeoutMs: 60_000,
+      intervalMs: 1_000,
+      describeState: () => cluster.runtime.store.readHistory(),
+    });
+    expect(await readCause()).toMatch(
+      new RegExp(
+        String.raw`; ${name} from cleanup:\* at 127\.0\.0\.1:\d+ blocked redis-master for [\d.]+ s$`,
+      ),
+    );
+    expect(JSON.stringify(await cluster.runtime.store.readHistory())).not.toMatch(
+      new RegExp(`${SECRET}|SLEEP`),
+    );
 
-  const { out } = await runVedetteInProcess(cluster.dir, "doctor", "--json");
-  const finding = (JSON.parse(out) as { findings: Diagnosis[] }).findings.find(
-    ({ code, node }) => code === "SLOW_COMMANDS" && node === MASTER,
-  );
-  expect(finding?.message).toContain("DEBUG from cleanup:* at 127.0.0.1:");
-  const [args = []] = (finding?.remedy ?? []).flatMap((part) =>
-    typeof part !== "string" && part.type === "command"
-      ? [part.args.filter((word) => typeof word === "string")]
-      : [],
-  );
-  expect((await runVedetteAsync(cluster.dir, ...args)).out).toContain("10.125");
-});
+    const { out } = await runVedetteInProcess(cluster.dir, "doctor", "--json");
+    const finding = (JSON.parse(out) as { findings: Diagnosis[] }).findings.find(
+      ({ code, node }) => code === "SLOW_COMMANDS" && node === MASTER,
+    );
+    expect(finding?.message).toContain("DEBUG from cleanup:* at 127.0.0.1:");
+    const [args = []] = (finding?.remedy ?? []).flatMap((part) =>
+      typeof part !== "string" && part.type === "command"
+        ? [part.args.filter((word) => typeof word === "string")]
+        : [],
+    );
+    expect((await runVedetteAsync(cluster.dir, ...args)).out).toContain(seconds);
+  },
+);

@@ -4,8 +4,9 @@ import { isStarved, readSchedulerTimes } from "../../../base/cpu-starvation.ts";
 import type { ActivityReport } from "../../../cluster/node-activity-report.ts";
 import type { NodeId } from "../../../config/topology.ts";
 import type { RedisConnection } from "../../../redis/connection.ts";
+import { parseSlowlog } from "../../../redis/diagnostic-replies.ts";
 import { RedisError } from "../../../redis/redis-error.ts";
-import { findSlowLogClients, summarizeClients, type ClientSummary } from "./client-groups.ts";
+import { findSlowLogClients, summarizeClients, toCommandName, type ClientSummary } from "./client-groups.ts";
 import { computeMainThreadUsage, parseActivityCounters, type ActivityCounters } from "./main-thread-usage.ts";
 
 /** The timeout of each query, in ms. It is long, because a saturated node is the one that matters. */
@@ -16,9 +17,10 @@ const PROBE_PAUSE_MS = 100;
 const LIST_PAUSE_MS_PER_CLIENT = 2;
 const LIST_RETRY_MS = 60_000;
 const COMMANDS_WITH_CLIENTS = 3;
-const SLOW_LOG_ENTRIES = 10;
-/** A faster command is in the slow log only by accident. */
-const MIN_SLOW_COMMAND_MS = 1;
+/** How much of the slow log is read, and for how long an entry counts. */
+const SLOW_LOG = { entries: 128, ms: 10_000 };
+/** The slow log names the client if its entries took this share of the time. Fewer entries can be accidents. */
+const MIN_SLOW_SHARE = 0.1;
 
 /** Measures one node's activity. The supervisor, the CLI and the console all use it. */
 export class ActivityMeter {
@@ -63,7 +65,7 @@ export class ActivityMeter {
    */
   async addClients(redis: RedisConnection, report: ActivityReport): Promise<ActivityReport> {
     if (this.listing === null || this.clock.monotonic() >= this.listing.validUntil) {
-      const summary = await listClients(redis, report);
+      const summary = await listClients(redis, report, this.getMetric("server_time_usec") / 1000);
       const pauseMs = summary === null ? LIST_RETRY_MS : report.clients * LIST_PAUSE_MS_PER_CLIENT;
       this.listing = { summary, validUntil: this.clock.monotonic() + pauseMs };
     }
@@ -97,26 +99,30 @@ export class ActivityMeter {
   }
 }
 
-/** Returns null if a query fails, for example because its reply is too large. */
+/**
+ * Returns null if a query fails, for example because its reply is too large.
+ * @param nodeNow the node's time (Unix ms)
+ */
 async function listClients(
   redis: RedisConnection,
   { commands }: ActivityReport,
+  nodeNow: number,
 ): Promise<ClientSummary | null> {
   const names = commands.slice(0, COMMANDS_WITH_CLIENTS).map(({ name }) => name);
   const [top] = commands;
   try {
-    const summary = summarizeClients(
-      String(await redis.callWithTimeout(ACTIVITY_TIMEOUT_MS, "CLIENT", "LIST")),
-      names,
+    const list = String(await redis.callWithTimeout(ACTIVITY_TIMEOUT_MS, "CLIENT", "LIST"));
+    const summary = summarizeClients(list, names);
+    if (top === undefined || top.share < MIN_SLOW_SHARE) return summary;
+    const [log] = await redis.callPipelined([["SLOWLOG", "GET", SLOW_LOG.entries]], ACTIVITY_TIMEOUT_MS);
+    const slow = parseSlowlog(log).filter(
+      ({ time, command: [name = ""] }) => nodeNow - time <= SLOW_LOG.ms && toCommandName(name) === top.name,
     );
-    // CLIENT LIST misses a client that connects for each command, such as `redis-cli` in a loop.
-    if (
-      top !== undefined &&
-      top.meanMs >= MIN_SLOW_COMMAND_MS &&
-      !summary.likelyClients.get(top.name)?.length
-    ) {
-      const [log] = await redis.callPipelined([["SLOWLOG", "GET", SLOW_LOG_ENTRIES]], ACTIVITY_TIMEOUT_MS);
-      summary.likelyClients.set(top.name, findSlowLogClients(log, top.name));
+    const slowShare = slow.reduce((sum, each) => sum + each.durationMicros, 0) / 1000 / SLOW_LOG.ms;
+    // CLIENT LIST cannot tell a heavy script from a cheap one, and misses a client that connects for each command.
+    if (slowShare >= MIN_SLOW_SHARE || !summary.likelyClients.get(top.name)?.length) {
+      const clients = findSlowLogClients(slow, list);
+      if (clients.length > 0) summary.likelyClients.set(top.name, clients);
     }
     return summary;
   } catch (error) {

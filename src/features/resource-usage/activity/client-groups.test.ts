@@ -1,4 +1,5 @@
 import { expect, it } from "vitest";
+import { parseSlowlog } from "../../../redis/diagnostic-replies.ts";
 import { findSlowLogClients, summarizeClients } from "./client-groups.ts";
 
 const listClients = (count: number, name: string, fields = "") =>
@@ -50,12 +51,14 @@ it.each([
   expect(summarizeClients(list, ["GET"]).likelyClients.get("GET")?.[0]?.name).toBe("import");
 });
 
-it("names a client with short-lived connections from the slow log", () => {
-  const log = [
-    [2, 1, 1, ["keys", "secret*"], "[::1]:5001", "cron-1"],
-    [1, 1, 1, ["get", "a"], "10.0.0.9:5000", "web"],
-  ];
-  expect(findSlowLogClients(log, "KEYS")).toMatchObject([
+it("ranks the clients of the slow log by their time, also those that have disconnected", () => {
+  const log = parseSlowlog([
+    [3, 1, 10_000, ["keys", "a"], "10.0.0.5:0", "web"],
+    [2, 1, 50_000, ["keys", "secret*"], "[::1]:5001", "cron-1"],
+    [1, 1, 90_000, ["keys", "a"], "?:0", ""],
+  ]);
+  expect(findSlowLogClients(log, listClients(20, "web"))).toMatchObject([
     { name: "cron-*", host: "::1", user: "unknown", address: null },
+    { name: "web", user: "app", address: "10.0.0.5:0", count: 1 },
   ]);
 });

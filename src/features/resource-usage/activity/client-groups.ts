@@ -1,12 +1,13 @@
 import { escapeName, toNamePattern } from "../../../base/untrusted-names.ts";
 import type { ClientGroup } from "../../../cluster/node-activity-report.ts";
 import { NO_COMMAND, parseClientInfo } from "../../../engine/parse-diagnostics.ts";
-import { parseSlowlog } from "../../../redis/diagnostic-replies.ts";
+import type { SlowlogEntry } from "../../../redis/diagnostic-replies.ts";
 
 const IDLE_SECONDS = 10;
 const GROUPS_BY_COUNT = 5;
 const GROUPS_BY_BUFFERS = 3;
 const GROUPS_PER_COMMAND = 2;
+const UNKNOWN_USER = "unknown";
 
 interface Connection {
   address: string;
@@ -53,15 +54,30 @@ export function summarizeClients(list: string, commands: readonly string[]): Cli
   return structuredClone({ groups, likelyClients });
 }
 
-/** Returns the clients that ran `command` according to a `SLOWLOG GET` reply. */
-export function findSlowLogClients(reply: unknown, command: string): ClientGroup[] {
-  const lines = parseSlowlog(reply)
-    .filter(({ command: [name = ""] }) => toCommandName(name) === command)
-    .map(
-      ({ client, clientName }) => `addr=${client ?? ""} name=${clientName ?? ""} user=unknown cmd=${command}`,
-    );
-  const groups = summarizeClients([...new Set(lines)].join("\n"), [command]).likelyClients.get(command) ?? [];
-  return groups.map((group) => ({ ...group, address: null }));
+/**
+ * Returns the clients of some slow log entries, the one with the most time first.
+ * @param list a `CLIENT LIST` reply. A client that it lacks has an unknown user and no address.
+ */
+export function findSlowLogClients(entries: readonly SlowlogEntry[], list: string): ClientGroup[] {
+  const micros = new Map<string, number>();
+  const lines = new Map<string, string>();
+  for (const { client, clientName, durationMicros } of entries) {
+    // Redis logs a command inside a script with an address such as `?:0`.
+    if (client === null || client.startsWith("?")) continue;
+    micros.set(client, (micros.get(client) ?? 0) + durationMicros);
+    lines.set(client, `addr=${client} name=${clientName ?? ""} user=${UNKNOWN_USER}`);
+  }
+  for (const [line] of list.matchAll(/.+/g)) {
+    const address = /(?:^| )addr=(\S+)/.exec(line)?.[1] ?? "";
+    if (lines.has(address)) lines.set(address, line);
+  }
+  const all = parseGroups([...lines.values()].join("\n"));
+  const groups = selectTop(all, GROUPS_PER_COMMAND, ({ address }) => micros.get(address) ?? 0).map(
+    toClientGroup,
+  );
+  return structuredClone(
+    groups.map((each) => (each.user === UNKNOWN_USER ? { ...each, address: null } : each)),
+  );
 }
 
 /** Parses one line at a time, because the fields of 10,000 connections would not fit into the supervisor's heap. */

@@ -6,6 +6,7 @@ import { runTaskOnNodesConcurrently, type SupervisorTask } from "../../../engine
 import { toReplyArray } from "../../../redis/diagnostic-replies.ts";
 import { RedisError } from "../../../redis/redis-error.ts";
 import { ACTIVITY_TIMEOUT_MS } from "./activity-meter.ts";
+import { findBlockingCommands } from "./blocking-commands.ts";
 
 const SLOW_LOG_ENTRIES = 128;
 /** An older command has nothing to do with the latest failover (ms). */
@@ -51,22 +52,21 @@ async function recordBlockingCommands(ctx: ObservingContext, node: NodeId): Prom
   );
   const nodeNow = Number(toReplyArray(clock)[0]) * 1000;
   const now = ctx.clock.now();
-  const blocking = parseSlowCommands(log)
-    .filter(({ time, ms }) => ms >= ctx.topology.sentinel.downAfterMs / 2 && nodeNow - time < MAX_AGE_MS)
-    .sort((a, b) => b.ms - a.ms); // a script comes before the command in it
+  const recent = parseSlowCommands(log).filter(({ time }) => nodeNow - time < MAX_AGE_MS);
+  const blocking = findBlockingCommands(recent, ctx.topology.sentinel.downAfterMs / 2);
   if (blocking.length === 0) return;
   const known = (await ctx.runtime.store.followHistory().tail(HISTORY_TAIL_LENGTH)).flatMap((event) =>
     event.node === node && event.blocked !== undefined ? [event.blocked.toMs] : [],
   );
-  for (const { time, ms, command, client } of blocking) {
-    const toMs = now - (nodeNow - time); // an entry has the time at which its command ended
+  for (const { time, startedAt, ms, count, command, client } of blocking) {
+    const toMs = now - (nodeNow - time);
     if (known.some((each) => Math.abs(each - toMs) <= SAME_TIME_MS)) continue;
     known.push(toMs);
     await appendHistory(ctx, {
       kind: "slow-command",
       node,
-      cause: `${command}${client === undefined ? "" : ` from ${client}`} blocked ${node} for ${formatSeconds(ms)}`,
-      blocked: { fromMs: Math.round(toMs - ms), toMs },
+      cause: `${count === 1 ? "" : `${count} calls of `}${command}${client === undefined ? "" : ` from ${client}`} blocked ${node} for ${formatSeconds(ms)}`,
+      blocked: { fromMs: Math.round(toMs - (time - startedAt)), toMs },
       by: "supervisor",
     });
   }
