@@ -16,6 +16,7 @@ const INCIDENTS = [
   "split-brain",
   "replica-not-syncing",
   "memory-full",
+  "overload",
   "disk-full",
   "missing-disk",
   "restore",
