@@ -124,7 +124,7 @@ const CHART_VALUES: Readonly<Record<string, (value?: string) => Remedy>> = {
 
 /** The keys that the chart value `config` accepts. The remaining keys do not apply to a Helm release. */
 const CONFIG_VALUE_KEYS =
-  /^(?:production|failover|durability|backup|profile|security\.application|supervisor|logs|lostWrites|slo|redis|sentinel)(?:\.|$)/;
+  /^(?:production|failover|durability|backup|profile|security\.(?:application|users)|supervisor|logs|lostWrites|slo|redis|sentinel)(?:\.|$)/;
 
 function toChartValues({ key, value }: SettingPart): Remedy | null {
   if (Object.hasOwn(CHART_VALUES, key)) return CHART_VALUES[key]?.(value) ?? null;

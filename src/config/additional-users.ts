@@ -1,8 +1,9 @@
 import { DEFAULT_APPLICATION_ACL, DEFAULT_COMMANDS_RULE, SENTINEL_CLIENT_RULES } from "./acl-users.ts";
 import type { DirectiveLayer } from "./directive-layers.ts";
+import type { AdditionalUser } from "./settings/security-settings.ts";
 import type { ClusterNode, Directive, RedisNode } from "./topology.ts";
 
-// The ACL users from `redis.config.user`, typically one for each application.
+// The ACL users from `security.users` and `redis.config.user`, typically one for each application.
 
 /** Matches the ACL rules that decide whether a client can authenticate as a user (`ACLSetUser` in acl.c). */
 const AUTHENTICATION_RULE = /^(?:on|off|nopass|resetpass|reset|[#!][\da-f]{64})$/i;
@@ -11,9 +12,22 @@ const AUTHENTICATION_RULE = /^(?:on|off|nopass|resetpass|reset|[#!][\da-f]{64})$
 export function expandDefaultCommands(layer: DirectiveLayer): void {
   const users = layer.get("user");
   if (users === undefined) return;
-  const expand = (rule: string) =>
-    rule.toLowerCase() === DEFAULT_COMMANDS_RULE ? DEFAULT_APPLICATION_ACL.commands : [rule];
-  layer.set("user", { ...users, lines: users.lines.map((args) => args.flatMap(expand)) });
+  layer.set("user", { ...users, lines: users.lines.map((args) => args.flatMap(expandRule)) });
+}
+
+function expandRule(rule: string): string[] {
+  return rule.toLowerCase() === DEFAULT_COMMANDS_RULE ? DEFAULT_APPLICATION_ACL.commands : [rule];
+}
+
+/** Returns the data nodes' `user` directive for a user from `security.users`, without its password. */
+export function toUserDirective({ name, rules, rulesOrigin }: AdditionalUser): Directive {
+  const args = [name, "on", ...rules.flatMap(expandRule)];
+  return { name: "user", args, origin: rulesOrigin, needsPassword: true };
+}
+
+/** Returns a node's directives without the users from `security.users`, whose lines depend on secrets. */
+export function listStaticDirectives({ directives }: ClusterNode): Directive[] {
+  return directives.filter(({ needsPassword }) => needsPassword !== true);
 }
 
 /** Returns the `user` directives of data nodes or Sentinels. If nodes define the same name, the first one counts. */
@@ -33,10 +47,11 @@ export function addDiscoveryUsers(
   const isDefined = (user = "") => directives.some(({ name, args }) => name === "user" && args[0] === user);
   const added = listAdditionalUsers(nodes)
     .filter(({ args }) => !isDefined(args[0]))
-    .map(({ args: [user = "", ...rules] }): Directive => ({
+    .map(({ args: [user = "", ...rules], needsPassword }): Directive => ({
       name: "user",
       args: [user, ...rules.filter((rule) => AUTHENTICATION_RULE.test(rule)), ...SENTINEL_CLIENT_RULES],
-      origin: { from: "derived", reason: "redis.config.user" },
+      origin: { from: "derived", reason: needsPassword ? "security.users" : "redis.config.user" },
+      ...(needsPassword && { needsPassword }),
     }));
   return [...directives, ...added];
 }

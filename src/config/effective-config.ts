@@ -4,6 +4,7 @@ import type { ClusterNode, Directive, ResolvedTopology, Topology, RuntimeKind } 
 import type { ConfigKeyValuePair } from "./config-keys.ts";
 import { ROOT_SECTION } from "./settings/cluster-settings.ts";
 import type { SettingOrigin } from "./value-resolver.ts";
+import { listStaticDirectives } from "./additional-users.ts";
 
 /** One line of `vedette config show`. */
 export interface EffectiveSettingRow {
@@ -89,7 +90,10 @@ function listDirectiveRows(
   nodes: readonly ClusterNode[],
   kind: "redis" | "sentinel",
 ): EffectiveSettingRow[] {
-  const perNode = nodes.map((node) => ({ node, grouped: groupDirectives(node.directives, topology.name) }));
+  const perNode = nodes.map((node) => ({
+    node,
+    grouped: groupDirectives(listStaticDirectives(node), topology.name),
+  }));
   const names = new Set(perNode.flatMap(({ grouped }) => [...grouped.keys()]));
   return [...names].flatMap((name) => {
     const values = perNode.map(({ node, grouped }) => ({ node, group: grouped.get(name) ?? null }));

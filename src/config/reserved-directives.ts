@@ -175,6 +175,6 @@ function validateUserLines(lines: string[][]): DirectiveRejection | null {
   if (!lines.some((args) => args.some((rule) => rule.startsWith(">") || rule.startsWith("<")))) return null;
   return {
     message: "contains a plaintext password",
-    hint: "use its SHA-256 hash in the form #<hex>; compute it with: printf %s PASSWORD | sha256sum",
+    hint: advise`use its SHA-256 hash in the form #<hex>, or define the user in ${setting("security.users")}, which reads the password from a file or another source`,
   };
 }

@@ -61,7 +61,7 @@ import { tryOrNull } from "../base/errors.ts";
 import type { RawConfig } from "./config-schema.ts";
 import { resolveSecretPaths } from "./settings/security-settings.ts";
 import { ROOT_SECTION, RUNTIME_KINDS, type ClusterSettings } from "./settings/cluster-settings.ts";
-import { addDiscoveryUsers, expandDefaultCommands } from "./additional-users.ts";
+import { addDiscoveryUsers, expandDefaultCommands, toUserDirective } from "./additional-users.ts";
 import { getServerDir } from "./server-user.ts";
 
 /**
@@ -276,7 +276,7 @@ class TopologyResolver {
         },
         hidden,
         appendOnly: layer.get("appendonly")?.lines[0]?.[0]?.toLowerCase() === "yes",
-        directives: toDirectives(layer),
+        directives: [...toDirectives(layer), ...this.#settings.security.users.map(toUserDirective)],
       };
     });
     return requireNonEmpty(nodes);

@@ -70,6 +70,7 @@ export function renderSandboxConfig(
     "logs.group",
     "redis.dataDir",
     "security.certificates",
+    "security.users",
   ])
     deleteKey(key.split("."));
   for (const part of ["redis", "sentinel"] as const) {

@@ -23,6 +23,8 @@ export interface Directive {
   name: string;
   args: string[];
   origin: SettingOrigin;
+  /** Marks a user from `security.users`. Rendered files omit the line, and the runtime adds it with the password's hash. */
+  needsPassword?: true;
 }
 
 interface NodeBase {

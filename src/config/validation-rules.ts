@@ -70,6 +70,7 @@ const RULES: ValidationRule[] = [
   logs.checkLogAccess,
   logs.checkLogDirOverlap,
   security.checkManagedAclUsers,
+  security.checkAdditionalUsers,
   security.checkManagedTlsDirectives,
   security.checkHelloChannelAccess,
   security.checkScriptDebugAccess,

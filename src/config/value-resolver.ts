@@ -7,10 +7,16 @@ export type SettingOrigin =
   | { from: "default" }
   | { from: "size" | "profile" | "failover.detection" | "durability"; name: string }
   | { from: "derived"; reason: string }
-  /**
-   * If the value comes from an included file, `key` is the `include` key and `included` is the file and line.
-   */
-  | { from: "file"; key: string; line: number; column: number; included?: string };
+  | FileOrigin;
+
+/** If the value comes from an included file, `key` is the `include` key and `included` is the file and line. */
+export interface FileOrigin {
+  from: "file";
+  key: string;
+  line: number;
+  column: number;
+  included?: string;
+}
 
 /** Resolves each setting from the configuration file, a preset or its default, and records the origin. */
 export class ConfigValueResolver {
@@ -79,7 +85,7 @@ export class ConfigValueResolver {
     return value === undefined ? null : this.resolvePath(key, value, "");
   }
 
-  getFileOrigin(key: string): SettingOrigin {
+  getFileOrigin(key: string): FileOrigin {
     const { keys, values } = this.problems.positions;
     const position = keys.get(key) ?? values.get(key) ?? { line: 1, column: 1 };
     return { from: "file", key, ...position };

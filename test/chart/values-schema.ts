@@ -123,6 +123,13 @@ function buildConfigSchema(configKeys: Record<string, JsonSchema>): JsonSchema {
   const nodes = { type: "object", additionalProperties: createObjectSchema({ config: DIRECTIVES }) };
   const application = getProperties(getProperties(configKeys["security"])["application"]);
   const userName = { type: "string", pattern: "^[A-Za-z][\\w-]{0,63}$", not: { enum: RESERVED_USER_NAMES } };
+  const user = {
+    ...createObjectSchema({
+      rules: { type: "string", pattern: "\\S" },
+      passwordSecret: getProperties(configKeys["kubernetes"])["usersSecret"] ?? {},
+    }),
+    required: ["rules", "passwordSecret"],
+  };
   return createObjectSchema({
     ...omit(configKeys, EXCLUDED_CONFIG_KEYS),
     backup: buildSection("backup"),
@@ -142,7 +149,10 @@ function buildConfigSchema(configKeys: Record<string, JsonSchema>): JsonSchema {
       config: DIRECTIVES,
       nodes,
     }),
-    security: createObjectSchema({ application: createObjectSchema({ ...application, name: userName }) }),
+    security: createObjectSchema({
+      application: createObjectSchema({ ...application, name: userName }),
+      users: { type: "object", propertyNames: userName, additionalProperties: user },
+    }),
   });
 }
 

@@ -102,12 +102,14 @@ function listChildKeys(parent: Schema, prefix: string): Key[] {
   // The properties of a `config` mapping are the Redis directives, which Redis documents.
   if (prefix.endsWith(".config.")) return [];
   return listAlternatives(parent).flatMap(({ properties = {}, required = [], additionalProperties }) => {
-    // All alerts have the same keys, and so do all nodes.
+    // All alerts have the same keys, and so do all nodes and all users.
     const children = prefix.endsWith(".alerts.")
       ? { ALERT: properties[ALERT_NAMES[0] ?? ""] }
       : prefix.endsWith(".nodes.")
         ? { NODE: additionalProperties }
-        : properties;
+        : prefix === "security.users."
+          ? { USER: additionalProperties }
+          : properties;
     return Object.entries(children).flatMap(([name, schema]) =>
       typeof schema === "object"
         ? [{ path: prefix + name, schema, isRequired: required.includes(name) }]

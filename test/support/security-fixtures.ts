@@ -7,6 +7,7 @@ export const OPEN_SECURITY: SecuritySettings = {
   auth: "off",
   password: null,
   application: DEFAULT_APPLICATION_ACL,
+  users: [],
   tls: null,
 };
 

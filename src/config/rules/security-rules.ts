@@ -1,6 +1,7 @@
 import { advise, setting } from "../../base/remedy.ts";
 import { DEFAULT_APPLICATION_ACL, DEFAULT_COMMANDS_RULE, ACL_USERS, getAclUserName } from "../acl-users.ts";
-import { listAdditionalUsers } from "../additional-users.ts";
+import { listAdditionalUsers, listStaticDirectives } from "../additional-users.ts";
+import type { RuntimeKind } from "../topology.ts";
 import { listConfiguredDirectives, type ValidationRule } from "./validation-rule.ts";
 
 /**
@@ -138,5 +139,37 @@ export const checkManagedAclUsers: ValidationRule = (topology, { oncePerKey }) =
       found: args[0] ?? name,
       hint: advise`use another user name and no aclfile; set the application's permissions in ${setting("security.application")}`,
     });
+  }
+};
+
+const SINGLE_HOST_PASSWORD_KEYS = ["passwordFile", "passwordEnv", "passwordCommand"];
+
+/** The keys from which each runtime can read the password of a user in `security.users`. */
+const USER_PASSWORD_KEYS: Record<RuntimeKind, readonly string[]> = {
+  local: SINGLE_HOST_PASSWORD_KEYS,
+  docker: SINGLE_HOST_PASSWORD_KEYS,
+  hosts: ["passwordFile"],
+  kubernetes: ["passwordSecret"],
+};
+
+/**
+ * Reports an error for each user in `security.users` whose password the runtime cannot read, or whose name is taken.
+ * Redis refuses to start when a user is defined twice.
+ */
+export const checkAdditionalUsers: ValidationRule = ({ security, redis, runtime }, { problems }) => {
+  const directives = redis.nodes.flatMap(listStaticDirectives);
+  const supported = USER_PASSWORD_KEYS[runtime];
+  for (const { name, passwordOrigin } of security.users) {
+    const path = `security.users.${name}`;
+    if (!supported.some((key) => passwordOrigin.key === `${path}.${key}`))
+      problems.error(passwordOrigin.key, `does not apply to the runtime ${runtime}`, {
+        atKey: true,
+        hint: `use ${supported.join(" or ")} instead`,
+      });
+    if (directives.some((each) => each.name === "user" && each.args[0] === name))
+      problems.error(path, "is also defined by a user directive", {
+        atKey: true,
+        hint: advise`remove its line from ${setting("redis.config.user")}`,
+      });
   }
 };

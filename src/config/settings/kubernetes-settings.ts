@@ -25,7 +25,8 @@ const imageSchema = () =>
 
 const quantitySchema = () => stringSchema("a Kubernetes quantity, such as 8Gi", QUANTITY);
 
-const secretNameSchema = () => stringSchema("the name of a Secret", OBJECT_NAME);
+/** Returns the schema of a Kubernetes Secret's name. */
+export const secretNameSchema = () => stringSchema("the name of a Secret", OBJECT_NAME);
 
 const dnsLabelSchema = (description: string) => () => stringSchema(description, DNS_LABEL);
 

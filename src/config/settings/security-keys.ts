@@ -28,6 +28,7 @@ import {
 import { zodRequirementError, enumSchema, onOffSchema, stringSchema } from "../value-schemas.ts";
 import { DEFAULT_APPLICATION_ACL, DEFAULT_COMMANDS_RULE } from "../acl-users.ts";
 import type { ConfigValueResolver } from "../value-resolver.ts";
+import { APPLICATION_USER_NAME, getPasswordSource, PASSWORD_SOURCE_KEYS, USERS_KEY } from "./user-keys.ts";
 
 /** The settings that `security: on` and `security: off` expand to. */
 const SHORTHANDS = {
@@ -49,14 +50,6 @@ function stringListKey(
     (items) => items.join(" "),
   );
 }
-
-function commandSchema() {
-  const message = zodRequirementError("be a command");
-  return z.string(message).min(1, message);
-}
-
-const APPLICATION_USER_NAME =
-  /^(?!(?:default|operator|replication|sentinel|exporter|backup)$)[A-Za-z][\w-]{0,63}$/;
 
 const applicationSection = defineSection(
   {
@@ -103,15 +96,9 @@ const KEYS = {
   passwordFile: defineFileKey(
     "A file with the shared password, or the application's password with auth: acl; default: generated",
   ),
-  passwordEnv: defineNullableKey(
-    () => stringSchema("the name of an environment variable", /^[A-Za-z_]\w*$/),
-    "The environment variable that contains the password",
-  ),
-  passwordCommand: defineNullableKey(
-    commandSchema,
-    "A command that prints the password, such as: pass show redis",
-  ),
+  ...PASSWORD_SOURCE_KEYS,
   application: optionalSection(applicationSection),
+  users: USERS_KEY,
   tls: defineNullableKey(onOffSchema, "Use TLS for all connections and disable plaintext; default: off"),
   clientCertificates: defineNullableKey(
     () => enumSchema(CLIENT_CERT_MODES),
@@ -173,6 +160,11 @@ function readSecurity(raw: unknown, _path: string, values: ConfigValueResolver):
     problems.error("security.application", `requires auth: acl, but auth is ${auth}`, {
       hint: "set auth: acl, or remove it",
     });
+  if (settings.users.length > 0 && auth !== "acl")
+    problems.error("security.users", `requires auth: acl, but auth is ${auth}`, {
+      atKey: true,
+      hint: "set auth: acl, or remove it",
+    });
   const rules = settings.application ?? DEFAULT_APPLICATION_ACL;
   const path = join("secrets", auth === "acl" ? rules.name : "password");
   const generated: SecretSource | null = auth === "off" ? null : { from: "generated", path };
@@ -185,18 +177,9 @@ function readSecurity(raw: unknown, _path: string, values: ConfigValueResolver):
         rule.toLowerCase() === DEFAULT_COMMANDS_RULE ? DEFAULT_APPLICATION_ACL.commands : [rule],
       ),
     },
+    users: settings.users,
     tls: resolveTlsSettings(settings, tls === "on", problems),
   };
-}
-
-function getPasswordSource({
-  passwordFile,
-  passwordEnv,
-  passwordCommand,
-}: SecurityInput): SecretSource | null {
-  if (passwordFile !== null) return { from: "file", path: passwordFile };
-  if (passwordEnv !== null) return { from: "environment", name: passwordEnv };
-  return passwordCommand === null ? null : { from: "command", command: passwordCommand };
 }
 
 function resolveTlsSettings(
@@ -262,6 +245,7 @@ function listSecurityRows({
   auth,
   password,
   application: rules,
+  users,
   tls,
 }: SecuritySettings): ConfigKeyValuePair[] {
   const providedFiles = Object.entries(tls?.providedFiles ?? {});
@@ -269,6 +253,7 @@ function listSecurityRows({
     ["security.auth", auth],
     [getPasswordKey(password), describeSecretSource(password)],
     ...(auth === "acl" ? applicationSection.toRows(rules, "security.application") : []),
+    ...USERS_KEY.toRows(users, "security.users"),
     ["security.tls", tls === null ? "off" : "on"],
     ...(tls === null ? [] : [["security.clientCertificates", tls.clients] satisfies ConfigKeyValuePair]),
     ...providedFiles.map(([part, path]): ConfigKeyValuePair => [`security.certificates.${part}`, path]),

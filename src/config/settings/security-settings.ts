@@ -1,5 +1,6 @@
 import { basename, join } from "node:path";
 import type { ApplicationAcl } from "../acl-users.ts";
+import type { FileOrigin } from "../value-resolver.ts";
 
 export const AUTH_MODES = ["off", "password", "acl"] as const;
 export type AuthMode = (typeof AUTH_MODES)[number];
@@ -11,7 +12,7 @@ export type ClientCertMode = (typeof CLIENT_CERT_MODES)[number];
 /** The source of a secret. Paths are absolute. */
 export type SecretSource =
   | { from: "file"; path: string }
-  /** Generated once by `vedette up` and stored in the state directory. */
+  /** Stored in the state directory: generated once by `vedette up`, or copied from a Secret when a pod starts. */
   | { from: "generated"; path: string }
   | { from: "environment"; name: string }
   /** The first line of the command's output. The command runs in the directory of the configuration file. */
@@ -37,6 +38,22 @@ export interface TlsSettings {
   dir: string;
 }
 
+/** The directory with the additional users' passwords, in a pod's `secrets` volume and below `secrets` in its state directory. */
+export const ADDITIONAL_PASSWORDS_DIR = "additional-users";
+
+/** An ACL user from `security.users`. */
+export interface AdditionalUser {
+  name: string;
+  /** The user's permissions on the data nodes, in which `+@default` is not expanded yet. */
+  rules: string[];
+  password: SecretSource;
+  /** The Kubernetes Secret from which each pod copies the password to `password`; null with other sources. */
+  secret: string | null;
+  rulesOrigin: FileOrigin;
+  /** The key that names the password's source. */
+  passwordOrigin: FileOrigin;
+}
+
 export interface SecuritySettings {
   auth: AuthMode;
   /**
@@ -45,6 +62,7 @@ export interface SecuritySettings {
    */
   password: SecretSource | null;
   application: ApplicationAcl;
+  users: AdditionalUser[];
   /** The TLS settings; null if nodes use plaintext. */
   tls: TlsSettings | null;
 }
@@ -77,6 +95,12 @@ export function getSecretFilePath(source: SecretSource | null): string | null {
   return source?.from === "file" || source?.from === "generated" ? source.path : null;
 }
 
+/** Returns the environment variables that hold the passwords of the application and the additional users. */
+export function listPasswordVariables({ password, users }: SecuritySettings): string[] {
+  const sources = [password, ...users.map((user) => user.password)];
+  return sources.flatMap((source) => (source?.from === "environment" ? [source.name] : []));
+}
+
 /** Describes a secret's source for display, such as a path, `$REDIS_PASSWORD` or `pass show redis`. */
 export function describeSecretSource(source: SecretSource | null): string {
   if (source === null) return "none";
@@ -92,10 +116,12 @@ export function resolveSecretPaths(
   { password, tls, ...security }: SecuritySettings,
   stateDir: string,
 ): SecuritySettings {
+  const resolve = (source: SecretSource): SecretSource =>
+    source.from === "generated" ? { ...source, path: join(stateDir, source.path) } : source;
   return {
     ...security,
-    password:
-      password?.from === "generated" ? { ...password, path: join(stateDir, password.path) } : password,
+    password: password && resolve(password),
+    users: security.users.map((user) => ({ ...user, password: resolve(user.password) })),
     tls: tls && { ...tls, dir: join(stateDir, tls.dir) },
   };
 }

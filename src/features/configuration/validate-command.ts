@@ -14,6 +14,7 @@ import {
   requireRedisBinaries,
   UntrustedBinariesError,
 } from "../../runtimes/control-plane/processes/binaries.ts";
+import { readAdditionalPasswords } from "../../runtimes/control-plane/secrets/additional-passwords.ts";
 import { checkUserCertificates } from "../../runtimes/control-plane/secrets/certificate-files.ts";
 import { readSecrets } from "../../runtimes/control-plane/secrets/cluster-secrets.ts";
 import {
@@ -27,6 +28,7 @@ import {
   describeConfigProblem,
   sortProblemsByPosition,
   toProblemHint,
+  TopologyError,
   type ConfigProblem,
 } from "../../config/config-problems.ts";
 import { selectAdviceCluster } from "../../terminal/advice-cluster.ts";
@@ -84,12 +86,15 @@ async function dryRunConfig({ topology, origins }: ResolvedTopology): Promise<Co
     const file = topology.file === null ? "vedette.yaml" : formatDisplayPath(topology.file, process.cwd());
     return { file, line, column, key, found: null };
   };
+  const additional = checkAdditionalPasswords(topology);
   let secrets: Secrets;
   try {
-    secrets = readSecrets(topology);
+    // The test servers never get the additional users' passwords.
+    secrets = readSecrets(topology, []);
   } catch (error) {
     if (!(error instanceof UsageError)) throw error;
     return [
+      ...additional,
       {
         ...locateKey("security.passwordFile"),
         level: "error",
@@ -110,6 +115,7 @@ async function dryRunConfig({ topology, origins }: ResolvedTopology): Promise<Co
       ...toProblemHint(next),
     };
   });
+  problems.push(...additional);
   for (const { key, ...problem } of await checkReceivers(topology))
     problems.push({ ...locateKey(key), ...problem, ...toProblemHint(null) });
   if (isOnWorkstation(topology) && topology.binaries !== null) {
@@ -139,6 +145,16 @@ async function dryRunConfig({ topology, origins }: ResolvedTopology): Promise<Co
     return [...problems, { ...locateKey(null), level: "info", message, ...toProblemHint(error.remedy) }];
   }
   return [...problems, ...(await runConfigDryRun({ topology, secrets }, sandbox))];
+}
+
+function checkAdditionalPasswords(topology: Topology): readonly ConfigProblem[] {
+  try {
+    readAdditionalPasswords(topology);
+    return [];
+  } catch (error) {
+    if (!(error instanceof TopologyError)) throw error;
+    return error.problems;
+  }
 }
 
 async function openValidationSandbox(topology: Topology): Promise<ConfigValidationSandbox> {

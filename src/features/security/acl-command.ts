@@ -28,7 +28,7 @@ const USER_DESCRIPTIONS: Record<AclUserReport["user"], string> = {
   sentinel: "Sentinels, to connect to data nodes and other Sentinels",
   exporter: "the exporters",
   backup: "backups, also with redis-cli --rdb",
-  additional: "your application (redis.config.user)",
+  additional: "another application",
 };
 
 /** Renders the ACL users, their permission matrix and their rules. */

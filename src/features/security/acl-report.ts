@@ -22,7 +22,7 @@ export interface CommandPermission {
 }
 
 export interface AclUserReport {
-  /** The user's purpose; "additional" for a user from `redis.config.user`. */
+  /** The user's purpose; "additional" for a user from `security.users` or `redis.config.user`. */
   user: AclUser | "additional";
   /** The ACL user name on the servers. */
   name: string;

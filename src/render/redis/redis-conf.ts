@@ -9,6 +9,7 @@ import {
   TLS_DIRECTIVE_NAMES,
   type ConfRenderOptions,
 } from "./conf-layout.ts";
+import { listStaticDirectives } from "../../config/additional-users.ts";
 
 /**
  * Renders the redis.conf for a node's first start.
@@ -44,7 +45,7 @@ export function listRedisConfLines(
     createConfLine("dir", formatConfPath(topology, node.dataDir, options)),
     ...(node.id === master.id ? [] : [createConfLine("replicaof", master.host, String(master.port))]),
     ...(node.announceOrigin ? announcement : []),
-    ...node.directives.map(({ name, args }) => createConfLine(name, ...args)),
+    ...listStaticDirectives(node).map(({ name, args }) => createConfLine(name, ...args)),
   ];
 }
 

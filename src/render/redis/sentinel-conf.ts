@@ -12,6 +12,7 @@ import {
   type ConfRenderOptions,
 } from "./conf-layout.ts";
 import { getServerDir } from "../../config/server-user.ts";
+import { listStaticDirectives } from "../../config/additional-users.ts";
 
 /**
  * Renders the sentinel.conf for a Sentinel's first start. The Sentinel then stores its state in its working
@@ -36,7 +37,9 @@ export function listSentinelConfLines(
   const { name, sentinel } = topology;
   const [master] = topology.redis.nodes;
   const selectLines = (predicate: (directive: Directive) => boolean): ConfLine[] =>
-    node.directives.filter(predicate).map((directive) => createConfLine(directive.name, ...directive.args));
+    listStaticDirectives(node)
+      .filter(predicate)
+      .map((directive) => createConfLine(directive.name, ...directive.args));
   const createMasterSetting = (key: string, value: number) =>
     createConfLine("sentinel", key, name, String(value));
   const announcement = [

@@ -28,7 +28,7 @@ import {
 } from "../../state/state-files.ts";
 import { readStateDirMarker } from "../../state/state-marker.ts";
 import type { StatePaths } from "../../state/state-paths.ts";
-import { renderAuthLines } from "../shared/node-config/auth-config.ts";
+import { renderSecretLines } from "../shared/node-config/auth-config.ts";
 import type { Secrets } from "../interface/credentials.ts";
 import { getHostAddressForContainers } from "../shared/os/host-addresses.ts";
 import {
@@ -190,7 +190,7 @@ export class ComposeProject {
     this.writeMountedSecret(EXPORTER_SECRET.sourceFile, passwords.exporter);
     for (const node of listAllNodes(topology)) {
       this.createReadableDirs(join("tls", node.id));
-      const lines = renderAuthLines(topology, node, this.secrets).map(formatConfLine);
+      const lines = renderSecretLines(topology, node, this.secrets).map(formatConfLine);
       this.writeMountedSecret(join("tls", node.id, NODE_USERS_FILE), `${lines.join("\n")}\n`);
     }
   }

@@ -30,6 +30,7 @@ import { copyServerTlsFiles, writeStartFiles } from "../local/start-files.ts";
 import { affectsDataLoading } from "../shared/node-data/orphaned-data.ts";
 import { readServerVersion } from "../local/local-binaries.ts";
 import { limitObservation } from "./server-agent.ts";
+import { readAdditionalPasswords } from "../control-plane/secrets/additional-passwords.ts";
 
 const SUPERVISOR_ID = "supervisor";
 
@@ -152,15 +153,20 @@ export function createAgentService(
 
 /** Returns secrets that are read at every use, because other hosts create and rotate them while the agent runs. */
 function createCurrentSecrets(topology: Topology): Secrets {
+  // A deployment deletes the password file of a removed user before it restarts the agent.
+  const readOwnSecrets = () => readSecrets(topology, []);
   return {
     get passwords() {
-      return readSecrets(topology).passwords;
+      return readOwnSecrets().passwords;
     },
     get alternatePasswords() {
-      return readSecrets(topology).alternatePasswords;
+      return readOwnSecrets().alternatePasswords;
+    },
+    get additionalPasswords() {
+      return readAdditionalPasswords(topology);
     },
     get tls() {
-      return readSecrets(topology).tls;
+      return readOwnSecrets().tls;
     },
     owners: getTrustedServerUids(topology),
   };

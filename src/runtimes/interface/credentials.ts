@@ -4,6 +4,12 @@ import type { Topology } from "../../config/topology.ts";
 import type { TlsFiles } from "../../config/settings/security-settings.ts";
 import { getAclUserName, type UserPasswords, type AclUser } from "../../config/acl-users.ts";
 
+/** The password of a user from `security.users`. */
+export interface AdditionalPassword {
+  user: string;
+  password: string;
+}
+
 /** The credentials that Vedette needs to authenticate to nodes and to configure their users. */
 export interface Secrets {
   /** Null if authentication is off, and before the first start generates the passwords. */
@@ -13,6 +19,8 @@ export interface Secrets {
    * one after it.
    */
   alternatePasswords: Partial<UserPasswords>;
+  /** A user without an entry is configured without a password, so no client can authenticate as it. */
+  additionalPasswords?: readonly AdditionalPassword[];
   /** Vedette's client certificate and the CA that it trusts. Null without TLS. */
   tls: {
     files: TlsFiles;
@@ -25,7 +33,7 @@ export interface Secrets {
 }
 
 /** The passwords that nodes accept. A user has two during a rotation. */
-export type AcceptedPasswords = Pick<Secrets, "passwords" | "alternatePasswords">;
+export type AcceptedPasswords = Pick<Secrets, "passwords" | "alternatePasswords" | "additionalPasswords">;
 
 export const NO_SECRETS: Secrets = { passwords: null, alternatePasswords: {}, tls: null };
 

@@ -3,7 +3,7 @@ import { formatConfLine } from "../../../render/redis/conf-syntax.ts";
 import type { ConfLine } from "../../../config/conf-parser.ts";
 import { listRedisConfLines } from "../../../render/redis/redis-conf.ts";
 import { listSentinelConfLines } from "../../../render/redis/sentinel-conf.ts";
-import { renderAuthLines } from "../../../runtimes/shared/node-config/auth-config.ts";
+import { renderSecretLines } from "../../../runtimes/shared/node-config/auth-config.ts";
 import type { ClusterNode, Directive, Topology } from "../../../config/topology.ts";
 
 /**
@@ -52,7 +52,7 @@ export function renderTestConf(topology: Topology, node: ClusterNode, secrets: A
   const sanitized = lines
     .filter((line) => !isLocationLine(line))
     .map((line) => isolateLine(line, topology.name));
-  const auth = renderAuthLines({ ...topology, name: CONFIG_TEST_MASTER_NAME }, node, secrets);
+  const auth = renderSecretLines({ ...topology, name: CONFIG_TEST_MASTER_NAME }, node, secrets);
   const sandboxLines = node.kind === "redis" ? [...SANDBOX_LINES, ...STANDALONE_LINES] : SANDBOX_LINES;
   return [...sanitized.map(formatConfLine), ...[...auth, ...sandboxLines].map(formatConfLine), ""].join("\n");
 }

@@ -7,7 +7,7 @@ import { advise, vedette } from "../../../base/remedy.ts";
 import { usesBridgeNetwork, type Topology } from "../../../config/topology.ts";
 import { getTlsFiles, type TlsFiles } from "../../../config/settings/security-settings.ts";
 import { ACL_USERS, type UserPasswords, type AclUser } from "../../../config/acl-users.ts";
-import type { Secrets } from "../../interface/credentials.ts";
+import type { AdditionalPassword, Secrets } from "../../interface/credentials.ts";
 import { readText, replaceFile } from "../../../state/state-files.ts";
 import {
   validatePassword,
@@ -18,13 +18,20 @@ import {
 import { getStatePaths } from "../../../state/state-paths.ts";
 import { getManagedPasswordFile, readRotationPasswords } from "./password-rotation-files.ts";
 import { CONTAINER_SERVER_USER } from "../../../render/compose/compose-node-service.ts";
+import { readAdditionalPasswords } from "./additional-passwords.ts";
 import { ensureCertificates } from "./certificate-files.ts";
 import { createServerIdentityCheck } from "./server-identity.ts";
 import { findServerUserId } from "../processes/server-uid.ts";
 
-/** Reads the cluster's existing passwords and TLS files without generating missing ones. */
-export function readSecrets(topology: Topology): Secrets {
-  return readSecretsWithPassword(topology, readPassword(topology));
+/**
+ * Reads the cluster's existing passwords and TLS files without generating missing ones.
+ * @param additionalPasswords replaces the passwords of `security.users`, whose sources are then not read
+ */
+export function readSecrets(
+  topology: Topology,
+  additionalPasswords: readonly AdditionalPassword[] = readAdditionalPasswords(topology),
+): Secrets {
+  return { ...readSecretsWithPassword(topology, readPassword(topology)), additionalPasswords };
 }
 
 /**
@@ -33,7 +40,10 @@ export function readSecrets(topology: Topology): Secrets {
  */
 export function readSecretsForPlan(topology: Topology): Secrets {
   const passwords = readPasswords(topology, readPassword(topology), generatePassword);
-  return buildSecrets(topology, passwords, readRotationPasswords(topology));
+  return {
+    ...buildSecrets(topology, passwords, readRotationPasswords(topology)),
+    additionalPasswords: readAdditionalPasswords(topology),
+  };
 }
 
 /** @param configured the password from the source that `security` names */
@@ -61,13 +71,22 @@ function buildSecrets(
  * Use it only to observe or stop nodes. Configuring a node requires all secrets.
  */
 export function readAvailableSecrets(topology: Topology, onWarning: (line: string) => void): Secrets {
-  try {
-    return readSecrets(topology);
-  } catch (error) {
+  const warn = (error: unknown) => {
     if (!(error instanceof UsageError)) throw error;
     onWarning(
       `${describeError(error)}; continuing without the password${error.remedy === null ? "" : `; to fix this, ${formatAdvice(error.remedy)}`}`,
     );
+  };
+  let additionalPasswords: AdditionalPassword[] = [];
+  try {
+    additionalPasswords = readAdditionalPasswords(topology);
+  } catch (error) {
+    warn(error);
+  }
+  try {
+    return readSecrets(topology, additionalPasswords);
+  } catch (error) {
+    warn(error);
     const readManagedPassword = (user: AclUser) =>
       user === "application" ? "" : (readText(getManagedPasswordFile(topology, user))?.trim() ?? "");
     return buildSecrets(
@@ -106,6 +125,7 @@ export function createReloadingSecrets(topology: Topology): Secrets {
     },
     tls,
     ...(owners && { owners }),
+    additionalPasswords: readAdditionalPasswords(topology),
   };
 }
 

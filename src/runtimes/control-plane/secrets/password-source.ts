@@ -2,7 +2,7 @@ import { execFileSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { statSync } from "node:fs";
 import { getErrorCode, UsageError } from "../../../base/errors.ts";
-import { advise, setting, shell } from "../../../base/remedy.ts";
+import { advise, shell } from "../../../base/remedy.ts";
 import type { Topology } from "../../../config/topology.ts";
 import type { SecretSource } from "../../../config/settings/security-settings.ts";
 import { readText, replaceFile } from "../../../state/state-files.ts";
@@ -17,9 +17,22 @@ const PASSWORD_COMMAND_TIMEOUT_MS = 30_000;
  * node has it either.
  */
 export function readPassword({ security, baseDir }: Topology): string | null {
-  const source = security.password;
-  if (source === null) return null;
-  const action = `reading the password from ${formatSourceLocation(source)}`;
+  return security.password && readPasswordFromSource(security.password, baseDir, "security.passwordCommand");
+}
+
+/**
+ * Reads and validates a password. Returns null if it belongs in the state directory and does not exist yet.
+ *
+ * @param baseDir the directory in which a command runs
+ * @param commandKey the configuration key that errors name if the source is a command
+ * @throws {UsageError} if the source is missing or unusable
+ */
+export function readPasswordFromSource(
+  source: SecretSource,
+  baseDir: string,
+  commandKey: string,
+): string | null {
+  const action = `reading the password from ${formatSourceLocation(source, commandKey)}`;
   const text = readSource(source, action, baseDir);
   return text === null ? null : validatePassword(text.replace(/\r?\n$/, ""), action);
 }
@@ -47,9 +60,9 @@ export function readPasswordFile(file: string, action: string): string {
   return validatePassword(readFromFile(file, action).replace(/\r?\n$/, ""), action);
 }
 
-function formatSourceLocation(source: SecretSource): string {
+function formatSourceLocation(source: SecretSource, commandKey: string): string {
   if (source.from === "environment") return `$${source.name}`;
-  return source.from === "command" ? "security.passwordCommand" : source.path;
+  return source.from === "command" ? commandKey : source.path;
 }
 
 function readSource(source: SecretSource, action: string, cwd: string): string | null {
@@ -69,7 +82,7 @@ function readFromEnvironment(name: string, action: string): string {
   const value = process.env[name];
   if (value !== undefined) return value;
   throw new UsageError(`${action}: the environment variable is not set`, {
-    next: advise`set the variable for this command and for the supervisor (with EnvironmentFile= under systemd), or use ${setting("security.passwordFile")}`,
+    next: "set the variable for this command and for the supervisor (with EnvironmentFile= under systemd), or use passwordFile instead",
   });
 }
 

@@ -1,4 +1,5 @@
 import { createHash } from "node:crypto";
+import { listStaticDirectives } from "../../../config/additional-users.ts";
 import type { ConfLine } from "../../../config/conf-parser.ts";
 import type { ClusterNode, Topology } from "../../../config/topology.ts";
 import type { AcceptedPasswords } from "../../interface/credentials.ts";
@@ -34,13 +35,29 @@ export function renderAuthLines(
     : [...shared, renderDualPasswordUser(passwords.application, alternatePasswords.application)];
 }
 
-/** All users that the topology defines for a node, including those in `redis.config.user`. Each is its name, then its rules. */
+/** Renders all directives of a node that depend on secrets: those of `renderAuthLines`, and the users of `security.users`. */
+export function renderSecretLines(
+  topology: Topology,
+  node: ClusterNode,
+  secrets: AcceptedPasswords,
+): ConfLine[] {
+  const userLines = node.directives
+    .filter(({ needsPassword }) => needsPassword)
+    .map(({ name, args: [user = "", ...rules] }): ConfLine => {
+      const password = secrets.additionalPasswords?.find((each) => each.user === user)?.password;
+      const hashes = password === undefined ? [] : [formatPasswordHashRule(password)];
+      return { name, args: [user, ...hashes, ...rules] };
+    });
+  return [...renderAuthLines(topology, node, secrets), ...userLines];
+}
+
+/** All users that the topology defines for a node, including the additional ones. Each is its name, then its rules. */
 export function listTopologyAclUsers(
   topology: Topology,
   node: ClusterNode,
   secrets: AcceptedPasswords,
 ): string[][] {
-  const lines = [...renderAuthLines(topology, node, secrets), ...node.directives];
+  const lines = [...renderSecretLines(topology, node, secrets), ...listStaticDirectives(node)];
   return lines.filter(({ name }) => name === "user").map(({ args }) => args);
 }
 

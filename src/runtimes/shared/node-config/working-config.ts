@@ -4,7 +4,7 @@ import { advise, vedette } from "../../../base/remedy.ts";
 import { formatConfLine } from "../../../render/redis/conf-syntax.ts";
 import { applyConfChanges, diffConfTemplates, type ConfChange } from "../../../render/redis/conf-merge.ts";
 import { findNodeByAddress, type ClusterNode, type Topology } from "../../../config/topology.ts";
-import { renderAuthLines } from "./auth-config.ts";
+import { renderSecretLines } from "./auth-config.ts";
 import { parseSentinelOnDiskState } from "../../interface/node-records.ts";
 import type { InitialMaster } from "../../interface/node-host.ts";
 import { affectsDataLoading, parsePersistenceMode } from "../node-data/orphaned-data.ts";
@@ -32,7 +32,7 @@ export function buildWorkingConfigTemplate(
   runtimeLines: readonly string[],
   secrets: AcceptedPasswords,
 ): string {
-  const lines = [...runtimeLines, ...renderAuthLines(topology, node, secrets).map(formatConfLine)];
+  const lines = [...runtimeLines, ...renderSecretLines(topology, node, secrets).map(formatConfLine)];
   return lines.length === 0 ? rendered : `${rendered}\n# Added by the runtime.\n${lines.join("\n")}\n`;
 }
 

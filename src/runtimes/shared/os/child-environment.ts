@@ -1,6 +1,7 @@
 import { NO_INSPECTOR_OPTION } from "../../../base/node-options.ts";
 import { findUnsupportedTimeZone } from "../../../base/time-zone.ts";
 import type { Topology } from "../../../config/topology.ts";
+import { listPasswordVariables } from "../../../config/settings/security-settings.ts";
 
 /**
  * The only environment variables passed to servers, so that the caller's secrets never reach them.
@@ -64,11 +65,10 @@ export function getS3AndHttpProxyEnv({ backup, monitoring }: Topology): Record<s
 
 /**
  * Returns the environment for the supervisor and for commands that may start it, including the configured
- * password variable, if any.
+ * password variables.
  */
 export function getSupervisorEnv(topology: Topology): Record<string, string> {
-  const { password } = topology.security;
-  const passwordVariables = password?.from === "environment" ? [password.name] : [];
+  const passwordVariables = listPasswordVariables(topology.security);
   return { ...getHelperProcessEnv(), ...getS3AndHttpProxyEnv(topology), ...pickEnv(passwordVariables) };
 }
 
