@@ -41,7 +41,11 @@ function withoutSecrets(topology: Topology): Topology {
   const alertmanager = monitoring?.alertmanager ?? null;
   return {
     ...topology,
-    security: { ...security, password: redactPasswordCommand(security.password) },
+    security: {
+      ...security,
+      password: security.password && redactPasswordCommand(security.password),
+      users: security.users.map((user) => ({ ...user, password: redactPasswordCommand(user.password) })),
+    },
     monitoring:
       monitoring === null || alertmanager === null || alertmanager.webhook === null
         ? monitoring
@@ -50,8 +54,8 @@ function withoutSecrets(topology: Topology): Topology {
 }
 
 /** Redacts a password command, because its arguments may contain a password. */
-function redactPasswordCommand(source: SecretSource | null): SecretSource | null {
-  return source?.from === "command" ? { ...source, command: REDACTED } : source;
+function redactPasswordCommand(source: SecretSource): SecretSource {
+  return source.from === "command" ? { ...source, command: REDACTED } : source;
 }
 
 /**

@@ -8,6 +8,7 @@ import { createUniformPasswords } from "../../../../test/support/security-fixtur
 import { createCertificateAuthority } from "../../../certificates/certificate-authority.ts";
 import { parseTopology } from "../../../config/load-topology.ts";
 import { collectSecretsToRedact, parseSecrets } from "./known-secrets.ts";
+import { createResolvedTopologyFile } from "./collect-config.ts";
 import { findPasswordsInConfig } from "./collect-nodes.ts";
 import { createRedactor } from "./redact.ts";
 
@@ -139,4 +140,19 @@ it("extracts the non-empty lines of a plain file and the body of a PEM key", () 
   const pem =
     "-----BEGIN PRIVATE KEY-----\nProc-Type: 4,ENCRYPTED\nabcdefghijklmnop\nab==\n-----END PRIVATE KEY-----\n";
   expect(parseSecrets(pem, "pem")).toEqual(["abcdefghijklmnop"]);
+});
+
+it("keeps the additional users' passwords and password commands out of a bundle", () => {
+  writeTestFile("pw", "from-the-file\n");
+  const users =
+    "{ a: { rules: +get, passwordFile: pw }, b: { rules: +get, passwordEnv: PW }, c: { rules: +get, passwordCommand: echo from-the-command } }";
+  const resolved = parseTopology(
+    `security: { auth: acl, users: ${users} }`,
+    join(dir, "vedette.yaml"),
+    "vedette.yaml",
+  );
+  const secrets = { ...EMPTY_SECRETS, additionalPasswords: [{ user: "c", password: "from-the-command" }] };
+  const known = collectSecretsToRedact(resolved.topology, secrets, { PW: "from-the-variable" });
+  expect([...known.values].toSorted()).toEqual(["from-the-command", "from-the-file", "from-the-variable"]);
+  expect(createResolvedTopologyFile(resolved).content).not.toContain("from-the-command");
 });

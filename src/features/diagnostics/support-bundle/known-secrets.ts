@@ -7,7 +7,7 @@ import { getErrorCode, describeError } from "../../../base/errors.ts";
 import type { Secrets } from "../../../runtimes/interface/credentials.ts";
 import type { Topology } from "../../../config/topology.ts";
 import { AGENT_KEY_FILE } from "../../../config/settings/host-settings.ts";
-import { getSecretFilePath } from "../../../config/settings/security-settings.ts";
+import { getSecretFilePath, listPasswordVariables } from "../../../config/settings/security-settings.ts";
 import type { MissingSupportBundleFile } from "./bundle-file.ts";
 import { RUNTIME_TRAITS } from "../../../config/runtime-traits.ts";
 
@@ -50,8 +50,12 @@ export function collectSecretsToRedact(
   env: NodeJS.ProcessEnv,
 ): SecretsToRedact {
   const known = new SecretsToRedact();
-  const { passwords, alternatePasswords, tls } = secrets;
-  known.add("passwords in use", [...Object.values(passwords ?? {}), ...Object.values(alternatePasswords)]);
+  const { passwords, alternatePasswords, additionalPasswords = [], tls } = secrets;
+  known.add("passwords in use", [
+    ...Object.values(passwords ?? {}),
+    ...Object.values(alternatePasswords),
+    ...additionalPasswords.map(({ password }) => password),
+  ]);
   const key = tls?.options.key;
   if (typeof key === "string") known.add("private keys", parseSecrets(key, "pem"));
   known.add("Alertmanager webhook", [topology.monitoring?.alertmanager?.webhook]);
@@ -122,6 +126,9 @@ function listSecretLocations(topology: Topology, awsFile: string): SecretLocatio
     ...toLocation("Grafana password in its container", getStatePath("docker/grafana-password")),
     ...toLocation("Grafana password", getStatePath("grafana/admin-password")),
     ...toLocation("password from security.passwordFile", getSecretFilePath(security.password)),
+    ...security.users.flatMap(({ password }) =>
+      toLocation("password from security.users", getSecretFilePath(password)),
+    ),
     ...toLocation("private key from security.certificates", security.tls?.providedFiles?.key, "pem"),
     ...toLocation("Grafana password from the configured file", monitoring?.grafana?.passwordFile),
     ...toLocation("SMTP password", monitoring?.alertmanager?.email?.passwordFile),
@@ -141,7 +148,7 @@ function listSecretLocations(topology: Topology, awsFile: string): SecretLocatio
 
 /** Returns the names of the environment variables that may hold secrets of the cluster. */
 function listSecretEnvVars({ security, backup }: Topology): string[] {
-  const passwordVars = security.password?.from === "environment" ? [security.password.name] : [];
+  const passwordVars = listPasswordVariables(security);
   const awsVars = ["AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN", "AWS_ACCESS_KEY_ID"];
   return ["REDISCLI_AUTH", ...passwordVars, ...(backup.s3 === null ? [] : awsVars)];
 }
