@@ -56,6 +56,7 @@ import {
 import { findPreviousDeployment, revertDeployment } from "./revert-deployment.ts";
 import type { WorkstationInvocation } from "../../terminal/command.ts";
 import { listAutomaticRebootWarnings } from "./automatic-reboots.ts";
+import { readAdditionalPasswords } from "../../runtimes/control-plane/secrets/additional-passwords.ts";
 
 /** A command that deploys `vedette.yaml` before it runs on a host. */
 export interface DeployingCommand {
@@ -77,6 +78,7 @@ export async function runDeployingCommand(
 ): Promise<number> {
   const { io, options, topology } = invocation;
   const report = (line: string) => (options.json === true ? undefined : io.log(`  ${line}`));
+  readAdditionalPasswords(topology); // throws for an unusable file, which new hosts would report only after their provisioning
   const sessions = openHostSessions(invocation);
   const { connected, problems } = await connectToHosts(sessions);
   if (problems.length > 0 || options.dryRun === true)

@@ -59,3 +59,15 @@ it("inlines nested includes, and names a file that is missing", () => {
   files.delete("/srv/more/b.conf");
   expect(() => readCopiedFile(copy, read)).toThrow("reading /srv/more/b.conf");
 });
+
+it("copies the password file of each additional user, also if they share a YAML alias", () => {
+  const users = "{ billing: &user { rules: +get, passwordFile: pw }, mail: *user }";
+  const { text, copies } = render(`${HOSTS}security: { users: ${users} }`);
+  const [billing, mail] = ["billing", "mail"].map(
+    (name) => `/etc/vedette/shop/files/security.users.${name}.passwordFile`,
+  );
+  expect(copies).toMatchObject([billing, mail].map((target) => ({ source: "/srv/app/pw", target })));
+  expect(parse(text)).toMatchObject({
+    security: { users: { billing: { passwordFile: billing }, mail: { passwordFile: mail } } },
+  });
+});

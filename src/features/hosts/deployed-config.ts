@@ -14,7 +14,7 @@ import { parseYamlDocument } from "../../config/yaml-document.ts";
 import { getHostConfigPath } from "../../render/systemd/host-layout.ts";
 import { GENERATED_NOTICE } from "../../render/systemd/host-units.ts";
 
-/** The keys that name a file on the workstation, apart from `include` directives. */
+/** The keys that name a file on the workstation, apart from `include` directives and those of users and receivers. */
 const FILE_KEYS = [
   "security.passwordFile",
   "security.certificates.ca",
@@ -74,6 +74,16 @@ export function renderDeployedConfig(
     const names = key.split(".");
     const [parent, name] = [findMapping(config, names.slice(0, -1)), names.at(-1) ?? ""];
     if (typeof parent[name] === "string") parent[name] = addCopy(key, parent[name], false);
+  }
+  const users = findMapping(config, ["security", "users"]);
+  for (const [name, value] of Object.entries(users)) {
+    // Users can share a mapping through a YAML alias, so each gets a new one.
+    const user = asMapping(value);
+    if (typeof user["passwordFile"] === "string")
+      users[name] = {
+        ...user,
+        passwordFile: addCopy(`security.users.${name}.passwordFile`, user["passwordFile"], false),
+      };
   }
   const alertmanager = findMapping(config, ["monitoring", "alertmanager"]);
   if (alertmanager["receivers"] !== undefined)
