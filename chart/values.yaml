@@ -56,6 +56,7 @@ imagePullSecrets: []
 size: dev
 
 # -- Any other settings of `vedette.yaml`, such as `{ durability: confirmed, redis: { config: { maxmemory: 2gb } } }`.
+# `security.users` adds ACL users, each with `rules` and a `passwordSecret`: an existing Secret with the key `password`.
 config: {}
 # -- Used by `vedette up`, which passes the text of its `vedette.yaml`. Do not set it.
 configFile: ""

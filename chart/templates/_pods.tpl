@@ -157,6 +157,11 @@ tcpSocket: { port: {{ $port }} }
     sources:
       - secret: { name: {{ include "vedette.usersSecretName" .root | quote }} }
       - secret: { name: {{ include "vedette.fullname" .root }}-active-passwords }
+      {{- range $user, $settings := dig "security" "users" dict .root.Values.config }}
+      - secret:
+          name: {{ quote $settings.passwordSecret }}
+          items: [{ key: password, path: additional-users/{{ $user }} }]
+      {{- end }}
 - name: scripts
   emptyDir: {}
 - name: tmp

@@ -98,7 +98,31 @@ template renders no objects. The init containers check the remaining rules of `v
 {{- $errors = append $errors (printf "config: the directive %s would store a password in a ConfigMap. Remove it. To choose the passwords, set auth.existingSecret" (trimAll `":` .)) }}
 {{- end }}
 {{- if regexMatch `(?i)"user":\[?("[^"]*",)*"[^"]* >` $config }}
-{{- $errors = append $errors "config: the directive user would store a plaintext password in a ConfigMap. Replace >PASSWORD with #HASH, from: printf %s PASSWORD | sha256sum" }}
+{{- $errors = append $errors "config: the directive user would store a plaintext password in a ConfigMap. Replace >PASSWORD with #HASH, or define the user in config.security.users, which reads the password from a Secret" }}
+{{- end }}
+
+{{- /* These rules follow src/config/settings/user-keys.ts and validatePassword. A pod cannot start without the Secrets. */}}
+{{- range $user, $settings := dig "security" "users" dict .Values.config }}
+{{- $path := printf "config.security.users.%s" $user }}
+{{- if not (and $.Values.auth.enabled (eq $.Values.auth.mode "acl")) }}
+{{- $errors = append $errors "config.security.users: this value requires auth.enabled and auth.mode acl" | uniq }}
+{{- end }}
+{{- $lines := dig "redis" "config" "user" list $.Values.config | toRawJson }}
+{{- if or (eq $user (dig "security" "application" "name" "app" $.Values.config)) (contains (printf `"%s ` $user) $lines) }}
+{{- $errors = append $errors (printf "%s: the application or a line of config.redis.config.user already has this name. Choose another name, or remove that line" $path) }}
+{{- end }}
+{{- if regexMatch `(?i)(^|\s)\(?([<>#!]|(on|off|nopass|resetpass|reset)\)?(\s|$))` $settings.rules }}
+{{- $errors = append $errors (printf "%s.rules: this value must contain only permissions. Remove passwords, hashes, on, off, nopass, resetpass and reset" $path) }}
+{{- end }}
+{{- if include "vedette.canLookUp" $ }}
+{{- $secret := $settings.passwordSecret }}
+{{- $password := lookup "v1" "Secret" $.Release.Namespace $secret | dig "data" "password" "" | b64dec }}
+{{- if not $password }}
+{{- $errors = append $errors (printf "%s.passwordSecret: the Secret %s or its key password is missing or empty. Run `kubectl -n %s create secret generic %[2]s --from-file=password=FILE`" $path $secret $.Release.Namespace) }}
+{{- else if not (regexMatch `^[^\s\v\pZ\x00\x{FEFF}\x{FFFD}"'\\]+(\r?\n)?$` $password) }}
+{{- $errors = append $errors (printf "%s.passwordSecret: the password in the Secret %s must be one line of UTF-8 without spaces, quotes or backslashes. Replace it, for example with a hexadecimal string" $path $secret) }}
+{{- end }}
+{{- end }}
 {{- end }}
 
 {{- range regexFindAll `"(bind|cluster-enabled|daemonize|dir|include|logfile|pidfile|port|replicaof|slaveof|supervised)":` (dig "redis" "config" dict .Values.config | toRawJson) -1 }}

@@ -98,6 +98,48 @@ it("adds a user to the Sentinels in an upgrade, and removes it in a rollback", a
   expect(await askSentinel("PING")).toContain("NOAUTH");
 });
 
+it("refuses a user whose Secret is missing, adds it from the Secret, and removes it in a rollback", async () => {
+  const settings = ["rules=~mail:* +@default", "passwordSecret=mail-redis"].map(
+    (each) => `config.security.users.mail.${each}`,
+  );
+  const ask = (pod: string, port: string, ...command: string[]) =>
+    cluster
+      .kubectl(
+        "exec",
+        `cache-${pod}`,
+        "--",
+        "env",
+        "REDISCLI_AUTH=from-the-secret",
+        "redis-cli",
+        "--user",
+        "mail",
+        "-p",
+        port,
+        ...command,
+      )
+      .catch(String);
+  await expect(deployRelease("upgrade", ...settings)).rejects.toThrow("the Secret mail-redis or its key");
+  await cluster.kubectl(
+    "create",
+    "secret",
+    "generic",
+    "mail-redis",
+    "--from-literal=password=from-the-secret",
+  );
+  await deployRelease("upgrade", ...settings);
+  await cluster.waitForRollout();
+  expect(await ask("redis-0", "6379", "EXISTS", "mail:1")).toBe("0");
+  expect(await ask("redis-0", "6379", "EXISTS", "shop:1")).toContain("NOPERM");
+  expect(await ask("sentinel-0", "26379", "SENTINEL", "GET-MASTER-ADDR-BY-NAME", "cache")).toContain("6379");
+  expect(await cluster.vedetteInPod("acl")).toContain("user mail on ~mail:*");
+  expect(await cluster.vedetteInPod("connect-info", "--user", "mail")).toContain("the Secret mail-redis");
+  expect(await cluster.kubectl("get", "configmaps", "-o", "yaml")).not.toContain("from-the-secret");
+  await cluster.helm("rollback", RELEASE);
+  await cluster.waitForRollout();
+  expect(await ask("redis-0", "6379", "PING")).toContain("NOAUTH");
+  expect(await ask("sentinel-0", "26379", "PING")).toContain("NOAUTH");
+});
+
 it("refuses an upgrade that changes the cluster name or the user ID", async () => {
   await expect(deployRelease("upgrade", "fullnameOverride=store")).rejects.toThrow("from cache to store");
   await expect(deployRelease("upgrade", "podSecurityContext.runAsUser=999")).rejects.toThrow(

@@ -56,6 +56,10 @@ export function buildChartValues(topology: Topology, configText: string): ChartV
 function selectTemplateSettings({ redis, sentinel, security }: Topology): ChartValues {
   const [first] = redis.nodes;
   const policies = redis.nodes.map((node) => getDirectiveValue(node, "maxmemory-policy") ?? "noeviction");
+  const users = security.users.map(({ name, rules, secret }) => [
+    name,
+    { rules: rules.join(" "), passwordSecret: secret },
+  ]);
   return {
     redis: {
       port: first.port,
@@ -66,7 +70,10 @@ function selectTemplateSettings({ redis, sentinel, security }: Topology): ChartV
       },
     },
     sentinel: { port: sentinel.nodes[0].port },
-    security: { application: { name: security.application.name } },
+    security: {
+      application: { name: security.application.name },
+      ...(users.length > 0 && { users: Object.fromEntries(users) }),
+    },
   };
 }
 

@@ -14,6 +14,7 @@ import {
   SUPERVISOR_COMPONENT,
 } from "../../render/kubernetes/object-helpers.ts";
 import { BOOTSTRAP_DEADLINE_FILE } from "../../render/kubernetes/pod-paths.ts";
+import { assertAdditionalUserSecretsUsable } from "./additional-user-secrets.ts";
 import { keepDeployedStorage, getNonHelmStatefulSet } from "./deployment-checks.ts";
 import { KUBECTL_APPLY_ARGS, diffKubernetesObjects, formatObjectRef, KubectlOperation } from "./kubectl.ts";
 import { ensureConsoleSecret, ensureTlsSecret, ensureUsersSecret } from "./kubernetes-secrets.ts";
@@ -35,13 +36,15 @@ import {
 /**
  * Renders the objects to deploy, with the optional ones that the Kubernetes cluster supports. Changes nothing.
  *
- * @throws {VedetteError} if the chart refuses the configuration, or the volumes of a StatefulSet would change
+ * @throws {VedetteError} if the chart refuses the configuration, the Secret of an additional user is unusable, or the volumes of a
+ *   StatefulSet would change
  */
 export async function renderDeployableObjects(
   topology: Topology,
   report: (line: string) => void = () => {},
 ): Promise<KubernetesObject[]> {
   const operation = new KubectlOperation(topology, `deploying cluster ${topology.name}`);
+  await assertAdditionalUserSecretsUsable(operation);
   const objects = await renderChart(topology, (await operation.run(["api-versions"])).trim().split("\n"));
   return keepDeployedStorage(operation, objects, report);
 }

@@ -78,8 +78,8 @@ export async function ensureTlsSecret(
 }
 
 /** Returns a Secret's decoded values, or null if the Secret does not exist. */
-async function readSecretData(
-  operation: KubectlOperation,
+export async function readSecretData(
+  operation: Pick<KubectlOperation, "find">,
   name: string,
 ): Promise<Partial<Record<string, string>> | null> {
   const secret = (await operation.find("secret", name)) as Secret | null;

@@ -44,6 +44,7 @@ import {
   listPendingConfChanges,
 } from "../shared/node-config/working-config.ts";
 import { getEngineBinaryName } from "../../config/settings/server-engine.ts";
+import { copyMountedAdditionalPasswords } from "./additional-user-secrets.ts";
 import { copyMountedPasswordsToStateDir } from "./password-secrets.ts";
 import {
   assertPeersCompatible,
@@ -76,6 +77,7 @@ export async function preparePod(podName: string): Promise<void> {
   const { topology } = loadUntrustedTopology(file, POD_STATE_DIR, "kubernetes");
   assertStateFormatSupported(topology, getStatePaths(topology));
   copyMountedPasswordsToStateDir(topology);
+  copyMountedAdditionalPasswords(topology);
   cpSync(resolvePackageFile("assets"), POD_INIT_SCRIPTS_DIR, { recursive: true });
   const node = listAllNodes(topology).find(
     ({ id }) => getKubernetesObjectName(topology.name, id) === podName,
