@@ -258,7 +258,7 @@ const CONNECTION_COMMANDS = defineCommandGroup("Connecting", [
         "--client <name>",
         "print code for ioredis, node-redis, redis-py, jedis, lettuce, go-redis, cli, url, bullmq, sidekiq, celery, rq, socket.io, express or django",
       ],
-      ["--user <name>", "print the settings for this user from redis.config.user"],
+      ["--user <name>", "print the settings for this user from security.users or redis.config.user"],
       JSON_OPTION,
     ],
     runs: IN_CLUSTER_WITHOUT_STATE,

@@ -3,7 +3,7 @@ import type { Lease } from "../../state/cluster-store.ts";
 import { pollUntil } from "../../base/clock.ts";
 import { formatList, listUnavailableNodes } from "../../cluster/cluster-view.ts";
 import { createRefusalError, UsageError, VedetteError } from "../../base/errors.ts";
-import { advise, CONFIG_FILE, setting, vedette } from "../../base/remedy.ts";
+import { advise, APPLY_CONFIG, CONFIG_FILE, setting, vedette } from "../../base/remedy.ts";
 import { listAllNodes, type ClusterNode } from "../../config/topology.ts";
 import type { AclUser } from "../../config/acl-users.ts";
 import { withLease, type Context } from "../../engine/context.ts";
@@ -31,6 +31,7 @@ import {
 import { securityExecutors } from "./security-executors.ts";
 import { inspectAuxServices } from "../../runtimes/interface/aux-service-host.ts";
 import { assertHostsAvailable } from "../../engine/preconditions.ts";
+import { listAdditionalUsers } from "../../config/additional-users.ts";
 
 /** How long to watch for failed authentications after the old password is removed, in ms. */
 const AUTH_FAILURE_WATCH_MS = 3_000;
@@ -126,6 +127,13 @@ function resolveUsersToRotate({ topology }: Context, userNames: readonly string[
     if (name === application.name) return "application";
     const user = INTERNAL_USERS.find((each) => each === name);
     if (user !== undefined) return user;
+    if (listAdditionalUsers(topology.redis.nodes).some(({ args }) => args[0] === name))
+      throw new UsageError(
+        `${action}: ${name} is an additional user, whose password Vedette does not manage`,
+        {
+          next: advise`to change it without downtime, add a user with another name, the same rules and the new password to ${setting("security.users")}, and run ${APPLY_CONFIG}. Move the clients to that user. Then remove ${name} and run ${APPLY_CONFIG}, which closes its connections`,
+        },
+      );
     throw new UsageError(`${action}: unknown user ${name}`, {
       next: `specify one of these users: ${[application.name, ...INTERNAL_USERS].join(", ")}`,
     });

@@ -143,7 +143,7 @@ function listAclRequirements({ keys, channels, subscribesToPatterns }: Framework
   ];
   const setting = [...DEFAULT_APPLICATION_ACL.channels, ...channels].map(toStringLiteral).join(", ");
   return flattenLines(
-    `ACL: a user in redis.config.user needs these rules: ${rules.join(" ")}`,
+    `ACL: a user in security.users needs these rules: ${rules.join(" ")}`,
     subscribesToPatterns
       ? [
           "  To connect as the standard user instead, merge this into vedette.yaml and apply it:",

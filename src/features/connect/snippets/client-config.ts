@@ -139,12 +139,19 @@ export function getInitialClientAddresses(topology: Topology): ClientAddresses {
 }
 
 /**
- * Returns the credentials of the application's user or of one from `redis.config.user`. Vedette knows only the hash of the latter's password.
+ * Returns the credentials of the application's user or of an additional one. For a user from `redis.config.user`, Vedette
+ * knows only the password's hash.
  * @throws {UsageError} if there is no such user
  */
 export function getUserCredentials(topology: Topology, username: string): ClientCredentials {
   const application = getClientCredentials(topology);
   if (application?.username === username) return application;
+  const user = topology.security.users.find(({ name }) => name === username);
+  if (user !== undefined)
+    return buildClientCredentials(topology, username, user.password, {
+      name: user.secret ?? "",
+      key: "password",
+    });
   const additional = listAdditionalUsers(topology.redis.nodes).flatMap(({ args }) => args.slice(0, 1));
   if (additional.includes(username))
     return {
@@ -154,26 +161,37 @@ export function getUserCredentials(topology: Topology, username: string): Client
       command: null,
     };
   const known = [application?.username ?? [], additional].flat();
-  const define = advise`define it in ${setting("redis.config.user")}`;
+  const define = advise`define it in ${setting("security.users")}`;
   throw new UsageError(`reading --user ${username}: cluster ${topology.name} has no such application user`, {
     next: known.length === 0 ? define : advise`${define}, or use one of: ${known.join(", ")}`,
   });
 }
 
 function getClientCredentials(topology: Topology): ClientCredentials | null {
-  const { security, runtime } = topology;
-  const { auth, password, application } = security;
+  const { auth, password, application } = topology.security;
   if (auth === "off" || password === null) return null;
   const username = auth === "acl" ? application.name : null;
-  switch (runtime) {
+  const secret =
+    auth === "acl"
+      ? { name: getApplicationSecretName(topology), key: "password" }
+      : { name: getUsersSecretName(topology), key: getUsersSecretKey(topology, "password") };
+  return buildClientCredentials(topology, username, password, secret);
+}
+
+/** @param secret where the password is stored on Kubernetes */
+function buildClientCredentials(
+  topology: Topology,
+  username: string | null,
+  password: SecretSource,
+  secret: { name: string; key: string },
+): ClientCredentials {
+  switch (topology.runtime) {
     case "kubernetes": {
-      const secret = auth === "acl" ? getApplicationSecretName(topology) : getUsersSecretName(topology);
-      const key = auth === "acl" ? "password" : getUsersSecretKey(topology, "password");
       const command = addKubernetesScope(
         topology,
-        `kubectl get secret ${secret} -o jsonpath='{.data.${key}}' | base64 -d`,
+        `kubectl get secret ${secret.name} -o jsonpath='{.data.${secret.key}}' | base64 -d`,
       );
-      return { username, variable: PASSWORD_VARIABLE, source: `the Secret ${secret}`, command };
+      return { username, variable: PASSWORD_VARIABLE, source: `the Secret ${secret.name}`, command };
     }
     case "hosts": {
       const source = `${describeSecretSource(password)} on each host`;
