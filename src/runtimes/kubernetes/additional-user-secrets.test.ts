@@ -45,5 +45,7 @@ it("copies the mounted passwords into a pod, and deletes that of a removed user"
   copyMountedAdditionalPasswords(topology, dir);
   expect(readAdditionalPasswords(topology)).toEqual([{ user: "a", password: "secret-a" }]);
   expect(readdirSync(join(topology.stateDir, "secrets", "additional-users"))).toEqual(["a"]);
-  expect(() => copyMountedAdditionalPasswords(parseWithUsers(dir, "c"), dir)).toThrow("Secret c-redis");
+  // An old pod can see the configuration of a rollout that has not replaced it yet.
+  copyMountedAdditionalPasswords(parseWithUsers(dir, "unmounted"), dir);
+  expect(readAdditionalPasswords(parseWithUsers(dir, "unmounted"))).toEqual([]);
 });

@@ -38,8 +38,9 @@ export async function assertAdditionalUserSecretsUsable(
 }
 
 /**
- * Replaces the additional users' passwords in a pod's state directory with the mounted ones.
- * @throws {UsageError} if a password is missing or unusable
+ * Replaces the additional users' passwords in a pod's state directory with the mounted ones. A user without a mounted
+ * password gets none, and cannot authenticate.
+ * @throws {UsageError} if a password is unusable
  */
 export function copyMountedAdditionalPasswords(
   { security, stateDir }: Topology,
@@ -51,6 +52,8 @@ export function copyMountedAdditionalPasswords(
   for (const { name, secret } of security.users) {
     if (secret === null) continue;
     const text = readText(join(mountDir, ADDITIONAL_PASSWORDS_DIR, name));
+    // A pod that restarts before a rollout replaces it has the new configuration, but not the new user's Secret.
+    if (text === null) continue;
     createPrivateDir(dir);
     replaceFile(join(dir, name), validateSecretPassword(secret, text));
   }
