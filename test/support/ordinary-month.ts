@@ -16,12 +16,15 @@ profile: store
 backup: { pointInTime: true, cacheDatabases: [1] }
 `;
 
-/** The value of `redis.config`. The workload fills about 70% of this memory. */
-export const MONTH_REDIS_CONFIG = "{ maxmemory: 32mb, repl-backlog-size: 1mb }";
+/**
+ * The value of `redis.config`. The workload fills about two thirds of this memory. Each write also leaves a receipt, which is a
+ * real leak, so the rest must last for longer than the memory forecast reaches.
+ */
+export const MONTH_REDIS_CONFIG = "{ maxmemory: 96mb, repl-backlog-size: 1mb }";
 const WORKLOAD: WorkloadShape = {
-  fillBytes: 12 * 1024 * 1024,
+  fillBytes: 42 * 1024 * 1024,
   bytesPerSecond: 32 * 1024,
-  clients: 10,
+  clients: 4,
   cacheFlushMs: null,
 };
 
