@@ -55,7 +55,7 @@ import {
 } from "./confirm-command.ts";
 import { findPreviousDeployment, revertDeployment } from "./revert-deployment.ts";
 import type { WorkstationInvocation } from "../../terminal/command.ts";
-import { listAutomaticRebootWarnings } from "./automatic-reboots.ts";
+import { listAutomaticRebootWarnings } from "../../cluster/automatic-reboots.ts";
 
 /** A command that deploys `vedette.yaml` before it runs on a host. */
 export interface DeployingCommand {

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { createHostFacts } from "../../../test/support/host-facts.ts";
+import { createHostFacts } from "../../test/support/host-facts.ts";
 import { listAutomaticRebootWarnings } from "./automatic-reboots.ts";
 
 it.each([

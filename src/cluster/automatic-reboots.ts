@@ -1,9 +1,8 @@
-import { formatHostNames } from "../../cluster/host-status.ts";
-import type { InspectedHost } from "./host-facts.ts";
+import { formatHostNames } from "./host-status.ts";
 
 /** Returns a warning for each group of hosts that unattended-upgrades may reboot in the same hour. */
 export function listAutomaticRebootWarnings(
-  hosts: readonly Pick<InspectedHost, "name" | "facts">[],
+  hosts: readonly { name: string; facts: { automaticRebootTime: string | null } }[],
 ): string[] {
   const namesByTime = new Map<string, string[]>();
   for (const { name, facts } of hosts) {
