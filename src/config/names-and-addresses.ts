@@ -120,6 +120,13 @@ export function isLoopback(host: string): boolean {
   return address !== null && (address === "::1" || /^::ffff:7f[0-9a-f]{2}:/.test(address));
 }
 
+/** Returns whether a URL can open on another machine: it is valid, and its host is neither loopback nor a wildcard. */
+export function isRemoteUrl(url: string): boolean {
+  if (!URL.canParse(url)) return false;
+  const host = normalizeHost(new URL(url).hostname);
+  return !isLoopback(host) && !isWildcardAddress(host);
+}
+
 /** Returns whether a host is an IPv4 or IPv6 address. */
 export function isIpAddress(host: string): boolean {
   return isIpv4(host) || parseIpv6(host) !== null;

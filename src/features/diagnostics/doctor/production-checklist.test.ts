@@ -84,6 +84,17 @@ it("accepts a webhook URL in a file as an alert receiver", () => {
   expect(evaluateItem("alerts", yaml, () => ({ auxServices }) as Partial<Snapshot>)?.result).toBe("pass");
 });
 
+it.each([
+  ["on", "fail"],
+  ["{ runbooks: 'http://localhost:8080/runbooks' }", "fail"],
+  ["{ runbooks: 'http://[::1]/runbooks' }", "fail"],
+  ["{ runbooks: 'http://0.0.0.0/runbooks' }", "fail"],
+  ["{ runbooks: 'http://[wiki/runbooks' }", "fail"],
+  ["{ runbooks: 'https://wiki.example.com/redis' }", "pass"],
+])("rates the runbook links of monitoring: %s as %s", (monitoring, result) => {
+  expect(evaluateItem("runbooks", `monitoring: ${monitoring}`, () => ({}))?.result).toBe(result);
+});
+
 it("fails the partition check when the nodes do not run with the configured min-replicas-to-write", () => {
   expect(evaluateItem("writes", "durability: fenced", () => ({}))?.result).toBe("fail");
 });

@@ -17,6 +17,7 @@ import {
   type RuntimeKind,
 } from "../../../config/topology.ts";
 import { getRunbookBaseUrl } from "../../../render/monitoring/prometheus-config.ts";
+import { isRemoteUrl } from "../../../config/names-and-addresses.ts";
 import { RUNTIME_TRAITS } from "../../../config/runtime-traits.ts";
 import { listAlertChannels } from "../../../config/settings/monitoring-settings.ts";
 import type { ClusterDiagnostics, NodeAuthExposure } from "../../../cluster/diagnostic-data.ts";
@@ -309,11 +310,10 @@ function checkRunbooks({ topology }: ChecklistInputs): ChecklistResult {
       advise`set ${setting("monitoring", "on")} in ${CONFIG_FILE}, then run ${APPLY_CONFIG}`,
     );
   const baseUrl = getRunbookBaseUrl(monitoring);
-  if (baseUrl === null)
-    return fail(
-      "the alerts do not link to runbooks",
-      advise`publish docs/runbooks, and set ${setting("monitoring.runbooks")} to its URL`,
-    );
+  const action = advise`publish docs/runbooks, and set ${setting("monitoring.runbooks")} to its URL`;
+  if (baseUrl === null) return fail("the alerts do not link to runbooks", action);
+  if (!isRemoteUrl(baseUrl))
+    return fail(`the alerts link to ${baseUrl}, which other machines cannot open`, action);
   return pass(`each alert links to its runbook under ${baseUrl}`);
 }
 
