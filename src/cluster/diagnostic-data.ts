@@ -91,6 +91,8 @@ export interface HostFacts extends HostDiagnostics, Pick<NodeDiagnostics, "fileL
   configHash: string;
   /** Whether the cluster's target starts at boot, as `systemctl is-enabled` prints it. Null if unknown. */
   bootState: string | null;
+  /** When unattended-upgrades reboots the host, such as `02:00` or `now`. Null if it never does, and absent if unknown. */
+  automaticRebootTime?: string | null;
   /** The host's clock (Unix ms). */
   time: number;
 }

@@ -6,6 +6,8 @@ import { readOpenFileLimit } from "../../base/file-limit.ts";
 import { tryReadText } from "../../base/file-reads.ts";
 import { computeFreeMemory } from "../../base/free-memory.ts";
 import { VERSION } from "../../base/version.ts";
+import { parseAutomaticRebootTime } from "../../cluster/automatic-reboots.ts";
+import type { HostFacts } from "../../cluster/diagnostic-data.ts";
 import { isOnLocalHost, type Topology } from "../../config/topology.ts";
 import { getServerDir } from "../../config/server-user.ts";
 import { collectHostDiagnostics } from "../shared/os/kernel-settings.ts";
@@ -14,7 +16,7 @@ import type { ServerAccess } from "../local/server-access.ts";
 import type { AgentApi } from "./agent-api.ts";
 import { getHostTargetName } from "../../render/systemd/host-layout.ts";
 
-const SYSTEMCTL_TIMEOUT_MS = 5_000;
+const COMMAND_TIMEOUT_MS = 5_000;
 
 /** Creates the agent's methods that describe this host. */
 export function createHostFactsReader(topology: Topology, servers: ServerAccess): AgentApi["host"] {
@@ -32,6 +34,7 @@ export function createHostFactsReader(topology: Topology, servers: ServerAccess)
         fileLimit: pid === null ? null : await readOpenFileLimit(pid, "/"),
         disk: await servers.files.getDiskSpace(node?.dataDir ?? getServerDir(topology)),
         bootState: await readUnitFileState(getHostTargetName(topology.name)),
+        ...(await readAutomaticRebootTime()),
         time: Date.now(),
       };
     },
@@ -52,8 +55,19 @@ async function readUnitFileState(unit: string): Promise<string | null> {
   const args = ["--root=/", "is-enabled", unit];
   return new Promise((resolve) => {
     // The exit code is 1 for a disabled unit.
-    execFile("systemctl", args, { timeout: SYSTEMCTL_TIMEOUT_MS }, (_, stdout) =>
+    execFile("systemctl", args, { timeout: COMMAND_TIMEOUT_MS }, (_, stdout) =>
       resolve(stdout.trim() || null),
+    );
+  });
+}
+
+/** Reads when unattended-upgrades reboots this host. Omits the field if apt cannot tell. */
+async function readAutomaticRebootTime(): Promise<Pick<HostFacts, "automaticRebootTime">> {
+  // Its settings remain after the package is removed.
+  if (!existsSync("/usr/bin/unattended-upgrade")) return { automaticRebootTime: null };
+  return new Promise((resolve) => {
+    execFile("apt-config", ["dump", "Unattended-Upgrade"], { timeout: COMMAND_TIMEOUT_MS }, (error, stdout) =>
+      resolve(error === null ? { automaticRebootTime: parseAutomaticRebootTime(stdout) } : {}),
     );
   });
 }

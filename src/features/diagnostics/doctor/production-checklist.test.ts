@@ -1,10 +1,11 @@
 import { describe, expect, it } from "vitest";
 import { buildDefaultCluster } from "../../../../test/support/cluster-builder.ts";
 import { createClusterDiagnostics } from "../../../../test/support/diagnostics-fixtures.ts";
+import { buildHostsSnapshot } from "../../../../test/support/hosts-snapshot.ts";
 import { parseTopology } from "../../../config/load-topology.ts";
 import { listAllNodes } from "../../../config/topology.ts";
 import type { Snapshot } from "../../../cluster/snapshot.ts";
-import type { AccessDiagnostics, NodeAuthExposure } from "../../../cluster/diagnostic-data.ts";
+import type { AccessDiagnostics, InspectedHost, NodeAuthExposure } from "../../../cluster/diagnostic-data.ts";
 import { areServersRunAsRoot } from "../../../config/server-user.ts";
 import { evaluateProductionChecklist } from "./production-checklist.ts";
 
@@ -93,6 +94,22 @@ it.each([
   ["{ runbooks: 'https://wiki.example.com/redis' }", "pass"],
 ])("rates the runbook links of monitoring: %s as %s", (monitoring, result) => {
   expect(evaluateItem("runbooks", `monitoring: ${monitoring}`, () => ({}))?.result).toBe(result);
+});
+
+it.each([
+  [["02:00", "02:30", null], "unverified", /reboots hosts \S+, \S+ in the hour after 2:00/],
+  [["02:00", undefined, null], "unverified", /cannot tell whether unattended-upgrades reboots host \S+$/],
+  [["02:00", "03:00", null], "pass", /^the cluster survives the loss of any one host$/],
+])("rates host redundancy with the automatic reboot times %j as %s", (times, result, observed) => {
+  const { topology, snapshot } = buildHostsSnapshot();
+  const hosts = topology.hosts.map(
+    ({ name }, index) => ({ name, automaticRebootTime: times[index] }) as InspectedHost,
+  );
+  const diagnostics = createClusterDiagnostics(buildDefaultCluster(), {}, { hosts });
+  const lastTests = { failover: null, restore: null };
+  expect(evaluateProductionChecklist({ topology, snapshot, diagnostics, lastTests })).toContainEqual(
+    expect.objectContaining({ item: "machines", result, observed: expect.stringMatching(observed) }),
+  );
 });
 
 it("fails the partition check when the nodes do not run with the configured min-replicas-to-write", () => {

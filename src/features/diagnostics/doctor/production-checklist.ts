@@ -22,6 +22,8 @@ import { RUNTIME_TRAITS } from "../../../config/runtime-traits.ts";
 import { listAlertChannels } from "../../../config/settings/monitoring-settings.ts";
 import type { ClusterDiagnostics, NodeAuthExposure } from "../../../cluster/diagnostic-data.ts";
 import { adaptActions } from "../../../cluster/adapt-remedy.ts";
+import { describeSimultaneousReboots, STAGGER_REBOOTS } from "../../../cluster/automatic-reboots.ts";
+import { formatHostNames } from "../../../cluster/host-status.ts";
 import { findBackupLocationRisk } from "../../../cluster/backup-location.ts";
 import type { Snapshot } from "../../../cluster/snapshot.ts";
 import { formatList } from "../../../cluster/cluster-view.ts";
@@ -380,7 +382,7 @@ function checkHostRedundancy(inputs: ChecklistInputs): ChecklistResult {
         advise`run replicas and Sentinels on at least three hosts (${setting("runtime", "hosts")} or kubernetes); until then, store backups on another host (${setting("backup.s3")})`,
       );
     case "hosts":
-      return checkFailureDomains(inputs.topology);
+      return checkFailureDomains(inputs);
     case "kubernetes":
       return checkPodPlacement(inputs);
   }
@@ -404,13 +406,20 @@ function checkPodPlacement({ topology, snapshot }: ChecklistInputs): ChecklistRe
       );
 }
 
-function checkFailureDomains(topology: Topology): ChecklistResult {
+function checkFailureDomains({ topology, diagnostics: { hosts = [] } }: ChecklistInputs): ChecklistResult {
   const [critical] = listCriticalFailureDomains(topology);
   if (critical !== undefined)
     return fail(
       critical,
       advise`add hosts in other zones to ${CONFIG_FILE}, one at a time, and run ${APPLY_CONFIG}`,
     );
+  const risks = describeSimultaneousReboots(hosts.map((facts) => ({ name: facts.name, facts })));
+  const unknown = topology.hosts
+    .map(({ name }) => name)
+    .filter((name) => hosts.find((each) => each.name === name)?.automaticRebootTime === undefined);
+  if (unknown.length > 0)
+    risks.push(`cannot tell whether unattended-upgrades reboots ${formatHostNames(unknown)}`);
+  if (risks.length > 0) return { result: "unverified", observed: risks.join("; "), action: STAGGER_REBOOTS };
   const domain = topology.hosts.some(({ zone }) => zone !== null) ? "zone" : "host";
   return pass(`the cluster survives the loss of any one ${domain}`);
 }
