@@ -79,6 +79,15 @@ it.each([
   expect([item?.result, item?.observed.includes("supervisor's volume")]).toEqual([result, warns]);
 });
 
+it("fails alert delivery on Kubernetes, and suggests monitoring: on only if it is off", () => {
+  const evaluate = (yaml: string) => evaluateItem("alerts", `runtime: kubernetes\n${yaml}`, () => ({}));
+  expect(evaluate("")).toMatchObject({ result: "fail", action: expect.stringContaining("monitoring: on") });
+  expect(evaluate("monitoring: on")).toMatchObject({
+    result: "fail",
+    action: expect.stringContaining("your Prometheus"),
+  });
+});
+
 it("accepts a webhook URL in a file as an alert receiver", () => {
   const auxServices = ["prometheus", "alertmanager"].map((kind) => ({ kind, state: "running" }));
   const yaml = "monitoring: { alertmanager: { webhookFile: hook } }";

@@ -218,6 +218,13 @@ function checkSecurityFixes(inputs: ChecklistInputs): ChecklistResult {
     : { result: "unverified", observed: unverified.message, action: unverified.remedy };
 }
 
+const RUNS_PROMETHEUS: Record<RuntimeKind, boolean> = {
+  local: true,
+  docker: true,
+  hosts: true,
+  kubernetes: false,
+};
+
 function checkAlerting({ topology, snapshot }: ChecklistInputs): ChecklistResult {
   const { monitoring } = topology;
   const isRunning = (kind: string) =>
@@ -229,6 +236,11 @@ function checkAlerting({ topology, snapshot }: ChecklistInputs): ChecklistResult
       action:
         "check that your Prometheus scrapes every host and loads the alert rules (docs/guides/hosts.md)",
     };
+  if (monitoring !== null && !RUNS_PROMETHEUS[topology.runtime])
+    return fail(
+      "cannot verify: Vedette does not run Prometheus or Alertmanager on Kubernetes",
+      "check that your Prometheus scrapes the pods and loads the alert rules, and that your Alertmanager delivers them (docs/guides/kubernetes.md)",
+    );
   if (monitoring === null || !isRunning("prometheus"))
     return fail(
       "Prometheus is not monitoring the cluster",
