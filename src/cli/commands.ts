@@ -292,7 +292,7 @@ const DATA_COMMANDS = defineCommandGroup("Data", [
 const CONFIGURATION_COMMANDS = defineCommandGroup("Configuration", [
   {
     usage: "init",
-    summary: "write a short vedette.yaml with commented examples",
+    summary: "write a short vedette.yaml, or a complete one for production",
     options: [
       ["-o, --out <path>", "output file (default vedette.yaml)"],
       [
@@ -300,7 +300,15 @@ const CONFIGURATION_COMMANDS = defineCommandGroup("Configuration", [
         "on: generate users, passwords and TLS certificates; off (default): for local access only",
       ],
       ["--profile <name>", "cache (default): evict keys when memory is full; store: never evict keys"],
-      ["--force", "overwrite an existing file"],
+      ["--force", "overwrite an existing file (not with --production)"],
+      ["--production", "write a complete file for Linux hosts or Kubernetes, and ask for the values below"],
+      ["--name <name>", "with --production: the cluster's name"],
+      ["--size <name>", "with --production: dev (256mb), small (1gb), medium (4gb) or large (16gb)"],
+      ["--runbooks <url>", "with --production: the URL at which you publish docs/runbooks"],
+      ["--hosts <destinations>", "with --production on hosts: the SSH destinations, separated by commas"],
+      ["--webhook-file <file>", "with --production on hosts: a file with the URL that receives alerts"],
+      ["--image <image>", "with --production on Kubernetes: the Vedette image"],
+      JSON_OPTION,
     ],
     runs: INIT_ROUTES,
     load: async () => (await import("../features/configuration/init-command.ts")).runInitCommand,

@@ -14,11 +14,11 @@ export function listPathArguments(
   command: string,
   { args, options }: Pick<Invocation, "args" | "options">,
 ): string[] {
-  const { out, report, identity, fromFile, into, store } = options;
+  const { out, report, identity, fromFile, into, store, webhookFile } = options;
   return [
     ...(command === "restore" ? args.filter(isRestorePath) : []),
     ...(command === "support-bundle" && out === undefined ? ["."] : []),
-    ...[out, report, identity, fromFile, into, options.export].flatMap((path) => path ?? []),
+    ...[out, report, identity, fromFile, into, webhookFile, options.export].flatMap((path) => path ?? []),
     ...(store === undefined || store.includes("://") ? [] : [store]),
   ];
 }

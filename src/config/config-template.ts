@@ -1,3 +1,4 @@
+import { stringify } from "yaml";
 import type { NAMING_SCHEMES } from "./names-and-addresses.ts";
 import type { RuntimeKind } from "./topology.ts";
 
@@ -67,6 +68,82 @@ hosts:
 
 ${renderDataSettings(isStore)}
 `;
+}
+
+/** The values in the file of `vedette init --production`. Each runtime ignores those of the other one. */
+export interface ProductionSettings {
+  runtime: Extract<RuntimeKind, "hosts" | "kubernetes">;
+  name: string;
+  size: string;
+  /** The base URL of the runbooks. */
+  runbooks: string;
+  /** SSH destinations. */
+  hosts: readonly string[];
+  /** The path of the file with the webhook's URL, which may be a secret. */
+  webhookFile: string;
+  /** The Vedette image for Kubernetes. */
+  image: string;
+}
+
+/** Returns the configuration file that `vedette init --production` writes. It does not validate the settings. */
+export function renderProductionConfig(settings: ProductionSettings, schemaPath: string | null): string {
+  const { placement, alerting } = PRODUCTION_SECTIONS[settings.runtime](settings);
+  return `${renderHeader(schemaPath)}
+# Choose the name and the engine before the first start.
+name: ${toYamlScalar(settings.name)}
+# engine: valkey
+production: true # a drill on this cluster requires you to type its name
+
+${placement}
+
+security: on # ACL users and TLS, with generated passwords and certificates
+size: ${toYamlScalar(settings.size)} # the maxmemory of each node: dev (256mb), small (1gb), medium (4gb) or large (16gb)
+profile: store # never evict keys
+durability: fenced # a master without replicas rejects writes
+
+backup:
+  schedule: "0 2 * * *" # every night
+  drill: "0 3 1 * *" # test a restore every month
+  pointInTime: true # also archive every write
+  # To survive the loss of the whole cluster, store the backups in S3. See docs/guides/backups.md.
+  # s3: { url: "s3://my-backups/redis", region: eu-central-1 }
+
+monitoring:
+  runbooks: ${toYamlScalar(settings.runbooks)}
+${alerting}
+`;
+}
+
+const PRODUCTION_SECTIONS: Record<
+  ProductionSettings["runtime"],
+  (settings: ProductionSettings) => { placement: string; alerting: string }
+> = {
+  hosts: ({ hosts, webhookFile }) => ({
+    placement: `# Each host runs one data node and one Sentinel, on the address that accepts SSH. For another address, write
+# { ssh: DESTINATION, address: 10.0.0.1 }. See docs/guides/hosts.md.
+hosts:${hosts.map((host) => `\n  - ${toYamlScalar(host)}`).join("") || " []"}
+# sshConfig: ssh_config`,
+    alerting: `  prometheus: on # every host runs Prometheus and Alertmanager
+  alertmanager:
+    webhookFile: ${toYamlScalar(webhookFile)} # keep this file out of version control`,
+  }),
+  kubernetes: ({ image }) => ({
+    placement: `# By default, Vedette uses kubectl's current context and namespace. See docs/guides/kubernetes.md.
+runtime: kubernetes
+kubernetes:
+  vedetteImage: ${toYamlScalar(image)}
+  # context: production
+  # namespace: data
+  # environmentSecret: backup-credentials # the credentials for backup.s3
+  values: { podAntiAffinity: hard } # needs three Kubernetes nodes`,
+    alerting: `  # Your Prometheus Operator must select the PodMonitor and the rules that Vedette creates.`,
+  }),
+};
+
+/** Formats a string as a YAML value on one line, with quotes if it needs them. */
+function toYamlScalar(value: string): string {
+  const text = stringify(value, { lineWidth: 0 }).trimEnd();
+  return text === value && !value.includes("\n") ? text : JSON.stringify(value);
 }
 
 function renderHeader(schemaPath: string | null): string {

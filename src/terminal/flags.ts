@@ -25,6 +25,7 @@ export const FLAGS = [
   "-n, --lines <count>", // the number of most recent entries
   "-o, --out <path>", // where to write the command's files
   "--overwrite-revision <number>", // the deployed revision whose changes an outdated file may undo
+  "--production", // apply the requirements of the production checklist
   "--reason <text>", // a note for other operators
   "--rollback", // return to the state before the operation
   "--since <time>", // a time, or a duration before now
@@ -53,7 +54,9 @@ export const FLAGS = [
   "--from <node>",
   "--from-file <file>",
   "--from-secret",
+  "--hosts <destinations>",
   "--ignore-capacity",
+  "--image <image>",
   "--incidents",
   "--inspect",
   "--into <file>",
@@ -61,6 +64,7 @@ export const FLAGS = [
   "--keys <pattern>",
   "--list",
   "--lost-writes <id>",
+  "--name <name>",
   "--new-password",
   "--no-keep",
   "--no-supervisor",
@@ -69,7 +73,6 @@ export const FLAGS = [
   "-P, --pipeline <count>",
   "--port <port>",
   "--print",
-  "--production",
   "--profile <name>",
   "--read-replicas",
   "--reboot",
@@ -78,6 +81,7 @@ export const FLAGS = [
   "--requests <count>",
   "--resume",
   "--role <role>",
+  "--runbooks <url>",
   "--runs <count>",
   "--sandbox",
   "--scheduled",
@@ -85,6 +89,7 @@ export const FLAGS = [
   "--security <mode>",
   "--sentinels <addresses>",
   "--serving",
+  "--size <name>",
   "--skip-hidden",
   "--target <version>",
   "--test",
@@ -96,6 +101,7 @@ export const FLAGS = [
   "--user-unit",
   "--values",
   "-w, --watch [seconds]",
+  "--webhook-file <file>",
 
   // Hidden, and passed only by Vedette's own processes
   "--confirmed <impacts>", // the impacts that the user confirmed in the console, one per line

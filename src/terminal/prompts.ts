@@ -25,6 +25,14 @@ export async function promptText(question: string): Promise<string | null> {
   return isCancel(answer) ? null : answer;
 }
 
+/** Prompts for the value of a setting, which must not be empty. Returns it trimmed, or null if the user cancels. */
+export async function promptSetting(question: string): Promise<string | null> {
+  const validate = (value = "") =>
+    value.trim() === "" ? "Enter a value, or press Ctrl-C to cancel." : undefined;
+  const answer = await text({ message: sanitizeOutput(question), validate, ...getStreams() });
+  return isCancel(answer) ? null : answer.trim();
+}
+
 /** Prompts the user to select one of the choices. Returns null if the user cancels. */
 export async function promptChoice(question: string, choices: readonly string[]): Promise<string | null> {
   const options = choices.map((value) => ({ value }));

@@ -1,19 +1,32 @@
 import { existsSync } from "node:fs";
 import { dirname, relative, resolve } from "node:path";
 import { UsageError, VedetteError } from "../../base/errors.ts";
-import { formatAdvice } from "../../base/program-name.ts";
-import { advise, CONFIG_FILE, vedette } from "../../base/remedy.ts";
+import { formatAdvice, getProgramName } from "../../base/program-name.ts";
+import {
+  advise,
+  CONFIG_FILE,
+  renderRemedyPart,
+  toSuggestedAction,
+  vedette,
+  type Remedy,
+} from "../../base/remedy.ts";
 import { createFileIfAbsent, writePublicFileAtomic } from "../../engine/write-files.ts";
 import { resolvePackageFile } from "../../runtimes/control-plane/package-files.ts";
-import { renderConfigTemplate, renderHostsConfigTemplate } from "../../config/config-template.ts";
+import {
+  renderConfigTemplate,
+  renderHostsConfigTemplate,
+  renderProductionConfig,
+} from "../../config/config-template.ts";
 import { parseTopology } from "../../config/load-topology.ts";
 import { readStateDirMarker } from "../../state/state-marker.ts";
 import { getStatePaths } from "../../state/state-paths.ts";
 import type { RuntimeKind } from "../../config/topology.ts";
 import { parseRuntimeKind } from "../../terminal/open-runtime.ts";
 import type { Invocation } from "../../terminal/command.ts";
-import type { Io } from "../../terminal/io.ts";
+import { printJson, type Io } from "../../terminal/io.ts";
 import type { CliOptions } from "../../terminal/options.ts";
+import { listProductionCommands, PRODUCTION_INPUTS, PRODUCTION_NOTES } from "./plan-production-config.ts";
+import { collectProductionSettings } from "./production-answers.ts";
 
 /**
  * The prompt text for each `--security` value. The first is the default, both at the prompt and when there is
@@ -39,7 +52,24 @@ const NEEDS_HOST_LIST: Record<RuntimeKind, boolean> = {
   hosts: true,
 };
 
-/** Implements `vedette init`: writes a short configuration file with commented examples. */
+/** The file that `init` is about to write. */
+interface InitTarget {
+  /** The absolute path. */
+  file: string;
+  displayPath: string;
+}
+
+/** The content of the file, and what the user should do next, as text and as commands. */
+interface InitResult {
+  text: string;
+  message: string;
+  commands: readonly Remedy[];
+}
+
+/**
+ * Implements `vedette init`: writes a short configuration file with commented examples, or a complete one with
+ * `--production`. Returns 1 if the user cancels a prompt.
+ */
 export async function runInitCommand({ io, options }: Invocation): Promise<number> {
   const displayPath = options.out ?? options.file ?? "vedette.yaml";
   const file = resolve(displayPath);
@@ -49,16 +79,69 @@ export async function runInitCommand({ io, options }: Invocation): Promise<numbe
       next: `run \`mkdir -p ${directory}\``,
     });
   }
+  const isProduction = options.production === true;
+  const overwrites = options.force === true && !isProduction;
   const createExistsError = () =>
     new UsageError(`writing ${displayPath}: the file already exists; nothing was changed`, {
-      next: "overwrite it with --force, or choose a different path with --out FILE",
+      next: `${isProduction ? "move it away" : "overwrite it with --force"}, or choose a different path with --out FILE`,
     });
-  if (!options.force && existsSync(file)) throw createExistsError(); // fail before prompting
-  const write = (text: string) => {
-    if (options.force) writePublicFileAtomic(file, text);
-    else if (!createFileIfAbsent(file, text)) throw createExistsError();
+  if (!overwrites && existsSync(file)) throw createExistsError(); // fail before prompting
+  const target = { file, displayPath };
+  const result = await (isProduction ? prepareProductionFile : prepareShortFile)(io, options, target);
+  if (result === null) {
+    io.log("nothing was written");
+    return 1;
+  }
+  if (overwrites) writePublicFileAtomic(file, result.text);
+  else if (!createFileIfAbsent(file, result.text)) throw createExistsError();
+  if (options.json === true) {
+    const next = result.commands.map(toSuggestedAction);
+    printJson(io, { schema: 1, file, next });
+  } else io.out(result.message);
+  return 0;
+}
+
+/** Prepares the file of `--production`. Returns null if the user cancels a prompt. */
+async function prepareProductionFile(
+  io: Io,
+  options: CliOptions,
+  { file, displayPath }: InitTarget,
+): Promise<InitResult | null> {
+  const settings = await collectProductionSettings(io, options, file);
+  if (settings === null) return null;
+  const steps = listProductionCommands(settings.runtime, displayPath);
+  const rows = steps.map(({ command, purpose }) => ({
+    line: command.map((part) => renderRemedyPart(part, getProgramName()).text).join(""),
+    purpose,
+  }));
+  const width = Math.max(...rows.map(({ line }) => line.length));
+  return {
+    text: renderProductionConfig(settings, getRelativeSchemaPath(dirname(file))),
+    message: [
+      `wrote ${displayPath}. Review it, then run these commands:`,
+      "",
+      ...rows.map(({ line, purpose }) => `  ${line.padEnd(width)}  # ${purpose}`),
+      "",
+      ...PRODUCTION_NOTES[settings.runtime],
+    ].join("\n"),
+    commands: steps.map(({ command }) => command),
   };
-  const flag = displayPath === "vedette.yaml" ? [] : ["-f", displayPath];
+}
+
+/** Prepares the file with commented examples. Returns null if the user cancels a prompt. */
+async function prepareShortFile(
+  io: Io,
+  options: CliOptions,
+  { file, displayPath }: InitTarget,
+): Promise<InitResult | null> {
+  const misplaced = PRODUCTION_INPUTS.filter(({ option }) => options[option] !== undefined);
+  if (misplaced.length > 0)
+    throw new UsageError(
+      `reading ${misplaced.map((input) => input.flag).join(", ")}: allowed only with --production`,
+      {
+        next: "add --production",
+      },
+    );
   const runtime = options.runtime === undefined ? undefined : parseRuntimeKind(options.runtime);
   const needsHostList = runtime !== undefined && NEEDS_HOST_LIST[runtime];
   if (needsHostList && (options.security ?? "on") !== "on")
@@ -68,37 +151,34 @@ export async function runInitCommand({ io, options }: Invocation): Promise<numbe
     );
   const security = needsHostList ? "on" : await resolveSecurityChoice(io, options);
   const profile = security === null ? null : await resolveProfileChoice(io, options);
-  if (profile === null) {
-    io.log("nothing was written");
-    return 1;
-  }
+  if (profile === null) return null;
   const isStore = profile === "store";
+  const schemaPath = getRelativeSchemaPath(dirname(file));
+  const flag = displayPath === "vedette.yaml" ? [] : ["-f", displayPath];
+  const up = vedette`up ${flag}`;
   if (needsHostList) {
-    write(renderHostsConfigTemplate(getRelativeSchemaPath(directory), isStore));
-    io.out(
-      `wrote ${displayPath}. Enter your hosts, then run ${formatAdvice(vedette`up --dry-run ${flag}`)} and ${formatAdvice(vedette`up ${flag}`)}`,
-    );
-    return 0;
+    const preview = vedette`up --dry-run ${flag}`;
+    return {
+      text: renderHostsConfigTemplate(schemaPath, isStore),
+      message: `wrote ${displayPath}. Enter your hosts, then run ${formatAdvice(preview)} and ${formatAdvice(up)}`,
+      commands: [preview, up],
+    };
   }
   const naming = hasClusterWithRoleNames(file) ? "roles" : "numbered";
-  write(
-    renderConfigTemplate({
-      schemaPath: getRelativeSchemaPath(directory),
-      naming,
-      isSecured: security === "on",
-      isStore,
-      runtime,
-    }),
-  );
   if (naming === "roles") io.log("the cluster in this directory keeps its node names (naming: roles)");
-  io.out(
-    `wrote ${displayPath}. Edit it, then run ${formatAdvice(vedette`validate ${flag}`)} and ${formatAdvice(vedette`up ${flag}`)}`,
-  );
-  if (security === "on")
-    io.out(
-      `For your application's connection settings and example code, run ${formatAdvice(vedette`connect-info ${flag}`)}`,
-    );
-  return 0;
+  const validate = vedette`validate ${flag}`;
+  const connect = security === "on" ? [vedette`connect-info ${flag}`] : [];
+  return {
+    text: renderConfigTemplate({ schemaPath, naming, isSecured: security === "on", isStore, runtime }),
+    message: [
+      `wrote ${displayPath}. Edit it, then run ${formatAdvice(validate)} and ${formatAdvice(up)}`,
+      ...connect.map(
+        (command) =>
+          `For your application's connection settings and example code, run ${formatAdvice(command)}`,
+      ),
+    ].join("\n"),
+    commands: [validate, up, ...connect],
+  };
 }
 
 /**

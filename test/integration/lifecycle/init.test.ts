@@ -1,4 +1,4 @@
-import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
@@ -38,4 +38,28 @@ it("init takes the answer from --profile, and refuses another value", async () =
   expect(refused).toMatchObject({ code: 2, err: expect.stringContaining("cache or store") });
   await runVedetteInProcess(dir, "init", "--profile", "store");
   expect(readProfile(dir)).toBe("store");
+});
+
+it("init --production asks only for the missing values, and again after an invalid one", async () => {
+  const dir = createDir();
+  writeFileSync(join(dir, "hook"), "https://alerts.example.com/token");
+  const terminal = openTerminal(`${resolve("vedette")} init --production --name shop --size small`, dir);
+  await terminal.typeAfter("Where will the cluster run?", ENTER);
+  await terminal.typeAfter("SSH destinations", `a, b${ENTER}`);
+  await terminal.typeAfter("at least 3 hosts", `a, b, c${ENTER}`);
+  await terminal.typeAfter("post alerts", `hook${ENTER}`);
+  await terminal.typeAfter("docs/runbooks", `https://wiki.example.com/redis${ENTER}`);
+  expect(await terminal.readAll()).toContain("doctor --production");
+  expect(parse(readFileSync(join(dir, "vedette.yaml"), "utf8"))).toMatchObject({
+    name: "shop",
+    hosts: ["a", "b", "c"],
+  });
+});
+
+it("init --production writes nothing if the user cancels a prompt", async () => {
+  const dir = createDir();
+  const terminal = openTerminal(`${resolve("vedette")} init --production --runtime kubernetes`, dir);
+  await terminal.typeAfter("cluster's name", CTRL_C);
+  expect(await terminal.readAll()).toContain("nothing was written");
+  expect(readProfile(dir)).toBe("no file");
 });

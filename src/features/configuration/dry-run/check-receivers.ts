@@ -72,7 +72,8 @@ function listSecretFiles(settings: AlertmanagerSettings): [key: string, file: st
   return files;
 }
 
-async function checkSecretFile(key: string, file: string): Promise<ReceiverProblem | null> {
+/** Returns the problem with the secret file that a receiver's key names, or null if the receiver can use it. */
+export async function checkSecretFile(key: string, file: string): Promise<ReceiverProblem | null> {
   let content: string;
   try {
     const stats = await stat(file);

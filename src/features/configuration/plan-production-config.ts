@@ -1,0 +1,172 @@
+import { tryOrNull } from "../../base/errors.ts";
+import { vedette, type Remedy } from "../../base/remedy.ts";
+import type { ConfigProblem } from "../../config/config-problems.ts";
+import type { ProductionSettings } from "../../config/config-template.ts";
+import { isRemoteUrl } from "../../config/names-and-addresses.ts";
+import type { RuntimeKind } from "../../config/topology.ts";
+
+/** The values that `vedette init --production` cannot know, by the name of their option. */
+export type ProductionAnswers = Partial<
+  Record<"name" | "size" | "hosts" | "webhookFile" | "image" | "runbooks", string>
+>;
+
+/** A value that the user gives with a flag or at a prompt. */
+export interface ProductionInput {
+  option: keyof ProductionAnswers;
+  flag: string;
+  /** The key of the configuration file that gets the value. */
+  key: string;
+  /** The prompt, which also explains a missing flag. */
+  description: string;
+  /** A valid value. It replaces a missing one, so that the other values can be validated. */
+  example: string;
+  /** The only runtime that needs the value, if the other one does not. */
+  runtime?: ProductionSettings["runtime"];
+}
+
+/** The inputs, in the order of their prompts. */
+export const PRODUCTION_INPUTS: readonly ProductionInput[] = [
+  {
+    option: "name",
+    flag: "--name",
+    key: "name",
+    description: "The cluster's name, for which clients ask the Sentinels",
+    example: "shop",
+  },
+  {
+    option: "hosts",
+    flag: "--hosts",
+    key: "hosts",
+    description: "The SSH destinations of three or more Linux hosts, separated by commas",
+    example: "admin@db1,admin@db2,admin@db3",
+    runtime: "hosts",
+  },
+  {
+    option: "image",
+    flag: "--image",
+    key: "kubernetes.vedetteImage",
+    description: "The Vedette image that you have built and pushed for Kubernetes",
+    example: "registry.example/vedette:0.1.0",
+    runtime: "kubernetes",
+  },
+  {
+    option: "size",
+    flag: "--size",
+    key: "size",
+    description: "The memory for data: dev (256mb), small (1gb), medium (4gb) or large (16gb)",
+    example: "small",
+  },
+  {
+    option: "webhookFile",
+    flag: "--webhook-file",
+    key: "monitoring.alertmanager.webhookFile",
+    description: "A file with the URL to which the Linux hosts post alerts",
+    example: "./webhook-url",
+    runtime: "hosts",
+  },
+  {
+    option: "runbooks",
+    flag: "--runbooks",
+    key: "monitoring.runbooks",
+    description: "The URL at which you publish docs/runbooks, for the links in alerts",
+    example: "https://wiki.example.com/redis",
+  },
+];
+
+/** The runtimes that can pass the production checklist. The others run on one host. */
+export const PRODUCTION_RUNTIMES: Record<RuntimeKind, ProductionSettings["runtime"] | null> = {
+  local: null,
+  docker: null,
+  hosts: "hosts",
+  kubernetes: "kubernetes",
+};
+
+/** Returns the inputs that a runtime needs. Without a runtime, returns those that both need. */
+export function listProductionInputs(runtime: ProductionSettings["runtime"] | null): ProductionInput[] {
+  return PRODUCTION_INPUTS.filter((input) => input.runtime === undefined || input.runtime === runtime);
+}
+
+/** Converts answers to the settings of the file. An example replaces each missing answer. */
+export function toProductionSettings(
+  runtime: ProductionSettings["runtime"],
+  answers: ProductionAnswers,
+): ProductionSettings {
+  const get = (option: ProductionInput["option"]) =>
+    answers[option] ?? PRODUCTION_INPUTS.find((input) => input.option === option)?.example ?? "";
+  return {
+    runtime,
+    name: get("name"),
+    size: get("size"),
+    hosts: get("hosts")
+      .split(/[\s,]+/)
+      .filter(Boolean),
+    webhookFile: get("webhookFile"),
+    image: get("image"),
+    runbooks: get("runbooks"),
+  };
+}
+
+/**
+ * Describes what is wrong with the answers, as one line for each problem that starts with its flag. The lines omit
+ * the values, because a user may have entered a secret URL by mistake.
+ *
+ * @param problems the problems of the file that the answers produce
+ */
+export function describeAnswerProblems(
+  { runbooks }: ProductionAnswers,
+  problems: readonly Pick<ConfigProblem, "key" | "message">[],
+): string[] {
+  const lines = problems.map(({ key, message }) => {
+    const [, name = "", index] = /^([^[]*)(?:\[(\d+)\])?/.exec(key ?? "") ?? [];
+    const flag = PRODUCTION_INPUTS.find((input) => input.key === name)?.flag ?? name;
+    return `${flag}: ${index === undefined ? "" : `entry ${Number(index) + 1} `}${message}`;
+  });
+  if (runbooks === undefined || problems.some(({ key }) => key === "monitoring.runbooks")) return lines;
+  if (!isRemoteUrl(runbooks))
+    return [...lines, "--runbooks: must be a URL that other machines can open, so not on loopback"];
+  const url = tryOrNull(() => new URL(runbooks));
+  const hasCredentials = url !== null && url.username + url.password !== "";
+  return hasCredentials ? [...lines, "--runbooks: must not contain a user name or a password"] : lines;
+}
+
+/** A command to run after `init`, and what it is for. */
+export interface NextCommand {
+  command: Remedy;
+  purpose: string;
+}
+
+/** Whether Vedette runs Alertmanager, so that it can send a test alert. */
+const CAN_TEST_ALERTS: Record<ProductionSettings["runtime"], boolean> = { hosts: true, kubernetes: false };
+
+/**
+ * Returns the commands that lead from a new file to the production checklist.
+ * @param displayPath the file's path as the user has given it
+ */
+export function listProductionCommands(
+  runtime: ProductionSettings["runtime"],
+  displayPath: string,
+): NextCommand[] {
+  const fileFlag = displayPath === "vedette.yaml" ? [] : ["-f", displayPath];
+  return [
+    { command: vedette`up ${fileFlag}`, purpose: "deploy the cluster" },
+    { command: vedette`backup ${fileFlag}`, purpose: "create and verify the first backup" },
+    { command: vedette`drill kill ${fileFlag}`, purpose: "kill the master, and measure the failover" },
+    {
+      command: vedette`drill restore --sandbox ${fileFlag}`,
+      purpose: "test a restore on a temporary cluster",
+    },
+    ...(CAN_TEST_ALERTS[runtime]
+      ? [{ command: vedette`alerts --test ${fileFlag}`, purpose: "send a test alert" }]
+      : []),
+    { command: vedette`doctor --production ${fileFlag}`, purpose: "run the production checklist" },
+  ];
+}
+
+/** What the file cannot provide on each runtime. */
+export const PRODUCTION_NOTES: Record<ProductionSettings["runtime"], readonly string[]> = {
+  hosts: ["Backups stay on the hosts until you set backup.s3."],
+  kubernetes: [
+    "Backups stay on the supervisor's volume until you set backup.s3.",
+    'The checklist item "Alert delivery" fails on Kubernetes, because Vedette cannot check your Prometheus and Alertmanager.',
+  ],
+};
