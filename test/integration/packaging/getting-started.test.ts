@@ -4,9 +4,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { expect, it, onTestFinished } from "vitest";
-import { parseMarkdownPage } from "../../markdown.ts";
-import { readRepoFile, repoRoot } from "../../repo-files.ts";
+import { repoRoot } from "../../repo-files.ts";
 import { LiveCluster, reserveTestPorts } from "../../support/live-cluster.ts";
+import { readPageSteps, toComparableLines } from "../../support/page-steps.ts";
 
 const execFile = promisify(execFileCallback);
 
@@ -18,17 +18,6 @@ vedette() { node "$REPO/dist/vedette.js" --yes "$@"; }
 make() { MAKEFLAGS= command make -f "$REPO/Makefile" YES=1 "$@"; }
 `;
 
-/** Masks what differs between runs: numbers, node names and column widths. */
-function toComparableLines(text: string): string[] {
-  return text
-    .replaceAll(/redis-(?:master|slave-\d|\d)/g, "NODE")
-    .replaceAll(/\d+(?:\.\d+)? ?m?s\b/g, "DURATION")
-    .replaceAll(/\d+/g, "N")
-    .split("\n")
-    .map((line) => line.trim().replaceAll(/ +/g, " "))
-    .filter((line) => line !== "");
-}
-
 /**
  * Runs the `sh` blocks of a page in one shell, in a temporary directory and on free ports. Asserts that every
  * command succeeds, and that each `text` block appears in the output of the `sh` block before it.
@@ -37,12 +26,7 @@ function toComparableLines(text: string): string[] {
  * @returns the output of all commands
  */
 async function runPage(page: string, clusterDir: string): Promise<string> {
-  const steps: { script: string; expected: string[] }[] = [];
-  for (const { language, text } of parseMarkdownPage(readRepoFile(page)).code) {
-    if (language === "sh") steps.push({ script: text, expected: [] });
-    if (language === "text") steps.at(-1)!.expected.push(...toComparableLines(text));
-  }
-
+  const steps = readPageSteps(page);
   const dir = mkdtempSync(join(tmpdir(), "vedette-docs-"));
   onTestFinished(async () => {
     const path = join(dir, clusterDir);
