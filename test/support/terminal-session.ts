@@ -10,22 +10,34 @@ export const TYPE_INTO_TERMINALS =
 /** A bash command that prints the first line that is waiting in the terminal's input, as `pending=[LINE]`. */
 export const PRINT_PENDING_INPUT = 'read -r -t 0.2 line; echo "pending=[$line]"';
 
-/** Runs a bash command line in a new terminal. Needs the `script` of util-linux. */
-export function openTerminal(line: string, cwd: string) {
-  const env = { PATH: process.env["PATH"], HOME: process.env["HOME"], SHELL: "/bin/bash", TERM: "xterm" };
+/**
+ * Runs a bash command line in a new terminal. Needs the `script` of util-linux.
+ * @param variables environment variables besides `PATH` and `HOME`, which they can replace
+ */
+export function openTerminal(line: string, cwd: string, variables: NodeJS.ProcessEnv = {}) {
+  const env = {
+    PATH: process.env["PATH"],
+    HOME: process.env["HOME"],
+    ...variables,
+    SHELL: "/bin/bash",
+    TERM: "xterm",
+  };
   const child = spawn("script", ["-qec", `stty cols 120 rows 40; ${line}`, "/dev/null"], { cwd, env });
   onTestFinished(() => void child.kill());
   const closed = once(child, "close");
   let output = "";
+  let hasExited = false;
+  child.on("close", () => (hasExited = true));
   child.stdout.on("data", (chunk) => (output += String(chunk)));
   return {
-    /** Types keys once the terminal shows `text`. */
-    async typeAfter(text: string, keys: string): Promise<void> {
-      await waitFor(`the terminal to show ${text}`, async () => output.includes(text), {
-        timeoutMs: 60_000,
+    /** Types keys once the terminal shows `text`. Throws if the command line finishes without showing it. */
+    async typeAfter(text: string, keys: string, timeoutMs = 60_000): Promise<void> {
+      await waitFor(`the terminal to show ${text}`, async () => hasExited || output.includes(text), {
+        timeoutMs,
         intervalMs: 50,
         describeState: () => output,
       });
+      if (!output.includes(text)) throw new Error(`the terminal closed before it showed ${text}:\n${output}`);
       child.stdin.write(keys);
     },
     /** Waits until the command line has finished, and returns all that the terminal has shown. */
