@@ -17,10 +17,13 @@ import {
   type RuntimeKind,
 } from "../../../config/topology.ts";
 import { getRunbookBaseUrl } from "../../../render/monitoring/prometheus-config.ts";
+import { isRemoteUrl } from "../../../config/names-and-addresses.ts";
 import { RUNTIME_TRAITS } from "../../../config/runtime-traits.ts";
 import { listAlertChannels } from "../../../config/settings/monitoring-settings.ts";
 import type { ClusterDiagnostics, NodeAuthExposure } from "../../../cluster/diagnostic-data.ts";
 import { adaptActions } from "../../../cluster/adapt-remedy.ts";
+import { describeSimultaneousReboots, STAGGER_REBOOTS } from "../../../cluster/automatic-reboots.ts";
+import { formatHostNames } from "../../../cluster/host-status.ts";
 import { findBackupLocationRisk } from "../../../cluster/backup-location.ts";
 import type { Snapshot } from "../../../cluster/snapshot.ts";
 import { formatList } from "../../../cluster/cluster-view.ts";
@@ -215,6 +218,13 @@ function checkSecurityFixes(inputs: ChecklistInputs): ChecklistResult {
     : { result: "unverified", observed: unverified.message, action: unverified.remedy };
 }
 
+const RUNS_PROMETHEUS: Record<RuntimeKind, boolean> = {
+  local: true,
+  docker: true,
+  hosts: true,
+  kubernetes: false,
+};
+
 function checkAlerting({ topology, snapshot }: ChecklistInputs): ChecklistResult {
   const { monitoring } = topology;
   const isRunning = (kind: string) =>
@@ -226,6 +236,11 @@ function checkAlerting({ topology, snapshot }: ChecklistInputs): ChecklistResult
       action:
         "check that your Prometheus scrapes every host and loads the alert rules (docs/guides/hosts.md)",
     };
+  if (monitoring !== null && !RUNS_PROMETHEUS[topology.runtime])
+    return fail(
+      "cannot verify: Vedette does not run Prometheus or Alertmanager on Kubernetes",
+      "check that your Prometheus scrapes the pods and loads the alert rules, and that your Alertmanager delivers them (docs/guides/kubernetes.md)",
+    );
   if (monitoring === null || !isRunning("prometheus"))
     return fail(
       "Prometheus is not monitoring the cluster",
@@ -309,11 +324,10 @@ function checkRunbooks({ topology }: ChecklistInputs): ChecklistResult {
       advise`set ${setting("monitoring", "on")} in ${CONFIG_FILE}, then run ${APPLY_CONFIG}`,
     );
   const baseUrl = getRunbookBaseUrl(monitoring);
-  if (baseUrl === null)
-    return fail(
-      "the alerts do not link to runbooks",
-      advise`publish docs/runbooks, and set ${setting("monitoring.runbooks")} to its URL`,
-    );
+  const action = advise`publish docs/runbooks, and set ${setting("monitoring.runbooks")} to its URL`;
+  if (baseUrl === null) return fail("the alerts do not link to runbooks", action);
+  if (!isRemoteUrl(baseUrl))
+    return fail(`the alerts link to ${baseUrl}, which other machines cannot open`, action);
   return pass(`each alert links to its runbook under ${baseUrl}`);
 }
 
@@ -380,7 +394,7 @@ function checkHostRedundancy(inputs: ChecklistInputs): ChecklistResult {
         advise`run replicas and Sentinels on at least three hosts (${setting("runtime", "hosts")} or kubernetes); until then, store backups on another host (${setting("backup.s3")})`,
       );
     case "hosts":
-      return checkFailureDomains(inputs.topology);
+      return checkFailureDomains(inputs);
     case "kubernetes":
       return checkPodPlacement(inputs);
   }
@@ -404,13 +418,20 @@ function checkPodPlacement({ topology, snapshot }: ChecklistInputs): ChecklistRe
       );
 }
 
-function checkFailureDomains(topology: Topology): ChecklistResult {
+function checkFailureDomains({ topology, diagnostics: { hosts = [] } }: ChecklistInputs): ChecklistResult {
   const [critical] = listCriticalFailureDomains(topology);
   if (critical !== undefined)
     return fail(
       critical,
       advise`add hosts in other zones to ${CONFIG_FILE}, one at a time, and run ${APPLY_CONFIG}`,
     );
+  const risks = describeSimultaneousReboots(hosts.map((facts) => ({ name: facts.name, facts })));
+  const unknown = topology.hosts
+    .map(({ name }) => name)
+    .filter((name) => hosts.find((each) => each.name === name)?.automaticRebootTime === undefined);
+  if (unknown.length > 0)
+    risks.push(`cannot tell whether unattended-upgrades reboots ${formatHostNames(unknown)}`);
+  if (risks.length > 0) return { result: "unverified", observed: risks.join("; "), action: STAGGER_REBOOTS };
   const domain = topology.hosts.some(({ zone }) => zone !== null) ? "zone" : "host";
   return pass(`the cluster survives the loss of any one ${domain}`);
 }
