@@ -9,8 +9,8 @@ import { openTerminal } from "../support/terminal-session.ts";
 
 const { KUBECONFIG, TEST_KUBERNETES_SERVER_IMAGE } = process.env;
 
-// Needs three Kubernetes nodes. Vedette cannot check the user's Prometheus, so "Alert delivery" fails.
-it("fails only the checklist's alert delivery after the commands that `init --production` prints", async () => {
+// Needs three Kubernetes nodes.
+it("passes the checklist after the commands that `init --production` prints", async () => {
   const cluster = new KubernetesCluster();
   onTestFinished(() => cluster.destroy());
   await cluster.create();
@@ -55,5 +55,5 @@ it("fails only the checklist's alert delivery after the commands that `init --pr
   expect(
     items.filter(({ result }) => result === "fail").map(({ item }) => item),
     out,
-  ).toEqual(["alerts"]);
+  ).toEqual([]);
 }, 900_000);

@@ -167,6 +167,6 @@ export const PRODUCTION_NOTES: Record<ProductionSettings["runtime"], readonly st
   hosts: ["Backups stay on the hosts until you set backup.s3."],
   kubernetes: [
     "Backups stay on the supervisor's volume until you set backup.s3.",
-    'The checklist item "Alert delivery" fails on Kubernetes, because Vedette cannot check your Prometheus and Alertmanager.',
+    "Test the delivery of alerts yourself, because Vedette cannot check your Prometheus and Alertmanager.",
   ],
 };

@@ -79,11 +79,11 @@ it.each([
   expect([item?.result, item?.observed.includes("supervisor's volume")]).toEqual([result, warns]);
 });
 
-it("fails alert delivery on Kubernetes, and suggests monitoring: on only if it is off", () => {
+it("leaves alert delivery on Kubernetes to the operator, and fails it if monitoring is off", () => {
   const evaluate = (yaml: string) => evaluateItem("alerts", `runtime: kubernetes\n${yaml}`, () => ({}));
   expect(evaluate("")).toMatchObject({ result: "fail", action: expect.stringContaining("monitoring: on") });
   expect(evaluate("monitoring: on")).toMatchObject({
-    result: "fail",
+    result: "unverified",
     action: expect.stringContaining("your Prometheus"),
   });
 });

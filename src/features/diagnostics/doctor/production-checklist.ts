@@ -237,10 +237,12 @@ function checkAlerting({ topology, snapshot }: ChecklistInputs): ChecklistResult
         "check that your Prometheus scrapes every host and loads the alert rules (docs/guides/hosts.md)",
     };
   if (monitoring !== null && !RUNS_PROMETHEUS[topology.runtime])
-    return fail(
-      "cannot verify: Vedette does not run Prometheus or Alertmanager on Kubernetes",
-      "check that your Prometheus scrapes the pods and loads the alert rules, and that your Alertmanager delivers them (docs/guides/kubernetes.md)",
-    );
+    return {
+      result: "unverified",
+      observed: "Vedette does not run Prometheus or Alertmanager on Kubernetes",
+      action:
+        "check that your Prometheus scrapes the pods and loads the alert rules, and that your Alertmanager delivers them (docs/guides/kubernetes.md)",
+    };
   if (monitoring === null || !isRunning("prometheus"))
     return fail(
       "Prometheus is not monitoring the cluster",
