@@ -22,8 +22,9 @@ import { ACCESS_LEVELS, THREAT_MATRIX } from "../support/threat-model.ts";
 import { ProxiedWriter, TrackingWriter } from "../support/tracking-writer.ts";
 import { waitFor } from "../support/wait-timeout.ts";
 
-const SECURITY =
-  'security: { auth: acl, tls: on, clientCertificates: required, application: { keys: ["shop:*"] } }';
+const BILLING = { username: "billing", password: "0123456789abcdef0123456789abcdef" };
+const USERS = `{ billing: { rules: "~billing:* +@default", passwordCommand: "echo ${BILLING.password}" } }`;
+const SECURITY = `security: { auth: acl, tls: on, clientCertificates: required, application: { keys: ["shop:*"] }, users: ${USERS} }`;
 
 /** The attackers whose attacks work the same way against containers as against local processes. */
 const ATTACKERS = [
@@ -59,6 +60,7 @@ describe("Docker runtime with ACL users and TLS", () => {
         /NOAUTH/,
       );
       expect(await tryNodeCommand(node, cluster.ctx.access)).toBe("PONG");
+      expect(await tryNodeCommand(node, { ...cluster.ctx.access, ...BILLING })).toBe("PONG");
       await waitFor(`the container of ${node.id} to be healthy`, () => isHealthy(node.id), {
         timeoutMs: 60_000,
         intervalMs: 200,
