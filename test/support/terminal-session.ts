@@ -26,18 +26,24 @@ export function openTerminal(line: string, cwd: string, variables: NodeJS.Proces
   onTestFinished(() => void child.kill());
   const closed = once(child, "close");
   let output = "";
+  let matchedUpTo = 0;
   let hasExited = false;
   child.on("close", () => (hasExited = true));
   child.stdout.on("data", (chunk) => (output += String(chunk)));
   return {
-    /** Types keys once the terminal shows `text`. Throws if the command line finishes without showing it. */
+    /**
+     * Types keys once the terminal shows `text` after the text of the previous call. Throws if the command line
+     * finishes without showing it.
+     */
     async typeAfter(text: string, keys: string, timeoutMs = 60_000): Promise<void> {
-      await waitFor(`the terminal to show ${text}`, async () => hasExited || output.includes(text), {
+      const isShown = () => output.includes(text, matchedUpTo);
+      await waitFor(`the terminal to show ${text}`, async () => hasExited || isShown(), {
         timeoutMs,
         intervalMs: 50,
         describeState: () => output,
       });
-      if (!output.includes(text)) throw new Error(`the terminal closed before it showed ${text}:\n${output}`);
+      if (!isShown()) throw new Error(`the terminal closed before it showed ${text}:\n${output}`);
+      matchedUpTo = output.indexOf(text, matchedUpTo) + text.length;
       child.stdin.write(keys);
     },
     /** Waits until the command line has finished, and returns all that the terminal has shown. */

@@ -46,7 +46,8 @@ it("init --production asks only for the missing values, and again after an inval
   const terminal = openTerminal(`${resolve("vedette")} init --production --name shop --size small`, dir);
   await terminal.typeAfter("Where will the cluster run?", ENTER);
   await terminal.typeAfter("SSH destinations", `a, b${ENTER}`);
-  await terminal.typeAfter("at least 3 hosts", `a, b, c${ENTER}`);
+  await terminal.typeAfter("at least 3 hosts", "");
+  await terminal.typeAfter("SSH destinations", `a, b, c${ENTER}`);
   await terminal.typeAfter("post alerts", `hook${ENTER}`);
   await terminal.typeAfter("docs/runbooks", `https://wiki.example.com/redis${ENTER}`);
   expect(await terminal.readAll()).toContain("doctor --production");
