@@ -25,6 +25,13 @@ it("changes the lock name with the S3 key or the time zone, but not with unrelat
   expect(getLockName()).toBe(plain);
 });
 
+it("changes the lock name with a secret, but not with the order of the secrets", () => {
+  const { owners, ...others } = secrets;
+  expect(getSupervisorLockName(topology, { owners, ...others })).toBe(getLockName());
+  const rotating = { ...secrets, alternatePasswords: { application: "next" } };
+  expect(getSupervisorLockName(topology, rotating)).not.toBe(getLockName());
+});
+
 it("changes the lock name with the HTTP proxy only if outbound connections are configured", () => {
   const withAlerts = parseTopology(
     "monitoring: { alertmanager: { webhook: 'https://hooks.example.com' } }",

@@ -64,8 +64,9 @@ export function getSupervisorLockName(topology: Topology, secrets: Secrets): str
     ...getRestartSensitiveEnv(topology.runtime === "docker"),
     ...getS3AndHttpProxyEnv(topology),
   };
-  const sorted = Object.entries(env).toSorted(([a], [b]) => (a < b ? -1 : 1));
-  const fingerprint = JSON.stringify([topology, secrets, entryPoint, binaries, sorted]);
+  // The supervisor, the CLI and the agent each build these objects in their own order.
+  const listSorted = (values: object) => Object.entries(values).toSorted(([a], [b]) => (a < b ? -1 : 1));
+  const fingerprint = JSON.stringify([topology, listSorted(secrets), entryPoint, binaries, listSorted(env)]);
   return `supervisor ${createHash("sha256").update(fingerprint).digest("hex").slice(0, 16)}`;
 }
 
