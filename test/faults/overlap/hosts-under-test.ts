@@ -6,6 +6,7 @@ import { stringify } from "yaml";
 import type { CliResult } from "../../support/cli.ts";
 import type { CurrentServer } from "../../support/current-servers.ts";
 import { FREE_DISK_SCRIPT } from "../../support/host-faults.ts";
+import { COPIED_SERVER_BINARIES, copyServerToHost } from "../../support/host-servers.ts";
 import { HostsCluster } from "../../support/hosts-cluster.ts";
 import {
   ALL_HOSTS,
@@ -32,7 +33,6 @@ export const SERVER_DIR = `${STATE_DIR}.servers`;
 /** The size of the replication backlog. A replica that misses more needs a full resync. */
 export const BACKLOG_BYTES = 256 * 1024;
 const CLUSTER_DIRS = { stateDir: STATE_DIR, serverRoot: SERVER_DIR };
-const SERVER_INSTALL_DIR = "/opt/test-server";
 
 const PERSISTENCE_SETTINGS = {
   "aof-everysec": { appendfsync: "everysec" },
@@ -92,17 +92,7 @@ export class HostsUnderTest implements ClusterUnderTest {
 
   /** Copies the selected server and its libraries to a host. `vedette up` installs the distribution's Redis itself. */
   async installServer(host: string): Promise<void> {
-    if (this.server === null) return;
-    const pack = spawn("sh", ["-c", "tar -c bin lib/*.so*"], { cwd: dirname(this.server.binDir) });
-    const dir = SERVER_INSTALL_DIR;
-    const unpack = spawnOnHost(host, [
-      "sh",
-      "-ec",
-      `rm -rf ${dir}; mkdir ${dir}; tar -xoC ${dir}; chmod -R go-w ${dir}; sync -f ${dir}`,
-    ]);
-    pack.stdout.pipe(unpack.stdin);
-    await once(unpack, "exit");
-    if (unpack.exitCode !== 0) throw new Error(`copying ${this.server.binDir} to ${host} failed`);
+    if (this.server !== null) await copyServerToHost(this.server, host);
   }
 
   /** Returns the data node of a host that is not the witness. */
@@ -177,7 +167,7 @@ export class HostsUnderTest implements ClusterUnderTest {
       hosts: this.hosts.map((ssh, index) => ({ ssh, witness: index >= countDataNodes(this.variant) })),
       durability,
       backup: { pointInTime: this.hasArchive, cacheDatabases: [DATABASES.page] },
-      ...(this.server !== null && { binaries: `${SERVER_INSTALL_DIR}/bin` }),
+      ...(this.server !== null && { binaries: COPIED_SERVER_BINARIES }),
       redis: {
         config: {
           ...PERSISTENCE_SETTINGS[persistence],
