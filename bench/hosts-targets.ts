@@ -1,5 +1,5 @@
 import { getMemoryInfo, parseInfo } from "../src/redis/info.ts";
-import { killDataNode } from "../test/support/host-faults.ts";
+import { signalDataNode } from "../test/support/host-faults.ts";
 import { getWriterTarget, HostWriters, type WriterTarget } from "../test/support/host-writers.ts";
 import type { HostsCluster } from "../test/support/hosts-cluster.ts";
 import { CAN_INJECT_FAULTS, HOST_NAMES, runOnHost, runScriptOnHost } from "../test/support/test-hosts.ts";
@@ -32,7 +32,7 @@ export function createVedetteTarget(cluster: HostsCluster): FaultTarget {
     writerTarget: getWriterTarget(cluster),
     waitForMasterHost: () => cluster.waitUntilHealthy(300_000).then(() => cluster.getMasterHost()),
     queryMaster: (host, ...args) => cluster.vedetteOn(host, "connect-master", "--", ...args),
-    killRedis: (host) => killDataNode(cluster, host),
+    killRedis: (host) => signalDataNode(cluster, host, "KILL"),
   };
 }
 

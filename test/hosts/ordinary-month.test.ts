@@ -4,7 +4,7 @@ import { join, resolve } from "node:path";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { shellQuote } from "../../src/base/shell-quote.ts";
-import { killDataNode, partition } from "../support/host-faults.ts";
+import { partition, signalDataNode } from "../support/host-faults.ts";
 import { HostWriters } from "../support/host-writers.ts";
 import { HostsCluster } from "../support/hosts-cluster.ts";
 import { startWebhookSink, type NotificationSink } from "../support/notification-sinks.ts";
@@ -84,7 +84,7 @@ describe.runIf(CAN_INJECT_FAULTS)("a month of ordinary life on hosts", () => {
         );
       },
       kill: (node) =>
-        killDataNode(cluster, cluster.hosts.find((host) => cluster.getNode(host) === node) ?? ""),
+        signalDataNode(cluster, cluster.hosts.find((host) => cluster.getNode(host) === node) ?? "", "KILL"),
       loseWrites: async () => {
         const writers = await HostWriters.start(cluster);
         const { master } = writers;

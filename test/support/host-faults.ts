@@ -37,10 +37,14 @@ export async function fillDisk(host: string, during: FaultDuration): Promise<voi
   }
 }
 
-/** Sends SIGKILL to the Redis server of a host's data node. systemd starts it again. */
-export async function killDataNode(cluster: HostsCluster, host: string): Promise<void> {
+/** Sends a signal to the server of a host's data node. After `KILL`, systemd starts it again. */
+export async function signalDataNode(
+  cluster: HostsCluster,
+  host: string,
+  signal: "KILL" | "STOP" | "CONT",
+): Promise<void> {
   const pidFile = `${cluster.topology.stateDir}.servers/run/${cluster.getNode(host)}.pid`;
-  await runScriptOnHost(host, `read -r pid _ <${pidFile}; kill -KILL "$pid"`);
+  await runScriptOnHost(host, `read -r pid _ <${pidFile}; kill -${signal} "$pid"`);
 }
 
 /** Replaces a host with a newly installed one, and runs `vedette up`. */
