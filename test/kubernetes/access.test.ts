@@ -3,9 +3,11 @@ import { once } from "node:events";
 import { writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { createInterface } from "node:readline";
+import { text } from "node:stream/consumers";
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
 import { runVedetteAsync, type CliResult } from "../support/cli.ts";
 import { KubernetesCluster, retryUntilResolved } from "../support/kubernetes-cluster.ts";
+import { reserveTestPorts } from "../support/live-cluster.ts";
 
 /** Tests the read-only role, the console's Service, the exporter's isolation, and `status` without a supervisor. */
 
@@ -29,9 +31,11 @@ function runPlugin(user: User, ...args: string[]): CliResult {
 
 /** Starts a command that runs until the test ends, and returns the first line of its stdout. */
 async function startCommand(user: User, binary: string, args: string[]): Promise<string> {
-  const child = spawn(binary, args, { env: getEnv(user), stdio: ["ignore", "pipe", "ignore"] });
+  const child = spawn(binary, args, { env: getEnv(user), stdio: ["ignore", "pipe", "pipe"] });
   onTestFinished(() => void child.kill());
-  const exited = once(child, "exit").then(() => Promise.reject(new Error(`${args.join(" ")} exited`)));
+  const exited = text(child.stderr).then((err) =>
+    Promise.reject(new Error(`${args.join(" ")} exited: ${err}`)),
+  );
   return String(await Promise.race([once(createInterface({ input: child.stdout }), "line"), exited]));
 }
 
@@ -99,7 +103,7 @@ describe("a running cluster", () => {
     const link = await startCommand(
       "viewer",
       process.execPath,
-      getPluginArgs(["console", "--port", "26571"]),
+      getPluginArgs(["console", "--port", String(await reserveTestPorts(1))]),
     );
     const cookie = getCookie(await fetch(link));
     const getCode = (path: string) => getStatusCode(new URL(path, link).href, cookie);
