@@ -10,7 +10,11 @@ const PROCESS_TESTS = /^test\/(?:integration|attack|docker|hosts|kubernetes|soak
 /** The library does not watch for CPU starvation, so its tests run with the fixed timeouts. */
 const LIBRARY_TESTS = "test/integration/clients/library.test.ts";
 
-const file = relative(join(import.meta.dirname, "../.."), expect.getState().testPath ?? "");
+const PROJECT_DIR = join(import.meta.dirname, "../..");
+const file = relative(PROJECT_DIR, expect.getState().testPath ?? "");
+
+// A test that timed out during an in-process command has left this worker in its cluster's deleted directory.
+process.chdir(PROJECT_DIR);
 
 if (PROCESS_TESTS.test(file)) {
   if (file !== LIBRARY_TESTS) afterAll(watchCpuAsCommand());
