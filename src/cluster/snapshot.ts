@@ -60,7 +60,7 @@ export interface NodeProcess {
   isTerminating?: boolean;
   /** True if the state is unknown because the operator excluded the host (`--exclude-host`). */
   isExcluded?: boolean;
-  /** True if the process's host may have missed a change of the cluster state. */
+  /** True if the process's host has missed a deployment, or may have missed a change of the cluster state. */
   isHostOutdated?: boolean;
 }
 

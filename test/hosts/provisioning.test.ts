@@ -145,6 +145,27 @@ describe.runIf(HAS_HOSTS)("provisioning", () => {
     expect(await cluster.allowUndo(FIRST)).toEqual(["--overwrite-revision", String(revision + 1)]);
   });
 
+  it("reports a host that still accepts an old password, until a workstation deploys to it", async () => {
+    restoreFileAfterTest();
+    const setPassword = (password: string) =>
+      writeFileSync(join(cluster.dir, "billing-password"), password, { mode: 0o600 });
+    const logIn = (password: string) =>
+      cluster.runOn(FIRST, "connect", cluster.getNode(FIRST), "--", "AUTH", "billing", password);
+    const isReported = async () => (await cluster.runOn(SECOND, "status")).out.includes("HOST_OUTDATED");
+    setPassword("leaked-password");
+    cluster.configure('security: { users: { billing: { rules: "+ping", passwordFile: billing-password } } }');
+    await cluster.vedette("up");
+    setPassword("current-password");
+    expect((await cluster.run("up", "--exclude-host", FIRST)).err).toContain("user billing changed");
+
+    await cluster.vedetteOn(SECOND, "up");
+    expect([(await logIn("leaked-password")).out.trim(), await isReported()]).toEqual(["OK", true]);
+
+    await cluster.vedette("up");
+    expect([(await logIn("current-password")).out.trim(), await isReported()]).toEqual(["OK", false]);
+    expect(await logIn("leaked-password")).not.toMatchObject({ out: expect.stringContaining("OK") });
+  });
+
   it("prints the changed settings, and refuses to store or replace the S3 credentials without confirmation", async () => {
     restoreFileAfterTest();
     // The bucket need not exist, because `up` does not access it.

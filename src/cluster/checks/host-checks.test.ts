@@ -76,7 +76,7 @@ describe("findings about hosts", () => {
         code: "HOST_OUTDATED",
         severity: "warning",
         message: expect.stringContaining("hosts a, c"),
-        action: "run vedette up",
+        action: "run vedette up from a workstation",
       },
     ]);
   });

@@ -28,12 +28,12 @@ export function checkUnreachableHosts(view: SnapshotWithTopology): Finding[] {
   });
 }
 
-/** Returns one finding for the hosts that may lack the current cluster state. */
+/** Returns one finding for the hosts that may lack the current configuration or cluster state. */
 export function checkOutdatedHosts({ snapshot: { outdatedHosts } }: SnapshotWithTopology): Finding | null {
   if (outdatedHosts === undefined) return null;
   return createFinding("HOST_OUTDATED", "warning", null, {
-    message: `the passwords, certificates and records on ${formatHostNames([...outdatedHosts])} may be outdated: the last operation excluded the host, or its cluster state is missing`,
-    action: advise`run ${vedette`up`}`,
+    message: `the settings, passwords and certificates on ${formatHostNames([...outdatedHosts])} may be outdated: the host missed a deployment or the last operation, or its cluster state is missing`,
+    action: advise`run ${vedette`up`} from a workstation`,
   });
 }
 

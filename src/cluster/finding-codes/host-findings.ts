@@ -50,10 +50,11 @@ export const HOST_FINDINGS = {
     reportedBy: "status",
     group: "hosts",
     severities: ["warning"],
-    risk: "the host may use old passwords or certificates, and its supervisor does not lead",
+    risk: "the host may use old settings, passwords or certificates, and its supervisor does not lead",
     meaning:
-      "The last operation excluded a host, or the host has lost its cluster state. It may have missed a change of the passwords, certificates or records. Its supervisor still restarts its processes and fails over its master, but leaves the work for the whole cluster to another host.",
-    action: "Run `vedette up`, which copies the cluster state to the host.",
+      "A host has missed a deployment, the last operation excluded it, or it has lost its cluster state. It may have missed a change of the settings, users, passwords, certificates or records, so revoked credentials may still work there. Its supervisor still restarts its processes and fails over its master, but leaves the work for the whole cluster to another host.",
+    action:
+      "Run `vedette up` from a workstation, which copies the configuration and the cluster state to the host.",
   },
   HOSTS_DIFFER: {
     rank: 1220,

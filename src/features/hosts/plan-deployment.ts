@@ -93,8 +93,9 @@ export function renderHostFiles(
     })),
     createConfigFile("vedette.yaml", configText),
   ];
-  const context = { topology, hostName, build };
-  // Any user can read the ID, but the random key in its input prevents guessing a password from it.
+  // Any user can read both IDs, but the random key in their input prevents guessing a password from them.
+  const configId = hashText(JSON.stringify([agentKey, configText, [...copies]])).slice(0, 16);
+  const context = { topology, hostName, build, configId };
   const id = hashText(JSON.stringify([configFiles, renderHostUnits(context, "")])).slice(0, 16);
   return {
     id,

@@ -24,6 +24,9 @@ export const UNIT_DIR = "/etc/systemd/system";
 /** The file in the configuration directory that sets the environment of the agent and of commands. */
 export const ENVIRONMENT_FILE = "environment";
 
+/** The agent's variable that identifies the deployed `vedette.yaml` and the files that it names. */
+export const CONFIG_ID_VARIABLE = "VEDETTE_CONFIG_ID";
+
 /** Returns the path of a cluster's configuration directory, or of a file in it. */
 export function getHostConfigPath(cluster: string, file = ""): string {
   return posix.join(HOSTS_CONFIG_DIR, cluster, file);

@@ -6,6 +6,7 @@ import { getMaxClients, listAllNodes, type Topology } from "../../config/topolog
 import { KEEPALIVED_CONFIG_FILE, renderKeepalivedConfig } from "../proxy/keepalived-config.ts";
 import {
   BUILDS_DIR,
+  CONFIG_ID_VARIABLE,
   ENVIRONMENT_FILE,
   getHostConfigPath,
   getHostTargetName,
@@ -36,6 +37,8 @@ export interface HostUnitContext {
   hostName: string;
   /** The name of the directory in /opt/vedette. */
   build: string;
+  /** Identifies the configuration, and is the same on all hosts of a deployment. */
+  configId?: string;
 }
 
 /** A process that runs through assets/systemd-unit.sh. */
@@ -168,6 +171,7 @@ export function renderHostUnits(context: HostUnitContext, deployment: string): H
     renderService(context, { unit: agentUnit, id: "agent", after: [serverAgentUnit], isServer: false }, [
       `ExecStart=${formatUnitCommand(`${buildDir}/node`, `${buildDir}/dist/agent.js`, "-f", configFile, "--server-agent", getServerAgentSocket(name))}`,
       `Environment=VEDETTE_DEPLOYMENT=${deployment}`,
+      ...(context.configId === undefined ? [] : [`Environment=${CONFIG_ID_VARIABLE}=${context.configId}`]),
       `Environment=NODE_OPTIONS=${NO_INSPECTOR_OPTION}`,
       `EnvironmentFile=-${getHostConfigPath(name, ENVIRONMENT_FILE)}`,
       "RestartSec=500ms",

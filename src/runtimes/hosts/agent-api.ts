@@ -28,8 +28,12 @@ import type { HostBackupFiles } from "../interface/backup-hosts.ts";
  */
 export interface AgentApi {
   nodes: Pick<NodeObserver, "inspect"> & {
-    /** Combines `inspect` and `state.getSummary` in one round trip. */
-    inspectWithState(): Promise<{ processes: NodeProcess[]; summary: ClusterStateSummary | null }>;
+    /** Combines `inspect` and `state.getSummary` in one round trip. Adds the ID of the deployed configuration, if it has one. */
+    inspectWithState(): Promise<{
+      processes: NodeProcess[];
+      summary: ClusterStateSummary | null;
+      configId?: string | undefined;
+    }>;
   };
   control: NodeControl;
   holds: RestartHolds;

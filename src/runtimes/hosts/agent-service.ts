@@ -7,6 +7,7 @@ import { findNode, isOnLocalHost, listAllNodes, type NodeId, type Topology } fro
 import { getLogSettingsOf, runsAsServerUser } from "../../config/server-user.ts";
 import { LOST_WRITES_FOLDER } from "../../state/lost-writes-store.ts";
 import { getStatePaths, type StatePaths } from "../../state/state-paths.ts";
+import { CONFIG_ID_VARIABLE } from "../../render/systemd/host-layout.ts";
 import type { Secrets } from "../interface/credentials.ts";
 import { getSupervisorEnv } from "../shared/os/child-environment.ts";
 import { getTrustedServerUids, readSecrets } from "../control-plane/secrets/cluster-secrets.ts";
@@ -68,7 +69,11 @@ export function createAgentService(
   return {
     nodes: {
       inspect,
-      inspectWithState: async () => ({ processes: await inspect(), summary: await state.getSummary() }),
+      inspectWithState: async () => ({
+        processes: await inspect(),
+        summary: await state.getSummary(),
+        configId: process.env[CONFIG_ID_VARIABLE],
+      }),
     },
     control: local.control,
     holds: createHostRestartHolds(topology, paths, local.holds, servers),

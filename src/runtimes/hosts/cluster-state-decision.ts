@@ -45,6 +45,24 @@ export function listOutdatedHosts(hosts: readonly HostStateSummary[]): string[] 
     .map(({ hostName }) => hostName);
 }
 
+/**
+ * Returns the hosts that have missed a deployment. A deployment reaches a majority of the hosts, so these are the ones
+ * whose configuration differs from that of a majority. An operation does not repair this, because only a workstation
+ * has the files.
+ *
+ * @param hostCount the number of hosts, including those that did not reply
+ */
+export function listHostsWithOtherConfig(
+  hosts: readonly { hostName: string; configId?: string | undefined }[],
+  hostCount: number,
+): string[] {
+  const listOthers = (id: string | undefined) => hosts.filter(({ configId }) => configId !== id);
+  const others = hosts
+    .map(({ configId }) => listOthers(configId))
+    .find(({ length }) => hosts.length - length >= getMajority(hostCount));
+  return others?.map(({ hostName }) => hostName) ?? [];
+}
+
 function findNewest(
   hosts: readonly HostStateSummary[],
 ): { hostName: string; summary: ClusterStateSummary } | null {

@@ -30,7 +30,7 @@ import type {
   SupervisorControl,
 } from "../runtime.ts";
 import { HostUnreachableError } from "./agent-transport.ts";
-import { listOutdatedHosts } from "./cluster-state-decision.ts";
+import { listHostsWithOtherConfig, listOutdatedHosts } from "./cluster-state-decision.ts";
 import { HostGroup, listHostValues, type HostAgent } from "./host-group.ts";
 import { createHostsAuxServices } from "./hosts-aux-services.ts";
 import { createHostsDataFileManager, listBackupHosts } from "./hosts-data.ts";
@@ -229,7 +229,10 @@ function createNodeObserver({ topology, group }: HostsCluster): NodeObserver {
       const replies = results.flatMap((each) =>
         "value" in each ? [{ hostName: each.hostName, ...each.value }] : [],
       );
-      const outdated = listOutdatedHosts(replies);
+      const outdated = [
+        ...listOutdatedHosts(replies),
+        ...listHostsWithOtherConfig(replies, topology.hosts.length),
+      ];
       const known = replies.flatMap(({ hostName, processes }) =>
         processes.map((each) => (outdated.includes(hostName) ? { ...each, isHostOutdated: true } : each)),
       );
