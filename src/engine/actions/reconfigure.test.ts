@@ -40,3 +40,16 @@ it("shows neither the old nor the new value of a secret", () => {
     "requirepass removed on a, no interruption",
   ]);
 });
+
+it.each([
+  [[], ["user billing on #new"], "changed on a, no interruption"],
+  [
+    ["user billing on #old"],
+    ["user billing on #new"],
+    "changed on a, its connections were closed if a password was revoked",
+  ],
+  [["user billing on #old"], [], "removed on a, its connections were closed"],
+])("says what the change of a user from %j to %j does to its clients", (from, to, expected) => {
+  const results = createResults(["a"], { name: "user billing", from, to });
+  expect(formatConfigChangeResults(results)).toEqual([`user billing ${expected}`]);
+});

@@ -144,19 +144,27 @@ async function applyUserChange(
  * nodes, no interruption`.
  */
 export function formatConfigChangeResults(results: readonly ConfigChangeResult[]): string[] {
-  const groups = new Map<string, { nodes: NodeId[]; restartReason: string | null }>();
+  const groups = new Map<string, { nodes: NodeId[]; change: ConfChange; restartReason: string | null }>();
   for (const { node, change, restartReason } of results) {
     const key = `${formatChange(change)}\n${restartReason}`;
-    const group = groups.get(key) ?? { nodes: [], restartReason };
+    const group = groups.get(key) ?? { nodes: [], change, restartReason };
     groups.set(key, { ...group, nodes: [...group.nodes, node] });
   }
-  return [...groups].map(([key, { nodes, restartReason }]) => {
+  return [...groups.values()].map(({ nodes, change, restartReason }) => {
     const [first = "", ...others] = nodes;
-    const summary = `${key.split("\n")[0]} on ${others.length === 0 ? first : `${nodes.length} nodes`}`;
-    if (restartReason === null) return `${summary}, no interruption`;
+    const summary = `${formatChange(change)} on ${others.length === 0 ? first : `${nodes.length} nodes`}`;
+    if (restartReason === null) return `${summary}, ${describeInterruption(change)}`;
     const restart = others.length === 0 ? vedette`restart ${first}` : vedette`restart`;
     return `${summary} requires a restart (${restartReason}); run ${formatAdvice(restart)}`;
   });
+}
+
+/** Describes how an applied change affects clients; see `applyUserChange`. */
+function describeInterruption({ name, from, to }: ConfChange): string {
+  if (!name.startsWith("user ") || from.length === 0) return "no interruption";
+  return to.length === 0
+    ? "its connections were closed"
+    : "its connections were closed if a password was revoked";
 }
 
 /** Formats a configuration change for display, without passwords or their hashes. */

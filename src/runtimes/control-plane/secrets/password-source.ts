@@ -114,7 +114,7 @@ function describeCommandFailure(cause: unknown): string {
 function readFromFile(file: string, action: string): string {
   const mode = statSync(file, { throwIfNoEntry: false })?.mode;
   if (mode === undefined) {
-    const next = `create the file, for example with: (umask 077; head -c 24 /dev/urandom | base64 > ${file})`;
+    const next = `if clients already use this password, restore the file, because a new password locks them out; otherwise create it with: (umask 077; head -c 24 /dev/urandom | base64 > ${file})`;
     throw new UsageError(`${action}: the file does not exist`, { next });
   }
   if ((mode & 0o077) !== 0) {
