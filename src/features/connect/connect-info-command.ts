@@ -19,8 +19,9 @@ export async function runConnectInfoCommand({ io, options }: Invocation): Promis
   const ctx = openPasswordOptionalContext(io, options);
   // The hosts' copy of vedette.yaml has no `sshConfig`, so the workstation passes it for the download commands.
   const sshConfig = process.env["VEDETTE_SSH_CONFIG"] ?? ctx.topology.sshConfig;
-  const auth = options.user === undefined ? null : getUserCredentials(ctx.topology, options.user);
-  const info = await fetchConnectInfo({ ...ctx, topology: { ...ctx.topology, sshConfig } });
+  const topology = { ...ctx.topology, sshConfig };
+  const auth = options.user === undefined ? null : getUserCredentials(topology, options.user);
+  const info = await fetchConnectInfo({ ...ctx, topology });
   if (auth !== null) info.cluster.auth = auth;
   if (options.json) {
     printJson(io, toConnectInfoJson(info, client));
