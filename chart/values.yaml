@@ -293,6 +293,8 @@ metrics:
     interval: 5s
     # -- Labels of the monitor. To label the PrometheusRule too, use `commonLabels`.
     additionalLabels: {}
+    # -- The Valkey chart's name for `additionalLabels`. The monitor gets both, and `additionalLabels` takes precedence.
+    extraLabels: {}
     # -- Relabeling rules for the targets, which run after the chart's own. The alerts need the labels `job`, `instance`,
     # `cluster` and `namespace`.
     relabelings: []

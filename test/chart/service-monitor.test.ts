@@ -33,8 +33,15 @@ describe("the ServiceMonitor", () => {
     const relabelings = [{ targetLabel: "environment", replacement: "production" }];
     const metricRelabelings = [{ action: "drop", sourceLabels: ["__name__"], regex: "go_.*" }];
     const additionalLabels = { release: "prometheus" };
+    const extraLabels = { release: "other", tier: "cache" };
     const before = findObject(await render({}), kind, "cache-pods");
-    const objects = await render({ interval: "2m", additionalLabels, relabelings, metricRelabelings });
+    const objects = await render({
+      interval: "2m",
+      additionalLabels,
+      extraLabels,
+      relabelings,
+      metricRelabelings,
+    });
     const monitor = findObject(objects, kind, "cache-pods");
     const defaults = before.spec![field] as { relabelings: object[]; metricRelabelings: object[] }[];
     expect(defaults).toMatchObject([{ interval: "5s" }, { interval: "5s" }]);
@@ -46,7 +53,11 @@ describe("the ServiceMonitor", () => {
         metricRelabelings: [...endpoint.metricRelabelings, ...metricRelabelings],
       })),
     );
-    expect(monitor.metadata.labels).toEqual({ ...before.metadata.labels, ...additionalLabels });
+    expect(monitor.metadata.labels).toEqual({
+      ...before.metadata.labels,
+      ...extraLabels,
+      ...additionalLabels,
+    });
     expect(objects.filter(({ metadata }) => metadata.labels?.["release"])).toEqual([monitor]);
     expect(await findSchemaErrors(monitor)).toEqual([]);
   });
