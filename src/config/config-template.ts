@@ -1,5 +1,6 @@
 import { stringify } from "yaml";
 import type { NAMING_SCHEMES } from "./names-and-addresses.ts";
+import { deriveDistinctHostNames } from "./settings/host-settings.ts";
 import type { RuntimeKind } from "./topology.ts";
 
 interface TemplateOptions {
@@ -121,7 +122,7 @@ const PRODUCTION_SECTIONS: Record<
   hosts: ({ hosts, webhookFile }) => ({
     placement: `# Each host runs one data node and one Sentinel, on the address that accepts SSH. For another address, write
 # { ssh: DESTINATION, address: 10.0.0.1 }. See docs/guides/hosts.md.
-hosts:${hosts.map((host) => `\n  - ${toYamlScalar(host)}`).join("") || " []"}
+hosts:${formatHostEntries(hosts)}
 # sshConfig: ssh_config`,
     alerting: `  prometheus: on # every host runs Prometheus and Alertmanager
   alertmanager:
@@ -139,6 +140,16 @@ kubernetes:
     alerting: `  # Your Prometheus Operator must select the PodMonitor and the rules that Vedette creates.`,
   }),
 };
+
+function formatHostEntries(hosts: readonly string[]): string {
+  const names = deriveDistinctHostNames(hosts);
+  const entries = hosts.map((host, index) =>
+    names === null
+      ? toYamlScalar(host)
+      : `{ ssh: ${JSON.stringify(host)}, name: ${JSON.stringify(names[index])} }`,
+  );
+  return entries.map((entry) => `\n  - ${entry}`).join("") || " []";
+}
 
 /** Formats a string as a YAML value on one line, with quotes if it needs them. */
 function toYamlScalar(value: string): string {

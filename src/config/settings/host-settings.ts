@@ -82,13 +82,36 @@ function hostsSchema() {
 
 type HostEntry = z.infer<ReturnType<typeof hostsSchema>>[number];
 
+/** Joins the first parts of an SSH destination. The parts are the labels of its host, or its IP address, and its port. */
+function deriveHostName(destination: string, partCount: number): string {
+  const host = parseSshHost(destination) ?? "";
+  const port = /^ssh:.*:(\d+)$/i.exec(destination)?.[1] ?? [];
+  const parts = [isIpAddress(host) ? host : host.split("."), port].flat().slice(0, partCount);
+  return parts
+    .join("-")
+    .toLowerCase()
+    .replaceAll(/[^a-z0-9]+/g, "-");
+}
+
+/**
+ * Returns distinct names for SSH destinations whose default names are equal: `redis-eu` and `redis-us` for
+ * `redis.eu.example.com` and `redis.us.example.com`. Returns null if the default names differ, or if a host is listed twice.
+ */
+export function deriveDistinctHostNames(destinations: readonly string[]): string[] | null {
+  const maxParts = Math.max(0, ...destinations.map((each) => each.split(/[.:]/).length));
+  for (let partCount = 1; partCount <= maxParts; partCount++) {
+    const names = destinations.map((each) => deriveHostName(each, partCount));
+    if (new Set(names).size === names.length) return partCount === 1 ? null : names;
+  }
+  return null;
+}
+
 function resolveHost(entry: HostEntry): ClusterHost {
   const fields = typeof entry === "string" ? { ssh: entry } : entry;
   const sshHost = parseSshHost(fields.ssh) ?? "";
   const address = normalizeHost(fields.address ?? sshHost);
-  const label = isIpAddress(sshHost) ? sshHost : (sshHost.split(".")[0] ?? "");
   return {
-    name: fields.name ?? label.toLowerCase().replaceAll(/[^a-z0-9]+/g, "-"),
+    name: fields.name ?? deriveHostName(fields.ssh, 1),
     ssh: fields.ssh,
     address,
     bind: [fields.bind ?? address].flat().flatMap(splitBindEntries),

@@ -132,6 +132,20 @@ it.each([
   expect(message).not.toContain("s3cret");
 });
 
+it.each([
+  ["a.example.com,b.example.com,10.0.0.3", ["a", "b", "10-0-0-3"]],
+  ["redis.eu.example.com,ann@redis.us.example.com,db3", ["redis-eu", "redis-us", "db3"]],
+  ["ssh://gw:2201,ssh://gw:2202,ssh://10.0.0.3:2203", ["gw-2201", "gw-2202", "10-0-0-3-2203"]],
+])("gives the hosts %s distinct names", async (hosts, names) => {
+  await init({ ...getHostsOptions(), hosts });
+  expect(loadTopology(null, dir).topology.hosts.map(({ name }) => name)).toEqual(names);
+});
+
+it("refuses a host that is listed twice", async () => {
+  const hosts = "a.example.com,b.example.com,ann@a.example.com";
+  expect(await getRefusal({ ...getHostsOptions(), hosts })).toContain("--hosts: entry 3 has the same name");
+});
+
 it("refuses a flag of --production without that flag", async () => {
   expect(await getRefusal({ hosts: "a,b,c" })).toContain("--hosts: allowed only with --production");
 });
