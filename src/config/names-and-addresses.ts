@@ -123,7 +123,8 @@ export function isLoopback(host: string): boolean {
 /** Returns whether a URL can open on another machine: it is valid, and its host is neither loopback nor a wildcard. */
 export function isRemoteUrl(url: string): boolean {
   if (!URL.canParse(url)) return false;
-  const host = normalizeHost(new URL(url).hostname);
+  // Browsers resolve every name below localhost to loopback (RFC 6761).
+  const host = normalizeHost(new URL(url).hostname.replace(/^(?:.+\.)?localhost\.?$/, "localhost"));
   return !isLoopback(host) && !isWildcardAddress(host);
 }
 

@@ -97,6 +97,7 @@ it("accepts a webhook URL in a file as an alert receiver", () => {
 it.each([
   ["on", "fail"],
   ["{ runbooks: 'http://localhost:8080/runbooks' }", "fail"],
+  ["{ runbooks: 'http://wiki.localhost./runbooks' }", "fail"],
   ["{ runbooks: 'http://[::1]/runbooks' }", "fail"],
   ["{ runbooks: 'http://0.0.0.0/runbooks' }", "fail"],
   ["{ runbooks: 'http://[wiki/runbooks' }", "fail"],
