@@ -62,4 +62,10 @@ describe("drill output", () => {
       "
     `);
   });
+
+  it("does not claim limits that a drill was not checked against", () => {
+    const unchecked = { id: "writeGap", description: "", expected: "", measured: "28 s", ok: null } as const;
+    const suite = createDrillSuiteFixture([createDrillRunFixture({ checks: [unchecked] })]);
+    expect(renderDrillSuite(suite, NO_COLORS)).toMatch(/shop: 1 of 1 drill passed$/m);
+  });
 });

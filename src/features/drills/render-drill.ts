@@ -110,8 +110,12 @@ function formatScenarioResult({ ok, skipped }: DrillScenarioResult, colors: Colo
 function formatSuiteResult({ scenarios, ok, cluster, slo }: DrillSuiteResult, colors: Colors): string {
   const run = scenarios.filter((scenario) => scenario.ok !== null);
   const passed = run.filter((scenario) => scenario.ok).length;
-  const limits = `write gap at most ${slo.writeGapMs / 1000} s, lost writes at most ${slo.lostWrites}`;
-  const text = `${cluster}: ${passed} of ${run.length} ${run.length === 1 ? "drill" : "drills"} passed (${limits})`;
+  // A restore drill, for example, passes with a longer gap, and loses the writes since its backup.
+  const hasLimits = run
+    .flatMap(({ runs }) => runs.flatMap(({ checks }) => checks))
+    .every((check) => check.id !== "writeGap" || check.ok !== null);
+  const limits = ` (write gap at most ${slo.writeGapMs / 1000} s, lost writes at most ${slo.lostWrites})`;
+  const text = `${cluster}: ${passed} of ${run.length} ${run.length === 1 ? "drill" : "drills"} passed${hasLimits ? limits : ""}`;
   return ok ? colors.green(text) : colors.red(text);
 }
 
