@@ -98,7 +98,7 @@ it("adds a user to the Sentinels in an upgrade, and removes it in a rollback", a
   expect(await askSentinel("PING")).toContain("NOAUTH");
 });
 
-it("refuses a user whose Secret is missing, adds it from the Secret, and removes it in a rollback", async () => {
+it("refuses a user whose Secret is missing, adds it from the Secret, and removes it as the guide says", async () => {
   const settings = ["rules=~mail:* +@default", "passwordSecret=mail-redis"].map(
     (each) => `config.security.users.mail.${each}`,
   );
@@ -134,7 +134,8 @@ it("refuses a user whose Secret is missing, adds it from the Secret, and removes
   expect(await cluster.vedetteInPod("acl")).toContain("user mail on ~mail:*");
   expect(await cluster.vedetteInPod("connect-info", "--user", "mail")).toContain("the Secret mail-redis");
   expect(await cluster.kubectl("get", "configmaps", "-o", "yaml")).not.toContain("from-the-secret");
-  await cluster.helm("rollback", RELEASE);
+  const removal = ["--reset-then-reuse-values", "--set=redis.config.security.users.mail=null"];
+  await cluster.helm("upgrade", RELEASE, PARENT_CHART, ...removal);
   await cluster.waitForRollout();
   expect(await ask("redis-0", "6379", "PING")).toContain("NOAUTH");
   expect(await ask("sentinel-0", "26379", "PING")).toContain("NOAUTH");
