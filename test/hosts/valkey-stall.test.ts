@@ -5,16 +5,20 @@ import { signalDataNode } from "../support/host-faults.ts";
 import { COPIED_SERVER_BINARIES, copyServerToHost } from "../support/host-servers.ts";
 import { measureWritesOnHosts } from "../support/host-writers.ts";
 import { HostsCluster } from "../support/hosts-cluster.ts";
-import { CAN_INJECT_FAULTS, HOST_NAMES, SPARE_HOST } from "../support/test-hosts.ts";
+import { CAN_INJECT_FAULTS, controlHost, HOST_NAMES, SPARE_HOST } from "../support/test-hosts.ts";
 
 const SETTLED = { timeout: 60_000, interval: 1_000 };
 
 describe.runIf(CAN_INJECT_FAULTS && SPARE_HOST !== undefined)("Valkey 9 on hosts", () => {
   it("settles after the master stalls just after a host was removed", { timeout: 1_200_000 }, async () => {
     const cluster = new HostsCluster();
-    const allHosts = [...HOST_NAMES, SPARE_HOST ?? ""];
+    const spare = SPARE_HOST ?? "";
+    const allHosts = [...HOST_NAMES, spare];
     const describeHosts = (hosts: readonly string[]) =>
       JSON.stringify({ hosts, engine: "valkey", binaries: COPIED_SERVER_BINARIES });
+    // A removed host keeps its data, which the next new cluster would refuse to discard.
+    await controlHost("wipe", spare);
+    onTestFinished(() => controlHost("wipe", spare), 240_000);
     for (const host of allHosts) await copyServerToHost(VALKEY_9, host);
     onTestFinished(() => cluster.destroy(), 240_000);
     await cluster.create(describeHosts(allHosts));
