@@ -2,6 +2,7 @@ import { existsSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSy
 import { join } from "node:path";
 import { generateIdentity, identityToRecipient } from "age-encryption";
 import { beforeEach, describe, expect, it, onTestFinished, vi } from "vitest";
+import { getErrorCode } from "../../../src/base/errors.ts";
 import { systemClock } from "../../../src/base/clock.ts";
 import { evaluateFindings } from "../../../src/cluster/evaluate-findings.ts";
 import { waitForCompleteAof } from "../../../src/engine/actions/persist-before-stop.ts";
@@ -208,7 +209,13 @@ describe("AOF archive", () => {
 
   /** Makes the nodes forget their earlier files, as on a full disk. Their observers may be adding one. */
   function releaseHeldFiles(nodes = cluster.listDataNodeIds()): void {
-    for (const node of nodes) rmSync(getHeldDir(node), { recursive: true, force: true, maxRetries: 5 });
+    // `maxRetries` would not help, because it does not list the directory again.
+    try {
+      for (const node of nodes) rmSync(getHeldDir(node), { recursive: true, force: true });
+    } catch (error) {
+      if (getErrorCode(error) !== "ENOTEMPTY") throw error;
+      releaseHeldFiles(nodes);
+    }
   }
 
   async function rewriteAof(node: string): Promise<void> {
