@@ -68,8 +68,10 @@ describe.runIf(NODE_CONTROL_COMMAND !== undefined)("Kubernetes node failures", (
         await controlKubernetesNode("start", machine);
         stoppedMachines.delete(machine);
         const nodeSelector = `--field-selector=spec.nodeName=${machine}`;
-        const pod = await cluster.kubectl("get", "pods", "-l", "app=writer", nodeSelector, "-o", "name");
-        await retryUntilResolved(() => cluster.kubectl("exec", pod, "--", "true"));
+        await retryUntilResolved(async () => {
+          const pod = await cluster.kubectl("get", "pods", "-l", "app=writer", nodeSelector, "-o", "name");
+          await cluster.kubectl("exec", pod, "--", "true");
+        });
       }
       const secondWriter = await PodWriter.start(cluster);
       await cluster.waitUntilHealthy();
