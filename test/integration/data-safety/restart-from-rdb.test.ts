@@ -179,8 +179,13 @@ async function promoteDuringSlowRewrite(cluster: LiveCluster, id: NodeId): Promi
 async function blockSync(cluster: LiveCluster, master: NodeId): Promise<() => Promise<void>> {
   const user = cluster.topology.security.auth === "acl" ? "replication" : "default";
   await cluster.call(master, "ACL", "SETUSER", user, "-psync", "-sync");
-  const allow = async () => void (await cluster.call(master, "ACL", "SETUSER", user, "+psync", "+sync"));
-  onTestFinished(allow);
+  const allow = async () => void (await cluster.call(master, "ACL", "SETUSER", user, "+psync"));
+  onTestFinished(async () => {
+    await allow();
+    // A replica whose PSYNC was just refused would succeed with SYNC, and then never acknowledge a write.
+    await cluster.waitForConvergence();
+    await cluster.call(master, "ACL", "SETUSER", user, "+sync");
+  });
   return allow;
 }
 
