@@ -600,6 +600,10 @@ describe("AOF archive", () => {
       ),
     );
     await cluster.forceFailover();
+    // Sentinel closes the client connections of each replica that it reconfigures.
+    await cluster.waitFor("the failover has ended", ({ sentinels }) =>
+      sentinels.every(({ flags }) => !flags.includes("failover_in_progress")),
+    );
     await setPriorityOfOthers("100");
     await cluster.start(master);
     await cluster.waitForConvergence();
