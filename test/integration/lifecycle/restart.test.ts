@@ -185,11 +185,12 @@ it("fails when the restarted node is not in sync within the --wait timeout", asy
   const user = cluster.topology.security.auth === "acl" ? "replication" : "default";
   await cluster.call(master, "ACL", "SETUSER", user, "-psync", "-sync");
   const timedOut = await runVedetteInProcess(cluster.dir, "restart", replica, "--wait", "1ms");
-  await cluster.call(master, "ACL", "SETUSER", user, "+psync", "+sync");
+  await cluster.call(master, "ACL", "SETUSER", user, "+psync"); // after SYNC, a replica acknowledges no writes
   expect(timedOut).toMatchObject({ code: 1, err: expect.stringContaining("the node is running again, but") });
   expect(timedOut.err).not.toContain("waiting:"); // Only a longer wait prints this progress message.
   expect(await runVedetteInProcess(cluster.dir, "restart", "--wait", "1s")).toMatchObject({ code: 2 });
   await cluster.waitForConvergence();
+  await cluster.call(master, "ACL", "SETUSER", user, "+sync");
 });
 
 it("refuses a rolling restart and changes nothing while a node is down", async () => {
