@@ -23,7 +23,7 @@ spec:
 apiVersion: monitoring.coreos.com/v1
 kind: {{ ternary "ServiceMonitor" "PodMonitor" $usesService }}
 metadata:
-  {{- include "vedette.metadata" (dict "root" . "suffix" "pods" "labels" (merge (dict) $monitor.additionalLabels $monitor.extraLabels)) | nindent 2 }}
+  {{- include "vedette.metadata" (dict "root" . "suffix" "pods" "labels" (merge (dict) ($monitor.additionalLabels | default dict) ($monitor.extraLabels | default dict))) | nindent 2 }}
 spec:
   selector:
     matchLabels:
