@@ -52,6 +52,7 @@ import {
 } from "../../../state/state-records.ts";
 import { checkNotDiverged } from "../../../cluster/divergence.ts";
 import { recordIncident } from "../../../state/incident-record.ts";
+import { findEncodingChange } from "./encoding-policy.ts";
 import { deleteExpiredChains } from "./expire-chains.ts";
 import { listGapIncidents } from "./gap-policy.ts";
 import { releaseArchivedFiles, releaseStoredFiles } from "./held-files.ts";
@@ -347,6 +348,8 @@ async function continueChain(
   position: AofArchivePosition,
 ): Promise<ExtendedChain | { endReason: string }> {
   const { ctx, snapshot } = job;
+  const encodingChange = findEncodingChange(chain, ctx.topology.backup);
+  if (encodingChange !== null) return { endReason: encodingChange };
   const runId = snapshot.nodes.find((each) => each.node === node.id)?.runId ?? null;
   // Check this before the AOF settings, because a restarted replica disables its AOF until it is in sync.
   if (runId !== null && runId !== chain.runId) return { endReason: `${node.id} was restarted` };

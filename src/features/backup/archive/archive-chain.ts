@@ -45,6 +45,8 @@ const chainFieldsSchema = z.object({
   redisVersion: z.string().nullable(),
   compression: z.enum(BACKUP_COMPRESSIONS),
   encryption: z.literal("age").nullable(),
+  /** Identifies the public keys of an encrypted chain; see `toChainEncoding`. Absent in older manifests. */
+  recipientsSha256: z.string().optional(),
   base: z.object({
     /** The name of the base file on the node, and its modification time (Unix time in ms). */
     aof: z.string(),

@@ -24,6 +24,7 @@ import {
   sumReplacedBytes,
   type ChainBase,
 } from "./held-files.ts";
+import { toChainEncoding } from "./encoding-policy.ts";
 import { assertStoreSpace } from "./store-space.ts";
 import { addDelaysToChain } from "./delay-decision.ts";
 import { REPLICATION_DELAYS_RECORD } from "../../../state/state-records.ts";
@@ -169,18 +170,17 @@ async function appendSegment(
 }
 
 /**
- * Stores one file of a chain with the compression and encryption that the chain started with. An existing
+ * Stores one file of a chain with the present compression and encryption; see `findEncodingChange`. An existing
  * file of that name is not in the manifest and was left by a killed run, so it is replaced.
  */
 async function storeChainFile(
   job: AofArchiveRunContext,
-  chain: Pick<ArchiveChain, "cluster" | "origin" | "compression" | "encryption">,
+  chain: Pick<ArchiveChain, "cluster" | "origin">,
   { name, bytes, open }: { name: string; bytes: number; open: () => Promise<Readable> },
 ): Promise<StoredAofChainFile> {
   const { ctx, store, signal } = job;
   const reservedBytes = await assertStoreSpace(job, bytes);
-  const recipients = chain.encryption === null ? [] : ctx.topology.backup.recipients;
-  const packing = { compression: chain.compression, recipients };
+  const packing = ctx.topology.backup;
   const file = `${name}${getEncodingSuffix(packing)}`;
   for (let attempt = 1; attempt <= MAX_STORE_ATTEMPTS; attempt += 1) {
     const [plain, packed] = [new ChecksumStream(), new ChecksumStream()];
@@ -286,8 +286,7 @@ export async function createAofChainFromBase(
       node: node.id,
       runId: aofStatus.runId,
       redisVersion: aofStatus.version,
-      compression: backup.compression,
-      encryption: backup.recipients.length > 0 ? "age" : null,
+      ...toChainEncoding(backup),
     } as const;
     const base = await storeChainFile({ ...job, backlogBytes: sumReplacedBytes(held, aofStatus) }, head, {
       name: `${id}.base.rdb`,

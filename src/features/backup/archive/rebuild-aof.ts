@@ -6,7 +6,7 @@ import { VedetteError } from "../../../base/errors.ts";
 import { formatAdvice } from "../../../base/program-name.ts";
 import { advise, vedette } from "../../../base/remedy.ts";
 import { ChecksumStream, pipeWithCleanup } from "../encoding/checksum-stream.ts";
-import { decodeBackupStream } from "../encoding/backup-encoding.ts";
+import { decodeBackupStream, parseEncodingSuffix } from "../encoding/backup-encoding.ts";
 import type { BackupStore } from "../store/backup-store.ts";
 import type { Context } from "../../../engine/context.ts";
 import { assertLocalFreeSpace } from "../free-space.ts";
@@ -59,7 +59,7 @@ export async function rebuildAofDirectory(
   const total = getAofChainBytes({ ...chain, segments });
   let downloadedBytes = 0;
   const download = async (part: StoredAofChainFile, to: string) => {
-    await appendChainFile(request, chain, part, join(aofDir, to), (bytes) =>
+    await appendChainFile(request, part, join(aofDir, to), (bytes) =>
       onBytes(downloadedBytes + bytes, total),
     );
     downloadedBytes += part.bytes;
@@ -126,7 +126,6 @@ async function truncateBeforeFlush(
 
 async function appendChainFile(
   { store, identities, action, signal }: BackupDownloadOptions,
-  chain: ArchiveChain,
   { file, bytes, sha256, plainBytes }: StoredAofChainFile,
   to: string,
   onBytes: (bytes: number) => void,
@@ -135,7 +134,8 @@ async function appendChainFile(
   const next = advise`choose a time before this file was archived, or run ${vedette`restore latest`} to restore the newest verified backup`;
   try {
     const source = pipeWithCleanup(await store.open(file), stored);
-    const plain = await decodeBackupStream(source, { ...chain, file }, identities);
+    // An encrypted chain without `recipientsSha256` can end with unencrypted files.
+    const plain = await decodeBackupStream(source, parseEncodingSuffix(file), identities);
     const bounded = pipeWithCleanup(plain, new ChecksumStream(() => {}, plainBytes));
     await writeStreamToFile(bounded, to, { flags: "a", signal });
   } catch (cause) {

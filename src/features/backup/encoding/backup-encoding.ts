@@ -21,6 +21,12 @@ export interface BackupEncoding {
   recipients: readonly string[];
 }
 
+interface StoredFileEncoding {
+  file: string;
+  compression: BackupCompression;
+  encryption: "age" | null;
+}
+
 /** Returns true if the data is compressed or encrypted. */
 export function isCompressedOrEncrypted({ compression, recipients }: BackupEncoding): boolean {
   return compression !== "none" || recipients.length > 0;
@@ -29,6 +35,15 @@ export function isCompressedOrEncrypted({ compression, recipients }: BackupEncod
 /** Returns the file name suffix for an encoding: empty, `.gz`, `.age` or `.gz.age`. */
 export function getEncodingSuffix({ compression, recipients }: BackupEncoding): string {
   return `${compression === "gzip" ? ".gz" : ""}${recipients.length > 0 ? ".age" : ""}`;
+}
+
+/** Returns the encoding that a file's name indicates, for `decodeBackupStream`. */
+export function parseEncodingSuffix(file: string): StoredFileEncoding {
+  return {
+    file,
+    compression: /\.gz(?:\.age)?$/.test(file) ? "gzip" : "none",
+    encryption: file.endsWith(".age") ? "age" : null,
+  };
 }
 
 /** Compresses and encrypts an RDB stream for storage. An error in any step fails the call or its stream. */
@@ -50,7 +65,7 @@ export async function encodeBackupStream(
  */
 export async function decodeBackupStream(
   stored: Readable,
-  from: { compression: BackupCompression; encryption: "age" | null; file: string },
+  from: StoredFileEncoding,
   identities: readonly string[],
 ): Promise<Readable> {
   const decrypted = from.encryption === null ? stored : await decrypt(stored, from.file, identities);

@@ -18,7 +18,7 @@ import { readAofChainCatalog } from "../archive/chain-store.ts";
 import { rebuildAofDirectory } from "../archive/rebuild-aof.ts";
 import { findBackup, includeHiddenBackup } from "../catalog/backup-catalog.ts";
 import { formatOriginName, selectRestoreCandidates } from "../catalog/backup-ownership.ts";
-import { decodeBackupStream } from "../encoding/backup-encoding.ts";
+import { decodeBackupStream, parseEncodingSuffix } from "../encoding/backup-encoding.ts";
 import { STREAM_CHUNK_BYTES, ChecksumStream, pipeWithCleanup } from "../encoding/checksum-stream.ts";
 import { getUsableLocalBytes } from "../free-space.ts";
 import { isSafetyCopyId } from "../safety-copies/copy-catalog.ts";
@@ -181,17 +181,12 @@ async function unpackRdbFile(
   path: string,
   rdb: string,
 ): Promise<void> {
-  const packed = {
-    file: path,
-    compression: /\.gz(?:\.age)?$/.test(path) ? ("gzip" as const) : ("none" as const),
-    encryption: path.endsWith(".age") ? ("age" as const) : null,
-  };
   try {
     // Read the limit first: a stream that fails before it has a reader crashes the process.
     const maxBytes = await getUsableLocalBytes(dirname(rdb));
     const plain = await decodeBackupStream(
       createReadStream(path, { highWaterMark: STREAM_CHUNK_BYTES }),
-      packed,
+      parseEncodingSuffix(path),
       identities,
     );
     const sizeLimited = pipeWithCleanup(plain, new ChecksumStream(() => {}, maxBytes));

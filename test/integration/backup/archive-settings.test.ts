@@ -1,0 +1,89 @@
+import { readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { generateIdentity, identityToRecipient } from "age-encryption";
+import { expect, it, onTestFinished } from "vitest";
+import { formatArchiveTime } from "../../../src/features/backup/archive/archive-chain.ts";
+import { runVedetteAsync } from "../../support/cli.ts";
+import { LiveCluster, ONE_SENTINEL_YAML } from "../../support/live-cluster.ts";
+import { waitFor } from "../../support/wait-timeout.ts";
+
+const formatBackupYaml = (keys: object) => `backup: ${JSON.stringify({ pointInTime: true, ...keys })}`;
+
+/** Starts a cluster without a supervisor, so that only the test runs the archiver. */
+async function createCluster(keys: object = {}) {
+  const cluster = await LiveCluster.createAndStart(`${ONE_SENTINEL_YAML}${formatBackupYaml(keys)}\n`);
+  onTestFinished(() => cluster.destroy());
+  const run = async (...args: string[]) => {
+    const { code, out, err } = await runVedetteAsync(cluster.dir, ...args);
+    expect(code, `${args.join(" ")}\n${out}${err}`).toBe(0);
+    return out.trim();
+  };
+  const archive = async (...args: string[]) => JSON.parse(await run("backup", "archive", "--json", ...args));
+  await cluster.waitForConvergence();
+  await archive();
+  return {
+    cluster,
+    run,
+    archive,
+    configure: (changed: object) => {
+      const file = join(cluster.dir, "vedette.yaml");
+      writeFileSync(file, readFileSync(file, "utf8").replace(/^backup: .*/m, formatBackupYaml(changed)));
+    },
+    /** Sets the key `value`, and returns a time that includes this write and no later one. */
+    write: async (value: string) => {
+      await cluster.writeReplicated("value", value);
+      const time = Date.now();
+      await waitFor("two more seconds", async () => Date.now() > time + 2_000, { timeoutMs: 5_000 });
+      return formatArchiveTime(time);
+    },
+    readAt: (time: string, ...args: string[]) =>
+      run("restore", "--to-time", time, ...args, "--inspect", "--", "--raw", "GET", "value"),
+    listDataFiles: () => readdirSync(cluster.topology.backup.dir).filter((name) => /\.(aof|rdb)/.test(name)),
+    createKey: async (name: string) => {
+      const identity = await generateIdentity();
+      writeFileSync(join(cluster.dir, name), identity);
+      return identityToRecipient(identity);
+    },
+  };
+}
+
+it("follows each change of the recipients or the compression, without a gap", async () => {
+  const { run, archive, configure, write, readAt, listDataFiles, createKey } = await createCluster();
+  const stages = [
+    { value: "plain", keys: {}, suffix: ".gz", args: [] },
+    {
+      value: "added",
+      keys: { recipients: [await createKey("a")] },
+      suffix: ".gz.age",
+      args: ["--identity", "a"],
+    },
+    {
+      value: "replaced",
+      keys: { recipients: [await createKey("b")] },
+      suffix: ".gz.age",
+      args: ["--identity", "b"],
+    },
+    { value: "removed", keys: {}, suffix: ".gz", args: [] },
+    { value: "uncompressed", keys: { compression: "none" }, suffix: "", args: [] },
+  ];
+  const times = [];
+  for (const { value, keys, suffix } of stages) {
+    const before = listDataFiles();
+    configure(keys);
+    times.push(await write(value));
+    await archive();
+    const added = listDataFiles().filter((name) => !before.includes(name));
+    expect(new Set(added.map((name) => name.replace(/.*\.(aof|rdb)/, ""))), value).toEqual(new Set([suffix]));
+  }
+  for (const [index, { value, args }] of stages.entries())
+    expect(await readAt(times[index]!, ...args)).toBe(value);
+  expect(JSON.parse(await run("backup", "list", "--json")).archive.spans).toHaveLength(1);
+});
+
+it("restores a chain whose manifest says that it is encrypted, but whose last files are not", async () => {
+  const { cluster, archive, write, readAt } = await createCluster();
+  const time = await write("mixed");
+  const file = join(cluster.topology.backup.dir, `${(await archive()).chain}.json`);
+  writeFileSync(file, JSON.stringify({ ...JSON.parse(readFileSync(file, "utf8")), encryption: "age" }));
+  expect(await readAt(time)).toBe("mixed");
+});
