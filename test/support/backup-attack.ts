@@ -1,7 +1,7 @@
 import { copyFileSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect } from "vitest";
-import { runVedetteSync } from "./cli.ts";
+import { runVedetteSync, runVedetteWithEnv } from "./cli.ts";
 import type { LiveCluster } from "./live-cluster.ts";
 
 /**
@@ -13,7 +13,8 @@ import type { LiveCluster } from "./live-cluster.ts";
  */
 export function attackBackupDirectory({ dir }: LiveCluster): string {
   const runCli = (...args: string[]) => runVedetteSync(dir, ...args);
-  const backup = runCli("backup");
+  // Retention would keep a manual backup in any case.
+  const backup = runVedetteWithEnv({ VEDETTE_VIA: "supervisor" }, dir, "backup");
   expect(backup.code, backup.err).toBe(0);
   const backupDir = join(dir, "backups");
   const realFiles = readdirSync(backupDir).filter((name) => name.startsWith("dump-"));

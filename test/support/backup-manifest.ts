@@ -34,6 +34,7 @@ export function createManifestFixture(id: string, overrides: Partial<BackupManif
       replId: "x",
       samples: [],
     },
+    isScheduled: true,
     fall: null,
     released: false,
     verified: { ok: true, at: "", problems: [], keys: { db0: 1 }, samples: 0, digest: null, ms: 1 },

@@ -67,19 +67,25 @@ export async function runBackupCommand(invocation: Invocation): Promise<number> 
     ctx.report(text);
   };
   const signal = createInterruptAbortSignal(io, `backing up ${ctx.topology.name}`);
-  // A scheduled backup of possibly outdated data would hide that the schedule is failing.
-  const allowsIsolatedSource = !isStartedBySupervisor();
-  const request = { store, from: options.from ?? null, full: options.full === true, allowsIsolatedSource };
+  const isScheduled = isStartedBySupervisor();
+  const request = {
+    store,
+    from: options.from ?? null,
+    full: options.full === true,
+    isScheduled,
+    // A scheduled backup of possibly outdated data would hide that the schedule is failing.
+    allowsIsolatedSource: !isScheduled,
+  };
   try {
     const manifest = await createBackup({ ...ctx, report }, request, signal, (progress) => {
       if (options.json !== true) progressBar.show(progress);
     });
     progressBar.clear();
-    if (isStartedBySupervisor() && hasPassedVerification(manifest)) await recordScheduledBackupSuccess(ctx);
+    if (isScheduled && hasPassedVerification(manifest)) await recordScheduledBackupSuccess(ctx);
     if (options.json) printJson(io, manifest);
     else io.out(renderBackupResult(manifest, toDisplayPath(store.location, process.cwd()), io.colors));
     const risk = findBackupLocationRisk(ctx.topology);
-    if (risk !== null && options.store === undefined && !isStartedBySupervisor())
+    if (risk !== null && options.store === undefined && !isScheduled)
       io.log(`warning: ${risk.message}; ${formatAdvice(risk.remedy)}`);
     return hasFailedVerification(manifest) ? 1 : 0;
   } finally {

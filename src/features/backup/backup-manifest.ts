@@ -134,6 +134,8 @@ const manifestFieldsSchema = z.object({
     isIsolated: z.boolean().default(false),
   }),
   expected: ExpectedContents,
+  /** True if the supervisor's schedule created the backup. Older manifests lack it, and count as manual. */
+  isScheduled: z.boolean().default(false),
   /**
    * When most of this backup's keys were found missing from the cluster, and how many keys were left. Pins
    * the backup until it is released.

@@ -136,12 +136,13 @@ async function storeManifest({ request, signal }: BackupJob, manifest: BackupMan
 }
 
 function buildManifest(
-  { ctx, origin, source: { node, role, lagBytes, isIsolated }, node: { host, port }, epoch }: BackupJob,
+  { ctx, origin, source, node: { host, port }, epoch, request }: BackupJob,
   { snapshot, stored, durationsMs }: StoredSnapshot,
   { verified }: NewBackupVerification,
   total: number,
 ): BackupManifest {
   const { compression, recipients } = ctx.topology.backup;
+  const { node, role, lagBytes, isIsolated } = source;
   const isUnencrypted = recipients.length === 0;
   const { time, version, memoryBytes, databases, expected } = snapshot;
   return {
@@ -160,6 +161,7 @@ function buildManifest(
     // Key names can be secrets (`session:TOKEN`), and anyone with read access to the store can read the
     // manifest.
     expected: isUnencrypted ? expected : { ...expected, samples: [] },
+    isScheduled: request.isScheduled === true,
     fall: null,
     released: false,
     verified,

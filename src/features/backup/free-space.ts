@@ -58,7 +58,7 @@ function assertFreeSpace(action: string, location: string, free: number | null, 
   throw new VedetteError(
     `${action}: ${location} has ${prettyBytes(free)} free, but the backup needs up to ${prettyBytes(needed)} plus a reserve of ${prettyBytes(RESERVED_DISK_BYTES)}`,
     {
-      next: advise`free up disk space (${vedette`backup prune`}), or back up to another location with --store`,
+      next: advise`free up disk space (${vedette`backup prune`} or ${vedette`backup delete ID`}), or back up to another location with --store`,
     },
   );
 }

@@ -22,6 +22,8 @@ export interface BackupRequest {
   from: NodeId | null;
   /** If true, verification computes a digest of all keys instead of reading only samples. */
   full: boolean;
+  /** True for a run of `backup.schedule`. */
+  isScheduled?: boolean;
   /** True if the caller already holds the operation lease. */
   holdsLease?: boolean;
   /** Allows `chooseIsolatedSourceNode` if there is no other source. */

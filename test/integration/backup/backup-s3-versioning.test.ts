@@ -6,6 +6,7 @@ import { LiveCluster, ONE_SENTINEL_YAML } from "../../support/live-cluster.ts";
 import { TEST_BUCKET, createS3Settings, stubAwsCredentials } from "../../support/s3-fixtures.ts";
 import { useSharedFixture } from "../../support/shared-cluster.ts";
 import { SWIFT_PAGE_SIZE, startSwift, type SwiftServer } from "../../support/swift-server.ts";
+import { asScheduledJob } from "../../support/scheduled-job.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
 
 beforeEach(stubAwsCredentials);
@@ -51,7 +52,7 @@ describe("backups in a bucket with versioning", () => {
 
   async function backUp(value: string): Promise<string> {
     await cluster.writeReplicated("key", value);
-    return (JSON.parse(await run("backup", "--json")) as BackupManifest).id;
+    return (JSON.parse(await asScheduledJob(() => run("backup", "--json"))) as BackupManifest).id;
   }
 
   /** Sends a plain DELETE for each object, as `aws s3 rm` does. */

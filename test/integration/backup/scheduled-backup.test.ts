@@ -100,16 +100,20 @@ it("keeps BACKUP_FAILED after a manual backup, and clears it when backup --sched
   });
 });
 
-it("prunes old backups according to the retention policy after a scheduled backup", async () => {
-  const first = await runVedetteInProcess(cluster.dir, "backup", "--json");
-  expect(first.code, first.err).toBe(0);
-  const previousIds = listBackupIds();
+it("prunes the earlier scheduled backups after a scheduled backup, but keeps the manual ones", async () => {
+  const run = async (...args: string[]) => {
+    const { code, out, err } = await runVedetteInProcess(cluster.dir, ...args);
+    expect(code, err).toBe(0);
+    return out;
+  };
   await cluster.runtime.supervisor.start();
-  await cluster.runtime.store.write(getScheduledRunRecord("backup"), missedRunRecord);
-  const isPruned = async () =>
-    listBackupIds().length === 1 && !previousIds.includes(listBackupIds()[0] ?? "");
-  await waitFor("a new backup to replace the previous ones", isPruned, {
-    timeoutMs: 30_000,
-    describeState: listBackupIds,
-  });
+  const manualIds = [
+    JSON.parse(await run("backup", "--json")).id,
+    JSON.parse(await run("backup", "--json")).id,
+  ];
+  await run("backup", "--scheduled");
+  const scheduledId = JSON.parse(await run("backup", "show", "latest", "--json")).id;
+  await run("backup", "--scheduled");
+  expect(listBackupIds()).toEqual(expect.arrayContaining(manualIds));
+  expect(listBackupIds()).not.toContain(scheduledId);
 });

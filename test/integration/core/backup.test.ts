@@ -32,6 +32,7 @@ import { connect, type RedisConnection } from "../../../src/redis/connection.ts"
 import type { BinaryInvocation, RedisBinaryName, Runtime } from "../../../src/runtimes/runtime.ts";
 import { runVedetteInProcess, spawnVedette } from "../../support/cli.ts";
 import { reserveTestPorts, LiveCluster, ONE_SENTINEL_YAML } from "../../support/live-cluster.ts";
+import { asScheduledJob } from "../../support/scheduled-job.ts";
 import { useSharedCluster } from "../../support/shared-cluster.ts";
 import { TrackingWriter } from "../../support/tracking-writer.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
@@ -584,7 +585,7 @@ describe("backup commands", () => {
   }
 
   it("creates, lists, shows, verifies, prunes and deletes backups", async () => {
-    const created = await run("backup", "--json");
+    const created = await asScheduledJob(() => run("backup", "--json"));
     expect(created.code, created.err).toBe(0);
     const { id } = JSON.parse(created.out) as BackupManifest;
     const second = await run("backup", "--from", await cluster.getMaster());
@@ -693,7 +694,7 @@ describe("backup commands", () => {
     await cluster.call(master?.node ?? "", "EVAL", script, "0");
     await cluster.waitForConvergence();
     const createBackup = async () => {
-      const created = await run("backup", "--json");
+      const created = await asScheduledJob(() => run("backup", "--json"));
       expect(created.code, created.err).toBe(0);
       return (JSON.parse(created.out) as BackupManifest).id;
     };

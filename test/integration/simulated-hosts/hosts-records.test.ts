@@ -6,6 +6,7 @@ import type { BackupManifest } from "../../../src/features/backup/backup-manifes
 import type { RedisConnection } from "../../../src/redis/connection.ts";
 import { FAILOVER_PAUSE_RECORD, SWITCHOVER_SCHEDULE_RECORD } from "../../../src/state/state-records.ts";
 import { LoopbackHosts } from "../../support/loopback-hosts.ts";
+import { asScheduledJob } from "../../support/scheduled-job.ts";
 import { waitFor } from "../../support/wait-timeout.ts";
 
 let hosts: LoopbackHosts;
@@ -36,7 +37,7 @@ const observeNode = async (host: string): Promise<Snapshot["nodes"][number] | un
   (await observeCluster(hosts.openContext(host))).nodes.find(({ node }) => node === `redis-${host}`);
 
 it("shows the status and the history, and takes a backup, on a surviving replica whose link is down", async () => {
-  const earlier = JSON.parse(await runOn("a", "backup", "--json")) as BackupManifest;
+  const earlier = JSON.parse(await asScheduledJob(() => runOn("a", "backup", "--json"))) as BackupManifest;
   await runOn("a", "backup");
   await Promise.all([hosts.kill("a"), hosts.kill("b")]);
   await waitUntil("the link of redis-c is down", async () => (await observeNode("c"))?.link === "down");

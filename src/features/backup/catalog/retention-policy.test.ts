@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
 import { createManifestFixture } from "../../../../test/support/backup-manifest.ts";
-import type { BackupManifest } from "../backup-manifest.ts";
+import { parseBackupManifest, type BackupManifest } from "../backup-manifest.ts";
 import type { BackupOwnershipFields } from "./backup-ownership.ts";
 import { evaluateRetention } from "./retention-policy.ts";
 
@@ -40,6 +40,27 @@ describe("retention", () => {
       "2026-02-27T12:00": ["monthly 2"],
       "2026-01-31T12:00": [],
     });
+  });
+
+  it("keeps a manual backup for seven days, whatever the policy", () => {
+    const isScheduled = false;
+    const backups = [
+      createBackupAt("2026-03-10T10:00"),
+      createBackupAt("2026-03-10T09:00"),
+      createBackupAt("2026-03-04T00:01", { isScheduled }),
+      createBackupAt("2026-03-04T00:00", { isScheduled }),
+    ];
+    expect(getKeepReasons(backups, { hourly: 0, daily: 0, weekly: 0, monthly: 0 })).toEqual({
+      "2026-03-10T10:00": ["newest verified"],
+      "2026-03-10T09:00": [],
+      "2026-03-04T00:01": ["manual (until 2026-03-11 00:01:00 UTC)"],
+      "2026-03-04T00:00": [],
+    });
+  });
+
+  it("treats a backup as manual if its manifest does not say how it was created", () => {
+    const text = JSON.stringify({ ...createManifestFixture("dump-1"), isScheduled: undefined });
+    expect(parseBackupManifest(text).isScheduled).toBe(false);
   });
 
   it("does not prune an ordinary backup in favor of one from an isolated source", () => {

@@ -12,6 +12,7 @@ import type { BackupOwnerIdentity } from "./backup-ownership.ts";
 import { isPinnedByKeyDrop } from "./key-drop-decision.ts";
 import { VedetteError } from "../../../base/errors.ts";
 import { advise, vedette } from "../../../base/remedy.ts";
+import { DAY_MS, formatUtcTime } from "../../../base/units.ts";
 import type { Context } from "../../../engine/context.ts";
 
 export interface BackupKeepReasons {
@@ -25,6 +26,9 @@ export function listPrunableBackups(decisions: readonly BackupKeepReasons[]): Ba
   return decisions.filter(({ keepReasons }) => keepReasons.length === 0).map(({ backup }) => backup);
 }
 
+/** How long a manual backup stays in any case, in ms. It is often the last state before a risky change. */
+const MANUAL_BACKUP_KEEP_MS = 7 * DAY_MS;
+
 const RETENTION_PERIODS = ["hourly", "daily", "weekly", "monthly"] as const;
 type RetentionPeriod = (typeof RETENTION_PERIODS)[number];
 
@@ -37,7 +41,7 @@ type RetentionPeriod = (typeof RETENTION_PERIODS)[number];
  * Always keeps the last verified backup, the newest backup, and failed backups that are newer than the last
  * verified one, because they may be the only copy of later writes. Keeps backups that are pinned by a
  * key-count drop until they are released. Among pinned backups with few keys, where drops are normal, keeps
- * only the newest.
+ * only the newest. Keeps a manual backup for `MANUAL_BACKUP_KEEP_MS`.
  *
  * Others may write to the store, and a clock may have been wrong. A backup with a future timestamp therefore
  * never displaces another, and a backup that is missing from the cluster's history never displaces one that
@@ -70,8 +74,14 @@ export function evaluateRetention(
       listReasonsAmong(own, "in this cluster's history"),
       listReasonsAmong(ordinary, "without an isolated source"),
     ];
-    return { backup, keepReasons: candidates.find((reasons) => reasons.length > 0) ?? [] };
+    const byPolicy = candidates.find((reasons) => reasons.length > 0) ?? [];
+    return { backup, keepReasons: [...byPolicy, ...listManualKeepReasons(backup, now)] };
   });
+}
+
+function listManualKeepReasons({ isScheduled, time }: BackupManifest, now: number): string[] {
+  const until = Date.parse(time) + MANUAL_BACKUP_KEEP_MS;
+  return isScheduled || now >= until ? [] : [`manual (until ${formatUtcTime(until)})`];
 }
 
 /** Returns the reasons to keep each backup, by backup ID. */

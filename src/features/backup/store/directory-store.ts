@@ -178,7 +178,7 @@ function getTempFilePrefix(cluster: string): string {
 
 function getAdvice(error: unknown): Advice | null {
   if (["ENOSPC", "EDQUOT", "EFBIG"].includes(getErrorCode(error) ?? ""))
-    return advise`free up disk space by deleting old backups (${vedette`backup prune`}), or back up to a larger disk`;
+    return advise`free up disk space by deleting old backups (${vedette`backup prune`} or ${vedette`backup delete ID`}), or back up to a larger disk`;
   if (getErrorCode(error) === "EACCES" || getErrorCode(error) === "EPERM")
     return advise`give this user write permission on the directory, or set ${setting("backup.dir")} to another directory`;
   return null;

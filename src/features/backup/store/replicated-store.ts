@@ -241,7 +241,7 @@ async function copyFile(source: HostCopy, to: BackupHost, options: BackupStoreWr
   const freeBytes = await to.backups.getFreeBytes();
   if (freeBytes < bytes + (options.reservedBytes ?? RESERVED_DISK_BYTES))
     throw new VedetteError(`host ${to.name} has only ${prettyBytes(freeBytes)} of free disk space`, {
-      next: advise`free up disk space on host ${to.name}, or run ${vedette`backup prune`}`,
+      next: advise`free up disk space on host ${to.name}, or run ${vedette`backup prune`} or ${vedette`backup delete ID`}`,
     });
   // A name that is taken is not an error: the hosts may share a network file system.
   if (!isManifest(name))
