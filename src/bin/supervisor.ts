@@ -48,6 +48,7 @@ import { CertificateRenewalTask } from "../features/security/certificate-renewal
 import { AlertDeliveryFailureMonitor } from "../features/monitoring/alert-delivery-task.ts";
 import { NodeScriptsTask } from "../features/lifecycle/node-scripts-task.ts";
 import { SafetyCopiesTask } from "../features/lost-writes/safety-copies-task.ts";
+import { BackupStoreWatcher } from "../features/backup/store-watch-task.ts";
 import { KeyCountDropMonitor } from "../features/backup/key-count-task.ts";
 import { createPasswordSecretTask } from "../features/kubernetes/password-secret-task.ts";
 import { createServiceAddressTask } from "../features/kubernetes/service-address-task.ts";
@@ -202,6 +203,7 @@ function createMaintenanceTasks(ctx: Context, runtime: SupervisableRuntime): Sup
   const { topology, report } = ctx;
   return [
     new KeyCountDropMonitor(ctx),
+    new BackupStoreWatcher(ctx),
     new SafetyCopiesTask(ctx),
     new NodeScriptsTask(ctx),
     new AlertDeliveryFailureMonitor(topology, runtime, report),

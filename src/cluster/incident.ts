@@ -2,8 +2,7 @@ import * as z from "zod";
 import { sanitizeRemoteText } from "../base/remedy-schema.ts";
 import { advise, toSuggestedAction, vedette, type Advice, type SuggestedAction } from "../base/remedy.ts";
 import { pluralize } from "../base/units.ts";
-import { formatS3Url } from "../config/s3-url.ts";
-import { getBackupDir, type Topology } from "../config/topology.ts";
+import { getBackupStoreLocation, type Topology } from "../config/topology.ts";
 import { adaptRemedy } from "./adapt-remedy.ts";
 
 /** The kinds of incident. docs/concepts/incidents.md describes them. */
@@ -13,6 +12,7 @@ export const INCIDENT_KINDS = [
   "power-cut",
   "mass-deletion",
   "archive-gap",
+  "missing-backups",
   "missed-switchover",
   "damaged-record",
 ] as const;
@@ -170,6 +170,8 @@ function adviseOnIncident(topology: Topology, incident: Incident): Advice {
   if (kind === "mass-deletion") return adviseOnDeletion(topology, incident);
   if (kind === "archive-gap")
     return advise`run ${vedette`backup list`} to see the time ranges that can be restored`;
+  if (kind === "missing-backups")
+    return advise`check that the store's disk is mounted, and what else deletes files there; ${vedette`backup list`} shows the remaining backups`;
   if (kind === "missed-switchover")
     return advise`check which node is master; to move the role, run ${vedette`switchover`}, now or with --at`;
   if (kind === "damaged-record")
@@ -184,8 +186,8 @@ function adviseOnIncident(topology: Topology, incident: Incident): Advice {
 }
 
 function adviseOnDeletion(topology: Topology, { backup, intactAt, databases, isFlush }: Incident): Advice {
-  const { s3, pointInTime } = topology.backup;
-  const defaultLocation = s3 === null ? getBackupDir(topology) : formatS3Url(s3);
+  const { pointInTime } = topology.backup;
+  const defaultLocation = getBackupStoreLocation(topology);
   const store =
     backup === undefined || backup.location === defaultLocation ? [] : ["--store", backup.location];
   const keys = ["--keys", "*", ...(databases === undefined ? [] : ["--db", databases.join(",")])];

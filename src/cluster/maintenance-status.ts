@@ -59,6 +59,19 @@ export interface AofArchiveStatus {
   isStoreFailing?: boolean | undefined;
 }
 
+/** The backups that a cluster has created in its configured store, and expects to find there. */
+export interface BackupInventory {
+  location: string;
+  /** The cluster's origin ID. A copied state directory gets another one. */
+  originId: string;
+  /** Oldest first. */
+  ids: string[];
+  /** The backups that Vedette has begun to delete. */
+  deleting: string[];
+  /** The newest backup if it has vanished, until it returns or the cluster creates another one. */
+  missingNewest: string | null;
+}
+
 /** The key counts at the time of a backup, used as the baseline for detecting a key-count drop. */
 export interface KeyCountBaseline {
   /** The backup ID. Null if the user emptied or replaced all data on purpose; no keys are expected then. */
@@ -208,6 +221,8 @@ export interface RecordedOperationsAndIncidents {
   backup?: ScheduledTaskStatus | null;
   /** The state of backup pruning, which runs after each successful backup. */
   prune?: ScheduledTaskStatus | null;
+  /** Null or absent before the first backup. */
+  backupInventory?: BackupInventory | null;
   /** The state of scheduled restore drills. */
   drill?: ScheduledTaskStatus | null;
   /** Null or absent before AOF archiving has run for the first time. */

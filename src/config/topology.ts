@@ -1,3 +1,4 @@
+import { formatS3Url } from "./s3-url.ts";
 import type { ConfigProblem } from "./config-problems.ts";
 import type { ClusterSettings } from "./settings/cluster-settings.ts";
 import type { SettingOrigin } from "./value-resolver.ts";
@@ -194,6 +195,12 @@ export function isOnLocalHost({ localHost }: Topology, { hostName }: { hostName?
  */
 export function getBackupDir({ backup, hosts, name }: Topology): string {
   return hosts.length === 0 ? backup.dir : `${backup.dir}/${name}`;
+}
+
+/** Returns the location of the configured backup store, as `BackupStore.location` has it. */
+export function getBackupStoreLocation(topology: Topology): string {
+  const { s3 } = topology.backup;
+  return s3 === null ? getBackupDir(topology) : formatS3Url(s3);
 }
 
 /** Returns ` on host NAME` for a message about a node's files or process, or an empty string without `hosts`. */

@@ -30,10 +30,11 @@ export const ImportedBackupOrigin = z.object({
   cluster: z.string(),
   /** The origin ID. Null stands for backups without an origin. */
   id: z.string().nullable(),
-  /**
-   * When the backups were imported (Unix ms). Later backups without an origin are not covered, because any
-   * cluster may have created them.
-   */
+  /** When the backups were imported (Unix ms). */
   at: z.number(),
+  /** The IDs of the imported backups and chains. An older record lacks them, and covers those that began before `at`. */
+  items: z.array(z.string()).optional(),
+  /** The content of that cluster's heartbeat file at the import. Absent if it had none. */
+  heartbeat: z.string().optional(),
 });
 export type ImportedBackupOrigin = z.infer<typeof ImportedBackupOrigin>;

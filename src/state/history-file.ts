@@ -61,6 +61,7 @@ export interface HistoryEvent {
     | "drill"
     | "backup"
     | "backup-failed"
+    | "missing-backups"
     | "restore-started"
     | "restore"
     | "config"

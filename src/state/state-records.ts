@@ -1,6 +1,7 @@
 import * as z from "zod";
 import { ACL_USERS } from "../config/acl-users.ts";
 import type {
+  BackupInventory,
   FindingDismissal,
   KeyCountBaseline,
   OverloadEvent,
@@ -408,6 +409,25 @@ export const DISMISSED_FINDINGS_RECORD: StateRecord<Record<string, FindingDismis
   name: "dismissed",
   scope: "host",
   schema: z.record(z.string(), z.object({ reason: z.string(), by: z.string(), at: z.number() })),
+};
+
+/** The backups that the supervisor looks for in the store. */
+export const BACKUP_INVENTORY_RECORD: StateRecord<BackupInventory> = {
+  name: "run/backup-inventory",
+  scope: "host",
+  schema: z.object({
+    location: z.string(),
+    originId: z.string(),
+    ids: z.array(z.string()),
+    deleting: z.array(z.string()),
+    missingNewest: z.string().nullable(),
+  }),
+  // The other host may have deleted a backup that it does not list. The next check adds those that exist.
+  merge: (preferred, other) => ({
+    ...preferred,
+    ids: preferred.ids.filter((id) => other.ids.includes(id)),
+    deleting: [...new Set([...preferred.deleting, ...other.deleting])],
+  }),
 };
 
 /** The other clusters whose backups this cluster has imported. */

@@ -447,14 +447,14 @@ groups:
           runbook_url: http://127.0.0.1:9092/user/runbooks/VedetteKeyCountDrop.md
       - alert: VedetteBackupFailed
         expr: |-
-          max by (cluster) (vedette_findings{job="vedette", code=~"BACKUP_FAILED|PRUNE_FAILED|ARCHIVE_BEHIND|DRILL_FAILED"}) > 0
+          max by (cluster) (vedette_findings{job="vedette", code=~"BACKUP_FAILED|BACKUP_MISSING|PRUNE_FAILED|ARCHIVE_BEHIND|DRILL_FAILED"}) > 0
           or on (cluster) (NaN * group without (alertname, alertstate) (ALERTS{alertname="VedetteBackupFailed", alertstate="firing"})
             and on (cluster) up{job=~"redis|redis-sentinel|vedette"} unless on (cluster) (vedette_node_desired_up{job="vedette"}))
         for: 1m
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.cluster }}: a backup, pruning, archiving or a restore drill is failing"
+          summary: "{{ $labels.cluster }}: a backup, pruning, archiving or a restore drill is failing, or the newest backup is missing"
           description: A restore now could lose more data than planned. Run `vedette status` to see the cause. Run `vedette backup` to create a backup now, or `vedette backup archive` to update the archive.
           runbook_url: http://127.0.0.1:9092/user/runbooks/VedetteBackupFailed.md
       - alert: VedetteBackupOld

@@ -1,4 +1,5 @@
 import type { BackupSettings } from "../../config/settings/backup-settings.ts";
+import { getBackupStoreLocation } from "../../config/topology.ts";
 import type { Snapshot } from "../snapshot.ts";
 import { advise, APPLY_CONFIG, setting, vedette } from "../../base/remedy.ts";
 import { createFinding, type Finding } from "../finding.ts";
@@ -6,10 +7,11 @@ import type { SnapshotWithTopology } from "../cluster-view.ts";
 import { hasElapsed } from "../../base/time-window.ts";
 import { isFutureTimestamp } from "../../base/future-timestamp.ts";
 
-/** Reports failed scheduled backups, pruning and restore drills, and an AOF archive that has fallen behind. */
+/** Reports failed scheduled backups, pruning and restore drills, a missing backup, and an AOF archive that has fallen behind. */
 export function checkBackups(view: SnapshotWithTopology): Finding[] {
   return [
     checkScheduledBackup(view),
+    checkNewestBackup(view),
     checkBackupPruning(view),
     checkArchiveSpace(view) ?? checkArchiveLag(view),
     checkRestoreDrill(view),
@@ -25,6 +27,18 @@ function checkScheduledBackup({ topology, snapshot: { backup } }: SnapshotWithTo
   return createFinding("BACKUP_FAILED", "warning", null, {
     message: `the scheduled backup at ${new Date(backup.at).toISOString()} failed: ${backup.error}`,
     action: advise`fix the cause, then run ${vedette`backup --scheduled`}`,
+  });
+}
+
+function checkNewestBackup({
+  topology,
+  snapshot: { backupInventory },
+}: SnapshotWithTopology): Finding | null {
+  if (backupInventory?.missingNewest == null || backupInventory.location !== getBackupStoreLocation(topology))
+    return null;
+  return createFinding("BACKUP_MISSING", "warning", null, {
+    message: `the newest backup, ${backupInventory.missingNewest}, is no longer in ${backupInventory.location}, and this cluster has not deleted it`,
+    action: advise`if the store's disk is not mounted, mount it; otherwise, run ${vedette`backup`}, and find out what deletes files there`,
   });
 }
 

@@ -33,6 +33,17 @@ export const BACKUP_FINDINGS = {
       "The last scheduled backup failed. A manual backup does not clear the finding, because it may use different credentials.",
     action: "Fix the cause in the message, then run `vedette backup --scheduled`.",
   },
+  BACKUP_MISSING: {
+    rank: 735,
+    reportedBy: "status",
+    group: "backups",
+    severities: ["warning"],
+    risk: "a restore would have to use an older backup, if one is left",
+    meaning:
+      "The cluster's newest backup has vanished from the store, and the cluster has not deleted it. The finding ends when that backup returns, or with the next backup.",
+    action:
+      "If the store's disk is not mounted, mount it. Otherwise, run `vedette backup`, and find out what deletes files there, such as a cleanup job or a lifecycle rule.",
+  },
   PRUNE_FAILED: {
     rank: 740,
     reportedBy: "status",

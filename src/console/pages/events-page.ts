@@ -54,6 +54,7 @@ const KIND_BADGES: Record<HistoryEvent["kind"], [tone: BadgeTone, label: string]
   "safety-copy-deleted": ["warn", "Safety copy deleted"],
   "slow-command": ["warn", "Slow command"],
   "archive-gap": ["warn", "Archive gap"],
+  "missing-backups": ["warn", "Missing backups"],
   acknowledged: ["neutral", "Incident acknowledged"],
   "writes-stopped": ["bad", "Writes failing"],
   "writes-resumed": ["good", "Writes resumed"],

@@ -5,6 +5,8 @@ import { importBackupsOperation } from "./catalog/import-backups.ts";
 import { readBackupCatalog, findBackup, includeHiddenBackup } from "./catalog/backup-catalog.ts";
 import { assertBackupsDeleted, deleteBackupsOperation } from "./catalog/delete-backups.ts";
 import { groupBackupsByOriginCluster, toForeignBackupsJson } from "./catalog/backup-ownership.ts";
+import { findImportKeepReason } from "./catalog/import-policy.ts";
+import { readImportEvidence } from "./catalog/store-heartbeat.ts";
 import { listPrunableBackups, evaluateRetention } from "./catalog/retention-policy.ts";
 import { getBackupOwnershipFields, toBackupListJson } from "./backup-manifest.ts";
 import { toArchiveJson } from "./archive/archive-origins.ts";
@@ -33,6 +35,9 @@ import { toSafetyCopyJson } from "./safety-copies/copy-state.ts";
 import { pluralize } from "../../base/units.ts";
 import { pruneBackupsOperation, toRetentionJson } from "./catalog/prune-backups.ts";
 
+/** The start of the names of all backups and chains. It leaves out the many versions of the heartbeat files. */
+const ALL_PREFIXES = ["chain-", "dump-"];
+
 /**
  * Implements `vedette backup list`: lists this cluster's backups, archive and safety copies, and the backups of other
  * clusters in the same store.
@@ -40,7 +45,9 @@ import { pruneBackupsOperation, toRetentionJson } from "./catalog/prune-backups.
 export async function runBackupListCommand({ io, options }: Invocation): Promise<number> {
   const { ctx, owner, ...opened } = await openBackupContext(io, options);
   const store =
-    options.skipHidden === true ? opened.store : await tryIncludeHiddenBackups(opened.store, "", ctx.report);
+    options.skipHidden === true
+      ? opened.store
+      : await tryIncludeHiddenBackups(opened.store, ALL_PREFIXES, ctx.report);
   const { backups, others, unreadable, orphanedFiles, hidden } = await readBackupCatalog(store, owner);
   const visibleBackups = backups.filter(({ id }) => !hidden.has(id));
   const hiddenBackups = backups.filter(({ id }) => hidden.has(id));
@@ -121,8 +128,14 @@ export async function runBackupShowCommand({ io, args: [id = ""], options }: Inv
 export async function runBackupPruneCommand(invocation: Invocation): Promise<number> {
   const { io, options } = invocation;
   const { ctx, store, owner } = await openBackupContext(io, options);
-  const { backups, unreadable } = await readBackupCatalog(store, owner);
-  const decisions = evaluateRetention(backups, ctx.topology.backup.keep, owner);
+  const { backups, others, unreadable } = await readBackupCatalog(store, owner);
+  const evidence = await readImportEvidence({ store, owner }, others);
+  const decisions = evaluateRetention(backups, ctx.topology.backup.keep, owner).map(
+    ({ backup, keepReasons }) => {
+      const reason = findImportKeepReason(backup, evidence, owner.now);
+      return { backup, keepReasons: reason === null ? keepReasons : [...keepReasons, reason] };
+    },
+  );
   if (options.json !== true)
     io.out(renderRetentionTable(decisions, store.location, ctx.clock.now(), io.colors, unreadable));
   const request = { store, owner, decisions };
@@ -166,7 +179,7 @@ export async function runBackupImportCommand(invocation: Invocation): Promise<nu
   const { io, args, options } = invocation;
   const [name = ""] = args;
   const { ctx, store, owner } = await openBackupContext(io, options);
-  const request = { store: await tryIncludeHiddenBackups(store, "", ctx.report), owner, name };
+  const request = { store: await tryIncludeHiddenBackups(store, ALL_PREFIXES, ctx.report), owner, name };
   return runOperationInCli(invocation, ctx, importBackupsOperation, request, {
     plan: ({ group }) => renderForeignBackupsTable([group], ctx.clock.now()),
     result: ({ group }) =>

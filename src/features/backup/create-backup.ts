@@ -16,6 +16,7 @@ import {
 } from "./store-snapshot.ts";
 import type { BackupProgress } from "./rdb-snapshot.ts";
 import { getReservedBytes } from "./archive/store-space.ts";
+import { noteNewBackup } from "./catalog/backup-inventory.ts";
 import { pinBackupsOnKeyDrop } from "./catalog/key-drop-pinning.ts";
 import { formatOriginName, getClusterBackupOrigin } from "./catalog/backup-ownership.ts";
 import { sumKeyCounts, serializeManifest, type BackupManifest } from "./backup-manifest.ts";
@@ -69,6 +70,7 @@ export async function createBackup(
       const job = { ctx, action, origin, idSuffix, node, source, epoch, request, rdb, signal, onProgress };
       const { manifest, settingsError } = await takeVerifiedBackup(job);
       await appendBackupHistory(ctx, manifest, request.store);
+      await noteNewBackup(ctx, request.store, manifest);
       await pinBackupsOnKeyDrop(ctx, request.store, manifest);
       const reservedBytes = await getReservedBytes(ctx.topology, snapshot, request.store);
       await request.store.repair?.({ cluster, signal, reservedBytes });

@@ -195,7 +195,7 @@ export function renderForeignBackupsSection(
     "",
     "",
     renderForeignBackupsTable(foreignBackups, now),
-    `This cluster never prunes these backups. Run ${formatAdvice(vedette`restore ID`)} to restore one, or ${formatAdvice(vedette`backup import NAME`)} to take ownership of all backups of NAME.`,
+    `This cluster never prunes these backups. Run ${formatAdvice(vedette`restore ID`)} to restore one, or ${formatAdvice(vedette`backup import NAME`)} if this cluster replaces NAME.`,
   ].join("\n");
 }
 

@@ -137,16 +137,19 @@ function createBackupMetricsTask(
       metrics.recordBackupPeriod(getLongestScheduleInterval(schedule, timeZone, observedAt));
       metrics.recordBackup(
         isLocalDir
-          ? await findNewestLocalBackup(topology, await listBackupOrigins(topology, store), observedAt)
+          ? await findNewestLocalBackup(topology, await readBackupOrigins(topology, store), observedAt)
           : await findNewestRemoteBackup(topology, signal),
       );
     },
   };
 }
 
-async function listBackupOrigins(topology: Topology, store: ClusterStore): Promise<(string | null)[]> {
+async function readBackupOrigins(
+  topology: Topology,
+  store: ClusterStore,
+): Promise<Parameters<typeof findNewestLocalBackup>[1]> {
   const imported = (await store.read(IMPORTED_BACKUP_ORIGINS_RECORD)) ?? [];
-  return [getBackupOrigin(topology, getStatePaths(topology))?.id ?? null, ...imported.map(({ id }) => id)];
+  return { originId: getBackupOrigin(topology, getStatePaths(topology))?.id ?? null, imported };
 }
 
 const ALL_INTERFACES = "0.0.0.0";

@@ -29,8 +29,9 @@ export const VEDETTE_ALERTS: Record<Extract<AlertName, `Vedette${string}`>, Aler
   },
   VedetteBackupFailed: {
     expr: () =>
-      'max by (cluster) (vedette_findings{job="vedette", code=~"BACKUP_FAILED|PRUNE_FAILED|ARCHIVE_BEHIND|DRILL_FAILED"}) > 0',
-    summary: "{{ $labels.cluster }}: a backup, pruning, archiving or a restore drill is failing",
+      'max by (cluster) (vedette_findings{job="vedette", code=~"BACKUP_FAILED|BACKUP_MISSING|PRUNE_FAILED|ARCHIVE_BEHIND|DRILL_FAILED"}) > 0',
+    summary:
+      "{{ $labels.cluster }}: a backup, pruning, archiving or a restore drill is failing, or the newest backup is missing",
     description:
       "A restore now could lose more data than planned. Run `vedette status` to see the cause. Run `vedette backup` to create a backup now, or `vedette backup archive` to update the archive.",
   },

@@ -39,7 +39,10 @@ import { waitFor } from "../../support/wait-timeout.ts";
 import { pruneBackupsOperation } from "../../../src/features/backup/catalog/prune-backups.ts";
 import { listOpenIncidents } from "../../../src/cluster/incident.ts";
 import { INCIDENTS_RECORD } from "../../../src/state/incident-record.ts";
-import { KEY_COUNT_BASELINE_RECORD } from "../../../src/state/state-records.ts";
+import {
+  IMPORTED_BACKUP_ORIGINS_RECORD,
+  KEY_COUNT_BASELINE_RECORD,
+} from "../../../src/state/state-records.ts";
 
 const getCluster = useSharedCluster(() => LiveCluster.createAndStart(ONE_SENTINEL_YAML));
 let cluster: LiveCluster;
@@ -650,6 +653,12 @@ describe("backup commands", () => {
       expect(listBackupFiles()).toEqual(files);
       expect((await run("backup", "import", name, "--yes")).code).toBe(0);
       expect(await listBackups()).toMatchObject([{ id: own.id }, { id: "dump-1" }]);
+      await run("backup", "prune", "--apply", "--yes");
+      expect(listBackupFiles()).toEqual(files);
+      await cluster.runtime.store.update(
+        IMPORTED_BACKUP_ORIGINS_RECORD,
+        (imports) => imports?.map((each) => ({ ...each, at: 0 })) ?? null,
+      );
       await run("backup", "prune", "--apply", "--yes");
       expect(listBackupFiles()).toEqual([`${own.id}.json`, own.file]);
     } finally {

@@ -1,5 +1,6 @@
 import { advise, setting, vedette, type Advice } from "../../../base/remedy.ts";
 import { formatOriginName, isBackupOwnedBy, type BackupOwnerIdentity } from "../catalog/backup-ownership.ts";
+import { listImportsFrom } from "../catalog/import-policy.ts";
 import {
   findAofChainsCoveringTime,
   formatWindow,
@@ -43,11 +44,8 @@ function getRelation(owner: BackupOwnerIdentity, chain: ArchiveChain): LabeledWi
   return findImportTime(owner, chain) === null ? "this cluster" : "imported";
 }
 
-function findImportTime({ imported }: BackupOwnerIdentity, { cluster, origin }: ArchiveChain): number | null {
-  const entry = imported.find((each) =>
-    origin === null ? each.id === null && each.cluster === cluster : each.id === origin.id,
-  );
-  return entry?.at ?? null;
+function findImportTime({ imported }: BackupOwnerIdentity, chain: ArchiveChain): number | null {
+  return listImportsFrom(imported, chain)[0]?.at ?? null;
 }
 
 /** Formats a time range with the cluster that it belongs to. */

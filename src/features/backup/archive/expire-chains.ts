@@ -1,5 +1,7 @@
 import { describeError } from "../../../base/errors.ts";
 import { loadBackupOwnerIdentity } from "../catalog/backup-ownership.ts";
+import { findImportKeepReason } from "../catalog/import-policy.ts";
+import { readImportEvidence } from "../catalog/store-heartbeat.ts";
 import { findExpiredAofChains, type ArchiveChain } from "./archive-chain.ts";
 import { deleteAofChain, readAofChainCatalog } from "./chain-store.ts";
 import type { AofArchiveRunContext } from "./extend-chain.ts";
@@ -14,12 +16,18 @@ export async function deleteExpiredChains(
   { ctx, store, origin }: Pick<AofArchiveRunContext, "ctx" | "store" | "origin">,
   openChains: readonly string[],
 ): Promise<ArchiveChain[]> {
-  const { own } = await readAofChainCatalog(store, await loadBackupOwnerIdentity(ctx));
+  const owner = await loadBackupOwnerIdentity(ctx);
+  const { own, others } = await readAofChainCatalog(store, owner);
+  const evidence = await readImportEvidence({ store, owner }, others);
   // No run closes a chain whose position record was lost, so it would never expire.
   const isAbandoned = (chain: ArchiveChain) =>
     chain.origin?.id === origin?.id && !openChains.includes(chain.id);
   const chains = own.map((chain) => (isAbandoned(chain) ? { ...chain, ended: "abandoned" } : chain));
-  const expired = findExpiredAofChains(chains, ctx.topology.backup.archiveRetentionMs, ctx.clock.now());
+  const expired = findExpiredAofChains(
+    chains,
+    ctx.topology.backup.archiveRetentionMs,
+    ctx.clock.now(),
+  ).filter((chain) => findImportKeepReason(chain, evidence, owner.now) === null);
   for (const chain of expired)
     await deleteAofChain(store, chain).catch((error: unknown) =>
       ctx.report(

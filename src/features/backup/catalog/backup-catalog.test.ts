@@ -225,7 +225,9 @@ describe("backup catalog", () => {
     expect(() =>
       assertNoForeignBackups(createOwner(), [createOwnBackup("dump-1"), foreign], "deleting"),
     ).toThrow(/dump-2 belongs to another cluster/);
-    const imported = createOwner({ imported: [{ cluster: "mymaster", id: "bbbbbbbb-0000", at: 0 }] });
+    const imported = createOwner({
+      imported: [{ cluster: "mymaster", id: "bbbbbbbb-0000", at: 0, items: ["dump-2"] }],
+    });
     expect((await findBackup({ store, owner: imported }, "latest", "restoring")).id).toBe("dump-2");
     assertNoForeignBackups(imported, [foreign], "deleting");
   });

@@ -112,7 +112,10 @@ export async function includeHiddenBackup(
   id: string,
   report: (warning: string) => void,
 ): Promise<BackupRepository> {
-  return { store: await tryIncludeHiddenBackups(store, id === "latest" ? "dump-" : `${id}.`, report), owner };
+  return {
+    store: await tryIncludeHiddenBackups(store, [id === "latest" ? "dump-" : `${id}.`], report),
+    owner,
+  };
 }
 
 /** Reads the catalog and returns the backup with the given ID, or the `latest` one; see `selectBackup`. */

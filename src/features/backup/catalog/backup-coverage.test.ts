@@ -88,14 +88,14 @@ it("finds the newest backup despite foreign, damaged and special files in the di
   // Opening this FIFO blocks until a writer appears, which would hang the supervisor.
   execFileSync("mkfifo", [join(backupDir, "dump-6.json")]);
   const now = Date.parse("2026-01-03T00:00:00Z");
-  expect(await findNewestLocalBackup(topology, [], now)).toEqual({
+  expect(await findNewestLocalBackup(topology, { originId: null, imported: [] }, now)).toEqual({
     time: Date.parse("2026-01-01"),
     bytes: 7,
   });
   expect(
     await findNewestLocalBackup(
       { ...topology, backup: { ...topology.backup, dir: join(backupDir, "none") } },
-      [],
+      { originId: null, imported: [] },
       now,
     ),
   ).toBeNull();

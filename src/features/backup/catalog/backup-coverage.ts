@@ -3,6 +3,8 @@ import { join } from "node:path";
 import * as z from "zod";
 import { isFutureTimestamp } from "../../../base/future-timestamp.ts";
 import type { Topology } from "../../../config/topology.ts";
+import type { ImportedBackupOrigin } from "../../../state/backup-origin.ts";
+import { isImported } from "./import-policy.ts";
 import { readRegularFile } from "../store/regular-file.ts";
 import { MAX_MANIFEST_BYTES } from "../store/backup-store.ts";
 import { fallbackOnErrorCode } from "../../../base/errors.ts";
@@ -75,6 +77,7 @@ export interface NewestBackup {
  * schema.
  */
 const minimalManifestSchema = z.object({
+  id: z.string(),
   cluster: z.string(),
   origin: z.object({ id: z.string() }).nullish(),
   time: z.string(),
@@ -92,15 +95,17 @@ const MAX_MANIFESTS_READ = 1_000;
  * Returns the newest backup in the cluster's backup directory that has not failed verification, or null.
  *
  * A backup without an origin is matched by cluster name, which is safe because nothing is deleted here.
- * @param ids the origin IDs that belong to this cluster
+ * @param originId the cluster's own origin ID
  */
 export async function findNewestLocalBackup(
   { name, backup }: Topology,
-  ids: readonly (string | null)[],
+  { originId, imported }: { originId: string | null; imported: readonly ImportedBackupOrigin[] },
   now: number,
 ): Promise<NewestBackup | null> {
-  const isOwnBackup = ({ cluster, origin }: z.infer<typeof minimalManifestSchema>) =>
-    origin == null ? cluster === name : ids.includes(origin.id);
+  const isOwnBackup = ({ id, cluster, origin, time }: z.infer<typeof minimalManifestSchema>) =>
+    origin == null
+      ? cluster === name
+      : origin.id === originId || isImported(imported, { id, cluster, origin, time: Date.parse(time) });
   const names = await readdir(backup.dir).catch(fallbackOnErrorCode<string[]>("ENOENT", [])); // No backup has been created yet.
   const newestFirst = names
     .filter((fileName) => /^dump-.*\.json$/.test(fileName))

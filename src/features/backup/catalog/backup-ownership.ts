@@ -1,6 +1,7 @@
 import type { ImportedBackupOrigin, BackupOrigin, OwnBackupOrigin } from "../../../state/backup-origin.ts";
 import type { Context } from "../../../engine/context.ts";
 import { IMPORTED_BACKUP_ORIGINS_RECORD } from "../../../state/state-records.ts";
+import { isImported } from "./import-policy.ts";
 
 /** Identifies the cluster that created an item in a backup store. */
 interface OriginLabel {
@@ -66,13 +67,11 @@ export async function getClusterBackupOrigin({ runtime }: Context): Promise<Back
 
 /** Returns true if the owner has created or imported the backup or chain. */
 export function isBackupOwnedBy(owner: BackupOwnerIdentity, item: BackupOwnershipFields): boolean {
-  const { cluster, origin, time } = item;
-  if (origin !== null)
-    return origin.id === owner.origin?.id || owner.imported.some(({ id }) => id === origin.id);
-  const isImported = owner.imported.some(
-    ({ id, at, ...importedOrigin }) => id === null && importedOrigin.cluster === cluster && time <= at,
-  );
-  return isImported || (cluster === owner.cluster && owner.isInHistory(item));
+  const isOwn =
+    item.origin === null
+      ? item.cluster === owner.cluster && owner.isInHistory(item)
+      : item.origin.id === owner.origin?.id;
+  return isOwn || isImported(owner.imported, item);
 }
 
 /**

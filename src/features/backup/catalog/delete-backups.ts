@@ -1,4 +1,5 @@
-import { describeError, VedetteError } from "../../../base/errors.ts";
+import { createRefusalError, describeError, VedetteError } from "../../../base/errors.ts";
+import { advise, vedette } from "../../../base/remedy.ts";
 import { appendHistory, type Context } from "../../../engine/context.ts";
 import type { Operation } from "../../../engine/operation.ts";
 import { deleteSafetyCopy } from "../../../engine/safety-copies.ts";
@@ -12,7 +13,16 @@ import { findSafetyCopies, isSafetyCopyId, type CatalogedCopy } from "../safety-
 import { toSafetyCopyJson } from "../safety-copies/copy-state.ts";
 import { isStoreUnreachableError } from "../store/s3/s3-errors.ts";
 import type { BackupStore, BackupFileDeleteOutcome } from "../store/backup-store.ts";
-import { readBackupCatalog, selectBackupsToModify, type BackupRepository } from "./backup-catalog.ts";
+import {
+  readBackupCatalog,
+  selectBackupsToModify,
+  type BackupCatalog,
+  type BackupRepository,
+} from "./backup-catalog.ts";
+import { noteBackupDeletion } from "./backup-inventory.ts";
+import { formatOriginName } from "./backup-ownership.ts";
+import { isSourceActive } from "./import-policy.ts";
+import { readImportEvidence } from "./store-heartbeat.ts";
 import { clearKeyCountBaseline } from "./key-drop-pinning.ts";
 import { assertVerifiedBackupRemains } from "./retention-policy.ts";
 
@@ -36,6 +46,7 @@ export const deleteBackupsOperation: Operation<
     if (backupIds.length > 0) {
       const catalog = await readBackupCatalog(store, owner);
       toDelete = selectBackupsToModify({ store, owner }, catalog, backupIds, "deleting backups");
+      await assertNoSourceActive({ store, owner }, catalog, toDelete);
       if (!force) assertVerifiedBackupRemains(ctx, catalog.backups, toDelete);
     }
     const items = [
@@ -67,6 +78,22 @@ export const deleteBackupsOperation: Operation<
     safetyCopies: copies.map(toSafetyCopyJson),
   }),
 };
+
+/** Throws if one of the backups is imported from a cluster that has used the store since. */
+async function assertNoSourceActive(
+  repository: BackupRepository,
+  { others }: BackupCatalog,
+  backups: readonly BackupManifest[],
+): Promise<void> {
+  const evidence = await readImportEvidence(repository, others);
+  const used = backups.find((each) => isSourceActive(each, evidence));
+  if (used === undefined) return;
+  const name = formatOriginName(used);
+  throw createRefusalError(
+    `deleting backups: ${used.id} is imported from ${name}, which may have written to the store since the import; nothing was changed`,
+    advise`run the command for that cluster; if it no longer exists, run ${vedette`backup import ${name}`} again`,
+  );
+}
 
 /**
  * Repeats `assertVerifiedBackupRemains` on the store's current contents. The backup that was to remain may
@@ -103,6 +130,7 @@ export async function deleteBackups(
   const result: BackupDeletionResult = { deleted: [], hidden: [], failed: [] };
   for (const backup of backups) {
     const { id } = backup;
+    await noteBackupDeletion(ctx, id);
     let outcome: BackupFileDeleteOutcome;
     try {
       outcome = await deleteBackup(store, backup);

@@ -1,21 +1,36 @@
-import { withRecordLease } from "../../../engine/context.ts";
-import { UsageError } from "../../../base/errors.ts";
+import { withRecordLease, type Context } from "../../../engine/context.ts";
+import { pollUntil } from "../../../base/clock.ts";
+import { createRefusalError, UsageError } from "../../../base/errors.ts";
 import { advise, vedette } from "../../../base/remedy.ts";
+import { DAY_MS } from "../../../base/units.ts";
+import type { ImportedBackupOrigin } from "../../../state/backup-origin.ts";
 import { IMPORTED_BACKUP_ORIGINS_RECORD } from "../../../state/state-records.ts";
 import type { Operation } from "../../../engine/operation.ts";
 import { readAofChainCatalog, getAofChainOwnershipFields as keptOfChain } from "../archive/chain-store.ts";
+import type { BackupStore } from "../store/backup-store.ts";
 import { readBackupCatalog, type BackupRepository } from "./backup-catalog.ts";
 import {
+  describeForeignOrigin,
+  formatOriginName,
   groupBackupsByOriginCluster,
   toForeignBackupsJson,
   type ForeignBackupGroup,
 } from "./backup-ownership.ts";
-import { getBackupOwnershipFields } from "../backup-manifest.ts";
+import { getBackupOwnershipFields, hasPassedVerification } from "../backup-manifest.ts";
+import { IMPORT_KEEP_MS } from "./import-policy.ts";
+import { HEARTBEAT_INTERVAL_MS, readStoreHeartbeat } from "./store-heartbeat.ts";
 
 interface ImportBackupsRequest extends BackupRepository {
   /** The origin name that `backup list` shows, or the plain cluster name if that is unambiguous. */
   name: string;
 }
+
+interface ImportPlan extends Pick<ImportedBackupOrigin, "items" | "heartbeat"> {
+  group: ForeignBackupGroup;
+}
+
+/** A cluster counts as stopped once it has missed two heartbeats. In ms. */
+const SILENCE_MS = 2.5 * HEARTBEAT_INTERVAL_MS;
 
 /**
  * Implements `vedette backup import`: makes this cluster the owner of the backups and archive of a lost
@@ -23,27 +38,34 @@ interface ImportBackupsRequest extends BackupRepository {
  */
 export const importBackupsOperation: Operation<
   ImportBackupsRequest,
-  { group: ForeignBackupGroup },
+  ImportPlan,
   { group: ForeignBackupGroup }
 > = {
-  propose: async ({ topology }, { store, owner, name }) => {
-    const [{ others }, chains] = [
-      await readBackupCatalog(store, owner),
-      await readAofChainCatalog(store, owner),
-    ];
-    const groups = groupBackupsByOriginCluster([
-      ...others.map(getBackupOwnershipFields),
-      ...chains.others.map(keptOfChain),
-    ]);
-    const text = `Import these backups into ${topology.name}? They will be listed, restored and pruned like its own backups.`;
+  propose: async (ctx, { store, owner, name }) => {
+    // An import can be repeated after its source has used the store again.
+    const creator = { ...owner, imported: [] };
+    const backups = (await readBackupCatalog(store, creator)).others;
+    const chains = (await readAofChainCatalog(store, creator)).others;
+    const foreign = [...backups.map(getBackupOwnershipFields), ...chains.map(keptOfChain)];
+    const group = selectForeignGroup(groupBackupsByOriginCluster(foreign), name, store.location);
+    const isInGroup = (item: Pick<ForeignBackupGroup, "cluster" | "origin">): boolean =>
+      formatOriginName(item) === group.name;
+    const newest = backups.filter(isInGroup).find(hasPassedVerification);
+    const heartbeat = await requireSilentSource(ctx, store, group, newest?.id ?? "ID");
+    const text = `Import these backups into ${ctx.topology.name}? They will be listed and restored like its own backups, and pruned after ${IMPORT_KEEP_MS / DAY_MS} days.`;
     return {
-      plan: { group: selectForeignGroup(groups, name, store.location) },
+      plan: { group, items: foreign.filter(isInGroup).map(({ id }) => id), heartbeat },
       question: { text, answer: "yes" },
     };
   },
-  run: async (ctx, _, { group }) => {
+  run: async (ctx, _, { group, ...covered }) => {
     const { runtime, clock } = ctx;
-    const importedOrigin = { cluster: group.cluster, id: group.origin?.id ?? null, at: clock.now() };
+    const importedOrigin = {
+      cluster: group.cluster,
+      id: group.origin?.id ?? null,
+      at: clock.now(),
+      ...covered,
+    };
     await withRecordLease(ctx, "backup import", "change", () =>
       runtime.store.update(IMPORTED_BACKUP_ORIGINS_RECORD, (before) => [...(before ?? []), importedOrigin]),
     );
@@ -51,6 +73,34 @@ export const importBackupsOperation: Operation<
   },
   toJson: ({ group }) => ({ imported: toForeignBackupsJson([group]) }),
 };
+
+/**
+ * Waits until a cluster's last heartbeat is `SILENCE_MS` old, and returns it. Silence does not prove that the cluster is
+ * lost, so `findImportKeepReason` still protects its backups.
+ *
+ * @param backupId the backup that the refusal recommends
+ * @throws {VedetteError} if the cluster writes another heartbeat
+ */
+async function requireSilentSource(
+  { clock, report }: Context,
+  store: BackupStore,
+  group: ForeignBackupGroup,
+  backupId: string,
+): Promise<string | undefined> {
+  const { origin, name } = group;
+  const heartbeat = origin && (await readStoreHeartbeat(store, origin.id));
+  if (origin === null || heartbeat === null) return undefined;
+  const ageMs = Math.max(0, clock.now() - Date.parse(heartbeat) || 0);
+  if (ageMs >= SILENCE_MS) return heartbeat;
+  const timeoutMs = SILENCE_MS - ageMs;
+  report(`waiting up to ${Math.ceil(timeoutMs / 1000)} s to see whether ${name} is still running`);
+  const hasChanged = async (): Promise<boolean> => (await readStoreHeartbeat(store, origin.id)) !== heartbeat;
+  if ((await pollUntil(hasChanged, { timeoutMs, intervalMs: 1_000, clock })) === null) return heartbeat;
+  throw createRefusalError(
+    `importing ${describeForeignOrigin(group)}: that cluster is running and still writes to ${store.location}; nothing was imported`,
+    advise`to rehearse a recovery or copy its data, run ${vedette`restore ${backupId}`}, which needs no import; to replace that cluster, stop it first`,
+  );
+}
 
 function selectForeignGroup(
   groups: readonly ForeignBackupGroup[],

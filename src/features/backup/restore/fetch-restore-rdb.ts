@@ -123,7 +123,7 @@ async function includeHiddenChains(
   const isComplete = (chain: ArchiveChain) => listAofChainFiles(chain).every((file) => visible.has(file));
   if (findAofChainsCoveringTime(selectRestoreCandidates(owner, own, others), time).some(isComplete))
     return store;
-  return tryIncludeHiddenBackups(store, "chain-", ctx.report);
+  return tryIncludeHiddenBackups(store, ["chain-"], ctx.report);
 }
 
 /**

@@ -57,8 +57,8 @@ export interface BackupStore {
   prepare(cluster: string): Promise<void>;
   /** Returns the free space in bytes, or null if it is unknown. */
   getFreeBytes(): Promise<number | null>;
-  /** Lists all files, sorted by name. Returns an empty list if nothing was ever stored. */
-  list(): Promise<BackupStoreFile[]>;
+  /** Lists the files whose names start with `prefix`, sorted by name. Returns an empty list if nothing was ever stored. */
+  list(prefix?: string): Promise<BackupStoreFile[]>;
   /**
    * Reads a small file as text, or returns null if it does not exist. Throws if it exceeds the size limit
    * (`MAX_MANIFEST_BYTES` by default).
@@ -79,24 +79,24 @@ export interface BackupStore {
   delete(name: string): Promise<BackupFileDeleteOutcome>;
   /**
    * Returns a view that also lists and reads the newest version of each file behind a delete marker, for names that start with
-   * `prefix`. Absent in a store without versions.
+   * one of the prefixes. Absent in a store without versions.
    */
-  includeHidden?(prefix: string): Promise<BackupStore>;
+  includeHidden?(...prefixes: string[]): Promise<BackupStore>;
   /** Restores the missing copies of all files. Absent in a store that does not manage copies. */
   repair?(options: BackupStoreWriteOptions): Promise<void>;
 }
 
 /**
- * Returns `store.includeHidden(prefix)` if the store supports it. On failure, reports a warning and returns
+ * Returns `store.includeHidden(...prefixes)` if the store supports it. On failure, reports a warning and returns
  * `store` itself, so that the visible backups stay accessible.
  */
 export async function tryIncludeHiddenBackups(
   store: BackupStore,
-  prefix: string,
+  prefixes: readonly string[],
   report: (warning: string) => void,
 ): Promise<BackupStore> {
   try {
-    return (await store.includeHidden?.(prefix)) ?? store;
+    return (await store.includeHidden?.(...prefixes)) ?? store;
   } catch (error) {
     if (!(error instanceof VedetteError) || isStoreUnreachableError(error.cause)) throw error;
     report(

@@ -60,13 +60,15 @@ export class DirectoryBackupStore implements BackupStore {
     });
   }
 
-  async list(): Promise<BackupStoreFile[]> {
+  async list(prefix = ""): Promise<BackupStoreFile[]> {
     return this.withErrorContext("listing", async () => {
       const entries = await readdir(this.location, { withFileTypes: true }).catch(
         fallbackOnErrorCode<Dirent[]>("ENOENT", []),
       );
       const names = entries
-        .filter((entry) => entry.isFile() && isValidStoreFileName(entry.name))
+        .filter(
+          (entry) => entry.isFile() && entry.name.startsWith(prefix) && isValidStoreFileName(entry.name),
+        )
         .map(({ name }) => name);
       const files = await Promise.all(
         names.toSorted().map(async (name) => {

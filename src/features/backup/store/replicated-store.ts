@@ -28,8 +28,10 @@ interface FileCopies {
   tombstones: HostCopy[];
 }
 
-/** Manifests are the only files that are replaced. */
 const isManifest = (name: string) => name.endsWith(".json");
+
+/** Manifests and heartbeats are the only files that are replaced. */
+const isReplaceable = (name: string): boolean => isManifest(name) || name.endsWith(".heartbeat");
 
 /**
  * A backup store that keeps a copy of every file on each data host, and lists the union of the reachable hosts.
@@ -59,10 +61,11 @@ export class ReplicatedBackupStore implements BackupStore {
     return (await sortByFreeSpace(reachable)).slice(0, MIN_COPIES).at(-1)?.freeBytes ?? 0;
   }
 
-  async list(): Promise<BackupStoreFile[]> {
+  async list(prefix = ""): Promise<BackupStoreFile[]> {
     const { files } = await this.scan();
     return [...files.values()]
       .flatMap(({ valid: [best] }) => (best === undefined ? [] : [{ name: best.name, bytes: best.bytes }]))
+      .filter(({ name }) => name.startsWith(prefix))
       .toSorted((a, b) => (a.name < b.name ? -1 : 1));
   }
 
@@ -190,7 +193,7 @@ export class ReplicatedBackupStore implements BackupStore {
 }
 
 /**
- * Groups the hosts' copies by file. The best copy of a manifest is the newest. That of another file has the size
+ * Groups the hosts' copies by file. The best copy of a replaceable file is the newest. That of another file has the size
  * that most hosts agree on, so that a truncated copy does not hide the intact ones.
  */
 function groupCopiesByFile(all: readonly HostCopy[]): Map<string, FileCopies> {
@@ -209,7 +212,9 @@ function groupCopiesByFile(all: readonly HostCopy[]): Map<string, FileCopies> {
     const countSameSize = (copy: HostCopy) => valid.filter(({ bytes }) => bytes === copy.bytes).length;
     return {
       valid: valid.toSorted((a, b) =>
-        isManifest(name) ? b.version - a.version : countSameSize(b) - countSameSize(a) || b.bytes - a.bytes,
+        isReplaceable(name)
+          ? b.version - a.version
+          : countSameSize(b) - countSameSize(a) || b.bytes - a.bytes,
       ),
       deleted: copies.filter(({ version }) => version <= deletedAt),
       tombstones,

@@ -69,11 +69,11 @@ export class S3Store implements BackupStore {
     return null;
   }
 
-  async list(): Promise<BackupStoreFile[]> {
+  async list(prefix = ""): Promise<BackupStoreFile[]> {
     const files: BackupStoreFile[] = [];
     let token: string | undefined;
     for (let pages = 1; pages === 1 || token !== undefined; pages += 1) {
-      const page = await this.listPage({ ContinuationToken: token });
+      const page = await this.listPage({ Prefix: this.bucket.prefix + prefix, ContinuationToken: token });
       const next = page.IsTruncated === true ? page.NextContinuationToken : undefined;
       if (pages === MAX_LIST_PAGES || (next !== undefined && next === token))
         throw this.createEndlessListError();
@@ -84,16 +84,20 @@ export class S3Store implements BackupStore {
         if (isValidStoreFileName(name) && !this.hidden.has(name)) files.push({ name, bytes: Size });
       }
     }
-    for (const [name, { bytes }] of this.hidden) files.push({ name, bytes, isHidden: true });
+    for (const [name, { bytes }] of this.hidden)
+      if (name.startsWith(prefix)) files.push({ name, bytes, isHidden: true });
     return files.sort((a, b) => (a.name < b.name ? -1 : 1));
   }
 
-  async includeHidden(prefix: string): Promise<BackupStore> {
+  async includeHidden(...prefixes: string[]): Promise<BackupStore> {
+    const listings = await Promise.all(
+      prefixes.map((prefix) => listDeleteMarkedS3Versions(this.bucket, prefix)),
+    );
     return new S3Store(
       this.bucket,
       this.partBytes,
       this.clock,
-      await listDeleteMarkedS3Versions(this.bucket, prefix),
+      new Map(listings.flatMap((each) => [...each])),
     );
   }
 
@@ -175,6 +179,7 @@ export class S3Store implements BackupStore {
 
   private listPage(params: {
     MaxKeys?: number;
+    Prefix?: string;
     ContinuationToken?: string | undefined;
   }): Promise<ListObjectsV2CommandOutput> {
     const input = { Bucket: this.bucket.name, Prefix: this.bucket.prefix, Delimiter: "/", ...params };
