@@ -3,7 +3,12 @@ import { appendFileSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFile
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { holdsFilesOf, listDroppedCopies, listSafetyCopies } from "../src/engine/safety-copies.ts";
+import {
+  formatReplacedDataLabel,
+  holdsFilesOf,
+  listDroppedCopies,
+  listSafetyCopies,
+} from "../src/engine/safety-copies.ts";
 import { buildContainerStartEnv } from "../src/render/node-start-env.ts";
 import { LocalNodeDataFileManager } from "../src/runtimes/local/local-data.ts";
 import { getStatePaths } from "../src/state/state-paths.ts";
@@ -368,6 +373,13 @@ describe("in a crash loop", () => {
     }
     loop(1, 1);
     expect(await listWrites()).toEqual(["copy 1", "copy 3", "writes 1"]);
+  });
+
+  it("neither counts nor deletes the copy of a restore, even on a full disk", async () => {
+    writeFile("held/copies/1.label", formatReplacedDataLabel("master", "restore"));
+    writeFile("held/copies/1/appendonly.aof.1.incr.aof", "before the restore");
+    loop(2, 0, "df() { echo header; echo disk 100 100 0; }");
+    expect(await listWrites()).toEqual(["before the restore", "writes 2"]);
   });
 
   it("keeps only the latest copy on a full disk", async () => {

@@ -124,7 +124,7 @@ remove_files() {
 }
 
 # readStandaloneScript replaces this value with a checksum of the script (src/runtimes/control-plane/package-files.ts).
-script_version=b8bc38967a95
+script_version=682bbbe9faea
 
 # write_heartbeat NAME: touches the file that shows that the background script NAME works, and which version it is. The
 # supervisor reports a file that stops changing (src/features/lifecycle/node-scripts-task.ts). Needs no subprocess and no free
@@ -1643,7 +1643,8 @@ update_archive_links() {
 #                               the process continues that history, and otherwise "exited", "outdated" or "power-cut".
 #   current/SCRIPT.VERSION      the heartbeat of a background script; see write_heartbeat
 #   copies/TIME/                a safety copy, named after the Unix time in seconds
-#   copies/TIME.label           its label, and a second line from estimate_loss
+#   copies/TIME.label           its label, and a second line from estimate_loss. That line is "replaced-by restore" or
+#                               "replaced-by rollback" in the copies that src/features/backup/restore/displaced-data.ts creates.
 #   copies/TIME.dropped         the label of a copy that limit_copies has deleted
 #
 # Reads: DATA_DIR, AOF_FILE, RDB_FILE, APPEND_ONLY, aof_options, clean_stop_file, info, and the results of file-evidence.sh
@@ -1776,11 +1777,15 @@ rank_copy() {
 
 # limit_copies: deletes copies while there are more than `max_copies`, or the disk is too full. Takes the copy with the least
 # sign of a loss, and among those the latest, so that a crash loop keeps the data from before the loop. `new_copy` goes instead of
-# a copy of a higher rank, unless a master wrote it: only the supervisor can tell whether that one has lost writes.
+# a copy of a higher rank, unless a master wrote it: only the supervisor can tell whether that one has lost writes. The copies
+# of a restore or rollback do not count, because the operator was told how long they stay.
 limit_copies() {
   local lowest_rank copy_label copy_rank
   has_room_for_resync || clear_archive_links # other nodes hold those writes too
-  while set -- "$copies_dir"/*.label && [ $# -gt 1 ] && { [ $# -gt "$max_copies" ] || ! has_room_for_resync; }; do
+  while true; do
+    set --
+    for copy_label in "$copies_dir"/*.label; do grep -qs '^replaced-by ' "$copy_label" || set -- "$@" "$copy_label"; done
+    [ $# -gt 1 ] && { [ $# -gt "$max_copies" ] || ! has_room_for_resync; } || break
     lowest_rank=3
     for copy_label; do
       [ "$copy_label" != "$new_copy.label" ] || continue

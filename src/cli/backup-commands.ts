@@ -112,8 +112,11 @@ export const BACKUP_COMMANDS = defineCommandGroup("Data", [
       ["--db <numbers>", "with --keys, copy only from these databases, separated by commas"],
       ["--lost-writes <id>", "with --keys, copy only the keys of this failover's saved writes"],
       ["--overwrite", "with --keys, also replace the keys that have another value or TTL"],
-      ["--commit", "delete the old data, which a full restore keeps; a rollback is then no longer possible"],
-      ["--rollback", "undo the restore and return to the old data"],
+      [
+        "--commit",
+        "keep the restored data, and turn the old data into a safety copy; this rules out a rollback",
+      ],
+      ["--rollback", "return to the old data, and turn the current data into a safety copy"],
       ["--resume", "continue an interrupted restore"],
       [
         "--to-time <time>",
@@ -130,7 +133,7 @@ export const BACKUP_COMMANDS = defineCommandGroup("Data", [
       ["--keep-expired", "also restore keys that have expired since the backup, without their TTL"],
       [
         "--force",
-        "restore a backup that fails verification, if its checksum matches, a damaged or incomplete safety copy, or an AOF with commands that fail; with --commit, skip the check of the restored data",
+        "restore a backup that fails verification, if its checksum matches, a damaged or incomplete safety copy, or an AOF with commands that fail; with --commit, skip the check of the restored data; with --rollback, delete the current data if the disk has no room for it",
       ],
       ["--ignore-capacity", "restore even if the estimated memory or disk space is not available"],
       ["--into <file>", "restore into the cluster that this configuration file defines"],

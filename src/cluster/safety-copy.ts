@@ -19,11 +19,13 @@ const SafetyCopyLabel = z.object({
   aheadBytes: z.number(),
   /** How many fewer keys without a TTL that master had. Not counted for a node whose offset was behind. */
   missingKeys: z.number(),
+  /** Set if an operator has replaced the data on purpose, with a restore or with its rollback. Only the role is then known. */
+  replacedBy: z.enum(["restore", "rollback"]).optional(),
 });
 
 export type SafetyCopyLabel = z.infer<typeof SafetyCopyLabel>;
 
-/** The files that a node had before Redis replaced them with another replication history. */
+/** The files that a node had before Redis replaced them with another replication history, or a restore or rollback did. */
 export const SafetyCopy = z.object({
   /** For example `20250102-030405-copy-redis-master`. */
   id: z.string(),
@@ -97,7 +99,7 @@ export function assessSafetyCopy(
 
 /** Returns the strongest sign in a copy's label that it has writes that the cluster lacks, or null. None of them is proof. */
 export function findCopyEvidence({ label, format }: SafetyCopy): AssessedSafetyCopy["evidence"] {
-  if (label === null) return null;
+  if (label === null || label.replacedBy !== undefined) return null;
   if (label.isAhead) return "offset";
   if (label.missingKeys > 0) return "key-count";
   return format === "aof" && label.role === "master" ? "unexplained-master" : null;

@@ -18,7 +18,7 @@ const NAME_PATTERN = "[1-9][0-9]{0,10}";
 const MAX_LABEL_BYTES = 512;
 const MAX_RDB_HEADER_BYTES = 512;
 const LABEL_PATTERN =
-  /^([0-9a-f]{40}|-) (\d{1,16}) (\d{1,16}) (master|replica) (running|exited|outdated|power-cut) *\n(?:(yes|no|unknown) (\d{1,16}) (\d{1,16})\n)?$/;
+  /^([0-9a-f]{40}|-) (\d{1,16}) (\d{1,16}) (master|replica) (running|exited|outdated|power-cut) *\n(?:(yes|no|unknown) (\d{1,16}) (\d{1,16})\n|replaced-by (restore|rollback)\n)?$/;
 
 type DataReader = Pick<NodeDataFileManager, "list" | "read">;
 
@@ -32,7 +32,7 @@ export interface StoredSafetyCopy extends SafetyCopy {
 
 /** Parses the label of a node's held files, or of a safety copy. Returns null if it is damaged. */
 export function parseSafetyCopyLabel(content: string): SafetyCopyLabel | null {
-  const [, replId, offset, keys, role, end, isAhead, missingKeys, aheadBytes] =
+  const [, replId, offset, keys, role, end, isAhead, missingKeys, aheadBytes, replacedBy] =
     LABEL_PATTERN.exec(content) ?? [];
   if (replId === undefined) return null;
   return {
@@ -44,7 +44,16 @@ export function parseSafetyCopyLabel(content: string): SafetyCopyLabel | null {
     isAhead: isAhead === "yes",
     aheadBytes: Number(aheadBytes ?? 0),
     missingKeys: Number(missingKeys ?? 0),
+    ...((replacedBy === "restore" || replacedBy === "rollback") && { replacedBy }),
   };
+}
+
+/** Formats the label of a safety copy that a restore or its rollback creates. */
+export function formatReplacedDataLabel(
+  role: SafetyCopyLabel["role"],
+  replacedBy: NonNullable<SafetyCopyLabel["replacedBy"]>,
+): string {
+  return `- 0 0 ${role} exited\nreplaced-by ${replacedBy}\n`;
 }
 
 /**
@@ -110,7 +119,8 @@ export async function holdsFilesOf(data: DataReader, node: NodeId, replId: strin
 
 type CopyIdentity = Pick<SafetyCopy, "id" | "node" | "createdAt">;
 
-function identifyCopy(node: NodeId, name: string): CopyIdentity {
+/** Returns the identity of the copy whose files are named after the Unix time `name`, in seconds. */
+export function identifyCopy(node: NodeId, name: string): CopyIdentity {
   const createdAt = Number(name) * 1000;
   return { id: `${formatIdTime(createdAt)}-copy-${node}`, node, createdAt };
 }

@@ -8,9 +8,9 @@ import type { StateRecord } from "./cluster-store.ts";
  * - `install`: all old data is set aside; the data directory holds new, possibly incomplete data
  * - `start`: the new data is complete, and the cluster is starting with it
  * - `done`: the cluster runs with the new data; the old data is kept until the commit
- * - `rollback`: the old data is copied back; the data directory may hold new or old data
+ * - `rollback`: the new data is moved aside, and the old data is copied back; the data directory may hold new or old data
  * - `rollback-start`: the old data is in place, and the cluster is starting with it and may accept writes
- * - `cleanup`: the restore was committed or rolled back, and the set-aside data is being deleted
+ * - `cleanup`: the restore was committed or rolled back, its safety copies exist, and the set-aside data is being deleted
  */
 const RESTORE_PHASES = [
   "aside",
@@ -37,6 +37,20 @@ const previousDataSchema = z.object({
 /** What the nodes held before a restore. A rollback compares the set-aside data with it. */
 export type PreviousData = z.infer<typeof previousDataSchema>;
 
+const rolledBackDataSchema = z.object({
+  /** Identifies the set-aside data. */
+  stamp: z.number(),
+  /** The master and the replicas that were in sync with it, best first. Empty if no master was running. */
+  currentNodes: z.array(z.string()),
+  /** Like `oldDataPaths`. The configuration file may have changed since the nodes started. */
+  dataPaths: z.record(z.string(), z.string()),
+  /** False while the data directories may still have a part of this data. */
+  isMoved: z.boolean(),
+});
+
+/** What the nodes held when a rollback began. Clients may have written to it. */
+export type RolledBackData = z.infer<typeof rolledBackDataSchema>;
+
 const restoreRecordSchema = z.object({
   schema: z.literal(1),
   /** The backup ID, or the absolute path of a file. */
@@ -53,6 +67,8 @@ const restoreRecordSchema = z.object({
   oldDataPaths: z.record(z.string(), z.string()),
   /** Null until all nodes have stopped. No file is moved before it is recorded. */
   previousData: previousDataSchema.nullable(),
+  /** One entry for each rollback of a cluster that had started. Absent before the first one. */
+  rolledBackData: z.array(rolledBackDataSchema).optional(),
   /** The node that receives the restored data or, once a rollback has started, that loads the previous data. */
   master: z.string(),
   /** The master before the restore, or null if it was unknown. */

@@ -18,7 +18,7 @@ export function checkUnfinishedRestore({
       message: `the data from before the restore of ${source} is still kept on disk`,
       action: isDeleting
         ? advise`run ${vedette`restore --commit`} to delete the rest; the cluster keeps its current data`
-        : advise`run ${vedette`restore --commit`} to delete the old data, or ${vedette`restore --rollback`} to return to it`,
+        : advise`run ${vedette`restore --commit`} to keep the restored data, or ${vedette`restore --rollback`} to return to the old data`,
     });
   const isRunning = operation?.kind === "restore";
   return createFinding("RESTORE_UNFINISHED", "error", null, {

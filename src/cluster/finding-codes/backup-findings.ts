@@ -21,7 +21,7 @@ export const BACKUP_FINDINGS = {
     meaning:
       "A restore is complete, and the previous data is still on disk. No other restore can start until you commit or roll back this one.",
     action:
-      "Check the restored data. Then run `vedette restore --commit` to delete the old data, or `vedette restore --rollback` to return to it.",
+      "Check the restored data. Then run `vedette restore --commit` to keep it, or `vedette restore --rollback` to return to the old data.",
   },
   BACKUP_FAILED: {
     rank: 730,

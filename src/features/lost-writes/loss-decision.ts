@@ -93,7 +93,7 @@ function findRevertedMaster({ createdAt }: Copy, cleanStops: readonly CleanStop[
 function findEventId(copy: Copy, evidence: LossEvidence): string | null {
   const { failovers, copies, cleanStops, incidents, now } = evidence;
   const { node, label, createdAt } = copy;
-  if (label === null || copy.isEmpty) return null;
+  if (label === null || label.replacedBy !== undefined || copy.isEmpty) return null;
   const ended = failovers.findLast((entry) => getEndedHistory(entry) === label.replId);
   // What a node wrote as master is explained only by its own failover or stop.
   const isOwnRestart = ended?.epoch === null && ended.from === node;

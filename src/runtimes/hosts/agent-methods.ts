@@ -72,6 +72,7 @@ const REQUIRED_LOCKS: {
     setAside: "operation",
     linkAside: "operation",
     restoreAside: "operation",
+    addSafetyCopyFiles: "operation",
     deleteAside: "operation",
     deleteCurrent: "operation",
     install: "operation",

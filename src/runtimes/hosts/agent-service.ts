@@ -99,6 +99,7 @@ export function createAgentService(
         "setAside",
         "linkAside",
         "restoreAside",
+        "addSafetyCopyFiles",
         "deleteAside",
         "deleteCurrent",
         "list",

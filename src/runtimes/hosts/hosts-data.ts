@@ -19,6 +19,7 @@ export function createHostsDataFileManager(getHost: (id: NodeId) => HostAgent): 
     setAside: async (id, stamp) => getData(id).setAside(id, stamp),
     linkAside: async (id, stamp) => getData(id).linkAside(id, stamp),
     restoreAside: async (id, stamp) => getData(id).restoreAside(id, stamp),
+    addSafetyCopyFiles: async (id, files) => getData(id).addSafetyCopyFiles(id, files),
     deleteAside: async (id, stamp) => getData(id).deleteAside(id, stamp),
     deleteCurrent: async (id) => getData(id).deleteCurrent(id),
     list: async (id, dir) =>

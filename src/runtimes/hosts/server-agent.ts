@@ -118,6 +118,7 @@ const REPLIES: ReplySchemas = {
     setAside: PHRASE,
     linkAside: PHRASE.nullable(),
     restoreAside: NOTHING,
+    addSafetyCopyFiles: NOTHING,
     deleteAside: NOTHING,
     deleteCurrent: NOTHING,
     list: z

@@ -85,6 +85,16 @@ describe.each([
     expect(readFileSync(join(dir, "aside-8/aof/temp-a.aof.incr"), "utf8")).toBe("last writes");
   });
 
+  it("survives its deletion as a safety copy, which replaces no other copy", async () => {
+    const label = { path: "1.label", content: { text: "label %s\n" } };
+    const link = { path: "1/a b", content: { link: "aside-7/held/copies/a b" } };
+    await data.addSafetyCopyFiles(NODE, [label, link, link]);
+    await expect(data.addSafetyCopyFiles(NODE, [label])).rejects.toThrow(/exist/);
+    await data.deleteAside(NODE, 7);
+    const read = (path: string) => readFileSync(join(dir, "held/copies", path), "utf8");
+    expect([read("1.label"), read("1/a b")]).toEqual(["label %s\n", "data"]);
+  });
+
   it("is deleted by stamp or all at once, and survives the deletion of the current data", async () => {
     await data.linkAside(NODE, 8);
     await data.deleteCurrent(NODE);

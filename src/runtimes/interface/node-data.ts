@@ -20,6 +20,13 @@ export interface FileToInstall {
   content: { from: string } | { text: string };
 }
 
+/** A file to add to a node's safety copies: a hard link to a path in its data directory, or a short text. */
+export interface SafetyCopyFile {
+  /** The path relative to `held/copies`. */
+  path: string;
+  content: { link: string } | { text: string };
+}
+
 /** A file in a node's data directory. */
 export interface DataFile {
   name: string;
@@ -59,6 +66,11 @@ export interface NodeDataFileManager {
    * @throws if that data does not exist; nothing is deleted in that case
    */
   restoreAside(node: NodeId, stamp: number): Promise<void>;
+  /**
+   * Adds files to a node's safety copies in this order, and syncs them. The node may be running. Skips a link whose path
+   * exists, and throws if that of a text does.
+   */
+  addSafetyCopyFiles(node: NodeId, files: readonly SafetyCopyFile[]): Promise<void>;
   /** Deletes the data that was set aside with `stamp`, or all set-aside data if `stamp` is null. */
   deleteAside(node: NodeId, stamp: number | null): Promise<void>;
   /** Deletes a node's current data, and keeps all set-aside data. */

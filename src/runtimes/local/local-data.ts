@@ -29,6 +29,7 @@ import {
   type FileSizes,
   type FileToInstall,
   type NodeDataFileManager,
+  type SafetyCopyFile,
 } from "../interface/node-data.ts";
 import { findLiveProcess } from "./pid-files.ts";
 import {
@@ -122,6 +123,21 @@ export class LocalNodeDataFileManager implements NodeDataFileManager {
       await (isImmutable ? linkOrCopyFile : copyToNewFile)(source, target);
     }
     await syncDataTree(dataDir);
+  }
+
+  async addSafetyCopyFiles(id: NodeId, files: readonly SafetyCopyFile[]): Promise<void> {
+    const { dataDir } = this.requireRedisNode(id);
+    const dir = join(dataDir, getTaskHardLinkDir("copies"));
+    const changed = new Set([dataDir, dirname(dir), dir]);
+    await mkdir(dir, { recursive: true, mode: 0o700 });
+    for (const { path, content } of files) {
+      const to = join(dir, path);
+      await mkdir(dirname(to), { recursive: true, mode: 0o700 });
+      if ("text" in content) await writeFile(to, content.text, { mode: 0o600, flag: "wx" });
+      else await link(join(dataDir, content.link), to).catch(fallbackOnErrorCode("EEXIST", undefined));
+      changed.add(to).add(dirname(to));
+    }
+    for (const path of changed) await syncToDisk(path);
   }
 
   async deleteAside(id: NodeId, stamp: number | null): Promise<void> {

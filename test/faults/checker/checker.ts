@@ -67,8 +67,6 @@ interface Reports extends LossReport {
  */
 export class Checker {
   readonly operator: Operator;
-  /** The labels of the data sets whose deletion the operator has confirmed. */
-  readonly discardedDataSets = new Set<string>();
   private readonly exposures: Exposure[] = [];
   private readonly diskHistory = new DiskHistory();
   private readonly createdAt = Date.now();
@@ -262,7 +260,6 @@ export class Checker {
       keysOnDiskAfter: new Set(
         (await Promise.all(cluster.disks.map((disk) => cluster.searchDisk(disk)))).flat(),
       ),
-      discardedDataSets: this.discardedDataSets,
       reportedKeys,
     };
   }

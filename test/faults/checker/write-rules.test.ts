@@ -30,13 +30,7 @@ it.each<[string, Partial<Write>, Partial<WriteEvidence>, string[]]>([
   ["a rejected write that was applied", { outcome: "rejected" }, applied(1), ["unexpected-write"]],
   ["a reported loss whose file is gone", {}, { ...CRASH, ...ON_DISK }, ["destroyed-copy"]],
   ["a reported loss whose file is kept", {}, { ...CRASH, ...ON_DISK, keysOnDiskAfter: new Set([KEY]) }, []],
-  ["previous data that is gone before a commit", { dataSet: "previous" }, RESTORED, ["destroyed-copy"]],
-  [
-    "previous data that is gone after a commit",
-    { dataSet: "previous" },
-    { ...RESTORED, discardedDataSets: new Set(["previous"]) },
-    [],
-  ],
+  ["previous data that is gone after a restore", { dataSet: "previous" }, RESTORED, ["destroyed-copy"]],
   [
     "previous data among the restored data",
     { dataSet: "previous" },
@@ -73,7 +67,6 @@ function createEvidence(write: Partial<Write>, evidence: Partial<WriteEvidence>)
     readUntil: 20,
     keysOnDiskBefore: new Set(),
     keysOnDiskAfter: new Set(),
-    discardedDataSets: new Set(),
     reportedKeys: new Set(),
     ...evidence,
   };

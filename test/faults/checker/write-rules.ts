@@ -51,8 +51,6 @@ export interface WriteEvidence extends StoredData {
   /** The receipts that have been on a disk and that no fault has erased, and those that are on a disk at the end. */
   keysOnDiskBefore: ReadonlySet<string>;
   keysOnDiskAfter: ReadonlySet<string>;
-  /** The data sets whose deletion the operator has confirmed. */
-  discardedDataSets: ReadonlySet<string>;
   /** The keys of the writes that Vedette reports as lost, or "any" if it reports a loss that it cannot list. */
   reportedKeys: ReadonlySet<string> | "any";
 }
@@ -140,8 +138,7 @@ function isPromised({ sentAt, endedAt, replicas }: Write, exposures: readonly Ex
 function isDestroyed(write: Write, evidence: WriteEvidence): boolean {
   const key = getReceipt(write);
   const exists = evidence.values.has(key) || evidence.keysOnDiskAfter.has(key);
-  const isDiscarded = !isInDataSet(write, evidence.dataSet) && evidence.discardedDataSets.has(write.dataSet!);
-  return isAcknowledged(write) && evidence.keysOnDiskBefore.has(key) && !exists && !isDiscarded;
+  return isAcknowledged(write) && evidence.keysOnDiskBefore.has(key) && !exists;
 }
 
 function describeWrite(write: Write): string {

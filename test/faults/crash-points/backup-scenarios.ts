@@ -27,10 +27,6 @@ function createRestoreScenario(name: string, argument: string): Scenario {
         async complete() {
           if (argument !== "latest") await finishRestore(stage, argument);
           else await checkRollback(stage);
-          for (const { args } of checker.operator.commands) {
-            if (args.includes("--commit")) checker.discardedDataSets.add("previous");
-            if (args.includes("--rollback")) checker.discardedDataSets.add("restored");
-          }
         },
         listFalseClaims: () => listFalseRestoreClaims(stage),
       };

@@ -56,6 +56,12 @@ async function createCluster(yaml = "") {
     tryRun,
     getDataDir,
     listAsideDirs,
+    /** Commits or rolls back, and returns the safety copies that this has created. */
+    finish: async (...args: string[]) => {
+      const { code, out, err } = await tryRun("restore", ...args, "--yes", "--json");
+      expect(code, err).toBe(0);
+      return JSON.parse(out).safetyCopies as { id: string; replacedBy: string }[];
+    },
     listNodesWithAsideData: () => cluster.listDataNodeIds().filter((node) => listAsideDirs(node).length > 0),
     /** Replaces the data directories with empty ones, as a new disk would. */
     wipe: (...nodes: string[]) => {
@@ -109,40 +115,79 @@ describe("restore and rollback", () => {
   });
 });
 
-it("deletes safety copies in a commit only after a confirmation that names them", async () => {
-  const { cluster, run, getDataDir, listNodesWithAsideData } = await createCluster();
-  writeSafetyCopy(getDataDir(FIRST));
-  await run("restore", "latest", "--yes");
-  const loss = /deletes the safety copies of redis-slave-1/;
-  expect(await run("restore", "--commit", "--dry-run")).toMatch(loss);
-  const { plan } = await commitRestoreOperation.propose(cluster.ctx, { force: false }, false);
-  await expect(
-    commitRestoreOperation.run(cluster.ctx, { force: false }, { ...plan, losses: [] }, neverAborted),
-  ).rejects.toThrow(loss);
-  expect(listNodesWithAsideData()).toContain(FIRST);
-  await run("restore", "--commit", "--yes");
-  expect(listNodesWithAsideData()).toEqual([]);
+describe("displaced data", () => {
+  it("stays in a safety copy after the commit of a backup whose keys have all expired", async () => {
+    const { cluster, run, finish, listNodesWithAsideData } = await createCluster();
+    await cluster.call(MASTER, "FLUSHALL");
+    await cluster.call(MASTER, "SET", "session:old", "1", "PX", "3000");
+    await cluster.waitFor("no replica lags", ({ nodes }) => nodes.every(({ lagBytes }) => !lagBytes));
+    const { id } = JSON.parse(/^\{[^]*^\}/m.exec(await run("backup", "--json"))?.[0] ?? "");
+    await cluster.call(MASTER, "EVAL", "for i = 1, 1000 do redis.call('SET', 'session:' .. i, i) end", "0");
+    await waitFor(
+      "the key to expire",
+      async () => (await cluster.call(MASTER, "EXISTS", "session:old")) === 0,
+      {
+        timeoutMs: 10_000,
+      },
+    );
+    await run("restore", id, "--yes");
+    const copies = await finish("--commit");
+    expect(copies).toMatchObject([{ id: expect.stringContaining(MASTER), replacedBy: "restore" }]);
+    expect([await cluster.call(MASTER, "DBSIZE"), listNodesWithAsideData()]).toEqual([0, []]);
+    await run("restore", copies[0]!.id, "--keys", "*", "--yes");
+    expect(await cluster.call(MASTER, "DBSIZE")).toBe(1000);
+  });
+
+  it("stays in a safety copy after a rollback, with the writes since a failover, and opens no incident", async () => {
+    const { cluster, run, finish, expectOnEveryNode, previous } = await createCluster();
+    await run("restore", "latest", "--yes");
+    await cluster.forceFailover();
+    await cluster.waitForConvergence();
+    await cluster.writeReplicated("after the restore", "1");
+    const [copy] = await finish("--rollback");
+    await expectOnEveryNode(previous);
+    await run("lost-writes");
+    expect(await run("history", "--incidents")).not.toContain(copy!.id);
+    await run("restore", copy!.id, "--keys", "after*", "--yes");
+    expect(await cluster.call(await cluster.getMaster(), "GET", "after the restore")).toBe("1");
+  });
+
+  it("outlasts later restores, like the nodes' own safety copies, and can be restored whole", async () => {
+    const { run, finish, getDataDir, expectOnEveryNode, previous } = await createCluster();
+    const beforeRestore = writeSafetyCopy(getDataDir(FIRST));
+    await run("restore", "latest", "--yes");
+    const [copy] = await finish("--commit");
+    await run("restore", "latest", "--yes");
+    const beforeRollback = writeSafetyCopy(getDataDir(SECOND), 1);
+    await finish("--rollback");
+    expect([beforeRestore, beforeRollback].map((dir) => existsSync(join(dir, "dump.rdb")))).toEqual([
+      true,
+      true,
+    ]);
+    await run("restore", copy!.id, "--yes");
+    await expectOnEveryNode(previous);
+  });
+
+  it("is deleted by a rollback on a full disk only with --force", async () => {
+    const { cluster, run, expectOnEveryNode, previous } = await createCluster();
+    await run("restore", "latest", "--yes");
+    const { data } = cluster.runtime;
+    const getDiskUsage: typeof data.getDiskUsage = async (id) => ({
+      ...(await data.getDiskUsage(id)),
+      freeBytes: 0,
+    });
+    const ctx = { ...cluster.ctx, runtime: overrideRuntimePart(cluster.runtime, "data", { getDiskUsage }) };
+    await expect(rollBackRestoreOperation.propose(ctx, { node: null }, false)).rejects.toThrow("0 B free");
+    const request = { node: null, force: true };
+    const { plan, question } = await rollBackRestoreOperation.propose(ctx, request, false);
+    expect(question?.text).toContain("with all writes since the restore, is deleted");
+    const { safetyCopies } = await rollBackRestoreOperation.run(cluster.ctx, request, plan, neverAborted);
+    expect(safetyCopies).toMatchObject([{ replacedBy: "restore" }]);
+    await expectOnEveryNode(previous);
+  });
 });
 
 describe("rollback with missing or outdated copies", () => {
-  it("deletes safety copies only after a confirmation that names them", async () => {
-    const { cluster, run, getDataDir, listAsideDirs } = await createCluster();
-    const [incompleteSet, intactSet] = [FIRST, SECOND].map((node) => writeSafetyCopy(getDataDir(node)));
-    await run("restore", "latest", "--yes");
-    rmSync(join(listAsideDirs(FIRST)[0] ?? "", "appendonlydir"), { recursive: true });
-    writeSafetyCopy(getDataDir(MASTER), 1);
-    const output = await run("restore", "--rollback", "--dry-run");
-    expect(output).toMatch(/deletes the safety copies of redis-slave-1/);
-    expect(output).toContain(`deletes the safety copies of ${MASTER}`);
-    expect(output).not.toContain(`safety copies of ${SECOND}`);
-    const { plan } = await rollBackRestoreOperation.propose(cluster.ctx, { node: null }, false);
-    await expect(
-      rollBackRestoreOperation.run(cluster.ctx, { node: null }, { ...plan, losses: [] }, neverAborted),
-    ).rejects.toThrow("not in the confirmed plan");
-    await run("restore", "--rollback", "--yes");
-    expect([incompleteSet, intactSet].map((dir = "") => existsSync(dir))).toEqual([false, true]);
-  });
-
   it("does not keep the restored data of a previous master that was wiped and has resynced", async () => {
     const { cluster, run, wipe, expectOnEveryNode, backedUp, previous } = await createCluster();
     await run("restore", "latest", "--yes");

@@ -153,7 +153,9 @@ describe("restore", () => {
       snapshot.sentinels.map(() => epochBefore + 1),
     );
     expect((await listSetAsideData()).length).toBeGreaterThanOrEqual(3);
-    expect((await runSuccessfully("restore", "--commit", "--dry-run")).out).toContain("Delete the data");
+    expect((await runSuccessfully("restore", "--commit", "--dry-run")).out).toContain(
+      "stays as a safety copy",
+    );
     expect((await runSuccessfully("status")).out).toContain("RESTORE_NOT_COMMITTED");
     const replica = snapshot.nodes.find(({ role }) => role === "replica")?.node ?? "";
     const notCommitted = { code: 1, err: expect.stringContaining("vedette restore --commit") };
@@ -177,9 +179,14 @@ describe("restore", () => {
       ),
     });
     expect(await readClusterKeys()).toEqual(backupKeys);
+    await writeKeys("unlogged:", 3);
     writeFileSync(configFile, text);
-    await runSuccessfully("restore", "--rollback", "--yes");
+    const { safetyCopies } = JSON.parse(
+      (await runSuccessfully("restore", "--rollback", "--yes", "--json")).out,
+    );
     expect(await readClusterKeys()).toEqual(keysAfterBackup);
+    await runSuccessfully("restore", safetyCopies[0].id, "--keys", "unlogged:*", "--yes");
+    expect(await readClusterKeys()).toEqual([...keysAfterBackup, "unlogged:1", "unlogged:2", "unlogged:3"]);
     expect(await listSetAsideData()).toEqual([]);
     expect(await run("restore", "--rollback", "--yes")).toMatchObject({
       code: 1,

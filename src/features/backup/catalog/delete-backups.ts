@@ -90,7 +90,7 @@ async function assertNoSourceActive(
   if (used === undefined) return;
   const name = formatOriginName(used);
   throw createRefusalError(
-    `deleting backups: ${used.id} is imported from ${name}, which may have written to the store since the import; nothing was changed`,
+    `deleting backups: ${used.id} is imported from ${name}, which may have written to the store since the import`,
     advise`run the command for that cluster; if it no longer exists, run ${vedette`backup import ${name}`} again`,
   );
 }

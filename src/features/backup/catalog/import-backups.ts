@@ -97,7 +97,7 @@ async function requireSilentSource(
   const hasChanged = async (): Promise<boolean> => (await readStoreHeartbeat(store, origin.id)) !== heartbeat;
   if ((await pollUntil(hasChanged, { timeoutMs, intervalMs: 1_000, clock })) === null) return heartbeat;
   throw createRefusalError(
-    `importing ${describeForeignOrigin(group)}: that cluster is running and still writes to ${store.location}; nothing was imported`,
+    `importing ${describeForeignOrigin(group)}: that cluster is running and still writes to ${store.location}`,
     advise`to rehearse a recovery or copy its data, run ${vedette`restore ${backupId}`}, which needs no import; to replace that cluster, stop it first`,
   );
 }

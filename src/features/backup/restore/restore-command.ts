@@ -37,12 +37,8 @@ import {
 } from "../key-restore/restore-keys.ts";
 import { openBackupContext } from "../open-backups.ts";
 import { withScratchServer } from "../verification/scratch-server.ts";
-import {
-  commitRestoreOperation,
-  requirePendingRestore,
-  rollBackRestoreOperation,
-  type RollbackPlan,
-} from "./finish-restore.ts";
+import { commitRestoreOperation, requirePendingRestore, rollBackRestoreOperation } from "./finish-restore.ts";
+import { renderRestoreOutcome, renderRollbackPlan } from "./render-finished-restore.ts";
 import { resolveLatestBackup } from "./latest-backup.ts";
 import { SCRATCH_DATABASE_COUNT } from "./fetch-restore-rdb.ts";
 import { prepareRestoreSource } from "./prepare-restore-source.ts";
@@ -97,10 +93,7 @@ export async function runRestoreCommand(
       ctx,
       commitRestoreOperation,
       { force: options.force === true },
-      {
-        result: ({ source: sourceName }) =>
-          `the restore of ${sourceName} is committed; the previous data was deleted`,
-      },
+      { result: (outcome) => renderRestoreOutcome(ctx.topology.name, outcome) },
     );
   // The nodes restart with vedette.yaml, and a rollback must find room for the current data.
   if (options.resume !== true && options.inspect !== true) await assertNoConfigRisks(ctx, "restoring");
@@ -109,10 +102,10 @@ export async function runRestoreCommand(
       invocation,
       ctx,
       withGeneratedSecrets(invocation, rollBackRestoreOperation),
-      { node: options.node ?? null },
+      { node: options.node ?? null, force: options.force === true },
       {
         plan: renderRollbackPlan,
-        result: () => `the restore was rolled back; ${ctx.topology.name} has its previous data again`,
+        result: (outcome) => renderRestoreOutcome(ctx.topology.name, outcome),
       },
     );
   if (options.resume === true) return resumeRestore(invocation, ctx);
@@ -434,21 +427,12 @@ function renderRestorePlan(
             ),
           ]),
     colors.yellow(
-      `This replaces all data in ${colors.bold(cluster)}, and the cluster is down during the restore. The current data is kept until you commit the restore.`,
+      `This replaces all data in ${colors.bold(cluster)}, and the cluster is down during the restore. You can roll back to the current data until you commit the restore.`,
     ),
     `${record.master} loads the data and becomes master; the other nodes resync from it.`,
     "",
   ];
   return lines.join("\n") + (withSteps ? renderPlanSteps(`restore ${sourceName}`, steps, colors) : "");
-}
-
-/** Renders which copy a rollback loads, unless the previous data is already in place, and the safety copies that it deletes. */
-function renderRollbackPlan({ rollbackSource: source, losses }: RollbackPlan, colors: Colors): string {
-  const lossLines = losses.map((loss) => colors.yellow(loss));
-  if (source === null) return lossLines.join("\n");
-  const text = `${source.node} loads its copy of the previous data and becomes master; the other nodes resync from it.`;
-  const warning = `${source.node} was not observed in sync with a master before the restore, so its copy may lack recent writes.`;
-  return [text, ...(source.isCurrent ? [] : [colors.yellow(warning)]), ...lossLines].join("\n");
 }
 
 function describeVerification(ignoredProblems: RestoreSource["ignoredProblems"], colors: Colors): string {
@@ -471,7 +455,7 @@ export function renderRestoreResult(result: RestoreResult, colors: Colors): stri
   return [
     headline,
     `  master ${master}, config epoch ${epoch}, in ${prettyMs(durationMs)}`,
-    `  the previous data is kept: run ${formatAdvice(vedette`restore --commit`)} to delete it, or ${formatAdvice(vedette`restore --rollback`)} to return to it`,
+    `  run ${formatAdvice(vedette`restore --commit`)} to keep the restored data, or ${formatAdvice(vedette`restore --rollback`)} to return to the previous data`,
     "",
   ].join("\n");
 }

@@ -204,7 +204,7 @@ export function assertDataNode({ topology }: Context, node: NodeId, action: stri
  * Returns the data path of each node according to the configuration that it last ran with. The topology may
  * have changed since.
  */
-async function readCurrentDataPaths({ topology, runtime }: Context): Promise<Record<NodeId, string>> {
+export async function readCurrentDataPaths({ topology, runtime }: Context): Promise<Record<NodeId, string>> {
   const confs = await Promise.all(
     topology.redis.nodes.map(async (node) => ({ node, conf: await runtime.data.readConfig(node) })),
   );
@@ -224,7 +224,7 @@ export async function assertNoPendingRestore({ runtime }: Context, action: strin
   if (unfinished === null) return;
   const isComplete = isRestoreComplete(unfinished);
   const next = isComplete
-    ? advise`run ${vedette`restore --commit`} to delete the previous data, or ${vedette`restore --rollback`} to return to it`
+    ? advise`run ${vedette`restore --commit`} to keep the restored data, or ${vedette`restore --rollback`} to return to the previous data`
     : RESUME_OR_ROLL_BACK_HINT;
   const stateText = isComplete ? "is not committed yet" : "was interrupted";
   throw createRefusalError(`${action}: the restore of ${unfinished.source} ${stateText}`, next);

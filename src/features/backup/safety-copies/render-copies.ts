@@ -11,7 +11,7 @@ import type { VerifiedCopy } from "./verify-copy.ts";
 
 /** Describes the state of a safety copy, and any sign that it has lost writes. */
 export function formatCopyState(copy: VerifiedCopy, colors: Colors): string {
-  const { damage, gaps, keys, evidence } = copy;
+  const { damage, gaps, keys, evidence, label } = copy;
   const states = {
     damaged: `${colors.red("DAMAGED")}: ${damage.join("; ")}`,
     incomplete: `${colors.yellow("incomplete")}: ${gaps.join("; ")}`,
@@ -21,6 +21,7 @@ export function formatCopyState(copy: VerifiedCopy, colors: Colors): string {
   return [
     states[getCopyState(copy)],
     ...(keys === undefined ? [] : [`loads ${formatTotalKeys(keys)}`]),
+    ...(label?.replacedBy === undefined ? [] : [`the data from before a ${label.replacedBy}`]),
     ...(evidence === null ? [] : [colors.yellow("may have writes that the cluster lacks")]),
   ].join("; ");
 }

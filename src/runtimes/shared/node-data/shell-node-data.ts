@@ -10,6 +10,7 @@ import {
   type FileSizes,
   type HardLinkOwnerTask,
   type NodeDataFileManager,
+  type SafetyCopyFile,
 } from "../../interface/node-data.ts";
 
 /**
@@ -86,6 +87,14 @@ export function createContainerShellDataMethods(
       const volume = await requireStoppedVolume(access, id, "restoring the set-aside data of");
       const args = [String(stamp)];
       await volume.run(`restoring set-aside data in volume ${volume.name}`, RESTORE_ASIDE_SCRIPT, args);
+    },
+
+    async addSafetyCopyFiles(id: NodeId, files: readonly SafetyCopyFile[]): Promise<void> {
+      const volume = access.getVolume(id);
+      const args = files.flatMap(({ path, content }) =>
+        "text" in content ? [path, "text", content.text] : [path, "link", content.link],
+      );
+      await volume.run(`creating a safety copy in volume ${volume.name}`, ADD_COPY_FILES_SCRIPT, args);
     },
 
     async deleteAside(id: NodeId, stamp: number | null): Promise<void> {
@@ -220,6 +229,19 @@ printf '%s\\n' "$files" | while IFS= read -r file; do
   case $file in *.rdb | ./held/*) ln "$file" "/data/$file" 2>/dev/null && continue ;; esac
   cp "$file" "/data/$file" || exit 1
 done || exit 1
+${SYNC_VOLUME_COMMAND}
+`;
+
+/** Takes three arguments for each file: its path, `text` or `link`, and the text or the link's source. */
+const ADD_COPY_FILES_SCRIPT = `
+umask 077
+set -C
+while [ $# -ge 3 ]; do
+  to="/data/${getTaskHardLinkDir("copies")}/$1"
+  mkdir -p "\${to%/*}" || exit 1
+  if [ "$2" = text ]; then printf %s "$3" >"$to"; else [ -e "$to" ] || ln "/data/$3" "$to"; fi || exit 1
+  shift 3
+done
 ${SYNC_VOLUME_COMMAND}
 `;
 
