@@ -1,5 +1,7 @@
 import { pollUntil } from "../../base/clock.ts";
 import { archiveAof } from "./archive/archive-aof.ts";
+import { archiveAofToOtherStore } from "./archive/archive-to-other-store.ts";
+import { getBackupStoreLocation } from "../../config/topology.ts";
 import { toWindowJson } from "./archive/archive-chain.ts";
 import type { Invocation } from "../../terminal/command.ts";
 import { createInterruptAbortSignal, printJson } from "../../terminal/io.ts";
@@ -20,7 +22,9 @@ export async function runBackupArchiveCommand({ io, options }: Invocation): Prom
     await pollUntil(isIdle, { timeoutMs: MAX_WAIT_MS, intervalMs: 100, signal });
     signal.throwIfAborted();
   }
-  const result = await archiveAof(ctx, store, signal);
+  const archive =
+    store.location === getBackupStoreLocation(ctx.topology) ? archiveAof : archiveAofToOtherStore;
+  const result = await archive(ctx, store, signal);
   if (options.json)
     printJson(io, { schema: 1, ...result, ...toWindowJson(result), spans: result.spans.map(toWindowJson) });
   else io.out(renderAofArchiveResult(result));

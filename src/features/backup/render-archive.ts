@@ -1,6 +1,6 @@
 import { formatAdvice } from "../../base/program-name.ts";
 import { vedette } from "../../base/remedy.ts";
-import type { AofArchiveRunResult } from "./archive/archive-aof.ts";
+import type { AofArchiveRunResult } from "./archive/archive-run.ts";
 import { getAofChainBytes, formatWindow, type ArchiveChain } from "./archive/archive-chain.ts";
 import { formatLabeledWindow, listLabeledWindows } from "./archive/archive-origins.ts";
 import type { BackupOwnerIdentity } from "./catalog/backup-ownership.ts";

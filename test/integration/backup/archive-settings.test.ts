@@ -38,6 +38,19 @@ async function createCluster(keys: object = {}) {
     },
     readAt: (time: string, ...args: string[]) =>
       run("restore", "--to-time", time, ...args, "--inspect", "--", "--raw", "GET", "value"),
+    /** Rewrites the AOF of every node, so that only its held files have the earlier writes. */
+    rewriteAofs: () =>
+      Promise.all(
+        cluster.topology.redis.nodes.map(async ({ id, dataDir }) => {
+          const listLabels = () =>
+            readdirSync(join(dataDir, "held/archive")).filter((name) => name.endsWith(".info"));
+          await waitFor(`a label on ${id}`, async () => listLabels().length > 0, { timeoutMs: 20_000 });
+          const before = listLabels();
+          await cluster.call(id, "BGREWRITEAOF");
+          const isRewritten = async () => listLabels().some((name) => !before.includes(name));
+          await waitFor(`a new base on ${id}`, isRewritten, { timeoutMs: 20_000 });
+        }),
+      ),
     listDataFiles: () => readdirSync(cluster.topology.backup.dir).filter((name) => /\.(aof|rdb)/.test(name)),
     createKey: async (name: string) => {
       const identity = await generateIdentity();
@@ -86,4 +99,28 @@ it("restores a chain whose manifest says that it is encrypted, but whose last fi
   const file = join(cluster.topology.backup.dir, `${(await archive()).chain}.json`);
   writeFileSync(file, JSON.stringify({ ...JSON.parse(readFileSync(file, "utf8")), encryption: "age" }));
   expect(await readAt(time)).toBe("mixed");
+});
+
+it("starts in a new store from the held files, which the previous store never got", async () => {
+  const { archive, configure, write, readAt, rewriteAofs } = await createCluster();
+  await write("archived");
+  await archive();
+  const time = await write("unarchived");
+  await write("later");
+  await rewriteAofs();
+  configure({ dir: "moved" });
+  await archive();
+  expect(await readAt(time)).toBe("unarchived");
+});
+
+it("continues the configured store's chain after a run into another store", async () => {
+  const { archive, write, readAt, rewriteAofs } = await createCluster();
+  await write("archived");
+  const { chain } = await archive();
+  const time = await write("unarchived");
+  await write("later");
+  await rewriteAofs();
+  await archive("--store", "other");
+  expect(await archive()).toMatchObject({ chain, newChainReason: null });
+  expect([await readAt(time), await readAt(time, "--store", "other")]).toEqual(["unarchived", "unarchived"]);
 });

@@ -1,12 +1,16 @@
 import { describeError, VedetteError } from "../../../base/errors.ts";
-import { advise, APPLY_CONFIG, CONFIG_FILE, setting } from "../../../base/remedy.ts";
 import type { RedisNode } from "../../../config/topology.ts";
 import { loadBackupOwnerIdentity, getClusterBackupOrigin } from "../catalog/backup-ownership.ts";
 import { chooseBackupSourceNode } from "../backup-source.ts";
 import { isStoreUnreachableError } from "../store/s3/s3-errors.ts";
 import type { BackupStore } from "../store/backup-store.ts";
 import { withNodeConnection, withTaskLock, type Context } from "../../../engine/context.ts";
-import { observeCluster } from "../../../engine/observe-cluster.ts";
+import {
+  assertArchiveEnabled,
+  createArchiveRunContext,
+  toArchiveRunResult,
+  type AofArchiveRunResult,
+} from "./archive-run.ts";
 import {
   createAofChainFromBase,
   extendAofChain,
@@ -58,32 +62,18 @@ import { listGapIncidents } from "./gap-policy.ts";
 import { releaseArchivedFiles, releaseStoredFiles } from "./held-files.ts";
 import { decideRollover } from "./rollover-policy.ts";
 import { StoreFullError } from "./store-space.ts";
-import { isStoreFailure, listChainSources, startChain, type ChainStart } from "./start-chain.ts";
+import {
+  continueAfterRecord,
+  isStoreFailure,
+  listChainSources,
+  startChain,
+  type ChainStart,
+} from "./start-chain.ts";
 import { isFutureTimestamp } from "../../../base/future-timestamp.ts";
 import { queryInfo } from "../../../redis/connection.ts";
 
-export interface AofArchiveRunResult {
-  cluster: string;
-  location: string;
-  chain: string;
-  node: string;
-  /** The chain's time range (Unix time in ms), and the parts of it that can be restored. */
-  from: number;
-  until: number;
-  spans: RecoveryWindow[];
-  /** The stored size of the chain, in bytes. */
-  bytes: number;
-  /** The bytes that this run stored. */
-  addedBytes: number;
-  /** Why this run started a new chain; null if it extended the existing one. */
-  newChainReason: string | null;
-}
-
 /** How long the archived node may be behind the master before another node takes over, in ms. */
 const MAX_SOURCE_DELAY_MS = 15_000;
-
-/** Without a record of the last run, the archive counts as continuous only if it ends at most this long ago, in ms. */
-const MAX_UNRECORDED_MS = 5 * 60_000;
 
 const EMPTY_STATE: AofArchiveState = {
   node: null,
@@ -107,30 +97,18 @@ export async function archiveAof(
   store: BackupStore,
   signal: AbortSignal,
 ): Promise<AofArchiveRunResult> {
-  const { topology, runtime, clock } = ctx;
-  const action = `archiving ${topology.name}`;
-  if (!topology.backup.pointInTime)
-    throw new VedetteError(`${action}: backup.pointInTime is not set`, {
-      next: advise`set ${setting("backup.pointInTime", "true")} in ${CONFIG_FILE}, then run ${APPLY_CONFIG}`,
-    });
+  const { runtime, clock } = ctx;
+  assertArchiveEnabled(ctx);
   return withTaskLock(ctx, "archive", async () => {
     try {
-      const job = {
-        ctx,
-        store,
-        action,
-        signal,
-        origin: await getClusterBackupOrigin(ctx),
-        snapshot: await observeCluster(ctx),
-      };
+      const job = await createArchiveRunContext(ctx, store, signal);
       const record = (await runtime.store.read(AOF_ARCHIVE_POSITION_RECORD)) ?? EMPTY_STATE;
       const waiting = await finishReplacedChains(job, record.replacedChains);
       const pass = await runArchivePass(job, record);
       const { chain, addedBytes, newChainReason, position, replaced } = pass;
       const { id, node, from, until } = chain;
       const replacedChains = replaced === undefined ? waiting : [...waiting, replaced];
-      const spans = listChainWindows(chain);
-      const restorableUntil = spans.at(-1)?.until ?? record.restorableUntil;
+      const restorableUntil = listChainWindows(chain).at(-1)?.until ?? record.restorableUntil;
       const error = restorableUntil === until ? null : `${node} is behind its master`;
       const hasChainChanged =
         newChainReason !== null ||
@@ -142,19 +120,7 @@ export async function archiveAof(
       const state = { node, restorableUntil, error, isLosingFiles, chain: id, position, replacedChains };
       await runtime.store.write(AOF_ARCHIVE_POSITION_RECORD, { ...state, at: clock.now() });
       await releaseOnAllNodes(job, chain, state);
-      const [cluster, bytes] = [topology.name, getAofChainBytes(chain)];
-      return {
-        cluster,
-        location: store.location,
-        chain: id,
-        node,
-        from,
-        until,
-        spans,
-        bytes,
-        addedBytes,
-        newChainReason,
-      };
+      return toArchiveRunResult(store, chain, { addedBytes, newChainReason });
     } catch (error) {
       const record = (await runtime.store.read(AOF_ARCHIVE_POSITION_RECORD)) ?? EMPTY_STATE;
       if (!signal.aborted)
@@ -225,11 +191,7 @@ async function runArchivePass(
   const { ctx, snapshot } = job;
   const active = record.chain === null ? null : await readActiveChain(job, record.chain);
   if (record.position === null || active === null || active.ended !== null)
-    return startFreshChain(job, {
-      reason: "there is no active chain",
-      // Disabling the archive deletes the record, and the timestamps. Another host's record can also be out of reach.
-      archivingSince: record.chain === null ? snapshot.observedAt - MAX_UNRECORDED_MS : 0,
-    });
+    return startFreshChain(job, continueAfterRecord(job, record, "there is no active chain"));
   const node = ctx.topology.redis.nodes.find(({ id }) => id === active.node);
   const switchReason =
     findReasonToSwitchArchiveNode(snapshot, active.node) ?? (await findLagReason(job, active.node));

@@ -66,6 +66,8 @@ export interface AofArchiveRunContext {
   signal: AbortSignal;
   /** The size of the replaced files that the source holds, and that it releases as they are stored. */
   backlogBytes?: number;
+  /** True if the store is not the configured one, which still needs the nodes' held files. */
+  isOtherStore?: boolean;
 }
 
 /**
@@ -313,7 +315,8 @@ export async function createAofChainFromBase(
     const saveProgress = async (stored: ArchiveChain) => {
       const end = getEndBeforeNextFile(stored);
       if (end < from) return saveWithoutTimes(store, stored);
-      await releaseStoredFiles(ctx, node, action, await save(stored, end));
+      const saved = await save(stored, end);
+      if (job.isOtherStore !== true) await releaseStoredFiles(ctx, node, action, saved);
     };
     await saveWithoutTimes(store, chain);
     const { chain: extended, isComplete } = await extendAofChain(

@@ -1,7 +1,11 @@
 import { describeError, VedetteError } from "../../../base/errors.ts";
 import { advise, vedette } from "../../../base/remedy.ts";
 import type { RedisNode } from "../../../config/topology.ts";
-import { REPLICATION_DELAYS_RECORD, type AofArchivePosition } from "../../../state/state-records.ts";
+import {
+  REPLICATION_DELAYS_RECORD,
+  type AofArchivePosition,
+  type AofArchiveState,
+} from "../../../state/state-records.ts";
 import { readFailoverLog } from "../../../state/failover-log.ts";
 import { chooseBackupSourceNode, listBackupSourceNodes } from "../backup-source.ts";
 import { loadBackupOwnerIdentity } from "../catalog/backup-ownership.ts";
@@ -41,6 +45,8 @@ export interface ChainStart {
   archivingSince: number;
   /** The time (Unix ms) from which the chain should restore. Defaults to the end of the archive. */
   since?: number;
+  /** Takes the place of the end of the archive in a store that has none yet, such as a new one (Unix ms). */
+  previousEnd?: number | null;
 }
 
 /** The files of one node from which a chain can start. */
@@ -50,6 +56,20 @@ interface ChainSource {
   start: ChainBase;
   /** How much of the time since the archive's end these files cannot restore, in ms. */
   missingMs: number;
+}
+
+/** Without a record of the last run, the archive counts as continuous only if it ends at most this long ago, in ms. */
+const MAX_UNRECORDED_MS = 5 * 60_000;
+
+/** Returns how to start a chain where the store's archive ends or, in a new store, where the last recorded run ended. */
+export function continueAfterRecord(
+  { snapshot }: AofArchiveRunContext,
+  record: AofArchiveState | null,
+  reason: string,
+): ChainStart {
+  // Disabling the archive deletes the record, and the timestamps. Another host's record can also be out of reach.
+  const archivingSince = record?.chain == null ? snapshot.observedAt - MAX_UNRECORDED_MS : 0;
+  return { reason, archivingSince, previousEnd: record?.restorableUntil ?? null };
 }
 
 /**
@@ -96,8 +116,8 @@ export function isStoreFailure(error: unknown): boolean {
 /** Lists the nodes that are in sync and have complete files: the one that leaves the shortest gap first, and then the replicas. */
 export async function listChainSources(job: AofArchiveRunContext, start: ChainStart): Promise<ChainSource[]> {
   const { ctx, action, snapshot } = job;
-  const end = start.since ?? (await readArchiveEnd(job));
-  if (end === -Infinity || start.archivingSince === Infinity) return [];
+  const end = start.since ?? (await readArchiveEnd(job)) ?? start.previousEnd ?? null;
+  if (end === null || start.archivingSince === Infinity) return [];
   const delays = await ctx.runtime.store.read(REPLICATION_DELAYS_RECORD);
   // A rollback puts back files and labels whose times precede the data that it has replaced.
   const replacedAt =
@@ -135,13 +155,13 @@ export async function listChainSources(job: AofArchiveRunContext, start: ChainSt
   return sources.flat().toSorted((a, b) => a.missingMs - b.missingMs);
 }
 
-/** Returns the last time that this cluster's own chains can restore (Unix ms), or -Infinity if there is none. */
-async function readArchiveEnd({ ctx, store, origin }: AofArchiveRunContext): Promise<number> {
+/** Returns the last time that this cluster's own chains can restore (Unix ms), or null if there is none. */
+async function readArchiveEnd({ ctx, store, origin }: AofArchiveRunContext): Promise<number | null> {
   const { own } = await readAofChainCatalog(store, await loadBackupOwnerIdentity(ctx));
   const chains = own.filter(
     (chain) => chain.origin?.id === origin?.id && !isFutureTimestamp(chain.until, ctx.clock.now()),
   );
-  return listRecoveryWindows(chains).at(-1)?.until ?? -Infinity;
+  return listRecoveryWindows(chains).at(-1)?.until ?? null;
 }
 
 async function storeChain(
