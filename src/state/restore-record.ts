@@ -40,6 +40,8 @@ export type PreviousData = z.infer<typeof previousDataSchema>;
 const rolledBackDataSchema = z.object({
   /** Identifies the set-aside data. */
   stamp: z.number(),
+  /** The master, also of a stopped cluster, or null if it was unknown. */
+  master: z.string().nullable(),
   /** The master and the replicas that were in sync with it, best first. Empty if no master was running. */
   currentNodes: z.array(z.string()),
   /** Like `oldDataPaths`. The configuration file may have changed since the nodes started. */

@@ -48,7 +48,7 @@ function setUp() {
     dir,
     writeBackup,
     backUp: (id: string) => noteNewBackup(ctx, store, writeBackup(id)),
-    prune: (id: string) => deleteBackups(ctx, store, [createManifestFixture(id)]),
+    prune: (id: string, from = store) => deleteBackups(ctx, from, [createManifestFixture(id)]),
     /** Runs the task three times, and returns the messages of all incidents and of the finding. */
     check: async (fields: Partial<Snapshot> = {}) => {
       for (const _ of [1, 2, 3]) {
@@ -106,6 +106,14 @@ it("reports the newest backup as a finding until it returns, or another one is c
   expect(await check()).toHaveLength(3);
   await backUp("dump-2");
   expect(await check()).toHaveLength(2);
+});
+
+it("still watches a backup after its copy in another store was deleted", async () => {
+  const { dir, backUp, prune, check } = setUp();
+  await backUp("dump-1");
+  await prune("dump-1", new DirectoryBackupStore(join(dir, "offsite")));
+  rmSync(join(dir, "dump-1.rdb"));
+  expect(await check()).not.toEqual([]);
 });
 
 it("reports nothing while a host is unreachable", async () => {

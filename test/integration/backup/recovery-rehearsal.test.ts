@@ -75,6 +75,24 @@ it("never deletes the backups of a cluster that is running, or that returns afte
   expect(await isKeptByScheduledJob()).toBe(false);
 });
 
+it("refuses to import a cluster that has no heartbeat, but is still archiving", async () => {
+  const live = await LiveCluster.createAndStart(`${ONE_SENTINEL_YAML}backup: { pointInTime: true }\n`);
+  onTestFinished(() => live.destroy());
+  await live.waitForConvergence();
+  const archive = async () => expect((await runVedetteAsync(live.dir, "backup", "archive")).code).toBe(0);
+  await archive();
+  const rehearsal = await LiveCluster.create(`backup: { dir: ${live.topology.backup.dir} }\n`);
+  onTestFinished(() => rehearsal.destroy());
+  const importing = runVedetteAsync(rehearsal.dir, "backup", "import", live.topology.name, "--yes");
+  const hasEnded = () => Promise.race([importing, archive().then(() => null)]);
+  expect(
+    await waitFor("the import to end", hasEnded, { timeoutMs: 90_000, intervalMs: 1_000 }),
+  ).toMatchObject({
+    code: 1,
+    err: expect.stringContaining("still writes to"),
+  });
+});
+
 it("reports backups that have vanished, until the next backup", async () => {
   const { cluster, run, tryRun } = await startCluster({});
   const { id } = JSON.parse(await run("backup", "--json"));

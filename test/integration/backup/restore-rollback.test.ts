@@ -152,6 +152,18 @@ describe("displaced data", () => {
     expect(await cluster.call(await cluster.getMaster(), "GET", "after the restore")).toBe("1");
   });
 
+  it("is named by the last master's copy after the rollback of a stopped cluster", async () => {
+    const { cluster, run, finish } = await createCluster();
+    await run("restore", "latest", "--yes");
+    await run("switchover", "--to", SECOND, "--yes");
+    await run("stop", MASTER, "--yes");
+    await cluster.call(SECOND, "SET", "late", "1");
+    await run("down");
+    const [copy] = await finish("--rollback");
+    await run("restore", copy!.id, "--keys", "late", "--yes");
+    expect(await cluster.call(await cluster.getMaster(), "GET", "late")).toBe("1");
+  });
+
   it("outlasts later restores, like the nodes' own safety copies, and can be restored whole", async () => {
     const { run, finish, getDataDir, expectOnEveryNode, previous } = await createCluster();
     const beforeRestore = writeSafetyCopy(getDataDir(FIRST));

@@ -87,7 +87,9 @@ it("keeps backups available while a host is down, and updates that host when it 
   const third = await createBackup(other);
   const expected = [second, third].flatMap((id) => [`${id}.json`, `${id}.rdb.gz`]);
   for (const name of hosts.names)
-    expect(readdirSync(getBackupDir(hosts.getTopology(name)))).toEqual(expected);
+    expect(
+      readdirSync(getBackupDir(hosts.getTopology(name))).filter((file) => !file.endsWith(".heartbeat")),
+    ).toEqual(expected);
 });
 
 it("restores on one host, and rolls back on another", async () => {

@@ -4,6 +4,7 @@ import type { BackupOwnerIdentity } from "../catalog/backup-ownership.ts";
 import type { ArchiveChain } from "./archive-chain.ts";
 import {
   adviseOnArchiveTime,
+  findRivalArchiveWarning,
   formatLabeledWindow,
   listLabeledWindows,
   selectChainsForTime,
@@ -43,6 +44,21 @@ describe("the archives of a lost cluster and its replacement", () => {
     expect(listLabeledWindows(owner, [lost])).toMatchObject([{ relation: "other cluster" }]);
   });
 
+  it("restores the cluster that was imported last, and names another one that covers the time", () => {
+    const chains = [lost, { ...lost, origin: { ...lost.origin!, id: "rehearsal" } }];
+    const importAll = (...ids: string[]) => ({
+      ...owner,
+      imported: ids.map((id) => ({ cluster: "shop", id, at: 35_000 })),
+    });
+    const select = (...ids: string[]) =>
+      selectChainsForTime(importAll(...ids), chains, 20_000)[0]?.origin?.id;
+    expect([select("lost", "rehearsal"), select("lost", "rehearsal", "lost")]).toEqual(["rehearsal", "lost"]);
+    expect(formatAdvice(findRivalArchiveWarning(importAll("lost", "rehearsal"), chains, 20_000)!)).toContain(
+      "backup import shop-lost",
+    );
+    expect(findRivalArchiveWarning(afterImport, [lost], 20_000)).toBeNull();
+  });
+
   it("restores the imported cluster up to its import, and never falls back to the other cluster", () => {
     const listIds = (second: number) =>
       selectChainsForTime(afterImport, [replacement, lost], second * 1000).map(({ id }) => id);
@@ -54,6 +70,7 @@ describe("the archives of a lost cluster and its replacement", () => {
       formatAdvice(adviseOnArchiveTime(owner, { restorable: [replacement], others }, 20_000));
     const [later, renamed] = [createChain("later", 41, 45), createChain("x", 0, 60, "blog")];
     expect(getAdvice(renamed, later, lost)).toContain("`vedette backup import shop-lost`");
+    expect(getAdvice(lost, createChain("rehearsal", 10, 40))).toContain("`vedette backup import NAME`");
     expect(getAdvice(renamed, later)).toContain("`vedette backup import shop-later`");
     expect(getAdvice(renamed)).toContain("`vedette backup import blog-x`");
     expect(getAdvice()).toMatch(/^choose a time from .*\(shop-new, this cluster\)$/);

@@ -66,7 +66,8 @@ export function toArchiveJson(owner: BackupOwnerIdentity, chains: readonly Archi
 
 /**
  * Returns the chains of one cluster that cover `time` (Unix time in ms), the fastest first. If a cluster and its
- * replacement were both running, the replaced one has the data until it was imported.
+ * replacement were both running, the replaced one has the data until it was imported. Of several imported clusters, the one
+ * that was imported last counts, so that an operator can choose.
  */
 export function selectChainsForTime(
   owner: BackupOwnerIdentity,
@@ -74,11 +75,30 @@ export function selectChainsForTime(
   time: number,
 ): ArchiveChain[] {
   const covering = findAofChainsCoveringTime(chains, time);
+  const getImportRank = (chain: ArchiveChain): number =>
+    owner.imported.findLastIndex((each) => listImportsFrom([each], chain).length > 0);
+  const lastImportedFirst = covering.toSorted((a, b) => getImportRank(b) - getImportRank(a));
   const preferred =
-    covering.find((chain) => time <= (findImportTime(owner, chain) ?? -1)) ??
+    lastImportedFirst.find((chain) => time <= (findImportTime(owner, chain) ?? -1)) ??
     covering.find((chain) => findImportTime(owner, chain) === null) ??
-    covering[0];
+    lastImportedFirst[0];
   return covering.filter((chain) => chain.origin?.id === preferred?.origin?.id);
+}
+
+/** Returns a warning if another imported cluster also covers `time` (Unix time in ms), as a rehearsal can. Otherwise null. */
+export function findRivalArchiveWarning(
+  owner: BackupOwnerIdentity,
+  chains: readonly ArchiveChain[],
+  time: number,
+): Advice | null {
+  const [selected] = selectChainsForTime(owner, chains, time);
+  const isImportedLater = (chain: ArchiveChain): boolean => time <= (findImportTime(owner, chain) ?? -1);
+  const rival = findAofChainsCoveringTime(chains, time).find(
+    (chain) => chain.origin?.id !== selected?.origin?.id && isImportedLater(chain),
+  );
+  if (selected === undefined || rival === undefined) return null;
+  const name = formatOriginName(rival);
+  return advise`this is the data of ${formatOriginName(selected)}, but ${name} also covers that time; to restore that cluster instead, run ${vedette`backup import ${name}`} again`;
 }
 
 /**
@@ -106,6 +126,9 @@ export function adviseOnArchiveTime(
       ? advise`${archiveFirst}choose a time from ${ranges.join(", or from ")}`
       : advise`run ${vedette`backup list`} to choose a backup instead; set ${setting("backup.pointInTime", "true")} to start archiving`;
   if (predecessor === undefined) return ownAdvice;
+  // One of them may be a rehearsal, so recommend none.
+  if (new Set(findAofChainsCoveringTime(namesakes, time).map(formatOriginName)).size > 1)
+    return advise`several clusters named ${owner.cluster} have archived that time; find the one that this cluster replaces with ${vedette`backup list`}, and run ${vedette`backup import NAME`} first${ranges.length > 0 ? advise`; otherwise, ${ownAdvice}` : ""}`;
   const name = formatOriginName(predecessor);
   const windows = listRecoveryWindows(foreign.filter((chain) => formatOriginName(chain) === name));
   return advise`if this cluster replaces ${name}, whose archive covers ${windows.map(formatWindow).join(" and ") || "no time"}, run ${vedette`backup import ${name}`} first; otherwise, ${ownAdvice}`;

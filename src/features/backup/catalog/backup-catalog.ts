@@ -223,9 +223,15 @@ function describeAlternatives(
   const [last, ...more] = groupBackupsByOriginCluster(
     others.filter((backup) => backup.cluster === cluster).map(getBackupOwnershipFields),
   );
+  // The newest backups may be those of a rehearsal, so recommend none.
+  if (last !== undefined && more.length > 0)
+    return {
+      detail: `; the backups there belong to ${more.length + 1} other clusters with the same name`,
+      next: advise`run ${vedette`backup list`} to see where each ran, and then ${vedette`restore ID`} with the newest backup of the one that you want`,
+    };
   if (last !== undefined)
     return {
-      detail: `; the backups there belong to another cluster with the same name, ${describeForeignOrigin(last)}${more.length === 0 ? "" : `, and to ${more.length} more`}`,
+      detail: `; the backups there belong to another cluster with the same name, ${describeForeignOrigin(last)}`,
       next: advise`run ${vedette`restore ${last.newest.id}`} to restore from that cluster anyway, or ${vedette`backup import ${last.name}`} if this cluster replaces it`,
     };
   if (unreadable[0] === undefined) return { detail: "", next: advise`run ${vedette`backup`} to create one` };

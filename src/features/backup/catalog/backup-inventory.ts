@@ -20,8 +20,10 @@ export async function noteNewBackup(
 }
 
 /** Records that a backup is about to be deleted, so that the supervisor does not report it as missing. */
-export function noteBackupDeletion(ctx: Context, id: string): Promise<void> {
-  return updateInventory(ctx, (inventory) => inventory && addDeletion(inventory, id));
+export function noteBackupDeletion(ctx: Context, { location }: BackupStore, id: string): Promise<void> {
+  return updateInventory(ctx, (inventory) =>
+    inventory?.location === location ? addDeletion(inventory, id) : inventory,
+  );
 }
 
 /** Only reports a failure. On a full disk, for example, the deletion is what frees the space. */

@@ -130,7 +130,7 @@ export async function deleteBackups(
   const result: BackupDeletionResult = { deleted: [], hidden: [], failed: [] };
   for (const backup of backups) {
     const { id } = backup;
-    await noteBackupDeletion(ctx, id);
+    await noteBackupDeletion(ctx, store, id);
     let outcome: BackupFileDeleteOutcome;
     try {
       outcome = await deleteBackup(store, backup);

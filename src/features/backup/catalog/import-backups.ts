@@ -6,8 +6,11 @@ import { DAY_MS } from "../../../base/units.ts";
 import type { ImportedBackupOrigin } from "../../../state/backup-origin.ts";
 import { IMPORTED_BACKUP_ORIGINS_RECORD } from "../../../state/state-records.ts";
 import type { Operation } from "../../../engine/operation.ts";
-import { readAofChainCatalog, getAofChainOwnershipFields as keptOfChain } from "../archive/chain-store.ts";
-import type { BackupStore } from "../store/backup-store.ts";
+import {
+  readAofChainCatalog,
+  readAofChainManifest,
+  getAofChainOwnershipFields as keptOfChain,
+} from "../archive/chain-store.ts";
 import { readBackupCatalog, type BackupRepository } from "./backup-catalog.ts";
 import {
   describeForeignOrigin,
@@ -29,7 +32,7 @@ interface ImportPlan extends Pick<ImportedBackupOrigin, "items" | "heartbeat"> {
   group: ForeignBackupGroup;
 }
 
-/** A cluster counts as stopped once it has missed two heartbeats. In ms. */
+/** A cluster counts as stopped once it has missed two heartbeats, or an archive run at the default interval. In ms. */
 const SILENCE_MS = 2.5 * HEARTBEAT_INTERVAL_MS;
 
 /**
@@ -51,7 +54,23 @@ export const importBackupsOperation: Operation<
     const isInGroup = (item: Pick<ForeignBackupGroup, "cluster" | "origin">): boolean =>
       formatOriginName(item) === group.name;
     const newest = backups.filter(isInGroup).find(hasPassedVerification);
-    const heartbeat = await requireSilentSource(ctx, store, group, newest?.id ?? "ID");
+    const [activeChain] = chains
+      .filter((each) => isInGroup(each) && each.ended === null)
+      .toSorted((a, b) => b.until - a.until);
+    const heartbeat = (group.origin && (await readStoreHeartbeat(store, group.origin.id))) ?? undefined;
+    // A cluster without a supervisor, or with an earlier version of Vedette, has no heartbeat.
+    const readLastWriteTime = async (): Promise<number | null> => {
+      if (heartbeat !== undefined && group.origin !== null)
+        return Date.parse((await readStoreHeartbeat(store, group.origin.id)) ?? "") || null;
+      return activeChain === undefined
+        ? null
+        : ((await readAofChainManifest(store, activeChain.id))?.until ?? null);
+    };
+    if (await isStillWriting(ctx, group.name, readLastWriteTime))
+      throw createRefusalError(
+        `importing ${describeForeignOrigin(group)}: that cluster is running and still writes to ${store.location}`,
+        advise`to rehearse a recovery or copy its data, run ${vedette`restore ${newest?.id ?? "ID"}`}, which needs no import; to replace that cluster, stop it first`,
+      );
     const text = `Import these backups into ${ctx.topology.name}? They will be listed and restored like its own backups, and pruned after ${IMPORT_KEEP_MS / DAY_MS} days.`;
     return {
       plan: { group, items: foreign.filter(isInGroup).map(({ id }) => id), heartbeat },
@@ -75,31 +94,22 @@ export const importBackupsOperation: Operation<
 };
 
 /**
- * Waits until a cluster's last heartbeat is `SILENCE_MS` old, and returns it. Silence does not prove that the cluster is
+ * Returns true if a cluster writes again before its last write is `SILENCE_MS` old. Silence does not prove that the cluster is
  * lost, so `findImportKeepReason` still protects its backups.
  *
- * @param backupId the backup that the refusal recommends
- * @throws {VedetteError} if the cluster writes another heartbeat
+ * @param readLastWriteTime returns a time by that cluster's clock (Unix ms), or null if there is none
  */
-async function requireSilentSource(
+async function isStillWriting(
   { clock, report }: Context,
-  store: BackupStore,
-  group: ForeignBackupGroup,
-  backupId: string,
-): Promise<string | undefined> {
-  const { origin, name } = group;
-  const heartbeat = origin && (await readStoreHeartbeat(store, origin.id));
-  if (origin === null || heartbeat === null) return undefined;
-  const ageMs = Math.max(0, clock.now() - Date.parse(heartbeat) || 0);
-  if (ageMs >= SILENCE_MS) return heartbeat;
-  const timeoutMs = SILENCE_MS - ageMs;
+  name: string,
+  readLastWriteTime: () => Promise<number | null>,
+): Promise<boolean> {
+  const first = await readLastWriteTime();
+  const timeoutMs = first === null ? 0 : SILENCE_MS - Math.max(0, clock.now() - first);
+  if (timeoutMs <= 0) return false;
   report(`waiting up to ${Math.ceil(timeoutMs / 1000)} s to see whether ${name} is still running`);
-  const hasChanged = async (): Promise<boolean> => (await readStoreHeartbeat(store, origin.id)) !== heartbeat;
-  if ((await pollUntil(hasChanged, { timeoutMs, intervalMs: 1_000, clock })) === null) return heartbeat;
-  throw createRefusalError(
-    `importing ${describeForeignOrigin(group)}: that cluster is running and still writes to ${store.location}`,
-    advise`to rehearse a recovery or copy its data, run ${vedette`restore ${backupId}`}, which needs no import; to replace that cluster, stop it first`,
-  );
+  const hasChanged = async (): Promise<boolean> => (await readLastWriteTime()) !== first;
+  return (await pollUntil(hasChanged, { timeoutMs, intervalMs: 1_000, clock })) !== null;
 }
 
 function selectForeignGroup(

@@ -109,7 +109,7 @@ async function decrypt(stored: Readable, file: string, identities: readonly stri
     stored.destroy();
     throw new VedetteError(`decrypting ${file}: no age identity matches, or the file is corrupted`, {
       cause,
-      next: IDENTITY_ADVICE,
+      next: advise`if ${setting("backup.recipients")} has changed since, use the key of that time; ${IDENTITY_ADVICE}`,
     });
   }
 }

@@ -51,11 +51,11 @@ it("names a copy after an unused second in the past", () => {
 });
 
 describe("planRolledBackData", () => {
-  const moved = { stamp: 20, currentNodes: ["a"], dataPaths: {}, isMoved: true };
+  const moved = { stamp: 20, master: "a", currentNodes: ["a"], dataPaths: {}, isMoved: true };
   const plan = (phase: RestoreRecord["phase"], ...rolledBackData: (typeof moved)[]) =>
     planRolledBackData(
       { phase, stamp: 10, rolledBackData } as RestoreRecord,
-      { currentNodes: ["b"], dataPaths: {} },
+      { master: "b", currentNodes: ["b"], dataPaths: {} },
       5,
     );
 

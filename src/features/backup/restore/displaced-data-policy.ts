@@ -77,7 +77,7 @@ export function mayHaveNewWrites({ phase, rolledBackData = [] }: RestoreRecord):
  */
 export function planRolledBackData(
   { phase, stamp, rolledBackData = [] }: RestoreRecord,
-  observed: Pick<RolledBackData, "currentNodes" | "dataPaths">,
+  observed: Pick<RolledBackData, "master" | "currentNodes" | "dataPaths">,
   now: number,
 ): RolledBackData[] {
   if (phase === "aside" || phase === "install" || phase === "rollback")

@@ -96,7 +96,7 @@ async function readDisplacedData(
     dataSets.unshift({
       replacedBy: "rollback",
       stamp: each.stamp,
-      master: each.currentNodes[0] ?? null,
+      master: each.master,
       currentNodes: each.currentNodes,
       nodes: await readNodes(each.stamp, each.dataPaths),
     });

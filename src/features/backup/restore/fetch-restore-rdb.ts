@@ -13,7 +13,11 @@ import {
   formatWindow,
   type ArchiveChain,
 } from "../archive/archive-chain.ts";
-import { adviseOnArchiveTime, selectChainsForTime } from "../archive/archive-origins.ts";
+import {
+  adviseOnArchiveTime,
+  findRivalArchiveWarning,
+  selectChainsForTime,
+} from "../archive/archive-origins.ts";
 import { readAofChainCatalog } from "../archive/chain-store.ts";
 import { rebuildAofDirectory } from "../archive/rebuild-aof.ts";
 import { findBackup, includeHiddenBackup } from "../catalog/backup-catalog.ts";
@@ -98,6 +102,8 @@ async function fetchFromArchive(request: RestoreSourceRequest, time: number): Pr
     const detail = unreadable === undefined ? "" : `; ${unreadable.id} cannot be read: ${unreadable.reason}`;
     throw new VedetteError(`${action}: ${problem}${detail}`, { next });
   }
+  const warning = findRivalArchiveWarning(owner, chains, time);
+  if (warning !== null) request.ctx.report(`warning: ${formatAdvice(warning)}`, { level: "warn" });
   const path = await rebuildFromFirstUsableChain({ ...request, store }, covering, time);
   return {
     source: request.source,

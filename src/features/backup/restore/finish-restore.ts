@@ -24,6 +24,7 @@ import {
 } from "./plan-restore.ts";
 import {
   findMissingDataReason,
+  findPreviousMaster,
   hasDataFiles,
   listCurrentNodes,
   listSurvivingFiles,
@@ -249,7 +250,11 @@ async function copyPreviousDataBack(
   const [snapshot, records] = [await observeCluster(ctx), await runtime.nodeRecords.read()];
   // Failovers may have raised the epoch since the restore.
   const epoch = Math.max(pending.epoch + 1, computeRestoreEpoch(snapshot, records));
-  const observed = { currentNodes: listCurrentNodes(snapshot), dataPaths: await readCurrentDataPaths(ctx) };
+  const observed = {
+    master: findPreviousMaster(topology, snapshot, records),
+    currentNodes: listCurrentNodes(snapshot),
+    dataPaths: await readCurrentDataPaths(ctx),
+  };
   const rolledBackData = planRolledBackData(pending, observed, ctx.clock.now());
   const record = { ...pending, master: node, epoch, rolledBackData };
   const master = getDataNodeOrFirst(ctx, node);

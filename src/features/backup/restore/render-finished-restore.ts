@@ -33,10 +33,10 @@ export function renderRestoreOutcome(
           "the data from before the rollback",
           "rollback",
         ];
-  const [best, ...others] = safetyCopies.filter((copy) => copy.replacedBy === replacedBy);
+  const best = safetyCopies.find((copy) => copy.replacedBy === replacedBy);
   if (best === undefined) return headline;
   const more =
-    others.length === 0 ? "" : `; ${formatAdvice(vedette`backup list`)} shows ${others.length} more`;
+    safetyCopies.length === 1 ? "" : `; ${formatAdvice(vedette`backup list`)} shows the other copies`;
   return [
     headline,
     `  ${displaced} stays in the safety copy ${best.id} until ${formatUtcTime(Date.parse(best.expiresAt))}${more}`,

@@ -8,6 +8,7 @@ import { listSafetyCopies, type StoredSafetyCopy } from "../../../engine/safety-
 import { MAX_AOF_MANIFEST_BYTES } from "../../../redis/aof-format.ts";
 import { readFailoverLog } from "../../../state/failover-log.ts";
 import { INCIDENTS_RECORD } from "../../../state/incident-record.ts";
+import { RESTORE_RECORD } from "../../../state/restore-record.ts";
 import { assessCopyContents, findAofManifestFile, type CopyContents } from "./copy-contents.ts";
 
 /** A safety copy with all that is known about it without loading it. */
@@ -18,6 +19,8 @@ export interface SafetyCopyCatalog {
   copies: CatalogedCopy[];
   /** The nodes whose files cannot be read. They may have safety copies. */
   unknown: { node: NodeId; reason: string }[];
+  /** True if a pending restore has set the earlier copies aside, so that they are not listed. */
+  isRestorePending?: boolean;
 }
 
 const ID_PATTERN = /^\d{8}-\d{6}-copy-([^/]+)$/;
@@ -40,6 +43,7 @@ export async function readSafetyCopyCatalog(ctx: Context): Promise<SafetyCopyCat
   return {
     copies: results.flatMap(({ copies }) => copies).toSorted((a, b) => b.createdAt - a.createdAt),
     unknown: results.flatMap(({ unknown }) => unknown),
+    isRestorePending: (await ctx.runtime.store.read(RESTORE_RECORD)) !== null,
   };
 }
 

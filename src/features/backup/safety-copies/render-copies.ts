@@ -43,7 +43,7 @@ export function renderSafetyCopyTable(copies: readonly VerifiedCopy[], now: numb
 
 /** Renders the section of `vedette backup list` about safety copies. Returns an empty string if no node can have any. */
 export function renderSafetyCopiesSection(
-  { copies, unknown }: SafetyCopyCatalog,
+  { copies, unknown, isRestorePending }: SafetyCopyCatalog,
   now: number,
   colors: Colors,
 ): string {
@@ -54,6 +54,9 @@ export function renderSafetyCopiesSection(
           renderSafetyCopyTable(copies, now, colors),
           `Run ${formatAdvice(vedette`restore ID --keys ${"*"} --dry-run`)} to compare a safety copy with the cluster.`,
         ]),
+    ...(isRestorePending
+      ? ["Any safety copies from before the pending restore return after its commit or rollback."]
+      : []),
     ...unknown.map(({ node, reason }) =>
       colors.yellow(`the safety copies of ${node} are unknown: ${reason}`),
     ),
