@@ -253,8 +253,17 @@ describe("Docker runtime", () => {
     await cluster.writeReplicated("kept", "2");
     await runSuccessfully("restore", "latest", "--yes");
     expect(await readTestKey()).toBe("1");
-    await runSuccessfully("restore", "--rollback", "--yes");
-    expect(await readTestKey()).toBe("2");
+    await cluster.writeReplicated("after the restore", "1");
+    const rollback = await runVedetteInProcess(cluster.dir, "restore", "--rollback", "--yes", "--json");
+    expect(await readTestKey(), rollback.err).toBe("2");
+    await runSuccessfully(
+      "restore",
+      JSON.parse(rollback.out).safetyCopies[0].id,
+      "--keys",
+      "after*",
+      "--yes",
+    );
+    expect(await cluster.call(await cluster.getMaster(), "GETDEL", "after the restore")).toBe("1");
     expect((await cluster.runtime.data.getDiskUsage("redis-master")).asideLocations).toEqual([]);
   });
 

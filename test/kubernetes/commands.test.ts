@@ -180,8 +180,10 @@ it("restores a backup", async () => {
   expect(await runOnMaster("GET", "kept")).toBe("before");
   await runOnMaster("SET", "kept", "after");
   await cluster.vedette("restore", "latest", "--yes");
-  await cluster.vedette("restore", "--commit", "--yes");
+  const { safetyCopies } = JSON.parse(await cluster.vedette("restore", "--commit", "--yes", "--json"));
   expect(await runOnMaster("GET", "kept")).toBe("before");
+  await cluster.vedette("restore", safetyCopies[0].id, "--keys", "kept", "--overwrite", "--yes");
+  expect(await runOnMaster("GET", "kept")).toBe("after");
 });
 
 it("removes the master's node and applies a changed setting without losing writes", async () => {

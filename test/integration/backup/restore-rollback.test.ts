@@ -132,7 +132,10 @@ describe("displaced data", () => {
     );
     await run("restore", id, "--yes");
     const copies = await finish("--commit");
-    expect(copies).toMatchObject([{ id: expect.stringContaining(MASTER), replacedBy: "restore" }]);
+    expect(copies).toMatchObject([
+      { id: expect.stringContaining(MASTER), replacedBy: "restore" },
+      { replacedBy: "restore" },
+    ]);
     expect([await cluster.call(MASTER, "DBSIZE"), listNodesWithAsideData()]).toEqual([0, []]);
     await run("restore", copies[0]!.id, "--keys", "*", "--yes");
     expect(await cluster.call(MASTER, "DBSIZE")).toBe(1000);
@@ -194,7 +197,7 @@ describe("displaced data", () => {
     const { plan, question } = await rollBackRestoreOperation.propose(ctx, request, false);
     expect(question?.text).toContain("with all writes since the restore, is deleted");
     const { safetyCopies } = await rollBackRestoreOperation.run(cluster.ctx, request, plan, neverAborted);
-    expect(safetyCopies).toMatchObject([{ replacedBy: "restore" }]);
+    expect(safetyCopies).toMatchObject([{ replacedBy: "restore" }, { replacedBy: "restore" }]);
     await expectOnEveryNode(previous);
   });
 });

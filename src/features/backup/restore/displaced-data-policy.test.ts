@@ -25,13 +25,15 @@ describe("selectCopySources", () => {
       nodes: Object.entries(files).map(([id, each]) => ({ id, files: each, dataPath: "aof/a" })),
     });
 
-  it("keeps only the master's AOF if its replicas were in sync", () => {
+  it("keeps only the AOF of the master and of one replica if all were in sync", () => {
     const files = { ...AOF, ...OTHER_FILES };
-    expect(select(["b", "a"], { a: files, b: files })).toEqual([{ node: "b", paths: Object.keys(AOF) }]);
+    expect(select(["b", "c", "a"], { a: files, b: files, c: files })).toEqual(
+      ["b", "c"].map((node) => ({ node, paths: Object.keys(AOF) })),
+    );
   });
 
-  it("keeps a replica's AOF if the master has lost its files", () => {
-    expect(select(["b", "a", "c"], { a: AOF, b: {}, c: AOF }).map(({ node }) => node)).toEqual(["a"]);
+  it("keeps the replicas' AOF if the master has lost its files", () => {
+    expect(select(["b", "a", "c"], { a: AOF, b: {}, c: AOF }).map(({ node }) => node)).toEqual(["a", "c"]);
   });
 
   it("also keeps every data file of a node that was not in sync", () => {

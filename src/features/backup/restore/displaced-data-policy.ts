@@ -25,16 +25,17 @@ export interface CopySource {
 
 /**
  * Selects the files that become safety copies, the best copy first. Of the nodes that shared the master's replication
- * history, one is enough. Any other node may have other writes, in its AOF or in its RDB file.
+ * history, two are enough to survive the loss of a disk. Any other node may have other writes, in its AOF or in its RDB file.
  */
 export function selectCopySources({ master, currentNodes, nodes }: DisplacedData): CopySource[] {
   const listLoaded = ({ files, dataPath }: DisplacedData["nodes"][number]): string[] =>
     Object.keys(selectLoadedFiles(files, dataPath));
   const best = currentNodes
     .flatMap((id) => nodes.filter((node) => node.id === id))
-    .find((node) => listLoaded(node).length > 0);
+    .filter((node) => listLoaded(node).length > 0)
+    .slice(0, 2);
   const others = nodes
-    .filter(({ id }) => best === undefined || !currentNodes.includes(id))
+    .filter(({ id }) => best.length === 0 || !currentNodes.includes(id))
     .toSorted((a, b) => Number(b.id === master) - Number(a.id === master))
     .flatMap((node) => {
       const loaded = listLoaded(node);
@@ -46,7 +47,7 @@ export function selectCopySources({ master, currentNodes, nodes }: DisplacedData
         paths,
       }));
     });
-  const first = best === undefined ? [] : [{ node: best.id, paths: listLoaded(best) }];
+  const first = best.map((node) => ({ node: node.id, paths: listLoaded(node) }));
   return [...first, ...others].filter(({ paths }) => paths.length > 0);
 }
 
