@@ -39,7 +39,7 @@ export class BackupStoreWatcher implements SupervisorTask {
 
   async run(snapshot: Snapshot): Promise<void> {
     const { topology, runtime, clock } = this.ctx;
-    const { backupInventory, keyBaseline, archive, observedAt, unreachableHosts } = snapshot;
+    const { backupInventory, keyBaseline, archive, observedAt, unreachableHosts, outdatedHosts } = snapshot;
     const location = getBackupStoreLocation(topology);
     const isArchiving = archive?.restorableUntil != null;
     const isUsed =
@@ -49,8 +49,8 @@ export class BackupStoreWatcher implements SupervisorTask {
     const origin = await runtime.stateDirectory.getOrigin();
     if (origin === null) return;
     this.store ??= await openBackupStore(this.ctx, null, topology.baseDir);
-    // An unreachable host may have the only copy of a backup, or the record of its deletion.
-    const isComplete = (unreachableHosts?.size ?? 0) === 0;
+    // An unreachable or outdated host may have the only copy of a backup, or the record of its deletion.
+    const isComplete = !unreachableHosts?.size && !outdatedHosts?.size;
     const hasBackups = await this.checkInventory(this.store, origin.id, isComplete);
     if (hasBackups || isArchiving) await writeStoreHeartbeat(this.store, origin.id, clock.now());
   }
@@ -89,14 +89,12 @@ export class BackupStoreWatcher implements SupervisorTask {
     for (const id of ids) isOwn.set(id, true);
     for (const id of isOwn.keys()) if (!stored.has(id)) isOwn.delete(id);
     const unknown = [...stored].slice(-MAX_INVENTORY_SIZE).filter((id) => !isOwn.has(id));
-    const files = unknown.map((id) => ({ name: `${id}.json`, bytes: 0 }));
     const kind = { name: "dump", maxBytes: MAX_MANIFEST_BYTES, parse: parseBackupManifest };
-    const { found } = await readManifests(store, files, kind);
-    for (const id of unknown)
-      isOwn.set(
-        id,
-        found.some((each) => each.id === id && each.origin?.id === originId),
-      );
+    // One at a time, because the supervisor's heap is small.
+    for (const id of unknown) {
+      const { found } = await readManifests(store, [{ name: `${id}.json`, bytes: 0 }], kind);
+      isOwn.set(id, found[0]?.origin?.id === originId);
+    }
     return [...stored].filter((id) => isOwn.get(id));
   }
 }

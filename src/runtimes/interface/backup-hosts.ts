@@ -18,8 +18,8 @@ export interface BackupFileCopy {
 export interface HostBackupFiles {
   prepare(cluster: string): Promise<void>;
   getFreeBytes(): Promise<number>;
-  /** Lists all files, or those of `names` that exist. */
-  list(names?: readonly string[]): Promise<BackupFileCopy[]>;
+  /** Lists all files, those whose names start with a prefix, or those of a list that exist. */
+  list(names?: string | readonly string[]): Promise<BackupFileCopy[]>;
   read(name: string, maxBytes?: number): Promise<string | null>;
   open(name: string): Promise<Readable>;
   create(name: string, version: number, cluster: string, content: Readable): Promise<boolean>;

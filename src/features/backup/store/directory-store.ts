@@ -1,6 +1,6 @@
 import { randomUUID } from "node:crypto";
 import type { Dirent } from "node:fs";
-import { link, lstat, mkdir, readdir, rename, rm, statfs, open } from "node:fs/promises";
+import { link, lstat, mkdir, opendir, readdir, rename, rm, statfs, open } from "node:fs/promises";
 import { join, dirname } from "node:path";
 import type { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
@@ -62,14 +62,14 @@ export class DirectoryBackupStore implements BackupStore {
 
   async list(prefix = ""): Promise<BackupStoreFile[]> {
     return this.withErrorContext("listing", async () => {
-      const entries = await readdir(this.location, { withFileTypes: true }).catch(
-        fallbackOnErrorCode<Dirent[]>("ENOENT", []),
+      // An archive can have more entries than fit into the supervisor's heap.
+      const entries = await opendir(this.location, { bufferSize: 1024 }).catch(
+        fallbackOnErrorCode("ENOENT", null),
       );
-      const names = entries
-        .filter(
-          (entry) => entry.isFile() && entry.name.startsWith(prefix) && isValidStoreFileName(entry.name),
-        )
-        .map(({ name }) => name);
+      const names: string[] = [];
+      for await (const entry of entries ?? [])
+        if (entry.isFile() && entry.name.startsWith(prefix) && isValidStoreFileName(entry.name))
+          names.push(entry.name);
       const files = await Promise.all(
         names.toSorted().map(async (name) => {
           const stats = await statRegularFile(join(this.location, name));

@@ -26,7 +26,11 @@ export function createHostBackupFiles(dir: string): HostBackupFiles {
     },
 
     async list(names) {
-      const copies = await Promise.all((names ?? (await store.list()).map(({ name }) => name)).map(findCopy));
+      const selected =
+        typeof names === "object" && names !== null
+          ? names
+          : (await store.list(names ?? "")).map(({ name }) => name);
+      const copies = await Promise.all(selected.map(findCopy));
       return copies.filter((copy) => copy !== null);
     },
 

@@ -51,6 +51,22 @@ const listNames = async () => (await store.list()).map(({ name }) => name);
 const listFilesByHost = () => HOSTS.map((name) => readdirSync(join(dir, name)));
 const readOn = (host: string, name: string) => readFileSync(join(dir, host, name), "utf8");
 
+it("lists only the files with a prefix, without those whose deletion a host has missed", async () => {
+  for (const name of ["chain-1.aof", "dump-1.rdb", "dump-2.rdb"]) await create(name, "data");
+  unreachable = ["a"];
+  await store.delete("dump-2.rdb");
+  unreachable = [];
+  expect(await store.list("dump-")).toEqual([{ name: "dump-1.rdb", bytes: 4 }]);
+});
+
+it("reads the newest heartbeat if most hosts have missed it", async () => {
+  await store.replace("cluster-1.heartbeat", "old");
+  unreachable = ["a", "b"];
+  await store.replace("cluster-1.heartbeat", "new");
+  unreachable = [];
+  expect(await store.read("cluster-1.heartbeat")).toBe("new");
+});
+
 it("stores a file on every host, and reads it while any one of them is reachable", async () => {
   expect(await create("dump.rdb", "data")).toBe(true);
   expect(await create("dump.rdb", "other")).toBe(false);

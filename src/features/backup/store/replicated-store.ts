@@ -62,10 +62,9 @@ export class ReplicatedBackupStore implements BackupStore {
   }
 
   async list(prefix = ""): Promise<BackupStoreFile[]> {
-    const { files } = await this.scan();
+    const { files } = await this.scan(prefix === "" ? undefined : prefix);
     return [...files.values()]
       .flatMap(({ valid: [best] }) => (best === undefined ? [] : [{ name: best.name, bytes: best.bytes }]))
-      .filter(({ name }) => name.startsWith(prefix))
       .toSorted((a, b) => (a.name < b.name ? -1 : 1));
   }
 
@@ -154,9 +153,9 @@ export class ReplicatedBackupStore implements BackupStore {
     return { ...copies, reachable, version: Math.max(Date.now(), ...versions) };
   }
 
-  /** Lists all files, or the given ones, on every host. Throws if no host replies. */
+  /** Lists all files, those with a prefix, or the given ones, on every host. Throws if no host replies. */
   private async scan(
-    names?: readonly string[],
+    names?: string | readonly string[],
   ): Promise<{ reachable: BackupHost[]; files: Map<string, FileCopies> }> {
     const listings = new Map<BackupHost, BackupFileCopy[]>();
     const errors = await callEach(this.hosts, async (host) =>
