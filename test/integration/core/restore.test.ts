@@ -531,17 +531,15 @@ describe("interrupted restore", () => {
     expect(await readClusterKeys()).toEqual(keysAfterBackup);
   });
 
-  it("rolls back after a first rollback has failed to copy the data back", async () => {
+  it.each([
+    ["move the restored data aside", "setAside", "could not move the current data"],
+    ["copy the data back", "restoreAside", "could not restore the previous data"],
+  ] as const)("rolls back after a first rollback has failed to %s", async (_, method, message) => {
     await runSuccessfully("restore", backupId, "--yes");
     const { plan } = await rollBackRestoreOperation.propose(cluster.ctx, { node: null }, false);
     await expect(
-      rollBackRestoreOperation.run(
-        createContextThatFailsAt("restoreAside"),
-        { node: null },
-        plan,
-        neverAborted,
-      ),
-    ).rejects.toThrow("could not restore the previous data");
+      rollBackRestoreOperation.run(createContextThatFailsAt(method), { node: null }, plan, neverAborted),
+    ).rejects.toThrow(message);
     await runSuccessfully("restore", "--rollback", "--yes");
     expect(await readClusterKeys()).toEqual(keysAfterBackup);
   });

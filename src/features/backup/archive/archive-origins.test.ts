@@ -4,7 +4,7 @@ import type { BackupOwnerIdentity } from "../catalog/backup-ownership.ts";
 import type { ArchiveChain } from "./archive-chain.ts";
 import {
   adviseOnArchiveTime,
-  findRivalArchiveWarning,
+  findOverlappingImportWarning,
   formatLabeledWindow,
   listLabeledWindows,
   selectChainsForTime,
@@ -53,10 +53,10 @@ describe("the archives of a lost cluster and its replacement", () => {
     const select = (...ids: string[]) =>
       selectChainsForTime(importAll(...ids), chains, 20_000)[0]?.origin?.id;
     expect([select("lost", "rehearsal"), select("lost", "rehearsal", "lost")]).toEqual(["rehearsal", "lost"]);
-    expect(formatAdvice(findRivalArchiveWarning(importAll("lost", "rehearsal"), chains, 20_000)!)).toContain(
-      "backup import shop-lost",
-    );
-    expect(findRivalArchiveWarning(afterImport, [lost], 20_000)).toBeNull();
+    expect(
+      formatAdvice(findOverlappingImportWarning(importAll("lost", "rehearsal"), chains, 20_000)!),
+    ).toContain("backup import shop-lost");
+    expect(findOverlappingImportWarning(afterImport, [lost], 20_000)).toBeNull();
   });
 
   it("restores the imported cluster up to its import, and never falls back to the other cluster", () => {

@@ -86,18 +86,18 @@ export function selectChainsForTime(
 }
 
 /** Returns a warning if another imported cluster also covers `time` (Unix time in ms), as a rehearsal can. Otherwise null. */
-export function findRivalArchiveWarning(
+export function findOverlappingImportWarning(
   owner: BackupOwnerIdentity,
   chains: readonly ArchiveChain[],
   time: number,
 ): Advice | null {
   const [selected] = selectChainsForTime(owner, chains, time);
   const isImportedLater = (chain: ArchiveChain): boolean => time <= (findImportTime(owner, chain) ?? -1);
-  const rival = findAofChainsCoveringTime(chains, time).find(
+  const other = findAofChainsCoveringTime(chains, time).find(
     (chain) => chain.origin?.id !== selected?.origin?.id && isImportedLater(chain),
   );
-  if (selected === undefined || rival === undefined) return null;
-  const name = formatOriginName(rival);
+  if (selected === undefined || other === undefined) return null;
+  const name = formatOriginName(other);
   return advise`this is the data of ${formatOriginName(selected)}, but ${name} also covers that time; to restore that cluster instead, run ${vedette`backup import ${name}`} again`;
 }
 

@@ -15,7 +15,7 @@ import {
 } from "../archive/archive-chain.ts";
 import {
   adviseOnArchiveTime,
-  findRivalArchiveWarning,
+  findOverlappingImportWarning,
   selectChainsForTime,
 } from "../archive/archive-origins.ts";
 import { readAofChainCatalog } from "../archive/chain-store.ts";
@@ -102,7 +102,7 @@ async function fetchFromArchive(request: RestoreSourceRequest, time: number): Pr
     const detail = unreadable === undefined ? "" : `; ${unreadable.id} cannot be read: ${unreadable.reason}`;
     throw new VedetteError(`${action}: ${problem}${detail}`, { next });
   }
-  const warning = findRivalArchiveWarning(owner, chains, time);
+  const warning = findOverlappingImportWarning(owner, chains, time);
   if (warning !== null) request.ctx.report(`warning: ${formatAdvice(warning)}`, { level: "warn" });
   const path = await rebuildFromFirstUsableChain({ ...request, store }, covering, time);
   return {
