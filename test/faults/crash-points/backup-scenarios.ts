@@ -1,8 +1,7 @@
-import { existsSync, readFileSync } from "node:fs";
+import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { gunzipSync } from "node:zlib";
 import { renderAdvice } from "../../../src/base/remedy.ts";
-import { asScheduledJob } from "../../support/scheduled-job.ts";
 import { findMaster, withServer } from "../../workload/cluster-access.ts";
 import { getReceipt } from "../../workload/actions.ts";
 import { listProcedures } from "../checker/read-advice.ts";
@@ -109,7 +108,12 @@ export const BACKUP_SCENARIOS: Scenario[] = [
     getYaml: async () => "backup: { keep: { hourly: 1, daily: 0, weekly: 0, monthly: 0 } }\n",
     async prepare(stage) {
       await startLoad(stage);
-      for (let count = 0; count < 3; count++) await asScheduledJob(() => runCommand(stage, "backup"));
+      for (let count = 0; count < 3; count++) await runCommand(stage, "backup");
+      // Retention keeps manual backups. `asScheduledJob` would also affect the trials that run concurrently.
+      for (const { id, target } of JSON.parse(await runCommand(stage, "backup", "list", "--json")).backups) {
+        const file = join(target, `${id}.json`);
+        writeFileSync(file, JSON.stringify({ ...JSON.parse(readFileSync(file, "utf8")), isScheduled: true }));
+      }
       return { args: ["backup", "prune", "--apply"], listFalseClaims: () => listFalseBackupClaims(stage, 1) };
     },
   },
