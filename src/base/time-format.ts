@@ -1,4 +1,9 @@
-/** Formats timestamps for display in local time. All inputs are Unix times in ms. */
+import { formatUtcOffset } from "./units.ts";
+
+/**
+ * Formats timestamps for display in local time. All inputs are Unix times in ms. A complete time has its UTC offset,
+ * so that `--to-time` reads it correctly on any machine. The partial ones are for chart axes and headings.
+ */
 
 const padTwoDigits = (value: number) => String(value).padStart(2, "0");
 
@@ -26,15 +31,23 @@ export function formatLongDate(time: number): string {
   return `${DAYS[date.getDay()]} ${date.getDate()} ${MONTHS[date.getMonth()]} ${date.getFullYear()}`;
 }
 
-/** Formats a timestamp as a local date and time, such as `2026-12-21 14:03`. */
-export function formatDateAndMinute(time: number): string {
+/** Formats a timestamp as a local date and time without a zone, such as `2026-12-21 14:03`. Not for display. */
+export function formatWallClock(time: number): string {
   const date = new Date(time);
   return `${date.getFullYear()}-${padTwoDigits(date.getMonth() + 1)}-${padTwoDigits(date.getDate())} ${formatHourMinute(time)}`;
 }
 
-/** Formats a timestamp as `14:03`, preceded by the weekday and date if it is not on the same day as `now`. */
-export function formatTimeWithDay(time: number, now: number): string {
-  const date = new Date(time);
-  if (date.toDateString() === new Date(now).toDateString()) return formatHourMinute(time);
-  return `${DAYS[date.getDay()]} ${date.getDate()} ${MONTHS[date.getMonth()]}, ${formatHourMinute(time)}`;
+/** Formats a timestamp to the minute, such as `2026-12-21 14:03+01:00`. */
+export function formatDateAndMinute(time: number): string {
+  return formatWallClock(time) + formatLocalOffset(time);
+}
+
+/** Formats a timestamp to the second, such as `2026-12-21 14:03:07+01:00`. */
+export function formatDateAndSecond(time: number): string {
+  return `${formatWallClock(time)}:${padTwoDigits(new Date(time).getSeconds())}${formatLocalOffset(time)}`;
+}
+
+/** Formats the local UTC offset at a timestamp, such as `+01:00`. */
+export function formatLocalOffset(time: number): string {
+  return formatUtcOffset(-new Date(time).getTimezoneOffset());
 }

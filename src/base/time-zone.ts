@@ -1,5 +1,5 @@
 import { tryOrNull } from "./errors.ts";
-import { formatDateAndMinute } from "./time-format.ts";
+import { formatWallClock } from "./time-format.ts";
 
 /** A POSIX zone without daylight saving time, such as `JST-9` or `<+0530>-5:30`. Its offset counts westward. */
 const FIXED_ZONE_PATTERN = /^(?:[a-z]{3,}|<[^>]+>)([+-]?)(\d{1,2})(?::(\d\d))?$/i;
@@ -18,11 +18,11 @@ export function findUnsupportedTimeZone(): string | null {
   const name = value.replace(/^:?(?:posix\/|right\/)?/, "");
   if (name === "" || name === "UTC") return null; // avoids loading `Intl`
   const year = new Date().getUTCFullYear();
-  const isFollowed = (time: number) => formatTimeInZone(time, name) === formatDateAndMinute(time);
+  const isFollowed = (time: number) => formatTimeInZone(time, name) === formatWallClock(time);
   return [Date.UTC(year, 0, 15), Date.UTC(year, 6, 15)].every(isFollowed) ? null : value;
 }
 
-/** Formats a time (Unix ms) like `formatDateAndMinute`, in a fixed or named zone. Returns null for any other zone. */
+/** Formats a time (Unix ms) like `formatWallClock`, in a fixed or named zone. Returns null for any other zone. */
 function formatTimeInZone(time: number, zone: string): string | null {
   const [, sign, hours, minutes = "0"] = FIXED_ZONE_PATTERN.exec(zone) ?? [];
   if (hours === undefined)

@@ -1,5 +1,6 @@
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import { tryOrNull } from "../base/errors.ts";
+import { formatUtcTime } from "../base/units.ts";
 
 /** A certificate and its private key, in PEM format. */
 export interface PemKeyPair {
@@ -83,8 +84,10 @@ export function findValidityPeriodProblem(
   { validFrom, validTo }: X509Certificate,
   now: number,
 ): string | null {
-  if (Date.parse(validTo) <= now) return `the certificate expired on ${validTo}`;
-  return Date.parse(validFrom) > now ? `the certificate is not valid before ${validFrom}` : null;
+  if (Date.parse(validTo) <= now) return `the certificate expired on ${formatUtcTime(Date.parse(validTo))}`;
+  return Date.parse(validFrom) > now
+    ? `the certificate is not valid before ${formatUtcTime(Date.parse(validFrom))}`
+    : null;
 }
 
 /**

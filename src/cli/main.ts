@@ -80,7 +80,7 @@ export async function runCli(argv: readonly string[], terminal: Io): Promise<num
   }
 }
 
-/** Local times are printed without a zone, and the supervisor inherits `TZ` for its schedules. */
+/** Times are printed in the local zone, and the supervisor inherits `TZ` for its schedules. */
 function warnAboutTimeZone({ io, options }: Invocation): void {
   // Root's process has already warned before it switched the user.
   const zone = options.json === true || io.switchedUser !== null ? null : findUnsupportedTimeZone();

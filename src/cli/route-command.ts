@@ -136,11 +136,6 @@ async function runFromWorkstation(
 ): Promise<number> {
   const { addUtcOffsets } = await import("../terminal/time-options.ts");
   const { argv, changed } = addUtcOffsets(localArgv, invocation.options);
-  // The user may have copied the time from the output of a command that ran in another time zone.
-  if (changed.toTime !== undefined)
-    invocation.io.log(
-      `note: --to-time is in your time zone (${changed.toTime}), but \`history\`, \`logs\` and \`lost-writes\` print times in the time zone of the pod or host`,
-    );
   // A read-only user's request is built from the options, not from the command line.
   const options = { ...invocation.options, ...changed };
   return run({ ...invocation, options, topology }, stripClusterOptions(argv));

@@ -13,7 +13,7 @@ import {
   type RoleChartSeries,
 } from "../features/history/role-chart.ts";
 import type { Html } from "../html/html.ts";
-import { formatHourMinute, formatDayMonth } from "../base/time-format.ts";
+import { formatDateAndMinute } from "../base/time-format.ts";
 import type { HistoryEvent } from "../state/history-file.ts";
 import type { ConsolePageModel } from "./cluster-watcher.ts";
 import { formatRoughDuration, type PageInput, type TimeRange } from "./pages/components.ts";
@@ -60,7 +60,7 @@ export function renderTimeline(input: PageInput, range: TimeRange): Html {
   const failoverTimes = failovers.filter(({ time }) => time >= since).map(({ time }) => time);
   return html`${clockWarning}
     <p>
-      ${historyStart > since ? `The history starts on ${formatDayMonth(historyStart)} ${formatHourMinute(historyStart)}. ` : ""}${describeWriteGaps(gaps)}
+      ${historyStart > since ? `The history starts at ${formatDateAndMinute(historyStart)}. ` : ""}${describeWriteGaps(gaps)}
       ${totals.stoppedMs === 0 ? "" : `The cluster was stopped on request for ${formatRoughDuration(totals.stoppedMs)}.`}
       ${totals.unknownMs === 0 ? "" : `The state is unknown for ${formatRoughDuration(totals.unknownMs)}, in which the supervisor did not monitor writes.`}
     </p>

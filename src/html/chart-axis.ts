@@ -1,6 +1,6 @@
 import { html } from "hono/html";
 import type { Html } from "./html.ts";
-import { formatHourMinute, formatDayMonth } from "../base/time-format.ts";
+import { formatDateAndSecond, formatHourMinute, formatDayMonth } from "../base/time-format.ts";
 
 /** The time axis shared by all charts of one timeline. Lengths are in SVG units. */
 export interface TimeAxis {
@@ -81,11 +81,10 @@ export function createWallClockAxis(fromMs: number, toMs: number, size = DESKTOP
     if (step >= DAY) next.setDate(next.getDate() + step / DAY);
     else next.setTime(ms + step);
   }
-  const isLong = toMs - fromMs > DAY;
   return {
     ...getAxisBounds(fromMs, toMs, size),
     ticks,
-    formatTime: (ms) => (isLong ? `${formatDayMonth(ms)} ${formatHourMinute(ms)}` : formatHourMinute(ms)),
+    formatTime: formatDateAndSecond,
   };
 }
 

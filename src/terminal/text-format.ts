@@ -1,6 +1,6 @@
 import prettyMs from "pretty-ms";
 import { toUnicodeEscape, type Colors } from "./colors.ts";
-import { formatDateAndMinute } from "../base/time-format.ts";
+import { formatLocalOffset, formatWallClock } from "../base/time-format.ts";
 
 /**
  * Escapes all control characters except tabs in untrusted text (log lines, keys, client names), so that it
@@ -13,11 +13,11 @@ export function escapeControlChars(text: string): string {
   );
 }
 
-/** Formats a time as `2026-11-23 09:02:05.123` in the local zone, which Redis's logs also use. */
+/** Formats a time as `2026-11-23 09:02:05.123+01:00` in the local zone, which Redis's logs also use. */
 export function formatPreciseTimestamp(time: number): string {
   const date = new Date(time);
   const seconds = String(date.getSeconds()).padStart(2, "0");
-  return `${formatDateAndMinute(time)}:${seconds}.${String(date.getMilliseconds()).padStart(3, "0")}`;
+  return `${formatWallClock(time)}:${seconds}.${String(date.getMilliseconds()).padStart(3, "0")}${formatLocalOffset(time)}`;
 }
 
 /** Formats a duration given in ms, to the second and with at most two units. */

@@ -1,12 +1,12 @@
 // Defines <metric-chart>, which draws the `ChartData` in its `data-chart` attribute with uPlot.
 import uPlot from "uplot";
 import { formatMetricValue, LINE_DASHES, type ChartData } from "./chart-data.ts";
+import { formatDateAndSecond } from "../../base/time-format.ts";
 
 const AXIS_FONT = "11px system-ui, sans-serif";
 const TOOLTIP_OFFSET_PX = 12;
 const DAY_SECONDS = 86_400;
 
-const formatTooltipTime = uPlot.fmtDate("{D} {MMM} {HH}:{mm}:{ss}");
 const formatDayTick = uPlot.fmtDate("{D} {MMM}");
 const formatMinuteTick = uPlot.fmtDate("{HH}:{mm}");
 const formatSecondTick = uPlot.fmtDate("{HH}:{mm}:{ss}");
@@ -120,7 +120,7 @@ class MetricChart extends HTMLElement {
     this.tooltip.hidden = idx == null || !over.matches(":hover");
     if (idx == null) return;
     this.tooltip.textContent = [
-      formatTooltipTime(new Date((data[0][idx] ?? 0) * 1_000)),
+      formatDateAndSecond((data[0][idx] ?? 0) * 1_000),
       ...series.map(({ name }, index) => `${name}: ${formatMetricValue(data[index + 1]?.[idx], unit)}`),
     ].join("\n");
     const x = over.offsetLeft + left;

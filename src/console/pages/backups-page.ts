@@ -4,6 +4,7 @@ import { renderRemedy } from "../remedy-html.ts";
 import { advise, CONFIG_FILE, setting, vedette } from "../../base/remedy.ts";
 import type { Topology } from "../../config/topology.ts";
 import { formatBytes, pluralize } from "../../base/units.ts";
+import { formatDateAndSecond } from "../../base/time-format.ts";
 import { FINDINGS } from "../../cluster/finding-codes/finding-table.ts";
 import type { BackupList } from "../../features/backup/catalog/backup-coverage.ts";
 import type { SafetyCopyCatalog } from "../../features/backup/safety-copies/copy-catalog.ts";
@@ -15,7 +16,6 @@ import { getLoadedValue } from "../background-data.ts";
 import type { ConsolePageModel } from "../cluster-watcher.ts";
 import {
   formatRoughDuration,
-  formatTimestamp,
   renderBadge,
   renderCard,
   renderDataTable,
@@ -57,7 +57,7 @@ function renderRecoveryWindow({ topology, view }: PageInput, list: BackupList): 
   const { backup } = topology;
   const { newestVerified, oldestVerified, recoveryWindow } = list;
   const describeTime = (time: number | null) =>
-    time === null ? "none" : `${formatTimestamp(time)} (${formatAge(view, time)})`;
+    time === null ? "none" : `${formatDateAndSecond(time)} (${formatAge(view, time)})`;
   const missingWindow = backup.pointInTime
     ? "no recovery point yet"
     : renderRemedy(
@@ -74,7 +74,7 @@ function renderRecoveryWindow({ topology, view }: PageInput, list: BackupList): 
       "Point-in-time recovery",
       recoveryWindow === null
         ? missingWindow
-        : `${formatTimestamp(recoveryWindow.from)} to ${formatTimestamp(recoveryWindow.until)}${list.recoveryWindows.length > 1 ? " (the newest range)" : ""}`,
+        : `${formatDateAndSecond(recoveryWindow.from)} to ${formatDateAndSecond(recoveryWindow.until)}${list.recoveryWindows.length > 1 ? " (the newest range)" : ""}`,
     ],
     ["Schedule", backup.schedule === null ? "none" : html`<code>${backup.schedule}</code>`],
   ])}
@@ -95,7 +95,7 @@ function renderBackupTable({ backups }: BackupList): Html {
     .map(({ id, time, bytes, keys, encrypted, verified, problems }) =>
       renderTableRow(
         html`<code>${id}</code>`,
-        formatTimestamp(time),
+        formatDateAndSecond(time),
         createNumberCell(formatBytes(bytes)),
         createNumberCell(keys),
         encrypted ? "yes" : "no",
@@ -114,7 +114,12 @@ function renderBackupTable({ backups }: BackupList): Html {
 
 function renderArchiveTable({ recoveryWindows }: BackupList): Html {
   const rows = recoveryWindows.map(({ from, until, name }) =>
-    renderTableRow(formatTimestamp(from), formatTimestamp(until), formatRoughDuration(until - from), name),
+    renderTableRow(
+      formatDateAndSecond(from),
+      formatDateAndSecond(until),
+      formatRoughDuration(until - from),
+      name,
+    ),
   );
   return html`${renderDataTable("Table of archive ranges", renderHeaderRow("From", "Until", "Length", "Cluster"), rows)}
     <p class="soft">
@@ -132,9 +137,9 @@ function renderSafetyCopies({ copies, unknown }: SafetyCopyCatalog): Html {
   const rows = copies.map((copy) =>
     renderTableRow(
       html`<code>${copy.id}</code>`,
-      formatTimestamp(copy.createdAt),
+      formatDateAndSecond(copy.createdAt),
       createNumberCell(formatBytes(copy.bytes)),
-      formatTimestamp(copy.expiresAt),
+      formatDateAndSecond(copy.expiresAt),
       formatCopyState(copy, NO_COLORS),
     ),
   );

@@ -1,7 +1,7 @@
 import { html } from "hono/html";
 import { areEndpointsAvailable, listEndpointProblems } from "../../cluster/endpoint-availability.ts";
 import { renderInlineCode } from "../remedy-html.ts";
-import { formatTimeWithDay } from "../../base/time-format.ts";
+import { formatDateAndMinute } from "../../base/time-format.ts";
 import { pluralize } from "../../base/units.ts";
 import { formatWriteAvailability, type AvailabilityAnswer } from "../../cluster/availability.ts";
 import { isDataLoss, listOpenIncidents, summarizeIncidents } from "../../cluster/incident.ts";
@@ -91,9 +91,9 @@ function summarizeStatus(view: ConsolePageModel): StatusSummary {
   return { state: "degraded", headline, reason: problems[0].main.message };
 }
 
-function describeMaster({ snapshot, writes: { node }, history }: ConsolePageModel): string {
+function describeMaster({ writes: { node }, history }: ConsolePageModel): string {
   const since = history.findLast(
     ({ kind, to }) => (kind === "failover" || kind === "switchover") && to === node,
   )?.time;
-  return `master ${node}${since === undefined ? "" : ` since ${formatTimeWithDay(since, snapshot.observedAt)}`}`;
+  return `master ${node}${since === undefined ? "" : ` since ${formatDateAndMinute(since)}`}`;
 }

@@ -2,7 +2,6 @@
 import { html, raw } from "hono/html";
 import prettyMs from "pretty-ms";
 import { renderInlineCode } from "../remedy-html.ts";
-import { formatDayMonth } from "../../base/time-format.ts";
 import { DAY_MS, HOUR_MS } from "../../base/units.ts";
 import { listUnreachableHosts } from "../../cluster/host-status.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
@@ -135,12 +134,6 @@ export function renderLoaded<T>(subject: string, latest: LoadResult<T>, render: 
   if ("value" in latest) return render(latest.value);
   return html`<p class="note">Could not load ${subject}: ${renderInlineCode(latest.error)}.</p>`;
 }
-
-/** Formats a Unix time in ms as a local time of day, such as `14:03:07`. */
-export const formatTimeOfDay = (time: number): string => new Date(time).toTimeString().slice(0, 8);
-
-/** Formats a Unix time in ms as local time, such as `21 Dec 14:03:07`. */
-export const formatTimestamp = (time: number): string => `${formatDayMonth(time)} ${formatTimeOfDay(time)}`;
 
 /** Formats a duration in its largest unit, such as `3 hours`. */
 export const formatRoughDuration = (ms: number): string =>

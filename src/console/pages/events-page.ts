@@ -2,7 +2,7 @@ import { html } from "hono/html";
 import prettyMs from "pretty-ms";
 import { renderRemedy } from "../remedy-html.ts";
 import { vedette } from "../../base/remedy.ts";
-import { formatLongDate } from "../../base/time-format.ts";
+import { formatLongDate, formatDateAndSecond } from "../../base/time-format.ts";
 import { formatUtcOffset, pluralize } from "../../base/units.ts";
 import { listAllNodes, type NodeId, type Topology } from "../../config/topology.ts";
 import { isMasterChange } from "../../features/history/failover-correlation.ts";
@@ -22,7 +22,6 @@ import type { HistoryEvent } from "../../state/history-file.ts";
 import { getLocalUtcOffset } from "../../terminal/time-options.ts";
 import { getLoadedValue } from "../background-data.ts";
 import {
-  formatTimeOfDay,
   linkNodes,
   PageInputError,
   parseTimeRange,
@@ -207,7 +206,7 @@ function renderEventRow(topology: Topology, entry: HistoryEntry): Html {
   // A failover's start time can change when more log lines become available.
   const key = "failover" in entry && epoch !== "" ? `epoch ${epoch}` : `${entry.time} ${kind} ${nodes}`;
   return html`<tr class="event" data-key="${key}">
-    <td><time>${formatTimeOfDay(entry.time)}</time></td>
+    <td><time>${formatDateAndSecond(entry.time)}</time></td>
     <td>${renderBadge(...getKindBadge(kind))}</td>
     <td>${linkNodes(topology, nodes)}</td>
     <td>${"failover" in entry ? renderFailover(topology, entry.failover) : linkNodes(topology, details)}</td>

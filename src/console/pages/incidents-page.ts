@@ -1,5 +1,4 @@
 import { html } from "hono/html";
-import { formatUtcTime } from "../../base/units.ts";
 import { listUnreachableHosts } from "../../cluster/host-status.ts";
 import {
   describeIncidentLoss,
@@ -12,6 +11,7 @@ import {
 import type { Html } from "../../html/html.ts";
 import { renderRemedy } from "../remedy-html.ts";
 import { linkNodes, renderBadge, renderCard, renderFacts, type PageInput } from "./components.ts";
+import { formatDateAndSecond } from "../../base/time-format.ts";
 
 /** Renders the open incidents, losses first, and the recently acknowledged ones. */
 export function renderIncidentsPage(input: PageInput): Html {
@@ -53,11 +53,11 @@ function renderIncident({ topology, canRunJobs }: PageInput, incident: Incident)
     ${renderFacts([
       [
         "Acknowledged",
-        renderText(isOpen ? null : `by ${acknowledgment.by} at ${formatUtcTime(acknowledgment.at)}`),
+        renderText(isOpen ? null : `by ${acknowledgment.by} at ${formatDateAndSecond(acknowledgment.at)}`),
       ],
       ["Note", renderText(acknowledgment?.reason ?? null)],
       ["Reported loss", renderText(describeIncidentLoss(incident))],
-      ["Detected", time === 0 ? "unknown" : formatUtcTime(time)],
+      ["Detected", time === 0 ? "unknown" : formatDateAndSecond(time)],
       ["Node", node === null ? null : linkNodes(topology, node)],
       ["Safety copies", copies.length === 0 ? null : html`${copies}`],
     ])}

@@ -2,7 +2,8 @@ import { html } from "hono/html";
 import prettyMs from "pretty-ms";
 import { renderRemedy } from "../remedy-html.ts";
 import { vedette } from "../../base/remedy.ts";
-import { formatBytes, formatUtcTime, pluralize } from "../../base/units.ts";
+import { formatBytes, pluralize } from "../../base/units.ts";
+import { formatDateAndSecond } from "../../base/time-format.ts";
 import { getChainExpiry } from "../../certificates/certificate-expiry.ts";
 import { formatNodeOrAddress } from "../../cluster/cluster-view.ts";
 import type { Address, RedisStatus, SentinelStatus } from "../../cluster/snapshot.ts";
@@ -16,7 +17,6 @@ import type { NodeActivity } from "../node-activity.ts";
 import {
   describeNodeHost,
   formatRoughDuration,
-  formatTimestamp,
   linkNodes,
   PageInputError,
   renderBadge,
@@ -28,6 +28,7 @@ import {
 } from "./components.ts";
 import { renderProblemsCard } from "./findings.ts";
 import { canBeRunning } from "../../cluster/host-status.ts";
+import { formatPreciseTimestamp } from "../../terminal/text-format.ts";
 
 type NodeStatus = RedisStatus | SentinelStatus;
 
@@ -136,7 +137,7 @@ function renderServerCard(status: NodeStatus, host: string | null): Html {
     ["Uptime", uptimeSeconds === null ? UNKNOWN : formatRoughDuration(uptimeSeconds * 1_000)],
     ["Process ID", `${pid ?? UNKNOWN}`],
     ["Clients", clients === null ? UNKNOWN : `${clients}${maxClients === null ? "" : ` of ${maxClients}`}`],
-    ["Certificate expires", certificateChain && formatUtcTime(getChainExpiry(certificateChain))],
+    ["Certificate expires", certificateChain && formatDateAndSecond(getChainExpiry(certificateChain))],
     ["Problem", reason],
   ]);
   return renderCard("server", "Server", facts);
@@ -200,7 +201,7 @@ function renderSlowLog(id: string, { slowLog }: NodeActivity): Html {
   );
   const rows = slowLog.map(({ time, command, client, arguments: count, durationMicros }) =>
     renderTableRow(
-      formatTimestamp(time),
+      formatDateAndSecond(time),
       command.toUpperCase(),
       client ?? UNKNOWN,
       ...[count - 1, `${(durationMicros / 1_000).toFixed(1)} ms`].map(createNumberCell),
@@ -213,13 +214,17 @@ function renderSlowLog(id: string, { slowLog }: NodeActivity): Html {
     </p>`;
 }
 
+/** The time in a line of a Redis log, which has no zone. */
+const REDIS_LOG_TIME = /\d\d \w{3} \d{4} \d\d:\d\d:\d\d\.\d{3}/;
+
 function renderLog(id: string, { logLines }: NodeActivity): Html {
   if (logLines.length === 0) return html`<p class="soft">The log is empty.</p>`;
   // A line starts with its process ID and timestamp, which identify it well enough for live updates.
-  const items = logLines.map(
-    (line) =>
-      html`<li class="${parseLogLine(id, line, null).level}" data-key="${line.slice(0, 34)}">${line}</li>`,
-  );
+  const items = logLines.map((line) => {
+    const { level, time } = parseLogLine(id, line, null);
+    const text = time === null ? line : line.replace(REDIS_LOG_TIME, formatPreciseTimestamp(time));
+    return html`<li class="${level}" data-key="${line.slice(0, 34)}">${text}</li>`;
+  });
   return html`<div class="log" role="region" aria-label="Log" tabindex="0">
       <ol>
         ${items}
@@ -232,7 +237,7 @@ function renderLog(id: string, { logLines }: NodeActivity): Html {
 
 function renderExpiryNote({ isExpired, snapshot }: ConsolePageModel): Html | null {
   if (!isExpired) return null;
-  const time = formatTimestamp(snapshot.observedAt);
+  const time = formatDateAndSecond(snapshot.observedAt);
   return html`<p class="note" id="expired">
     The values below were last observed at ${time} and may be outdated.
   </p>`;

@@ -46,9 +46,9 @@ it("shows write outages, the reason for the replica choice, and user actions in 
     createEvent(10, { kind: "config", cause: "maxmemory 1gb", by: "vedette up" }),
   ];
   const text = await renderOverview(buildDefaultCluster(), { history, failovers: { value: [FAILOVER] } });
-  expect(text).toContain("The history starts on");
+  expect(text).toContain("The history starts at");
   expect(text).toMatch(/could not write for 250ms: the master redis-slave-1 is down/);
-  expect(text).toMatch(/<title>redis-slave-1: down, \d\d:\d\d to \d\d:\d\d/);
+  expect(text).toMatch(/<title>redis-slave-1: down, \S+ [\d:]+[+-]\d\d:\d\d to \S+ [\d:]+[+-]\d\d:\d\d/);
   expect(text).toMatch(/>selection<.*>the only eligible replica/s);
   expect(text).toMatch(/\+250ms<.*>redis-master<\/a> was promoted to master/);
   expect(text).toContain("maxmemory 1gb; by vedette up");
@@ -116,7 +116,7 @@ it("shows rejected commands and clients that write to a replica", async () => {
   });
   expect(text).toMatch(/>under 5 ms</);
   expect(text).toMatch(
-    /tile bad">\s*<b[^>]*>42<.*rejected since \d\d:\d\d, mostly READONLY on redis-slave-1; includes Vedette.+s write probes/s,
+    /tile bad">\s*<b[^>]*>42<.*rejected since \S+ [\d:]+[+-]\d\d:\d\d, mostly READONLY on redis-slave-1; includes Vedette.+s write probes/s,
   );
   expect(text).toMatch(/10\.0\.0\.5:4000 \(worker\) sends writes \(SET\) to the replica redis-slave-1/);
 });

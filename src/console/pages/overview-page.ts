@@ -1,7 +1,7 @@
 import { html } from "hono/html";
 import { renderRemedy } from "../remedy-html.ts";
 import { vedette } from "../../base/remedy.ts";
-import { formatTimeWithDay } from "../../base/time-format.ts";
+import { formatDateAndMinute } from "../../base/time-format.ts";
 import { describeFailoverForecast } from "../../cluster/failover-candidates.ts";
 import { describeActiveSchedule } from "../../cluster/switchover-schedule.ts";
 import { findLongestGap, formatSpanDuration } from "../../features/history/write-gaps.ts";
@@ -85,7 +85,7 @@ function renderClientsCard(view: ConsolePageModel): Html {
   const { rejections = [], misdirected = [], since } = getLoadedValue(view.clients) ?? {};
   const count = rejections.reduce((sum, each) => sum + each.count, 0);
   const [topRejection] = rejections;
-  const period = since === undefined ? "" : ` since ${formatTimeWithDay(since, snapshot.observedAt)}`;
+  const period = since === undefined ? "" : ` since ${formatDateAndMinute(since)}`;
   const mostly = topRejection === undefined ? "" : `, mostly ${topRejection.reason} on ${topRejection.node}`;
   // Redis counts errors by code or by command, but not by client, so the probes cannot be subtracted.
   const probes = count === 0 ? "" : "; includes Vedette's write probes";

@@ -16,6 +16,7 @@ import {
 } from "../../../test/support/console-fixtures.ts";
 import { createScheduleFixture } from "../../../test/support/switchover-schedule.ts";
 import { VERSION } from "../../base/version.ts";
+import { formatDateAndMinute } from "../../base/time-format.ts";
 import { type Finding } from "../../cluster/finding.ts";
 import { createMetricGraph } from "../../features/monitoring/metric-graphs.ts";
 import { formatMetricValue } from "../browser/chart-data.ts";
@@ -41,7 +42,7 @@ describe("banner", () => {
   }
 
   it("names the master and its promotion time when the cluster is healthy", async () => {
-    const clock = new Date(FAILOVER.time).toTimeString().slice(0, 5);
+    const clock = formatDateAndMinute(FAILOVER.time);
     expect(await readBanner(LOADED_DATA)).toEqual([
       "healthy ok ok ok",
       "Writes OK",
@@ -214,7 +215,7 @@ it.each(["/events?range=7d", "/?range=7d", "/backups"])(
       (time) => ({ time: Date.parse(time), kind: "backup", by: "supervisor" }) as const,
     );
     expect((await fetchPage(path, { history })).text).toContain(
-      "Time Event Nodes Details Thursday 1 January 2026 (UTC-03:30) 08:30:00 Backup 00:00:00 Backup Wednesday 31 December 2025 (UTC-03:30) 23:59:59 Backup",
+      "Time Event Nodes Details Thursday 1 January 2026 (UTC-03:30) 2026-01-01 08:30:00-03:30 Backup 2026-01-01 00:00:00-03:30 Backup Wednesday 31 December 2025 (UTC-03:30) 2025-12-31 23:59:59-03:30 Backup",
     );
   },
 );
@@ -252,7 +253,7 @@ it("shows sizes in charts in binary units, as the CLI does", () => {
 
 it("lists the backups with the recovery window and failed verifications", async () => {
   const { text } = await fetchPage("/backups");
-  expect(text).toMatch(/Point-in-time recovery \d+ Jan [\d:]+ to \d+ Jan/);
+  expect(text).toMatch(/Point-in-time recovery \S+ [\d:]+[+-]\d\d:\d\d to \S+ [\d:]+[+-]\d\d:\d\d/);
   expect(text).toMatch(/dump-2 .* failed 3 keys are missing dump-1 .* verified/);
 });
 

@@ -56,7 +56,7 @@ function parseLineCount(text: string | undefined): number {
 
 const ROLE_LETTERS = { master: "M", replica: "S", sentinel: "X", child: "C" } as const;
 const LEVEL_SIGNS = { debug: ".", verbose: "-", notice: "*", warning: "#" } as const;
-const TIMESTAMP_WIDTH = "2026-11-23 09:02:05.123".length;
+const TIMESTAMP_WIDTH = "2026-11-23 09:02:05.123+01:00".length;
 
 /**
  * Returns a function that formats log lines of several nodes in aligned columns: the node, the local time,

@@ -6,6 +6,7 @@ import { describeError, UsageError, VedetteError } from "../../base/errors.ts";
 import { formatAdvice } from "../../base/program-name.ts";
 import { advise, vedette, type Advice } from "../../base/remedy.ts";
 import { pluralize } from "../../base/units.ts";
+import { formatDateAndSecond } from "../../base/time-format.ts";
 import { isStartedBySupervisor } from "../../engine/cli-subprocess.ts";
 import { withNodeConnection, type Context } from "../../engine/context.ts";
 import { getCommandName } from "../../redis/aof-format.ts";
@@ -413,7 +414,7 @@ function formatKeyList(keys: readonly string[]): string {
  * Formats a time in the local zone, as `history` prints it. The Swedish locale produces an ISO-style date.
  */
 function formatLocalTime(time: number | null): string {
-  return time === null ? "-" : new Date(time).toLocaleString("sv-SE");
+  return time === null ? "-" : formatDateAndSecond(time);
 }
 
 /** Replaces control characters with `?` and truncates the text to the maximum cell width. */

@@ -48,7 +48,6 @@ it.each([
 ])("forwards `%s %s` with the user's UTC offset", (command, flag, time) => {
   const result = runWithFakeKubectl("exit 0", command, flag, time);
   expect(result.calls()).toContain(` ${flag} ${time}+05:45\n`);
-  expect(result.err.includes("--to-time is in your time zone")).toBe(command === "restore");
 });
 
 it("sends a read-only user's `history --since` with the user's UTC offset", () => {

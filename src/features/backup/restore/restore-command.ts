@@ -241,7 +241,7 @@ function resolveSourceName(id: string | undefined, { toTime }: CliOptions): stri
   const activity = `reading --to-time ${toTime}`;
   if (id !== undefined)
     throw new UsageError(
-      `${activity}: this option restores from the AOF archive and cannot be combined with a backup ID; remove ${id}`,
+      `${activity}: this option restores from the AOF archive and cannot be combined with a backup ID; remove ${id}, or put the time in quotes if it contains a space`,
     );
   const time = parseTimeArgument(toTime, Date.now());
   if (time === null)

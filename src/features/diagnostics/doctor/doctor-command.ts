@@ -1,7 +1,7 @@
 import { UsageError } from "../../../base/errors.ts";
 import { formatAdvice } from "../../../base/program-name.ts";
 import { advise, vedette } from "../../../base/remedy.ts";
-import { pluralize, formatBytes } from "../../../base/units.ts";
+import { pluralize, formatBytes, formatUtcTime } from "../../../base/units.ts";
 import { isHealthy } from "../../../cluster/finding.ts";
 import type { FindingDismissal } from "../../../cluster/maintenance-status.ts";
 import type { Context } from "../../../engine/context.ts";
@@ -135,10 +135,7 @@ function renderFixHint(diagnoses: readonly Diagnosis[], colors: Colors): string[
 
 function renderDismissed(dismissed: Readonly<Record<string, FindingDismissal>>, colors: Colors): string[] {
   const lines = Object.entries(dismissed).flatMap(([code, { reason, by, at: dismissedAt }]) =>
-    wrapText(
-      `dismissed: ${code}, by ${by} on ${new Date(dismissedAt).toISOString().slice(0, 10)}: ${reason}`,
-      TERMINAL_WIDTH,
-    ),
+    wrapText(`dismissed: ${code}, by ${by} on ${formatUtcTime(dismissedAt)}: ${reason}`, TERMINAL_WIDTH),
   );
   return lines.length === 0 ? [] : [lines.map((line) => colors.dim(line)).join("\n")];
 }
