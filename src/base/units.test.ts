@@ -11,9 +11,12 @@ describe("durations", () => {
     ["1h", 3_600_000],
     ["1d", 86_400_000],
     ["0s", 0],
+    ["1.1h", 3_960_000],
+    ["1h30m", 5_400_000],
+    ["1 min 5 secs 20ms", 65_020],
   ])("parses %s", (text, ms) => expect(parseDuration(text)).toBe(ms));
 
-  it.each(["5", "", "s", "5 s", "-5s", "5S", "5sec", "1.5ms", "5s ", "1e3s", "9999999999999d"])(
+  it.each(["5", "", "s", "-5s", "5M", "1y", "1h30", "1,5h", "1.5ms", "5s ", "1e3s", "9999999999999d"])(
     "rejects %j",
     (text) => expect(parseDuration(text)).toBeNull(),
   );
@@ -28,7 +31,7 @@ describe("durations", () => {
   });
 });
 
-describe("sizes in Redis notation", () => {
+describe("sizes", () => {
   it.each([
     ["1024", 1024],
     ["1b", 1],
@@ -39,9 +42,12 @@ describe("sizes in Redis notation", () => {
     ["256mb", 268_435_456],
     ["1g", 1_000_000_000],
     ["2Gb", 2_147_483_648],
+    ["2Gi", 2_147_483_648],
+    ["1.5 GiB", 1_610_612_736],
+    ["1tb", 2 ** 40],
   ])("parses %s", (text, bytes) => expect(parseSize(text)).toBe(bytes));
 
-  it.each(["1.5gb", "", "mb", "1tb", "-1", "1 mb", "0x10", "99999999999gb"])("rejects %j", (text) =>
+  it.each(["1,5gb", "1.5", "", "mb", "-1", "1ib", "0x10", "99999999999gb"])("rejects %j", (text) =>
     expect(parseSize(text)).toBeNull(),
   );
 

@@ -5,11 +5,11 @@ import prettyBytes from "pretty-bytes";
 export const HOUR_MS = 3_600_000;
 export const DAY_MS = 24 * HOUR_MS;
 
-const DURATION_UNITS = { ms: 1, s: 1000, m: 60_000, h: HOUR_MS, d: DAY_MS } as const;
+const DURATION_UNITS = { ms: 1, s: 1000, m: 60_000, h: HOUR_MS, d: DAY_MS, w: 7 * DAY_MS } as const;
 
 /**
  * The size units of `memtoull` in Redis, which are case-insensitive: `k` is 1000 and `kb` is 1024. A number
- * without a unit is in bytes.
+ * without a unit is in bytes. Redis lacks `t` and `tb`.
  */
 const SIZE_UNITS = {
   b: 1,
@@ -19,22 +19,31 @@ const SIZE_UNITS = {
   mb: 1024 ** 2,
   g: 1000 ** 3,
   gb: 1024 ** 3,
+  t: 1000 ** 4,
+  tb: 1024 ** 4,
 } as const;
 
-/** Matches a duration such as `5s`. The JSON Schema exposes this pattern to editors. */
-export const DURATION_PATTERN = /^\d+(?:\.\d+)?(?:ms|s|m|h|d)$/;
-/** Matches a size in Redis notation. Fractions are not allowed: Redis refuses to start with `1.5gb`. */
-export const SIZE_PATTERN = /^\d+(?:[bB]|[kKmMgG][bB]?)?$/;
+/** One number with its unit. `M` is missing, because it could mean months. */
+const DURATION_PART = String.raw`\d+(?:\.\d+)? ?(?:ms|m(?:in(?:ute)?s?)?|s(?:ec(?:ond)?s?)?|h(?:(?:ou)?rs?)?|d(?:ays?)?|w(?:eeks?)?|[SHDW])`;
+
+/** Matches a duration such as `5s`, `1.5h` or `1h30m`. The JSON Schema exposes this pattern to editors. */
+export const DURATION_PATTERN = new RegExp(`^${DURATION_PART}(?: ?${DURATION_PART})*$`);
+/** Matches a size such as `1024`, `256mb`, `1.5 GB` or `2Gi`. */
+export const SIZE_PATTERN = /^\d+(?: ?[bB]|(?:\.\d+)? ?[kKmMgGtT][iI]?[bB]?)?$/;
 
 /**
- * Parses a duration such as `5s`, `500ms` or `2m` into ms. Returns null if the text is invalid, has no unit,
+ * Parses a duration such as `5s`, `1.5h` or `1h30m` into ms. Returns null if the text is invalid, has no unit,
  * or is not an integer number of ms.
  */
 export function parseDuration(text: string): number | null {
   if (!DURATION_PATTERN.test(text)) return null;
-  const unit = /[a-z]+$/.exec(text)?.[0];
-  if (unit === undefined || !hasOwn(DURATION_UNITS, unit)) return null;
-  const ms = Number(text.slice(0, -unit.length)) * DURATION_UNITS[unit];
+  const parts = text.toLowerCase().matchAll(/(\d+)(?:\.(\d+))? ?(ms|[a-z])/g);
+  let ms = 0;
+  for (const [, whole = "", fraction = "", unit = ""] of parts) {
+    if (!hasOwn(DURATION_UNITS, unit)) return null;
+    // Divide last, because 1.1 * 3600000 is not an integer in floating point.
+    ms += (Number(whole + fraction) * DURATION_UNITS[unit]) / 10 ** fraction.length;
+  }
   return Number.isSafeInteger(ms) ? ms : null;
 }
 
@@ -48,14 +57,14 @@ export function formatDuration(ms: number): string {
 }
 
 /**
- * Parses a size such as `256mb`, `1g` or `1024` into bytes, as Redis does. Returns null if Redis would reject
- * it.
+ * Parses a size such as `256mb`, `1.5 GB` or `2Gi` into bytes, rounded. The units of Redis mean what they do there, and
+ * `Gi` and `GiB` are the same as `gb`. Returns null if the text is invalid.
  */
 export function parseSize(text: string): number | null {
   if (!SIZE_PATTERN.test(text)) return null;
-  const unit = (/[a-z]+$/i.exec(text)?.[0] ?? "b").toLowerCase();
+  const unit = (/[a-z]+$/i.exec(text)?.[0] ?? "b").toLowerCase().replace(/ib?$/, "b");
   if (!hasOwn(SIZE_UNITS, unit)) return null;
-  const bytes = Number.parseInt(text, 10) * SIZE_UNITS[unit];
+  const bytes = Math.round(Number.parseFloat(text) * SIZE_UNITS[unit]);
   return Number.isSafeInteger(bytes) ? bytes : null;
 }
 

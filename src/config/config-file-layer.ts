@@ -9,6 +9,7 @@ import {
 import type { ConfigProblemCollector } from "./config-problems.ts";
 import { splitArguments } from "./conf-parser.ts";
 import { readIncludedDirectives, type IncludeDirectiveContext } from "./included-files.ts";
+import { toRedisSpelling } from "./directive-spellings.ts";
 
 type RawScalar = string | number | boolean;
 type RawValue = RawScalar | RawScalar[];
@@ -92,7 +93,7 @@ export function parseDirectiveValue(
   value: RawValue,
 ): { lines: string[][] } | DirectiveRejection {
   const reject = (message: string) => ({ message, hint: null });
-  const items = [value].flat().map(formatScalar);
+  const items = [value].flat().map((item) => toRedisSpelling(file, name, formatScalar(item)));
   if (items.some((item) => item.includes("\0")))
     return reject("must not contain a NUL character: Redis would ignore everything after it");
   const shape = getDirectiveValueFormat(file, name);

@@ -89,7 +89,7 @@ const INVALID_CONFIGS: [what: string, text: string, problems: string[]][] = [
   ],
   [
     "an unknown unit",
-    "supervisor:\n  window: 5 minutes\n",
+    "supervisor:\n  window: 5 months\n",
     ["vedette.yaml:2:11 supervisor.window: must be a duration"],
   ],
   [
@@ -103,8 +103,8 @@ const INVALID_CONFIGS: [what: string, text: string, problems: string[]][] = [
     ["vedette.yaml:1:23 supervisor.window: must be at least 1ms, with no fractions"],
   ],
   [
-    "a size with a fraction",
-    "logs: { maxSize: 1.5mb }\n",
+    "a size with a decimal comma",
+    'logs: { maxSize: "1,5mb" }\n',
     ["vedette.yaml:1:18 logs.maxSize: must be a size"],
   ],
   [

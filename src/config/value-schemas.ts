@@ -31,19 +31,46 @@ export function stringSchema(
   return constraint instanceof RegExp ? base.regex(constraint, message) : base.refine(constraint, message);
 }
 
+/** The words for true and false in YAML 1.1, which Helm, Ansible and Compose users know. */
+const ON_WORDS = "on|On|ON|yes|Yes|YES|true|True|TRUE";
+const OFF_WORDS = "off|Off|OFF|no|No|NO|false|False|FALSE";
+export const SWITCH_PATTERN = new RegExp(`^(?:${ON_WORDS}|${OFF_WORDS})$`);
+export const OFF_PATTERN = new RegExp(`^(?:${OFF_WORDS})$`);
+
+/** Returns a schema that also accepts `no`, `Off`, `false` and so on, and converts them to `off`. */
+function withOffSpellings<Value>(
+  schema: z.ZodType<Value>,
+  message: { error: string },
+): z.ZodType<Value | "off"> {
+  const spellings = z.union([z.literal(false), z.string().regex(OFF_PATTERN, { abort: true })]);
+  return z.union([schema, spellings.transform(() => "off" as const)], message);
+}
+
 /** Returns a schema for one of a fixed set of strings. */
-export function enumSchema<const Options extends readonly string[]>(options: Options) {
-  return z.enum(options, zodRequirementError(`be one of ${options.join(", ")}`));
+export function enumSchema<const Options extends readonly string[]>(
+  options: Options,
+): z.ZodType<Options[number]> {
+  const message = zodRequirementError(`be one of ${options.join(", ")}`);
+  const schema = z.enum(options, message);
+  return options.includes("off") ? withOffSpellings(schema, message) : schema;
 }
 
-/** Returns a schema for `on` or `off`. */
-export function onOffSchema() {
-  return z.enum(["on", "off"], zodRequirementError("be on or off"));
+/** Returns a schema for `on` or `off`, to which it also converts `Yes`, `false` and so on. */
+export function onOffSchema(): z.ZodType<"on" | "off"> {
+  const spellings = z.union([z.boolean(), z.string().regex(SWITCH_PATTERN, { abort: true })]);
+  return z.union(
+    [z.enum(["on", "off"]), spellings.transform((value) => (OFF_PATTERN.test(String(value)) ? "off" : "on"))],
+    zodRequirementError("be on or off"),
+  );
 }
 
-/** Returns a schema for true or false. */
-export function booleanSchema() {
-  return z.boolean(zodRequirementError("be true or false"));
+/** Returns a schema for true or false, to which it also converts `Yes`, `off` and so on. */
+export function booleanSchema(): z.ZodType<boolean> {
+  const word = z.string().regex(SWITCH_PATTERN, { abort: true });
+  return z.union(
+    [z.boolean(), word.transform((text) => !OFF_PATTERN.test(text))],
+    zodRequirementError("be true or false"),
+  );
 }
 
 /** Returns a schema for an integer from `min` to `max`, inclusive. */
@@ -59,7 +86,8 @@ export function portSchema() {
 
 /** Returns a schema for a TCP port number or `off`. */
 export function portOrOffSchema() {
-  return z.union([z.literal("off"), portSchema()], zodRequirementError("be a port or off"));
+  const message = zodRequirementError("be a port or off");
+  return withOffSpellings(z.union([z.literal("off"), portSchema()], message), message);
 }
 
 /** Returns a schema for a duration with a unit, such as `5s`. */
@@ -69,10 +97,9 @@ export function durationSchema() {
 
 /** Returns a schema for a duration with a unit, or `off`. */
 export function durationOrOffSchema() {
-  return stringSchema(
-    "a duration with a unit, such as 30m, or off",
-    new RegExp(`^off$|${DURATION_PATTERN.source}`),
-  );
+  const description = "a duration with a unit, such as 30m, or off";
+  const schema = stringSchema(description, new RegExp(`^off$|${DURATION_PATTERN.source}`));
+  return withOffSpellings(schema, zodRequirementError(`be ${description}`));
 }
 
 /** Returns a schema for a size, either with a unit such as `10mb` or as a number of bytes. */

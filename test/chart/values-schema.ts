@@ -1,8 +1,10 @@
 import { createConfigJsonSchema } from "../../src/config/config-schema.ts";
 import { HOST_ONLY_KEYS } from "../../src/config/rules/kubernetes-rules.ts";
 import { MIN_FENCE_DOWN_AFTER_MS } from "../../src/config/settings/fence-timing.ts";
-import { RESERVED_POD_LABELS } from "../../src/config/settings/kubernetes-settings.ts";
+import { QUANTITY, RESERVED_POD_LABELS } from "../../src/config/settings/kubernetes-settings.ts";
 import { readChartValues } from "./values-file.ts";
+import { DURATION_PATTERN } from "../../src/base/units.ts";
+import { SWITCH_PATTERN } from "../../src/config/value-schemas.ts";
 
 interface JsonSchema {
   [key: string]: unknown;
@@ -43,6 +45,7 @@ export function buildValuesSchema(): JsonSchema {
 function listConstraints(configKeys: Record<string, JsonSchema>): [RegExp, JsonSchema][] {
   const getKey = (section: string, key: string) => getProperties(configKeys[section])[key] ?? {};
   const orEmpty = (schema: JsonSchema) => ({ anyOf: [{ const: "" }, schema] });
+  const volumeSize = { type: "string", pattern: QUANTITY.source };
   const stringMap = { type: "object", additionalProperties: { type: "string" } };
   const quantities = {
     type: "object",
@@ -64,7 +67,7 @@ function listConstraints(configKeys: Record<string, JsonSchema>): [RegExp, JsonS
     [/^console\.service\.port$/, { type: "integer", minimum: 1, maximum: 65_535 }],
     [/^console\.ingress\.host$/, { type: "string", pattern: "^([a-z0-9]([a-z0-9.-]*[a-z0-9])?)?$" }],
     [/^metrics\.serviceMonitor\.interval$/, { type: "string", pattern: "^[1-9]\\d*[sm]$" }],
-    [/^metrics\.alerts$/, getKey("monitoring", "alerts")],
+    [/^metrics\.alerts$/, restrictAlertSpellings(getKey("monitoring", "alerts"))],
     [/^metrics\.runbooks$/, orEmpty(getKey("monitoring", "runbooks"))],
     [/\.kubeAPIServerPorts$/, { type: "array", items: { type: "integer", minimum: 1, maximum: 65_535 } }],
     [/^podAntiAffinity$/, { enum: ["soft", "hard"] }],
@@ -73,8 +76,8 @@ function listConstraints(configKeys: Record<string, JsonSchema>): [RegExp, JsonS
     [/\.tag$/, { type: "string", pattern: "^[\\w.-]*$" }],
     [/\.digest$/, { type: "string", pattern: "^(sha256:[0-9a-f]{64})?$" }],
     [/\.repository$/, { type: "string", pattern: "^([^\\s:@]+(:\\d+/[^\\s:@]+)?)?$" }],
-    [/^(?:replica|supervisor)\.persistence\.size$/, orEmpty(getKey("kubernetes", "storage"))],
-    [/\.persistence\.size$/, getKey("kubernetes", "storage")],
+    [/^(?:replica|supervisor)\.persistence\.size$/, orEmpty(volumeSize)],
+    [/\.persistence\.size$/, volumeSize],
     [/\.resources$/, createObjectSchema({ requests: quantities, limits: quantities })],
     // The probe must not fail before the supervisor's Lease has expired.
     [/^supervisor\.livenessProbe$/, buildProbeSchema(20, 4)],
@@ -88,6 +91,17 @@ function listConstraints(configKeys: Record<string, JsonSchema>): [RegExp, JsonS
       { type: "array", items: { type: "object" } },
     ],
   ];
+}
+
+/** The templates pass the alerts' settings to Prometheus as they are, so Vedette's other spellings do not apply. */
+function restrictAlertSpellings(alerts: JsonSchema): JsonSchema {
+  const patterns = new Map([
+    [DURATION_PATTERN.source, String.raw`^\d+(?:\.\d+)?(?:ms|s|m|h|d)$`],
+    [SWITCH_PATTERN.source, "^(?:on|off)$"],
+  ]);
+  return JSON.parse(JSON.stringify(alerts), (key, value: string) =>
+    key === "pattern" ? (patterns.get(value) ?? value) : value,
+  ) as JsonSchema;
 }
 
 /** Returns the schema of a probe's timing. Its command is fixed, because rolling updates rely on it. */

@@ -9,6 +9,7 @@ import {
   type DirectiveSet,
 } from "../../src/config/settings/tuning-profiles.ts";
 import { formatCode, formatSentence, formatText, joinBlocks, renderTable } from "./markdown-builders.ts";
+import { OFF_PATTERN, SWITCH_PATTERN } from "../../src/config/value-schemas.ts";
 
 type Schema = z.core.JSONSchema.JSONSchema;
 
@@ -18,9 +19,18 @@ Vedette reads \`vedette.yaml\` from the current directory, or the file that \`--
 defaults. \`vedette init\` writes a short file, \`vedette validate\` checks it, \`vedette config show\` prints each
 effective value with its source, and \`vedette up\` [applies changes](../guides/maintenance.md).
 
-A dot in a key stands for nesting: \`redis.port\` is \`port\` under \`redis\`. A duration needs a unit, as in \`500ms\`, \`5s\`,
-\`2m\`, \`1h\` or \`7d\`. A size is a number of bytes or has a unit, as in \`512kb\`, \`10mb\` or \`1gb\`. Relative paths start at
-the directory of the file. A required key is required only if its parent is present.`;
+A dot in a key stands for nesting: \`redis.port\` is \`port\` under \`redis\`. A required key is required only if its parent is present.
+
+## Values
+
+| Type | Examples | Notes |
+| --- | --- | --- |
+| Duration | \`500ms\`, \`5s\`, \`1.5h\`, \`1h30m\`, \`7 days\`, \`2w\` | A unit is required. Months and years are refused, and so is \`M\`. Options such as \`--wait\` take the same values. |
+| Size | \`1024\`, \`512kb\`, \`1.5 GB\`, \`2Gi\` | As in Redis, \`gb\` is 1024³ bytes and \`g\` is 1000³, in any case. \`Gi\` and \`GiB\` equal \`gb\`. |
+| Switch, boolean | \`on\`, \`Yes\`, \`true\`; \`off\`, \`No\`, \`false\` | The three pairs are interchangeable. |
+| Path | \`backups\`, \`/srv/redis\` | A relative path starts at the directory of the file. |
+
+The sizes and switches of Redis's own directives under \`config\` take these forms too. An included file has the syntax of Redis.`;
 
 const ROOT = createConfigJsonSchema() as Schema;
 
@@ -144,9 +154,16 @@ function formatType(schema: Schema): string {
   const alternatives = listAlternatives(schema);
   if (alternatives.some(({ pattern }) => pattern === SIZE_PATTERN.source)) return "size";
   return alternatives
+    .filter((each) => !isOtherSpelling(each, alternatives))
     .flatMap(describeAlternative)
     .join(", ")
     .replace(/, ([^,]*)$/, " or $1");
+}
+
+/** Returns true for the other spellings of a switch, which the introduction lists once. */
+function isOtherSpelling({ type, pattern, const: value }: Schema, alternatives: Schema[]): boolean {
+  if (pattern === SWITCH_PATTERN.source || pattern === OFF_PATTERN.source || value === false) return true;
+  return type === "boolean" && alternatives.some((each) => each.enum?.includes("on"));
 }
 
 function describeAlternative(schema: Schema): string[] {

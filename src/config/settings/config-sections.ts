@@ -1,6 +1,11 @@
 import * as z from "zod";
 import type { ConfigKey, ConfigKeyValuePair } from "../config-keys.ts";
-import { withDescription, YAML_MAPPING_REQUIRED_ERROR, zodRequirementError } from "../value-schemas.ts";
+import {
+  onOffSchema,
+  withDescription,
+  YAML_MAPPING_REQUIRED_ERROR,
+  zodRequirementError,
+} from "../value-schemas.ts";
 
 type KeyTable = Record<string, ConfigKey<unknown>>;
 
@@ -63,10 +68,7 @@ export function onOffConfigSection<Value>(
   description?: string,
 ): ConfigKey<Value | null> {
   const createUnionSchema = (raw: unknown) =>
-    z.union(
-      [z.enum(["on", "off"]), inner.createMappingSchema(raw)],
-      zodRequirementError("be on, off or a mapping"),
-    );
+    z.union([onOffSchema(), inner.createMappingSchema(raw)], zodRequirementError("be on, off or a mapping"));
   return {
     createSchema: (raw) => withDescription(createUnionSchema(raw), description).nullish(),
     read(raw, path, values) {

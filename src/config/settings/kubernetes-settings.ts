@@ -15,7 +15,9 @@ import type { ConfigValueResolver } from "../value-resolver.ts";
 const DNS_LABEL = /^[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?$/;
 const OBJECT_NAME = /^[a-z0-9][a-z0-9.-]{0,252}$/;
 /** Matches a Kubernetes storage quantity, such as `8Gi`. */
-const QUANTITY = /^[1-9]\d*(?:\.\d+)?[KMGT]i?$/;
+export const QUANTITY = /^[1-9]\d*(?:\.\d+)?[KMGT]i?$/;
+/** Matches a size with a binary unit, such as `8gb` or `8 GiB`. Kubernetes would read `8m` as 0.008. */
+const BINARY_SIZE = /^([1-9]\d*(?:\.\d+)?) ?([kKmMgGtT])(?:[iI][bB]?|[bB])$/;
 
 const imageSchema = () =>
   stringSchema(
@@ -23,7 +25,13 @@ const imageSchema = () =>
     /^[^\s:]+(?::\d+\/[^\s:]+)?:[\w.-]+(?:@sha256:[0-9a-f]{64})?$/,
   );
 
-const quantitySchema = () => stringSchema("a Kubernetes quantity, such as 8Gi", QUANTITY);
+const quantitySchema = () =>
+  stringSchema(
+    "a Kubernetes quantity, such as 8Gi",
+    new RegExp(`${QUANTITY.source}|${BINARY_SIZE.source}`),
+  ).transform((text) =>
+    text.replace(BINARY_SIZE, (_, number: string, prefix: string) => `${number}${prefix.toUpperCase()}i`),
+  );
 
 /** Returns the schema of a Kubernetes Secret's name. */
 export const secretNameSchema = () => stringSchema("the name of a Secret", OBJECT_NAME);

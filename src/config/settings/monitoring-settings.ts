@@ -22,7 +22,7 @@ import {
 } from "./config-sections.ts";
 import { zodRequirementError, stringSchema } from "../value-schemas.ts";
 import { isIpAddress } from "../names-and-addresses.ts";
-import { formatDuration } from "../../base/units.ts";
+import { formatDuration, parseDuration } from "../../base/units.ts";
 
 import * as shapes from "../value-schemas.ts";
 
@@ -139,7 +139,9 @@ function alertKey({ forMs, threshold }: AlertDefault) {
     shapes.durationSchema,
     "How long the condition must hold before the alert fires; default: depends on the alert",
     (raw, path, values) =>
-      raw === "0s" ? values.resolve(path, 0, forMs) : values.resolveDuration(path, raw, forMs),
+      parseDuration(raw ?? "") === 0
+        ? values.resolve(path, 0, forMs)
+        : values.resolveDuration(path, raw, forMs),
     formatDuration,
   );
   return onOffConfigSection(

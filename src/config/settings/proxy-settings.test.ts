@@ -78,7 +78,7 @@ describe("proxy settings", () => {
     ["proxy: { checkInterval: 1ms }", "must be between 50ms and 10s"],
     ["proxy: { readPort: on }", "must be a port or off"],
     ["proxy: { port: 1 }", "proxy.port"],
-    ["proxy: yes", "must be on, off or a mapping"],
+    ["proxy: maybe", "must be on, off or a mapping"],
   ])("rejects %j", (text, problem) => {
     expect(() => load(text)).toThrow(problem);
   });

@@ -97,7 +97,7 @@ describe("security settings", () => {
     );
     for (const key of ["security.auth", "security.tls"])
       expect(rows.find((row) => row.key === key)?.origin).toBe("vedette.yaml:2:1");
-    expect(() => loadSecurity("security: yes")).toThrow("must be on, off or a mapping");
+    expect(() => loadSecurity("security: maybe")).toThrow("must be on, off or a mapping");
     expect(() => loadSecurity("security: { atuh: acl }")).toThrow("did you mean");
   });
 

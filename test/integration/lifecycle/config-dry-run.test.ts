@@ -168,7 +168,7 @@ describe("configuration that would fail at runtime", () => {
     ],
     // Invalid values, which only the server can detect: Vedette has no table of valid values.
     [
-      'redis:\n  config:\n    appendfsync: "no  # max"\n    maxmemory: 1.5gb\n    appndonly: true\n    save: hourly\n  nodes:\n    redis-slave-1: { config: { io-threads: 0 } }',
+      'redis:\n  config:\n    appendfsync: "no  # max"\n    maxmemory: 1,5gb\n    appndonly: true\n    save: hourly\n  nodes:\n    redis-slave-1: { config: { io-threads: 0 } }',
       "redis.config.appendfsync: the server fails to start: *must be one of*",
       "redis.config.maxmemory: the server fails to start: argument must be a memory value",
       'redis.config.appndonly: the server fails to start: *directive*did you mean "appendonly"?',

@@ -3,6 +3,7 @@ import { isHealthy } from "../../../cluster/finding.ts";
 import { evaluateFindings } from "../../../cluster/evaluate-findings.ts";
 import { toSentinelStatusJson, toStatusJson } from "../../../cluster/status-json.ts";
 import { UsageError } from "../../../base/errors.ts";
+import { parseDuration } from "../../../base/units.ts";
 import { withIdleTimeout, type Context } from "../../../engine/context.ts";
 import { probeAvailability } from "../../../engine/probe-availability.ts";
 import { observeCluster } from "../../../engine/observe-cluster.ts";
@@ -60,9 +61,9 @@ async function printStatusOnce(ctx: Context, io: Io, asJson: boolean, prefix: st
 }
 
 function parseWatchInterval(watch: string | true): number {
-  const seconds = watch === true ? 1 : Number(watch);
+  const seconds = watch === true ? 1 : (parseDuration(watch) ?? Number(watch) * 1000) / 1000;
   if (seconds >= 0.1 && seconds <= 86_400) return seconds * 1000;
   throw new UsageError(
-    `reading --watch ${watch}: the interval must be a number of seconds from 0.1 to 86400`,
+    `reading --watch ${watch}: the interval must be a number of seconds from 0.1 to 86400, or a duration such as 5s`,
   );
 }

@@ -1,0 +1,29 @@
+import { formatSize, parseSize } from "../base/units.ts";
+import { getDirectiveValueFormat, type ConfFileKind } from "./directives.ts";
+import { OFF_PATTERN, SWITCH_PATTERN } from "./value-schemas.ts";
+
+/** The directives with a size among their arguments, from config.c in Redis 7.0. */
+const SIZE_DIRECTIVE =
+  /^(?:maxmemory(?:-clients)?|repl-backlog-size|auto-aof-rewrite-min-size|proto-max-bulk-len|.+-(?:buffer-limit|sendbuf-limit|bytes|listpack-value))$/;
+/** Matches a number with a unit, as a whole argument. */
+const SIZE_ARGUMENT = /(?<!\S)[\d.]+ ?[kmgt]?i?b?(?!\S)/gi;
+/** Matches the sizes that Redis itself accepts. */
+const REDIS_SIZE = /^\d+(?:b|[kmg]b?)?$/i;
+
+/** The directives whose value is free text, in which `on` is a name. */
+const TEXT_DIRECTIVE = /(?:name|file|dir|ident|template|socket|script)$/;
+
+/**
+ * Converts the spellings that the rest of `vedette.yaml` accepts to those of Redis: `2Gi` to `2gb`, and `on` to `yes`.
+ * Returns any other value unchanged, including that of an unknown directive.
+ */
+export function toRedisSpelling(file: ConfFileKind, name: string, value: string): string {
+  if (SIZE_DIRECTIVE.test(name))
+    return value.replaceAll(SIZE_ARGUMENT, (size) => {
+      const bytes = REDIS_SIZE.test(size) ? null : parseSize(size);
+      return bytes === null ? size : formatSize(bytes);
+    });
+  const canBeSwitch = getDirectiveValueFormat(file, name) === "word" && !TEXT_DIRECTIVE.test(name);
+  if (!canBeSwitch || !SWITCH_PATTERN.test(value) || /^(?:yes|no)$/i.test(value)) return value;
+  return OFF_PATTERN.test(value) ? "no" : "yes";
+}
