@@ -19,7 +19,7 @@ export interface NumberedConfLine extends ConfLine {
  */
 export function parseRedisConf(text: string): NumberedConfLine[] {
   return text.split("\n").flatMap((rawLine, index) => {
-    const line = rawLine.replaceAll(/^[ \t\r]+|[ \t\r]+$/g, "");
+    const line = rawLine.replaceAll(/^[ \t\r]+|(?<![ \t\r])[ \t\r]+$/g, "");
     if (line === "" || line.startsWith("#")) return [];
     const tokens = splitArguments(line);
     if (tokens === null)

@@ -1,7 +1,7 @@
-import { isMap, isScalar, parseDocument, stringify, YAMLMap } from "yaml";
+import { isMap, isScalar, stringify, YAMLMap, type Document } from "yaml";
 import { tryOrNull, UsageError } from "../base/errors.ts";
 import { advise, CONFIG_FILE } from "../base/remedy.ts";
-import { parseYamlDocument } from "./yaml-document.ts";
+import { parseYamlDocument, parseYamlSyntax, replaceBareCarriageReturns } from "./yaml-document.ts";
 
 type KeyPath = readonly [string, ...string[]];
 
@@ -26,7 +26,7 @@ export function withConfigKey(text: string, path: KeyPath, value: string | null)
   };
   // The meaning of patched text depends on its surroundings: in a flow mapping, a comma starts another key.
   for (const edit of [patchText, serializeWithKey]) {
-    const edited = tryOrNull(() => edit(text, path, value));
+    const edited = tryOrNull(() => edit(replaceBareCarriageReturns(text), path, value));
     if (edited !== null && isExact(edited)) return edited;
   }
   throw new UsageError(
@@ -52,7 +52,7 @@ function isOnPath(key: string, path: KeyPath): boolean {
 
 /** Edits the text in place, which keeps its layout. Returns null if the position of a new key depends on the YAML style. */
 function patchText(text: string, path: KeyPath, value: string | null): string | null {
-  const document = parseDocument(text);
+  const document = parseYamlSyntax(text);
   const node = document.getIn(path, true);
   const [from, to] = (isScalar(node) && node.range) || [];
   // A key without a value, such as a bare `binaries:`, has no text to replace.
@@ -67,7 +67,7 @@ function patchText(text: string, path: KeyPath, value: string | null): string | 
 }
 
 function serializeWithKey(text: string, path: KeyPath, value: string | null): string {
-  const document = parseDocument(text);
+  const document = parseYamlSyntax(text);
   replaceNullParents(document, path);
   if (value === null) document.deleteIn(path);
   else document.setIn(path, value);
@@ -105,8 +105,8 @@ export function addMissingConfigKeys(text: string, values: ConfigValues): string
 }
 
 function editKeys(text: string, values: ConfigValues, replace: boolean): string {
-  const parsed = parseDocument(text);
-  const document = isMap(parsed.contents) ? parsed : parseDocument("{}");
+  const parsed = parseYamlSyntax(text);
+  const document = isMap(parsed.contents) ? parsed : parseYamlSyntax("{}");
   for (const [path, value] of Object.entries(values)) {
     const keys = path.split(".");
     if (value === undefined || (document.hasIn(keys) && !replace)) continue;
@@ -120,7 +120,7 @@ function editKeys(text: string, values: ConfigValues, replace: boolean): string 
  * Replaces empty parent sections such as a bare `redis:` with mappings, and keeps their comments. YAML parses
  * them as null, and a key cannot be set inside null.
  */
-function replaceNullParents(document: ReturnType<typeof parseDocument>, keys: readonly string[]): void {
+function replaceNullParents(document: Document, keys: readonly string[]): void {
   for (let depth = 1; depth < keys.length; depth++) {
     const parentPath = keys.slice(0, depth);
     const parent = document.getIn(parentPath, true);

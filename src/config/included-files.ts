@@ -1,5 +1,6 @@
 import path from "node:path";
 import { advise, vedette } from "../base/remedy.ts";
+import { UserTextError } from "../base/user-text.ts";
 import { parseRedisConf, type ConfLine } from "./conf-parser.ts";
 import {
   normalizeDirectiveName,
@@ -24,7 +25,7 @@ import type { SettingOrigin } from "./value-resolver.ts";
  * Redis from starting.
  */
 
-/** Returns the text of the file at an absolute path. Throws the same errors as `node:fs`. */
+/** Returns the text of the file at an absolute path. Throws the same errors as `readUserText`. */
 export type ReadFile = (path: string) => string;
 
 /** The context for reading the files of one `include` directive. */
@@ -89,7 +90,11 @@ function readIncludedLines(
   let lines;
   try {
     lines = parseRedisConf(read(file));
-  } catch {
+  } catch (error) {
+    if (error instanceof UserTextError) {
+      problems.error(origin.key, `${file}: ${error.message}`, { hint: error.remedy });
+      return [];
+    }
     // Leave the `include` to the server, which reports the error at startup or finds the file in its image.
     // No other operation needs the file.
     return [{ name: "include", args: [file], location: ancestors.at(-1) ?? file }];
@@ -126,8 +131,10 @@ function addLine(
 ): DirectiveEntry {
   const { file, origin } = context;
   const isSingleLine = ["word", "line"].includes(getDirectiveValueFormat(file, name) ?? "");
+  const lines = isSingleLine ? [] : (previous?.lines ?? []);
+  lines.push(args); // a copy for each line would take quadratic time
   return {
-    lines: isSingleLine ? [args] : [...(previous?.lines ?? []), args],
+    lines,
     origin: { ...origin, included: location },
   };
 }

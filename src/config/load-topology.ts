@@ -1,9 +1,10 @@
-import { closeSync, existsSync, fstatSync, lstatSync, openSync, readFileSync, statSync } from "node:fs";
+import { closeSync, existsSync, fstatSync, lstatSync, openSync, statSync } from "node:fs";
 import { devNull } from "node:os";
 import path from "node:path";
 import { getErrorCode, tryOrNull, UsageError } from "../base/errors.ts";
 import { advise, shell, vedette } from "../base/remedy.ts";
-import { parseYamlDocument } from "./yaml-document.ts";
+import { readUserText, UserTextError } from "../base/user-text.ts";
+import { MAX_CONFIG_BYTES, parseYamlDocument } from "./yaml-document.ts";
 import type { ReadFile } from "./included-files.ts";
 import type { ResolvedTopology, RuntimeKind, Topology } from "./topology.ts";
 import {
@@ -118,17 +119,19 @@ function readTopologyFiles(
       // owner still matters: a terminal returns what that user types.
       const mode = stat.isCharacterDevice() ? 0 : stat.mode;
       if (name !== devNull) opened.push({ path: name, uid: stat.uid, mode, role });
-      return readFileSync(fd, "utf8");
+      return readUserText(fd, name === absolute ? MAX_CONFIG_BYTES : undefined);
     } finally {
       closeSync(fd);
     }
   };
   const text = readConfigFile(absolute, file !== null, read);
-  if (text !== null)
-    return {
-      checked: validateConfigText(text, absolute, formatDisplayPath(absolute, cwd), read, runtime),
-      opened,
-    };
+  const display = formatDisplayPath(absolute, cwd);
+  if (text instanceof UserTextError) {
+    const problems = new ConfigProblemCollector(display);
+    problems.errorAt(null, null, `cannot be read: ${text.message}`, text.remedy);
+    return { checked: { resolved: null, errors: problems.errors }, opened };
+  }
+  if (text !== null) return { checked: validateConfigText(text, absolute, display, read, runtime), opened };
   const sources = { baseDir: path.resolve(cwd), problems: new ConfigProblemCollector(DEFAULT_FILE), read };
   return { checked: resolveTopology({}, null, sources, runtime, process.env), opened };
 }
@@ -183,7 +186,7 @@ export function parseTopology(
   absolute: string,
   display: string,
   runtime?: RuntimeKind,
-  read: ReadFile = readFile,
+  read: ReadFile = readUserText,
 ): ResolvedTopology {
   return requireValidTopology(validateConfigText(text, absolute, display, read, runtime));
 }
@@ -221,14 +224,11 @@ function requireValidTopology({ resolved, errors }: TopologyWithProblems): Resol
   return resolved;
 }
 
-function readFile(file: string): string {
-  return readFileSync(file, "utf8");
-}
-
-function readConfigFile(file: string, required: boolean, read: ReadFile): string | null {
+function readConfigFile(file: string, required: boolean, read: ReadFile): string | UserTextError | null {
   try {
     return read(file);
   } catch (cause) {
+    if (cause instanceof UserTextError) return cause;
     if (getErrorCode(cause) === "ENOENT" && !required) return null;
     const next =
       getErrorCode(cause) === "ENOENT"

@@ -1,10 +1,11 @@
-import { isMap, parseDocument } from "yaml";
+import { isMap } from "yaml";
 import { ALERT_NAMES, ALERT_DEFAULTS, type AlertName } from "./settings/alert-defaults.ts";
 import { listRedisNodeIds, listSentinelIds } from "./names-and-addresses.ts";
 import { RUNTIME_TRAITS } from "./runtime-traits.ts";
 import type { Topology } from "./topology.ts";
 import type { MonitoringSettings } from "./settings/monitoring-settings.ts";
 import { listProxyPorts } from "./settings/proxy-settings.ts";
+import { parseYamlSyntax } from "./yaml-document.ts";
 
 /** Per-node address and directory keys, which the sandbox removes so that it can assign its own. */
 const NODE_LOCATION_KEYS = ["port", "bind", "announce", "dataDir"];
@@ -51,8 +52,8 @@ export function renderSandboxConfig(
   firstPort: number,
   withMonitoring: boolean,
 ): string {
-  const parsed = parseDocument(text);
-  const document = isMap(parsed.contents) ? parsed : parseDocument("{}");
+  const parsed = parseYamlSyntax(text);
+  const document = isMap(parsed.contents) ? parsed : parseYamlSyntax("{}");
   // Remove the original's locations. In a shared backup store, the copy's backups would be mistaken for the
   // original's.
   for (const key of [

@@ -1,14 +1,16 @@
 import {
   isAlias,
   isMap,
+  isNode,
   isScalar,
   isSeq,
   LineCounter,
   parseDocument,
-  visit,
   type Alias,
   type Document,
+  type ParseOptions,
 } from "yaml";
+import { createSizeLimitError } from "../base/user-text.ts";
 import { ConfigProblemCollector, formatInvalidConfigValue, type SourcePosition } from "./config-problems.ts";
 
 /** Parses YAML into plain values and records the source position of every key and value. */
@@ -16,6 +18,23 @@ import { ConfigProblemCollector, formatInvalidConfigValue, type SourcePosition }
 /** Size limits that stop deeply nested documents and alias expansion attacks from exhausting memory. */
 const MAX_NODES = 10_000;
 const MAX_DEPTH = 40;
+/** The size limit of a configuration file, which docs/reference/limits.md states. */
+export const MAX_CONFIG_BYTES = 256 * 1024;
+/** A file of another format can have a syntax error in every word. */
+const MAX_SYNTAX_ERRORS = 20;
+
+/**
+ * Parses YAML into the library's document, in linear time. The library's check for duplicate keys compares every
+ * pair of keys, so `parseYamlDocument` finds them instead.
+ */
+export function parseYamlSyntax(text: string, options: ParseOptions = {}): Document {
+  return parseDocument(replaceBareCarriageReturns(text), { ...options, uniqueKeys: false });
+}
+
+/** YAML allows CR as a line end, but the library reads it as text. Every offset stays the same. */
+export function replaceBareCarriageReturns(text: string): string {
+  return text.replaceAll(/\r(?!\n)/g, "\n");
+}
 
 export interface ParsedYamlDocument {
   /** Null for an empty document. */
@@ -38,20 +57,11 @@ export function parseYamlDocument(text: string, file: string): ParsedYamlDocumen
     const { line, col } = lines.linePos(offset ?? 0);
     return line === 0 ? null : { line, column: col };
   };
-  for (const issue of [...document.errors, ...document.warnings]) {
-    problems.errorAt(
-      getPosition(issue.pos[0]),
-      null,
-      issue.code === "DUPLICATE_KEY"
-        ? describeDuplicateKey(document, lines, issue.pos[0])
-        : describeYamlError(issue.code, issue.message),
-      getYamlErrorHint(issue.code),
-    );
-  }
-  const previousProblemCount = problems.list.length;
-  const value = new YamlConverter(document, problems, getPosition).convert(document.contents, "", 0);
-  const isConverted = problems.list.length === previousProblemCount;
-  const isWellFormed = isConverted && document.errors.every(({ code }) => code === "DUPLICATE_KEY");
+  for (const { pos, code, message } of [...document.errors, ...document.warnings].slice(0, MAX_SYNTAX_ERRORS))
+    problems.errorAt(getPosition(pos[0]), null, describeYamlError(code, message), getYamlErrorHint(code));
+  const converter = new YamlConverter(problems, getPosition);
+  const value = converter.convert(document.contents, "", 0);
+  const isWellFormed = converter.isComplete && document.errors.length === 0;
   return { value: value ?? null, isWellFormed, problems };
 }
 
@@ -60,8 +70,13 @@ function tryParseDocument(
   lineCounter: LineCounter,
   problems: ConfigProblemCollector,
 ): Document | null {
+  if (Buffer.byteLength(text) > MAX_CONFIG_BYTES) {
+    const { message, remedy } = createSizeLimitError(MAX_CONFIG_BYTES);
+    problems.errorAt(null, null, `cannot be read: ${message}`, remedy);
+    return null;
+  }
   try {
-    return parseDocument(text, { lineCounter, prettyErrors: false, strict: true, uniqueKeys: true });
+    return parseYamlSyntax(text, { lineCounter, prettyErrors: false, strict: true });
   } catch (error) {
     // The parser is recursive, so thousands of nested brackets cause a RangeError.
     problems.errorAt(
@@ -73,71 +88,83 @@ function tryParseDocument(
   }
 }
 
-/** Names the repeated key at `offset` and the line of its first occurrence, which the parser does not report. */
-function describeDuplicateKey(document: Document, lines: LineCounter, offset: number): string {
-  let message = "duplicate key";
-  visit(document, {
-    Map(_, map) {
-      const keys = map.items.map(({ key }) => key).filter(isScalar);
-      const repeated = keys.find(({ range }) => range?.[0] === offset);
-      if (repeated === undefined) return undefined;
-      const first = keys.find(({ value }) => value === repeated.value);
-      const { line } = lines.linePos(first?.range?.[0] ?? offset);
-      message = `duplicate key ${formatInvalidConfigValue(repeated.value)}, first set on line ${line}`;
-      return visit.BREAK;
-    },
-  });
-  return message;
-}
-
 function describeYamlError(code: string, message: string): string {
   if (code === "MULTIPLE_DOCS") return "contains more than one YAML document";
   return `invalid YAML: ${message.replaceAll(/\s*\n\s*/g, " ")}`;
 }
 
 function getYamlErrorHint(code: string): string | null {
-  if (code === "TAB_AS_INDENT") return "indent with spaces";
-  if (code === "DUPLICATE_KEY") return "a key can appear only once, so merge the two or remove one";
-  return null;
+  return code === "TAB_AS_INDENT" ? "indent with spaces" : null;
 }
 
 class YamlConverter {
+  /** False if a part of the document has no value. */
+  isComplete = true;
   #nodeCount = 0;
   #overflow = false;
+  /** The latest node with each anchor. The library's `Alias.resolve` would search the document for every alias. */
+  readonly #anchors = new Map<string, unknown>();
+  readonly #aliasTargets = new Map<Alias, unknown>();
+  /** The nodes that were converted in their own place. An alias converts them again. */
+  readonly #visited = new Set<unknown>();
 
   constructor(
-    private readonly document: Document,
     private readonly problems: ConfigProblemCollector,
     private readonly getPosition: (offset: number | undefined) => SourcePosition | null,
   ) {}
 
   convert(node: unknown, key: string, depth: number): unknown {
     if (++this.#nodeCount > MAX_NODES || depth > MAX_DEPTH) return this.#reportOverflow();
+    const isFirstVisit = this.#visit(node);
     if (isAlias(node)) return this.#convertAlias(node, key, depth);
     if (isScalar(node)) return node.value;
     if (isSeq(node)) return node.items.map((item, i) => this.#convertEntry(item, `${key}[${i}]`, depth));
     if (!isMap(node)) return null;
     // Without a prototype, `__proto__` is an ordinary key.
     const result: Record<string, unknown> = Object.create(null);
+    const firstLines = new Map<string, number>();
     for (const pair of node.items) {
+      if (this.#overflow) break;
+      this.#visit(pair.key);
       const name = isScalar(pair.key) ? pair.key.value : null;
       if (typeof name !== "string" && typeof name !== "number") {
         const offset =
           isScalar(pair.key) || isMap(pair.key) || isSeq(pair.key) ? pair.key.range?.[0] : undefined;
-        this.problems.errorAt(this.getPosition(offset), null, "a key must be a string");
+        if (isFirstVisit) this.problems.errorAt(this.getPosition(offset), null, "a key must be a string");
+        this.isComplete = false;
+        this.#nodeCount++;
         continue;
       }
       const path = key === "" ? String(name) : `${key}.${name}`;
       const position = isScalar(pair.key) ? this.getPosition(pair.key.range?.[0]) : null;
       if (position !== null) this.problems.positions.keys.set(path, position);
+      const firstLine = firstLines.get(path);
+      if (firstLine === undefined) firstLines.set(path, position?.line ?? 1);
+      else if (isFirstVisit)
+        this.problems.errorAt(
+          position,
+          null,
+          `duplicate key ${formatInvalidConfigValue(name)}, first set on line ${firstLine}`,
+          "a key can appear only once, so merge the two or remove one",
+        );
       result[String(name)] = this.#convertEntry(pair.value, path, depth);
     }
     return result;
   }
 
+  /** Records a node's anchor, or an alias's target, in document order. Returns false if it has done so before. */
+  #visit(node: unknown): boolean {
+    if (this.#visited.has(node)) return false;
+    this.#visited.add(node);
+    if (isAlias(node)) this.#aliasTargets.set(node, this.#anchors.get(node.source));
+    else if (isNode(node) && node.anchor !== undefined) this.#anchors.set(node.anchor, node);
+    return true;
+  }
+
   #convertAlias(node: Alias, key: string, depth: number): unknown {
-    const target = node.resolve(this.document);
+    const target = this.#aliasTargets.get(node);
     if (target !== undefined) return this.convert(target, key, depth + 1);
+    this.isComplete = false;
     this.problems.errorAt(
       this.getPosition(node.range?.[0]),
       key,
@@ -147,6 +174,7 @@ class YamlConverter {
   }
 
   #convertEntry(node: unknown, path: string, depth: number): unknown {
+    if (this.#overflow) return null;
     if ((isScalar(node) && node.value !== null) || isMap(node) || isSeq(node) || isAlias(node)) {
       const position = this.getPosition(node.range?.[0]);
       if (position !== null) this.problems.positions.values.set(path, position);
@@ -158,6 +186,7 @@ class YamlConverter {
     if (!this.#overflow)
       this.problems.errorAt(null, null, "is too large or too deeply nested for a configuration file");
     this.#overflow = true;
+    this.isComplete = false;
     return null;
   }
 }

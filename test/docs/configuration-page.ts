@@ -30,7 +30,8 @@ A dot in a key stands for nesting: \`redis.port\` is \`port\` under \`redis\`. A
 | Switch, boolean | \`on\`, \`Yes\`, \`true\`; \`off\`, \`No\`, \`false\` | The three pairs are interchangeable. |
 | Path | \`backups\`, \`/srv/redis\` | A relative path starts at the directory of the file. |
 
-The sizes and switches of Redis's own directives under \`config\` take these forms too. An included file has the syntax of Redis.`;
+The sizes and switches of Redis's own directives under \`config\` take these forms too. An included file has the syntax of Redis.
+See the [limits](limits.md#input-files) for the encoding and size of files.`;
 
 const ROOT = createConfigJsonSchema() as Schema;
 

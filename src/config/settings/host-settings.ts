@@ -48,6 +48,9 @@ export function parseSshHost(destination: string): string | null {
   return isValidHost(host) ? host : null;
 }
 
+/** Each host runs a Sentinel, so this is the maximum of `sentinel.count`. */
+const MAX_HOSTS = 99;
+
 function hostsSchema() {
   const destination = shapes.stringSchema(
     "an SSH destination, such as admin@redis-a.example.com or ssh://10.0.0.5:2222",
@@ -77,7 +80,10 @@ function hostsSchema() {
   const message = shapes.zodRequirementError(
     "be a list of SSH destinations, or of mappings with the key ssh",
   );
-  return z.array(z.union([destination, mapping], entryMessage), message).min(1, message);
+  return z
+    .array(z.union([destination, mapping], entryMessage), message)
+    .min(1, message)
+    .max(MAX_HOSTS, shapes.zodRequirementError(`list at most ${MAX_HOSTS} hosts`));
 }
 
 type HostEntry = z.infer<ReturnType<typeof hostsSchema>>[number];

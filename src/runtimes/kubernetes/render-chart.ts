@@ -1,10 +1,10 @@
 import { execFile } from "node:child_process";
-import { readFileSync } from "node:fs";
 import { promisify } from "node:util";
 import { parseAllDocuments } from "yaml";
 import { getErrorCode, UsageError, VedetteError } from "../../base/errors.ts";
 import { advise, CONFIG_FILE, setting, shell } from "../../base/remedy.ts";
 import { VERSION } from "../../base/version.ts";
+import { readUserText } from "../../base/user-text.ts";
 import type { Topology } from "../../config/topology.ts";
 import { buildChartValues } from "../../render/kubernetes/chart-values.ts";
 import type { KubernetesObject } from "../../render/kubernetes/object-helpers.ts";
@@ -79,7 +79,7 @@ async function runHelm(action: string, args: readonly string[], input: string): 
 
 function readConfigText({ file, name }: Topology): string {
   if (file === null) return `name: ${name}\nruntime: kubernetes\n`;
-  const text = readFileSync(file, "utf8");
+  const text = readUserText(file);
   if (/^\s*include:/m.test(text))
     throw new VedetteError(
       `sending ${file} to Kubernetes: it uses \`include\`, but the included files are not available in pods`,

@@ -1,9 +1,10 @@
 import { execFile } from "node:child_process";
-import { readFile, stat } from "node:fs/promises";
+import { stat } from "node:fs/promises";
 import { stringify } from "yaml";
 import { stretchTimeout } from "../../../base/cpu-starvation.ts";
 import { getErrorCode, UsageError } from "../../../base/errors.ts";
 import { advise, vedette } from "../../../base/remedy.ts";
+import { readSharedUserText, UserTextError } from "../../../base/user-text.ts";
 import { RUNTIME_TRAITS } from "../../../config/runtime-traits.ts";
 import { mapReceiverFiles, type CustomReceiver } from "../../../config/settings/alert-receivers.ts";
 import type { AlertmanagerSettings } from "../../../config/settings/monitoring-settings.ts";
@@ -79,8 +80,10 @@ export async function checkSecretFile(key: string, file: string): Promise<Receiv
     const stats = await stat(file);
     if (!stats.isFile() || stats.size > MAX_SECRET_BYTES)
       return { key, level: "error", message: "must name a regular file of at most 1 MiB" };
-    content = (await readFile(file, "utf8")).trim();
+    content = readSharedUserText(file).trim();
   } catch (error) {
+    if (error instanceof UserTextError)
+      return { key, level: "error", message: `names an unusable file: ${error.message}; ${error.next}` };
     const code = getErrorCode(error);
     // A container's user may be able to read what this one cannot.
     return {

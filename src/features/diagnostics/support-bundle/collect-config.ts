@@ -1,4 +1,3 @@
-import { readFileSync } from "node:fs";
 import { isAlias, isMap, isScalar, isSeq, Lexer, parseDocument, type Node } from "yaml";
 import { renderLocalRuntimeConfigFiles } from "../../../render/local-config-files.ts";
 import type { RenderedFile } from "../../../render/monitoring/monitoring-files.ts";
@@ -16,13 +15,14 @@ import {
   type SupportBundleFile,
 } from "./bundle-file.ts";
 import { REDACTED } from "./redact.ts";
+import { readUserText } from "../../../base/user-text.ts";
 
 /** Collects the configuration file for the support bundle, without comments and secrets. */
 export async function collectTopologyFile({ file }: Topology): Promise<CollectedBundleFiles> {
   const name = "topology/as-written.yaml";
   if (file === null)
     return toMissingBundleFileResult(name, "there is no configuration file, so the defaults apply");
-  const content = redactTopologyText(readFileSync(file, "utf8"));
+  const content = redactTopologyText(readUserText(file));
   return toCollectedBundleFiles({ name, description: "vedette.yaml, without comments or secrets", content });
 }
 
@@ -117,7 +117,7 @@ interface Replacement {
  * the remaining formatting.
  */
 export function redactTopologyText(text: string): string {
-  const document = parseDocument(text, { keepSourceTokens: true });
+  const document = parseDocument(text, { keepSourceTokens: true, uniqueKeys: false });
   const secrets = findSecretRanges(document.contents, false, document).map((span) =>
     trimRangeEnd(span, text),
   );

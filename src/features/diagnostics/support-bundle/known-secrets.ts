@@ -155,7 +155,7 @@ function listSecretEnvVars({ security, backup }: Topology): string[] {
 
 /** Extracts the secrets from the contents of a file. Each returned secret is a single line. */
 export function parseSecrets(text: string, format: SecretLocation["format"]): string[] {
-  const lines = text.split(/\r?\n/).map((line) => line.trim());
+  const lines = text.split(/[\r\n]/).map((line) => line.trim());
   if (format === "aws")
     return lines.flatMap((line) => /^aws_\w*(?:key|token|id)\w*\s*=\s*(\S+)/i.exec(line)?.[1] ?? []);
   if (format === "lines") return lines.filter((line) => line !== "");

@@ -1,12 +1,12 @@
 import { randomBytes } from "node:crypto";
 import { accessSync, constants, existsSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { VedetteError } from "../../../base/errors.ts";
+import { tryOrNull, VedetteError } from "../../../base/errors.ts";
 import { advise, setting, vedette } from "../../../base/remedy.ts";
+import { readSharedUserText, readUserText, UserTextError } from "../../../base/user-text.ts";
 import type { NodeId, Topology } from "../../../config/topology.ts";
 import type { GrafanaSettings } from "../../../config/settings/monitoring-settings.ts";
 import { replaceFile } from "../../../state/state-files.ts";
-import { tryReadText } from "../../../base/file-reads.ts";
 import type { HttpProxyResolver } from "../../../render/monitoring/alertmanager-config.ts";
 import { isLoopback } from "../../../config/names-and-addresses.ts";
 import { getHttpProxyForUrl } from "../../../config/http-proxy-env.ts";
@@ -33,7 +33,7 @@ export function assertServiceFilesReadable(id: NodeId, files: readonly string[])
  * reports that case.
  */
 export function readSecretOrEmpty(file: string): string {
-  return tryReadText(file)?.trim() ?? "";
+  return tryOrNull(() => readUserText(file).trim()) ?? "";
 }
 
 /**
@@ -101,11 +101,14 @@ export function getGrafanaPasswordFile(stateDir: string): string {
 
 function readGrafanaPassword(file: string): string {
   try {
-    return readFileSync(file, "utf8").trim();
+    return readSharedUserText(file).trim();
   } catch (cause) {
     throw new VedetteError(`reading the Grafana password from ${file}`, {
       cause,
-      next: advise`create that file, or remove ${setting("monitoring.grafana.passwordFile")} to use a generated password`,
+      next:
+        cause instanceof UserTextError
+          ? cause.remedy
+          : advise`create that file, or remove ${setting("monitoring.grafana.passwordFile")} to use a generated password`,
     });
   }
 }

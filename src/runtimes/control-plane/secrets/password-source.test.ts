@@ -82,9 +82,14 @@ describe("a password file", () => {
     expect(readFromFile(file)).toBe(password);
   });
 
-  it.each([["\n"], [""], ["one\ntwo\n"], ["nul\0\n"]])("rejects the content %j", (text) => {
+  it.each([["\n"], [""], ["one\ntwo\n"]])("rejects the content %j", (text) => {
     writeFileSync(file, text, { mode: 0o600 });
     expect(() => readFromFile(file)).toThrow(/the password must be a single non-empty line/);
+  });
+
+  it("rejects a NUL character, which is the sign of UTF-16", () => {
+    writeFileSync(file, "nul\0\n", { mode: 0o600 });
+    expect(() => readFromFile(file)).toThrow(/is not UTF-8/);
   });
 
   it.each(["two words", 'a"quote', "it's", "back\\slash", "end "])(

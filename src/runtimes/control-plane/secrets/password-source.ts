@@ -3,6 +3,12 @@ import { randomBytes } from "node:crypto";
 import { statSync } from "node:fs";
 import { getErrorCode, UsageError } from "../../../base/errors.ts";
 import { advise, shell } from "../../../base/remedy.ts";
+import {
+  assertNoByteOrderMark,
+  decodeUserText,
+  readSharedUserText,
+  UserTextError,
+} from "../../../base/user-text.ts";
 import type { Topology } from "../../../config/topology.ts";
 import type { SecretSource } from "../../../config/settings/security-settings.ts";
 import { readText, replaceFile } from "../../../state/state-files.ts";
@@ -87,20 +93,35 @@ function readFromEnvironment(name: string, action: string): string {
 }
 
 function readFromCommand(command: string, action: string, cwd: string): string {
+  let output: Buffer;
   try {
-    const output = execFileSync("sh", ["-c", command], {
+    output = execFileSync("sh", ["-c", command], {
       cwd,
-      encoding: "utf8",
       timeout: PASSWORD_COMMAND_TIMEOUT_MS,
       stdio: ["ignore", "pipe", "inherit"],
     });
-    return output.split("\n")[0] ?? "";
   } catch (cause) {
     // Do not attach the error as the cause: it contains the command's output, which may be the password.
     throw new UsageError(`${action}: \`${command}\` ${describeCommandFailure(cause)}`, {
       next: "run the command in a shell to find the problem",
     });
   }
+  // Later lines, such as the notes of a password manager, may have any encoding.
+  const firstLine = output.subarray(0, output.includes("\n") ? output.indexOf("\n") : undefined);
+  return withPasswordSource(action, () => decodeUserText(firstLine, { keepsBom: true })).split("\n")[0] ?? "";
+}
+
+/** Adds the source of a password to an error about its text. */
+function withPasswordSource<T>(action: string, read: () => T): T {
+  try {
+    return read();
+  } catch (cause) {
+    throw cause instanceof UserTextError ? toPasswordError(action, cause) : cause;
+  }
+}
+
+function toPasswordError(action: string, { message, remedy }: UserTextError): UsageError {
+  return new UsageError(`${action}: ${message}`, { next: remedy });
 }
 
 function describeCommandFailure(cause: unknown): string {
@@ -123,8 +144,9 @@ function readFromFile(file: string, action: string): string {
     });
   }
   try {
-    return readText(file) ?? "";
+    return readSharedUserText(file);
   } catch (cause) {
+    if (cause instanceof UserTextError) throw toPasswordError(action, cause);
     const next =
       getErrorCode(cause) === "EISDIR"
         ? "specify a file, not a directory"
@@ -138,6 +160,8 @@ function readFromFile(file: string, action: string): string {
  * @throws {UsageError} if Redis or Sentinel cannot store it
  */
 export function validatePassword(password: string, action: string): string {
+  // Applications and containers read the same source, and would send the mark as part of the password.
+  withPasswordSource(action, () => assertNoByteOrderMark(password));
   if (password === "" || /[\r\n\0]/.test(password)) {
     throw new UsageError(`${action}: the password must be a single non-empty line`, {
       next: "provide only the password, on one line",
