@@ -1,5 +1,6 @@
 import { UsageError } from "../base/errors.ts";
 import { advise, joinAdvice, toSuggestedAction, vedette, type Advice, type Remedy } from "../base/remedy.ts";
+import { redactPrivateKeys } from "../base/private-keys.ts";
 
 /**
  * An error or a piece of advice about a configuration file. Advice has level `info` and never blocks a
@@ -71,7 +72,7 @@ export function formatInvalidConfigValue(value: unknown): string {
   if (Array.isArray(value)) return value.length === 0 ? "an empty list" : "a list";
   if (typeof value === "object") return "a mapping";
   const isUnquoted = typeof value === "number" || typeof value === "boolean" || typeof value === "bigint";
-  const text = isUnquoted ? String(value) : JSON.stringify(value);
+  const text = isUnquoted ? String(value) : redactPrivateKeys(JSON.stringify(value));
   return text.length > 60 ? `${text.slice(0, 57)}…` : text;
 }
 
@@ -113,9 +114,9 @@ export class ConfigProblemCollector {
       level: "error",
       file: this.file,
       ...location,
-      key,
+      key: key && redactPrivateKeys(key),
       found: null,
-      message,
+      message: redactPrivateKeys(message),
       ...toProblemHint(hint),
     });
   }
@@ -151,9 +152,9 @@ export class ConfigProblemCollector {
       file: this.file,
       line: position?.line ?? null,
       column: position?.column ?? null,
-      key,
+      key: key && redactPrivateKeys(key),
       found: "found" in details ? formatInvalidConfigValue(details.found) : null,
-      message,
+      message: redactPrivateKeys(message),
       ...toProblemHint(details.hint ?? null),
     });
   }

@@ -23,6 +23,8 @@ export const MAX_CONFIG_BYTES = 256 * 1024;
 /** A file of another format can have a syntax error in every word. */
 const MAX_SYNTAX_ERRORS = 20;
 
+const CRON_EXPRESSION = /^(?:[\w*/,?#-]+ +){4}[\w*/,?#-]*[\w*?]/;
+
 /**
  * Parses YAML into the library's document, in linear time. The library's check for duplicate keys compares every
  * pair of keys, so `parseYamlDocument` finds them instead.
@@ -57,10 +59,14 @@ export function parseYamlDocument(text: string, file: string): ParsedYamlDocumen
     const { line, col } = lines.linePos(offset ?? 0);
     return line === 0 ? null : { line, column: col };
   };
-  for (const { pos, code, message } of [...document.errors, ...document.warnings].slice(0, MAX_SYNTAX_ERRORS))
-    problems.errorAt(getPosition(pos[0]), null, describeYamlError(code, message), getYamlErrorHint(code));
-  const converter = new YamlConverter(problems, getPosition);
+  const converter = new YamlConverter(text, problems, getPosition);
   const value = converter.convert(document.contents, "", 0);
+  // The syntax errors after an unquoted `*` are only its consequences.
+  const issues = [...document.errors, ...document.warnings].filter(
+    ({ pos }) => pos[0] < converter.firstAsterisk,
+  );
+  for (const { pos, code, message } of issues.slice(0, MAX_SYNTAX_ERRORS))
+    problems.errorAt(getPosition(pos[0]), null, describeYamlError(code, message), getYamlErrorHint(code));
   const isWellFormed = converter.isComplete && document.errors.length === 0;
   return { value: value ?? null, isWellFormed, problems };
 }
@@ -100,6 +106,8 @@ function getYamlErrorHint(code: string): string | null {
 class YamlConverter {
   /** False if a part of the document has no value. */
   isComplete = true;
+  /** The offset of the first value that starts with `*` but is not meant as an alias. */
+  firstAsterisk = Infinity;
   #nodeCount = 0;
   #overflow = false;
   /** The latest node with each anchor. The library's `Alias.resolve` would search the document for every alias. */
@@ -109,6 +117,7 @@ class YamlConverter {
   readonly #visited = new Set<unknown>();
 
   constructor(
+    private readonly text: string,
     private readonly problems: ConfigProblemCollector,
     private readonly getPosition: (offset: number | undefined) => SourcePosition | null,
   ) {}
@@ -165,12 +174,21 @@ class YamlConverter {
     const target = this.#aliasTargets.get(node);
     if (target !== undefined) return this.convert(target, key, depth + 1);
     this.isComplete = false;
-    this.problems.errorAt(
-      this.getPosition(node.range?.[0]),
-      key,
-      `refers to the undefined anchor &${node.source}`,
-    );
+    const offset = node.range?.[0] ?? 0;
+    if (/^\w/.test(node.source))
+      this.problems.errorAt(this.getPosition(offset), key, `refers to the undefined anchor &${node.source}`);
+    else this.#reportAsterisk(offset, key);
     return null;
+  }
+
+  #reportAsterisk(offset: number, key: string): void {
+    const position = this.getPosition(offset);
+    if (this.firstAsterisk !== Infinity && this.getPosition(this.firstAsterisk)?.line === position?.line)
+      return;
+    this.firstAsterisk = Math.min(this.firstAsterisk, offset);
+    const schedule = CRON_EXPRESSION.exec(this.text.slice(offset, offset + 200))?.[0];
+    const hint = `put the value in quotes${schedule === undefined ? "" : `: "${schedule}"`}`;
+    this.problems.errorAt(position, key, "starts with *, which YAML reads as an alias", hint);
   }
 
   #convertEntry(node: unknown, path: string, depth: number): unknown {

@@ -18,6 +18,8 @@ import { parseS3Url, formatS3Url, type S3Settings } from "../s3-url.ts";
 import { defineSection, type ResolvedConfigValues } from "./config-sections.ts";
 import { zodRequirementError, stringSchema, booleanSchema } from "../value-schemas.ts";
 import { tryOrNull } from "../../base/errors.ts";
+import { isValidAgeKey } from "../../base/age-keys.ts";
+import { hasPrivateKey } from "../../base/private-keys.ts";
 
 export const BACKUP_COMPRESSIONS = ["gzip", "none"] as const;
 export type BackupCompression = (typeof BACKUP_COMPRESSIONS)[number];
@@ -51,9 +53,24 @@ function isTimeZone(name: string): boolean {
   return resolved !== null && resolved !== "";
 }
 
+const RECIPIENT_PATTERN = /^age1[0-9a-z]+$/;
+
+function describeInvalidRecipient(value: unknown): string {
+  if (hasPrivateKey(String(value)))
+    return "is a secret key; replace it with the public key, which age-keygen -y IDENTITY_FILE prints";
+  return RECIPIENT_PATTERN.test(String(value))
+    ? "is truncated or mistyped, or needs an age plugin; copy the whole key that age-keygen -y IDENTITY_FILE prints"
+    : "must be an age public key that starts with age1";
+}
+
 const createRecipientsSchema = () =>
   z.array(
-    stringSchema("an age public key that starts with age1", /^age1[0-9a-z]+$/),
+    z
+      .string(zodRequirementError("be an age public key that starts with age1"))
+      .refine((text) => RECIPIENT_PATTERN.test(text) && isValidAgeKey(text), {
+        error: ({ input }) => describeInvalidRecipient(input),
+      })
+      .meta({ pattern: RECIPIENT_PATTERN.source }),
     zodRequirementError("be a list of age recipients"),
   );
 

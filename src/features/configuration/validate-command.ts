@@ -2,6 +2,7 @@ import { basename } from "node:path";
 import { UsageError, VedetteError, describeError } from "../../base/errors.ts";
 import { formatAdvice } from "../../base/program-name.ts";
 import { advise, vedette } from "../../base/remedy.ts";
+import { checkKeyFiles } from "./dry-run/check-key-files.ts";
 import { checkReceivers } from "./dry-run/check-receivers.ts";
 import { runConfigDryRun } from "./dry-run/config-dry-run.ts";
 import { createDockerValidationSandbox } from "../../runtimes/docker/container-binaries.ts";
@@ -116,6 +117,8 @@ async function dryRunConfig({ topology, origins }: ResolvedTopology): Promise<Co
     };
   });
   problems.push(...additional);
+  for (const { key, message, next } of checkKeyFiles(topology))
+    problems.push({ ...locateKey(key), level: "error", message, ...toProblemHint(next) });
   for (const { key, ...problem } of await checkReceivers(topology))
     problems.push({ ...locateKey(key), ...problem, ...toProblemHint(null) });
   if (isOnWorkstation(topology) && topology.binaries !== null) {

@@ -2,9 +2,9 @@ import { Readable } from "node:stream";
 import { createGunzip, gzip } from "node:zlib";
 import { availableParallelism } from "node:os";
 import { promisify } from "node:util";
-import { readFileSync } from "node:fs";
 import { VedetteError } from "../../../base/errors.ts";
 import { advise, setting } from "../../../base/remedy.ts";
+import { readIdentityFile } from "../../../base/identity-file.ts";
 import type { BackupCompression } from "../../../config/settings/backup-settings.ts";
 import { STREAM_CHUNK_BYTES, pipeWithCleanup } from "./checksum-stream.ts";
 import type { Topology } from "../../../config/topology.ts";
@@ -82,12 +82,10 @@ export function readAgeIdentities({ backup }: Topology, file: string | null = nu
   const path = file ?? backup.identityFile;
   if (path === null) return [];
   try {
-    return readFileSync(path, "utf8")
-      .split("\n")
-      .map((line) => line.trim())
-      .filter((line) => line.startsWith("AGE-SECRET-KEY-"));
+    return readIdentityFile(path);
   } catch (cause) {
-    throw new VedetteError(`reading the age identities in ${path}`, { cause });
+    const next = cause instanceof VedetteError ? cause.remedy : null;
+    throw new VedetteError(`reading the age identities in ${path}`, { cause, next });
   }
 }
 

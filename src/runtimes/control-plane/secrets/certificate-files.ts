@@ -1,10 +1,12 @@
 import { X509Certificate } from "node:crypto";
+import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { checkServerIdentity } from "node:tls";
 import { describeError, VedetteError, UsageError } from "../../../base/errors.ts";
 import { formatAdvice } from "../../../base/program-name.ts";
 import { advise, setting, vedette } from "../../../base/remedy.ts";
 import { DAY_MS } from "../../../base/units.ts";
+import { readUserBytes, UserTextError } from "../../../base/user-text.ts";
 import {
   describeCertificateChain,
   parseCertificates,
@@ -42,6 +44,7 @@ import { getStatePaths } from "../../../state/state-paths.ts";
 import { listHostAddresses } from "../../shared/os/host-addresses.ts";
 import { rememberSuppliedCertificate } from "./server-identity.ts";
 import type { CertificateStatus } from "../../runtime.ts";
+import { findPemFileProblem } from "../../../certificates/pem-file.ts";
 
 const CA_VALIDITY_DAYS = 3650;
 const CERTIFICATE_VALIDITY_DAYS = 365;
@@ -222,19 +225,22 @@ export async function checkUserCertificates(
   const texts = { ca: "", cert: "", key: "" };
   for (const part of ["ca", "cert", "key"] as const) {
     try {
-      const text = readText(providedFiles[part]);
-      if (text === null)
+      const file = providedFiles[part];
+      if (!existsSync(file))
         return toBlockingProblem({
           part,
           reason: "the file does not exist",
           next: advise`provide the file, or remove ${setting("security.certificates")} to use generated certificates`,
         });
-      texts[part] = text;
+      const bytes = readUserBytes(file);
+      const fault = findPemFileProblem(part, file, bytes);
+      if (fault !== null) return toBlockingProblem(fault);
+      texts[part] = bytes.toString(); // with its BOM and line ends, as the servers read it
     } catch (error) {
       return toBlockingProblem({
         part,
         reason: describeError(error),
-        next: "make the file readable by your user",
+        next: (error instanceof UserTextError ? error.remedy : null) ?? "make the file readable by your user",
       });
     }
   }
